@@ -121,6 +121,11 @@ enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_
 				      struct bytes name, bool is_dir,
 				      struct vfs_condition condition, uint64_t *removed);
 
+/* Set or remove an xattr of id.  VS_ERR_CHANGED: /top/below does not lead to it. */
+enum vs_err VS_MUST_USE vfs_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id,
+					    struct bytes top, struct bytes below,
+					    struct vfs_xattr x);
+
 #define VFS_REMOVALS_MAX 64u
 
 struct vfs_removal {

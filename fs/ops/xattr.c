@@ -377,11 +377,12 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 
 /* Set (value.p not NULL) or remove. */
 static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_t id,
-				      struct bytes name, struct bytes value, uint32_t flags)
+				      struct bytes name, struct bytes value, uint32_t flags,
+				      struct vfs_condition path)
 {
 	struct inode *i;
 	struct update u;
-	enum vs_err err = check_name(name);
+	enum vs_err err = value.len > OBJECT_XATTR_MAX ? VS_ERR_TOOBIG : check_name(name);
 
 	if (!err)
 		err = inode_take(&fs->table, id, &i);
@@ -394,6 +395,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		do {
 			u.txn.use_reserve = !value.p;
 			err = change_build(fs, c, i, name, value, flags, &u.txn);
+			err = dir_txn_require_path(fs, &u.txn, path, id, err);
 		} while (update_again(&u, &err));
 	}
 	inode_give(&fs->table, i);
@@ -403,14 +405,19 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 enum vs_err vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes name,
 			 struct bytes value, uint32_t flags)
 {
-	if (value.len > OBJECT_XATTR_MAX)
-		return VS_ERR_TOOBIG;
 	if (!value.p)
 		value.p = "";
-	return change(fs, c, id, name, value, flags);
+	return change(fs, c, id, name, value, flags, (struct vfs_condition){0});
 }
 
 enum vs_err vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes name)
 {
-	return change(fs, c, id, name, bytes_of(NULL, 0), 0);
+	return change(fs, c, id, name, bytes_of(NULL, 0), 0, (struct vfs_condition){0});
+}
+
+enum vs_err vfs_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes top,
+				struct bytes below, struct vfs_xattr x)
+{
+	return change(fs, c, id, x.name, x.value, 0,
+		      (struct vfs_condition){.top = top, .below = below});
 }

@@ -175,6 +175,54 @@ def rotated_directory():
     assert [n for n, found in archived.items() if files(f"{top}/next{n}/d") != found] == []
 
 
+def rotated_attributes():
+    """Nor does one change the settings of a bucket, or the tags of an object."""
+    def change(node, path):
+        while not done.is_set():
+            tag = f"<Tag><Key>k</Key><Value>{os.urandom(8).hex()}</Value></Tag>"
+            s3[node]("PUT", path, f"<Tagging><TagSet>{tag}</TagSet></Tagging>".encode(), query=query).expect(200)
+            s3[node]("DELETE", path, query=query).expect(204)
+
+    def tags(n):
+        return [s3[LEADER]("GET", f"/tagged{n}{k}", query=query).all("Value") for k in ("", "/k")]
+
+    done, top, query, archived = threading.Event(), f"{TOP}/m{LEADER}/tagged", {"tagging": ""}, {}
+    for n in "", *range(100):
+        os.mkdir(f"{top}{n}")
+        os.mknod(f"{top}{n}/k")
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        jobs = [pool.submit(change, node, path) for node in NODES for path in ("/tagged", "/tagged/k")]
+        try:
+            for n in range(100):
+                paths = top.encode(), f"{top}{n}".encode()
+                assert ctypes.CDLL(None).renameat2(AT_FDCWD, paths[0], AT_FDCWD, paths[1], RENAME_EXCHANGE) == 0
+                archived[n] = tags(n)
+        finally:
+            done.set()
+    for job in jobs:
+        job.result()
+    assert any(any(found) for found in archived.values())
+    assert [n for n, found in archived.items() if tags(n) != found] == []
+
+
+def moved_empty_tree():
+    """The removal of empty directories ends when they are moved out of its way."""
+    top = f"{TOP}/m{LEADER}/hollow"
+    for n, (method, path, moved, codes) in enumerate([("DELETE", "", "", (404,)), ("DELETE", "", "/a/b", (204,)),
+                                                      ("PUT", "/a", "/a", (200,))]):
+        os.makedirs(f"{top}{n}/a/b" + "/d" * 60)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            job = pool.submit(s3[LEADER % 3 + 1], method, f"/hollow{n}{path}")
+            while os.path.isdir(f"{top}{n}/a/b" + "/d" * 60) and not job.done():
+                pass
+            try:
+                os.rename(f"{top}{n}{moved}", f"{top}{n}.old")
+            except FileNotFoundError:  # the request has won
+                codes += (204,)
+            left = list(os.walk(f"{top}{n}.old"))
+        assert job.result().status in codes and list(os.walk(f"{top}{n}.old")) == left
+
+
 def abandoned_file():
     """The O_EXCL file of an evicted client keeps its name until somebody removes it."""
     status = subprocess.run(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"], capture_output=True)

@@ -468,6 +468,18 @@ def prefixes():
     s3("DELETE", "/ghosts").expect(409)
     for key, code in ("b", 409), ("b/", 412):  # mkdir has won
         s3("PUT", "/ghosts/" + key, headers={"if-none-match": "*"}).expect(code)
+    for key in "b/", "b/c/d/", "b/c/d/":  # until the key is deleted
+        s3("DELETE", "/ghosts/" + key).expect(204)
+        s3("HEAD", "/ghosts/" + key).expect(404)
+        assert listed() == ["a/"]
+        for code in 200, 412:
+            s3("PUT", "/ghosts/" + key, headers={"if-none-match": "*"}).expect(code)
+        s3("DELETE", "/ghosts/" + key).expect(204)
+    s3("PUT", "/ghosts/made/d/k").expect(200)
+    os.mkdir("ghosts/made/d/lock")
+    s3("DELETE", "/ghosts/made/d/k").expect(204)
+    s3("PUT", "/ghosts/made", headers={"if-none-match": "*"}).expect(409)
+    os.rmdir("ghosts/made/d/lock")
     for key in "made", "made/":
         s3("PUT", "/ghosts/made/k").expect(200)
         os.unlink("ghosts/made/k")

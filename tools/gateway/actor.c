@@ -121,10 +121,12 @@ enum vs_err actor_remove_many(struct actor *a, struct vfs_removal **names, uint3
 	return err;
 }
 
-enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *name, struct bytes value)
+enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *bucket, const char *key,
+			    const char *name, struct bytes value)
 {
-	enum vs_err err = value.len ? vfs_setxattr(a->fs, &a->call, id, bytes_text(name), value, 0)
-				    : vfs_removexattr(a->fs, &a->call, id, bytes_text(name));
+	const struct vfs_xattr x = {bytes_text(name), value.len ? value : bytes_of(NULL, 0)};
+	const enum vs_err err =
+		vfs_change_xattr_at(a->fs, &a->call, id, bytes_text(bucket), bytes_text(key), x);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;

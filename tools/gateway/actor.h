@@ -63,9 +63,9 @@ enum vs_err VS_MUST_USE actor_remove(struct actor *a, uint64_t dir, struct bytes
 /* vfs_remove_many for any number of names in any order.  It overwrites the array. */
 enum vs_err VS_MUST_USE actor_remove_many(struct actor *a, struct vfs_removal **names,
 					  uint32_t count);
-/* Set an xattr; an empty value removes it, if it is there. */
-enum vs_err VS_MUST_USE actor_set_xattr(struct actor *a, uint64_t id, const char *name,
-					struct bytes value);
+/* vfs_change_xattr_at; an empty value removes the xattr, if it is there. */
+enum vs_err VS_MUST_USE actor_set_xattr(struct actor *a, uint64_t id, const char *bucket,
+					const char *key, const char *name, struct bytes value);
 /* For actor_place: VS_ERR_EXIST unless the name is free. */
 extern const struct vfs_condition actor_if_free;
 /* Wait until everything that the actor has changed or seen is durable (P1). */

@@ -16,6 +16,12 @@ enum fault api_fault(struct api_call *c, enum vs_err err)
 	return fault_of(err);
 }
 
+enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err)
+{
+	c->repeats = err == VS_ERR_CHANGED;
+	return api_fault(c, err);
+}
+
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name)
 {
 	c->culprit = name;

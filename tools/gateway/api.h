@@ -49,6 +49,7 @@ struct api_call {
 	struct form *form;          /* the body of PostObject, or NULL */
 	struct form_limits form_limits;
 	bool ended_upload;
+	bool repeats; /* see api_fault_or_repeat */
 	/* The rest is large, and is not cleared. */
 	struct request request;
 	struct credential credential; /* its id is empty for an anonymous reader */
@@ -104,6 +105,8 @@ api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
 
 /* fault_of, which also notes the cause. */
 enum fault api_fault(struct api_call *c, enum vs_err err);
+/* The same, but after VS_ERR_CHANGED the bucket is found again, and `run` is repeated. */
+enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 /* Note the culprit, and return the fault. */
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Find a bucket that the access key may use. */

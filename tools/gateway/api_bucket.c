@@ -121,37 +121,40 @@ enum fault api_create_bucket(struct api_call *c)
 	}
 	if (fault == FAULT_NO_BUCKET || (!fault && actor_may_rename(&c->actor, &c->bucket, NULL)))
 		return FAULT_BUCKET_EXISTS;
+	if (!fault && api_asks_public(c))
+		fault = is_new ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ))
+			       : require_public(c);
 	if (fault)
 		return fault;
 	snprintf(path, sizeof path, "/%s", c->request.bucket);
 	api_header(c, "Location", path);
-	if (!api_asks_public(c))
-		return FAULT_NONE;
-	return is_new ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ)) : require_public(c);
+	return FAULT_NONE;
 }
 
 static enum vs_err check_removal(void *arg, const struct vfs_target *t)
 {
-	const struct actor *a = arg;
+	const struct api_call *c = arg;
+	const struct actor *a = &c->actor;
 	struct vfs_attr root;
-	enum vs_err err = vfs_stat_committed(a->fs, OBJECT_ROOT, &root);
+	enum vs_err err = t->attr.id == c->bucket.id ? vfs_stat_committed(a->fs, OBJECT_ROOT, &root)
+						     : VS_ERR_CHANGED;
 
 	return err ? err : actor_may_rename(a, &root, &t->attr);
 }
 
 enum fault api_delete_bucket(struct api_call *c)
 {
-	enum vs_err err = check_removal(&c->actor, &(struct vfs_target){.attr = c->bucket});
+	enum vs_err err = check_removal(c, &(struct vfs_target){.attr = c->bucket});
 
 	if (!err)
-		err = change_prune_below(&c->actor, &c->bucket);
+		err = change_prune_bucket(&c->actor, c->request.bucket, &c->bucket);
 	if (!err)
 		err = actor_remove(&c->actor, OBJECT_ROOT, bytes_text(c->request.bucket), true,
-				   (struct vfs_condition){.check = check_removal,
-							  .arg = &c->actor});
+				   (struct vfs_condition){.check = check_removal, .arg = c});
 	c->reply.status = 204;
 	c->ended_upload = !err; /* its uploads go with it */
-	return err == VS_ERR_NOENT || err == VS_ERR_NOTDIR ? FAULT_NO_BUCKET : api_fault(c, err);
+	return err == VS_ERR_NOENT || err == VS_ERR_NOTDIR ? FAULT_NO_BUCKET
+							   : api_fault_or_repeat(c, err);
 }
 
 /* It is empty for us-east-1. */

@@ -37,7 +37,8 @@ static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, stru
 	struct text old = {0};
 	const bool may_withdraw = buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
 				  (old.len && bytes_cmp(text_bytes(&old), document) != 0);
-	const enum vs_err err = buckets_set(&c->actor, c->bucket.id, which, document);
+	const enum vs_err err =
+		buckets_set(&c->actor, c->bucket.id, c->request.bucket, which, document);
 
 	text_fini(&old);
 	if (!err && may_withdraw)
@@ -54,9 +55,10 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
-	return api_fault(c, buckets_is_grant(which)
-				    ? set_grant(c, which, document)
-				    : buckets_set(&c->actor, c->bucket.id, which, document));
+	return api_fault_or_repeat(c, buckets_is_grant(which)
+					      ? set_grant(c, which, document)
+					      : buckets_set(&c->actor, c->bucket.id,
+							    c->request.bucket, which, document));
 }
 
 /* --- CORS rules and policies, which are stored as they were sent --- */

@@ -105,8 +105,10 @@ static enum fault store(struct api_call *c, struct bytes stored)
 		fault = load(c, now);
 		return fault || !bytes_cmp(bytes_text(now), stored) ? fault : FAULT_LINKED;
 	}
-	return fault ? fault
-		     : api_fault(c, actor_set_xattr(&c->actor, attr->id, XATTR_TAGS, stored));
+	if (fault)
+		return fault;
+	return api_fault_or_repeat(c, actor_set_xattr(&c->actor, attr->id, c->request.bucket,
+						      c->request.key, XATTR_TAGS, stored));
 }
 
 enum fault api_put_tags(struct api_call *c)

@@ -67,8 +67,8 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 	return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting which,
-			struct bytes document)
+enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
+			enum bucket_setting which, struct bytes document)
 {
 	uint8_t fixed[RECORD_FIXED] = {RECORD_VERSION};
 	struct text record = {0};
@@ -80,7 +80,7 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting wh
 	text_add(&record, bytes_of(fixed, document.len ? sizeof fixed : 0));
 	text_add(&record, document);
 	err = record.bad ? VS_ERR_NOMEM
-			 : actor_set_xattr(a, bucket, xattrs[which], text_bytes(&record));
+			 : actor_set_xattr(a, bucket, name, "", xattrs[which], text_bytes(&record));
 	text_fini(&record);
 	return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
 }

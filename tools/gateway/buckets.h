@@ -36,9 +36,9 @@ enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs
 /* Append the document, if there is one.  author may be NULL. */
 enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
 				    struct text *document, struct vfs_call *author);
-/* An empty document removes the setting. */
-enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting which,
-				    struct bytes document);
+/* An empty document removes the setting.  VS_ERR_CHANGED: the bucket has lost that name. */
+enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char *name,
+				    enum bucket_setting which, struct bytes document);
 
 /* Find the user who has allowed q to everyone.  VS_ERR_ACCES: nobody has. */
 enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,

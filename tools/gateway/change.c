@@ -1,9 +1,10 @@
 #include "tools/gateway/change.h"
 
+#include "tools/gateway/wire/text.h"
+
 #include <stdlib.h>
 
 #define DEPTH_MAX (PATH_KEY_MAX / 2)
-#define ATTEMPTS 1000u /* while others make, move and remove the directories on the way */
 
 struct guard {
 	struct actor *actor;
@@ -44,6 +45,15 @@ static enum vs_err VS_MUST_USE check_made(const struct guard *g, uint64_t dir, e
 	return err == VS_ERR_NODATA ? refusal : err;
 }
 
+/* VS_ERR_EXIST: mkdir has taken the directory's key, and no request has put or deleted it since. */
+static enum vs_err VS_MUST_USE check_not_taken(const struct guard *g, uint64_t dir)
+{
+	const enum vs_err err = vfs_getxattr(g->actor->fs, dir, bytes_text(VFS_XATTR_DIGEST), NULL,
+					     0, &(size_t){0});
+
+	return err == VS_ERR_NODATA ? check_made(g, dir, VS_ERR_EXIST) : err;
+}
+
 /* Such a request competes with mkdir, although a directory is no object. */
 static bool is_exclusive(const struct change *c)
 {
@@ -64,7 +74,7 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 	err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
 	if (err == VS_ERR_NOENT && !c->if_match)
 		return t && S_ISDIR(t->attr.mode) && is_exclusive(c)
-			       ? check_made(g, t->attr.id, VS_ERR_EXIST)
+			       ? check_not_taken(g, t->attr.id)
 			       : VS_OK;
 	if (err)
 		return err;
@@ -160,13 +170,16 @@ static enum vs_err check_prune(void *arg, const struct vfs_target *t)
 	return err ? err : check_rmdir(arg, t);
 }
 
-static enum vs_err VS_MUST_USE remove_dir(struct actor *a, const struct vfs_attr *parent,
-					  struct bytes name, check_fn *check)
+static enum vs_err VS_MUST_USE remove_dir(struct guard *g, check_fn *check)
 {
-	struct guard g = {.actor = a, .path.dir = *parent};
+	return actor_remove(g->actor, g->path.dir.id, g->path.rest, true,
+			    condition_of(g, check, false));
+}
 
-	return actor_remove(a, parent->id, name, true,
-			    (struct vfs_condition){.check = check, .arg = &g});
+/* For a directory that is in the way of that change. */
+static check_fn *check_of_obstacle(const struct change *c)
+{
+	return is_exclusive(c) ? check_prune : check_rmdir;
 }
 
 /* A directory that stays is no failure of the operation. */
@@ -188,7 +201,9 @@ static enum vs_err VS_MUST_USE prune_upwards(struct actor *a, const struct chang
 		/* Asking first saves a round trip for a directory that stays. */
 		if (!err && g.path.found &&
 		    !(err = check_prune(&g, &(struct vfs_target){.attr = g.path.attr})))
-			err = remove_dir(a, &g.path.dir, g.path.rest, check_prune);
+			err = remove_dir(&g, check_prune);
+		if (err == VS_ERR_CHANGED) /* those above may be empty now */
+			err = VS_OK;
 	}
 	return unless_refused(err);
 }
@@ -199,8 +214,10 @@ struct level {
 };
 
 /* Go into the next entry of at->dir, which must be a removable directory.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE descend(struct actor *a, struct level *at, struct level *below)
+static enum vs_err VS_MUST_USE descend(const struct guard *top, struct level *at,
+				       struct level *below)
 {
+	struct actor *a = top->actor;
 	struct vfs_name next;
 	enum vs_err err =
 		vfs_next_name(a->fs, at->dir.id, bytes_of(at->name, strlen(at->name) + 1), &next);
@@ -214,6 +231,8 @@ static enum vs_err VS_MUST_USE descend(struct actor *a, struct level *at, struct
 		err = vfs_stat_committed(a->fs, next.id, &below->dir);
 	if (!err)
 		err = actor_may_rename(a, &at->dir, &below->dir);
+	if (!err && is_exclusive(top->change))
+		err = check_made(top, next.id, VS_ERR_NOTEMPTY);
 	return err ? err : check_no_object(a, &below->dir);
 }
 
@@ -224,7 +243,7 @@ struct leaves {
 	struct leaf {
 		struct guard guard;
 		struct vfs_removal removal;
-		char name[KEY_NAME_MAX + 1];
+		struct text key;
 	} leaf[VFS_REMOVALS_MAX];
 };
 
@@ -241,69 +260,103 @@ static enum vs_err VS_MUST_USE remove_leaves(struct actor *a, struct leaves *l)
 	return err;
 }
 
-/* Called for the entry at hand of `at`, after those below it.  at[1] describes it. */
-typedef enum vs_err visit_fn(struct actor *a, const struct level *at, void *arg);
-
-static enum vs_err add_leaf(struct actor *a, const struct level *at, void *arg)
+/* Prepare the removal of the entry at hand of `at`, on the condition of its whole path. */
+static enum vs_err VS_MUST_USE plan_leaf(const struct guard *top, const struct level *levels,
+					 const struct level *at, struct leaf *f)
 {
-	struct leaves *l = arg;
-	struct leaf *f = &l->leaf[l->count];
+	const size_t len = strlen(at->name);
+
+	f->key.len = 0;
+	text_add(&f->key, top->change->key);
+	for (; levels <= at; levels++)
+		text_printf(&f->key, "/%s", levels->name);
+	if (f->key.bad)
+		return VS_ERR_NOMEM;
+	f->guard = (struct guard){.actor = top->actor, .path.dir = at->dir};
+	f->removal =
+		(struct vfs_removal){.dir = at->dir.id,
+				     .name = bytes_of(f->key.p + f->key.len - len, len),
+				     .is_dir = true,
+				     .id = at[1].dir.id,
+				     .condition = {.check = check_of_obstacle(top->change),
+						   .arg = &f->guard,
+						   .top = top->change->bucket,
+						   .below = bytes_of(f->key.p, f->key.len - len)}};
+	return VS_OK;
+}
+
+/* Called for the entry at hand of `at`, after those below it.  at[1] describes it. */
+typedef enum vs_err visit_fn(const struct guard *top, const struct level *levels,
+			     const struct level *at, struct leaves *l);
+
+static enum vs_err add_leaf(const struct guard *top, const struct level *levels,
+			    const struct level *at, struct leaves *l)
+{
+	enum vs_err err;
 
 	if (*at[1].name) /* it has entries */
 		return VS_OK;
-	memcpy(f->name, at->name, sizeof f->name);
-	f->guard = (struct guard){.actor = a, .path.dir = at->dir};
-	f->removal = (struct vfs_removal){.dir = at->dir.id,
-					  .name = bytes_text(f->name),
-					  .is_dir = true,
-					  .id = at[1].dir.id,
-					  .condition = {.check = check_rmdir, .arg = &f->guard}};
-	return ++l->count < VFS_REMOVALS_MAX ? VS_OK : remove_leaves(a, l);
+	err = plan_leaf(top, levels, at, &l->leaf[l->count]);
+	return err || ++l->count < VFS_REMOVALS_MAX ? err : remove_leaves(top->actor, l);
 }
 
-static enum vs_err remove_entry(struct actor *a, const struct level *at, void *arg)
+static enum vs_err remove_entry(const struct guard *top, const struct level *levels,
+				const struct level *at, struct leaves *l)
 {
-	(void)arg;
-	return remove_dir(a, &at->dir, bytes_text(at->name), check_rmdir);
+	const struct vfs_removal *r = &l->leaf->removal;
+	const enum vs_err err = plan_leaf(top, levels, at, l->leaf);
+
+	return err ? err : actor_remove(top->actor, r->dir, r->name, true, r->condition);
 }
 
-/* Check that there are only directories below top.  visit may be NULL. */
-static enum vs_err VS_MUST_USE walk_empty_tree(struct actor *a, const struct vfs_attr *top,
-					       visit_fn *visit, void *arg)
+/* Check that there are only directories below the one that top has found.  visit may be NULL. */
+static enum vs_err VS_MUST_USE walk_empty_tree(const struct guard *top, visit_fn *visit,
+					       struct leaves *l)
 {
 	struct level *levels = calloc(DEPTH_MAX + 1, sizeof *levels), *at = levels;
 	enum vs_err err = VS_OK;
 
 	if (!levels)
 		return VS_ERR_NOMEM;
-	at->dir = *top;
+	at->dir = top->path.attr;
 	while (!err || err == VS_ERR_NOENT) {
-		err = at < levels + DEPTH_MAX ? descend(a, at, at + 1) : VS_ERR_NOTEMPTY;
+		err = at < levels + DEPTH_MAX ? descend(top, at, at + 1) : VS_ERR_NOTEMPTY;
 		if (!err) {
 			at++;
 		} else if (err == VS_ERR_END && at > levels) {
 			at--;
-			err = visit ? visit(a, at, arg) : VS_OK;
+			err = visit ? visit(top, levels, at, l) : VS_OK;
 		}
 	}
 	free(levels);
 	return err == VS_ERR_END ? VS_OK : unless_refused(err) ? err : VS_ERR_NOTEMPTY;
 }
 
-enum vs_err change_prune_below(struct actor *a, const struct vfs_attr *dir)
+static enum vs_err VS_MUST_USE prune_below(const struct guard *top)
 {
 	struct leaves *l = calloc(1, sizeof *l);
-	enum vs_err err = l ? walk_empty_tree(a, dir, NULL, NULL) : VS_ERR_NOMEM;
+	enum vs_err err = l ? walk_empty_tree(top, NULL, NULL) : VS_ERR_NOMEM;
 
 	/* In batches from the leaves up, then the rest one by one. */
 	for (uint32_t n = 0; l && !err && n < DEPTH_MAX && (!n || l->progress); n++) {
 		l->progress = false;
-		err = walk_empty_tree(a, dir, add_leaf, l);
+		err = walk_empty_tree(top, add_leaf, l);
 		if (!err)
-			err = remove_leaves(a, l);
+			err = remove_leaves(top->actor, l);
 	}
+	if (l && !err)
+		err = walk_empty_tree(top, remove_entry, l);
+	for (uint32_t n = 0; l && n < VFS_REMOVALS_MAX; n++)
+		text_fini(&l->leaf[n].key);
 	free(l);
-	return err ? err : walk_empty_tree(a, dir, remove_entry, NULL);
+	return err;
+}
+
+enum vs_err change_prune_bucket(struct actor *a, const char *name, const struct vfs_attr *dir)
+{
+	const struct change c = {.bucket = bytes_text(name), .key = bytes_text("")};
+
+	return prune_below(&(struct guard){.actor = a, .change = &c, .path.attr = *dir});
 }
 
 /* --- put --- */
@@ -324,11 +377,9 @@ static enum vs_err VS_MUST_USE find_place(struct guard *g, bool clears)
 	if (!err)
 		err = actor_may_rename(g->actor, &p->dir, &p->attr);
 	if (!err)
-		err = clears ? change_prune_below(g->actor, &p->attr)
-			     : walk_empty_tree(g->actor, &p->attr, NULL, NULL);
+		err = clears ? prune_below(g) : walk_empty_tree(g, NULL, NULL);
 	if (!err && clears)
-		err = remove_dir(g->actor, &p->dir, p->rest,
-				 is_exclusive(c) ? check_prune : check_rmdir);
+		err = remove_dir(g, check_of_obstacle(c));
 	p->found = err != VS_OK;
 	return unless_refused(err);
 }
@@ -366,6 +417,19 @@ static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_
 	return VS_OK;
 }
 
+static enum vs_err VS_MUST_USE put_once(struct guard *g, struct vfs_placement *p)
+{
+	const struct change *c = g->change;
+	const enum vs_err err = find_place(g, true);
+
+	if (err)
+		return err;
+	p->dir = g->path.dir.id;
+	p->path = g->path.rest;
+	p->condition = condition_of(g, check_put, c->if_match || c->source_etag);
+	return actor_place(g->actor, p);
+}
+
 enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
 		       struct version *out)
 {
@@ -391,14 +455,11 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
 							     meta_stamp(c->headers, content->size,
 									p.mtime_ns, 0, stamp)};
-	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
-		p.dir = g.path.dir.id;
-		p.path = g.path.rest;
-		p.condition = condition_of(&g, check_put, c->if_match || c->source_etag);
-		err = actor_place(a, &p);
+	for (uint32_t n = 1; !err; n++) {
+		err = put_once(&g, &p);
 		if (err != VS_ERR_CHANGED)
 			break;
-		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
+		err = n < CHANGE_ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
 	}
 	if (!err)
 		meta_version_for(a, p.attr, digest, out);
@@ -471,6 +532,37 @@ static enum vs_err VS_MUST_USE unmark(struct guard *g)
 	return actor_place(g->actor, &p);
 }
 
+static enum vs_err check_release(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	enum vs_err err = t && S_ISDIR(t->attr.mode) && t->attr.id == g->path.attr.id
+				  ? check_not_taken(g, t->attr.id)
+				  : VS_OK;
+
+	if (err != VS_ERR_EXIST)
+		return err ? err : VS_ERR_NOENT;
+	err = actor_may(g->actor, &t->attr, VFS_MAY_WRITE);
+	return err ? err : actor_may_rename(g->actor, &t->attr, &t->attr);
+}
+
+/* A mount's directory outlasts the deletion of its key, but no longer keeps that from a put. */
+static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
+{
+	const struct vfs_xattr unknown = {bytes_text(VFS_XATTR_DIGEST), {"", 1}};
+	struct vfs_placement p = {.dir = g->path.dir.id,
+				  .path = g->path.rest,
+				  .mode = S_IFDIR,
+				  .xattrs = &unknown,
+				  .xattr_count = 1,
+				  .condition = condition_of(g, check_release, false)};
+	enum vs_err err = unmark(g);
+
+	if (err && (err != VS_ERR_NOENT || g->change->if_match))
+		return err;
+	err = actor_place(g->actor, &p);
+	return err == VS_ERR_CHANGED ? VS_OK : unless_refused(err);
+}
+
 /* For a key that is no object. */
 static bool has_pending_file(const struct guard *g)
 {
@@ -486,7 +578,7 @@ static enum vs_err VS_MUST_USE delete_once(struct guard *g)
 	if (err)
 		return err;
 	if (path_names_dir(c->key))
-		return g->path.found ? unmark(g) : VS_ERR_NOENT;
+		return g->path.found ? delete_dir_key(g) : VS_ERR_NOENT;
 	if (!g->path.found && !has_pending_file(g))
 		return VS_ERR_NOENT;
 	return actor_remove(g->actor, g->path.dir.id, g->path.rest, false,
@@ -503,7 +595,7 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 		return VS_ERR_INVAL;
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
-	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
+	for (uint32_t n = 0; n < CHANGE_ATTEMPTS && err == VS_ERR_CHANGED; n++)
 		err = delete_once(&g);
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;

@@ -20,6 +20,8 @@
 #include "tools/gateway/path.h"
 #include "tools/gateway/sink.h"
 
+#define CHANGE_ATTEMPTS 1000u /* while others make, move and remove the directories on the way */
+
 struct change {
 	struct bytes bucket;                  /* its name */
 	struct bytes key;                     /* of a put: it has passed path_check_key */
@@ -50,7 +52,8 @@ enum vs_err VS_MUST_USE change_delete(struct actor *a, const struct change *c);
  */
 enum vs_err VS_MUST_USE change_delete_many(struct actor *a, const struct change *changes,
 					   uint32_t count, enum vs_err *outcomes);
-/* Remove the directories below dir, if there is nothing else.  VS_ERR_NOTEMPTY. */
-enum vs_err VS_MUST_USE change_prune_below(struct actor *a, const struct vfs_attr *dir);
+/* Remove the directories in a bucket, if there is nothing else.  VS_ERR_NOTEMPTY, _CHANGED. */
+enum vs_err VS_MUST_USE change_prune_bucket(struct actor *a, const char *name,
+					    const struct vfs_attr *dir);
 
 #endif

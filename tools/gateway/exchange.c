@@ -458,6 +458,13 @@ static enum fault run(struct exchange *x)
 		fault = authorize_again(x);
 	if (!fault)
 		fault = x->route->run(c);
+	for (uint32_t n = 1; c->repeats && n < CHANGE_ATTEMPTS; n++) {
+		c->repeats = false;
+		c->cause = VS_OK;
+		fault = authorize_again(x);
+		if (!fault)
+			fault = x->route->run(c);
+	}
 	if (!fault && changes(x))
 		fault = api_fault(c, actor_sync(&c->actor));
 	if (!fault && (c->reply.headers.bad || c->reply.body.bad))

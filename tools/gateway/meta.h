@@ -15,7 +15,7 @@
  * The commit of a write removes the digest, the stamp and the user metadata.  An older release
  * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
  * both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
- * A directory is an object if it has a digest.
+ * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE.
  *
  * Thread rule: that of the actor; the rest is pure.
  */
