@@ -206,6 +206,39 @@ def kept_metadata():
         assert served() == {"iv"}
 
 
+def returned_copies():
+    """A file with the size, mtime and attributes of an upload has its metadata only with its content."""
+    rclone = new_client()
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    os.mkdir("returned")
+    for client, method, size in (s3, "GET", 1), (s3, "HEAD", 1), (rclone, "HEAD", 2 * MIB):
+        for byte in b"a", b"b":
+            s3("PUT", "/returned/k", b"a" * size, headers={"x-amz-meta-mtime": "5", "x-amz-meta-sha": "5"}).expect(200)
+            write("returned/back", byte * size)
+            shutil.copystat("returned/k", "returned/back")
+            os.rename("returned/back", "returned/k")
+            reply = client("PUT", "/returned/copy", headers={"x-amz-copy-source": "/returned/k"}).expect(200)
+            assert reply.all("ETag") == [reply.headers["ETag"]]
+            for key in "k", "copy":
+                found = client(method, "/returned/" + key).expect(200).headers
+                assert {found["x-amz-meta-" + name] == "5" for name in ("mtime", "sha")} == {byte == b"a"}, found
+
+    # Of a multipart upload or a large copy, only the tool knows the MD5.
+    write("returned/large", b"a" * 2 * MIB)
+    md5 = etag_of(read("returned/large"))[1:-1]
+    for name, value in ("md5chksum", base64.b64encode(bytes.fromhex(md5)).decode()), ("s3cmd-attrs", f"md5:{md5}/uid:0"):
+        given = {"x-amz-meta-" + name: value, "x-amz-meta-mtime": "5"}
+        for byte in b"a", b"b":
+            s3("PUT", "/returned/k", headers={"x-amz-copy-source": "/returned/large",
+                                              "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
+            write("returned/back", byte * 2 * MIB)
+            shutil.copystat("returned/k", "returned/back")
+            os.rename("returned/back", "returned/k")
+            for method in "HEAD", "GET":
+                found = rclone(method, "/returned/k").expect(200).headers
+                assert {found[header] == text for header, text in given.items()} == {byte == b"a"}, found
+
+
 def encodings():
     """An encoding is served with what was put, and with a new content that can have it."""
     def served():

@@ -92,6 +92,9 @@ api_fn api_open_object; /* as c->source */
  * right, and with adds_md5 that of any content.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5);
+/* inspect_headers for c->source, after a look at its content if that is cheap for this request. */
+enum vs_err VS_MUST_USE api_inspect_headers(struct api_call *c, const char *key,
+					    struct meta_headers *out);
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;

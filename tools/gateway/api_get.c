@@ -198,6 +198,30 @@ static bool is_cheap_to_read(const struct source *s)
 	       !capture_needs_tier(s->actor, &s->version.attr);
 }
 
+/* A copy that was edited on another file system may come back with its size, mtime and stamp. */
+enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
+{
+	struct version *v = &c->source.version;
+	uint8_t md5[META_MD5_LEN];
+	enum meta_refuted otherwise;
+	uint64_t expected;
+	enum vs_err err = VS_ERR_NODATA;
+
+	if (!v->has_digest && (v->attr.size < API_PIECE_BYTES || api_md5_header(c)))
+		err = meta_expected_md5(&c->actor, v, out, &expected, &otherwise);
+	if (err)
+		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
+	if (!is_cheap_to_read(&c->source)) { /* rclone refuses to download with a wrong MD5 */
+		err = inspect_headers(&c->source, key, out);
+		meta_headers_drop(out, META_HEADER_PREFIX RCLONE_MD5);
+		return err;
+	}
+	err = md5_cache_get(c->md5s, &c->source, md5);
+	if (!err && get_be64(md5) != expected)
+		v->refuted = otherwise;
+	return err ? err : inspect_headers(&c->source, key, out);
+}
+
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
  * of one size for equal.  Other clients are spared the cost of reading.
@@ -208,9 +232,11 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	const char *name = strcmp(c->request.method, "GET") ? api_md5_header(c) : NULL;
 	char text[TEXT_BASE64_MAX], withheld[VFS_PLACE_XATTR_MAX + 1];
 	uint8_t md5[META_MD5_LEN];
-	enum vs_err err = inspect_headers(&c->source, key, &c->headers);
+	enum vs_err err = api_inspect_headers(c, key, &c->headers);
 	bool is_withheld;
 
+	if (err == VS_ERR_BUSY)
+		return FAULT_HASHING;
 	if (err || v->has_digest || !name || meta_header(&c->headers, name))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	is_withheld = has_xattr(c, name, withheld);

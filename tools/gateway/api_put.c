@@ -157,7 +157,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 						 bool *suits)
 {
 	struct meta_headers now;
-	const enum vs_err err = inspect_headers(&c->source, k->key, &now);
+	const enum vs_err err = api_inspect_headers(c, k->key, &now);
 
 	*suits = !err && !k->keeps_headers && k->take_tags == api_copy_tags &&
 		 has_all_of(&now, &c->headers) && has_all_of(&c->headers, &now);
@@ -168,7 +168,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 static enum vs_err VS_MUST_USE keep_file_time(struct api_call *c, const struct copy *k)
 {
 	struct meta_headers now;
-	const enum vs_err err = inspect_headers(&c->source, k->key, &now);
+	const enum vs_err err = api_inspect_headers(c, k->key, &now);
 	const char *time = err ? NULL : meta_header(&now, META_FILE_TIME);
 
 	if (time && !meta_header(&c->headers, META_USER_TIME))
@@ -241,6 +241,7 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 {
 	struct text *t = api_xml_begin(c, root);
 
+	api_header(c, "ETag", v->etag); /* minio-js looks only here */
 	text_xml_time(t, "LastModified", v->modified_ns);
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);

@@ -452,9 +452,10 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
 	else if (meta_describes_content(c->headers))
-		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
-							     meta_stamp(c->headers, content->size,
-									p.mtime_ns, 0, stamp)};
+		xattrs[p.xattr_count++] =
+			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
+					   meta_stamp(c->headers, c->digest, content->size,
+						      p.mtime_ns, 0, stamp)};
 	for (uint32_t n = 1; !err; n++) {
 		err = put_once(&g, &p);
 		if (err != VS_ERR_CHANGED)
@@ -501,7 +502,7 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 					   meta_trusts_dates(a) ? p.mtime_ns : file->mtime_ns, buf);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
-						     meta_stamp(c->headers, file->size,
+						     meta_stamp(c->headers, c->digest, file->size,
 								file->mtime_ns, file->id, stamp)};
 	if (parts.len)
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(META_XATTR_PARTS), parts};

@@ -3,6 +3,7 @@
 #include "fs/draft/metadata.h"
 #include "fs/record/date.h"
 #include "tools/gateway/wire/request.h"
+#include "tools/gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -315,7 +316,7 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 			   sizeof s->text - 1, &len);
 	if (err)
 		return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? VS_OK : err;
-	s->same_size = strtoull(s->text, &end, 10) == attr->size;
+	s->same_size = strtoull(s->text, &end, 10) == attr->size && v->refuted != META_REFUTED_ALL;
 	mtime_ns = strtoll(end, &end, 10);
 	s->same_time = mtime_ns == attr->mtime_ns;
 	s->items = end;
@@ -326,6 +327,38 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	end = strchr(s->items, '@');
 	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id && !attr->date.old_write
 			: attr->btime_ns <= mtime_ns;
+	return VS_OK;
+}
+
+static bool find_tools_md5(const struct meta_headers *m, uint8_t md5[META_MD5_LEN])
+{
+	const char *rclone = meta_header(m, "x-amz-meta-md5chksum");
+	const char *s3cmd = meta_header(m, "x-amz-meta-s3cmd-attrs");
+	const char *field = s3cmd ? strstr(s3cmd, "md5:") : NULL;
+	char hex[2 * META_MD5_LEN + 1];
+
+	snprintf(hex, sizeof hex, "%.32s", field ? field + strlen("md5:") : "");
+	return (rclone && text_from_base64(rclone, md5, META_MD5_LEN)) ||
+	       text_from_hex(hex, md5, META_MD5_LEN);
+}
+
+enum vs_err meta_expected_md5(struct actor *a, const struct version *v,
+			      struct meta_headers *scratch, uint64_t *md5,
+			      enum meta_refuted *otherwise)
+{
+	uint8_t claimed[META_MD5_LEN];
+	struct stamp s;
+	enum vs_err err = load_stamp(a, v, &s);
+	const char *mark = strchr(s.items, '#');
+
+	if (err || !s.same_size || !s.same_time || (!mark && (s.is_own || !*s.items)))
+		return err ? err : VS_ERR_NODATA;
+	if (!mark && ((err = meta_headers_load(a, v->attr.id, scratch)) ||
+		      !find_tools_md5(scratch, claimed)))
+		return err ? err : VS_ERR_NODATA;
+	*md5 = mark ? strtoull(mark + 1, NULL, 16) : get_be64(claimed);
+	/* A tool's MD5 may be that of a file which it has encrypted. */
+	*otherwise = mark ? META_REFUTED_ALL : META_REFUTED_VALIDATORS;
 	return VS_OK;
 }
 
@@ -365,7 +398,8 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	is_outdated = err && v->attr.date.old_write;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
-		    (!is_outdated && is_current(&stamp, &out->xattr[n])))
+		    (!is_outdated && is_current(&stamp, &out->xattr[n]) &&
+		     !(v->refuted && is_validator(&out->xattr[n]))))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
@@ -447,14 +481,17 @@ bool meta_describes_content(const struct meta_headers *m)
 	return false;
 }
 
-struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns, uint64_t id,
-			char buf[META_STAMP_MAX])
+struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
+			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX])
 {
 	char *end = buf + snprintf(buf, META_STAMP_MAX, "%" PRIu64 " %" PRId64, size, mtime_ns);
 
 	for (uint32_t n = 0; n < m->count; n++)
 		if (describes_content(&m->xattr[n]))
 			end += strlen(item_hash(&m->xattr[n], end));
+	if (d && !d->parts && meta_describes_content(m))
+		end += snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " #%016" PRIx64,
+				get_be64(d->md5));
 	if (id)
 		snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " @%" PRIu64, id);
 	return bytes_text(buf);

@@ -3,7 +3,8 @@
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
  *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
- *                             its user metadata; then " @FILE_ID" if that file is older than these;
+ *                             its user metadata; then " #HEX" with 8 bytes of its MD5, if known;
+ *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
@@ -37,7 +38,7 @@
 #define META_DIGEST_MAX (53u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
 #define META_HEADERS_MAX 128u
-#define META_STAMP_MAX (72u + 9u * META_HEADERS_MAX)
+#define META_STAMP_MAX (96u + 9u * META_HEADERS_MAX)
 #define META_HEADER_BYTES 16384u
 #define META_OWN_XATTRS 3u /* that a transaction sets besides the headers */
 
@@ -59,6 +60,9 @@ struct digest {
 	struct sum sum;
 };
 
+/* The metadata that an MD5 of the content has disproved. */
+enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL };
+
 /* One version of an object. */
 struct version {
 	struct vfs_attr attr; /* the size of a directory is that of its body */
@@ -66,6 +70,7 @@ struct version {
 	int64_t put_ns;       /* the time in its digest, even in one that is outdated; or 0 */
 	bool is_dated;        /* a PUT has set that time, so no earlier version has a later one */
 	bool has_digest;
+	enum meta_refuted refuted;
 	struct digest digest;
 	char etag[META_ETAG_MAX];
 };
@@ -124,9 +129,16 @@ const char *meta_header(const struct meta_headers *m, const char *name);
 void meta_headers_drop(struct meta_headers *m, const char *prefix);
 /* Whether one holds only for the present content.  m may be NULL. */
 bool meta_describes_content(const struct meta_headers *m);
-/* The value of the stamp, in buf.  id is 0 for a new file. */
-struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns, uint64_t id,
-			char buf[META_STAMP_MAX]);
+/* The value of the stamp, in buf.  d may be NULL.  id is 0 for a new file. */
+struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
+			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX]);
+/*
+ * If the stamp fits by size and mtime: the first 8 bytes of the MD5 that the content should have,
+ * and what another MD5 would refute.  VS_ERR_NODATA.  scratch is overwritten.
+ */
+enum vs_err VS_MUST_USE meta_expected_md5(struct actor *a, const struct version *v,
+					  struct meta_headers *scratch, uint64_t *md5,
+					  enum meta_refuted *otherwise);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
 
