@@ -77,7 +77,7 @@ void expiry_set_old_member(struct expiry *e, bool exists)
 
 bool expiry_has_old_member(const struct expiry *e)
 {
-	return e->has_old_member;
+	return e && e->has_old_member;
 }
 
 uint64_t expiry_now_ns(struct expiry *e)
