@@ -226,7 +226,8 @@ def returned_copies():
     # Of a multipart upload or a large copy, only the tool knows the MD5.
     write("returned/large", b"a" * 2 * MIB)
     md5 = etag_of(read("returned/large"))[1:-1]
-    for name, value in ("md5chksum", base64.b64encode(bytes.fromhex(md5)).decode()), ("s3cmd-attrs", f"md5:{md5}/uid:0"):
+    encoded = base64.b64encode(bytes.fromhex(md5)).decode()
+    for name, value in ("md5chksum", encoded), ("s3cmd-attrs", f"md5:{md5}/uid:0"):
         given = {"x-amz-meta-" + name: value, "x-amz-meta-mtime": "5"}
         for byte in b"a", b"b":
             s3("PUT", "/returned/k", headers={"x-amz-copy-source": "/returned/large",
