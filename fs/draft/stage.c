@@ -193,7 +193,6 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 	REQUIRES(s->mutex)
 {
 	struct flight *f;
-	enum vs_err err;
 
 	while (s->count >= s->pace.limit) {
 		const struct flight *oldest = find_oldest(s);
@@ -203,9 +202,8 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 			return own ? VS_ERR_NO_QUORUM : VS_ERR_BUSY;
 	}
 	f = find(s, 0);
-	err = f->worker.step ? VS_OK : worker_start(&f->worker, fly, f);
-	if (err)
-		return err;
+	if (!f->worker.step && worker_start(&f->worker, fly, f))
+		return VS_ERR_BUSY;
 	f->content = content;
 	f->file = file;
 	f->bytes = bytes;

@@ -28,6 +28,7 @@ uint64_t stage_limit(struct fs *fs, const struct draft *d);
  * Stage the full window at off.  Waits while too many are in flight.  VS_ERR_NO_QUORUM: an earlier
  * one of this file got no answer meanwhile.  VS_ERR_BUSY: one of another file did; the caller
  * stores the window itself, because writers that take turns here would wait for one timeout each.
+ * It does the same if no thread can be started.
  */
 enum vs_err VS_MUST_USE stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64_t off);
 
