@@ -72,6 +72,9 @@ static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, c
 	uint64_t until_ms;
 	enum vs_err err;
 
+	/* An entry that waits for space would stop the reads behind it (P7). */
+	if (replog_is_exhausted(n->store))
+		return VS_ERR_NOSPC;
 	mutex_lock(&n->mutex);
 	until_ms = node_now(n) + n->cfg.timeout_ms;
 	err = admit(n, &p, len, cost, until_ms);

@@ -14,7 +14,7 @@
 struct job {
 	struct job *next;
 	uint64_t seq, last_index, last_term;
-	bool hard_set;
+	bool leads, hard_set;
 	struct raft_hard hard;
 	uint64_t truncate_from, first, repair_first;
 	uint32_t count, repair_count;
@@ -106,6 +106,7 @@ void node_writer_submit(struct node *n, const struct raft_write *w,
 	*job = (struct job){.seq = w->seq,
 			    .last_index = w->last_index,
 			    .last_term = w->last_term,
+			    .leads = n->st.role == RAFT_LEADER,
 			    .hard_set = w->hard_set,
 			    .hard = w->hard,
 			    .truncate_from = w->truncate_from,
@@ -205,13 +206,18 @@ static void end_batch(struct node *n) REQUIRES(n->mutex)
 static enum vs_err await_space(struct node *n, const struct job *job) EXCLUDES(n->mutex)
 {
 	uint64_t bytes = 0, data = 0;
+	/* A leader admits none of these once it is exhausted, so the ballast has room for them. */
+	bool is_own = job->leads;
 
 	for (uint32_t i = 0; i < job->count; i++) {
 		bytes += job->entry[job->repair_count + i].p->len;
 		data += job->entry[job->repair_count + i].p->e.data.len;
+		is_own &= !job->entry[job->repair_count + i].p->origin;
 	}
 	for (bool first = true;; first = false) {
-		enum vs_err err = replog_room(n->store, bytes, job->count, !data);
+		enum vs_err err = (data || !is_own) && replog_is_exhausted(n->store)
+					  ? VS_ERR_NOSPC
+					  : replog_room(n->store, bytes, job->count, !data);
 		uint64_t until;
 
 		if (err != VS_ERR_NOSPC)

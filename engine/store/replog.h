@@ -189,6 +189,8 @@ void replog_keep(struct store *s, uint64_t index);
 /* Entries start behind it now. */
 uint64_t replog_base(struct store *s);
 
+/* Whether a disk that copies on write has too little space for any entry. */
+bool replog_is_exhausted(struct store *s);
 /* Whether some I/O of the store waits for space, a descriptor or memory.  Takes no lock. */
 bool replog_is_waiting(struct store *s);
 /* The error that has stopped the store, or VS_OK.  Takes no lock. */

@@ -147,6 +147,21 @@ vs_wait 90 health_says '^healthy' || fail "$(cat "$T/health")"
 vs_unmount
 umount -l "$DISK"
 
+echo "a member with too little space for a delete"
+new_disk btrfs --data dup
+DATA=$DISK/data
+vs_mount "segment=4M,node=1,cluster=1@$(cl_addr 9)"
+{ cp "$T/kept" "$MNT/" && touch "$MNT"/empty{1..5000}; } || fail "no files"
+fill_disk
+deleted=0
+vs_wait 180 cannot_delete
+grep -q 'No space left' "$T/rm.err" || fail "deletes are not refused: $(cat "$T/rm.err")"
+cmp "$T/kept" "$MNT/kept" || fail "the member serves no read"
+rm "$DISK"/other.*
+vs_wait 90 health_says '^healthy' || fail "$(cat "$T/health")"
+vs_unmount
+umount -l "$DISK"
+
 echo "the leader of a cluster"
 new_disk btrfs
 mkdir "$DISK/data"

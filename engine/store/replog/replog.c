@@ -387,8 +387,6 @@ enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool 
 	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
 	enum vs_err err = VS_OK;
 
-	if (!space_allows_overwrite(s, true))
-		return VS_ERR_NOSPC;
 	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
 	while (!err && !log_reserve_stays(s->log, all))
 		err = reclaim_space(s, true);

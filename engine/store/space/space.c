@@ -223,6 +223,11 @@ bool space_allows_overwrite(struct store *s, bool use_reserve)
 	       (!s->env->ops->space(s->env, &disk) && env_shortage(s->env) <= tolerated);
 }
 
+bool replog_is_exhausted(struct store *s)
+{
+	return !space_allows_overwrite(s, true);
+}
+
 bool replog_is_waiting(struct store *s)
 {
 	return env_is_waiting(s->env);
