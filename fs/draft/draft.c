@@ -329,6 +329,37 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 	return err;
 }
 
+/* From where on the end of the file is only in the buffer. */
+static uint64_t buffered_from(const struct draft *d)
+{
+	uint64_t from = d->size;
+
+	if (draft_merges(d)) {
+		const struct span *last = spans_from(&d->written, from - 1);
+
+		return last ? last->start : from;
+	}
+	for (uint32_t n = d->buf.count; n-- && d->buf.v[n].off + d->buf.v[n].len >= from;)
+		from = d->buf.v[n].off + d->buf.v[n].skip;
+	return from;
+}
+
+void draft_take_back(struct fs *fs, struct inode *i, uint64_t size, uint64_t off)
+{
+	struct draft *d = inode_draft(i);
+	const uint64_t from = buffered_from(d);
+
+	if (from > off && from > size)
+		size = from;
+	if (size >= d->size || spans_set(&d->written, size, UINT64_MAX, false))
+		return;
+	redo_end(&i->redo);
+	wbuf_cut(&d->buf, size);
+	d->size = size;
+	d->tail_clean = false;
+	data_count(fs, i);
+}
+
 static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, const struct object *o, uint64_t size)
 {

@@ -27,6 +27,8 @@ enum vs_err VS_MUST_USE draft_read(struct fs *fs, struct inode *i, const struct 
 /* Put bytes into the buffer; the size grows, times are set. */
 enum vs_err VS_MUST_USE draft_write(struct fs *fs, struct inode *i, struct draft *d,
 				    struct vfs_call *c, uint64_t off, const void *buf, size_t len);
+/* Undo the growth beyond size by a write at off, as far as its bytes are only in the buffer. */
+void draft_take_back(struct fs *fs, struct inode *i, uint64_t size, uint64_t off);
 /* The size becomes size; nothing is committed but what must be to forget stored bytes. */
 enum vs_err VS_MUST_USE draft_resize(struct fs *fs, struct inode *i, struct draft *d,
 				     struct vfs_call *c, uint64_t size);

@@ -109,11 +109,17 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	return err;
 }
 
+bool guard_ends_draft(enum vs_err err)
+{
+	return err == VS_ERR_NOENT || err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM ||
+	       err == VS_ERR_DIVERGED;
+}
+
 enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
 {
 	if (err == VS_ERR_NOENT)
 		err = VS_ERR_LOST;
-	if (err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED)
+	if (guard_ends_draft(err))
 		guard_give_up(fs, i, err); /* V11 */
 	return err;
 }

@@ -39,5 +39,7 @@ void guard_check_session(struct fs *fs, struct inode *i);
 void guard_check_locks(struct fs *fs, struct inode *i);
 /* Whether the file is being created or replaced, so that its writes count only as a whole. */
 bool guard_is_new_version(const struct inode *i);
+/* Whether guard_outcome gives up the draft for this error. */
+bool guard_ends_draft(enum vs_err err);
 
 #endif

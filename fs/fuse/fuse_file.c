@@ -326,6 +326,7 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	struct vfs_handle *h = fuse_handle_of(fi);
 	uint32_t flags = fi->writepage ? VFS_WRITE_BACK : write_flags(req, fi->flags);
 	enum vs_err err;
+	size_t written;
 
 	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) && appends_behind_loss(fs, h, off)) {
 		fuse_reply_vs(req, VS_ERR_LOST);
@@ -340,9 +341,11 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 		flags |= VFS_WRITE_PART;
 	if ((flags & VFS_OPEN_APPEND) && h->written && !h->ended_call)
 		l.handle = h;
-	err = vfs_write_with(fs, &c, h, (uint64_t)off, bytes_of(buf, size), flags);
+	err = vfs_write_with(fs, &c, h, (uint64_t)off, bytes_of(buf, size), flags, &written);
+	if (!err)
+		l.count = written;
 	if (!fi->writepage)
-		h->ended_call = err || ends_call(size);
+		h->ended_call = written < size || ends_call(size);
 	answer_write(&l, ino, &c, err, flags);
 }
 

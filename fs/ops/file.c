@@ -139,11 +139,21 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 
 /* --- writing */
 
+/* A write that is under way. */
+struct write {
+	uint64_t off;
+	struct bytes data;
+	uint64_t old_size;
+	bool appended; /* all of it is at the end of a draft that merges, wherever that is now */
+};
+
 /* Put the bytes where they belong: whole windows into the store at once, the rest into memory. */
 static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struct draft *d,
-					   struct vfs_call *c, uint64_t off, const uint8_t *buf,
-					   size_t len)
+					   struct vfs_call *c, struct write *w)
 {
+	const uint8_t *buf = w->data.p;
+	uint64_t off = w->off;
+	size_t len = w->data.len;
 	uint32_t window = fs->chunk_bytes;
 	enum vs_err err = VS_OK;
 
@@ -152,6 +162,7 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 		uint64_t most = window < STEP_BYTES / 4 ? window : STEP_BYTES / 4;
 
 		err = draft_write(fs, i, d, c, off, buf, len);
+		w->appended = !err;
 		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
 	}
 	while (len && !err) {
@@ -213,7 +224,7 @@ static bool log_write(struct inode *i, uint64_t off, struct bytes data, bool ste
 
 /* place_bytes, and keep the file's redo log complete or end it. */
 static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, struct vfs_call *c,
-					     uint64_t off, struct bytes data, bool repeatable)
+					     struct write *w, bool repeatable)
 {
 	struct draft *d = inode_draft(i);
 	const uint64_t base = d->base;
@@ -221,10 +232,10 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 
 	if (repeatable && !i->redo && (draft_replaces(d) ? !d->size : !d->changed))
 		i->redo = redo_begin(i->id, draft_replaces(d));
-	err = place_bytes(fs, i, d, c, off, data.p, data.len);
+	err = place_bytes(fs, i, d, c, w);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
-	if (!err && i->redo && log_write(i, off, data, d->base != base))
+	if (!err && i->redo && log_write(i, w->off, w->data, d->base != base))
 		return VS_OK;
 	/* A commit without an answer would cost the writer its draft (V11). */
 	if (!err && repeatable && !draft_replaces(d) && replica_has_leader(fs->replica))
@@ -233,13 +244,54 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 	return err;
 }
 
+/* Returns how much of the write stays, if it has made the file longer. */
+static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
+{
+	const struct draft *d = inode_draft(i);
+	const uint64_t size = d->size;
+
+	if (w->appended) {
+		const uint64_t off = size > w->data.len ? size - w->data.len : 0;
+
+		draft_take_back(fs, i, off, off);
+		return w->data.len - (size_t)(size - d->size);
+	}
+	/* The size may be another node's work, and a repetition at this offset is harmless. */
+	if ((draft_merges(d) && d->rebased) || size > w->off + w->data.len)
+		return 0;
+	draft_take_back(fs, i, w->old_size, w->off);
+	return d->size > w->old_size && d->size > w->off ? (size_t)(d->size - w->off) : 0;
+}
+
+/*
+ * A write has failed with err.  The file must not be longer than the result says, or the writer
+ * appends those bytes twice.  So they are taken back, and what is stored makes a short write.
+ */
+static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct vfs_call *c,
+					 struct write *w, bool syncs, enum vs_err err)
+{
+	const struct draft *d = inode_draft(i);
+	size_t kept;
+
+	if (guard_ends_draft(err))
+		return err;
+	if (!d || d->state == DATA_LOST)
+		return VS_ERR_LOST;
+	kept = take_back(fs, i, w);
+	if (!kept)
+		return err;
+	w->data.len = kept;
+	return syncs && commit_all(fs, i, c) ? guard_outcome(fs, i, VS_ERR_LOST) : VS_OK;
+}
+
+/* On success, w says how much was written, and where. */
 static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
-					     const struct vfs_handle *h, uint64_t *at,
-					     struct bytes data, uint32_t flags, bool full)
+					     const struct vfs_handle *h, struct write *w,
+					     uint32_t flags, bool full)
 {
 	struct inode *i = h->inode;
-	uint64_t off = *at;
-	size_t len = data.len;
+	uint64_t off = w->off;
+	size_t len = w->data.len;
 	struct draft *d = NULL;
 	bool appends = flags & VFS_OPEN_APPEND;
 	enum vs_err err =
@@ -257,7 +309,8 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		return err;
 	d->appends = appends;
 	if (appends)
-		*at = off = d->size;
+		w->off = off = d->size;
+	w->old_size = d->size;
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	if (full && !reserve_covers(fs, i, d, off, len))
@@ -266,15 +319,15 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		redo_end(&i->redo);
 	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
 	if (flags & VFS_WRITE_PART)
-		return draft_write(fs, i, d, c, off, data.p, len);
-	err = place_and_log(fs, i, c, off, data, is_repeatable(h, d, flags));
+		return draft_write(fs, i, d, c, off, w->data.p, len);
+	err = place_and_log(fs, i, c, w, is_repeatable(h, d, flags));
 	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
 		err = commit_early(fs, i, c);
 	if (!err && contest_is_open(fs, i->id))
 		err = contest_check_write(fs, i->id);
 	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
-	return err;
+	return err ? cut_short(fs, i, c, w, flags & VFS_OPEN_SYNC, err) : VS_OK;
 }
 
 /* Store the bytes of mapped pages that undo no other write. */
@@ -287,12 +340,13 @@ static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, str
 
 	while (!err && at < end) {
 		struct span part = pages_next_part(pages, at, end);
-		struct bytes bytes = bytes_of((const uint8_t *)data.p + (part.start - off),
-					      (size_t)(part.end - part.start));
+		struct write w = {.off = part.start,
+				  .data = bytes_of((const uint8_t *)data.p + (part.start - off),
+						   (size_t)(part.end - part.start))};
 
-		if (bytes.len)
-			err = write_claimed(fs, c, h, &part.start, bytes, 0, full);
-		at = part.end;
+		if (w.data.len)
+			err = write_claimed(fs, c, h, &w, 0, full);
+		at = part.start + w.data.len;
 	}
 	return err;
 }
@@ -308,8 +362,13 @@ static enum vs_err VS_MUST_USE refuse_write(struct fs *fs, const struct inode *i
 enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
 		      const void *buf, size_t len, bool place)
 {
-	return vfs_write_with(fs, c, h, off, bytes_of(buf, len),
-			      h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0));
+	const uint32_t flags = h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0);
+	enum vs_err err = VS_OK;
+
+	for (size_t done = 0, n = 0; done < len && !err; done += n)
+		err = vfs_write_with(fs, c, h, off + done,
+				     bytes_of((const uint8_t *)buf + done, len - done), flags, &n);
+	return err;
 }
 
 /* None of these failures concerns the draft, which may hold later writes of others. */
@@ -325,14 +384,15 @@ static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 }
 
 enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
-			   struct bytes data, uint32_t flags)
+			   struct bytes data, uint32_t flags, size_t *written)
 {
 	size_t len = data.len;
 	struct inode *i = h->inode;
 	const struct pages *pages = NULL;
-	uint64_t at = off;
+	struct write w = {.off = off, .data = data};
 	enum vs_err err, refusal;
 
+	*written = 0;
 	if (!len)
 		return VS_OK;
 	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
@@ -354,10 +414,10 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (flags & VFS_WRITE_BACK) {
 		err = write_back(fs, c, h, pages, off, data, err == VS_ERR_NOSPC);
 	} else {
-		err = write_claimed(fs, c, h, &at, data, flags, err == VS_ERR_NOSPC);
+		err = write_claimed(fs, c, h, &w, flags, err == VS_ERR_NOSPC);
 		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
 		if (!err)
-			mapping_written(fs, c, h, off, at, data, flags & VFS_WRITE_CACHED);
+			mapping_written(fs, c, h, off, w.off, w.data, flags & VFS_WRITE_CACHED);
 	}
 	/* A draft that began after a loss was noticed is tied to no lock epoch. */
 	if (!err && c->of_program)
@@ -368,7 +428,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		loss_move(h, LOSS_NONE);
 	}
 	inode_unclaim(&fs->table, i);
-	if (err)
+	*written = err ? 0 : w.data.len;
+	if (*written < len)
 		return refuse_write(fs, i, flags, err);
 	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
 		writeback_relieve(fs);

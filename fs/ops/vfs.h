@@ -173,9 +173,13 @@ enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t o
  */
 enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				  uint64_t off, const void *buf, size_t len, bool place);
-/* The same with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's. */
+/*
+ * As write(2), with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's.
+ * *written may be short.
+ */
 enum vs_err VS_MUST_USE vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
-				       uint64_t off, struct bytes data, uint32_t flags);
+				       uint64_t off, struct bytes data, uint32_t flags,
+				       size_t *written);
 /*
  * close, fsync: commit the object; wait for c->index to have it durable.
  * Errors of earlier background work are reported once for each handle.

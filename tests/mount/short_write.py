@@ -1,0 +1,55 @@
+"""short_write.py MOUNT TMPFS: see short_write.sh."""
+import errno
+import os
+import sys
+import time
+
+mount, disk = sys.argv[1:]
+assert os.path.ismount(disk)
+
+
+def fill_disk():
+    with open(f"{disk}/filler", "wb", buffering=0) as f:
+        try:
+            while True:
+                f.write(bytes(1 << 20))
+        except OSError as e:
+            assert e.errno == errno.ENOSPC, e
+
+
+def write_more(fd, content, length):
+    """Whether all was written."""
+    data = os.urandom(length)
+    try:
+        count = os.write(fd, data)
+    except OSError as e:
+        assert e.errno == errno.ENOSPC, e
+        count = 0
+    content += data[:count]
+    assert os.fstat(fd).st_size == len(content), (count, os.fstat(fd).st_size, len(content))
+    return count == length
+
+
+def write_when_possible(fd, content, length):
+    deadline = time.monotonic() + 60
+    while not write_more(fd, content, length):
+        assert time.monotonic() < deadline, "no space although the filler is gone"
+        time.sleep(0.1)
+
+
+path = f"{mount}/file"
+for sync, length in (0, 3_000_001), (os.O_DSYNC, 700_001):
+    for flags in os.O_APPEND, os.O_APPEND | os.O_TRUNC, os.O_TRUNC, 0:
+        print("flags", oct(flags | sync), flush=True)
+        open(path, "wb").close()
+        fd = os.open(path, os.O_WRONLY | flags | sync)
+        content = bytearray()
+        write_when_possible(fd, content, length)
+        fill_disk()
+        while write_more(fd, content, length):
+            pass
+        os.unlink(f"{disk}/filler")
+        write_when_possible(fd, content, length)
+        os.close(fd)
+        with open(path, "rb") as f:
+            assert f.read() == content
