@@ -1,5 +1,5 @@
 /*
- * store_files: whether the files of an open store still have their names.  Reads and scrubs do not
+ * store_files: whether the files of an open store would open again.  Reads and scrubs do not
  * miss a removed file while it is open.
  *
  * Thread rule: thread-safe.
@@ -15,5 +15,10 @@
  */
 bool store_lacks_file(struct store *s, const char *dir,
 		      bool (*is_missing)(const char *dir, const char *name));
+/*
+ * Whether what a start reads first is damaged or outdated: the superblock, the segment table, the
+ * tree's root and bitmap, and the header of the log's last segment.
+ */
+bool store_start_is_damaged(struct store *s);
 
 #endif

@@ -13,6 +13,7 @@
 #include "tools/server/client_watch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -65,16 +66,17 @@ static bool is_inside(const char *path, const char *mountpoint)
 		mountinfo_veristore(mountpoint, &own) && holder.minor == own.minor);
 }
 
-static bool has_keys_in(const struct config *c, const char *mountpoint)
+static bool any_key_file(const struct config *c, bool (*test)(const char *path, const char *arg),
+			 const char *arg)
 {
 	const char *const files[] = {c->tier_key,    c->cluster.identity, c->cluster.cert,
 				     c->cluster.key, c->cluster.ca,       c->s3.cert,
 				     c->s3.key};
 
 	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-		if (is_inside(files[i], mountpoint))
+		if (test(files[i], arg))
 			return true;
-	return *c->tier.url && s3_any_file(is_inside, mountpoint);
+	return *c->tier.url && s3_any_file(test, arg);
 }
 
 struct local_client {
@@ -108,7 +110,7 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	while (session_each(store_keyspace(c->store), stop_at_next_local, &l) == VS_ERR_EXIST) {
 		const char *point = l.session.label + strlen(l.prefix);
 
-		if (has_keys_in(c->config, point) && mountinfo_veristore(point, &m))
+		if (any_key_file(c->config, is_inside, point) && mountinfo_veristore(point, &m))
 			return true;
 	}
 	return false;
@@ -123,13 +125,38 @@ static bool is_missing(const char *dir, const char *name)
 	       errno == ENOENT;
 }
 
-static bool lacks_store_file(const struct admin_commands *c)
+static bool is_protected(const char *dir, const char *name)
+{
+	char path[PATH_MAX];
+
+	return snprintf(path, sizeof path, "%s/%s", dir, name) < PATH_MAX &&
+	       faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) &&
+	       (errno == EACCES || errno == EPERM || errno == EROFS);
+}
+
+static const char *check_store(const struct admin_commands *c)
 {
 	/* A store that is opened for inspection may have files that are only in memory. */
 	if (!c->store || c->never_writable)
-		return false;
-	return (c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
-	       store_lacks_file(c->store, c->data_dir, is_missing);
+		return NULL;
+	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
+	    store_lacks_file(c->store, c->data_dir, is_missing))
+		return "files of the store are missing from the data directory";
+	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
+	    is_protected(c->data_dir, "lock") ||
+	    store_lacks_file(c->store, c->data_dir, is_protected))
+		return "the data directory or a file of the store cannot be written";
+	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
+}
+
+/* A bind mount of a single file keeps it after the host has replaced it. */
+static bool is_unlinked(const char *path, const char *unused)
+{
+	char real[PATH_MAX];
+	struct stat st;
+
+	(void)unused;
+	return realpath(path, real) && !stat(real, &st) && S_ISREG(st.st_mode) && !st.st_nlink;
 }
 
 static bool can_write_file(const char *path)
@@ -275,14 +302,14 @@ static const char *check_identity(const struct admin_commands *c)
 
 static const char *check_files(const struct admin_commands *c, const struct tier_state *tier)
 {
-	const char *obstacle;
+	const char *obstacle = check_store(c);
 
-	if (lacks_store_file(c))
-		return "files of the store are missing from the data directory";
+	if (obstacle)
+		return obstacle;
 	if (c->replica && replica_cluster(c->replica) &&
 	    cluster_identity_is_damaged(replica_cluster(c->replica)))
 		return "the file " IDENTITY_FILE " in the data directory is damaged";
-	if (*c->mountpoint && has_keys_in(c->config, c->mountpoint))
+	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
 	if (c->log_file && !can_write_file(c->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
@@ -311,6 +338,9 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!c->config)
 		return NULL;
 	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
+	if (!obstacle && any_key_file(c->config, is_unlinked, NULL))
+		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
+			   "removed, and the new one cannot be checked";
 	return obstacle ? obstacle : check_addresses(c);
 }
 

@@ -1,10 +1,14 @@
+#include "engine/log/record.h"
 #include "engine/store/manage/recover.h"
+#include "engine/store/state/checkpoint.h"
 #include "engine/store/store_files.h"
 #include "engine/store/store_int.h"
 #include "engine/store/superblock.h"
+#include "engine/tree/tree_page.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define END_SEGMENTS 512u
 
@@ -13,7 +17,8 @@ bool store_lacks_file(struct store *s, const char *dir,
 {
 	uint32_t count;
 	struct log_segment now, *all = store_segments(s, &count);
-	bool lacks = is_missing(dir, SUPERBLOCK_FILE) || is_missing(dir, TREE_FILE);
+	bool lacks = is_missing(dir, SUPERBLOCK_FILE) || is_missing(dir, TREE_FILE) ||
+		     is_missing(dir, "segments.0") || is_missing(dir, "segments.1");
 
 	for (uint32_t i = 0; i < count && !lacks; i++) {
 		char name[16];
@@ -26,4 +31,85 @@ bool store_lacks_file(struct store *s, const char *dir,
 	}
 	free(all);
 	return lacks;
+}
+
+/* By name, because another file may have taken the place of the open one.  Pads with zeros. */
+static enum vs_err read_file(struct env *env, const char *name, uint64_t off, uint8_t *buf,
+			     size_t len)
+{
+	struct env_file *f;
+	size_t got;
+	enum vs_err err = env->ops->open(env, name, ENV_READ, &f);
+
+	if (err)
+		return err;
+	memset(buf, 0, len);
+	err = env->ops->pread(f, buf, len, off, &got);
+	env->ops->close(f);
+	return err;
+}
+
+static enum vs_err check_page(struct env *env, struct tree_ref ref)
+{
+	_Alignas(uint64_t) uint8_t page[TREE_PAGE];
+	const enum vs_err err = read_file(env, TREE_FILE, ref.page * TREE_PAGE, page, sizeof page);
+
+	return !err && tpage_sum(page) != ref.sum ? VS_ERR_CORRUPT_PAGE : err;
+}
+
+static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
+{
+	struct log_segment *table = NULL;
+	struct superblock sb;
+	struct env_file *f;
+	uint32_t valid;
+	enum vs_err err = env->ops->open(env, SUPERBLOCK_FILE, ENV_READ, &f);
+
+	if (err)
+		return err;
+	err = superblock_read(env, f, &sb, &valid);
+	env->ops->close(f);
+	if (err || sb.generation < generation)
+		return VS_ERR_CORRUPT_SUPER;
+	err = segtable_read(env, sb.generation, sb.segments, &table);
+	free(table);
+	for (uint32_t i = 0; i < sb.tree.bitmap_count && !err; i++)
+		err = check_page(env, sb.tree.bitmap[i]);
+	return err || !sb.tree.height ? err : check_page(env, sb.tree.root);
+}
+
+static enum vs_err check_log_end(struct store *s)
+{
+	uint8_t block[RECORD_BLOCK];
+	struct record_segment header;
+	uint32_t count;
+	struct log_segment *all = store_segments(s, &count);
+	enum vs_err err = VS_OK;
+
+	for (uint32_t i = 0; i < count && !err; i++) {
+		char name[16];
+
+		if (all[i].kind != LOG_KIND_LOG || all[i].state != LOG_SEG_ACTIVE)
+			continue;
+		snprintf(name, sizeof name, "log/%08x", all[i].slot);
+		err = read_file(s->env, name, 0, block, sizeof block);
+		if (!err)
+			err = record_segment_decode(block, &header);
+	}
+	free(all);
+	return err;
+}
+
+bool store_start_is_damaged(struct store *s)
+{
+	struct store_stats before, after;
+	enum vs_err err;
+
+	checkpoint_stats(s, &before);
+	err = check_checkpoint(s->env, before.generation);
+	if (!err)
+		err = check_log_end(s);
+	/* A checkpoint frees what the previous one used. */
+	checkpoint_stats(s, &after);
+	return vs_err_class(err) == VS_CLASS_DAMAGE && after.generation == before.generation;
 }

@@ -1,0 +1,50 @@
+#!/bin/bash
+# Health reports damage to files that the daemon has open, and that only the next start would read.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+[ "$(id -u)" = 0 ] || skip "only root can make bind mounts"
+cd "$T" || exit 1
+
+reports() # REASON
+{
+	vs_expect 3 "$1" vs_admin status --json
+	grep -q '"restart-would-fail"' "$T/out" || fail "wrong cause: $(vs_admin health)"
+}
+
+vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
+{ touch identity && mount --bind node-1.identity identity; } || skip "cannot make a bind mount"
+vs_mount "identity=identity,segment=4M,cluster=1@$(cl_addr 1)"
+echo kept >"$MNT/file"
+vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
+cp node-1.identity new
+mv new node-1.identity
+reports 'was replaced or removed'
+vs_unmount
+umount identity
+
+DATA=$T/single
+vs_mount segment=4M
+echo kept >"$MNT/file"
+vs_expect 0 '' vs_admin snapshot
+: >empty
+for pattern in super tree 'segments.?' "$(cd "$DATA" && grep -l kept log/*)"; do
+	mapfile -t files < <(compgen -G "$DATA/$pattern")
+	for file in "${files[@]}"; do
+		mount --bind empty "$file"
+	done
+	reports 'files of the store are damaged'
+	umount -l "${files[@]}"
+	vs_expect 0 healthy vs_admin health
+done
+
+for file in super lock; do
+	mount -o bind,ro "$DATA/$file" "$DATA/$file"
+	reports 'cannot be written'
+	umount -l "$DATA/$file"
+done
+
+mv "$DATA/segments.0" away
+reports 'missing from the data directory'
+mv away "$DATA/segments.0"
+vs_expect 0 healthy vs_admin health
+vs_unmount
