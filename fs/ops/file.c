@@ -3,6 +3,7 @@
  * allocation and holes.  What a draft is: data.h.
  */
 #include "fs/coherence/contest.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -526,6 +527,9 @@ enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
 	enum vs_err err = commit_handle(fs, c, h, true);
 
+	/* It may have read another mount's uncommitted version (P1). */
+	if (!err && !h->written && !(h->flags & VFS_OPEN_TRUNC))
+		err = handover_await_saved(fs, h->inode->id);
 	/* What was done to the object before it was opened counts as well. */
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	if (!c->index)
