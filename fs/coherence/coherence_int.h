@@ -13,6 +13,7 @@
 #define LOCK_CACHES 31u
 #define HANDOVERS_MAX 32u
 #define CONTESTS 1021u
+#define LOCKERS 251u
 #define TURNS 61u
 #define FOUND_SLOTS 65536u
 
@@ -43,11 +44,16 @@ struct coherence {
 	struct turn silent[CONTESTS]; /* by id of a session that has not answered (contest.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
-	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
-	struct mutex mutex;          /* of what follows */
-	struct found *found;         /* FOUND_SLOTS of them */
-	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
-	struct orphan *orphans;      /* holds to add (orphan.c) */
+	_Atomic uint64_t lock_grants;
+	_Atomic bool missed;       /* since the open files were last looked at (orphan.c) */
+	struct mutex mutex;        /* of what follows */
+	struct found *found;       /* FOUND_SLOTS of them */
+	struct vfs_attr *seen_dir; /* SEEN_DIRS of them (cache.c) */
+	struct locker {
+		uint32_t thread;
+		uint64_t grant;
+	} locker[LOCKERS];                       /* restart_note_lock */
+	struct orphan *orphans;                  /* holds to add (orphan.c) */
 	struct question handover[HANDOVERS_MAX]; /* handover.c */
 	uint32_t handover_count;
 };

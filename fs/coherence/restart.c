@@ -49,7 +49,7 @@ bool restart_is_possible(struct fs *fs, struct vfs_handle *h)
 }
 
 /* A reader that makes no request is taken to have finished, unless its last READ ended early. */
-static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint64_t now)
+static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h)
 {
 	const struct view *v = h->view;
 	const uint64_t size = view_pinned_size(fs, h->inode, v);
@@ -57,7 +57,26 @@ static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint6
 	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
 		if (o->view == v && !o->starts && o->next_off && o->next_off < size)
 			return true;
-	return now - v->busy_ms < VIEW_FOLLOW_MS;
+	return false;
+}
+
+void restart_note_lock(struct fs *fs, uint32_t thread)
+{
+	struct coherence *co = fs->coherence;
+
+	mutex_lock(&co->mutex);
+	co->locker[thread % LOCKERS] = (struct locker){thread, ++co->lock_grants};
+	mutex_unlock(&co->mutex);
+}
+
+static bool has_locked_since_open(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
+{
+	struct locker l;
+
+	mutex_lock(&co->mutex);
+	l = co->locker[thread % LOCKERS];
+	mutex_unlock(&co->mutex);
+	return thread && l.thread == thread && l.grant > h->lock_grants;
 }
 
 /* Also notes the read. */
@@ -87,10 +106,12 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	if (!v->busy_ms || !h->starts)
 		v->busy_ms = now;
 	/* A first read keeps its version, because the program may have asked for the size. */
-	follows = starts && (h->starts > 1 || h->next_off ||
-			     (h->may_have_read_ms && now >= h->may_have_read_ms));
-	follows = follows && !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
-		  (v->readers == 1 || (h->starts > 1 && !others_are_part_way(fs, h, now)));
+	follows = v->readers == 1 ? h->starts > 1 || h->next_off ||
+					    (h->may_have_read_ms && now >= h->may_have_read_ms)
+				  : h->starts > 1 && now - v->busy_ms >= VIEW_FOLLOW_MS;
+	follows = starts && (follows || has_locked_since_open(fs->coherence, h, thread)) &&
+		  !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
+		  (v->readers == 1 || !others_are_part_way(fs, h));
 	if (follows)
 		follow(fs, h->inode, v, &a);
 	inode_unclaim(&fs->table, h->inode);

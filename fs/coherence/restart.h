@@ -20,6 +20,8 @@
 bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
 /* Whether h reads a version that another node has replaced, and could follow the file. */
 bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
+/* A lock can protect any file, so this thread now starts with the current version of each. */
+void restart_note_lock(struct fs *fs, uint32_t thread);
 /* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
 /* Else, if no GETATTR has preceded that read: let the view follow if its readers wait at the end.

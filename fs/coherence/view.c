@@ -96,6 +96,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	*keep_pages = !notify_is_pending(fs, i->id);
 	if (!coherence_is_shared(fs))
 		return VS_OK;
+	h->lock_grants = fs->coherence->lock_grants;
 	inode_claim(&fs->table, i);
 	err = draft_stat(fs, i, &a);
 	if (!err)
