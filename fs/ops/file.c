@@ -269,20 +269,22 @@ static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
  * appends those bytes twice.  So they are taken back, and what is stored makes a short write.
  */
 static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct vfs_call *c,
-					 struct write *w, bool syncs, enum vs_err err)
+					 struct write *w, uint32_t flags, enum vs_err err)
 {
 	const struct draft *d = inode_draft(i);
 	size_t kept;
 
-	if (guard_ends_draft(err))
+	if (!d || guard_ends_draft(err))
 		return err;
-	if (!d || d->state == DATA_LOST)
+	if (d->state == DATA_LOST)
 		return VS_ERR_LOST;
 	kept = take_back(fs, i, w);
 	if (!kept)
 		return err;
 	w->data.len = kept;
-	return syncs && commit_all(fs, i, c) ? guard_outcome(fs, i, VS_ERR_LOST) : VS_OK;
+	err = flags & VFS_OPEN_SYNC ? commit_all(fs, i, c) : VS_OK;
+	/* On a single node the kernel places appends, so a repetition overwrites these bytes. */
+	return err && (flags & VFS_OPEN_APPEND) && vfs_shared(fs) ? VS_ERR_LOST : err;
 }
 
 /* On success, w says how much was written, and where. */
@@ -328,7 +330,7 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		err = contest_check_write(fs, i->id);
 	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
-	return err ? cut_short(fs, i, c, w, flags & VFS_OPEN_SYNC, err) : VS_OK;
+	return err ? cut_short(fs, i, c, w, flags, err) : VS_OK;
 }
 
 /* Store the bytes of mapped pages that undo no other write. */
