@@ -186,7 +186,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	if (!err && (s->set & VFS_SET_MODE) && (o.flags & OBJECT_HAS_ACL))
 		err = xattr_chmod(fs, t, i->id, &o);
 	if (!err && S_ISDIR(o.mode) && (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)))
-		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
+		err = xattr_txn_adopt_dir(fs, t, i->id, &o);
 	if (err)
 		return err;
 	/* cp -a and tar set the times of each directory, and then the owner that it has. */

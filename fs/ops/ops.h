@@ -103,9 +103,9 @@ enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privil
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
-/* Add the removal of an xattr such as VFS_XATTR_MADE, if the object has it. */
-enum vs_err VS_MUST_USE xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id,
-				       const struct object *o, const char *text);
+/* If the directory was made for a key (VFS_XATTR_MADE), it no longer goes with its last one. */
+enum vs_err VS_MUST_USE xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id,
+					    const struct object *o);
 /* The content of i is to change: remove its digest in t, and its metadata with the commit. */
 enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
 						   const struct object *o);

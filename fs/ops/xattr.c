@@ -230,15 +230,21 @@ static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struc
 		       : VS_ERR_NODATA;
 }
 
-enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const struct object *o,
-			   const char *name)
+enum vs_err xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
 {
 	size_t len;
-	const enum vs_err err = value_len(fs, id, o, name, &len);
+	enum vs_err err = value_len(fs, id, o, VFS_XATTR_MADE, &len);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	return object_txn_xattr(fs->keys, t, id, bytes_text(name), bytes_of(NULL, 0));
+	/* An unknown digest shows that no mkdir has taken its key. */
+	err = value_len(fs, id, o, VFS_XATTR_DIGEST, &len);
+	if (err == VS_ERR_NODATA)
+		err = object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_DIGEST),
+				       bytes_of("", 1));
+	return err ? err
+		   : object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_MADE),
+				      bytes_of(NULL, 0));
 }
 
 enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
@@ -357,14 +363,15 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	/* cp -a removes the default ACL of every directory that it has made. */
 	if (!present && may_skip)
 		return VS_OK;
+	if (S_ISDIR(o.mode) && !is(name, VFS_XATTR_MADE) &&
+	    (err = xattr_txn_adopt_dir(fs, t, i->id, &o)))
+		return err;
 	if (acl) {
 		err = set_acl(fs, t, i->id, name, value, flags, &o);
 	} else {
 		o.flags |= OBJECT_HAS_XATTR;
 		err = object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
-	if (!err && S_ISDIR(o.mode) && !is(name, VFS_XATTR_MADE))
-		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
 	if (value.p && (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP) ||

@@ -211,7 +211,7 @@ def returned_copies():
     rclone = new_client()
     rclone.agent = {"user-agent": "rclone/v1.60.1"}
     os.mkdir("returned")
-    for client, method, size in (s3, "GET", 1), (s3, "HEAD", 1), (rclone, "HEAD", 2 * MIB):
+    for client, method, size in (s3, "GET", 1), (s3, "HEAD", 1), (rclone, "HEAD", 2 * MIB), (s3, "GET", 2 * MIB):
         for byte in b"a", b"b":
             s3("PUT", "/returned/k", b"a" * size, headers={"x-amz-meta-mtime": "5", "x-amz-meta-sha": "5"}).expect(200)
             write("returned/back", byte * size)
@@ -310,10 +310,14 @@ def rclone_times():
         for source, target in ("d/k", "copy"), ("copy", "d/k"):
             client("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
         assert after(":") == shown and "mtime" not in str(s3("HEAD", "/timed/d/k").headers)
-        for source, target in ("d/k", "d/k"), ("d/k", "copy"), ("copy", "d/k"):
-            s3("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source,
-                                                   "x-amz-metadata-directive": "REPLACE"}).expect(200)
-        assert after(":") == shown
+        for agent in {}, {"user-agent": "MinIO (linux; amd64) minio-go/v7 mc/RELEASE"}:  # they replace as they copy
+            tool = new_client()
+            tool.agent = agent
+            assert tool("HEAD", "/timed/d/k").headers["x-amz-meta-mtime"] == shown
+        for source in "d/k", "copy":
+            s3("PUT", "/timed/d/k", headers={"x-amz-copy-source": "/timed/" + source,
+                                             "x-amz-metadata-directive": "REPLACE"}).expect(200)
+            assert float(after("mv d e && mv e d")) > 20
         assert float(after("printf x 1<>d/k")) > 20
 
     lists = {f"x-amz-meta-{tool}-attrs": "mode:420/mtime:17/uid:0" for tool in ("s3cmd", "mc")}
@@ -509,6 +513,11 @@ def prefixes():
         for code in 200, 412:
             s3("PUT", "/ghosts/" + key, headers={"if-none-match": "*"}).expect(code)
         s3("DELETE", "/ghosts/" + key).expect(204)
+    s3("PUT", "/ghosts/adopted/k").expect(200)
+    os.chmod("ghosts/adopted", 0o750)
+    for code in 200, 412:
+        s3("PUT", "/ghosts/adopted/", headers={"if-none-match": "*"}).expect(code)
+    shutil.rmtree("ghosts/adopted")
     s3("PUT", "/ghosts/made/d/k").expect(200)
     os.mkdir("ghosts/made/d/lock")
     s3("DELETE", "/ghosts/made/d/k").expect(204)
@@ -883,7 +892,8 @@ def adopted():
     assert sorted(os.listdir("adopted")) == ["acl", "mode", "owner", "xattr"]
     if os.getuid() == 0:
         os.setxattr("adopted/mode", "trusted.veristore.made", b"")
-        assert os.listxattr("adopted/mode") == []
+        assert set(os.listxattr("adopted/mode")) <= {"trusted.veristore.digest"}
+    s3("HEAD", "/adopted/mode/").expect(404)
 
 
 def completions():

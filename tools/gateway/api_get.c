@@ -116,12 +116,17 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
-/* Last-Modified advances with a rename, so rclone --update would take an old file for new. */
+/*
+ * Last-Modified advances with a rename, so rclone --update would take an old file for new.  s3cmd
+ * and mc replace the metadata when they copy, and pass on only what they are shown.
+ */
 static void put_exact_time(struct api_call *c)
 {
-	const char *tool = api_md5_header(c), *time = meta_header(&c->headers, META_FILE_TIME);
+	const char *agent = request_header(&c->request, "user-agent");
+	const char *time = meta_header(&c->headers, META_FILE_TIME);
+	const bool is_mc = *c->credential.id && agent && strstr(agent, " mc");
 
-	if (time && text_is_header_value(time) && tool && !strcmp(tool, RCLONE_MD5) &&
+	if (time && text_is_header_value(time) && (is_mc || api_md5_header(c)) &&
 	    !meta_header(&c->headers, META_USER_TIME))
 		api_header(c, META_USER_TIME, time);
 }
@@ -207,17 +212,13 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	uint64_t expected;
 	enum vs_err err = VS_ERR_NODATA;
 
-	if (!v->has_digest && (v->attr.size < API_PIECE_BYTES || api_md5_header(c)))
+	if (!v->has_digest)
 		err = meta_expected_md5(&c->actor, v, out, &expected, &otherwise);
 	if (err)
 		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	if (!is_cheap_to_read(&c->source)) { /* rclone refuses to download with a wrong MD5 */
-		err = inspect_headers(&c->source, key, out);
-		meta_headers_drop(out, META_HEADER_PREFIX RCLONE_MD5);
-		return err;
-	}
-	err = md5_cache_get(c->md5s, &c->source, md5);
-	if (!err && get_be64(md5) != expected)
+	if (!is_cheap_to_read(&c->source))
+		v->refuted = META_REFUTED_VALIDATORS;
+	else if (!(err = md5_cache_get(c->md5s, &c->source, md5)) && get_be64(md5) != expected)
 		v->refuted = otherwise;
 	return err ? err : inspect_headers(&c->source, key, out);
 }

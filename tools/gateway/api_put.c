@@ -4,6 +4,8 @@
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define COPY_ATTEMPTS 100u /* while a mount writes to the source */
@@ -164,16 +166,16 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 	return err;
 }
 
-/* A client that replaces the headers was not shown this one, so it cannot pass it on. */
-static enum vs_err VS_MUST_USE keep_file_time(struct api_call *c, const struct copy *k)
+/* The file keeps its mtime, but the object is new. */
+static void renew_file_time(struct api_call *c)
 {
-	struct meta_headers now;
-	const enum vs_err err = api_inspect_headers(c, k->key, &now);
-	const char *time = err ? NULL : meta_header(&now, META_FILE_TIME);
+	const int64_t now_ns = actor_now_ns(&c->actor);
+	char time[32];
 
-	if (time && !meta_header(&c->headers, META_USER_TIME))
+	snprintf(time, sizeof time, "%" PRId64 ".%09" PRId64, now_ns / 1000000000,
+		 now_ns % 1000000000);
+	if (!meta_header(&c->headers, META_USER_TIME))
 		(void)meta_headers_add(&c->headers, META_FILE_TIME, bytes_text(time));
-	return err;
 }
 
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
@@ -214,8 +216,6 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		err = inspect_digest(&c->source, k->kind, off, len, &c->digest);
 		*has_digest = true;
 	}
-	if (!err && !k->keeps_headers && k->take_tags)
-		err = keep_file_time(c, k);
 	return api_fault(c, err);
 }
 
@@ -272,6 +272,8 @@ enum fault api_copy_object(struct api_call *c)
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
 	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
+	if (!fault && k.keeps_file && !k.keeps_headers)
+		renew_file_time(c);
 	change.digest = has_digest ? &c->digest : NULL;
 	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
 	if (!fault)

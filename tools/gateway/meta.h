@@ -6,7 +6,7 @@
  *                             its user metadata; then " #HEX" with 8 bytes of its MD5, if known;
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
- *   user.s3.mtime             of a copy: the META_FILE_TIME of its source
+ *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
@@ -16,7 +16,8 @@
  * The commit of a write removes the digest, the stamp and the user metadata.  An older release
  * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
  * both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
- * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE.
+ * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE or
+ * its mark `made`.
  *
  * Thread rule: that of the actor; the rest is pure.
  */
@@ -60,7 +61,7 @@ struct digest {
 	struct sum sum;
 };
 
-/* The metadata that an MD5 of the content has disproved. */
+/* The metadata that an MD5 of the content has disproved, or that cannot be checked. */
 enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL };
 
 /* One version of an object. */
