@@ -286,6 +286,11 @@ enum vs_err fs_sync(struct fs *fs)
 	return err ? err : sync_err;
 }
 
+bool fs_has_unsaved_data(const struct fs *fs)
+{
+	return fs->dirty_bytes != 0;
+}
+
 void fs_stats(struct fs *fs, struct fs_stats *out)
 {
 	struct object_raw raw;

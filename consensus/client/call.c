@@ -49,7 +49,8 @@ static bool is_overdue(struct client *c, struct attempt *a) REQUIRES(c->mutex)
 	if (a->call->kind == WIRE_READ && a->began_ms < c->monitor.tier_moved_ms)
 		a->began_ms = c->monitor.tier_moved_ms;
 	return a->call->once || now >= a->began_ms + c->cfg.timeout_ms ||
-	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS);
+	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS &&
+		now >= c->hurry_ms + c->hurry_patience_ms);
 }
 
 /* Wait once for a change.  While there is a member, its own timeouts bound every request. */

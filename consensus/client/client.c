@@ -432,9 +432,10 @@ void client_reconnect(struct client *c, const char *why)
 	mutex_unlock(&c->mutex);
 }
 
-void client_hurry(struct client *c)
+void client_hurry(struct client *c, uint32_t patience_ms)
 {
 	mutex_lock(&c->mutex);
+	c->hurry_patience_ms = patience_ms;
 	if (!c->hurry_ms)
 		c->hurry_ms = client_run_ms(c);
 	mutex_unlock(&c->mutex);

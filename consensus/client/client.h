@@ -73,8 +73,9 @@ enum vs_err VS_MUST_USE client_open(const struct client_config *config, struct c
  */
 uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, uint64_t session),
 				 void *arg);
-/* From now on calls wait only briefly for a member, so that an unmount ends soon. */
-void client_hurry(struct client *c);
+/* From now on calls wait for a member only briefly, or patience_ms in all, so that an unmount ends.
+ */
+void client_hurry(struct client *c, uint32_t patience_ms);
 /* Attach the session through a new connection.  why is for the log.  Does not block. */
 void client_reconnect(struct client *c, const char *why);
 /* End the session if a member answers.  No call is under way. */

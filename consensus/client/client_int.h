@@ -103,6 +103,7 @@ struct client {
 	struct client_status stats; /* its counters, address and problem */
 	bool stop;
 	uint64_t hurry_ms; /* on the run clock; 0: no hurry */
+	uint32_t hurry_patience_ms;
 	pthread_t receiver_thread, monitor_thread;
 	uint32_t thread_count;
 

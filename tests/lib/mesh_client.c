@@ -56,7 +56,7 @@ void mesh_client_close(struct mesh_node *n)
 	const struct mesh_config *c = &n->mesh->config;
 
 	if (env_mem_is_off(n->disk))
-		client_hurry(n->client);
+		client_hurry(n->client, 0);
 	mutex_lock(&n->mutex);
 	n->up = false;
 	while (n->users)

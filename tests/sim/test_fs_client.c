@@ -318,7 +318,7 @@ static void an_unmount_fails_over_to_save_its_files(void **state)
 	h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "f", 10), VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
 	coop_pause(g.member, 20000 * MS);
-	client_hurry(mesh_client(g.m, A));
+	client_hurry(mesh_client(g.m, A), 0);
 	OK(vfs_flush(g.fs[A], &g.c, h));
 	vfs_release(g.fs[A], h);
 	mesh_free(g.m);

@@ -216,7 +216,7 @@ static void stopping(void *arg)
 {
 	struct client_daemon *d = arg;
 
-	client_hurry(d->client);
+	client_hurry(d->client, process_stop_patience_ms(&d->process));
 	stop_admin(d);
 }
 

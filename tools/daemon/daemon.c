@@ -20,6 +20,7 @@
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/restart_check.h"
+#include "tools/supervise/continuity.h"
 #include "tools/supervise/supervised.h"
 
 #include <fcntl.h>
@@ -54,7 +55,7 @@ struct daemon {
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
 	struct keeper *keeper;
-	struct worker restart_check;
+	struct worker continuity, restart_check;
 	struct shutdown_guard guard;
 };
 
@@ -278,6 +279,8 @@ static enum vs_err start_admin(struct daemon *d)
 	http_attach(d->http, &d->commands);
 	if (replica_node(d->replica) || tiering_is_used(d->config, d->store))
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
+	if (!err && supervised_memory() && !d->overlay)
+		err = worker_start(&d->continuity, continuity_step, d->store);
 	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
@@ -286,6 +289,7 @@ static void stop_admin(struct daemon *d)
 {
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
+	(void)worker_stop(&d->continuity);
 	(void)worker_stop(&d->restart_check);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
@@ -438,7 +442,8 @@ static void stopping(void *arg)
 	struct daemon *d = arg;
 
 	replica_replacer_stop(d->replica);
-	shutdown_guard_start(&d->guard, replica_node(d->replica));
+	shutdown_guard_start(&d->guard, replica_node(d->replica),
+			     process_stop_patience_ms(&d->process));
 	/* Before the mount goes: an S3 request may be waiting for the kernel. */
 	endpoint_stop(&d->s3);
 }
@@ -447,6 +452,13 @@ static void log_expiry(struct bytes name, bool for_space)
 {
 	logfile(LOG_ID_EXPIRED, "deleting files in .recovered/%.*s, because %s", (int)name.len,
 		(const char *)name.p, for_space ? "space is short" : "they have expired");
+}
+
+static bool refuse_other_history(const struct daemon *d)
+{
+	return process_cannot_start("%s is not the store that this mount has served, or is an "
+				    "older copy; unmount it and mount again",
+				    d->data_dir);
 }
 
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
@@ -463,6 +475,8 @@ static bool set_up(struct daemon *d)
 	    !process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
+	if (!continuity_accepts_directory(d->data_dir, report.created))
+		return refuse_other_history(d);
 	if (!tiering_check(d->config, d->keys, d->store, why))
 		return process_cannot_start("%s", why);
 	write_pid(d);
@@ -478,6 +492,8 @@ static bool set_up(struct daemon *d)
 		return false;
 	if (fc.resumes && d->config->cluster.node && replica_catch_up(d->replica))
 		return process_cannot_start("stopped while waiting for a majority");
+	if (!continuity_accepts_log(d->store))
+		return refuse_other_history(d);
 	fc.replica = d->replica;
 	fc.expiring = log_expiry;
 	err = fs_new(&fc, &d->fs);
@@ -539,6 +555,7 @@ enum daemon_exit daemon_run(const struct config *config)
 
 	vs_assert(!d.config);
 	mutex_init(&d.fs_mutex);
+	worker_init(&d.continuity);
 	worker_init(&d.restart_check);
 	process_init(&d.process, config);
 	d.config = &d.process.config;

@@ -229,6 +229,11 @@ static void *wait_for_signal(void *arg)
 	return NULL;
 }
 
+uint32_t process_stop_patience_ms(const struct process *p)
+{
+	return p->fs && fs_has_unsaved_data(p->fs) ? p->config.cluster.timeout_s * 1000 : 0;
+}
+
 bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void *arg)
 {
 	p->stopping = stopping;

@@ -23,7 +23,8 @@ static void *guard_main(void *arg)
 {
 	struct shutdown_guard *g = arg;
 
-	for (uint32_t ms = 0; ms < LEADERLESS_MS; ms = reaches_leader(g->node) ? 0 : ms + POLL_MS) {
+	for (uint32_t ms = 0; ms < g->patience_ms;
+	     ms = reaches_leader(g->node) ? 0 : ms + POLL_MS) {
 		usleep(POLL_MS * 1000);
 		if (atomic_load(&g->done))
 			return NULL;
@@ -34,9 +35,10 @@ static void *guard_main(void *arg)
 	return NULL;
 }
 
-void shutdown_guard_start(struct shutdown_guard *g, struct node *node)
+void shutdown_guard_start(struct shutdown_guard *g, struct node *node, uint32_t patience_ms)
 {
 	g->node = node;
+	g->patience_ms = patience_ms > LEADERLESS_MS ? patience_ms : LEADERLESS_MS;
 	if (node && pthread_create(&g->thread, NULL, guard_main, g))
 		g->node = NULL;
 }

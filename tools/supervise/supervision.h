@@ -21,7 +21,7 @@
 #include "tools/common/config.h"
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
-#define SUPERVISION_VERSION (1u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+#define SUPERVISION_VERSION (2u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
 
 enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
 
@@ -38,7 +38,9 @@ struct supervision {
 	/* Absolute, as the first worker found them. */
 	char source[CONFIG_PATH_MAX], mountpoint[CONFIG_PATH_MAX], log_file[CONFIG_PATH_MAX + 32];
 	uint64_t session;
-	_Atomic uint64_t mount_flags; /* a remount changes them */
+	_Atomic uint64_t mount_flags;         /* a remount changes them */
+	uint64_t source_device, source_inode; /* of the data directory */
+	_Atomic uint64_t index; /* the mount has shown this entry, and it is durable */
 	struct client_memory client;
 	struct journal journal;
 	struct ledger ledger;
