@@ -235,6 +235,9 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		return err;
 	if (f->exists && f->unsaved && f->redo && repeat_writes(fs, f))
 		f->unsaved = false;
+	else if (f->sealed && f->redo && f->redo->redo.replaces &&
+		 draft_replaces(inode_draft(f->i)))
+		f->i->redo = f->redo; /* for a later crash */
 	else
 		redo_end(&f->redo);
 	if (f->unsaved || !f->exists)

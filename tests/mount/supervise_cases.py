@@ -187,6 +187,9 @@ def crash_keeps_writes_in_place():
         for fd in fds.values():
             os.pwrite(fd, byte, 0)
             os.utime(fd, (5, 5))
+        if byte == b"1":
+            crash()
+            restart()
         crash()
         for name, content in contents.items():
             assert get(name) == byte + content[1:], name
