@@ -266,7 +266,7 @@ static enum vs_err VS_MUST_USE store_window(struct fs *fs, struct inode *i, stru
 }
 
 enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
-			  uint64_t off, const void *buf)
+			  uint64_t off, const void *buf, bool *buffered)
 {
 	const uint64_t limit = stage_limit(fs, d);
 	const struct wbuf_piece *window;
@@ -278,6 +278,7 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	err = buf ? draft_write(fs, i, d, c, off, buf, fs->chunk_bytes) : VS_OK;
 	if (err)
 		return err;
+	*buffered = true;
 	window = wbuf_full(&d->buf, off);
 	/* Staging a window again with each small write at its end would multiply the data. */
 	if (!limit || !window || window->copy)

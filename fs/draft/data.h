@@ -48,6 +48,7 @@ struct draft {
 	enum data_state state;
 	bool changed;    /* a commit has something to do */
 	bool tail_clean; /* the content is known to have no extents past the end */
+	bool stalled;    /* the buffer could not be stored, so it must not grow */
 	struct wbuf buf;
 	uint64_t counted; /* memory that is counted in fs->dirty_bytes */
 	uint64_t size;

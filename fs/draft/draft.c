@@ -313,6 +313,8 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 		err = fetch(fs, i, d, &o, first, head);
 	if (!err && need_tail && !wbuf_has(&d->buf, last))
 		err = fetch(fs, i, d, &o, last, tail);
+	if (!err && draft_merges(d))
+		err = spans_reserve(&d->written, d->written.count + 1);
 	if (!err)
 		err = wbuf_write(&d->buf, off, buf, len, head, tail);
 	if (!err && draft_merges(d))

@@ -24,7 +24,7 @@ enum vs_err VS_MUST_USE draft_replace(struct fs *fs, struct inode *i, struct vfs
 /* Bytes of the draft (or of the record o when there is none), clipped by the caller. */
 enum vs_err VS_MUST_USE draft_read(struct fs *fs, struct inode *i, const struct object *o,
 				   uint64_t off, void *buf, size_t len);
-/* Put bytes into the buffer; the size grows, times are set. */
+/* Put all bytes into the buffer, or none; the size grows, times are set. */
 enum vs_err VS_MUST_USE draft_write(struct fs *fs, struct inode *i, struct draft *d,
 				    struct vfs_call *c, uint64_t off, const void *buf, size_t len);
 /* Undo the growth beyond size by a write at off, as far as its bytes are only in the buffer. */
@@ -51,9 +51,10 @@ enum vs_err VS_MUST_USE commit_shadow(struct fs *fs, struct inode *i, struct dra
 /* Store everything in the buffer; a version beside the record stays beside it. */
 enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* Store or stage one window from the caller's bytes, or from the buffer (buf NULL: it is full
- * there). */
+ * there).  *buffered is set if the draft has those bytes even after an error. */
 enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
-				      struct vfs_call *c, uint64_t off, const void *buf);
+				      struct vfs_call *c, uint64_t off, const void *buf,
+				      bool *buffered);
 /* Only another mount that has opened it before, or the next worker, can read a removed file. */
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {

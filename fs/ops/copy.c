@@ -146,13 +146,26 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 		err = merge_source_error(k->fs, err);
 		if (!err)
 			err = draft_write(k->fs, k->to, k->d, k->c, k->to_off + *copied, buf, n);
-		if (!err && k->d->buf.alloc_bytes >= 4 * COPY_BYTES)
-			err = commit_early(k->fs, k->to, k->c);
 		if (!err)
 			*copied += n;
+		if (!err && k->d->buf.alloc_bytes >= 4 * COPY_BYTES)
+			err = commit_early(k->fs, k->to, k->c);
 	}
 	free(buf);
 	return err;
+}
+
+/*
+ * A copy that fails between its steps has changed bytes that it does not count.  So when space is
+ * short, only a copy that shares chunks to the end of a file is made here.
+ */
+static bool is_left_to_kernel(const struct copying *k)
+{
+	if (!k->c->of_program)
+		return false;
+	return space_check(k->fs, OBJECT_BLOCK) ||
+	       (!space_is_ample(k->fs) &&
+		(k->to_off < k->d->size || k->from_off % OBJECT_BLOCK != k->to_off % OBJECT_BLOCK));
 }
 
 /* Make both sides ready and clip the range to the source. */
@@ -178,6 +191,8 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 	if (!k->len)
 		return VS_OK;
 	err = draft_open(k->fs, k->to, &k->d);
+	if (!err && is_left_to_kernel(k))
+		err = VS_ERR_NOTSUP;
 	/* The source's dirty bytes become extents; the record is read again. */
 	if (!err && source_draft(k) && source_draft(k)->changed && k->len >= OBJECT_BLOCK) {
 		err = commit_early(k->fs, k->from, k->c);

@@ -145,7 +145,8 @@ struct write {
 	uint64_t off;
 	struct bytes data;
 	uint64_t old_size;
-	bool appended; /* all of it is at the end of a draft that merges, wherever that is now */
+	bool was_clean; /* the draft had no other changes */
+	size_t placed;  /* so many bytes are in the draft, buffered or stored */
 };
 
 /* Put the bytes where they belong: whole windows into the store at once, the rest into memory. */
@@ -163,24 +164,27 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 		uint64_t most = window < STEP_BYTES / 4 ? window : STEP_BYTES / 4;
 
 		err = draft_write(fs, i, d, c, off, buf, len);
-		w->appended = !err;
+		w->placed = err ? 0 : len;
 		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
 	}
 	while (len && !err) {
 		uint64_t room = window - off % window;
 		size_t n = len < room ? len : (size_t)room;
+		bool buffered = false;
 
 		/* A gap before off is dealt with by draft_write: it knows how to grow. */
 		if (n == window && off <= d->size && d->size % WBUF_BLOCK == 0) {
-			err = commit_window(fs, i, d, c, off, buf);
+			err = commit_window(fs, i, d, c, off, buf, &buffered);
 		} else {
 			const struct wbuf_piece *full;
 
 			err = draft_write(fs, i, d, c, off, buf, n);
+			buffered = !err;
 			full = err ? NULL : wbuf_full(&d->buf, off);
 			if (full && off + n == full->off + window)
-				err = commit_window(fs, i, d, c, full->off, NULL);
+				err = commit_window(fs, i, d, c, full->off, NULL, &buffered);
 		}
+		w->placed += !err || buffered ? n : 0;
 		off += n;
 		buf += n;
 		len -= n;
@@ -245,40 +249,55 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 	return err;
 }
 
-/* Returns how much of the write stays, if it has made the file longer. */
+/* Undo what the write has added to the file's end and not stored.  Returns how much of it stays. */
 static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
 {
 	const struct draft *d = inode_draft(i);
 	const uint64_t size = d->size;
 
-	if (w->appended) {
-		const uint64_t off = size > w->data.len ? size - w->data.len : 0;
+	if (d->appends && draft_merges(d)) { /* the end may have moved */
+		const uint64_t off = size > w->placed ? size - w->placed : 0;
 
 		draft_take_back(fs, i, off, off);
-		return w->data.len - (size_t)(size - d->size);
+	} else if (size == w->off + w->placed && !(draft_merges(d) && d->rebased)) {
+		draft_take_back(fs, i, w->old_size, w->off);
 	}
-	/* The size may be another node's work, and a repetition at this offset is harmless. */
-	if ((draft_merges(d) && d->rebased) || size > w->off + w->data.len)
-		return 0;
-	draft_take_back(fs, i, w->old_size, w->off);
-	return d->size > w->old_size && d->size > w->off ? (size_t)(d->size - w->off) : 0;
+	return size - d->size < w->placed ? w->placed - (size_t)(size - d->size) : 0;
+}
+
+/* Drop a draft that has only this write, of len bytes.  Returns how many are in the file. */
+static size_t drop_unstored(struct fs *fs, struct inode *i, uint64_t off, size_t len)
+{
+	const struct draft *d = inode_draft(i);
+	uint64_t end = off + len;
+
+	if (draft_is_separate(d))
+		end = off;
+	else if (draft_merges(d) ? d->written.count : d->buf.count)
+		end = draft_merges(d) ? d->written.v->start : d->buf.v->off;
+	data_end(fs, i);
+	return clip(end, off, len);
 }
 
 /*
- * A write has failed with err.  The file must not be longer than the result says, or the writer
- * appends those bytes twice.  So they are taken back, and what is stored makes a short write.
+ * A write has failed with err.  The file must get exactly the bytes that the result counts, so
+ * those that cannot be taken back make a short write.
  */
 static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct vfs_call *c,
 					 struct write *w, uint32_t flags, enum vs_err err)
 {
-	const struct draft *d = inode_draft(i);
+	struct draft *d = inode_draft(i);
 	size_t kept;
 
 	if (!d || guard_ends_draft(err))
 		return err;
 	if (d->state == DATA_LOST)
 		return VS_ERR_LOST;
+	space_forget(fs);
 	kept = take_back(fs, i, w);
+	d->stalled = kept != 0;
+	if (w->was_clean && (!kept || (flags & VFS_OPEN_SYNC)))
+		kept = drop_unstored(fs, i, w->off, kept);
 	if (!kept)
 		return err;
 	w->data.len = kept;
@@ -306,14 +325,16 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		err = attr_before_write(fs, i, c,
 					appends || off == d->size ? OBJECT_IMMUTABLE
 								  : OBJECT_PROTECTED);
-	if (!err && d->written.count && d->appends != appends)
+	if (!err && (d->stalled || (d->written.count && d->appends != appends)))
 		err = commit_early(fs, i, c);
 	if (err)
 		return err;
+	d->stalled = false;
 	d->appends = appends;
 	if (appends)
 		w->off = off = d->size;
 	w->old_size = d->size;
+	w->was_clean = !d->changed;
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	if (full && !reserve_covers(fs, i, d, off, len))

@@ -5,20 +5,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum vs_err spans_reserve(struct spans *s, uint32_t count)
+{
+	if (count > s->cap) {
+		struct span *v = realloc(s->v, 2 * sizeof *v * count);
+
+		if (!v)
+			return VS_ERR_NOMEM;
+		s->v = v;
+		s->cap = 2 * count;
+	}
+	return VS_OK;
+}
+
 /* v[first..behind) give way to with[0..count). */
 static enum vs_err replace(struct spans *s, uint32_t first, uint32_t behind,
 			   const struct span *with, uint32_t count)
 {
 	uint32_t total = s->count - (behind - first) + count;
 
-	if (total > s->cap) {
-		struct span *v = realloc(s->v, 2 * sizeof *v * total);
-
-		if (!v)
-			return VS_ERR_NOMEM;
-		s->v = v;
-		s->cap = 2 * total;
-	}
+	if (spans_reserve(s, total))
+		return VS_ERR_NOMEM;
 	if (total) {
 		memmove(s->v + first + count, s->v + behind, (s->count - behind) * sizeof *s->v);
 		memcpy(s->v + first, with, count * sizeof *s->v);

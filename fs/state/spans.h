@@ -21,6 +21,8 @@ struct spans {
 
 /* [start, end), not empty, is in the set from now on, or not.  VS_ERR_NOMEM: nothing changed. */
 enum vs_err VS_MUST_USE spans_set(struct spans *s, uint64_t start, uint64_t end, bool in);
+/* Make room for so many ranges.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE spans_reserve(struct spans *s, uint32_t count);
 /* The first range that ends behind off; NULL: there is none. */
 const struct span *spans_from(const struct spans *s, uint64_t off);
 /* Empty, and without memory. */

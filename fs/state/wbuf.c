@@ -158,18 +158,28 @@ static void fill_edges(struct wbuf_piece *p, uint64_t start, uint64_t end, uint6
 	}
 }
 
-enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t len,
-		       const uint8_t *head, const uint8_t *tail)
+/* Remove what add_missing has added from off on. */
+static void remove_added(struct wbuf *w, uint64_t off)
 {
-	const uint8_t *from = data;
-	uint64_t at = off, stop = off + len;
+	for (uint32_t i = w->count, first = find(w, off); i-- > first;) {
+		w->v[i].len -= w->v[i].added;
+		w->v[i].added = 0;
+		if (!w->v[i].len)
+			piece_remove(w, i);
+	}
+}
 
-	while (at < stop) {
+/* Make all blocks of a write dirty. */
+static enum vs_err VS_MUST_USE add_missing(struct wbuf *w, uint64_t off, size_t len,
+					   const uint8_t *head, const uint8_t *tail)
+{
+	const uint64_t stop = off + len;
+
+	for (uint64_t at = off; at < stop;) {
 		uint32_t i = find(w, at);
-		uint64_t end = window_end(w, at);
 
 		if (i == w->count || w->v[i].off > at) {
-			uint64_t start = at & ~(uint64_t)(WBUF_BLOCK - 1);
+			uint64_t start = at & ~(uint64_t)(WBUF_BLOCK - 1), end = window_end(w, at);
 			enum vs_err err;
 
 			if (i < w->count && w->v[i].off < end)
@@ -179,20 +189,35 @@ enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t le
 			err = add_blocks(w, i, start, end, &i);
 			if (err)
 				return err;
+			w->v[i].added += (uint32_t)(end - start);
 			fill_edges(&w->v[i], start, end, off, len, head, tail);
-		} else {
-			struct wbuf_piece *p = &w->v[i];
-
-			end = p->off + p->len;
-			vs_assert(stop >= p->off + p->skip);
-			if (at < p->off + p->skip)
-				p->skip = (uint32_t)(at - p->off);
 		}
-		if (end > stop)
-			end = stop;
-		w->v[i].changed = true;
-		memcpy(w->v[i].p + (at - w->v[i].off), from + (at - off), (size_t)(end - at));
-		at = end;
+		at = w->v[i].off + w->v[i].len;
+	}
+	return VS_OK;
+}
+
+enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t len,
+		       const uint8_t *head, const uint8_t *tail)
+{
+	const uint8_t *from = data;
+	const uint64_t stop = off + len;
+	const enum vs_err err = add_missing(w, off, len, head, tail);
+
+	if (err) {
+		remove_added(w, off);
+		return err;
+	}
+	for (uint64_t at = off, end; at < stop; at = end) {
+		struct wbuf_piece *p = &w->v[find(w, at)];
+
+		end = p->off + p->len < stop ? p->off + p->len : stop;
+		vs_assert(stop >= p->off + p->skip);
+		if (at < p->off + p->skip)
+			p->skip = (uint32_t)(at - p->off);
+		p->added = 0;
+		p->changed = true;
+		memcpy(p->p + (at - p->off), from + (at - off), (size_t)(end - at));
 	}
 	return VS_OK;
 }

@@ -36,7 +36,8 @@
 struct wbuf_piece {
 	uint64_t off; /* in the file */
 	uint32_t len, cap;
-	uint32_t skip; /* bytes that are left out; less than a block */
+	uint32_t skip;  /* bytes that are left out; less than a block */
+	uint32_t added; /* of len, by the write under way */
 	uint8_t *p;
 	uint64_t copy; /* the owner's name for a copy that it has made of the piece; 0: none */
 	bool changed;  /* since that copy was made */
@@ -69,7 +70,7 @@ bool wbuf_holds(const struct wbuf *w, uint64_t off);
  * Put data at [off, off + len).  head and tail are the present bytes of the
  * first and the last block: needed (not NULL) when the write covers that block
  * in part and wbuf_has says no; when both are the same block head counts.
- * VS_ERR_NOMEM: a leading part may have been written.
+ * VS_ERR_NOMEM: nothing changed.
  */
 enum vs_err VS_MUST_USE wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t len,
 				   const uint8_t *head, const uint8_t *tail);

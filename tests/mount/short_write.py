@@ -1,5 +1,6 @@
 """short_write.py MOUNT TMPFS: see short_write.sh."""
 import errno
+import itertools
 import os
 import sys
 import time
@@ -53,3 +54,32 @@ for sync, length in (0, 3_000_001), (os.O_DSYNC, 700_001):
         os.close(fd)
         with open(path, "rb") as f:
             assert f.read() == content
+
+source = os.urandom(2_500_000)
+with open(f"{mount}/source", "wb") as f:
+    f.write(source)
+source_fd = os.open(f.name, os.O_RDONLY)
+calls = {"write": lambda fd, at: os.pwrite(fd, source, at),
+         "copy": lambda fd, at: os.copy_file_range(source_fd, fd, len(source), 0, at)}
+for call, sync in ("write", 0), ("write", os.O_DSYNC), ("copy", 0):
+    print("overwrite", call, oct(sync), flush=True)
+    fd = os.open(path, os.O_RDWR | os.O_TRUNC | sync)
+    content = bytearray()
+    write_when_possible(fd, content, 10 << 20)
+    os.fsync(fd)
+    fill_disk()
+    refused = 0
+    for n in itertools.takewhile(lambda _: refused < 6, itertools.count()):
+        at = n * 331 % 1700 * 4096 + n % 2
+        try:
+            count = calls[call](fd, at)
+        except OSError as e:
+            assert e.errno == errno.ENOSPC, e
+            count = 0
+        refused += count < len(source) or n > 100
+        content[at:at + count] = source[:count]
+    os.unlink(f"{disk}/filler")
+    write_when_possible(fd, content, 3_000_001)
+    os.close(fd)
+    with open(path, "rb") as f:
+        assert f.read() == content
