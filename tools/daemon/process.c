@@ -231,7 +231,12 @@ static void *wait_for_signal(void *arg)
 
 uint32_t process_stop_patience_ms(const struct process *p)
 {
-	return p->fs && fs_has_unsaved_data(p->fs) ? p->config.cluster.timeout_s * 1000 : 0;
+	enum { MOST_S = 30 }; /* a session lasts no longer */
+	const uint32_t timeout_s = p->config.cluster.timeout_s;
+
+	if (!p->fs || !fs_has_unsaved_data(p->fs))
+		return 0;
+	return (timeout_s < MOST_S ? timeout_s : MOST_S) * 1000;
 }
 
 bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void *arg)
