@@ -75,6 +75,9 @@ static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, c
 	/* An entry that waits for space would stop the reads behind it (P7). */
 	if (replog_is_exhausted(n->store))
 		return VS_ERR_NOSPC;
+	/* Another program may have filled or freed the disk since it was last measured. */
+	if (cost && t->data.len && (!replog_has_room(n->store, cost) || node_free_space(n) < cost))
+		node_update_free_space(n);
 	mutex_lock(&n->mutex);
 	until_ms = node_now(n) + n->cfg.timeout_ms;
 	err = admit(n, &p, len, cost, until_ms);

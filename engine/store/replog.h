@@ -189,6 +189,8 @@ void replog_keep(struct store *s, uint64_t index);
 /* Entries start behind it now. */
 uint64_t replog_base(struct store *s);
 
+/* Whether entries of so many bytes fit now, without cleaning or the reserve. */
+bool replog_has_room(struct store *s, uint64_t bytes);
 /* Whether a disk that copies on write has too little space for any entry. */
 bool replog_is_exhausted(struct store *s);
 /* Whether some I/O of the store waits for space, a descriptor or memory.  Takes no lock. */

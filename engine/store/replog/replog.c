@@ -382,6 +382,11 @@ enum vs_err replog_sync(struct store *s)
 	return atomic_load(&s->stopped) ? VS_ERR_STOPPED : VS_OK;
 }
 
+bool replog_has_room(struct store *s, uint64_t bytes)
+{
+	return log_reserve_stays(s->log, bytes);
+}
+
 enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool use_reserve)
 {
 	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
