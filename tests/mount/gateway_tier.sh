@@ -93,7 +93,7 @@ head -c 200K /dev/urandom >"$MNT/files/edited"
 cp -a --attributes-only "$MNT"/files/{upload,edited}
 vs_expect 0 evicted vs_admin tier evict /
 rclone_md5 edited
-grep -q '^x-amz-meta-mtime: [0-9]\{10\}' "$T/head" || fail "it has the time of the upload: $(cat "$T/head")"
+grep -q '^x-amz-meta-mtime: 5\.000[0-9]\{6\}' "$T/head" || fail "its time is not just after that of the upload: $(cat "$T/head")"
 vs_unmount
 kill "$server"
 vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"

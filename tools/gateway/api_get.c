@@ -216,9 +216,13 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 		err = meta_expected_md5(&c->actor, v, out, &expected, &otherwise);
 	if (err)
 		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	if (!is_cheap_to_read(&c->source))
-		v->refuted = META_REFUTED_VALIDATORS;
-	else if (!(err = md5_cache_get(c->md5s, &c->source, md5)) && get_be64(md5) != expected)
+	if (!is_cheap_to_read(&c->source)) {
+		err = inspect_headers(&c->source, key, out);
+		meta_headers_distrust(v, out);
+		return err;
+	}
+	err = md5_cache_get(c->md5s, &c->source, md5);
+	if (!err && get_be64(md5) != expected)
 		v->refuted = otherwise;
 	return err ? err : inspect_headers(&c->source, key, out);
 }

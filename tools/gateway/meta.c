@@ -14,6 +14,7 @@
 #define DIGEST_VERSION 1u
 #define ITEM_HASH_MAX 10u
 #define TIME_TEXT_MAX 48u
+#define SECONDS_MAX 9e9L /* that fit in nanoseconds */
 #define PART_SIZE_LEN 5u
 #define NAMES_MAX 65536u /* as for listxattr(2) */
 
@@ -453,6 +454,24 @@ enum vs_err meta_headers_follow_mtime(struct actor *a, const struct version *v,
 	    !meta_header(m, META_FILE_TIME))
 		(void)meta_headers_add(m, META_FILE_TIME, file_time(v, text));
 	return err;
+}
+
+void meta_headers_distrust(const struct version *v, struct meta_headers *m)
+{
+	const char *name = meta_header(m, META_USER_TIME) ? META_USER_TIME : META_FILE_TIME;
+	const char *time = meta_header(m, name);
+	const long double seconds = time ? strtold(time, NULL) : 0;
+	struct version then = *v;
+	char text[TIME_TEXT_MAX];
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!holds_md5(&m->xattr[n]) && strcmp(meta_header_name(m, n), name) != 0)
+			m->xattr[kept++] = m->xattr[n];
+	m->count = kept;
+	if (time && seconds > -SECONDS_MAX && seconds < SECONDS_MAX)
+		then.attr.mtime_ns = (int64_t)(seconds * 1e9L);
+	(void)meta_headers_add(m, name, file_time(&then, text));
 }
 
 const char *meta_header(const struct meta_headers *m, const char *name)

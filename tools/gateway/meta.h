@@ -61,7 +61,7 @@ struct digest {
 	struct sum sum;
 };
 
-/* The metadata that an MD5 of the content has disproved, or that cannot be checked. */
+/* The metadata that an MD5 of the content has disproved. */
 enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL };
 
 /* One version of an object. */
@@ -124,6 +124,8 @@ enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v
 /* Give the headers of a version the time of its file.  meta_headers_of includes this. */
 enum vs_err VS_MUST_USE meta_headers_follow_mtime(struct actor *a, const struct version *v,
 						  struct meta_headers *m);
+/* They may describe another content: remove the MD5s, and shift rclone's time very slightly. */
+void meta_headers_distrust(const struct version *v, struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* Remove those whose attributes begin with the prefix. */
