@@ -85,15 +85,20 @@ curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_
 cmp "$T/replaced" "$T/copy" || fail "the download is not the old version"
 vs_wait 120 packs_are_gone "$T/replaced.packs" || fail "the packs stay after the download"
 
-# An edited copy with the size, time and attributes of an upload cannot be checked once it is evicted.
+# Edited copies with the size, time and attributes of an upload.
 head -c 200K /dev/urandom >"$T/upload"
-vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-meta-mtime: 5' -T "$T/upload" "http://$IP:9001/files/upload"
-head -c 200K /dev/urandom >"$MNT/files/edited"
-cp -a --attributes-only "$MNT"/files/{upload,edited}
+for name in mtime sha; do
+	vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H "x-amz-meta-$name: 5" -T "$T/upload" "http://$IP:9001/files/upload"
+	head -c 200K /dev/urandom >"$MNT/files/edited.$name"
+	cp -a --attributes-only "$MNT/files/upload" "$MNT/files/edited.$name"
+done
 vs_expect 0 evicted vs_admin tier evict /
-rclone_md5 edited
+rclone_md5 edited.mtime
 grep -q '^x-amz-meta-mtime: 5\.000[0-9]\{6\}' "$T/head" || fail "its time is not just after that of the upload: $(cat "$T/head")"
+rclone_md5 edited.sha
+grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
+vs_expect 0 evicted vs_admin tier evict /
 vs_unmount
 kill "$server"
 vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"

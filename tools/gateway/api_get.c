@@ -219,7 +219,8 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (!is_cheap_to_read(&c->source)) {
 		err = inspect_headers(&c->source, key, out);
 		meta_headers_distrust(v, out);
-		return err;
+		if (err || otherwise != META_REFUTED_ALL || !meta_has_opaque_items(out))
+			return err;
 	}
 	err = md5_cache_get(c->md5s, &c->source, md5);
 	if (!err && get_be64(md5) != expected)

@@ -137,9 +137,15 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const struct ver
 {
 	struct text *t = &c->reply.body;
 	enum vs_err err = actor_may(&c->actor, &v->attr, VFS_MAY_READ);
+	struct version checked = *v;
 	const char *tags;
 
-	if (err || (err = meta_headers_of(&c->actor, v, &c->headers)))
+	/* A listing reads no content, so it leaves out what an MD5 could refute. */
+	if (!err && !v->has_digest)
+		err = meta_expected_md5(&c->actor, v, &c->headers, &(uint64_t){0},
+					&checked.refuted);
+	if ((err && err != VS_ERR_NODATA) ||
+	    (err = meta_headers_of(&c->actor, &checked, &c->headers)))
 		return err == VS_ERR_ACCES ? VS_OK : err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
 	if (!v->has_digest) /* only the content could tell whether it still holds */
 		meta_headers_drop(&c->headers, META_HEADER_PREFIX "content-encoding");

@@ -500,6 +500,14 @@ bool meta_describes_content(const struct meta_headers *m)
 	return false;
 }
 
+bool meta_has_opaque_items(const struct meta_headers *m)
+{
+	for (uint32_t n = 0; n < m->count; n++)
+		if (describes_content(&m->xattr[n]) && !is_validator(&m->xattr[n]))
+			return true;
+	return false;
+}
+
 struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
 			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX])
 {

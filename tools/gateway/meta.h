@@ -132,6 +132,8 @@ const char *meta_header(const struct meta_headers *m, const char *name);
 void meta_headers_drop(struct meta_headers *m, const char *prefix);
 /* Whether one holds only for the present content.  m may be NULL. */
 bool meta_describes_content(const struct meta_headers *m);
+/* Whether one of those is an application's own, which may be needed to use the content. */
+bool meta_has_opaque_items(const struct meta_headers *m);
 /* The value of the stamp, in buf.  d may be NULL.  id is 0 for a new file. */
 struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
 			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX]);
