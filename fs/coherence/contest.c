@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/record/owner.h"
 
@@ -58,14 +59,16 @@ static uint8_t ask_all(struct fs *fs, struct question question, bool flushes)
 uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
-	bool is_dirty, has_writer, replaces;
+	bool is_dirty, has_writer, replaces, maps;
 
 	if (!i)
 		return 0;
 	is_dirty = inode_draft(i);
 	has_writer = i->opens;
 	replaces = is_dirty && i->owner;
+	maps = i->mappable;
 	if (inode_try_claim(&fs->table, i)) {
+		maps = mapping_may_have_stores(fs, i);
 		has_writer = handles_write(i);
 		is_dirty = inode_draft(i) && inode_draft(i)->changed;
 		replaces = draft_replaces(inode_draft(i));
@@ -73,7 +76,7 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 	}
 	inode_put(&fs->table, i);
 	return (uint8_t)((is_dirty ? CONTEST_DRAFT : 0) | (has_writer ? CONTEST_WRITER : 0) |
-			 (replaces ? CONTEST_REPLACEMENT : 0));
+			 (replaces ? CONTEST_REPLACEMENT : 0) | (maps ? CONTEST_MAPPING : 0));
 }
 
 uint8_t contest_find_writers(struct fs *fs, uint64_t id)
@@ -144,8 +147,10 @@ static bool is_unwritten(struct fs *fs, uint64_t id)
 enum vs_err contest_announce(struct fs *fs, const struct inode *i, const struct object *o)
 {
 	const struct question q = {.kind = QUESTION_CONTEST, .id = i->id};
-	uint8_t refusals = CONTEST_DRAFT;
+	uint8_t refusals = CONTEST_DRAFT | CONTEST_MAPPING;
 
+	if (mapping_may_have_stores(fs, i))
+		return VS_ERR_BUSY;
 	if (o->nlink > 1 || !contest_marks_record(fs)) {
 		if (handles_write(i))
 			return VS_ERR_BUSY;

@@ -2,9 +2,9 @@
  * contest: letting buffered writes go before a change of the whole file.
  *
  * A write that a conditional change overtakes fails its commit (dir_supersede), but shells ignore
- * the error of close.  So all other mounts are asked first.  One with a draft refuses the change.
- * The others commit each write to that file at once for a while, so that the write itself wins or
- * fails.
+ * the error of close.  So all other mounts are asked first.  One with a draft, or perhaps with
+ * mapped stores, refuses the change. The others commit each write to that file at once for a while,
+ * so that the write itself wins or fails.
  *
  * A file that keeps another name, or any below feature level 4, cannot be closed to later writes.
  * For such a file, a descriptor that is open for writing refuses the change too.
@@ -23,6 +23,7 @@ enum contest_finding {
 	CONTEST_DRAFT = 1,
 	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
 	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
+	CONTEST_MAPPING = 8,     /* mapping_may_have_stores */
 	CONTEST_SILENT = 128,
 };
 

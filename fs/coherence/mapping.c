@@ -419,6 +419,15 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h)
 	return may_be_mapped(h->inode, m) ? &m->pages : NULL;
 }
 
+bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
+{
+	/* A single node keeps the pages at an open, so a mapping need not send any request. */
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (may_be_mapped(i, m) || !coherence_is_shared(fs))
+			return true;
+	return false;
+}
+
 uint64_t mapping_known_change(const struct vfs_handle *h)
 {
 	const struct mappable *m = last_known(h);

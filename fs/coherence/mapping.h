@@ -63,6 +63,8 @@ void mapping_drop_fragmented(struct fs *fs, uint64_t id);
 
 /* The pages of h's view, of a claimed inode, if a mapping may have any; else NULL. */
 const struct pages *mapping_pages_of(const struct vfs_handle *h);
+/* Whether the kernel may have stores to the file that it has not written back. */
+bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);
 /* Whether any was written back, which keeps the mapping from yielding. */

@@ -75,6 +75,14 @@ def files():
     s3("PUT", "/files/k", b"new", headers={"if-match": etag_of(b"abc")}).expect(412)
     s3("PUT", "/files/k", b"new", headers={"if-match": reply.headers["ETag"]}).expect(200)
 
+    s3("PUT", "/files/mapped", b"old").expect(200)
+    assert read("files/mapped") == b"old"  # so that the mapping sends no request
+    with open("files/mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        pages[:] = b"new"
+        s3("PUT", "/files/mapped", b"put", headers={"if-match": etag_of(b"old")}).expect(409)
+    assert read("files/mapped") == b"new"
+    os.unlink("files/mapped")
+
     with open("files/new", "xb"):
         s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(409, "ConditionalRequestConflict")
     s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(412)
@@ -217,6 +225,8 @@ def returned_copies():
             write("returned/back", byte * size)
             shutil.copystat("returned/k", "returned/back")
             os.rename("returned/back", "returned/k")
+            assert byte == b"a" or b"Meta-Sha" not in s3("GET", "/returned", query={
+                "list-type": "2", "prefix": "k", "metadata": "true"}).expect(200).body
             reply = client("PUT", "/returned/copy", headers={"x-amz-copy-source": "/returned/k"}).expect(200)
             assert reply.all("ETag") == [reply.headers["ETag"]]
             for key in "k", "copy":
