@@ -18,7 +18,8 @@ struct mappable {
 	struct mappable *next;
 	uint32_t view, handles;
 	uint32_t foreign_changes; /* the reports that `pages` knows of */
-	uint64_t foreign_count;   /* see count_foreign */
+	uint64_t foreign_count;   /* the record's changes by other mounts; UINT64_MAX: unknown */
+	int64_t content_ns;       /* the date of its content; 0: unknown */
 	/* The READs since the last cached write: their extent, and their thread unless several. */
 	struct span read;
 	uint32_t reader;
@@ -34,15 +35,24 @@ static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
 	return i->foreign_changes + fs->coherence->unobserved;
 }
 
-/* The changes of the record that are not this mount's.  UINT64_MAX: unknown. */
-static uint64_t count_foreign(struct fs *fs, const struct inode *i)
+/* Read the record.  False: its content is certainly the one that m knew. */
+static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mappable *m)
 {
+	const uint64_t count = m->foreign_count;
+	const int64_t content_ns = m->content_ns;
+	struct object_date date;
 	struct object_raw raw;
 	struct object o;
 
-	return !coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o)
-		       ? UINT64_MAX
-		       : o.change - i->own_changes;
+	m->foreign_count = UINT64_MAX;
+	m->content_ns = 0;
+	if (!coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o))
+		return true;
+	m->foreign_count = o.change - i->own_changes;
+	date = object_date(&o);
+	if (date.is_stored && !date.old_write && !o.saver && replica_knows_owners(fs->replica))
+		m->content_ns = date.time_ns;
+	return m->foreign_count != count && (!content_ns || m->content_ns != content_ns);
 }
 
 /*
@@ -54,14 +64,10 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	const uint32_t reports = foreign_changes(fs, i);
 
 	for (struct mappable *m = i->mappable; m; m = m->next) {
-		const uint64_t known = m->foreign_count;
-
 		if (m->foreign_changes == reports)
 			continue;
 		m->foreign_changes = reports;
-		m->foreign_count = count_foreign(fs, i);
-		if ((m->foreign_count != known || known == UINT64_MAX) &&
-		    !(i->locked && handles_use(i, USAGE_MAP)))
+		if (has_foreign_change(fs, i, m) && !(i->locked && handles_use(i, USAGE_MAP)))
 			pages_outdate(&m->pages, 0);
 	}
 }
@@ -189,7 +195,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	if (!m && (m = calloc(1, sizeof *m))) {
 		m->view = view;
 		m->foreign_changes = foreign_changes(fs, i);
-		m->foreign_count = count_foreign(fs, i);
+		(void)has_foreign_change(fs, i, m);
 		m->next = i->mappable;
 		i->mappable = m;
 	}

@@ -159,6 +159,18 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
 
 
+def an_attribute_spares_an_unnoticed_mapping(a, b):
+    put(b, b"o" * 4096)
+    reader, fd = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
+    pages = mmap.mmap(fd, 0)
+    os.read(reader, 9)  # so that the mapping sends no request
+    pages[:3] = b"new"
+    os.setxattr(b, "user.tag", b"set")
+    os.mkdir(a + ".after")
+    pages.flush()
+    assert get(b)[:3] == b"new"
+
+
 def each_job_is_claimed_once(a, b):
     jobs = 60
     arrived = mmap.mmap(-1, 2 * jobs)
@@ -272,6 +284,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
-    mappings_share_their_pages_across_names]
+    mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
