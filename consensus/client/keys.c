@@ -303,6 +303,11 @@ static enum vs_err VS_MUST_USE send_txn(struct client *c, const struct txn *t, c
 	put_le64(head, call.sequence);
 	head[8] = t->use_reserve;
 	err = client_call(c, &call);
+	if (err == VS_ERR_NOSPC) {
+		mutex_lock(&c->mutex);
+		c->status.space.sure_bytes = 0; /* so it is measured again */
+		mutex_unlock(&c->mutex);
+	}
 	*out = (struct txn_result){.index = call.index};
 	if (call.reply) {
 		struct reader r = wire_reader(call.reply);

@@ -40,6 +40,7 @@ struct step {
 	bool settle; /* and the file stops being pending */
 	bool cut;    /* it also removes the extents past the end of the file */
 	/* Private to step.c. */
+	bool overdraws;
 	uint64_t fresh;         /* a new content id; 0: none was needed */
 	uint64_t dropped_bytes; /* of the content that it replaces */
 	uint64_t change;        /* the record's, after the step */

@@ -16,7 +16,8 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_sp
 	enum vs_err err = object_reserve_sum(fs->keys, &kept);
 
 	/* A reservation is a promise: count only space that is certain, and how segments fill. */
-	*left = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) -
+	*left = (int64_t)(kept || fs->records->space_overdrawn ? space->sure_bytes
+							       : space->avail_bytes) -
 		(int64_t)(taken + kept + kept / 16);
 	return err;
 }
@@ -94,6 +95,7 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 		replica_kick(fs->replica);
 		return VS_ERR_NOSPC;
 	}
+	fs->records->space_overdrawn = 0;
 	left = (left - (int64_t)len) / 2;
 	atomic_store_explicit(&fs->records->space_budget, left < BUDGET_MAX ? left : BUDGET_MAX,
 			      memory_order_relaxed);
@@ -114,6 +116,13 @@ enum vs_err space_check_spare(struct fs *fs, uint64_t len)
 bool space_is_ample(const struct fs *fs)
 {
 	return fs->records->space_is_ample;
+}
+
+bool space_overdraw(struct fs *fs, uint64_t len)
+{
+	space_forget(fs);
+	return len <= MARGIN_BYTES &&
+	       (fs->records->space_overdrawn += (int64_t)len) <= MARGIN_BYTES;
 }
 
 void space_forget(struct fs *fs)

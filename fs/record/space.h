@@ -12,7 +12,12 @@
 enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
 /* Whether space_check has found space for much more than can be dirty. */
 bool space_is_ample(const struct fs *fs);
-/* A reservation has changed, so the next check reads the free space again. */
+/*
+ * The store has refused len bytes that space_check had let in.  True: they may use its reserve,
+ * because many writers ignore the result of close.  Later checks count only certain space.
+ */
+bool space_overdraw(struct fs *fs, uint64_t len);
+/* The space or a reservation has changed, so the next check reads the free space again. */
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);

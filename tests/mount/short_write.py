@@ -39,10 +39,26 @@ def write_when_possible(fd, content, length):
 
 
 path = f"{mount}/file"
+
+# Shells ignore the result of close, so it is the write that has to fail.
+print("lines", flush=True)
+content = bytearray()
+fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+write_when_possible(fd, content, 1000)
+os.close(fd)
+fill_disk()
+for _ in range(300):
+    fd = os.open(path, os.O_WRONLY | os.O_APPEND)
+    write_more(fd, content, 1000)
+    os.close(fd)
+os.unlink(f"{disk}/filler")
+with open(path, "rb") as f:
+    assert f.read() == content
+
 for sync, length in (0, 3_000_001), (os.O_DSYNC, 700_001):
     for flags in os.O_APPEND, os.O_APPEND | os.O_TRUNC, os.O_TRUNC, 0:
         print("flags", oct(flags | sync), flush=True)
-        open(path, "wb").close()
+        os.truncate(path, 0)
         fd = os.open(path, os.O_WRONLY | flags | sync)
         content = bytearray()
         write_when_possible(fd, content, length)
