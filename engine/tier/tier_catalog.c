@@ -264,9 +264,10 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 	for (uint32_t i = 0; i < c->count; i++)
 		out->old_key_count += catalog_is_kept(&c->entry[i]) && c->entry[i].number < first;
 	out->may_need_old_key = st->mode == TIER_ACTIVE && tier_backup_lags_key(t, st, c);
-	/* Under a leader of an earlier release there is no record, and nothing is known. */
+	/* Under a leader of an earlier release there is no record, and no backup would make one. */
 	out->needs_old_key = out->may_need_old_key &&
-			     !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded);
+			     ((!t->store->follows && !t->read_only) ||
+			      !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded));
 }
 
 void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier_backup_status *out)

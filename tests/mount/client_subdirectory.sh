@@ -47,6 +47,7 @@ is_in()
 cd "$T/a/inner" || fail "cannot enter"
 mv "$all/top" "$all/moved" && dir="$all/moved/sub, dir" && mv "$dir/inner" "$dir/renamed" || fail "cannot rename"
 vs_wait 60 is_in "$T/a/renamed" || fail "the working directory is $(readlink /proc/$$/cwd)"
+client_reports a restart-would-fail
 mv "$dir/renamed" "$all/other/" && echo out >out && [ "$(cat "$all/other/renamed/out")" = out ] ||
 	fail "a directory that was moved out of the mount is unusable"
 cd /

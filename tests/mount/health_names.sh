@@ -26,3 +26,15 @@ cl_await_health "$MNT" 'no longer resolves'
 cat hosts.good >hosts
 cl_await_health d1 healthy
 cl_await_health "$MNT" healthy
+
+# The same for an address that the daemon listens on.
+DATA=$T/single MNT=$T/m3
+mkdir "$MNT"
+for option in http=192.0.2.1:9470 s3=192.0.2.1:9000,s3-insecure-plaintext; do
+	ip address add 192.0.2.1/32 dev lo
+	vs_mount "segment=4M,$option"
+	cl_await_health single healthy
+	ip address delete 192.0.2.1/32 dev lo
+	cl_await_health single 'is not one of this machine'
+	vs_unmount
+done

@@ -248,7 +248,8 @@ static bool set_up(struct client_daemon *d)
 		return cannot_mount(&p->config, err, "");
 	if (!find_root(d, &root))
 		return false;
-	err = client_watch_start(d->client, d->fs, root, p->place.path, &d->watch);
+	err = client_watch_start(d->client, d->fs, root, p->config.client.subdirectory,
+				 p->place.path, &d->watch);
 	if (err)
 		return cannot_mount(&p->config, err, "");
 	if (!process_mount(p, d->fs, root, true))

@@ -279,6 +279,8 @@ static enum vs_err start_admin(struct daemon *d)
 	http_attach(d->http, &d->commands);
 	if (replica_node(d->replica) || tiering_is_used(d->config, d->store))
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
+	else if (*d->config->http || *d->config->s3.address)
+		err = worker_start(&d->restart_check, restart_lookup_step, &d->commands);
 	if (!err && supervised_memory() && !d->overlay)
 		err = worker_start(&d->continuity, continuity_step, d->store);
 	early_admin_end();

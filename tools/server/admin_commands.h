@@ -35,7 +35,7 @@ struct admin_commands {
 	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */
 	const char *s3_url;
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
-	atomic_bool has_unknown_host;
+	atomic_bool has_lost_address, has_unknown_host;
 	uint32_t steps; /* of restart_check_step */
 	struct upload_check uploads;
 	uint32_t failing_steps; /* of restart_check_step in a row, with an error of the tier */

@@ -19,6 +19,8 @@ static bool is_full(struct replica *r, const struct fs_stats *fs)
 
 void client_report_collect(const struct admin_commands *c, struct client_report *out)
 {
+	const enum subdir_state root = client_watch_root(c->watch);
+
 	client_status(c->client, &out->client);
 	fs_local_stats(c->fs, &out->fs);
 	channel_tcp_dialer_tls_status(c->dialer, &out->tls);
@@ -32,7 +34,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
 					      .restart_obstacle = restart_obstacle(c, NULL),
-					      .root = client_watch_root(c->watch),
+					      .root = root,
 					      .read_only = c->read_only},
 		&out->health);
 }

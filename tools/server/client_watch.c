@@ -12,7 +12,8 @@ struct client_watch {
 	struct client *client;
 	struct fs *fs;
 	uint64_t root;
-	const char *mountpoint;
+	const char *path, *mountpoint;
+	_Atomic bool has_moved;
 	struct membership first_members;
 	struct worker worker;
 	bool began_recovered; /* a directory of /.recovered was mounted on purpose */
@@ -47,6 +48,15 @@ static void log_state(const struct client_watch *w, enum subdir_state state)
 			w->mountpoint);
 }
 
+static void look_at_path(struct client_watch *w)
+{
+	uint64_t id = 0;
+	const enum vs_err err = subdir_resolve(w->fs, w->path, &id);
+
+	if (!err || err == VS_ERR_NOENT || err == VS_ERR_NOTDIR)
+		w->has_moved = err || id != w->root;
+}
+
 static void look_at_root(struct client_watch *w)
 {
 	enum subdir_state before, state;
@@ -60,10 +70,14 @@ static void look_at_root(struct client_watch *w)
 	mutex_unlock(&w->mutex);
 	if (!is_due && w->activity == activity_of(w->client))
 		return;
+	if (is_due)
+		look_at_path(w);
 	if (!subdir_check(w->fs, w->root, &state))
 		w->activity = activity_of(w->client);
 	if (state == SUBDIR_RECOVERED && w->began_recovered)
 		state = SUBDIR_PRESENT;
+	if (state != SUBDIR_PRESENT)
+		w->has_moved = false; /* that has a cause of its own */
 	if (state != before)
 		log_state(w, state);
 	mutex_lock(&w->mutex);
@@ -90,7 +104,7 @@ static uint32_t step(void *arg, bool timed_out)
 }
 
 enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t root,
-			       const char *mountpoint, struct client_watch **out)
+			       const char *path, const char *mountpoint, struct client_watch **out)
 {
 	struct client_watch *w = malloc(sizeof *w);
 	struct client_status status;
@@ -101,6 +115,7 @@ enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t ro
 	*w = (struct client_watch){.client = client,
 				   .fs = fs,
 				   .root = root,
+				   .path = path,
 				   .mountpoint = mountpoint,
 				   .began_recovered = subdir_is_recovered(fs, root),
 				   .state = SUBDIR_PRESENT};
@@ -126,6 +141,11 @@ void client_watch_stop(struct client_watch *w)
 	cond_fini(&w->looked);
 	mutex_fini(&w->mutex);
 	free(w);
+}
+
+bool client_watch_has_moved(const struct client_watch *w)
+{
+	return w->has_moved;
 }
 
 const struct membership *client_watch_first_members(const struct client_watch *w)

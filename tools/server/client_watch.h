@@ -15,14 +15,19 @@
 
 struct client_watch;
 
-/* The arguments outlive the watch.  root is mounted on mountpoint.  VS_ERR_NOMEM. */
+/* The arguments outlive the watch.  root, found at path, is mounted on mountpoint.  VS_ERR_NOMEM.
+ */
 enum vs_err VS_MUST_USE client_watch_start(struct client *client, struct fs *fs, uint64_t root,
-					   const char *mountpoint, struct client_watch **out);
+					   const char *path, const char *mountpoint,
+					   struct client_watch **out);
 /* Waits for a look that is under way.  w may be NULL. */
 void client_watch_stop(struct client_watch *w);
 
 /* The state of the mounted directory; the last known one if no member answers within a second. */
 enum subdir_state client_watch_root(struct client_watch *w);
+
+/* Whether its path led elsewhere at that look. */
+bool client_watch_has_moved(const struct client_watch *w);
 
 /* The members at the time of the mount. */
 const struct membership *client_watch_first_members(const struct client_watch *w);

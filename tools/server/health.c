@@ -635,7 +635,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		       "the bucket has no metadata backup since they were dropped");
 	else if (tier->backups.needs_old_key)
 		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the current key alone cannot restore the newest metadata backup");
+		       "the current key alone may not restore the newest metadata backup");
 	else if (tier->backups.overdue)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"

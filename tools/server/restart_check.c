@@ -277,12 +277,37 @@ static bool has_only_unknown_seeds(const struct admin_commands *c)
 	return next.seed_count;
 }
 
+static bool is_foreign_address(const char *address)
+{
+	char host[SOCKET_HOST_MAX];
+	struct addrinfo *all;
+	bool is_foreign = true;
+	uint16_t port;
+
+	if (socket_split(address, host, &port) || !strcmp(host, "localhost"))
+		return false;
+	if (socket_resolve(host, 0, &all))
+		return errno == ENOENT;
+	for (const struct addrinfo *ai = all; ai && is_foreign; ai = ai->ai_next) {
+		const int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+		is_foreign =
+			fd >= 0 && bind(fd, ai->ai_addr, ai->ai_addrlen) && errno == EADDRNOTAVAIL;
+		if (fd >= 0)
+			close(fd);
+	}
+	freeaddrinfo(all);
+	return is_foreign;
+}
+
 uint32_t restart_lookup_step(void *commands, bool timed_out)
 {
 	struct admin_commands *c = commands;
 
 	(void)timed_out;
 	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
+	c->has_lost_address =
+		is_foreign_address(c->config->http) || is_foreign_address(c->config->s3.address);
 	return c->has_unknown_host ? STEP_MS : LOOKUP_MS;
 }
 
@@ -313,6 +338,8 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		return "a credentials, key or certificate file is inside this mount";
 	if (c->log_file && !can_write_file(c->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
+	if (c->has_lost_address)
+		return "the address of http= or s3= is not one of this machine";
 	obstacle = check_identity(c);
 	if (!obstacle && *c->config->tier.url)
 		obstacle = s3_obstacle(c->config->tier.endpoint);
@@ -325,6 +352,8 @@ static const char *check_addresses(const struct admin_commands *c)
 {
 	if (c->has_unknown_host)
 		return UNKNOWN_HOST;
+	if (c->client && client_watch_has_moved(c->watch))
+		return "the mounted directory no longer has the path that this client mounts";
 	if (c->client && has_lost_seeds(c))
 		return "no member is at the addresses that this client mounts; start one, or list "
 		       "the present members as their certificates name them";
