@@ -66,10 +66,10 @@ struct fs_stats {
 	uint64_t recovered; /* entries of /.recovered, one for each time of recovery */
 };
 void fs_stats(struct fs *fs, struct fs_stats *out);
-/* Does not block. */
-bool fs_has_unsaved_data(const struct fs *fs);
 /* The same without `recovered`, for which a client may have to wait. */
 void fs_local_stats(struct fs *fs, struct fs_stats *out);
+/* Does not block. */
+bool fs_has_unsaved_data(const struct fs *fs);
 
 /* Whether a proposal can expect an answer.  Does not block. */
 bool fs_has_leader(struct fs *fs);

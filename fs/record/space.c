@@ -122,7 +122,7 @@ bool space_overdraw(struct fs *fs, uint64_t len)
 {
 	space_forget(fs);
 	return len <= MARGIN_BYTES &&
-	       (fs->records->space_overdrawn += (int64_t)len) <= MARGIN_BYTES;
+	       atomic_fetch_add(&fs->records->space_overdrawn, len) + len <= MARGIN_BYTES;
 }
 
 void space_forget(struct fs *fs)
