@@ -902,7 +902,7 @@ def adopted():
     assert sorted(os.listdir("adopted")) == ["acl", "mode", "owner", "xattr"]
     if os.getuid() == 0:
         os.setxattr("adopted/mode", "trusted.veristore.made", b"")
-        assert set(os.listxattr("adopted/mode")) <= {"trusted.veristore.digest"}
+        assert os.listxattr("adopted/mode") == ["trusted.veristore.digest"]
     s3("HEAD", "/adopted/mode/").expect(404)
 
 
