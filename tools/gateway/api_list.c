@@ -138,12 +138,12 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const struct ver
 	struct text *t = &c->reply.body;
 	enum vs_err err = actor_may(&c->actor, &v->attr, VFS_MAY_READ);
 	struct version checked = *v;
+	uint64_t md5;
 	const char *tags;
 
 	/* A listing reads no content, so it leaves out what an MD5 could refute. */
 	if (!err && !v->has_digest)
-		err = meta_expected_md5(&c->actor, v, &c->headers, &(uint64_t){0},
-					&checked.refuted);
+		err = meta_expected_md5(&c->actor, v, &c->headers, &md5, &checked.refuted);
 	if ((err && err != VS_ERR_NODATA) ||
 	    (err = meta_headers_of(&c->actor, &checked, &c->headers)))
 		return err == VS_ERR_ACCES ? VS_OK : err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
