@@ -73,7 +73,8 @@ static enum vs_err VS_MUST_USE txn_update(struct place *p)
 	p->u.txn.use_reserve = true;
 	for (uint32_t n = 0; n < p->what->xattr_count; n++)
 		p->u.txn.use_reserve &= !p->what->xattrs[n].value.p;
-	object_set_date(&p->o, p->what->mtime_ns, false);
+	object_set_date(&p->o, p->what->mtime_ns ? p->what->mtime_ns : object_date(&p->o).time_ns,
+			false);
 	p->o.ctime_ns = p->now;
 	record_txn_put(&p->u.txn, p->e.object, &p->o, &p->raw);
 	record_attr(&p->o, p->e.object, &p->what->attr);

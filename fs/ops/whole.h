@@ -109,7 +109,7 @@ struct vfs_placement {
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and
  * loses the others that begin with `obsolete`.  With keeps_file, so does the file that has the
- * name.  It keeps its mtime, and mtime_ns becomes its date.  One of its xattrs may be of any size.
+ * name.  It keeps its mtime, and its date if mtime_ns is 0.  One of its xattrs may be of any size.
  *
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
  * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.

@@ -519,6 +519,29 @@ static void a_date_of_an_unknown_version_is_void(void **state)
 	assert_int_equal(object_date(&o).time_ns, 7);
 }
 
+static void version_2_of_a_digest_dates_a_copy_onto_itself(void **state)
+{
+	static const uint8_t unknown[] = {2, 0, 0, 9, 0, 0, 0, 0, 0, 0};
+	static const uint8_t known[9 + 53] = {2, [3] = 9, [9] = 1, 5, [20] = 1, [26] = 0xab};
+	const struct vfs_attr file = {.mode = S_IFREG,
+				      .size = 5,
+				      .date = {OBJECT_DATE_TICK_NS, .is_stored = true}};
+	const int64_t copied_ns = 9 * OBJECT_DATE_TICK_NS;
+	uint8_t buf[META_DIGEST_MAX];
+	struct version v;
+
+	(void)state;
+	meta_version_of(&file, bytes_of(unknown, sizeof unknown), &v);
+	assert_true(!v.has_digest && v.modified_ns == copied_ns);
+	assert_int_equal(meta_digest_redated(NULL, &file, copied_ns, buf).len, sizeof unknown);
+	assert_memory_equal(buf, unknown, sizeof unknown);
+	meta_version_of(&file, bytes_of(known, sizeof known), &v);
+	assert_true(v.has_digest && v.is_dated && v.modified_ns == copied_ns);
+	assert_string_equal(v.etag, "\"ab000000000000000000000000000000\"");
+	assert_int_equal(meta_digest_redated(&v.digest, &file, copied_ns, buf).len, sizeof known);
+	assert_memory_equal(buf, known, sizeof known);
+}
+
 /* A keyspace that counts its gets, its seeks and the pairs that it shows. */
 struct counter {
 	struct keyspace *below;
@@ -673,6 +696,7 @@ int main(void)
 		cmocka_unit_test(a_listing_notices_a_replaced_directory),
 		cmocka_unit_test(a_listing_notices_a_move_behind_it),
 		cmocka_unit_test(a_date_of_an_unknown_version_is_void),
+		cmocka_unit_test(version_2_of_a_digest_dates_a_copy_onto_itself),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
 		cmocka_unit_test(crcs_are_right_and_combine),
 	};

@@ -482,7 +482,6 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 	struct guard g = {.actor = a, .change = c};
 	const struct vfs_attr *file = &g.path.attr;
 	struct vfs_placement p = {.mode = S_IFREG,
-				  .mtime_ns = actor_now_ns(a),
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .obsolete = bytes_text(META_HEADER_PREFIX),
@@ -495,11 +494,14 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 
 	if (err || !g.path.found)
 		return err ? err : VS_ERR_BUSY;
-	/* Older members accept only a digest with the file's mtime. */
-	if (c->digest)
-		digest =
-			meta_digest_encode(c->digest, file->size,
-					   meta_trusts_dates(a) ? p.mtime_ns : file->mtime_ns, buf);
+	/* Mappings take a new date for new content.  Older members accept only the file's mtime. */
+	if (meta_trusts_dates(a)) {
+		digest = meta_digest_redated(c->digest, file, actor_now_ns(a), buf);
+	} else {
+		p.mtime_ns = actor_now_ns(a);
+		if (c->digest)
+			digest = meta_digest_encode(c->digest, file->size, file->mtime_ns, buf);
+	}
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
 						     meta_stamp(c->headers, c->digest, file->size,

@@ -12,6 +12,8 @@
 #define FUTURE_MOVES 251u
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define DIGEST_VERSION 1u
+#define REDATED_VERSION 2u
+#define REDATED_LEN 9u /* before the digest */
 #define ITEM_HASH_MAX 10u
 #define TIME_TEXT_MAX 48u
 #define SECONDS_MAX 9e9L /* that fit in nanoseconds */
@@ -46,6 +48,19 @@ struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t m
 	writer_u8(&w, d->sum.composite);
 	writer_bytes(&w, d->sum.value, meta_sum_len(d->sum.kind));
 	return bytes_of(buf, w.len);
+}
+
+struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *file,
+				 int64_t now_ns, uint8_t buf[META_DIGEST_MAX])
+{
+	uint8_t inner[META_DIGEST_MAX];
+	const struct bytes digest =
+		d ? meta_digest_encode(d, file->size, file->date.time_ns, inner) : bytes_of("", 1);
+
+	buf[0] = REDATED_VERSION;
+	put_le64(buf + 1, (uint64_t)now_ns);
+	memcpy(buf + REDATED_LEN, digest.p, digest.len);
+	return bytes_of(buf, REDATED_LEN + digest.len);
 }
 
 static void read_bytes(struct reader *r, uint8_t *out, size_t len)
@@ -118,10 +133,15 @@ static void note_move(struct version *v, int64_t moved_ns)
 
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out)
 {
+	const uint8_t *value = digest.p;
 	uint8_t hash[META_MD5_LEN];
 	unsigned parts;
 
 	*out = (struct version){.attr = *attr, .modified_ns = attr->date.time_ns};
+	if (digest.len > REDATED_LEN && *value == REDATED_VERSION) {
+		note_move(out, (int64_t)get_le64(value + 1));
+		digest = bytes_of(value + REDATED_LEN, digest.len - REDATED_LEN);
+	}
 	out->has_digest = decode_digest(digest, out);
 	out->is_dated = out->has_digest;
 	note_move(out, attr->moved_ns);

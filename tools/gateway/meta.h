@@ -9,6 +9,8 @@
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
+ *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
+ *                             with the date of the content as its mtime, or one zero byte
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
  *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
@@ -36,7 +38,7 @@
 #define META_MD5_LEN 16u
 #define META_UPLOAD_LEN 16u
 #define META_SUM_MAX 32u
-#define META_DIGEST_MAX (53u + META_SUM_MAX)
+#define META_DIGEST_MAX (62u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
 #define META_HEADERS_MAX 128u
 #define META_STAMP_MAX (96u + 9u * META_HEADERS_MAX)
@@ -79,6 +81,9 @@ struct version {
 /* The value of the attribute, in buf. */
 struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t mtime_ns,
 				uint8_t buf[META_DIGEST_MAX]);
+/* The same for a file that keeps its content, and counts as modified at now_ns.  d may be NULL. */
+struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *file,
+				 int64_t now_ns, uint8_t buf[META_DIGEST_MAX]);
 /* Describe attr with that value, which is untrusted and may be empty. */
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
 /* False as long as older releases may be members. */
