@@ -144,6 +144,13 @@ static bool is_unwritten(struct fs *fs, uint64_t id)
 	       len;
 }
 
+/* It keeps the pages at an open, so a mapping shows only once they have been dropped. */
+void contest_prepare(struct fs *fs, uint64_t id)
+{
+	if (!coherence_is_shared(fs))
+		mapping_drop_file(fs, id, true);
+}
+
 enum vs_err contest_announce(struct fs *fs, const struct inode *i, const struct object *o)
 {
 	const struct question q = {.kind = QUESTION_CONTEST, .id = i->id};

@@ -3,8 +3,8 @@
  *
  * A write that a conditional change overtakes fails its commit (dir_supersede), but shells ignore
  * the error of close.  So all other mounts are asked first.  One with a draft, or perhaps with
- * mapped stores, refuses the change. The others commit each write to that file at once for a while,
- * so that the write itself wins or fails.
+ * mapped stores, refuses the change.  The others commit each write to that file at once for a
+ * while, so that the write itself wins or fails.  mapping_would_lose_stores covers later stores.
  *
  * A file that keeps another name, or any below feature level 4, cannot be closed to later writes.
  * For such a file, a descriptor that is open for writing refuses the change too.
@@ -36,6 +36,8 @@ uint8_t contest_collect_writes(struct fs *fs, uint64_t id);
 /* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
+/* Call before a conditional change, without a claim: a single node writes its mappings back. */
+void contest_prepare(struct fs *fs, uint64_t id);
 /* i is claimed, and o is its record.  VS_ERR_BUSY: a mount refuses the change. */
 enum vs_err VS_MUST_USE contest_announce(struct fs *fs, const struct inode *i,
 					 const struct object *o);

@@ -1,6 +1,7 @@
 #include "fs/coherence/mapping.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
@@ -24,6 +25,8 @@ struct mappable {
 	struct span read;
 	uint32_t reader;
 	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
+	bool closed;   /* a descriptor has been; the kernel does not say whether it was the last */
+	bool inherits; /* the kernel may have pages from before this state began */
 	bool written_back;
 	bool storing; /* written back since a mapping last ended; the kernel does not say by which
 		       */
@@ -50,9 +53,10 @@ static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mapp
 		return true;
 	m->foreign_count = o.change - i->own_changes;
 	date = object_date(&o);
-	if (date.is_stored && !date.old_write && !o.saver && replica_knows_owners(fs->replica))
-		m->content_ns = date.time_ns;
-	return m->foreign_count != count && (!content_ns || m->content_ns != content_ns);
+	if (!o.saver && replica_knows_owners(fs->replica))
+		m->content_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
+	return m->foreign_count != count &&
+	       (!date.is_stored || !content_ns || m->content_ns != content_ns);
 }
 
 /*
@@ -117,6 +121,12 @@ enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage
 	err = begin_claimed(fs, h, usage);
 	inode_unclaim(&fs->table, h->inode);
 	return err;
+}
+
+void mapping_assume_closed(const struct vfs_handle *h)
+{
+	if (h->maps)
+		last_known(h)->closed = true;
 }
 
 static void stop_tracking(struct inode *i, struct mappable *m)
@@ -194,6 +204,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	m = mappable_of(fs, h);
 	if (!m && (m = calloc(1, sizeof *m))) {
 		m->view = view;
+		m->inherits = !coherence_is_shared(fs);
 		m->foreign_changes = foreign_changes(fs, i);
 		(void)has_foreign_change(fs, i, m);
 		m->next = i->mappable;
@@ -239,6 +250,25 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	return fragmented;
 }
 
+bool mapping_would_lose_stores(struct fs *fs, struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+	const struct mappable *m;
+	struct object_raw raw;
+	struct object o;
+	bool closed;
+
+	if (!i->mappable)
+		return false;
+	inode_claim(&fs->table, i);
+	m = last_known(h);
+	closed = m && m->closed;
+	inode_unclaim(&fs->table, i);
+	if (closed && contest_is_open(fs, i->id))
+		(void)!replica_barrier(fs->replica); /* reads go on without a majority */
+	return closed && !record_get(fs, i->id, &raw, &o) && (o.flags & OBJECT_SUPERSEDED);
+}
+
 /* The claim is released meanwhile.  False: not done. */
 static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 {
@@ -253,6 +283,7 @@ static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 	note_foreign_changes(fs, i);
 	if (dropped)
 		pages_dropped(&m->pages, began);
+	m->inherits &= !dropped;
 	if (dropped && overtaken > m->repaired)
 		m->repaired = overtaken;
 	if (!--m->handles)
@@ -372,15 +403,29 @@ static void drop_fragmented(struct fs *fs, struct inode *i)
 		drop_pages(fs, i, m);
 }
 
-void mapping_drop_fragmented(struct fs *fs, uint64_t id)
+void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 {
 	struct inode *i = inode_find(&fs->table, id);
 
 	if (!i)
 		return;
 	inode_claim(&fs->table, i);
-	drop_fragmented(fs, i);
+	if (always)
+		(void)drop_each_view(fs, i, LOCK_LATE_MS);
+	else
+		drop_fragmented(fs, i);
 	inode_give(&fs->table, i);
+}
+
+void mapping_close(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->maps)
+		return;
+	inode_claim(&fs->table, h->inode);
+	mapping_assume_closed(h);
+	inode_unclaim(&fs->table, h->inode);
+	if (mapping_would_lose_stores(fs, h))
+		mapping_drop_file(fs, h->inode->id, true);
 }
 
 static void drop_views(struct fs *fs, uint64_t id)
@@ -427,9 +472,10 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h)
 
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 {
-	/* A single node keeps the pages at an open, so a mapping need not send any request. */
 	for (const struct mappable *m = i->mappable; m; m = m->next)
-		if (may_be_mapped(i, m) || !coherence_is_shared(fs))
+		if (coherence_is_shared(fs)
+			    ? may_be_mapped(i, m)
+			    : m->closed && (m->inherits || pages_are_cached(&m->pages)))
 			return true;
 	return false;
 }

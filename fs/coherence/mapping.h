@@ -16,6 +16,8 @@
 
 /* h is mapped, or executed.  VS_ERR_BUSY: another node's use or lock excludes that. */
 enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
+/* h was opened by an earlier worker, so its descriptors may be closed. */
+void mapping_assume_closed(const struct vfs_handle *h);
 /* h is about to be released: end its use, and stop tracking its pages. */
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /*
@@ -43,8 +45,13 @@ bool mapping_is_possible(struct fs *fs, struct vfs_handle *h);
 /* The kernel opens h in this view (view.h).  May clear *keep_pages.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view,
 				     bool *keep_pages);
-/* The kernel is about to read pages through h.  True: call mapping_drop_fragmented afterwards. */
+/* The kernel is about to read pages through h.  True: call mapping_drop_file afterwards. */
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
+/*
+ * Whether a store to a page of h's file would vanish without an error: a conditional change has
+ * superseded the file, and a mapping may have outlived its descriptor.  Call after mapping_fill.
+ */
+bool mapping_would_lose_stores(struct fs *fs, struct vfs_handle *h);
 
 /*
  * These have the kernel write back and drop the file's pages.  They wait for other requests, so
@@ -56,14 +63,23 @@ void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
 void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
 /* Those of all files; any that stay cannot be written back.  Needs no replica itself. */
 void mapping_drop_all(struct fs *fs);
-/* If their ranges use too much memory. */
-void mapping_drop_fragmented(struct fs *fs, uint64_t id);
+/* If their ranges use too much memory, or with `always` in any case. */
+void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
+/*
+ * A descriptor of h is being closed, so no close may be left to report a failed write-back.  Drops
+ * the pages if mapping_would_lose_stores.
+ */
+void mapping_close(struct fs *fs, struct vfs_handle *h);
 
 /* --- within the file system --- */
 
 /* The pages of h's view, of a claimed inode, if a mapping may have any; else NULL. */
 const struct pages *mapping_pages_of(const struct vfs_handle *h);
-/* Whether the kernel may have stores to the file that it has not written back. */
+/*
+ * Whether the kernel may have stores to the file that it has not written back.  A single node
+ * counts only pages that it has got since mapping_drop_file, and only if no close would report
+ * their loss.
+ */
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);

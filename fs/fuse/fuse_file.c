@@ -210,20 +210,23 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 {
 	struct fs *fs = fuse_fs_of(req);
 	uint64_t id = vfs_handle_id(h);
-	bool fragmented =
-		fills && mapping_fill(fs, h, fuse_ops_request()->caller, (uint64_t)off, size);
+	const uint32_t caller = fuse_ops_request()->caller;
+	const bool fragmented = fills && mapping_fill(fs, h, caller, (uint64_t)off, size);
+	const bool loses_stores = fills && mapping_would_lose_stores(fs, h);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
 	if (fills)
 		view_fill(fs, h);
-	if (buf)
+	if (loses_stores && !proc_maps_read_only(caller, id))
+		err = VS_ERR_LOST;
+	else if (buf)
 		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
 	fuse_reply_bytes(req, err, buf, got);
 	free(own);
-	if (fragmented)
-		mapping_drop_fragmented(fs, id);
+	if (fragmented || (loses_stores && !err))
+		mapping_drop_file(fs, id, loses_stores);
 }
 
 bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *h)
@@ -359,6 +362,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* A mapping would find the pages that a reader leaves, and so go unnoticed. */
 	if (!(vfs_handle_flags(h) & VFS_OPEN_WRITE))
 		mapping_drop_cached(fuse_fs_of(req), h, false);
+	mapping_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	if (err && h->lost_writes)

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import threading
 
+import gateway_mappings
 from gateway_client import Client, Reply, etag_of, until
 
 IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
@@ -238,6 +239,12 @@ def abandoned_file():
     s3[1]("PUT", "/bucket/left", headers={"if-none-match": "*"}).expect(200)
     with contextlib.suppress(OSError):
         os.close(fd)
+
+
+def mappings():
+    for node in 1, 2, 4:
+        gateway_mappings.run(lambda *args, **options: settled(lambda: s3[2](*args, **options)),
+                             "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", single=False)
 
 
 def linked_writers():

@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 
+import gateway_mappings
 from gateway_client import ALGORITHM, PATIENCE_S, Client, Reply, admin, aws_chunked, crc32, etag_of, until
 
 ADDRESS, DATA, MNT = sys.argv[1:4]
@@ -75,14 +76,6 @@ def files():
     s3("PUT", "/files/k", b"new", headers={"if-match": etag_of(b"abc")}).expect(412)
     s3("PUT", "/files/k", b"new", headers={"if-match": reply.headers["ETag"]}).expect(200)
 
-    s3("PUT", "/files/mapped", b"old").expect(200)
-    assert read("files/mapped") == b"old"  # so that the mapping sends no request
-    with open("files/mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
-        pages[:] = b"new"
-        s3("PUT", "/files/mapped", b"put", headers={"if-match": etag_of(b"old")}).expect(409)
-    assert read("files/mapped") == b"new"
-    os.unlink("files/mapped")
-
     with open("files/new", "xb"):
         s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(409, "ConditionalRequestConflict")
     s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(412)
@@ -107,6 +100,11 @@ def files():
     os.unlink("files/left/over")
     os.rmdir("files/kept")
     s3("DELETE", "/files").expect(204)
+
+
+def mappings():
+    os.mkdir("mapped")
+    gateway_mappings.run(s3, "/mapped/k", "mapped/k", single=True)
 
 
 def metadata():

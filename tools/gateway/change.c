@@ -1,5 +1,6 @@
 #include "tools/gateway/change.h"
 
+#include "fs/coherence/contest.h"
 #include "tools/gateway/wire/text.h"
 
 #include <stdlib.h>
@@ -28,11 +29,13 @@ static enum vs_err VS_MUST_USE resolve(struct guard *g, struct bytes key)
 	return path_resolve(g->actor, bucket.id, key, &g->path);
 }
 
-/* For a change in g->path.dir, which was resolved from the key or a prefix of it. */
+/* Prepare a change in g->path.dir, which was resolved from the key or a prefix of it. */
 static struct vfs_condition condition_of(struct guard *g, check_fn *check, bool on_content)
 {
 	const char *key = g->change->key.p, *rest = g->path.rest.p;
 
+	if (on_content && g->path.found)
+		contest_prepare(g->actor->fs, g->path.attr.id);
 	return (struct vfs_condition){check, g, on_content, g->change->bucket,
 				      bytes_of(key, (size_t)(rest - key))};
 }
