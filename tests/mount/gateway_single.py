@@ -223,8 +223,8 @@ def returned_copies():
             write("returned/back", byte * size)
             shutil.copystat("returned/k", "returned/back")
             os.rename("returned/back", "returned/k")
-            assert byte == b"a" or b"Meta-Sha" not in s3("GET", "/returned", query={
-                "list-type": "2", "prefix": "k", "metadata": "true"}).expect(200).body
+            listed = s3("GET", "/returned", query={"list-type": "2", "prefix": "k", "metadata": "true"}).expect(200)
+            assert listed.all("X-Amz-Meta-Sha") == listed.all("X-Amz-Meta-Mtime") == ["5"] * (byte == b"a")
             reply = client("PUT", "/returned/copy", headers={"x-amz-copy-source": "/returned/k"}).expect(200)
             assert reply.all("ETag") == [reply.headers["ETag"]]
             for key in "k", "copy":
@@ -252,8 +252,9 @@ def encodings():
     """An encoding is served with what was put, and with a new content that can have it."""
     def served():
         s3("PUT", "/coded/copy", headers={"x-amz-copy-source": "/coded/k"}).expect(200)
+        listed = s3("GET", "/coded", query={"prefix": "k", "metadata": "true"}).all("content-encoding") or [None]
         return {s3(method, path).expect(200).headers["content-encoding"]
-                for method in ("GET", "HEAD") for path in ("/coded/k", "/coded/copy")}
+                for method in ("GET", "HEAD") for path in ("/coded/k", "/coded/copy")} | set(listed)
 
     s3("PUT", "/coded").expect(200)
     for name, encoded in ("gzip", gzip.compress(b"new")), ("zstd", bytes.fromhex("28b52ffd2000010000")):

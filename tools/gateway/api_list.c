@@ -132,23 +132,22 @@ static void put_header(struct text *t, const char *name, const char *value)
 	text_xml(t, element, value);
 }
 
-/* MinIO's extension metadata=true, for the objects that the user may read. */
-static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const struct version *v)
+/* MinIO's extension metadata=true: what a HEAD shows of the objects that the user may read. */
+static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
+					    const struct version *v)
 {
 	struct text *t = &c->reply.body;
-	enum vs_err err = actor_may(&c->actor, &v->attr, VFS_MAY_READ);
-	struct version checked = *v;
-	uint64_t md5;
 	const char *tags;
+	enum vs_err err = source_open_found(&c->actor, &v->attr, &c->source);
 
-	/* A listing reads no content, so it leaves out what an MD5 could refute. */
-	if (!err && !v->has_digest)
-		err = meta_expected_md5(&c->actor, v, &c->headers, &md5, &checked.refuted);
-	if ((err && err != VS_ERR_NODATA) ||
-	    (err = meta_headers_of(&c->actor, &checked, &c->headers)))
-		return err == VS_ERR_ACCES ? VS_OK : err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
-	if (!v->has_digest) /* only the content could tell whether it still holds */
-		meta_headers_drop(&c->headers, META_HEADER_PREFIX "content-encoding");
+	c->source.version = *v; /* the file may have changed since */
+	if (!err)
+		err = api_inspect_headers(c, key, &c->headers);
+	source_close(&c->source);
+	if (err == VS_ERR_NOENT || err == VS_ERR_STALE)
+		return VS_ERR_CHANGED;
+	if (err)
+		return err == VS_ERR_ACCES ? VS_OK : err;
 	text_put(t, "<UserMetadata>");
 	for (uint32_t n = 0; n < c->headers.count; n++)
 		put_header(t, meta_header_name(&c->headers, n), c->headers.xattr[n].value.p);
@@ -180,7 +179,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	if (p->with_owner)
 		api_xml_user(p->call, "Owner", v->attr.uid);
 	if (p->with_metadata && !p->err)
-		p->err = put_metadata(p->call, v);
+		p->err = put_metadata(p->call, p->last, v);
 	text_put(t, "<StorageClass>STANDARD</StorageClass>");
 	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
 }
@@ -220,7 +219,7 @@ static enum fault put_objects(struct page *p)
 	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
 		err = try_objects(p, n < STRICT_ATTEMPTS);
 	p->more &= p->max > 0;
-	return api_fault(c, err);
+	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 }
 
 enum fault api_list_objects(struct api_call *c)
