@@ -221,9 +221,17 @@ def policies():
         put(policy("grants/*", **change)).expect(400, "MalformedPolicy")
     put(policy("grants/pub/*")).expect(204)
     for path, status in (("/pub/k", 200), ("/pub/missing", 404), ("/pub/../public", 404), ("/public", 403), ("", 403),
-                         ("/pub/roots", 403), ("/pub/k?response-content-type=text/html", 403), ("-missing/k", 403)):
+                         ("/pub/roots", 403), ("-missing/k", 403), ("/pub/k?tagging", 403), ("/public?cors=1", 403),
+                         ("/public?versionId=1", 403)):
         s3.send("GET", "/grants" + path).expect(status)
         s3.send("GET", "/grants" + path, headers={"x-amz-cf-id": "from a CDN"}).expect(status)
+    for query in "v=3", "1700000000", "cors=1", "session=a&location=b", "Policy=x", "metrics", "response-x=1":
+        assert s3.send("GET", "/grants/pub/k?" + query).expect(200).headers["x"] is None
+    s3.send("GET", "/grants/pub/k?versionId=1").expect(404, "NoSuchVersion")
+    for name, value, is_safe in (("content-type", "text/html", False), ("content-encoding", "gzip", False),
+                                 ("content-disposition", "inline", False), ("cache-control", "no-cache", True),
+                                 ("content-disposition", "attachment;filename=a", True)):
+        assert (s3.send("GET", f"/grants/pub/k?response-{name}={value}").expect(200).headers[name] == value) == is_safe
     s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
     s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
     s3("PUT", "/grants/pub/k", headers=PRIVATE, query={"acl": ""}).expect(501)

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define HASHED_MAX (128u << 20)
@@ -131,18 +132,34 @@ static void put_exact_time(struct api_call *c)
 		api_header(c, META_USER_TIME, time);
 }
 
-/* The parameter response-NAME overrides the stored header NAME. */
+/* The parameter response-NAME, or NULL.  An unsigned link must not turn an object into a page. */
+static const char *override_of(const struct api_call *c, const char *name)
+{
+	char param[16 + KEY_NAME_MAX];
+	const char *value;
+
+	snprintf(param, sizeof param, "response-%s", name);
+	value = request_param(&c->request, param);
+	if (!value || request_word_in("cache-control content-language expires ", name))
+		return value;
+	if (!strcmp(name, "content-disposition"))
+		return *c->credential.id || !strncasecmp(value, "attachment", 10) ? value : NULL;
+	return *c->credential.id && request_word_in("content-encoding content-type ", name) ? value
+											    : NULL;
+}
+
 static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
-	bool has_type = request_param(r, "response-content-type");
+	bool has_type = override_of(c, "content-type");
 	const char *tagging = request_header(r, "x-amz-tagging-directive");
 	const enum fault fault = api_load_headers(c, r->key, c->reply.status != 304);
 
 	if (fault)
 		return fault;
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
-		if (strncmp(p->name, "response-", 9) != 0)
+		if (strncmp(p->name, "response-", 9) != 0 ||
+		    override_of(c, p->name + 9) != p->value)
 			continue;
 		if (!text_is_header_value(p->value))
 			return api_refuse(c, FAULT_ARGUMENT, p->name);
@@ -151,15 +168,13 @@ static enum fault put_stored_headers(struct api_call *c)
 	for (uint32_t n = 0; n < c->headers.count; n++) {
 		const char *name = meta_header_name(&c->headers, n);
 		const char *value = c->headers.xattr[n].value.p;
-		char override[16 + KEY_NAME_MAX];
 
 		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id) {
 			api_tag_count_header(c, value);
 			if (tagging && !strcmp(tagging, "ACCESS") && text_is_header_value(value))
 				api_header(c, name, value);
 		}
-		snprintf(override, sizeof override, "response-%s", name);
-		if (!api_is_stored_header(name, value) || request_param(r, override))
+		if (!api_is_stored_header(name, value) || override_of(c, name))
 			continue;
 		if (c->reply.status == 304 && !request_word_in("cache-control expires ", name))
 			continue;

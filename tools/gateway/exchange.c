@@ -108,16 +108,13 @@ static bool describe_public(const struct request *r, struct policy_query *q)
 {
 	const char *prefix = request_param(r, "prefix"), *culprit;
 	const char *len = request_header(r, "content-length");
-	const struct route *route;
+	const struct route *route = NULL;
 
 	/* A slow body would keep the connection, and outlast the grant. */
 	if ((len && strcmp(len, "0") != 0) || request_header(r, "transfer-encoding"))
 		return false;
-	/* With response-content-type, a link could turn any public object into a page. */
-	for (uint32_t n = 0; n < r->param_count; n++)
-		if (!strncmp(r->param[n].name, "response-", 9))
-			return false;
-	if (route_find(r, &route, &culprit))
+	(void)route_find(r, &route, &culprit); /* begin_operation reports the fault */
+	if (!route)
 		return false;
 	if (route->flags & ROUTE_PUBLIC_GET)
 		*q = (struct policy_query){r->bucket, POLICY_GET, r->key};

@@ -3,10 +3,6 @@
 #include <strings.h>
 
 #define LISTING "prefix delimiter encoding-type "
-#define READING                                                                      \
-	"versionId partNumber response-cache-control response-content-disposition "  \
-	"response-content-encoding response-content-language response-content-type " \
-	"response-expires "
 
 /* The first that fits counts. */
 /* clang-format off */
@@ -46,8 +42,8 @@ static const struct route routes[] = {
 	{"PutObjectAcl", "PUT", ROUTE_OBJECT, 0, "acl", "versionId ", api_put_object_acl, NULL},
 	{"GetObjectRetention", "GET", ROUTE_OBJECT, 0, "retention", "versionId ", api_get_retention, NULL},
 	{"GetObjectLegalHold", "GET", ROUTE_OBJECT, 0, "legal-hold", "versionId ", api_get_retention, NULL},
-	{"GetObject", "GET", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, READING, api_get_object, NULL},
-	{"HeadObject", "HEAD", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, READING, api_get_object, NULL},
+	{"GetObject", "GET", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, "", api_get_object, NULL},
+	{"HeadObject", "HEAD", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, "", api_get_object, NULL},
 	{"UploadPartCopy", "PUT", ROUTE_OBJECT, ROUTE_COPY | ROUTE_SLOW, "uploadId", "partNumber ", api_copy_part, NULL},
 	{"UploadPart", "PUT", ROUTE_OBJECT, ROUTE_CONTENT, "uploadId", "partNumber ", api_put_part, api_begin_part},
 	{"CopyObject", "PUT", ROUTE_OBJECT, ROUTE_COPY | ROUTE_SLOW, NULL, "", api_copy_object, NULL},
@@ -139,6 +135,9 @@ static bool takes(const struct route *route, const struct request *r, const stru
 {
 	const char *absent = api_absent_feature(r);
 
+	/* Pages add any parameter to a link.  These two select operations that have no route. */
+	if (route->run == api_get_object)
+		return !request_word_in("annotation torrent ", p->name);
 	if (absent && !strcmp(p->name, absent))
 		return route->flags & ROUTE_ABSENT;
 	if (request_word_in(route->params, p->name) ||
