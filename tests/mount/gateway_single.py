@@ -338,6 +338,25 @@ def rclone_times():
     assert {s3("HEAD", "/timed/d/k").headers[name] for name in lists} == {"mode:420/mtime:21/uid:0"}
 
 
+def unstamped():
+    """An older release copies rclone's time from an edited file, so rclone has to compare the content once."""
+    def times(key):
+        return [client("HEAD", "/unstamped/" + key).headers["x-amz-meta-mtime"] for client in (s3, rclone)]
+
+    rclone, given = new_client(), {"x-amz-meta-mtime": "17.25"}
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    os.mkdir("unstamped")
+    for key, size in ("small", MIB), ("large", MIB + 1):
+        s3("PUT", "/unstamped/" + key, bytes(size), headers=given).expect(200)
+        os.removexattr("unstamped/" + key, "user.s3-stamp")
+    s3("PUT", "/unstamped/copy", headers={"x-amz-copy-source": "/unstamped/small"}).expect(200)
+    exact, shifted = times("small")
+    assert exact == "17.25" and 17.25 < float(shifted) < 17.251 and times("copy") == [exact, shifted]
+    rclone("PUT", "/unstamped/small", headers={"x-amz-copy-source": "/unstamped/small",
+                                               "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
+    assert times("small") == times("large") == [exact, exact]
+
+
 def private_keys():
     """A default ACL does not open what a private key creates."""
     os.mkdir("inheriting")

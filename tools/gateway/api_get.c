@@ -153,10 +153,13 @@ static enum fault put_stored_headers(struct api_call *c)
 	const struct request *r = &c->request;
 	bool has_type = override_of(c, "content-type");
 	const char *tagging = request_header(r, "x-amz-tagging-directive");
+	const char *tool = api_md5_header(c);
 	const enum fault fault = api_load_headers(c, r->key, c->reply.status != 304);
 
 	if (fault)
 		return fault;
+	if (c->headers.is_doubtful && tool && !strcmp(tool, RCLONE_MD5))
+		meta_headers_shift_time(&c->source.version, &c->headers);
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0 ||
 		    override_of(c, p->name + 9) != p->value)
