@@ -127,8 +127,7 @@ bool socket_peer(int fd, char text[INET6_ADDRSTRLEN])
 	return is_loopback(&a);
 }
 
-/* An address somebody wrote down as numbers, or localhost: then exactly that is meant. */
-static bool is_exact(const char *host)
+bool socket_is_exact(const char *host)
 {
 	struct addrinfo hint = {.ai_flags = AI_NUMERICHOST}, *ai;
 
@@ -202,7 +201,7 @@ static enum vs_err listen_on_host(const char *host, uint16_t port, bool wide, in
 
 enum vs_err socket_listen(const char *host, uint16_t port, bool wide, int *fd, uint16_t *bound)
 {
-	const bool everywhere = wide && (!*host || !is_exact(host));
+	const bool everywhere = wide && (!*host || !socket_is_exact(host));
 	enum vs_err err = listen_on_host(everywhere ? "::" : host, port, wide, fd);
 
 	if (err && everywhere && errno != EADDRINUSE) /* a kernel without IPv6 */

@@ -27,6 +27,8 @@ enum vs_err VS_MUST_USE socket_split(const char *addr, char host[SOCKET_HOST_MAX
 
 /* May ask a name server, and wait for it.  *out ends with freeaddrinfo.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE socket_resolve(const char *host, uint16_t port, struct addrinfo **out);
+/* Whether host is written as numbers, or is localhost: then exactly that address is meant. */
+bool socket_is_exact(const char *host);
 
 /*
  * The cause of the failure that socket_resolve or socket_listen just returned as err;

@@ -300,6 +300,21 @@ static bool is_foreign_address(const char *address)
 	return is_foreign;
 }
 
+/* With a host name, a member listens on all addresses. */
+static bool has_lost_member_address(const struct admin_commands *c)
+{
+	char host[SOCKET_HOST_MAX];
+	struct node_status s;
+	uint16_t port;
+
+	if (!c->replica || !replica_cluster_status(c->replica, &s))
+		return false;
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
+		if (p->id == s.id && !socket_split(p->addr, host, &port) && socket_is_exact(host))
+			return is_foreign_address(p->addr);
+	return false;
+}
+
 uint32_t restart_lookup_step(void *commands, bool timed_out)
 {
 	struct admin_commands *c = commands;
@@ -340,6 +355,8 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		return "the file of log= cannot be written, or its directory is missing";
 	if (c->has_lost_address)
 		return "the address of http= or s3= is not one of this machine";
+	if (has_lost_member_address(c))
+		return "this member's address is not one of this machine";
 	obstacle = check_identity(c);
 	if (!obstacle && *c->config->tier.url)
 		obstacle = s3_obstacle(c->config->tier.endpoint);
