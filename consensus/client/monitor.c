@@ -88,7 +88,7 @@ static const char *find_fault(struct client *c, uint64_t now) REQUIRES(c->mutex)
 	if (now > m->unimpaired_ms + c->status.heartbeat_ms && now >= m->next_impaired_move_ms) {
 		m->next_impaired_move_ms =
 			now + (uint64_t)IMPAIRED_HEARTBEATS * c->status.heartbeat_ms;
-		return "its disk or its network is slow";
+		return "its disk or its network is slow, or it lacks resources";
 	}
 	return NULL;
 }

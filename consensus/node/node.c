@@ -21,6 +21,7 @@
 #include "consensus/node/node_writer.h"
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/base/lack.h"
 
 #include <stdlib.h>
 
@@ -154,6 +155,13 @@ static void hand_over_if_unfit(struct node *n) REQUIRES(n->mutex)
 			node_notify(n, NODE_NEWS_DISK,
 				    "the disk is slow: this node hands over to node %u",
 				    ev.u.transfer.target);
+	} else if (lack_current() & LACK_RESOURCES) {
+		/* It may be unable to accept the connections of a member that restarts. */
+		ev.u.transfer.target = node_reports_successor_with_resources(n);
+		if (!ev.u.transfer.target)
+			return;
+		node_notify(n, NODE_NEWS_PEER, "this node lacks %s: it hands over to node %u",
+			    lack_text(lack_current()), ev.u.transfer.target);
 	} else {
 		return;
 	}

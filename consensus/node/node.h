@@ -251,7 +251,7 @@ bool node_leads(struct node *n);
  * the member has begun since then succeeds only with all that this node has applied by now.
  */
 uint64_t node_silence_ms(struct node *n, uint32_t id);
-/* Its disk is slow or its links lose messages, so that others should not depend on it. */
+/* Its disk is slow, its links lose messages or it lacks resources: do not depend on it. */
 bool node_is_impaired(struct node *n);
 /* It knows who leads, and nothing keeps it from writing and applying entries. */
 bool node_keeps_up(struct node *n);

@@ -92,17 +92,25 @@ bool node_reports_is_live_voter(const struct node *n, const struct node_report *
 	       membership_is_voter(raft_members(n->raft), r->id);
 }
 
+static bool is_starved(const struct node_report *r)
+{
+	return r->health.faults & NODE_FAULT_STARVED;
+}
+
 static bool is_fitter(const struct node_report *a, const struct node_report *b)
 {
+	if (is_starved(a) != is_starved(b))
+		return !is_starved(a);
 	if (!a->health.damaged != !b->health.damaged)
 		return !a->health.damaged;
 	return a->applied > b->applied;
 }
 
-uint32_t node_reports_successor(const struct node *n)
+/* `able` is 1 if this node still counts towards the majority of the next leader. */
+static const struct node_report *find_successor(const struct node *n, uint32_t able)
+	REQUIRES(n->mutex)
 {
 	const struct node_report *all = n->reports->report, *best = NULL;
-	uint32_t able = 0;
 
 	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++) {
 		if (!node_reports_is_live_voter(n, r) || r->disk != NODE_DISK_COUNTS ||
@@ -112,7 +120,21 @@ uint32_t node_reports_successor(const struct node *n)
 		if (!(r->health.faults & NODE_FAULT_RECOVERING) && (!best || is_fitter(r, best)))
 			best = r;
 	}
-	return best && able >= quorum_size(membership_voters(raft_members(n->raft))) ? best->id : 0;
+	return best && able >= quorum_size(membership_voters(raft_members(n->raft))) ? best : NULL;
+}
+
+uint32_t node_reports_successor(const struct node *n)
+{
+	const struct node_report *best = find_successor(n, 0);
+
+	return best ? best->id : 0;
+}
+
+uint32_t node_reports_successor_with_resources(const struct node *n)
+{
+	const struct node_report *best = find_successor(n, 1);
+
+	return best && !is_starved(best) ? best->id : 0;
 }
 
 /* Every majority that confirmed such a barrier shares a node with the one that is found here. */

@@ -84,6 +84,8 @@ bool node_reports_is_live_voter(const struct node *n, const struct node_report *
 	REQUIRES(n->mutex);
 /* The voter best fit to lead instead of this node.  0: none, or the others are no majority. */
 uint32_t node_reports_successor(const struct node *n) REQUIRES(n->mutex);
+/* The same for a leader that only lacks resources, which the successor must have. */
+uint32_t node_reports_successor_with_resources(const struct node *n) REQUIRES(n->mutex);
 /* A time after which no barrier began that a leader of an earlier term confirmed. */
 uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
 /* The latest time that the clocks of a majority have reached, in the form of clock_ns.

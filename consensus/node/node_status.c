@@ -7,6 +7,7 @@
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_transfer_in.h"
+#include "engine/base/lack.h"
 
 #define OVERDUE_MS (2 * NODE_REPORT_MS + NODE_REPORT_MS / 2) /* two reports were missed */
 #define BEHIND_MS 5000u
@@ -51,7 +52,7 @@ bool node_is_impaired(struct node *n)
 	mutex_lock(&n->mutex);
 	impaired = node_health_disk_is_slow(n) || node_links_is_lossy(n, n->cfg.id);
 	mutex_unlock(&n->mutex);
-	return impaired;
+	return impaired || lack_current() & LACK_RESOURCES;
 }
 
 bool node_keeps_up(struct node *n)
