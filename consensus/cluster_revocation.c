@@ -42,10 +42,11 @@ struct impact {
 	uint32_t hit;        /* voters that use the key */
 	uint32_t unrecorded; /* reachable voters that may use it */
 	uint32_t left;       /* working voters that would still be admitted */
+	uint32_t confirmed;  /* of those, the ones that have reported within `since_ms` */
 	bool hits_leader;
 };
 
-static struct impact assess(struct cluster *c, const uint8_t *fingerprint)
+static struct impact assess(struct cluster *c, const uint8_t *fingerprint, uint32_t since_ms)
 {
 	struct impact im = {0};
 	struct node_status st;
@@ -65,22 +66,31 @@ static struct impact assess(struct cluster *c, const uint8_t *fingerprint)
 		im.hit += hit;
 		im.hits_leader |= hit && p->id == st.leader;
 		im.unrecorded += reachable && !recorded;
-		im.left += !(p->health.faults & UNFIT) && recorded && !hit &&
-			   !cluster_is_revoked(c, used);
+		if (p->health.faults & UNFIT || !recorded || hit || cluster_is_revoked(c, used))
+			continue;
+		im.left++;
+		im.confirmed += p->id == st.id || p->report_age_ms < since_ms;
 	}
 	return im;
+}
+
+/* A member that has just failed is not yet known to be unreachable. */
+static bool is_uncertain(const struct impact *im)
+{
+	return im->unrecorded ||
+	       (im->hit && im->left > im->voters / 2 && im->confirmed <= im->voters / 2);
 }
 
 /* Check that a majority remains, and set r->node. */
 static enum vs_err prepare(struct cluster *c, struct revocation *r)
 {
-	struct impact im = assess(c, r->fingerprint);
+	struct impact im = assess(c, r->fingerprint, 0);
 
-	for (uint32_t ms = 0; im.unrecorded && ms < RECORD_WAIT_MS; ms += RECORD_POLL_MS) {
+	for (uint32_t ms = 0; is_uncertain(&im) && ms < RECORD_WAIT_MS; ms += RECORD_POLL_MS) {
 		node_sleep(cluster_node(c), RECORD_POLL_MS);
-		im = assess(c, r->fingerprint);
+		im = assess(c, r->fingerprint, ms);
 	}
-	if ((im.hit || im.unrecorded) && im.left <= im.voters / 2)
+	if ((im.hit || im.unrecorded) && im.confirmed <= im.voters / 2)
 		return VS_ERR_BUSY;
 	if (im.node)
 		r->node = im.node;
@@ -180,7 +190,7 @@ static enum vs_err revoke_other_key(void *arg, const uint8_t *fingerprint)
 
 	if (cluster_is_revoked(w->cluster, fingerprint))
 		return VS_OK;
-	user = assess(w->cluster, fingerprint).node;
+	user = assess(w->cluster, fingerprint, 0).node;
 	if (user && user != w->holder.node) {
 		w->keys->kept++;
 		return VS_OK;

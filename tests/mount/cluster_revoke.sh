@@ -67,6 +67,14 @@ refused 1 4 "no key of node 9" node 9
 refused 1 4 "no mounted client" client spare
 refused 1 3 "this node uses that key" file "$PKI/node-1.crt"
 
+# A member that has failed a moment ago does not count towards the remaining majority.
+leader=$(cl_leader)
+failed=$((leader % 3 + 1))
+cl_pause $failed
+refused "$leader" 3 "would leave no majority" node $((failed % 3 + 1))
+cl_go $failed
+expect_healthy 1 2 3
+
 # The leader's key, from another member.
 gone=$(cl_leader)
 a=$((gone % 3 + 1))
