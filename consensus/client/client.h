@@ -89,6 +89,7 @@ void client_set_read_only(struct client *c, bool read_only);
 struct client_status {
 	uint64_t session, cluster;
 	bool connected;
+	bool is_refused;     /* no member has taken it in its last round, and one refused it */
 	bool has_majority;   /* as its member last reported */
 	bool may_write;      /* its certificate allows that */
 	uint32_t member;     /* that it is connected to, or was last */

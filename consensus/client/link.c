@@ -77,6 +77,7 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	c->attachment.began = began;
 	attachment_remember(c, false);
 	*c->refused = 0;
+	c->stats.is_refused = false;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;
 
@@ -299,6 +300,7 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 		snprintf(c->refused, sizeof c->refused, "%s", why);
 	if (s->failures < count)
 		return;
+	c->stats.is_refused = s->refusals > 0;
 	if (!s->refusals)
 		*c->refused = 0;
 	if (s->refusals == s->failures && !c->stats.connections) {

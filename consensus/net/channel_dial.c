@@ -176,13 +176,15 @@ void channel_tcp_dialer_free(struct channel_dialer *dialer)
 	*dialer = (struct channel_dialer){0};
 }
 
-enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *dialer,
+enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *dialer, bool is_refused,
 				       char message[TLS_WHY_MAX])
 {
 	struct dialer *d = dialer->arg;
 	enum tls_event event;
 
 	mutex_lock(&d->mutex);
+	if (d->tls)
+		tls_set_refused(d->tls, is_refused);
 	poll_files(d);
 	event = d->event;
 	d->event = TLS_QUIET;

@@ -42,10 +42,11 @@ enum vs_err VS_MUST_USE channel_tcp_dialer_new(const char *cert, const char *key
 void channel_tcp_dialer_free(struct channel_dialer *d);
 
 /*
- * Call about once a second to load renewed files for later connections; see tls_poll.  Blocks on
- * file reads.  Unless it returns TLS_QUIET, message is a line for the log.
+ * Call about once a second to load renewed files for later connections; see tls_poll and
+ * tls_set_refused.  Blocks on file reads.  Unless it returns TLS_QUIET, message is for the log.
  */
-enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, char message[TLS_WHY_MAX]);
+enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, bool is_refused,
+				       char message[TLS_WHY_MAX]);
 /* All zero without TLS.  Does no I/O. */
 void channel_tcp_dialer_tls_status(const struct channel_dialer *d, struct tls_status *out);
 

@@ -18,6 +18,7 @@ struct tls {
 	/* Used by tls_poll only. */
 	struct tls_digest loaded, seen;
 	int64_t polled_at, warned_at;
+	bool is_refused;
 
 	struct mutex mutex;
 	struct tls_credentials current GUARDED_BY(mutex);
@@ -174,6 +175,38 @@ static void find_problem_in_use(struct tls *t, int64_t now, uint32_t id, const c
 		memcpy(why, c.ineffective, TLS_WHY_MAX);
 }
 
+static bool trusts_certificate_of(SSL_CTX *verifier, SSL_CTX *holder)
+{
+	STACK_OF(X509) *issuers = NULL, *chain;
+	bool trusts;
+
+	SSL_CTX_get0_chain_certs(holder, &issuers);
+	chain = issuers ? sk_X509_dup(issuers) : sk_X509_new_null();
+	trusts = chain && sk_X509_unshift(chain, SSL_CTX_get0_certificate(holder)) > 0 &&
+		 tls_is_issued_by_trusted(verifier, chain);
+	sk_X509_free(chain);
+	return trusts;
+}
+
+/* A session belongs to a name in one cluster.  False: why. */
+static bool keeps_session(struct tls *t, const struct tls_credentials *next, char why[TLS_WHY_MAX])
+{
+	const struct tls_credentials c = current_credentials(t);
+
+	if (strcmp(c.identity.name, next->identity.name) != 0)
+		snprintf(why, TLS_WHY_MAX,
+			 "the certificate has another name than the one in use; put back this "
+			 "client's files, or mount again");
+	else if (!trusts_certificate_of(c.ctx, next->ctx) &&
+		 !trusts_certificate_of(next->ctx, c.ctx))
+		snprintf(why, TLS_WHY_MAX,
+			 "the certificate has the CA of another cluster; put back this client's "
+			 "files, or finish replacing the CA");
+	else
+		return true;
+	return false;
+}
+
 static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
 		   const char *host, char why[TLS_WHY_MAX])
 {
@@ -182,7 +215,8 @@ static bool reload(struct tls *t, const struct tls_files *files, int64_t now, ui
 
 	if (!tls_credentials_parse(files, &next, why))
 		return false;
-	if (!acceptable(&next, now, id, host, why)) {
+	if (!acceptable(&next, now, id, host, why) ||
+	    (!id && !t->is_refused && !keeps_session(t, &next, why))) {
 		SSL_CTX_free(next.ctx);
 		return false;
 	}
@@ -270,6 +304,11 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 		}
 	}
 	return event == TLS_QUIET && warn_of_expiry(t, now, message) ? TLS_WARNING : event;
+}
+
+void tls_set_refused(struct tls *t, bool is_refused)
+{
+	t->is_refused = is_refused;
 }
 
 bool tls_trusts(struct tls *t, const void *pem, uint32_t len)

@@ -86,6 +86,12 @@ enum tls_event {
 enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
 			char message[TLS_WHY_MAX]);
 
+/*
+ * Unless the members refuse a client, it reloads no files with another name or an unrelated CA,
+ * which would cost it its session.  Not concurrently with tls_poll.
+ */
+void tls_set_refused(struct tls *t, bool is_refused);
+
 /* Whether a trusted CA has issued the first certificate of this PEM text, dates aside. */
 bool tls_trusts(struct tls *t, const void *pem, uint32_t len);
 

@@ -346,7 +346,8 @@ static void renewed_files_are_loaded(void **state)
 	assert_true(open_node(&a, 1, "one", "ca"));
 	assert_int_equal(dial(&d, a.addr, &c, why), VS_ERR_ACCES);
 	run("cp laptop.crt live.crt");
-	for (uint32_t ms = 0; channel_tcp_dialer_poll(&d, message) != TLS_RELOADED; ms += 50) {
+	for (uint32_t ms = 0; channel_tcp_dialer_poll(&d, true, message) != TLS_RELOADED;
+	     ms += 50) {
 		assert_true(ms < WAIT_MS);
 		usleep(50000);
 	}

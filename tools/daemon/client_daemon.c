@@ -64,9 +64,12 @@ static uint32_t reload_certificates(void *arg, bool timed_out)
 {
 	const struct client_daemon *d = arg;
 	char message[TLS_WHY_MAX];
-	enum tls_event event = channel_tcp_dialer_poll(&d->dialer, message);
+	struct client_status status;
+	enum tls_event event;
 
 	(void)timed_out;
+	client_status(d->client, &status);
+	event = channel_tcp_dialer_poll(&d->dialer, status.is_refused, message);
 	/* The members revoke, and report on, the certificate that made the connection. */
 	if (event == TLS_RELOADED)
 		client_reconnect(d->client, "connecting again with the new TLS files");
