@@ -258,6 +258,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .witness = c->witness,
 					  .questions = &c->questions,
 					  .space = c->owner.space,
+					  .mark = c->owner.mark,
 					  .env = c->owner.env,
 					  .admit = admit_session,
 					  .records_terms = records_terms,

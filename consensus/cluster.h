@@ -91,6 +91,7 @@ struct cluster_owner {
 	void (*failed)(void *arg, enum vs_err err);
 	void (*kick)(void *arg); /* cluster_tend has something to do */
 	struct service_space space;
+	struct history_mark *mark; /* may be NULL */
 	/* See node_config. */
 	bool rebuilds;
 	void (*renew)(void *arg);

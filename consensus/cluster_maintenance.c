@@ -559,6 +559,8 @@ void cluster_tend(struct cluster *c)
 		err = enter(c);
 		if (!err)
 			err = cluster_feature_begin(c);
+		if (!err && c->owner.mark)
+			service_extend_history(c->service); /* before the mount shows anything */
 		if (!err)
 			atomic_store(&c->entered, true);
 		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)

@@ -40,8 +40,9 @@ struct replica_users {
 struct replica_config {
 	/* The host closes this store, or the last one from open_store, after the replica. */
 	struct store *store;
-	uint64_t session;  /* of a group of one: continue this session; 0: begin one */
-	uint32_t uid, gid; /* owner of the root directory of a new store */
+	uint64_t session;          /* of a group of one: continue this session; 0: begin one */
+	struct history_mark *mark; /* notes what the users may have seen; may be NULL */
+	uint32_t uid, gid;         /* owner of the root directory of a new store */
 	/*
 	 * Called once, from any thread, when the device failed: nothing is
 	 * acknowledged any more and the process must end.

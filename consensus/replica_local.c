@@ -2,6 +2,7 @@
 #include "consensus/replica_int.h"
 
 #include "consensus/lease/witness.h"
+#include "consensus/service/history.h"
 #include "consensus/service/session.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
@@ -80,6 +81,8 @@ static enum vs_err propose(void *self, const struct txn *t, struct txn_result *o
 	enum vs_err err = store_propose(r->store, t, out);
 
 	if (!err && !r->cluster) {
+		if (!t->lazy)
+			history_note_index(r->config.mark, out->index);
 		mutex_lock(&r->mutex);
 		if (!r->unsynced) {
 			r->unsynced = true;

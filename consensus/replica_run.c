@@ -9,6 +9,7 @@
  */
 #include "consensus/replica_int.h"
 
+#include "consensus/service/history.h"
 #include "engine/base/assert.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object.h"
@@ -181,6 +182,7 @@ static enum vs_err begin_cluster(struct local_replica *r)
 				      .failed = fail,
 				      .kick = kick,
 				      .space = {measure_space, measure_capacity, kick, r},
+				      .mark = r->config.mark,
 				      .renew = renew,
 				      .secure = secure_tier,
 				      .drain = r->config.users.drain ? drain : NULL,
@@ -196,8 +198,10 @@ static enum vs_err begin_cluster(struct local_replica *r)
 static enum vs_err begin_alone(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
-	enum vs_err err = object_sweep_sessions(store_keyspace(r->store), c->session);
+	enum vs_err err = history_begin_run(r->store, c->mark);
 
+	if (!err)
+		err = object_sweep_sessions(store_keyspace(r->store), c->session);
 	if (!err)
 		err = object_format(store_keyspace(r->store), c->uid, c->gid, 0755);
 	r->base.session = c->session;

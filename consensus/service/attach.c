@@ -16,13 +16,14 @@ struct knowledge {
 
 static enum vs_err VS_MUST_USE extend_history(struct service *s)
 {
+	const bool begin = (s->count || s->cfg.mark) && s->cfg.records_terms(s->cfg.arg);
 	struct history_term latest;
-	enum vs_err err = history_extend(s->cfg.store, s->cfg.env,
-					 s->count && s->cfg.records_terms(s->cfg.arg), &latest);
+	enum vs_err err = history_extend(s->cfg.store, s->cfg.env, begin, &latest);
 
 	mutex_lock(&s->mutex);
 	if (!err && latest.term > s->history.term)
 		s->history = latest;
+	service_note_mark(s);
 	mutex_unlock(&s->mutex);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }

@@ -2,10 +2,31 @@
 
 #include "consensus/service/session.h"
 #include "engine/object/object.h"
+#include "engine/store/last_copy.h"
 #include "engine/store/replog.h"
 
+#include <stdatomic.h>
+
 #define TERM_KEY "S" SESSION_KEYS "-term/"
+#define RUN_KEY "S" SESSION_KEYS "-run"
+#define RUN_VERSION 1u
 #define RECORD_LEN 16u
+
+void history_note_index(struct history_mark *m, uint64_t index)
+{
+	uint64_t noted = m && m->is_kept ? m->index : UINT64_MAX;
+
+	while (noted < index && !atomic_compare_exchange_weak(&m->index, &noted, index))
+		;
+}
+
+void history_note_position(struct history_mark *m, struct wire_position seen)
+{
+	if (!m || !m->is_kept || seen.index <= m->seen[m->copy].index)
+		return;
+	m->seen[!m->copy] = seen;
+	m->copy ^= 1;
+}
 
 /* The latest term sorts first. */
 static void make_key(struct key *k, uint64_t term)
@@ -127,12 +148,82 @@ enum vs_err history_extend(struct store *store, struct env *env, bool begin,
 enum vs_err history_verify(struct store *store, const struct wire_position *seen)
 {
 	struct history_term h;
+	struct replog_boot log;
 	enum vs_err err;
 
 	if (!seen->term)
 		return VS_OK;
 	err = get(store_keyspace(store), seen->term, &h);
+	if (!err)
+		err = replog_boot(store, &log);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_CONFIG : err;
+	/* The end of the term may not be recorded yet. */
+	if (h.last_index == UINT64_MAX && log.applied_term > h.term)
+		h.last_index = find_last_index(store, h.term, log.applied_index);
 	return h.nonce == seen->nonce && seen->index <= h.last_index ? VS_OK : VS_ERR_CONFIG;
+}
+
+/* --- a mount's mark --- */
+
+/* Without a record, the nonce and the last index are 0. */
+static enum vs_err VS_MUST_USE get_run(struct store *store, struct history_term *out)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	key_set(&k, bytes_text(RUN_KEY));
+	err = keyspace_find(store_keyspace(store), &k, &pair);
+	*out = (struct history_term){0};
+	if (!err && pair.len == 1 + RECORD_LEN && pair.value[0] == RUN_VERSION)
+		*out = (struct history_term){0, get_le64(pair.value + 1), get_le64(pair.value + 9)};
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err VS_MUST_USE verify_run(struct store *store, const struct history_mark *m)
+{
+	struct history_term run;
+	const enum vs_err err = get_run(store, &run);
+
+	return err || (run.nonce == m->run && m->index <= run.last_index) ? err : VS_ERR_CONFIG;
+}
+
+enum vs_err history_verify_mark(struct store *store, struct history_mark *m)
+{
+	enum vs_err err = m->run ? verify_run(store, m) : history_verify(store, &m->seen[m->copy]);
+
+	if (!err && m->index > (m->run ? store_opened_end(store).index : store_last_index(store)))
+		err = VS_ERR_CONFIG;
+	/* Each attempt makes the log longer, so the next one must not measure it again. */
+	if (err == VS_ERR_CONFIG)
+		m->index = UINT64_MAX;
+	m->is_kept = !err;
+	return err;
+}
+
+enum vs_err history_begin_run(struct store *store, struct history_mark *m)
+{
+	uint8_t value[1 + RECORD_LEN] = {RUN_VERSION};
+	struct history_term run, next;
+	struct txn_result result;
+	struct key k;
+	struct txn t;
+	enum vs_err err = get_run(store, &run);
+
+	next = run;
+	if (m)
+		next = (struct history_term){.nonce = m->run, .last_index = UINT64_MAX};
+	else if (run.last_index == UINT64_MAX)
+		next.last_index = store_opened_end(store).index;
+	if (err || (next.nonce == run.nonce && next.last_index == run.last_index))
+		return err;
+	(void)encode(&next, value + 1);
+	key_set(&k, bytes_text(RUN_KEY));
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_put(&t, &k, bytes_of(value, sizeof value));
+	err = store_propose(store, &t, &result);
+	txn_fini(&t);
+	return err;
 }

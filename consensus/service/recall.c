@@ -62,13 +62,22 @@ static void add_lease(struct connection *c, struct wire_message *m)
 }
 
 /* None for a moment after an election, until the term has its record. */
-static struct wire_position position_for(const struct connection *c)
+static struct wire_position position_of(const struct service *s)
 {
-	const struct service *s = c->service;
-
-	if (!c->attached || s->history.term != s->applied_term)
+	if (s->history.term != s->applied_term)
 		return (struct wire_position){0};
 	return (struct wire_position){s->history.term, s->history.nonce, s->applied_index};
+}
+
+static struct wire_position position_for(const struct connection *c)
+{
+	return c->attached ? position_of(c->service) : (struct wire_position){0};
+}
+
+void service_note_mark(const struct service *s)
+{
+	history_note_index(s->cfg.mark, s->applied_index);
+	history_note_position(s->cfg.mark, position_of(s));
 }
 
 void pulse_queue(struct connection *c)

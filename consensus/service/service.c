@@ -183,13 +183,16 @@ void service_disconnect(struct service *s, bool (*match)(void *arg, const struct
 void service_applied(struct service *s, uint64_t term, uint64_t index, struct bytes meta)
 {
 	kv_guard_applied(&s->kv_guard, index, meta);
-	if (!s->count)
+	if (!s->count && !s->cfg.mark)
 		return;
 	mutex_lock(&s->mutex);
 	s->applied_term = term;
 	s->applied_index = index;
-	watch_report(s, index, meta);
-	reservations_applied(s, meta);
+	service_note_mark(s);
+	if (s->count) {
+		watch_report(s, index, meta);
+		reservations_applied(s, meta);
+	}
 	mutex_unlock(&s->mutex);
 }
 

@@ -30,6 +30,7 @@
 
 #define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
 
+struct history_mark;
 struct service;
 
 /* The space of the cluster, as replica.h reports it. */
@@ -52,6 +53,7 @@ struct service_config {
 	struct witness *witness;
 	struct questions *questions;
 	struct service_space space;
+	struct history_mark *mark; /* of this member's own mount; may be NULL */
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
 	bool (*knows_owners)(void *arg);  /* see replica_knows_owners */

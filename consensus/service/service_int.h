@@ -202,6 +202,8 @@ void grant_objects(struct connection *c, const uint64_t *ids, size_t count);
 /* Queue the reply to a request, with the lease if that is wanted.  Takes m, which may be NULL. */
 void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, bool with_lease);
 void pulse_queue(struct connection *c);
+/* Note what this member's own mount may have shown.  Needs the mutex. */
+void service_note_mark(const struct service *s);
 void recall_answered(struct connection *c, uint32_t token);
 void recall_forget(struct connection *c);
 

@@ -16,19 +16,53 @@ in_place()
 	rm -r "${DATA:?}"/* && mv "$DATA.older"/* "$DATA"
 }
 
+# The copy gets a longer log than the original has.
+after_other_use()
+{
+	local MNT=$T/other
+	mkdir -p "$MNT"
+	DATA=$DATA.older vs_mount "segment=4M$kind"
+	mkdir "$MNT"/other{1..200} || return
+	DATA=$DATA.older vs_unmount
+	in_place
+}
+
+start()
+{
+	vs_mount "supervise$kind"
+	mkdir "$MNT/first" || fail "cannot write"
+	vs_admin status --json >"$T/status"
+	worker=$(jq .pid "$T/status")
+}
+
+copied_before()
+{
+	cp -a "$DATA" "$DATA.older"
+	start
+}
+
+copied_during()
+{
+	start
+	kill -STOP "$worker"
+	cp -a "$DATA" "$DATA.older"
+	kill -CONT "$worker"
+}
+
 for kind in '' ",node=1,cluster=1@$(cl_addr 1)"; do
-	for roll_back in by_rename in_place; do
-		DATA=$T/$roll_back${kind:+.member}
+	for steps in copied_before:by_rename copied_{before,during}:{in_place,after_other_use}; do
+		DATA=$T/${steps/:/.}${kind:+.member}
 		vs_mount "segment=4M$kind"
 		echo old >"$MNT/old"
 		vs_unmount
-		cp -a "$DATA" "$DATA.older"
-		vs_mount "supervise$kind"
-		mkdir "$MNT"/new{1..20}
-		vs_admin status --json >"$T/status"
-		sleep 3 # the worker notes its position every second
-		$roll_back || fail "cannot put back the copy"
-		kill -KILL "$(jq .pid "$T/status")"
+		"${steps%:*}"
+		mkdir "$MNT/new" || fail "cannot write"
+		# The copy of a member needs the address.
+		kill -STOP "$(jq .supervisor_pid "$T/status")"
+		kill -KILL "$worker"
+		vs_wait 30 vs_gone "$worker" || fail "the worker does not die"
+		"${steps#*:}" || fail "cannot put back the copy"
+		kill -CONT "$(jq .supervisor_pid "$T/status")"
 		vs_wait 40 vs_gone "$(jq .supervisor_pid "$T/status")" || fail "$DATA is served"
 		vs_expect 0 'is not the store that this mount has served' cat "$DATA/veristore.log"
 		fusermount3 -uz "$MNT"

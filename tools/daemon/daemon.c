@@ -55,7 +55,8 @@ struct daemon {
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
 	struct keeper *keeper;
-	struct worker continuity, restart_check;
+	struct history_mark *mark; /* NULL: not supervised, or nothing is written */
+	struct worker restart_check;
 	struct shutdown_guard guard;
 };
 
@@ -281,8 +282,6 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
 	else if (*d->config->http || *d->config->s3.address)
 		err = worker_start(&d->restart_check, restart_lookup_step, &d->commands);
-	if (!err && supervised_memory() && !d->overlay)
-		err = worker_start(&d->continuity, continuity_step, d->store);
 	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
@@ -291,7 +290,6 @@ static void stop_admin(struct daemon *d)
 {
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
-	(void)worker_stop(&d->continuity);
 	(void)worker_stop(&d->restart_check);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
@@ -411,6 +409,7 @@ static bool open_replica(struct daemon *d)
 	struct replica_config rc = {.store = d->store,
 				    .session =
 					    supervised_resumes() ? supervised_memory()->session : 0,
+				    .mark = d->mark,
 				    .uid = geteuid(),
 				    .gid = getegid(),
 				    .failed = device_failed,
@@ -463,6 +462,17 @@ static bool refuse_other_history(const struct daemon *d)
 				    d->data_dir);
 }
 
+/* A single node asks before it writes, and a member after it has caught up. */
+static bool continues_history(struct daemon *d)
+{
+	const enum vs_err err =
+		d->mark && supervised_resumes() ? history_verify_mark(d->store, d->mark) : VS_OK;
+
+	if (err == VS_ERR_CONFIG)
+		return refuse_other_history(d);
+	return !err || store_unusable(d, "", err);
+}
+
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
 static bool set_up(struct daemon *d)
 {
@@ -479,6 +489,9 @@ static bool set_up(struct daemon *d)
 	log_report(d, &report);
 	if (!continuity_accepts_directory(d->data_dir, report.created))
 		return refuse_other_history(d);
+	d->mark = d->overlay ? NULL : continuity_begin(d->env, d->config->cluster.node);
+	if (!d->config->cluster.node && !continues_history(d))
+		return false;
 	if (!tiering_check(d->config, d->keys, d->store, why))
 		return process_cannot_start("%s", why);
 	write_pid(d);
@@ -494,8 +507,8 @@ static bool set_up(struct daemon *d)
 		return false;
 	if (fc.resumes && d->config->cluster.node && replica_catch_up(d->replica))
 		return process_cannot_start("stopped while waiting for a majority");
-	if (!continuity_accepts_log(d->store))
-		return refuse_other_history(d);
+	if (d->config->cluster.node && !continues_history(d))
+		return false;
 	fc.replica = d->replica;
 	fc.expiring = log_expiry;
 	err = fs_new(&fc, &d->fs);
@@ -557,7 +570,6 @@ enum daemon_exit daemon_run(const struct config *config)
 
 	vs_assert(!d.config);
 	mutex_init(&d.fs_mutex);
-	worker_init(&d.continuity);
 	worker_init(&d.restart_check);
 	process_init(&d.process, config);
 	d.config = &d.process.config;

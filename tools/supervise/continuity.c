@@ -4,8 +4,6 @@
 
 #include <sys/stat.h>
 
-#define STEP_MS 1000u
-
 bool continuity_accepts_directory(const char *path, bool is_new)
 {
 	struct supervision *shared = supervised_memory();
@@ -22,26 +20,17 @@ bool continuity_accepts_directory(const char *path, bool is_new)
 	return shared->source_device == st.st_dev && shared->source_inode == st.st_ino;
 }
 
-bool continuity_accepts_log(struct store *s)
+struct history_mark *continuity_begin(struct env *env, bool is_member)
 {
-	struct store_stats stats;
+	struct history_mark *mark = supervised_memory() ? &supervised_memory()->history : NULL;
+	uint64_t nonce;
 
-	if (!supervised_resumes())
-		return true;
-	store_stats(s, &stats);
-	return stats.applied_index >= supervised_memory()->index;
-}
-
-uint32_t continuity_step(void *store, bool timed_out)
-{
-	struct supervision *shared = supervised_memory();
-	struct store_stats stats;
-	uint64_t index;
-
-	(void)timed_out;
-	store_stats(store, &stats);
-	index = stats.applied_index < stats.synced_index ? stats.applied_index : stats.synced_index;
-	if (index > shared->index)
-		shared->index = index;
-	return STEP_MS;
+	if (!mark)
+		return NULL;
+	mark->is_kept = !supervised_resumes();
+	if (mark->is_kept && !is_member) {
+		env->ops->random(env, &nonce, sizeof nonce);
+		mark->run = nonce | 1;
+	}
+	return mark;
 }

@@ -7,13 +7,11 @@
 #ifndef VS_TOOLS_CONTINUITY_H
 #define VS_TOOLS_CONTINUITY_H
 
-#include "engine/store/store.h"
+#include "consensus/service/history.h"
 
 /* Also notes the directory.  is_new: its store is empty, and will be filled by the cluster. */
 bool continuity_accepts_directory(const char *path, bool is_new);
-/* A member has to catch up first. */
-bool continuity_accepts_log(struct store *s);
-/* For a worker thread: note how far the log has come. */
-uint32_t continuity_step(void *store, bool timed_out);
+/* For replica_config; NULL without a supervisor.  A later worker has to verify it. */
+struct history_mark *continuity_begin(struct env *env, bool is_member);
 
 #endif

@@ -16,12 +16,13 @@
 #define VS_TOOLS_SUPERVISION_H
 
 #include "consensus/client/client.h"
+#include "consensus/service/history.h"
 #include "fs/fuse/journal.h"
 #include "fs/state/ledger.h"
 #include "tools/common/config.h"
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
-#define SUPERVISION_VERSION (2u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+#define SUPERVISION_VERSION (3u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
 
 enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
 
@@ -40,7 +41,7 @@ struct supervision {
 	uint64_t session;
 	_Atomic uint64_t mount_flags;         /* a remount changes them */
 	uint64_t source_device, source_inode; /* of the data directory */
-	_Atomic uint64_t index; /* the mount has shown this entry, and it is durable */
+	struct history_mark history;
 	struct client_memory client;
 	struct journal journal;
 	struct ledger ledger;
