@@ -23,6 +23,11 @@ start() # ID
 	cl_launch "$1" "identity=$T/identity$1,tier=s3://bucket/fs,$ENDPOINT,segment=4M,$old"
 }
 
+mount_client()
+{
+	vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
+}
+
 scp() # FILE HOST:PATH
 {
 	cp "$1" "$T/identity${MACHINE[${2%%:*}]}"
@@ -69,6 +74,7 @@ restores() # NAME [MOUNT]
 {
 	await_health
 	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/as-found-$1"
+	vs_expect 0 'the first file' veristore-admin -s "$T/as-found-$1" object get first -
 	vs_expect 0 '' cp "$SELF" "$T/${2:-delta}/$1"
 	vs_expect 0 '' cl_admin 1 tier backup
 	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
@@ -76,6 +82,7 @@ restores() # NAME [MOUNT]
 	cmp "$SELF" "$T/fetched-$1" || fail "the restored file differs"
 }
 
+# With MOUNT, the client is revoked.
 recovers() # NAME [MOUNT]
 {
 	await_health
@@ -84,6 +91,10 @@ recovers() # NAME [MOUNT]
 		start $id
 	done
 	restores "$@"
+	[ $# = 1 ] || return 0
+	client_stop delta
+	mount_client
+	cmp "$SELF" "$T/delta/$1" || fail "the restarted client reads something else"
 }
 
 reloads() # LOG
@@ -144,7 +155,8 @@ for id in 1 2 3; do
 	start $id
 done
 cp client-delta.identity "$T/identity4"
-vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
+mount_client
+echo 'the first file' >"$T/delta/first"
 vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 
 follow upgrade upgrade
@@ -181,7 +193,7 @@ vs_wait 60 says delta 'certificate refused' || fail "a client of the replaced CA
 # As an editor on Windows saves a pasted text.
 { printf '\xef\xbb\xbf' && sed 's/.*/  & \r/' third/client-delta.identity; } >"$T/identity4"
 vs_wait 60 says delta healthy || fail "$(client_admin delta health)"
-restores replaced
+recovers replaced
 client_stop delta
 
 vs_expect 0 '' veristore-admin cert --renew-ca

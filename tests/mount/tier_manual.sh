@@ -60,6 +60,23 @@ has_cause() # CAUSE
 	cl_admin 1 status --json | grep -q "\"$1\""
 }
 
+restores() # KEY_FILE
+{
+	rm -rf "$T/trial" "$T/fetched"
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=$1" s3://mybucket/files "$T/trial"
+	vs_expect 0 '' veristore-admin -s "$T/trial" --key "$1" object get file "$T/fetched"
+	cmp "$T/file" "$T/fetched" || fail "the restored file differs"
+}
+
+# Within a procedure, health may say either.
+restorable_where_healthy()
+{
+	local node
+	for node in 1 2 3; do
+		! cl_admin $node health >/dev/null || restores "$T/node$node/files.key"
+	done
+}
+
 healthy_and_restorable()
 {
 	local node
@@ -70,11 +87,10 @@ healthy_and_restorable()
 	done
 	await_health
 	cmp "$T/file" "$T/client/file" || fail "the client reads something else"
-	rm -rf "$T/trial" "$T/fetched"
-	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=files.key" \
-		s3://mybucket/files "$T/trial"
-	vs_expect 0 '' veristore-admin -s "$T/trial" --key files.key object get file "$T/fetched"
-	cmp "$T/file" "$T/fetched" || fail "the restored file differs"
+	client_stop client
+	client_start client 1 timeout=120
+	cmp "$T/file" "$T/client/file" || fail "the restarted client reads something else"
+	restores files.key
 }
 
 follow "$(commands encryption.md 'Key files')"
@@ -88,15 +104,22 @@ vs_wait 120 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/
 vs_expect 0 'not needed' cl_admin 1 tier status
 healthy_and_restorable
 
-follow "$(commands encryption.md Rotation | head -n 2)"
+for line in 1 2; do
+	follow "$(commands encryption.md Rotation | sed -n ${line}p)"
+	restorable_where_healthy
+done
 restart 1
+restorable_where_healthy
 vs_wait 120 has_cause tier-keys-differ || fail "different keys are not reported: $(cl_admin 1 health)"
-restart 2
-restart 3
+for node in 2 3; do
+	restart $node
+	restorable_where_healthy
+done
 healthy_and_restorable
 follow "$(commands encryption.md Rotation | tail -n +3)"
 vs_expect 0 'needed only for' cl_admin 1 tier status
-sed -i 2d files.key
+sed -i 2d "$T"/node?/files.key
+restorable_where_healthy
 restart 1
 healthy_and_restorable
 
@@ -125,7 +148,4 @@ vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_remount tier-key=files.key
 cmp "$T/file" "$MNT/file" || fail "the file differs after the take-over"
 vs_unmount
-rm -r "$T/trial" "$T/fetched"
-vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=files.key" s3://mybucket/files "$T/trial"
-vs_expect 0 '' veristore-admin -s "$T/trial" --key files.key object get file "$T/fetched"
-cmp "$T/file" "$T/fetched" || fail "the store that took over cannot be restored"
+restores files.key
