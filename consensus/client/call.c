@@ -125,7 +125,8 @@ uint32_t client_read_limit(struct client *c)
 
 static struct wire_message *encode(const struct call *call)
 {
-	struct wire_message *m = wire_message_new((uint8_t)call->kind, body_len(call));
+	struct wire_message *m =
+		wire_message_new((uint8_t)call->kind, body_len(call) + sizeof call->haste_ms);
 
 	if (!m)
 		return NULL;
@@ -143,6 +144,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 {
 	struct call *call = a->call;
 
+	if (call->haste_ms && c->attachment.version > WIRE_VERSION_OLDEST)
+		writer_le32(&m->body, call->haste_ms);
 	m->token = (uint32_t)(a->token - c->token);
 	a->token->in_flight = true;
 	a->token->sent_ms = client_now_ms(c);

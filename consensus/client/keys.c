@@ -141,7 +141,9 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 					  void *buf, uint32_t len)
 {
 	uint8_t body[20];
-	struct call call = {.kind = WIRE_READ, .part = {{body, sizeof body}}};
+	struct call call = {.kind = WIRE_READ,
+			    .part = {{body, sizeof body}},
+			    .haste_ms = c->cfg.haste_ms ? c->cfg.haste_ms() : 0};
 	enum vs_err err = VS_ERR_BAD_FRAME;
 
 	put_le64(body, id.index);
@@ -156,6 +158,8 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 			memcpy(buf, wire_data(call.reply).p, len);
 		free(call.reply);
 	}
+	if (err == VS_ERR_BUSY && call.haste_ms)
+		return VS_ERR_INTR;
 	return err == VS_ERR_BAD_FRAME ? VS_ERR_CORRUPT_CHUNK : err;
 }
 

@@ -407,7 +407,8 @@ static enum vs_err VS_MUST_USE find_chunk(struct service *s, struct chunk_id id,
 
 /* The checksums are those that the writer computed. */
 static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id, uint32_t off,
-					   uint32_t len, struct wire_message **out)
+					   uint32_t len, uint32_t haste_ms,
+					   struct wire_message **out)
 {
 	const size_t table_len = 4 * (size_t)checksum_blocks(len);
 	struct chunk_record chunk;
@@ -427,13 +428,13 @@ static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id
 		return VS_ERR_NOMEM;
 	m->data_len = len;
 	writer_bytes(&m->body, chunk.table + 4 * (size_t)(off / CHECKSUM_BLOCK), table_len);
-	err = keyspace_chunk_read(s->keys, id.index, id.data_off, off, writer_take(&m->body, len),
-				  len);
+	err = store_chunk_try_read(s->cfg.store, id, off, writer_take(&m->body, len), len,
+				   haste_ms);
 	if (err)
 		free(m);
 	else
 		*out = m;
-	return err;
+	return err == VS_ERR_INTR && haste_ms ? VS_ERR_BUSY : err;
 }
 
 static struct chunk_id read_chunk_id(struct reader *r)
@@ -458,6 +459,7 @@ void serve_read(struct connection *c, const struct wire_message *request)
 	const struct chunk_id id = read_chunk_id(&r);
 	const uint32_t off = reader_le32(&r);
 	const uint32_t len = reader_le32(&r);
+	const uint32_t haste_ms = r.off < r.len ? reader_le32(&r) : 0;
 	struct wire_message *m = NULL;
 	uint32_t charge;
 	enum vs_err err;
@@ -470,7 +472,7 @@ void serve_read(struct connection *c, const struct wire_message *request)
 	charge = store_chunk_is_evicted(c->service->cfg.store, id) ? 0 : len;
 	if (!budget_take(&c->service->budget, charge, &(struct vs_cancel){connection_is_closed, c}))
 		return;
-	err = read_blocks(c->service, id, off, len, &m);
+	err = read_blocks(c->service, id, off, len, haste_ms, &m);
 	/* The client must hear of the change that has removed the chunk. */
 	if (err == VS_ERR_NOENT &&
 	    node_wait(c->service->cfg.node, store_last_index(c->service->cfg.store)))

@@ -14,7 +14,7 @@
 #include "engine/store/keys.h"
 
 #define WIRE_VERSION 2u
-/* It lacks positions, WIRE_PULSE, WIRE_NAMESAKES and WIRE_SUCCEED. */
+/* It lacks positions, WIRE_PULSE, WIRE_NAMESAKES, WIRE_SUCCEED and haste. */
 #define WIRE_VERSION_OLDEST 1u
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
@@ -35,7 +35,11 @@ enum wire_kind {
 	WIRE_DETACH, /* ends the session and the connection; its token is ignored */
 	/* u64 snapshot or 0, u8 one key only, u16 length of the prefix, first key -> ranges */
 	WIRE_FETCH,
-	WIRE_READ,  /* u64 index, u32 data_off, u32 off, u32 len -> checksums; whole blocks */
+	/*
+	 * u64 index, u32 data_off, u32 off, u32 len, optional u32 haste_ms -> checksums; whole
+	 * blocks. With haste the member does not wait for the bucket, but replies VS_ERR_BUSY.
+	 */
+	WIRE_READ,
 	WIRE_CHUNK, /* u64 index, u32 data_off -> u32 length, u8 evicted */
 	/* u64 sequence, u8 use_reserve, transaction, checksums; data -> u64 index, u32 failed item
 	 */

@@ -4,6 +4,8 @@
  *
  *   EMPTY -> QUEUED -> LOADING -> DONE -> (reused)
  *
+ * Most slots are kept for the first download of a pack, so stalled packs cannot take them all.
+ *
  * A small read that does not continue another gets only a window around it.  A range or window
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
@@ -15,8 +17,10 @@
 #define WINDOW_BYTES PACK_FRAME_BYTES
 #define SMALL_READ_BYTES (128u << 10)
 #define WINDOWS_MAX 2u /* of one range at a time; the next read gets all of it */
-#define SLOTS 12u
-#define WORKERS 6u
+#define SLOTS 16u
+#define SHARED_SLOTS 6u /* while fewer are loading, any download may start */
+#define FAULTY_SLOTS 2u /* for all packs that are known to fail */
+#define RETURN_MS 1000u /* a reader that could not wait is back by then */
 #define AHEAD 4u
 #define OUTAGE_WAIT_MS 1000u
 
@@ -28,7 +32,9 @@ struct slot {
 	struct pack_range range; /* without entries: a window within one chunk */
 	uint8_t *data;
 	uint32_t read_end; /* in the pack, of the last read */
-	bool window;
+	bool window, faulty;
+	bool awaited; /* by a reader that could not wait */
+	uint64_t done_ms;
 	uint32_t users;
 	uint64_t stamp;      /* of its last use */
 	bool read;           /* not just requested ahead */
@@ -40,11 +46,12 @@ struct downloads {
 	uint32_t slot_bytes, slots;
 	/* The kernel repeats a failed read, which should not take the whole timeout again. */
 	_Atomic uint64_t outage_until_ms;
+	_Atomic uint64_t gave_up_ms; /* when a reader's timeout last ran out */
 	struct mutex mutex;
 	struct cond work, done;
 	struct slot slot[SLOTS];
 	uint64_t clock;
-	pthread_t worker[WORKERS];
+	pthread_t worker[SLOTS];
 	uint32_t workers, storing;
 };
 
@@ -52,6 +59,7 @@ struct downloads {
 struct deadline {
 	uint64_t at_ms, progress;
 	bool fixed; /* the range has failed, so what arrives may be its beginning again and again */
+	bool hasty; /* the reader does not wait at all */
 };
 
 enum vs_err tier_read_pack(struct tier *t, const struct pack_id *id, const struct pack_layout *l,
@@ -129,6 +137,7 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 	mutex_lock(&d->mutex);
 	s->err = err == VS_ERR_NOENT ? VS_ERR_CORRUPT_CHUNK : err;
 	s->state = DONE;
+	s->done_ms = tier_now_ms();
 }
 
 static void *worker_main(void *arg)
@@ -169,33 +178,79 @@ static bool holds(const struct slot *s, const struct pack_id *pack, uint32_t off
 	       s->range.off <= off && off + len <= s->range.off + s->range.bytes;
 }
 
-/* False: there is no worker at all, and no thread for one. */
+static bool is_pending(const struct slot *s)
+{
+	return s->state == QUEUED || s->state == LOADING;
+}
+
+static bool is_reusable(const struct slot *s, uint64_t now_ms)
+{
+	return !s->users && s->state != QUEUED && !awaits_storing(s) &&
+	       !(s->awaited && !s->err && now_ms < s->done_ms + RETURN_MS);
+}
+
+/* Who asks for a download. */
+struct demand {
+	bool ahead;  /* nobody needs it yet */
+	bool hasty;  /* the reader asks again and again */
+	bool faulty; /* the pack is on the list of faults */
+};
+
+static bool may_load(const struct downloads *d, const struct pack_id *pack, struct demand demand,
+		     uint64_t now_ms) REQUIRES(d->mutex)
+{
+	uint32_t pending = 0, faulty = 0;
+	bool is_first = true;
+
+	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++) {
+		const bool same = s->range.pack.nonce == pack->nonce;
+
+		if (demand.hasty && same && s->err && s->err != VS_ERR_STALE &&
+		    now_ms < s->done_ms + RETURN_MS)
+			return false;
+		pending += is_pending(s);
+		faulty += is_pending(s) && s->faulty;
+		is_first &= !(is_pending(s) && same);
+	}
+	if (demand.faulty)
+		return faulty < FAULTY_SLOTS;
+	return pending < d->slots * SHARED_SLOTS / SLOTS || (is_first && !demand.ahead);
+}
+
+/* Have a worker for one more slot.  False: there is none at all, and no thread for one. */
 static bool add_worker(struct downloads *d) REQUIRES(d->mutex)
 {
-	if (d->workers < WORKERS && !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
+	uint32_t busy = 0;
+
+	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++)
+		busy += is_pending(s);
+	/* One more stores what has been read. */
+	if (d->workers < d->slots && d->workers <= busy + 1 &&
+	    !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
 		d->workers++;
 	return d->workers > 0;
 }
 
-/* The slot of a range, whose download is started if need be.  NULL: no slot or thread is free. */
-static struct slot *request(struct downloads *d, const struct pack_range *r, bool window)
-	REQUIRES(d->mutex)
+/* The slot of a range, whose download is started if need be.  NULL: it cannot start now. */
+static struct slot *request(struct downloads *d, const struct pack_range *r, bool window,
+			    struct demand demand) REQUIRES(d->mutex)
 {
+	const uint64_t now_ms = tier_now_ms();
 	struct slot *oldest = NULL;
 
 	for (struct slot *s = d->slot; s < d->slot + d->slots; s++) {
 		if (holds(s, &r->pack, r->off, r->bytes))
 			return s;
-		if (!s->users && s->state != QUEUED && !awaits_storing(s) &&
-		    (!oldest || s->stamp < oldest->stamp))
+		if (is_reusable(s, now_ms) && (!oldest || s->stamp < oldest->stamp))
 			oldest = s;
 	}
-	if (!oldest || d->t->stop || !add_worker(d))
+	if (!oldest || d->t->stop || !may_load(d, &r->pack, demand, now_ms) || !add_worker(d))
 		return NULL;
 	*oldest = (struct slot){.state = QUEUED,
 				.range = *r,
 				.data = oldest->data,
 				.window = window,
+				.faulty = demand.faulty,
 				.stamp = ++d->clock};
 	cond_signal(&d->work);
 	return oldest;
@@ -205,6 +260,7 @@ static struct slot *request(struct downloads *d, const struct pack_range *r, boo
 struct target {
 	struct pack_range range, window;
 	uint32_t off; /* in the pack */
+	struct demand demand;
 };
 
 /* Whether a read of the same pack just ended near off.  The kernel's read-ahead reorders them. */
@@ -235,8 +291,8 @@ static struct slot *choose(struct downloads *d, const struct target *at,
 	}
 	*ahead = is_sequential(d, &range->pack, at->off, r->len);
 	if (*ahead || !r->cache || r->len > SMALL_READ_BYTES || windows >= WINDOWS_MAX)
-		return request(d, range, false);
-	return request(d, &at->window, true);
+		return request(d, range, false, at->demand);
+	return request(d, &at->window, true, at->demand);
 }
 
 static bool lacks_copy(struct store *s, const struct pack_range *r)
@@ -260,10 +316,11 @@ static void read_ahead(struct downloads *d, const struct pack_range *after)
 		if (pack_range_from(d->t->store, NULL, chunk_id_after(r.entry[r.count - 1].id),
 				    RANGE_BYTES, &r))
 			return;
-		if (!lacks_copy(d->t->store, &r))
+		if (!lacks_copy(d->t->store, &r) ||
+		    tier_fault_of(d->t, &r.pack) == FAULT_UNREADABLE)
 			continue;
 		mutex_lock(&d->mutex);
-		(void)request(d, &r, false);
+		(void)request(d, &r, false, (struct demand){.ahead = true});
 		mutex_unlock(&d->mutex);
 	}
 }
@@ -278,6 +335,8 @@ static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRE
 	deadline->progress = progress;
 	if (d->t->stop)
 		return VS_ERR_TIER_DOWN;
+	if (deadline->hasty)
+		return VS_ERR_INTR;
 	if (tier_now_ms() >= deadline->at_ms)
 		return d->workers ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
 	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
@@ -315,6 +374,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 	mutex_lock(&d->mutex);
 	while (!err && s->state != DONE)
 		err = await(d, deadline);
+	s->awaited = err ? s->awaited || deadline->hasty : false;
 	err = err ? err : s->err;
 	mutex_unlock(&d->mutex);
 	if (!err && !chunk_matches(s->data + off, r->len, r->table))
@@ -384,6 +444,8 @@ static enum vs_err read_once(struct tier *t, const struct chunk_request *r,
 		return VS_ERR_STALE; /* it was rewritten in between */
 	if (at.window.count == 1)
 		narrow(&at.window, r);
+	at.demand = (struct demand){.hasty = deadline->hasty,
+				    .faulty = tier_fault_of(t, &at.range.pack) == FAULT_UNREADABLE};
 	return read_range(t->downloads, &at, r, deadline);
 }
 
@@ -414,24 +476,36 @@ static void note_damage(struct tier *t, struct chunk_id id)
 	tier_damage_add(t, id);
 }
 
-/* A backup or a warming would wait again for each chunk of an archived pack. */
-static bool is_known_refusal(struct tier *t, const struct chunk_request *r)
+static bool is_unreadable(struct tier *t, const struct chunk_request *r)
 {
 	struct pack_range range;
 
-	return !r->cache && !pack_range_from(t->store, r->pin, r->id, 0, &range) &&
+	return !pack_range_from(t->store, r->pin, r->id, 0, &range) &&
 	       tier_fault_of(t, &range.pack) == FAULT_UNREADABLE;
 }
 
-enum vs_err tier_download(void *tier, const struct chunk_request *r)
+/* Such a reader sees no failed download, so its timeout ends with that of one who has waited. */
+static enum vs_err try_download(struct tier *t, const struct chunk_request *r, uint32_t haste_ms)
 {
-	struct tier *t = tier;
+	if (!read_once(t, r, &(struct deadline){.hasty = true}))
+		return VS_OK;
+	if (haste_ms < t->config.timeout_ms || t->downloads->gave_up_ms + haste_ms < tier_now_ms())
+		return VS_ERR_INTR;
+	if (bucket_is_down(t))
+		return VS_ERR_TIER_DOWN;
+	return is_unreadable(t, r) ? VS_ERR_TIER_REFUSED : VS_ERR_INTR;
+}
+
+static enum vs_err await_download(struct tier *t, const struct chunk_request *r)
+{
 	struct downloads *d = t->downloads;
 	const uint64_t now = tier_now_ms(), timeout_ms = t->config.timeout_ms;
 	const bool repeated = now < d->outage_until_ms && timeout_ms > OUTAGE_WAIT_MS;
-	const bool known = repeated && is_known_refusal(t, r);
+	const bool failed_before = repeated && is_unreadable(t, r);
+	/* A backup or a warming would wait again for each chunk of an archived pack. */
+	const bool known = failed_before && !r->cache;
 	const uint64_t give_up_ms = now + (repeated ? OUTAGE_WAIT_MS : timeout_ms);
-	struct deadline deadline = {.at_ms = known || (repeated && bucket_failing(t, NULL))
+	struct deadline deadline = {.at_ms = failed_before || (repeated && bucket_failing(t, NULL))
 						     ? give_up_ms
 						     : now + timeout_ms,
 				    .progress = bucket_download_progress(t)};
@@ -453,16 +527,26 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
 		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline.at_ms));
 	/* The silence of one pack is no outage. */
-	if (err == VS_ERR_TIER_DOWN && !t->stop && is_known_refusal(t, r) && !bucket_is_down(t))
+	if (err == VS_ERR_TIER_DOWN && !t->stop && is_unreadable(t, r) && !bucket_is_down(t))
 		err = VS_ERR_TIER_REFUSED;
 	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
-		d->outage_until_ms = tier_now_ms() + timeout_ms;
+		d->gave_up_ms = tier_now_ms();
+		d->outage_until_ms = d->gave_up_ms + timeout_ms;
 		if (err == VS_ERR_TIER_DOWN && !bucket_failing(t, NULL))
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
 	}
 	if (err == VS_ERR_CORRUPT_CHUNK)
 		note_damage(t, r->id);
 	return err;
+}
+
+enum vs_err tier_download(void *tier, const struct chunk_request *r)
+{
+	struct tier *t = tier;
+	const uint32_t haste_ms =
+		r->cache && !r->haste_ms && t->config.haste_ms ? t->config.haste_ms() : r->haste_ms;
+
+	return haste_ms ? try_download(t, r, haste_ms) : await_download(t, r);
 }
 
 enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len)
@@ -476,8 +560,8 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 	if (c.place.segment)
 		err = store_chunk_verify(t->store, id.index, &c, buf);
 	else
-		err = tier_download(t,
-				    &(struct chunk_request){NULL, id, 0, len, c.table, buf, false});
+		err = tier_download(t, &(struct chunk_request){NULL, id, 0, len, c.table, buf,
+							       false, 0});
 	if (!err || err == VS_ERR_TIER_DOWN)
 		return err;
 	if (err == VS_ERR_TIER_REFUSED)

@@ -200,7 +200,8 @@ static enum vs_err load_data(struct transfer_export *x)
 								      c.len,
 								      c.table,
 								      x->data,
-								      false});
+								      false,
+								      0});
 		/* An unreachable bucket fails the export: its data is not lost. */
 		err = other == VS_ERR_NOENT ? err : other;
 	}

@@ -112,8 +112,10 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 	if (d->state == DATA_LOST)
 		data_move(d, fs->rules->in_place);
 	err = draft_load(d, &o);
+	i->rebasing = true;
 	if (!err)
 		err = write_again(fs, i, d, &old);
+	i->rebasing = false;
 	d->appends = old.appends;
 	d->exposed = old.exposed;
 	d->rebased = old.changed;

@@ -2,8 +2,11 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
+#include "fs/draft/draft.h"
+#include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
+#include "fs/fuse/standby.h"
 #include "fs/record/unreported.h"
 #include "fs/resume/resume.h"
 
@@ -14,6 +17,7 @@
 #include <unistd.h>
 
 #define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC */
+#define WRITES_IN_PLACE 6u /* so many at a time may wait for the bucket in the mount's threads */
 
 /*
  * A write cleared suid or sgid: the answer does not carry the mode, and the
@@ -206,43 +210,74 @@ void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	fuse_reply_err(req, 0);
 }
 
-void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills)
+/* Wait for the committed bytes without the file's claim, which all its other users need. */
+static enum vs_err VS_MUST_USE load_committed(struct fs *fs, const struct vfs_handle *h,
+					      uint64_t off, void *buf, size_t len)
 {
-	struct fs *fs = fuse_fs_of(req);
-	uint64_t id = vfs_handle_id(h);
-	const uint32_t caller = fuse_ops_request()->caller;
-	const bool fragmented = fills && mapping_fill(fs, h, caller, (uint64_t)off, size);
-	const bool loses_stores = fills && mapping_would_lose_stores(fs, h);
-	size_t got = 0;
-	void *own, *buf = fuse_ops_buffer(size, &own);
-	enum vs_err err = VS_ERR_NOMEM;
+	struct object_raw raw;
+	struct object o;
 
-	if (fills)
-		view_fill(fs, h);
+	if (record_get(fs, vfs_handle_id(h), &raw, &o) || off >= o.size)
+		return VS_OK;
+	return draft_read(fs, NULL, &o, off, buf, o.size - off < len ? o.size - off : len);
+}
+
+static enum vs_err VS_MUST_USE read_live(struct fs *fs, const struct standby_request *r, void *buf,
+					 size_t *got)
+{
+	enum vs_err err, failure;
+
+	if (caller_haste_ms() || !inode_draft(r->handle->inode))
+		return vfs_read(fs, r->handle, r->off, buf, r->size, got);
+	failure = load_committed(fs, r->handle, r->off, buf, r->size);
+	if (failure)
+		standby_set_haste(1);
+	err = vfs_read(fs, r->handle, r->off, buf, r->size, got);
+	standby_set_haste(0);
+	return failure && err == VS_ERR_INTR ? failure : err;
+}
+
+static bool try_read(const struct standby_request *r)
+{
+	struct fs *fs = fuse_fs_of(r->req);
+	const uint64_t id = r->handle ? vfs_handle_id(r->handle) : r->inode;
+	const uint32_t caller = fuse_ops_request()->caller;
+	const bool fragmented = r->fills && mapping_fill(fs, r->handle, caller, r->off, r->size);
+	const bool loses_stores = r->fills && mapping_would_lose_stores(fs, r->handle);
+	size_t got = 0;
+	void *own, *buf = fuse_ops_buffer(r->size, &own);
+	enum vs_err err = VS_ERR_NOMEM;
+	bool answers;
+
+	if (r->fills)
+		view_fill(fs, r->handle);
 	if (loses_stores && !proc_maps_read_only(caller, id))
 		err = VS_ERR_LOST;
 	else if (buf)
-		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
-	fuse_reply_bytes(req, err, buf, got);
+		err = r->handle ? read_live(fs, r, buf, &got)
+				: snapdir_read(fs, id, r->off, buf, r->size, &got);
+	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
+	if (answers)
+		fuse_reply_bytes(r->req, err, buf, got);
 	free(own);
-	if (fragmented || (loses_stores && !err))
+	if (answers && (fragmented || (loses_stores && !err)))
 		mapping_drop_file(fs, id, loses_stores);
+	return answers;
+}
+
+void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills)
+{
+	standby_serve(&(struct standby_request){.attempt = try_read,
+						.req = req,
+						.handle = h,
+						.off = (uint64_t)off,
+						.size = size,
+						.fills = fills});
 }
 
 bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *h)
 {
 	return vfs_shared(g->fs) && vfs_is_cached_writer(vfs_handle_flags(h));
-}
-
-static void read_snapshot(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off)
-{
-	void *own, *buf = fuse_ops_buffer(size, &own);
-	size_t got = 0;
-	enum vs_err err = buf ? snapdir_read(fuse_fs_of(req), ino, (uint64_t)off, buf, size, &got)
-			      : VS_ERR_NOMEM;
-
-	fuse_reply_bytes(req, err, buf, got);
-	free(own);
 }
 
 /* A READ that fills pages may be the first fault of a writable mapping. */
@@ -264,7 +299,11 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	enum vs_err err;
 
 	if (snapdir_owns(ino)) {
-		read_snapshot(req, ino, size, off);
+		standby_serve(&(struct standby_request){.attempt = try_read,
+							.req = req,
+							.inode = ino,
+							.off = (uint64_t)off,
+							.size = size});
 		return;
 	}
 	err = fills ? begin_mapping(fs, h) : VS_OK;
@@ -320,8 +359,8 @@ static bool appends_behind_loss(struct fs *fs, const struct vfs_handle *h, off_t
 }
 
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
-void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
-		   struct fuse_file_info *fi)
+static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		      const struct fuse_file_info *fi)
 {
 	struct fs *fs = fuse_fs_of(req);
 	struct vfs_call c = fuse_call_of(req);
@@ -350,6 +389,50 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	if (!fi->writepage)
 		h->ended_call = written < size || ends_call(size);
 	answer_write(&l, ino, &c, err, flags);
+}
+
+/* Load the block around off, if a write begins or ends within it. */
+static enum vs_err VS_MUST_USE load_edge(const struct standby_request *r, uint64_t off)
+{
+	uint8_t byte;
+
+	return off % WBUF_BLOCK ? load_committed(fuse_fs_of(r->req), r->handle, off, &byte, 1)
+				: VS_OK;
+}
+
+/* A write cannot be repeated, so it begins only when the blocks that it changes in part are here.
+ */
+static bool try_write(const struct standby_request *r)
+{
+	const enum vs_err head = load_edge(r, r->off);
+	const enum vs_err tail = head ? head : load_edge(r, r->off + r->size);
+
+	if (standby_set_haste(0) && tail)
+		return false;
+	write_now(r->req, r->inode, r->data, r->size, (off_t)r->off, &r->fi);
+	return true;
+}
+
+void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		   struct fuse_file_info *fi)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+	struct vfs_handle *h = fuse_handle_of(fi);
+
+	if (g->writes++ < WRITES_IN_PLACE || (fi->flags & O_APPEND) ||
+	    (vfs_handle_flags(h) & (VFS_OPEN_TRUNC | VFS_OPEN_CREATED)) ||
+	    !replica_has_tier(g->fs->replica))
+		write_now(req, ino, buf, size, off, fi);
+	else
+		standby_serve(&(struct standby_request){.attempt = try_write,
+							.req = req,
+							.inode = ino,
+							.handle = h,
+							.off = (uint64_t)off,
+							.size = size,
+							.data = buf,
+							.fi = *fi});
+	g->writes--;
 }
 
 void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -440,6 +523,10 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 			     struct fuse_file_info *fi_out, size_t len, int flags)
 {
 	struct vfs_call c = fuse_call_of(req);
+	struct fuse_glue *g = fuse_glue_of(req);
+	/* Such a copy reads its source.  The kernel's READ would wait without a thread. */
+	const bool may_wait = g->writes++ >= WRITES_IN_PLACE && replica_has_tier(g->fs->replica) &&
+			      off_in % OBJECT_BLOCK != off_out % OBJECT_BLOCK;
 	uint64_t copied = 0;
 	enum vs_err err = VS_ERR_INVAL;
 
@@ -450,12 +537,13 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 		len = INT32_MAX;
 	/* The kernel would discard a mapping's stores to a partly copied page; it writes instead.
 	 */
-	if (((size_t)off_out | len) % (size_t)getpagesize() &&
-	    mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out)))
+	if (may_wait || (((size_t)off_out | len) % (size_t)getpagesize() &&
+			 mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out))))
 		err = VS_ERR_NOTSUP;
 	else if (!flags && off_in >= 0 && off_out >= 0)
 		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,
 			       fuse_handle_of(fi_out), (uint64_t)off_out, len, &copied);
+	g->writes--;
 	answer_write(&(struct later){.req = req, .kind = LATER_WRITE, .count = copied}, ino_out, &c,
 		     err, vfs_handle_flags(fuse_handle_of(fi_out)));
 }

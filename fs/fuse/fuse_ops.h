@@ -34,15 +34,17 @@ struct fuse_glue {
 	 */
 	struct fuse_locks *locks, *faults;
 	struct follower *follower; /* likewise */
-	uint32_t timeout_ms;       /* how long a request waits for other nodes */
-	uint32_t max_read;         /* the mount option, which libfuse wants repeated; 0: none */
-	_Atomic dev_t device;      /* once it serves; else 0 */
-	bool sync;                 /* the mount option, which only WRITE requests carry */
-	bool direct_writes;        /* the kernel drops cached pages before a direct write (6.6) */
-	bool idmap;                /* the ids in /proc may not be those of the files */
-	bool direct_mmap;          /* in a cluster: a handle with direct I/O can be mapped (6.6) */
-	_Atomic bool stale_pages;  /* the kernel may still have data that a crash has lost */
-	uint32_t page_drops_max;   /* they wait for other requests, so threads must stay free */
+	struct standby *standby;
+	_Atomic uint32_t writes;  /* and copies that are being served */
+	uint32_t timeout_ms;      /* how long a request waits for other nodes */
+	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */
+	_Atomic dev_t device;     /* once it serves; else 0 */
+	bool sync;                /* the mount option, which only WRITE requests carry */
+	bool direct_writes;       /* the kernel drops cached pages before a direct write (6.6) */
+	bool idmap;               /* the ids in /proc may not be those of the files */
+	bool direct_mmap;         /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	_Atomic bool stale_pages; /* the kernel may still have data that a crash has lost */
+	uint32_t page_drops_max;  /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
 	_Atomic uint64_t

@@ -15,7 +15,7 @@
 
 static _Thread_local void *answer;
 static _Thread_local struct rawreq raw;
-static _Thread_local struct opstats_op op;
+static _Thread_local struct opstats_op op = {.kind = OPSTATS_KINDS};
 
 enum vs_err fuse_ops_thread_begin(void)
 {

@@ -14,6 +14,7 @@
 #include "fs/fuse/gate.h"
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/standby.h"
 #include "fs/fuse/watchdog.h"
 #include "fs/record/record.h"
 
@@ -195,8 +196,10 @@ static enum vs_err VS_MUST_USE take_init(struct mount *m, const struct fuse_buf 
 
 static enum vs_err VS_MUST_USE start_helpers(struct mount *m)
 {
-	enum vs_err err = fuse_locks_start(&m->glue);
+	enum vs_err err = standby_new(m->glue.fs, &m->glue.standby);
 
+	if (!err)
+		err = fuse_locks_start(&m->glue);
 	if (!err && vfs_shared(m->glue.fs))
 		err = gate_start(&m->glue, &m->gate);
 	if (!err && vfs_shared(m->glue.fs))
@@ -553,6 +556,7 @@ enum vs_err mount_run(struct mount *m)
 	if (m->gate)
 		gate_stop(m->gate);
 	fuse_locks_stop(&m->glue);
+	standby_free(m->glue.standby);
 	follower_stop(m->glue.follower);
 	watchdog_stop(watchdog);
 	mutex_lock(&m->lock);

@@ -23,7 +23,8 @@ enum {
 	RAWREQ_STATX = 52, /* FUSE_STATX since 7.39: younger than the headers we build with */
 	MINOR_MIN = 36,    /* flags2, SETXATTR_EXT, HANDLE_KILLPRIV_V2 */
 	MINOR = 38,        /* what we answer */
-	BACKGROUND = 64,
+	BACKGROUND = 4096, /* reads that wait for the bucket count too; those beyond it queue */
+	CONGESTION = 48,   /* from so many on, the kernel omits optional read-ahead */
 	PAGE = 4096,
 };
 
@@ -66,7 +67,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *o
 	if (idmap)
 		init.flags2 |= in.flags2 & (uint32_t)(FUSE_ALLOW_IDMAP >> 32);
 	init.max_background = BACKGROUND;
-	init.congestion_threshold = BACKGROUND * 3 / 4;
+	init.congestion_threshold = CONGESTION;
 	init.max_write = RAWREQ_MAX_WRITE;
 	init.max_pages = RAWREQ_MAX_WRITE / PAGE;
 	init.time_gran = 1;

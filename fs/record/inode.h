@@ -38,6 +38,7 @@ struct inode {
 
 	uint8_t name;                  /* [claim] enum name_state */
 	_Atomic(struct draft *) draft; /* [claim] to change or follow; NULL: DATA_CLEAN */
+	_Atomic bool rebasing;         /* [claim] to change; a failed read would end the draft */
 	_Atomic uint32_t opens;        /* [claim] to change; the number of handles */
 	struct vfs_handle *handles;    /* [claim] */
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */

@@ -11,10 +11,10 @@ export HOME=$T no_proxy='*'
 
 cache=4 dirty=8 clients=10
 # shellcheck disable=SC2016
-for term in '`cache=` + 6 × `dirty=` + 32 MiB' '1 MiB for each client' '16 MiB + 3 × `dirty=`' '170 MiB'; do
+for term in '`cache=` + 6 × `dirty=` + 32 MiB' '1 MiB for each client' '16 MiB + 3 × `dirty=`' '200 MiB'; do
 	grep -qF "$term" "$SRC/docs/cluster.md" || fail "the manual's formula lacks $term"
 done
-limit=$((cache + 6 * dirty + 32 + clients + 2 * (16 + 3 * dirty) + 170))
+limit=$((cache + 6 * dirty + 32 + clients + 2 * (16 + 3 * dirty) + 200))
 mounts=(m1 m2 m3) jobs=()
 
 check() # PHASE

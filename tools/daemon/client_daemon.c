@@ -2,6 +2,7 @@
 
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/env_posix.h"
+#include "fs/fuse/caller.h"
 #include "fs/fuse/subdir.h"
 #include "fs/state/worker.h"
 #include "tools/common/advice.h"
@@ -107,6 +108,7 @@ static bool open_session(struct client_daemon *d)
 				   .timeout_ms = c->cluster.timeout_s * 1000,
 				   .read_only = c->read_only,
 				   .memory = s ? &s->client : NULL,
+				   .haste_ms = caller_haste_ms,
 				   .event = log_event,
 				   .arg = p,
 				   .cancel = &p->on_signal};

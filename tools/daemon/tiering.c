@@ -30,6 +30,7 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .backup_keep_s = c->tier_backup_keep_s,
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
+				    .haste_ms = caller_haste_ms,
 				    .event = log_event,
 				    .keys = keys};
 	if (!*out->address.region)

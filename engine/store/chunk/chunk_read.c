@@ -49,7 +49,7 @@ enum vs_err store_chunk_repair(struct store *s, uint64_t index, uint32_t data_of
 	if (err && bad.segment && store_tier_attached(s))
 		err = store_tier_read(
 			s, &(struct chunk_request){
-				   NULL, {index, data_off}, 0, c.len, c.table, buf, false});
+				   NULL, {index, data_off}, 0, c.len, c.table, buf, false, 0});
 	mover_begin(s);
 	if (!err)
 		err = mover_copy(s, &m, &c, buf);
@@ -137,7 +137,7 @@ static enum vs_err read_evicted(struct store *s, const struct chunk_request *r, 
  * block, which cannot be verified in part.
  */
 static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
-			       void *buf, uint32_t len, bool fetched)
+			       void *buf, uint32_t len, bool fetched, uint32_t haste_ms)
 {
 	struct log_place tried = {UINT64_MAX, 0};
 	struct chunk_slice c;
@@ -155,7 +155,7 @@ static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_of
 		if (!c.place.segment && !fetched) {
 			const struct chunk_request r = {NULL, {index, data_off}, off,
 							len,  c.table,           buf,
-							true};
+							true, haste_ms};
 
 			err = read_evicted(s, &r, &fetched);
 			if (err != VS_ERR_STALE)
@@ -184,10 +184,10 @@ static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_of
 }
 
 static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
-			      void *buf, uint32_t len, bool fetched)
+			      void *buf, uint32_t len, bool fetched, uint32_t haste_ms)
 {
 	uint32_t chunk_len = 0, whole = checksum_blocks(len) * CHECKSUM_BLOCK;
-	enum vs_err err = read_blocks(s, index, data_off, off, buf, len, fetched);
+	enum vs_err err = read_blocks(s, index, data_off, off, buf, len, fetched, haste_ms);
 	uint8_t *blocks;
 
 	if (err != VS_ERR_RANGE)
@@ -199,7 +199,7 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 	blocks = malloc(whole);
 	if (!blocks)
 		return VS_ERR_NOMEM;
-	err = read_blocks(s, index, data_off, off, blocks, whole, fetched);
+	err = read_blocks(s, index, data_off, off, blocks, whole, fetched, haste_ms);
 	if (!err)
 		memcpy(buf, blocks, len);
 	free(blocks);
@@ -209,13 +209,19 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 enum vs_err store_chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
 			     void *buf, uint32_t len)
 {
-	return chunk_read(s, index, data_off, off, buf, len, false);
+	return chunk_read(s, index, data_off, off, buf, len, false, 0);
+}
+
+enum vs_err store_chunk_try_read(struct store *s, struct chunk_id id, uint32_t off, void *buf,
+				 uint32_t len, uint32_t haste_ms)
+{
+	return chunk_read(s, id.index, id.data_off, off, buf, len, false, haste_ms);
 }
 
 enum vs_err store_chunk_read_own(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
 				 void *buf, uint32_t len)
 {
-	return chunk_read(s, index, data_off, off, buf, len, true);
+	return chunk_read(s, index, data_off, off, buf, len, true, 0);
 }
 
 enum vs_err store_chunk_read_replicas(struct store *s, struct chunk_id id, void *buf, uint32_t len)

@@ -1,0 +1,250 @@
+#include "fs/fuse/standby.h"
+
+#include "engine/base/thread.h"
+#include "fs/fuse/caller.h"
+#include "fs/fuse/kernel.h"
+#include "fs/record/record.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#define WAITERS_MAX 10u /* with the writes, fewer than the reads that a client has in flight */
+#define THREADS_MAX (WAITERS_MAX + 4)
+#define PAUSE_MIN_MS 5u
+#define PAUSE_MAX_MS 500u
+#define DATA_BYTES_MAX (8u << 20)
+
+struct entry {
+	TAILQ_ENTRY(entry) link;
+	struct standby_request request;
+	struct rawreq raw;
+	uint64_t since_ns, due_ms;
+	bool was_repeated;
+	size_t len;
+	char data[];
+};
+
+struct standby {
+	struct fs *fs;
+	struct mutex mutex;
+	struct cond changed;
+	TAILQ_HEAD(entries, entry) entries; /* the oldest first */
+	size_t data_bytes;
+	uint32_t threads, idle, waiters;
+	pthread_t thread[THREADS_MAX];
+	bool closed;
+};
+
+static _Thread_local uint32_t haste_ms;
+static _Thread_local const struct vfs_handle *hasty_handle;
+
+uint32_t caller_haste_ms(void)
+{
+	return haste_ms && !(hasty_handle && hasty_handle->inode->rebasing) ? haste_ms : 0;
+}
+
+bool standby_set_haste(uint32_t ms)
+{
+	const bool was_hasty = haste_ms;
+
+	haste_ms = ms;
+	return was_hasty;
+}
+
+static bool attempt(const struct standby_request *r, uint32_t ms)
+{
+	bool answered;
+
+	hasty_handle = r->handle;
+	haste_ms = ms;
+	answered = r->attempt(r);
+	haste_ms = 0;
+	return answered;
+}
+
+static uint64_t now_ms(void)
+{
+	return opstats_now_ns() / 1000000;
+}
+
+static uint32_t age_ms(const struct entry *e)
+{
+	const uint64_t ms = now_ms() - e->since_ns / 1000000 + 1;
+
+	return ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
+}
+
+/* False: it is still unanswered. */
+static bool retry(struct standby *s, struct entry *e, bool waits)
+{
+	bool answered;
+
+	fuse_ops_begin(&e->raw, e->since_ns);
+	if (!e->len && caller_is_dying()) {
+		fuse_reply_err(e->request.req, EINTR);
+		return true;
+	}
+	if (!fs_enter(s->fs))
+		return false;
+	/* Its time may be over, which only an attempt in haste finds out. */
+	answered = (!waits || e->was_repeated) && attempt(&e->request, age_ms(e));
+	if (!answered && waits)
+		answered = attempt(&e->request, 0);
+	e->was_repeated = true;
+	if (answered)
+		fuse_ops_end(s->fs);
+	fs_leave(s->fs);
+	return answered;
+}
+
+static void insert(struct standby *s, struct entry *e) REQUIRES(s->mutex)
+{
+	const uint32_t pause_ms = PAUSE_MIN_MS + age_ms(e) / 4;
+	struct entry *older = TAILQ_LAST(&s->entries, entries);
+
+	e->due_ms = now_ms() + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+	while (older && older->since_ns > e->since_ns)
+		older = TAILQ_PREV(older, entries, link);
+	if (older)
+		TAILQ_INSERT_AFTER(&s->entries, older, e, link);
+	else
+		TAILQ_INSERT_HEAD(&s->entries, e, link);
+}
+
+static struct entry *next_due(struct standby *s) REQUIRES(s->mutex)
+{
+	struct entry *first = TAILQ_FIRST(&s->entries);
+
+	for (struct entry *e = first; e; e = TAILQ_NEXT(e, link))
+		if (e->due_ms < first->due_ms)
+			first = e;
+	return first;
+}
+
+static void *standby_main(void *arg);
+
+/* Have a thread look at the entries.  False: there is none at all. */
+static bool wake(struct standby *s) REQUIRES(s->mutex)
+{
+	if (!s->idle && s->threads < THREADS_MAX && !s->closed &&
+	    !pthread_create(&s->thread[s->threads], NULL, standby_main, s))
+		s->threads++;
+	cond_signal(&s->changed);
+	return s->threads > 0;
+}
+
+static void serve_entry(struct standby *s, struct entry *e, bool waits) REQUIRES(s->mutex)
+{
+	bool answered;
+
+	TAILQ_REMOVE(&s->entries, e, link);
+	s->waiters += waits;
+	if (!TAILQ_EMPTY(&s->entries))
+		(void)wake(s);
+	mutex_unlock(&s->mutex);
+	answered = retry(s, e, waits);
+	if (!answered && waits)
+		fs_sleep(PAUSE_MIN_MS); /* the file system is paused */
+	mutex_lock(&s->mutex);
+	s->waiters -= waits;
+	if (answered) {
+		s->data_bytes -= e->len;
+		free(e);
+	} else {
+		insert(s, e);
+	}
+}
+
+static void *standby_main(void *arg)
+{
+	struct standby *s = arg;
+
+	kernel_serves_queue();
+	mutex_lock(&s->mutex);
+	while (!s->closed) {
+		const bool waits = s->waiters < WAITERS_MAX;
+		struct entry *e = waits ? TAILQ_FIRST(&s->entries) : next_due(s);
+		const uint64_t now = now_ms();
+
+		if (e && (waits || e->due_ms <= now)) {
+			serve_entry(s, e, waits);
+			continue;
+		}
+		s->idle++;
+		if (e)
+			(void)cond_wait_ms(&s->changed, &s->mutex, (uint32_t)(e->due_ms - now));
+		else
+			cond_wait(&s->changed, &s->mutex);
+		s->idle--;
+	}
+	mutex_unlock(&s->mutex);
+	return NULL;
+}
+
+/* False: memory or threads are short. */
+static bool enqueue(struct standby *s, const struct standby_request *r)
+{
+	const size_t len = r->data ? r->size : 0;
+	struct entry *e = NULL;
+
+	mutex_lock(&s->mutex);
+	if (s->data_bytes + len <= DATA_BYTES_MAX && wake(s))
+		e = malloc(sizeof *e + len);
+	if (e) {
+		const struct opstats_op op = fuse_ops_defer();
+
+		*e = (struct entry){.request = *r,
+				    .raw = *fuse_ops_request(),
+				    .since_ns = op.began_ns ? op.began_ns : opstats_now_ns(),
+				    .len = len};
+		if (len)
+			e->request.data = memcpy(e->data, r->data, len);
+		s->data_bytes += len;
+		insert(s, e);
+	}
+	mutex_unlock(&s->mutex);
+	return e != NULL;
+}
+
+void standby_serve(const struct standby_request *r)
+{
+	struct standby *s = fuse_glue_of(r->req)->standby;
+
+	if (!attempt(r, 1) && !enqueue(s, r))
+		(void)attempt(r, 0);
+}
+
+enum vs_err standby_new(struct fs *fs, struct standby **out)
+{
+	struct standby *s = calloc(1, sizeof *s);
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	s->fs = fs;
+	mutex_init(&s->mutex);
+	cond_init(&s->changed);
+	TAILQ_INIT(&s->entries);
+	*out = s;
+	return VS_OK;
+}
+
+void standby_free(struct standby *s)
+{
+	if (!s)
+		return;
+	mutex_lock(&s->mutex);
+	s->closed = true;
+	cond_broadcast(&s->changed);
+	mutex_unlock(&s->mutex);
+	while (s->threads)
+		pthread_join(s->thread[--s->threads], NULL);
+	for (struct entry *e = TAILQ_FIRST(&s->entries), *next; e; e = next) {
+		next = TAILQ_NEXT(e, link);
+		fuse_reply_err(e->request.req, EIO);
+		free(e);
+	}
+	cond_fini(&s->changed);
+	mutex_fini(&s->mutex);
+	free(s);
+}

@@ -1,0 +1,37 @@
+/*
+ * standby: requests that wait for the bucket, so that they hold no thread of the mount.
+ *
+ * A request is first attempted in haste: a read of evicted data starts its download, and fails with
+ * VS_ERR_INTR.  A few such requests then get a thread that waits, the oldest first.  The others are
+ * attempted in haste again and again, so one whose data has arrived never waits for those.
+ *
+ * Thread rule: thread-safe between new and free.
+ */
+#ifndef VS_FS_STANDBY_H
+#define VS_FS_STANDBY_H
+
+#include "fs/fuse/fuse_ops.h"
+
+struct standby_request {
+	/* False: req is unanswered, which is allowed only in haste. */
+	bool (*attempt)(const struct standby_request *r);
+	fuse_req_t req;
+	fuse_ino_t inode;
+	struct vfs_handle *handle; /* NULL: a file of a snapshot */
+	uint64_t off;
+	size_t size;
+	bool fills;       /* a read into the kernel's pages */
+	const char *data; /* of a write, with fi */
+	struct fuse_file_info fi;
+};
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE standby_new(struct fs *fs, struct standby **out);
+/* Fails the requests that have no thread, and waits for the others.  s may be NULL. */
+void standby_free(struct standby *s);
+/* Answer this thread's request now or later; r and its data are borrowed for the call. */
+void standby_serve(const struct standby_request *r);
+/* Change caller_haste_ms for the rest of an attempt.  Returns whether it was in haste. */
+bool standby_set_haste(uint32_t ms);
+
+#endif

@@ -1,0 +1,58 @@
+"""bucket_proxy.py HOST PORT SERVER_PORT RULES: forwards S3 requests, and disturbs some of them.
+
+Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests with that method
+("*": any) whose target or body contains TEXT.  Actions:
+
+  stall    send no reply for as long as the rule is there
+  drop     close the connection
+  refuse   answer 403 AccessDenied
+"""
+import http.client
+import http.server
+import sys
+import time
+
+HOST, PORT, SERVER_PORT, RULES = sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def action(self, body: bytes) -> str:
+        with open(RULES, encoding="ascii") as rules:
+            for method, text, action in map(str.split, rules):
+                if method in ("*", self.command) and (text in self.path or text.encode() in body):
+                    return action
+        return ""
+
+    def reply(self, status: int, headers: list[tuple[str, str]], data: bytes) -> None:
+        self.send_response_only(status)
+        for name, value in headers:
+            if name.lower() not in ("content-length", "transfer-encoding", "connection"):
+                self.send_header(name, value)
+        self.send_header("Content-Length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    def forward(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        while (action := self.action(body)) == "stall":
+            time.sleep(0.1)
+        if action == "drop":
+            self.close_connection = True
+        elif action == "refuse":
+            self.reply(403, [], b"<Error><Code>AccessDenied</Code></Error>")
+        else:
+            server = http.client.HTTPConnection(HOST, SERVER_PORT)
+            headers = {k: v for k, v in self.headers.items() if k.lower() != "expect"}
+            server.request(self.command, self.path, body or None, headers)
+            response = server.getresponse()
+            self.reply(response.status, response.getheaders(), response.read())
+            server.close()
+
+    do_GET = do_PUT = do_DELETE = forward
+
+
+http.server.ThreadingHTTPServer.request_queue_size = 64
+http.server.ThreadingHTTPServer((HOST, PORT), Handler).serve_forever()
