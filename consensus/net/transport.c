@@ -4,6 +4,8 @@
 #include "engine/base/checksum.h"
 #include "engine/store/superblock.h"
 
+#include "engine/base/lack.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +43,8 @@ bool transport_thread(pthread_t *thread, void *(*entry)(void *), void *arg)
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	ok = !pthread_create(thread, NULL, entry, arg);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	if (!ok)
+		lack_doubt_threads();
 	return ok;
 }
 

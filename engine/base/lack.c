@@ -11,9 +11,11 @@
 #define PROBE_BYTES (4u << 20) /* for its stacks and buffers */
 #define PROBE_THREADS 2u       /* a connection's reader and writer */
 #define PERIOD_BITS 16u
+#define THREAD_PERIODS 10u /* threads are costly to try */
 
 /* The low half is for this period, the high half for the one before. */
 static _Atomic uint32_t noted;
+static _Atomic uint32_t probes; /* since threads were last in doubt */
 
 /* Not malloc, which would adapt its thresholds to this size. */
 static bool has_memory(void)
@@ -68,9 +70,16 @@ uint32_t lack_probe(void)
 	/* pthread_create has one error for both. */
 	if (!has_memory())
 		lacks |= LACK_MEMORY;
-	else if (!has_threads())
+	else if (probes++ % THREAD_PERIODS == 0 && !has_threads())
 		lacks |= LACK_THREADS;
+	if (lacks)
+		lack_doubt_threads();
 	return lacks;
+}
+
+void lack_doubt_threads(void)
+{
+	probes = 0;
 }
 
 void lack_note(uint32_t lacks)

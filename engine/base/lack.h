@@ -19,6 +19,8 @@ enum lack {
 
 /* Try to get what a new connection needs.  Returns the LACK_RESOURCES that were refused. */
 uint32_t lack_probe(void);
+/* A thread did not start.  Otherwise only every tenth probe tries threads. */
+void lack_doubt_threads(void);
 
 /* What is noted counts until the end of the next period. */
 void lack_note(uint32_t lacks);

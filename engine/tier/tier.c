@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #define IDLE_MS 1000u
+#define QUIET_AFTER_MS 2000u /* without a change of the state */
+#define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
 #define PROBE_FAILING_MS 1000u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -189,10 +191,27 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 
 /* --- threads --- */
 
+/* When a thread last saw the state change. */
+struct activity {
+	uint64_t index, ms;
+};
+
+static uint32_t poll_ms(struct tier *t, struct activity *seen)
+{
+	const uint64_t index = store_last_index(t->store), now_ms = tier_now_ms();
+
+	if (!t->attached && !*t->config.address.url)
+		return IDLE_MS;
+	if (index != seen->index || tier_has_waiting_writers(t))
+		*seen = (struct activity){index, now_ms};
+	return now_ms - seen->ms < QUIET_AFTER_MS ? TIER_POLL_MS : QUIET_POLL_MS;
+}
+
 static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
 {
 	enum vs_err reported = VS_OK;
 	uint32_t failures = 0, pause_ms = 0;
+	struct activity seen = {0, tier_now_ms()};
 
 	while (tier_sleep(t, pause_ms)) {
 		bool more;
@@ -204,7 +223,7 @@ static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
 		else if (more)
 			pause_ms = 0;
 		else
-			pause_ms = t->attached || *t->config.address.url ? TIER_POLL_MS : IDLE_MS;
+			pause_ms = poll_ms(t, &seen);
 		if (err && err != reported && !t->stop && t->attached &&
 		    vs_err_class(err) != VS_CLASS_RETRY) {
 			tier_log(t, TIER_EVENT_ERROR, "background work failed: %s",

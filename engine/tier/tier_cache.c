@@ -477,6 +477,11 @@ static bool is_recent(uint64_t ms)
 	return ms && tier_now_ms() - ms < REST_MS;
 }
 
+bool tier_has_waiting_writers(const struct tier *t)
+{
+	return is_recent(t->cache->waited_ms);
+}
+
 static enum vs_err watch_demand(struct tier *t)
 {
 	struct tier_cache *c = t->cache;

@@ -208,6 +208,7 @@ void tier_cache_free(struct tier_cache *c);
 void tier_cache_touch(void *tier, uint64_t segment);
 bool tier_wait_for_space(void *tier, bool for_data);
 bool tier_stalled(struct tier *t);
+bool tier_has_waiting_writers(const struct tier *t); /* on this node, lately */
 /* Work that will free space goes on, so writers keep waiting for it. */
 void tier_cache_note_progress(struct tier *t);
 /* Do that if a slow upload has advanced, here or on the leader. */

@@ -117,34 +117,47 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 }
 
 /* By path, as the next start will look for it. */
-static bool is_missing(const char *dir, const char *name)
+static int access_error(const char *dir, const char *name)
 {
 	char path[PATH_MAX];
 
-	return snprintf(path, sizeof path, "%s/%s", dir, name) < PATH_MAX && access(path, F_OK) &&
-	       errno == ENOENT;
+	if (snprintf(path, sizeof path, "%s/%s", dir, name) >= PATH_MAX)
+		return ENAMETOOLONG;
+	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) ? errno : 0;
+}
+
+static bool is_missing(const char *dir, const char *name)
+{
+	return access_error(dir, name) == ENOENT;
 }
 
 static bool is_protected(const char *dir, const char *name)
 {
-	char path[PATH_MAX];
+	const int error = access_error(dir, name);
 
-	return snprintf(path, sizeof path, "%s/%s", dir, name) < PATH_MAX &&
-	       faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) &&
-	       (errno == EACCES || errno == EPERM || errno == EROFS);
+	return error == EACCES || error == EPERM || error == EROFS;
+}
+
+static bool is_unusable(const char *dir, const char *name)
+{
+	const int error = access_error(dir, name);
+
+	return error == ENOENT || error == EACCES || error == EPERM || error == EROFS;
 }
 
 static const char *check_store(const struct admin_commands *c)
 {
+	bool has_unusable;
+
 	/* A store that is opened for inspection may have files that are only in memory. */
 	if (!c->store || c->never_writable)
 		return NULL;
+	has_unusable = store_lacks_file(c->store, c->data_dir, is_unusable);
 	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
-	    store_lacks_file(c->store, c->data_dir, is_missing))
+	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
 		return "files of the store are missing from the data directory";
 	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
-	    is_protected(c->data_dir, "lock") ||
-	    store_lacks_file(c->store, c->data_dir, is_protected))
+	    is_protected(c->data_dir, "lock") || has_unusable)
 		return "the data directory or a file of the store cannot be written";
 	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
 }
@@ -500,9 +513,9 @@ static bool endpoint_needs_certificate(const struct config_s3 *s3)
 	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
 }
 
-static bool has_setup_problem(const struct admin_commands *c, const struct tier_state *tier)
+static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3) || restart_obstacle(c, tier) ||
+	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
 	       restart_changes_key(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
@@ -512,9 +525,10 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 {
 	struct admin_commands *c = commands;
 	struct node *node = replica_node(c->replica);
+	const bool is_thorough = c->steps++ % (LOOKUP_MS / STEP_MS) == 0;
 	struct tier_status tier;
 
-	if (c->has_unknown_host || c->steps++ % (LOOKUP_MS / STEP_MS) == 0)
+	if (c->has_unknown_host || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
 	c->failing_steps = *tier.error ? c->failing_steps + 1 : 0;
@@ -522,7 +536,9 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 		c->uploads.denied = false;
 	else
 		upload_check_step(&c->uploads, c->store, &tier);
+	if (node && (c->had_obstacle || is_thorough))
+		c->had_obstacle = restart_obstacle(c, &tier.state) != NULL;
 	if (node)
-		node_set_setup_problem(node, has_setup_problem(c, &tier.state));
+		node_set_setup_problem(node, has_setup_problem(c));
 	return STEP_MS;
 }

@@ -49,10 +49,12 @@ static enum vs_err read_file(struct env *env, const char *name, uint64_t off, ui
 	return err;
 }
 
-static enum vs_err check_page(struct env *env, struct tree_ref ref)
+static enum vs_err check_page(struct env *env, struct env_file *tree, struct tree_ref ref)
 {
-	_Alignas(uint64_t) uint8_t page[TREE_PAGE];
-	const enum vs_err err = read_file(env, TREE_FILE, ref.page * TREE_PAGE, page, sizeof page);
+	_Alignas(uint64_t) uint8_t page[TREE_PAGE] = {0};
+	size_t got;
+	const enum vs_err err =
+		env->ops->pread(tree, page, sizeof page, ref.page * TREE_PAGE, &got);
 
 	return !err && tpage_sum(page) != ref.sum ? VS_ERR_CORRUPT_PAGE : err;
 }
@@ -73,9 +75,16 @@ static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
 		return VS_ERR_CORRUPT_SUPER;
 	err = segtable_read(env, sb.generation, sb.segments, &table);
 	free(table);
+	if (!err)
+		err = env->ops->open(env, TREE_FILE, ENV_READ, &f);
+	if (err)
+		return err;
 	for (uint32_t i = 0; i < sb.tree.bitmap_count && !err; i++)
-		err = check_page(env, sb.tree.bitmap[i]);
-	return err || !sb.tree.height ? err : check_page(env, sb.tree.root);
+		err = check_page(env, f, sb.tree.bitmap[i]);
+	if (!err && sb.tree.height)
+		err = check_page(env, f, sb.tree.root);
+	env->ops->close(f);
+	return err;
 }
 
 static enum vs_err check_log_end(struct store *s)
