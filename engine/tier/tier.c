@@ -9,6 +9,7 @@
 #define QUIET_AFTER_MS 2000u /* without a change of the state */
 #define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
+#define FIRST_ANSWER_MS 3000u
 #define PROBE_FAILING_MS 1000u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
 
@@ -441,6 +442,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && can_take_data(t);
+	if (!*out->error && bucket_is_silent(t))
+		snprintf(out->error, sizeof out->error, "the server does not answer");
 	if (!*out->error && !bucket_wastes_uploads(t, out->error))
 		(void)bucket_refuses_objects(t, out->error);
 	tier_faults_status(t, out);
@@ -465,6 +468,20 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->remote_bytes = tier_remote_bytes(t);
 	local = store_data_bytes(t->store).local;
 	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
+}
+
+bool tier_is_unproven(struct tier *t)
+{
+	struct tier_state st;
+	uint64_t none = 0;
+
+	if (t->probed || t->config.passive || tier_state_get(t->store, NULL, &st) ||
+	    st.mode == TIER_NONE || st.mode == TIER_DETACHED)
+		return false;
+	atomic_compare_exchange_strong(&t->unproven_ms, &none, tier_now_ms());
+	while (!t->probed && tier_now_ms() < t->unproven_ms + FIRST_ANSWER_MS && tier_sleep(t, 1))
+		;
+	return !t->probed;
 }
 
 const char *tier_mode_name(enum tier_mode mode)

@@ -124,6 +124,8 @@ struct tier_status {
 };
 /* Contacts neither the bucket nor other nodes. */
 void tier_status(struct tier *t, struct tier_status *out);
+/* Whether the bucket has not answered since the start.  Waits for that in the first seconds. */
+bool tier_is_unproven(struct tier *t);
 const char *tier_mode_name(enum tier_mode mode);
 /* Turn the figures of the local disk into those of the file system. */
 void tier_space(struct tier *t, struct store_space *space);

@@ -43,6 +43,8 @@ struct tier_bucket {
 	struct mutex mutex;
 	struct client *client GUARDED_BY(mutex);
 	struct objstore_address address GUARDED_BY(mutex); /* of that client */
+	_Atomic uint64_t asked_ms; /* of the first listing since the last answer; 0: none */
+	uint64_t asked_progress GUARDED_BY(mutex);
 	struct failure wasted GUARDED_BY(mutex);
 	uint64_t wasted_ns GUARDED_BY(mutex);
 	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
@@ -204,6 +206,32 @@ bool bucket_is_down(struct tier *t)
 	return down;
 }
 
+static uint64_t progress(const struct tier_bucket *b) REQUIRES(b->mutex)
+{
+	return b->client ? b->client->objstore->sent + b->client->objstore->received : 0;
+}
+
+static void note_question(struct tier_bucket *b)
+{
+	mutex_lock(&b->mutex);
+	if (!b->asked_ms || b->asked_progress != progress(b))
+		b->asked_ms = tier_now_ms();
+	b->asked_progress = progress(b);
+	mutex_unlock(&b->mutex);
+}
+
+bool bucket_is_silent(struct tier *t)
+{
+	struct tier_bucket *b = t->bucket;
+	const uint64_t asked_ms = b->asked_ms;
+	bool moved;
+
+	mutex_lock(&b->mutex);
+	moved = b->asked_progress != progress(b);
+	mutex_unlock(&b->mutex);
+	return asked_ms && !moved && tier_now_ms() - asked_ms >= SLOW_MS + t->config.timeout_ms / 2;
+}
+
 static enum vs_err parse_pack(struct tier *t, const char *name, struct pack_id *out)
 {
 	struct tier_state st;
@@ -347,6 +375,8 @@ static enum vs_err counted(struct tier *t, enum vs_err err)
 {
 	t->bucket->requests++;
 	t->bucket->failures += err != VS_OK;
+	if (err != VS_ERR_TIER_DOWN)
+		t->bucket->asked_ms = 0;
 	return err;
 }
 
@@ -649,6 +679,7 @@ enum vs_err bucket_list_prefix(struct tier *t, struct objstore_listing *listing)
 
 	if (err)
 		return err;
+	note_question(t->bucket);
 	do
 		err = counted(t, c.objstore->list(c.objstore, listing, why));
 	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));

@@ -36,6 +36,8 @@ bool bucket_refuses_to_read(struct tier *t, const char *name);
 void bucket_note_silent(struct tier *t, const char *name);
 /* Whether the bucket as a whole cannot be read, or is the wrong one. */
 bool bucket_is_down(struct tier *t);
+/* Whether a listing has been waiting for half the timeout, without an answer or data meanwhile. */
+bool bucket_is_silent(struct tier *t);
 /* Whether it has lately accepted several packs and returned none of them. */
 bool bucket_wastes_uploads(struct tier *t, char *why);
 /* Replace st->address by the one that this node uses. */

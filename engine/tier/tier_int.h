@@ -98,12 +98,13 @@ struct tier {
 	struct lookups *lookups;
 	struct downloads *downloads;
 
-	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
-	atomic_bool probed;     /* the bucket was asked whether it is the right one */
-	atomic_bool recount;    /* a missing pack was replaced */
-	atomic_bool isolating;  /* the leader searches a pack for the data that fails */
-	atomic_bool hurry;      /* upload even a partly filled pack */
-	_Atomic uint64_t stamp; /* of the data directory; 0: not read yet */
+	atomic_bool attached;         /* a tier was seen: do not attach again after a detach */
+	atomic_bool probed;           /* the bucket was asked whether it is the right one */
+	atomic_bool recount;          /* a missing pack was replaced */
+	atomic_bool isolating;        /* the leader searches a pack for the data that fails */
+	atomic_bool hurry;            /* upload even a partly filled pack */
+	_Atomic uint64_t unproven_ms; /* when health first had to wait for `probed` */
+	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
 		following_ns; /* since when this node, with a new stamp, has had a leader */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */

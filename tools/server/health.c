@@ -702,6 +702,9 @@ void health_assess(const struct health_facts *f, struct health *out)
 		check_cluster(f, out);
 	else
 		check_single_node(f, out);
+	if (f->tier_is_unproven)
+		report(out, TIER_UNAVAILABLE, 0,
+		       "the tier's bucket has not answered since the start");
 	if (f->tier)
 		check_tier(f->tier, f->schedules_backups, out);
 	if (f->awaits_tier)

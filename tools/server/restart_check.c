@@ -531,7 +531,10 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	if (c->has_unknown_host || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
-	c->failing_steps = *tier.error ? c->failing_steps + 1 : 0;
+	c->failing_steps = *tier.error || (replica_tier(c->replica) &&
+					   tier_is_unproven(replica_tier(c->replica)))
+				   ? c->failing_steps + 1
+				   : 0;
 	if (c->read_only)
 		c->uploads.denied = false;
 	else

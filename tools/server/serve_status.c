@@ -61,6 +61,10 @@ static void collect_clients(const struct admin_commands *c, struct statistics *s
 static void collect(const struct admin_commands *c, struct statistics *s,
 		    struct health_facts *facts)
 {
+	/* First, because it may wait for the answer that the tier's status then shows. */
+	const bool is_unproven =
+		replica_tier(c->replica) && tier_is_unproven(replica_tier(c->replica));
+
 	memset(s, 0, sizeof *s);
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
@@ -91,6 +95,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->awaits_tier = c->config && *c->config->tier.url && !c->read_only &&
 			     s->tier.state.mode == TIER_NONE && !*s->tier.error &&
 			     !keeper_has_seen_tier(c->keeper);
+	facts->tier_is_unproven = is_unproven && !*s->tier.error;
 	facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
