@@ -153,7 +153,8 @@ void log_stats(struct log *l, struct log_stats *out)
 	*out = l->stats;
 	out->stopped = l->stopped;
 	out->segments = l->table_count - l->spare_count;
-	out->free_segments = l->free_count;
+	out->free_segments = l->free_count + l->recycling;
+	out->free_before_bytes = l->free_before_bytes;
 	out->spare_segments = l->spare_count;
 	out->log_bytes = 0;
 	out->blank_bytes = l->value ? l->config.segment_bytes - l->value->info.used_bytes : 0;

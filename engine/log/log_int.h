@@ -148,7 +148,9 @@ struct log {
 	struct sync_waiter *waiters, **waiters_end;
 
 	bool preparing;
-	bool nospc; /* the last log_prepare found the disk full */
+	bool nospc;                         /* the last log_prepare found the disk full */
+	bool recycling;                     /* a free segment is becoming a spare */
+	_Atomic uint64_t free_before_bytes; /* see log_stats */
 	uint64_t prepare_gen;
 	enum vs_err prepare_err;
 	uint32_t small_streak; /* up to LOG_SMALL_STREAK */

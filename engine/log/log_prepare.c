@@ -40,8 +40,11 @@ static enum vs_err create(struct log *l, struct segment *s)
 	struct env_space disk;
 	char name[16];
 
-	if (l->keep_free && !ops->space(l->env, &disk) && disk.free_bytes < l->keep_free + s->bytes)
-		return VS_ERR_NOSPC;
+	if (!ops->space(l->env, &disk)) {
+		if (l->keep_free && disk.free_bytes < l->keep_free + s->bytes)
+			return VS_ERR_NOSPC;
+		l->free_before_bytes = disk.free_bytes;
+	}
 	segment_name(s->info.slot, name);
 	err = ops->open(l->env, name, ENV_WRITE | ENV_CREATE | ENV_EXCL, &s->file);
 	if (err)
@@ -144,9 +147,12 @@ enum vs_err prepare_spare(struct log *l)
 	s->cut = s->cold_bytes = 0;
 	s->streamed = false;
 	if (!err) {
+		l->recycling = !fresh;
 		mutex_unlock(&l->mutex);
 		err = fresh ? create(l, s) : recycle(l, s);
 		mutex_lock(&l->mutex);
+		l->recycling = false;
+		l->free_before_bytes = 0;
 	}
 	announce(l, s, err, fresh);
 	return err;

@@ -79,6 +79,8 @@ struct log_position {
 struct log_stats {
 	uint64_t segments, free_segments, spare_segments, log_bytes; /* log_bytes: sealed+active */
 	uint64_t blank_bytes; /* the ends of active segments, not written yet */
+	/* While a new segment's file is made, what the disk had free before; otherwise 0. */
+	uint64_t free_before_bytes;
 	uint64_t records, syncs, bytes_written;
 	uint64_t sync_ns_total, sync_ns_max;
 	uint32_t sync_us_p50, sync_us_p99; /* of the last 1024 syncs */

@@ -89,7 +89,6 @@ static uint64_t free_bytes(struct world *w)
 {
 	struct vfs_statfs s;
 
-	store_prepare(w->store); /* a segment that is being made counts as neither free nor spare */
 	OK(vfs_statfs(w->fs, &s));
 	return s.free_bytes;
 }

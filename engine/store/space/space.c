@@ -246,6 +246,10 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 
 	if (err)
 		return err;
+	log_stats(s->log, &log);
+	/* A segment that is being created counts as free space until it is a spare. */
+	if (disk.free_bytes < log.free_before_bytes)
+		disk.free_bytes = least(log.free_before_bytes, disk.free_bytes + s->segment_bytes);
 	*out = (struct store_space){.disk_bytes = disk.total_bytes,
 				    .disk_free_bytes = disk.free_bytes,
 				    .segment_bytes = s->segment_bytes};
@@ -255,7 +259,6 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	tree_stats(s->tree, &tree);
 	rwlock_unlock(&s->lock);
 	tree = settled(tree);
-	log_stats(s->log, &log);
 	reclaim = space_reclaimable(s);
 	out->file_bytes =
 		(log.segments + log.free_segments + log.spare_segments) * s->segment_bytes +
