@@ -202,6 +202,11 @@ enum vs_err replica_space(struct replica *r, struct replica_space *out)
 	return r->ops->space(r, out);
 }
 
+bool replica_frees_space(struct replica *r, uint64_t id)
+{
+	return r->ops->frees_space(r, id);
+}
+
 enum vs_err replica_majority_space(struct replica *r, struct replica_space *out)
 {
 	return r->ops->majority_space(r, out);

@@ -189,6 +189,8 @@ struct replica_space {
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
 /* The same for the fullest majority: the voter with the most space in it counts. */
 enum vs_err VS_MUST_USE replica_majority_space(struct replica *r, struct replica_space *out);
+/* As object_frees_space.  False if a client's member cannot tell. */
+bool replica_frees_space(struct replica *r, uint64_t id);
 
 /* The figures of statfs(2). */
 struct replica_capacity {

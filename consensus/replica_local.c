@@ -4,6 +4,7 @@
 #include "consensus/lease/witness.h"
 #include "consensus/service/history.h"
 #include "consensus/service/session.h"
+#include "engine/object/object_sharing.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
 
@@ -421,6 +422,11 @@ static enum vs_err local_capacity(struct replica *replica, uint64_t reserved_byt
 	return VS_OK;
 }
 
+static bool local_frees_space(struct replica *replica, uint64_t id)
+{
+	return object_frees_space(local_replica_of(replica)->store, id);
+}
+
 static bool local_wait_for_space(struct replica *replica)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -463,6 +469,7 @@ const struct replica_ops replica_local_ops = {
 	.space = local_space,
 	.majority_space = local_majority_space,
 	.capacity = local_capacity,
+	.frees_space = local_frees_space,
 	.wait_for_space = local_wait_for_space,
 	.kick = local_kick,
 	.snapshot_close = snapshot_keyspace_close,

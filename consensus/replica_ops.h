@@ -38,6 +38,7 @@ struct replica_ops {
 	enum vs_err (*majority_space)(struct replica *r, struct replica_space *out);
 	enum vs_err (*capacity)(struct replica *r, uint64_t reserved_bytes,
 				struct replica_capacity *out);
+	bool (*frees_space)(struct replica *r, uint64_t id);
 	bool (*wait_for_space)(struct replica *r);
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);

@@ -264,6 +264,19 @@ static enum vs_err capacity(struct replica *r, uint64_t reserved_bytes,
 	return VS_OK;
 }
 
+static bool frees_space(struct replica *r, uint64_t id)
+{
+	uint8_t body[8];
+	struct call call = {.kind = WIRE_FREES_SPACE, .part = {{body, sizeof body}}, .once = true};
+	bool frees;
+
+	put_le64(body, id);
+	frees = !client_call(client_of(r), &call) && call.reply->body.len == 1 &&
+		call.reply->body.p[0];
+	free(call.reply);
+	return frees;
+}
+
 static bool wait_for_space(struct replica *r)
 {
 	return !measure_space(client_of(r), WIRE_SPACE_WAIT);
@@ -302,6 +315,7 @@ static const struct replica_ops ops = {
 	.space = space,
 	.majority_space = majority_space,
 	.capacity = capacity,
+	.frees_space = frees_space,
 	.wait_for_space = wait_for_space,
 	.kick = kick,
 };

@@ -1,5 +1,6 @@
 /* request: dispatching a client's messages, and those that neither read nor change keys. */
 #include "consensus/service/service_int.h"
+#include "engine/object/object_sharing.h"
 
 #include "engine/store/store_tier.h"
 
@@ -87,6 +88,16 @@ static enum vs_err serve_capacity(struct service *s, struct reader *r, struct wr
 	return VS_OK;
 }
 
+static enum vs_err serve_frees_space(struct service *s, struct reader *r, struct writer *w)
+{
+	const uint64_t id = reader_le64(r);
+
+	if (!reader_done(r))
+		return VS_ERR_BAD_FRAME;
+	writer_u8(w, object_frees_space(s->cfg.store, id));
+	return VS_OK;
+}
+
 static enum vs_err answer(struct connection *c, const struct wire_message *request,
 			  struct writer *w)
 {
@@ -103,6 +114,8 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 		return serve_space(c->service, &r, w);
 	case WIRE_CAPACITY:
 		return serve_capacity(c->service, &r, w);
+	case WIRE_FREES_SPACE:
+		return serve_frees_space(c->service, &r, w);
 	default:
 		return VS_ERR_BAD_FRAME;
 	}

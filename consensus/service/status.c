@@ -37,7 +37,7 @@ void status_measure(struct service *s, struct wire_status *out)
 				    .members = view.members};
 	if (!s->cfg.space.measure(s->cfg.space.arg, &out->space) && service_can_serve(s))
 		out->flags |= WIRE_KEEPS_UP;
-	if (store_tier_attached(s->cfg.store))
+	if (store_tier_active(s->cfg.store, NULL))
 		out->flags |= WIRE_HAS_TIER;
 	if (s->cfg.knows_owners(s->cfg.arg))
 		out->flags |= WIRE_KNOWS_OWNERS;

@@ -14,7 +14,7 @@
 #include "engine/store/keys.h"
 
 #define WIRE_VERSION 2u
-/* It lacks positions, WIRE_PULSE, WIRE_NAMESAKES, WIRE_SUCCEED and haste. */
+/* It lacks positions, WIRE_PULSE, haste, and the requests from WIRE_NAMESAKES on. */
 #define WIRE_VERSION_OLDEST 1u
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
@@ -54,6 +54,8 @@ enum wire_kind {
 	WIRE_CAPACITY,  /* u64 reserved bytes -> the four numbers of struct wire_capacity */
 	WIRE_NAMESAKES, /* -> u64 ids of the other sessions with this name, address and label */
 	WIRE_SUCCEED,   /* u64 one of those: end it, unless its client answers */
+	/* u64 id -> u8 object_frees_space */
+	WIRE_FREES_SPACE,
 	WIRE_REQUESTS_END,
 
 	/* From the client, without a reply. */
@@ -138,7 +140,7 @@ enum wire_status_flags {
 	WIRE_IMPAIRED = 2,         /* node_is_impaired */
 	WIRE_SESSIONS_KEEP_UP = 4, /* see replica_grace_ns */
 	WIRE_MAY_WRITE = 8,        /* this client */
-	WIRE_HAS_TIER = 16,        /* chunks may be evicted */
+	WIRE_HAS_TIER = 16,        /* replica_has_tier */
 	WIRE_KNOWS_OWNERS = 128,   /* replica_knows_owners */
 };
 

@@ -151,12 +151,18 @@ static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 	return err;
 }
 
-/* A file that is in use holds up only its own entry of /.recovered. */
+static bool must_stay(struct fs *fs, const struct pass *p)
+{
+	return is_in_use(fs, p) || (p->for_space && !S_ISDIR(p->last.o.mode) &&
+				    !replica_frees_space(fs->replica, p->last.e.object));
+}
+
+/* A file that must stay holds up only its own entry of /.recovered. */
 static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 {
 	enum vs_err err;
 
-	while (!(err = find_oldest(fs, p)) && is_in_use(fs, p)) {
+	while (!(err = find_oldest(fs, p)) && must_stay(fs, p)) {
 		p->from = p->top.key;
 		key_advance(&p->from);
 		p->last.dir = OBJECT_RECOVERED_ROOT;

@@ -24,6 +24,7 @@ done
 vs_mount segment=1M,chunk=64K
 echo old >"$MNT/f"
 vs_expect 0 '' vs_admin snapshot create s
+head -c 100K /dev/urandom >"$MNT/f"
 head -c 47M /dev/urandom >"$MNT/fill" || fail "cannot fill the disk"
 vs_expect 0 'space is short' vs_admin snapshot restore --dry-run s f
 vs_expect 0 'space is short' vs_admin snapshot restore s f

@@ -269,6 +269,26 @@ static enum vs_err left_over(void *arg, struct bytes key, struct bytes value)
 	return VS_ERR_BUSY;
 }
 
+static enum vs_err empty_directory(struct fs *fs, uint64_t dir)
+{
+	struct vfs_call call = {0};
+	struct key prefix, k;
+	enum vs_err err = VS_OK;
+
+	key_u64(&prefix, KEY_ENTRY, dir);
+	for (k = prefix; !err && !(err = object_first_key(fs->keys, &prefix, &k));) {
+		const struct bytes name = bytes_of(k.b + prefix.len, k.len - prefix.len);
+		struct vfs_attr a;
+
+		err = vfs_lookup(fs, dir, name, &a);
+		if (!err && S_ISDIR(a.mode))
+			err = empty_directory(fs, a.id);
+		if (!err)
+			err = (S_ISDIR(a.mode) ? vfs_rmdir : vfs_unlink)(fs, &call, dir, name);
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
 enum vs_err nm_delete_all(struct fs *fs)
 {
 	struct store_gc_result gc = {0};
@@ -293,6 +313,8 @@ enum vs_err nm_delete_all(struct fs *fs)
 		err = vfs_restore_sweep(fs, NULL);
 	while (!err && recovered_evict(fs))
 		;
+	if (!err) /* files that share their data are left */
+		err = empty_directory(fs, OBJECT_RECOVERED_ROOT);
 	if (!err)
 		err = store_gc(replica_store(fs->replica), NULL, &gc);
 	vs_assert(!gc.leaked_chunks);

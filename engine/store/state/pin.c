@@ -78,6 +78,11 @@ struct store_pins store_pins_now(struct store *s)
 	return pins;
 }
 
+bool store_data_is_pinned(struct store *s)
+{
+	return store_pins_now(s).count > 0;
+}
+
 bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g)
 {
 	for (uint32_t i = 0; i < pins->count; i++)

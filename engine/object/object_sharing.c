@@ -1,0 +1,48 @@
+#include "engine/object/object_sharing.h"
+
+#include "engine/object/object.h"
+#include "engine/store/chunk_record.h"
+#include "engine/store/snapshot_catalog.h"
+
+#define BATCH_EXTENTS 128u
+
+static bool is_only_reference(struct keyspace *ks, const struct object_extent *e)
+{
+	struct chunk_record chunk;
+	struct key_pair pair;
+	struct key k;
+
+	key_chunk(&k, e->index, e->data_off);
+	return !keyspace_find(ks, &k, &pair) && !chunk_decode(pair_value(&pair), &chunk) &&
+	       chunk.refs == 1;
+}
+
+static bool is_mostly_exclusive(struct keyspace *ks, const struct object *o)
+{
+	struct object_extent e[BATCH_EXTENTS];
+	uint64_t at = 0, shared_bytes = 0;
+	uint32_t count;
+
+	for (bool more = true; more && shared_bytes <= o->alloc_bytes / 2;) {
+		if (object_extents(ks, o->content, at, UINT64_MAX, e, BATCH_EXTENTS, &count, &more))
+			return false;
+		for (uint32_t n = 0; n < count; n++) {
+			shared_bytes += is_only_reference(ks, &e[n]) ? 0 : e[n].end - e[n].start;
+			at = e[n].end;
+		}
+	}
+	return shared_bytes <= o->alloc_bytes / 2;
+}
+
+bool object_frees_space(struct store *s, uint64_t id)
+{
+	struct keyspace *ks = store_keyspace(s);
+	struct object_raw raw;
+	struct object o;
+
+	if (store_data_is_pinned(s) || object_get(ks, id, &raw, &o) || o.nlink > 1)
+		return false;
+	if (!o.alloc_bytes || (o.flags & OBJECT_INLINE))
+		return id >= snapshot_ids_end(s);
+	return o.content >= snapshot_ids_end(s) && is_mostly_exclusive(ks, &o);
+}

@@ -1,0 +1,17 @@
+/*
+ * object_sharing: whether anything else keeps the space of an object allocated.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_OBJECT_SHARING_H
+#define VS_ENGINE_OBJECT_SHARING_H
+
+#include "engine/store/store.h"
+
+/*
+ * Whether deleting the object is sure to free at least half of its space now.  A snapshot, a copy
+ * or a running backup may keep it.  False after an error, too.
+ */
+bool object_frees_space(struct store *s, uint64_t id);
+
+#endif

@@ -1,0 +1,47 @@
+#!/bin/bash
+# A file in /.recovered is deleted for space only if that frees its space.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_client.sh"
+
+head -c 2M /dev/urandom >"$T/work"
+
+recover() # MOUNT NAME: move the work to /.recovered, by restoring an empty directory
+{
+	cp "$T/work" "$1/$2/" || fail "cannot write"
+	[ "$2" != in-snapshot ] || vs_expect 0 '' vs_admin snapshot create keeps
+	sleep 1 # an entry of /.recovered is dated in seconds, and a file written since then stays
+	vs_expect 0 restored vs_admin snapshot restore empty "$2"
+}
+
+check() # MOUNT
+{
+	mkdir "$1"/{in-snapshot,copied,alone}
+	vs_wait 60 vs_admin snapshot create empty >"$T/out" 2>&1 || fail "no snapshot: $(cat "$T/out")"
+	recover "$1" in-snapshot
+	recover "$1" copied
+	cp "$1"/.recovered/*/copied/work "$1/copy" || fail "cannot copy"
+	recover "$1" alone
+	while head -c 1M /dev/zero 2>/dev/null >>"$1/filler"; do
+		# Members report their space with a delay.
+		[ "$(df -m --output=avail "$1" | tail -n1)" -gt 10 ] || sleep 0.3
+	done
+	! compgen -G "$1/.recovered/*/alone/work" >/dev/null || fail "nothing was deleted for space"
+	cmp "$T/work" "$1"/.recovered/*/in-snapshot/work || fail "a file that a snapshot keeps is gone"
+	cmp "$T/work" "$1"/.recovered/*/copied/work || fail "a file that shares its data is gone"
+}
+
+mkdir "$DATA" "$T/d1"
+for dir in "$DATA" "$T/d1"; do
+	mount -t tmpfs -o size=64M small "$dir" 2>/dev/null || skip "no small disk can be mounted here"
+done
+vs_mount segment=1M,chunk=64K
+check "$MNT"
+vs_unmount
+
+DATA=$T/d1
+CL_NO_MOUNT=1 cl_form 1 segment=1M,chunk=64K
+client_start c 1
+check "$T/c"
+client_stop c
+cl_stop 1
