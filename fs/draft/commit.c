@@ -158,6 +158,18 @@ static bool step_less(struct step *s, struct choice *c)
 	return true;
 }
 
+/*
+ * The store may be short of tree pages only, and a smaller step needs fewer.  In a cluster, each
+ * attempt may wait for cleaning, and another node's append could come between two steps.
+ */
+static bool less_may_fit(const struct step *s, enum vs_err err)
+{
+	if (err != VS_ERR_NOSPC)
+		return err == VS_ERR_TOOBIG;
+	return s->fs->rules->in_place != DATA_MERGING ||
+	       (s->accepted && s->count > 1 && !s->d->appends);
+}
+
 /* Store from the front of the buffer: one step; *done when nothing is left. */
 static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struct vfs_call *c,
 					   enum reach reach, bool *done)
@@ -166,8 +178,13 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 	struct choice choice;
 	const struct run *run = choice.run;
 	struct draft *d = inode_draft(i);
-	struct step s = {
-		.fs = fs, .i = i, .d = d, .run = run, .cut = true, .settle = reach == REACH_ALL};
+	struct step s = {.fs = fs,
+			 .i = i,
+			 .d = d,
+			 .run = run,
+			 .cut = true,
+			 .settle = reach == REACH_ALL,
+			 .accepted = !d->tentative};
 	enum vs_err err;
 
 	choice.max = STEP_RUNS;
@@ -187,10 +204,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 			data_discard(fs, i);
 		if (err == VS_ERR_CHANGED)
 			return guard_outcome(fs, i, draft_rebase(fs, i));
-		/* One node may be short of tree pages only, and a smaller step needs fewer. */
-		if ((err != VS_ERR_TOOBIG &&
-		     (err != VS_ERR_NOSPC || fs->rules->in_place == DATA_MERGING)) ||
-		    !step_less(&s, &choice))
+		if (!less_may_fit(&s, err) || !step_less(&s, &choice))
 			break;
 	}
 	if (err)
@@ -301,6 +315,7 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 
 	update_begin(&u, fs, c, i);
 	do {
+		u.txn.use_reserve = true; /* its writes were accepted */
 		err = record_get(fs, i->id, &raw, &o);
 		if (!err && object_is_abandoned(&o))
 			err = VS_ERR_LOST;

@@ -49,6 +49,7 @@ struct draft {
 	bool changed;    /* a commit has something to do */
 	bool tail_clean; /* the content is known to have no extents past the end */
 	bool stalled;    /* the buffer could not be stored, so it must not grow */
+	bool tentative;  /* the buffer has a write that fails unless it is stored now */
 	struct wbuf buf;
 	uint64_t counted; /* memory that is counted in fs->dirty_bytes */
 	uint64_t size;

@@ -117,6 +117,7 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 		err = write_again(fs, i, d, &old);
 	i->rebasing = false;
 	d->appends = old.appends;
+	d->tentative = old.tentative;
 	d->exposed = old.exposed;
 	d->rebased = old.changed;
 	d->incarnation = old.incarnation;

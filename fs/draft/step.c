@@ -278,11 +278,11 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 		err = step_clones(s, t, o.content);
 	if (!err)
 		err = step_reserve(s, t, &o);
+	t->use_reserve |= s->overdraws;
 	if (err || (draft_is_separate(s->d) && !s->final))
 		return err;
 	/* Works on a full disk, too: it takes next to nothing, or gives back more. */
-	if (s->final &&
-	    (!s->count || s->overdraws || (o.size > s->d->size && t->data.len <= WBUF_BLOCK)))
+	if (s->final && (!s->count || (o.size > s->d->size && t->data.len <= WBUF_BLOCK)))
 		t->use_reserve = true;
 	step_record(s, t, &o);
 	if (inl && s->d->size) {
@@ -356,21 +356,15 @@ static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 			 s->run[s->count - 1].off + s->run[s->count - 1].len, false);
 }
 
-static uint64_t step_bytes(const struct step *s)
-{
-	uint64_t bytes = 0;
-
-	for (uint32_t n = 0; n < s->count; n++)
-		bytes += block_up(s->run[n].len);
-	return bytes;
-}
-
 enum vs_err step_run(struct step *s, struct vfs_call *c)
 {
 	static const struct spans none;
 	enum vs_err err = propose(s, c);
 
-	if (err == VS_ERR_NOSPC && s->final && space_overdraw(s->fs, step_bytes(s))) {
+	if (err == VS_ERR_NOSPC)
+		space_forget(s->fs);
+	/* Many writers ignore the result of close. */
+	if (err == VS_ERR_NOSPC && s->accepted) {
 		s->overdraws = true;
 		err = propose(s, c);
 		s->overdraws = false;

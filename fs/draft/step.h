@@ -36,9 +36,10 @@ struct step {
 	uint32_t count;
 	const struct object_extent *clone; /* extents of chunks that exist */
 	uint32_t clones;
-	bool final;  /* the commit: it has all that is dirty */
-	bool settle; /* and the file stops being pending */
-	bool cut;    /* it also removes the extents past the end of the file */
+	bool final;    /* the commit: it has all that is dirty */
+	bool settle;   /* and the file stops being pending */
+	bool cut;      /* it also removes the extents past the end of the file */
+	bool accepted; /* programs were told that the runs are written: it may use the reserve */
 	/* Private to step.c. */
 	bool overdraws;
 	uint64_t fresh;         /* a new content id; 0: none was needed */

@@ -144,8 +144,10 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 struct write {
 	uint64_t off;
 	struct bytes data;
+	bool full;    /* SPACE_NONE */
+	bool through; /* it succeeds only as far as it is stored */
 	uint64_t old_size;
-	bool was_clean; /* the draft had no other changes */
+	bool was_clean; /* the draft had no other changes to store */
 	size_t placed;  /* so many bytes are in the draft, buffered or stored */
 };
 
@@ -249,6 +251,28 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 	return err;
 }
 
+/* Leave nothing in the buffer.  A replacement stays uncommitted (P2). */
+static enum vs_err VS_MUST_USE store_buffer(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	return draft_replaces(inode_draft(i)) ? commit_early(fs, i, c) : commit_draft(fs, i, c);
+}
+
+static enum vs_err VS_MUST_USE write_through(struct fs *fs, struct inode *i, struct vfs_call *c,
+					     struct write *w)
+{
+	struct draft *d = inode_draft(i);
+	enum vs_err err = draft_write(fs, i, d, c, w->off, w->data.p, w->data.len);
+
+	if (err)
+		return err;
+	w->placed = w->data.len;
+	d->tentative = true;
+	err = store_buffer(fs, i, c);
+	if ((d = inode_draft(i)))
+		d->tentative = false;
+	return err;
+}
+
 /* Undo what the write has added to the file's end and not stored.  Returns how much of it stays. */
 static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
 {
@@ -265,17 +289,22 @@ static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
 	return size - d->size < w->placed ? w->placed - (size_t)(size - d->size) : 0;
 }
 
-/* Drop a draft that has only this write, of len bytes.  Returns how many are in the file. */
+/* Drop a buffer that has only this write, of len bytes.  Returns how many are in the file. */
 static size_t drop_unstored(struct fs *fs, struct inode *i, uint64_t off, size_t len)
 {
-	const struct draft *d = inode_draft(i);
+	struct draft *d = inode_draft(i);
 	uint64_t end = off + len;
 
-	if (draft_is_separate(d))
+	if (d->state == DATA_SHADOW)
 		end = off;
 	else if (draft_merges(d) ? d->written.count : d->buf.count)
 		end = draft_merges(d) ? d->written.v->start : d->buf.v->off;
-	data_end(fs, i);
+	if (draft_replaces(d)) {
+		wbuf_clear(&d->buf);
+		data_count(fs, i);
+	} else {
+		data_end(fs, i);
+	}
 	return clip(end, off, len);
 }
 
@@ -296,7 +325,7 @@ static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct 
 	space_forget(fs);
 	kept = take_back(fs, i, w);
 	d->stalled = kept != 0;
-	if (w->was_clean && (!kept || (flags & VFS_OPEN_SYNC)))
+	if (w->was_clean && (!kept || w->through || (flags & VFS_OPEN_SYNC)))
 		kept = drop_unstored(fs, i, w->off, kept);
 	if (!kept)
 		return err;
@@ -310,7 +339,7 @@ static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct 
 /* On success, w says how much was written, and where. */
 static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 					     const struct vfs_handle *h, struct write *w,
-					     uint32_t flags, bool full)
+					     uint32_t flags)
 {
 	struct inode *i = h->inode;
 	uint64_t off = w->off;
@@ -320,6 +349,9 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	enum vs_err err =
 		handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, !off && !appends);
 
+	/* Accepted bytes go first, so that a failure concerns only this write. */
+	if (!err && w->through && inode_draft(i) && !merge_append_is_split(fs, i))
+		err = store_buffer(fs, i, c);
 	if (!err)
 		err = draft_open(fs, i, &d);
 	if (!err)
@@ -335,17 +367,18 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	if (appends)
 		w->off = off = d->size;
 	w->old_size = d->size;
-	w->was_clean = !d->changed;
+	w->was_clean = w->through && draft_replaces(d) ? wbuf_empty(&d->buf) : !d->changed;
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
-	if (full && !reserve_covers(fs, i, d, off, len))
+	if (w->full && !reserve_covers(fs, i, d, off, len))
 		return VS_ERR_NOSPC;
-	if (!is_repeatable(h, d, flags))
+	if (w->through || !is_repeatable(h, d, flags))
 		redo_end(&i->redo);
 	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
 	if (flags & VFS_WRITE_PART)
 		return draft_write(fs, i, d, c, off, w->data.p, len);
-	err = place_and_log(fs, i, c, w, is_repeatable(h, d, flags));
+	err = w->through ? write_through(fs, i, c, w)
+			 : place_and_log(fs, i, c, w, is_repeatable(h, d, flags));
 	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
 		err = commit_early(fs, i, c);
 	if (!err && contest_is_open(fs, i->id))
@@ -367,10 +400,11 @@ static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, str
 		struct span part = pages_next_part(pages, at, end);
 		struct write w = {.off = part.start,
 				  .data = bytes_of((const uint8_t *)data.p + (part.start - off),
-						   (size_t)(part.end - part.start))};
+						   (size_t)(part.end - part.start)),
+				  .full = full};
 
 		if (w.data.len)
-			err = write_claimed(fs, c, h, &w, 0, full);
+			err = write_claimed(fs, c, h, &w, 0);
 		at = part.start + w.data.len;
 	}
 	return err;
@@ -415,6 +449,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	struct inode *i = h->inode;
 	const struct pages *pages = NULL;
 	struct write w = {.off = off, .data = data};
+	enum space_fit fit;
 	enum vs_err err, refusal;
 
 	*written = 0;
@@ -422,9 +457,13 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		return VS_OK;
 	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
-	err = space_check(fs, len);
-	if (err && err != VS_ERR_NOSPC)
+	err = space_admit(fs, len, &fit);
+	if (err)
 		return err;
+	w.full = fit == SPACE_NONE;
+	w.through = fit != SPACE_CERTAIN;
+	if (w.full) /* an overwrite must not take the space of accepted bytes */
+		writeback_relieve(fs, 0);
 	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);
 	refusal = flags & VFS_WRITE_BACK ? mapping_write_back(fs, h, off, data, &pages)
@@ -437,9 +476,9 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	h->written = true;
 	h->closed = false;
 	if (flags & VFS_WRITE_BACK) {
-		err = write_back(fs, c, h, pages, off, data, err == VS_ERR_NOSPC);
+		err = write_back(fs, c, h, pages, off, data, w.full);
 	} else {
-		err = write_claimed(fs, c, h, &w, flags, err == VS_ERR_NOSPC);
+		err = write_claimed(fs, c, h, &w, flags);
 		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
 		if (!err)
 			mapping_written(fs, c, h, off, w.off, w.data, flags & VFS_WRITE_CACHED);
@@ -457,7 +496,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (*written < len)
 		return refuse_write(fs, i, flags, err);
 	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
-		writeback_relieve(fs);
+		writeback_relieve(fs, fs->config.dirty_bytes);
 	return VS_OK;
 }
 

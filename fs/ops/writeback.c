@@ -108,11 +108,11 @@ void writeback_limit_atimes(struct fs *fs)
 	atomic_store(&fs->writeback->writing_atimes, false);
 }
 
-void writeback_relieve(struct fs *fs)
+void writeback_relieve(struct fs *fs, uint64_t limit_bytes)
 {
 	uint32_t tries = atomic_load(&fs->table.dirty_count);
 
-	while (tries-- && atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes) {
+	while (tries-- && atomic_load(&fs->dirty_bytes) > limit_bytes) {
 		struct inode *i = inode_next_dirty(&fs->table, &fs->writeback->relief);
 		enum vs_err err = VS_OK;
 

@@ -16,8 +16,8 @@ void writeback_free(struct fs *fs);
 enum vs_err writeback_run(struct fs *fs, bool all);
 /* Whether writeback_run commits the inode without `all`. */
 bool writeback_commits(struct inode *i);
-/* Store early until the dirty bytes are below their limit. */
-void writeback_relieve(struct fs *fs);
+/* Store early until the dirty bytes are at most so many. */
+void writeback_relieve(struct fs *fs, uint64_t limit_bytes);
 /* Write the access times if there are many. */
 void writeback_limit_atimes(struct fs *fs);
 /* VS_ERR_LOST: an open descriptor has lost what it wrote. */

@@ -11,7 +11,7 @@ struct records {
 	struct deferred *deferred;            /* NULL: no create is deferred */
 	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
 	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
-	_Atomic uint64_t space_overdrawn;     /* by space_overdraw, since there was last room */
+	_Atomic uint64_t space_budget_end_ms; /* and until when */
 	_Atomic bool space_is_ample;
 	_Atomic uint64_t expiring;   /* the entry of /.recovered that was reported last */
 	struct ledger_losses losses; /* unreported.c, without a supervisor */

@@ -6,29 +6,36 @@
 
 #define MARGIN_BYTES (256u << 10) /* kept for the commits themselves */
 #define BUDGET_MAX (16u << 20)    /* written between two looks at the free space */
+#define BUDGET_MS 100u            /* and the time, because others may fill the disk */
 #define EVICT_AHEAD_MAX (256u << 20)
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
+struct left {
+	int64_t likely, certain;
+};
+
 static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_space *space,
-					  int64_t *left)
+					  struct left *left)
 {
-	uint64_t kept = 0, taken = atomic_load(&fs->dirty_bytes) + MARGIN_BYTES;
+	uint64_t kept = 0;
 	enum vs_err err = object_reserve_sum(fs->keys, &kept);
+	const int64_t taken = (int64_t)(fs->dirty_bytes + MARGIN_BYTES + kept + kept / 16);
 
 	/* A reservation is a promise: count only space that is certain, and how segments fill. */
-	*left = (int64_t)(kept || fs->records->space_overdrawn ? space->sure_bytes
-							       : space->avail_bytes) -
-		(int64_t)(taken + kept + kept / 16);
+	left->likely = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) - taken;
+	left->certain = (int64_t)space->sure_bytes - taken;
+	if (left->certain > left->likely)
+		left->certain = left->likely;
 	return err;
 }
 
 bool space_is_full(struct fs *fs)
 {
 	struct replica_space space;
-	int64_t left;
+	struct left left;
 
 	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
-	       left < fs->chunk_bytes;
+	       left.likely < fs->chunk_bytes;
 }
 
 /*
@@ -50,16 +57,16 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
 bool space_evicts(struct fs *fs, uint64_t len)
 {
 	struct replica_space space;
-	int64_t left;
+	struct left left;
 
 	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
 	       !replica_majority_space(fs->replica, &space) && space.avail_bytes &&
 	       len < space.total_bytes && !space_left(fs, &space, &left) &&
-	       is_short(&space, left, len);
+	       is_short(&space, left.likely, len);
 }
 
 /* space_left, after deleting recovered files to make room for len bytes. */
-static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
+static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
 {
 	for (;;) {
 		struct replica_space space;
@@ -67,7 +74,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 
 		if (!err)
 			err = space_left(fs, &space, left);
-		if (err || !is_short(&space, *left, len))
+		if (err || !is_short(&space, left->likely, len))
 			return err;
 		/* The total is small too if this node has evicted all, and another one is full. */
 		if (len && (len <= BUDGET_MAX || len < space.total_bytes) &&
@@ -78,51 +85,56 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 	}
 }
 
-enum vs_err space_check(struct fs *fs, uint64_t len)
+enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 {
-	int64_t left = 0;
+	struct records *r = fs->records;
+	struct left left;
+	int64_t budget;
 	enum vs_err err;
 
-	if (atomic_fetch_sub_explicit(&fs->records->space_budget, (int64_t)len,
-				      memory_order_relaxed) >= (int64_t)len)
+	*out = SPACE_CERTAIN;
+	if (atomic_fetch_sub_explicit(&r->space_budget, (int64_t)len, memory_order_relaxed) >=
+		    (int64_t)len &&
+	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
 	err = make_room(fs, len, &left);
 	if (err)
 		return err;
-	fs->records->space_is_ample = left > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
-	if (left < 0 || (uint64_t)left < len) {
-		space_forget(fs);
+	r->space_is_ample = left.likely > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
+	if (left.likely < 0 || (uint64_t)left.likely < len) {
+		*out = SPACE_NONE;
 		replica_kick(fs->replica);
-		return VS_ERR_NOSPC;
+	} else if (left.certain < (int64_t)len) {
+		*out = SPACE_DOUBTFUL;
 	}
-	fs->records->space_overdrawn = 0;
-	left = (left - (int64_t)len) / 2;
-	atomic_store_explicit(&fs->records->space_budget, left < BUDGET_MAX ? left : BUDGET_MAX,
-			      memory_order_relaxed);
+	budget = *out == SPACE_CERTAIN ? (left.certain - (int64_t)len) / 2 : 0;
+	r->space_budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
+	r->space_budget_end_ms = fs_now_ms(fs) + BUDGET_MS;
 	return VS_OK;
+}
+
+enum vs_err space_check(struct fs *fs, uint64_t len)
+{
+	enum space_fit fit;
+	enum vs_err err = space_admit(fs, len, &fit);
+
+	return !err && fit == SPACE_NONE ? VS_ERR_NOSPC : err;
 }
 
 enum vs_err space_check_spare(struct fs *fs, uint64_t len)
 {
 	struct replica_space space;
-	int64_t left = 0;
+	struct left left;
 	enum vs_err err = replica_space(fs->replica, &space);
 
 	if (!err)
 		err = space_left(fs, &space, &left);
-	return !err && is_short(&space, left, len) ? VS_ERR_NOSPC : err;
+	return !err && is_short(&space, left.likely, len) ? VS_ERR_NOSPC : err;
 }
 
 bool space_is_ample(const struct fs *fs)
 {
 	return fs->records->space_is_ample;
-}
-
-bool space_overdraw(struct fs *fs, uint64_t len)
-{
-	space_forget(fs);
-	return len <= MARGIN_BYTES &&
-	       atomic_fetch_add(&fs->records->space_overdrawn, len) + len <= MARGIN_BYTES;
 }
 
 void space_forget(struct fs *fs)

@@ -8,15 +8,18 @@
 
 #include "fs/record/record.h"
 
-/* VS_ERR_NOSPC if len more bytes do not fit, even after recovered files were deleted. */
+enum space_fit {
+	SPACE_CERTAIN,  /* the bytes may wait in memory */
+	SPACE_DOUBTFUL, /* only storing them shows whether they fit */
+	SPACE_NONE,     /* the same for bytes that replace others or are reserved; no others fit */
+};
+
+/* How len more bytes fit, after recovered files were deleted for them. */
+enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit *out);
+/* The same for bytes that are stored at once: VS_ERR_NOSPC for SPACE_NONE. */
 enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
-/* Whether space_check has found space for much more than can be dirty. */
+/* Whether the last admission has found space for much more than can be dirty. */
 bool space_is_ample(const struct fs *fs);
-/*
- * The store has refused len bytes that space_check had let in.  True: they may use its reserve,
- * because many writers ignore the result of close.  Later checks count only certain space.
- */
-bool space_overdraw(struct fs *fs, uint64_t len);
 /* The space or a reservation has changed, so the next check reads the free space again. */
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */

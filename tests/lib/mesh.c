@@ -1,3 +1,4 @@
+#include "engine/store/write/commit.h"
 #include "tests/lib/mesh_int.h"
 
 #include "consensus/identity.h"
@@ -619,7 +620,7 @@ void mesh_fill(struct mesh *m, uint32_t id, uint32_t bytes)
 		t.data = bytes_of(data, PIECE);
 		t.use_reserve = true; /* whether there is room or not */
 		txn_chunk(&t, 0, PIECE, 1);
-		vs_assert(replica_propose(r, &t, &res) == VS_OK);
+		vs_assert(commit_reserved(replica_store(r), &t, &res) == VS_OK);
 	}
 	txn_fini(&t);
 	free(data);

@@ -3,6 +3,7 @@
  * its own.  The simulator (group_sim.h) mixes them with everything else.
  */
 #include "consensus/wire/wire.h"
+#include "engine/store/write/commit.h"
 #include "tests/sim/client_group.h"
 
 /* --- failover --- */
@@ -501,7 +502,7 @@ static void sessions_last_while_most_disks_are_full(void **state)
 	t.data = bytes_of(data, sizeof data);
 	t.use_reserve = true;
 	txn_chunk(&t, 0, sizeof data, 1);
-	while (!replica_propose(leader, &t, &result))
+	while (!commit_reserved(replica_store(leader), &t, &result))
 		;
 	txn_fini(&t);
 	assert_false(replica_has_leader(mesh_replica(g.m, g.member)));

@@ -14,6 +14,7 @@
 #define SHRINK_MIN_PAGES 64u
 #define LIMIT_MARGIN_BYTES (1ull << 30) /* of the largest tree file, kept for deletes */
 #define EMPTY_STORE_SEGMENTS 5u         /* its tree, first segment and spares */
+#define OVERDRAFT_MIN_BYTES (128u << 10)
 #define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
 
 /* From this many segments on, a scan of the table is reused for a time that grows with its cost. */
@@ -26,9 +27,10 @@ struct segment_scan {
 };
 
 struct space {
-	struct segment_scan scan;       /* guarded by the store's lock */
-	_Atomic uint64_t full_at_pages; /* the tree's size + 1 when the group became full; or 0 */
-	_Atomic uint64_t keep_free;     /* see store_keep_rebuild_space */
+	struct segment_scan scan;         /* guarded by the store's lock */
+	_Atomic uint64_t full_at_pages;   /* the tree's size + 1 when the group became full; or 0 */
+	_Atomic uint64_t overdrawn_bytes; /* of the reserve, since data last fitted beside it */
+	_Atomic uint64_t keep_free;       /* see store_keep_rebuild_space */
 };
 
 struct space *space_new(void)
@@ -209,6 +211,40 @@ void store_keep_rebuild_space(struct store *s, bool keep)
 	s->space->keep_free =
 		keep && s->replog ? (uint64_t)EMPTY_STORE_SEGMENTS * s->segment_bytes : 0;
 	log_keep_free(s->log, s->space->keep_free);
+}
+
+/* A truncation may carry the file's last block. */
+static bool overdraws(const struct txn *t)
+{
+	return t->use_reserve && t->data.len > CHECKSUM_BLOCK;
+}
+
+bool space_overdraft_begin(struct store *s, const struct txn *t)
+{
+	const uint64_t quarter = s->segment_bytes / 4,
+		       max = quarter > OVERDRAFT_MIN_BYTES ? quarter : OVERDRAFT_MIN_BYTES;
+	uint64_t bytes = s->space->overdrawn_bytes;
+
+	while (overdraws(t)) {
+		if (bytes + t->data.len > max)
+			return false;
+		if (atomic_compare_exchange_weak(&s->space->overdrawn_bytes, &bytes,
+						 bytes + t->data.len))
+			break;
+	}
+	return true;
+}
+
+void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err)
+{
+	uint64_t bytes = s->space->overdrawn_bytes;
+
+	if (bytes && !err && !t->use_reserve && t->data.len)
+		s->space->overdrawn_bytes = 0;
+	else if (overdraws(t) && (err == VS_ERR_NOSPC || err == VS_ERR_COND))
+		while (!atomic_compare_exchange_weak(&s->space->overdrawn_bytes, &bytes,
+						     minus(bytes, t->data.len)))
+			;
 }
 
 /* --- both together --- */

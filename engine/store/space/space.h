@@ -47,6 +47,13 @@ struct reclaimable space_reclaimable(struct store *s);
 /* The bytes of used segments that are neither live nor still to be written. */
 uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint64_t live);
 
+/*
+ * Data that a mount has already accepted may take a quarter of a segment from the reserve, until
+ * other data fits again.  False: t would exceed that.  Otherwise report its outcome.
+ */
+bool space_overdraft_begin(struct store *s, const struct txn *t);
+void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err);
+
 /* Whether the file system below has space for a change inside the store's files (env_retry.h). */
 bool space_allows_overwrite(struct store *s, bool use_reserve);
 

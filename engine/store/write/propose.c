@@ -1,5 +1,6 @@
 /* store_propose: a commit that waits for the collector and the tier when space is short. */
 #include "engine/store/space/reclaim.h"
+#include "engine/store/space/space.h"
 #include "engine/store/store_tier.h"
 #include "engine/store/write/collect.h"
 #include "engine/store/write/commit.h"
@@ -28,7 +29,7 @@ static enum vs_err commit_collecting(struct store *s, struct commit *c, struct t
 	}
 }
 
-enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
+static enum vs_err commit_waiting(struct store *s, const struct txn *t, struct txn_result *out)
 {
 	struct commit c;
 	enum vs_err err = commit_init(s, t, &c);
@@ -39,5 +40,16 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_resul
 		err = commit_collecting(s, &c, out);
 	while (err == VS_ERR_NOSPC && !t->use_reserve && store_tier_wait(s, t->data.len > 0));
 	commit_fini(&c);
+	return err;
+}
+
+enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
+{
+	enum vs_err err;
+
+	if (!space_overdraft_begin(s, t))
+		return VS_ERR_NOSPC;
+	err = commit_waiting(s, t, out);
+	space_overdraft_end(s, t, err);
 	return err;
 }

@@ -1,0 +1,99 @@
+"""full_accepted.py MOUNT OTHER_MOUNT TMPFS: see full_accepted.sh."""
+import errno
+import os
+import random
+import sqlite3
+import sys
+import time
+
+mount, other, disk = sys.argv[1:]
+assert os.path.ismount(disk)
+rng = random.Random(1)
+SIZE = 16 << 20
+
+
+def fill(directory):
+    fd = os.open(f"{directory}/filler", os.O_WRONLY | os.O_CREAT)
+    for length in 1 << 20, 1 << 16:
+        try:
+            while True:
+                os.write(fd, bytes(length))
+        except OSError as e:
+            assert e.errno == errno.ENOSPC, e
+    os.close(fd)
+
+
+def free(directory):
+    os.unlink(f"{directory}/filler")
+    deadline = time.monotonic() + 120
+    while os.statvfs(mount).f_bavail * os.statvfs(mount).f_frsize < 2 * SIZE:
+        assert time.monotonic() < deadline, "no space although the filler is gone"
+        time.sleep(0.1)
+
+
+def overwrite(fd, content, count):
+    """Stops after some refusals."""
+    refused = 0
+    for _ in range(count):
+        data = rng.randbytes(rng.choice((100, 4096, 20000)))
+        at = rng.randrange(len(content) - len(data))
+        try:
+            done = os.pwrite(fd, data, at)
+            content[at:at + done] = data[:done]
+        except OSError as e:
+            assert e.errno == errno.ENOSPC, e
+            refused += 1
+        if refused == 5:
+            return
+
+
+def check_overwrites(filled, flags, before, after):
+    print("overwrites", filled, oct(flags), before, after, flush=True)
+    path = f"{mount}/file"
+    content = bytearray(rng.randbytes(SIZE))
+    fd = os.open(path, os.O_RDWR | os.O_CREAT | flags)
+    assert os.write(fd, content) == SIZE
+    if not flags:
+        os.fsync(fd)
+    overwrite(fd, content, before)
+    fill(filled)
+    time.sleep(1)  # how long a mount may rely on its last measurement
+    overwrite(fd, content, after)
+    os.close(fd)
+    with open(f"{other}/file", "rb") as f:
+        assert f.read() == content
+    free(filled)
+
+
+def check_database():
+    print("database", flush=True)
+    db = sqlite3.connect(f"{mount}/db", isolation_level=None)
+    db.executescript("pragma journal_mode=wal; pragma synchronous=normal; drop table if exists t; create table t(n, b)")
+    for _ in range(600):  # the log is now overwritten instead of extended
+        db.execute("insert into t values (null, randomblob(20000))")
+    db.execute("pragma wal_checkpoint(restart)")
+    fill(other)
+    committed = []
+    for n in range(400):
+        try:
+            db.execute("insert into t values (?, randomblob(20000))", (n,))
+            committed.append((n,))
+        except sqlite3.OperationalError as e:
+            assert "full" in str(e), e
+        if n - len(committed) == 5:
+            break
+    db.close()
+    free(other)
+    db = sqlite3.connect(f"{other}/db")
+    assert db.execute("select n from t where n is not null").fetchall() == committed
+    assert db.execute("pragma integrity_check").fetchall() == [("ok",)]
+    db.close()
+
+
+check_database()
+for filled in other, disk:
+    check_overwrites(filled, 0, 1, 3000)
+    check_overwrites(filled, os.O_TRUNC, 1, 3000)
+    check_overwrites(filled, 0, 100, 0)
+os.unlink(f"{mount}/file")
+os.unlink(f"{mount}/db")
