@@ -71,6 +71,16 @@ void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bo
 /* Nothing uses the nameless object any more: release it, and return to NAME_LINKED. */
 void dir_delete(struct fs *fs, struct inode *i);
 
+/* --- data (file.c, write.c) --- */
+
+/* How many of len bytes at off lie before size. */
+static inline size_t clip(uint64_t size, uint64_t off, size_t len)
+{
+	if (off >= size)
+		return 0;
+	return size - off < len ? (size_t)(size - off) : len;
+}
+
 /* --- attributes (attr.c, xattr.c) --- */
 
 #define XATTR_CAPS "security.capability"

@@ -1,0 +1,373 @@
+/* write: putting a write into the file's draft (data.h), and undoing what cannot be stored. */
+#include "fs/coherence/contest.h"
+#include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/replace.h"
+#include "fs/coherence/view.h"
+#include "fs/draft/reserve.h"
+#include "fs/ops/ops.h"
+#include "fs/ops/writeback.h"
+#include "fs/record/space.h"
+#include "fs/record/unreported.h"
+
+/* A write that is under way. */
+struct write {
+	uint64_t off;
+	struct bytes data;
+	bool full;    /* SPACE_NONE */
+	bool through; /* it succeeds only as far as it is stored */
+	uint64_t old_size;
+	bool was_clean; /* the draft had no other changes to store */
+	size_t placed;  /* so many bytes are in the draft, buffered or stored */
+};
+
+/* Put the bytes where they belong: whole windows into the store at once, the rest into memory. */
+static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struct draft *d,
+					   struct vfs_call *c, struct write *w)
+{
+	const uint8_t *buf = w->data.p;
+	uint64_t off = w->off;
+	size_t len = w->data.len;
+	uint32_t window = fs->chunk_bytes;
+	enum vs_err err = VS_OK;
+
+	/* not by windows: another node's append would come between the parts of this one */
+	if (d->appends && draft_merges(d)) {
+		uint64_t most = window < STEP_BYTES / 4 ? window : STEP_BYTES / 4;
+
+		err = draft_write(fs, i, d, c, off, buf, len);
+		w->placed = err ? 0 : len;
+		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
+	}
+	while (len && !err) {
+		uint64_t room = window - off % window;
+		size_t n = len < room ? len : (size_t)room;
+		bool buffered = false;
+
+		/* A gap before off is dealt with by draft_write: it knows how to grow. */
+		if (n == window && off <= d->size && d->size % WBUF_BLOCK == 0) {
+			err = commit_window(fs, i, d, c, off, buf, &buffered);
+		} else {
+			const struct wbuf_piece *full;
+
+			err = draft_write(fs, i, d, c, off, buf, n);
+			buffered = !err;
+			full = err ? NULL : wbuf_full(&d->buf, off);
+			if (full && off + n == full->off + window)
+				err = commit_window(fs, i, d, c, full->off, NULL, &buffered);
+		}
+		w->placed += !err || buffered ? n : 0;
+		off += n;
+		buf += n;
+		len -= n;
+	}
+	return err;
+}
+
+/* Store early when too much is dirty. */
+static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struct draft *d,
+					   struct vfs_call *c)
+{
+	if (d->buf.count > WBUF_PIECES_MAX / 2 || d->written.count > WBUF_PIECES_MAX / 2)
+		return commit_early(fs, i, c);
+	if (atomic_load(&fs->dirty_bytes) <= fs->config.dirty_bytes)
+		return VS_OK;
+	return d->buf.alloc_bytes >= fs->chunk_bytes / 4 ? commit_early(fs, i, c) : VS_OK;
+}
+
+/*
+ * Whether the write goes to the redo log.  Of new files, only those that may be a database or a log
+ * do.  A repeated append may land elsewhere, so it must not have passed the kernel's pages.
+ */
+static bool is_repeatable(const struct vfs_handle *h, const struct draft *d, uint32_t flags)
+{
+	return h->entry && !(((h->flags | flags) & VFS_OPEN_APPEND) && h->maps) &&
+	       (h->inode->name == NAME_PENDING ? h->maps : !draft_replaces(d));
+}
+
+/* stepped: a part of it may be stored already.  False: the log has to end. */
+static bool log_write(struct inode *i, uint64_t off, struct bytes data, bool stepped)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (draft_merges(d) && !d->written.count)
+		return true;
+	if (!redo_add(i->redo, off, data, d->appends))
+		return false;
+	if (draft_merges(d) && stepped)
+		redo_keep(i->redo, &d->written);
+	return true;
+}
+
+/* place_bytes, and keep the file's redo log complete or end it. */
+static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, struct vfs_call *c,
+					     struct write *w, bool repeatable)
+{
+	struct draft *d = inode_draft(i);
+	const uint64_t base = d->base;
+	enum vs_err err;
+
+	if (repeatable && !i->redo && (draft_replaces(d) ? !d->size : !d->changed))
+		i->redo = redo_begin(i->id, draft_replaces(d));
+	err = place_bytes(fs, i, d, c, w);
+	if (!err)
+		err = limit_dirty(fs, i, d, c);
+	if (!err && i->redo && log_write(i, w->off, w->data, d->base != base))
+		return VS_OK;
+	/* A commit without an answer would cost the writer its draft (V11). */
+	if (!err && repeatable && !draft_replaces(d) && replica_has_leader(fs->replica))
+		err = commit_draft(fs, i, c);
+	redo_end(&i->redo);
+	return err;
+}
+
+/* Leave nothing in the buffer.  A replacement stays uncommitted (P2). */
+static enum vs_err VS_MUST_USE store_buffer(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	return draft_replaces(inode_draft(i)) ? commit_early(fs, i, c) : commit_draft(fs, i, c);
+}
+
+static enum vs_err VS_MUST_USE write_through(struct fs *fs, struct inode *i, struct vfs_call *c,
+					     struct write *w)
+{
+	struct draft *d = inode_draft(i);
+	enum vs_err err = draft_write(fs, i, d, c, w->off, w->data.p, w->data.len);
+
+	if (err)
+		return err;
+	w->placed = w->data.len;
+	d->tentative = true;
+	err = store_buffer(fs, i, c);
+	if ((d = inode_draft(i)))
+		d->tentative = false;
+	return err;
+}
+
+/* Undo what the write has added to the file's end and not stored.  Returns how much of it stays. */
+static size_t take_back(struct fs *fs, struct inode *i, const struct write *w)
+{
+	const struct draft *d = inode_draft(i);
+	const uint64_t size = d->size;
+
+	if (d->appends && draft_merges(d)) { /* the end may have moved */
+		const uint64_t off = size > w->placed ? size - w->placed : 0;
+
+		draft_take_back(fs, i, off, off);
+	} else if (size == w->off + w->placed && !(draft_merges(d) && d->rebased)) {
+		draft_take_back(fs, i, w->old_size, w->off);
+	}
+	return size - d->size < w->placed ? w->placed - (size_t)(size - d->size) : 0;
+}
+
+/* Drop a buffer that has only this write, of len bytes.  Returns how many are in the file. */
+static size_t drop_unstored(struct fs *fs, struct inode *i, uint64_t off, size_t len)
+{
+	struct draft *d = inode_draft(i);
+	uint64_t end = off + len;
+
+	if (d->state == DATA_SHADOW)
+		end = off;
+	else if (draft_merges(d) ? d->written.count : d->buf.count)
+		end = draft_merges(d) ? d->written.v->start : d->buf.v->off;
+	if (draft_replaces(d)) {
+		wbuf_clear(&d->buf);
+		data_count(fs, i);
+	} else {
+		data_end(fs, i);
+	}
+	return clip(end, off, len);
+}
+
+/*
+ * A write has failed with err.  The file must get exactly the bytes that the result counts, so
+ * those that cannot be taken back make a short write.
+ */
+static enum vs_err VS_MUST_USE cut_short(struct fs *fs, struct inode *i, struct vfs_call *c,
+					 struct write *w, uint32_t flags, enum vs_err err)
+{
+	struct draft *d = inode_draft(i);
+	size_t kept;
+
+	if (!d || guard_ends_draft(err))
+		return err;
+	if (d->state == DATA_LOST)
+		return VS_ERR_LOST;
+	space_forget(fs);
+	kept = take_back(fs, i, w);
+	d->stalled = kept != 0;
+	if (w->was_clean && (!kept || w->through || (flags & VFS_OPEN_SYNC)))
+		kept = drop_unstored(fs, i, w->off, kept);
+	if (!kept)
+		return err;
+	w->data.len = kept;
+	err = flags & VFS_OPEN_SYNC ? commit_all(fs, i, c) : VS_OK;
+	/* On a single node the kernel places appends, so a repetition overwrites these bytes. */
+	return err && (flags & VFS_OPEN_APPEND) && fs->rules->in_place == DATA_MERGING ? VS_ERR_LOST
+										       : err;
+}
+
+/* On success, w says how much was written, and where. */
+static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
+					     const struct vfs_handle *h, struct write *w,
+					     uint32_t flags)
+{
+	struct inode *i = h->inode;
+	uint64_t off = w->off;
+	size_t len = w->data.len;
+	struct draft *d = NULL;
+	bool appends = flags & VFS_OPEN_APPEND;
+	enum vs_err err =
+		handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, !off && !appends);
+
+	/* Accepted bytes go first, so that a failure concerns only this write. */
+	if (!err && w->through && inode_draft(i) && !merge_append_is_split(fs, i))
+		err = store_buffer(fs, i, c);
+	if (!err)
+		err = draft_open(fs, i, &d);
+	if (!err)
+		err = attr_before_write(fs, i, c,
+					appends || off == d->size ? OBJECT_IMMUTABLE
+								  : OBJECT_PROTECTED);
+	if (!err && (d->stalled || (d->written.count && d->appends != appends)))
+		err = commit_early(fs, i, c);
+	if (err)
+		return err;
+	d->stalled = false;
+	d->appends = appends;
+	if (appends)
+		w->off = off = d->size;
+	w->old_size = d->size;
+	w->was_clean = w->through && draft_replaces(d) ? wbuf_empty(&d->buf) : !d->changed;
+	if (len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	if (w->full && !reserve_covers(fs, i, d, off, len))
+		return VS_ERR_NOSPC;
+	if (w->through || !is_repeatable(h, d, flags))
+		redo_end(&i->redo);
+	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
+	if (flags & VFS_WRITE_PART)
+		return draft_write(fs, i, d, c, off, w->data.p, len);
+	err = w->through ? write_through(fs, i, c, w)
+			 : place_and_log(fs, i, c, w, is_repeatable(h, d, flags));
+	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
+		err = commit_early(fs, i, c);
+	if (!err && contest_is_open(fs, i->id))
+		err = contest_check_write(fs, i->id);
+	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
+		err = commit_all(fs, i, c);
+	return err ? cut_short(fs, i, c, w, flags, err) : VS_OK;
+}
+
+/* Store the bytes of mapped pages that undo no other write. */
+static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+					  const struct pages *pages, uint64_t off,
+					  struct bytes data, bool full)
+{
+	uint64_t at = off, end = off + data.len;
+	enum vs_err err = VS_OK;
+
+	while (!err && at < end) {
+		struct span part = pages_next_part(pages, at, end);
+		struct write w = {.off = part.start,
+				  .data = bytes_of((const uint8_t *)data.p + (part.start - off),
+						   (size_t)(part.end - part.start)),
+				  .full = full};
+
+		if (w.data.len)
+			err = write_claimed(fs, c, h, &w, 0);
+		at = part.start + w.data.len;
+	}
+	return err;
+}
+
+static enum vs_err VS_MUST_USE refuse_write(struct fs *fs, const struct inode *i, uint32_t flags,
+					    enum vs_err err)
+{
+	if (flags & VFS_WRITE_CACHED)
+		notify_inode(fs, i->id); /* the kernel keeps refused bytes in its pages */
+	return err;
+}
+
+enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		      const void *buf, size_t len, bool place)
+{
+	const uint32_t flags = h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0);
+	enum vs_err err = VS_OK;
+
+	for (size_t done = 0, n = 0; done < len && !err; done += n)
+		err = vfs_write_with(fs, c, h, off + done,
+				     bytes_of((const uint8_t *)buf + done, len - done), flags, &n);
+	return err;
+}
+
+/* None of these failures concerns the draft, which may hold later writes of others. */
+static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
+{
+	const enum vs_err err = replace_prepare_change(fs, h->inode);
+
+	if (h->loss == LOSS_NONE)
+		return unreported_blocks(fs, h) ? VS_ERR_LOST : err;
+	unreported_note_write(fs, h);
+	loss_move(h, LOSS_NONE);
+	return handle_is_lost(h) ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
+}
+
+enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+			   struct bytes data, uint32_t flags, size_t *written)
+{
+	size_t len = data.len;
+	struct inode *i = h->inode;
+	const struct pages *pages = NULL;
+	struct write w = {.off = off, .data = data};
+	enum space_fit fit;
+	enum vs_err err, refusal;
+
+	*written = 0;
+	if (!len)
+		return VS_OK;
+	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	err = space_admit(fs, len, &fit);
+	if (err)
+		return err;
+	w.full = fit == SPACE_NONE;
+	w.through = fit != SPACE_CERTAIN;
+	if (w.full) /* an overwrite must not take the space of accepted bytes */
+		writeback_relieve(fs, 0);
+	guard_check_locks(fs, i);
+	inode_claim(&fs->table, i);
+	refusal = flags & VFS_WRITE_BACK ? mapping_write_back(fs, h, off, data, &pages)
+					 : admit_write(fs, h);
+	if (refusal) {
+		inode_unclaim(&fs->table, i);
+		return refuse_write(fs, i, flags, refusal);
+	}
+	view_unbind(h);
+	h->written = true;
+	h->closed = false;
+	if (flags & VFS_WRITE_BACK) {
+		err = write_back(fs, c, h, pages, off, data, w.full);
+	} else {
+		err = write_claimed(fs, c, h, &w, flags);
+		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
+		if (!err)
+			mapping_written(fs, c, h, off, w.off, w.data, flags & VFS_WRITE_CACHED);
+	}
+	/* A draft that began after a loss was noticed is tied to no lock epoch. */
+	if (!err && c->of_program)
+		err = lock_check_lost(fs, i->id);
+	err = merge_written(fs, i, err);
+	if (err && !(flags & VFS_WRITE_BACK)) {
+		unreported_note_write(fs, h);
+		loss_move(h, LOSS_NONE);
+	}
+	inode_unclaim(&fs->table, i);
+	*written = err ? 0 : w.data.len;
+	if (*written < len)
+		return refuse_write(fs, i, flags, err);
+	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
+		writeback_relieve(fs, fs->config.dirty_bytes);
+	return VS_OK;
+}
