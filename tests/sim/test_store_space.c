@@ -90,6 +90,81 @@ static void a_pin_holds_only_its_own_segments(void **state)
 	shelf_free(f);
 }
 
+struct space_watch {
+	struct shelf *f;
+	uint64_t least_bytes;
+	uint32_t looks;
+};
+
+static void watch_space(void *arg, const char *name)
+{
+	struct space_watch *w = arg;
+
+	(void)name;
+	if (available(w->f) < w->least_bytes)
+		w->least_bytes = available(w->f);
+	w->looks++;
+}
+
+static void preparing_a_segment_takes_no_available_space(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	uint32_t looks = 0;
+
+	(void)state;
+	env_mem_set_capacity(f->disk, 32u << 20);
+	for (uint32_t round = 0; round < 8; round++) {
+		struct space_watch w = {f, UINT64_MAX, 0};
+
+		shelf_put(f, 3, SHELF_CHUNK);
+		if (round >= 4) { /* these spares are made from free segments */
+			shelf_drop(f, 0, 0, 1);
+			OK(store_checkpoint(f->s, NULL));
+		}
+		env_mem_set_sync_hook(f->disk, watch_space, &w);
+		store_prepare(f->s);
+		env_mem_set_sync_hook(f->disk, NULL, NULL);
+		assert_true(w.least_bytes >= available(f));
+		looks += w.looks > 0;
+	}
+	assert_true(looks >= 6);
+	shelf_free(f);
+}
+
+static enum vs_err put_chunk(struct shelf *f, bool accepted)
+{
+	static const uint8_t data[SHELF_CHUNK];
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.use_reserve = accepted;
+	t.data = bytes_of(data, sizeof data);
+	txn_chunk(&t, 0, sizeof data, 1);
+	err = store_propose(f->s, &t, &(struct txn_result){0});
+	txn_fini(&t);
+	return err;
+}
+
+static void accepted_data_gets_only_a_part_of_the_reserve(void **state)
+{
+	struct shelf *f = shelf_new(false);
+
+	(void)state;
+	for (uint64_t mib = 12; mib <= 14; mib += 2) {
+		env_mem_set_capacity(f->disk, mib << 20);
+		OK(put_chunk(f, false));
+		while (!put_chunk(f, false))
+			;
+		OK(put_chunk(f, true));
+		OK(put_chunk(f, true));
+		assert_int_equal(put_chunk(f, true), VS_ERR_NOSPC);
+		unset(f, 0);
+	}
+	env_mem_set_capacity(f->disk, 0);
+	shelf_free(f);
+}
+
 static void note_tree_size(void *arg, const char *name, uint64_t size)
 {
 	if (!strcmp(name, "tree"))
@@ -278,6 +353,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_pin_holds_only_its_own_segments),
+		cmocka_unit_test(preparing_a_segment_takes_no_available_space),
+		cmocka_unit_test(accepted_data_gets_only_a_part_of_the_reserve),
 		cmocka_unit_test(the_tree_shrinks_despite_a_crash_anywhere),
 		cmocka_unit_test(the_tree_shrinks_by_a_bitmap_page),
 		cmocka_unit_test(the_limit_of_the_tree_is_a_full_disk),
