@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 /* Text, every byte as \xNN, and what stands around it. */
+#define AHEAD_BYTES (64 << 10)
 #define LINE_MAX_BYTES (4 * LOGFILE_TEXT_MAX + 128)
 
 static const struct message {
@@ -265,6 +266,15 @@ static bool begin(enum logfile_id id, struct job *job, uint64_t *left_out)
 	return go;
 }
 
+/* Allocate ahead, so that a full disk does not swallow the lines that report it. */
+static void allocate_ahead(int fd)
+{
+	struct stat st;
+
+	if (!fstat(fd, &st) && S_ISREG(st.st_mode))
+		(void)fallocate(fd, FALLOC_FL_KEEP_SIZE, st.st_size, AHEAD_BYTES);
+}
+
 /* Write whole lines only: O_APPEND makes one write one piece. */
 static void put(const struct job *job, const char *line, size_t len)
 {
@@ -276,6 +286,7 @@ static void put(const struct job *job, const char *line, size_t len)
 	do
 		n = write(job->fd, line, len);
 	while (n < 0 && errno == EINTR);
+	allocate_ahead(job->fd);
 	mutex_lock(&self.lock);
 	if (job->rotate) {
 		self.bytes = start;
