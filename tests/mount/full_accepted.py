@@ -69,23 +69,25 @@ def check_database():
     print("database", flush=True)
     db = sqlite3.connect(f"{mount}/db", isolation_level=None)
     db.executescript("pragma journal_mode=wal; pragma synchronous=normal; drop table if exists t; create table t(n, b)")
-    for _ in range(600):  # the log is now overwritten instead of extended
+    for _ in range(600):
         db.execute("insert into t values (null, randomblob(20000))")
-    db.execute("pragma wal_checkpoint(restart)")
+    db.execute("pragma wal_checkpoint(restart)")  # the log is now overwritten instead of extended
     fill(other)
-    committed = []
-    for n in range(400):
+    committed, refused = dict.fromkeys(range(1, 601)), 0
+    for n in range(3000):
+        row = rng.randrange(1, 601)
         try:
-            db.execute("insert into t values (?, randomblob(20000))", (n,))
-            committed.append((n,))
+            db.execute("update t set n = ?, b = randomblob(20000) where rowid = ?", (n, row))
+            committed[row] = n
         except sqlite3.OperationalError as e:
             assert "full" in str(e), e
-        if n - len(committed) == 5:
+            refused += 1
+        if refused == 5:
             break
     db.close()
     free(other)
     db = sqlite3.connect(f"{other}/db")
-    assert db.execute("select n from t where n is not null").fetchall() == committed
+    assert dict(db.execute("select rowid, n from t")) == committed
     assert db.execute("pragma integrity_check").fetchall() == [("ok",)]
     db.close()
 
