@@ -59,18 +59,19 @@ enum vs_err datadir_inspect(struct env *env, struct datadir_info *out)
 }
 
 /* An unreadable superblock is left for store_open to report. */
-static bool superblock_says_member(struct env *env)
+static enum vs_err ask_superblock(struct env *env, bool *is_member)
 {
-	struct superblock sb;
+	struct superblock sb = {.member = false};
 	struct env_file *f;
 	uint32_t valid;
-	bool member;
+	enum vs_err err = env->ops->open(env, SUPERBLOCK_FILE, ENV_READ, &f);
 
-	if (env->ops->open(env, SUPERBLOCK_FILE, ENV_READ, &f))
-		return false;
-	member = !superblock_read(env, f, &sb, &valid) && sb.member;
-	env->ops->close(f);
-	return member;
+	if (!err) {
+		err = superblock_read(env, f, &sb, &valid);
+		env->ops->close(f);
+	}
+	*is_member = !err && sb.member;
+	return vs_err_is_shortage(err) ? err : VS_OK;
 }
 
 enum vs_err datadir_check_standalone(struct env *env, char *why, size_t cap)
@@ -79,9 +80,11 @@ enum vs_err datadir_check_standalone(struct env *env, char *why, size_t cap)
 	const struct identity *id = &info.identity;
 	char node[16] = "ID";
 	enum vs_err err = identity_read(env, &info.identity);
+	bool is_member = err || !identity_is_standalone(id);
+	const enum vs_err shortage = err == VS_ERR_NOENT ? ask_superblock(env, &is_member) : VS_OK;
 
-	if (err == VS_ERR_NOENT ? !superblock_says_member(env) : !err && identity_is_standalone(id))
-		return VS_OK;
+	if (shortage || !is_member)
+		return shortage;
 	if (!err)
 		err = datadir_inspect(env, &info);
 	if (err && err != VS_ERR_NOENT && vs_err_class(err) != VS_CLASS_DAMAGE)

@@ -116,7 +116,7 @@ enum vs_err identity_read(struct env *env, struct identity *out)
 		err = env->ops->pread(f, buf, sizeof buf, i * RECORD_LEN, &got);
 		if (!err)
 			err = decode(buf, got, out);
-		if (!err)
+		if (!err || vs_err_is_shortage(err))
 			break;
 	}
 	env->ops->close(f);

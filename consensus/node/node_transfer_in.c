@@ -71,20 +71,20 @@ static enum vs_err import_discard(struct import *im)
  * The old store may have the last good copy of a chunk that the sender could not read, or has left
  * to the tier.  Keeping a copy is cheaper than proving that the bucket has it.
  */
-static bool read_old_chunk(void *arg, const struct store_chunk *c, void *buf)
+static enum vs_err read_old_chunk(void *arg, const struct store_chunk *c, void *buf)
 {
 	const struct chunk_id id = {c->index, c->data_off};
 	struct import *im = arg;
-	uint32_t len;
+	uint32_t len = 0;
+	const enum vs_err err = store_chunk_len(im->old, c->index, c->data_off, &len);
 
-	if (store_chunk_is_evicted(im->old, id) ||
-	    store_chunk_len(im->old, c->index, c->data_off, &len) || len != c->len)
-		return false;
+	if (err || len != c->len || store_chunk_is_evicted(im->old, id))
+		return err ? err : VS_ERR_NOENT;
 	if (im->spare_bytes >= len)
 		im->spare_bytes -= len;
 	else if (store_tier_proves(im->old, id))
-		return false;
-	return !store_chunk_read_own(im->old, c->index, c->data_off, 0, buf, len);
+		return VS_ERR_NOENT;
+	return store_chunk_read_own(im->old, c->index, c->data_off, 0, buf, len);
 }
 
 /* Half of the disk is left for what the transfer brings. */

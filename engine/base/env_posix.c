@@ -49,8 +49,7 @@ static struct env_posix *self(struct env *e)
 	return (struct env_posix *)e;
 }
 
-/* The code for errno eno; `site` for what has no code of its own. */
-static enum vs_err err_of(int eno, enum vs_err site)
+enum vs_err env_posix_error(int eno, enum vs_err site)
 {
 	vs_assert(eno);
 	switch (eno) {
@@ -81,7 +80,7 @@ static enum vs_err err_of(int eno, enum vs_err site)
 	}
 }
 
-/* As err_of, for I/O on an open file: only lack of space or memory is not `site`. */
+/* As env_posix_error, for I/O on an open file: only lack of space or memory is not `site`. */
 static enum vs_err io_err_of(int eno, enum vs_err site)
 {
 	vs_assert(eno);
@@ -107,7 +106,7 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 		fd = openat(self(e)->dir_fd, name, how, 0600);
 	while (fd < 0 && errno == EINTR);
 	if (fd < 0) {
-		enum vs_err err = err_of(errno, VS_ERR_IO_OPEN);
+		enum vs_err err = env_posix_error(errno, VS_ERR_IO_OPEN);
 
 		free(f);
 		return err;
@@ -365,14 +364,15 @@ static enum vs_err posix_change_id(struct env_file *f, uint64_t *out)
 
 static enum vs_err posix_unlink(struct env *e, const char *name)
 {
-	return unlinkat(self(e)->dir_fd, name, 0) < 0 ? err_of(errno, VS_ERR_IO_DIR) : VS_OK;
+	return unlinkat(self(e)->dir_fd, name, 0) < 0 ? env_posix_error(errno, VS_ERR_IO_DIR)
+						      : VS_OK;
 }
 
 static enum vs_err posix_rename(struct env *e, const char *from, const char *to)
 {
 	int fd = self(e)->dir_fd;
 
-	return renameat(fd, from, fd, to) < 0 ? err_of(errno, VS_ERR_IO_DIR) : VS_OK;
+	return renameat(fd, from, fd, to) < 0 ? env_posix_error(errno, VS_ERR_IO_DIR) : VS_OK;
 }
 
 static enum vs_err posix_mkdir(struct env *e, const char *name)
@@ -382,9 +382,9 @@ static enum vs_err posix_mkdir(struct env *e, const char *name)
 	if (mkdirat(self(e)->dir_fd, name, 0700) == 0)
 		return VS_OK;
 	if (errno != EEXIST)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	if (fstatat(self(e)->dir_fd, name, &st, 0) < 0)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	return S_ISDIR(st.st_mode) ? VS_OK : VS_ERR_NOTDIR;
 }
 
@@ -406,7 +406,7 @@ static enum vs_err posix_dir_sync(struct env *e, const char *dir)
 	int rc;
 
 	if (fd < 0)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	do
 		rc = fsync(fd);
 	while (rc < 0 && errno == EINTR);
@@ -426,10 +426,10 @@ static enum vs_err posix_list(struct env *e, const char *dir,
 	DIR *dp;
 
 	if (fd < 0)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	dp = fdopendir(fd);
 	if (!dp) {
-		err = err_of(errno, VS_ERR_IO_DIR);
+		err = env_posix_error(errno, VS_ERR_IO_DIR);
 		close(fd);
 		return err;
 	}
@@ -437,7 +437,7 @@ static enum vs_err posix_list(struct env *e, const char *dir,
 		errno = 0;
 		d = readdir(dp);
 		if (!d) {
-			err = errno ? err_of(errno, VS_ERR_IO_DIR) : VS_OK;
+			err = errno ? env_posix_error(errno, VS_ERR_IO_DIR) : VS_OK;
 			break;
 		}
 		if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0)
@@ -469,7 +469,7 @@ static enum vs_err posix_lock(struct env *e, const char *name)
 		fd = openat(p->dir_fd, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	while (fd < 0 && errno == EINTR);
 	if (fd < 0)
-		return err_of(errno, VS_ERR_IO_OPEN);
+		return env_posix_error(errno, VS_ERR_IO_OPEN);
 	if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
 		enum vs_err err = errno == EWOULDBLOCK ? VS_ERR_LOCKED : VS_ERR_IO_OPEN;
 
@@ -624,12 +624,12 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 
 	vs_assert(path && out);
 	if (create && mkdir(path, 0700) < 0 && errno != EEXIST)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	do
 		fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	while (fd < 0 && errno == EINTR);
 	if (fd < 0)
-		return err_of(errno, VS_ERR_IO_DIR);
+		return env_posix_error(errno, VS_ERR_IO_DIR);
 	p = malloc(sizeof *p);
 	if (!p) {
 		close(fd);

@@ -16,4 +16,7 @@
 enum vs_err VS_MUST_USE env_posix_open(const char *path, bool create, struct env **out);
 void env_posix_close(struct env *e);
 
+/* The code for errno eno; `site` for what has no code of its own. */
+enum vs_err env_posix_error(int eno, enum vs_err site);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #define MAGIC_LEN 6u
 #define HEADER_LEN 8u
@@ -79,15 +80,18 @@ static enum vs_err decompress(struct blob body, size_t max_len, struct blob *out
 	/* Its codes for an error and for an unknown size exceed any limit. */
 	const unsigned long long len = ZSTD_getFrameContentSize(body.p, body.len);
 	uint8_t *p;
+	size_t got;
 
 	if (!len || len > max_len)
 		return VS_ERR_BAD_SNAPSHOT;
 	p = malloc(len);
 	if (!p)
 		return VS_ERR_NOMEM;
-	if (ZSTD_decompress(p, len, body.p, body.len) != len) {
+	got = ZSTD_decompress(p, len, body.p, body.len);
+	if (got != len) {
 		free(p);
-		return VS_ERR_BAD_SNAPSHOT;
+		return ZSTD_getErrorCode(got) == ZSTD_error_memory_allocation ? VS_ERR_NOMEM
+									      : VS_ERR_BAD_SNAPSHOT;
 	}
 	*out = (struct blob){p, len};
 	return VS_OK;

@@ -12,6 +12,8 @@ void salvage_say(struct salvage *s, const char *format, ...)
 	char text[512];
 	va_list ap;
 
+	if (s->shortage)
+		return;
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
@@ -22,6 +24,8 @@ enum vs_err salvage_step(struct salvage *s, uint64_t bytes)
 {
 	const struct vs_progress *p = s->config->progress;
 
+	if (s->shortage)
+		return s->shortage;
 	s->done += bytes;
 	if (s->done > s->total)
 		s->total = s->done;
@@ -40,6 +44,8 @@ static enum vs_err build(struct salvage *s)
 
 	if (!err)
 		err = salvage_tree(s);
+	if (!err)
+		err = s->shortage;
 	if (!err)
 		err = store_build_finish(s->build, s->sb.applied_index, s->sb.term,
 					 s->found ? NULL : &hard);
@@ -60,11 +66,13 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 	if (s->data)
 		err = salvage_find(s);
 	s->total = s->sb.counters.live_bytes + s->sb.tree.used_pages * TREE_PAGE;
-	if (!err)
+	if (!err && !s->shortage)
 		err = build(s);
 	s->r.index = s->sb.applied_index;
-	if (!err && !s->found)
+	if (!err && !s->shortage && !s->found)
 		err = salvage_log(s);
+	if (s->shortage)
+		err = s->shortage;
 	if (!err && s->r.lost_pages)
 		err = salvage_ids(s);
 	*out = s->r;

@@ -40,7 +40,7 @@ struct salvage_result {
 
 /*
  * VS_ERR_CORRUPT_SUPER: no root was found; VS_ERR_EXIST, _NOT_STORE: `to` is no
- * place for a store; VS_ERR_INTR; _NOSPC, _IO_* (of `to`), _NOMEM.
+ * place for a store; VS_ERR_INTR; _NOSPC, _IO_* (of `to`), _NOMEM, _MFILE.
  */
 enum vs_err VS_MUST_USE salvage(const struct salvage_config *config, struct salvage_result *out);
 

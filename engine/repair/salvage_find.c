@@ -8,6 +8,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Every access to the old store passes here, so that a shortage is never taken for damage. */
+static bool has_failed(struct salvage *s, enum vs_err err)
+{
+	if (vs_err_is_shortage(err))
+		s->shortage = err;
+	return err;
+}
+
+static bool open_file(struct salvage *s, const char *name, struct env_file **out)
+{
+	return !has_failed(s, s->config->from->ops->open(s->config->from, name, ENV_READ, out));
+}
+
+/* Returns the number of bytes, which is 0 after an error. */
+static size_t read_at(struct salvage *s, struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	size_t got = 0;
+
+	return has_failed(s, s->config->from->ops->pread(f, buf, len, off, &got)) ? 0 : got;
+}
+
 /* --- segments --- */
 
 /*
@@ -20,12 +41,11 @@ static bool identify(struct salvage *s, const char *name, struct record_segment 
 	uint8_t b[RECORD_BLOCK + LOG_RECORD_HEADER];
 	struct env_file *f;
 	struct record r;
-	size_t got = 0;
+	size_t got;
 
-	if (ops->open(s->config->from, name, ENV_READ, &f))
+	if (!open_file(s, name, &f))
 		return false;
-	if (ops->pread(f, b, sizeof b, 0, &got))
-		got = 0;
+	got = read_at(s, f, b, sizeof b, 0);
 	ops->close(f);
 	if (got >= RECORD_BLOCK && !record_segment_decode(b, out))
 		return true;
@@ -71,7 +91,6 @@ static enum vs_err add_file(void *arg, const char *file)
 bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len)
 {
 	const struct env_ops *ops = s->config->from->ops;
-	size_t got = 0;
 
 	if (!place.segment)
 		return false;
@@ -87,26 +106,21 @@ bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t
 			ops->close(s->log);
 		snprintf(name, sizeof name, "log/%08x", s->segment[i].slot);
 		s->log_id = place.segment;
-		if (ops->open(s->config->from, name, ENV_READ, &s->log)) {
+		if (!open_file(s, name, &s->log)) {
 			s->log = NULL;
 			return false;
 		}
 	}
-	return !ops->pread(s->log, buf, len, place.off, &got) && got == len;
+	return read_at(s, s->log, buf, len, place.off) == len;
 }
 
 /* --- roots --- */
 
 static bool read_page(struct salvage *s, struct tree_ref ref, uint8_t *page)
 {
-	size_t got = 0;
-
-	if (!ref.page || ref.page >= s->tree_pages)
-		return false;
-	if (s->config->from->ops->pread(s->tree, page, TREE_PAGE, ref.page * TREE_PAGE, &got) ||
-	    got != TREE_PAGE)
-		return false;
-	return tpage_sum(page) == ref.sum;
+	return ref.page && ref.page < s->tree_pages &&
+	       read_at(s, s->tree, page, TREE_PAGE, ref.page * TREE_PAGE) == TREE_PAGE &&
+	       tpage_sum(page) == ref.sum;
 }
 
 bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page)
@@ -133,15 +147,14 @@ static enum vs_err choose_super(struct salvage *s, bool *any)
 	enum vs_err err = VS_OK;
 
 	*any = false;
-	if (ops->open(s->config->from, SUPERBLOCK_FILE, ENV_READ, &f))
+	if (!open_file(s, SUPERBLOCK_FILE, &f))
 		return VS_OK;
 	for (uint32_t i = 0; i < SUPERBLOCK_SLOTS && !err; i++) {
 		uint8_t b[SUPERBLOCK_BYTES];
 		struct superblock sb;
 		uint64_t bad = 0;
-		size_t got = 0;
 
-		if (ops->pread(f, b, sizeof b, (uint64_t)i * sizeof b, &got) || got != sizeof b ||
+		if (read_at(s, f, b, sizeof b, (uint64_t)i * sizeof b) != sizeof b ||
 		    superblock_decode(b, &sb) || sb.generation == tried ||
 		    (*any && sb.generation == s->sb.generation))
 			continue;
@@ -168,7 +181,6 @@ static enum vs_err search_root(struct salvage *s)
 {
 	uint8_t *page = malloc(TREE_PAGE);
 	uint64_t birth = 0;
-	size_t got;
 	bool any = false;
 
 	if (!page)
@@ -176,8 +188,8 @@ static enum vs_err search_root(struct salvage *s)
 	for (uint64_t id = 1; id < s->tree_pages; id++) {
 		uint32_t height;
 
-		if (s->config->from->ops->pread(s->tree, page, TREE_PAGE, id * TREE_PAGE, &got) ||
-		    got != TREE_PAGE || tpage_verify(page, id))
+		if (read_at(s, s->tree, page, TREE_PAGE, id * TREE_PAGE) != TREE_PAGE ||
+		    tpage_verify(page, id))
 			continue;
 		height = tpage_level(page) + 1;
 		if (any && (tpage_birth(page) < birth ||
@@ -197,9 +209,9 @@ enum vs_err salvage_find(struct salvage *s)
 	struct env *env = s->config->from;
 	bool any = false;
 	uint64_t bytes = 0;
-	enum vs_err err = env->ops->open(env, "tree", ENV_READ, &s->tree);
+	enum vs_err err;
 
-	if (err) {
+	if (!open_file(s, "tree", &s->tree)) {
 		s->tree = NULL;
 		salvage_say(s, "the file tree is missing: nothing says what belongs where");
 		return VS_ERR_CORRUPT_SUPER;

@@ -35,6 +35,7 @@ struct salvage {
 	struct store_build *build;
 	uint8_t *data; /* FRAME_DATA_MAX and more */
 	uint64_t done, total;
+	enum vs_err shortage;   /* met in the old store: nothing more is reported or taken */
 	uint64_t absent_chunks; /* counted as lost because they have no place */
 	uint8_t gap_kind;    /* pages are lost from this kind of key up to the next leaf; 0: none */
 	uint8_t last_kind;   /* of the last key that was taken */
@@ -42,7 +43,7 @@ struct salvage {
 };
 
 void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Some bytes more are done.  VS_ERR_INTR. */
+/* Some bytes more are done.  VS_ERR_INTR, or the shortage. */
 enum vs_err VS_MUST_USE salvage_step(struct salvage *s, uint64_t bytes);
 
 /* --- salvage_find.c --- */

@@ -238,6 +238,8 @@ enum vs_err superblock_read(struct env *env, struct env_file *f, struct superblo
 		enum vs_err err =
 			env->ops->pread(f, slot, sizeof slot, (uint64_t)i * sizeof slot, &got);
 
+		if (vs_err_is_shortage(err))
+			return err;
 		/* a slot that cannot be read is a damaged slot */
 		if (err || got != sizeof slot)
 			continue;

@@ -128,9 +128,11 @@ struct transfer_import_config {
 	 * lost.
 	 */
 	enum vs_err (*base)(void *arg, const struct store_chunk *c, void *buf);
-	/* Get the data of a chunk that the transfer has left out.  False, or NULL: it stays lost.
+	/*
+	 * Get the data of a chunk that the transfer has left out; may be NULL.  A shortage fails
+	 * the import.  After any other error the chunk stays lost.
 	 */
-	bool (*rescue)(void *arg, const struct store_chunk *c, void *buf);
+	enum vs_err (*rescue)(void *arg, const struct store_chunk *c, void *buf);
 	void *arg;
 	/*
 	 * Takes the data of each chunk, in ascending order, in place of the local disk.  It may

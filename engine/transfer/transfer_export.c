@@ -209,10 +209,10 @@ static enum vs_err load_data(struct transfer_export *x)
 	if (err == VS_ERR_TIER_REFUSED && x->config.lost && !store_tier_is_down(x->s)) {
 		other = store_chunk_read_replicas(x->s, (struct chunk_id){c.index, c.data_off},
 						  x->data, c.len);
-		err = other ? VS_ERR_IO_READ : VS_OK;
+		err = other && !vs_err_is_shortage(other) ? VS_ERR_IO_READ : other;
 	} else if (err) {
 		other = store_chunk_read(x->s, c.index, c.data_off, 0, x->data, c.len);
-		err = other ? err : VS_OK;
+		err = other && !vs_err_is_shortage(other) ? err : other;
 	}
 	/* the pinned place names no segment: it was lost before this store was made */
 	if (err == VS_ERR_STALE)

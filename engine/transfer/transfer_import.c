@@ -161,14 +161,18 @@ static enum vs_err from_base(struct transfer_import *im, const struct store_chun
 	return VS_OK;
 }
 
-/* The data of a chunk that the transfer has left out; NULL: the caller lacks it too. */
-static const void *rescue(struct transfer_import *im, const struct store_chunk *c)
+/* The data of a chunk that the transfer has left out; *data stays NULL if the caller lacks it. */
+static enum vs_err rescue(struct transfer_import *im, const struct store_chunk *c,
+			  const void **data)
 {
-	if (!im->config.rescue || !im->config.rescue(im->config.arg, c, im->data) ||
-	    !chunk_matches(im->data, c->len, c->table))
-		return NULL;
+	const enum vs_err err =
+		im->config.rescue ? im->config.rescue(im->config.arg, c, im->data) : VS_ERR_NOENT;
+
+	if (err || !chunk_matches(im->data, c->len, c->table))
+		return vs_err_is_shortage(err) ? err : VS_OK;
 	im->rescued++;
-	return im->data;
+	*data = im->data;
+	return VS_OK;
 }
 
 static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
@@ -188,7 +192,7 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 	if (!err && f->type == FRAME_BASE && !kept)
 		err = from_base(im, &c, &data);
 	if (!err && f->type == FRAME_LOST)
-		data = rescue(im, &c);
+		err = rescue(im, &c, &data);
 	if (!err && data && im->config.offload)
 		err = im->config.offload(im->config.tier_arg, store_build_store(im->build), &c,
 					 data);

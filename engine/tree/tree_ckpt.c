@@ -168,6 +168,8 @@ static enum vs_err verify_page(struct verify *v, struct tree_ref ref, uint32_t l
 	uint8_t *p = v->buf + (size_t)level * TREE_PAGE;
 	enum vs_err state = tree_page_read(v->t, ref, p), e = VS_OK;
 
+	if (vs_err_is_shortage(state))
+		return state;
 	if (state == VS_OK && (tpage_level(p) != level || tpage_birth(p) > birth_max))
 		state = VS_ERR_CORRUPT_PAGE;
 	if (state == VS_OK)

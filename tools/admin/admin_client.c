@@ -125,7 +125,7 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 	else if (err == VS_ERR_LOCKED)
 		admin_say("%s is in use by another process; try again when it is done", dir);
 	else
-		admin_say("%s/" ADMIN_SOCKET ": cannot connect", dir);
+		admin_say("%s/" ADMIN_SOCKET ": cannot connect: %s", dir, vs_err_text(err));
 	return ADMIN_UNREACHABLE;
 }
 

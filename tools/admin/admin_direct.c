@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
+#include "tools/common/advice.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/serve_tier.h"
 
@@ -33,8 +34,13 @@ static void device_failed(void *arg, enum vs_err err)
 {
 	const struct admin_direct *d = arg;
 
-	fprintf(stderr, "veristore-admin: the device under %s failed (%s); check the disk\n",
-		d->data_dir, vs_err_text(err));
+	if (vs_err_is_shortage(err))
+		fprintf(stderr, "veristore-admin: %s: %s%s\n", d->data_dir, vs_err_text(err),
+			advice(err));
+	else
+		fprintf(stderr,
+			"veristore-admin: the device under %s failed (%s); check the disk\n",
+			d->data_dir, vs_err_text(err));
 	_exit(DEVICE_FAILED);
 }
 

@@ -435,6 +435,11 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 		admin_say("%s holds a store already; name a new directory", w->dir);
 		return ADMIN_FAILED;
 	}
+	if (vs_err_is_shortage(err)) {
+		admin_say("%s: %s; the repair is incomplete: remove that directory, and repeat it",
+			  w->dir, vs_err_text(err));
+		return ADMIN_FAILED;
+	}
 	if (err)
 		return failed(err == VS_ERR_LOCKED ? from : w->dir, err);
 	words_line(stdout,

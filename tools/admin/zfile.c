@@ -1,6 +1,7 @@
 #include "tools/admin/zfile.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/env_posix.h"
 #include "engine/crypt/sealed_file.h"
 
 #include <errno.h>
@@ -9,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #define LEVEL 3
 
@@ -127,7 +129,7 @@ static enum vs_err read_in(void *arg, void *buf, size_t cap, size_t *len)
 
 	/* a pipe may be silent for ever: whoever sent the signal wants it to end */
 	if (n < 0)
-		return errno == EINTR ? VS_ERR_INTR : VS_ERR_IO_READ;
+		return errno == EINTR ? VS_ERR_INTR : env_posix_error(errno, VS_ERR_IO_READ);
 	z->done += (uint64_t)n;
 	*len = (size_t)n;
 	return VS_OK;
@@ -169,6 +171,8 @@ static enum vs_err decompress(struct zreader *z, size_t min, struct bytes *out)
 				break;
 		}
 		more = ZSTD_decompressStream(z->ctx, &buf, &z->in);
+		if (ZSTD_getErrorCode(more) == ZSTD_error_memory_allocation)
+			return VS_ERR_NOMEM;
 		if (ZSTD_isError(more))
 			return VS_ERR_BAD_SNAPSHOT;
 		z->middle = more != 0;
@@ -211,9 +215,7 @@ static enum vs_err open_fd(struct zreader *z, const char *name)
 
 	z->fd = strcmp(name, "-") != 0 ? open(name, O_RDONLY | O_CLOEXEC) : dup(STDIN_FILENO);
 	if (z->fd < 0)
-		return errno == ENOENT   ? VS_ERR_NOENT
-		       : errno == EACCES ? VS_ERR_ACCES
-					 : VS_ERR_IO_OPEN;
+		return env_posix_error(errno, VS_ERR_IO_OPEN);
 	if (!fstat(z->fd, &st) && S_ISREG(st.st_mode))
 		z->total = (uint64_t)st.st_size;
 	return VS_OK;

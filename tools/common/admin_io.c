@@ -45,6 +45,11 @@ static enum vs_err err_of(int eno)
 	case ENOSPC:
 	case EDQUOT:
 		return VS_ERR_NOSPC;
+	case EMFILE:
+	case ENFILE:
+		return VS_ERR_MFILE;
+	case ENOMEM:
+		return VS_ERR_NOMEM;
 	default:
 		return VS_ERR_IO_OPEN;
 	}
@@ -53,14 +58,12 @@ static enum vs_err err_of(int eno)
 /* The address of the socket, good while *dir_fd is open. */
 static enum vs_err address(const char *data_dir, struct sockaddr_un *a, int *dir_fd)
 {
-	int fd = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-
-	if (fd < 0)
-		return err_of(errno);
 	memset(a, 0, sizeof *a);
+	*dir_fd = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (*dir_fd < 0)
+		return err_of(errno);
 	a->sun_family = AF_UNIX;
-	snprintf(a->sun_path, sizeof a->sun_path, "/proc/self/fd/%d/" ADMIN_SOCKET, fd);
-	*dir_fd = fd;
+	snprintf(a->sun_path, sizeof a->sun_path, "/proc/self/fd/%d/" ADMIN_SOCKET, *dir_fd);
 	return VS_OK;
 }
 

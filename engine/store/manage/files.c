@@ -71,6 +71,8 @@ static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
 		return err;
 	err = superblock_read(env, f, &sb, &valid);
 	env->ops->close(f);
+	if (vs_err_is_shortage(err))
+		return err;
 	if (err || sb.generation < generation)
 		return VS_ERR_CORRUPT_SUPER;
 	err = segtable_read(env, sb.generation, sb.segments, &table);
