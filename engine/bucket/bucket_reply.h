@@ -16,6 +16,8 @@
 
 #include <stdint.h>
 
+#define BUCKET_FULL "the bucket is full" /* the text of the replies that mean this */
+
 struct bucket_reply {
 	const char *code; /* of the error document; NULL: any, or none */
 	uint32_t status;  /* of HTTP; one digit stands for its class, and 0 for any */

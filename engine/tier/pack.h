@@ -35,6 +35,9 @@
  *   'Y' 'R' pack id         u8 version 1: the bucket has refused to delete that garbage pack
  *   'Y' 'T' 0               u64 epoch from which on every pack has a trailer
  *   'Y' 'U' index64         u64 offset of the last chunk of that log entry whose upload is deferred
+ *   'Y' 'W'                 u8 version 1, u64 request, and for each pack that is recalled the id of
+ *                           its first chunk and that after its last, as {u64 index, u32 off}
+ *   'Y' 'X' node64          u64 the last such request for which that node has all data
  *
  * A release ignores records that it does not know.  The state must keep the last key.
  *
@@ -59,6 +62,8 @@ enum tier_record {
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',
+	TIER_RECALL = 'W',
+	TIER_RECALLED = 'X',
 	TIER_ACK = 'a',
 	TIER_NEWEST = 'b',
 	TIER_COPY = 'c',

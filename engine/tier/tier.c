@@ -117,10 +117,13 @@ static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 	/* Uploads go on when collecting fails, for example without permission to delete. */
 	start_ns += took_ns;
 	err = tier_state_get(t->store, NULL, st);
+	/* First, or new data would take the space that a recall has freed. */
+	if (!err && c->fenced)
+		err = tier_upload_deferred(t, more);
+	if (!err)
+		err = tier_state_get(t->store, NULL, st);
 	if (!err && st->mode == TIER_ACTIVE && c->fenced && st->epoch == c->epoch)
 		err = tier_upload(t, st, tier_collect_due_ns(t), more);
-	if (!err && c->fenced)
-		err = tier_upload_deferred(t);
 	c->credit_ns = (store_mono_ns(t->store) - start_ns) / 2;
 	return err || *more ? err : collected;
 }
@@ -173,11 +176,14 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 
 enum vs_err tier_step_cache(struct tier *t, bool *more)
 {
+	struct tier_recall recall;
 	struct tier_state st;
 	enum vs_err err;
 
 	*more = false;
-	err = tier_cache_trim(t, &st, more);
+	err = tier_cache_trim(t, &st, &recall, more);
+	if (!err && st.mode == TIER_ACTIVE)
+		err = tier_recall_answer(t, &recall);
 	if (!err && st.mode == TIER_DETACHING)
 		err = tier_detach_local(t, &st);
 	/* Not in the bucket step, which may hang in a request. */
@@ -451,7 +457,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	    tier_check_deferred(t, (struct chunk_id){0, 0}, out->state.next) == VS_ERR_TIER_REFUSED)
 		snprintf(out->error, sizeof out->error,
 			 "it refuses the data of some files, which only the nodes have; the "
-			 "leader's log names them");
+			 "leader's log names them, unless the bucket was full");
 	if (!*out->error && t->isolating)
 		snprintf(out->error, sizeof out->error,
 			 "it keeps failing on some data; later uploads wait until that is found");

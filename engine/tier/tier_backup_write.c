@@ -167,6 +167,7 @@ static enum vs_err add_parts_without_deferred(struct backup *b, const struct sto
 static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 {
 	struct tier *t = b->t;
+	const uint64_t start_ns = store_mono_ns(t->store);
 	struct store_pin *pin;
 	enum vs_err err;
 
@@ -177,6 +178,7 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 		if (!err)
 			err = add_parts(b, pin);
 		if ((err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN) &&
+		    !bucket_was_full(t, start_ns) &&
 		    tier_check_deferred(t, (struct chunk_id){0, 0}, pinned->next) ==
 			    VS_ERR_TIER_REFUSED)
 			err = add_parts_without_deferred(b, pin);

@@ -1,4 +1,5 @@
 /* Requests to the bucket: retries, verification of uploads, and the record of failures. */
+#include "engine/bucket/bucket_reply.h"
 #include "engine/bucket/refusals.h"
 #include "engine/tier/tier_int.h"
 
@@ -39,6 +40,7 @@ struct tier_bucket {
 	atomic_bool versioned;     /* as in struct objstore */
 	atomic_bool upload_failed; /* the last one of bulk data, after all its attempts */
 	_Atomic uint64_t verified_bytes;
+	_Atomic uint64_t full_ns; /* one more than the time of the last such refusal; 0: none */
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	struct mutex mutex;
 	struct client *client GUARDED_BY(mutex);
@@ -120,12 +122,25 @@ bool bucket_is_wrong(struct tier *t)
 	return wrong;
 }
 
+static bool says_full(const char *why)
+{
+	return !strncmp(why, BUCKET_FULL, strlen(BUCKET_FULL));
+}
+
+bool bucket_was_full(struct tier *t, uint64_t since_ns)
+{
+	return t->bucket->full_ns > since_ns;
+}
+
+/* Another leader would find it full too, and begin the grace periods again. */
 bool bucket_hinders_uploads(struct tier *t)
 {
+	const struct failure *writing = &t->bucket->failure[TIER_WRITING];
 	bool failed;
 
 	mutex_lock(&t->bucket->mutex);
-	failed = t->bucket->failure[TIER_READING].count || t->bucket->failure[TIER_WRITING].count ||
+	failed = t->bucket->failure[TIER_READING].count ||
+		 (writing->count && !says_full(writing->why)) ||
 		 t->bucket->failure[TIER_IDENTIFYING].count ||
 		 t->bucket->failure[TIER_KEYING].count;
 	mutex_unlock(&t->bucket->mutex);
@@ -473,6 +488,8 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 		return VS_ERR_TIER_DOWN;
 	if (sends)
 		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
+	if (err == VS_ERR_TIER_REFUSED && says_full(why))
+		t->bucket->full_ns = store_mono_ns(t->store) + 1;
 	/* A bucket that forbids overwriting refuses to repeat an upload whose reply was lost. */
 	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused)) {
 		offer->rejected = false;

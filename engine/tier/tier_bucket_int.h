@@ -38,6 +38,8 @@ void bucket_note_silent(struct tier *t, const char *name);
 bool bucket_is_down(struct tier *t);
 /* Whether a listing has been waiting for half the timeout, without an answer or data meanwhile. */
 bool bucket_is_silent(struct tier *t);
+/* Whether it has refused an upload for lack of space, at that monotonic time or later. */
+bool bucket_was_full(struct tier *t, uint64_t since_ns);
 /* Whether it has lately accepted several packs and returned none of them. */
 bool bucket_wastes_uploads(struct tier *t, char *why);
 /* Replace st->address by the one that this node uses. */
@@ -74,7 +76,7 @@ enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listi
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
-/* Whether the last request of a kind that uploads need has failed. */
+/* Whether the last request of a kind that uploads need has failed, unless the bucket is full. */
 bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);

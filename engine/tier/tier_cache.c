@@ -26,7 +26,8 @@ struct tier_cache {
 	_Atomic uint64_t data_waited_ms;
 	/* When each segment was last read, measured in segment ids. */
 	_Atomic uint64_t newest_segment, used[USE_SLOTS];
-	struct mutex evict_mutex; /* from checking the mode to the end of an eviction */
+	struct mutex evict_mutex;  /* from checking the mode to the end of an eviction */
+	struct tier_recall recall; /* under that mutex */
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
@@ -338,6 +339,10 @@ static bool may_evict(void *arg, struct chunk_id id)
 		       store_chunk_len(t->store, id.index, id.data_off, &off) == VS_ERR_NOENT;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
 	fault = tier_fault_of(t, &range.pack);
+	if (tier_recall_has(&t->cache->recall, id)) {
+		p->failures += p->pinned; /* such a segment goes only as a whole */
+		return false;
+	}
 	if (*found == range.pack.nonce && fault < FAULT_DAMAGED)
 		return true;
 	pack_name(p->tier, &range.pack, name);
@@ -603,7 +608,8 @@ static bool may_trim(struct tier *t, const struct tier_state *st)
 				       (t->cache->waiting_ms || is_recent(t->cache->demand_ms)));
 }
 
-enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
+enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, struct tier_recall *recall,
+			    bool *more)
 {
 	enum vs_err err;
 
@@ -612,6 +618,10 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
 	if (!store_pins_now(t->store).count)
 		tier_pinned_clear(t->pinned);
+	if (!err)
+		err = tier_recall_get(t->store, recall);
+	if (!err)
+		t->cache->recall = *recall;
 	if (!err && st->mode == TIER_ACTIVE)
 		err = watch_demand(t);
 	if (!err && st->mode == TIER_ACTIVE && may_trim(t, st))
@@ -631,6 +641,8 @@ enum vs_err tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t 
 	if (!err)
 		err = check_bucket(t, &st);
 	if (!err)
+		err = tier_recall_get(t->store, &t->cache->recall);
+	if (!err && !tier_recall_has(&t->cache->recall, id))
 		err = store_evict_chunk(t->store, id, bytes);
 	mutex_unlock(&t->cache->evict_mutex);
 	return err;

@@ -10,7 +10,7 @@
  *
  * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
  * deletes only what nobody needs (E42).  A round goes on if its marker cannot be written, because
- * only deleting frees a full bucket.
+ * only deleting frees a full bucket.  Sparse packs are then recalled (tier_recall_int.h).
  */
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
@@ -90,6 +90,7 @@ static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 	c->round_epoch = c->epoch;
 	c->round_key = st->key[0].id;
 	c->round_mode = st->mode;
+	c->last_fence_ns = c->fence_mono_ns ? c->fence_mono_ns : start_ns;
 	c->fence_mono_ns = start_ns;
 	c->round_mono_ns = store_mono_ns(t->store);
 	c->unlisted = st->packs;
@@ -98,6 +99,7 @@ static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 	tier_key(&c->dead, TIER_DEAD);
 	c->listing.token[0] = 0;
 	c->scan = (struct chunk_id){0, 0};
+	c->recall.count = 0;
 	return VS_OK;
 }
 
@@ -246,6 +248,7 @@ static enum vs_err delete_packs(struct deletions *all)
 		note_retained(&all->pass.txn, d);
 		if (d->err)
 			continue;
+		d->t->collector.deferred_ns = 0; /* there may be space for them now */
 		tier_number_del(&all->pass.txn, TIER_KEPT, d->id.nonce);
 		pack_dead_key(&k, &d->id);
 		txn_del(&all->pass.txn, &k);
@@ -435,6 +438,12 @@ static enum vs_err retire(struct tier *t, struct tier_state *st, const struct pa
 	return tier_commit(t, &txn, &old, st);
 }
 
+/* Whether an upload was refused for lack of space, during this round or the one before. */
+static bool was_full(struct tier *t)
+{
+	return bucket_was_full(t, t->collector.last_fence_ns);
+}
+
 /* Whether rewriting these packs would only hold up the rest of the scan. */
 static bool is_blocked(struct tier *t, const struct tier_state *st, const struct pack *run,
 		       uint32_t count)
@@ -472,6 +481,8 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 			      pack_key_id(&run->layout) != st->key[0].id);
 	if (!err && !live.bytes)
 		return retire(t, st, run);
+	if (!err && compact && was_full(t) && (!rewrite || is_blocked(t, st, run, count)))
+		tier_recall_consider(t, &t->collector.recall, run, (uint32_t)live.bytes);
 	*requested = rewrite || st->missing;
 	if (err || !*requested)
 		return err;
@@ -488,6 +499,8 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 	err = tier_repack(t, st, run, count);
 	if (!err)
 		t->collector.scan = pack_end(&run[count - 1]);
+	else if (compact && was_full(t))
+		tier_recall_consider(t, &t->collector.recall, run, (uint32_t)live.bytes);
 	if (!err && !rewrite)
 		err = tier_backups_lose_pack(t, &run->id, &(uint64_t){0});
 	return err == VS_ERR_CORRUPT_CHUNK ? VS_OK : err; /* reported by the read */
@@ -498,7 +511,7 @@ static bool scan_is_due(struct tier *t, const struct tier_state *st)
 	struct tier_collector *c = &t->collector;
 	uint64_t before = c->scanned_freed;
 	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE ||
-		   c->small_packs >= MERGE_MIN || tier_stale_packs(st);
+		   c->small_packs >= MERGE_MIN || tier_stale_packs(st) || was_full(t);
 
 	c->scanned_freed = store_data_bytes(t->store).freed;
 	if (!due && before == c->scanned_freed)
@@ -536,7 +549,7 @@ static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 	if (err)
 		c->phase = COLLECT_IDLE;
 	if (!err || err == VS_ERR_NOENT)
-		return VS_OK;
+		return err ? tier_recall_request(t, &now, &c->recall) : VS_OK;
 	c->scanned = false;
 	c->rounds_to_listing = 0;
 	return err;
@@ -632,12 +645,19 @@ static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more)
 {
 	struct tier_collector *c = &t->collector;
-	enum vs_err err;
+	bool recalled = false;
+	enum vs_err err = VS_OK;
 
 	if (c->epoch != st->epoch)
 		*c = (struct tier_collector){.phase = COLLECT_IDLE};
 	if (is_released(t, st))
 		return forget_tier(t, st);
+	if (c->round_epoch && st->mode == TIER_ACTIVE)
+		err = tier_recall_finish(t, st, &recalled);
+	if (err || recalled) {
+		*more = !err;
+		return err;
+	}
 	if (round_is_due(t, st))
 		err = begin_round(t, st);
 	else if (fence_is_due(t))

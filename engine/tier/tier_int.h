@@ -18,6 +18,7 @@
 #include "engine/store/write/load.h"
 #include "engine/tier/tier_bucket_int.h"
 #include "engine/tier/tier_fault_int.h"
+#include "engine/tier/tier_recall_int.h"
 #include "engine/tier/tier_watch.h"
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
@@ -38,6 +39,7 @@ struct tier_collector {
 	uint64_t first_marked_ns, marked_ns; /* monotonic */
 	uint64_t round_epoch, round_key;
 	uint64_t fence_mono_ns, round_mono_ns; /* before and after the round's fence */
+	uint64_t last_fence_ns;                /* the first of those, of the round before */
 	enum tier_mode round_mode;
 	uint32_t rounds_to_listing;
 	uint64_t listed_epoch;  /* of the last round with a listing */
@@ -52,6 +54,7 @@ struct tier_collector {
 	struct key dead;        /* cursors */
 	struct objstore_listing listing;
 	struct chunk_id scan;
+	struct tier_recall recall; /* what this scan has found */
 	struct chunk_id deferred;
 	uint64_t deferred_ns, control_ns; /* no such upload before */
 	bool deferred_named;              /* the log has their files */
@@ -112,6 +115,7 @@ struct tier {
 	_Atomic uint64_t progress_ms;  /* when an upload of any node last made progress */
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
+	uint64_t tried_recall; /* owned by the cache step */
 	struct tier_backups backups;
 	struct tier_watch watch;
 	struct tier_securing securing; /* under the mutex */
@@ -162,7 +166,7 @@ bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_re
 uint64_t tier_remote_bytes(struct tier *t);
 uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep for writers */
 
-/* --- the rest of tier_base.c: see tier_deferred_int.h --- */
+/* The rest of tier_base.c is in tier_deferred_int.h. */
 
 /* --- tier_fault.c, tier_verify.c, tier_mend.c: see tier_fault_int.h --- */
 
@@ -221,8 +225,9 @@ uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
 void tier_report_lost_pack(struct tier *t, const struct tier_state *st);
 /* Download a chunk to the local disk.  VS_OK if it has been deleted. */
 enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
-/* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
-enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st, bool *more);
+/* Read the tier's state and the recall.  If it is active, evict what exceeds the limits. */
+enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st,
+					struct tier_recall *recall, bool *more);
 /* Adds to *bytes.  VS_ERR_NOTSUP: no active tier; _TIER_REFUSED, _BUSY: packs are missing. */
 enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes);
 
@@ -258,8 +263,8 @@ uint64_t tier_grace_s(struct tier *t);
 /* Upload a bounded number of packs, and fewer once the monotonic time yield_ns has come. */
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns,
 				    bool *more);
-/* Try some of the deferred chunks again, once in each timeout. */
-enum vs_err VS_MUST_USE tier_upload_deferred(struct tier *t);
+/* Try some of the deferred chunks again; after a failure, once in each timeout. */
+enum vs_err VS_MUST_USE tier_upload_deferred(struct tier *t, bool *more);
 /* Free what failed uploads have kept. */
 void tier_upload_forget(struct tier *t);
 /* Whether a pack is worth merging with its neighbours. */
@@ -279,18 +284,13 @@ enum vs_err VS_MUST_USE tier_backups_need(struct tier *t, const struct pack_id *
 void tier_backup_status(struct tier *t, const struct tier_state *st,
 			struct tier_backup_status *out);
 
-/* --- tier_collect.c --- */
+/* --- tier_collect.c; it comes after tier_recall.c (tier_recall_int.h) --- */
 
 /* Name a pack that any leader could not delete in out->error, if that is empty. */
 void tier_collect_status(struct tier *t, struct tier_status *out);
 /* The monotonic time from which the collector has work. */
 uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
-
-/* --- tier_detach.c: the part of every node, and that of the leader --- */
-
-enum vs_err VS_MUST_USE tier_detach_local(struct tier *t, const struct tier_state *st);
-enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_state *st);
 
 /* --- tier_handover.c: the part of the leader, and that of a follower --- */
 

@@ -31,6 +31,7 @@ struct upload {
 	bool full, threaded, built;
 	bool late; /* of a deferred chunk */
 	struct bucket_offer offer;
+	uint64_t begun_ns; /* of the last attempt */
 	pthread_t thread;
 	enum vs_err err;
 };
@@ -113,6 +114,7 @@ static void *send_pack(void *arg)
 	}
 	if (u->built && u->object && u->pack.count) {
 		pack_name(u->how.tier, &u->pack.id, name);
+		u->begun_ns = store_mono_ns(u->t->store);
 		u->err = bucket_offer(u->t, name, bytes_of(u->object, u->len), &u->offer);
 		if (!u->err && (u->replaces || u->late))
 			u->err = read_back(u, name);
@@ -171,7 +173,8 @@ static bool takes_control(const struct upload *u, const struct tier_state *st)
 	uint8_t *zeros;
 	bool taken;
 
-	if (t->stop || bucket_is_down(t) || store_mono_ns(t->store) < t->collector.control_ns)
+	if (t->stop || bucket_is_down(t) || bucket_was_full(t, u->begun_ns) ||
+	    store_mono_ns(t->store) < t->collector.control_ns)
 		return false;
 	id.nonce = tier_random(t);
 	pack_name(st->id, &id, name);
@@ -412,37 +415,91 @@ static enum vs_err name_deferred(struct tier *t, const struct tier_state *st)
 	return err || !r.count ? err : object_names(t->store, NULL, chunks, r.count, log_path, t);
 }
 
-static enum vs_err retry_chunk(struct tier *t, const struct tier_state *st,
-			       const struct pack_entry *e)
+/* Where the next pack begins.  VS_ERR_EXIST: it spans id, since an earlier release has merged it.
+ */
+static enum vs_err find_gap(struct tier *t, const struct tier_state *st, struct chunk_id id,
+			    struct chunk_id *end)
 {
 	struct pack_range next;
-	struct upload *u;
-	enum vs_err err = pack_range_from(t->store, NULL, e->id, 0, &next);
+	enum vs_err err = pack_range_from(t->store, NULL, id, 0, &next);
 
-	/* Packs cannot overlap, and a leader of an earlier release may have merged its neighbours.
-	 */
-	if (err ? err != VS_ERR_NOENT : chunk_id_cmp(next.pack.first, e->id) <= 0)
+	*end = err ? st->next : next.pack.first;
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return chunk_id_cmp(*end, id) <= 0 ? VS_ERR_EXIST : VS_OK;
+}
+
+/* Upload the deferred chunk `first`, alone or with those that fit behind it. */
+static enum vs_err retry_chunks(struct tier *t, const struct tier_state *st, struct chunk_id first,
+				bool alone)
+{
+	struct chunk_id end;
+	struct upload *u;
+	enum vs_err err = find_gap(t, st, first, &end);
+
+	if (err)
 		return err;
 	u = malloc(sizeof *u);
 	if (!u)
 		return VS_ERR_NOMEM;
 	*u = (struct upload){.t = t, .pack.id.epoch = st->epoch, .late = true};
 	err = choose_encoding(t, st, &u->how);
-	if (!err) {
-		send_suspects(u, e, 1);
-		err = record(u);
+	if (!err)
+		err = tier_walk_deferred(t, first, alone ? chunk_id_after(first) : end, plan_chunk,
+					 u);
+	if (!err && u->pack.count) {
+		send_suspects(u, u->pack.entry, u->pack.count);
+		err = u->pack.count ? record(u) : VS_ERR_EXIST;
+		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
 	free(u);
-	t->collector.small_packs += !err;
 	return err;
 }
 
-enum vs_err tier_upload_deferred(struct tier *t)
+static enum vs_err retry_each(struct tier *t, const struct tier_state *st, const struct retries *r)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t i = 0; (!err || err == VS_ERR_EXIST) && i < r->count; i++) {
+		t->collector.deferred = chunk_id_after(r->entry[i].id);
+		err = retry_chunks(t, st, r->entry[i].id, true);
+	}
+	return err;
+}
+
+/* Whole packs go until one fails.  Unless the bucket is full, that may be for one chunk's sake. */
+static enum vs_err retry_deferred(struct tier *t, const struct tier_state *st, bool *more)
+{
+	const uint64_t start_ns = store_mono_ns(t->store);
+	struct tier_collector *c = &t->collector;
+	struct retries r;
+	enum vs_err err = VS_OK;
+
+	if (!tier_check_deferred(t, c->deferred, st->next))
+		c->deferred = (struct chunk_id){0, 0};
+	for (uint32_t packs = 0; !err && packs < RECALL_PACKS; packs++) {
+		r.count = 0;
+		err = tier_walk_deferred(t, c->deferred, st->next, add_retry, &r);
+		if (err || !r.count)
+			return err;
+		err = retry_chunks(t, st, r.entry[0].id, false);
+	}
+	*more = !err;
+	if (!err || bucket_was_full(t, start_ns))
+		return err;
+	if (r.count == 1)
+		c->deferred = chunk_id_after(r.entry[0].id);
+	else if (err == VS_ERR_EXIST || err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN)
+		err = retry_each(t, st, &r);
+	return err;
+}
+
+enum vs_err tier_upload_deferred(struct tier *t, bool *more)
 {
 	const uint64_t pause_ns = t->config.timeout_ms * UINT64_C(1000000);
 	struct tier_collector *c = &t->collector;
-	struct retries r = {.count = 0};
 	struct tier_state st;
+	bool goes_on = false;
 	enum vs_err err;
 
 	if (store_mono_ns(t->store) < c->deferred_ns)
@@ -454,16 +511,13 @@ enum vs_err tier_upload_deferred(struct tier *t)
 	err = tier_prune_deferred(t, &st);
 	if (!err && !c->deferred_named)
 		err = name_deferred(t, &st);
-	if (!tier_check_deferred(t, c->deferred, st.next))
-		c->deferred = (struct chunk_id){0, 0};
 	if (!err)
-		err = tier_walk_deferred(t, c->deferred, st.next, add_retry, &r);
-	for (uint32_t i = 0; !err && i < r.count; i++) {
-		c->deferred = chunk_id_after(r.entry[i].id);
-		err = retry_chunk(t, &st, &r.entry[i]);
-	}
-	c->deferred_ns = store_mono_ns(t->store) + pause_ns; /* a silent attempt takes as long */
-	return err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN ? VS_OK : err;
+		err = retry_deferred(t, &st, &goes_on);
+	/* A silent attempt takes as long as the pause. */
+	c->deferred_ns = goes_on ? 0 : store_mono_ns(t->store) + pause_ns;
+	*more |= goes_on;
+	return err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN || err == VS_ERR_EXIST ? VS_OK
+											    : err;
 }
 
 bool tier_pack_is_small(const struct tier *t, const struct pack *p)

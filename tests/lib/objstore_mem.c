@@ -1,5 +1,7 @@
 #include "tests/lib/objstore_mem.h"
 
+#include "engine/bucket/bucket_reply.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -30,6 +32,17 @@ static struct objstore_mem_object *find(struct objstore_mem *m, const char *name
 	return NULL;
 }
 
+uint64_t objstore_mem_bytes(struct objstore_mem *m)
+{
+	uint64_t bytes = 0;
+
+	mutex_lock(&m->mutex);
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		bytes += m->object[i].data ? m->object[i].len : 0;
+	mutex_unlock(&m->mutex);
+	return bytes;
+}
+
 static enum vs_err mem_put(struct objstore *base, const char *name, struct bytes data,
 			   bool *confirmed, char *why)
 {
@@ -41,6 +54,10 @@ static enum vs_err mem_put(struct objstore *base, const char *name, struct bytes
 		return VS_ERR_TIER_DOWN;
 	if (refuses(m->unwritable, name) || (m->write_once && objstore_mem_count(m, name)))
 		return VS_ERR_TIER_REFUSED;
+	if (m->quota && objstore_mem_bytes(m) + data.len > m->quota) {
+		snprintf(why, OBJSTORE_WHY_MAX, BUCKET_FULL);
+		return VS_ERR_TIER_REFUSED;
+	}
 	m->uploads++;
 	*confirmed = fault != OBJSTORE_WRONG;
 	mutex_lock(&m->mutex);

@@ -38,6 +38,7 @@ struct objstore_mem {
 	_Atomic uint32_t failing_above;
 	_Atomic(const char *) unlisted; /* listings omit the names that contain this */
 	atomic_bool write_once;         /* uploads to an existing name are refused */
+	_Atomic uint64_t quota;         /* bytes of all objects; 0: no limit */
 	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
 	void (*hook)(void *arg, const char *name);
@@ -50,6 +51,7 @@ void objstore_mem_init(struct objstore_mem *m);
 void objstore_mem_fini(struct objstore_mem *m);
 /* arg is the struct objstore_mem. */
 objstore_open_fn objstore_mem_open;
+uint64_t objstore_mem_bytes(struct objstore_mem *m);
 /* Count or delete the objects whose names contain part. */
 uint32_t objstore_mem_count(struct objstore_mem *m, const char *part);
 void objstore_mem_lose(struct objstore_mem *m, const char *part);

@@ -5,7 +5,7 @@ Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests
 
   stall    send no reply for as long as the rule is there
   drop     close the connection
-  refuse   answer 403 AccessDenied
+  CODE     answer 403 with that error code, such as AccessDenied
 """
 import http.client
 import http.server
@@ -41,8 +41,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(0.1)
         if action == "drop":
             self.close_connection = True
-        elif action == "refuse":
-            self.reply(403, [], b"<Error><Code>AccessDenied</Code></Error>")
+        elif action:
+            self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
             headers = {k: v for k, v in self.headers.items() if k.lower() != "expect"}

@@ -206,6 +206,7 @@ static void a_rewrite_that_the_bucket_alters_replaces_nothing(void **state)
 static void stored_records_are_read_and_later_versions_keep_data(void **state)
 {
 	struct key at = {.len = 0};
+	struct tier_recall recall;
 	struct tier_fault f;
 	uint64_t since;
 
@@ -215,6 +216,10 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	put_record(FIXTURE_BYTES(FAULT_1_KEY), FIXTURE_BYTES(FAULT_1_VALUE));
 	put_record(FIXTURE_BYTES(DEFERRED_1_KEY), FIXTURE_BYTES(DEFERRED_1_VALUE));
 	put_record(FIXTURE_BYTES(TRAILERS_1_KEY), FIXTURE_BYTES(TRAILERS_1_VALUE));
+	put_record(FIXTURE_BYTES(RECALL_1_KEY), FIXTURE_BYTES(RECALL_1_VALUE));
+	ok(tier_recall_get(a.store, &recall));
+	assert_true(recall.request == 2 && tier_recall_has(&recall, (struct chunk_id){5, 6}) &&
+		    !tier_recall_has(&recall, (struct chunk_id){7, 0}));
 	ok(tier_number_get(a.store, TIER_TRAILERS, 0, &since));
 	assert_true(since == 3 && tier_is_deferred(a.tier, (struct chunk_id){5, 6}));
 	assert_int_equal(tier_retention_get(a.store, 2), 86400);

@@ -455,6 +455,97 @@ static void deleting_frees_a_full_bucket(void **state)
 	}
 }
 
+static void rounds_with_cache(uint32_t count)
+{
+	for (bool more; count--; rounds(&a, 1))
+		(void)!tier_step_cache(a.tier, &more);
+}
+
+/* Each pack loses one of its three values, and one new value waits for space. */
+static void fragment_full_bucket(void)
+{
+	upload_and_evict(&a);
+	bucket.quota = objstore_mem_bytes(&bucket);
+	for (uint32_t n = 0; n < VALUES; n += 3)
+		ok(set(&a, n, false));
+	ok(set(&a, VALUES, true));
+}
+
+static void get_remaining(void)
+{
+	for (uint32_t n = 1; n <= VALUES; n++)
+		if (n % 3 || n == VALUES)
+			ok(get(&a, n));
+}
+
+static void deleting_frees_a_full_bucket_whose_packs_all_stay_in_use(void **state)
+{
+	(void)state;
+	fragment_full_bucket();
+	for (uint32_t i = 0; i < 20; i++) {
+		rounds_with_cache(1);
+		get_remaining();
+	}
+	assert_int_equal(status(&a).pending_bytes, 0);
+	assert_string_equal(status(&a).error, "");
+}
+
+static void a_full_bucket_is_freed_although_the_disk_is_full_too(void **state)
+{
+	struct store_space space;
+
+	(void)state;
+	fragment_full_bucket();
+	ok(store_space(a.store, &space));
+	env_mem_set_capacity(a.disk, space.file_bytes + (3u << 20));
+	for (uint32_t n = VALUES + 1; !store_space(a.store, &space) && space.ready_bytes > VALUE;
+	     n++)
+		ok(set(&a, n, true));
+	rounds_with_cache(20);
+	assert_true(status(&a).state.bytes >= (VALUES * 2 / 3 + 1) * VALUE);
+	assert_true(status(&a).remote_bytes + status(&a).cached_bytes == status(&a).state.bytes);
+	get_remaining();
+}
+
+static uint32_t two_members(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	(void)arg;
+	ids[0] = 1;
+	ids[1] = 2;
+	return 2;
+}
+
+/* E49 */
+static void no_pack_is_given_up_before_every_member_has_its_data(void **state)
+{
+	struct tier_group group = {.self = 1, .members = two_members};
+	struct rig follower = {a.disk, a.store, NULL};
+	struct tier_recall recall;
+	uint64_t evicted = 0;
+	bool more;
+
+	(void)state;
+	open_tier(&a, PATIENT_MS, &group);
+	fragment_full_bucket();
+	rounds_with_cache(12);
+	assert_true(packs() == 4 && status(&a).state.packs == 4);
+	ok(tier_step_cache(a.tier, &more));
+	ok(tier_recall_get(a.store, &recall));
+	assert_true(recall.count > 0);
+	for (uint64_t i = recall.pack[0].first.index; i <= recall.pack[0].end.index; i++)
+		ok(tier_cache_evict_chunk(a.tier, (struct chunk_id){i, 0}, &evicted));
+	assert_int_equal(evicted, 0);
+	group.self = 2;
+	open_tier(&follower, PATIENT_MS, &group);
+	ok(tier_step_cache(follower.tier, &more));
+	tier_close(follower.tier);
+	group.self = 1;
+	open_tier(&a, PATIENT_MS, &group);
+	rounds(&a, 1);
+	assert_int_equal(status(&a).state.packs, 4 - recall.count);
+	get_remaining();
+}
+
 /* A transfer that takes three timeouts. */
 static void crawl(void *counter, const char *name)
 {
@@ -591,6 +682,9 @@ int main(void)
 		TEST(a_refused_check_is_repeated_without_the_upload),
 		TEST(a_retained_pack_stays_alone_and_is_reported),
 		TEST(deleting_frees_a_full_bucket),
+		TEST(deleting_frees_a_full_bucket_whose_packs_all_stay_in_use),
+		TEST(a_full_bucket_is_freed_although_the_disk_is_full_too),
+		TEST(no_pack_is_given_up_before_every_member_has_its_data),
 		TEST(a_read_waits_while_data_arrives),
 		TEST(writers_on_every_node_wait_while_data_leaves),
 	};
