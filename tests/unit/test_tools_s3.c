@@ -194,6 +194,27 @@ static void expect_reads(unsigned count)
 static const struct answer content = {.status = 206, .body = "data"};
 static const struct answer denied = {.status = 403, .body = ERROR("AccessDenied")};
 
+static struct answer cut_beside_a_neighbour(struct MHD_Connection *c, const char *method,
+					    const char *url)
+{
+	(void)c, (void)method;
+	if (strstr(url, "/p/a"))
+		return (struct answer){.status = 206, .body = "da"};
+	return (struct answer){.status = 200,
+			       .body = LISTING(
+				       "<Contents><Key>p/a</Key><Size>5</Size></Contents>"
+				       "<Contents><Key>p/a.check</Key><Size>1</Size></Contents>")};
+}
+
+static void the_size_of_another_object_proves_nothing(void **state)
+{
+	char why[OBJSTORE_WHY_MAX];
+
+	(void)state;
+	connect_to(cut_beside_a_neighbour, "127.0.0.1", "");
+	assert_int_equal(call(client, GET, why), VS_ERR_TIER_DOWN);
+}
+
 static struct answer temporarily_moved(struct MHD_Connection *c, const char *method,
 				       const char *url)
 {
@@ -517,6 +538,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(replies_are_classified),
+		cmocka_unit_test(the_size_of_another_object_proves_nothing),
 		cmocka_unit_test(redirects_are_followed_within_the_domain),
 		cmocka_unit_test(a_redirect_cannot_leave_the_scheme_or_the_domain),
 		cmocka_unit_test(the_region_is_learned_and_the_endpoint_may_have_a_path),

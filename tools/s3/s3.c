@@ -546,20 +546,27 @@ static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes dat
 	return err == VS_ERR_NOENT ? VS_ERR_TIER_DOWN : err;
 }
 
-static void note_listed(void *size, const char *name, uint64_t len)
+struct listed {
+	const char *name;
+	int64_t size; /* -1: not listed */
+};
+
+static void note_listed(void *arg, const char *name, uint64_t len)
 {
-	(void)name;
-	*(int64_t *)size = (int64_t)(len & INT64_MAX);
+	struct listed *l = arg;
+
+	if (!strcmp(name, l->name))
+		l->size = (int64_t)(len & INT64_MAX);
 }
 
 /* Whether a listing shows that the object is missing, or has fewer than len bytes. */
 static bool listing_lacks(struct objstore *o, const char *name, int64_t len)
 {
-	int64_t size = -1;
-	struct objstore_listing listing = {.prefix = name, .each = note_listed, .arg = &size};
+	struct listed l = {name, -1};
+	struct objstore_listing listing = {.prefix = name, .each = note_listed, .arg = &l};
 	char why[OBJSTORE_WHY_MAX];
 
-	return !o->list(o, &listing, why) && size < len && !*listing.token;
+	return !o->list(o, &listing, why) && l.size < len && !*listing.token;
 }
 
 static bool is_other_range(const struct request *r, uint32_t off)
