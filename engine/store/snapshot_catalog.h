@@ -77,6 +77,8 @@ struct snapshot_usage {
 enum vs_err VS_MUST_USE snapshot_usage(struct store *s, const struct snapshot_catalog *c,
 				       const struct vs_progress *progress,
 				       struct snapshot_usage *out);
+/* Whether a pin keeps the data that is deleted now. */
+bool store_data_is_pinned(struct store *s);
 /* Whether some member's disk is full.  Deletes that add versions are then limited. */
 void store_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */

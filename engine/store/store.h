@@ -187,8 +187,6 @@ enum vs_err VS_MUST_USE store_chunk_len(struct store *s, uint64_t index, uint32_
 enum vs_err VS_MUST_USE store_pin(struct store *s, bool fresh, struct store_pin **out);
 void store_unpin(struct store *s, struct store_pin *pin);
 uint64_t store_pin_index(const struct store_pin *pin);
-/* Whether a pin keeps the data that is deleted now. */
-bool store_data_is_pinned(struct store *s);
 
 /* --- background ------------------------------------------------------------- */
 

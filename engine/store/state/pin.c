@@ -1,5 +1,7 @@
 #include "engine/store/state/pin.h"
 
+#include "engine/store/snapshot_catalog.h"
+
 #include <stdlib.h>
 
 struct pins {
