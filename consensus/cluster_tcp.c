@@ -219,6 +219,16 @@ static void on_contact(void *arg, uint32_t peer, bool up)
 		node_contact(n, peer, up);
 }
 
+/* The probes that show a sound link wait behind that frame. */
+static void on_receiving(void *arg, uint32_t from)
+{
+	struct cluster *c = arg;
+	struct node *n = atomic_load(&c->node);
+
+	if (n)
+		node_request(n, from, NODE_PROBE, 0, bytes_of(NULL, 0));
+}
+
 /* Whether this node is a founder that has met no peer. */
 static bool is_tentative(struct cluster *c)
 {
@@ -350,6 +360,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .admit_client = on_admit_client,
 				      .client = on_client,
 				      .contact = on_contact,
+				      .receiving = on_receiving,
 				      .refused = on_refused,
 				      .notice = on_notice,
 				      .tls_warning = on_tls_warning,

@@ -99,6 +99,8 @@ struct transport_config {
 	 * May be NULL.
 	 */
 	void (*contact)(void *arg, uint32_t peer, bool up);
+	/* A large frame of that node arrives slowly, but steadily.  May be NULL. */
+	void (*receiving)(void *arg, uint32_t from);
 	/* Another node refuses this one, each time it does.  May be NULL. */
 	void (*refused)(void *arg, enum frame_verdict why);
 	/*

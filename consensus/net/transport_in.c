@@ -17,6 +17,7 @@
 #define INBOX_BYTES (64u << 10) /* frames up to this size are read many at a time */
 #define STRANGER_MS 15000u      /* longest that an introduction may take in all */
 #define CROWDED_MS 1000u        /* longest wait for the first byte while all slots are taken */
+#define RECEIVING_MS 500u       /* at least, between two calls of `receiving` */
 #define SWEEP_MS 1000
 #define SAID_NOTHING "said nothing, or half of it"
 
@@ -109,6 +110,26 @@ static bool fill(struct inbox *in, size_t need)
 	return true;
 }
 
+/* As stream_read_all.  A link that loses large packets makes no such progress. */
+static bool read_slowly(struct transport *t, uint32_t from, struct stream *s, uint8_t *p,
+			size_t len)
+{
+	uint64_t told_ms = transport_now_ms();
+
+	for (size_t at = 0, told_at = 0, n; at < len; at += n) {
+		if (t->config.receiving && at - told_at > TRANSPORT_SMALL &&
+		    transport_now_ms() - told_ms >= RECEIVING_MS) {
+			t->config.receiving(t->config.arg, from);
+			told_ms = transport_now_ms();
+			told_at = at;
+		}
+		n = stream_read(s, p + at, len - at);
+		if (!n)
+			return false;
+	}
+	return true;
+}
+
 /* A frame too large for the inbox, in memory of its own. */
 static const char *receive_large(struct transport *t, uint32_t from, struct inbox *in,
 				 enum frame_type type, size_t len)
@@ -121,7 +142,7 @@ static const char *receive_large(struct transport *t, uint32_t from, struct inbo
 		return "no memory for what it sends";
 	memcpy(p, in->buf + in->off, have);
 	in->off = in->len = 0;
-	if (!stream_read_all(in->stream, p + have, len - have)) {
+	if (!read_slowly(t, from, in->stream, p + have, len - have)) {
 		free(p);
 		return "";
 	}

@@ -229,10 +229,12 @@ void node_contact(struct node *n, uint32_t peer, bool up)
 	struct raft_event ev = {.type = RAFT_LOST, .u.lost.target = peer};
 
 	mutex_lock(&n->mutex);
-	if (up)
+	if (up) {
 		node_reports_send_soon(n);
-	else
+		node_slots_on_reconnect(n, peer);
+	} else {
 		node_reports_note_disconnect(n, peer);
+	}
 	if (!up && n->started && !n->stop) {
 		(void)node_step(n, &ev, NULL);
 		node_settle(n);

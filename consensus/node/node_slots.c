@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-#define RESEND_MS 2000u /* a proposal that is not applied by then may be lost */
+#define RESEND_MS 2000u       /* a proposal that is not applied by then may be lost */
+#define BYTES_PER_MS_MIN 128u /* of a slow link, which copies of large proposals would saturate */
 #define NO_SLOT NODE_PROPOSAL_SLOTS
 #define SLOT_WORDS (NODE_PROPOSAL_SLOTS / 64)
 
@@ -102,8 +103,19 @@ void node_slots_release(struct node *n, const struct node_proposal *p)
 	cond_signal(&n->cond.slot_free);
 }
 
+void node_slots_on_reconnect(struct node *n, uint32_t peer)
+{
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && peer == n->st.leader; i++)
+		if (n->slots->slot[i].proposal)
+			n->slots->slot[i].proposal->sent_term = 0;
+}
+
 void node_slots_resend(struct node *n)
 {
+	const uint64_t way_ms = n->slots->inflight_bytes / BYTES_PER_MS_MIN;
+	const uint64_t most_ms = n->cfg.timeout_ms / 3;
+	const uint64_t wait_ms = RESEND_MS + (way_ms < most_ms ? way_ms : most_ms);
+
 	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && n->slots->inflight_bytes; i++) {
 		struct node_proposal *p = n->slots->slot[i].proposal;
 
@@ -111,7 +123,7 @@ void node_slots_resend(struct node *n)
 			continue;
 		/* A leader does not lose its own proposals within its term. */
 		if (p->sent_term == n->st.hard.term &&
-		    (n->st.role == RAFT_LEADER || n->now_ms - p->sent_ms < RESEND_MS))
+		    (n->st.role == RAFT_LEADER || n->now_ms - p->sent_ms < wait_ms))
 			continue;
 		send_proposal(n, p);
 	}

@@ -48,6 +48,8 @@ void node_slots_release(struct node *n, const struct node_proposal *p) REQUIRES(
 
 /* Send again the proposals that may have been lost. */
 void node_slots_resend(struct node *n) REQUIRES(n->mutex);
+/* What was on its way to that peer is lost, so the next tick sends it again. */
+void node_slots_on_reconnect(struct node *n, uint32_t peer) REQUIRES(n->mutex);
 /* Handle NODE_REFUSE. */
 void node_slots_on_refusal(struct node *n, struct bytes body) REQUIRES(n->mutex);
 

@@ -385,8 +385,12 @@ void repl_on_heartbeat_resp(struct raft *r, struct raft_update *up, const struct
 		p->read_ctx = m->ctx;
 	if (m->ctx == r->read_round && !(m->flags & MESSAGE_REJECT))
 		p->level_ctx = m->ctx;
-	if (p->state == PROGRESS_PROBE)
-		p->probe_sent = false; /* the probe or its answer may be lost */
+	/* The probe or its answer may be lost.  On a slow link its entries are still on their way.
+	 */
+	if (p->state == PROGRESS_PROBE && p->probe_sent && trail_has(&r->trail, p->next - 1))
+		send_append(r, up, p, true);
+	else if (p->state == PROGRESS_PROBE)
+		p->probe_sent = false;
 	/*
 	 * Alive, and nothing acknowledged for a while: entries or answers got
 	 * lost (F32); or it restarted and does not know any more how far it matches.

@@ -740,6 +740,23 @@ static void F59_leader_finds_damage_while_proposals_wait(void **state)
 	end();
 }
 
+static void a_slow_proposal_is_sent_once(void **state)
+{
+	uint32_t chunks = 0;
+	uint64_t from;
+
+	(void)state;
+	begin_with(3, 60000);
+	from = node(1)->raft->trail.last;
+	mesh_set_link(m, 2, 1, &(struct mesh_link){.delay_ms = 2200});
+	mesh_fill(m, 2, CHUNK);
+	coop_sleep(5);
+	while (from++ < node(1)->raft->trail.last)
+		chunks += trail_len(&node(1)->raft->trail, from) > CHUNK;
+	assert_int_equal(chunks, 1);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -759,6 +776,7 @@ int main(void)
 		cmocka_unit_test(a_rebuild_fails_anywhere),
 		cmocka_unit_test(nobody_to_rebuild_from),
 		cmocka_unit_test(late_refusal),
+		cmocka_unit_test(a_slow_proposal_is_sent_once),
 		cmocka_unit_test(checkpoint_within_a_batch),
 		cmocka_unit_test(F59_leader_cannot_read_what_a_peer_lacks),
 		cmocka_unit_test(F59_copy_for_entries_that_cannot_be_read),

@@ -567,6 +567,24 @@ static void F20_completion_that_names_another_entry(void **state)
 	assert_int_equal(solo.r->durable, 0);
 }
 
+static void a_repeated_probe_has_no_entries(void **state)
+{
+	const struct raft_boot b = boot_of(3, 1);
+
+	(void)state;
+	solo_open(1, &b, NULL, 0);
+	solo_lead();
+	assert_int_equal(solo_propose(1, 100), RAFT_ACCEPTED);
+	for (uint32_t n = 0; n < 3; n++) {
+		solo_heartbeat_resp(2, 0);
+		assert_non_null(sent_to(MESSAGE_APPEND, 2));
+		assert_int_equal(sent_to(MESSAGE_APPEND, 2)->count, 0);
+	}
+	solo_ack(2, 0); /* the first was lost */
+	assert_non_null(sent_to(MESSAGE_APPEND, 2));
+	assert_int_equal(sent_to(MESSAGE_APPEND, 2)->count, 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -594,6 +612,7 @@ int main(void)
 		cmocka_unit_test(F69_applied_while_the_snapshot_came),
 		cmocka_unit_test(repair_meets_compaction_and_truncation),
 		cmocka_unit_test(F20_completion_that_names_another_entry),
+		cmocka_unit_test(a_repeated_probe_has_no_entries),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, close_solo);
