@@ -56,7 +56,7 @@ static bool is_unchanged(struct fs *fs, const struct inode *i, const struct ledg
 
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
 {
-	mapping_assume_closed(h);
+	mapping_note_closed(h); /* the ledger does not say */
 	if (was->stored)
 		mapping_note_stored(h);
 	if (was->mapped) {

@@ -194,3 +194,31 @@ enum vs_err contest_check_write(struct fs *fs, uint64_t id)
 	err = record_get(fs, id, &raw, &o);
 	return err || o.nlink ? err : VS_ERR_LOST;
 }
+
+bool contest_would_lose_stores(struct fs *fs, struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+	struct object_raw raw;
+	struct object o;
+	bool closed;
+
+	if (!i->mappable)
+		return false;
+	inode_claim(&fs->table, i);
+	closed = mapping_is_closed(h);
+	inode_unclaim(&fs->table, i);
+	if (closed && contest_is_open(fs, i->id))
+		(void)!replica_barrier(fs->replica); /* reads go on without a majority */
+	return closed && !record_get(fs, i->id, &raw, &o) && (o.flags & OBJECT_SUPERSEDED);
+}
+
+void contest_note_close(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->maps)
+		return;
+	inode_claim(&fs->table, h->inode);
+	mapping_note_closed(h);
+	inode_unclaim(&fs->table, h->inode);
+	if (contest_would_lose_stores(fs, h))
+		mapping_drop_file(fs, h->inode->id, true);
+}

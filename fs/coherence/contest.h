@@ -4,7 +4,7 @@
  * A write that a conditional change overtakes fails its commit (dir_supersede), but shells ignore
  * the error of close.  So all other mounts are asked first.  One with a draft, or perhaps with
  * mapped stores, refuses the change.  The others commit each write to that file at once for a
- * while, so that the write itself wins or fails.  mapping_would_lose_stores covers later stores.
+ * while, so that the write itself wins or fails.  contest_would_lose_stores covers later stores.
  *
  * A file that keeps another name, or any below feature level 4, cannot be closed to later writes.
  * For such a file, a descriptor that is open for writing refuses the change too.
@@ -47,6 +47,13 @@ uint8_t contest_answer(struct fs *fs, uint64_t id);
 bool contest_is_open(struct fs *fs, uint64_t id);
 /* After a write during a contest.  VS_ERR_LOST: the change may have gone first. */
 enum vs_err VS_MUST_USE contest_check_write(struct fs *fs, uint64_t id);
+/*
+ * Whether a store to a page of h's file would vanish without an error: a conditional change has
+ * superseded the file, and no close may be left to report that.  Call after mapping_fill.
+ */
+bool contest_would_lose_stores(struct fs *fs, struct vfs_handle *h);
+/* A descriptor of h is being closed.  Drops the pages if stores would be lost from now on. */
+void contest_note_close(struct fs *fs, struct vfs_handle *h);
 /* Whether all members understand the marks of dir_supersede. */
 bool contest_marks_record(struct fs *fs);
 

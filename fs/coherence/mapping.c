@@ -1,7 +1,6 @@
 #include "fs/coherence/mapping.h"
 
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
@@ -123,10 +122,17 @@ enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage
 	return err;
 }
 
-void mapping_assume_closed(const struct vfs_handle *h)
+void mapping_note_closed(const struct vfs_handle *h)
 {
 	if (h->maps)
 		last_known(h)->closed = true;
+}
+
+bool mapping_is_closed(const struct vfs_handle *h)
+{
+	const struct mappable *m = last_known(h);
+
+	return m && m->closed;
 }
 
 static void stop_tracking(struct inode *i, struct mappable *m)
@@ -248,25 +254,6 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	fragmented = m && pages_are_fragmented(&m->pages);
 	inode_unclaim(&fs->table, h->inode);
 	return fragmented;
-}
-
-bool mapping_would_lose_stores(struct fs *fs, struct vfs_handle *h)
-{
-	struct inode *i = h->inode;
-	const struct mappable *m;
-	struct object_raw raw;
-	struct object o;
-	bool closed;
-
-	if (!i->mappable)
-		return false;
-	inode_claim(&fs->table, i);
-	m = last_known(h);
-	closed = m && m->closed;
-	inode_unclaim(&fs->table, i);
-	if (closed && contest_is_open(fs, i->id))
-		(void)!replica_barrier(fs->replica); /* reads go on without a majority */
-	return closed && !record_get(fs, i->id, &raw, &o) && (o.flags & OBJECT_SUPERSEDED);
 }
 
 /* The claim is released meanwhile.  False: not done. */
@@ -415,17 +402,6 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 	else
 		drop_fragmented(fs, i);
 	inode_give(&fs->table, i);
-}
-
-void mapping_close(struct fs *fs, struct vfs_handle *h)
-{
-	if (!h->maps)
-		return;
-	inode_claim(&fs->table, h->inode);
-	mapping_assume_closed(h);
-	inode_unclaim(&fs->table, h->inode);
-	if (mapping_would_lose_stores(fs, h))
-		mapping_drop_file(fs, h->inode->id, true);
 }
 
 static void drop_views(struct fs *fs, uint64_t id)

@@ -16,8 +16,6 @@
 
 /* h is mapped, or executed.  VS_ERR_BUSY: another node's use or lock excludes that. */
 enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
-/* h was opened by an earlier worker, so its descriptors may be closed. */
-void mapping_assume_closed(const struct vfs_handle *h);
 /* h is about to be released: end its use, and stop tracking its pages. */
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /*
@@ -47,11 +45,6 @@ enum vs_err VS_MUST_USE mapping_open(struct fs *fs, struct vfs_handle *h, uint32
 				     bool *keep_pages);
 /* The kernel is about to read pages through h.  True: call mapping_drop_file afterwards. */
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
-/*
- * Whether a store to a page of h's file would vanish without an error: a conditional change has
- * superseded the file, and a mapping may have outlived its descriptor.  Call after mapping_fill.
- */
-bool mapping_would_lose_stores(struct fs *fs, struct vfs_handle *h);
 
 /*
  * These have the kernel write back and drop the file's pages.  They wait for other requests, so
@@ -65,11 +58,6 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
 void mapping_drop_all(struct fs *fs);
 /* If their ranges use too much memory, or with `always` in any case. */
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
-/*
- * A descriptor of h is being closed, so no close may be left to report a failed write-back.  Drops
- * the pages if mapping_would_lose_stores.
- */
-void mapping_close(struct fs *fs, struct vfs_handle *h);
 
 /* --- within the file system --- */
 
@@ -86,6 +74,9 @@ uint64_t mapping_known_change(const struct vfs_handle *h);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
 void mapping_note_stored(const struct vfs_handle *h);
+/* Whether a mapping in h's view may have outlived its descriptor. */
+bool mapping_is_closed(const struct vfs_handle *h);
+void mapping_note_closed(const struct vfs_handle *h);
 /* Find out from the record whether they have missed a change. */
 void mapping_compare(struct fs *fs, struct inode *i);
 

@@ -1,4 +1,5 @@
 /* fuse_file: requests that open a file or use an open one. */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -243,7 +244,7 @@ static bool try_read(const struct standby_request *r)
 	const uint64_t id = r->handle ? vfs_handle_id(r->handle) : r->inode;
 	const uint32_t caller = fuse_ops_request()->caller;
 	const bool fragmented = r->fills && mapping_fill(fs, r->handle, caller, r->off, r->size);
-	const bool loses_stores = r->fills && mapping_would_lose_stores(fs, r->handle);
+	const bool loses_stores = r->fills && contest_would_lose_stores(fs, r->handle);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(r->size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
@@ -445,7 +446,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* A mapping would find the pages that a reader leaves, and so go unnoticed. */
 	if (!(vfs_handle_flags(h) & VFS_OPEN_WRITE))
 		mapping_drop_cached(fuse_fs_of(req), h, false);
-	mapping_close(fuse_fs_of(req), h);
+	contest_note_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	if (err && h->lost_writes)
