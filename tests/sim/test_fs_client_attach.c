@@ -3,8 +3,10 @@
 #include "consensus/wire/wire.h"
 #include "engine/tier/tier.h"
 #include "fs/record/deferred.h"
+#include "tests/fixtures/records.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/client_group.h"
+#include "tests/sim/shelf.h"
 
 static uint64_t now_ms(struct group *g)
 {
@@ -165,6 +167,30 @@ static void a_client_does_not_attach_to_disks_that_were_put_back(void **state)
 		assert_non_null(strstr(status_of(&g, A).problem, "restored"));
 		mesh_free(g.m);
 	}
+}
+
+static void a_stored_run_record_is_obeyed(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	key_set(&k, FIXTURE_BYTES(RUN_1_KEY));
+	txn_init(&t);
+	txn_put(&t, &k, FIXTURE_BYTES(RUN_1_VALUE));
+	OK(store_propose(f->s, &t, &(struct txn_result){0}));
+	txn_fini(&t);
+	shelf_put(f, 2, SHELF_CHUNK);
+	shelf_close(f);
+	OK(shelf_open(f));
+	for (uint64_t run = 7; run <= 8; run++)
+		for (uint64_t index = 1; index <= 2; index++)
+			assert_int_equal(
+				history_verify_mark(f->s, &(struct history_mark){.run = run,
+										 .index = index}),
+				run == 7 && index == 1 ? VS_OK : VS_ERR_CONFIG);
+	shelf_free(f);
 }
 
 /* A copy of a running member has the record of the term, which then ends at an earlier index. */
@@ -379,6 +405,7 @@ int main(void)
 		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
 		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),
 		cmocka_unit_test(a_client_does_not_attach_to_disks_that_were_put_back),
+		cmocka_unit_test(a_stored_run_record_is_obeyed),
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
