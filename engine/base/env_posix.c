@@ -86,7 +86,9 @@ static enum vs_err io_err_of(int eno, enum vs_err site)
 	vs_assert(eno);
 	if (eno == ENOMEM)
 		return VS_ERR_NOMEM;
-	return eno == ENOSPC || eno == EDQUOT || eno == EFBIG ? VS_ERR_NOSPC : site;
+	/* A full btrfs can answer even a blocking write with EAGAIN. */
+	return eno == ENOSPC || eno == EDQUOT || eno == EFBIG || eno == EAGAIN ? VS_ERR_NOSPC
+									       : site;
 }
 
 static enum vs_err posix_open(struct env *e, const char *name, int flags, struct env_file **out)

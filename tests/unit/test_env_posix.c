@@ -135,6 +135,7 @@ static void pwritev_writes_more_than_iov_max(void **state)
 
 /* The linker sends the system calls here; every second one is interrupted, the others are short. */
 static unsigned short_calls; /* 0: they are left alone */
+static int write_errno;
 ssize_t __real_pread64(int fd, void *buf, size_t len, off_t off);
 ssize_t __real_pwritev64(int fd, const struct iovec *iov, int n, off_t off);
 ssize_t __wrap_pread64(int fd, void *buf, size_t len, off_t off);
@@ -152,6 +153,10 @@ ssize_t __wrap_pwritev64(int fd, const struct iovec *iov, int n, off_t off)
 {
 	struct iovec part[2] = {iov[0], iov[n > 1]};
 
+	if (write_errno) {
+		errno = write_errno;
+		return -1;
+	}
 	if (!short_calls)
 		return __real_pwritev64(fd, iov, n, off);
 	part[1].iov_len /= 2;
@@ -165,6 +170,22 @@ static void F55_short_reads_and_writes(void **state)
 	pwritev_writes_more_than_iov_max(state);
 	assert_true(short_calls > 3000);
 	short_calls = 0;
+}
+
+static void lack_of_space_is_no_failed_device(void **state)
+{
+	static const int full[] = {ENOSPC, EDQUOT, EFBIG, EAGAIN};
+	struct env_file *f = open_new("full");
+
+	(void)state;
+	for (size_t i = 0; i < sizeof full / sizeof *full; i++) {
+		write_errno = full[i];
+		assert_int_equal(env_pwrite(e, f, "data", 4, 0), VS_ERR_NOSPC);
+	}
+	write_errno = EIO;
+	assert_int_equal(env_pwrite(e, f, "data", 4, 0), VS_ERR_IO_WRITE);
+	write_errno = 0;
+	e->ops->close(f);
 }
 
 static void allocate_keeps_data_and_extends(void **state)
@@ -279,6 +300,7 @@ int main(void)
 		T(a_replaced_file_cannot_be_synced),
 		T(a_direct_read_takes_any_range_and_sees_unsynced_bytes),
 		T(pwritev_writes_more_than_iov_max),
+		T(lack_of_space_is_no_failed_device),
 		T(allocate_keeps_data_and_extends),
 		T(F55_short_reads_and_writes),
 		T(names),
