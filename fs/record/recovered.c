@@ -6,6 +6,7 @@
 #include "fs/record/space.h"
 
 #define EXPIRE_MAX 256u /* objects deleted by one call */
+#define LOOK_AHEAD 64u  /* objects of an entry that show whether deleting it frees space */
 #define NS INT64_C(1000000000)
 #define IN_USE_S 60 /* when space is short, a file that was written so recently stays */
 
@@ -151,10 +152,36 @@ static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 	return err;
 }
 
+enum gain { GAIN_NONE, GAIN_SPACE, GAIN_SHARED };
+
+/* Small files are worth deleting only on the way to a large one, or if there are many. */
+static enum gain find_gain(struct fs *fs, uint64_t id, struct victim *v, uint32_t *budget)
+{
+	enum gain gain = GAIN_NONE;
+	struct key from = {.len = 0};
+
+	if (!S_ISDIR(v->o.mode) && !replica_frees_space(fs->replica, id))
+		return GAIN_SHARED;
+	if (!--*budget || (v->o.alloc_bytes && !(v->o.flags & OBJECT_INLINE)))
+		return GAIN_SPACE;
+	while (gain == GAIN_NONE && !first_entry(fs, id, &from, v)) {
+		from = v->key;
+		key_advance(&from);
+		gain = find_gain(fs, v->e.object, v, budget);
+	}
+	return gain;
+}
+
 static bool must_stay(struct fs *fs, const struct pass *p)
 {
-	return is_in_use(fs, p) || (p->for_space && !S_ISDIR(p->last.o.mode) &&
-				    !replica_frees_space(fs->replica, p->last.e.object));
+	struct victim v = p->top;
+	uint32_t budget = LOOK_AHEAD;
+
+	if (is_in_use(fs, p))
+		return true;
+	return p->for_space && !S_ISDIR(p->last.o.mode) &&
+	       (!replica_frees_space(fs->replica, p->last.e.object) ||
+		find_gain(fs, v.e.object, &v, &budget) != GAIN_SPACE);
 }
 
 /* A file that must stay holds up only its own entry of /.recovered. */

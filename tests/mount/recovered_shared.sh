@@ -8,19 +8,21 @@ head -c 2M /dev/urandom >"$T/work"
 
 recover() # MOUNT NAME: move the work to /.recovered, by restoring an empty directory
 {
-	cp "$T/work" "$1/$2/" || fail "cannot write"
+	[ "$2" = small ] || cp "$T/work" "$1/$2/" || fail "cannot write"
 	[ "$2" != in-snapshot ] || vs_expect 0 '' vs_admin snapshot create keeps
+	echo note >"$1/$2/note" || fail "cannot write"
 	sleep 1 # an entry of /.recovered is dated in seconds, and a file written since then stays
 	vs_expect 0 restored vs_admin snapshot restore empty "$2"
 }
 
 check() # MOUNT
 {
-	mkdir "$1"/{in-snapshot,copied,alone}
+	mkdir "$1"/{in-snapshot,copied,small,alone}
 	vs_wait 60 vs_admin snapshot create empty >"$T/out" 2>&1 || fail "no snapshot: $(cat "$T/out")"
 	recover "$1" in-snapshot
 	recover "$1" copied
 	cp "$1"/.recovered/*/copied/work "$1/copy" || fail "cannot copy"
+	recover "$1" small
 	recover "$1" alone
 	while head -c 1M /dev/zero 2>/dev/null >>"$1/filler"; do
 		# Members report their space with a delay.
@@ -29,6 +31,7 @@ check() # MOUNT
 	! compgen -G "$1/.recovered/*/alone/work" >/dev/null || fail "nothing was deleted for space"
 	cmp "$T/work" "$1"/.recovered/*/in-snapshot/work || fail "a file that a snapshot keeps is gone"
 	cmp "$T/work" "$1"/.recovered/*/copied/work || fail "a file that shares its data is gone"
+	[ "$(cat "$1"/.recovered/*/*/note | wc -l)" = 3 ] || fail "a small file went for nothing"
 }
 
 mkdir "$DATA" "$T/d1"
