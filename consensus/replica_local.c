@@ -373,6 +373,18 @@ static enum vs_err group_space(struct local_replica *r, struct store_space *out)
 	return err;
 }
 
+/*
+ * The group admits entries by whole segments.  So its space can fall by one when the log begins a
+ * segment, and by another when the cleaner does.  A store of its own keeps two such segments back.
+ */
+static struct replica_space offer(const struct local_replica *r, const struct store_space *s)
+{
+	const uint64_t slack = r->cluster ? 2 * (uint64_t)s->segment_bytes : 0;
+
+	return (struct replica_space){s->total_bytes, s->avail_bytes,
+				      s->sure_bytes > slack ? s->sure_bytes - slack : 0};
+}
+
 static enum vs_err local_space(struct replica *replica, struct replica_space *out)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -380,24 +392,27 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 	enum vs_err err = group_space(r, &space);
 
 	if (!err)
-		*out = (struct replica_space){space.total_bytes, space.avail_bytes,
-					      space.sure_bytes};
+		*out = offer(r, &space);
 	return err;
 }
 
 static enum vs_err local_majority_space(struct replica *replica, struct replica_space *out)
 {
 	struct local_replica *r = local_replica_of(replica);
-	enum vs_err err = local_space(replica, out);
+	struct store_space space;
+	enum vs_err err = group_space(r, &space);
 	uint64_t bytes = r->cluster ? node_majority_space(cluster_node(r->cluster)) : 0;
 
-	if (!err && bytes > out->avail_bytes) {
-		out->total_bytes += bytes - out->avail_bytes;
-		out->avail_bytes = bytes;
+	if (err)
+		return err;
+	if (bytes > space.avail_bytes) {
+		space.total_bytes += bytes - space.avail_bytes;
+		space.avail_bytes = bytes;
 	}
-	if (!err && bytes > out->sure_bytes)
-		out->sure_bytes = bytes;
-	return err;
+	if (bytes > space.sure_bytes)
+		space.sure_bytes = bytes;
+	*out = offer(r, &space);
+	return VS_OK;
 }
 
 static enum vs_err local_capacity(struct replica *replica, uint64_t reserved_bytes,

@@ -86,6 +86,8 @@ struct commit_rules {
 	enum vs_err (*reclaim_locks)(struct fs *fs);
 	/* After several conflicts in a row: have the others wait. */
 	void (*request_turn)(struct fs *fs, uint64_t id);
+	/* Changes of the file were dropped, and the kernel may have them in its pages. */
+	void (*dropped)(struct fs *fs, uint64_t id);
 	/* t replaces the content of record o. */
 	enum vs_err (*txn_discard)(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
 };

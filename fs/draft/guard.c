@@ -145,8 +145,10 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			if (d->changed && h->written && !h->closed)
 				loss_move(h, LOSS_DROPPED);
-		if (d->changed)
+		if (d->changed) {
 			unreported_add(fs, i);
+			fs->rules->dropped(fs, i->id);
+		}
 		data_discard(fs, i);
 	}
 	atime_unlist(fs, i);

@@ -1,5 +1,6 @@
 """full_accepted.py MOUNT OTHER_MOUNT TMPFS: see full_accepted.sh."""
 import errno
+import mmap
 import os
 import random
 import sqlite3
@@ -23,12 +24,22 @@ def fill(directory):
     os.close(fd)
 
 
-def free(directory):
-    os.unlink(f"{directory}/filler")
+def await_space():
     deadline = time.monotonic() + 120
     while os.statvfs(mount).f_bavail * os.statvfs(mount).f_frsize < 2 * SIZE:
-        assert time.monotonic() < deadline, "no space although the filler is gone"
+        assert time.monotonic() < deadline, "no space although the files are gone"
         time.sleep(0.1)
+
+
+def free(directory):
+    os.unlink(f"{directory}/filler")
+    await_space()
+
+
+def remove_all():
+    for name in os.listdir(mount):
+        os.unlink(f"{mount}/{name}")
+    await_space()
 
 
 def overwrite(fd, content, count):
@@ -92,10 +103,61 @@ def check_database():
     db.close()
 
 
+def check_many_files():
+    """The free space falls by whole segments, while each file has bytes in memory."""
+    print("many files", flush=True)
+    fds = []
+    try:
+        for n in range(1000):
+            fds.append(os.open(f"{mount}/many{n}", os.O_WRONLY | os.O_CREAT))
+            os.write(fds[-1], bytes(1_000_000))
+            if len(fds) == 8:
+                fd = fds.pop(0)
+                try:
+                    os.close(fd)
+                except OSError as e:
+                    raise AssertionError("the close of accepted bytes has failed") from e
+    except OSError as e:
+        assert e.errno == errno.ENOSPC, e
+    for fd in fds:
+        os.close(fd)
+    remove_all()
+
+
+def check_failed_msync():
+    print("msync", flush=True)
+    size = 1 << 19
+    for n in range(20):
+        with open(f"{mount}/mapped{n}", "wb") as f:
+            f.write(bytes(size))
+    fill(other)
+    for n in range(20):
+        name = f"mapped{n}"
+        fd = os.open(f"{mount}/{name}", os.O_RDWR)
+        errors = []
+        with mmap.mmap(fd, size) as m:
+            m[:] = b"x" * size
+            for call in m.flush, lambda: os.close(fd):
+                try:
+                    call()
+                except OSError as e:
+                    errors.append(e.errno)
+        if errors:
+            break
+    assert errors == [errno.ENOSPC] * 2, errors
+    deadline = time.monotonic() + 30
+    while open(f"{mount}/{name}", "rb").read() != open(f"{other}/{name}", "rb").read():
+        assert time.monotonic() < deadline, "the mount shows bytes that were never stored"
+        time.sleep(0.1)
+    remove_all()
+
+
+check_many_files()
+if mount != other:
+    check_failed_msync()
 check_database()
 for filled in other, disk:
     check_overwrites(filled, 0, 1, 3000)
     check_overwrites(filled, os.O_TRUNC, 1, 3000)
     check_overwrites(filled, 0, 100, 0)
-os.unlink(f"{mount}/file")
-os.unlink(f"{mount}/db")
+remove_all()
