@@ -500,8 +500,12 @@ static void posix_unlock(struct env *e)
 static enum vs_err posix_space(struct env *e, struct env_space *out)
 {
 	struct statvfs s;
+	struct stat dir;
 	int rc;
 
+	/* The open files of a deleted directory still take writes, which no start would find. */
+	if (!fstat(self(e)->dir_fd, &dir) && !dir.st_nlink)
+		return VS_ERR_IO_DIR;
 	do
 		rc = fstatvfs(self(e)->dir_fd, &s);
 	while (rc < 0 && errno == EINTR);
@@ -648,6 +652,14 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 	else
 		*out = &p->env;
 	return err;
+}
+
+bool env_posix_is_elsewhere(struct env *e, const char *path)
+{
+	struct stat own, named;
+
+	return !fstat(self(e)->dir_fd, &own) && !stat(path, &named) &&
+	       (own.st_dev != named.st_dev || own.st_ino != named.st_ino);
 }
 
 void env_posix_close(struct env *e)

@@ -79,6 +79,7 @@ static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 			  c->path);
 		return ADMIN_UNREACHABLE;
 	}
+	m->point[0] = 0;
 	memcpy(m->source, path, sizeof path);
 	return ADMIN_OK;
 }
@@ -129,6 +130,16 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 	return ADMIN_UNREACHABLE;
 }
 
+/* Then whatever is in the place of its data directory must not stand in for it. */
+static bool is_served(const struct admin_client *c, const struct mountinfo *m)
+{
+	struct mountinfo now;
+	int is_dir;
+
+	return *m->point && !config_is_client_source(m->source) &&
+	       mountinfo_veristore(m->point, &now) && !probe_stat(m->point, c->timeout_ms, &is_dir);
+}
+
 /* The daemon, or else this process.  A store that somebody just lets go of is waited for. */
 static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo *m,
 				  const struct admin_request *r)
@@ -148,14 +159,22 @@ static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo
 		}
 		if (err != VS_ERR_NOENT || !r->direct || config_is_client_source(m->source))
 			break;
-		err = admin_direct_open(c->data_dir, r->reads, c->keys, &c->direct, text,
-					sizeof text);
+		err = is_served(c, m) ? VS_ERR_LOCKED
+				      : admin_direct_open(c->data_dir, r->reads, c->keys,
+							  &c->direct, text, sizeof text);
 		if (!err)
 			err = admin_direct_connect(c->direct, &c->fd);
 		if (err != VS_ERR_LOCKED || waited >= c->timeout_ms || atomic_load(c->stop))
 			break;
 		usleep(LOCK_STEP_MS * 1000);
 		waited += LOCK_STEP_MS;
+	}
+	if ((err == VS_ERR_NOENT || err == VS_ERR_LOCKED) && is_served(c, m)) {
+		admin_say(
+			"%s is mounted, but its daemon has no socket in %s; if that directory was "
+			"removed or replaced, copy the files out of the mount before it stops",
+			m->point, c->data_dir);
+		return ADMIN_UNREACHABLE;
 	}
 	if (err && err != VS_ERR_LOCKED && text[0]) {
 		admin_say("%s: %s", c->data_dir, text);

@@ -267,6 +267,7 @@ static enum vs_err start_admin(struct daemon *d)
 					.fs = d->fs,
 					.mount = d->process.mount,
 					.data_dir = d->data_dir,
+					.disk = d->disk,
 					.mountpoint = d->process.place.path,
 					.log_file = d->config->log == CONFIG_LOG_FILE
 							    ? d->process.place.log_file

@@ -30,6 +30,7 @@ struct admin_commands {
 	struct mount *mount;   /* NULL: none */
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
+	struct env *disk;               /* a daemon's env_posix of data_dir; else NULL */
 	const char *log_file;           /* of log=, absolute; NULL: none */
 	const struct config *config;    /* NULL without a daemon */
 	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */

@@ -4,6 +4,7 @@
 #include "consensus/identity.h"
 #include "consensus/net/socket.h"
 #include "consensus/service/session.h"
+#include "engine/base/env_posix.h"
 #include "engine/store/store_files.h"
 #include "engine/tier/tier_keys.h"
 #include "tools/common/config_identity.h"
@@ -152,6 +153,8 @@ static const char *check_store(const struct admin_commands *c)
 	/* A store that is opened for inspection may have files that are only in memory. */
 	if (!c->store || c->never_writable)
 		return NULL;
+	if (c->disk && env_posix_is_elsewhere(c->disk, c->data_dir))
+		return "the data directory was replaced, and the daemon still uses the former one";
 	has_unusable = store_lacks_file(c->store, c->data_dir, is_unusable);
 	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
 	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))

@@ -1,0 +1,32 @@
+#!/bin/bash
+# A copy takes the place of the data directory while its daemon runs.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+need curl
+
+address=$(cl_addr 1)
+vs_mount "segment=4M,http=$address"
+vs_pid >"$T/daemon.pid"
+echo old >"$MNT/file"
+vs_expect 0 '' vs_admin snapshot
+cp -a "$DATA" "$T/copy"
+echo new >"$MNT/file"
+mv "$DATA" "$T/moved"
+mv "$T/copy" "$DATA"
+
+reports()
+{
+	curl -s "http://$address/health" | grep -q 'data directory was replaced'
+}
+vs_wait 60 reports || fail "health: $(curl -s "http://$address/health")"
+vs_expect 2 'removed or replaced' veristore-admin -s "$MNT" --timeout 1 backup "$T/backup"
+[ ! -e "$T/backup" ] || fail "the copy was backed up in place of the mount"
+vs_expect 2 'removed or replaced' veristore-admin -s "$MNT" --timeout 1 status
+
+is_refused()
+{
+	! echo lost 2>/dev/null >>"$MNT/other"
+}
+rm -r "$T/moved"
+vs_wait 10 is_refused || fail "writes into a deleted directory succeed"
+[ "$(cat "$MNT/file")" = new ] || fail "the files cannot be rescued"
