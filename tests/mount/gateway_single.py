@@ -831,6 +831,13 @@ def signatures():
     s3.send("DELETE", url).expect(403, "SignatureDoesNotMatch")
     s3.send("GET", s3.presign("GET", "/signed/k", 60, age_s=120)).expect(403, "AccessDenied")
     assert s3("GET", "/k", headers={"host": "signed.localhost:1"}).expect(200).body == b"data"
+    for query in "events=a&events=b", "events=b&events=a":  # minio-go does not sort the values
+        _, headers, signer = s3.prepare("GET", "/signed")
+        prefix = headers.pop("authorization").rpartition("=")[0]
+        signature = signer.sign_request("GET", "/signed", query, headers, headers["x-amz-content-sha256"])
+        headers["authorization"] = f"{prefix}={signature}"
+        s3.send("GET", "/signed?events=b&events=a", headers=headers).expect(501)
+        s3.send("GET", "/signed?events=b&events=c", headers=headers).expect(403)
     gone = new_client()
     gone("GET", "/signed/k").expect(200)
     admin(DATA, "key", "delete", gone.key["name"])

@@ -225,7 +225,16 @@ static int compare_params(const void *a, const void *b)
 	return order ? order : strcmp(x->value, y->value);
 }
 
-static void put_query(struct text *t, const struct request *r)
+/* The strings lie in the order of the request. */
+static int compare_names(const void *a, const void *b)
+{
+	const struct s3_header *x = a, *y = b;
+	int order = strcmp(x->name, y->name);
+
+	return order ? order : (x->name > y->name) - (x->name < y->name);
+}
+
+static void put_query(struct text *t, const struct request *r, bool sorts_values)
 {
 	struct s3_header params[REQUEST_PARAMS_MAX];
 	struct text encoded = {0};
@@ -248,7 +257,7 @@ static void put_query(struct text *t, const struct request *r)
 		params[n].name = next_string(&at);
 		params[n].value = next_string(&at);
 	}
-	qsort(params, count, sizeof *params, compare_params);
+	qsort(params, count, sizeof *params, sorts_values ? compare_params : compare_names);
 	for (uint32_t n = 0; n < count; n++)
 		text_printf(t, "%s%s=%s", n ? "&" : "", params[n].name, params[n].value);
 	text_fini(&encoded);
@@ -309,7 +318,8 @@ static bool sign(struct auth *a, const struct request *r, const char *strings, u
 	return sigv4_sign_message(&a->signer, &m, names, out);
 }
 
-static enum fault verify_request(struct auth *a, const struct request *r, const char *secret)
+static enum fault verify_canonical(struct auth *a, const struct request *r, const char *secret,
+				   bool sorts_values)
 {
 	char expected[SIGV4_HEX_MAX];
 	enum fault fault = FAULT_SIGNATURE;
@@ -320,7 +330,7 @@ static enum fault verify_request(struct auth *a, const struct request *r, const 
 	end_string(&t);
 	text_put_url(&t, r->path, "/");
 	end_string(&t);
-	put_query(&t, r);
+	put_query(&t, r, sorts_values);
 	end_string(&t);
 	if (put_headers(&t, a, r, &count)) {
 		if (t.bad || !sigv4_signer_init(&a->signer, secret, a->date, a->region) ||
@@ -331,6 +341,14 @@ static enum fault verify_request(struct auth *a, const struct request *r, const 
 	}
 	text_fini(&t);
 	return fault;
+}
+
+/* Unlike AWS's SDKs, minio-go signs the values of a repeated parameter in the order of the URI. */
+static enum fault verify_request(struct auth *a, const struct request *r, const char *secret)
+{
+	const enum fault fault = verify_canonical(a, r, secret, true);
+
+	return fault == FAULT_SIGNATURE ? verify_canonical(a, r, secret, false) : fault;
 }
 
 static enum fault verify_policy(struct auth *a, const char *secret)
