@@ -305,6 +305,11 @@ def minio():
     reply = s3("GET", "/extended/k", headers={"x-amz-tagging-directive": "ACCESS"}).expect(200)
     assert reply.headers["x-amz-tagging"] == "a=b&c=d"
     assert listed(s3) == (["<red>"], ["a=b&c=d"])
+    for stored, in_listing, in_header in ((b"a=50%", [], None), (b"a=1;b", ["a=1%3Bb"], None),
+                                          (b"b&a=x y", ["a=x%20y&b="], "a=x%20y&b=")):
+        os.setxattr("extended/k", "user.s3.x-amz-tagging", stored)
+        reply = s3("HEAD", "/extended/k", headers={"x-amz-tagging-directive": "ACCESS"}).expect(200)
+        assert (listed(s3)[1], reply.headers["x-amz-tagging"]) == (in_listing, in_header), stored
     for name in "live", "ready", "cluster":
         assert s3.send("GET", "/minio/health/" + name, b"ignored").expect(200).body == b""
     s3.send("GET", "/minio/health/other").expect(403)

@@ -81,7 +81,9 @@ api_fn api_get_tags, api_put_tags, api_delete_tags, api_get_bucket_tags, api_put
 	api_delete_bucket_tags;
 /* Replace the tags in c->headers with those of the request, or with those of c->source. */
 api_fn api_take_tags, api_copy_tags;
-void api_tag_count_header(struct api_call *c, const char *stored);
+/* Tags that do not parse are omitted. */
+void api_tag_headers(struct api_call *c, const char *stored);
+void api_xml_tags(struct api_call *c, const char *stored);
 /* api_list.c */
 api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_uploads;
 /* api_get.c */

@@ -152,7 +152,6 @@ static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = override_of(c, "content-type");
-	const char *tagging = request_header(r, "x-amz-tagging-directive");
 	const char *tool = api_md5_header(c);
 	const enum fault fault = api_load_headers(c, r->key, c->reply.status != 304);
 
@@ -172,11 +171,8 @@ static enum fault put_stored_headers(struct api_call *c)
 		const char *name = meta_header_name(&c->headers, n);
 		const char *value = c->headers.xattr[n].value.p;
 
-		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id) {
-			api_tag_count_header(c, value);
-			if (tagging && !strcmp(tagging, "ACCESS") && text_is_header_value(value))
-				api_header(c, name, value);
-		}
+		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id)
+			api_tag_headers(c, value);
 		if (!api_is_stored_header(name, value) || override_of(c, name))
 			continue;
 		if (c->reply.status == 304 && !request_word_in("cache-control expires ", name))

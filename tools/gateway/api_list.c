@@ -154,7 +154,7 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 	text_put(t, "</UserMetadata>");
 	tags = meta_header(&c->headers, API_TAGS_HEADER);
 	if (tags)
-		text_xml(t, "UserTags", tags);
+		api_xml_tags(c, tags);
 	return VS_OK;
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define XATTR_TAGS META_HEADER_PREFIX API_TAGS_HEADER
+#define MINIO_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._:/@ ="
 
 static enum fault put_tagging(struct api_call *c, const char *stored)
 {
@@ -71,8 +72,43 @@ enum fault api_copy_tags(struct api_call *c)
 	return fault ? fault : set_header(c, bytes_text(stored));
 }
 
-void api_tag_count_header(struct api_call *c, const char *stored)
+/* The stored form is not strict enough for other parsers. */
+static void put_canonical(const struct tags *tags, struct text *t)
 {
+	for (uint32_t n = 0; n < tags->count; n++) {
+		text_put(t, n ? "&" : "");
+		text_put_url(t, tags->tag[n].key, "");
+		text_put(t, "=");
+		text_put_url(t, tags->tag[n].value, "");
+	}
+}
+
+/* minio-go fails the whole request if the header has other tags. */
+static bool suits_minio(const struct tags *tags)
+{
+	for (const struct tag *t = tags->tag; t < tags->tag + tags->count; t++)
+		if (t->key[strspn(t->key, MINIO_CHARS)] || t->value[strspn(t->value, MINIO_CHARS)])
+			return false;
+	return tags->count <= TAGS_OF_OBJECT;
+}
+
+void api_xml_tags(struct api_call *c, const char *stored)
+{
+	struct text query = {0};
+	struct tags tags;
+
+	if (tags_from_query(stored, &tags))
+		return;
+	put_canonical(&tags, &query);
+	text_xml(&c->reply.body, "UserTags", text_string(&query));
+	c->reply.body.bad |= query.bad;
+	text_fini(&query);
+}
+
+void api_tag_headers(struct api_call *c, const char *stored)
+{
+	const char *directive = request_header(&c->request, "x-amz-tagging-directive");
+	struct text query = {0};
 	struct tags tags;
 	char count[16];
 
@@ -80,6 +116,12 @@ void api_tag_count_header(struct api_call *c, const char *stored)
 		return;
 	snprintf(count, sizeof count, "%u", tags.count);
 	api_header(c, "x-amz-tagging-count", count);
+	if (!directive || strcmp(directive, "ACCESS") != 0 || !suits_minio(&tags))
+		return;
+	put_canonical(&tags, &query);
+	api_header(c, API_TAGS_HEADER, text_string(&query));
+	c->reply.headers.bad |= query.bad;
+	text_fini(&query);
 }
 
 enum fault api_get_tags(struct api_call *c)
