@@ -868,7 +868,9 @@ def confinement():
         s3("PUT", "/mine/" + key).expect(409)
         s3("PUT", "/mine/c", headers={"x-amz-copy-source": "/mine/" + key}).expect(404)
         s3("DELETE", "/mine/" + key).expect(204)
-    assert s3.keys("/mine") == ["k"] and s3.keys("/mine", prefix="dir/") == []
+    assert s3.keys("/mine") == ["k"] and s3.keys("/mine", prefix="k/") == []
+    for prefix in "dir/", "dir/k", "dir/a/b/":
+        s3("GET", "/mine", query={"prefix": prefix}).expect(409, "KeyConflict")
     assert read("mine/link") == b"data"
     subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "s"])
 

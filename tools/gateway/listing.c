@@ -372,6 +372,9 @@ static enum vs_err VS_MUST_USE start(struct listing *l)
 	if (q->prefix.len > PATH_KEY_MAX || (dir.len && path_check_key(dir)))
 		return VS_ERR_END;
 	err = path_resolve(l->actor, q->bucket, dir, &p);
+	/* A mount shows files there, so a sync must not take it for empty. */
+	if ((!err || err == VS_ERR_NOTDIR) && p.found && S_ISLNK(p.attr.mode))
+		return VS_ERR_NOTDIR;
 	if (err == VS_ERR_NOTDIR || (!err && (!p.found || !S_ISDIR(p.attr.mode))))
 		return VS_ERR_END;
 	if (err)

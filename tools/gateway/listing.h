@@ -30,6 +30,7 @@ struct listing_query {
 
 /*
  * *more: there are further items.  VS_ERR_ACCES; VS_ERR_NAMETOOLONG: a path is too long for a key.
+ * VS_ERR_NOTDIR: the prefix leads through a symbolic link.
  * VS_ERR_CHANGED: a directory was replaced meanwhile, or a move may have hidden a file.
  */
 enum vs_err VS_MUST_USE listing_run(struct actor *a, const struct listing_query *q, bool *more);

@@ -35,7 +35,7 @@ struct bytes path_parent(struct bytes key);
 
 /*
  * Follow the names from directory `top` as far as they exist; extra slashes are ignored.
- * VS_ERR_NXIO: top is gone.  VS_ERR_NOTDIR: a name before the last is not a directory.
+ * VS_ERR_NXIO: top is gone.  VS_ERR_NOTDIR: a name before the last is not a directory; see attr.
  * VS_ERR_ACCES, _INVAL, _NAMETOOLONG.
  */
 enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes names,
