@@ -236,7 +236,7 @@ def returned_copies():
     md5 = etag_of(read("returned/large"))[1:-1]
     encoded = base64.b64encode(bytes.fromhex(md5)).decode()
     for name, value in ("md5chksum", encoded), ("s3cmd-attrs", f"md5:{md5}/uid:0"):
-        given = {"x-amz-meta-" + name: value, "x-amz-meta-mtime": "5"}
+        given = {"x-amz-meta-" + name: value, "x-amz-meta-mtime": "5", "x-amz-meta-sha": "5"}
         for byte in b"a", b"b":
             s3("PUT", "/returned/k", headers={"x-amz-copy-source": "/returned/large",
                                               "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
@@ -295,6 +295,30 @@ def rclone_sync():
         times |= {rclone(method, "/summed/k").headers["x-amz-meta-mtime"] for method in ("HEAD", "GET")}
     assert len(times) == 5, times
     os.remove("summed/k")
+
+
+def outdated_md5s():
+    """A tool sends back the MD5 that it was shown, although a mount has changed the file since."""
+    def copy(key, given):
+        return s3("PUT", "/outdated/" + key,
+                  headers={"x-amz-copy-source": "/outdated/k", "x-amz-metadata-directive": "REPLACE", **given})
+
+    os.mkdir("outdated")
+    for name, agent in ("md5chksum", {"user-agent": "rclone/v1.60.1"}), ("s3cmd-attrs", {}):
+        tool, name = new_client(), "x-amz-meta-" + name
+        tool.agent = agent
+        for size in 5000, 2 * MIB:
+            write("outdated/k", bytes(size))
+            old = tool("HEAD", "/outdated/k").headers[name]
+            write("outdated/k", b"edit", "r+b")
+            new = tool("HEAD", "/outdated/k").headers[name]
+            for key in "copy", "k", "k":
+                copy(key, {name: old}).expect(400, "BadDigest")
+                copy(key, {name: new}).expect(200)
+                assert tool("HEAD", "/outdated/" + key).headers[name] == new
+    encrypted = {"x-amz-meta-s3cmd-attrs": "md5:" + "0" * 32}
+    s3("PUT", "/outdated/k", b"cipher", headers=encrypted).expect(200)
+    copy("k", encrypted).expect(200)
 
 
 def rclone_times():

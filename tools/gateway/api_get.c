@@ -11,8 +11,6 @@
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define HASHED_MAX (128u << 20)
-#define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
-#define RCLONE_MD5 "x-amz-meta-md5chksum"
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -157,7 +155,7 @@ static enum fault put_stored_headers(struct api_call *c)
 
 	if (fault)
 		return fault;
-	if (c->headers.is_doubtful && tool && !strcmp(tool, RCLONE_MD5))
+	if (c->headers.is_doubtful && tool && !strcmp(tool, META_RCLONE_MD5))
 		meta_headers_shift_time(&c->source.version, &c->headers);
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0 ||
@@ -193,8 +191,8 @@ const char *api_md5_header(const struct api_call *c)
 	if (!*c->credential.id)
 		return NULL;
 	if (!agent) /* s3cmd presigns only for others */
-		return request_header(&c->request, "authorization") ? S3CMD_ATTRS : NULL;
-	return strstr(agent, "rclone/") ? RCLONE_MD5 : NULL;
+		return request_header(&c->request, "authorization") ? META_S3CMD_ATTRS : NULL;
+	return strstr(agent, "rclone/") ? META_RCLONE_MD5 : NULL;
 }
 
 static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLACE_XATTR_MAX + 1])
@@ -233,7 +231,8 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (!is_cheap_to_read(&c->source)) {
 		err = inspect_headers(&c->source, key, out);
 		meta_headers_distrust(v, out);
-		if (err || otherwise != META_REFUTED_ALL || !meta_has_opaque_items(out))
+		if (err || otherwise != META_REFUTED_ALL || !meta_has_opaque_items(out) ||
+		    v->attr.size > API_CONTENT_MAX)
 			return err;
 	}
 	err = md5_cache_get(c->md5s, &c->source, md5);
@@ -265,7 +264,7 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	err = md5_cache_get(c->md5s, &c->source, md5);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
-	if (!strcmp(name, S3CMD_ATTRS))
+	if (!strcmp(name, META_S3CMD_ATTRS))
 		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),
 			 get_be64(md5 + 8));
 	else

@@ -114,7 +114,8 @@ enum fault api_put_part(struct api_call *c)
 struct copy {
 	struct vfs_attr bucket;
 	const char *key;
-	bool onto_itself, keeps_file, keeps_headers;
+	bool onto_itself, keeps_file;
+	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
 	api_fn *take_tags;  /* or NULL */
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
@@ -178,6 +179,29 @@ static void renew_file_time(struct api_call *c)
 		(void)meta_headers_add(&c->headers, META_FILE_TIME, bytes_text(time));
 }
 
+/* A tool sends the MD5 that a HEAD has shown it, and the source may have changed since. */
+static enum fault check_tool_md5(struct api_call *c, const struct copy *k, const char *name)
+{
+	const struct version *v = &c->source.version;
+	uint8_t claimed[META_MD5_LEN], md5[META_MD5_LEN];
+	struct meta_headers now;
+	enum vs_err err;
+
+	if (!meta_tool_md5(&c->headers, name, claimed))
+		return FAULT_NONE;
+	err = api_inspect_headers(c, k->key, &now);
+	if (!err && meta_tool_md5(&now, name, md5) && !memcmp(md5, claimed, sizeof md5))
+		return FAULT_NONE;
+	if (v->has_digest && !v->digest.parts)
+		memcpy(md5, v->digest.md5, sizeof md5);
+	else if (!err)
+		err = md5_cache_get(c->md5s, &c->source, md5);
+	if (err)
+		return err == VS_ERR_BUSY ? FAULT_HASHING
+					  : api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+	return memcmp(md5, claimed, sizeof md5) ? api_refuse(c, FAULT_DIGEST, name) : FAULT_NONE;
+}
+
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
 static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_digest, bool *has_digest)
 {
@@ -209,6 +233,10 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	if (k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))
+		return fault;
+	if (!err && k->replaces_headers &&
+	    ((fault = check_tool_md5(c, k, META_RCLONE_MD5)) ||
+	     (fault = check_tool_md5(c, k, META_S3CMD_ATTRS))))
 		return fault;
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
@@ -266,6 +294,7 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
+	k.replaces_headers = !k.keeps_headers;
 	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
 	if (k.onto_itself && k.keeps_headers && !k.kind)
 		return FAULT_COPY_TO_SELF;

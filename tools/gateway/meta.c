@@ -352,16 +352,16 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	return VS_OK;
 }
 
-static bool find_tools_md5(const struct meta_headers *m, uint8_t md5[META_MD5_LEN])
+bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[META_MD5_LEN])
 {
-	const char *rclone = meta_header(m, "x-amz-meta-md5chksum");
-	const char *s3cmd = meta_header(m, "x-amz-meta-s3cmd-attrs");
-	const char *field = s3cmd ? strstr(s3cmd, "md5:") : NULL;
+	const char *value = meta_header(m, name);
+	const char *field = value ? strstr(value, "md5:") : NULL;
 	char hex[2 * META_MD5_LEN + 1];
 
+	if (!strcmp(name, META_RCLONE_MD5))
+		return value && text_from_base64(value, md5, META_MD5_LEN);
 	snprintf(hex, sizeof hex, "%.32s", field ? field + strlen("md5:") : "");
-	return (rclone && text_from_base64(rclone, md5, META_MD5_LEN)) ||
-	       text_from_hex(hex, md5, META_MD5_LEN);
+	return !strcmp(name, META_S3CMD_ATTRS) && text_from_hex(hex, md5, META_MD5_LEN);
 }
 
 enum vs_err meta_expected_md5(struct actor *a, const struct version *v,
@@ -376,11 +376,14 @@ enum vs_err meta_expected_md5(struct actor *a, const struct version *v,
 	if (err || !s.same_size || !s.same_time || (!mark && (s.is_own || !*s.items)))
 		return err ? err : VS_ERR_NODATA;
 	if (!mark && ((err = meta_headers_load(a, v->attr.id, scratch)) ||
-		      !find_tools_md5(scratch, claimed)))
+		      !(meta_tool_md5(scratch, META_RCLONE_MD5, claimed) ||
+			meta_tool_md5(scratch, META_S3CMD_ATTRS, claimed))))
 		return err ? err : VS_ERR_NODATA;
 	*md5 = mark ? strtoull(mark + 1, NULL, 16) : get_be64(claimed);
-	/* A tool's MD5 may be that of a file which it has encrypted. */
-	*otherwise = mark ? META_REFUTED_ALL : META_REFUTED_VALIDATORS;
+	/* If s3cmd has encrypted a file, its MD5 is that of the plaintext. */
+	*otherwise = mark || !meta_header(scratch, "x-amz-meta-s3tools-gpgenc")
+			     ? META_REFUTED_ALL
+			     : META_REFUTED_VALIDATORS;
 	return VS_OK;
 }
 

@@ -32,6 +32,8 @@
 /* Among the headers, but not served as one: the file's time, if Last-Modified does not tell it. */
 #define META_FILE_TIME "mtime"
 #define META_USER_TIME "x-amz-meta-mtime"
+#define META_RCLONE_MD5 "x-amz-meta-md5chksum"
+#define META_S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
 #define META_XATTR_PARTS "trusted.veristore.parts"
 #define META_XATTR_BODY "trusted.veristore.body"
 
@@ -140,6 +142,8 @@ void meta_headers_shift_time(const struct version *v, struct meta_headers *m);
 void meta_headers_distrust(const struct version *v, struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
+/* False: that header is missing, or does not hold a sync tool's MD5. */
+bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[META_MD5_LEN]);
 /* Remove those whose attributes begin with the prefix. */
 void meta_headers_drop(struct meta_headers *m, const char *prefix);
 /* Whether one holds only for the present content.  m may be NULL. */
