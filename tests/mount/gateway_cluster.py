@@ -116,6 +116,12 @@ def moves():
     def request(*args, **options):
         return settled(lambda: s3[2](*args, **options))
 
+    def refuses_delete(node):
+        request("PUT", path, b"new").expect(200)
+        with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
+            f.write(b"er")
+            return request("DELETE", path).status == 409
+
     path, copy = "/bucket/moving", {"x-amz-copy-source": "/bucket/moving"}
     for node in 1, 2, 4:
         request("PUT", path, b"head").expect(200)
@@ -126,7 +132,11 @@ def moves():
         with open(f"{TOP}/m{node}{path}", "wb", buffering=0) as f:
             f.write(b"new")
             request("PUT", "/bucket/moved", headers=copy).expect(409)
+            request("DELETE", path).expect(409)
         assert read(3, path) == b"new"
+        until("a DELETE comes before the commit timer", lambda: refuses_delete(node))
+        assert read(3, path) == b"newer"
+        request("DELETE", path).expect(204)
 
 
 def moved_directory():

@@ -1,6 +1,7 @@
 """The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
 import base64
 import concurrent.futures
+import contextlib
 import email.utils
 import errno
 import gzip
@@ -769,6 +770,40 @@ def open_files():
         reply = s3("GET", "/open/k")
         s3("GET", "/open/k", headers={"range": "bytes=1-", "if-range": reply.headers["Last-Modified"]}).expect(200)
         s3("DELETE", "/open/k").expect(204)
+
+
+def unfinished_files():
+    """A DELETE discards no replacement under way."""
+    os.mkdir("unfinished")
+    write("unfinished/k", b"old")
+    with open("unfinished/k", "wb", buffering=0) as f:
+        f.write(b"new")
+        s3("DELETE", "/unfinished/k").expect(409)
+        for others in 0, 100:
+            body = b"<Delete><Object><Key>k</Key></Object>%s</Delete>" % (b"<Object><Key>x</Key></Object>" * others)
+            assert s3("POST", "/unfinished", body, query={"delete": ""}).all("Code") == ["ConditionalRequestConflict"]
+    assert read("unfinished/k") == b"new"
+    for n in range(200):
+        write("unfinished/k", b"closed")
+        with open("unfinished/k", "rb") if n % 2 else contextlib.nullcontext():
+            s3("DELETE", "/unfinished/k").expect(204)
+        assert os.listdir("unfinished") == []
+
+
+def refusals():
+    """What would have no effect, or the wrong one, fails."""
+    force = {"x-minio-force-delete": "true"}
+    s3("PUT", "/refused").expect(200)
+    s3("PUT", "/refused/d/k", b"old").expect(200)
+    s3("PUT", "/refused/d/k", headers={"if-match": "W/" + etag_of(b"old")}).expect(412)
+    s3("PUT", "/refused/d/k", headers={"if-match": 'W/"a", ' + etag_of(b"old")}).expect(200)
+    s3("GET", "/refused/d/k", headers={"if-none-match": "W/" + etag_of(b"")}).expect(304)
+    s3("GET", "/refused/d/k", query={"versionId": ""}).expect(200)
+    s3("PUT", "/refused/tar", headers={"x-amz-meta-snowball-auto-extract": "true"}).expect(501)
+    for key in "d", "d/":
+        s3("DELETE", "/refused/" + key, headers=force).expect(501)
+    s3("DELETE", "/refused/d/k", headers=force).expect(204)
+    assert os.listdir("refused") == []
 
 
 def copied_parts():

@@ -271,6 +271,15 @@ static bool being_replaced(const struct play *p, ino_t file)
 	return false;
 }
 
+static bool may_have_draft(const struct play *p, ino_t file)
+{
+	for (int n = 0; n < PROCESSES; n++)
+		for (const struct handle *h = p->handle[n]; h < p->handle[n] + SLOTS; h++)
+			if (h->file == file && (h->to || h->stored))
+				return true;
+	return false;
+}
+
 /* The model: GET reads the file, DELETE unlinks it, and PUT renames a new one over it. */
 static void s3(struct play *p, const struct step *s)
 {
@@ -303,6 +312,8 @@ static void s3(struct play *p, const struct step *s)
 	play_note(p, "  S3 %s %s%s = %d\n", method, s->path, s->flags ? " If-None-Match" : "", got);
 	if (got == 409 && want == 412 && being_replaced(p, st.st_ino))
 		return; /* S3's refusal of a condition during another write */
+	if (got == 409 && want == 204 && exists && st.st_nlink == 1 && may_have_draft(p, st.st_ino))
+		return; /* it would discard uncommitted writes */
 	if (got != want)
 		play_fail(p, "S3 %s: status %d instead of %d", method, got, want);
 	else if (s->action == E_S3_GET && exists &&

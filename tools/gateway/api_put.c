@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define COPY_ATTEMPTS 100u /* while a mount writes to the source */
+#define FORCE_DELETE "x-minio-force-delete"
 
 static void put_headers(struct api_call *c, const struct version *v)
 {
@@ -335,8 +336,15 @@ enum fault api_copy_part(struct api_call *c)
 
 enum fault api_delete_object(struct api_call *c)
 {
+	const char *force = request_header(&c->request, FORCE_DELETE);
 	const struct change change = api_change(c);
+	struct path p;
 
+	/* MinIO deletes all keys below it. */
+	if (force && !strcmp(force, "true") &&
+	    !path_resolve(&c->actor, c->bucket.id, change.key, &p) && p.found &&
+	    S_ISDIR(p.attr.mode))
+		return api_refuse(c, FAULT_NOT_IMPLEMENTED, FORCE_DELETE);
 	c->reply.status = 204;
 	return api_fault(c, change_delete(&c->actor, &change));
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define DEPTH_MAX (PATH_KEY_MAX / 2)
+#define ASKED_KEYS_MAX 32u /* asking takes a round trip for each file and mount */
 
 struct guard {
 	struct actor *actor;
@@ -85,7 +86,7 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 		return VS_ERR_EXIST;
 	if (!c->if_match)
 		return VS_OK;
-	if (!meta_etag_listed(c->if_match, v.etag))
+	if (!meta_etag_listed_strongly(c->if_match, v.etag))
 		return VS_ERR_EXIST;
 	return t->dirty ? VS_ERR_BUSY : VS_OK;
 }
@@ -144,7 +145,10 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 				  ? actor_may_rename(g->actor, &g->path.dir, &t->attr)
 				  : VS_ERR_NOENT;
 
-	return err ? err : check_conditions(g, t);
+	if (!err)
+		err = check_conditions(g, t);
+	/* No client has seen those writes, and they would go with the last name. */
+	return !err && t->dirty && !t->pending && t->attr.nlink == 1 ? VS_ERR_BUSY : err;
 }
 
 /* --- directories without objects --- */
@@ -571,6 +575,18 @@ static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
 	return err == VS_ERR_CHANGED ? VS_OK : unless_refused(err);
 }
 
+/* The record does not show another mount's writes in place, but the first one ends the digest. */
+static bool has_buffered_writes(struct guard *g)
+{
+	const struct vfs_attr *file = &g->path.attr;
+	struct version v;
+
+	return g->path.found && file->nlink == 1 && !g->change->if_match &&
+	       !check_unlink(g, &(struct vfs_target){.attr = *file}) &&
+	       !meta_version_load(g->actor, file, &v) && !v.has_digest &&
+	       (contest_find_writers(g->actor->fs, file->id) & CONTEST_DRAFT);
+}
+
 /* For a key that is no object. */
 static bool has_pending_file(const struct guard *g)
 {
@@ -589,6 +605,8 @@ static enum vs_err VS_MUST_USE delete_once(struct guard *g)
 		return g->path.found ? delete_dir_key(g) : VS_ERR_NOENT;
 	if (!g->path.found && !has_pending_file(g))
 		return VS_ERR_NOENT;
+	if (has_buffered_writes(g))
+		return VS_ERR_BUSY;
 	return actor_remove(g->actor, g->path.dir.id, g->path.rest, false,
 			    condition_of(g, check_unlink, c->if_match));
 }
@@ -668,7 +686,8 @@ static enum vs_err VS_MUST_USE delete_in_rounds(struct actor *a, struct deletion
 		uint32_t planned = 0;
 
 		for (struct deletion *d = all; d < all + count; d++)
-			if (plan_removal(d))
+			if (plan_removal(d) &&
+			    (count > ASKED_KEYS_MAX || !has_buffered_writes(&d->guard)))
 				round[planned++] = &d->removal;
 		err = actor_remove_many(a, round, planned);
 		progress = false;

@@ -224,16 +224,29 @@ enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_
 	return err;
 }
 
-bool meta_etag_listed(const char *list, const char *etag)
+static bool is_listed(const char *list, const char *etag, bool takes_weak)
 {
 	const size_t etag_len = strlen(etag) - 2;
+	bool is_weak = false;
 
 	for (size_t len; *(list += strspn(list, " \t,\"")); list += len) {
 		len = strcspn(list, " \t,\"");
-		if ((len == 1 && *list == '*') || (len == etag_len && !memcmp(list, etag + 1, len)))
+		if ((takes_weak || !is_weak) && ((len == 1 && *list == '*') ||
+						 (len == etag_len && !memcmp(list, etag + 1, len))))
 			return true;
+		is_weak = !strncmp(list, "W/\"", 3);
 	}
 	return false;
+}
+
+bool meta_etag_listed(const char *list, const char *etag)
+{
+	return is_listed(list, etag, true);
+}
+
+bool meta_etag_listed_strongly(const char *list, const char *etag)
+{
+	return is_listed(list, etag, false);
 }
 
 /* --- stored headers --- */

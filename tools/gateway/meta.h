@@ -101,6 +101,8 @@ enum vs_err VS_MUST_USE meta_version_named(const struct actor *a, struct version
 					   struct bytes name, int64_t moved_ns);
 /* Whether the list of an If-Match or If-None-Match header names the ETag. */
 bool meta_etag_listed(const char *list, const char *etag);
+/* The same, but W/"..." names none (RFC 9110, 8.8.3.2). */
+bool meta_etag_listed_strongly(const char *list, const char *etag);
 
 /* Stored headers, as attributes whose names and values also end in a NUL.  Not to be copied. */
 struct meta_headers {

@@ -94,6 +94,8 @@ static bool is_supported(const struct route *route, const struct s3_header *h)
 	name += 6;
 	if (route->run == api_get_object && !strcmp(name, "tagging-directive"))
 		return true; /* MinIO's value ACCESS asks for the tags */
+	if (route->run == api_put_object && !strcmp(name, "meta-snowball-auto-extract"))
+		return strcmp(h->value, "true") != 0; /* it asks to unpack an archive */
 	for (size_t n = 0; n < sizeof restricted_headers / sizeof *restricted_headers; n++)
 		if (!strcmp(name, restricted_headers[n].name))
 			return request_word_in(restricted_headers[n].value, h->value);
@@ -169,5 +171,7 @@ enum fault route_find(const struct request *r, const struct route **out, const c
 	}
 	*culprit = NULL;
 	*out = route;
+	if (version && !*version && route->run == api_get_object)
+		return FAULT_NONE;
 	return version && strcmp(version, "null") != 0 ? FAULT_NO_VERSION : FAULT_NONE;
 }
