@@ -152,6 +152,8 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 				  ? VS_ERR_TIER_REFUSED
 				  : VS_OK,
 			  "this node's tier= option is ignored: the cluster has another tier");
+	if (read_only || st.mode != TIER_ACTIVE || t->store->follows)
+		(void)bucket_note(t, TIER_UPLOADING, VS_OK, "");
 	/* The stamp comes first, because a request may hang. */
 	err = read_only ? VS_OK : tier_check_stamp(t, &st);
 	if (!err)

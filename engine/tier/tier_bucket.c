@@ -521,12 +521,13 @@ enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 			 struct bucket_offer *offer)
 {
 	uint64_t since_ms = tier_now_ms();
-	char why[OBJSTORE_WHY_MAX] = "";
+	char *why = offer->why;
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
 	vs_assert(data.len && !t->config.passive);
+	*why = 0;
 	offer->rejected = false;
 	if (err)
 		return err;

@@ -16,6 +16,7 @@ enum tier_activity {
 	TIER_WRITING,
 	TIER_ATTACHING,
 	TIER_IDENTIFYING,
+	TIER_UPLOADING, /* of the next pack, whatever other requests succeed meanwhile */
 	TIER_ACTIVITIES
 };
 
@@ -52,8 +53,9 @@ void bucket_resign(struct tier *t);
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 
 struct bucket_offer {
-	bool suspect;  /* in: a rejection says nothing about the bucket as a whole */
-	bool rejected; /* out: the upload itself has failed, and not its check */
+	bool suspect;               /* in: a rejection says nothing about the bucket as a whole */
+	bool rejected;              /* out: the upload itself has failed, and not its check */
+	char why[OBJSTORE_WHY_MAX]; /* out: of a failure */
 };
 /* As bucket_put. */
 enum vs_err VS_MUST_USE bucket_offer(struct tier *t, const char *name, struct bytes data,

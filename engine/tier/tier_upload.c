@@ -323,6 +323,17 @@ void tier_upload_forget(struct tier *t)
 	t->uploads = NULL;
 }
 
+/* Record a pack that was sent, in parts if need be, and keep health informed. */
+static enum vs_err finish(const struct upload *u, const struct tier_state *st)
+{
+	const enum vs_err err =
+		u->offer.rejected && takes_control(u, st) ? isolate(u, st) : record(u);
+
+	if (!err || ((err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) && *u->offer.why))
+		(void)bucket_note(u->t, TIER_UPLOADING, err, u->offer.why);
+	return err;
+}
+
 /* Where in the ring a failed step has stopped. */
 static uint32_t first_slot(const struct upload *ring, struct chunk_id from)
 {
@@ -367,10 +378,11 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yi
 		if (u->threaded)
 			pthread_join(u->thread, NULL);
 		if (!err)
-			err = u->offer.rejected && takes_control(u, st) ? isolate(u, st)
-									: record(u);
+			err = finish(u, st);
 		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
+	if (!err && !begun && !ring[first].pack.count) /* nothing is left to upload */
+		(void)bucket_note(t, TIER_UPLOADING, VS_OK, "");
 	t->uploads = ring;
 	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED)
 		tier_upload_forget(t);

@@ -455,6 +455,25 @@ static void deleting_frees_a_full_bucket(void **state)
 	}
 }
 
+static void a_failed_upload_is_reported_until_it_succeeds_or_is_not_needed(void **state)
+{
+	(void)state;
+	for (uint32_t removes = 0; removes < 2; removes++) {
+		rounds(&a, 2);
+		bucket.quota = objstore_mem_bytes(&bucket) + VALUE / 2; /* markers fit */
+		ok(set(&a, VALUES + removes, true));
+		rounds(&a, 3);
+		ok(tier_fence(a.tier, (struct tier_state[]){status(&a).state}));
+		assert_string_equal(status(&a).error, "the bucket is full");
+		if (removes)
+			ok(set(&a, VALUES + removes, false));
+		else
+			bucket.quota = 0;
+		rounds(&a, 2);
+		assert_string_equal(status(&a).error, "");
+	}
+}
+
 static void rounds_with_cache(uint32_t count)
 {
 	for (bool more; count--; rounds(&a, 1))
@@ -681,6 +700,7 @@ int main(void)
 		TEST(an_unreadable_pack_does_not_stop_the_scan),
 		TEST(a_refused_check_is_repeated_without_the_upload),
 		TEST(a_retained_pack_stays_alone_and_is_reported),
+		TEST(a_failed_upload_is_reported_until_it_succeeds_or_is_not_needed),
 		TEST(deleting_frees_a_full_bucket),
 		TEST(deleting_frees_a_full_bucket_whose_packs_all_stay_in_use),
 		TEST(a_full_bucket_is_freed_although_the_disk_is_full_too),
