@@ -128,9 +128,17 @@ static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 	return err || *more ? err : collected;
 }
 
+/* A member serves its cluster, but a copy that is only read must not disturb its original. */
+static bool update_read_only(struct tier *t)
+{
+	t->read_only = t->config.passive ||
+		       (t->mounted_read_only && (!t->group.prepare || tier_is_copy(t)));
+	return t->read_only;
+}
+
 enum vs_err tier_step_bucket(struct tier *t, bool *more)
 {
-	const bool read_only = t->read_only;
+	const bool read_only = update_read_only(t), followed = t->store->follows;
 	struct tier_state st;
 	bool keyless;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
@@ -161,8 +169,12 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	if (!err)
 		err = tier_keys_step(t, &st);
 	probe(t, &st);
-	if ((err && err != VS_ERR_NO_KEY) || read_only)
+	if ((err && err != VS_ERR_NO_KEY) || read_only || update_read_only(t))
 		return err;
+	/* Only a check of the stamp as the leader finds a copy, and must come before any write. */
+	*more = followed && !t->store->follows;
+	if (*more)
+		return VS_OK;
 	keyless = err == VS_ERR_NO_KEY && st.mode == TIER_ACTIVE;
 	err = hold_for_pins(t, &st);
 	if (err || !(t->store->follows || keyless))
@@ -374,7 +386,8 @@ enum vs_err tier_start(struct tier *t)
 
 void tier_set_read_only(struct tier *t, bool read_only)
 {
-	t->read_only = t->config.passive || (read_only && !t->group.prepare);
+	t->mounted_read_only = read_only;
+	(void)update_read_only(t);
 }
 
 void tier_cancel(struct tier *t)

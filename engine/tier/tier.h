@@ -76,7 +76,8 @@ enum vs_err VS_MUST_USE tier_open(struct store *s, const struct tier_config *con
 				  const struct tier_group *group, struct tier **out);
 /* Start the threads that call the steps below.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE tier_start(struct tier *t);
-/* A read-only single node starts no change to the bucket.  A member still serves its cluster. */
+/* A read-only node starts no change to the bucket, except as a member of a store that is no copy.
+ */
 void tier_set_read_only(struct tier *t, bool read_only);
 /* End all waits; then wait for the threads; then, when nothing else uses the store, free it. */
 void tier_cancel(struct tier *t);

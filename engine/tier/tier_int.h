@@ -88,8 +88,9 @@ struct tier {
 	pthread_t thread[4];
 	uint32_t threads;
 	bool opened_detached;
-	atomic_bool stop, read_only;
-	struct mutex mutex; /* for waiting on `stopping` */
+	atomic_bool stop, mounted_read_only;
+	atomic_bool read_only; /* this node starts no change to the bucket */
+	struct mutex mutex;    /* for waiting on `stopping` */
 	struct cond stopping;
 
 	/* Each is private to its file. */

@@ -108,6 +108,35 @@ static enum vs_err caught_up(void *arg)
 	return VS_OK;
 }
 
+static enum vs_err win_election(void *rig)
+{
+	store_set_leader(((struct rig *)rig)->store, true);
+	return VS_OK;
+}
+
+static void a_read_only_member_writes_to_the_bucket_unless_it_is_a_copy(void **state)
+{
+	uint64_t uploads;
+
+	(void)state;
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 1, .prepare = caught_up});
+	tier_set_read_only(a.tier, true);
+	upload_and_evict(&a);
+	ok(store_checkpoint(a.store, NULL));
+	start_copy(env_mem_clone(a.disk), true);
+	open_tier(&b, PATIENT_MS,
+		  &(struct tier_group){.self = 1, .prepare = win_election, .arg = &b});
+	store_set_leader(b.store, false);
+	tier_set_read_only(b.tier, true);
+	uploads = bucket.uploads;
+	rounds(&b, 4);
+	get_all(&b);
+	assert_true(status(&b).copy && bucket.uploads == uploads);
+	tier_set_read_only(b.tier, false);
+	rounds(&b, 1);
+	assert_true(bucket.uploads > uploads);
+}
+
 static void only_a_leader_with_copied_files_makes_a_copy(void **state)
 {
 	const struct tier_group member = {.self = 1, .prepare = caught_up};
@@ -399,6 +428,7 @@ int main(void)
 		TEST(detaching_a_copy_leaves_the_packs),
 		TEST(a_rolled_back_store_keeps_the_later_packs),
 		TEST(a_read_only_store_leaves_the_bucket_alone),
+		TEST(a_read_only_member_writes_to_the_bucket_unless_it_is_a_copy),
 		TEST(only_a_leader_with_copied_files_makes_a_copy),
 		TEST(the_grace_period_is_stored),
 		TEST(a_shorter_grace_period_applies_after_a_minute),
