@@ -26,6 +26,7 @@
  *   'Y' 'o' key64           u64 number from which on backups need only that key; all ones: none yet
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
+ *   'Y' 'A' kind64          u64 number of a request to retry the deferred chunks, or of its answer
  *   'Y' 'D' 0               u64 that changes while the writers of some member wait for space
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept
@@ -58,6 +59,7 @@
 #define TIER_KEYS_MAX 8u
 
 enum tier_record {
+	TIER_RETRY = 'A',
 	TIER_DEMAND = 'D',
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',

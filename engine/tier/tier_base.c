@@ -92,6 +92,16 @@ enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state
 	return err ? err : store_sync(t->store, result.index);
 }
 
+enum vs_err tier_commit_number(struct tier *t, const struct tier_state *st, enum tier_record record,
+			       uint64_t id, uint64_t number)
+{
+	struct txn txn;
+
+	txn_init(&txn);
+	tier_number_put(&txn, record, id, number);
+	return tier_commit(t, &txn, st, NULL);
+}
+
 enum vs_err tier_change(struct tier *t, const struct tier_state *old, const struct tier_state *next)
 {
 	struct txn txn;

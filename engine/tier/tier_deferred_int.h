@@ -9,6 +9,8 @@
 
 #include "engine/tier/tier_int.h"
 
+enum { RETRY_ASKED, RETRY_ANSWERED }; /* the records of TIER_RETRY */
+
 bool tier_is_deferred(struct tier *t, struct chunk_id id);
 enum vs_err VS_MUST_USE tier_walk_deferred(struct tier *t, struct chunk_id from,
 					   struct chunk_id end, tier_chunk_fn *each, void *arg);

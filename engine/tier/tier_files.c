@@ -30,6 +30,32 @@ static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uin
 	return err;
 }
 
+/* A refusal may be out of date, so have the leader try again.  An earlier release never answers. */
+static enum vs_err flush_deferred(struct tier *t, struct chunk_id end, const struct vs_progress *p,
+				  uint64_t total)
+{
+	const uint64_t start_ms = tier_now_ms();
+	uint64_t asked = 0, answered = 0;
+	enum vs_err err = tier_check_deferred(t, (struct chunk_id){0, 0}, end);
+
+	if (err != VS_ERR_TIER_REFUSED || t->read_only)
+		return err;
+	err = tier_number_or_zero(t->store, TIER_RETRY, RETRY_ASKED, &asked);
+	if (!err)
+		err = tier_commit_number(t, NULL, TIER_RETRY, RETRY_ASKED, ++asked);
+	while (!err && answered < asked) {
+		const uint64_t moved_ms = t->progress_ms;
+
+		if (tier_now_ms() - (moved_ms > start_ms ? moved_ms : start_ms) >
+		    t->config.timeout_ms)
+			break;
+		if (!p->step(p->arg, total, total) || !tier_sleep(t, TIER_POLL_MS))
+			return VS_ERR_INTR;
+		err = tier_number_or_zero(t->store, TIER_RETRY, RETRY_ANSWERED, &answered);
+	}
+	return err ? err : tier_check_deferred(t, (struct chunk_id){0, 0}, end);
+}
+
 enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 {
 	uint64_t last = store_last_index(t->store), reached = 0, reached_ms = 0, total = 0;
@@ -48,7 +74,7 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 		if (!err && first > last && reached)
 			err = await_marker(t, p, total);
 		if (err || first > last)
-			return err ? err : tier_check_deferred(t, (struct chunk_id){0, 0}, st.next);
+			return err ? err : flush_deferred(t, st.next, p, total);
 		if (t->read_only)
 			return VS_ERR_ROFS;
 		if (first != reached) {

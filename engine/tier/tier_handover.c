@@ -13,16 +13,6 @@
 /* A node that has handed over is no candidate for so many timeouts, or two would take turns. */
 #define REST_TIMEOUTS 20u
 
-static enum vs_err commit_number(struct tier *t, const struct tier_state *st, uint32_t node,
-				 uint64_t number)
-{
-	struct txn txn;
-
-	txn_init(&txn);
-	tier_number_put(&txn, TIER_HANDOVER, node, number);
-	return tier_commit(t, &txn, st, NULL);
-}
-
 static void transfer_if_answered(struct tier *t)
 {
 	uint32_t ids[TIER_MEMBERS_MAX];
@@ -65,7 +55,7 @@ enum vs_err tier_handover_ask(struct tier *t, const struct tier_state *st)
 		return VS_OK;
 	}
 	request = tier_random(t);
-	err = commit_number(t, st, 0, request);
+	err = tier_commit_number(t, st, TIER_HANDOVER, 0, request);
 	if (!err) {
 		h->request = request;
 		h->ask_ns = now + timeout_ns;
@@ -90,5 +80,5 @@ enum vs_err tier_handover_answer(struct tier *t, const struct tier_state *st)
 	if (tier_probe(t, st, &changed) || bucket_put(t, name, bytes_of("\n", 1)))
 		return VS_OK;
 	(void)!bucket_remove(t, name); /* a leader can upload without that permission */
-	return commit_number(t, st, t->group.self, request);
+	return tier_commit_number(t, st, TIER_HANDOVER, t->group.self, request);
 }

@@ -151,6 +151,9 @@ enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old
 				    const struct tier_state *next);
 /* Apply the puts and deletes of txn to a store that is being built.  Conditions are ignored. */
 enum vs_err VS_MUST_USE tier_load_txn(struct store *s, const struct txn *txn);
+/* Commit one record that maps a number to a number, unless the state has changed. */
+enum vs_err VS_MUST_USE tier_commit_number(struct tier *t, const struct tier_state *st,
+					   enum tier_record record, uint64_t id, uint64_t number);
 /* Whether nothing may be deleted from the bucket now.  True if the record cannot be read. */
 bool tier_is_held(struct tier *t);
 /* Make txn hold all deletions for at least so long.  Record 1 of TIER_HOLD has that duration. */
@@ -264,7 +267,7 @@ uint64_t tier_grace_s(struct tier *t);
 /* Upload a bounded number of packs, and fewer once the monotonic time yield_ns has come. */
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns,
 				    bool *more);
-/* Try some of the deferred chunks again; after a failure, once in each timeout. */
+/* Try some of the deferred chunks again; after a failure, once in each timeout or request. */
 enum vs_err VS_MUST_USE tier_upload_deferred(struct tier *t, bool *more);
 /* Free what failed uploads have kept. */
 void tier_upload_forget(struct tier *t);

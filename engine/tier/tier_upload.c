@@ -511,11 +511,14 @@ enum vs_err tier_upload_deferred(struct tier *t, bool *more)
 	const uint64_t pause_ns = t->config.timeout_ms * UINT64_C(1000000);
 	struct tier_collector *c = &t->collector;
 	struct tier_state st;
-	bool goes_on = false;
-	enum vs_err err;
+	uint64_t asked = 0, answered = 0;
+	bool goes_on = false, failed;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_RETRY, RETRY_ASKED, &asked);
 
-	if (store_mono_ns(t->store) < c->deferred_ns)
-		return VS_OK;
+	if (!err)
+		err = tier_number_or_zero(t->store, TIER_RETRY, RETRY_ANSWERED, &answered);
+	if (err || (asked <= answered && store_mono_ns(t->store) < c->deferred_ns))
+		return err;
 	c->deferred_ns = store_mono_ns(t->store) + pause_ns;
 	err = tier_state_get(t->store, NULL, &st);
 	if (err || st.mode != TIER_ACTIVE || st.epoch != c->epoch)
@@ -528,8 +531,13 @@ enum vs_err tier_upload_deferred(struct tier *t, bool *more)
 	/* A silent attempt takes as long as the pause. */
 	c->deferred_ns = goes_on ? 0 : store_mono_ns(t->store) + pause_ns;
 	*more |= goes_on;
-	return err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN || err == VS_ERR_EXIST ? VS_OK
-											    : err;
+	failed = err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN || err == VS_ERR_EXIST;
+	if (err && !failed)
+		return err;
+	if (asked > answered &&
+	    (failed || !tier_check_deferred(t, (struct chunk_id){0, 0}, st.next)))
+		return tier_commit_number(t, NULL, TIER_RETRY, RETRY_ANSWERED, asked);
+	return VS_OK;
 }
 
 bool tier_pack_is_small(const struct tier *t, const struct pack *p)

@@ -327,8 +327,7 @@ static void refused_content_stops_neither_uploads_nor_backups(void **state)
 	evict_all(&a);
 	assert_int_equal(status(&a).remote_bytes, (VALUES - 1) * VALUE);
 	assert_true(status(&a).pending_bytes == VALUE && *status(&a).error && status(&a).writable);
-	assert_int_equal(tier_flush(a.tier, &(struct vs_progress){go_on, NULL}),
-			 VS_ERR_TIER_REFUSED);
+	assert_int_equal(tier_flush(a.tier, &(struct vs_progress){drive, &a}), VS_ERR_TIER_REFUSED);
 	ok(back_up(&a));
 	ok(restore(0));
 	assert_int_equal(restored.lost, 1);
@@ -342,6 +341,27 @@ static void refused_content_stops_neither_uploads_nor_backups(void **state)
 	assert_int_equal(restored.lost, 0);
 	evict_all(&a);
 	get_all(&a);
+}
+
+static bool step_in_no_time(void *arg, uint64_t done, uint64_t total)
+{
+	bool more;
+
+	(void)arg;
+	(void)!tier_step_bucket(a.tier, &more);
+	return done <= total;
+}
+
+static void a_flush_tries_refused_data_again(void **state)
+{
+	const struct vs_progress p = {step_in_no_time, NULL};
+
+	(void)state;
+	filter(VS_ERR_TIER_REFUSED);
+	assert_int_equal(tier_flush(a.tier, &p), VS_ERR_TIER_REFUSED);
+	bucket.base.put = unfiltered.put;
+	ok(tier_flush(a.tier, &p));
+	assert_int_equal(status(&a).state.bytes, VALUES * VALUE);
 }
 
 static void a_refusal_ends_with_its_file(void **state)
@@ -424,6 +444,7 @@ int main(void)
 		TEST(a_pack_that_outlasts_a_detach_is_reported),
 		TEST(only_an_early_garbage_pack_may_lack_its_trailer),
 		TEST(refused_content_stops_neither_uploads_nor_backups),
+		TEST(a_flush_tries_refused_data_again),
 		TEST(a_refusal_ends_with_its_file),
 		TEST(content_that_breaks_the_connection_stops_no_other_upload),
 		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
