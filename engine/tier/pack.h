@@ -28,6 +28,8 @@
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'A' kind64          u64 number of a request to retry the deferred chunks, or of its answer
  *   'Y' 'D' 0               u64 that changes while the writers of some member wait for space
+ *   'Y' 'F' 0               u64 twice the epoch in which the leader's requests fail, plus 1 if the
+ *                           bucket is full; 0: they work
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept
  *   'Y' 'n' node64          u64 stamp of that node's data directory
@@ -61,6 +63,7 @@
 enum tier_record {
 	TIER_RETRY = 'A',
 	TIER_DEMAND = 'D',
+	TIER_FAILING = 'F',
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',

@@ -1,4 +1,5 @@
 /* Life cycle, background threads and status of the tier. */
+#include "engine/bucket/bucket_reply.h"
 #include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"
 
@@ -207,6 +208,8 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 		err = tier_cache_watch_uploads(t);
 	if (!err && st.mode == TIER_ACTIVE)
 		err = tier_cache_announce_writers(t);
+	if (!err && st.mode == TIER_ACTIVE)
+		err = bucket_announce_failure(t, &st);
 	return err ? err : tier_damage_log_files(t);
 }
 
@@ -468,6 +471,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (!*out->error && !bucket_wastes_uploads(t, out->error))
 		(void)bucket_refuses_objects(t, out->error);
 	tier_faults_status(t, out);
+	if (!*out->error && bucket_is_full(t))
+		snprintf(out->error, sizeof out->error, BUCKET_FULL);
 	if (!*out->error &&
 	    tier_check_deferred(t, (struct chunk_id){0, 0}, out->state.next) == VS_ERR_TIER_REFUSED)
 		snprintf(out->error, sizeof out->error,

@@ -394,6 +394,8 @@ const char *tier_backup_error_text(enum vs_err err)
 		return "another copy of this store may use the bucket; see 'tier take-over'";
 	if (err == VS_ERR_NOTSUP)
 		return "the cluster must reach feature level 3 first; upgrade every node";
+	if (err == VS_ERR_TIER_REFUSED)
+		return "the bucket was full or refused access";
 	return vs_err_text(err);
 }
 

@@ -1,7 +1,7 @@
 /* Requests to the bucket: retries, verification of uploads, and the record of failures. */
 #include "engine/bucket/bucket_reply.h"
 #include "engine/bucket/refusals.h"
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,8 @@
 #define BACKOFF_DOUBLINGS 6u
 #define VERIFY_BYTES (1u << 20)
 #define UNVERIFIED_MAX 8u
-#define WASTED_MAX 4u /* packs in a row that were accepted and not returned; then a pause */
+#define WASTED_MAX 4u     /* packs in a row that were accepted and not returned; then a pause */
+#define FAILURE_EPOCHS 2u /* a leader of an earlier release does not withdraw an announcement */
 #define WASTED_PAUSE_NS (30 * TIER_NS_PER_S)
 
 struct failure {
@@ -314,16 +315,56 @@ void bucket_note_silent(struct tier *t, const char *name)
 void bucket_resign(struct tier *t)
 {
 	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
+	t->no_quota = false;
 	mutex_lock(&t->bucket->mutex);
 	t->bucket->undeletable.count = 0;
 	mutex_unlock(&t->bucket->mutex);
 }
 
-/* A slow upload is no failure, but a follower cannot see the leader's errors. */
+/* The value of TIER_FAILING, which only a follower takes from the record. */
+static uint64_t leader_failure(struct tier *t)
+{
+	char why[OBJSTORE_WHY_MAX];
+	struct tier_state st;
+	uint64_t value;
+
+	if (tier_state_get(t->store, NULL, &st) || st.mode != TIER_ACTIVE || t->read_only)
+		return 0;
+	if (t->store->follows)
+		return !tier_number_get(t->store, TIER_FAILING, 0, &value) &&
+				       value / 2 + FAILURE_EPOCHS > st.epoch
+			       ? value
+			       : 0;
+	if (bucket_failing(t, why))
+		return 2 * st.epoch + says_full(why);
+	if (t->no_quota && tier_check_deferred(t, (struct chunk_id){0, 0}, st.next))
+		return 2 * st.epoch + 1;
+	return 0;
+}
+
+enum vs_err bucket_announce_failure(struct tier *t, const struct tier_state *st)
+{
+	uint64_t announced = 0, value;
+	enum vs_err err;
+
+	if (!t->group.members || t->store->follows || t->read_only)
+		return VS_OK;
+	value = leader_failure(t);
+	err = tier_number_or_zero(t->store, TIER_FAILING, 0, &announced);
+	return err || value == announced ? err : tier_commit_number(t, st, TIER_FAILING, 0, value);
+}
+
+bool bucket_is_full(struct tier *t)
+{
+	return leader_failure(t) % 2;
+}
+
+/* A slow upload is no failure, and a leader of an earlier release announces no errors. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
 {
 	char why[OBJSTORE_WHY_MAX];
-	const bool failing = bucket_failing(t, NULL) || bucket_wastes_uploads(t, why);
+	const bool failing =
+		bucket_failing(t, NULL) || bucket_wastes_uploads(t, why) || leader_failure(t);
 
 	return tier_now_ms() - since_ms > (uint64_t)t->config.timeout_ms * (failing ? 1 : 20);
 }

@@ -82,6 +82,10 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
+/* On the leader: tell the followers whether its requests keep failing. */
+enum vs_err VS_MUST_USE bucket_announce_failure(struct tier *t, const struct tier_state *st);
+/* Whether the leader, which may be this node, cannot upload because the bucket is full. */
+bool bucket_is_full(struct tier *t);
 /* For a command that has seen no progress of the leader since then. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms);
 

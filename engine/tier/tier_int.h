@@ -102,11 +102,12 @@ struct tier {
 	struct lookups *lookups;
 	struct downloads *downloads;
 
-	atomic_bool attached;         /* a tier was seen: do not attach again after a detach */
-	atomic_bool probed;           /* the bucket was asked whether it is the right one */
-	atomic_bool recount;          /* a missing pack was replaced */
-	atomic_bool isolating;        /* the leader searches a pack for the data that fails */
-	atomic_bool hurry;            /* upload even a partly filled pack */
+	atomic_bool attached;  /* a tier was seen: do not attach again after a detach */
+	atomic_bool probed;    /* the bucket was asked whether it is the right one */
+	atomic_bool recount;   /* a missing pack was replaced */
+	atomic_bool isolating; /* the leader searches a pack for the data that fails */
+	atomic_bool no_quota;  /* the last retry of deferred chunks has found the bucket full */
+	atomic_bool hurry;     /* upload even a partly filled pack */
 	_Atomic uint64_t unproven_ms; /* when health first had to wait for `probed` */
 	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
 	_Atomic uint64_t

@@ -509,6 +509,7 @@ static enum vs_err retry_deferred(struct tier *t, const struct tier_state *st, b
 enum vs_err tier_upload_deferred(struct tier *t, bool *more)
 {
 	const uint64_t pause_ns = t->config.timeout_ms * UINT64_C(1000000);
+	const uint64_t start_ns = store_mono_ns(t->store);
 	struct tier_collector *c = &t->collector;
 	struct tier_state st;
 	uint64_t asked = 0, answered = 0;
@@ -532,6 +533,7 @@ enum vs_err tier_upload_deferred(struct tier *t, bool *more)
 	c->deferred_ns = goes_on ? 0 : store_mono_ns(t->store) + pause_ns;
 	*more |= goes_on;
 	failed = err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN || err == VS_ERR_EXIST;
+	t->no_quota = failed && bucket_was_full(t, start_ns);
 	if (err && !failed)
 		return err;
 	if (asked > answered &&

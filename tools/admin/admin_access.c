@@ -313,6 +313,10 @@ enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv)
 	rc = put_key(argv[0], argv[1]);
 	if (!rc)
 		rc = admin_call(c, &request, &answer);
+	if (rc == ADMIN_INTERRUPTED)
+		admin_say("warning: the key may be revoked already (see veristore-admin revoke "
+			  "list); with a tier, a restore from the bucket would admit it until "
+			  "veristore-admin tier backup succeeds");
 	if (!rc && c->json)
 		json_line(stdout, json_of_row(&answer));
 	else if (!rc)

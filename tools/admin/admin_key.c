@@ -303,6 +303,10 @@ static enum admin_exit revoke_key(struct admin_client *c, const char *name)
 		json_line(stdout, json_pack("{s:s}", "deleted", name));
 	else if (!rc)
 		printf("deleted key %s\n", name);
+	if (rc == ADMIN_INTERRUPTED)
+		admin_say("warning: the key may be deleted already (see veristore-admin key list); "
+			  "with a tier, a restore from the bucket would admit it until "
+			  "veristore-admin tier backup succeeds");
 	if (!rc && admin_number(&answer, "backup_failed"))
 		admin_say("warning: a restore from the bucket would admit this key; run "
 			  "veristore-admin tier backup");

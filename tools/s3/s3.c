@@ -519,7 +519,8 @@ bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object)
 
 	*left_object = !put_garbled(&r, o, name, why) &&
 		       (o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0));
-	return r.status == 403;
+	return r.status == 403 &&
+	       strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0;
 }
 
 static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes data, bool *confirmed,

@@ -27,7 +27,10 @@ const char *s3_obstacle(const char *endpoint);
 /* Changes when the credentials do. */
 uint64_t s3_credentials_hash(void);
 
-/* Try an upload under an unused name.  *left_object: the server keeps it, or a version of it. */
+/*
+ * Try an upload under an unused name; a full bucket is no denial.  *left_object: the server keeps
+ * it, or a version of it.
+ */
 bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object);
 
 /* arg is unused.  VS_ERR_NOMEM. */

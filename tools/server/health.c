@@ -4,6 +4,7 @@
 
 #include "consensus/net/tls.h"
 #include "engine/base/lack.h"
+#include "engine/bucket/bucket_reply.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -43,6 +44,7 @@ enum cause {
 	DAMAGE,
 	IO_ERRORS,
 	TIER_UNAVAILABLE,
+	TIER_FULL,
 	TIER_DAMAGED,
 	TIER_SHARED,
 	TIER_KEYS_DIFFER,
@@ -203,6 +205,9 @@ static const struct {
 	[TIER_UNAVAILABLE] = {"tier-unavailable", HEALTH_DEGRADED,
 			      "check the object store, the network and this node's credentials; "
 			      "local data can be used until the disk is full"},
+	[TIER_FULL] = {"tier-unavailable", HEALTH_DEGRADED,
+		       "raise the bucket's quota, or remove files and run 'veristore-admin tier "
+		       "drop-backups'; local data can be used until the disk is full"},
 	[TIER_DAMAGED] = {"tier-damaged", HEALTH_DEGRADED,
 			  "run 'veristore-admin scrub', which repairs packs from local copies and "
 			  "names the files to restore from a backup"},
@@ -609,7 +614,8 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	char marker[PACK_NAME_MAX], age[HUMAN_MAX];
 
 	if (*tier->error)
-		report(h, TIER_UNAVAILABLE, 0, "cannot use the tier's bucket: %s", tier->error);
+		report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
+		       "cannot use the tier's bucket: %s", tier->error);
 	if (tier->state.mode == TIER_DETACHED)
 		return;
 	if (tier->damaged || tier->state.missing)
