@@ -18,6 +18,7 @@
 #include "engine/store/write/load.h"
 #include "engine/tier/tier_bucket_int.h"
 #include "engine/tier/tier_fault_int.h"
+#include "engine/tier/tier_handover_int.h"
 #include "engine/tier/tier_recall_int.h"
 #include "engine/tier/tier_watch.h"
 
@@ -58,13 +59,6 @@ struct tier_collector {
 	struct chunk_id deferred;
 	uint64_t deferred_ns, control_ns; /* no such upload before */
 	bool deferred_named;              /* the log has their files */
-};
-
-struct tier_handover {
-	uint64_t request,
-		ask_ns; /* owned by the cache step: the open request, and the next one's time */
-	uint64_t seen;  /* owned by the bucket step: the last request of a leader */
-	_Atomic uint64_t rest_until_ns;
 };
 
 struct tier_backups {
@@ -297,9 +291,6 @@ void tier_collect_status(struct tier *t, struct tier_status *out);
 uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
 
-/* --- tier_handover.c: the part of the leader, and that of a follower --- */
-
-enum vs_err VS_MUST_USE tier_handover_ask(struct tier *t, const struct tier_state *st);
-enum vs_err VS_MUST_USE tier_handover_answer(struct tier *t, const struct tier_state *st);
+/* --- tier_handover.c: see tier_handover_int.h --- */
 
 #endif
