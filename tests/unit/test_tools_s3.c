@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -534,6 +535,38 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	assert_int_equal(remove(config_path), 0);
 }
 
+static struct answer is_full(struct MHD_Connection *c, const char *method, const char *url)
+{
+	(void)c, (void)method, (void)url;
+	return (struct answer){403, ERROR("QuotaExceeded"), NULL, NULL};
+}
+
+static void a_local_shortage_is_not_blamed_on_the_server(void **state)
+{
+	char why[OBJSTORE_WHY_MAX];
+	struct rlimit usual;
+	enum vs_err err;
+
+	(void)state;
+	connect_to(is_full, "127.0.0.1", "");
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, usual.rlim_max}), 0);
+	err = call(client, GET, why);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+	assert_int_equal(err, VS_ERR_TIER_DOWN);
+	assert_non_null(strstr(why, "too many open files"));
+}
+
+static void a_full_bucket_is_no_denial_of_uploads(void **state)
+{
+	bool left_object;
+
+	(void)state;
+	connect_to(is_full, "127.0.0.1", "");
+	assert_false(s3_denies_uploads(client, "probe", &left_object));
+	assert_int_not_equal(requests, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -550,6 +583,8 @@ int main(void)
 		cmocka_unit_test(a_silent_connection_is_abandoned_before_the_timeout),
 		cmocka_unit_test(a_versioned_bucket_is_noticed),
 		cmocka_unit_test(the_signature_is_that_of_the_reference),
+		cmocka_unit_test(a_local_shortage_is_not_blamed_on_the_server),
+		cmocka_unit_test(a_full_bucket_is_no_denial_of_uploads),
 		cmocka_unit_test(
 			the_config_file_gives_the_region_and_credentials), /* last: it changes the
 									      environment */

@@ -5,6 +5,7 @@
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
  * That patience grows after each such failure, and follows the server's delays after a success.
  */
+#include "engine/base/lack.h"
 #include "engine/base/thread.h"
 #include "engine/bucket/bucket_reply.h"
 #include "tools/s3/s3_int.h"
@@ -420,6 +421,11 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 		return fail(VS_ERR_TIER_REFUSED, why,
 			    "the TLS certificate of the server cannot be verified; check the host "
 			    "name, or set AWS_CA_BUNDLE");
+	/* libcurl gives these errors also if it cannot create a socket. */
+	if ((code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST) &&
+	    (lack_probe() & LACK_DESCRIPTORS))
+		return fail(VS_ERR_TIER_DOWN, why,
+			    "this process has too many open files; raise its limit (ulimit -n)");
 	if (code)
 		return fail(VS_ERR_TIER_DOWN, why, "the server is unreachable (%s)",
 			    code == CURLE_ABORTED_BY_CALLBACK ? "no reply in time"
