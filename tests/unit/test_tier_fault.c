@@ -208,7 +208,7 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	struct key at = {.len = 0};
 	struct tier_recall recall;
 	struct tier_fault f;
-	uint64_t since;
+	uint64_t since, failing, answered;
 
 	(void)state;
 	rounds(&a, 2);
@@ -220,6 +220,11 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	ok(tier_recall_get(a.store, &recall));
 	assert_true(recall.request == 2 && tier_recall_has(&recall, (struct chunk_id){5, 6}) &&
 		    !tier_recall_has(&recall, (struct chunk_id){7, 0}));
+	put_record(FIXTURE_BYTES(FAILING_1_KEY), FIXTURE_BYTES(FAILING_1_VALUE));
+	put_record(FIXTURE_BYTES(RETRY_1_KEY), FIXTURE_BYTES(RETRY_1_VALUE));
+	ok(tier_number_get(a.store, TIER_FAILING, 0, &failing));
+	ok(tier_number_get(a.store, TIER_RETRY, RETRY_ANSWERED, &answered));
+	assert_true(failing == 7 && answered == 2);
 	ok(tier_number_get(a.store, TIER_TRAILERS, 0, &since));
 	assert_true(since == 3 && tier_is_deferred(a.tier, (struct chunk_id){5, 6}));
 	assert_int_equal(tier_retention_get(a.store, 2), 86400);
