@@ -406,6 +406,7 @@ void tier_join(struct tier *t)
 	tier_cancel(t);
 	while (t->threads)
 		pthread_join(t->thread[--t->threads], NULL);
+	tier_collect_forget(t);
 	lookups_join(t->lookups);
 	if (t->downloads)
 		downloads_join(t->downloads);

@@ -25,6 +25,7 @@
 #define SCAN_PACKS 64u
 #define MERGE_MIN 8u /* at the end of the index, where more small packs may follow */
 #define MERGE_MAX 32u
+#define DELETE_WAIT_MS 1000u /* after that, uploads go on beside the deletions */
 #define ABANDON_NS (86400 * TIER_NS_PER_S)
 
 struct pass {
@@ -118,6 +119,7 @@ static bool fence_is_due(struct tier *t)
 /* --- delete --- */
 
 struct deletion {
+	struct deletions *all;
 	struct tier *t;
 	struct pack_id id;
 	char name[PACK_NAME_MAX];
@@ -128,8 +130,12 @@ struct deletion {
 
 struct deletions {
 	struct pass pass;
+	bool more; /* it was a full batch */
 	uint32_t count;
 	struct deletion of[BATCH / 2]; /* each takes two changes */
+	struct mutex mutex;
+	struct cond all_ended;
+	uint32_t ended GUARDED_BY(mutex);
 };
 
 /* Whether its grace period had passed when the round looked for other owners. */
@@ -160,6 +166,7 @@ static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value
 	err = tier_backups_need(p->t, &id, &p->txn, &needed);
 	if (err || needed || !is_due(p->t, &id, get_le64(value.p)) || tier_has_readers(p->t, &id))
 		return !err && is_full(all) ? VS_ERR_END : err;
+	d->all = all;
 	d->t = p->t;
 	pack_name(p->st->id, &id, d->name);
 	d->id = id;
@@ -172,6 +179,10 @@ static void *delete_pack(void *arg)
 	struct deletion *d = arg;
 
 	d->err = bucket_remove(d->t, d->name);
+	mutex_lock(&d->all->mutex);
+	if (++d->all->ended == d->all->count)
+		cond_signal(&d->all->all_ended);
+	mutex_unlock(&d->all->mutex);
 	return NULL;
 }
 
@@ -226,48 +237,90 @@ void tier_collect_status(struct tier *t, struct tier_status *out)
 				  &(struct retained){t, out});
 }
 
-/*
- * The requests run in parallel, so that a step holds up uploads for only one round trip.  A pack
- * that fails stays garbage for the next round.  VS_ERR_TIER_DOWN: the bucket answered none of
- * a full batch.
- */
-static enum vs_err delete_packs(struct deletions *all)
+static bool have_ended(struct deletions *all, uint32_t wait_ms)
 {
-	uint32_t unanswered = 0;
-	struct key k;
+	bool ended;
 
+	mutex_lock(&all->mutex);
+	if (wait_ms && all->ended < all->count)
+		(void)cond_wait_ms(&all->all_ended, &all->mutex, wait_ms);
+	ended = all->ended == all->count;
+	mutex_unlock(&all->mutex);
+	return ended;
+}
+
+void tier_collect_forget(struct tier *t)
+{
+	struct deletions *all = t->deletions;
+
+	if (!all)
+		return;
+	for (struct deletion *d = all->of; d < all->of + all->count; d++)
+		if (d->threaded)
+			pthread_join(d->thread, NULL);
+	cond_fini(&all->all_ended);
+	mutex_fini(&all->mutex);
+	free(all);
+	t->deletions = NULL;
+}
+
+/* The requests run in parallel, and outlast the step if the bucket is slow to answer one. */
+static enum vs_err begin_deletions(struct tier *t, const struct tier_state *st)
+{
+	struct deletions *all = calloc(1, sizeof *all);
+	struct key prefix;
+	enum vs_err err;
+
+	if (!all)
+		return VS_ERR_NOMEM;
+	all->pass.t = t;
+	all->pass.st = st;
+	tier_key(&prefix, TIER_DEAD);
+	txn_init(&all->pass.txn);
+	err = store_walk(t->store, NULL, &prefix, &t->collector.dead, plan_deletion, all);
+	all->more = is_full(all);
+	err = commit_unless(err, t, &all->pass.txn, st);
+	if (err) {
+		free(all);
+		return err;
+	}
+	mutex_init(&all->mutex);
+	cond_init(&all->all_ended);
+	t->deletions = all;
 	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
 		d->threaded = !pthread_create(&d->thread, NULL, delete_pack, d);
 		if (!d->threaded)
 			delete_pack(d);
 	}
-	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
-		if (d->threaded)
-			pthread_join(d->thread, NULL);
-		unanswered += d->err && d->err != VS_ERR_TIER_REFUSED;
-		note_retained(&all->pass.txn, d);
-		if (d->err)
-			continue;
-		d->t->collector.deferred_ns = 0; /* there may be space for them now */
-		tier_number_del(&all->pass.txn, TIER_KEPT, d->id.nonce);
-		pack_dead_key(&k, &d->id);
-		txn_del(&all->pass.txn, &k);
-	}
-	return unanswered == BATCH / 2 ? VS_ERR_TIER_DOWN : VS_OK;
+	(void)have_ended(all, DELETE_WAIT_MS);
+	return VS_OK;
 }
 
-static enum vs_err delete_batch(struct tier *t, const struct tier_state *st, bool *more)
+/*
+ * A pack that has failed stays garbage for the next round.  VS_ERR_TIER_DOWN: the bucket answered
+ * none of a full batch.
+ */
+static enum vs_err end_deletions(struct tier *t, const struct tier_state *st, bool *more)
 {
-	struct deletions all = {.pass = {.t = t, .st = st}};
-	struct txn *txn = &all.pass.txn;
-	struct key prefix;
-	enum vs_err err;
+	const struct deletions *all = t->deletions;
+	uint32_t unanswered = 0;
+	struct txn txn;
+	struct key k;
 
-	tier_key(&prefix, TIER_DEAD);
-	txn_init(txn);
-	err = store_walk(t->store, NULL, &prefix, &t->collector.dead, plan_deletion, &all);
-	*more = is_full(&all);
-	return commit_unless(err ? err : delete_packs(&all), t, txn, st);
+	txn_init(&txn);
+	for (const struct deletion *d = all->of; d < all->of + all->count; d++) {
+		unanswered += d->err && d->err != VS_ERR_TIER_REFUSED;
+		note_retained(&txn, d);
+		if (d->err)
+			continue;
+		t->collector.deferred_ns = 0; /* there may be space for them now */
+		tier_number_del(&txn, TIER_KEPT, d->id.nonce);
+		pack_dead_key(&k, &d->id);
+		txn_del(&txn, &k);
+	}
+	*more = all->more;
+	tier_collect_forget(t);
+	return commit_unless(unanswered == BATCH / 2 ? VS_ERR_TIER_DOWN : VS_OK, t, &txn, st);
 }
 
 /* Grace periods run during a hold too. */
@@ -289,9 +342,13 @@ static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 
 	tier_key(&dead, TIER_DEAD);
 	if (!tier_is_shared(t, st) && !tier_is_held(t))
-		err = delete_batch(t, st, &more);
+		err = t->deletions ? VS_OK : begin_deletions(t, st);
 	else if (!tier_is_shared(t, st))
 		err = store_walk(t->store, NULL, &dead, &dead, let_age, t);
+	if (t->deletions && !have_ended(t->deletions, 0))
+		return err;
+	if (t->deletions && !err)
+		err = end_deletions(t, st, &more);
 	if (more && !err)
 		return VS_OK;
 	if (c->rounds_to_listing && c->failed_epoch < c->listed_epoch && !st->missing &&
@@ -670,6 +727,6 @@ enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more
 		err = scan_step(t, st);
 	else
 		return VS_OK;
-	*more = !err;
+	*more = !err && !(t->deletions && c->phase == COLLECT_DELETE);
 	return err;
 }

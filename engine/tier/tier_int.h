@@ -119,7 +119,8 @@ struct tier {
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
-	struct upload *uploads; /* those of a failed step, to be resumed; or NULL */
+	struct upload *uploads;      /* those of a failed step, to be resumed; or NULL */
+	struct deletions *deletions; /* those under way; or NULL */
 	uint64_t partial_since_ns, probed_ms, probed_epoch, renew_hold_ns;
 	bool is_own_bucket;     /* the configured tier is never attached */
 	uint64_t saved_address; /* a hash of what its file holds */
@@ -290,6 +291,8 @@ void tier_collect_status(struct tier *t, struct tier_status *out);
 /* The monotonic time from which the collector has work. */
 uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
+/* Wait for the deletions that are under way, and drop their results. */
+void tier_collect_forget(struct tier *t);
 
 /* --- tier_handover.c: see tier_handover_int.h --- */
 
