@@ -86,4 +86,7 @@ enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state
 enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
 					  struct catalog *c, struct catalog *planned);
 
+/* As tier_commit.  A passive tier may leave such a request for the next daemon. */
+enum vs_err VS_MUST_USE tier_commit_request(struct tier *t, struct txn *txn);
+
 #endif

@@ -137,7 +137,7 @@ enum vs_err tier_backups_renew(struct tier *t)
 
 	txn_init(&txn);
 	err = tier_txn_renew_backups(t->store, &txn);
-	return txn_is_empty(&txn) ? err : tier_commit(t, &txn, NULL, NULL);
+	return txn_is_empty(&txn) ? err : tier_commit_request(t, &txn);
 }
 
 /* Mark the complete backups that may name a garbage pack; *newest is the last of them, or 0. */
