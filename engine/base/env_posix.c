@@ -654,12 +654,12 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 	return err;
 }
 
-bool env_posix_is_elsewhere(struct env *e, const char *path)
+bool env_posix_is_at(struct env *e, const char *path)
 {
 	struct stat own, named;
 
-	return !fstat(self(e)->dir_fd, &own) && !stat(path, &named) &&
-	       (own.st_dev != named.st_dev || own.st_ino != named.st_ino);
+	return !fstat(self(e)->dir_fd, &own) && !stat(path, &named) && own.st_dev == named.st_dev &&
+	       own.st_ino == named.st_ino;
 }
 
 void env_posix_close(struct env *e)

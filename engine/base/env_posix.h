@@ -15,8 +15,8 @@
  */
 enum vs_err VS_MUST_USE env_posix_open(const char *path, bool create, struct env **out);
 void env_posix_close(struct env *e);
-/* Whether path now names another directory than that of e. */
-bool env_posix_is_elsewhere(struct env *e, const char *path);
+/* Whether path leads to the directory of e. */
+bool env_posix_is_at(struct env *e, const char *path);
 
 /* The code for errno eno; `site` for what has no code of its own. */
 enum vs_err env_posix_error(int eno, enum vs_err site);

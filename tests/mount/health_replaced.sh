@@ -4,6 +4,14 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 need curl
 
+mkdir "$T/first" "$T/second"
+ln -s first "$T/link"
+DATA=$T/link/data vs_mount segment=4M
+vs_expect 0 healthy veristore-admin -s "$MNT" health
+ln -sfn second "$T/link"
+vs_expect 3 'a link to it was changed' veristore-admin -s "$MNT" health
+DATA=$T/first/data vs_unmount
+
 address=$(cl_addr 1)
 vs_mount "segment=4M,http=$address"
 vs_pid >"$T/daemon.pid"

@@ -9,6 +9,7 @@
 #include "tools/common/advice.h"
 #include "tools/common/key_file.h"
 #include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/early_admin.h"
@@ -38,9 +39,10 @@
 
 struct daemon {
 	struct process process;
-	const struct config *config; /* that of the process */
-	const char *data_dir;        /* absolute */
-	struct keyring *keys;        /* of tier-key=; NULL: none */
+	const struct config *config;        /* that of the process */
+	const char *data_dir;               /* absolute */
+	char given_dir[MOUNTINFO_PATH_MAX]; /* the same, with its links */
+	struct keyring *keys;               /* of tier-key=; NULL: none */
 	struct env *disk;
 	struct env *env;     /* waits where disk runs out of something */
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
@@ -267,6 +269,7 @@ static enum vs_err start_admin(struct daemon *d)
 					.fs = d->fs,
 					.mount = d->process.mount,
 					.data_dir = d->data_dir,
+					.given_dir = d->given_dir,
 					.disk = d->disk,
 					.mountpoint = d->process.place.path,
 					.log_file = d->config->log == CONFIG_LOG_FILE
@@ -488,6 +491,10 @@ static bool set_up(struct daemon *d)
 	    !process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
+	/* The text of a path with .. after a link does not say where it leads. */
+	if (mountinfo_absolute(d->config->source, d->given_dir) ||
+	    !env_posix_is_at(d->disk, d->given_dir))
+		snprintf(d->given_dir, sizeof d->given_dir, "%s", d->data_dir);
 	if (!continuity_accepts_directory(d->data_dir, report.created))
 		return refuse_other_history(d);
 	d->mark = d->overlay ? NULL : continuity_begin(d->env, d->config->cluster.node);

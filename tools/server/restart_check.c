@@ -153,8 +153,6 @@ static const char *check_store(const struct admin_commands *c)
 	/* A store that is opened for inspection may have files that are only in memory. */
 	if (!c->store || c->never_writable)
 		return NULL;
-	if (c->disk && env_posix_is_elsewhere(c->disk, c->data_dir))
-		return "the data directory was replaced, and the daemon still uses the former one";
 	has_unusable = store_lacks_file(c->store, c->data_dir, is_unusable);
 	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
 	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
@@ -162,6 +160,8 @@ static const char *check_store(const struct admin_commands *c)
 	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
 	    is_protected(c->data_dir, "lock") || has_unusable)
 		return "the data directory or a file of the store cannot be written";
+	if (c->disk && !env_posix_is_at(c->disk, c->given_dir))
+		return "the data directory was replaced, or a link to it was changed";
 	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
 }
 
