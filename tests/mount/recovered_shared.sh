@@ -44,6 +44,7 @@ vs_unmount
 
 DATA=$T/d1
 CL_NO_MOUNT=1 cl_form 1 segment=1M,chunk=64K
+cl_pid 1 >"$T/node1.pid" # the clean-up does not search its disk
 client_start c 1
 check "$T/c"
 client_stop c
