@@ -117,6 +117,8 @@ static uint8_t answer(void *arg, struct bytes question)
 		return contest_answer(arg, q.id);
 	if (q.kind == QUESTION_WRITERS)
 		return contest_own_writers(arg, q.id);
+	if (q.kind == QUESTION_RANGE)
+		return contest_writes_any(arg, q.id, q.owner) ? CONTEST_WRITER : 0;
 	return handover_answer(arg, &q);
 }
 

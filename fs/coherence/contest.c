@@ -2,9 +2,12 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
+#include "fs/coherence/lock.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/record/owner.h"
+
+#include <stdlib.h>
 
 #define OPEN_MS 30000u /* the change may wait for a new leader */
 #define ATTEMPTS 10u   /* for a mount that is busy; after that it gets one, until it answers */
@@ -55,7 +58,7 @@ static uint8_t ask_all(struct fs *fs, struct question question, bool flushes)
 	return q.found;
 }
 
-/* Without the claim, any draft and any descriptor count. */
+/* Without the claim, any draft counts. */
 uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
@@ -64,12 +67,11 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 	if (!i)
 		return 0;
 	is_dirty = inode_draft(i);
-	has_writer = i->opens;
+	has_writer = handles_write(i);
 	replaces = is_dirty && i->owner;
 	maps = i->mappable;
 	if (inode_try_claim(&fs->table, i)) {
 		maps = mapping_may_have_stores(fs, i);
-		has_writer = handles_write(i);
 		is_dirty = inode_draft(i) && inode_draft(i)->changed;
 		replaces = draft_replaces(inode_draft(i));
 		inode_unclaim(&fs->table, i);
@@ -119,6 +121,95 @@ uint8_t contest_collect_writes(struct fs *fs, uint64_t id)
 		inode_give(&fs->table, i);
 	}
 	return found | ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, true);
+}
+
+struct id_range {
+	uint64_t first, last;
+};
+
+static enum vs_err refuse_written(void *arg, struct inode *i)
+{
+	const struct id_range *r = arg;
+
+	return i->id >= r->first && i->id <= r->last && (handles_write(i) || inode_draft(i))
+		       ? VS_ERR_BUSY
+		       : VS_OK;
+}
+
+bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last)
+{
+	if (first == last)
+		return contest_own_writers(fs, first) & (CONTEST_DRAFT | CONTEST_WRITER);
+	return inode_for_each(&fs->table, refuse_written, &(struct id_range){first, last}) != VS_OK;
+}
+
+struct survey {
+	struct fs *fs;
+	struct contest_file **files; /* by ascending id */
+	uint32_t count;
+};
+
+/* An answer is one byte, so the range halves while it has a writer, and doubles while it has none.
+ */
+static enum vs_err survey_session(void *arg, uint64_t session)
+{
+	const struct survey *s = arg;
+
+	for (uint32_t at = 0, width = s->count; at < s->count;) {
+		const uint32_t n = width < s->count - at ? width : s->count - at;
+		const struct question q = {QUESTION_RANGE, s->files[at]->id,
+					   s->files[at + n - 1]->id};
+
+		if (!(ask(s->fs, session, &q) & CONTEST_WRITER)) {
+			at += n;
+			width = 2 * n;
+		} else if (n > 1) {
+			width = n / 2;
+		} else {
+			s->files[at++]->is_written = true;
+		}
+	}
+	return VS_OK;
+}
+
+/* Only the files that are written remain in the survey. */
+static void survey_mounts(struct survey *s)
+{
+	uint32_t kept = 0;
+	enum vs_err err;
+
+	for (uint32_t n = 0; n < s->count; n++)
+		s->files[n]->is_written =
+			contest_writes_any(s->fs, s->files[n]->id, s->files[n]->id);
+	err = replica_each_session(s->fs->replica, survey_session, s);
+	for (uint32_t n = 0; n < s->count; n++) {
+		s->files[n]->is_written |= err != VS_OK;
+		if (s->files[n]->is_written)
+			s->files[kept++] = s->files[n];
+	}
+	s->count = kept;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct contest_file *const *x = a, *const *y = b;
+
+	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
+}
+
+void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count)
+{
+	struct survey s = {fs, files, count};
+	uint64_t end_ms;
+
+	qsort(files, count, sizeof(struct contest_file *), by_id);
+	survey_mounts(&s);
+	/* The kernel releases a descriptor only after its close has returned. */
+	end_ms = fs_now_ms(fs) + LOCK_LATE_MS;
+	for (uint32_t ms = 1; s.count && ms < LOCK_LATE_MS && fs_now_ms(fs) < end_ms; ms *= 2) {
+		fs_sleep(ms);
+		survey_mounts(&s);
+	}
 }
 
 static void open_contest(struct fs *fs, uint64_t id)

@@ -36,6 +36,19 @@ uint8_t contest_collect_writes(struct fs *fs, uint64_t id);
 /* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
+struct contest_file {
+	uint64_t id;
+	bool is_written; /* out: a mount that answers has it open for writing, or has a draft */
+};
+
+/*
+ * Ask all mounts, without a claim.  One that writes no file in the range of the ids gets a single
+ * question.  This overwrites the array of pointers.
+ */
+void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
+/* Whether this mount writes a file with an id from first to last.  Does not block. */
+bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last);
+
 /* Call before a conditional change, without a claim: a single node writes its mappings back. */
 void contest_prepare(struct fs *fs, uint64_t id);
 /* i is claimed, and o is its record.  VS_ERR_BUSY: a mount refuses the change. */

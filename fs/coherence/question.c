@@ -17,7 +17,7 @@ bool question_decode(struct bytes b, struct question *out)
 {
 	const uint8_t *p = b.p;
 
-	if (b.len != QUESTION_LEN || *p < QUESTION_FCNTL || *p > QUESTION_FLUSH)
+	if (b.len != QUESTION_LEN || *p < QUESTION_FCNTL || *p > QUESTION_RANGE)
 		return false;
 	*out = (struct question){*p, get_le64(p + 1), get_le64(p + 9)};
 	return true;

@@ -363,6 +363,8 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *w
 	} while (update_again(&p.u, &err));
 	if (!err && what->file && p.u.inode->name == NAME_TEMPORARY)
 		name_move(&fs->table, p.u.inode, NAME_LINKED);
+	if (!err && what->file)
+		handle_end_writing(what->file);
 	if (!err && p.there && !S_ISDIR(p.o.mode) && !what->keeps_file) {
 		dir_name_dropped(fs, p.i, &p.o, dir_keeps_replaced(fs));
 		what->replaced = p.e.object;

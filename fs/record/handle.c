@@ -19,6 +19,7 @@ enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
 		h->next->prev = h;
 	i->handles = h;
 	i->opens++;
+	i->writers += (flags & VFS_OPEN_WRITE) != 0;
 	atomic_fetch_add(&t->handles, 1);
 	*out = h;
 	return VS_OK;
@@ -67,6 +68,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 		h->next->prev = h->prev;
 	i->opens--;
 	i->crashed_readers -= is_crashed_reader(h);
+	handle_end_writing(h);
 	atomic_fetch_sub(&t->handles, 1);
 	ledger_remove(h->entry);
 	free(h);
@@ -98,12 +100,15 @@ bool handles_use(const struct inode *i, uint64_t usage)
 	return false;
 }
 
+void handle_end_writing(struct vfs_handle *h)
+{
+	h->inode->writers -= (h->flags & VFS_OPEN_WRITE) != 0;
+	h->flags &= ~(uint32_t)VFS_OPEN_WRITE;
+}
+
 bool handles_write(const struct inode *i)
 {
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->flags & VFS_OPEN_WRITE)
-			return true;
-	return false;
+	return i->writers;
 }
 
 void handles_unbind(struct inode *i)

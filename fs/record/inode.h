@@ -40,6 +40,7 @@ struct inode {
 	_Atomic(struct draft *) draft; /* [claim] to change or follow; NULL: DATA_CLEAN */
 	_Atomic bool rebasing;         /* [claim] to change; a failed read would end the draft */
 	_Atomic uint32_t opens;        /* [claim] to change; the number of handles */
+	_Atomic uint32_t writers;      /* [claim] to change; those with VFS_OPEN_WRITE */
 	struct vfs_handle *handles;    /* [claim] */
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
 	struct object *ghost;          /* [claim] the attributes of a removed directory */
@@ -219,7 +220,9 @@ enum vs_err VS_MUST_USE handle_new(struct inode_table *t, struct inode *i, uint3
 void handle_free(struct inode_table *t, struct vfs_handle *h);
 /* Whether a handle has this use (enum object_usage). */
 bool handles_use(const struct inode *i, uint64_t usage);
-/* Whether one is open for writing. */
+/* It is open only for reading from now on. */
+void handle_end_writing(struct vfs_handle *h);
+/* Whether one is open for writing.  This needs no claim. */
 bool handles_write(const struct inode *i);
 /* From now on all handles read the present version. */
 void handles_unbind(struct inode *i);

@@ -116,12 +116,6 @@ def moves():
     def request(*args, **options):
         return settled(lambda: s3[2](*args, **options))
 
-    def refuses_delete(node):
-        request("PUT", path, b"new").expect(200)
-        with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
-            f.write(b"er")
-            return request("DELETE", path).status == 409
-
     path, copy = "/bucket/moving", {"x-amz-copy-source": "/bucket/moving"}
     for node in 1, 2, 4:
         request("PUT", path, b"head").expect(200)
@@ -134,9 +128,52 @@ def moves():
             request("PUT", "/bucket/moved", headers=copy).expect(409)
             request("DELETE", path).expect(409)
         assert read(3, path) == b"new"
-        until("a DELETE comes before the commit timer", lambda: refuses_delete(node))
-        assert read(3, path) == b"newer"
         request("DELETE", path).expect(204)
+
+
+def open_writers():
+    """No file loses its last name while a mount has it open for writing, among any number of keys."""
+    top, names = "/bucket/jobs/", [f"{n:02}" for n in range(80)]
+    for name in names:
+        settled(lambda: s3[2]("PUT", top + name, b"head")).expect(200)
+    os.link(f"{TOP}/m1{top}41", f"{TOP}/m1{top}link")
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(open(f"{TOP}/m1{top}20", "rb"))
+        files = {name: stack.enter_context(open(f"{TOP}/m{node}{top}{name}", "ab", buffering=0))
+                 for name, node in (("00", 1), ("07", 2), ("40", 4), ("41", 4), ("60", 3), ("79", 1))}
+        for name in "00", "07", "40":
+            files[name].write(b"rows")
+            os.fsync(files[name].fileno())
+            s3[2]("DELETE", top + name).expect(409)
+        s3[2]("DELETE", top + "link").expect(204)
+        files["60"].write(b"rows")
+        body = "".join(f"<Object><Key>jobs/{name}</Key></Object>" for name in names if name != "07")
+        reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""}).expect(200)
+        assert reply.all("Error/{*}Key") == ["jobs/" + name for name in files if name != "07"], reply.body
+        for f in files.values():
+            f.write(b"rest")
+    assert sorted(os.listdir(f"{TOP}/m3{top}")) == list(files)
+    for name in files:
+        assert read(3, top + name).endswith(b"rest")
+        s3[2]("DELETE", top + name).expect(204)
+
+
+def silent_writer():
+    """A mount that does not answer stops no DELETE, but its program is told."""
+    node, path = 1 + LEADER % 3, "/bucket/unheard"
+    settled(lambda: s3[LEADER]("PUT", path, b"head")).expect(200)
+    try:
+        with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
+            signal_node(node, signal.SIGSTOP)
+            try:
+                settled(lambda: s3[LEADER]("DELETE", path)).expect(204)
+            finally:
+                signal_node(node, signal.SIGCONT)
+            f.write(b"rest")
+    except OSError as e:
+        assert e.errno == errno.EIO, e
+    else:
+        raise AssertionError("the write has vanished")
 
 
 def moved_directory():

@@ -29,7 +29,7 @@ for id in 1 2 3; do
 done
 leader=$(cl_leader)
 vs_wait 120 cl_admin "$leader" key create level4 --umask 077 >"$T/out" 2>&1 || fail "the level does not rise"
-cases appends moves mappings slow_clock abandoned_file
+cases appends moves open_writers mappings slow_clock abandoned_file
 vs_expect 0 '' fusermount3 -u "$T/m4"
 cases races buffered_writes linked_writers described_drafts growing_file leader_dies
 cl_kill "$leader"
@@ -41,7 +41,7 @@ vs_wait 120 cl_admin "$leader" rebuild >"$T/out" 2>&1 || fail "no rebuild: $(cat
 cl_logged "$leader" 'rebuilding this node'
 cases rebuilt
 cl_voters "$leader" 3
-cases slow_reply
+cases silent_writer slow_reply
 
 cl_stop 1 2 3
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=1"

@@ -760,7 +760,7 @@ def leftover_metadata():
 
 
 def open_files():
-    """A move takes the writes so far along."""
+    """A copy has the writes so far, and the rest cannot be deleted."""
     os.mkdir("open")
     write("open/k", b"head")
     with open("open/k", "ab", buffering=0) as f:
@@ -769,7 +769,10 @@ def open_files():
         assert read("open/moved") == b"headrows"
         reply = s3("GET", "/open/k")
         s3("GET", "/open/k", headers={"range": "bytes=1-", "if-range": reply.headers["Last-Modified"]}).expect(200)
-        s3("DELETE", "/open/k").expect(204)
+        s3("DELETE", "/open/k").expect(409)
+        f.write(b"rest")
+    assert read("open/k") == b"headrowsrest"
+    s3("DELETE", "/open/k").expect(204)
 
 
 def unfinished_files():

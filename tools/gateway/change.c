@@ -6,12 +6,13 @@
 #include <stdlib.h>
 
 #define DEPTH_MAX (PATH_KEY_MAX / 2)
-#define ASKED_KEYS_MAX 32u /* asking takes a round trip for each file and mount */
 
 struct guard {
 	struct actor *actor;
 	const struct change *change;
 	struct path path;
+	struct contest_file asked; /* of a delete: the file that the mounts were asked about */
+	int64_t asked_date_ns;
 };
 
 static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1}, {"", 0}};
@@ -37,8 +38,11 @@ static struct vfs_condition condition_of(struct guard *g, check_fn *check, bool 
 
 	if (on_content && g->path.found)
 		contest_prepare(g->actor->fs, g->path.attr.id);
-	return (struct vfs_condition){check, g, on_content, g->change->bucket,
-				      bytes_of(key, (size_t)(rest - key))};
+	return (struct vfs_condition){.check = check,
+				      .arg = g,
+				      .on_content = on_content,
+				      .top = g->change->bucket,
+				      .below = bytes_of(key, (size_t)(rest - key))};
 }
 
 /* `refusal`, unless the directory was made for a key. */
@@ -138,6 +142,23 @@ static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
 	return err ? err : check_put(arg, t);
 }
 
+/* A delete may be half of a move, whose client has not seen what is written from now on. */
+static enum vs_err VS_MUST_USE check_finished(const struct guard *g, const struct vfs_target *t)
+{
+	struct version v;
+
+	if (t->dirty || t->has_writer)
+		return VS_ERR_BUSY;
+	/* Asking again after every put could go on for ever. */
+	if (t->attr.id != g->asked.id)
+		return !meta_version_load(g->actor, &t->attr, &v) && v.is_dated ? VS_OK
+										: VS_ERR_CHANGED;
+	return g->asked.is_written || t->attr.date.time_ns / OBJECT_DATE_TICK_NS !=
+					      g->asked_date_ns / OBJECT_DATE_TICK_NS
+		       ? VS_ERR_BUSY
+		       : VS_OK;
+}
+
 static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
@@ -147,8 +168,7 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 
 	if (!err)
 		err = check_conditions(g, t);
-	/* No client has seen those writes, and they would go with the last name. */
-	return !err && t->dirty && !t->pending && t->attr.nlink == 1 ? VS_ERR_BUSY : err;
+	return err || t->pending || t->attr.nlink > 1 ? err : check_finished(g, t);
 }
 
 /* --- directories without objects --- */
@@ -575,16 +595,25 @@ static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
 	return err == VS_ERR_CHANGED ? VS_OK : unless_refused(err);
 }
 
-/* The record does not show another mount's writes in place, but the first one ends the digest. */
-static bool has_buffered_writes(struct guard *g)
+/* True: the key leads to a file that the mounts have yet to be asked about, in g->asked. */
+static bool prepare_question(struct guard *g)
 {
 	const struct vfs_attr *file = &g->path.attr;
-	struct version v;
 
-	return g->path.found && file->nlink == 1 && !g->change->if_match &&
-	       !check_unlink(g, &(struct vfs_target){.attr = *file}) &&
-	       !meta_version_load(g->actor, file, &v) && !v.has_digest &&
-	       (contest_find_writers(g->actor->fs, file->id) & CONTEST_DRAFT);
+	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
+		return false;
+	g->asked.id = file->id;
+	g->asked_date_ns = file->date.time_ns;
+	return true;
+}
+
+/* A writer on a mount that has not answered, or one that comes later, gets an error. */
+static struct vfs_condition condition_of_unlink(struct guard *g)
+{
+	struct vfs_condition condition = condition_of(g, check_unlink, g->change->if_match);
+
+	condition.ends_writes = true;
+	return condition;
 }
 
 /* For a key that is no object. */
@@ -605,15 +634,14 @@ static enum vs_err VS_MUST_USE delete_once(struct guard *g)
 		return g->path.found ? delete_dir_key(g) : VS_ERR_NOENT;
 	if (!g->path.found && !has_pending_file(g))
 		return VS_ERR_NOENT;
-	if (has_buffered_writes(g))
-		return VS_ERR_BUSY;
-	return actor_remove(g->actor, g->path.dir.id, g->path.rest, false,
-			    condition_of(g, check_unlink, c->if_match));
+	if (prepare_question(g))
+		contest_find_written(g->actor->fs, &(struct contest_file *){&g->asked}, 1);
+	return actor_remove(g->actor, g->path.dir.id, g->path.rest, false, condition_of_unlink(g));
 }
 
-enum vs_err change_delete(struct actor *a, const struct change *c)
+static enum vs_err VS_MUST_USE delete_key(struct guard *g)
 {
-	struct guard g = {.actor = a, .change = c};
+	const struct change *c = g->change;
 	bool is_dir = path_names_dir(c->key);
 	enum vs_err err = VS_ERR_CHANGED;
 
@@ -622,10 +650,15 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
 	for (uint32_t n = 0; n < CHANGE_ATTEMPTS && err == VS_ERR_CHANGED; n++)
-		err = delete_once(&g);
+		err = delete_once(g);
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;
-	return err ? err : prune_upwards(a, c, is_dir ? c->key : path_parent(c->key));
+	return err ? err : prune_upwards(g->actor, c, is_dir ? c->key : path_parent(c->key));
+}
+
+enum vs_err change_delete(struct actor *a, const struct change *c)
+{
+	return delete_key(&(struct guard){.actor = a, .change = c});
 }
 
 /* --- deleting many: rounds of batched removals from the leaves up, then the rest one by one --- */
@@ -663,31 +696,45 @@ static bool plan_removal(struct deletion *d)
 	if (path_check_key(d->next) || resolve(g, d->next) || !g->path.found ||
 	    (is_dir && g->path.attr.size))
 		return false;
-	d->removal = (struct vfs_removal){.dir = g->path.dir.id,
-					  .name = g->path.rest,
-					  .is_dir = is_dir,
-					  .id = g->path.attr.id,
-					  .condition = condition_of(g,
-								    is_dir ? check_dir_object
-									   : check_unlink,
-								    g->change->if_match)};
+	d->removal =
+		(struct vfs_removal){.dir = g->path.dir.id,
+				     .name = g->path.rest,
+				     .is_dir = is_dir,
+				     .id = g->path.attr.id,
+				     .condition = is_dir ? condition_of(g, check_dir_object, false)
+							 : condition_of_unlink(g)};
 	if (is_deleted(d))
 		d->removal.condition.check = check_prune;
 	return !d->removal.condition.check(g, &(struct vfs_target){.attr = g->path.attr});
+}
+
+static enum vs_err VS_MUST_USE ask_mounts(struct actor *a, struct deletion *all, uint32_t count)
+{
+	struct contest_file **files = calloc(count, sizeof(struct contest_file *));
+	uint32_t found = 0;
+
+	if (!files)
+		return VS_ERR_NOMEM;
+	for (struct deletion *d = all; d < all + count; d++)
+		if (!path_check_key(d->next) && !resolve(&d->guard, d->next) &&
+		    prepare_question(&d->guard))
+			files[found++] = &d->guard.asked;
+	contest_find_written(a->fs, files, found);
+	free(files);
+	return VS_OK;
 }
 
 static enum vs_err VS_MUST_USE delete_in_rounds(struct actor *a, struct deletion *all,
 						uint32_t count)
 {
 	struct vfs_removal **round = calloc(count, sizeof(struct vfs_removal *));
-	enum vs_err err = round ? VS_OK : VS_ERR_NOMEM;
+	enum vs_err err = round ? ask_mounts(a, all, count) : VS_ERR_NOMEM;
 
 	for (bool progress = true; progress && !err;) {
 		uint32_t planned = 0;
 
 		for (struct deletion *d = all; d < all + count; d++)
-			if (plan_removal(d) &&
-			    (count > ASKED_KEYS_MAX || !has_buffered_writes(&d->guard)))
+			if (plan_removal(d))
 				round[planned++] = &d->removal;
 		err = actor_remove_many(a, round, planned);
 		progress = false;
@@ -715,7 +762,7 @@ enum vs_err change_delete_many(struct actor *a, const struct change *changes, ui
 	err = delete_in_rounds(a, all, count);
 	for (uint32_t n = 0; n < count && !err; n++) {
 		outcomes[n] = is_deleted(&all[n]) ? prune_upwards(a, &changes[n], all[n].next)
-						  : change_delete(a, &changes[n]);
+						  : delete_key(&all[n].guard);
 		if (outcomes[n] && vs_err_class(outcomes[n]) == VS_CLASS_RETRY &&
 		    outcomes[n] != VS_ERR_BUSY)
 			err = outcomes[n];
