@@ -5,7 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
-#include "fs/draft/metadata.h"
+#include "fs/draft/metadata_stamp.h"
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
@@ -56,6 +56,17 @@ static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct byt
 		       : object_xattr_get(fs->keys, id, name, buf, cap, len);
 }
 
+static enum vs_err VS_MUST_USE read_implied(struct fs *fs, uint64_t id, const struct object *o,
+					    void *buf, size_t cap, size_t *len)
+{
+	char stamp[METADATA_STAMP_MAX];
+	const enum vs_err err = metadata_implied_stamp(fs, id, o, stamp);
+
+	if (!err && (*len = strlen(stamp)) <= cap && cap)
+		memcpy(buf, stamp, *len);
+	return err;
+}
+
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
 			 size_t *len)
 {
@@ -66,10 +77,11 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 
 	if (!err)
 		err = record_get(fs, id, &raw, &o);
-	if (!err && !may_have(name, &o))
-		err = VS_ERR_NODATA;
-	if (!err)
-		err = read_value(fs, id, name, cap ? buf : &none, cap, len);
+	if (err || !may_have(name, &o))
+		return err ? err : VS_ERR_NODATA;
+	err = read_value(fs, id, name, cap ? buf : &none, cap, len);
+	if (err == VS_ERR_NODATA && is(name, VFS_XATTR_STAMP))
+		err = read_implied(fs, id, &o, buf, cap, len);
 	if (!err && cap && *len > cap)
 		err = VS_ERR_RANGE;
 	return err;
@@ -129,7 +141,14 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 	if (err || !(o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL)))
 		return err;
 	deferred_store(fs, id);
-	return xattr_list(fs->keys, id, privileged, false, buf, cap, len);
+	err = xattr_list(fs->keys, id, privileged, false, buf, cap, len);
+	if (err || !*len || (err = read_implied(fs, id, &o, NULL, 0, &(size_t){0})))
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	*len += sizeof VFS_XATTR_STAMP;
+	if (*len <= cap)
+		memcpy((char *)buf + *len - sizeof VFS_XATTR_STAMP, VFS_XATTR_STAMP,
+		       sizeof VFS_XATTR_STAMP);
+	return cap && *len > cap ? VS_ERR_RANGE : VS_OK;
 }
 
 /* --- ACLs */
@@ -358,6 +377,9 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	}
 	if (value.p && (flags & VFS_XATTR_CREATE) && present)
 		return VS_ERR_EXIST;
+	/* rsync -X removes an implied stamp that it has listed, after the items that implied it. */
+	if (!present && !value.p && is(name, VFS_XATTR_STAMP))
+		return VS_OK;
 	if (!present && (value.p ? flags & VFS_XATTR_REPLACE : !acl))
 		return VS_ERR_NODATA;
 	/* cp -a removes the default ACL of every directory that it has made. */

@@ -249,6 +249,42 @@ def returned_copies():
                 assert {found[header] == text for header, text in given.items()} == {byte == b"a"}, found
 
 
+def put_parts(path, parts, headers):
+    upload = s3("POST", path, query={"uploads": ""}, headers=headers).expect(200).all("UploadId")[0]
+    for n, part in enumerate(parts, 1):
+        s3.put_part(path, upload, n, part).expect(200)
+    s3.complete(path, upload, parts).expect(200)
+
+
+def proved_copies():
+    """However an object was made, a copy of its attributes counts with its content and with no other."""
+    def check(key):
+        data = read("proved/" + key)
+        for content in data, data[:-1] + b"!", b"edited":
+            write("proved/back", content)
+            shutil.copystat("proved/" + key, "proved/back")
+            assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").expect(200).headers) == (content == data), key
+            os.remove("proved/back")
+
+    os.mkdir("proved")
+    given = {"x-amz-meta-sha": "5"}
+    s3("PUT", "/proved/plain", b"data", headers=given).expect(200)
+    for key, parts in ("parts", PARTS), ("even", PARTS[:2]), ("one", PARTS[2:]), ("empty", [b""]):
+        put_parts("/proved/" + key, parts, given)
+    for key in "copy", "even":
+        s3("PUT", "/proved/" + key,
+           headers={"x-amz-copy-source": "/proved/even", "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
+    for key in "parts", "even", "one", "empty", "copy":
+        check(key)
+    for key in "plain", "parts":  # as release 0.3.0 has put them
+        os.removexattr("proved/" + key, "user.s3-stamp")
+        check(key)
+        for name in os.listxattr("proved/" + key):
+            os.removexattr("proved/" + key, name)
+        assert os.listxattr("proved/" + key) == []
+    shutil.rmtree("proved")
+
+
 def encodings():
     """An encoding is served with what was put, and with a new content that can have it."""
     def served():
@@ -421,13 +457,34 @@ def s3cmd_sync():
     os.remove("synced/k")
 
 
+def any_md5():
+    """A tool gets the MD5 of a large file or a multipart object, which stays as it is."""
+    def base64_md5(path):
+        return base64.b64encode(bytes.fromhex(etag_of(read(path))[1:-1])).decode()
+
+    tool = new_client()
+    os.mkdir("hashed")
+    write("hashed/large", b"x")
+    os.truncate("hashed/large", 129 * MIB)
+    put_parts("/hashed/parts", PARTS, {"x-amz-meta-s3cmd-attrs": "uid:0"})
+    for key in "large", "parts":
+        md5, before = base64_md5("hashed/" + key), (version("/hashed", key), os.stat("hashed/" + key).st_ctime_ns)
+        for tool.agent in {"user-agent": "rclone/v1.60.1"}, {"user-agent": "renamed", "amz-sdk-request": "attempt=1"}:
+            assert tool("HEAD", "/hashed/" + key).expect(200).headers["x-amz-meta-md5chksum"] == md5
+        assert before == (version("/hashed", key), os.stat("hashed/" + key).st_ctime_ns)
+    tool.agent, etag = {}, etag_of(b"".join(PARTS))
+    assert tool("HEAD", "/hashed/parts").headers.get_all("x-amz-meta-s3cmd-attrs") == ["uid:0/md5:" + etag[1:-1]]
+    assert s3("PUT", "/hashed/copy", headers={"x-amz-copy-source": "/hashed/parts"}).all("ETag") == [etag]
+    shutil.rmtree("hashed")
+
+
 def huge_md5():
-    """No client waits for the MD5 of a huge file."""
+    """With timeout=3.  A tool gets an error while an MD5 takes too long, and others do not wait."""
     s3cmd = new_client()
     s3cmd.agent = {}
     write("synced/k", b"")
     os.truncate("synced/k", 1 << 40)
-    assert "x-amz-meta-s3cmd-attrs" not in s3cmd("HEAD", "/synced/k").expect(200).headers
+    s3cmd("HEAD", "/synced/k").expect(503)
     s3cmd("GET", "/synced/k", headers={"range": "bytes=0-1"}).expect(206)
     s3("HEAD", "/synced/k").expect(200)
     os.remove("synced/k")

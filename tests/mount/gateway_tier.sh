@@ -94,8 +94,9 @@ for name in mtime sha; do
 	cp -a --attributes-only "$MNT/files/upload" "$MNT/files/edited.$name"
 done
 vs_expect 0 evicted vs_admin tier evict /
-rclone_md5 edited.mtime
-grep -q '^x-amz-meta-mtime: 5\.000[0-9]\{6\}' "$T/head" || fail "its time is not just after that of the upload: $(cat "$T/head")"
+[ "$(rclone_md5 edited.mtime)  -" = "$(md5sum <"$MNT/files/edited.mtime")" ] || fail "no MD5: $(cat "$T/head")"
+! grep -q '^x-amz-meta-mtime: 5\b' "$T/head" || fail "it has the time of the upload"
+hashed=$(md5sum <"$MNT/files/edited.mtime")
 rclone_md5 edited.sha
 grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
 vs_expect 0 evicted vs_admin tier evict /
@@ -105,8 +106,9 @@ vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
 mount_tiered timeout=2
 get 503
 
-# rclone can still list.
+# rclone gets an MD5 that was stored before the restart, or an error.
 cp "$T/large" "$MNT/files/local"
-[ -z "$(rclone_md5 large)" ] && grep -q '^HTTP/1.1 200' "$T/head" || fail "$(cat "$T/head")"
+[ "$(rclone_md5 edited.mtime)  -" = "$hashed" ] || fail "the MD5 was not stored: $(cat "$T/head")"
+rclone_md5 large 2>&1 | grep -q 'error: 503' || fail "$(cat "$T/head")"
 [ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
 vs_unmount

@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
-#define HASHED_MAX (128u << 20)
+#define CHEAP_MAX (128u << 20)
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -192,6 +192,11 @@ const char *api_md5_header(const struct api_call *c)
 		return NULL;
 	if (!agent) /* s3cmd presigns only for others */
 		return request_header(&c->request, "authorization") ? META_S3CMD_ATTRS : NULL;
+	/* With --user-agent, rclone is an AWS SDK that does not give the SDK's name. */
+	if (request_header(&c->request, "amz-sdk-request") &&
+	    !request_header(&c->request, "x-amz-user-agent") && !strcasestr(agent, "aws-") &&
+	    !strcasestr(agent, "boto"))
+		return META_RCLONE_MD5;
 	return strstr(agent, "rclone/") ? META_RCLONE_MD5 : NULL;
 }
 
@@ -208,11 +213,19 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 	return true;
 }
 
-/* rclone lists and deletes with the same request, which must neither recall files nor stall. */
-static bool is_cheap_to_read(const struct source *s)
+enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN])
 {
-	return s->version.attr.size <= HASHED_MAX &&
-	       !capture_needs_tier(s->actor, &s->version.attr);
+	return md5_cache_get(c->md5s, &c->source, part_size, strcmp(c->request.method, "GET") != 0,
+			     md5);
+}
+
+/* Other clients do without the items of sync tools rather than wait long for their proof. */
+static bool is_worth_proving(const struct api_call *c, const struct meta_headers *m)
+{
+	const struct vfs_attr *file = &c->source.version.attr;
+
+	return api_md5_header(c) || meta_has_opaque_items(m) || !strcmp(c->request.method, "PUT") ||
+	       (file->size <= CHEAP_MAX && !capture_needs_tier(&c->actor, file));
 }
 
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
@@ -220,30 +233,37 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 {
 	struct version *v = &c->source.version;
 	uint8_t md5[META_MD5_LEN];
-	enum meta_refuted otherwise;
-	uint64_t expected;
-	enum vs_err err = VS_ERR_NODATA;
+	struct meta_proof proof;
+	enum vs_err err =
+		v->has_digest ? VS_ERR_NODATA : meta_find_proof(&c->actor, v, out, &proof);
 
-	if (!v->has_digest)
-		err = meta_expected_md5(&c->actor, v, out, &expected, &otherwise);
 	if (err)
 		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	if (!is_cheap_to_read(&c->source)) {
-		err = inspect_headers(&c->source, key, out);
-		meta_headers_distrust(v, out);
-		if (err || otherwise != META_REFUTED_ALL || !meta_has_opaque_items(out) ||
-		    v->attr.size > API_CONTENT_MAX)
-			return err;
-	}
-	err = md5_cache_get(c->md5s, &c->source, md5);
-	if (!err && get_be64(md5) != expected)
-		v->refuted = otherwise;
+	v->refuted = proof.otherwise;
+	if (proof.exists && is_worth_proving(c, out) && !(err = api_md5(c, proof.part_size, md5)) &&
+	    get_be64(md5) == proof.md5)
+		v->refuted = META_REFUTED_NONE;
 	return err ? err : inspect_headers(&c->source, key, out);
+}
+
+/* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
+static void put_md5(struct api_call *c, const char *name, const char *md5)
+{
+	const char *fields = strcmp(name, META_S3CMD_ATTRS) ? NULL : meta_header(&c->headers, name);
+	char text[VFS_PLACE_XATTR_MAX + TEXT_BASE64_MAX + 1];
+
+	if (fields && text_is_header_value(fields)) {
+		snprintf(text, sizeof text, "%s/%s", fields, md5);
+		md5 = text;
+	}
+	api_header(c, name, md5);
+	meta_headers_remove(&c->headers, name);
 }
 
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  Other clients are spared the cost of reading.
+ * of one size for equal.  So it gets the MD5 or an error.  Other clients are spared the cost of
+ * reading.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 {
@@ -256,12 +276,13 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 
 	if (err == VS_ERR_BUSY)
 		return FAULT_HASHING;
-	if (err || v->has_digest || !name || meta_header(&c->headers, name))
+	if (err || (v->has_digest && !v->digest.parts) || !name ||
+	    meta_tool_md5(&c->headers, name, md5))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
-	is_withheld = has_xattr(c, name, withheld);
-	if ((!is_withheld && !adds_md5) || !is_cheap_to_read(&c->source))
+	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);
+	if (!is_withheld && !adds_md5)
 		return FAULT_NONE;
-	err = md5_cache_get(c->md5s, &c->source, md5);
+	err = api_md5(c, 0, md5);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, META_S3CMD_ATTRS))
@@ -275,7 +296,7 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 				 err ? err : meta_headers_follow_mtime(&c->actor, v, &c->headers));
 	}
 	if (adds_md5)
-		api_header(c, name, text);
+		put_md5(c, name, text);
 	return FAULT_NONE;
 }
 

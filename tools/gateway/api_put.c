@@ -196,11 +196,26 @@ static enum fault check_tool_md5(struct api_call *c, const struct copy *k, const
 	if (v->has_digest && !v->digest.parts)
 		memcpy(md5, v->digest.md5, sizeof md5);
 	else if (!err)
-		err = md5_cache_get(c->md5s, &c->source, md5);
+		err = api_md5(c, 0, md5);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING
 					  : api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	return memcmp(md5, claimed, sizeof md5) ? api_refuse(c, FAULT_DIGEST, name) : FAULT_NONE;
+}
+
+/* For a large copy.  An application's metadata needs the MD5 in its stamp to outlast cp -a. */
+static enum fault find_md5(struct api_call *c, bool *found)
+{
+	enum vs_err err;
+
+	c->digest = (struct digest){.parts = 0};
+	*found = md5_cache_find(&c->source, 0, c->digest.md5);
+	if (*found || !meta_has_opaque_items(&c->headers) ||
+	    c->source.version.attr.size > API_CONTENT_MAX)
+		return FAULT_NONE;
+	err = api_md5(c, 0, c->digest.md5);
+	*found = !err;
+	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 }
 
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
@@ -231,7 +246,9 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	c->digest = v->digest;
 	*has_digest = v->has_digest && (!v->digest.parts || (k->keeps_file && !k->kind)) &&
 		      len == v->attr.size && (!k->kind || k->kind == v->digest.sum.kind);
-	if (k->is_changing)
+	if (*has_digest && v->digest.parts)
+		err = metadata_load_part_size(c->actor.fs, v->attr.id, &c->digest.part_size);
+	if (!err && k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))
 		return fault;
@@ -241,11 +258,12 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		return fault;
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
-	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {
-		err = inspect_digest(&c->source, k->kind, off, len, &c->digest);
-		*has_digest = true;
-	}
-	return api_fault(c, err);
+	if (err || *has_digest)
+		return api_fault(c, err);
+	if (!needs_digest && len > API_PIECE_BYTES)
+		return find_md5(c, has_digest);
+	*has_digest = true;
+	return api_fault(c, inspect_digest(&c->source, k->kind, off, len, &c->digest));
 }
 
 static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_digest,

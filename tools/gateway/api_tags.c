@@ -41,7 +41,7 @@ static enum fault load(struct api_call *c, char stored[VFS_PLACE_XATTR_MAX + 1])
 
 static enum fault set_header(struct api_call *c, struct bytes stored)
 {
-	meta_headers_drop(&c->headers, XATTR_TAGS);
+	meta_headers_remove(&c->headers, API_TAGS_HEADER);
 	return !stored.len || meta_headers_add(&c->headers, API_TAGS_HEADER, stored)
 		       ? FAULT_NONE
 		       : FAULT_METADATA;

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PART_MIN (5u << 20) /* bytes of each but the last */
-
 static void put_names(struct api_call *c)
 {
 	text_xml(&c->reply.body, "Bucket", c->request.bucket);
@@ -135,7 +133,7 @@ static enum fault check_part(const struct document_part *listed, const struct ve
 	    (listed->sum.kind && (listed->sum.kind != sum->kind ||
 				  memcmp(listed->sum.value, sum->value, sizeof sum->value) != 0)))
 		return FAULT_PART;
-	return v->attr.size < PART_MIN && !is_last ? FAULT_PART_TOO_SMALL : FAULT_NONE;
+	return v->attr.size < META_PART_MIN && !is_last ? FAULT_PART_TOO_SMALL : FAULT_NONE;
 }
 
 /* Call before the open part is added.  VS_ERR_BUSY: the object has changed between two parts. */
@@ -237,6 +235,7 @@ static enum vs_err VS_MUST_USE store(struct api_call *c, const struct assembly *
 	struct change change = api_change(c);
 	enum vs_err err;
 
+	c->digest.part_size = metadata_first_part_size(table);
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
 	change.source_etag = *a->source_etag ? a->source_etag : NULL;

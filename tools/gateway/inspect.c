@@ -1,7 +1,10 @@
 #include "tools/gateway/inspect.h"
 
+#include "tools/gateway/capture.h"
 #include "tools/gateway/wire/media_type.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
@@ -9,8 +12,13 @@
 #define PIECE_BYTES (1u << 20)
 #define MAGIC_LEN 4u
 #define STEP_BYTES (8u << 20)
-#define KEPT_MIN (1u << 20) /* smaller files would displace those that take long */
+#define KEPT_MIN (1u << 20) /* reading a smaller local file costs less than a log entry */
 #define POLL_US 10000u
+#define PREFIX "md5/"
+#define NAME_TEXT_MAX 48u
+#define VERSION 1u
+#define HEAD_LEN (1u + META_MD5_LEN)
+#define SWEPT_KEYS 8u /* for each one that is stored */
 
 /* Add the bytes from *off to end, and advance *off as far as they could be read. */
 static enum vs_err VS_MUST_USE add_range(struct source *s, struct summer *summer, uint64_t *off,
@@ -54,21 +62,101 @@ void md5_cache_init(struct md5_cache *m)
 	mutex_init(&m->mutex);
 }
 
+static void end_sums(struct md5_entry *e)
+{
+	summer_fini(&e->part);
+	summer_fini(&e->parts);
+}
+
 void md5_cache_fini(struct md5_cache *m)
 {
 	for (uint32_t n = 0; n < MD5_CACHE_FILES; n++)
-		summer_fini(&m->entry[n].summer);
+		end_sums(&m->entry[n]);
 	mutex_fini(&m->mutex);
 }
 
+/* --- stored results --- */
+
+static void key_of(struct key *k, uint64_t id, uint64_t part_size)
+{
+	char name[NAME_TEXT_MAX];
+
+	snprintf(name, sizeof name, PREFIX "%" PRIu64 "/%" PRIu64, id, part_size);
+	key_text(k, KEY_SYSTEM, bytes_text(name));
+}
+
+bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN])
+{
+	const struct version *v = &s->version;
+	uint8_t value[HEAD_LEN + META_ETAG_MAX];
+	struct key k;
+	size_t len;
+
+	key_of(&k, v->attr.id, part_size);
+	if (keyspace_get(replica_keyspace(actor_replica(s->actor)), &k, value, sizeof value,
+			 &len) ||
+	    len != HEAD_LEN + strlen(v->etag) || *value != VERSION ||
+	    memcmp(value + HEAD_LEN, v->etag, len - HEAD_LEN) != 0)
+		return false;
+	memcpy(md5, value + 1, META_MD5_LEN);
+	return true;
+}
+
+static void txn_sweep(struct md5_cache *m, const struct actor *a, struct txn *t)
+{
+	struct key prefix, k;
+
+	key_text(&prefix, KEY_SYSTEM, bytes_text(PREFIX));
+	key_of(&k, m->next_swept, 0);
+	for (uint32_t n = 0; n < SWEPT_KEYS; n++, key_advance(&k)) {
+		char name[NAME_TEXT_MAX];
+		uint64_t id;
+
+		if (object_first_key(replica_keyspace(actor_replica(a)), &prefix, &k)) {
+			m->next_swept = 0;
+			return;
+		}
+		snprintf(name, sizeof name, "%.*s", (int)(k.len - prefix.len),
+			 (const char *)k.b + prefix.len);
+		m->next_swept = id = strtoull(name, NULL, 10);
+		if (vfs_stat_committed(a->fs, id, &(struct vfs_attr){0}) == VS_ERR_NOENT)
+			txn_del(t, &k);
+	}
+}
+
+static void store(struct md5_cache *m, const struct actor *a, const struct md5_entry *e)
+{
+	uint8_t value[HEAD_LEN + META_ETAG_MAX] = {VERSION};
+	struct txn_result result;
+	struct txn t;
+	struct key k;
+
+	memcpy(value + 1, e->md5, META_MD5_LEN);
+	memcpy(value + HEAD_LEN, e->etag, META_ETAG_MAX);
+	key_of(&k, e->id, e->part_size);
+	txn_init(&t);
+	txn_sweep(m, a, &t);
+	txn_put(&t, &k, bytes_of(value, HEAD_LEN + strlen(e->etag)));
+	/* Reads go on when the disk is full (P7), and the next request tries again. */
+	(void)!keyspace_propose(replica_keyspace(actor_replica(a)), &t, &result);
+	txn_fini(&t);
+}
+
+/* --- computing --- */
+
+static bool is_for(const struct md5_entry *e, const struct version *v, uint64_t part_size)
+{
+	return e->id == v->attr.id && e->part_size == part_size && !strcmp(e->etag, v->etag);
+}
+
 /* The entry of that version, in place of the one unused longest.  NULL: another request has it. */
-static struct md5_entry *take(struct md5_cache *m, const char etag[META_ETAG_MAX])
+static struct md5_entry *take(struct md5_cache *m, const struct version *v, uint64_t part_size)
 {
 	struct md5_entry *e = NULL;
 
 	mutex_lock(&m->mutex);
 	for (struct md5_entry *at = m->entry; at < m->entry + MD5_CACHE_FILES; at++) {
-		if (!strcmp(at->etag, etag)) {
+		if (is_for(at, v, part_size)) {
 			e = at->is_taken ? NULL : at;
 			break;
 		}
@@ -76,9 +164,11 @@ static struct md5_entry *take(struct md5_cache *m, const char etag[META_ETAG_MAX
 			e = at;
 	}
 	if (e) {
-		if (strcmp(e->etag, etag) != 0)
+		if (!is_for(e, v, part_size))
 			e->done = 0;
-		memcpy(e->etag, etag, META_ETAG_MAX);
+		e->id = v->attr.id;
+		e->part_size = part_size;
+		memcpy(e->etag, v->etag, META_ETAG_MAX);
 		e->last_use = ++m->uses;
 		e->is_taken = true;
 	}
@@ -96,24 +186,31 @@ static void give(struct md5_cache *m, struct md5_entry *e)
 static enum vs_err VS_MUST_USE advance(struct md5_entry *e, struct source *s)
 {
 	const uint64_t size = s->version.attr.size;
-	struct digest d;
+	const uint64_t part_left = e->part_size ? e->part_size - e->done % e->part_size : size;
+	const uint64_t end = part_left < size - e->done ? e->done + part_left : size;
+	struct digest d = {.parts = 0};
 	enum vs_err err;
+	bool ok;
 
 	if (!e->done) {
-		summer_fini(&e->summer);
-		summer_init(&e->summer, SUM_NONE, true);
+		end_sums(e);
+		summer_init(&e->part, SUM_NONE, true);
+		summer_init(&e->parts, SUM_NONE, e->part_size != 0);
 	}
-	err = add_range(s, &e->summer, &e->done,
-			size - e->done > STEP_BYTES ? e->done + STEP_BYTES : size);
-	if (err || e->done < size)
+	err = add_range(s, &e->part, &e->done,
+			end - e->done > STEP_BYTES ? e->done + STEP_BYTES : end);
+	if (err || e->done < end)
 		return err;
-	if (!summer_take(&e->summer, &d)) {
-		e->done = 0;
-		return VS_ERR_NOMEM;
+	ok = summer_take(&e->part, &d);
+	summer_add(&e->parts, bytes_of(d.md5, sizeof d.md5));
+	if (ok && end == size) {
+		ok = !e->part_size || summer_take(&e->parts, &d);
+		memcpy(e->md5, d.md5, sizeof d.md5);
+		end_sums(e);
 	}
-	memcpy(e->md5, d.md5, sizeof d.md5);
-	summer_fini(&e->summer);
-	return VS_OK;
+	if (!ok)
+		e->done = 0;
+	return ok ? VS_OK : VS_ERR_NOMEM;
 }
 
 /* Between two steps, the replica may be replaced and the daemon may stop. */
@@ -126,26 +223,33 @@ static enum vs_err VS_MUST_USE go_on(struct actor *a, uint64_t began_ns)
 	return actor_enter(a);
 }
 
-enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint8_t md5[META_MD5_LEN])
+enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_size, bool may_store,
+			  uint8_t md5[META_MD5_LEN])
 {
 	const uint64_t began_ns = replica_mono_ns(actor_replica(s->actor));
 	const uint64_t size = s->version.attr.size;
-	struct md5_entry small = {.done = 0}, *e;
+	struct md5_entry small = {.part_size = part_size}, *e;
 	enum vs_err err = VS_OK;
 
-	if (size < KEPT_MIN) {
-		err = advance(&small, s);
-		summer_fini(&small.summer);
+	if (md5_cache_find(s, part_size, md5))
+		return VS_OK;
+	if (size < KEPT_MIN && !capture_needs_tier(s->actor, &s->version.attr)) {
+		do
+			err = advance(&small, s);
+		while (!err && small.done < size);
+		end_sums(&small);
 		memcpy(md5, small.md5, META_MD5_LEN);
 		return err;
 	}
-	while (!(e = take(m, s->version.etag)) && !(err = go_on(s->actor, began_ns)))
+	while (!(e = take(m, &s->version, part_size)) && !(err = go_on(s->actor, began_ns)))
 		usleep(POLL_US);
 	if (!e)
 		return err;
 	while (!err && e->done < size && !(err = go_on(s->actor, began_ns)))
 		err = advance(e, s);
 	memcpy(md5, e->md5, META_MD5_LEN);
+	if (!err && may_store && !replica_is_read_only(actor_replica(s->actor)))
+		store(m, s->actor, e);
 	give(m, e);
 	return err;
 }
@@ -182,6 +286,6 @@ enum vs_err inspect_headers(struct source *s, const char *key, struct meta_heade
 		return VS_OK;
 	err = vfs_read(s->actor->fs, s->file, 0, magic, sizeof magic, &len);
 	if (!err && contradicts(encoding, get_le32(magic)))
-		meta_headers_drop(out, META_HEADER_PREFIX "content-encoding");
+		meta_headers_remove(out, "content-encoding");
 	return err;
 }

@@ -1,6 +1,12 @@
 /*
  * inspect: what only the bytes of an object can tell, because a mount may have written them.
  *
+ * An MD5 that was costly is stored for all nodes.  It is kept apart from the file, so storing it
+ * changes no record and disturbs no mount, and a write need not remove it.  Each new one removes
+ * some whose files are gone.
+ *
+ *   ['S' "md5/" file id "/" part size, both decimal] -> u8 version (1) | 16 bytes MD5 | the ETag
+ *
  * Thread rule: that of the actor.
  */
 #ifndef VS_TOOLS_INSPECT_H
@@ -21,24 +27,32 @@ enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key,
 
 #define MD5_CACHE_FILES 4096u
 
-/* MD5s by ETag, for all threads.  A request that runs out of time leaves its progress here. */
+/* The results of this node, and the progress of requests that have run out of time. */
 struct md5_cache {
 	struct mutex mutex;
 	uint64_t uses;
+	_Atomic uint64_t next_swept; /* a file id */
 	struct md5_entry {
+		uint64_t id, part_size;
 		char etag[META_ETAG_MAX];
 		uint64_t last_use;
 		bool is_taken; /* by one request, which owns the rest */
 		uint64_t done; /* bytes */
-		struct summer summer;
+		struct summer part, parts;
 		uint8_t md5[META_MD5_LEN]; /* when all are done */
 	} entry[MD5_CACHE_FILES];
 };
 
 void md5_cache_init(struct md5_cache *m); /* m is zeroed */
 void md5_cache_fini(struct md5_cache *m);
-/* VS_ERR_BUSY: the actor's timeout has passed.  Other errors are those of source_read. */
-enum vs_err VS_MUST_USE md5_cache_get(struct md5_cache *m, struct source *s,
-				      uint8_t md5[META_MD5_LEN]);
+
+/* A part size other than 0 asks for the MD5 of the parts' MD5s.  False: none is stored. */
+bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN]);
+/*
+ * The same, but it reads the content if need be.  VS_ERR_BUSY: the actor's timeout has passed, and
+ * the next call continues.  Other errors are those of source_read.
+ */
+enum vs_err VS_MUST_USE md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_size,
+				      bool may_store, uint8_t md5[META_MD5_LEN]);
 
 #endif

@@ -1,6 +1,5 @@
 #include "tools/gateway/meta.h"
 
-#include "fs/draft/metadata.h"
 #include "fs/record/date.h"
 #include "tools/gateway/wire/request.h"
 #include "tools/gateway/wire/text.h"
@@ -15,11 +14,12 @@
 #define REDATED_VERSION 2u
 #define REDATED_LEN 9u /* before the digest */
 #define OLD_HASHED_COPY_MAX (1u << 20)
-#define ITEM_HASH_MAX 10u
 #define TIME_TEXT_MAX 48u
 #define SECONDS_MAX 9e9L /* that fit in nanoseconds */
 #define PART_SIZE_LEN 5u
 #define NAMES_MAX 65536u /* as for listxattr(2) */
+
+_Static_assert(META_STAMP_MAX >= 128 + (METADATA_ITEM_MAX - 1) * META_HEADERS_MAX, "all items fit");
 
 size_t meta_sum_len(enum sum_kind kind)
 {
@@ -315,17 +315,10 @@ static bool describes_content(const struct vfs_xattr *x)
 	return bytes_starts(x->name, bytes_text(VFS_XATTR_METADATA)) || holds_time(x);
 }
 
-/* Sync tools skip or reject a file by these, and do without them if they are missing. */
-static bool is_validator(const struct vfs_xattr *x)
-{
-	return holds_time(x) || holds_md5(x);
-}
-
 /* The value follows the name in meta_headers.text. */
-static const char *item_hash(const struct vfs_xattr *x, char buf[ITEM_HASH_MAX])
+static const char *item_hash(const struct vfs_xattr *x, char buf[METADATA_ITEM_MAX])
 {
-	snprintf(buf, ITEM_HASH_MAX, " %08" PRIx32,
-		 (uint32_t)checksum_xxh3(x->name.p, x->name.len + 1 + x->value.len));
+	(void)metadata_stamp_item(bytes_of(x->name.p, x->name.len + 1 + x->value.len), buf);
 	return buf;
 }
 
@@ -377,40 +370,49 @@ bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[M
 	return !strcmp(name, META_S3CMD_ATTRS) && text_from_hex(hex, md5, META_MD5_LEN);
 }
 
-enum vs_err meta_expected_md5(struct actor *a, const struct version *v,
-			      struct meta_headers *scratch, uint64_t *md5,
-			      enum meta_refuted *otherwise)
+enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct meta_headers *all,
+			    struct meta_proof *out)
 {
 	uint8_t claimed[META_MD5_LEN];
 	struct stamp s;
 	enum vs_err err = load_stamp(a, v, &s);
-	const char *mark = strchr(s.items, '#');
+	char *mark = strchr(s.items, '#');
 
-	if (err || !s.same_size || !s.same_time || (!mark && (s.is_own || !*s.items)))
+	/* Parts may vary in size, so their MD5 cannot refute the file that they were put into. */
+	if (err || !s.same_size || !s.same_time || !s.items[strspn(s.items, " \n")] ||
+	    (s.is_own && (!mark || strchr(mark, '/'))))
 		return err ? err : VS_ERR_NODATA;
-	if (!mark && ((err = meta_headers_load(a, v->attr.id, scratch)) ||
-		      !(meta_tool_md5(scratch, META_RCLONE_MD5, claimed) ||
-			meta_tool_md5(scratch, META_S3CMD_ATTRS, claimed))))
-		return err ? err : VS_ERR_NODATA;
-	*md5 = mark ? strtoull(mark + 1, NULL, 16) : get_be64(claimed);
-	/* If s3cmd has encrypted a file, its MD5 is that of the plaintext. */
-	*otherwise = mark || !meta_header(scratch, "x-amz-meta-s3tools-gpgenc")
-			     ? META_REFUTED_ALL
-			     : META_REFUTED_VALIDATORS;
-	return VS_OK;
+	err = meta_headers_load(a, v->attr.id, all);
+	*out = (struct meta_proof){.exists = true, .otherwise = META_REFUTED_ALL};
+	if (mark) {
+		out->md5 = strtoull(mark + 1, &mark, 16);
+		out->part_size = *mark == '/' ? strtoull(mark + 1, NULL, 10) : 0;
+		/* Any user can write a stamp, and tiny parts would take long. */
+		out->exists = !out->part_size || out->part_size >= v->attr.size ||
+			      out->part_size >= META_PART_MIN;
+	} else if (meta_tool_md5(all, META_RCLONE_MD5, claimed) ||
+		   meta_tool_md5(all, META_S3CMD_ATTRS, claimed)) {
+		out->md5 = get_be64(claimed);
+		/* If s3cmd has encrypted a file, its MD5 is that of the plaintext. */
+		if (meta_header(all, "x-amz-meta-s3tools-gpgenc"))
+			out->otherwise = META_REFUTED_VALIDATORS;
+	} else {
+		out->exists = false;
+	}
+	return err;
 }
 
 /* For a file that has lost its digest, or has never had one. */
 static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
 {
 	const bool agrees = s->same_size && s->same_time;
-	char hash[ITEM_HASH_MAX];
+	char hash[METADATA_ITEM_MAX];
 
 	if (strstr(s->items, item_hash(x, hash)))
-		return agrees && !(s->is_own && is_validator(x)) &&
+		return agrees && !(s->is_own && metadata_is_validator(x->name)) &&
 		       !(s->is_touched && holds_md5(x));
 	/* A stamp that lists its attributes does not vouch for those of an earlier copy. */
-	return (agrees && !s->items[strspn(s->items, " \n")]) || !is_validator(x);
+	return (agrees && !s->items[strspn(s->items, " \n")]) || !metadata_is_validator(x->name);
 }
 
 /* An older release writes no stamp.  Its copy of an edited file has a digest if small or in parts.
@@ -424,7 +426,8 @@ static enum vs_err VS_MUST_USE find_doubt(struct actor *a, const struct version 
 	    (v->digest.parts ? meta_header(m, "x-amz-meta-md5chksum") != NULL
 			     : v->attr.size > OLD_HASHED_COPY_MAX))
 		return VS_OK;
-	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_STAMP), NULL, 0, &(size_t){0});
+	err = object_xattr_get(replica_keyspace(actor_replica(a)), v->attr.id,
+			       bytes_text(VFS_XATTR_STAMP), &(uint8_t){0}, 0, &(size_t){0});
 	m->is_doubtful = err == VS_ERR_NODATA;
 	return m->is_doubtful ? VS_OK : err;
 }
@@ -455,7 +458,7 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
 		    (!is_outdated && is_current(&stamp, &out->xattr[n]) &&
-		     !(v->refuted && is_validator(&out->xattr[n]))))
+		     !(v->refuted && metadata_is_validator(out->xattr[n].name))))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
@@ -518,23 +521,11 @@ void meta_headers_shift_time(const struct version *v, struct meta_headers *m)
 	const long double seconds = time ? strtold(time, NULL) : 0;
 	struct version then = *v;
 	char text[TIME_TEXT_MAX];
-	uint32_t kept = 0;
 
-	for (uint32_t n = 0; n < m->count; n++)
-		if (strcmp(meta_header_name(m, n), name) != 0)
-			m->xattr[kept++] = m->xattr[n];
-	m->count = kept;
+	meta_headers_remove(m, name);
 	if (time && seconds > -SECONDS_MAX && seconds < SECONDS_MAX)
 		then.attr.mtime_ns = (int64_t)(seconds * 1e9L);
 	(void)meta_headers_add(m, name, file_time(&then, text));
-}
-
-void meta_headers_distrust(const struct version *v, struct meta_headers *m)
-{
-	for (uint32_t n = m->count; n--;)
-		if (holds_md5(&m->xattr[n]))
-			m->xattr[n] = m->xattr[--m->count];
-	meta_headers_shift_time(v, m);
 }
 
 const char *meta_header(const struct meta_headers *m, const char *name)
@@ -545,12 +536,12 @@ const char *meta_header(const struct meta_headers *m, const char *name)
 	return NULL;
 }
 
-void meta_headers_drop(struct meta_headers *m, const char *prefix)
+void meta_headers_remove(struct meta_headers *m, const char *name)
 {
 	uint32_t kept = 0;
 
 	for (uint32_t n = 0; n < m->count; n++)
-		if (!bytes_starts(m->xattr[n].name, bytes_text(prefix)))
+		if (strcmp(meta_header_name(m, n), name) != 0)
 			m->xattr[kept++] = m->xattr[n];
 	m->count = kept;
 }
@@ -566,7 +557,7 @@ bool meta_describes_content(const struct meta_headers *m)
 bool meta_has_opaque_items(const struct meta_headers *m)
 {
 	for (uint32_t n = 0; n < m->count; n++)
-		if (describes_content(&m->xattr[n]) && !is_validator(&m->xattr[n]))
+		if (describes_content(&m->xattr[n]) && !metadata_is_validator(m->xattr[n].name))
 			return true;
 	return false;
 }
@@ -579,9 +570,8 @@ struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, ui
 	for (uint32_t n = 0; n < m->count; n++)
 		if (describes_content(&m->xattr[n]))
 			end += strlen(item_hash(&m->xattr[n], end));
-	if (d && !d->parts && meta_describes_content(m))
-		end += snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " #%016" PRIx64,
-				get_be64(d->md5));
+	if (d && meta_describes_content(m))
+		end += metadata_stamp_proof(d->md5, d->parts ? d->part_size : 0, end);
 	if (id)
 		snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " @%" PRIu64, id);
 	return bytes_text(buf);

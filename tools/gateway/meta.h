@@ -3,7 +3,8 @@
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
  *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
- *                             its user metadata; then " #HEX" with 8 bytes of its MD5, if known;
+ *                             its user metadata; then " #HEX" with 8 bytes of its ETag, if known,
+ *                             and "/SIZE" of the first part if there were parts;
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
@@ -26,6 +27,7 @@
 #ifndef VS_TOOLS_META_H
 #define VS_TOOLS_META_H
 
+#include "fs/draft/metadata_stamp.h"
 #include "tools/gateway/actor.h"
 
 #define META_HEADER_PREFIX "user.s3."
@@ -34,16 +36,17 @@
 #define META_USER_TIME "x-amz-meta-mtime"
 #define META_RCLONE_MD5 "x-amz-meta-md5chksum"
 #define META_S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
-#define META_XATTR_PARTS "trusted.veristore.parts"
+#define META_XATTR_PARTS METADATA_XATTR_PARTS
 #define META_XATTR_BODY "trusted.veristore.body"
 
+#define META_PART_MIN (5u << 20) /* bytes of each but the last */
 #define META_MD5_LEN 16u
 #define META_UPLOAD_LEN 16u
 #define META_SUM_MAX 32u
 #define META_DIGEST_MAX (62u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
 #define META_HEADERS_MAX 128u
-#define META_STAMP_MAX (96u + 9u * META_HEADERS_MAX)
+#define META_STAMP_MAX METADATA_STAMP_MAX
 #define META_HEADER_BYTES 16384u
 #define META_OWN_XATTRS 3u /* that a transaction sets besides the headers */
 
@@ -61,11 +64,12 @@ size_t meta_sum_len(enum sum_kind kind);
 struct digest {
 	uint8_t md5[META_MD5_LEN]; /* with parts: of their MD5s */
 	uint16_t parts;            /* 0: it was not a multipart upload */
+	uint64_t part_size;        /* of the first, for a stamp; it is not stored here */
 	uint8_t upload[META_UPLOAD_LEN];
 	struct sum sum;
 };
 
-/* The metadata that an MD5 of the content has disproved. */
+/* The metadata that the content has not proved right. */
 enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL };
 
 /* One version of an object. */
@@ -140,14 +144,11 @@ enum vs_err VS_MUST_USE meta_headers_follow_mtime(struct actor *a, const struct 
 						  struct meta_headers *m);
 /* Shift rclone's time by less than a millisecond, so that it compares the content. */
 void meta_headers_shift_time(const struct version *v, struct meta_headers *m);
-/* They may describe another content: do that, and remove the MD5s. */
-void meta_headers_distrust(const struct version *v, struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* False: that header is missing, or does not hold a sync tool's MD5. */
 bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[META_MD5_LEN]);
-/* Remove those whose attributes begin with the prefix. */
-void meta_headers_drop(struct meta_headers *m, const char *prefix);
+void meta_headers_remove(struct meta_headers *m, const char *name);
 /* Whether one holds only for the present content.  m may be NULL. */
 bool meta_describes_content(const struct meta_headers *m);
 /* Whether one of those is an application's own, which may be needed to use the content. */
@@ -155,13 +156,16 @@ bool meta_has_opaque_items(const struct meta_headers *m);
 /* The value of the stamp, in buf.  d may be NULL.  id is 0 for a new file. */
 struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
 			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX]);
-/*
- * If the stamp fits by size and mtime: the first 8 bytes of the MD5 that the content should have,
- * and what another MD5 would refute.  VS_ERR_NODATA.  scratch is overwritten.
- */
-enum vs_err VS_MUST_USE meta_expected_md5(struct actor *a, const struct version *v,
-					  struct meta_headers *scratch, uint64_t *md5,
-					  enum meta_refuted *otherwise);
+
+/* What the content must match for its metadata to count. */
+struct meta_proof {
+	bool exists;
+	uint64_t md5, part_size; /* the first 8 bytes; see md5_cache_find */
+	enum meta_refuted otherwise;
+};
+/* Also loads all headers.  VS_ERR_NODATA: the stamp decides without the content. */
+enum vs_err VS_MUST_USE meta_find_proof(struct actor *a, const struct version *v,
+					struct meta_headers *all, struct meta_proof *out);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
 

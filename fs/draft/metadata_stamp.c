@@ -1,0 +1,126 @@
+#include "fs/draft/metadata_stamp.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HEADER_PREFIX "user.s3."
+#define VALUE_MAX 4096u /* a longer one is not served */
+#define TAIL_MAX (METADATA_PROOF_MAX + 48u)
+
+/* Offsets in a digest of version 1. */
+enum { DIGEST_SIZE = 1, DIGEST_MTIME = 9, DIGEST_MD5 = 17, DIGEST_PARTS = 33, DIGEST_UPLOAD = 35 };
+#define DIGEST_MAX 128u
+
+bool metadata_is_validator(struct bytes name)
+{
+	static const char *const names[] = {HEADER_PREFIX "mtime", VFS_XATTR_METADATA "mtime",
+					    VFS_XATTR_METADATA "md5chksum",
+					    VFS_XATTR_METADATA "s3cmd-attrs",
+					    VFS_XATTR_METADATA "mc-attrs"};
+
+	for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+		if (!bytes_cmp(name, bytes_text(names[n])))
+			return true;
+	return false;
+}
+
+size_t metadata_stamp_item(struct bytes item, char out[METADATA_ITEM_MAX])
+{
+	return (size_t)snprintf(out, METADATA_ITEM_MAX, " %08" PRIx32,
+				(uint32_t)checksum_xxh3(item.p, item.len));
+}
+
+size_t metadata_stamp_proof(const uint8_t *md5, uint64_t part_size, char out[METADATA_PROOF_MAX])
+{
+	return (size_t)snprintf(out, METADATA_PROOF_MAX, " #%016" PRIx64 "%s%.0" PRIu64,
+				get_be64(md5), part_size ? "/" : "", part_size);
+}
+
+uint64_t metadata_first_part_size(struct bytes table)
+{
+	const uint8_t *p = table.p;
+	uint64_t size;
+
+	if (table.len < 6)
+		return 0;
+	size = get_le32(p + 1) | (uint64_t)p[5] << 32;
+	return size ? size : 1; /* an empty part is the only one */
+}
+
+enum vs_err metadata_load_part_size(struct fs *fs, uint64_t id, uint64_t *size)
+{
+	uint8_t *table = malloc(OBJECT_XATTR_MAX);
+	size_t len = 0;
+	const enum vs_err err =
+		table ? object_xattr_get(fs->keys, id, bytes_text(METADATA_XATTR_PARTS), table,
+					 OBJECT_XATTR_MAX, &len)
+		      : VS_ERR_NOMEM;
+
+	*size = err ? 0 : metadata_first_part_size(bytes_of(table, len));
+	free(table);
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+struct stamping {
+	char *text;
+	size_t len;
+	bool has_items;
+};
+
+/* Validators are left out, because that release may have copied them from an edited file. */
+static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
+{
+	struct stamping *s = arg;
+	const struct bytes name = key_name(key);
+	const bool is_encoding = !bytes_cmp(name, bytes_text(METADATA_XATTR_ENCODING));
+	char item[KEY_NAME_MAX + 1 + VALUE_MAX];
+	size_t len;
+
+	if ((!is_encoding && !bytes_starts(name, bytes_text(VFS_XATTR_METADATA))) ||
+	    metadata_is_validator(name) || name.len > KEY_NAME_MAX ||
+	    !object_value_inline(value, item + name.len + 1, VALUE_MAX, &len) || len > VALUE_MAX ||
+	    (is_encoding && metadata_encoding_has_magic(bytes_of(item + name.len + 1, len))))
+		return VS_OK;
+	memcpy(item, name.p, name.len);
+	item[name.len] = 0;
+	s->len += metadata_stamp_item(bytes_of(item, name.len + 1 + len), s->text + s->len);
+	s->has_items = true;
+	return s->len + METADATA_ITEM_MAX + TAIL_MAX > METADATA_STAMP_MAX ? VS_ERR_END : VS_OK;
+}
+
+enum vs_err metadata_implied_stamp(struct fs *fs, uint64_t id, const struct object *o,
+				   char out[METADATA_STAMP_MAX])
+{
+	struct stamping s = {.text = out};
+	uint8_t digest[DIGEST_MAX];
+	uint64_t part_size = 0;
+	int64_t put_ns;
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR))
+		return VS_ERR_NODATA;
+	err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_DIGEST), digest, sizeof digest,
+			       &len);
+	if (err || len < DIGEST_UPLOAD || len > sizeof digest || *digest != 1)
+		return err ? err : VS_ERR_NODATA;
+	err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_STAMP), out, 0, &len);
+	if (err != VS_ERR_NODATA)
+		return err ? err : VS_ERR_NODATA;
+	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "%" PRIu64 " %" PRId64,
+				 get_le64(digest + DIGEST_SIZE), o->mtime_ns);
+	key_u64_name(&k, KEY_XATTR, id, bytes_text(HEADER_PREFIX));
+	err = keyspace_walk(fs->keys, &k, &k, add_item, &s);
+	if (!err && s.has_items && get_le16(digest + DIGEST_PARTS))
+		err = metadata_load_part_size(fs, id, &part_size);
+	if (err || !s.has_items)
+		return err ? err : VS_ERR_NODATA;
+	s.len += metadata_stamp_proof(digest + DIGEST_MD5, part_size, out + s.len);
+	s.len += (size_t)snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " @%" PRIu64, id);
+	put_ns = (int64_t)get_le64(digest + DIGEST_MTIME);
+	if (put_ns != o->mtime_ns)
+		snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " ~%" PRId64, put_ns);
+	return VS_OK;
+}
