@@ -282,6 +282,8 @@ static enum vs_err VS_MUST_USE load(struct place *p)
 			  p->there ? p->e.object : 0, &p->u.inode, &p->i);
 	if (!err && w->file)
 		err = commit_all(p->fs, p->u.inode, p->u.call);
+	if (!err && w->file) /* a writer would refuse a delete that follows at once */
+		handle_end_writing(w->file);
 	if (err || !p->there)
 		return err;
 	err = record_get(p->fs, p->e.object, &p->raw, &p->o);
@@ -363,8 +365,6 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *w
 	} while (update_again(&p.u, &err));
 	if (!err && what->file && p.u.inode->name == NAME_TEMPORARY)
 		name_move(&fs->table, p.u.inode, NAME_LINKED);
-	if (!err && what->file)
-		handle_end_writing(what->file);
 	if (!err && p.there && !S_ISDIR(p.o.mode) && !what->keeps_file) {
 		dir_name_dropped(fs, p.i, &p.o, dir_keeps_replaced(fs));
 		what->replaced = p.e.object;
