@@ -228,12 +228,19 @@ enum vs_err snapshot_schedule_set(struct store *s, const struct snapshot_schedul
 	return err;
 }
 
+static uint64_t into_period_ns(enum snapshot_period period, uint64_t time_ns)
+{
+	const uint64_t length_ns = periods[period].seconds * NS_PER_S;
+
+	return (time_ns + length_ns - MONDAY_S * NS_PER_S % length_ns) % length_ns;
+}
+
 /* The name is the start of the period, so a restart or a new leader takes no second one. */
 static bool due_name(struct store *s, enum snapshot_period period, char name[DUE_NAME_MAX])
 {
-	uint64_t now = keyspace_agreed_ns(store_keyspace(s)) / NS_PER_S,
-		 length = periods[period].seconds;
-	time_t start = (time_t)(now - (now + length - MONDAY_S % length) % length);
+	const uint64_t now_ns = keyspace_agreed_ns(store_keyspace(s));
+	const time_t start =
+		(time_t)(now_ns / NS_PER_S - into_period_ns(period, now_ns) / NS_PER_S);
 	char date[32];
 	struct tm utc;
 
@@ -278,29 +285,28 @@ static enum vs_err take_due(struct store *s, enum snapshot_period period)
 
 /*
  * The snapshot to delete next, or NULL.  Each jump of the clock makes a snapshot due, so one beyond
- * the count stays until it is as old as it would have become without jumps.  At most `keep` do.
+ * the count stays until it is as old as it would have become without jumps.
  */
 static const struct snapshot_record *find_expired(struct store *s, const struct snapshot_catalog *c,
 						  enum snapshot_period period, uint32_t keep)
 {
-	const uint64_t lifetime_ns = (keep - 1) * periods[period].seconds * NS_PER_S;
-	const struct snapshot_record *expired = NULL, *youngest_surplus = NULL;
+	const struct snapshot_record *expired = NULL;
 	uint32_t count = 0;
 
 	for (uint32_t i = c->count; i-- > 0;) {
 		const struct snapshot_record *n = &c->snapshots[i];
+		const uint64_t lifetime_ns = keep * periods[period].seconds * NS_PER_S -
+					     into_period_ns(period, n->created_ns);
 
 		if (n->period != period)
 			continue;
-		if (count++ == keep)
-			youngest_surplus = n;
+		count++;
 		if (keyspace_has_expired(store_keyspace(s), EXPIRY_SNAPSHOT, n->id, n->created_ns,
 					 lifetime_ns) &&
 		    count > keep)
 			expired = n;
 	}
-	return !expired && (count > 2 * keep || c->count == SNAPSHOTS_MAX) ? youngest_surplus
-									   : expired;
+	return expired;
 }
 
 enum vs_err snapshot_schedule_follow(struct store *s)

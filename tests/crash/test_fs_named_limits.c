@@ -398,26 +398,32 @@ static void the_schedule_keeps_its_counts(void **state)
 	snapshot_catalog_free(&catalog);
 }
 
+static uint32_t count_after_schedule(void)
+{
+	struct snapshot_catalog catalog;
+	uint32_t count;
+
+	OK(snapshot_schedule_run(w.store));
+	OK(snapshot_catalog_load(w.store, NULL, &catalog));
+	count = catalog.count;
+	snapshot_catalog_free(&catalog);
+	return count;
+}
+
 static void clock_jumps_expire_no_snapshot(void **state)
 {
 	struct expiry *expiry = keyspace_expiry(store_keyspace(w.store));
-	struct snapshot_catalog catalog;
-	struct snapshot_record first;
 
 	(void)state;
-	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 2, 0, 0}}));
+	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 2, 1, 0}}));
 	for (uint32_t i = 0; i < 10; i++) {
 		expiry_set_majority_time(expiry, store_now_ns(w.store) + HOUR_NS * 720 * i);
-		OK(snapshot_schedule_run(w.store));
+		assert_int_equal(count_after_schedule(), 2 * (i + 1));
 	}
-	OK(snapshot_find(w.store, nm("hourly-2020-09-13T12"), &first));
-	for (uint32_t count = 4; count; count -= 2) {
-		OK(snapshot_catalog_load(w.store, NULL, &catalog));
-		assert_int_equal(catalog.count, count);
-		snapshot_catalog_free(&catalog);
-		env_mem_advance(w.env, 2 * HOUR_NS);
-		OK(snapshot_schedule_run(w.store));
-	}
+	env_mem_advance(w.env, 2 * HOUR_NS);
+	assert_int_equal(count_after_schedule(), 2 + 10);
+	env_mem_advance(w.env, 22 * HOUR_NS);
+	assert_int_equal(count_after_schedule(), 2 + 1);
 }
 
 static void note_dropped(void *arg, const char *text)
