@@ -3,7 +3,6 @@
 #include "consensus/cluster_int.h"
 #include "consensus/net/transport.h"
 #include "consensus/service/session.h"
-#include "engine/tier/tier.h"
 
 /* A member records its key a moment after it has started. */
 enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
@@ -124,8 +123,6 @@ static enum vs_err try_revoke(struct cluster *c, struct revocation *r)
 	r->when_ns = keyspace_now_ns(ks);
 	txn_init(&t);
 	revocation_add(&t, count, r);
-	(void)!tier_txn_renew_backups(c->store,
-				      &t); /* a damaged catalog must not keep a key valid */
 	return cluster_propose(c, &t);
 }
 

@@ -241,13 +241,11 @@ enum vs_err replica_back_up_access(struct replica *replica, const struct vs_prog
 {
 	struct tier *tier = replica_tier(replica);
 	struct tier_status status;
-	enum vs_err err;
 
 	replica_tier_status(replica, &status);
 	if (status.state.mode != TIER_ACTIVE || !tier_has_backups(tier))
 		return VS_OK;
-	err = tier_backups_renew(tier);
-	return err ? err : tier_back_up(tier, progress);
+	return tier_back_up(tier, progress);
 }
 
 void replica_tier_status(struct replica *replica, struct tier_status *out)

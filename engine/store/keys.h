@@ -253,5 +253,17 @@ static inline bool key_references(struct bytes key, struct bytes value, struct c
 /* The names of the system's keys that hold the cluster's revoked TLS keys. */
 #define KEY_REVOCATION_COUNT "revocations"
 #define KEY_REVOCATION_PREFIX "revoked/"
+/* The same for the access keys of the S3 endpoint. */
+#define KEY_S3_KEY_PREFIX "s3/key/"
+/* The extended attributes that make a bucket public. */
+#define KEY_XATTR_POLICY "trusted.veristore.policy"
+#define KEY_XATTR_PUBLIC "trusted.veristore.acl"
+
+static inline bool key_makes_public(struct bytes key)
+{
+	return key.len > 9 && *(const uint8_t *)key.p == KEY_XATTR &&
+	       (!bytes_cmp(key_name(key), bytes_text(KEY_XATTR_POLICY)) ||
+		!bytes_cmp(key_name(key), bytes_text(KEY_XATTR_PUBLIC)));
+}
 
 #endif

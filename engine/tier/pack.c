@@ -32,7 +32,7 @@ void tier_key(struct key *k, enum tier_record record)
 	k->b[k->len++] = (uint8_t)record;
 }
 
-static void number_key(struct key *k, enum tier_record record, uint64_t id)
+void tier_record_key(struct key *k, enum tier_record record, uint64_t id)
 {
 	tier_key(k, record);
 	put_be64(k->b + k->len, id);
@@ -46,7 +46,7 @@ enum vs_err tier_number_get(struct store *s, enum tier_record record, uint64_t i
 	size_t len;
 	enum vs_err err;
 
-	number_key(&k, record, id);
+	tier_record_key(&k, record, id);
 	err = store_get(s, &k, value, sizeof value, &len);
 	if (err || len != sizeof value)
 		return err ? err : VS_ERR_CORRUPT_VALUE;
@@ -66,7 +66,7 @@ void tier_number_put(struct txn *t, enum tier_record record, uint64_t id, uint64
 {
 	struct key k;
 
-	number_key(&k, record, id);
+	tier_record_key(&k, record, id);
 	put_number(t, &k, number);
 }
 
@@ -74,7 +74,7 @@ void tier_number_del(struct txn *t, enum tier_record record, uint64_t id)
 {
 	struct key k;
 
-	number_key(&k, record, id);
+	tier_record_key(&k, record, id);
 	txn_del(t, &k);
 }
 
@@ -94,7 +94,7 @@ void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uin
 	uint8_t value[8];
 	struct key k;
 
-	number_key(&k, record, id);
+	tier_record_key(&k, record, id);
 	put_le64(value, number);
 	if (number)
 		txn_if_value(t, &k, bytes_of(value, sizeof value));
@@ -109,7 +109,7 @@ uint32_t tier_retention_get(struct store *s, uint32_t node)
 	size_t len;
 	enum vs_err err;
 
-	number_key(&k, TIER_RETENTION, node);
+	tier_record_key(&k, TIER_RETENTION, node);
 	err = store_get(s, &k, value, sizeof value, &len);
 	if (err || len != sizeof value || value[0] != RETENTION_VERSION)
 		return err == VS_ERR_NOENT ? 0 : UINT32_MAX;
@@ -121,7 +121,7 @@ void tier_retention_put(struct txn *t, uint32_t node, uint32_t keep_s)
 	uint8_t value[5] = {RETENTION_VERSION};
 	struct key k;
 
-	number_key(&k, TIER_RETENTION, node);
+	tier_record_key(&k, TIER_RETENTION, node);
 	put_le32(value + 1, keep_s);
 	txn_put(t, &k, bytes_of(value, sizeof value));
 }
@@ -350,7 +350,7 @@ void pack_marker_name(uint64_t tier, uint64_t nonce, char name[PACK_NAME_MAX])
 
 static void block_key(struct key *k, struct chunk_id last)
 {
-	number_key(k, TIER_INDEX, last.index);
+	tier_record_key(k, TIER_INDEX, last.index);
 	put_be32(k->b + k->len, last.data_off);
 	k->len += 4;
 }

@@ -30,6 +30,7 @@
  *   'Y' 'D' 0               u64 that changes while the writers of some member wait for space
  *   'Y' 'F' 0               u64 twice the epoch in which the leader's requests fail, plus 1 if the
  *                           bucket is full; 0: they work
+ *   'Y' 'G' digest64        u8 version 1, the key of a grant (grant.h) that a backup may hold
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept
  *   'Y' 'n' node64          u64 stamp of that node's data directory
@@ -64,6 +65,7 @@ enum tier_record {
 	TIER_RETRY = 'A',
 	TIER_DEMAND = 'D',
 	TIER_FAILING = 'F',
+	TIER_GRANT = 'G',
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',
@@ -172,6 +174,8 @@ void tier_number_del(struct txn *t, enum tier_record record, uint64_t id);
 enum vs_err VS_MUST_USE tier_number_or_zero(struct store *s, enum tier_record record, uint64_t id,
 					    uint64_t *out);
 void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uint64_t number);
+
+void tier_record_key(struct key *k, enum tier_record record, uint64_t id);
 
 /* A member's TIER_RETENTION: 0 without a record, and UINT32_MAX if it cannot be understood. */
 uint32_t tier_retention_get(struct store *s, uint32_t node);

@@ -101,6 +101,7 @@ struct tier_backup_status {
 	enum vs_err error;      /* of the last attempt */
 	bool overdue;           /* two scheduled backups are missing */
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
+	bool admits_too_many;   /* the newest may grant access that was withdrawn */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, although no pack does any more */
 	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
@@ -173,8 +174,6 @@ enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
 /* Ask for a backup, if the store has any.  The request is recorded even while they are suspended.
  */
 enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);
-/* The same as a part of txn. */
-enum vs_err VS_MUST_USE tier_txn_renew_backups(struct store *s, struct txn *txn);
 /* True if the catalog cannot be read. */
 bool tier_has_backups(struct tier *t);
 

@@ -355,6 +355,9 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 		err = announce_retention(t);
 	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
 		err = store_retention(t);
+	if (!err && st.mode == TIER_ACTIVE && !t->read_only &&
+	    (!t->store->follows || expiry_has_old_member(t->store->expiry)))
+		err = tier_backups_review_grants(t);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
 		b->swept = b->superseded = false;
@@ -417,6 +420,9 @@ static enum vs_err request(struct tier *t, enum backup_request what, uint64_t *n
 		err = tier_is_shared(t, &st) ? VS_ERR_PERM : tier_write_key(t, &st, &key_id);
 	if (!err && what == REQUEST_BACKUP)
 		err = check_members(t);
+	/* A later review would not know that this backup lacks what is withdrawn by now. */
+	if (!err && what == REQUEST_BACKUP)
+		err = tier_backups_review_grants(t);
 	if (!err)
 		err = tier_catalog_get(t->store, NULL, &c);
 	if (err)

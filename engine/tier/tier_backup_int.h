@@ -15,6 +15,9 @@
 enum backup_request {
 	REQUEST_BACKUP, /* make one with at least this number */
 	REQUEST_DROP,   /* delete those below it */
+	REQUEST_ACCESS, /* those below it hold a grant that was withdrawn */
+	REQUEST_NOTED,  /* the grants of those up to it are recorded, or REQUEST_ACCESS is above it
+			 */
 };
 
 /* --- tier_catalog.c --- */
@@ -48,6 +51,11 @@ bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
+/* Record the grants of that backup, before its manifest is uploaded. */
+enum vs_err VS_MUST_USE tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
+						uint64_t number);
+/* Ask for a backup if the existing ones may hold a grant that was withdrawn.  VS_ERR_COND. */
+enum vs_err VS_MUST_USE tier_backups_review_grants(struct tier *t);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
 /* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
@@ -85,8 +93,5 @@ enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state
 /* Delete all objects that no kept backup of *planned uses, and update *c. */
 enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
 					  struct catalog *c, struct catalog *planned);
-
-/* As tier_commit.  A passive tier may leave such a request for the next daemon. */
-enum vs_err VS_MUST_USE tier_commit_request(struct tier *t, struct txn *txn);
 
 #endif

@@ -176,6 +176,8 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 	if (!err) {
 		err = check_pin(b, pin, pinned);
 		if (!err)
+			err = tier_backup_note_grants(t, pin, b->id.number);
+		if (!err)
 			err = add_parts(b, pin);
 		if ((err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN) &&
 		    !bucket_was_full(t, start_ns) &&

@@ -1,5 +1,4 @@
 /* What all parts of the tier use: time, events, chunks, and transactions on its state. */
-#include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <stdarg.h>
@@ -73,35 +72,24 @@ struct tier_state tier_new_state(struct tier *t)
 				   .key = {{key_id, 0}}};
 }
 
-static enum vs_err commit(struct store *s, struct txn *txn, const struct tier_state *old,
-			  const struct tier_state *next)
+enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
+			const struct tier_state *next)
 {
 	struct txn_result result;
 	struct key state;
 	enum vs_err err;
 
+	vs_assert(!t->config.passive);
 	txn->use_reserve = true; /* uploading is what frees a full disk */
 	tier_key(&state, TIER_STATE);
 	if (old)
 		tier_state_txn(txn, old, next);
 	else
 		txn_if_present(txn, &state);
-	err = store_propose(s, txn, &result);
+	err = store_propose(t->store, txn, &result);
 	txn_fini(txn);
 	/* What is done to the bucket next cannot be undone by a power loss. */
-	return err ? err : store_sync(s, result.index);
-}
-
-enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
-			const struct tier_state *next)
-{
-	vs_assert(!t->config.passive);
-	return commit(t->store, txn, old, next);
-}
-
-enum vs_err tier_commit_request(struct tier *t, struct txn *txn)
-{
-	return commit(t->store, txn, NULL, NULL);
+	return err ? err : store_sync(t->store, result.index);
 }
 
 enum vs_err tier_commit_number(struct tier *t, const struct tier_state *st, enum tier_record record,

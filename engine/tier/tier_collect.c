@@ -674,9 +674,9 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
-	static const enum tier_record bulky[] = {TIER_DEAD,    TIER_FAULT,  TIER_INDEX,
-						 TIER_KEPT,    TIER_MARKER, TIER_DEFERRED,
-						 TIER_RETAINED};
+	static const enum tier_record bulky[] = {TIER_DEAD,     TIER_FAULT,  TIER_INDEX,
+						 TIER_KEPT,     TIER_MARKER, TIER_DEFERRED,
+						 TIER_RETAINED, TIER_GRANT};
 	bool failing = cannot_delete(t), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;

@@ -40,7 +40,7 @@ static enum vs_err count_reference(void *arg, struct bytes key, struct bytes val
 	struct chunk_id id;
 	enum vs_err err = step(x);
 
-	if (err || !key_references(key, value, &id))
+	if (err || key_makes_public(key) || !key_references(key, value, &id))
 		return err;
 	return tally_add(&x->chunks, (struct tally_item){id.index, id.data_off, 0, x->counting_base,
 							 !x->counting_base});
@@ -70,6 +70,12 @@ static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 
 	x->stopped = !x->each(x->arg, key, value);
 	return x->stopped ? VS_ERR_END : step(x);
+}
+
+/* Public access may have been withdrawn since the snapshot. */
+static enum vs_err emit_private(void *arg, struct bytes key, struct bytes value)
+{
+	return key_makes_public(key) ? VS_OK : emit(arg, key, value);
 }
 
 static bool is_revocation(struct bytes key)
@@ -129,7 +135,7 @@ enum vs_err snapshot_source_scan(struct snapshot_source *x, const struct key *fi
 		else if (kind == KEY_CHUNK)
 			err = scan_chunks(x, first);
 		else if (kind != KEY_VERSION && kind != KEY_KV) /* many keys, none in a view */
-			err = store_walk(x->s, x->view, &prefix, from, emit, x);
+			err = store_walk(x->s, x->view, &prefix, from, emit_private, x);
 	}
 	return err;
 }

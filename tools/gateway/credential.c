@@ -3,7 +3,7 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
-#define BY_ID "s3/key/"
+#define BY_ID KEY_S3_KEY_PREFIX
 #define BY_NAME "s3/name/"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define ALPHANUMERIC UPPER "abcdefghijklmnopqrstuvwxyz0123456789"
