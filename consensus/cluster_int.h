@@ -139,7 +139,6 @@ enum vs_err VS_MUST_USE cluster_connect(struct cluster *c);
 /* Begin to talk to peers, once the node that checks them exists. */
 enum vs_err VS_MUST_USE cluster_accept(struct cluster *c);
 void cluster_disconnect(struct cluster *c);
-bool cluster_is_revoked(struct cluster *c, const uint8_t *fingerprint);
 /* Call for each transaction that has taken effect.  Does not block. */
 void cluster_revocation_applied(struct cluster *c, const struct log_record *rec);
 /* Bring the file of revoked keys up to date.  Calls must not overlap. */

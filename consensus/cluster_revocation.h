@@ -16,6 +16,7 @@
 /* The key that a present or former member has recorded.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE cluster_member_key(struct cluster *c, uint32_t id,
 					   uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
+bool cluster_is_revoked(struct cluster *c, const uint8_t *fingerprint);
 bool cluster_member_is_revoked(struct cluster *c, uint32_t id);
 
 /*

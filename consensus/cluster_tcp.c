@@ -2,6 +2,7 @@
  * The cluster over TCP: the transport's callbacks, who is let in, and joining.
  */
 #include "consensus/cluster_origin.h"
+#include "consensus/cluster_revocation.h"
 #include "consensus/net/transport.h"
 #include "consensus/revocation.h"
 #include "consensus/service/key_holder.h"

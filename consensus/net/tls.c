@@ -19,6 +19,8 @@ struct tls {
 	struct tls_digest loaded, seen;
 	int64_t polled_at, warned_at;
 	bool is_refused;
+	tls_revoked_fn *is_revoked;
+	void *arg;
 
 	struct mutex mutex;
 	struct tls_credentials current GUARDED_BY(mutex);
@@ -207,6 +209,16 @@ static bool keeps_session(struct tls *t, const struct tls_credentials *next, cha
 	return false;
 }
 
+static bool has_revoked_key(const struct tls *t, const struct tls_credentials *c,
+			    char why[TLS_WHY_MAX])
+{
+	if (!t->is_revoked || !t->is_revoked(t->arg, c->identity.fingerprint))
+		return false;
+	snprintf(why, TLS_WHY_MAX,
+		 "the key is revoked; make another with veristore-admin cert --new-key");
+	return true;
+}
+
 static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
 		   const char *host, char why[TLS_WHY_MAX])
 {
@@ -215,7 +227,7 @@ static bool reload(struct tls *t, const struct tls_files *files, int64_t now, ui
 
 	if (!tls_credentials_parse(files, &next, why))
 		return false;
-	if (!acceptable(&next, now, id, host, why) ||
+	if (!acceptable(&next, now, id, host, why) || has_revoked_key(t, &next, why) ||
 	    (!id && !t->is_refused && !keeps_session(t, &next, why))) {
 		SSL_CTX_free(next.ctx);
 		return false;
@@ -309,6 +321,12 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 void tls_set_refused(struct tls *t, bool is_refused)
 {
 	t->is_refused = is_refused;
+}
+
+void tls_set_revocations(struct tls *t, tls_revoked_fn *is_revoked, void *arg)
+{
+	t->is_revoked = is_revoked;
+	t->arg = arg;
 }
 
 bool tls_trusts(struct tls *t, const void *pem, uint32_t len)

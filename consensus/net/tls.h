@@ -92,6 +92,10 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
  */
 void tls_set_refused(struct tls *t, bool is_refused);
 
+/* Reload no files whose key is revoked.  is_revoked may be NULL.  Call before tls_poll. */
+typedef bool tls_revoked_fn(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
+void tls_set_revocations(struct tls *t, tls_revoked_fn *is_revoked, void *arg);
+
 /* Whether a trusted CA has issued the first certificate of this PEM text, dates aside. */
 bool tls_trusts(struct tls *t, const void *pem, uint32_t len);
 

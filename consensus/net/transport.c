@@ -177,6 +177,8 @@ static enum vs_err open_tls(struct transport *t)
 	/* OpenSSL writes with write(2): a peer that hangs up must not end the program. */
 	signal(SIGPIPE, SIG_IGN);
 	err = tls_new(c->tls_cert, c->tls_key, c->tls_ca, &t->tls, why);
+	if (!err)
+		tls_set_revocations(t->tls, c->revoked, c->arg);
 	if (err && err != VS_ERR_NOMEM) {
 		c->notice(c->arg, why);
 		err = VS_ERR_CONFIG;
