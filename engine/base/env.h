@@ -142,6 +142,7 @@ struct env {
 	bool keeps_old_extents; /* until all of one is overwritten, as btrfs does */
 	uint32_t files_max;     /* idle files that a store may keep open; 0: no limit */
 	uint64_t subvolume;     /* its id on btrfs, which differs in a snapshot; else 0 */
+	bool is_exposed;        /* other programs can write to its files */
 };
 
 static inline enum env_shortage env_shortage(struct env *e)

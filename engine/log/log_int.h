@@ -59,13 +59,21 @@
  */
 #define LOG_ID_GAP 16u
 
+/* Enough of a record's header to tell whether the file still has it. */
+struct record_trace {
+	uint64_t segment; /* 0: none */
+	uint32_t off;
+	uint32_t prev_crc, header_crc;
+};
+
 struct segment {
 	struct log_segment info;
-	uint32_t bytes;        /* size of the file */
-	uint32_t cut;          /* nothing is written below it any more (E21) */
-	uint32_t unwritten;    /* blocks from here on may be only allocated */
-	uint32_t cold_bytes;   /* so much more of large reads bypasses the page cache */
-	struct env_file *file; /* NULL: not open */
+	uint32_t bytes;           /* size of the file */
+	uint32_t cut;             /* nothing is written below it any more (E21) */
+	uint32_t unwritten;       /* blocks from here on may be only allocated */
+	uint32_t cold_bytes;      /* so much more of large reads bypasses the page cache */
+	struct env_file *file;    /* NULL: not open */
+	struct record_trace last; /* that this process has written to the file */
 	struct segment *next_open;
 	uint64_t used_at; /* when it was unpinned last, in log.ticks */
 	uint32_t pins;    /* readers, writers, and one while dirty */
@@ -85,6 +93,7 @@ struct run {
 	struct segment *seg;
 	uint32_t off, len;
 	uint32_t iov_first, iov_count;
+	struct record_trace last;
 };
 
 struct queue {

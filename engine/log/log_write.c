@@ -1,3 +1,4 @@
+#include "engine/log/log_check.h"
 #include "engine/log/log_int.h"
 
 _Static_assert(LOG_QUEUE_BYTES > LOG_META_MAX + LOG_RECORD_HEADER + RECORD_ROLL_LEN +
@@ -125,6 +126,8 @@ static uint32_t put_record(struct log *l, const struct log_append *a, uint64_t i
 	if (table_len)
 		memcpy(to + LOG_RECORD_HEADER + meta_len, a->table, table_len);
 	queue_seek(q, l->active, l->tail);
+	q->run[q->run_count - 1].last =
+		(struct record_trace){r.segment, l->tail, r.prev_crc, r.header_crc};
 	queue_iov(q, to, head);
 	q->len += head;
 	queue_iov(q, a->data.p, data_len);
@@ -240,15 +243,58 @@ static enum vs_err zero_ahead(struct log *l, struct segment *s, uint32_t end) RE
 	return err;
 }
 
+/* Whether no trace is left of a record in s, which is pinned.  Damage is found by other means. */
+static bool has_vanished(const struct log *l, const struct segment *s, struct record_trace r)
+{
+	uint8_t header[LOG_RECORD_HEADER] = {0};
+	size_t got;
+
+	return r.segment && l->env->is_exposed &&
+	       !l->env->ops->pread(s->file, header, sizeof header, r.off, &got) &&
+	       !record_resembles(header, r.prev_crc, r.header_crc);
+}
+
+/* A recycled file has none. */
+static struct record_trace last_written(const struct segment *s)
+{
+	return s->last.segment == s->info.id ? s->last : (struct record_trace){0};
+}
+
+bool log_is_overwritten(struct log *l, uint64_t first_segment)
+{
+	bool overwritten = false;
+
+	mutex_lock(&l->mutex);
+	for (uint64_t id = first_segment; id <= l->active->info.id && !overwritten; id++) {
+		struct segment *s = segment_find(l, id);
+		struct record_trace last;
+
+		if (!s || !last_written(s).segment || segment_pin(l, s))
+			continue;
+		last = last_written(s);
+		mutex_unlock(&l->mutex);
+		overwritten = has_vanished(l, s, last);
+		mutex_lock(&l->mutex);
+		segment_unpin(l, s);
+	}
+	mutex_unlock(&l->mutex);
+	return overwritten;
+}
+
 static enum vs_err write_run(struct log *l, struct queue *q, const struct run *r) REQUIRES(l->mutex)
 {
+	const struct record_trace previous = last_written(r->seg);
 	enum vs_err err = segment_pin(l, r->seg);
 
 	if (err)
 		return err;
 	mutex_unlock(&l->mutex);
 	err = write_all(l, r->seg, q->iov + r->iov_first, r->iov_count, r->off);
+	/* No start would reach records behind a gap.  A check before the write could miss one. */
+	if (!err && has_vanished(l, r->seg, previous))
+		err = VS_ERR_IO_SYNC;
 	mutex_lock(&l->mutex);
+	r->seg->last = r->last;
 	if (!err)
 		err = zero_ahead(l, r->seg, r->off + r->len);
 	/* after the write: a sync that began before it must not take the mark away (E25) */

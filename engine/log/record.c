@@ -27,6 +27,12 @@ void record_encode(struct record *r, uint8_t *out)
 	put_le32(out + 68, r->header_crc);
 }
 
+bool record_resembles(const uint8_t *header, uint32_t prev_crc, uint32_t header_crc)
+{
+	return (prev_crc && get_le32(header + 56) == prev_crc) ||
+	       get_le32(header + 68) == header_crc;
+}
+
 static bool lengths_ok(const struct record *r)
 {
 	if (r->meta_len > LOG_META_MAX || r->data_len > LOG_DATA_MAX)

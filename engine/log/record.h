@@ -95,6 +95,8 @@ static inline uint32_t record_len(uint32_t meta_len, uint32_t data_len)
 
 /* Write the LOG_RECORD_HEADER bytes of r to out and set r->header_crc. */
 void record_encode(struct record *r, uint8_t *out);
+/* Whether a header, which may be damaged, has one of these checksums. */
+bool record_resembles(const uint8_t *header, uint32_t prev_crc, uint32_t header_crc);
 /*
  * Decode LOG_RECORD_HEADER bytes.  False when they are no valid record header:
  * magic, version, CRC, type, lengths within the limits, synced sound.

@@ -20,5 +20,10 @@ bool store_lacks_file(struct store *s, const char *dir,
  * tree's root and bitmap, and the header of the log's last segment.
  */
 bool store_start_is_damaged(struct store *s);
+/*
+ * Stop the store with VS_ERR_IO_SYNC if an older copy was written over its files: no later write
+ * would survive a restart.  Checkpoints do this too, and each write checks its segment of the log.
+ */
+void store_stop_if_overwritten(struct store *s);
 
 #endif

@@ -14,10 +14,12 @@
  */
 #include "engine/store/state/checkpoint.h"
 
+#include "engine/log/log_check.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/pin.h"
 #include "engine/store/state/replog_table.h"
 #include "engine/store/state/state.h"
+#include "engine/store/store_files.h"
 
 #include <stdlib.h>
 
@@ -145,6 +147,46 @@ void checkpoint_release(struct store *s)
 static uint64_t first_segment(const struct superblock *sb)
 {
 	return sb->member ? sb->group.base.segment : sb->log.segment;
+}
+
+/*
+ * With the flag held.  A copy lacks either the last checkpoint or records after it.  An old
+ * superblock alone is harmless once the next is written, and an old tree alone is damage.
+ */
+static void check_files(struct store *s)
+{
+	const struct checkpointer *c = s->checkpointer;
+	_Alignas(uint64_t) uint8_t page[TREE_PAGE];
+	struct superblock found;
+	uint32_t valid;
+
+	if (!s->env->is_exposed || s->building || !c->last.generation || atomic_load(&s->stopped))
+		return;
+	if (log_is_overwritten(s->log, c->last.log.segment))
+		(void)store_stop(s, VS_ERR_IO_SYNC);
+	if (!c->last.tree.height ||
+	    tree_page_read(s->tree, c->last.tree.root, page) != VS_ERR_CORRUPT_PAGE)
+		return;
+	if (!superblock_read(s->env, c->file, &found, &valid) &&
+	    found.generation < c->last.generation)
+		(void)store_stop(s, VS_ERR_IO_SYNC);
+	else if (!integrity_total(s, INTEGRITY_CORRUPT_PAGE))
+		integrity_count(s, INTEGRITY_CORRUPT_PAGE);
+}
+
+void store_stop_if_overwritten(struct store *s)
+{
+	struct checkpointer *c = s->checkpointer;
+	bool was_busy;
+
+	mutex_lock(&c->mutex);
+	was_busy = c->busy;
+	c->busy = true;
+	mutex_unlock(&c->mutex);
+	if (was_busy)
+		return;
+	check_files(s);
+	checkpoint_release(s);
 }
 
 struct frozen {
@@ -299,6 +341,7 @@ enum vs_err checkpoint_write(struct store *s, bool clean, struct store_checkpoin
 	struct frozen f = {.segs = NULL};
 	enum vs_err err = grow_segs(s, &f);
 
+	check_files(s);
 	if (atomic_load(&s->stopped))
 		err = VS_ERR_STOPPED;
 	while (!err) {

@@ -1,0 +1,14 @@
+/*
+ * log_check: whether the log's files still have what this process has written to them.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_LOG_CHECK_H
+#define VS_ENGINE_LOG_CHECK_H
+
+#include "engine/log/log.h"
+
+/* Whether a segment from that one on has lost its last record, as under an old copy of its file. */
+bool log_is_overwritten(struct log *l, uint64_t first_segment);
+
+#endif
