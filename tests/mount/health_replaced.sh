@@ -12,6 +12,19 @@ ln -sfn second "$T/link"
 vs_expect 3 'a link to it was changed' veristore-admin -s "$MNT" health
 DATA=$T/first/data vs_unmount
 
+# The same holds for the paths of the mount point and the log.
+mkdir -p "$T/parent/mnt" "$T/first/sub"
+ln -sfn first "$T/link"
+ln -s first/sub "$T/deep"
+vs_expect 0 '' veristore "$T/deep/../data" "$T/parent/mnt" -o "log=$T/link/log"
+vs_expect 0 healthy veristore-admin -s "$T/first/data" health
+mv "$T/parent" "$T/renamed"
+vs_expect 3 "mount point's path is gone" veristore-admin -s "$T/first/data" health
+mv "$T/renamed" "$T/parent"
+rm "$T/link"
+vs_expect 3 'file of log=' veristore-admin -s "$T/first/data" health
+DATA=$T/first/data MNT=$T/parent/mnt vs_unmount
+
 address=$(cl_addr 1)
 vs_mount "segment=4M,http=$address"
 vs_pid >"$T/daemon.pid"

@@ -23,6 +23,6 @@ restores_without_it()
 	veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000" s3://bucket/files "$T/restored" >"$T/out" 2>&1 &&
 		veristore-admin -s "$T/restored" key list >"$T/out" && ! grep -q leaked "$T/out"
 }
-vs_wait 60 restores_without_it || fail "a restore admits the key: $(cat "$T/out")"
+restores_without_it || fail "a restore admits the key: $(cat "$T/out")"
 grep -q kept "$T/out" || fail "the other key is gone"
 vs_unmount

@@ -51,6 +51,8 @@ static void print_state(const struct admin_frame *f)
 		snprintf(prefix, sizeof prefix, "problem%u_", i);
 		print_problem(f, prefix);
 	}
+	if (*admin_text(f, "note", &a))
+		words_line(stdout, "  note     %s", a.text);
 }
 
 static void print_daemon(const struct admin_frame *f)
@@ -342,7 +344,7 @@ enum admin_exit admin_status(struct admin_client *c, int argc, char **argv)
 
 enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 {
-	struct admin_field state, reason;
+	struct admin_field state, reason, note;
 	struct admin_request r;
 	struct admin_frame f;
 	enum admin_exit rc;
@@ -361,5 +363,8 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 		serve_print_health_json(stdout, bytes_of(f.buf, f.len));
 	else
 		words_line(stdout, "%s%s%s", state.text, *reason.text ? ": " : "", reason.text);
+	/* Scripts compare the line above. */
+	if (!c->json && *admin_text(&f, "note", &note) && !fflush(stdout))
+		words_line(stderr, "note: %s", note.text);
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }

@@ -57,6 +57,11 @@ struct config_s3 {
 	uint64_t memory_bytes;
 };
 
+/* Paths as the next start will look them up: absolute, but with their links.  "": none. */
+struct given_paths {
+	char data_dir[CONFIG_PATH_MAX], mountpoint[CONFIG_PATH_MAX], log_file[CONFIG_PATH_MAX];
+};
+
 struct config {
 	char source[CONFIG_PATH_MAX]; /* as given: DATA_DIR, or that of a client */
 	char mountpoint[CONFIG_PATH_MAX];

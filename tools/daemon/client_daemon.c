@@ -193,9 +193,7 @@ static bool start_admin(struct client_daemon *d)
 					      .mount = p->mount,
 					      .data_dir = p->place.source,
 					      .mountpoint = p->place.path,
-					      .log_file = p->config.log == CONFIG_LOG_FILE
-								  ? p->place.log_file
-								  : NULL,
+					      .given = &p->given,
 					      .config = &p->config,
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};

@@ -9,7 +9,6 @@
 #include "tools/common/advice.h"
 #include "tools/common/key_file.h"
 #include "tools/common/logfile.h"
-#include "tools/common/mountinfo.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/early_admin.h"
@@ -39,10 +38,9 @@
 
 struct daemon {
 	struct process process;
-	const struct config *config;        /* that of the process */
-	const char *data_dir;               /* absolute */
-	char given_dir[MOUNTINFO_PATH_MAX]; /* the same, with its links */
-	struct keyring *keys;               /* of tier-key=; NULL: none */
+	const struct config *config; /* that of the process */
+	const char *data_dir;        /* absolute */
+	struct keyring *keys;        /* of tier-key=; NULL: none */
 	struct env *disk;
 	struct env *env;     /* waits where disk runs out of something */
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
@@ -269,12 +267,10 @@ static enum vs_err start_admin(struct daemon *d)
 					.fs = d->fs,
 					.mount = d->process.mount,
 					.data_dir = d->data_dir,
-					.given_dir = d->given_dir,
+					.given = &d->process.given,
 					.disk = d->disk,
 					.mountpoint = d->process.place.path,
-					.log_file = d->config->log == CONFIG_LOG_FILE
-							    ? d->process.place.log_file
-							    : NULL,
+
 					.config = d->config,
 					.s3 = d->s3.gateway ? gateway_stats(d->s3.gateway) : NULL,
 					.s3_url = d->s3.url,
@@ -306,15 +302,17 @@ static void stop_admin(struct daemon *d)
 static void device_failed(void *arg, enum vs_err err)
 {
 	struct daemon *d = arg;
-	char text[256];
+	char text[320];
 
 	if (vs_err_is_shortage(err))
 		shortage_exit(&d->process, err);
 	if (err != VS_ERR_CONFIG)
 		snprintf(text, sizeof text,
-			 "the device under the data directory failed (%s): the daemon ends, "
+			 "the device under the data directory failed (%s)%s: the daemon ends, "
 			 "nothing more is acknowledged; check the disk, then mount again",
-			 vs_err_text(err));
+			 vs_err_text(err),
+			 err == VS_ERR_IO_SYNC ? ", or its files were replaced or overwritten"
+					       : "");
 	else
 		snprintf(text, sizeof text, "this node cannot take part in its cluster: %s",
 			 *clustering_why() ? clustering_why() : vs_err_text(err));
@@ -491,10 +489,6 @@ static bool set_up(struct daemon *d)
 	    !process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
-	/* The text of a path with .. after a link does not say where it leads. */
-	if (mountinfo_absolute(d->config->source, d->given_dir) ||
-	    !env_posix_is_at(d->disk, d->given_dir))
-		snprintf(d->given_dir, sizeof d->given_dir, "%s", d->data_dir);
 	if (!continuity_accepts_directory(d->data_dir, report.created))
 		return refuse_other_history(d);
 	d->mark = d->overlay ? NULL : continuity_begin(d->env, d->config->cluster.node);

@@ -13,9 +13,11 @@
 #include "tools/server/serve_remount.h"
 #include "tools/supervise/supervised.h"
 
+#include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,12 +33,29 @@
 #define STACK_BYTES (1u << 20) /* as in the simulator */
 #endif
 
+/* The text of a path with .. after a link does not say where it leads, so resolve it that far. */
+static bool absolute_with_links(const char *given, char out[MOUNTINFO_PATH_MAX])
+{
+	char head[MOUNTINFO_PATH_MAX], real[PATH_MAX];
+	const char *rest = given;
+
+	for (const char *at = given; (at = strstr(at, "/..")); at += 3)
+		if (!at[3] || at[3] == '/')
+			rest = at;
+	if (rest == given)
+		return !mountinfo_absolute(given, out);
+	snprintf(head, sizeof head, "%.*s", (int)(rest - given), given);
+	return realpath(head, real) &&
+	       (size_t)snprintf(head, sizeof head, "%s%s", real, rest) < sizeof head &&
+	       !mountinfo_absolute(head, out);
+}
+
 /* The daemon leaves its working directory, and reads these files again later. */
 static void make_absolute(char file[CONFIG_TLS_MAX])
 {
 	char path[MOUNTINFO_PATH_MAX];
 
-	if (*file && !mountinfo_absolute(file, path) && strlen(path) < CONFIG_TLS_MAX)
+	if (*file && absolute_with_links(file, path) && strlen(path) < CONFIG_TLS_MAX)
 		memcpy(file, path, strlen(path) + 1);
 }
 
@@ -112,7 +131,7 @@ struct fs_config process_fs_config(const struct process *p)
 				  .dirty_bytes = c->dirty_bytes};
 }
 
-bool process_find_place(struct process *p)
+static bool find_place(struct process *p)
 {
 	const struct supervision *s = supervised_memory();
 	char why[CONFIG_WHY_MAX] = "";
@@ -125,6 +144,27 @@ bool process_find_place(struct process *p)
 	if (p->config.log == CONFIG_LOG_FILE)
 		memcpy(p->place.log_file, s->log_file, sizeof p->place.log_file);
 	return process_open_log(p);
+}
+
+/* A later worker may lack the working directory of the first. */
+static void keep_given(const char *given, const char *real, char out[CONFIG_PATH_MAX])
+{
+	char found[PATH_MAX];
+
+	if (*real != '/' || !absolute_with_links(given, out) ||
+	    (*given != '/' && supervised_resumes() &&
+	     (!realpath(out, found) || strcmp(found, real) != 0)))
+		snprintf(out, CONFIG_PATH_MAX, "%s", real);
+}
+
+bool process_find_place(struct process *p)
+{
+	if (!find_place(p))
+		return false;
+	keep_given(p->config.source, p->place.source, p->given.data_dir);
+	keep_given(p->config.mountpoint, p->place.path, p->given.mountpoint);
+	keep_given(p->config.log_file, p->place.log_file, p->given.log_file);
+	return true;
 }
 
 bool process_open_log(struct process *p)

@@ -25,6 +25,7 @@ enum daemon_exit {
 struct process {
 	struct config config; /* with absolute paths */
 	struct mountpoint place;
+	struct given_paths given;
 	struct fs *fs;              /* of the mount */
 	struct mount *mount;        /* NULL: none */
 	struct vs_cancel on_signal; /* cancels once process_is_to_end */
@@ -47,7 +48,7 @@ bool process_cannot_start(const char *format, ...) __attribute__((format(printf,
 /* The fields of an fs_config that come from the options. */
 struct fs_config process_fs_config(const struct process *p);
 
-/* Fill in p->place. */
+/* Fill in p->place and p->given. */
 bool process_find_place(struct process *p);
 
 /* Needs p->place.  Further calls do nothing. */

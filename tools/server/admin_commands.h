@@ -30,11 +30,10 @@ struct admin_commands {
 	struct mount *mount;   /* NULL: none */
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
-	const char *given_dir;       /* data_dir as the next start will name it, with its links */
-	struct env *disk;            /* a daemon's env_posix of data_dir; else NULL */
-	const char *log_file;        /* of log=, absolute; NULL: none */
-	const struct config *config; /* NULL without a daemon */
-	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */
+	const struct given_paths *given; /* NULL without a daemon */
+	struct env *disk;                /* a daemon's env_posix of data_dir; else NULL */
+	const struct config *config;     /* NULL without a daemon */
+	const struct gateway_stats *s3;  /* NULL: there is no S3 endpoint */
 	const char *s3_url;
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
 	atomic_bool has_lost_address, has_unknown_host;

@@ -650,10 +650,19 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
 		report(h, TIER_BACKUP_OVERDUE, 0, "the last metadata backup failed: %s",
 		       tier_backup_error_text(tier->backups.error));
+	else if (tier->backups.admits_too_many)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       "the newest metadata backup may grant access that was withdrawn since");
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the bucket has no metadata backup yet; the first is due within five "
 		       "minutes");
+	if (!schedules_backups && tier->state.mode == TIER_ACTIVE)
+		h->note = tier->backups.count
+				  ? "this node schedules no metadata backups; a restore from the "
+				    "bucket lacks all changes since the last one"
+				  : "this node schedules no metadata backups and there is none, so "
+				    "the bucket alone cannot restore the files";
 }
 
 static void check_restart(const char *obstacle, struct health *h)

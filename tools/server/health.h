@@ -67,7 +67,8 @@ struct health_problem {
 
 struct health {
 	enum health_state state;
-	bool attention; /* false if healthy, or only mounted read-only */
+	bool attention;   /* false if healthy, or only mounted read-only */
+	const char *note; /* static: what the configuration does not protect; or NULL */
 	uint32_t count;
 	struct health_problem problem[HEALTH_PROBLEMS_MAX]; /* in the order to fix them */
 };

@@ -160,7 +160,7 @@ static const char *check_store(const struct admin_commands *c)
 	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
 	    is_protected(c->data_dir, "lock") || has_unusable)
 		return "the data directory or a file of the store cannot be written";
-	if (c->disk && !env_posix_is_at(c->disk, c->given_dir))
+	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
 		return "the data directory was replaced, or a link to it was changed";
 	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
 }
@@ -367,7 +367,7 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		return "the file " IDENTITY_FILE " in the data directory is damaged";
 	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
-	if (c->log_file && !can_write_file(c->log_file))
+	if (*c->given->log_file && !can_write_file(c->given->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
 	if (c->has_lost_address)
 		return "the address of http= or s3= is not one of this machine";
@@ -381,8 +381,21 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		       : check_key_file(c->config->tier_key, tier);
 }
 
+/* This sends no request to the mount, which may be waiting for the cluster. */
+static bool is_no_directory(const char *path)
+{
+	struct statx st;
+
+	if (!statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st))
+		return !S_ISDIR(st.stx_mode);
+	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP;
+}
+
+/* What a new mount needs, but a new worker of this one does not. */
 static const char *check_addresses(const struct admin_commands *c)
 {
+	if (*c->given->mountpoint && is_no_directory(c->given->mountpoint))
+		return "the mount point's path is gone: a directory or link in it was changed";
 	if (c->has_unknown_host)
 		return UNKNOWN_HOST;
 	if (c->client && client_watch_has_moved(c->watch))
@@ -407,10 +420,11 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 }
 
 /* Health has causes of its own for these. */
-static const char *check_tls_files(const struct config *c)
+static const char *check_tls_files(const struct config *c, struct cluster *cluster)
 {
 	const struct config_cluster *cc = &c->cluster;
 	char why[TLS_WHY_MAX];
+	struct tls_status next;
 	struct tls *tls;
 
 	if (*c->s3.address && *c->s3.cert && tls_server_status(c->s3.cert, c->s3.key).problem)
@@ -419,8 +433,11 @@ static const char *check_tls_files(const struct config *c)
 		return NULL;
 	if (tls_new(cc->cert, cc->key, cc->ca, &tls, why))
 		return "the certificate files are unusable";
+	tls_status(tls, &next);
 	tls_free(tls);
-	return NULL;
+	return cluster && cluster_is_revoked(cluster, next.fingerprint)
+		       ? "the key in the certificate files is revoked"
+		       : NULL;
 }
 
 /* Nobody can feed an unnamed pipe again, and a daemon's standard input is /dev/null. */
@@ -448,7 +465,8 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 		replica_tier_status(c->replica, &tier);
 	obstacle = check_files(c, c->replica ? &tier.state : NULL);
 	if (!obstacle)
-		obstacle = check_tls_files(c->config);
+		obstacle =
+			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
 	if (obstacle || !c->has_unknown_host)
 		return obstacle;
 	if (!c->client)
@@ -531,6 +549,7 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	const bool is_thorough = c->steps++ % (LOOKUP_MS / STEP_MS) == 0;
 	struct tier_status tier;
 
+	store_stop_if_overwritten(c->store);
 	if (c->has_unknown_host || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);

@@ -3,6 +3,7 @@
 #include "consensus/cluster_revocation.h"
 #include "consensus/service/session.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/store_files.h"
 #include "tools/common/config.h"
 #include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
@@ -66,6 +67,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		replica_tier(c->replica) && tier_is_unproven(replica_tier(c->replica));
 
 	memset(s, 0, sizeof *s);
+	store_stop_if_overwritten(c->store);
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
 	collect_snapshots(c, s);
@@ -142,6 +144,8 @@ static void put_health(const struct health *h, struct writer *w)
 		admin_put_text(w, "advice", h->problem[0].advice);
 		admin_put_text(w, "cause", h->problem[0].cause);
 	}
+	if (h->note)
+		admin_put_text(w, "note", h->note);
 	admin_put_number(w, "attention", h->attention);
 	admin_put_number(w, "problems", h->count);
 	for (uint32_t i = 0; i < h->count; i++) {
@@ -172,6 +176,8 @@ void serve_print_health_json(FILE *out, struct bytes status)
 		json_object_set_new(json, "cause", json_of_field(status, "cause"));
 		json_object_set_new(json, "advice", json_of_field(status, "advice"));
 	}
+	if (!admin_find(status, "note", ADMIN_TEXT, &field))
+		json_object_set_new(json, "note", json_of_text(field.text));
 	if (!admin_find(status, "clients", ADMIN_NUMBER, &field))
 		json_object_set_new(json, "clients", json_integer((json_int_t)field.number));
 	json_line(out, json);

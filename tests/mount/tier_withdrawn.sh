@@ -1,0 +1,55 @@
+#!/bin/bash
+# No restore brings back public access that was withdrawn, however that was done.  Without
+# scheduled backups, health says what a restore from the bucket lacks.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_bucket.sh"
+need curl
+cd "$T" || exit 1
+
+PUBLIC=s3=$CL_IP:9001,s3-public
+
+publish() # BUCKET
+{
+	mkdir "$MNT/$1"
+	echo text >"$MNT/$1/file"
+	(
+		eval "$(vs_admin key create "$1" --env 2>/dev/null)"
+		curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+			-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$CL_IP:9001/$1?acl="
+	) || fail "cannot publish $1"
+}
+
+bucket_start
+vs_mount "$(bucket_tier 9000),tier-backup=0,segment=4M,$PUBLIC"
+cl_await_health "$DATA" healthy
+vs_expect 0 'the bucket alone cannot restore' vs_admin health
+vs_expect 0 '"note"' vs_admin health --json
+[ "$(vs_admin health 2>/dev/null)" = healthy ] || fail "the note is in the line that scripts read"
+
+publish kept
+publish removed
+vs_expect 0 '' vs_admin snapshot create public
+vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
+vs_expect 0 '' vs_admin key create another
+vs_expect 0 'lacks all changes since' vs_admin health
+rm -r "$MNT/removed"
+vs_expect 0 '' vs_admin gc
+cl_await_health "$DATA" healthy
+vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000" s3://bucket/files from-bucket
+vs_expect 0 '' vs_admin backup --snapshot public public.vsb
+vs_expect 0 '' veristore-admin restore public.vsb from-snapshot
+vs_expect 0 '' veristore-admin fsck from-snapshot
+vs_unmount
+
+DATA=$T/from-bucket
+vs_mount "ro,$PUBLIC"
+vs_expect 0 text curl -fsS "http://$CL_IP:9001/kept/file"
+vs_expect 22 '' curl -fsS "http://$CL_IP:9001/removed/file"
+vs_unmount
+
+DATA=$T/from-snapshot
+vs_mount "$PUBLIC"
+vs_expect 0 text cat "$MNT/removed/file"
+vs_expect 22 403 curl -fsS "http://$CL_IP:9001/removed/file"
+vs_unmount
