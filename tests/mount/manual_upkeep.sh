@@ -1,6 +1,7 @@
 #!/bin/bash
 # The manual's commands for upgrade, renewal, revocation and a new CA, with a client mounted and a
 # tier.  After each step the cluster is healthy, restarts, and can be restored from the bucket.
+# The cluster and its client begin with the programs of the last release.
 # tier_manual.sh does the same for rotation and take-over.
 # test-suite: long
 # shellcheck source=tests/mount/lib.sh
@@ -9,18 +10,36 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 # shellcheck source=tests/mount/lib_client.sh
 . "$SRC/tests/mount/lib_client.sh"
+# shellcheck source=tests/mount/lib_release.sh
+. "$SRC/tests/mount/lib_release.sh"
 
 declare -A MACHINE=([root@alpha]=1 [root@beta]=2 [root@gamma]=3 [root@delta]=4)
 ENDPOINT=tier-endpoint=http://$(cl_addr 9)
 unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
 
-# Until its upgrade, a node is held at the feature level of the previous release.
+TIER=tier=s3://bucket/fs,$ENDPOINT,segment=4M
+CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
+
 start() # ID
 {
-	local old=feature-level=3
-	[ ! -e "$T/upgraded$1" ] || old=
-	cl_launch "$1" "identity=$T/identity$1,tier=s3://bucket/fs,$ENDPOINT,segment=4M,$old"
+	cl_launch "$1" "identity=$T/identity$1,$TIER"
+}
+
+# The last release has no identity files, and an upgrade changes no option.
+tls_files() # NAME
+{
+	echo "tls-cert=$T/pki/$1.crt,tls-key=$T/pki/$1.key,tls-ca=$T/pki/ca.crt"
+}
+
+as_installed() # ID COMMAND...
+{
+	if [ -e "$T/upgraded$1" ]; then "${@:2}"; else as_released "${@:2}"; fi
+}
+
+start_installed() # ID
+{
+	as_installed "$1" cl_start "$1" "$(tls_files "node-$1"),$TIER"
 }
 
 mount_client()
@@ -37,19 +56,46 @@ ssh() # HOST COMMAND...
 {
 	local id=${MACHINE[$1]} command=${*:2}
 	command=${command//\/etc\/veristore\/identity/$T/identity$id}
-	eval "${command//\/srv\/veristore/$T/d$id}"
+	as_installed "$id" eval "${command//\/srv\/veristore/$T/d$id}"
 }
 
 apt-get()
 {
 	touch "$T/upgraded$id"
+	PATH=$VS_BIN:$PATH
 }
 
 systemctl()
 {
 	cl_stop "$id"
-	start "$id"
+	start_installed "$id"
 	(restores "with$id") || exit 1
+	case $id in
+	1) (withdraws_through_old_member 2) || exit 1 ;;
+	2) (withdraws_through_old_member 1) || exit 1 ;;
+	esac
+}
+
+# The last release does not renew the metadata backup for these commands.
+withdraws_through_old_member() # LEADER
+{
+	local fingerprint
+	fingerprint=$(printf '%064d' "$1")
+	vs_expect 0 '' cl_admin 1 transfer-leader "$1"
+	vs_expect 0 '' as_released cl_admin 3 key delete "leaked$1"
+	restore_when_healthy "deleted$1"
+	vs_expect 0 kept cl_admin "deleted$1" key list
+	! grep "leaked$1" "$T/out" || fail "a restore admits a deleted key"
+	vs_expect 0 '' as_released cl_admin 3 revoke fingerprint "$fingerprint"
+	restore_when_healthy "revoked$1"
+	grep -q "revoked/$fingerprint" "$T/drevoked$1/tree" || fail "a restore admits a revoked key"
+}
+
+restore_when_healthy() # NAME
+{
+	cl_same 1 2 3
+	await_health
+	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
 }
 
 follow() # PAGE BLOCK
@@ -72,9 +118,8 @@ await_health()
 
 restores() # NAME [MOUNT]
 {
-	await_health
-	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/as-found-$1"
-	vs_expect 0 'the first file' veristore-admin -s "$T/as-found-$1" object get first -
+	restore_when_healthy "found-$1"
+	vs_expect 0 'the first file' cl_admin "found-$1" object get first -
 	vs_expect 0 '' cp "$SELF" "$T/${2:-delta}/$1"
 	vs_expect 0 '' cl_admin 1 tier backup
 	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
@@ -152,13 +197,17 @@ cl_refused 1 identity=client-delta.identity "it is a client's"
 cl_refused 1 identity=node-1.identity,node=2 'another node'
 for id in 1 2 3; do
 	cp node-$id.identity "$T/identity$id"
-	start $id
+	start_installed $id
 done
 cp client-delta.identity "$T/identity4"
-mount_client
+as_released vs_mount_client "veristore://$(cl_addr 1)" "$T/delta" "$(tls_files client-delta),timeout=120"
+for name in kept leaked1 leaked2; do
+	vs_expect 0 '' as_released cl_admin 1 key create $name
+done
 echo 'the first file' >"$T/delta/first"
 vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 
+[ "$(readlink "/proc/$(cl_pid 1)/exe")" -ef "$RELEASE_TREE/build/release/veristore" ] || fail "node 1 is new"
 follow upgrade upgrade
 vs_wait 60 has_risen || fail "the feature level does not rise"
 recovers upgraded
