@@ -15,8 +15,8 @@
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
 /* These make a bucket public. */
-#define VFS_XATTR_POLICY "trusted.veristore.policy"
-#define VFS_XATTR_PUBLIC "trusted.veristore.acl"
+#define VFS_XATTR_POLICY KEY_XATTR_POLICY
+#define VFS_XATTR_PUBLIC KEY_XATTR_PUBLIC
 /* Its other settings. */
 #define VFS_XATTR_CORS "trusted.veristore.cors"
 #define VFS_XATTR_TAGS "trusted.veristore.tags"
