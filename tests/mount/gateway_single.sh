@@ -119,3 +119,12 @@ DATA=$T/upgraded
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/3.backup" "$DATA"
 vs_mount "s3=$S3"
 cases upgraded
+vs_unmount
+
+# Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
+DATA=$T/hashed
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"
+vs_mount "s3=$S3"
+eval "$(vs_admin key create main --user 0 --env)"
+request 200 -X PUT -H 'x-amz-copy-source: /old/kept' "http://$S3/old/copy"
+grep -q "$(head -c 2M /dev/zero | md5sum | cut -c-32)" "$T/out" || fail "the MD5 is gone: $(cat "$T/out")"
