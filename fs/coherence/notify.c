@@ -1,25 +1,22 @@
 /*
- * notify: tells the kernel that what it has cached is not so: a bounded queue,
- * emptied by the committer's thread.
+ * notify: a queue of corrections to the kernel's caches, emptied by the committer's thread.
  *
- * Never from a thread that serves a request: the kernel takes the directory's
- * lock to forget a name, and may hold it for an operation that waits for that
- * very thread.  When the queue is full the oldest notification is dropped:
- * the kernel then keeps a wrong attribute until its timeout, or finds out by ESTALE.
+ * A thread that serves a request cannot send them: the kernel takes the directory's lock to forget
+ * a name, and may hold it for an operation that waits for that thread.  The queue has at most one
+ * entry for each inode, and one for each name that was removed with its unsaved file.
  */
 #include "fs/coherence/notify.h"
 
 #include "fs/coherence/coherence_int.h"
 
 #include <stdlib.h>
-
-#define QUEUE_MAX 32u
+#include <sys/queue.h>
 
 struct notification {
-	uint64_t id;  /* an inode, or */
-	uint64_t dir; /* a name in a directory */
-	uint16_t name_len;
-	char name[KEY_NAME_MAX];
+	STAILQ_ENTRY(notification) link;
+	uint64_t id; /* an inode, or with a name its directory */
+	size_t name_len;
+	char name[];
 };
 
 struct notifier {
@@ -28,9 +25,17 @@ struct notifier {
 	struct vfs_notify to;
 	uint32_t calls;        /* under way */
 	uint64_t invalidating; /* the inode that notify_run is at, or 0 */
-	uint32_t done, next;   /* the queue lies between these */
-	struct notification queue[QUEUE_MAX];
+	STAILQ_HEAD(notification_queue, notification) queue;
 };
+
+static void clear_queue(struct notifier *n)
+{
+	for (struct notification *w = STAILQ_FIRST(&n->queue), *next; w; w = next) {
+		next = STAILQ_NEXT(w, link);
+		free(w);
+	}
+	STAILQ_INIT(&n->queue);
+}
 
 struct notifier *notifier_new(void)
 {
@@ -39,6 +44,7 @@ struct notifier *notifier_new(void)
 	if (n) {
 		mutex_init(&n->mutex);
 		cond_init(&n->idle);
+		STAILQ_INIT(&n->queue);
 	}
 	return n;
 }
@@ -47,20 +53,32 @@ void notifier_free(struct notifier *n)
 {
 	if (!n)
 		return;
+	clear_queue(n);
 	cond_fini(&n->idle);
 	mutex_fini(&n->mutex);
 	free(n);
 }
 
-static void push(struct fs *fs, const struct notification *w)
+static bool is_queued(const struct notifier *n, uint64_t id)
+{
+	const struct notification *w = STAILQ_FIRST(&n->queue);
+
+	while (w && (w->id != id || w->name_len))
+		w = STAILQ_NEXT(w, link);
+	return w;
+}
+
+static void push(struct fs *fs, uint64_t id, struct bytes name)
 {
 	struct notifier *n = fs->coherence->notifier;
+	struct notification *w;
 
 	mutex_lock(&n->mutex);
-	if (n->to.inode) {
-		n->queue[n->next++ % QUEUE_MAX] = *w;
-		if (n->next - n->done > QUEUE_MAX)
-			n->done = n->next - QUEUE_MAX;
+	w = n->to.inode && (name.len || !is_queued(n, id)) ? malloc(sizeof *w + name.len) : NULL;
+	if (w) {
+		*w = (struct notification){.id = id, .name_len = name.len};
+		memcpy(w->name, name.p, name.len);
+		STAILQ_INSERT_TAIL(&n->queue, w, link);
 		worker_wake(&fs->committer);
 	}
 	mutex_unlock(&n->mutex);
@@ -68,7 +86,7 @@ static void push(struct fs *fs, const struct notification *w)
 
 void notify_inode(struct fs *fs, uint64_t id)
 {
-	push(fs, &(struct notification){.id = id});
+	push(fs, id, bytes_text(""));
 }
 
 bool notify_is_pending(struct fs *fs, uint64_t id)
@@ -77,20 +95,15 @@ bool notify_is_pending(struct fs *fs, uint64_t id)
 	bool pending;
 
 	mutex_lock(&n->mutex);
-	pending = n->invalidating == id;
-	for (uint64_t k = n->next - n->done; k && !pending; k--)
-		pending = n->queue[(n->next - k) % QUEUE_MAX].id == id;
+	pending = n->invalidating == id || is_queued(n, id);
 	mutex_unlock(&n->mutex);
 	return pending;
 }
 
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name)
 {
-	struct notification w = {.dir = dir, .name_len = (uint16_t)name.len};
-
-	vs_assert(name.len <= sizeof w.name);
-	memcpy(w.name, name.p, name.len);
-	push(fs, &w);
+	vs_assert(name.len && name.len <= KEY_NAME_MAX);
+	push(fs, dir, name);
 }
 
 void notify_run(struct fs *fs)
@@ -98,17 +111,18 @@ void notify_run(struct fs *fs)
 	struct notifier *n = fs->coherence->notifier;
 
 	mutex_lock(&n->mutex);
-	while (n->done != n->next && n->to.inode) {
-		struct notification w = n->queue[n->done++ % QUEUE_MAX];
+	for (struct notification *w; (w = STAILQ_FIRST(&n->queue));) {
 		struct vfs_notify to = n->to;
 
+		STAILQ_REMOVE_HEAD(&n->queue, link);
 		n->calls++;
-		n->invalidating = w.id;
+		n->invalidating = w->name_len ? 0 : w->id;
 		mutex_unlock(&n->mutex);
-		if (w.dir)
-			to.entry(to.arg, w.dir, bytes_of(w.name, w.name_len));
+		if (w->name_len)
+			to.entry(to.arg, w->id, bytes_of(w->name, w->name_len));
 		else
-			to.inode(to.arg, w.id);
+			to.inode(to.arg, w->id);
+		free(w);
 		mutex_lock(&n->mutex);
 		n->invalidating = 0;
 		n->calls--;
@@ -215,6 +229,6 @@ void vfs_set_notify(struct fs *fs, const struct vfs_notify *to)
 	while (n->calls)
 		cond_wait(&n->idle, &n->mutex);
 	n->to = to ? *to : (struct vfs_notify){0};
-	n->done = n->next;
+	clear_queue(n);
 	mutex_unlock(&n->mutex);
 }

@@ -507,6 +507,44 @@ static void kernel_hears_of_lost_bytes(void **state)
 	env_mem_free(w.env);
 }
 
+struct slow_kernel {
+	_Atomic bool ready;
+	_Atomic uint32_t heard;
+};
+
+static void hear_when_ready(void *arg, uint64_t id)
+{
+	struct slow_kernel *k = arg;
+
+	(void)id;
+	while (!k->ready)
+		usleep(1000);
+	k->heard++;
+}
+
+static void kernel_hears_of_every_loss(void **state)
+{
+	enum { COUNT = 500 };
+	struct slow_kernel k = {0};
+	uint32_t pending = 0;
+	struct world w;
+
+	(void)state;
+	world_new(&w, 13);
+	vfs_set_notify(w.fs, &(struct vfs_notify){.inode = hear_when_ready, .arg = &k});
+	for (uint64_t id = 1; id <= COUNT; id++)
+		notify_inode(w.fs, id);
+	notify_inode(w.fs, COUNT); /* it is queued already */
+	for (uint64_t id = 1; id <= COUNT; id++)
+		pending += notify_is_pending(w.fs, id);
+	k.ready = true;
+	while (notify_is_pending(w.fs, COUNT))
+		usleep(1000);
+	world_free(&w);
+	assert_int_equal(pending, COUNT);
+	assert_int_equal(k.heard, COUNT);
+}
+
 /* Too much dirty: stored early, still invisible to a crash. */
 static void dirty_is_bounded(void **state)
 {
@@ -602,6 +640,7 @@ int main(void)
 		cmocka_unit_test(full_disk),
 		cmocka_unit_test(errors_told_once),
 		cmocka_unit_test(kernel_hears_of_lost_bytes),
+		cmocka_unit_test(kernel_hears_of_every_loss),
 		cmocka_unit_test(dirty_is_bounded),
 		cmocka_unit_test(copied_ends),
 	};
