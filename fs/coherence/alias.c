@@ -60,6 +60,8 @@ bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 	ends = f->id == id && view == alias_of(f);
 	f->moved &= !ends;
 	f->names += ends;
+	if (ends)
+		f->ended = (uint16_t)view;
 	name = f->name;
 	mutex_unlock(&co->mutex);
 	if (ends && co->grants)
@@ -67,14 +69,23 @@ bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 	return ends;
 }
 
-bool alias_must_end(struct fs *fs, const struct vfs_attr *a)
+enum vs_err alias_check_access(struct fs *fs, uint64_t id, uint32_t view)
 {
-	struct inode *i = inode_find(&fs->table, a->id);
-	const bool is_mappable = i && i->mappable;
+	struct coherence *co = fs->coherence;
+	struct inode *i = view >= ALIAS_VIEW ? inode_find(&fs->table, id) : NULL;
+	struct found *f;
+	bool refuses;
 
-	if (i)
-		inode_put(&fs->table, i);
-	return S_ISDIR(a->mode) || is_mappable;
+	if (!i)
+		return VS_OK;
+	mutex_lock(&co->mutex);
+	f = slot_of(co, id);
+	refuses = f->id == id && f->ended == view && i->mappable;
+	if (refuses)
+		f->ended = 0;
+	mutex_unlock(&co->mutex);
+	inode_put(&fs->table, i);
+	return refuses ? VS_ERR_STALE : VS_OK;
 }
 
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)

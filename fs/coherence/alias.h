@@ -27,9 +27,11 @@ struct alias_lookup {
 void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *a);
 /* The kernel has sent a request for that view of object id.  True: it is the first for an alias. */
 bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view);
-/* Whether it could become a working directory, or a second page cache of a file that may be mapped.
+/*
+ * Call before an open or truncate(2) through that view.  VS_ERR_STALE, once: it is an alias, whose
+ * pages a mapping of the file would not share.  The kernel then repeats the call's lookups.
  */
-bool alias_must_end(struct fs *fs, const struct vfs_attr *a);
+enum vs_err VS_MUST_USE alias_check_access(struct fs *fs, uint64_t id, uint32_t view);
 /* The kernel has object id under this name now, and no rename under way uses an older one. */
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 

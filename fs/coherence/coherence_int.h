@@ -20,9 +20,10 @@
 /* An object as the kernel last looked it up (alias.c). */
 struct found {
 	uint64_t id, change;
-	uint32_t name; /* its hash */
-	uint8_t names; /* counts them */
-	bool moved;    /* a rename under way may have found it under an earlier one */
+	uint32_t name;  /* its hash */
+	uint16_t ended; /* the latest alias that was used, until alias_check_access refuses it */
+	uint8_t names;  /* counts them */
+	bool moved;     /* a rename under way may have found it under an earlier one */
 };
 
 /* A file that another node is waiting to change; id 0: none (turn.c). */

@@ -1,4 +1,5 @@
 /* fuse_file: requests that open a file or use an open one. */
+#include "fs/coherence/alias.h"
 #include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
@@ -174,8 +175,10 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 			       fuse_node_of(fuse_glue_of(req), ino, view) ||
 		       fs_config(fuse_fs_of(req))->entry_timeout_ms;
 	struct vfs_handle *h;
-	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
+	enum vs_err err = alias_check_access(fuse_fs_of(req), ino, view);
 
+	if (!err)
+		err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
 	tell_mode(req, ino, &c);
 	if (!err)
 		err = finish_open(req, h, view, by_name, fi);

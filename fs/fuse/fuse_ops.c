@@ -270,9 +270,9 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));
 	a->view = raw->view;
-	/* The kernel then repeats the call's lookups. */
-	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && !err && !fi &&
-	    alias_must_end(fuse_fs_of(req), a) && !proc_shows_calls(raw->caller))
+	/* An alias must not become a working directory.  The kernel repeats the call's lookups. */
+	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && !err && !fi && S_ISDIR(a->mode) &&
+	    !proc_shows_calls(raw->caller))
 		return VS_ERR_STALE;
 	return err ? err : view_attr(fuse_fs_of(req), request, a);
 }
@@ -328,8 +328,11 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	s.size = (uint64_t)st->st_size;
 	s.atime_ns = ns_of(st->st_atim);
 	s.mtime_ns = ns_of(st->st_mtim);
-	err = !fi && fuse_refuses_changes(req) ? VS_ERR_ROFS
-					       : vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
+	err = !fi && fuse_refuses_changes(req) ? VS_ERR_ROFS : VS_OK;
+	if (!err && !fi && (s.set & VFS_SET_SIZE))
+		err = alias_check_access(fuse_fs_of(req), ino, c.view);
+	if (!err)
+		err = vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
 	a.view = fuse_ops_request()->view;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), s.set & VFS_SET_SIZE ? VIEW_RESIZE : VIEW_SETATTR,

@@ -263,6 +263,19 @@ def mappings_share_their_pages_across_names(a, b):
         assert get(b + change.__name__)[0] == 6
 
 
+def a_renamed_file_works_through_o_path_and_truncate(a, b):
+    put(b, bytes(8192))
+    pages = mmap.mmap(os.open(a, os.O_RDWR), 0)
+    os.rename(b, b + "1")
+    path = os.open(a + "1", os.O_PATH)
+    assert os.fstat(path).st_size == 8192 and get(f"/proc/self/fd/{path}") == bytes(8192)
+    pages[0] = 1
+    os.rename(b + "1", b + "2")
+    os.truncate(a + "2", 2)
+    pages.flush()
+    assert get(b + "2") == bytes([1, 0])
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -284,6 +297,7 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
-    mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping]
+    mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
+    a_renamed_file_works_through_o_path_and_truncate]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
