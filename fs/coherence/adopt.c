@@ -72,12 +72,12 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	}
 	if (!h->view)
 		return;
-	/* The kernel's size and pages are of unknown age, and the reader may be part-way. */
+	/* The kernel's size and pages are of unknown age. */
 	h->view->content = was->content;
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = h->view->version = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
-	h->max_off = was->max_off ? was->max_off : 1;
+	h->max_off = was->max_off;
 	h->may_have_read_ms = 1;
 }
 

@@ -45,6 +45,8 @@ void version_note_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64
 	h->next_off = off + got;
 	if (off + got > h->max_off)
 		h->max_off = off + got;
+	if (h->entry) /* a read takes no claim, whose release would update the ledger */
+		h->entry->file.max_off = h->max_off;
 	if (!got && !h->ended_ms)
 		h->ended_ms = fs_now_ms(fs);
 }

@@ -43,7 +43,8 @@ struct ledger_draft {
 
 /* Fields without a comment are those of the handle and its inode. */
 struct ledger_file {
-	uint64_t id, previous, max_off;
+	uint64_t id, previous;
+	_Atomic uint64_t max_off;
 	uint64_t content; /* that its view is bound to */
 	uint64_t change;  /* of the record, when `outdated` was known to be right */
 	uint64_t current_start,

@@ -123,6 +123,24 @@ def saved_state_stays():
     assert get(other("synced")) == b"sss" + BIG[3:] and get(other("mapped")) == b"mmm" + BIG[3:]
 
 
+def readers_keep_their_position():
+    """Only one that is part-way holds back a writer's fstat."""
+    for event in crash, restart:
+        fds = {}
+        for name in "idle", "begun":
+            put(name, BIG)
+            fds[name] = os.open(name, os.O_RDONLY), os.open(name, os.O_WRONLY)
+        assert os.read(fds["begun"][0], 5) == BIG[:5]
+        event()
+        for name in fds:
+            put(other(name), b"new")
+        assert os.fstat(fds["idle"][1]).st_size == 3
+        os.fstat(fds["begun"][1])
+        assert os.read(fds["begun"][0], len(BIG)) == (b"" if OTHER == MOUNT else BIG[5:])
+        for fd in fds["idle"] + fds["begun"]:
+            os.close(fd)
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -459,7 +477,7 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
-         crash_repeats_no_stored_write, crash_keeps_appends,
+         crash_repeats_no_stored_write, crash_keeps_appends, readers_keep_their_position,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
