@@ -20,6 +20,9 @@ struct handle {
 	bool open, mapped;
 	bool mapped_writable; /* since the open */
 	bool stored;          /* to the mapping, since the open */
+	bool has_read;        /* since the open */
+	bool read_ahead;      /* since the open, in a way that looks like a page fault */
+	bool beside_store;    /* its mount has stored to the file, and kept it open since */
 	bool replacing;       /* has created or truncated the file, and not committed */
 	bool disturbed;    /* since the open, a call may have committed the file as a side effect */
 	bool in_place;     /* has changed the file after that, or without O_TRUNC or O_EXCL */

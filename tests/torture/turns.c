@@ -12,6 +12,7 @@ struct use {
 	ino_t file;
 	int mount;
 	bool reads, replaces, range_lock, maps_writable;
+	bool like_fault; /* difference D7 */
 	bool locked_writer;
 	int64_t from, to; /* covers its changes; to is 0 without any */
 };
@@ -101,6 +102,8 @@ static struct use use_of(const struct play *p, const struct step *s, const struc
 	u.replaces = (a == C_OPEN || a == A_WRITE_FILE) && (s->flags & O_TRUNC);
 	u.range_lock = a == C_OFD_LOCK || a == A_POSIX_LOCK;
 	u.maps_writable = (a == A_LOAD || a == A_STORE) && h->mapped_writable;
+	u.like_fault = a == A_READAHEAD && (h->flags & O_RDWR) &&
+		       (p->rig->settings & (SET_PIDNS | SET_NOPTRACE));
 	u.locked_writer = step_on_slot(s) && h->locked && !h->overtaken && (h->flags & O_ACCMODE);
 	/* A store writes back a whole page, so it reads the rest of it. */
 	u.reads = a == C_PREAD || a == C_READ || a == C_LSEEK || a == C_FSTAT || a == C_STAT ||
@@ -127,6 +130,18 @@ static bool must_commit(const struct handle *h, const struct use *u)
 	return (!h->replacing || h->in_place) && u->from < h->to && h->from < u->to;
 }
 
+/* Read-ahead gives way, unless its mount uses the file as SQLite uses its shared memory. */
+static bool seems_mapped(struct play *p, int n)
+{
+	const struct handle *h = handle_at(p, n);
+
+	for (int k = 0; h->read_ahead && h->beside_store && k < HANDLES; k++)
+		if (mount_of(k) == mount_of(n) && handle_at(p, k)->file == h->file &&
+		    handle_at(p, k)->range_locked)
+			return true;
+	return h->mapped_writable;
+}
+
 static void take_turn(struct play *p, const struct use *u)
 {
 	for (int n = 0; u->file && n < HANDLES; n++) {
@@ -136,9 +151,10 @@ static void take_turn(struct play *p, const struct use *u)
 		if (h->file != u->file || mount_of(n) == u->mount)
 			continue;
 		h->overtaken |= u->replaces;
-		/* Difference D2. */
-		if ((h->mapped && changes) || (h->mapped_writable && (changes || u->range_lock)) ||
-		    (h->stored && u->maps_writable))
+		/* Differences D2 and D7. */
+		if ((h->mapped && changes) || (seems_mapped(p, n) && (changes || u->range_lock)) ||
+		    (h->stored && u->maps_writable) ||
+		    (u->like_fault && u->locked_writer && (h->mapped_writable || h->range_locked)))
 			release(p, n, false);
 		else if (must_commit(h, u))
 			commit(p, n);
@@ -148,13 +164,19 @@ static void take_turn(struct play *p, const struct use *u)
 	}
 }
 
-/* Descriptors of one kernel inode show one version, and an O_PATH descriptor cannot leave it. */
-static bool may_be_kept(struct play *p, const struct handle *h, int mount)
+/*
+ * Difference D3.  Descriptors of one kernel inode show one version.  An O_PATH descriptor cannot
+ * leave it, and a writer's fstat, which names no handle, yields to a reader that may be part-way.
+ */
+static bool may_be_kept(struct play *p, const struct step *s, const struct handle *h)
 {
-	for (int n = 0; (h->flags & O_PATH) && n < HANDLES; n++)
-		if (mount_of(n) == mount && handle_at(p, n)->file == h->file &&
-		    handle_at(p, n)->kept)
+	for (int n = 0; n < HANDLES; n++) {
+		const struct handle *reader = handle_at(p, n);
+
+		if (mount_of(n) == s->process % MOUNTS && reader->file == h->file && reader->kept &&
+		    ((h->flags & O_PATH) || (s->action == C_FSTAT && reader->has_read)))
 			return true;
+	}
 	return h->kept;
 }
 
@@ -193,6 +215,7 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 {
 	int a = s->action;
 
+	h->has_read |= a == C_READ || a == C_PREAD || a == A_LOAD || a == A_READAHEAD;
 	if (a == C_OPEN) {
 		opened(p, s, h, !u->file);
 	} else if (a == C_CLOSE || a == A_MUNMAP) {
@@ -212,6 +235,8 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->kept &= unlocks || h->mapped;
 		h->behind &= unlocks;
 		h->overtaken = false;
+	} else if (u->like_fault) {
+		h->read_ahead = true;
 	} else if (a == C_LSEEK) {
 		h->misplaced = false;
 	} else if (a == C_FSTAT) {
@@ -229,8 +254,10 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		outdate(p, u->file, u->mount,
 			u->replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off));
 	for (int n = 0; n < HANDLES; n++) {
-		const struct handle *writer = handle_at(p, n);
+		struct handle *writer = handle_at(p, n);
 
+		if (h->file && writer->file == h->file && mount_of(n) == u->mount)
+			h->beside_store = writer->beside_store |= h->stored || h->beside_store;
 		if (writer->replacing || writer->to)
 			outdate(p, writer->file, mount_of(n),
 				writer->replacing && (writer->flags & O_TRUNC));
@@ -276,6 +303,14 @@ static bool close_to_open(const struct step *s, const struct handle *h)
 	       (s->action == C_LSEEK && !(h->flags & O_ACCMODE));
 }
 
+static bool ask_for_size(struct play *p, const struct step *s, const struct handle *h)
+{
+	const struct step fstat_call = {C_FSTAT, s->process, .slot = s->slot};
+	const struct step seek_call = {C_LSEEK, s->process, s->slot, .flags = SEEK_END};
+
+	return play_call(p, may_be_kept(p, &fstat_call, h) ? &seek_call : &fstat_call);
+}
+
 void turns_call(struct play *p, struct step s)
 {
 	struct handle *h = &p->handle[s.process][s.slot];
@@ -289,7 +324,7 @@ void turns_call(struct play *p, struct step s)
 	if (s.action == C_OPEN)
 		release(p, s.process * SLOTS + s.slot, false);
 	u = use_of(p, &s, h);
-	if (step_on_slot(&s) && u.reads && may_be_kept(p, h, u.mount))
+	if (step_on_slot(&s) && u.reads && may_be_kept(p, &s, h))
 		return;
 	take_turn(p, &u);
 	for (int n = 0; n < HANDLES; n++) {
@@ -300,7 +335,7 @@ void turns_call(struct play *p, struct step s)
 	}
 
 	if (h->behind && h->open && close_to_open(&s, h))
-		h->behind = !play_call(p, &(struct step){C_FSTAT, s.process, .slot = s.slot});
+		h->behind = !ask_for_size(p, &s, h);
 	if (h->misplaced && s.action == C_READ) /* Difference D6. */
 		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,
 							    .off = s.off});
