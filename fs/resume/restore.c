@@ -38,6 +38,7 @@ struct file {
 	struct inode *i;
 	struct ledger_entry *redo; /* or NULL */
 	bool exists, unsaved, visible, empty, sealed;
+	bool is_new; /* see find_if_new */
 	struct object_raw raw;
 	struct object o;
 };
@@ -145,10 +146,25 @@ static bool is_pinned(const struct file *f, const struct ledger_file *reader)
 	return true;
 }
 
-/* Whether the record is that of a new or removed file without data. */
-static bool is_blank(const struct fs *fs, const struct object *o)
+/*
+ * Whether this mount has created the file and not committed it.  Another mount's open makes the
+ * name permanent, but leaves this one the owner (V16).
+ */
+static enum vs_err VS_MUST_USE find_if_new(struct fs *fs, struct file *f)
 {
-	return !o->size && (o->session == fs->session || !o->nlink) && !object_is_abandoned(o);
+	const struct ledger_file *was = &f->v[0]->file;
+	enum vs_err err = f->o.session == fs->session ? VS_OK : VS_ERR_NOENT;
+
+	if (err && was->name == NAME_PENDING)
+		err = hold_find(fs, &(struct key){0}, KEY_LOCK_HOLDER, was->id | OBJECT_OWNER_BIT);
+	f->is_new = !err;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* Whether the record is that of a new or removed file without data. */
+static bool is_blank(const struct file *f)
+{
+	return !f->o.size && (f->is_new || !f->o.nlink) && !object_is_abandoned(&f->o);
 }
 
 /* Build the draft again from its redo log.  False: its changes are lost. */
@@ -159,7 +175,9 @@ static bool repeat_writes(struct fs *fs, struct file *f)
 
 	was.content = was.size = was.alloc_bytes = 0;
 	if (!err && f->redo->redo.replaces)
-		err = is_blank(fs, &f->o) ? restore_draft(fs, f->i, &was) : VS_ERR_LOST;
+		err = is_blank(f) ? restore_draft(fs, f->i, &was) : VS_ERR_LOST;
+	else if (f->is_new && !f->o.session && f->o.content != was.owned_content)
+		err = VS_ERR_LOST; /* as for owner_creation_is_replaced */
 	if (!err)
 		err = replay_log(fs, f->i, f->redo);
 	if (err) {
@@ -196,9 +214,9 @@ static enum vs_err VS_MUST_USE restore_name(struct fs *fs, struct file *f)
 	i->saved_ms = fs_now_ms(fs);
 	if (!f->o.nlink) {
 		name_move(&fs->table, i, was == NAME_TEMPORARY ? was : NAME_UNLINKED);
-	} else if (f->o.session == fs->session) {
+	} else if (f->is_new) {
 		if (f->unsaved || object_is_abandoned(&f->o) || handles_are_incomplete(i))
-			return abandon(fs, f);
+			return f->o.session ? abandon(fs, f) : VS_OK;
 		name_move(&fs->table, i, was == NAME_APPENDING ? was : NAME_PENDING);
 		inode_dirty(&fs->table, i);
 	}
@@ -221,13 +239,15 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 	enum vs_err err = record_get(fs, f->v[0]->file.id, &f->raw, &f->o);
 
 	f->exists = !err;
-	if (err == VS_ERR_NOENT)
+	if (!err)
+		err = find_if_new(fs, f);
+	else if (err == VS_ERR_NOENT)
 		err = VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = open_handle(fs, f, f->v[n]);
 	if (!err && f->exists)
 		f->i->link_epoch = f->o.flags & OBJECT_LINK_EPOCH;
-	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(fs, &f->o)))) {
+	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(f)))) {
 		err = restore_draft(fs, f->i, &f->v[0]->file.draft);
 		f->unsaved = err != VS_OK;
 	}

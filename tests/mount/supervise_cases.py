@@ -374,6 +374,28 @@ def restart_commits_no_replacement():
     assert get(other("file")) == b"old"
 
 
+def a_creator_stays_the_owner():
+    """V16, although another mount opens or replaces the new files between two workers."""
+    flags = {"created": 0, "exclusive": os.O_EXCL, "replaced": 0}
+    fds = {name: os.open(name, os.O_RDWR | os.O_CREAT | how) for name, how in flags.items()}
+    for name, fd in fds.items():
+        os.write(fd, b"first ")
+        os.stat(other(name))
+    before = status()
+    os.kill(before["supervisor_pid"], signal.SIGSTOP)
+    os.kill(before["pid"], signal.SIGKILL)
+    appenders = {name: os.open(other(name), os.O_WRONLY | os.O_APPEND) for name in ("created", "exclusive")}
+    put(other("replaced"), b"a later version")
+    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    for name, fd in appenders.items():
+        os.write(fd, b"second")
+        os.close(fd)
+        os.close(fds[name])
+        assert get(other(name)) == b"first second", name
+    fails(os.close, fds["replaced"])
+    assert get(other("replaced")) == b"a later version"
+
+
 def lost_lock_stops_changes():
     put("lock", b"")
     fd = os.open("lock", os.O_RDWR)
