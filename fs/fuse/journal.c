@@ -20,6 +20,7 @@
 
 #define BUCKETS 1021u
 #define REPEATS_MAX 3u /* the request may be what crashes the workers */
+#define PAGE_BYTES 4096u
 #define POLL_US 1000u
 #define OPCODE_STATX 52u
 #define INTERRUPT_BIT 1u /* FUSE_INT_REQ_BIT in fs/fuse/dev.c */
@@ -45,7 +46,8 @@ static struct journal *journal;
 static int device;
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of what follows */
 static uint32_t free_slots, to_repeat, to_fail, unanswered[BUCKETS];
-static uint32_t changes; /* unanswered requests that cannot be repeated */
+static uint32_t changes; /* unanswered requests for which is_change holds */
+static bool body_is_used[JOURNAL_BODIES];
 static LIST_HEAD(receiver_list, receiver) readers;
 static bool paused;
 
@@ -62,14 +64,14 @@ static bool is_release(const struct request *r)
 	return r->head.opcode == FUSE_RELEASE || r->head.opcode == FUSE_RELEASEDIR;
 }
 
-/* A FLUSH or FSYNC fails by itself if the data that it was to commit is gone. */
-static bool can_repeat(const struct journal_slot *s)
+/* A FLUSH or FSYNC is none: it fails by itself if the data that it was to commit is gone. */
+static bool is_change(const struct journal_slot *s)
 {
 	const struct request r = request_of(s);
 
 	switch (r.head.opcode) {
 	case FUSE_OPEN:
-		return !(r.flags & O_TRUNC);
+		return r.flags & O_TRUNC;
 	case FUSE_LOOKUP:
 	case FUSE_GETATTR:
 	case OPCODE_STATX:
@@ -88,10 +90,29 @@ static bool can_repeat(const struct journal_slot *s)
 	case FUSE_FLUSH:
 	case FUSE_FSYNC:
 	case FUSE_FSYNCDIR:
-		return r.head.len <= sizeof s->request;
+		return r.head.len > sizeof s->request;
 	default:
-		return is_release(&r);
+		return !is_release(&r);
 	}
+}
+
+static size_t capacity(const struct journal_slot *s)
+{
+	return sizeof s->request + (s->body ? JOURNAL_BODY_BYTES : 0);
+}
+
+/*
+ * On a single node the kernel places each write, and orders those that overlap.  In a cluster only
+ * a write-back is checked against the changes of other mounts (V12).
+ */
+static bool can_repeat(const struct journal_slot *s)
+{
+	const struct request r = request_of(s);
+	const bool rewrites = r.head.opcode == FUSE_WRITE &&
+			      (!journal->shared || (r.write.write_flags & FUSE_WRITE_CACHE));
+
+	return r.head.len <= capacity(s) && !s->doomed_ns &&
+	       (!s->begun || !is_change(s) || rewrites);
 }
 
 static bool needs_reply(const struct request *r)
@@ -117,9 +138,33 @@ static struct journal_slot *pop(uint32_t *list)
 	return s;
 }
 
+/* A killed thread cannot fault pages in for the request that it takes, so touch them all. */
+static void prepare_slot(struct journal_slot *s)
+{
+	const bool *unused = memchr(body_is_used, false, sizeof body_is_used);
+
+	s->request[0] = 0;
+	s->begun = false;
+	if (!unused)
+		return;
+	s->body = (uint16_t)(unused - body_is_used + 1);
+	body_is_used[s->body - 1] = true;
+	for (size_t off = 0; off < JOURNAL_BODY_BYTES; off += PAGE_BYTES)
+		journal->body[s->body - 1][off] = 0;
+	journal->body[s->body - 1][JOURNAL_BODY_BYTES - 1] = 0;
+}
+
+static void free_body(struct journal_slot *s)
+{
+	if (s->body)
+		body_is_used[s->body - 1] = false;
+	s->body = 0;
+}
+
 static void free_slot(struct journal_slot *s)
 {
 	s->request[0] = s->request[1] = s->doomed_ns = s->repeats = 0;
+	free_body(s);
 	push(&free_slots, s);
 }
 
@@ -161,7 +206,8 @@ static void note_failed_write(const struct journal_slot *s)
 	if (!e)
 		return;
 	e->file.empty = false;
-	e->file.logged &= !(r.write.write_flags & FUSE_WRITE_CACHE) && !(r.write.flags & O_APPEND);
+	e->file.logged &= !(r.write.write_flags & FUSE_WRITE_CACHE) &&
+			  (journal->shared || !(r.write.flags & O_APPEND));
 	e->file.stored |= r.write.write_flags & FUSE_WRITE_CACHE;
 	if (!(r.write.write_flags & FUSE_WRITE_LOCKOWNER) && e->file.loss < LOSS_REFUSED) {
 		e->file.sealed = false;
@@ -189,6 +235,20 @@ static void note_interruption(const struct request *r)
 			e->file.interrupted = true;
 }
 
+/* The request is going to fail. */
+static void doom(struct journal_slot *s)
+{
+	const struct request r = request_of(s);
+
+	if (!s->doomed_ns)
+		s->doomed_ns = opstats_now_ns();
+	note_failed_write(s);
+	if (s->begun) {
+		fence_appender(&r);
+		note_interruption(&r);
+	}
+}
+
 /*
  * The worker may have died between its reply and freeing the slot.  EAGAIN for a request's
  * interrupt finds that out, and has the kernel send the interrupt again if there was one.
@@ -197,6 +257,8 @@ static void inherit(struct journal_slot *s)
 {
 	const struct request r = request_of(s);
 
+	if (s->body)
+		body_is_used[s->body - 1] = true;
 	if (!needs_reply(&r) || !reply(r.head.unique | INTERRUPT_BIT, EAGAIN)) {
 		free_slot(s);
 	} else if (is_release(&r) && !ledger_find(r.handle)) {
@@ -206,11 +268,7 @@ static void inherit(struct journal_slot *s)
 		   (s->repeats < REPEATS_MAX || is_release(&r) || r.head.opcode == FUSE_SETLKW)) {
 		insert(&to_repeat, s);
 	} else {
-		if (!s->doomed_ns)
-			s->doomed_ns = opstats_now_ns();
-		note_failed_write(s);
-		fence_appender(&r);
-		note_interruption(&r);
+		doom(s);
 		insert(&to_fail, s);
 	}
 }
@@ -241,10 +299,13 @@ static void fail_all(uint32_t *list)
 {
 	mutex_lock(&mutex);
 	while (*list) {
-		const struct request r = request_of(&journal->slot[*list - 1]);
+		struct journal_slot *s = &journal->slot[*list - 1];
+		const struct request r = request_of(s);
 
+		if (is_change(s))
+			doom(s);
 		if (is_release(&r))
-			list = &journal->slot[*list - 1].next;
+			list = &s->next;
 		else
 			fail_first(list);
 	}
@@ -266,12 +327,33 @@ void journal_fail_inherited(uint32_t wait_ms)
 
 /* --- reading --- */
 
+/* The bytes beyond the slot's capacity go to their place in buf. */
+static ssize_t read_request(struct journal_slot *s, uint8_t *buf, size_t len)
+{
+	const struct iovec parts[] = {{s->request, sizeof s->request},
+				      {s->body ? journal->body[s->body - 1] : buf,
+				       capacity(s) - sizeof s->request},
+				      {buf + capacity(s), len - capacity(s)}};
+	const ssize_t got = readv(device, parts, sizeof parts / sizeof *parts);
+
+	return got < 0 ? -errno : got;
+}
+
+static void copy_request(const struct journal_slot *s, uint8_t *buf)
+{
+	const size_t head = sizeof s->request, len = request_of(s).head.len;
+
+	memcpy(buf, s->request, head);
+	if (s->body && len > head)
+		memcpy(buf + head, journal->body[s->body - 1],
+		       (len < capacity(s) ? len : capacity(s)) - head);
+}
+
 /* *out stays NULL unless a request came that needs a reply.  The mutex is released meanwhile. */
 static ssize_t receive(void *buf, size_t len, struct journal_slot **out) REQUIRES(mutex)
 {
 	struct receiver self = {.thread = pthread_self()};
 	struct journal_slot *s = paused ? NULL : pop(&free_slots);
-	const size_t head = sizeof s->request;
 	struct request r;
 	ssize_t got;
 
@@ -279,18 +361,16 @@ static ssize_t receive(void *buf, size_t len, struct journal_slot **out) REQUIRE
 		s = &journal->slot[journal->used++];
 	if (!s)
 		return -EAGAIN;
-	/* A killed thread may still take a request, but cannot fault these pages in for it. */
-	s->request[0] = s->repeats = 0;
+	prepare_slot(s);
 	LIST_INSERT_HEAD(&readers, &self, link);
 	mutex_unlock(&mutex);
-	got = readv(device, (struct iovec[]){{s->request, head}, {(char *)buf + head, len - head}},
-		    2);
-	if (got < 0)
-		got = -errno;
-	memcpy(buf, s->request, head);
+	got = read_request(s, buf, len);
+	copy_request(s, buf);
 	r = request_of(s);
 	mutex_lock(&mutex);
 	LIST_REMOVE(&self, link);
+	if (r.head.len <= sizeof s->request)
+		free_body(s);
 	if (got > 0 && needs_reply(&r))
 		*out = s;
 	else
@@ -309,10 +389,8 @@ void journal_refuse(uint32_t wait_ms)
 	(void)poll(&p, 1, (int)wait_ms);
 	(void)fcntl(device, F_SETFL, flags | O_NONBLOCK);
 	mutex_lock(&mutex);
-	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s) {
-		note_failed_write(s);
+	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s)
 		insert(&to_repeat, s);
-	}
 	mutex_unlock(&mutex);
 	(void)fcntl(device, F_SETFL, flags);
 	free(buf);
@@ -326,20 +404,21 @@ ssize_t journal_read(int fd, void *buf, size_t len, void *unused)
 	ssize_t got;
 
 	(void)unused;
-	vs_assert(fd == device && len > sizeof s->request);
+	vs_assert(fd == device && len > sizeof s->request + JOURNAL_BODY_BYTES);
 	mutex_lock(&mutex);
 	s = pop(&to_repeat);
 	if (s) {
 		vs_assert(can_repeat(s)); /* V20 */
 		s->repeats++;
 		got = request_of(s).head.len;
-		memcpy(buf, s->request, (size_t)got);
+		copy_request(s, buf);
 	} else {
 		got = receive(buf, len, &s);
 	}
 	if (s) {
 		insert(&unanswered[request_of(s).head.unique % BUCKETS], s);
-		changes += !can_repeat(s);
+		changes += is_change(s);
+		s->begun = true;
 	}
 	mutex_unlock(&mutex);
 	if (got == -EAGAIN)
@@ -401,7 +480,7 @@ ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused)
 		struct journal_slot *s = &journal->slot[*place - 1];
 
 		*place = s->next;
-		changes -= !can_repeat(s);
+		changes -= is_change(s);
 		free_slot(s);
 	}
 	mutex_unlock(&mutex);
@@ -419,7 +498,7 @@ bool journal_pause(uint32_t wait_ms)
 		paused = true;
 		for (const struct receiver *r = LIST_FIRST(&readers); r; r = LIST_NEXT(r, link))
 			pthread_kill(r->thread, SIGUSR2);
-		quiet = LIST_EMPTY(&readers) && !changes;
+		quiet = LIST_EMPTY(&readers) && !changes && !to_repeat;
 		/* This end is not their fault. */
 		for (uint32_t n = 0; quiet && n < journal->used; n++)
 			journal->slot[n].repeats = 0;

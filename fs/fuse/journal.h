@@ -2,10 +2,10 @@
  * journal: the unanswered requests of a supervised mount, in memory that outlives the worker.
  *
  * All workers share one open /dev/fuse, so the kernel does not notice their end.  It copies the
- * start of each request straight into a slot, which the reply frees.
+ * start of each request straight into a slot, and more into a body.  The reply frees both.
  *
- *   V20  The next worker serves a request again only if that cannot apply a change twice.  It fails
- *        the others with EIO.
+ *   V20  The next worker serves a request again only if that cannot apply a change twice: no worker
+ *        has begun it, or it is idempotent.  It fails the others with EIO.
  *
  * Thread rule: one journal for each process; thread-safe after journal_open.
  */
@@ -16,14 +16,18 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define JOURNAL_VERSION 2u
+#define JOURNAL_VERSION 3u
 #define JOURNAL_SLOTS 65536u
+#define JOURNAL_BODIES 128u
+#define JOURNAL_BODY_BYTES 65536u
 
 struct journal_slot {
 	uint64_t request[62]; /* it begins with zeros if the slot is free */
 	uint64_t doomed_ns;   /* when a worker first found that it has to fail; or 0 */
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
-	uint32_t repeats;
+	uint16_t body;        /* its index + 1, or 0 */
+	uint8_t repeats;
+	_Atomic bool begun; /* a killed thread can still take a request, but never sees it */
 };
 
 /* All zeros: nothing is mounted yet. */
@@ -31,8 +35,10 @@ struct journal {
 	uint64_t root, device;
 	uint64_t init[32]; /* the kernel's INIT request */
 	uint32_t init_len;
+	bool shared;           /* other mounts can change the files */
 	_Atomic uint32_t used; /* the slots from here on were never touched */
 	struct journal_slot slot[JOURNAL_SLOTS];
+	uint8_t body[JOURNAL_BODIES][JOURNAL_BODY_BYTES];
 };
 
 /* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
@@ -47,7 +53,7 @@ ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
 
 /*
- * Read no more requests, and wait until all that are unanswered could be repeated.  False: that
+ * Read no more requests, and wait until no change is unanswered.  False: that
  * took longer than wait_ms.  journal_continue undoes it in both cases.  Readers get SIGUSR2.
  */
 bool journal_pause(uint32_t wait_ms);

@@ -241,6 +241,68 @@ def crash_keeps_appends():
     assert get(other("log")) == b"old" + BIG + b"12"
 
 
+def a_killed_worker_fails_no_later_call():
+    """Its threads can still take requests.  They run only when this process waits."""
+    put("log", b"")
+    fd = os.open("log", os.O_WRONLY | os.O_APPEND)
+    processors = os.sched_getaffinity(0)
+    for size in (100, 60_000) * ROUNDS:
+        pid = status()["pid"]
+        os.sched_setaffinity(0, [min(processors)])
+        for thread in map(int, os.listdir(f"/proc/{pid}/task")):
+            with contextlib.suppress(ProcessLookupError):
+                os.sched_setaffinity(thread, [min(processors)])
+                os.sched_setscheduler(thread, os.SCHED_BATCH, os.sched_param(0))
+        os.write(fd, b"+")
+        time.sleep(0.05)
+        os.kill(pid, signal.SIGKILL)
+        assert os.write(fd, BIG[:size]) == size
+        os.sched_setaffinity(0, processors)
+        until(lambda: status().get("pid", pid) != pid)
+    os.close(fd)
+    assert get(other("log")) == (b"+" + BIG[:100] + b"+" + BIG[:60_000]) * ROUNDS
+
+
+def count_in_mapping(path):
+    with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        counter, count = memoryview(pages).cast("Q"), 0
+        while not os.path.exists(path + ".end"):
+            for count in range(count + 1, count + 50):
+                counter[0] += 1
+                assert not ctypes.CDLL(None).sync_file_range(f.fileno(), ctypes.c_int64(0), ctypes.c_int64(0), 7)
+        counter.release()
+    assert get(path)[:8] == count.to_bytes(8, sys.byteorder)
+
+
+def count_in_log(path):
+    with open(path, "ab", 0) as f:
+        count = 0
+        while not os.path.exists(path + ".end"):
+            for count in range(count + 1, count + 50):
+                assert f.write(b"%9d" % count) == 9
+    assert get(path)[4096:] == b"".join(b"%9d" % n for n in range(1, count + 1))
+
+
+def busy_writer_goes_on(count):
+    put("file", bytes(4096))
+    writer = multiprocessing.get_context("fork").Process(target=count, args=("file",))
+    writer.start()
+    for _ in range(ROUNDS):
+        time.sleep(0.1)
+        crash()
+    put("file.end", b"")
+    writer.join(120)
+    assert writer.exitcode == 0, writer.exitcode
+
+
+def busy_mapping_goes_on():
+    busy_writer_goes_on(count_in_mapping)
+
+
+def busy_log_goes_on():
+    busy_writer_goes_on(count_in_log)
+
+
 def crash_fails_readers_of_unsaved():
     old = bytes(len(BIG))
     for name in "replaced", "removed":
@@ -500,6 +562,7 @@ def restarts_under_load():
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
          crash_repeats_no_stored_write, crash_keeps_appends, readers_keep_their_position,
+         a_killed_worker_fails_no_later_call, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 

@@ -28,6 +28,7 @@ cp "$VS_BIN/veristore" "$T/bin"
 PATH=$T/bin:$PATH
 start
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" || fail "a case failed"
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" busy_log_goes_on || fail "an append failed"
 
 echo text >"$MNT/file"
 exec 7<"$MNT/file"
