@@ -77,7 +77,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = h->view->version = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
-	h->max_off = was->max_off;
+	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;
 }
 

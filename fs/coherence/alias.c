@@ -6,32 +6,45 @@
 
 #define ALIAS_VIEW 0x4000u /* the first; far above the views of open files */
 
-static struct found *slot_of(struct coherence *co, uint64_t id)
+static struct ledger_lookup *slot_of(struct coherence *co, uint64_t id)
 {
-	return &co->found[(id + (id >> 16) * 40503u) % FOUND_SLOTS];
+	return &co->found[(id + (id >> 16) * 40503u) % LEDGER_LOOKUPS];
 }
 
 /* Both names of a rename may get an alias, so those of consecutive names differ. */
-static uint32_t alias_of(const struct found *f)
+static uint32_t alias_of(const struct ledger_lookup *f)
 {
 	return ALIAS_VIEW + f->names;
+}
+
+/* Whether the kernel can have found it under another name without a lookup, after a listing. */
+static bool may_have_other_name(struct fs *fs, const struct vfs_attr *a, uint32_t name)
+{
+	struct known_name last;
+
+	if (fs->coherence->grants && grants_has_other_name(fs->coherence->grants, a->id, name))
+		return true;
+	/* The grants of an earlier worker are gone. */
+	return fs->config.resumes && (a->nlink == 1 || S_ISDIR(a->mode)) &&
+	       known_name_of(reference_table(fs), a->id, &last) &&
+	       grant_name_hash(last.dir, bytes_of(last.text, last.len)) != name;
 }
 
 void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *a)
 {
 	struct coherence *co = fs->coherence;
 	const uint32_t name = grant_name_hash(l->dir, l->name);
-	struct found *f;
+	struct ledger_lookup *f;
 	uint32_t alias;
 	bool cached;
 
 	if (!co->shared)
 		return;
-	cached = co->grants && grants_has_other_name(co->grants, a->id, name);
+	cached = may_have_other_name(fs, a, name);
 	mutex_lock(&co->mutex);
 	f = slot_of(co, a->id);
 	if (f->id != a->id)
-		*f = (struct found){.id = a->id, .name = name, .names = f->names};
+		*f = (struct ledger_lookup){.id = a->id, .name = name, .names = f->names};
 	/* Two names of an unchanged file are hard links. */
 	f->moved |= cached || (f->name != name &&
 			       (f->change != a->change || a->nlink == 1 || S_ISDIR(a->mode)));
@@ -49,7 +62,7 @@ void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *
 bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 {
 	struct coherence *co = fs->coherence;
-	struct found *f;
+	struct ledger_lookup *f;
 	uint32_t name;
 	bool ends;
 
@@ -73,7 +86,7 @@ enum vs_err alias_check_access(struct fs *fs, uint64_t id, uint32_t view)
 {
 	struct coherence *co = fs->coherence;
 	struct inode *i = view >= ALIAS_VIEW ? inode_find(&fs->table, id) : NULL;
-	struct found *f;
+	struct ledger_lookup *f;
 	bool refuses;
 
 	if (!i)
@@ -92,7 +105,7 @@ void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 {
 	struct coherence *co = fs->coherence;
 	const uint32_t hash = grant_name_hash(dir, name);
-	struct found *f;
+	struct ledger_lookup *f;
 
 	if (!co->shared)
 		return;
@@ -101,8 +114,8 @@ void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 	mutex_lock(&co->mutex);
 	f = slot_of(co, id);
 	if (f->id == id)
-		*f = (struct found){.id = id,
-				    .name = hash,
-				    .names = (uint8_t)(f->names + (f->name != hash))};
+		*f = (struct ledger_lookup){.id = id,
+					    .name = hash,
+					    .names = (uint8_t)(f->names + (f->name != hash))};
 	mutex_unlock(&co->mutex);
 }

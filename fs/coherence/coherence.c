@@ -48,7 +48,7 @@ enum vs_err coherence_new(struct fs *fs)
 	fs->grace_ms = fs->config.grace_ms ? fs->config.grace_ms : TIMEOUT_GRACE_MS;
 	co->page_version = calloc(PAGE_VERSIONS, sizeof *co->page_version);
 	co->seen_dir = calloc(SEEN_DIRS, sizeof *co->seen_dir);
-	co->found = calloc(FOUND_SLOTS, sizeof *co->found);
+	co->found = ledger_is_open() ? ledger_lookups() : calloc(LEDGER_LOOKUPS, sizeof *co->found);
 	co->grants = leases ? grants_new(fs->config.lease_ms) : NULL;
 	if (!co->page_version || !co->seen_dir || !co->found || (leases && !co->grants))
 		return VS_ERR_NOMEM;
@@ -69,7 +69,8 @@ void coherence_free(struct fs *fs)
 	mutex_fini(&co->mutex);
 	free(co->page_version);
 	free(co->seen_dir);
-	free(co->found);
+	if (!ledger_is_open())
+		free(co->found);
 	free(co);
 }
 

@@ -15,16 +15,6 @@
 #define CONTESTS 1021u
 #define LOCKERS 251u
 #define TURNS 61u
-#define FOUND_SLOTS 65536u
-
-/* An object as the kernel last looked it up (alias.c). */
-struct found {
-	uint64_t id, change;
-	uint32_t name;  /* its hash */
-	uint16_t ended; /* the latest alias that was used, until alias_check_access refuses it */
-	uint8_t names;  /* counts them */
-	bool moved;     /* a rename under way may have found it under an earlier one */
-};
 
 /* A file that another node is waiting to change; id 0: none (turn.c). */
 struct turn {
@@ -46,10 +36,10 @@ struct coherence {
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic uint64_t lock_grants;
-	_Atomic bool missed;       /* since the open files were last looked at (orphan.c) */
-	struct mutex mutex;        /* of what follows */
-	struct found *found;       /* FOUND_SLOTS of them */
-	struct vfs_attr *seen_dir; /* SEEN_DIRS of them (cache.c) */
+	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
+	struct mutex mutex;          /* of what follows */
+	struct ledger_lookup *found; /* LEDGER_LOOKUPS of them; in the ledger, if there is one */
+	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
 	struct locker {
 		uint32_t thread;
 		uint64_t grant;

@@ -27,6 +27,11 @@ struct ledger_losses *ledger_losses(void)
 	return &ledger->losses;
 }
 
+struct ledger_lookup *ledger_lookups(void)
+{
+	return ledger->lookup;
+}
+
 bool ledger_is_open(void)
 {
 	return ledger;

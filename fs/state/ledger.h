@@ -16,9 +16,10 @@
 
 #include "consensus/replica.h"
 
-#define LEDGER_VERSION 4u
+#define LEDGER_VERSION 5u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
+#define LEDGER_LOOKUPS 65536u
 #define LEDGER_BLOCKS 4096u
 #define LEDGER_BLOCK_BYTES 4096u
 
@@ -134,6 +135,15 @@ struct ledger_losses {
 	_Atomic uint64_t count, file[LEDGER_LOSSES];
 };
 
+/* An object as the kernel last looked it up (alias.h).  A rename can span two workers. */
+struct ledger_lookup {
+	uint64_t id, change;
+	uint32_t name;  /* its hash */
+	uint16_t ended; /* the latest alias that was used, until alias_check_access refuses it */
+	uint8_t names;  /* counts them */
+	bool moved;     /* a rename under way may have found it under an earlier one */
+};
+
 /* All zeros: empty. */
 struct ledger {
 	uint64_t generation;
@@ -141,11 +151,13 @@ struct ledger {
 	struct ledger_entry entry[LEDGER_ENTRIES];
 	struct ledger_block block[LEDGER_BLOCKS];
 	struct ledger_losses losses;
+	struct ledger_lookup lookup[LEDGER_LOOKUPS];
 };
 
 void ledger_open(struct ledger *memory);
 bool ledger_is_open(void);
 struct ledger_losses *ledger_losses(void);
+struct ledger_lookup *ledger_lookups(void);
 /* A numbered copy of *e.  NULL: the ledger is full. */
 struct ledger_entry *ledger_add(const struct ledger_entry *e);
 /* e may be NULL. */

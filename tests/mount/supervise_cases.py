@@ -45,6 +45,16 @@ def crash():
     os.statvfs(MOUNT)
 
 
+@contextlib.contextmanager
+def no_worker():
+    before = status()
+    os.kill(before["supervisor_pid"], signal.SIGSTOP)
+    os.kill(before["pid"], signal.SIGKILL)
+    yield before["session"]
+    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    os.statvfs(MOUNT)
+
+
 def restart():
     result = helpers.apply(admin, ("restart",))
     assert result.returncode == 0, result.stderr
@@ -443,12 +453,9 @@ def a_creator_stays_the_owner():
     for name, fd in fds.items():
         os.write(fd, b"first ")
         os.stat(other(name))
-    before = status()
-    os.kill(before["supervisor_pid"], signal.SIGSTOP)
-    os.kill(before["pid"], signal.SIGKILL)
-    appenders = {name: os.open(other(name), os.O_WRONLY | os.O_APPEND) for name in ("created", "exclusive")}
-    put(other("replaced"), b"a later version")
-    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    with no_worker():
+        appenders = {name: os.open(other(name), os.O_WRONLY | os.O_APPEND) for name in ("created", "exclusive")}
+        put(other("replaced"), b"a later version")
     for name, fd in appenders.items():
         os.write(fd, b"second")
         os.close(fd)
@@ -458,16 +465,50 @@ def a_creator_stays_the_owner():
     assert get(other("replaced")) == b"a later version"
 
 
+def claim(path, n):
+    try:
+        os.rename(f"{path}/{n}", f"{path}/{n + 1}")
+    except OSError as e:
+        assert e.errno in (errno.ENOENT, errno.EIO), e
+        return False
+    return True
+
+
+def claim_in_turn(path):
+    """Returns the names that it has won."""
+    won = set()
+    while not os.path.exists(path + "/../end"):
+        n = int(os.listdir(path)[0])
+        won.update(k for k in range(n, n + 10) if claim(path, k))
+    return won
+
+
+def a_rename_has_one_winner():
+    """The worker may change between the two lookups of a rename."""
+    won = {os.path.abspath(str(n)): set() for n in range(5)}
+    for path in won:
+        os.mkdir(path)
+        put(path + "/0", b"")
+    rivals = helpers.map_async(claim_in_turn, won, 1)
+    for _ in range(2 * ROUNDS):
+        time.sleep(0.1)
+        with no_worker():
+            for path, names in won.items():
+                n = int(os.listdir(other(path))[0])
+                if claim(other(path), n):
+                    names.add(n)
+    put("end", b"")
+    for ours, theirs in zip(won.values(), rivals.get(120)):
+        assert ours and not ours & theirs, ours & theirs
+
+
 def lost_lock_stops_changes():
     put("lock", b"")
     fd = os.open("lock", os.O_RDWR)
     fcntl.flock(fd, fcntl.LOCK_EX)
-    before = status()
-    os.kill(before["supervisor_pid"], signal.SIGSTOP)
-    os.kill(before["pid"], signal.SIGKILL)
-    helpers.apply(subprocess.check_output, (["veristore-admin", "-s", OTHER, "client", "evict", before["session"]],))
-    assert is_free("lock")
-    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    with no_worker() as session:
+        helpers.apply(subprocess.check_output, (["veristore-admin", "-s", OTHER, "client", "evict", session],))
+        assert is_free("lock")
     for event in crash, restart:
         fails(os.mkdir, "change")
         event()
