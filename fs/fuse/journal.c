@@ -141,7 +141,7 @@ static struct journal_slot *pop(uint32_t *list)
 /* A killed thread cannot fault pages in for the request that it takes, so touch them all. */
 static void prepare_slot(struct journal_slot *s)
 {
-	const bool *unused = memchr(body_is_used, false, sizeof body_is_used);
+	const bool *unused = memchr(body_is_used, 0, sizeof body_is_used);
 
 	s->request[0] = 0;
 	s->begun = false;
