@@ -2,6 +2,7 @@
 
 #include "consensus/service/session.h"
 #include "engine/base/thread.h"
+#include "engine/store/put.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -172,21 +173,13 @@ enum vs_err revocation_record_member_key(struct keyspace *ks, uint32_t id,
 					 const uint8_t *fingerprint)
 {
 	uint8_t recorded[TLS_FINGERPRINT_LEN];
-	struct txn_result result;
 	struct key k;
-	struct txn t;
-	enum vs_err err;
 
 	if (!revocation_member_key(ks, id, recorded) &&
 	    !memcmp(recorded, fingerprint, sizeof recorded))
 		return VS_OK;
 	member_key(&k, id);
-	txn_init(&t);
-	t.use_reserve = true;
-	txn_put(&t, &k, bytes_of(fingerprint, TLS_FINGERPRINT_LEN));
-	err = keyspace_propose(ks, &t, &result);
-	txn_fini(&t);
-	return err;
+	return keyspace_put_from_reserve(ks, &k, bytes_of(fingerprint, TLS_FINGERPRINT_LEN));
 }
 
 /* --- a member's copy --- */

@@ -3,6 +3,7 @@
 #include "consensus/service/session.h"
 #include "engine/object/object.h"
 #include "engine/store/last_copy.h"
+#include "engine/store/put.h"
 #include "engine/store/replog.h"
 
 #include <stdatomic.h>
@@ -206,9 +207,7 @@ enum vs_err history_begin_run(struct store *store, struct history_mark *m)
 {
 	uint8_t value[1 + RECORD_LEN] = {RUN_VERSION};
 	struct history_term run, next;
-	struct txn_result result;
 	struct key k;
-	struct txn t;
 	enum vs_err err = get_run(store, &run);
 
 	next = run;
@@ -220,10 +219,5 @@ enum vs_err history_begin_run(struct store *store, struct history_mark *m)
 		return err;
 	(void)encode(&next, value + 1);
 	key_set(&k, bytes_text(RUN_KEY));
-	txn_init(&t);
-	t.use_reserve = true;
-	txn_put(&t, &k, bytes_of(value, sizeof value));
-	err = store_propose(store, &t, &result);
-	txn_fini(&t);
-	return err;
+	return keyspace_put_from_reserve(store_keyspace(store), &k, bytes_of(value, sizeof value));
 }

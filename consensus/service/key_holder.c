@@ -1,5 +1,7 @@
 #include "consensus/service/key_holder.h"
 
+#include "engine/store/put.h"
+
 #include <stdio.h>
 
 #define KEYS "holder/"
@@ -19,20 +21,6 @@ static void make_key(struct key *k, const char *prefix, struct key_holder h, con
 	key_text(k, KEY_SYSTEM, bytes_text(name));
 }
 
-static enum vs_err put(struct keyspace *ks, const struct key *k, struct bytes value)
-{
-	struct txn_result result;
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	t.use_reserve = true;
-	txn_put(&t, k, value);
-	err = keyspace_propose(ks, &t, &result);
-	txn_fini(&t);
-	return err;
-}
-
 enum vs_err key_holder_add(struct keyspace *ks, struct key_holder h, const uint8_t *fingerprint)
 {
 	static const uint8_t no_tls[TLS_FINGERPRINT_LEN];
@@ -46,7 +34,7 @@ enum vs_err key_holder_add(struct keyspace *ks, struct key_holder h, const uint8
 	tls_fingerprint_text(fingerprint, suffix + 1);
 	make_key(&k, KEYS, h, suffix);
 	err = keyspace_find(ks, &k, &pair);
-	return err == VS_ERR_NOENT ? put(ks, &k, bytes_of(NULL, 0)) : err;
+	return err == VS_ERR_NOENT ? keyspace_put_from_reserve(ks, &k, bytes_of(NULL, 0)) : err;
 }
 
 struct walk {
@@ -85,7 +73,7 @@ enum vs_err key_holder_mark_revoked(struct keyspace *ks, struct key_holder h)
 
 	make_key(&k, MARKS, h, "");
 	put_le64(value + 1, keyspace_agreed_ns(ks) / 1000000000);
-	return put(ks, &k, bytes_of(value, sizeof value));
+	return keyspace_put_from_reserve(ks, &k, bytes_of(value, sizeof value));
 }
 
 int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h)

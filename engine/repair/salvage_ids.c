@@ -2,6 +2,7 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/object/object.h"
+#include "engine/store/put.h"
 #include "engine/store/walk.h"
 #include "engine/store/write/ids.h"
 
@@ -35,10 +36,8 @@ static enum vs_err raise_counter(struct store *store)
 	static const enum key_kind kinds[] = {KEY_OBJECT, KEY_ENTRY,   KEY_DIRENT, KEY_EXTENT,
 					      KEY_XATTR,  KEY_GARBAGE, KEY_STAGING};
 	uint64_t highest = 0, end = 0;
-	struct txn_result result;
 	uint8_t value[8];
 	struct key k;
-	struct txn t;
 	enum vs_err err = store_ids_end(store, &end);
 
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !err; i++)
@@ -47,12 +46,7 @@ static enum vs_err raise_counter(struct store *store)
 		return err;
 	store_ids_key(&k);
 	put_le64(value, highest + 1);
-	txn_init(&t);
-	t.use_reserve = true;
-	txn_put(&t, &k, bytes_of(value, sizeof value));
-	err = store_propose(store, &t, &result);
-	txn_fini(&t);
-	return err;
+	return keyspace_put_from_reserve(store_keyspace(store), &k, bytes_of(value, sizeof value));
 }
 
 enum vs_err salvage_ids(struct salvage *s)

@@ -1,6 +1,8 @@
 /* The reads that copy their results, built on keyspace_scan. */
 #include "engine/store/keyspace.h"
 
+#include "engine/store/put.h"
+
 #include <stdlib.h>
 
 #define BATCH_BYTES 16384u
@@ -103,4 +105,18 @@ enum vs_err keyspace_walk_id(struct keyspace *ks, enum key_kind kind, uint64_t i
 
 	key_u64(&prefix, kind, id);
 	return keyspace_walk(ks, &prefix, &prefix, each, arg);
+}
+
+enum vs_err keyspace_put_from_reserve(struct keyspace *ks, const struct key *k, struct bytes value)
+{
+	struct txn_result result;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_put(&t, k, value);
+	err = keyspace_propose(ks, &t, &result);
+	txn_fini(&t);
+	return err;
 }
