@@ -1,0 +1,64 @@
+/* The newest metadata backup grants no access that was withdrawn, or the status says so. */
+#include "tests/fixtures/records.h"
+#include "tests/unit/test_tier_backup_util.h"
+
+#define S3_KEY bytes_text("Ss3/key/A")
+
+static void expect_renewal(bool is_needed)
+{
+	const uint32_t before = manifests();
+
+	assert_int_equal(status(&a).backups.admits_too_many, is_needed);
+	ok(tier_backups_review_grants(a.tier));
+	assert_int_equal(status(&a).backups.admits_too_many, is_needed);
+	live(&a, 2 * GRACE_S);
+	assert_false(status(&a).backups.admits_too_many);
+	assert_int_equal(manifests(), before + is_needed);
+}
+
+static void only_a_withdrawal_renews_the_backup(void **state)
+{
+	const struct bytes policy = FIXTURE_BYTES("A\0\0\0\0\0\0\0\7" KEY_XATTR_POLICY);
+
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	put_record(S3_KEY, bytes_text("secret"));
+	put_record(policy, FIXTURE_BYTES("\0wide"));
+	expect_renewal(false);
+	put_record(bytes_text("S" KEY_REVOCATION_COUNT), FIXTURE_BYTES("\1\0\0\0"));
+	expect_renewal(true);
+	put_record(S3_KEY, bytes_text("another"));
+	expect_renewal(true);
+	put_record(policy, FIXTURE_BYTES("\0narrow"));
+	expect_renewal(true);
+}
+
+static void a_backup_with_unknown_grants_is_replaced(void **state)
+{
+	struct txn txn;
+
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	txn_init(&txn); /* as release 0.3.0 leaves it */
+	tier_number_del(&txn, TIER_REQUEST, REQUEST_NOTED);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+	expect_renewal(true);
+
+	put_record(S3_KEY, bytes_text("secret"));
+	put_record(FIXTURE_BYTES(GRANT_1_KEY), FIXTURE_BYTES(GRANT_1_VALUE));
+	expect_renewal(false);
+	put_record(FIXTURE_BYTES(GRANT_1_KEY), bytes_text("\2Ss3/key/A"));
+	expect_renewal(true);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(only_a_withdrawal_renews_the_backup),
+		TEST(a_backup_with_unknown_grants_is_replaced),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
