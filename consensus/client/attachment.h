@@ -30,8 +30,9 @@ enum attachment_state {
 struct attachment {
 	enum attachment_state state;
 	struct wire *wire;
-	uint32_t senders; /* use the wire without the mutex */
-	uint32_t version; /* of the protocol on that wire */
+	uint32_t senders;    /* use the wire without the mutex */
+	uint32_t version;    /* of the protocol on that wire */
+	enum vs_err failure; /* of receiving on that wire */
 
 	/* These outlast a connection; see service/session.h and service/history.h. */
 	uint64_t history, generation, began, era;

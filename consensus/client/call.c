@@ -143,6 +143,9 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	REQUIRES(c->mutex)
 {
 	struct call *call = a->call;
+	/* A read of the wire cannot be cancelled, and a recall must not wait for a long send. */
+	const bool receives =
+		!call->cancel && m->body.len < READ_PIECE_MIN && wire_try_turn(c->attachment.wire);
 
 	if (call->haste_ms && c->attachment.version > WIRE_VERSION_OLDEST)
 		writer_le32(&m->body, call->haste_ms);
@@ -155,6 +158,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	c->monitor.is_alert = true;
 	c->stats.requests += call->kind != WIRE_SPACE;
 	client_send(c, m);
+	if (receives)
+		client_receive_reply(c, a->token);
 	while (a->token->in_flight) {
 		if (!call->cancel)
 			cond_wait(&a->token->replied, &c->mutex);

@@ -2,10 +2,10 @@
  * client_int: the state of a client.  Each of these files calls only those before it:
  *
  *   attachment.c  the state machine of the session and its connection
+ *   receive.c     what the member sends; a caller receives its own reply if no other thread reads
  *   call.c        requests: their tokens, and sending them again to the next member
- *   sublease.c    the lease from the member: grants, recalls and renewal
+ *   sublease.c    the lease from the member: its use, recalls and renewal
  *   keys.c        the keyspace, and those of snapshots
- *   receive.c     what the member sends
  *   monitor.c     the thread that sends heartbeats, and leaves a member that is silent or unfit
  *   link.c        the thread that finds a member, attaches, resynchronizes and receives
  *   client.c      life cycle, and the rest of replica.h
@@ -197,11 +197,6 @@ void sublease_abandon(struct replica *r);
 enum vs_err VS_MUST_USE sublease_begin_change(struct client *c, struct lease_changes *changes,
 					      bool visible) EXCLUDES(c->mutex);
 void sublease_end_change(struct client *c, const struct lease_changes *changes) EXCLUDES(c->mutex);
-/* The lease in a reply to a request that was sent at sent_ms. */
-void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
-	REQUIRES(c->mutex);
-void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
-	REQUIRES(c->mutex);
 void sublease_on_recall(struct client *c, const struct wire_message *m) EXCLUDES(c->mutex);
 /* Repeat unfinished recalls, or without `again` drop them. */
 void sublease_finish_recalls(struct client *c, bool again) EXCLUDES(c->mutex);
@@ -217,10 +212,19 @@ bool client_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_of
 
 /* --- receive.c --- */
 
-/* Handle m and free it.  False: it is malformed. */
+/* Handle m, which is no recall, and free it.  False: it is malformed. */
 bool client_receive(struct client *c, struct wire_message *m) EXCLUDES(c->mutex);
+/* Wait for the next message.  Needs the turn at the wire. */
+enum vs_err VS_MUST_USE client_read_message(struct client *c, struct wire *wire,
+					    struct wire_message **out) EXCLUDES(c->mutex);
+/* Receive until t has its reply or the link's thread is needed, and end the turn. */
+void client_receive_reply(struct client *c, const struct token *t) REQUIRES(c->mutex);
+/* End the connection.  No later message is handled, because one may be missing before it. */
+void client_fail_receive(struct client *c, enum vs_err err) REQUIRES(c->mutex);
 /* The member's state, from a heartbeat or an attachment.  False: it is malformed. */
 bool client_take_status(struct client *c, struct reader *r, bool attached) REQUIRES(c->mutex);
+void client_take_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
+	REQUIRES(c->mutex);
 
 /* --- monitor.c --- */
 

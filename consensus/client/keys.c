@@ -363,7 +363,7 @@ static bool take_ids(struct client *c, uint32_t count, uint64_t *first) EXCLUDES
 	*first = c->next_id;
 	for (uint32_t n = 0; enough && n < count; n++, c->next_id++) {
 		key_cache_add_unused(c->cache, c->next_id);
-		sublease_grant(c, c->lease.id, c->next_id, WIRE_COVER_OBJECT | WIRE_COVER_NAMES);
+		client_take_grant(c, c->lease.id, c->next_id, WIRE_COVER_OBJECT | WIRE_COVER_NAMES);
 	}
 	mutex_unlock(&c->mutex);
 	return enough;

@@ -8,6 +8,16 @@
 #define REFUSED_PAUSE_MS 2000u
 #define ADDRESSES_MAX (CLIENT_SEEDS_MAX + MEMBERS_MAX)
 
+/* As client_receive, for every kind of message. */
+static bool handle(struct client *c, struct wire_message *m) EXCLUDES(c->mutex)
+{
+	if (m->kind != WIRE_RECALL)
+		return client_receive(c, m);
+	sublease_on_recall(c, m);
+	free(m);
+	return true;
+}
+
 /* --- attaching --- */
 
 static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
@@ -116,7 +126,7 @@ static enum vs_err VS_MUST_USE request_attachment(struct client *c, struct wire 
 	client_send(c, attach_request(c));
 	mutex_unlock(&c->mutex);
 	while (!(err = wire_receive(wire, reply)) && (*reply)->kind != WIRE_REPLY)
-		if (!client_receive(c, *reply))
+		if (!handle(c, *reply))
 			return VS_ERR_BAD_FRAME;
 	return err;
 }
@@ -156,6 +166,7 @@ static void begin_connection(struct client *c, struct wire *wire, const char *ad
 {
 	mutex_lock(&c->mutex);
 	c->attachment.wire = wire;
+	c->attachment.failure = VS_OK;
 	attachment_move(c, ATTACHMENT_ATTACHING);
 	monitor_begin(c, client_now_ms(c) - dialed_ms);
 	snprintf(c->stats.address, sizeof c->stats.address, "%s", address);
@@ -171,7 +182,7 @@ static void end_connection(struct client *c, enum vs_err err, char why[CHANNEL_W
 	struct wire *wire;
 
 	mutex_lock(&c->mutex);
-	client_disconnect(c, err == VS_ERR_END ? "it closed the connection" : vs_err_text(err));
+	client_fail_receive(c, err);
 	memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
 	wire = c->attachment.wire;
 	c->attachment.wire = NULL;
@@ -187,26 +198,29 @@ static void end_connection(struct client *c, enum vs_err err, char why[CHANNEL_W
 	sublease_finish_recalls(c, false);
 }
 
-static uint64_t now_us(struct client *c)
+static bool expects_reply(const struct client *c) REQUIRES(c->mutex)
 {
-	return replica_mono_ns(&c->base) / 1000;
+	for (const struct token *t = c->token; t < c->token + WIRE_TOKENS; t++)
+		if (t->in_flight)
+			return true;
+	return false;
 }
 
-/* The time from a header to the end of its body includes neither a round trip nor a disk. */
-static enum vs_err VS_MUST_USE receive_and_measure(struct client *c, struct wire *wire,
-						   struct wire_message **out) EXCLUDES(c->mutex)
+/* Leave an idle wire to the callers.  Returns with the turn, and with the error that one has met.
+ */
+static enum vs_err VS_MUST_USE await_input(struct client *c, struct wire *wire) EXCLUDES(c->mutex)
 {
-	size_t len;
-	uint64_t began_us;
-	enum vs_err err = wire_peek(wire, &len);
+	enum vs_err err;
 
-	if (err || len < READ_PIECE_MIN)
-		return err ? err : wire_receive(wire, out);
-	began_us = now_us(c);
-	err = wire_receive(wire, out);
 	mutex_lock(&c->mutex);
-	c->monitor.link_bytes = c->monitor.link_bytes * 3 / 4 + len;
-	c->monitor.link_us = c->monitor.link_us * 3 / 4 + (now_us(c) - began_us);
+	if (!wire_has_input(wire) && !expects_reply(c)) {
+		wire_end_turn(wire);
+		mutex_unlock(&c->mutex);
+		while (!wire_await_turn(wire, TIMEOUT_CALL_MS))
+			;
+		mutex_lock(&c->mutex);
+	}
+	err = c->attachment.failure;
 	mutex_unlock(&c->mutex);
 	return err;
 }
@@ -230,8 +244,8 @@ static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 	}
 	begin_connection(c, wire, address, dialed_ms);
 	end = err = attach(c, wire, address);
-	while (!end && !(end = receive_and_measure(c, wire, &m)))
-		if (!client_receive(c, m))
+	while (!end && !(end = await_input(c, wire)) && !(end = client_read_message(c, wire, &m)))
+		if (!handle(c, m))
 			end = VS_ERR_BAD_FRAME;
 	end_connection(c, end, why);
 	return err;

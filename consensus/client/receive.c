@@ -1,4 +1,4 @@
-/* receive: what the member sends.  One thread handles it in order, which keeps the cache right. */
+/* receive: what the member sends.  It is handled in order, which keeps the cache right (C17). */
 #include "consensus/client/client_int.h"
 
 #include <stdlib.h>
@@ -25,7 +25,33 @@ bool client_take_status(struct client *c, struct reader *r, bool attached)
 	return true;
 }
 
+void client_take_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
+{
+	struct object_grant *g = key_cache_grant(c->cache, id, true);
+
+	if (!g)
+		return;
+	if (g->lease != lease)
+		*g = (struct object_grant){.lease = lease};
+	if (cover & ~g->cover & WIRE_COVER_OBJECT) {
+		g->epoch = ++c->lease.epochs;
+		g->announced = false;
+	}
+	g->cover |= cover;
+}
+
 /* --- replies --- */
+
+/* The lease in a reply to a request that was sent at sent_ms. */
+static void take_lease(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
+	REQUIRES(c->mutex)
+{
+	if (!reply->lease || !client_is_attached(c))
+		return;
+	if (reply->lease != c->lease.id || sent_ms + reply->lease_left_ms > c->lease.valid_ms)
+		c->lease.valid_ms = sent_ms + reply->lease_left_ms;
+	c->lease.id = reply->lease;
+}
 
 static bool take_ranges(struct client *c, struct reader *r) REQUIRES(c->mutex)
 {
@@ -67,7 +93,7 @@ static bool on_reply(struct client *c, struct wire_message *m)
 		   (m->status || take_contents(c, t->kind, m));
 	if (is_valid) {
 		t->in_flight = false;
-		sublease_extend(c, m, t->sent_ms);
+		take_lease(c, m, t->sent_ms);
 	}
 	if (is_valid && t->call) {
 		t->call->reply = m;
@@ -128,7 +154,7 @@ static void on_grant(struct client *c, const struct wire_message *m)
 	while (r.len - r.off > 8) {
 		const uint64_t id = reader_le64(&r);
 
-		sublease_grant(c, m->lease, id, reader_u8(&r));
+		client_take_grant(c, m->lease, id, reader_u8(&r));
 	}
 	mutex_unlock(&c->mutex);
 }
@@ -206,9 +232,6 @@ bool client_receive(struct client *c, struct wire_message *m)
 	case WIRE_GRANT:
 		on_grant(c, m);
 		break;
-	case WIRE_RECALL:
-		sublease_on_recall(c, m);
-		break;
 	case WIRE_QUESTION:
 		on_question(c, m);
 		break;
@@ -220,4 +243,68 @@ bool client_receive(struct client *c, struct wire_message *m)
 	}
 	free(m);
 	return is_valid;
+}
+
+/* --- reading --- */
+
+static uint64_t now_us(struct client *c)
+{
+	return replica_mono_ns(&c->base) / 1000;
+}
+
+/* The time from a header to the end of its body includes neither a round trip nor a disk. */
+enum vs_err client_read_message(struct client *c, struct wire *wire, struct wire_message **out)
+{
+	size_t len;
+	uint64_t began_us;
+	enum vs_err err = wire_peek(wire, &len);
+
+	if (err || len < READ_PIECE_MIN)
+		return err ? err : wire_receive(wire, out);
+	began_us = now_us(c);
+	err = wire_receive(wire, out);
+	mutex_lock(&c->mutex);
+	c->monitor.link_bytes = c->monitor.link_bytes * 3 / 4 + len;
+	c->monitor.link_us = c->monitor.link_us * 3 / 4 + (now_us(c) - began_us);
+	mutex_unlock(&c->mutex);
+	return err;
+}
+
+/* The other kinds call the file system, whose locks a caller may hold. */
+static bool suits_caller(uint8_t kind)
+{
+	return kind == WIRE_REPLY || kind == WIRE_OWN_CHANGE || kind == WIRE_PULSE ||
+	       kind == WIRE_GRANT || kind == WIRE_STATUS;
+}
+
+void client_receive_reply(struct client *c, const struct token *t)
+{
+	struct wire *wire = c->attachment.wire;
+	enum vs_err err = VS_OK;
+	bool suits = true;
+
+	vs_assert(!c->attachment.failure);
+	while (t->in_flight && suits && !err) {
+		struct wire_message *m = NULL;
+		size_t len;
+
+		mutex_unlock(&c->mutex);
+		err = wire_peek(wire, &len);
+		suits = !err && suits_caller(wire_peeked_kind(wire));
+		if (suits)
+			err = client_read_message(c, wire, &m);
+		if (suits && !err && !client_receive(c, m))
+			err = VS_ERR_BAD_FRAME;
+		mutex_lock(&c->mutex);
+	}
+	vs_assert(c->attachment.wire == wire); /* a connection ends only with the turn (C17) */
+	if (err)
+		client_fail_receive(c, err);
+	wire_end_turn(wire);
+}
+
+void client_fail_receive(struct client *c, enum vs_err err)
+{
+	c->attachment.failure = err;
+	client_disconnect(c, err == VS_ERR_END ? "it closed the connection" : vs_err_text(err));
 }

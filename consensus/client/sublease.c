@@ -84,31 +84,7 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 	return cover;
 }
 
-void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
-{
-	struct object_grant *g = key_cache_grant(c->cache, id, true);
-
-	if (!g)
-		return;
-	if (g->lease != lease)
-		*g = (struct object_grant){.lease = lease};
-	if (cover & ~g->cover & WIRE_COVER_OBJECT) {
-		g->epoch = ++c->lease.epochs;
-		g->announced = false;
-	}
-	g->cover |= cover;
-}
-
 /* --- its length --- */
-
-void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
-{
-	if (!reply->lease || !client_is_attached(c))
-		return;
-	if (reply->lease != c->lease.id || sent_ms + reply->lease_left_ms > c->lease.valid_ms)
-		c->lease.valid_ms = sent_ms + reply->lease_left_ms;
-	c->lease.id = reply->lease;
-}
 
 uint32_t sublease_tend(struct client *c)
 {

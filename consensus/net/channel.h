@@ -1,8 +1,8 @@
 /*
  * channel: the byte stream between a client and a member, in both directions at once.
  *
- * Thread rule: one thread reads while another writes or waits to write.  Any thread may cut.
- * Nothing else is under way at close.
+ * Thread rule: one thread reads while another writes or waits to write.  Any thread may cut, and
+ * set or await the alarm.  Nothing else is under way at close.
  */
 #ifndef VS_CONSENSUS_CHANNEL_H
 #define VS_CONSENSUS_CHANNEL_H
@@ -18,8 +18,17 @@
 
 struct channel;
 
+enum channel_alarm {
+	CHANNEL_ALARM_OFF,
+	CHANNEL_ALARM_INPUT, /* when bytes are waiting, or the stream has ended or was cut */
+	CHANNEL_ALARM_NOW,   /* a later setting does not cancel this one */
+};
+
 struct channel_ops {
-	/* Blocks for at least one byte.  0: the stream has ended, failed or was cut. */
+	/*
+	 * Blocks for at least one byte.  0: the stream has ended, failed or was cut.  After a read
+	 * that fills buf, the channel may hold more bytes, which CHANNEL_ALARM_INPUT does not see.
+	 */
 	size_t (*read)(struct channel *c, void *buf, size_t cap);
 	/*
 	 * Does not block.  Returns the bytes taken, which may be 0, or -1 if the stream is broken.
@@ -31,6 +40,10 @@ struct channel_ops {
 	/* End the calls under way, and make later ones fail. */
 	void (*cut)(struct channel *c);
 	void (*close)(struct channel *c);
+	/* The alarm goes off once, for one thread that awaits it now or later.  Does not block. */
+	void (*set_alarm)(struct channel *c, enum channel_alarm when);
+	/* False: it did not go off, for at most timeout_ms. */
+	bool (*await_alarm)(struct channel *c, uint32_t timeout_ms);
 };
 
 /* Implementations embed this as their first member. */

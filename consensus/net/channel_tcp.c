@@ -11,16 +11,23 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 struct tcp_channel {
 	struct channel base;
 	struct stream socket; /* plain; with TLS it carries the records */
 	atomic_bool cut;
+	int alarm; /* an epoll instance with the socket and ready_fd, both EPOLLONESHOT */
 
 	struct mutex mutex;
 	struct tls_session *tls GUARDED_BY(mutex); /* NULL: none */
 	size_t encrypted; /* the writer's: bytes whose records are not all sent yet */
 };
+
+/* Always readable.  All channels share it, and it is never closed. */
+static _Atomic int ready_fd = -1;
 
 static struct tcp_channel *tcp_of(struct channel *c)
 {
@@ -157,21 +164,55 @@ static void close_channel(struct channel *channel)
 	struct tcp_channel *c = tcp_of(channel);
 
 	tls_session_free(c->tls);
+	close(c->alarm);
 	stream_close(&c->socket);
 	mutex_fini(&c->mutex);
 	free(c);
 }
 
+static void set_alarm(struct channel *channel, enum channel_alarm when)
+{
+	const struct tcp_channel *c = tcp_of(channel);
+	struct epoll_event e = {.events = EPOLLONESHOT | (when == CHANNEL_ALARM_OFF ? 0 : EPOLLIN)};
+	const int fd = when == CHANNEL_ALARM_NOW ? ready_fd : c->socket.fd;
+
+	vs_assert(!epoll_ctl(c->alarm, EPOLL_CTL_MOD, fd, &e)); /* it allocates nothing */
+}
+
+static bool await_alarm(struct channel *channel, uint32_t timeout_ms)
+{
+	struct epoll_event e;
+
+	return epoll_wait(tcp_of(channel)->alarm, &e, 1, (int)timeout_ms) == 1;
+}
+
+/* -1: no descriptor or no memory. */
+static int open_alarm(int socket_fd)
+{
+	struct epoll_event off = {.events = EPOLLONESHOT};
+	int none = -1, fd = ready_fd < 0 ? eventfd(1, EFD_CLOEXEC) : -1;
+
+	if (fd >= 0 && !atomic_compare_exchange_strong(&ready_fd, &none, fd))
+		close(fd);
+	fd = epoll_create1(EPOLL_CLOEXEC);
+	if (fd >= 0 && (epoll_ctl(fd, EPOLL_CTL_ADD, socket_fd, &off) ||
+			epoll_ctl(fd, EPOLL_CTL_ADD, ready_fd, &off))) {
+		close(fd);
+		return -1;
+	}
+	return fd;
+}
+
 struct channel *channel_tcp_new(struct stream *s)
 {
-	static const struct channel_ops plain = {plain_read, plain_write, await_writable, cut,
-						 close_channel};
-	static const struct channel_ops secure = {secure_read, secure_write, await_writable, cut,
-						  close_channel};
+	static const struct channel_ops plain = {plain_read,    plain_write, await_writable, cut,
+						 close_channel, set_alarm,   await_alarm};
+	static const struct channel_ops secure = {secure_read,   secure_write, await_writable, cut,
+						  close_channel, set_alarm,    await_alarm};
 	struct tcp_channel *c = calloc(1, sizeof *c);
 
 	vs_assert(s->fd >= 0);
-	if (!c || (s->tls && !tls_detach(s->tls))) {
+	if (!c || (s->tls && !tls_detach(s->tls)) || (c->alarm = open_alarm(s->fd)) < 0) {
 		free(c);
 		return NULL;
 	}

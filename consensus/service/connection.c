@@ -1,8 +1,9 @@
 /*
  * connection: the threads that serve one client.
  *
- * One of them reads.  It serves a short request itself.  Before one that may wait for other nodes
- * or clients it lets another thread read, so that answers to recalls always get through.
+ * The thread that receives a request serves it.  Before one that may wait for other nodes or
+ * clients it ends its turn at the wire, so that answers to recalls always get through.  Another
+ * thread awaits that turn, and wakes only if a message arrives meanwhile (C17).
  *
  * Stacks take memory too (P8).  Once the threads have used up their share, local reads queue behind
  * those of their connection that are being served.  Other requests may depend on each other.
@@ -159,6 +160,44 @@ static void serve_queued_reads(struct connection *c) REQUIRES(c->service->mutex)
 	}
 }
 
+/* False: this thread is not needed, because another one reads or awaits the turn. */
+static bool await_turn(struct connection *c) REQUIRES(c->service->mutex)
+{
+	bool has_turn;
+
+	do {
+		c->idle_count++;
+		mutex_unlock(&c->service->mutex);
+		has_turn = wire_await_turn(c->wire, IDLE_THREAD_MS);
+		mutex_lock(&c->service->mutex);
+		c->idle_count--;
+	} while (!has_turn && !c->is_read && !c->idle_count);
+	vs_assert(!has_turn || !c->is_read); /* C17 */
+	c->is_read |= has_turn;
+	return has_turn;
+}
+
+/* The next request for this thread, which has the turn.  NULL: the connection has ended. */
+static struct wire_message *take_request(struct connection *c, bool *is_local)
+	REQUIRES(c->service->mutex)
+{
+	while (!c->has_ended) {
+		struct wire_message *m;
+
+		mutex_unlock(&c->service->mutex);
+		m = read_requests(c);
+		*is_local = m && is_local_read(c, m);
+		if (!m)
+			reservations_store(c);
+		mutex_lock(&c->service->mutex);
+		c->has_ended = !m;
+		if (!*is_local || !must_queue_read(c))
+			return m;
+		c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
+	}
+	return NULL;
+}
+
 static void *connection_main(void *arg) NO_TSA
 {
 	struct connection_thread *self = arg;
@@ -166,43 +205,21 @@ static void *connection_main(void *arg) NO_TSA
 	struct service *s = c->service;
 
 	mutex_lock(&s->mutex);
-	while (!c->has_ended) {
-		struct wire_message *m;
-		bool is_local;
+	while (!c->has_ended && await_turn(c)) {
+		bool is_local = false;
+		struct wire_message *m = take_request(c, &is_local);
 
-		if (c->is_read) {
-			bool is_needed;
-
-			c->idle_count++;
-			is_needed = cond_wait_ms(&c->turn, &s->mutex, IDLE_THREAD_MS);
-			c->idle_count--;
-			if (!is_needed && c->is_read)
-				break;
-			continue;
-		}
-		c->is_read = true;
-		mutex_unlock(&s->mutex);
-		m = read_requests(c);
-		is_local = m && is_local_read(c, m);
-		if (!m)
-			reservations_store(c);
-		mutex_lock(&s->mutex);
-		if (!m) {
-			c->has_ended = true;
-			cond_broadcast(&c->turn);
-			break;
-		}
 		c->is_read = false;
-		if (is_local && must_queue_read(c)) {
-			c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
-			continue;
+		if (!m) {
+			wire_end_turn(c->wire); /* it is cut, so the next thread wakes and ends */
+			break;
 		}
 		c->reading_count += is_local;
 		/* Without another thread, the first one to finish its request reads on. */
 		if (!c->idle_count)
 			(void)add_thread(c);
 		mutex_unlock(&s->mutex);
-		cond_signal(&c->turn);
+		wire_end_turn(c->wire);
 		serve_request(c, m);
 		release(c, m);
 		mutex_lock(&s->mutex);
@@ -230,7 +247,7 @@ void connection_start(struct service *s, struct wire *wire, const struct channel
 	c->party = ++s->parties;
 	c->session.peer = *peer;
 	c->heard_ms = c->taken_ms = c->status_ms = service_run_ms(s);
-	cond_init(&c->turn);
+	wire_end_turn(wire);
 	c->next = s->connections;
 	s->connections = c;
 	s->count++;
@@ -242,6 +259,5 @@ void connection_free(struct connection *c)
 {
 	connection_join_ended(c);
 	wire_free(c->wire);
-	cond_fini(&c->turn);
 	free(c);
 }

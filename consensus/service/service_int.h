@@ -90,7 +90,6 @@ struct connection {
 	_Atomic bool closed;
 
 	/* connection.c */
-	struct cond turn;          /* nobody reads */
 	_Atomic bool is_held_back; /* its next message waits for the budget */
 	bool is_read, has_ended;
 	uint32_t idle_count, running_count;

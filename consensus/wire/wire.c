@@ -25,7 +25,8 @@ struct wire {
 	struct wire_message *large;
 	uint8_t out[BUFFER_BYTES];
 
-	/* The receiver's. */
+	_Atomic bool is_read; /* a thread has the turn, and owns the fields below */
+	bool is_drained;      /* the last read left nothing in the channel's own buffers */
 	size_t in_off, in_len;
 	uint8_t in[BUFFER_BYTES];
 };
@@ -227,6 +228,39 @@ static void *writer_main(void *arg)
 	return NULL;
 }
 
+/* --- the turn --- */
+
+bool wire_try_turn(struct wire *w)
+{
+	if (atomic_exchange(&w->is_read, true))
+		return false;
+	w->channel->ops->set_alarm(w->channel, CHANNEL_ALARM_OFF);
+	return true;
+}
+
+/* An alarm that finds the turn taken is not lost: the end of that turn sets it again. */
+bool wire_await_turn(struct wire *w, uint32_t timeout_ms)
+{
+	while (w->channel->ops->await_alarm(w->channel, timeout_ms))
+		if (!atomic_exchange(&w->is_read, true))
+			return true;
+	return false;
+}
+
+void wire_end_turn(struct wire *w)
+{
+	const enum channel_alarm when = wire_has_input(w) ? CHANNEL_ALARM_NOW : CHANNEL_ALARM_INPUT;
+
+	w->is_read = false;
+	w->channel->ops->set_alarm(w->channel, when);
+}
+
+bool wire_has_input(const struct wire *w)
+{
+	vs_assert(w->is_read); /* C17 */
+	return w->in_off < w->in_len || !w->is_drained;
+}
+
 /* --- receiving --- */
 
 static size_t read_some(struct wire *w, void *buf, size_t cap)
@@ -234,6 +268,7 @@ static size_t read_some(struct wire *w, void *buf, size_t cap)
 	size_t n = w->channel->ops->read(w->channel, buf, cap);
 
 	w->progress += n != 0;
+	w->is_drained = n && n < cap;
 	return n;
 }
 
@@ -241,6 +276,7 @@ enum vs_err wire_peek(struct wire *w, size_t *body_len)
 {
 	const uint8_t *h;
 
+	vs_assert(w->is_read); /* C17 */
 	while (w->in_len - w->in_off < WIRE_HEADER_LEN) {
 		size_t n;
 
@@ -258,6 +294,12 @@ enum vs_err wire_peek(struct wire *w, size_t *body_len)
 		return VS_ERR_BAD_FRAME;
 	*body_len = get_le32(h);
 	return VS_OK;
+}
+
+uint8_t wire_peeked_kind(const struct wire *w)
+{
+	vs_assert(w->is_read && w->in_len - w->in_off >= WIRE_HEADER_LEN);
+	return w->in[w->in_off + 8];
 }
 
 static enum vs_err VS_MUST_USE read_body(struct wire *w, struct writer *body)
@@ -346,6 +388,7 @@ enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, st
 		return VS_ERR_NOMEM;
 	}
 	w->channel = channel;
+	w->is_read = true;
 	w->queued_total = queued_bytes;
 	mutex_init(&w->mutex);
 	cond_init(&w->wake);

@@ -8,7 +8,11 @@
  *   28 u32 CRC32C of the body without the file data   32 u32 CRC32C of bytes 0..31
  * File data has checksums of its own, which go from the client to the disks and back.
  *
- * Thread rule: one thread receives; the rest is thread-safe, but for wire_free.
+ * Threads take turns at receiving, so that the one that needs a message can read it itself.  At
+ * most one has the turn.  While none has, the channel's alarm is set, so input wakes a thread that
+ * awaits the turn (C17).  The creator of a wire has the first turn.
+ *
+ * Thread rule: only the thread with the turn receives; the rest is thread-safe, but for wire_free.
  */
 #ifndef VS_CONSENSUS_WIRE_H
 #define VS_CONSENSUS_WIRE_H
@@ -69,8 +73,19 @@ void wire_flush(struct wire *w);
 /* Leave all of it to that thread. */
 void wire_flush_soon(struct wire *w);
 
+/* Take the turn if it is free.  Does not block. */
+bool wire_try_turn(struct wire *w);
+/* Take it once it is free and there may be input, or the wire has ended.  False: not in time. */
+bool wire_await_turn(struct wire *w, uint32_t timeout_ms);
+/* This wakes no thread unless there is input.  Does not block. */
+void wire_end_turn(struct wire *w);
+/* Whether bytes may have left the socket that are not received yet.  Needs the turn. */
+bool wire_has_input(const struct wire *w);
+
 /* Wait for the next header, and tell the length of its body.  VS_ERR_END, _BAD_FRAME. */
 enum vs_err VS_MUST_USE wire_peek(struct wire *w, size_t *body_len);
+/* The kind in the header that wire_peek has found. */
+uint8_t wire_peeked_kind(const struct wire *w);
 /* Wait for the next message.  The caller frees it.  VS_ERR_END, _BAD_FRAME, _NOMEM. */
 enum vs_err VS_MUST_USE wire_receive(struct wire *w, struct wire_message **out);
 /* Counts the reads of the channel, so it moves while a large message is arriving. */

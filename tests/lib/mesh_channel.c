@@ -33,6 +33,7 @@ struct end {
 	size_t queued;
 	bool is_cut;   /* here */
 	bool is_reset; /* the other end has gone, and this one hears of it */
+	bool alarm_on_input, alarm_now;
 	struct cond changed;
 };
 
@@ -203,10 +204,55 @@ static void channel_close(struct channel *c)
 	free(p);
 }
 
+static bool has_input(const struct end *e)
+{
+	return e->first || e->is_reset || e->is_cut;
+}
+
+static void channel_set_alarm(struct channel *c, enum channel_alarm when)
+{
+	struct end *e = (struct end *)c;
+	const uint32_t group = mesh_work_for(0);
+
+	mutex_lock(&e->pair->mutex);
+	if (when == CHANNEL_ALARM_NOW)
+		e->alarm_now = true;
+	else
+		e->alarm_on_input = when == CHANNEL_ALARM_INPUT;
+	if (e->alarm_now || has_input(e))
+		cond_broadcast(&e->changed);
+	mutex_unlock(&e->pair->mutex);
+	(void)mesh_work_for(group);
+}
+
+/* Bytes that are still on their way count, and the read then waits for them. */
+static bool channel_await_alarm(struct channel *c, uint32_t timeout_ms)
+{
+	struct end *e = (struct end *)c;
+	const uint32_t group = mesh_work_for(0);
+	const uint64_t until_ms = mesh_now_ns() / 1000000 + timeout_ms;
+	uint64_t now_ms;
+	bool is_due;
+
+	mutex_lock(&e->pair->mutex);
+	while (!(is_due = e->alarm_now || (e->alarm_on_input && has_input(e))) &&
+	       (now_ms = mesh_now_ns() / 1000000) < until_ms)
+		(void)cond_wait_ms(&e->changed, &e->pair->mutex, (uint32_t)(until_ms - now_ms));
+	if (e->alarm_now)
+		e->alarm_now = false;
+	else if (is_due)
+		e->alarm_on_input = false;
+	mutex_unlock(&e->pair->mutex);
+	(void)mesh_work_for(group);
+	return is_due;
+}
+
 static struct stream_pair *pair_new(struct mesh_node *client, struct mesh_node *node)
 {
-	static const struct channel_ops ops = {channel_read, channel_write, channel_await_writable,
-					       channel_cut, channel_close};
+	static const struct channel_ops ops = {channel_read,           channel_write,
+					       channel_await_writable, channel_cut,
+					       channel_close,          channel_set_alarm,
+					       channel_await_alarm};
 	struct stream_pair *p = alloc_sure(sizeof *p);
 
 	*p = (struct stream_pair){.mesh = client->mesh, .open_ends = 2};

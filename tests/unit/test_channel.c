@@ -3,12 +3,14 @@
  * told, and that bytes flow both ways at once.
  */
 #include "consensus/net/channel_tcp.h"
+#include "consensus/wire/wire.h"
 #include "tests/unit/test_tls_util.h"
 
 #define CLIENT_USAGE "extendedKeyUsage=clientAuth"
 #define STREAM_BYTES (16u << 20) /* more than the sockets hold */
 #define ATTEMPTS 30u
 #define CROWD 300u
+#define MESSAGES 700u
 
 static int group_setup(void **state)
 {
@@ -331,6 +333,101 @@ static void a_cut_ends_blocked_calls(void **state)
 	}
 }
 
+static void the_alarm_goes_off_once_and_only_when_set(void **state)
+{
+	struct end a;
+	struct channel *c = connect_as(NULL, &a);
+
+	(void)state;
+	c->ops->set_alarm(c, CHANNEL_ALARM_INPUT);
+	assert_false(c->ops->await_alarm(c, 0));
+	assert_int_equal(a.channel->ops->write(a.channel, "x", 1), 1);
+	assert_true(c->ops->await_alarm(c, WAIT_MS));
+	assert_false(c->ops->await_alarm(c, 0));
+	c->ops->set_alarm(c, CHANNEL_ALARM_INPUT);
+	c->ops->set_alarm(c, CHANNEL_ALARM_OFF);
+	assert_false(c->ops->await_alarm(c, 0));
+	c->ops->set_alarm(c, CHANNEL_ALARM_NOW);
+	c->ops->set_alarm(c, CHANNEL_ALARM_OFF);
+	assert_true(c->ops->await_alarm(c, 0));
+	assert_false(c->ops->await_alarm(c, 0));
+	c->ops->close(c);
+	end_close(&a);
+}
+
+/* Receive one message in each turn, and send it back.  NULL: nothing woke this thread. */
+static void *echo_in_turns(void *wire)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 1; !err; n++) {
+		struct wire_message *m;
+
+		if (!(n % 5 == 0 && wire_try_turn(wire)) && !wire_await_turn(wire, WAIT_MS)) {
+			wire_cut(wire);
+			return NULL;
+		}
+		err = wire_receive(wire, &m);
+		if (!err)
+			wire_queue(wire, m);
+		wire_end_turn(wire);
+		wire_flush(wire);
+	}
+	return wire;
+}
+
+/* The last message of a burst may be in the socket, in the TLS session or in the wire. */
+static void exchange_bursts(struct wire *wire)
+{
+	static const uint32_t lengths[] = {0, 100, 16384 - WIRE_HEADER_LEN, 1, 20000, 7, 70000};
+	struct wire_message *m;
+
+	for (uint32_t sent = 0, received = 0, burst = 0; sent < MESSAGES; burst++) {
+		for (uint32_t n = 0; n <= burst % 4; n++) {
+			m = wire_message_new(1, lengths[sent % (sizeof lengths / sizeof *lengths)]);
+			assert_non_null(m);
+			writer_bytes(&m->body, pattern, m->body.cap);
+			m->token = sent++;
+			wire_queue(wire, m);
+		}
+		wire_flush(wire);
+		for (; received < sent; received++) {
+			assert_int_equal(wire_receive(wire, &m), VS_OK);
+			assert_int_equal(m->token, received);
+			free(m);
+		}
+	}
+}
+
+/* C17 */
+static void threads_take_turns_without_missing_input(void **state)
+{
+	(void)state;
+	for (int tls = 0; tls < 2; tls++) {
+		_Atomic uint64_t queued_bytes = 0;
+		struct wire *near, *far;
+		pthread_t thread[3];
+		struct end a;
+
+		assert_int_equal(wire_new(connect_as(tls ? "laptop" : NULL, &a), &queued_bytes,
+					  &near),
+				 VS_OK);
+		assert_int_equal(wire_new(a.channel, &queued_bytes, &far), VS_OK);
+		a.channel = NULL;
+		assert_false(wire_try_turn(far));
+		wire_end_turn(far);
+		for (int i = 0; i < 3; i++)
+			thread[i] = start(echo_in_turns, far);
+		exchange_bursts(near);
+		wire_cut(far);
+		for (int i = 0; i < 3; i++)
+			assert_non_null(finish(thread[i]));
+		wire_free(near);
+		wire_free(far);
+		end_close(&a);
+	}
+}
+
 static void renewed_files_are_loaded(void **state)
 {
 	char message[TLS_WHY_MAX] = "", why[CHANNEL_WHY_MAX];
@@ -415,6 +512,8 @@ int main(void)
 		cmocka_unit_test(a_member_of_an_older_release),
 		cmocka_unit_test(bytes_flow_both_ways_at_once),
 		cmocka_unit_test(a_cut_ends_blocked_calls),
+		cmocka_unit_test(the_alarm_goes_off_once_and_only_when_set),
+		cmocka_unit_test(threads_take_turns_without_missing_input),
 		cmocka_unit_test(renewed_files_are_loaded),
 		cmocka_unit_test(a_crowd_of_clients_displaces_no_peer),
 	};
