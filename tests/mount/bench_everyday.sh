@@ -35,10 +35,11 @@ expect 'stat, cold' 'a > 0 && b > 0'
 expect '4 KiB create, mixed, p99' 'a > 0 && b > 0'
 grep -q untar "$T/bench.err" && fail "--only was ignored"
 
-bench --only names --variants client || fail "the benchmark failed on a client"
+bench --only names,idle --variants client || fail "the benchmark failed on a client"
 # A mkdir is one request and one log entry, which three nodes have to hear of.
 awk -F' *[|] *' '$2 == "mkdir" && $3 == "op" {ok = $4 >= 4 && $6 >= 4 && $9 >= 1 && $9 < 2 && $10 >= 1}
 	END {exit !ok}' "$T/bench.err" || fail "the counts of a mkdir are wrong"
+expect 'idle leader' 'a > 0'
 
 # A durable append takes at least one round trip.  Load can only make it slower.
 if unshare -n true 2>/dev/null && (: <>/dev/net/tun) 2>/dev/null; then

@@ -16,7 +16,9 @@
 #define WARM_UP_FILES 10u
 #define WARM_NS 200000000u /* a cached pass is too short to time, so it repeats this long */
 #define SPAN_FILES 1000u   /* with so many or more, latency is measured for 4 s */
-#define MEASURED 0u        /* the node whose mount is used */
+#define SETTLE_MS 36000u   /* by then the leases are returned, and the first checkpoint is over */
+#define IDLE_MS 3000u
+#define MEASURED 0u /* the node whose mount is used */
 
 enum role { PLAIN, SINGLE, LEADER, FOLLOWER, CLIENT };
 
@@ -136,7 +138,7 @@ static const struct step name_steps[] = {
 /* Groups that delete files come last; see bench_target.h. */
 static const struct group {
 	const char *name, *what;
-	const struct step *steps;
+	const struct step *steps; /* NULL: count_idle_members */
 	size_t step_count;
 	const char *program; /* the group is skipped if this is not installed */
 	const char *prepare; /* script that makes the input, in the source directory */
@@ -156,6 +158,7 @@ static const struct group {
 	{"sqlite", "one SQLite insert per transaction", STEPS(sqlite_steps), "sqlite3",
 	 "{ echo 'PRAGMA synchronous=FULL; CREATE TABLE t(id INTEGER PRIMARY KEY, v);' && "
 	 "seq 2 \"$2\" | sed 's/.*/INSERT INTO t VALUES(&, randomblob(64));/'; } >inserts.sql"},
+	{"idle", "wake-ups of idle members; only for the variant client", NULL, 0, NULL, NULL},
 	{"names", "mkdir, rename, unlink", STEPS(name_steps), NULL, NULL},
 };
 
@@ -211,6 +214,11 @@ static bool fail(struct bench *b, const char *why)
 static enum role role_of(const struct bench *b)
 {
 	return b->variant[b->column]->role;
+}
+
+static bool is_counted(const struct bench *b)
+{
+	return role_of(b) == CLIENT && !b->variant[b->column]->delayed;
 }
 
 static bool assign_role(struct bench *b)
@@ -282,7 +290,7 @@ static struct counts *begin_counting(struct bench *b, double figure[COUNT_COLUMN
 	const pid_t daemons[] = {n->node[0].daemon, n->node[1].daemon, n->node[2].daemon,
 				 n->client.daemon};
 
-	if (role_of(b) != CLIENT || b->variant[b->column]->delayed)
+	if (!is_counted(b))
 		return NULL;
 	if (!b->counts)
 		b->counts = table_new(count_names, COUNT_COLUMNS);
@@ -369,6 +377,42 @@ static bool start_target(struct bench *b)
 	return true;
 }
 
+/* Each member is counted alone, for each second. */
+static void count_idle_members(struct bench *b)
+{
+	static const struct table_row rows[NODES] = {{"idle follower with the client", "",
+						      TABLE_FIGURE, "second"},
+						     {"idle leader", "", TABLE_FIGURE, "second"},
+						     {"idle follower", "", TABLE_FIGURE, "second"}};
+	bool ok = start_target(b);
+
+	if (!b->counts)
+		b->counts = table_new(count_names, COUNT_COLUMNS);
+	for (unsigned ms = 0; ok && ms < SETTLE_MS && !proc_interrupted(); ms += 100)
+		proc_sleep_ms(100);
+	for (unsigned i = 0; ok && b->counts && i < NODES && !proc_interrupted(); i++) {
+		struct counts *counts = counts_begin(&b->nodes.node[i].daemon, 1);
+		const uint64_t start = proc_now_ns();
+		double figure[COUNT_KINDS], seconds;
+
+		if (!counts) {
+			ok = fail(b, "out of memory");
+			break;
+		}
+		proc_sleep_ms(IDLE_MS);
+		seconds = (double)(proc_now_ns() - start) / 1e9;
+		counts_end(counts, figure);
+		ok = (nodes_find_leader(&b->nodes) && b->nodes.leader == MEASURED + 1) ||
+		     fail(b, "the leader changed during the measurement");
+		for (unsigned kind = 0; ok && kind < COUNT_KINDS; kind++)
+			if (figure[kind] >= 0)
+				table_add(b->counts, &rows[i], kind, figure[kind] / seconds, -1);
+	}
+	if (!ok)
+		fprintf(stderr, "veristore-bench: idle members: %s\n", b->why);
+	nodes_down(&b->nodes);
+}
+
 static void take_turn(struct bench *b, const struct group *g)
 {
 	bool ok = start_target(b) && warm_up(b);
@@ -413,7 +457,10 @@ static void run_group(struct bench *b, const struct group *g)
 			fprintf(stderr, "veristore-bench: everyday, %s, round %u of %u\n", g->name,
 				round, b->s->rounds);
 		for (b->column = 0; b->column < b->column_count && !proc_interrupted(); b->column++)
-			take_turn(b, g);
+			if (g->steps)
+				take_turn(b, g);
+			else if (is_counted(b) && round == 1)
+				count_idle_members(b);
 	}
 }
 
@@ -472,7 +519,8 @@ static void run_groups(struct bench *b)
 	table_print_relative(b->table, b->base_column, b->common->markdown, stdout);
 	if (!b->counts)
 		return;
-	puts("\nCounts through the client, summed over it and the three nodes:\n");
+	puts("\nCounts through the client, summed over it and the three nodes; idle rows are of "
+	     "one node:\n");
 	table_print_figures(b->counts, b->common->markdown, stdout);
 }
 
