@@ -26,6 +26,7 @@
 #include <stdlib.h>
 
 #define HANDOVER_MS 5000u /* between attempts, each of which holds up proposals */
+#define IDLE_AFTER_MS 2000u
 
 /* --- creation --- */
 
@@ -279,6 +280,14 @@ static void *transfer_main(void *arg)
 	return NULL;
 }
 
+/* A follower is back at the full rate of ticks before it would give up on its leader. */
+static bool may_idle(const struct node *n) REQUIRES(n->mutex)
+{
+	return n->st.applied == n->st.last &&
+	       (n->st.role == RAFT_LEADER ||
+		n->now_ms + NODE_IDLE_TICK_MS < n->heartbeat_ms + NODE_LEADER_SILENCE_MS);
+}
+
 static void *tick_main(void *arg)
 {
 	struct node *n = arg;
@@ -286,7 +295,11 @@ static void *tick_main(void *arg)
 	mutex_lock(&n->mutex);
 	while (!node_has_ended(n)) {
 		tick(n);
-		(void)cond_wait_ms(&n->cond.reply, &n->mutex, NODE_TICK_MS);
+		if (!may_idle(n))
+			node_note_activity(n);
+		n->is_idle = n->now_ms - n->active_ms >= IDLE_AFTER_MS;
+		(void)cond_wait_ms(&n->cond.active, &n->mutex,
+				   n->is_idle ? NODE_IDLE_TICK_MS : NODE_TICK_MS);
 	}
 	mutex_unlock(&n->mutex);
 	return NULL;

@@ -19,8 +19,10 @@
 
 #define NODE_THREADS 5u
 #define NODE_TICK_MS 25u
-#define NODE_ELECTION_MS 1000u /* see raft_config */
-#define NODE_SILENT_MS 4000u   /* a peer that is silent for so long counts as unreachable */
+#define NODE_IDLE_TICK_MS (4 * NODE_TICK_MS) /* and so between the heartbeats of an idle leader */
+#define NODE_ELECTION_MS 1000u               /* see raft_config */
+#define NODE_LEADER_SILENCE_MS 300u /* a killed leader is noticed earlier, by its connections */
+#define NODE_SILENT_MS 4000u        /* a peer that is silent for so long counts as unreachable */
 
 /* They are kept together because the end of the node wakes every waiter. */
 struct node_conds {
@@ -28,6 +30,7 @@ struct node_conds {
 	struct cond apply;                        /* the apply thread has work */
 	struct cond transfer;                     /* the transfer thread has work */
 	struct cond report;                       /* this node's report is due */
+	struct cond active;                       /* the node is no longer idle */
 	struct cond progress;                     /* entries were applied, or a read round ended */
 	struct cond slot_free;                    /* a proposal slot may be available */
 	struct cond reply;                        /* a peer replied; also used for plain sleeps */
@@ -42,6 +45,9 @@ struct node {
 	struct node_conds cond;
 	struct run_clock clock;
 	uint64_t now_ms, start_ms; /* the last reading of the clock, and that at node_start */
+	uint64_t active_ms;        /* when it last had more to do than heartbeats */
+	uint64_t heartbeat_ms;     /* when its leader's last one came */
+	bool is_idle;              /* it ticks slowly */
 	bool started, stop;
 	enum vs_err failed;
 	bool retired;         /* failed is set only because another store replaces this one */
@@ -87,6 +93,8 @@ static inline bool node_has_ended(const struct node *n)
 uint64_t node_now(struct node *n) REQUIRES(n->mutex);
 /* Wait once for cond, at most until until_ms.  False: that time has already come. */
 bool node_pause(struct node *n, struct cond *cond, uint64_t until_ms) REQUIRES(n->mutex);
+/* Return to the full rate of ticks at once. */
+void node_note_activity(struct node *n) REQUIRES(n->mutex);
 void node_wake_all(struct node *n) REQUIRES(n->mutex);
 
 /* End the node and tell its owner.  Only the first error counts. */

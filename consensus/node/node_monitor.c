@@ -19,6 +19,7 @@ static void for_each_cond(struct node_conds *c, void (*each)(struct cond *cond))
 	each(&c->reply);
 	each(&c->transfer);
 	each(&c->report);
+	each(&c->active);
 	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS; i++)
 		each(&c->outcome[i]);
 }
@@ -67,6 +68,14 @@ void node_sleep(struct node *n, uint32_t ms)
 	while (!node_has_ended(n) && node_pause(n, &n->cond.reply, until))
 		;
 	mutex_unlock(&n->mutex);
+}
+
+void node_note_activity(struct node *n)
+{
+	n->active_ms = n->now_ms;
+	if (n->is_idle)
+		cond_signal(&n->cond.active);
+	n->is_idle = false;
 }
 
 void node_wake_all(struct node *n)

@@ -216,6 +216,8 @@ uint64_t node_reports_highest_commit(const struct node *n)
 
 void node_reports_send_soon(struct node *n)
 {
+	if (n->is_idle) /* the next tick is far away */
+		cond_signal(&n->cond.report);
 	n->reports->sent_ms = 0;
 }
 

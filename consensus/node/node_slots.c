@@ -65,6 +65,7 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 {
 	struct bytes body = bytes_of(p->payload->bytes, p->payload->len);
 
+	node_note_activity(n);
 	p->sent_term = 0;
 	if (p->term && (n->st.role != RAFT_LEADER || n->st.hard.term != p->term)) {
 		p->done = true;

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 
 #define HEARTBEAT_MS (2 * NODE_TICK_MS)
-#define SILENCE_MS 300u /* a killed leader is noticed earlier, by its closed connections */
 #define DISK_MS 10000u
 #define APPEND_BYTES (1u << 20)
 #define INFLIGHT_BYTES (16u << 20)
@@ -111,7 +110,7 @@ enum vs_err node_step_restore(struct node *n, const struct replog_boot *b, uint6
 					   .id = n->cfg.id,
 					   .election_ms = NODE_ELECTION_MS,
 					   .heartbeat_ms = HEARTBEAT_MS,
-					   .silence_ms = SILENCE_MS,
+					   .silence_ms = NODE_LEADER_SILENCE_MS,
 					   .disk_ms = DISK_MS,
 					   .append_bytes = APPEND_BYTES,
 					   .inflight_bytes = INFLIGHT_BYTES,
@@ -200,6 +199,17 @@ enum vs_err node_step_start(struct node *n)
 	return VS_OK;
 }
 
+static void note_event(struct node *n, const struct raft_event *ev) REQUIRES(n->mutex)
+{
+	const struct raft_msg *m = ev->type == RAFT_MESSAGE ? ev->u.message : NULL;
+
+	if (m && m->type == MESSAGE_HEARTBEAT && m->from == n->st.leader &&
+	    m->term == n->st.hard.term)
+		n->heartbeat_ms = n->now_ms;
+	else if (ev->type != RAFT_TICK && !(m && m->type == MESSAGE_HEARTBEAT_RESP))
+		node_note_activity(n);
+}
+
 enum raft_verdict node_step(struct node *n, struct raft_event *ev,
 			    const struct node_entries *entries)
 {
@@ -210,6 +220,7 @@ enum raft_verdict node_step(struct node *n, struct raft_event *ev,
 	if (n->failed)
 		return RAFT_REFUSED;
 	ev->now_ms = node_now(n);
+	note_event(n, ev);
 	/* xorshift64 is enough, because the core mixes the bits itself. */
 	s->random ^= s->random << 13;
 	s->random ^= s->random >> 7;

@@ -4,6 +4,7 @@
  */
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "tests/lib/coop.h"
 #include "tests/lib/diverge.h"
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"
@@ -434,6 +435,40 @@ static void F01_vote_is_kept(void **state)
 	mesh_free(m);
 }
 
+static void count_by_type(void *counts, const struct raft_msg *msg)
+{
+	((uint32_t *)counts)[msg->type]++;
+}
+
+/* It sends fewer heartbeats, but a follower still campaigns within 360 ms and one short tick. */
+static void idle_group(void **state)
+{
+	uint32_t sent[UINT8_MAX] = {0};
+	struct mesh *m;
+
+	(void)state;
+	mesh_new_with(&(struct mesh_config){.count = 3, .sent = count_by_type, .arg = sent}, &m);
+	for (uint32_t round = 0; round < 10; round++) {
+		uint32_t leader;
+
+		OK(mesh_add(m, 1, "a", 1));
+		coop_sleep(70); /* past the next checkpoint */
+		memset(sent, 0, sizeof sent);
+		coop_sleep(1);
+		assert_in_range(sent[MESSAGE_HEARTBEAT], 2 * 9, 2 * 11);
+		assert_int_equal(sent[MESSAGE_PREVOTE], 0);
+		leader = mesh_leader(m);
+		for (sent[MESSAGE_HEARTBEAT_RESP] = 0; sent[MESSAGE_HEARTBEAT_RESP] < 2;)
+			usleep(1000);
+		mesh_cut(m, leader, true);
+		usleep(386000);
+		assert_true(sent[MESSAGE_PREVOTE] > 0);
+		OK(mesh_add(m, other(leader), "a", 1));
+		mesh_cut(m, leader, false);
+	}
+	mesh_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -443,6 +478,7 @@ int main(void)
 		cmocka_unit_test(left_behind),    cmocka_unit_test(rebuilt),
 		cmocka_unit_test(store_replaced), cmocka_unit_test(diverged),
 		cmocka_unit_test(weather),        cmocka_unit_test(F01_vote_is_kept),
+		cmocka_unit_test(idle_group),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
