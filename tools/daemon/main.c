@@ -9,6 +9,7 @@
 #include "tools/daemon/crash.h"
 #include "tools/daemon/daemon.h"
 #include "tools/daemon/remount.h"
+#include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
@@ -93,6 +94,7 @@ int main(int argc, char **argv)
 	/* each of glibc's arenas, eight a processor, keeps the most that it ever held (P8) */
 	mallopt(M_ARENA_MAX, 2);
 #endif
+	shortage_keep_freed_memory(&config);
 	if (!become_daemon(&config, argv)) {
 		words_line(stderr, "veristore: version " VS_VERSION
 				   " cannot take over this mount; unmount it and mount again");

@@ -46,11 +46,11 @@ static void pause_store(void *arg, enum vs_err cause, uint32_t count)
 	usleep(PAUSE_US);
 }
 
-/* Each sync frees the copies of its writes.  glibc would unmap them, and fault them in again. */
-static void keep_freed_memory(uint64_t bytes)
+void shortage_keep_freed_memory(const struct config *config)
 {
 #ifdef M_TRIM_THRESHOLD
 	enum { KEPT_MIN = 16 << 20, KEPT_MAX = 64 << 20 };
+	const uint64_t bytes = config->dirty_bytes / UNSYNCED_SHARE;
 	const int kept = bytes < KEPT_MAX ? (int)bytes : KEPT_MAX;
 
 	if (kept >= KEPT_MIN) {
@@ -58,7 +58,7 @@ static void keep_freed_memory(uint64_t bytes)
 		mallopt(M_MMAP_THRESHOLD, kept / 4);
 	}
 #endif
-	(void)bytes;
+	(void)config;
 }
 
 enum vs_err shortage_open_env(struct process *p, struct env *disk, struct env **out)
@@ -69,7 +69,6 @@ enum vs_err shortage_open_env(struct process *p, struct env *disk, struct env **
 						.pause = pause_store,
 						.arg = p};
 
-	keep_freed_memory(config.unsynced_bytes);
 	return env_retry_open(&config, out);
 }
 

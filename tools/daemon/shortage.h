@@ -9,6 +9,9 @@
 #include "engine/base/env_retry.h"
 #include "tools/daemon/process.h"
 
+/* Syncs and messages free copies of file data.  glibc would unmap them, and fault them in again. */
+void shortage_keep_freed_memory(const struct config *config);
+
 /* env_retry_open over `disk`, for the store of p. */
 enum vs_err VS_MUST_USE shortage_open_env(struct process *p, struct env *disk, struct env **out);
 
