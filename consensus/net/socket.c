@@ -257,7 +257,11 @@ void socket_tune(int fd)
 
 void socket_tune_patient(int fd)
 {
+	const int unsent_bytes = 256 << 10; /* what is in flight does not count */
+
 	tune(fd, 600, 60, 0);
+	/* A small message can overtake large ones only before the kernel has taken them. */
+	setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
 }
 
 bool socket_met_itself(int fd)

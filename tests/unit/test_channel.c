@@ -428,6 +428,23 @@ static void threads_take_turns_without_missing_input(void **state)
 	}
 }
 
+/* A later, small message would have to wait for it. */
+static void little_unsent_data_waits_in_the_kernel(void **state)
+{
+	const int fd = socket(AF_INET, SOCK_STREAM, 0);
+	int window = 0;
+	socklen_t len = sizeof window;
+	struct end a;
+	struct channel *c = connect_as(NULL, &a);
+
+	(void)state;
+	assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &window, &len), 0);
+	close(fd);
+	assert_in_range(c->ops->write(c, pattern, STREAM_BYTES), 1, window + (1 << 20));
+	c->ops->close(c);
+	end_close(&a);
+}
+
 static void renewed_files_are_loaded(void **state)
 {
 	char message[TLS_WHY_MAX] = "", why[CHANNEL_WHY_MAX];
@@ -470,8 +487,10 @@ static void *dial_with_the_crowd(void *arg)
 	struct channel *c;
 
 	pthread_barrier_wait(&crowd->ready);
-	if (dial(&crowd->dialer, crowd->addr, &c, why))
+	if (dial(&crowd->dialer, crowd->addr, &c, why)) {
+		fprintf(stderr, "%s\n", why);
 		return NULL;
+	}
 	c->ops->close(c);
 	return crowd;
 }
@@ -514,6 +533,7 @@ int main(void)
 		cmocka_unit_test(a_cut_ends_blocked_calls),
 		cmocka_unit_test(the_alarm_goes_off_once_and_only_when_set),
 		cmocka_unit_test(threads_take_turns_without_missing_input),
+		cmocka_unit_test(little_unsent_data_waits_in_the_kernel),
 		cmocka_unit_test(renewed_files_are_loaded),
 		cmocka_unit_test(a_crowd_of_clients_displaces_no_peer),
 	};
