@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum {
@@ -50,11 +51,24 @@ static void strike(struct play *p)
 		rig_end_daemon(p->rig, daemon, p->fault.kind == SET_KILL ? SIGKILL : SIGTERM);
 }
 
+static void await_next_worker(struct play *p)
+{
+	int status = 0;
+
+	if (p->restarter && (waitpid(p->restarter, &status, 0) < 0 || status))
+		play_fail(p, "veristore-admin restart fails");
+	for (int n = 0; p->worker_killed && !p->hung && n < CLIENTS; n++)
+		rig_await_client(p->rig, n);
+	p->restarter = 0;
+	p->worker_killed = false;
+}
+
 static void heal(struct play *p)
 {
 	void (*pending)(struct play *) = p->during_call;
 	int daemon = p->fault.daemon;
 
+	await_next_worker(p);
 	if (p->hung)
 		return;
 	p->during_call = NULL;
@@ -196,18 +210,10 @@ static void crash(struct play *p, const struct step *s)
 	turns_compare_tree(p, client);
 }
 
-/* A client gets a new worker: on request at any time, or after a kill that can lose nothing. */
-static void replace_worker(struct play *p, const struct step *s)
+static void kill_worker(struct play *p, int client)
 {
-	const int client = s->process;
 	pid_t worker;
 
-	/* In a PID namespace, status gives a pid that means another process here. */
-	if ((s->random & 1) || (p->rig->settings & SET_PIDNS)) {
-		play_note(p, "  -- restart the worker of %c\n", 'A' + client);
-		admin(p, client, "restart", NULL, NULL);
-		return;
-	}
 	turns_commit_volatile(p, client);
 	admin(p, client, "status", NULL, NULL);
 	if (*p->finding)
@@ -218,7 +224,33 @@ static void replace_worker(struct play *p, const struct step *s)
 		errx(2, "cannot kill worker %d", worker);
 	while (!kill(worker, 0))
 		testfs_sleep_ms(1);
-	rig_await_client(p->rig, client);
+	p->worker_killed = true;
+}
+
+static void restart_worker(struct play *p, int client)
+{
+	play_note(p, "  -- restart the worker of %c\n", 'A' + client);
+	p->restarter = fork();
+	if (p->restarter < 0)
+		err(2, "cannot fork");
+	if (p->restarter)
+		return;
+	if (!rig_admin(p->rig, client, "restart", NULL, NULL))
+		errx(1, "%s", p->rig->output);
+	_exit(0);
+}
+
+/*
+ * A client gets a new worker: on request at any time, or after a kill that can lose nothing.  The
+ * calls of all mounts go on meanwhile.
+ */
+static void replace_worker(struct play *p, const struct step *s)
+{
+	/* In a PID namespace, status gives a pid that means another process here. */
+	if ((s->random & 1) || (p->rig->settings & SET_PIDNS))
+		restart_worker(p, s->process);
+	else
+		kill_worker(p, s->process);
 }
 
 static void fault(struct play *p, const struct step *s)

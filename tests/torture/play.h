@@ -49,7 +49,9 @@ struct play {
 	} fault;
 	void (*during_call)(struct play *p); /* runs once, when the next call has been sent */
 	bool has_snapshot;
-	bool hung; /* a call has not returned, and the rig has been stopped */
+	bool hung;          /* a call has not returned, and the rig has been stopped */
+	pid_t restarter;    /* a child that runs veristore-admin restart; or 0 */
+	bool worker_killed; /* the next one may not serve yet */
 	uint32_t calls;
 	char finding[FINDING_MAX]; /* the kind of difference, without details; empty if none */
 };
