@@ -657,12 +657,18 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the bucket has no metadata backup yet; the first is due within five "
 		       "minutes");
-	if (!schedules_backups && tier->state.mode == TIER_ACTIVE)
-		h->note = tier->backups.count
-				  ? "this node schedules no metadata backups; a restore from the "
-				    "bucket lacks all changes since the last one"
-				  : "this node schedules no metadata backups and there is none, so "
-				    "the bucket alone cannot restore the files";
+}
+
+/* A store without a schedule works as configured, so this is no alarm. */
+static const char *backup_note(const struct health_facts *f)
+{
+	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups || f->read_only)
+		return NULL;
+	if (f->tier->backups.count)
+		return "this node schedules no metadata backups; a restore from the bucket lacks "
+		       "all changes since the last one";
+	return "this node schedules no metadata backups and there is none, so the bucket alone "
+	       "cannot restore the files";
 }
 
 static void check_restart(const char *obstacle, struct health *h)
@@ -708,7 +714,7 @@ static void check_peer_setup(const struct node_status *s, struct health *h)
 
 void health_assess(const struct health_facts *f, struct health *out)
 {
-	*out = (struct health){.state = HEALTH_HEALTHY};
+	*out = (struct health){.state = HEALTH_HEALTHY, .note = backup_note(f)};
 	if (f->device_error)
 		report(out, DEVICE_FAILED, 0, "the device failed: %s",
 		       vs_err_text(f->device_error));
