@@ -543,8 +543,8 @@ def upgraded():
             date = version("/old", key)[1]
             rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
             assert version("/old", key)[1][:19] == date[:19]
-    assert version("/old", "dated") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:29.000Z")
-    assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.000Z")
+    assert version("/old", "dated") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:29.879Z")
+    assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.888Z")
 
 
 def dates():

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 from gateway_client import PATIENCE_S, Client, admin, crc32, etag_of, query_text
 
@@ -319,6 +320,39 @@ def minio():
     os.chmod(MNT + "/mixed", 0o777)
     private("PUT", "/mixed/k", headers={"x-amz-tagging": "secret", "x-amz-meta-a": "secret"}).expect(200)
     assert b"secret" not in new_client("4002:4002")("GET", "/mixed", query={"metadata": "true"}).expect(200).body
+
+
+def slashes():
+    """Leading slashes are no part of a key, and lead past no grant."""
+    s3("PUT", "/slashed").expect(200)
+    s3("PUT", "/slashed//pub/a", b"data").expect(200)
+    s3("PUT", "/slashed///b", headers={"x-amz-copy-source": "/slashed//pub/a?versionId="}).expect(200)
+    assert s3.keys("/slashed", **{"max-keys": "", "encoding-type": ""}) == ["b", "pub/a"]
+    s3("PUT", "/slashed", policy("slashed/pub/*"), query={"policy": ""}).expect(204)
+    assert s3.send("GET", "/slashed//pub/a").body == b"data"
+    s3.send("GET", "/slashed//b").expect(403)
+    s3("DELETE", "/slashed//b").expect(204)
+    reply = s3("POST", "/slashed", b"<Delete><Object><Key>/pub/a</Key></Object></Delete>", query={"delete": ""})
+    assert reply.all("Deleted/{*}Key") == ["/pub/a"]
+    s3("DELETE", "/slashed//").expect(204)
+    assert s3.keys("/slashed") == []
+    s3("DELETE", "/slashed").expect(204)
+
+
+def mirrors():
+    """Versions within one second have different dates, and an anonymous rclone gets an MD5 too."""
+    s3("PUT", "/mirrored", headers=PUBLIC).expect(200)
+    dates = []
+    for _ in range(5):
+        s3("PUT", "/mirrored/k", b"data").expect(200)
+        dates += s3("GET", "/mirrored").all("LastModified")
+        time.sleep(0.002)
+    assert dates == sorted(set(dates)), dates
+    os.truncate(MNT + "/mirrored/k", 0)
+    reply = s3.send("HEAD", "/mirrored/k", headers={"user-agent": "rclone/v1.60.1"}).expect(200)
+    assert reply.headers["x-amz-meta-md5chksum"] == "1B2M2Y8AsgTpgAmY7PhCfg=="
+    for path in "/mirrored/k", "/mirrored":
+        s3("DELETE", path).expect(204)
 
 
 def types():

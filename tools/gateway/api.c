@@ -64,7 +64,7 @@ enum fault api_number(struct api_call *c, const char *name, const char *value, u
 enum fault api_page_size(struct api_call *c, const char *name, const char *value, uint32_t *out)
 {
 	uint64_t size = API_PAGE_MAX;
-	enum fault fault = api_number(c, name, value, &size);
+	enum fault fault = api_number(c, name, value && *value ? value : NULL, &size);
 
 	*out = size < API_PAGE_MAX ? (uint32_t)size : API_PAGE_MAX;
 	return fault;

@@ -11,7 +11,7 @@ static void replace_head(struct request *r, const struct form *f)
 			r->header[kept++] = r->header[n];
 	r->header_count = kept;
 	r->param_count = 0;
-	r->key = form_field(f, "key");
+	r->key = request_trim_key(form_field(f, "key"));
 	r->is_form = true;
 	for (const struct s3_header *h = f->field; h < f->field + f->count; h++) {
 		if (!strcmp(h->name, "acl"))

@@ -188,8 +188,6 @@ const char *api_md5_header(const struct api_call *c)
 {
 	const char *agent = request_header(&c->request, "user-agent");
 
-	if (!*c->credential.id)
-		return NULL;
 	if (!agent) /* s3cmd presigns only for others */
 		return request_header(&c->request, "authorization") ? META_S3CMD_ATTRS : NULL;
 	/* With --user-agent, rclone is an AWS SDK that does not give the SDK's name. */

@@ -69,16 +69,16 @@ static bool decode_after(struct page *p, const char *encoded)
 static enum fault page_begin(struct page *p, struct api_call *c, const char *root,
 			     const char *max_name, const char *marker_name)
 {
-	const char *encoding = request_param(&c->request, "encoding-type");
+	const char *encoding = param(c, "encoding-type");
 	enum fault fault;
 
 	*p = (struct page){.call = c,
 			   .prefix = param(c, "prefix"),
 			   .delimiter = param(c, "delimiter"),
 			   .after = "",
-			   .url_encoded = encoding};
+			   .url_encoded = *encoding};
 	(void)api_xml_begin(c, root);
-	if (encoding && strcmp(encoding, "url") != 0)
+	if (*encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
 	fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
 	p->with_metadata = *c->credential.id && !strcmp(param(c, "metadata"), "true");

@@ -390,17 +390,18 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 {
 	enum vs_err outcomes[DOCUMENT_KEYS_MAX], err;
 	struct text *t = api_xml_begin(c, "DeleteResult");
-	const char *key = keys->strings.p;
+	const char *key = keys->strings.p, *given[DOCUMENT_KEYS_MAX];
 	uint32_t count = 0;
 
 	for (uint32_t n = 0; n < keys->count; n++) {
 		const char *version = next_string(key), *etag = next_string(version);
 
+		given[count] = key;
 		if (*version && strcmp(version, "null") != 0)
 			put_outcome(t, key, version, FAULT_NO_VERSION);
 		else
 			changes[count++] = (struct change){.bucket = bytes_text(c->request.bucket),
-							   .key = bytes_text(key),
+							   .key = bytes_text(request_trim_key(key)),
 							   .if_match = *etag ? etag : NULL};
 		key = next_string(etag);
 	}
@@ -414,8 +415,7 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 	}
 	for (uint32_t n = 0; n < count && !err; n++)
 		if (outcomes[n] || !keys->quiet)
-			put_outcome(t, changes[n].key.p, next_string(changes[n].key.p),
-				    fault_of(outcomes[n]));
+			put_outcome(t, given[n], next_string(given[n]), fault_of(outcomes[n]));
 	return err ? api_fault(c, err) : api_xml_end(c, "DeleteResult");
 }
 

@@ -104,6 +104,13 @@ static size_t bucket_in_host(const char *host, const char *domain)
 	return len - domain_len - 1;
 }
 
+const char *request_trim_key(const char *key)
+{
+	const char *rest = key + strspn(key, "/");
+
+	return *rest ? rest : key;
+}
+
 void request_locate(struct request *r, const char *method, const char *domain)
 {
 	const char *name = request_header(r, "host"), *key = r->path + 1, *bucket;
@@ -124,7 +131,7 @@ void request_locate(struct request *r, const char *method, const char *domain)
 	if (!bucket)
 		return;
 	r->bucket = bucket;
-	r->key = key;
+	r->key = request_trim_key(key);
 }
 
 void request_set_header(struct request *r, const char *name, const char *value)
@@ -214,13 +221,14 @@ enum fault request_copy_source(struct request *r, const char **bucket, const cha
 
 	if (!path)
 		return r->fault;
-	if (version && strcmp(version, "?versionId=null") != 0)
+	if (version && strcmp(version, "?versionId=null") != 0 &&
+	    strcmp(version, "?versionId=") != 0)
 		return FAULT_NO_VERSION;
 	if (!text_unescape(path, false))
 		return FAULT_ARGUMENT;
 	path += *path == '/';
 	*bucket = strsep(&path, "/");
-	*key = path;
+	*key = path ? request_trim_key(path) : NULL;
 	return path && *path ? FAULT_NONE : FAULT_ARGUMENT;
 }
 

@@ -56,4 +56,7 @@ enum range_result { RANGE_OK, RANGE_MALFORMED, RANGE_UNSATISFIABLE };
 enum range_result request_range(const char *value, uint64_t size, bool exact, uint64_t *off,
 				uint64_t *len);
 
+/* Without leading slashes, as on MinIO, unless nothing else would be left. */
+const char *request_trim_key(const char *key);
+
 #endif

@@ -155,7 +155,7 @@ void text_xml_bool(struct text *t, const char *name, bool value)
 	text_xml(t, name, value ? "true" : "false");
 }
 
-/* Whole seconds, as in headers: clients compare the two. */
+/* With whole seconds, mirrors would miss a change in the second of their last copy. */
 void text_xml_time(struct text *t, const char *name, int64_t time_ns)
 {
 	const time_t time_s = time_ns / 1000000000;
@@ -163,8 +163,9 @@ void text_xml_time(struct text *t, const char *name, int64_t time_ns)
 	struct tm tm;
 
 	if (gmtime_r(&time_s, &tm))
-		strftime(value, sizeof value, "%Y-%m-%dT%H:%M:%S.000Z", &tm);
-	text_xml(t, name, value);
+		strftime(value, sizeof value, "%Y-%m-%dT%H:%M:%S", &tm);
+	text_printf(t, "<%s>%s.%03dZ</%s>", name, value,
+		    time_ns > 0 ? (int)(time_ns / 1000000 % 1000) : 0, name);
 }
 
 /* --- decoding --- */
