@@ -383,9 +383,17 @@ def growing_file():
     writer.join()
 
 
+def is_stopped(pid):
+    with open(f"/proc/{pid}/status") as f:
+        return "State:\tT" in f.read()
+
+
 def signal_node(node, number):
     with open(f"{TOP}/d{node}/veristore.pid") as f:
-        os.kill(int(f.readline()), number)
+        pid = int(f.readline())
+    os.kill(pid, number)
+    if number == signal.SIGSTOP:  # the other threads go on until one has taken the signal
+        until("it has stopped", lambda: is_stopped(pid))
 
 
 def slow_reply():
@@ -400,7 +408,8 @@ def slow_reply():
             signal_node(node, signal.SIGSTOP)
         connection.send(body)
         response = connection.getresponse()
-        assert response.status == 200 and response.readline().startswith(b"<?xml") and response.read(1) == b" "
+        assert response.status == 200 and response.readline().startswith(b"<?xml")
+        assert response.read(1) == b" ", response.read()
     finally:
         for node in others:
             signal_node(node, signal.SIGCONT)
