@@ -3,6 +3,7 @@
 #include "fs/fuse/caller.h"
 #include "tools/common/logfile.h"
 #include "tools/s3/s3.h"
+#include "tools/supervise/supervised.h"
 
 #define CHECK_MS 3000u
 #define RELEASE                                                                                   \
@@ -89,6 +90,9 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 				     "'veristore-admin tier detach' and wait until 'tier status' "
 				     "shows no tier",
 				     st.address.url);
+	/* For a mount that is in use, a refusal is an outage. */
+	if (supervised_resumes())
+		return true;
 	tiering_config(c, keys, &config);
 	config.timeout_ms = CHECK_MS;
 	err = tier_check_bucket(s, &config, &stop, reason);
