@@ -278,6 +278,7 @@ static void *backup_main(void *t)
 static void *watch_main(void *t)
 {
 	run(t, tier_step_watch);
+	(void)!tier_faults_store(t); /* the next start would not know of them */
 	return NULL;
 }
 

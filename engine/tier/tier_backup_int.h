@@ -35,6 +35,9 @@ enum vs_err VS_MUST_USE tier_backup_naming(struct tier *t, const struct pack_id 
 /* The same for a damaged garbage pack: mark those backups as damaged, and ask for another. */
 enum vs_err VS_MUST_USE tier_backups_lose_pack(struct tier *t, const struct pack_id *id,
 					       uint64_t *newest);
+/* For a faulty pack that is retired: replace the newest backup if it needs it, or else forget it.
+ */
+enum vs_err VS_MUST_USE tier_backups_outlive_fault(struct tier *t, const struct tier_fault *f);
 uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
 /* Shorter before the first backup, since nothing can be restored without one.  0: no schedule. */
@@ -51,7 +54,7 @@ bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
-/* Record the grants of that backup, before its manifest is uploaded. */
+/* Record the grants of that backup, before its manifest is uploaded or after it is restored. */
 enum vs_err VS_MUST_USE tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
 						uint64_t number);
 /* Ask for a backup if the existing ones may hold a grant that was withdrawn.  VS_ERR_COND. */

@@ -13,6 +13,7 @@
 #define KEEP_DEFAULT_S 86400u
 #define GRANT_VERSION 1u
 #define GRANT_BATCH 32u
+#define FAULTS_CHECKED 1024u /* by one status */
 #define FIRST_S 300u
 #define OVERDUE_SLACK_S 10u
 #define STARTING_S 600u /* a node that was stopped has this long to catch up, at most */
@@ -201,6 +202,50 @@ enum vs_err tier_backups_lose_pack(struct tier *t, const struct pack_id *id, uin
 	return tier_backups_renew(t);
 }
 
+static bool newest_needs_garbage(struct tier *t, const struct catalog *c, const struct pack_id *id)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	struct key_pair pair;
+	struct key dead;
+	uint64_t naming;
+
+	pack_dead_key(&dead, id);
+	return newest && store_find(t->store, NULL, &dead, &pair) != VS_ERR_NOENT &&
+	       (tier_backup_naming(t, id, &naming) || naming >= newest->number);
+}
+
+enum vs_err tier_backups_outlive_fault(struct tier *t, const struct tier_fault *f)
+{
+	uint64_t naming = 0, requested = 0;
+	struct catalog c;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	/* A backup that is running may name the pack too. */
+	if (err || catalog_count(&c, BACKUP_RUNNING))
+		return err;
+	if (!newest_needs_garbage(t, &c, &f->pack))
+		return tier_fault_remove(t, &f->pack);
+	if (f->kind != FAULT_UNREADABLE)
+		return tier_backups_lose_pack(t, &f->pack, &naming);
+	err = close_garbage(t, &f->pack);
+	if (!err)
+		err = tier_backup_naming(t, &f->pack, &naming);
+	if (!err)
+		err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_BACKUP, &requested);
+	return err || requested > naming || t->read_only ? err : tier_backups_renew(t);
+}
+
+static bool newest_needs_faulty_garbage(struct tier *t, const struct catalog *c)
+{
+	struct key at = {.len = 0};
+	struct tier_fault f;
+
+	for (uint32_t i = 0; i < FAULTS_CHECKED && !tier_fault_next(t, &at, &f); i++)
+		if (newest_needs_garbage(t, c, &f.pack))
+			return true;
+	return false;
+}
+
 bool tier_has_backups(struct tier *t)
 {
 	struct catalog c;
@@ -253,6 +298,18 @@ enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t numbe
  * the store is exchanged for a request, so it does not matter who has changed the store, or how.
  */
 
+/* A restore builds its store without a log. */
+static enum vs_err store_note(struct tier *t, struct txn *txn)
+{
+	enum vs_err err;
+
+	if (!t->store->building)
+		return tier_commit(t, txn, NULL, NULL);
+	err = tier_load_txn(t->store, txn);
+	txn_fini(txn);
+	return err;
+}
+
 static enum vs_err note_grant(void *tier, struct bytes grant, uint64_t digest)
 {
 	uint8_t value[1 + TREE_KEY_MAX] = {GRANT_VERSION};
@@ -269,18 +326,23 @@ static enum vs_err note_grant(void *tier, struct bytes grant, uint64_t digest)
 	memcpy(value + 1, grant.p, grant.len);
 	txn_init(&txn);
 	txn_put(&txn, &k, bytes_of(value, 1 + grant.len));
-	return tier_commit(t, &txn, NULL, NULL);
+	return store_note(t, &txn);
 }
 
 enum vs_err tier_backup_note_grants(struct tier *t, const struct store_pin *pin, uint64_t number)
 {
 	struct store_view view;
+	struct txn txn;
 	struct keyspace *pinned = store_view(&view, t->store, pin);
 	enum vs_err err = grant_walk_keys(pinned, note_grant, t);
 
 	if (!err)
 		err = grant_walk_public(pinned, note_grant, t);
-	return err ? err : tier_commit_number(t, NULL, TIER_REQUEST, REQUEST_NOTED, number);
+	if (err)
+		return err;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_REQUEST, REQUEST_NOTED, number);
+	return store_note(t, &txn);
 }
 
 struct review {
@@ -401,7 +463,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->admits_too_many = st->mode == TIER_ACTIVE && admits_too_many(t, &c);
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
-	out->damaged = catalog_count_unreplaced(&c);
+	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);

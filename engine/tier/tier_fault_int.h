@@ -3,7 +3,7 @@
  *
  * The list of faults is replicated (TIER_FAULT in pack.h).  A finding is in memory until
  * tier_faults_store, and stays there on a read-only node.  An entry counts only while its pack is
- * recorded, because a leader of an earlier release retires packs without looking at the list.
+ * recorded or the newest backup needs it, since packs are retired without a look at the list.
  *
  * Thread rule: thread-safe.
  */

@@ -109,7 +109,7 @@ static enum vs_err attend(struct tier *t, const struct tier_fault *f)
 	enum vs_err err = pack_is_recorded(t->store, &f->pack);
 
 	if (err == VS_ERR_NOENT)
-		return t->store->follows ? VS_OK : tier_fault_remove(t, &f->pack);
+		return t->store->follows ? VS_OK : tier_backups_outlive_fault(t, f);
 	if (!err)
 		err = tier_state_get(t->store, NULL, &st);
 	if (err)

@@ -282,7 +282,7 @@ static enum vs_err check_packs(struct tier_restore *r, struct tier *t, uint64_t 
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-static enum vs_err find_losses(struct tier_restore *r, struct store *s, const struct tier_state *st)
+static enum vs_err examine(struct tier_restore *r, struct store *s, const struct tier_state *st)
 {
 	struct losses losses = {.store = s};
 	struct tier_config passive = *r->config;
@@ -303,6 +303,8 @@ static enum vs_err find_losses(struct tier_restore *r, struct store *s, const st
 	err = tier_walk_chunks(t, (struct chunk_id){0, 0}, count_lost, &losses);
 	if (!err)
 		err = check_packs(r, t, st->packs);
+	if (!err)
+		err = tier_backup_note_grants(t, NULL, r->id.number);
 	tier_close(t);
 	r->result.lost = losses.chunks;
 	return err;
@@ -351,7 +353,7 @@ static enum vs_err adjust(void *arg, struct store *s)
 		err = tier_catalog_get(s, NULL, &c);
 	st.address = r->config->address;
 	if (!err)
-		err = find_losses(r, s, &st);
+		err = examine(r, s, &st);
 	if (err)
 		return err;
 	/* In the state that it holds, the backup itself is still running. */

@@ -97,6 +97,31 @@ static void a_scrub_verifies_what_only_a_backup_needs(void **state)
 	}
 }
 
+static void a_fault_counts_until_no_restore_needs_its_pack(void **state)
+{
+	(void)state;
+	for (enum fault_kind kind = FAULT_UNREADABLE; kind <= FAULT_UNREPAIRED; kind++) {
+		static struct pack pack;
+
+		set_all(&a, true);
+		rounds(&a, 4);
+		ok(back_up(&a));
+		ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
+		tier_fault_add(a.tier,
+			       (struct tier_fault){.pack = pack.id, .kind = kind, .len = 1});
+		set_all(&a, false);
+		rounds(&a, 4);
+		assert_int_equal(pack_is_recorded(a.store, &pack.id), VS_ERR_NOENT);
+		open_tier(&a, PATIENT_MS, NULL);
+		assert_true(status(&a).backups.damaged);
+		watch();
+		watch();
+		assert_false(status(&a).backups.damaged || tier_fault_of(a.tier, &pack.id));
+		ok(restore(0));
+		assert_int_equal(status(&b).state.packs, 0);
+	}
+}
+
 static void a_node_that_leaves_uploads_its_last_copies(void **state)
 {
 	(void)state;
@@ -454,6 +479,7 @@ int main(void)
 		TEST(content_that_breaks_the_connection_stops_no_other_upload),
 		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
 		TEST(a_requested_backup_is_repeated_until_it_completes),
+		TEST(a_fault_counts_until_no_restore_needs_its_pack),
 		TEST(a_full_bucket_defers_nothing),
 		TEST(stored_records_are_read_and_later_versions_keep_data),
 	};

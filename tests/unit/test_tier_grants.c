@@ -32,6 +32,8 @@ static void only_a_withdrawal_renews_the_backup(void **state)
 	expect_renewal(true);
 	put_record(policy, FIXTURE_BYTES("\0narrow"));
 	expect_renewal(true);
+	ok(restore(0));
+	assert_false(status(&b).backups.admits_too_many);
 }
 
 static void a_backup_with_unknown_grants_is_replaced(void **state)
