@@ -6,9 +6,10 @@
 #include "fs/coherence/view_int.h"
 #include "fs/record/aside.h"
 
-uint64_t adopt_bound_content(const struct vfs_handle *h)
+void adopt_note_view(const struct vfs_handle *h, volatile struct ledger_file *f)
 {
-	return h->view ? h->view->content : 0;
+	f->content = h->view ? h->view->content : 0;
+	f->size = h->view ? h->view->size : 0;
 }
 
 static bool has_same_owner(void *other, const struct object_lock *l)
@@ -72,10 +73,11 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	}
 	if (!h->view)
 		return;
-	/* The kernel's size and pages are of unknown age. */
+	/* The kernel's pages are of unknown age. */
 	h->view->content = was->content;
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
-	h->view->size = h->view->version = h->version = 0;
+	h->view->size = was->size;
+	h->view->version = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;

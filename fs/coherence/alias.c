@@ -59,6 +59,17 @@ void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *
 		notify_moved(fs, a->id, l->dir, l->name);
 }
 
+bool alias_is_as_found(struct fs *fs, const struct vfs_attr *a)
+{
+	const struct ledger_lookup *f = slot_of(fs->coherence, a->id);
+	bool same;
+
+	mutex_lock(&fs->coherence->mutex);
+	same = f->id == a->id && f->change == a->change;
+	mutex_unlock(&fs->coherence->mutex);
+	return same;
+}
+
 bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 {
 	struct coherence *co = fs->coherence;

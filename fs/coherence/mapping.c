@@ -495,14 +495,6 @@ bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
 	return mapped;
 }
 
-static bool has_reader(const struct inode *i)
-{
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (!(h->flags & VFS_OPEN_WRITE))
-			return true;
-	return false;
-}
-
 /* Until the queued notification arrives, a store to an old page is refused, not left out. */
 static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start)
 {
@@ -562,7 +554,7 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 			done = raise_size(fs, h, start, end,
 					  ((const uint8_t *)data.p)[data.len - 1]);
 	}
-	if (done && (mapped || has_reader(i)))
+	if (done && (mapped || handles_read_only(i)))
 		done = drop_written(fs, h, start, off == at ? data.len : 0);
 	if (!done)
 		drop_later(fs, h, start);

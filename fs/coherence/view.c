@@ -1,5 +1,6 @@
 #include "fs/coherence/view_int.h"
 
+#include "fs/coherence/alias.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/hold.h"
@@ -35,8 +36,11 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	struct object_raw raw;
 	struct object o;
 
-	/* mmap does not ask for the size.  But the byte could replace a mapping's store. */
-	if ((v->readers || in_reply || (i->mappable && a->size > v->size)) && a->size &&
+	/*
+	 * mmap does not ask for the size, and SEEK_END ignores a reply that any notification has
+	 * overtaken (fuse_change_attributes).  But the byte could replace a mapping's store.
+	 */
+	if ((v->readers || in_reply || a->size > v->size || !v->version) && a->size &&
 	    !handles_use(i, USAGE_MAP) &&
 	    !(draft ? record_get(fs, i->id, &raw, &o)
 		    : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
@@ -101,6 +105,9 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
+	/* The kernel has the size of the lookup, so the first lock has to correct it. */
+	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a))
+		h->view->version = 0;
 	/* A lookup from just before the replacement may still open the old version. */
 	if (!err && !(view_shows_older(h->view, &a) && (by_name || h->view->programs) &&
 		      handle_reads_pages(h))) {

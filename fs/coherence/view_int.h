@@ -15,7 +15,7 @@ struct view {
 	_Atomic uint32_t writers, programs;
 	_Atomic uint64_t content; /* 0: not bound */
 	uint64_t size;            /* no page was filled while the file was shorter */
-	uint64_t version;         /* no page is older */
+	uint64_t version;         /* no page is older, nor is the kernel's size; 0: unknown */
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
 	int64_t mtime_ns;         /* as last sent to the kernel */
 	uint64_t checked_ms;      /* when a read last got the present size; 0: the next one must */

@@ -219,10 +219,16 @@ static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
 	m->glue.device = m->journal->device;
 	if (!err)
 		err = start_helpers(m);
+	/*
+	 * In a cluster the cached attributes have expired.  A notification would only make the
+	 * kernel ignore the size in the replies that it waits for, and so misplace a SEEK_END.
+	 */
+	if (!err && vfs_shared(m->glue.fs))
+		kernel_detach(&m->glue);
 	if (!err)
-		err = resume_restore(m->glue.fs,
-
-				     &m->resumed);
+		err = resume_restore(m->glue.fs, &m->resumed);
+	if (!err && vfs_shared(m->glue.fs))
+		kernel_attach(&m->glue);
 	m->glue.stale_pages = m->resumed.stale_count;
 	return err ? err : fs_resume(m->glue.fs);
 }

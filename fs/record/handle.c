@@ -111,6 +111,11 @@ bool handles_write(const struct inode *i)
 	return i->writers;
 }
 
+bool handles_read_only(const struct inode *i)
+{
+	return i->opens > i->writers;
+}
+
 void handles_unbind(struct inode *i)
 {
 	for (struct vfs_handle *h = i->handles; h; h = h->next)

@@ -224,6 +224,8 @@ bool handles_use(const struct inode *i, uint64_t usage);
 void handle_end_writing(struct vfs_handle *h);
 /* Whether one is open for writing.  This needs no claim. */
 bool handles_write(const struct inode *i);
+/* Whether one is open only for reading. */
+bool handles_read_only(const struct inode *i);
 /* From now on all handles read the present version. */
 void handles_unbind(struct inode *i);
 /* Whether a version that was given up is nameless or still open for writing. */

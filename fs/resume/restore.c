@@ -231,6 +231,8 @@ static bool has_stale_pages(const struct file *f, const struct vfs_handle *h,
 
 	if (f->unsaved || was->interrupted)
 		return true;
+	if (h->view && !mapped && !handles_read_only(f->i))
+		return false; /* nothing has filled any */
 	return !f->sealed && (h->flags & CHANGES) && (!mapped || mapped->outdated || h->loss);
 }
 

@@ -54,7 +54,7 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->failed = h->err_seen != i->err_count;
 	f->previous = h->previous;
 	f->max_off = h->max_off;
-	f->content = adopt_bound_content(h);
+	adopt_note_view(h, f);
 	f->flags = h->flags;
 	f->name = i->name;
 	f->mapped = pages;

@@ -46,8 +46,8 @@ struct ledger_draft {
 struct ledger_file {
 	uint64_t id, previous;
 	_Atomic uint64_t max_off;
-	uint64_t content; /* that its view is bound to */
-	uint64_t change;  /* of the record, when `outdated` was known to be right */
+	uint64_t content, size; /* of its view */
+	uint64_t change;        /* of the record, when `outdated` was known to be right */
 	uint64_t current_start,
 		current_end; /* with `outdated`: the first range that misses nothing */
 	uint32_t flags, view;

@@ -2,6 +2,7 @@
 
 usage: supervise_cases.py MOUNT OTHER [CASE...]     OTHER is another mount of the same files, or MOUNT again
 """
+import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -463,6 +464,23 @@ def a_creator_stays_the_owner():
         assert get(other(name)) == b"first second", name
     fails(os.close, fds["replaced"])
     assert get(other("replaced")) == b"a later version"
+
+
+def a_seek_finds_the_present_end():
+    """The kernel ignores the size in a reply if a notification has come since its request."""
+    files = {}
+    for how in os.O_WRONLY, os.O_RDWR:
+        for size in 10, 10_000:
+            put(name := f"{how}.{size}", BIG[:100])
+            files[name] = os.open(name, how), size
+    with concurrent.futures.ThreadPoolExecutor(len(files)) as threads:
+        for name, (_, size) in files.items():
+            os.truncate(other(name), size)
+        with no_worker():
+            ends = {name: threads.submit(os.lseek, fd, 0, os.SEEK_END) for name, (fd, _) in files.items()}
+    for name, (fd, size) in files.items():
+        assert ends[name].result() == size, name
+        os.close(fd)
 
 
 def claim(path, n):

@@ -9,7 +9,7 @@ cl_form 1
 client_start c 1 supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" || fail "a case failed"
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" a_creator_stays_the_owner a_rename_has_one_winner \
-	lost_lock_stops_changes || fail "a change between two workers went unnoticed"
+	a_seek_finds_the_present_end lost_lock_stops_changes || fail "a change between two workers went unnoticed"
 client_field c supervisor_pid >"$T/c.pid"
 client_stop c
 

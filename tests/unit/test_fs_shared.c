@@ -5,6 +5,7 @@
  */
 #include "engine/object/object_lock.h"
 #include "fs/background/background.h"
+#include "fs/coherence/alias.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/merge.h"
@@ -620,6 +621,37 @@ static void a_scan_does_not_take_back_a_new_size(void **state)
 	vfs_release(w.fs, reader);
 }
 
+static void note_size(void *size, const struct view_update *u)
+{
+	*(uint64_t *)size = u->size;
+}
+
+/* The kernel may ignore the reply for a SEEK_END, whose write would then replace the last record.
+ */
+static void a_lock_tells_a_writer_the_size(void **state)
+{
+	const struct alias_lookup lookup = {.dir = OBJECT_ROOT, .name = bytes_text("f")};
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE), *writer;
+	struct vfs_attr a = attr_of(&w, id);
+
+	(void)state;
+	alias_choose(w.fs, &lookup, &a);
+	vfs_set_notify(w.fs, &(struct vfs_notify){.view = note_size, .arg = &told});
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &writer));
+	for (uint64_t size = 3; size <= 6; size += 3) { /* before the open, and after it */
+		OK(vfs_write(other, &w.c, writer, size, "new", 3, false));
+		OK(vfs_flush(other, &w.c, writer));
+		if (!h->view)
+			OK(view_open(w.fs, h, 0, true, &(bool){false}));
+		view_locked(w.fs, h);
+		assert_int_equal(told, size + 3);
+	}
+	vfs_set_notify(w.fs, NULL);
+	vfs_release(other, writer);
+	vfs_release(w.fs, h);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -641,6 +673,7 @@ int main(void)
 		T(an_overtaken_rename_is_not_one_between_hard_links),
 		T(an_overtaken_truncation_is_repeated),
 		T(a_scan_does_not_take_back_a_new_size),
+		T(a_lock_tells_a_writer_the_size),
 		T(recovery_meets_late_write),
 		T(incomplete_tmpfile_gets_no_name)};
 #undef T
