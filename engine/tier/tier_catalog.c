@@ -7,6 +7,7 @@
  */
 #include "engine/manifest/grant.h"
 #include "engine/tier/tier_backup_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
 
@@ -142,6 +143,8 @@ static enum vs_err mark_naming(struct tier *t, const struct pack_id *id, struct 
 	enum vs_err err = tier_number_or_zero(t->store, TIER_KEPT, id->nonce, &before);
 
 	*newest = 0;
+	if (id->first.data_off == CONTROL_OFF)
+		return err;
 	for (struct catalog_entry *e = c->entry; !err && e < c->entry + c->count; e++) {
 		if (e->state != BACKUP_COMPLETE || e->epoch < id->epoch ||
 		    (before && e->number >= before))

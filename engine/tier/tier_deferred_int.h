@@ -11,6 +11,9 @@
 
 enum { RETRY_ASKED, RETRY_ANSWERED }; /* the records of TIER_RETRY */
 
+/* The offset in the name of a control upload, which has only zeros.  No chunk has it. */
+#define CONTROL_OFF UINT32_MAX
+
 bool tier_is_deferred(struct tier *t, struct chunk_id id);
 enum vs_err VS_MUST_USE tier_walk_deferred(struct tier *t, struct chunk_id from,
 					   struct chunk_id end, tier_chunk_fn *each, void *arg);

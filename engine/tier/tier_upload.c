@@ -177,6 +177,7 @@ static bool takes_control(const struct upload *u, const struct tier_state *st)
 	    store_mono_ns(t->store) < t->collector.control_ns)
 		return false;
 	id.nonce = tier_random(t);
+	id.first.data_off = CONTROL_OFF;
 	pack_name(st->id, &id, name);
 	zeros = calloc(1, u->len);
 	taken = zeros && !bucket_put(t, name, bytes_of(zeros, u->len));

@@ -373,6 +373,20 @@ static void refused_content_stops_neither_uploads_nor_backups(void **state)
 	get_all(&a);
 }
 
+static void a_control_upload_that_is_left_spoils_no_backup(void **state)
+{
+	(void)state;
+	bucket.undeletable = "/packs/";
+	bucket.unlisted = "/packs/"; /* so that it becomes garbage only after the backup */
+	filter(VS_ERR_TIER_REFUSED);
+	bucket.base.put = unfiltered.put;
+	ok(back_up(&a));
+	bucket.unlisted = NULL;
+	rounds(&a, 40);
+	assert_true(packs() > status(&a).state.packs);
+	assert_int_equal(scrub_errors() + status(&a).backups.damaged, 0);
+}
+
 static bool step_in_no_time(void *arg, uint64_t done, uint64_t total)
 {
 	bool more;
@@ -480,6 +494,7 @@ int main(void)
 		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
 		TEST(a_requested_backup_is_repeated_until_it_completes),
 		TEST(a_fault_counts_until_no_restore_needs_its_pack),
+		TEST(a_control_upload_that_is_left_spoils_no_backup),
 		TEST(a_full_bucket_defers_nothing),
 		TEST(stored_records_are_read_and_later_versions_keep_data),
 	};
