@@ -13,7 +13,7 @@ import sys
 import threading
 
 import gateway_mappings
-from gateway_client import Client, Reply, etag_of, until
+from gateway_client import Client, Reply, admin, etag_of, until
 
 IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
 NODES = 1, 2, 3
@@ -394,6 +394,30 @@ def signal_node(node, number):
     os.kill(pid, number)
     if number == signal.SIGSTOP:  # the other threads go on until one has taken the signal
         until("it has stopped", lambda: is_stopped(pid))
+
+
+def lagging_node():
+    """A PUT that waits at a stopped node is judged by the keys, buckets and objects of the majority."""
+    def send(key, path, headers=None):
+        client = Client(s3[node].address, key)
+        uri, headers, _ = client.prepare("PUT", path, b"new", headers=headers)
+        connection = client.connect()
+        connection.request("PUT", uri, b"new", headers)
+        return connection
+
+    node, data = 1 + LEADER % 3, f"{TOP}/d{LEADER}"
+    deleted = admin(data, "key", "create", "deleted")
+    settled(lambda: Client(s3[node].address, deleted)("PUT", "/bucket/lag", b"old")).expect(200)
+    signal_node(node, signal.SIGSTOP)
+    try:
+        settled(lambda: s3[LEADER]("PUT", "/lagging")).expect(200)
+        s3[LEADER]("PUT", "/bucket/lag", b"next").expect(200)
+        admin(data, "key", "delete", "deleted")
+        waiting = [send(deleted, "/bucket/denied"), send(admin(data, "key", "create", "added"), "/bucket/allowed"),
+                   send(key, "/lagging/k"), send(key, "/bucket/lag", {"if-match": etag_of(b"next")})]
+    finally:
+        signal_node(node, signal.SIGCONT)
+    assert [connection.getresponse().status for connection in waiting] == [403, 200, 200, 200]
 
 
 def slow_reply():

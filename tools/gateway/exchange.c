@@ -11,6 +11,7 @@
 #define PAGE_BYTES (16u << 20)     /* a listing of the longest keys, all of their bytes escaped */
 #define OPERATION_BYTES (2u << 20) /* the tables of a copy, a completion or a deletion */
 #define DOCUMENT_FACTOR 16u        /* the text, what is parsed from it, and its echo in the reply */
+#define SMALL_PUT_MAX (256u << 10)
 
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 {
@@ -72,8 +73,9 @@ static enum fault enter(struct exchange *x)
 {
 	enum fault fault = pass_gate(x);
 
-	if (!fault && !x->is_fresh)
-		fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs));
+	if (fault || x->is_fresh || x->is_provisional)
+		return fault;
+	fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs));
 	x->is_fresh = !fault;
 	return fault;
 }
@@ -328,7 +330,44 @@ static enum fault begin_operation(struct exchange *x)
 		fault = authorize(x);
 	if (!fault && x->route->begin)
 		fault = x->route->begin(c);
-	return fault ? fault : expect_body(x);
+	return fault;
+}
+
+/* A plain PutObject whose body stays in memory, so that nothing happens before its end. */
+static bool is_small_put(const struct api_call *c)
+{
+	const struct request *r = &c->request;
+	const char *length = request_header(r, "content-length");
+	uint64_t len;
+
+	return !strcmp(r->method, "PUT") && *r->key &&
+	       r->param_count == (request_param(r, "x-id") ? 1u : 0u) && length &&
+	       text_number(length, SMALL_PUT_MAX, &len) && len &&
+	       len < replica_chunk_bytes(actor_replica(&c->actor)) &&
+	       !request_header(r, "transfer-encoding") && !request_header(r, "x-amz-copy-source") &&
+	       !api_asks_public(c);
+}
+
+/* A barrier follows every body, so a small put needs one for its head only to be refused. */
+static enum fault check_head(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	enum fault fault = pass_gate(x);
+
+	if (fault)
+		return fault;
+	for (x->is_provisional = !x->is_fresh && is_small_put(c);; x->is_provisional = false) {
+		fault = admit(x);
+		if (!fault)
+			fault = begin_operation(x);
+		if (!fault || !x->is_provisional || fault_text(fault)->status == 503)
+			return fault;
+		keep_memory(x, 0);
+		x->authenticated = x->admitted = false;
+		c->cause = VS_OK;
+		c->culprit = NULL;
+		c->detail.len = 0;
+	}
 }
 
 /* The paths that load balancers and container health checks know from MinIO. */
@@ -356,8 +395,8 @@ static enum fault begin_request(struct exchange *x)
 		is_probe(r) && auth_parse(&c->request, time(NULL), &x->auth) == FAULT_ANONYMOUS;
 	if (x->is_probe)
 		return strcmp(r->key, "health/live") ? enter(x) : FAULT_NONE;
-	fault = admit(x);
-	return fault ? fault : begin_operation(x);
+	fault = check_head(x);
+	return fault ? fault : expect_body(x);
 }
 
 void exchange_begin(struct exchange *x, const char *method)
@@ -403,7 +442,9 @@ static enum fault take_form(struct exchange *x, struct bytes *body)
 		fault = authenticate(x);
 	if (!fault)
 		fault = api_take_form(c);
-	return fault ? fault : begin_operation(x);
+	if (!fault)
+		fault = begin_operation(x);
+	return fault ? fault : expect_body(x);
 }
 
 void exchange_feed(struct exchange *x, struct bytes body)
@@ -442,6 +483,15 @@ static enum fault authorize_again(struct exchange *x)
 		       : authorize(x);
 }
 
+static enum fault confirm_admission(struct exchange *x)
+{
+	enum fault fault;
+
+	x->is_provisional = false;
+	fault = admit(x);
+	return fault ? fault : authorize(x);
+}
+
 static enum fault run(struct exchange *x)
 {
 	struct api_call *c = &x->call;
@@ -451,7 +501,9 @@ static enum fault run(struct exchange *x)
 
 	if (!fault)
 		fault = api_fault(c, actor_enter(&c->actor));
-	if (!fault && (x->payload.len || c->form))
+	if (!fault && x->is_provisional)
+		fault = confirm_admission(x);
+	else if (!fault && (x->payload.len || c->form))
 		fault = authorize_again(x);
 	if (!fault)
 		fault = x->route->run(c);

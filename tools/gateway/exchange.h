@@ -40,6 +40,7 @@ struct exchange {
 	bool admitted;              /* it is authenticated, or a bucket allows it to everyone */
 	bool is_probe;              /* of the endpoint's health */
 	bool is_fresh;              /* it has passed the barrier */
+	bool is_provisional;        /* it is admitted without that, and again after its body */
 	struct text common_headers; /* of any reply; constant after exchange_begin */
 	struct slow *slow;          /* for the server (slow.h) */
 	uint64_t taken_bytes;       /* of the host's budget */
