@@ -92,12 +92,16 @@ static enum fault find_key(struct exchange *x, struct credential *out)
 static enum fault authenticate(struct exchange *x)
 {
 	struct api_call *c = &x->call;
+	struct credential key;
 	enum fault fault = enter(x);
 
-	if (!fault)
-		fault = find_key(x, &c->credential);
-	if (fault || (fault = auth_verify(&x->auth, &c->request, c->credential.secret)))
+	if (fault || (fault = find_key(x, &key)))
 		return fault;
+	/* A provisional admission has verified the signature with the secret of that time. */
+	if ((!x->authenticated || strcmp(key.secret, c->credential.secret) != 0) &&
+	    (fault = auth_verify(&x->auth, &c->request, key.secret)))
+		return fault;
+	c->credential = key;
 	x->authenticated = x->admitted = true;
 	c->actor.call = (struct vfs_call){.uid = c->credential.uid,
 					  .gid = c->credential.gid,
