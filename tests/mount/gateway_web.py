@@ -331,6 +331,8 @@ def slashes():
     s3("PUT", "/slashed", policy("slashed/pub/*"), query={"policy": ""}).expect(204)
     assert s3.send("GET", "/slashed//pub/a").body == b"data"
     s3.send("GET", "/slashed//b").expect(403)
+    upload = s3.begin_upload("/slashed//big")
+    assert s3("GET", "/slashed", query={"uploads": "", "prefix": "/big"}).all("UploadId") == [upload]
     s3("DELETE", "/slashed//b").expect(204)
     reply = s3("POST", "/slashed", b"<Delete><Object><Key>/pub/a</Key></Object></Delete>", query={"delete": ""})
     assert reply.all("Deleted/{*}Key") == ["/pub/a"]

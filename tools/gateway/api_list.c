@@ -384,6 +384,7 @@ enum fault api_list_uploads(struct api_call *c)
 	enum fault fault =
 		page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads", "key-marker");
 
+	p.prefix = request_trim_key(p.prefix); /* clients find an upload by its key */
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_READ));
 	if (fault || (fault = api_fault(c, put_uploads(&p, param(c, "upload-id-marker")))))
