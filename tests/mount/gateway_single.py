@@ -400,7 +400,7 @@ def rclone_times():
 
 
 def unstamped():
-    """An older release copies rclone's time from an edited file, so rclone has to compare the content once."""
+    """Release 0.3.0 wrote no stamps.  Its objects keep their times, or rclone bisync takes them for changed."""
     def times(key):
         return [client("HEAD", "/unstamped/" + key).headers["x-amz-meta-mtime"] for client in (s3, rclone)]
 
@@ -411,11 +411,7 @@ def unstamped():
         s3("PUT", "/unstamped/" + key, bytes(size), headers=given).expect(200)
         os.removexattr("unstamped/" + key, "user.s3-stamp")
     s3("PUT", "/unstamped/copy", headers={"x-amz-copy-source": "/unstamped/small"}).expect(200)
-    exact, shifted = times("small")
-    assert exact == "17.25" and 17.25 < float(shifted) < 17.251 and times("copy") == [exact, shifted]
-    rclone("PUT", "/unstamped/small", headers={"x-amz-copy-source": "/unstamped/small",
-                                               "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
-    assert times("small") == times("large") == [exact, exact]
+    assert times("small") == times("large") == times("copy") == ["17.25"] * 2
 
 
 def private_keys():
@@ -537,6 +533,7 @@ def upgraded():
     rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
     for _ in range(2):
         assert served(rclone, "copy") == served(s3, "again") == {"mtime", "md5chksum", "color"}
+        assert "x-amz-meta-md5chksum" in rclone("GET", "/old/copy").headers
         assert served(s3, "edited") == set() and served(rclone, "edited") == {"md5chksum", "mtime"}
         assert len({rclone("HEAD", "/old/" + key).headers["x-amz-meta-mtime"] for key in ("copy", "edited")}) == 2
         for key in "copy", "edited":

@@ -150,13 +150,11 @@ static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = override_of(c, "content-type");
-	const char *tool = api_md5_header(c);
-	const enum fault fault = api_load_headers(c, r->key, c->reply.status != 304);
+	const enum fault fault =
+		api_load_headers(c, r->key, c->reply.status != 304 && !strcmp(r->method, "HEAD"));
 
 	if (fault)
 		return fault;
-	if (c->headers.is_doubtful && tool && !strcmp(tool, META_RCLONE_MD5))
-		meta_headers_shift_time(&c->source.version, &c->headers);
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0 ||
 		    override_of(c, p->name + 9) != p->value)
@@ -266,7 +264,7 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 {
 	const struct version *v = &c->source.version;
-	const char *name = strcmp(c->request.method, "GET") ? api_md5_header(c) : NULL;
+	const char *name = api_md5_header(c);
 	char text[TEXT_BASE64_MAX], withheld[VFS_PLACE_XATTR_MAX + 1];
 	uint8_t md5[META_MD5_LEN];
 	enum vs_err err = api_inspect_headers(c, key, &c->headers);
@@ -320,7 +318,7 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
 	if (is_head)
 		return VS_OK;
-	if (reply->is_range || is_changing)
+	if ((reply->is_range || is_changing) && !c->source.pin && !c->source.copy)
 		err = source_pin(&c->source, c->bucket.id, reply->off, reply->len);
 	if (err)
 		return err;
@@ -354,7 +352,7 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 		return put_stored_headers(c);
 	api_header(c, "Accept-Ranges", "bytes");
 	fault = select_bytes(c);
-	if (!fault && is_changing && !strcmp(c->request.method, "HEAD") && api_md5_header(c))
+	if (!fault && is_changing && api_md5_header(c))
 		fault = api_fault(c, source_pin(&c->source, c->bucket.id, 0,
 						c->source.version.attr.size));
 	if (!fault)

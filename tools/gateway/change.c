@@ -478,7 +478,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
-	else if (meta_describes_content(c->headers) && !c->headers->is_doubtful)
+	else if (meta_describes_content(c->headers))
 		xattrs[p.xattr_count++] =
 			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
 					   meta_stamp(c->headers, c->digest, content->size,
@@ -530,11 +530,9 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 			digest = meta_digest_encode(c->digest, file->size, file->mtime_ns, buf);
 	}
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
-	if (!c->headers->is_doubtful)
-		xattrs[p.xattr_count++] =
-			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
-					   meta_stamp(c->headers, c->digest, file->size,
-						      file->mtime_ns, file->id, stamp)};
+	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
+						     meta_stamp(c->headers, c->digest, file->size,
+								file->mtime_ns, file->id, stamp)};
 	if (parts.len)
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(META_XATTR_PARTS), parts};
 	p.dir = g.path.dir.id;

@@ -13,9 +13,7 @@
 #define DIGEST_VERSION 1u
 #define REDATED_VERSION 2u
 #define REDATED_LEN 9u /* before the digest */
-#define OLD_HASHED_COPY_MAX (1u << 20)
 #define TIME_TEXT_MAX 48u
-#define SECONDS_MAX 9e9L /* that fit in nanoseconds */
 #define PART_SIZE_LEN 5u
 #define NAMES_MAX 65536u /* as for listxattr(2) */
 
@@ -415,23 +413,6 @@ static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
 	return (agrees && !s->items[strspn(s->items, " \n")]) || !metadata_is_validator(x->name);
 }
 
-/* An older release writes no stamp.  Its copy of an edited file has a digest if small or in parts.
- */
-static enum vs_err VS_MUST_USE find_doubt(struct actor *a, const struct version *v,
-					  struct meta_headers *m)
-{
-	enum vs_err err;
-
-	if (!S_ISREG(v->attr.mode) || !meta_header(m, META_USER_TIME) ||
-	    (v->digest.parts ? meta_header(m, "x-amz-meta-md5chksum") != NULL
-			     : v->attr.size > OLD_HASHED_COPY_MAX))
-		return VS_OK;
-	err = object_xattr_get(replica_keyspace(actor_replica(a)), v->attr.id,
-			       bytes_text(VFS_XATTR_STAMP), &(uint8_t){0}, 0, &(size_t){0});
-	m->is_doubtful = err == VS_ERR_NODATA;
-	return m->is_doubtful ? VS_OK : err;
-}
-
 static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct version *v,
 					    struct meta_headers *out)
 {
@@ -441,10 +422,8 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	size_t len;
 	enum vs_err err = meta_headers_load(a, v->attr.id, out);
 
-	if (err || !meta_describes_content(out))
+	if (err || v->has_digest || !meta_describes_content(out))
 		return err;
-	if (v->has_digest)
-		return find_doubt(a, v, out);
 	err = load_stamp(a, v, &stamp);
 	if (err)
 		return err;
@@ -512,20 +491,6 @@ enum vs_err meta_headers_follow_mtime(struct actor *a, const struct version *v,
 	    !meta_header(m, META_FILE_TIME))
 		(void)meta_headers_add(m, META_FILE_TIME, file_time(v, text));
 	return err;
-}
-
-void meta_headers_shift_time(const struct version *v, struct meta_headers *m)
-{
-	const char *name = meta_header(m, META_USER_TIME) ? META_USER_TIME : META_FILE_TIME;
-	const char *time = meta_header(m, name);
-	const long double seconds = time ? strtold(time, NULL) : 0;
-	struct version then = *v;
-	char text[TIME_TEXT_MAX];
-
-	meta_headers_remove(m, name);
-	if (time && seconds > -SECONDS_MAX && seconds < SECONDS_MAX)
-		then.attr.mtime_ns = (int64_t)(seconds * 1e9L);
-	(void)meta_headers_add(m, name, file_time(&then, text));
 }
 
 const char *meta_header(const struct meta_headers *m, const char *name)

@@ -112,7 +112,6 @@ bool meta_etag_listed_strongly(const char *list, const char *etag);
 struct meta_headers {
 	uint32_t count;
 	size_t len;
-	bool is_doubtful; /* see meta_headers_of; a copy of them gets no stamp */
 	struct vfs_xattr xattr[META_HEADERS_MAX];
 	char text[META_HEADER_BYTES];
 };
@@ -121,7 +120,6 @@ static inline void meta_headers_init(struct meta_headers *m)
 {
 	m->count = 0;
 	m->len = 0;
-	m->is_doubtful = false;
 }
 
 static inline const char *meta_header_name(const struct meta_headers *m, uint32_t n)
@@ -133,17 +131,12 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
 /* Those of object id, as far as they fit. */
 enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
-/*
- * The same for a version, without user metadata that was put with another content.  They are
- * doubtful if an older release may have copied them from an edited file, and nothing can tell.
- */
+/* The same for a version, without user metadata that was put with another content. */
 enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v,
 					struct meta_headers *out);
 /* Give the headers of a version the time of its file.  meta_headers_of includes this. */
 enum vs_err VS_MUST_USE meta_headers_follow_mtime(struct actor *a, const struct version *v,
 						  struct meta_headers *m);
-/* Shift rclone's time by less than a millisecond, so that it compares the content. */
-void meta_headers_shift_time(const struct version *v, struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* False: that header is missing, or does not hold a sync tool's MD5. */
