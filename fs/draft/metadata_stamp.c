@@ -11,6 +11,7 @@
 /* Offsets in a digest of version 1. */
 enum { DIGEST_SIZE = 1, DIGEST_MTIME = 9, DIGEST_MD5 = 17, DIGEST_PARTS = 33, DIGEST_UPLOAD = 35 };
 #define DIGEST_MAX 128u
+#define PART_SIZE_LEN 5u
 
 bool metadata_is_validator(struct bytes name)
 {
@@ -40,12 +41,17 @@ size_t metadata_stamp_proof(const uint8_t *md5, uint64_t part_size, char out[MET
 uint64_t metadata_first_part_size(struct bytes table)
 {
 	const uint8_t *p = table.p;
-	uint64_t size;
+	uint64_t first = 0, last = 0;
 
-	if (table.len < 6)
-		return 0;
-	size = get_le32(p + 1) | (uint64_t)p[5] << 32;
-	return size ? size : 1; /* an empty part is the only one */
+	for (size_t at = 1; at + PART_SIZE_LEN <= table.len; at += PART_SIZE_LEN + *p) {
+		const uint64_t size = get_le32(p + at) | (uint64_t)p[at + 4] << 32;
+
+		if (!size || last != first || (first && size > first))
+			return 1;
+		first = first ? first : size;
+		last = size;
+	}
+	return first;
 }
 
 enum vs_err metadata_load_part_size(struct fs *fs, uint64_t id, uint64_t *size)

@@ -23,7 +23,8 @@ bool metadata_is_validator(struct bytes name);
 /* These write a field of a stamp, and return its length.  An item is a name, a NUL and a value. */
 size_t metadata_stamp_item(struct bytes item, char out[METADATA_ITEM_MAX]);
 size_t metadata_stamp_proof(const uint8_t *md5, uint64_t part_size, char out[METADATA_PROOF_MAX]);
-/* From the value of METADATA_XATTR_PARTS; 0 if it has none. */
+/* From the value of METADATA_XATTR_PARTS; 0 if it has none, and 1 if it does not imply the others.
+ */
 uint64_t metadata_first_part_size(struct bytes table);
 enum vs_err VS_MUST_USE metadata_load_part_size(struct fs *fs, uint64_t id, uint64_t *size);
 /* VS_ERR_NODATA: the file has a stamp of its own, or no digest, or only validators. */

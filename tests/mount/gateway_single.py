@@ -282,6 +282,10 @@ def proved_copies():
         for name in os.listxattr("proved/" + key):
             os.removexattr("proved/" + key, name)
         assert os.listxattr("proved/" + key) == []
+    for last in b"", PARTS[1] + b"longer":
+        put_parts("/proved/odd", [PARTS[0], last], given)
+        shutil.copy2("proved/odd", "proved/back")
+        assert "x-amz-meta-sha" in s3("HEAD", "/proved/back").headers
     shutil.rmtree("proved")
 
 

@@ -385,7 +385,7 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	if (mark) {
 		out->md5 = strtoull(mark + 1, &mark, 16);
 		out->part_size = *mark == '/' ? strtoull(mark + 1, NULL, 10) : 0;
-		/* Any user can write a stamp, and tiny parts would take long. */
+		/* A smaller size stands for parts that vary. */
 		out->exists = !out->part_size || out->part_size >= v->attr.size ||
 			      out->part_size >= META_PART_MIN;
 	} else if (meta_tool_md5(all, META_RCLONE_MD5, claimed) ||
@@ -397,6 +397,9 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	} else {
 		out->exists = false;
 	}
+	/* An application may need its own items to decrypt the content. */
+	if (!out->exists)
+		out->otherwise = META_REFUTED_VALIDATORS;
 	return err;
 }
 
