@@ -1,4 +1,5 @@
 /* recovered: deleting the entries of /.recovered by age or for space. */
+#include "engine/object/object_date.h"
 #include "engine/object/object_lifetime.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
@@ -58,11 +59,14 @@ static bool has_expired(struct fs *fs, enum expiry_kind kind, const struct victi
 static bool was_written_lately(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
-	const int64_t written_ns = o->mtime_ns < o->ctime_ns ? o->mtime_ns : o->ctime_ns;
+	/* The date has the majority's time, but the mtime and ctime have the writer's. */
+	const struct object_date date = object_date(o);
+	const int64_t written_ns =
+		date.is_stored || date.time_ns < o->mtime_ns ? date.time_ns : o->mtime_ns;
 	const int64_t lifetime_s = p->for_space ? IN_USE_S : p->lifetime_s;
 	const int64_t period_ns = lifetime_s * NS + 1, now = (int64_t)keyspace_agreed_ns(fs->keys);
 
-	if (written_ns <= p->top.o.btime_ns || o->ctime_ns == o->btime_ns)
+	if (written_ns <= p->top.o.btime_ns || (!date.is_stored && o->ctime_ns == o->btime_ns))
 		return false;
 	/* A writer that needs the space cannot wait for a timer, unless the time tells nothing. */
 	if (p->for_space && (!fs->grace_ms || written_ns <= now))

@@ -277,6 +277,33 @@ static void the_stored_lifetime_of_a_member_applies(void **state)
 	}
 }
 
+static void a_write_under_a_slow_clock_delays_expiry(void **state)
+{
+	const uint64_t dir = make_dir(&w, OBJECT_ROOT, "top"), snapshot = take("s");
+	const uint64_t id = make_file(&w, dir, "log", "x");
+	struct restore_result result;
+	uint64_t objects;
+
+	(void)state;
+	OK(vfs_restore(w.fs, snapshot, nm("top"), NULL, &result));
+	objects = after_gc().objects;
+	expiry_set_majority_time(keyspace_expiry(store_keyspace(w.store)), store_now_ns(w.store));
+	env_mem_set_skew(w.env, -86400);
+	w.fs->config.recovered_s = 2 * 3600;
+	for (uint32_t hours = 0; hours < 6; hours++) {
+		struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+
+		put(&w, h, hours, "y");
+		close_handle(&w, h);
+		env_mem_advance(w.env, HOUR_NS);
+		recovered_expire(w.fs);
+		assert_int_equal(after_gc().objects, objects);
+	}
+	env_mem_advance(w.env, 4 * HOUR_NS);
+	recovered_expire(w.fs);
+	assert_true(after_gc().objects < objects);
+}
+
 static void a_root_of_any_size_is_restored(void **state)
 {
 	enum { NAMES = 1500 };
@@ -485,6 +512,7 @@ int main(void)
 		TEST(a_refused_restore_changes_nothing),
 		TEST(a_deep_tree_is_kept_sealed_and_evicted),
 		TEST(the_stored_lifetime_of_a_member_applies),
+		TEST(a_write_under_a_slow_clock_delays_expiry),
 		TEST(a_root_of_any_size_is_restored),
 		TEST(a_chunk_is_named_in_every_snapshot),
 		TEST(the_number_is_limited),
