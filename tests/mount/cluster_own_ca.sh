@@ -98,6 +98,22 @@ for form in 'crl -outform der' crl2pkcs7 crl; do
 done
 cl_logged 1 CRL
 
+# So does an identity file, even if ca.crt has the whole chain.
+enter chain
+new company
+new division -CA company.crt -CAkey company.key
+new ca -CA division.crt -CAkey division.key
+cat company.crt division.crt >>ca.crt
+vs_expect 0 'leave the issuer out' veristore-admin cert --cluster "1@$(cl_addr 5)" --client app
+cl_launch 5 "identity=node-1.identity,cluster=1@$(cl_addr 5)"
+for issuer in company division; do
+	leaf printer $issuer
+	vs_expect 1 'unknown CA' veristore "veristore://$(cl_addr 5)" "$MNT" -o "$(tls printer)"
+done
+vs_mount_client veristore:// "$MNT" identity=client-app.identity
+vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
+cl_stop 5
+
 # The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
 enter weak
 vs_expect 0 '' openssl genrsa -out ca.key 1024

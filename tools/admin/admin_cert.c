@@ -273,6 +273,26 @@ static const char *renewal_advice(const struct issuer *is)
 						: "ask its issuer to renew it";
 }
 
+/* Trusting the issuers of an intermediate CA would admit all their other certificates. */
+static bool drop_issuers(struct issuer *is, X509 *of)
+{
+	bool dropped = false;
+
+	for (int i = 0; i < sk_X509_num(is->bundle); i++) {
+		X509 *other = sk_X509_value(is->bundle, i);
+
+		if (X509_check_private_key(other, is->ca_key) == 1 ||
+		    X509_verify(of, X509_get0_pubkey(other)) != 1)
+			continue;
+		(void)sk_X509_delete(is->bundle, i);
+		(void)drop_issuers(is, other);
+		X509_free(other);
+		dropped = true;
+		i = -1;
+	}
+	return dropped;
+}
+
 static bool load_ca(struct issuer *is)
 {
 	const char *unsupported;
@@ -300,6 +320,10 @@ static bool load_ca(struct issuer *is)
 		return fail(is, CA_CERT, "not the certificate of an authority");
 	if (!is->renew_ca && expiry(is->ca) <= time(NULL))
 		return fail(is, CA_CERT, "the certificate has expired; add --renew-ca");
+	if (drop_issuers(is, is->ca))
+		admin_say("warning: " CA_CERT
+			  " includes the issuer of its CA, so as tls-ca= it admits "
+			  "all certificates of that issuer; identity files leave the issuer out");
 	return true;
 }
 
