@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
-need curl
+need curl script
 cd "$T" || exit 1
 
 PUBLIC=s3=$CL_IP:9001,s3-public
@@ -23,16 +23,16 @@ publish() # BUCKET
 bucket_start
 vs_mount "$(bucket_tier 9000),tier-backup=0,segment=4M,$PUBLIC"
 cl_await_health "$DATA" healthy
-vs_expect 0 'the bucket alone cannot restore' vs_admin health
+vs_expect 0 'the bucket alone cannot restore' script -qec "veristore-admin -s '$DATA' health" /dev/null </dev/null
 vs_expect 0 '"note"' vs_admin health --json
-[ "$(vs_admin health 2>/dev/null)" = healthy ] || fail "the note is in the line that scripts read"
+[ "$(vs_admin health 2>&1)" = healthy ] || fail "the note is in the output that scripts read"
 
 publish kept
 publish removed
 vs_expect 0 '' vs_admin snapshot create public
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 vs_expect 0 '' vs_admin key create another
-vs_expect 0 'lacks all changes since' vs_admin health
+vs_expect 0 'lacks all changes since' vs_admin status
 rm -r "$MNT/removed"
 vs_expect 0 '' vs_admin gc
 cl_await_health "$DATA" healthy

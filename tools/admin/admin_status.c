@@ -363,8 +363,8 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 		serve_print_health_json(stdout, bytes_of(f.buf, f.len));
 	else
 		words_line(stdout, "%s%s%s", state.text, *reason.text ? ": " : "", reason.text);
-	/* Scripts compare the line above. */
-	if (!c->json && *admin_text(&f, "note", &note) && !fflush(stdout))
+	/* Scripts compare the output, and cron mails what goes to stderr. */
+	if (!c->json && isatty(STDERR_FILENO) && *admin_text(&f, "note", &note) && !fflush(stdout))
 		words_line(stderr, "note: %s", note.text);
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }
