@@ -12,11 +12,13 @@
 #define FORGET_RUNNING_NS (86400 * NS_PER_S)
 #define FORGET_DUE_NS (3600 * NS_PER_S)
 
+#define SERVICE_NS (3 * NS_PER_S) /* for which one expiry_note_service lets the timers run */
+
 #define FILE_VERSION 1u
 #define FILE_FIXED 12u
 #define TIMER_LEN 24u
 
-/* Times are on the monotonic clock, modulo 2^64: a resumed timer may begin before its origin. */
+/* Times are those of running_ns, modulo 2^64: a resumed timer may begin before its origin. */
 struct timer {
 	uint64_t key, began_ns, forget_ns;
 };
@@ -31,6 +33,8 @@ struct expiry {
 	size_t count GUARDED_BY(mutex);
 	size_t cap GUARDED_BY(mutex);
 	uint64_t pruned_ns GUARDED_BY(mutex);
+	uint64_t serves_until_ns GUARDED_BY(mutex); /* monotonic; 0: always */
+	uint64_t downtime_ns GUARDED_BY(mutex);
 };
 
 struct expiry *expiry_new(struct env *env)
@@ -104,6 +108,25 @@ uint64_t expiry_date_ns(struct expiry *e)
 	return offset ? expiry_choose_date(own, offset + mono_ns(e)) : own;
 }
 
+static uint64_t running_ns(const struct expiry *e) REQUIRES(e->mutex)
+{
+	const uint64_t now = mono_ns(e), until = e->serves_until_ns;
+
+	return (until && until < now ? until : now) - e->downtime_ns;
+}
+
+void expiry_note_service(struct expiry *e)
+{
+	uint64_t now;
+
+	mutex_lock(&e->mutex);
+	now = mono_ns(e);
+	if (e->serves_until_ns && e->serves_until_ns < now)
+		e->downtime_ns += now - e->serves_until_ns;
+	e->serves_until_ns = now + SERVICE_NS;
+	mutex_unlock(&e->mutex);
+}
+
 static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
 {
 	size_t kept = 0;
@@ -163,7 +186,7 @@ bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_
 	put_le64(item + 1, id);
 	put_le64(item + 9, stamp_ns);
 	mutex_lock(&e->mutex);
-	now = mono_ns(e);
+	now = running_ns(e);
 	t = find_or_start(e, checksum_xxh3(item, sizeof item), now);
 	due = due && (t ? now - t->began_ns : 0) >= lifetime_ns;
 	if (t)
@@ -180,7 +203,7 @@ static enum vs_err resume(struct expiry *e, const uint8_t *file, size_t len)
 	    get_le64(file + len - 8) != checksum_xxh3(file, len - 8))
 		return VS_ERR_CORRUPT_VALUE;
 	mutex_lock(&e->mutex);
-	now = mono_ns(e);
+	now = running_ns(e);
 	for (const uint8_t *p = file + 4; p < file + len - 8; p += TIMER_LEN) {
 		struct timer *t = find_or_start(e, get_le64(p), now);
 
@@ -220,7 +243,7 @@ enum vs_err expiry_save(struct expiry *e)
 	bool any;
 
 	mutex_lock(&e->mutex);
-	now = mono_ns(e);
+	now = running_ns(e);
 	any = e->count;
 	prune(e, now);
 	len = FILE_FIXED + e->count * TIMER_LEN;

@@ -66,6 +66,12 @@ uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns);
 bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_t stamp_ns,
 		   uint64_t lifetime_ns);
 
+/*
+ * The node can serve its files.  From the first call on, the timers stop three seconds after the
+ * latest one, so that an outage or a pause is no age.
+ */
+void expiry_note_service(struct expiry *e);
+
 /* Resume the saved timers, if there are any.  VS_ERR_CORRUPT_VALUE, _NOMEM, and those of env. */
 enum vs_err VS_MUST_USE expiry_load(struct expiry *e);
 /* Writes nothing while there are no timers.  VS_ERR_NOMEM; as env_replace_file. */

@@ -116,6 +116,22 @@ static void an_item_beyond_the_limit_waits(void **state)
 	assert_true(is_due(EXPIRY_TIMERS_MAX, 1));
 }
 
+static void an_outage_is_no_age(void **state)
+{
+	const uint64_t second_ns = DAY_NS / 86400;
+
+	(void)state;
+	expiry_note_service(e);
+	assert_false(expiry_is_due(e, EXPIRY_UPLOAD, 1, 0, 10 * second_ns));
+	env_mem_advance(mem, DAY_NS);
+	for (uint32_t age_s = 3; age_s <= 10; age_s++) {
+		assert_int_equal(expiry_is_due(e, EXPIRY_UPLOAD, 1, 0, 10 * second_ns),
+				 age_s == 10);
+		expiry_note_service(e);
+		env_mem_advance(mem, second_ns);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -124,6 +140,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(age_outlasts_a_restart_without_the_downtime, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(an_outage_is_no_age, setup, teardown),
 		cmocka_unit_test_setup_teardown(version_1_is_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
 	};

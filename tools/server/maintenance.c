@@ -66,6 +66,8 @@ static bool rest(struct keeper *k, uint32_t ms)
 {
 	bool go;
 
+	if (!k->node || node_keeps_up(k->node))
+		expiry_note_service(keyspace_expiry(store_keyspace(k->store)));
 	mutex_lock(&k->lock);
 	if (!k->stop && ms)
 		(void)cond_wait_ms(&k->wake, &k->lock, ms);
@@ -405,6 +407,8 @@ static void *keep(void *arg)
 {
 	struct keeper *k = arg;
 
+	/* From here on, a wait for the majority is no age. */
+	expiry_note_service(keyspace_expiry(store_keyspace(k->store)));
 	load_timers(k);
 	do {
 		look_at_space(k);
