@@ -12,8 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* The other nodes, when there are; returns how many errors they found. */
-static uint64_t others(const struct admin_frame *f, bool print)
+/* The other nodes, when there are; returns the sum of a field of their results. */
+static uint64_t others(const struct admin_frame *f, const char *field, bool print)
 {
 	static struct admin_field ids;
 	uint64_t sum = 0;
@@ -26,8 +26,11 @@ static uint64_t others(const struct admin_frame *f, bool print)
 		struct admin_field did;
 		bool done = !strcmp(admin_cluster_text(f, id, "scrub", &did), "done");
 
-		sum += done ? errors : 0;
-		if (print && done)
+		sum += done ? admin_cluster_number(f, id, field) : 0;
+		if (print && admin_cluster_number(f, id, "scrub_failed"))
+			printf("node %s: not verified: its scrub failed, and its log says why\n",
+			       id);
+		else if (print && done)
 			printf("node %s: %" PRIu64 " errors, %" PRIu64
 			       " replaced from another node\n",
 			       id, errors, admin_cluster_number(f, id, "scrub_mended"));
@@ -50,6 +53,15 @@ void admin_damaged_print(const struct admin_frame *f, const char *label)
 		printf("%s(and %" PRIu64 " more)\n", label, unnamed);
 }
 
+static const char *verdict_of_others(const struct admin_frame *f)
+{
+	const uint64_t failed = others(f, "scrub_failed", false);
+
+	if (others(f, "scrub_errors", false) > failed)
+		return "DAMAGED on another node";
+	return failed ? "INCOMPLETE" : "clean";
+}
+
 enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 {
 	struct admin_field first;
@@ -62,21 +74,18 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 		return rc;
 	errors = admin_number(&f, "scrub_errors");
 	if (c->json) {
-		errors += others(&f, false);
+		errors += others(&f, "scrub_errors", false);
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	} else {
 		printf("%s: %" PRIu64 " pages, %" PRIu64 " records, %" PRIu64 " chunks, %s read, ",
-		       errors              ? "DAMAGED"
-		       : others(&f, false) ? "DAMAGED on another node"
-					   : "clean",
-		       admin_number(&f, "scrub_pages"), admin_number(&f, "scrub_records"),
-		       admin_number(&f, "scrub_chunks"),
+		       errors ? "DAMAGED" : verdict_of_others(&f), admin_number(&f, "scrub_pages"),
+		       admin_number(&f, "scrub_records"), admin_number(&f, "scrub_chunks"),
 		       human_bytes(admin_number(&f, "scrub_bytes"), t));
 		printf("%" PRIu64 " errors\n", errors);
 		if (*admin_text(&f, "scrub_first_error", &first))
 			words_line(stdout, "the first: %s", first.text);
 		admin_damaged_print(&f, "damaged file: ");
-		errors += others(&f, true);
+		errors += others(&f, "scrub_errors", true);
 	}
 	return errors ? ADMIN_FAILED : ADMIN_OK;
 }

@@ -120,6 +120,9 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
 		put_text(w, p->id, "scrub", self || p->scrub == scrub ? "done" : "silent");
 		put_number(w, p->id, "scrub_errors", self ? own->errors : p->scrub_errors);
+		/* A scrub that could not be done reports one error, but finds no damage. */
+		if (!self && p->scrub == scrub && p->scrub_errors == 1 && !p->health.damaged)
+			put_number(w, p->id, "scrub_failed", 1);
 		put_number(w, p->id, "scrub_mended", self ? own->mended : p->scrub_mended);
 	}
 	admin_put_text(w, "node_ids", ids);

@@ -2,6 +2,7 @@
 
 #include "consensus/cluster_revocation.h"
 #include "consensus/service/session.h"
+#include "engine/base/lack.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_files.h"
 #include "tools/common/config.h"
@@ -98,7 +99,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 			     s->tier.state.mode == TIER_NONE && !*s->tier.error &&
 			     !keeper_has_seen_tier(c->keeper);
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
-	facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
+	/* A shortage is reported as such, and makes good files seem unreadable. */
+	if (!(lack_current() & LACK_RESOURCES))
+		facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)
