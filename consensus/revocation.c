@@ -2,7 +2,6 @@
 
 #include "consensus/service/session.h"
 #include "engine/base/thread.h"
-#include "engine/store/put.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #include "consensus/service/session.h"
 #include "engine/object/object.h"
 #include "engine/store/last_copy.h"
-#include "engine/store/put.h"
 #include "engine/store/replog.h"
 
 #include <stdatomic.h>

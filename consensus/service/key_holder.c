@@ -1,7 +1,5 @@
 #include "consensus/service/key_holder.h"
 
-#include "engine/store/put.h"
-
 #include <stdio.h>
 
 #define KEYS "holder/"

@@ -2,7 +2,6 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/object/object.h"
-#include "engine/store/put.h"
 #include "engine/store/walk.h"
 #include "engine/store/write/ids.h"
 

@@ -1,8 +1,6 @@
 /* The reads that copy their results, built on keyspace_scan. */
 #include "engine/store/keyspace.h"
 
-#include "engine/store/put.h"
-
 #include <stdlib.h>
 
 #define BATCH_BYTES 16384u

@@ -88,6 +88,10 @@ static inline enum vs_err VS_MUST_USE keyspace_propose(struct keyspace *ks, cons
 	return ks->ops->propose(ks->self, t, out);
 }
 
+/* Propose one small record that the system needs even on a full disk. */
+enum vs_err VS_MUST_USE keyspace_put_from_reserve(struct keyspace *ks, const struct key *k,
+						  struct bytes value);
+
 /* Wait until the transaction with this index, and every earlier one, is durable. */
 static inline enum vs_err VS_MUST_USE keyspace_sync(struct keyspace *ks, uint64_t index)
 {
