@@ -421,6 +421,7 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 	o->mode &= S_IFREG | 0777;
 	o->nlink = 1;
 	o->session = o->parent = o->saver = 0;
+	o->entries = 0; /* the old date (object_date.h) could pass for a write after the recovery */
 	if (!find_path(ks, &r->aside, &r->path)) {
 		o->flags &= OBJECT_INLINE;
 		o->mode = S_IFREG | 0600;
