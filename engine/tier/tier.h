@@ -171,6 +171,8 @@ enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
  */
 enum vs_err VS_MUST_USE tier_back_up(struct tier *t, const struct vs_progress *p);
 enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
+/* A restore would choose another copy's backup.  Ask for a new one, and report that until then. */
+enum vs_err VS_MUST_USE tier_outdate_backups(struct tier *t);
 /* Ask for a backup, if the store has any.  The request is recorded even while they are suspended.
  */
 enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);

@@ -15,7 +15,7 @@
 enum backup_request {
 	REQUEST_BACKUP, /* make one with at least this number */
 	REQUEST_DROP,   /* delete those below it */
-	REQUEST_ACCESS, /* those below it hold a grant that was withdrawn */
+	REQUEST_ACCESS, /* those below it hold a withdrawn grant, or precede another copy's */
 	REQUEST_NOTED,  /* the grants of those up to it are recorded, or REQUEST_ACCESS is above it
 			 */
 };

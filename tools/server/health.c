@@ -652,7 +652,8 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		       tier_backup_error_text(tier->backups.error));
 	else if (tier->backups.admits_too_many)
 		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the newest metadata backup may grant access that was withdrawn since");
+		       "the newest metadata backup may bring back access or files that were given "
+		       "up");
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the bucket has no metadata backup yet; the first is due within five "

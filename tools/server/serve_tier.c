@@ -231,6 +231,15 @@ static enum vs_err check_take_over(struct tier *t, char *why)
 	return VS_ERR_BUSY;
 }
 
+/* Until this store has made a backup, a restore would bring back the state that it discards. */
+static enum vs_err prepare_forced_take_over(struct tier *t)
+{
+	struct tier_risks risks;
+
+	return tier_take_over_risks(t, &risks) || risks.newer_backup ? tier_outdate_backups(t)
+								     : VS_OK;
+}
+
 enum vs_err serve_tier_take_over(void *arg, struct bytes request,
 				 const struct vs_progress *progress, struct writer *w, char *why)
 {
@@ -241,6 +250,8 @@ enum vs_err serve_tier_take_over(void *arg, struct bytes request,
 	(void)progress;
 	if (!err && admin_find(request, "force", ADMIN_NUMBER, &force))
 		err = check_take_over(replica_tier(c->replica), why);
+	else if (!err)
+		err = prepare_forced_take_over(replica_tier(c->replica));
 	return answer(c, err ? err : tier_take_over(replica_tier(c->replica)), w, why);
 }
 
