@@ -109,18 +109,15 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 	return err;
 }
 
-uint8_t contest_collect_writes(struct fs *fs, uint64_t id)
+void contest_collect_writes(struct fs *fs, uint64_t id)
 {
-	uint8_t found = contest_own_writers(fs, id);
 	struct inode *i;
 
-	if ((found & CONTEST_DRAFT) && !inode_take(&fs->table, id, &i)) {
+	if ((contest_own_writers(fs, id) & CONTEST_DRAFT) && !inode_take(&fs->table, id, &i)) {
 		(void)!contest_flush(fs, i); /* reads go on (P7) */
-		if (draft_replaces(inode_draft(i)))
-			found |= CONTEST_REPLACEMENT;
 		inode_give(&fs->table, i);
 	}
-	return found | ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, true);
+	(void)ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, true);
 }
 
 struct id_range {
@@ -131,15 +128,13 @@ static enum vs_err refuse_written(void *arg, struct inode *i)
 {
 	const struct id_range *r = arg;
 
-	return i->id >= r->first && i->id <= r->last && (handles_write(i) || inode_draft(i))
-		       ? VS_ERR_BUSY
-		       : VS_OK;
+	return i->id >= r->first && i->id <= r->last && inode_draft(i) ? VS_ERR_BUSY : VS_OK;
 }
 
 bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last)
 {
 	if (first == last)
-		return contest_own_writers(fs, first) & (CONTEST_DRAFT | CONTEST_WRITER);
+		return contest_own_writers(fs, first) & CONTEST_DRAFT;
 	return inode_for_each(&fs->table, refuse_written, &(struct id_range){first, last}) != VS_OK;
 }
 
@@ -160,7 +155,7 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 		const struct question q = {QUESTION_RANGE, s->files[at]->id,
 					   s->files[at + n - 1]->id};
 
-		if (!(ask(s->fs, session, &q) & CONTEST_WRITER)) {
+		if (!(ask(s->fs, session, &q) & CONTEST_DRAFT)) {
 			at += n;
 			width = 2 * n;
 		} else if (n > 1) {
@@ -204,7 +199,7 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
 
 	qsort(files, count, sizeof(struct contest_file *), by_id);
 	survey_mounts(&s);
-	/* The kernel releases a descriptor only after its close has returned. */
+	/* A draft may last until the release, which the kernel sends after close has returned. */
 	end_ms = fs_now_ms(fs) + LOCK_LATE_MS;
 	for (uint32_t ms = 1; s.count && ms < LOCK_LATE_MS && fs_now_ms(fs) < end_ms; ms *= 2) {
 		fs_sleep(ms);

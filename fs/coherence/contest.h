@@ -31,14 +31,14 @@ enum contest_finding {
 uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 /* Those of all mounts.  Call this and the next without a claim. */
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
-/* The same; each mount that has a draft then calls contest_flush. */
-uint8_t contest_collect_writes(struct fs *fs, uint64_t id);
+/* Each mount that has a draft calls contest_flush. */
+void contest_collect_writes(struct fs *fs, uint64_t id);
 /* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
 struct contest_file {
 	uint64_t id;
-	bool is_written; /* out: a mount that answers has it open for writing, or has a draft */
+	bool is_written; /* out: a mount that answers has writes to it that are not committed */
 };
 
 /*
@@ -46,7 +46,7 @@ struct contest_file {
  * question.  This overwrites the array of pointers.
  */
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
-/* Whether this mount writes a file with an id from first to last.  Does not block. */
+/* Whether this mount has a draft of a file with an id from first to last.  Does not block. */
 bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last);
 
 /* Call before a conditional change, without a claim: a single node writes its mappings back. */

@@ -134,7 +134,6 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	record_attr(o, i->id, &target.attr);
 	target.pending = o->session;
 	target.abandoned = object_is_abandoned(o);
-	target.has_writer = handles_write(i);
 	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);
 	if (!err && condition.on_content && S_ISREG(o->mode))

@@ -53,10 +53,9 @@ enum vs_err VS_MUST_USE vfs_access_name(struct fs *fs, const struct vfs_call *c,
 /* What has a name that is about to change. */
 struct vfs_target {
 	struct vfs_attr attr;
-	bool pending;    /* it is created, but not committed */
-	bool abandoned;  /* and its creator's session has ended */
-	bool dirty;      /* a writer is known to have changes that are not committed */
-	bool has_writer; /* this mount has it open for writing */
+	bool pending;   /* it is created, but not committed */
+	bool abandoned; /* and its creator's session has ended */
+	bool dirty;     /* a writer is known to have changes that are not committed */
 };
 
 /*
@@ -70,7 +69,6 @@ struct vfs_condition {
 	bool on_content; /* it is about the content: writes that are committed later must fail */
 	/* Unless top is empty: /top/below must lead to the directory, or else VS_ERR_CHANGED. */
 	struct bytes top, below;
-	bool ends_writes; /* if this is the file's last name, later writes must fail */
 };
 
 #define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */

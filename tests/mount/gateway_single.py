@@ -818,7 +818,7 @@ def leftover_metadata():
 
 
 def open_files():
-    """A copy has the writes so far, and the rest cannot be deleted."""
+    """A copy has the writes so far, and then a DELETE is an rm."""
     os.mkdir("open")
     write("open/k", b"head")
     with open("open/k", "ab", buffering=0) as f:
@@ -827,10 +827,16 @@ def open_files():
         assert read("open/moved") == b"headrows"
         reply = s3("GET", "/open/k")
         s3("GET", "/open/k", headers={"range": "bytes=1-", "if-range": reply.headers["Last-Modified"]}).expect(200)
-        s3("DELETE", "/open/k").expect(409)
+        s3("DELETE", "/open/k").expect(204)
         f.write(b"rest")
-    assert read("open/k") == b"headrowsrest"
-    s3("DELETE", "/open/k").expect(204)
+    for mode in "wb", "r+b":
+        write("open/k", b"head")
+        with open("open/k", mode, buffering=0) as f:
+            f.write(b"synced")
+            os.fsync(f.fileno())
+            s3("DELETE", "/open/k").expect(204)
+            f.write(b"rest")
+    assert os.listdir("open") == ["moved"]
 
 
 def unfinished_files():

@@ -303,11 +303,11 @@ static bool being_replaced(const struct play *p, ino_t file)
 	return false;
 }
 
-static bool is_open_for_writing(const struct play *p, ino_t file)
+static bool may_have_draft(const struct play *p, ino_t file)
 {
 	for (int n = 0; n < PROCESSES; n++)
 		for (const struct handle *h = p->handle[n]; h < p->handle[n] + SLOTS; h++)
-			if (h->file == file && (h->flags & O_ACCMODE) != O_RDONLY)
+			if (h->file == file && (h->to || h->stored))
 				return true;
 	return false;
 }
@@ -344,8 +344,8 @@ static void s3(struct play *p, const struct step *s)
 	play_note(p, "  S3 %s %s%s = %d\n", method, s->path, s->flags ? " If-None-Match" : "", got);
 	if (got == 409 && want == 412 && being_replaced(p, st.st_ino))
 		return; /* S3's refusal of a condition during another write */
-	if (want == 204 && exists && st.st_nlink == 1 && is_open_for_writing(p, st.st_ino))
-		want = 409;
+	if (got == 409 && want == 204 && exists && st.st_nlink == 1 && may_have_draft(p, st.st_ino))
+		return; /* it would discard uncommitted writes */
 	if (got != want)
 		play_fail(p, "S3 %s: status %d instead of %d", method, got, want);
 	else if (s->action == E_S3_GET && exists &&
@@ -353,7 +353,7 @@ static void s3(struct play *p, const struct step *s)
 		play_fail(p, "S3 GET: wrong data");
 	else if ((s->action == E_S3_PUT && got == 200 &&
 		  (chmod(body, st.st_mode) || rename(body, file))) ||
-		 (s->action == E_S3_DELETE && got == 204 && exists && unlink(file)))
+		 (s->action == E_S3_DELETE && exists && unlink(file)))
 		err(2, "%s", file);
 }
 

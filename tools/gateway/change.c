@@ -12,7 +12,6 @@ struct guard {
 	const struct change *change;
 	struct path path;
 	struct contest_file asked; /* of a delete: the file that the mounts were asked about */
-	int64_t asked_date_ns;
 };
 
 static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1}, {"", 0}};
@@ -142,21 +141,10 @@ static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
 	return err ? err : check_put(arg, t);
 }
 
-/* A delete may be half of a move, whose client has not seen what is written from now on. */
-static enum vs_err VS_MUST_USE check_finished(const struct guard *g, const struct vfs_target *t)
+/* A delete may be half of a move, whose GET could not see the writes that are not committed. */
+static enum vs_err VS_MUST_USE check_committed(const struct guard *g, const struct vfs_target *t)
 {
-	struct version v;
-
-	if (t->dirty || t->has_writer)
-		return VS_ERR_BUSY;
-	/* Asking again after every put could go on for ever. */
-	if (t->attr.id != g->asked.id)
-		return !meta_version_load(g->actor, &t->attr, &v) && v.is_dated ? VS_OK
-										: VS_ERR_CHANGED;
-	return g->asked.is_written || t->attr.date.time_ns / OBJECT_DATE_TICK_NS !=
-					      g->asked_date_ns / OBJECT_DATE_TICK_NS
-		       ? VS_ERR_BUSY
-		       : VS_OK;
+	return t->dirty || (t->attr.id == g->asked.id && g->asked.is_written) ? VS_ERR_BUSY : VS_OK;
 }
 
 static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
@@ -168,7 +156,7 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 
 	if (!err)
 		err = check_conditions(g, t);
-	return err || t->pending || t->attr.nlink > 1 ? err : check_finished(g, t);
+	return err || t->pending || t->attr.nlink > 1 ? err : check_committed(g, t);
 }
 
 /* --- directories without objects --- */
@@ -597,21 +585,18 @@ static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
 static bool prepare_question(struct guard *g)
 {
 	const struct vfs_attr *file = &g->path.attr;
+	struct version v;
 
 	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
 		return false;
-	g->asked.id = file->id;
-	g->asked_date_ns = file->date.time_ns;
-	return true;
+	g->asked = (struct contest_file){.id = file->id};
+	/* The first write ends the digest. */
+	return meta_version_load(g->actor, file, &v) || !v.has_digest;
 }
 
-/* A writer on a mount that has not answered, or one that comes later, gets an error. */
 static struct vfs_condition condition_of_unlink(struct guard *g)
 {
-	struct vfs_condition condition = condition_of(g, check_unlink, g->change->if_match);
-
-	condition.ends_writes = true;
-	return condition;
+	return condition_of(g, check_unlink, g->change->if_match);
 }
 
 /* For a key that is no object. */

@@ -9,8 +9,8 @@
  * Errors besides those of the vfs and of path.h:
  *   EXIST          a condition does not hold       NOENT  If-Match, but there is no object
  *   ISDIR, NOTDIR  the key collides with a directory, a file on its way, or a special file
- *   BUSY           a condition, but a mount has changes that are not committed; a delete of the
- *                  last name, but a mount writes the file; or the object is no longer the source
+ *   BUSY           a condition or a delete of the last name, but a mount has changes that are not
+ *                  committed; or the object is no longer the source
  *
  * Thread rule: that of the actor.
  */

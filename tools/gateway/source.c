@@ -223,10 +223,10 @@ enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes k
 
 	if (err || out->version.has_digest) /* the first write ends the digest */
 		return err;
-	if (to_copy)
-		err = contest_collect_writes(a->fs, out->version.attr.id) & CONTEST_REPLACEMENT
-			      ? VS_ERR_BUSY
-			      : reopen(out, bucket, key);
+	if (to_copy) {
+		contest_collect_writes(a->fs, out->version.attr.id);
+		err = reopen(out, bucket, key);
+	}
 	if (!err)
 		err = await_content(out, bucket, key);
 	if (err)

@@ -24,7 +24,7 @@ enum vs_err VS_MUST_USE source_open(struct actor *a, uint64_t bucket, struct byt
 				    struct source *out);
 /*
  * The same, but it waits briefly for the content of a file that was just truncated.  A copy may be
- * half of a move, so for that the mounts commit their writes.  VS_ERR_BUSY: one is rewriting it.
+ * half of a move, so for that the mounts commit their writes.
  */
 enum vs_err VS_MUST_USE source_open_content(struct actor *a, uint64_t bucket, struct bytes key,
 					    bool to_copy, struct source *out);
