@@ -970,6 +970,33 @@ def signatures():
     gone("GET", "/signed/k").expect(403, "InvalidAccessKeyId")
 
 
+def late_bodies():
+    """The key counts as it is at the end of a body, and the expiry of a URL at its start."""
+    def send(uri, headers, body, meanwhile):
+        with contextlib.closing(s3.connect()) as connection:
+            connection.request("PUT", uri, headers={"expect": "100-continue", **headers})
+            assert connection.sock.recv(1000).startswith(b"HTTP/1.1 100")
+            meanwhile()
+            connection.send(body)
+            return Reply(connection.getresponse())
+
+    def withdraw():
+        admin(DATA, "key", "delete", client.key["name"])
+        if returns:
+            subprocess.run(["veristore-admin", "-s", DATA, "key", "import", client.key["access_key"], "--read-only"],
+                           input=client.key["secret_key"].encode(), check=True, capture_output=True)
+
+    os.mkdir("late")
+    for returns in False, True:
+        for headers, body in (({"transfer-encoding": "chunked"}, b"0\r\n\r\n"), ({"content-length": 1}, b"x"),
+                              ({"content-length": MIB}, bytes(MIB))):
+            client = new_client()
+            send(client.presign("PUT", "/late/k", 600), headers, body, withdraw).expect(403)
+    assert os.listdir("late") == []
+    url = s3.presign("PUT", "/late/k", 4)
+    send(url, {"content-length": 1}, b"x", lambda: until("it expires", lambda: s3.send("PUT", url).status == 403)).expect(200)
+
+
 def confinement():
     for bucket in "mine", "other":
         s3("PUT", "/" + bucket).expect(200)

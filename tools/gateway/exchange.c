@@ -77,6 +77,8 @@ static enum fault enter(struct exchange *x)
 		return fault;
 	fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs));
 	x->is_fresh = !fault;
+	if (!fault)
+		atomic_store(&x->host->knows_time, true);
 	return fault;
 }
 
@@ -88,6 +90,14 @@ static enum fault find_key(struct exchange *x, struct credential *out)
 	return err == VS_ERR_NOENT ? FAULT_UNKNOWN_KEY : api_fault(&x->call, err);
 }
 
+static void act_as(struct api_call *c, const struct credential *key)
+{
+	c->credential = *key;
+	c->actor.call.uid = key->uid;
+	c->actor.call.gid = key->gid;
+	c->actor.call.umask = key->umask;
+}
+
 /* Verify what x->auth claims. */
 static enum fault authenticate(struct exchange *x)
 {
@@ -95,29 +105,31 @@ static enum fault authenticate(struct exchange *x)
 	struct credential key;
 	enum fault fault = enter(x);
 
-	if (fault || (fault = find_key(x, &key)))
-		return fault;
-	/* A provisional admission has verified the signature with the secret of that time. */
-	if ((!x->authenticated || strcmp(key.secret, c->credential.secret) != 0) &&
+	if (fault || (fault = find_key(x, &key)) ||
 	    (fault = auth_verify(&x->auth, &c->request, key.secret)))
 		return fault;
-	c->credential = key;
+	act_as(c, &key);
 	x->authenticated = x->admitted = true;
-	c->actor.call = (struct vfs_call){.uid = c->credential.uid,
-					  .gid = c->credential.gid,
-					  .umask = c->credential.umask};
 	return FAULT_NONE;
+}
+
+/* The client decides when it ends, even if its chunks have no content. */
+static bool has_body(const struct request *r)
+{
+	const char *len = request_header(r, "content-length");
+
+	return r->is_form || (len && strcmp(len, "0") != 0) ||
+	       request_header(r, "transfer-encoding");
 }
 
 /* False: no grant can allow the request. */
 static bool describe_public(const struct request *r, struct policy_query *q)
 {
 	const char *prefix = request_param(r, "prefix"), *culprit;
-	const char *len = request_header(r, "content-length");
 	const struct route *route = NULL;
 
 	/* A slow body would keep the connection, and outlast the grant. */
-	if ((len && strcmp(len, "0") != 0) || request_header(r, "transfer-encoding"))
+	if (has_body(r))
 		return false;
 	(void)route_find(r, &route, &culprit); /* begin_operation reports the fault */
 	if (!route)
@@ -360,7 +372,8 @@ static enum fault check_head(struct exchange *x)
 
 	if (fault)
 		return fault;
-	for (x->is_provisional = !x->is_fresh && is_small_put(c);; x->is_provisional = false) {
+	x->is_provisional = !x->is_fresh && atomic_load(&x->host->knows_time) && is_small_put(c);
+	for (;; x->is_provisional = false) {
 		fault = admit(x);
 		if (!fault)
 			fault = begin_operation(x);
@@ -476,24 +489,15 @@ void exchange_feed(struct exchange *x, struct bytes body)
 /* While the body arrived, permissions or the key may have changed, or the node remounted. */
 static enum fault authorize_again(struct exchange *x)
 {
-	const struct credential *then = &x->call.credential;
 	struct credential now;
 	enum fault fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs)); /* P4 */
 
 	if (fault || (fault = find_key(x, &now)))
 		return fault;
-	return now.created_s != then->created_s || strcmp(now.secret, then->secret) != 0
-		       ? FAULT_UNKNOWN_KEY
-		       : authorize(x);
-}
-
-static enum fault confirm_admission(struct exchange *x)
-{
-	enum fault fault;
-
-	x->is_provisional = false;
-	fault = admit(x);
-	return fault ? fault : authorize(x);
+	if (strcmp(now.secret, x->call.credential.secret) != 0)
+		return FAULT_UNKNOWN_KEY;
+	act_as(&x->call, &now); /* it may have been imported again, with other rights */
+	return authorize(x);
 }
 
 static enum fault run(struct exchange *x)
@@ -505,9 +509,7 @@ static enum fault run(struct exchange *x)
 
 	if (!fault)
 		fault = api_fault(c, actor_enter(&c->actor));
-	if (!fault && x->is_provisional)
-		fault = confirm_admission(x);
-	else if (!fault && (x->payload.len || c->form))
+	if (!fault && has_body(&c->request))
 		fault = authorize_again(x);
 	if (!fault)
 		fault = x->route->run(c);

@@ -28,6 +28,7 @@ struct exchange_host {
 	struct gateway_stats stats;
 	struct md5_cache md5s;
 	_Atomic uint64_t next_id;
+	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */
 };
 
 struct exchange {
@@ -40,7 +41,7 @@ struct exchange {
 	bool admitted;              /* it is authenticated, or a bucket allows it to everyone */
 	bool is_probe;              /* of the endpoint's health */
 	bool is_fresh;              /* it has passed the barrier */
-	bool is_provisional;        /* it is admitted without that, and again after its body */
+	bool is_provisional;        /* it passes that only after its body */
 	struct text common_headers; /* of any reply; constant after exchange_begin */
 	struct slow *slow;          /* for the server (slow.h) */
 	uint64_t taken_bytes;       /* of the host's budget */
