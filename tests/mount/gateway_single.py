@@ -458,7 +458,7 @@ def s3cmd_sync():
 
 
 def any_md5():
-    """A tool gets the MD5 of a large file or a multipart object, which stays as it is."""
+    """A tool gets the MD5 of a large file or a moved multipart object, which stays as it is."""
     def base64_md5(path):
         return base64.b64encode(bytes.fromhex(etag_of(read(path))[1:-1])).decode()
 
@@ -466,7 +466,10 @@ def any_md5():
     os.mkdir("hashed")
     write("hashed/large", b"x")
     os.truncate("hashed/large", 129 * MIB)
-    put_parts("/hashed/parts", PARTS, {"x-amz-meta-s3cmd-attrs": "uid:0"})
+    put_parts("/hashed/upload", PARTS, {"x-amz-meta-s3cmd-attrs": "uid:0"})
+    tool.agent = {"user-agent": "rclone/v1.60.1"}
+    assert "x-amz-meta-md5chksum" not in tool("HEAD", "/hashed/upload").expect(200).headers
+    os.rename("hashed/upload", "hashed/parts")
     for key in "large", "parts":
         md5, before = base64_md5("hashed/" + key), (version("/hashed", key), os.stat("hashed/" + key).st_ctime_ns)
         for tool.agent in {"user-agent": "rclone/v1.60.1"}, {"user-agent": "renamed", "amz-sdk-request": "attempt=1"}:

@@ -25,7 +25,7 @@ rclone_md5() # KEY
 
 mount_tiered() # OPTIONS
 {
-	(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9001,tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") ||
+	(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9001,s3-public,tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") ||
 		exit 1
 }
 
@@ -96,6 +96,7 @@ done
 vs_expect 0 evicted vs_admin tier evict /
 [ "$(rclone_md5 edited.mtime)  -" = "$(md5sum <"$MNT/files/edited.mtime")" ] || fail "no MD5: $(cat "$T/head")"
 ! grep -q '^x-amz-meta-mtime: 5\b' "$T/head" || fail "it has the time of the upload"
+cp -a "$MNT/files/upload" "$MNT/files/copied"
 hashed=$(md5sum <"$MNT/files/edited.mtime")
 rclone_md5 edited.sha
 grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
@@ -111,4 +112,11 @@ cp "$T/large" "$MNT/files/local"
 [ "$(rclone_md5 edited.mtime)  -" = "$hashed" ] || fail "the MD5 was not stored: $(cat "$T/head")"
 rclone_md5 large 2>&1 | grep -q 'error: 503' || fail "$(cat "$T/head")"
 [ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
+
+# An unsigned HEAD does not go to the tier, which would give it 503 now.
+vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
+vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/large"
+vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
+vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/copied"
 vs_unmount

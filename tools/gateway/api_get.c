@@ -215,6 +215,16 @@ enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5
 			     md5);
 }
 
+/* An unsigned HEAD costs its sender nothing, so it must not fetch a file from the tier. */
+static bool may_find_md5(const struct api_call *c, uint64_t part_size)
+{
+	uint8_t md5[META_MD5_LEN];
+
+	return *c->credential.id || strcmp(c->request.method, "HEAD") != 0 ||
+	       md5_cache_find(&c->source, part_size, md5) ||
+	       !capture_needs_tier(&c->actor, &c->source.version.attr);
+}
+
 /* Other clients do without the items of sync tools rather than wait long for their proof. */
 static bool is_worth_proving(const struct api_call *c, const struct meta_headers *m)
 {
@@ -235,7 +245,9 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 
 	if (err)
 		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	v->refuted = proof.otherwise;
+	proof.exists = proof.exists && may_find_md5(c, proof.part_size);
+	/* An application may need its own items to decrypt the content. */
+	v->refuted = proof.exists ? proof.otherwise : META_REFUTED_VALIDATORS;
 	if (proof.exists && is_worth_proving(c, out) && !(err = api_md5(c, proof.part_size, md5)) &&
 	    get_be64(md5) == proof.md5)
 		v->refuted = META_REFUTED_NONE;
@@ -259,7 +271,7 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
  * of one size for equal.  So it gets the MD5 or an error.  Other clients are spared the cost of
- * reading.
+ * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 {
@@ -272,12 +284,14 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 
 	if (err == VS_ERR_BUSY)
 		return FAULT_HASHING;
-	if (err || (v->has_digest && !v->digest.parts) || !name ||
+	if (err || v->is_dated || (v->has_digest && !v->digest.parts) || !name ||
 	    meta_tool_md5(&c->headers, name, md5))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);
 	if (!is_withheld && !adds_md5)
 		return FAULT_NONE;
+	if (!may_find_md5(c, 0))
+		return FAULT_ANONYMOUS;
 	err = api_md5(c, 0, md5);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);

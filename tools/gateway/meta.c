@@ -397,9 +397,6 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	} else {
 		out->exists = false;
 	}
-	/* An application may need its own items to decrypt the content. */
-	if (!out->exists)
-		out->otherwise = META_REFUTED_VALIDATORS;
 	return err;
 }
 
