@@ -3,7 +3,7 @@
  *
  * Only directories count entries, so a file's record has this in that field:
  *
- *   46 bits time, in ticks of 65536 ns | 1 bit OBJECT_DATE_OLD_WRITE | 2 bits version (0) |
+ *   46 bits time, in ticks of 65536 ns | 2 bits enum object_origin | 1 bit version (0) |
  *   the low 15 bits of `change`
  *
  * Older releases keep the field but count their changes, which voids it.  The ctime stands in then,
@@ -19,36 +19,44 @@
 #include <sys/stat.h>
 
 #define OBJECT_DATE_TICK_NS INT64_C(65536)
-/* An older release wrote the content, and no user metadata has been set since. */
-#define OBJECT_DATE_OLD_WRITE (UINT64_C(1) << 17)
-#define OBJECT_DATE_VERSION (UINT64_C(3) << 15)
+#define OBJECT_DATE_ORIGIN_SHIFT 16
+#define OBJECT_DATE_VERSION (UINT64_C(1) << 15)
 #define OBJECT_DATE_CHANGE ((UINT64_C(1) << 15) - 1)
 #define OBJECT_DATE_SHIFT 18
 /* The dates of a file's further names (fs/record/date.h).  It is not listed or compared. */
 #define OBJECT_XATTR_LINKS "trusted.veristore.links"
 
+/* Which release has stored the content.  The numbers are stored. */
+enum object_origin {
+	OBJECT_ORIGIN_CURRENT,
+	OBJECT_ORIGIN_OLD,       /* an older one, or that has changed the record since */
+	OBJECT_ORIGIN_OLD_WRITE, /* its mount wrote it, and no user metadata has been set since */
+};
+
 struct object_date {
 	int64_t time_ns;
 	bool is_stored; /* so no other content of the file has had this time */
-	bool old_write;
+	enum object_origin origin;
 };
 
 static inline struct object_date object_date(const struct object *o)
 {
 	if (!S_ISREG(o->mode) || !o->entries || (o->entries & OBJECT_DATE_VERSION) ||
 	    ((o->entries ^ o->change) & OBJECT_DATE_CHANGE))
-		return (struct object_date){o->ctime_ns, false, o->mtime_ns == o->ctime_ns};
-	return (struct object_date){(int64_t)(o->entries >> OBJECT_DATE_SHIFT) *
-					    OBJECT_DATE_TICK_NS,
-				    true, o->entries & OBJECT_DATE_OLD_WRITE};
+		return (struct object_date){o->ctime_ns, false,
+					    o->mtime_ns == o->ctime_ns ? OBJECT_ORIGIN_OLD_WRITE
+								       : OBJECT_ORIGIN_OLD};
+	return (struct object_date){
+		(int64_t)(o->entries >> OBJECT_DATE_SHIFT) * OBJECT_DATE_TICK_NS, true,
+		(enum object_origin)(o->entries >> OBJECT_DATE_ORIGIN_SHIFT & 3)};
 }
 
 /* Only a regular file that is committed keeps it. */
-static inline void object_set_date(struct object *o, int64_t time_ns, bool old_write)
+static inline void object_set_date(struct object *o, int64_t time_ns, enum object_origin origin)
 {
 	if (S_ISREG(o->mode) && !o->session)
 		o->entries = (uint64_t)(time_ns / OBJECT_DATE_TICK_NS) << OBJECT_DATE_SHIFT |
-			     (old_write ? OBJECT_DATE_OLD_WRITE : 0) |
+			     (uint64_t)origin << OBJECT_DATE_ORIGIN_SHIFT |
 			     (o->change & OBJECT_DATE_CHANGE);
 }
 
@@ -70,7 +78,7 @@ static inline void object_count_change(struct object *o, const struct object_raw
 	const struct object_date date = object_date_since(o, raw);
 
 	o->change++;
-	object_set_date(o, date.time_ns, date.old_write);
+	object_set_date(o, date.time_ns, date.origin);
 }
 
 #endif

@@ -396,9 +396,10 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	}
 	if (err)
 		return err;
-	if (value.p && (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP) ||
-			is(name, METADATA_XATTR_ENCODING)))
-		object_set_date(&o, object_date(&o).time_ns, false);
+	if (value.p && object_date(&o).origin == OBJECT_ORIGIN_OLD_WRITE &&
+	    (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP) ||
+	     is(name, METADATA_XATTR_ENCODING)))
+		object_set_date(&o, object_date(&o).time_ns, OBJECT_ORIGIN_CURRENT);
 	o.ctime_ns = fs_now(fs);
 	record_txn_put(t, i->id, &o, &raw);
 	return VS_OK;

@@ -20,7 +20,7 @@ static int64_t next_time(struct fs *fs, struct object_date last)
 
 void date_content(struct fs *fs, struct object *o)
 {
-	object_set_date(o, next_time(fs, object_date(o)), false);
+	object_set_date(o, next_time(fs, object_date(o)), OBJECT_ORIGIN_CURRENT);
 }
 
 static uint32_t hash_name(uint64_t dir, struct bytes name)
@@ -92,7 +92,7 @@ enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct byt
 		o->flags |= OBJECT_HAS_XATTR;
 		return txn_link(fs, t, id, hash_name(dir, name));
 	}
-	object_set_date(o, next_time(fs, last), last.old_write);
+	object_set_date(o, next_time(fs, last), last.origin);
 	return VS_OK;
 }
 

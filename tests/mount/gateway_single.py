@@ -2,6 +2,7 @@
 import base64
 import concurrent.futures
 import contextlib
+import datetime
 import email.utils
 import errno
 import gzip
@@ -363,7 +364,7 @@ def outdated_md5s():
 
 
 def rclone_times():
-    """rclone --update takes no old file for new, and yet each version has a time of its own."""
+    """rclone --update takes no old file for new, and rclone bisync no rename or link for a change."""
     def after(command):
         subprocess.check_call(command, shell=True, cwd="timed")
         return rclone("HEAD", "/timed/d/k").expect(200).headers.get("x-amz-meta-mtime", "")
@@ -371,10 +372,12 @@ def rclone_times():
     rclone = new_client()
     rclone.agent = {"user-agent": "rclone/v1.60.1"}
     os.makedirs("timed/d")
-    first = after("echo a >d/k && touch -d @17.25 d/k")
-    assert first.startswith("17.250") and after("mv d e && mv e d") == first, first
-    second = after("echo b >d/k && touch -d @17.25 d/k")
-    assert second.startswith("17.250") and second != first
+    s3("PUT", "/timed/d/k", b"a").expect(200)
+    listed = datetime.datetime.strptime(version("/timed", "d/k")[1], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+    for edit, wanted in (":", f"{listed:.3f}000000"), ("echo a >d/k && touch -d @17.123456789 d/k", "17.123456789"):
+        after(edit)
+        for command in "ln d/k link && rm link", "mv d/k k && mv k d/k", "mv d e && mv e d":
+            assert after(command) == wanted, command
     assert after("touch -d @-0.5 d/k").startswith("-0.500")
     s3("PUT", "/timed/put", b"c").expect(200)
     assert after("touch -d @18 put && mv put d/k").startswith("18.000")
@@ -549,6 +552,31 @@ def upgraded():
             assert version("/old", key)[1][:19] == date[:19]
     assert version("/old", "dated") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:29.879Z")
     assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.888Z")
+
+
+def released():
+    """Release 4635dde has stored these.  They keep what it showed, unless its mount has edited them."""
+    def shown(client, key):
+        return client("HEAD", "/old/" + key).expect(200).headers["x-amz-meta-mtime"]
+
+    rclone = new_client("--user", "0")
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    for _ in range(2):
+        for key in "copy", "chmodded", "summed":
+            assert shown(s3, key) == shown(rclone, key) == "5", key
+        for key in "edited", "summed-edited", "small-edited", "backdated", "written", "put-chmodded":
+            assert shown(s3, key) is None and float(shown(rclone, key)) == int(os.stat("old/" + key).st_mtime), key
+        assert version("/old", "put")[1].endswith(".000Z") and shown(rclone, "put") is None
+        for key in os.listdir("old"):
+            rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
+    rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
+    assert shown(s3, "again") == "5"
+    write("old/saved", b"x" * 2 * MIB)
+    shutil.copystat("old/copy", "old/saved")
+    os.rename("old/chmodded", "old/moved")
+    assert shown(s3, "moved") == "5"
+    write("old/moved", b"x", "r+b")
+    assert shown(s3, "saved") is shown(s3, "moved") is None
 
 
 def dates():

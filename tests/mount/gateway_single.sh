@@ -121,6 +121,12 @@ vs_mount "s3=$S3"
 cases upgraded
 vs_unmount
 
+DATA=$T/released
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/5.backup" "$DATA"
+vs_mount "s3=$S3"
+cases released
+vs_unmount
+
 # Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
 DATA=$T/hashed
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"

@@ -226,11 +226,13 @@ static bool may_find_md5(const struct api_call *c, uint64_t part_size)
 }
 
 /* Other clients do without the items of sync tools rather than wait long for their proof. */
-static bool is_worth_proving(const struct api_call *c, const struct meta_headers *m)
+static bool is_worth_proving(const struct api_call *c, const struct meta_headers *m,
+			     enum meta_refuted otherwise)
 {
 	const struct vfs_attr *file = &c->source.version.attr;
 
-	return api_md5_header(c) || meta_has_opaque_items(m) || !strcmp(c->request.method, "PUT") ||
+	return api_md5_header(c) || (otherwise == META_REFUTED_ALL && meta_has_opaque_items(m)) ||
+	       !strcmp(c->request.method, "PUT") ||
 	       (file->size <= CHEAP_MAX && !capture_needs_tier(&c->actor, file));
 }
 
@@ -248,8 +250,8 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	proof.exists = proof.exists && may_find_md5(c, proof.part_size);
 	/* An application may need its own items to decrypt the content. */
 	v->refuted = proof.exists ? proof.otherwise : META_REFUTED_VALIDATORS;
-	if (proof.exists && is_worth_proving(c, out) && !(err = api_md5(c, proof.part_size, md5)) &&
-	    get_be64(md5) == proof.md5)
+	if (proof.exists && is_worth_proving(c, out, proof.otherwise) &&
+	    !(err = api_md5(c, proof.part_size, md5)) && get_be64(md5) == proof.md5)
 		v->refuted = META_REFUTED_NONE;
 	return err ? err : inspect_headers(&c->source, key, out);
 }

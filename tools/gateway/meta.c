@@ -10,6 +10,9 @@
 
 #define FUTURE_MOVES 251u
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
+#define SECOND_NS INT64_C(1000000000)
+#define MILLISECOND_NS INT64_C(1000000)
+#define OLD_DIGEST_MAX (1u << 20) /* release 0.3.0 computed no digest for a larger copy */
 #define DIGEST_VERSION 1u
 #define REDATED_VERSION 2u
 #define REDATED_LEN 9u /* before the digest */
@@ -126,6 +129,7 @@ static void hash_version(const struct vfs_attr *a, uint8_t out[META_MD5_LEN])
 static void note_move(struct version *v, int64_t moved_ns)
 {
 	v->is_dated &= !moved_ns;
+	v->has_whole_seconds &= !moved_ns;
 	if (moved_ns > v->modified_ns)
 		v->modified_ns = moved_ns;
 }
@@ -143,6 +147,11 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 	}
 	out->has_digest = decode_digest(digest, out);
 	out->is_dated = out->has_digest;
+	out->has_whole_seconds = S_ISREG(attr->mode) && attr->date.origin != OBJECT_ORIGIN_CURRENT;
+	if (out->has_whole_seconds) {
+		out->modified_ns -= out->modified_ns % SECOND_NS;
+		out->is_dated &= out->modified_ns <= out->put_ns;
+	}
 	note_move(out, attr->moved_ns);
 	parts = out->has_digest ? out->digest.parts : 1;
 	if (out->has_digest)
@@ -327,7 +336,26 @@ struct stamp {
 	bool same_size, same_time;
 	bool is_touched; /* the file had another mtime when it got its headers */
 	bool is_own;     /* the file is the one that was put, and no later copy of its attributes */
+	bool is_old_copy; /* there is no stamp; see find_old_copy */
 };
+
+/*
+ * Release 0.3.0 gave a large copy neither a digest nor a stamp.  What it has served for such a file
+ * stays, unless the record shows that no CopyObject has made it so.
+ */
+static enum vs_err VS_MUST_USE find_old_copy(struct actor *a, const struct version *v, bool *found)
+{
+	const struct vfs_attr *file = &v->attr;
+	enum vs_err err;
+
+	if (file->date.origin != OBJECT_ORIGIN_OLD || v->put_ns || file->size <= OLD_DIGEST_MAX ||
+	    file->mtime_ns < file->btime_ns ||
+	    file->mtime_ns > file->date.time_ns + OBJECT_DATE_TICK_NS)
+		return VS_OK;
+	err = vfs_getxattr(a->fs, file->id, bytes_text(META_XATTR_PARTS), NULL, 0, &(size_t){0});
+	*found = err == VS_ERR_NODATA;
+	return *found ? VS_OK : err;
+}
 
 static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v, struct stamp *s)
 {
@@ -340,8 +368,10 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	*s = (struct stamp){.items = "", .is_touched = v->put_ns && v->put_ns != attr->mtime_ns};
 	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
 			   sizeof s->text - 1, &len);
+	if (err == VS_ERR_NODATA)
+		return find_old_copy(a, v, &s->is_old_copy);
 	if (err)
-		return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? VS_OK : err;
+		return err == VS_ERR_RANGE ? VS_OK : err;
 	s->same_size = strtoull(s->text, &end, 10) == attr->size && v->refuted != META_REFUTED_ALL;
 	mtime_ns = strtoll(end, &end, 10);
 	s->same_time = mtime_ns == attr->mtime_ns;
@@ -351,7 +381,8 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 		mtime_ns = strtoll(end + 1, NULL, 10);
 	s->is_touched = mtime_ns != attr->mtime_ns;
 	end = strchr(s->items, '@');
-	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id && !attr->date.old_write
+	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id &&
+				    attr->date.origin != OBJECT_ORIGIN_OLD_WRITE
 			: attr->btime_ns <= mtime_ns;
 	return VS_OK;
 }
@@ -368,6 +399,16 @@ bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[M
 	return !strcmp(name, META_S3CMD_ATTRS) && text_from_hex(hex, md5, META_MD5_LEN);
 }
 
+/* Parts may vary in size, so their MD5 cannot refute the file that they were put into. */
+static bool needs_proof(const struct stamp *s)
+{
+	const char *mark = strchr(s->items, '#');
+
+	return s->is_old_copy ||
+	       (s->same_size && s->same_time && s->items[strspn(s->items, " \n")] &&
+		(!s->is_own || (mark && !strchr(mark, '/'))));
+}
+
 enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct meta_headers *all,
 			    struct meta_proof *out)
 {
@@ -376,9 +417,7 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	enum vs_err err = load_stamp(a, v, &s);
 	char *mark = strchr(s.items, '#');
 
-	/* Parts may vary in size, so their MD5 cannot refute the file that they were put into. */
-	if (err || !s.same_size || !s.same_time || !s.items[strspn(s.items, " \n")] ||
-	    (s.is_own && (!mark || strchr(mark, '/'))))
+	if (err || !needs_proof(&s))
 		return err ? err : VS_ERR_NODATA;
 	err = meta_headers_load(a, v->attr.id, all);
 	*out = (struct meta_proof){.exists = true, .otherwise = META_REFUTED_ALL};
@@ -397,7 +436,12 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	} else {
 		out->exists = false;
 	}
-	return err;
+	if (err || !s.is_old_copy)
+		return err;
+	if (!out->exists || out->otherwise != META_REFUTED_ALL)
+		return VS_ERR_NODATA;
+	out->otherwise = META_REFUTED_VALIDATORS; /* no stamp ties the others to that MD5 */
+	return VS_OK;
 }
 
 /* For a file that has lost its digest, or has never had one. */
@@ -425,7 +469,7 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	if (err || v->has_digest || !meta_describes_content(out))
 		return err;
 	err = load_stamp(a, v, &stamp);
-	if (err)
+	if (err || (stamp.is_old_copy && !v->refuted))
 		return err;
 	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &len);
 	/* After a write, recovery may have made a saved version the file without removing anything.
@@ -433,7 +477,7 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	if (err ? err != VS_ERR_NODATA
 		: stamp.is_own && stamp.same_size && (len || stamp.same_time))
 		return err;
-	is_outdated = err && v->attr.date.old_write;
+	is_outdated = err && v->attr.date.origin == OBJECT_ORIGIN_OLD_WRITE;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
 		    (!is_outdated && is_current(&stamp, &out->xattr[n]) &&
@@ -450,13 +494,17 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 	return err ? err : meta_headers_follow_mtime(a, v, out);
 }
 
-/* An edit may keep the mtime, so the digits below a millisecond come from the ETag. */
+/* The mtime, as precise as a listing has shown it.  A tool takes any other time for a change. */
 static struct bytes file_time(const struct version *v, char text[TIME_TEXT_MAX])
 {
-	const long long ms = llabs(v->attr.mtime_ns / 1000000);
+	const int64_t mtime_ns = v->attr.mtime_ns;
+	const int64_t unit_ns = v->has_whole_seconds    ? SECOND_NS
+				: mtime_ns == v->put_ns ? MILLISECOND_NS
+							: 1;
+	const int64_t ns = mtime_ns - mtime_ns % unit_ns;
 
-	snprintf(text, TIME_TEXT_MAX, "%s%lld.%03lld%06" PRIu64, v->attr.mtime_ns < 0 ? "-" : "",
-		 ms / 1000, ms % 1000, checksum_xxh3(v->etag, strlen(v->etag)) % 1000000);
+	snprintf(text, TIME_TEXT_MAX, "%s%lld.%09lld", ns < 0 ? "-" : "", llabs(ns / SECOND_NS),
+		 llabs(ns % SECOND_NS));
 	return bytes_text(text);
 }
 
