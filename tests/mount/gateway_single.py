@@ -397,6 +397,12 @@ def rclone_times():
             assert float(after("mv d e && mv e d")) > 20
         assert float(after("printf x 1<>d/k")) > 20
 
+    put_parts("/timed/parts", PARTS[:1], {})
+    for source, target in ("parts", "copy"), ("copy", "d/k"):  # without a mount, a copy is new
+        s3("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
+    assert after("touch -d @22 copy").startswith(str(int(os.stat("timed/d/k").st_mtime)))
+    assert "user.s3.mtime" not in os.listxattr("timed/d/k") and after("mv copy d/k").startswith("22.000")
+
     lists = {f"x-amz-meta-{tool}-attrs": "mode:420/mtime:17/uid:0" for tool in ("s3cmd", "mc")}
     for given in {}, {"x-amz-meta-mtime": "17", **lists}:
         for command in "touch -d @21 d/k && cp -a d/k n && mv n d/k", "cp -a d/k n && touch -d @21 n && mv n d/k", \

@@ -201,6 +201,8 @@ def forms():
     assert s3("HEAD", "/forms/named").headers["x-amz-meta-name"] == "a;b.txt"
     s3("PUT", "/forms/named", headers={"x-amz-tagging-count": "1"}).expect(200)  # s3cmd modify sends it back
     s3("DELETE", "/forms/named").expect(204)
+    s3.post_form("/forms", {"key": "a.svg", **s3.sign_form([{"bucket": "forms"}, {"key": "a.svg"}])}, b"").expect(204)
+    assert s3("HEAD", "/forms/a.svg").headers["content-type"] == "image/svg+xml"
     fields = {"key": "a b", "acl": "", "x-amz-storage-class": "",
               "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
     reply = s3.post_form("/forms", {**fields, **s3.sign_form([{"bucket": "forms"}, fields])}, b"").expect(303)
@@ -334,6 +336,8 @@ def slashes():
     upload = s3.begin_upload("/slashed//big")
     assert s3("GET", "/slashed", query={"uploads": "", "prefix": "/big"}).all("UploadId") == [upload]
     s3("DELETE", "/slashed//b").expect(204)
+    reply = s3("POST", "/slashed", b"<Delete><Object><Key>pub//a</Key></Object></Delete>", query={"delete": ""})
+    assert reply.expect(200).all("Error/{*}Key") == ["pub//a"]
     reply = s3("POST", "/slashed", b"<Delete><Object><Key>/pub/a</Key></Object></Delete>", query={"delete": ""})
     assert reply.all("Deleted/{*}Key") == ["/pub/a"]
     s3("DELETE", "/slashed//").expect(204)
@@ -358,7 +362,7 @@ def mirrors():
 
 
 def types():
-    """Only what a mount has written gets its type from its name."""
+    """What a mount has written gets its type from its name, but a PUT does not."""
     os.mkdir(MNT + "/typed")
     os.chmod(MNT + "/typed", 0o777)
     for name in "a.CSS", "large":

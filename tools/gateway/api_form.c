@@ -1,6 +1,8 @@
 /* PostObject: a put whose key, headers and signature are the fields of a form. */
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/wire/media_type.h"
+
 /* The request's own headers and parameters are not signed, and describe the form. */
 static void replace_head(struct request *r, const struct form *f)
 {
@@ -21,6 +23,8 @@ static void replace_head(struct request *r, const struct form *f)
 					  h->name))
 			request_set_header(r, h->name, h->value);
 	}
+	if (!request_header(r, "content-type") && media_type_of(r->key)) /* as on MinIO */
+		request_set_header(r, "content-type", media_type_of(r->key));
 }
 
 enum fault api_take_form(struct api_call *c)

@@ -286,7 +286,7 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 
 	if (err == VS_ERR_BUSY)
 		return FAULT_HASHING;
-	if (err || v->is_dated || (v->has_digest && !v->digest.parts) || !name ||
+	if (err || (v->has_digest && (v->is_dated || !v->digest.parts)) || !name ||
 	    meta_tool_md5(&c->headers, name, md5))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);

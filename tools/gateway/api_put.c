@@ -399,6 +399,8 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 		given[count] = key;
 		if (*version && strcmp(version, "null") != 0)
 			put_outcome(t, key, version, FAULT_NO_VERSION);
+		else if (path_check_key(bytes_text(request_trim_key(key))) == VS_ERR_INVAL)
+			put_outcome(t, key, version, fault_of(VS_ERR_INVAL));
 		else
 			changes[count++] = (struct change){.bucket = bytes_text(c->request.bucket),
 							   .key = bytes_text(request_trim_key(key)),

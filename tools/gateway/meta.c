@@ -73,11 +73,15 @@ static void read_bytes(struct reader *r, uint8_t *out, size_t len)
 		memcpy(out, p, len);
 }
 
+static bool has_date(const struct vfs_attr *a, int64_t time_ns)
+{
+	return a->date.is_stored && a->date.time_ns == time_ns - time_ns % OBJECT_DATE_TICK_NS;
+}
+
 /* Whether the file has the content that was put at that time.  The date outlasts a new mtime. */
 static bool was_put_at(const struct vfs_attr *a, int64_t time_ns)
 {
-	return time_ns == a->mtime_ns ||
-	       (a->date.is_stored && a->date.time_ns == time_ns - time_ns % OBJECT_DATE_TICK_NS);
+	return time_ns == a->mtime_ns || has_date(a, time_ns);
 }
 
 static bool decode_digest(struct bytes value, struct version *v)
@@ -138,6 +142,7 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 {
 	const uint8_t *value = digest.p;
 	uint8_t hash[META_MD5_LEN];
+	const bool is_unhashed_copy = S_ISREG(attr->mode) && digest.len == 1;
 	unsigned parts;
 
 	*out = (struct version){.attr = *attr, .modified_ns = attr->date.time_ns};
@@ -147,6 +152,12 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 	}
 	out->has_digest = decode_digest(digest, out);
 	out->is_dated = out->has_digest;
+	if (is_unhashed_copy) {
+		out->put_ns = attr->mtime_ns;
+		out->is_dated = has_date(attr, out->put_ns);
+		if (out->is_dated)
+			out->modified_ns = out->put_ns;
+	}
 	out->has_whole_seconds = S_ISREG(attr->mode) && attr->date.origin != OBJECT_ORIGIN_CURRENT;
 	if (out->has_whole_seconds) {
 		out->modified_ns -= out->modified_ns % SECOND_NS;

@@ -74,10 +74,10 @@ enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL
 
 /* One version of an object. */
 struct version {
-	struct vfs_attr attr;   /* the size of a directory is that of its body */
-	int64_t modified_ns;    /* Last-Modified */
-	int64_t put_ns;         /* the time in its digest, even in one that is outdated; or 0 */
-	bool is_dated;          /* a PUT has set that time, so no earlier version has a later one */
+	struct vfs_attr attr; /* the size of a directory is that of its body */
+	int64_t modified_ns;  /* Last-Modified */
+	int64_t put_ns;       /* of its digest, even an outdated one; the mtime if unknown; or 0 */
+	bool is_dated;        /* a PUT has set that time, so no earlier version has a later one */
 	bool has_whole_seconds; /* release 0.3.0 has shown its times so, and tools remember them */
 	bool has_digest;
 	enum meta_refuted refuted;
