@@ -48,6 +48,8 @@ struct api_call {
 	bool is_tls, serves_public; /* of the endpoint */
 	struct form *form;          /* the body of PostObject, or NULL */
 	struct form_limits form_limits;
+	_Atomic uint64_t
+		*growing_upload; /* gets the directory of one that receives a part; or NULL */
 	bool ended_upload;
 	bool repeats; /* see api_fault_or_repeat */
 	/* The rest is large, and is not cleared. */

@@ -82,6 +82,9 @@ enum fault api_begin_part(struct api_call *c)
 		fault = api_find_upload(c);
 	if (fault)
 		return fault;
+	if (c->growing_upload)
+		*c->growing_upload = c->upload.dir.id;
+	upload_keep_alive(&c->actor, c->upload.dir.id);
 	sink_init(&c->sink, &c->actor, c->upload.dir.id);
 	c->digest.sum.kind = c->upload.sum.kind;
 	return FAULT_NONE;

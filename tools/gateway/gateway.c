@@ -34,6 +34,7 @@ struct client {
 	bool evicted;
 	_Atomic uint64_t deadline_ns; /* 0: it is serving an admitted request */
 	_Atomic uint64_t idle_ns;     /* since when it has been waiting for a request */
+	_Atomic uint64_t upload;      /* the directory of the one that it adds a part to; or 0 */
 };
 
 /* The library cannot change its certificate, so each has a server until its connections end. */
@@ -326,6 +327,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 		deadline_ns = suspend_deadline(g, connection);
 	if (!x->begun) {
 		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, &x->call.request);
+		x->call.growing_upload = &client_of(connection)->upload;
 		exchange_begin(x, method);
 		if (refuses_at_once(x, connection))
 			result = respond(connection, x);
@@ -354,6 +356,8 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **co
 	if (!x)
 		return;
 	slow_end(x);
+	if (x->call.growing_upload)
+		*x->call.growing_upload = 0;
 	if (x->call.ended_upload)
 		worker_wake(&g->sweeper);
 	if (client_of(connection))
@@ -365,6 +369,22 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **co
 }
 
 /* --- uploads --- */
+
+/* The lowest directory above `after` of an upload that is receiving a part here; or 0. */
+static uint64_t next_growing_upload(struct gateway *g, uint64_t after)
+{
+	uint64_t next = 0;
+
+	mutex_lock(&g->lock);
+	for (const struct client *c = g->clients; c; c = c->next) {
+		const uint64_t dir = c->upload;
+
+		if (dir > after && (!next || dir < next))
+			next = dir;
+	}
+	mutex_unlock(&g->lock);
+	return next;
+}
 
 static uint32_t sweep(void *arg, bool timed_out)
 {
@@ -379,6 +399,9 @@ static uint32_t sweep(void *arg, bool timed_out)
 	(void)timed_out;
 	if (!err)
 		err = fs_has_leader(a.fs) ? vfs_fresh(a.fs) : VS_ERR_NO_QUORUM;
+	/* In the store, because the other endpoints expire uploads too. */
+	for (uint64_t dir = 0; !err && (dir = next_growing_upload(g, dir));)
+		upload_keep_alive(&a, dir);
 	if (!err)
 		err = lifetime_extend(replica_keyspace(actor_replica(&a)), LIFETIMES_UPLOAD,
 				      &longest_s);

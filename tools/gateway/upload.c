@@ -127,6 +127,14 @@ enum vs_err upload_each(struct actor *a, uint64_t bucket,
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+void upload_keep_alive(struct actor *a, uint64_t dir)
+{
+	const struct vfs_setattr touch = {.set = VFS_SET_MTIME, .mtime_ns = actor_now_ns(a)};
+	struct vfs_attr attr;
+
+	(void)!vfs_setattr(a->fs, &a->call, dir, &touch, &attr);
+}
+
 struct vfs_token upload_token(const struct upload *u)
 {
 	return (struct vfs_token){u->dir.id, bytes_text(XATTR_UPLOAD)};

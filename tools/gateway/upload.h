@@ -39,6 +39,8 @@ enum vs_err VS_MUST_USE upload_open(struct actor *a, uint64_t bucket, const char
 /* Call each for the user's uploads to the bucket, in the order of their ids. */
 enum vs_err VS_MUST_USE upload_each(struct actor *a, uint64_t bucket,
 				    void (*each)(void *arg, const struct upload *u), void *arg);
+/* Restart the expiry of the upload with this directory.  A failure only leaves it as it was. */
+void upload_keep_alive(struct actor *a, uint64_t dir);
 /* For the put that ends it instead.  That fails with VS_ERR_NODATA if it has ended already. */
 struct vfs_token upload_token(const struct upload *u);
 /* VS_ERR_NOENT: it has ended already. */
