@@ -18,9 +18,10 @@
 #define FILE_FIXED 12u
 #define TIMER_LEN 24u
 
-/* Times are those of running_ns, modulo 2^64: a resumed timer may begin before its origin. */
+/* began_ns is a time of usable_ns, modulo 2^64, and forget_ns one of running_ns. */
 struct timer {
 	uint64_t key, began_ns, forget_ns;
+	enum expiry_kind kind; /* not saved; until it is asked about, the one that ages least */
 };
 
 struct expiry {
@@ -35,6 +36,9 @@ struct expiry {
 	uint64_t pruned_ns GUARDED_BY(mutex);
 	uint64_t serves_until_ns GUARDED_BY(mutex); /* monotonic; 0: always */
 	uint64_t downtime_ns GUARDED_BY(mutex);
+	uint32_t suspended GUARDED_BY(mutex);
+	uint64_t suspended_at_ns GUARDED_BY(mutex);
+	uint64_t unusable_ns[EXPIRY_KINDS] GUARDED_BY(mutex); /* up to that time */
 };
 
 struct expiry *expiry_new(struct env *env)
@@ -108,11 +112,16 @@ uint64_t expiry_date_ns(struct expiry *e)
 	return offset ? expiry_choose_date(own, offset + mono_ns(e)) : own;
 }
 
+static uint64_t unserved_ns(const struct expiry *e, uint64_t mono) REQUIRES(e->mutex)
+{
+	return e->serves_until_ns && e->serves_until_ns < mono ? mono - e->serves_until_ns : 0;
+}
+
 static uint64_t running_ns(const struct expiry *e) REQUIRES(e->mutex)
 {
-	const uint64_t now = mono_ns(e), until = e->serves_until_ns;
+	const uint64_t now = mono_ns(e);
 
-	return (until && until < now ? until : now) - e->downtime_ns;
+	return now - unserved_ns(e, now) - e->downtime_ns;
 }
 
 void expiry_note_service(struct expiry *e)
@@ -121,9 +130,45 @@ void expiry_note_service(struct expiry *e)
 
 	mutex_lock(&e->mutex);
 	now = mono_ns(e);
-	if (e->serves_until_ns && e->serves_until_ns < now)
-		e->downtime_ns += now - e->serves_until_ns;
+	e->downtime_ns += unserved_ns(e, now);
 	e->serves_until_ns = now + SERVICE_NS;
+	mutex_unlock(&e->mutex);
+}
+
+uint64_t expiry_downtime_ns(struct expiry *e)
+{
+	uint64_t now, ns;
+
+	mutex_lock(&e->mutex);
+	now = mono_ns(e);
+	ns = e->downtime_ns + unserved_ns(e, now);
+	mutex_unlock(&e->mutex);
+	return ns;
+}
+
+/* The clock by which items of a kind age, at the running time `now`. */
+static uint64_t usable_ns(const struct expiry *e, enum expiry_kind kind, uint64_t now)
+	REQUIRES(e->mutex)
+{
+	return (e->suspended & 1u << kind ? e->suspended_at_ns : now) - e->unusable_ns[kind];
+}
+
+static uint64_t age_ns(const struct expiry *e, const struct timer *t, uint64_t now)
+	REQUIRES(e->mutex)
+{
+	return usable_ns(e, t->kind, now) - t->began_ns;
+}
+
+void expiry_suspend(struct expiry *e, uint32_t kinds)
+{
+	uint64_t now;
+
+	mutex_lock(&e->mutex);
+	now = running_ns(e);
+	for (enum expiry_kind kind = 0; kind < EXPIRY_KINDS; kind++)
+		e->unusable_ns[kind] = now - usable_ns(e, kind, now);
+	e->suspended = kinds;
+	e->suspended_at_ns = now;
 	mutex_unlock(&e->mutex);
 }
 
@@ -170,7 +215,9 @@ static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now)
 	if (e->count == e->cap && !grow(e))
 		return NULL;
 	memmove(e->timer + at + 1, e->timer + at, (e->count++ - at) * sizeof *e->timer);
-	e->timer[at] = (struct timer){.key = key, .began_ns = now};
+	e->timer[at] = (struct timer){.key = key,
+				      .began_ns = usable_ns(e, EXPIRY_RECOVERED, now),
+				      .kind = EXPIRY_RECOVERED};
 	return &e->timer[at];
 }
 
@@ -181,16 +228,20 @@ bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_
 	bool due = stamp_ns > agreed || agreed - stamp_ns >= lifetime_ns;
 	uint8_t item[17] = {(uint8_t)kind};
 	struct timer *t;
-	uint64_t now;
+	uint64_t now, age;
 
 	put_le64(item + 1, id);
 	put_le64(item + 9, stamp_ns);
 	mutex_lock(&e->mutex);
 	now = running_ns(e);
 	t = find_or_start(e, checksum_xxh3(item, sizeof item), now);
-	due = due && (t ? now - t->began_ns : 0) >= lifetime_ns;
-	if (t)
+	age = t ? age_ns(e, t, now) : 0;
+	due = due && age >= lifetime_ns && !(e->suspended & 1u << kind);
+	if (t) {
+		t->kind = kind;
+		t->began_ns = usable_ns(e, kind, now) - age;
 		t->forget_ns = now + (due ? FORGET_DUE_NS : lifetime_ns + FORGET_RUNNING_NS);
+	}
 	mutex_unlock(&e->mutex);
 	return due;
 }
@@ -207,8 +258,8 @@ static enum vs_err resume(struct expiry *e, const uint8_t *file, size_t len)
 	for (const uint8_t *p = file + 4; p < file + len - 8; p += TIMER_LEN) {
 		struct timer *t = find_or_start(e, get_le64(p), now);
 
-		if (t && get_le64(p + 8) >= now - t->began_ns) {
-			t->began_ns = now - get_le64(p + 8);
+		if (t && get_le64(p + 8) >= age_ns(e, t, now)) {
+			t->began_ns = usable_ns(e, t->kind, now) - get_le64(p + 8);
 			t->forget_ns = now + get_le64(p + 16);
 		}
 	}
@@ -252,7 +303,7 @@ enum vs_err expiry_save(struct expiry *e)
 		uint8_t *p = file + 4 + i * TIMER_LEN;
 
 		put_le64(p, e->timer[i].key);
-		put_le64(p + 8, now - e->timer[i].began_ns);
+		put_le64(p + 8, age_ns(e, &e->timer[i], now));
 		put_le64(p + 16, e->timer[i].forget_ns - now);
 	}
 	mutex_unlock(&e->mutex);

@@ -33,6 +33,7 @@ enum expiry_kind {
 	EXPIRY_PACK,
 	EXPIRY_BACKUP,
 	EXPIRY_TIER_HOLD,
+	EXPIRY_KINDS
 };
 
 struct expiry;
@@ -71,6 +72,10 @@ bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_
  * latest one, so that an outage or a pause is no age.
  */
 void expiry_note_service(struct expiry *e);
+/* For how long the timers have stopped in that way. */
+uint64_t expiry_downtime_ns(struct expiry *e);
+/* Until the next call, items of these kinds (1 << kind) cannot be used, so none ages or expires. */
+void expiry_suspend(struct expiry *e, uint32_t kinds);
 
 /* Resume the saved timers, if there are any.  VS_ERR_CORRUPT_VALUE, _NOMEM, and those of env. */
 enum vs_err VS_MUST_USE expiry_load(struct expiry *e);

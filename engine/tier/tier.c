@@ -12,6 +12,7 @@
 #define ATTACH_WAIT_MS 3000u
 #define FIRST_ANSWER_MS 3000u
 #define PROBE_FAILING_MS 1000u
+#define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
 
 /* --- the bucket step --- */
@@ -78,6 +79,16 @@ static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 	return err;
 }
 
+/* An outage counts as age until it is noticed, so that must take a small part of any retention. */
+static uint64_t probe_interval_ms(const struct tier *t)
+{
+	const uint64_t ms = t->config.retention_s * UINT64_C(1000) / PROBES_PER_RETENTION;
+
+	if (!ms || ms > TIER_PROBE_MS)
+		return TIER_PROBE_MS;
+	return ms > PROBE_FAILING_MS ? ms : PROBE_FAILING_MS;
+}
+
 /* Keep the health of an idle node up to date, and answer the marker of a copy. */
 static void probe(struct tier *t, const struct tier_state *st)
 {
@@ -91,7 +102,7 @@ static void probe(struct tier *t, const struct tier_state *st)
 		t->probed_ms = 0;
 	t->probed_epoch = st->epoch;
 	if (t->probed_ms &&
-	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : TIER_PROBE_MS))
+	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : probe_interval_ms(t)))
 		return;
 	(void)!tier_probe(t, st, &changed);
 	if (changed)
@@ -510,6 +521,22 @@ bool tier_is_unproven(struct tier *t)
 	while (!t->probed && tier_now_ms() < t->unproven_ms + FIRST_ANSWER_MS && tier_sleep(t, 1))
 		;
 	return !t->probed;
+}
+
+uint32_t tier_unusable_kinds(struct tier *t)
+{
+	const uint32_t files = 1u << EXPIRY_RECOVERED | 1u << EXPIRY_RECOVERED_WRITE |
+			       1u << EXPIRY_UPLOAD | 1u << EXPIRY_SNAPSHOT;
+	struct tier_status s = {.damaged = 0};
+
+	if (tier_state_get(t->store, NULL, &s.state) || s.state.mode == TIER_NONE ||
+	    s.state.mode == TIER_DETACHED)
+		return 0;
+	if (bucket_is_down(t) || !bucket_has_answered(t, 2 * probe_interval_ms(t)))
+		return files | 1u << EXPIRY_BACKUP;
+	/* Backups age on, because only their expiry removes an object that stays unreadable. */
+	tier_faults_status(t, &s);
+	return *s.error || tier_require_keys(&s.state, t->config.keys, NULL) ? files : 0;
 }
 
 const char *tier_mode_name(enum tier_mode mode)

@@ -27,6 +27,7 @@ struct tier_config {
 	uint32_t grace_s;       /* until an unreferenced pack is deleted; 0: as stored */
 	uint32_t backup_s;      /* between metadata backups; 0: only on request */
 	uint32_t backup_keep_s; /* their retention; 0: as stored */
+	uint32_t retention_s;   /* the shortest of anything that users can get back; 0: unknown */
 	bool passive;           /* only read: the bucket and the local copies never change */
 	objstore_open_fn *open;
 	bool (*interrupted)(void);  /* the calling thread should stop waiting; may be NULL */
@@ -128,6 +129,8 @@ struct tier_status {
 void tier_status(struct tier *t, struct tier_status *out);
 /* Whether the bucket has not answered since the start.  Waits for that in the first seconds. */
 bool tier_is_unproven(struct tier *t);
+/* What cannot be used now for lack of the bucket, for expiry_suspend. */
+uint32_t tier_unusable_kinds(struct tier *t);
 const char *tier_mode_name(enum tier_mode mode);
 /* Turn the figures of the local disk into those of the file system. */
 void tier_space(struct tier *t, struct store_space *space);

@@ -41,7 +41,8 @@ struct tier_bucket {
 	atomic_bool versioned;     /* as in struct objstore */
 	atomic_bool upload_failed; /* the last one of bulk data, after all its attempts */
 	_Atomic uint64_t verified_bytes;
-	_Atomic uint64_t full_ns; /* one more than the time of the last such refusal; 0: none */
+	_Atomic uint64_t answered_ms; /* 0: never */
+	_Atomic uint64_t full_ns;     /* one more than the time of the last such refusal; 0: none */
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	struct mutex mutex;
 	struct client *client GUARDED_BY(mutex);
@@ -98,6 +99,8 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 
 	if (t->stop)
 		return err;
+	if (!err && activity == TIER_READING)
+		t->bucket->answered_ms = tier_now_ms();
 	mutex_lock(&t->bucket->mutex);
 	if (!err || err == VS_ERR_NOENT)
 		f->count = 0;
@@ -220,6 +223,13 @@ bool bucket_is_down(struct tier *t)
 	       t->bucket->failure[TIER_IDENTIFYING].count;
 	mutex_unlock(&t->bucket->mutex);
 	return down;
+}
+
+bool bucket_has_answered(struct tier *t, uint64_t within_ms)
+{
+	const uint64_t answered_ms = t->bucket->answered_ms;
+
+	return answered_ms && tier_now_ms() - answered_ms <= within_ms;
 }
 
 static uint64_t progress(const struct tier_bucket *b) REQUIRES(b->mutex)

@@ -37,6 +37,8 @@ bool bucket_refuses_to_read(struct tier *t, const char *name);
 void bucket_note_silent(struct tier *t, const char *name);
 /* Whether the bucket as a whole cannot be read, or is the wrong one. */
 bool bucket_is_down(struct tier *t);
+/* Whether a listing or download has succeeded so recently. */
+bool bucket_has_answered(struct tier *t, uint64_t within_ms);
 /* Whether a listing has been waiting for half the timeout, without an answer or data meanwhile. */
 bool bucket_is_silent(struct tier *t);
 /* Whether it has refused an upload for lack of space, at that monotonic time or later. */

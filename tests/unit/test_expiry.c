@@ -132,6 +132,23 @@ static void an_outage_is_no_age(void **state)
 	}
 }
 
+static void only_a_suspended_kind_stops_ageing(void **state)
+{
+	(void)state;
+	assert_false(is_due(1, 0) || expiry_is_due(e, EXPIRY_PACK, 1, 0, 7 * DAY_NS));
+	env_mem_advance(mem, 5 * DAY_NS);
+	expiry_suspend(e, 1u << EXPIRY_UPLOAD);
+	env_mem_advance(mem, 2 * DAY_NS);
+	assert_true(!is_due(1, 0) && expiry_is_due(e, EXPIRY_PACK, 1, 0, 7 * DAY_NS));
+	expiry_suspend(e, 0);
+	assert_int_equal(expiry_save(e), VS_OK);
+	assert_int_equal(expiry_load(e), VS_OK);
+	env_mem_advance(mem, DAY_NS);
+	assert_false(is_due(1, 0));
+	env_mem_advance(mem, DAY_NS);
+	assert_true(is_due(1, 0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -141,6 +158,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(age_outlasts_a_restart_without_the_downtime, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(an_outage_is_no_age, setup, teardown),
+		cmocka_unit_test_setup_teardown(only_a_suspended_kind_stops_ageing, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(version_1_is_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
 	};

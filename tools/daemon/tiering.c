@@ -20,6 +20,17 @@ static void log_event(void *arg, enum tier_event kind, const char *text)
 	logfile(ids[kind], "%s", text);
 }
 
+static uint32_t shortest_retention_s(const struct config *c)
+{
+	const uint32_t all[] = {c->recovered_s, c->s3.upload_expiry_s, c->tier_backup_keep_s};
+	uint32_t shortest = UINT32_MAX;
+
+	for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+		if (all[i] && all[i] < shortest)
+			shortest = all[i];
+	return shortest;
+}
+
 void tiering_config(const struct config *c, const struct keyring *keys, struct tier_config *out)
 {
 	s3_read_environment();
@@ -29,6 +40,7 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .grace_s = c->tier_grace_s,
 				    .backup_s = c->tier_backup_s,
 				    .backup_keep_s = c->tier_backup_keep_s,
+				    .retention_s = shortest_retention_s(c),
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
 				    .haste_ms = caller_haste_ms,

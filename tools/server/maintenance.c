@@ -76,6 +76,24 @@ static bool rest(struct keeper *k, uint32_t ms)
 	return go;
 }
 
+/* --- the tier --- */
+
+static void look_at_tier(struct keeper *k)
+{
+	struct tier_state state;
+
+	if (!k->has_seen_tier && !tier_state_get(k->store, NULL, &state))
+		k->has_seen_tier = state.mode != TIER_NONE;
+	if (k->has_seen_tier && atomic_load(&k->fs) && replica_tier(k->replica))
+		expiry_suspend(keyspace_expiry(store_keyspace(k->store)),
+			       tier_unusable_kinds(replica_tier(k->replica)));
+}
+
+bool keeper_has_seen_tier(struct keeper *k)
+{
+	return k && k->has_seen_tier;
+}
+
 /* --- snapshots --- */
 
 void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs)
@@ -132,6 +150,7 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 	(void)done;
 	(void)total;
 	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
+		look_at_tier(k);
 		if (!manages_snapshots(k))
 			return false;
 		run_schedule(k);
@@ -176,21 +195,6 @@ static void manage_snapshots(struct keeper *k)
 		(void)!snapshot_schedule_follow(k->store);
 	}
 	watch_schedule(k);
-}
-
-/* --- the tier --- */
-
-static void look_at_tier(struct keeper *k)
-{
-	struct tier_state state;
-
-	if (!k->has_seen_tier && !tier_state_get(k->store, NULL, &state))
-		k->has_seen_tier = state.mode != TIER_NONE;
-}
-
-bool keeper_has_seen_tier(struct keeper *k)
-{
-	return k && k->has_seen_tier;
 }
 
 /* --- expiry --- */
