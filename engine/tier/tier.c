@@ -1,5 +1,6 @@
 /* Life cycle, background threads and status of the tier. */
 #include "engine/bucket/bucket_reply.h"
+#include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"
 
@@ -464,6 +465,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 		return;
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
+	out->backups.outdated = out->state.mode == TIER_ACTIVE && tier_backup_is_outdated(t);
 	if (out->state.mode == TIER_DETACHED || (out->state.mode == TIER_NONE && t->attached)) {
 		if (t->opened_detached && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,

@@ -102,7 +102,7 @@ struct tier_backup_status {
 	enum vs_err error;      /* of the last attempt */
 	bool overdue;           /* two scheduled backups are missing */
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
-	bool admits_too_many;   /* the newest may grant access that was withdrawn */
+	bool outdated;          /* the newest must not be restored */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, although no pack does any more */
 	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
@@ -174,7 +174,7 @@ enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
  */
 enum vs_err VS_MUST_USE tier_back_up(struct tier *t, const struct vs_progress *p);
 enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
-/* A restore would choose another copy's backup.  Ask for a new one, and report that until then. */
+/* A restore would give a wrong result.  Ask for a new backup, and report that until then. */
 enum vs_err VS_MUST_USE tier_outdate_backups(struct tier *t);
 /* Ask for a backup, if the store has any.  The request is recorded even while they are suspended.
  */

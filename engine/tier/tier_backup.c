@@ -479,17 +479,3 @@ enum vs_err tier_drop_backups(struct tier *t)
 
 	return request(t, REQUEST_DROP, &number);
 }
-
-enum vs_err tier_outdate_backups(struct tier *t)
-{
-	struct catalog c;
-	struct txn txn;
-	const enum vs_err err = t->read_only ? VS_ERR_ROFS : tier_catalog_get(t->store, NULL, &c);
-
-	if (err || !c.count)
-		return err;
-	txn_init(&txn);
-	tier_number_put(&txn, TIER_REQUEST, REQUEST_ACCESS, c.next);
-	tier_number_put(&txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
-	return tier_commit(t, &txn, NULL, NULL);
-}

@@ -13,11 +13,10 @@
 
 /* The ids of TIER_REQUEST records, whose values are numbers of backups. */
 enum backup_request {
-	REQUEST_BACKUP, /* make one with at least this number */
-	REQUEST_DROP,   /* delete those below it */
-	REQUEST_ACCESS, /* those below it hold a withdrawn grant, or precede another copy's */
-	REQUEST_NOTED,  /* the grants of those up to it are recorded, or REQUEST_ACCESS is above it
-			 */
+	REQUEST_BACKUP,   /* make one with at least this number */
+	REQUEST_DROP,     /* delete those below it */
+	REQUEST_OUTDATED, /* those below it must not be restored */
+	REQUEST_NOTED,    /* those up to it have their grants recorded, or are outdated */
 };
 
 /* --- tier_catalog.c --- */
@@ -54,11 +53,6 @@ bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
-/* Record the grants of that backup, before its manifest is uploaded or after it is restored. */
-enum vs_err VS_MUST_USE tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
-						uint64_t number);
-/* Ask for a backup if the existing ones may hold a grant that was withdrawn.  VS_ERR_COND. */
-enum vs_err VS_MUST_USE tier_backups_review_grants(struct tier *t);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
 /* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
@@ -69,6 +63,16 @@ enum vs_err VS_MUST_USE tier_part_verify(struct tier *t, uint64_t tier,
 					 const struct manifest_part *part);
 /* Whether that error lies with the manifest, so that trying again does not help. */
 bool tier_manifest_is_unusable(enum vs_err err);
+
+/* --- tier_outdated.c --- */
+
+/* Record the grants of that backup, before its manifest is uploaded or after it is restored. */
+enum vs_err VS_MUST_USE tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
+						uint64_t number);
+/* Ask for a backup if the existing ones may hold a grant that was withdrawn.  VS_ERR_COND. */
+enum vs_err VS_MUST_USE tier_backups_review_grants(struct tier *t);
+/* Whether the newest backup is still to be replaced after that, or after tier_outdate_backups. */
+bool tier_backup_is_outdated(struct tier *t);
 
 /* --- tier_audit.c --- */
 

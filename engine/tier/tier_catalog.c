@@ -5,15 +5,12 @@
  * has seen a pack as garbage cannot name it, and neither can one from before the pack's epoch.
  * The pack is kept for all others (E47).  No clock takes part in this.
  */
-#include "engine/manifest/grant.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
 
 #define KEEP_DEFAULT_S 86400u
-#define GRANT_VERSION 1u
-#define GRANT_BATCH 32u
 #define FAULTS_CHECKED 1024u /* by one status */
 #define FIRST_S 300u
 #define OVERDUE_SLACK_S 10u
@@ -296,147 +293,6 @@ enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t numbe
 	return tier_commit(t, &txn, NULL, NULL);
 }
 
-/*
- * Withdrawn access.  Every grant that a backup holds has a record.  A record that no longer matches
- * the store is exchanged for a request, so it does not matter who has changed the store, or how.
- */
-
-/* A restore builds its store without a log. */
-static enum vs_err store_note(struct tier *t, struct txn *txn)
-{
-	enum vs_err err;
-
-	if (!t->store->building)
-		return tier_commit(t, txn, NULL, NULL);
-	err = tier_load_txn(t->store, txn);
-	txn_fini(txn);
-	return err;
-}
-
-static enum vs_err note_grant(void *tier, struct bytes grant, uint64_t digest)
-{
-	uint8_t value[1 + TREE_KEY_MAX] = {GRANT_VERSION};
-	struct tier *t = tier;
-	struct key_pair pair;
-	struct txn txn;
-	struct key k;
-	enum vs_err err;
-
-	tier_record_key(&k, TIER_GRANT, digest);
-	err = store_find(t->store, NULL, &k, &pair);
-	if (err != VS_ERR_NOENT)
-		return err;
-	memcpy(value + 1, grant.p, grant.len);
-	txn_init(&txn);
-	txn_put(&txn, &k, bytes_of(value, 1 + grant.len));
-	return store_note(t, &txn);
-}
-
-enum vs_err tier_backup_note_grants(struct tier *t, const struct store_pin *pin, uint64_t number)
-{
-	struct store_view view;
-	struct txn txn;
-	struct keyspace *pinned = store_view(&view, t->store, pin);
-	enum vs_err err = grant_walk_keys(pinned, note_grant, t);
-
-	if (!err)
-		err = grant_walk_public(pinned, note_grant, t);
-	if (err)
-		return err;
-	txn_init(&txn);
-	tier_number_put(&txn, TIER_REQUEST, REQUEST_NOTED, number);
-	return store_note(t, &txn);
-}
-
-struct review {
-	struct store *store;
-	struct txn *txn;
-};
-
-static enum vs_err drop_if_withdrawn(void *arg, struct bytes key, struct bytes value)
-{
-	const struct review *r = arg;
-	const uint8_t *v = value.p;
-	uint64_t digest = 0;
-	struct key k;
-	enum vs_err err = VS_OK;
-
-	/* A record that cannot be understood matches nothing. */
-	if (value.len && *v == GRANT_VERSION)
-		err = grant_digest(store_keyspace(r->store), bytes_of(v + 1, value.len - 1),
-				   &digest);
-	tier_record_key(&k, TIER_GRANT, digest);
-	if (err || !bytes_cmp(key, key_bytes(&k)))
-		return err;
-	key_set(&k, key);
-	txn_del(r->txn, &k);
-	return r->txn->changes < GRANT_BATCH ? VS_OK : VS_ERR_END;
-}
-
-/*
- * Add changes to txn if the newest backup has to be replaced.  Release 0.3.0 records no grants.
- * While it leads, its followers record those that they see; any other of its backups is replaced.
- */
-static enum vs_err find_withdrawn(struct tier *t, const struct catalog *c, struct txn *txn)
-{
-	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
-	uint64_t noted = 0;
-	struct key prefix;
-	const enum vs_err err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_NOTED, &noted);
-
-	if (err)
-		return err;
-	if (newest && !t->read_only && (t->store->follows ? !noted : noted < newest->number))
-		tier_number_put(txn, TIER_REQUEST, REQUEST_NOTED, newest->number);
-	tier_key(&prefix, TIER_GRANT);
-	return store_walk(t->store, NULL, &prefix, &prefix, drop_if_withdrawn,
-			  &(struct review){t->store, txn});
-}
-
-enum vs_err tier_backups_review_grants(struct tier *t)
-{
-	uint8_t buf[CATALOG_BYTES_MAX];
-	struct catalog c;
-	struct txn txn;
-	struct key k;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
-
-	if (err || !c.next)
-		return err;
-	txn_init(&txn);
-	if (t->store->follows && expiry_has_old_member(t->store->expiry))
-		err = grant_walk_keys(store_keyspace(t->store), note_grant, t);
-	if (!err)
-		err = find_withdrawn(t, &c, &txn);
-	if (err || !txn.changes) {
-		txn_fini(&txn);
-		return err;
-	}
-	/* A backup that has begun meanwhile may have been pinned before the withdrawal. */
-	tier_key(&k, TIER_CATALOG);
-	txn_if_value(&txn, &k, catalog_encode(&c, buf));
-	tier_number_put(&txn, TIER_REQUEST, REQUEST_ACCESS, c.next);
-	if (c.count)
-		tier_number_put(&txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
-	return tier_commit(t, &txn, NULL, NULL);
-}
-
-static bool admits_too_many(struct tier *t, const struct catalog *c)
-{
-	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
-	uint64_t below = 0;
-	struct txn txn;
-	bool admits;
-
-	txn_init(&txn);
-	/* In this order, because a review may turn a record into a request meanwhile. */
-	admits = newest && (find_withdrawn(t, c, &txn) || txn.changes ||
-			    tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_ACCESS, &below) ||
-			    newest->number < below);
-	txn_fini(&txn);
-	return admits;
-}
-
 static void key_status(struct tier *t, const struct tier_state *st, const struct catalog *c,
 		       struct tier_backup_status *out)
 {
@@ -463,7 +319,6 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	if (err)
 		c = (struct catalog){.error = err};
 	key_status(t, st, &c, out);
-	out->admits_too_many = st->mode == TIER_ACTIVE && admits_too_many(t, &c);
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);

@@ -8,11 +8,11 @@ static void expect_renewal(bool is_needed)
 {
 	const uint32_t before = manifests();
 
-	assert_int_equal(status(&a).backups.admits_too_many, is_needed);
+	assert_int_equal(status(&a).backups.outdated, is_needed);
 	ok(tier_backups_review_grants(a.tier));
-	assert_int_equal(status(&a).backups.admits_too_many, is_needed);
+	assert_int_equal(status(&a).backups.outdated, is_needed);
 	live(&a, 2 * GRACE_S);
-	assert_false(status(&a).backups.admits_too_many);
+	assert_false(status(&a).backups.outdated);
 	assert_int_equal(manifests(), before + is_needed);
 }
 
@@ -33,7 +33,7 @@ static void only_a_withdrawal_renews_the_backup(void **state)
 	put_record(policy, FIXTURE_BYTES("\0narrow"));
 	expect_renewal(true);
 	ok(restore(0));
-	assert_false(status(&b).backups.admits_too_many);
+	assert_false(status(&b).backups.outdated);
 }
 
 static void a_backup_with_unknown_grants_is_replaced(void **state)

@@ -650,7 +650,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
 		report(h, TIER_BACKUP_OVERDUE, 0, "the last metadata backup failed: %s",
 		       tier_backup_error_text(tier->backups.error));
-	else if (tier->backups.admits_too_many)
+	else if (tier->backups.outdated)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the newest metadata backup may bring back access or files that were given "
 		       "up");
