@@ -104,7 +104,7 @@ struct tier_backup_status {
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
 	bool outdated;          /* the newest must not be restored */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
-	bool needs_old_key;     /* the newest does, although no pack does any more */
+	bool needs_old_key;     /* the newest does, and another would not */
 	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
 };
 const char *tier_backup_error_text(enum vs_err err);

@@ -13,10 +13,11 @@
 
 /* The ids of TIER_REQUEST records, whose values are numbers of backups. */
 enum backup_request {
-	REQUEST_BACKUP,   /* make one with at least this number */
-	REQUEST_DROP,     /* delete those below it */
-	REQUEST_OUTDATED, /* those below it must not be restored */
-	REQUEST_NOTED,    /* those up to it have their grants recorded, or are outdated */
+	REQUEST_BACKUP,    /* make one with at least this number */
+	REQUEST_DROP,      /* delete those below it */
+	REQUEST_OUTDATED,  /* those below it must not be restored */
+	REQUEST_NOTED,     /* those up to it have their grants recorded, or are outdated */
+	REQUEST_ENCRYPTED, /* those from it on are known to be encrypted */
 };
 
 /* --- tier_catalog.c --- */
@@ -49,7 +50,7 @@ uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
 				const struct catalog *c);
 /* Whether the backups were dropped, and none has been made since. */
 bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
-/* Whether all packs have the current key, but the newest backup may need another. */
+/* Whether the newest backup may be unencrypted, or need an older key that no pack has any more. */
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);

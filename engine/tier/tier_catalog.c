@@ -272,11 +272,20 @@ static uint64_t first_with_sole_key(struct tier *t, const struct tier_state *st)
 		       : number;
 }
 
+static uint64_t first_encrypted(struct tier *t)
+{
+	uint64_t number;
+
+	return tier_number_get(t->store, TIER_REQUEST, REQUEST_ENCRYPTED, &number) ? UINT64_MAX
+										   : number;
+}
+
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
 
-	return newest && !tier_stale_packs(st) && newest->number < first_with_sole_key(t, st);
+	return newest && newest->number < (tier_stale_packs(st) ? first_encrypted(t)
+								: first_with_sole_key(t, st));
 }
 
 enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number)
@@ -285,6 +294,8 @@ enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t numbe
 	struct txn txn;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
+	if (!err && key_id && first_encrypted(t) > number)
+		err = tier_commit_number(t, NULL, TIER_REQUEST, REQUEST_ENCRYPTED, number);
 	if (err || st.key[0].id != key_id || tier_stale_packs(&st) ||
 	    first_with_sole_key(t, &st) <= number)
 		return err;
@@ -306,6 +317,9 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 	out->needs_old_key = out->may_need_old_key &&
 			     ((!t->store->follows && !t->read_only) ||
 			      !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded));
+	/* Encryption has not begun, but a restore with this key refuses a plain backup. */
+	out->needs_old_key |= st->mode == TIER_ACTIVE && !t->read_only && !st->key[0].id &&
+			      keyring_id(t->config.keys, 0) && catalog_newest(c, BACKUP_COMPLETE);
 }
 
 void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier_backup_status *out)

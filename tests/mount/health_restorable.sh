@@ -1,0 +1,29 @@
+#!/bin/bash
+# Right after a start, health is good only if the bucket can be restored with the node's options.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_bucket.sh"
+need openssl
+
+restores() # [OPTIONS]
+{
+	rm -rf "$T/restored"
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000${1:+,$1}" s3://bucket/files "$T/restored"
+}
+
+bucket_start
+bucket_proxy 9001
+vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K"
+head -c 100K /dev/urandom >"$MNT/file"
+vs_expect 0 '' vs_admin tier backup
+
+# The tier is being encrypted, and its packs are not rewritten yet.
+vs_unmount
+(umask 077 && openssl rand -hex 32 >"$T/key")
+KEY=tier-key=$T/key
+bucket_rules 9001 'PUT /packs/ stall'
+vs_mount "$KEY,timeout=600"
+vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
+restores "$KEY"
+bucket_rules 9001
+vs_wait 60 eval 'vs_admin tier status --json | grep -q "tier_rotating\": 0"' || fail "the packs stay plain"
