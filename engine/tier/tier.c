@@ -11,7 +11,7 @@
 #define QUIET_AFTER_MS 2000u /* without a change of the state */
 #define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
-#define FIRST_ANSWER_MS 3000u
+#define SURVEY_WAIT_MS 3000u
 #define PROBE_FAILING_MS 1000u
 #define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -236,7 +236,7 @@ static uint32_t poll_ms(struct tier *t, struct activity *seen)
 {
 	const uint64_t index = store_last_index(t->store), now_ms = tier_now_ms();
 
-	if (!t->attached && !*t->config.address.url)
+	if (!t->attached && !*t->config.address.url && !t->opened_active)
 		return IDLE_MS;
 	if (index != seen->index || tier_has_waiting_writers(t))
 		*seen = (struct activity){index, now_ms};
@@ -287,9 +287,21 @@ static void *backup_main(void *t)
 	return NULL;
 }
 
+static enum vs_err survey_and_watch(struct tier *t, bool *more)
+{
+	enum vs_err err = VS_OK, watched;
+
+	if (!t->surveyed && t->probed && !bucket_is_down(t)) {
+		err = tier_survey(t);
+		t->surveyed = !err;
+	}
+	watched = tier_step_watch(t, more);
+	return watched ? watched : err;
+}
+
 static void *watch_main(void *t)
 {
-	run(t, tier_step_watch);
+	run(t, survey_and_watch);
 	(void)!tier_faults_store(t); /* the next start would not know of them */
 	return NULL;
 }
@@ -363,7 +375,8 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		t->group = *group;
 	mutex_init(&t->mutex);
 	cond_init(&t->stopping);
-	store_keep_rebuild_space(s, active(t, NULL));
+	t->opened_active = active(t, NULL);
+	store_keep_rebuild_space(s, t->opened_active);
 	t->faults = tier_faults_new();
 	t->damage = tier_damage_new();
 	t->bucket = bucket_new();
@@ -514,15 +527,21 @@ void tier_status(struct tier *t, struct tier_status *out)
 bool tier_is_unproven(struct tier *t)
 {
 	struct tier_state st;
+
+	return !t->surveyed && !t->config.passive && !tier_state_get(t->store, NULL, &st) &&
+	       st.mode != TIER_NONE && st.mode != TIER_DETACHED;
+}
+
+void tier_await_proof(struct tier *t)
+{
 	uint64_t none = 0;
 
-	if (t->probed || t->config.passive || tier_state_get(t->store, NULL, &st) ||
-	    st.mode == TIER_NONE || st.mode == TIER_DETACHED)
-		return false;
+	if (!tier_is_unproven(t))
+		return;
 	atomic_compare_exchange_strong(&t->unproven_ms, &none, tier_now_ms());
-	while (!t->probed && tier_now_ms() < t->unproven_ms + FIRST_ANSWER_MS && tier_sleep(t, 1))
+	while (!t->surveyed && !bucket_is_down(t) &&
+	       tier_now_ms() < t->unproven_ms + SURVEY_WAIT_MS && tier_sleep(t, 1))
 		;
-	return !t->probed;
 }
 
 uint32_t tier_unusable_kinds(struct tier *t)

@@ -356,7 +356,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
 		err = store_retention(t);
 	if (!err && st.mode == TIER_ACTIVE && !t->read_only &&
-	    (!t->store->follows || expiry_has_old_member(t->store->expiry)))
+	    (!t->store->follows || (t->surveyed && expiry_has_old_member(t->store->expiry))))
 		err = tier_backups_review_grants(t);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {

@@ -554,6 +554,8 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 		tier_fault_add_damage(t, &run->id, 1);
 	}
 	err = tier_repack(t, st, run, count);
+	if (!err && !rewrite)
+		t->recount = true;
 	if (!err)
 		t->collector.scan = pack_end(&run[count - 1]);
 	else if (compact && was_full(t))

@@ -1,6 +1,6 @@
 /*
  * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
- * the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
+ * tier_handover.c, the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
  *
  * Locks: the cache's eviction mutex is taken before those of the store, and that of the downloads
  * before the bucket's.  All other mutexes are leaves, and are not held across I/O.
@@ -66,6 +66,7 @@ struct tier_backups {
 	_Atomic uint32_t pins; /* that the backup step holds */
 	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
+	_Atomic uint64_t reviewed_spell; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
 	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
@@ -81,7 +82,7 @@ struct tier {
 	struct tier_group group;
 	pthread_t thread[4];
 	uint32_t threads;
-	bool opened_detached;
+	bool opened_active, opened_detached;
 	atomic_bool stop, mounted_read_only;
 	atomic_bool read_only; /* this node starts no change to the bucket */
 	struct mutex mutex;    /* for waiting on `stopping` */
@@ -98,11 +99,12 @@ struct tier {
 
 	atomic_bool attached;  /* a tier was seen: do not attach again after a detach */
 	atomic_bool probed;    /* the bucket was asked whether it is the right one */
+	atomic_bool surveyed;  /* see tier_survey */
 	atomic_bool recount;   /* a missing pack was replaced */
 	atomic_bool isolating; /* the leader searches a pack for the data that fails */
 	atomic_bool no_quota;  /* the last retry of deferred chunks has found the bucket full */
 	atomic_bool hurry;     /* upload even a partly filled pack */
-	_Atomic uint64_t unproven_ms; /* when health first had to wait for `probed` */
+	_Atomic uint64_t unproven_ms; /* when health first had to wait for `surveyed` */
 	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
 		following_ns; /* since when this node, with a new stamp, has had a leader */
@@ -293,7 +295,5 @@ uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
 /* Wait for the deletions that are under way, and drop their results. */
 void tier_collect_forget(struct tier *t);
-
-/* --- tier_handover.c: see tier_handover_int.h --- */
 
 #endif

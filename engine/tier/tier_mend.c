@@ -23,7 +23,8 @@ static enum vs_err replace_pack(struct tier *t, const struct pack *p)
 		err = tier_mark_epoch(t, &st);
 	if (!err)
 		err = tier_repack(t, &st, p, 1);
-	if (!err && st.missing)
+	/* A listing that is under way may yet count it as missing. */
+	if (!err)
 		t->recount = true;
 	return err;
 }

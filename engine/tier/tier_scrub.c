@@ -363,7 +363,7 @@ static enum vs_err sample_garbage(struct tier *t, const struct catalog_entry *ne
 	for (uint32_t i = 0; !err && i < g.count; i++)
 		err = bucket_get(t, &g.id[i], 0, &byte, 1);
 	if (err == VS_ERR_NOENT)
-		return tier_backups_renew(t);
+		return tier_outdate_backups(t);
 	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 

@@ -27,3 +27,15 @@ vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 restores "$KEY"
 bucket_rules 9001
 vs_wait 60 eval 'vs_admin tier status --json | grep -q "tier_rotating\": 0"' || fail "the packs stay plain"
+
+# Objects were lost while the node was stopped, and the bucket is slow to show that.
+for folder in backups metadata packs; do
+	vs_unmount
+	find "$BUCKET" -type f -path "*/$folder/*" -delete
+	bucket_rules 9001 "GET $folder stall"
+	vs_mount "$KEY,timeout=600"
+	vs_expect 3 'not been checked' vs_admin health
+	bucket_rules 9001
+	vs_wait 60 vs_admin health >/dev/null || fail "$folder: $(vs_admin health)"
+	restores "$KEY"
+done

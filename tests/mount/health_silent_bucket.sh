@@ -21,7 +21,7 @@ for options in '' ro; do
 	bucket_rules 9001 '* / stall'
 	vs_mount "timeout=600,$options"
 	vs_admin health >"$T/out" 2>&1 && fail "'$options': healthy with a silent bucket"
-	grep -q 'has not answered since the start' "$T/out" || fail "$(cat "$T/out")"
+	grep -q 'has not been checked since the start' "$T/out" || fail "$(cat "$T/out")"
 	bucket_rules 9001
 	vs_wait 60 eval '! vs_admin health 2>&1 | grep -q bucket' || fail "'$options': it stays reported"
 done

@@ -71,7 +71,7 @@ systemctl()
 	start_installed "$id"
 	(restores "with$id") || exit 1
 	case $id in
-	1) (withdraws_through_old_member 2) || exit 1 ;;
+	1) (withdraws_through_old_member 2 && withdraws_unseen) || exit 1 ;;
 	2) (withdraws_through_old_member 1) || exit 1 ;;
 	esac
 }
@@ -89,6 +89,19 @@ withdraws_through_old_member() # LEADER
 	vs_expect 0 '' as_released cl_admin 3 revoke fingerprint "$fingerprint"
 	restore_when_healthy "revoked$1"
 	grep -q "revoked/$fingerprint" "$T/drevoked$1/tree" || fail "a restore admits a revoked key"
+}
+
+# The only upgraded member is down for the whole life of a key.
+withdraws_unseen()
+{
+	cl_stop 1
+	vs_expect 0 '' as_released cl_admin 3 key create unseen
+	vs_expect 0 '' as_released cl_admin 3 tier backup
+	vs_expect 0 '' as_released cl_admin 3 key delete unseen
+	start_installed 1
+	restore_when_healthy unseen
+	vs_expect 0 kept cl_admin unseen key list
+	! grep unseen "$T/out" || fail "a restore admits a key that no upgraded member has seen"
 }
 
 restore_when_healthy() # NAME

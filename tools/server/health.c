@@ -44,6 +44,7 @@ enum cause {
 	DAMAGE,
 	IO_ERRORS,
 	TIER_UNAVAILABLE,
+	TIER_UNPROVEN,
 	TIER_FULL,
 	TIER_DAMAGED,
 	TIER_SHARED,
@@ -205,6 +206,8 @@ static const struct {
 	[TIER_UNAVAILABLE] = {"tier-unavailable", HEALTH_DEGRADED,
 			      "check the object store, the network and this node's credentials; "
 			      "local data can be used until the disk is full"},
+	[TIER_UNPROVEN] = {"tier-unavailable", HEALTH_DEGRADED,
+			   "wait; if this lasts, check the object store and the network"},
 	[TIER_FULL] = {"tier-unavailable", HEALTH_DEGRADED,
 		       "raise the bucket's quota, or remove files and run 'veristore-admin tier "
 		       "drop-backups'; local data can be used until the disk is full"},
@@ -653,7 +656,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	else if (tier->backups.outdated)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the newest metadata backup may bring back access or files that were given "
-		       "up");
+		       "up, or lack data");
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the bucket has no metadata backup yet; the first is due within five "
@@ -724,11 +727,11 @@ void health_assess(const struct health_facts *f, struct health *out)
 		check_cluster(f, out);
 	else
 		check_single_node(f, out);
-	if (f->tier_is_unproven)
-		report(out, TIER_UNAVAILABLE, 0,
-		       "the tier's bucket has not answered since the start");
 	if (f->tier)
 		check_tier(f->tier, f->schedules_backups, out);
+	if (f->tier_is_unproven && out->state != HEALTH_UNAVAILABLE)
+		report(out, TIER_UNPROVEN, 0,
+		       "the tier's bucket has not been checked since the start");
 	if (f->awaits_tier)
 		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached yet");
 	check_locks(f->lost_lock, out);

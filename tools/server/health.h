@@ -41,7 +41,7 @@ struct health_facts {
 	uint64_t now_s;                    /* Unix time */
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
-	bool tier_is_unproven;             /* its bucket has not answered since the start */
+	bool tier_is_unproven;             /* its bucket was not checked since the start */
 	bool awaits_tier;                  /* tier= has not taken effect yet */
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
 	bool uploads_denied;               /* see upload_check.h */

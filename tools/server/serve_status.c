@@ -59,13 +59,25 @@ static void collect_clients(const struct admin_commands *c, struct statistics *s
 	(void)!revocation_count(store_keyspace(c->store), &s->revoked_keys);
 }
 
+/* Scripts ask right after a start.  Without a leader, the check cannot begin. */
+static bool stays_unproven(const struct admin_commands *c)
+{
+	struct tier *t = replica_tier(c->replica);
+	struct node_status cluster;
+
+	if (!t || !tier_is_unproven(t))
+		return false;
+	if (!replica_cluster_status(c->replica, &cluster) || cluster.leader)
+		tier_await_proof(t);
+	return tier_is_unproven(t);
+}
+
 /* Gather everything that statistics.h refers to, and the facts for the health check. */
 static void collect(const struct admin_commands *c, struct statistics *s,
 		    struct health_facts *facts)
 {
 	/* First, because it may wait for the answer that the tier's status then shows. */
-	const bool is_unproven =
-		replica_tier(c->replica) && tier_is_unproven(replica_tier(c->replica));
+	const bool is_unproven = stays_unproven(c);
 
 	memset(s, 0, sizeof *s);
 	store_stop_if_overwritten(c->store);
