@@ -27,7 +27,12 @@ cl_form 3
 store last
 damage marker-last 1 2
 vs_expect 0 '' cl_admin 3 rebuild
-cl_logged 3 'rebuilding this node'
+deadline=$((SECONDS + 120))
+until cl_admin 3 health >"$T/out" 2>&1; do
+	! grep 'no daemon\|no VeriStore' "$T/out" || fail "a running daemon is not found"
+	((SECONDS < deadline)) || fail "$(cat "$T/out")"
+done
+sed '1,/rebuilding this node/d' "$T/d3/veristore.log" | grep -q VS3001 || fail "healthy before the rebuild"
 for i in 1 2 3; do
 	vs_wait 60 cmp -s "$T/last" "$T/m$i/last" || fail "node $i has lost the file"
 done

@@ -73,7 +73,7 @@ static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 	}
 	if (in_mount(path, m))
 		return ADMIN_OK;
-	if (!has_entry(path, "super")) {
+	if (!has_entry(path, "super") && !admin_is_paused(path) && !has_entry(path, ADMIN_SOCKET)) {
 		admin_say("no VeriStore data directory or mount is accessible at %s; name one "
 			  "with -s PATH",
 			  c->path);
@@ -123,6 +123,9 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 			"the daemon of %s does not accept a connection within %u s; it hangs or is "
 			"stopped",
 			dir, c->timeout_ms / 1000);
+	else if (err == VS_ERR_BUSY)
+		admin_say("the daemon of %s is replacing its store; if this lasts, read its log",
+			  dir);
 	else if (err == VS_ERR_LOCKED)
 		admin_say("%s is in use by another process; try again when it is done", dir);
 	else
@@ -140,6 +143,21 @@ static bool is_served(const struct admin_client *c, const struct mountinfo *m)
 	       mountinfo_veristore(m->point, &now) && !probe_stat(m->point, c->timeout_ms, &is_dir);
 }
 
+/* VS_ERR_BUSY: the daemon is still replacing its store. */
+static enum vs_err connect_after_pause(struct admin_client *c, const struct mountinfo *m)
+{
+	const enum vs_err err = admin_connect_mount(m, c->timeout_ms, &c->fd);
+
+	if (err != VS_ERR_NOENT)
+		return err;
+	for (uint32_t waited = 0; admin_is_paused(m->source); waited += LOCK_STEP_MS) {
+		if (waited >= c->timeout_ms || atomic_load(c->stop))
+			return VS_ERR_BUSY;
+		usleep(LOCK_STEP_MS * 1000);
+	}
+	return admin_connect_mount(m, c->timeout_ms, &c->fd);
+}
+
 /* The daemon, or else this process.  A store that somebody just lets go of is waited for. */
 static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo *m,
 				  const struct admin_request *r)
@@ -150,7 +168,7 @@ static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo
 
 	memcpy(c->data_dir, m->source, sizeof c->data_dir);
 	for (;;) {
-		err = admin_connect_mount(m, c->timeout_ms, &c->fd);
+		err = connect_after_pause(c, m);
 		if (err == VS_ERR_NOENT && waited < c->restart_ms && !atomic_load(c->stop) &&
 		    poll(&(struct pollfd){c->supervisor_fd, POLLIN, 0}, 1, 0) <= 0) {
 			usleep(LOCK_STEP_MS * 1000);

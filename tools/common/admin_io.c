@@ -95,6 +95,35 @@ fail:
 	return err;
 }
 
+static int open_pid_file(const char *data_dir)
+{
+	char path[MOUNTINFO_PATH_MAX + sizeof ADMIN_PID_FILE];
+
+	snprintf(path, sizeof path, "%s/" ADMIN_PID_FILE, data_dir);
+	return open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+}
+
+/* A lock needs no space, and ends with the daemon. */
+int admin_announce_pause(const char *data_dir)
+{
+	const int fd = open_pid_file(data_dir);
+
+	if (fd >= 0)
+		(void)fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK});
+	return fd;
+}
+
+bool admin_is_paused(const char *data_dir)
+{
+	const int fd = open_pid_file(data_dir);
+	struct flock lock = {.l_type = F_WRLCK};
+	const bool paused = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
+
+	if (fd >= 0)
+		close(fd);
+	return paused;
+}
+
 void admin_unlisten(const char *data_dir)
 {
 	struct sockaddr_un a;

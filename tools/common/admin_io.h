@@ -39,6 +39,12 @@ enum vs_err VS_MUST_USE admin_listen(const char *data_dir, int backlog, int *fd)
 enum vs_err VS_MUST_USE admin_listen_spare(const char *data_dir, int backlog, int *fd);
 /* Remove the socket. */
 void admin_unlisten(const char *data_dir);
+/*
+ * Show that the daemon is replacing its store and will listen again, until the returned descriptor
+ * is closed.  -1: that is not possible.
+ */
+int admin_announce_pause(const char *data_dir);
+bool admin_is_paused(const char *data_dir);
 
 /*
  * Connect to the daemon of data_dir.  VS_ERR_NOENT: no socket, nobody listens

@@ -50,6 +50,7 @@
 #define ADMIN_TEXT_MAX 8191u          /* bytes of a text */
 #define ADMIN_FIELDS_MAX 2048u
 #define ADMIN_SOCKET "admin.sock" /* in DATA_DIR */
+#define ADMIN_PID_FILE "veristore.pid"
 
 enum admin_type {
 	ADMIN_REQUEST = 1,

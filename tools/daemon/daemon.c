@@ -30,7 +30,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PID_FILE "veristore.pid"
 /* A killed daemon holds its lock until its last I/O is done. */
 #define LOCK_WAIT_MS 10000
 #define LOCK_STEP_MS 50
@@ -51,6 +50,7 @@ struct daemon {
 	bool fs_running GUARDED_BY(fs_mutex); /* the node's threads may use fs */
 	bool fs_paused;                       /* while the replica replaces its store */
 	struct admin_server *admin;
+	int pause_fd; /* of admin_announce_pause; or -1 */
 	struct admin_commands commands;
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
@@ -227,7 +227,7 @@ static void write_pid(const struct daemon *d)
 	char path[CONFIG_PATH_MAX + 32], text[32];
 	int fd, n;
 
-	snprintf(path, sizeof path, "%s/" PID_FILE, d->data_dir);
+	snprintf(path, sizeof path, "%s/" ADMIN_PID_FILE, d->data_dir);
 	n = snprintf(text, sizeof text, "%d\n", (int)getpid());
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	/* for people and scripts only; a full disk must not keep the store closed */
@@ -241,7 +241,7 @@ static void remove_pid(const struct daemon *d)
 {
 	char path[CONFIG_PATH_MAX + 32];
 
-	snprintf(path, sizeof path, "%s/" PID_FILE, d->data_dir);
+	snprintf(path, sizeof path, "%s/" ADMIN_PID_FILE, d->data_dir);
 	unlink(path);
 }
 
@@ -349,6 +349,7 @@ static void pause_users(void *arg)
 		fs_pause(d->fs);
 		d->fs_paused = true;
 	}
+	d->pause_fd = admin_announce_pause(d->data_dir);
 	stop_admin(d);
 }
 
@@ -392,6 +393,9 @@ static void reopened(void *arg, enum vs_err err)
 	err = d->fs ? start_admin(d) : VS_OK;
 	if (err)
 		shortage_exit(&d->process, err);
+	if (d->pause_fd >= 0)
+		close(d->pause_fd);
+	d->pause_fd = -1;
 }
 
 static void resume_users(void *arg)
@@ -571,6 +575,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	enum daemon_exit status;
 
 	vs_assert(!d.config);
+	d.pause_fd = -1;
 	mutex_init(&d.fs_mutex);
 	worker_init(&d.restart_check);
 	process_init(&d.process, config);

@@ -435,6 +435,8 @@ enum vs_err serve_rebuild(void *arg, struct bytes request, const struct vs_progr
 	if (err)
 		return err;
 	err = replica_rebuild(r);
+	if (!err)
+		((struct admin_commands *)arg)->rebuilds = true;
 	if (err == VS_ERR_BUSY)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "another node is rebuilding; wait until it has finished");

@@ -128,6 +128,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 
+		if (c->rebuilds && s->cluster.peer[i].id == s->cluster.id)
+			s->cluster.peer[i].health.faults |= NODE_FAULT_RECOVERING;
 		facts->old_clock_ahead_s[i] =
 			cluster_old_clock_ahead_s(cluster, &s->cluster.peer[i]);
 		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
