@@ -103,8 +103,11 @@ enter chain
 new company
 new division -CA company.crt -CAkey company.key
 new ca -CA division.crt -CAkey division.key
-cat company.crt division.crt >>ca.crt
-vs_expect 0 'leave the issuer out' veristore-admin cert --cluster "1@$(cl_addr 5)" --client app
+cat company.crt >>ca.crt
+vs_expect 0 'leave them out' veristore-admin cert --cluster "1@$(cl_addr 5)"
+[ "$(grep -c 'BEGIN CERT' node-1.identity)" = 2 ] || fail "an identity trusts the root of a chain with a gap"
+cat division.crt >>ca.crt
+vs_expect 0 'leave them out' veristore-admin cert --cluster "1@$(cl_addr 5)" --client app
 cl_launch 5 "identity=node-1.identity,cluster=1@$(cl_addr 5)"
 for issuer in company division; do
 	leaf printer $issuer

@@ -241,8 +241,12 @@ vs_expect 0 '' veristore-admin cert --new-key 3
 scp node-3.identity root@gamma:
 recovers readmitted
 
+# As the root of a chain would, this one stays out of the identities.
+vs_expect 0 '' veristore-admin cert --dir root 1
+cat root/ca.crt >>ca.crt
 for block in trust-both switch distrust; do
 	follow_and_await_reloads $block
+	! grep -F -- "$(tail -n3 root/ca.crt | head -n1)" "$T"/identity? || fail "$block trusts all of ca.crt"
 	recovers $block
 done
 

@@ -273,24 +273,20 @@ static const char *renewal_advice(const struct issuer *is)
 						: "ask its issuer to renew it";
 }
 
-/* Trusting the issuers of an intermediate CA would admit all their other certificates. */
-static bool drop_issuers(struct issuer *is, X509 *of)
+/*
+ * Trusting the issuers of an intermediate CA would admit all their other certificates.  A chain may
+ * have gaps, so any other CA in the file may be one of them.
+ */
+static bool drop_possible_issuers(struct issuer *is)
 {
-	bool dropped = false;
+	const int count = sk_X509_num(is->bundle);
 
-	for (int i = 0; i < sk_X509_num(is->bundle); i++) {
-		X509 *other = sk_X509_value(is->bundle, i);
-
-		if (X509_check_private_key(other, is->ca_key) == 1 ||
-		    X509_verify(of, X509_get0_pubkey(other)) != 1)
-			continue;
-		(void)sk_X509_delete(is->bundle, i);
-		(void)drop_issuers(is, other);
-		X509_free(other);
-		dropped = true;
-		i = -1;
-	}
-	return dropped;
+	if (X509_self_signed(is->ca, 1) == 1)
+		return false;
+	for (int i = count; i-- > 0;)
+		if (X509_check_private_key(sk_X509_value(is->bundle, i), is->ca_key) != 1)
+			X509_free(sk_X509_delete(is->bundle, i));
+	return sk_X509_num(is->bundle) < count;
 }
 
 static bool load_ca(struct issuer *is)
@@ -320,10 +316,10 @@ static bool load_ca(struct issuer *is)
 		return fail(is, CA_CERT, "not the certificate of an authority");
 	if (!is->renew_ca && expiry(is->ca) <= time(NULL))
 		return fail(is, CA_CERT, "the certificate has expired; add --renew-ca");
-	if (drop_issuers(is, is->ca))
+	if (drop_possible_issuers(is))
 		admin_say("warning: " CA_CERT
-			  " includes the issuer of its CA, so as tls-ca= it admits "
-			  "all certificates of that issuer; identity files leave the issuer out");
+			  " has other CAs beside its intermediate one, so as tls-ca= it admits all "
+			  "their certificates; identity files leave them out");
 	return true;
 }
 
