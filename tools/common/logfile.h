@@ -45,6 +45,7 @@
 	X(WORKER_ENDED, "VS1011", ERROR, "daemon")           \
 	X(WORKER_RESUMED, "VS1012", INFO, "daemon")          \
 	X(CRASH_LOOP, "VS1013", ERROR, "daemon")             \
+	X(SERVICE_DOWN, "VS1014", ERROR, "daemon")           \
 	X(OPENED, "VS2001", INFO, "store")                   \
 	X(CREATED, "VS2002", INFO, "store")                  \
 	X(RECOVERED, "VS2003", INFO, "store")                \

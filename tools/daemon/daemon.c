@@ -34,6 +34,7 @@
 #define LOCK_WAIT_MS 10000
 #define LOCK_STEP_MS 50
 #define DRAIN_MS 10000
+#define S3_RETRY_MS 1000u
 
 struct daemon {
 	struct process process;
@@ -54,6 +55,7 @@ struct daemon {
 	struct admin_commands commands;
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
+	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
 	struct keeper *keeper;
 	struct history_mark *mark; /* NULL: not supervised, or nothing is written */
 	struct worker restart_check;
@@ -245,6 +247,35 @@ static void remove_pid(const struct daemon *d)
 	unlink(path);
 }
 
+/* --- the S3 endpoint --- */
+
+/* Programs use the mount of a resumed worker, so that goes on without the endpoint. */
+static bool survives_endpoint(struct daemon *d, const char *why)
+{
+	if (!supervised_resumes())
+		return process_cannot_start("%s", why);
+	logfile(LOG_ID_SERVICE_DOWN, "%s; trying again", why);
+	endpoint_close(&d->s3);
+	return true;
+}
+
+static uint32_t retry_endpoint(void *arg, bool timed_out)
+{
+	struct daemon *d = arg;
+	char why[CONFIG_WHY_MAX];
+
+	(void)timed_out;
+	if (d->s3.gateway)
+		return WORKER_IDLE;
+	if (endpoint_open(&d->s3, d->config, why) ||
+	    endpoint_start(&d->s3, d->config, d->fs, why)) {
+		endpoint_close(&d->s3);
+		return S3_RETRY_MS;
+	}
+	d->commands.s3 = gateway_stats(d->s3.gateway);
+	return WORKER_IDLE;
+}
+
 /* --- the admin server --- */
 
 static enum vs_err start_admin(struct daemon *d)
@@ -282,6 +313,8 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
 	else if (*d->config->http || *d->config->s3.address)
 		err = worker_start(&d->restart_check, restart_lookup_step, &d->commands);
+	if (!err && *d->config->s3.address && !d->s3.gateway)
+		err = worker_start(&d->s3_retry, retry_endpoint, d);
 	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
@@ -291,6 +324,7 @@ static void stop_admin(struct daemon *d)
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
 	(void)worker_stop(&d->restart_check);
+	(void)worker_stop(&d->s3_retry);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
 	d->keeper = NULL;
@@ -452,6 +486,7 @@ static void stopping(void *arg)
 	shutdown_guard_start(&d->guard, replica_node(d->replica),
 			     process_stop_patience_ms(&d->process));
 	/* Before the mount goes: an S3 request may be waiting for the kernel. */
+	(void)worker_stop(&d->s3_retry);
 	endpoint_stop(&d->s3);
 }
 
@@ -504,8 +539,8 @@ static bool set_up(struct daemon *d)
 	process_block_signals();
 	if (*d->config->http && http_start(d->config->http, &d->http, why))
 		return process_cannot_start("%s", why);
-	if (endpoint_open(&d->s3, d->config, why))
-		return process_cannot_start("%s", why);
+	if (endpoint_open(&d->s3, d->config, why) && !survives_endpoint(d, why))
+		return false;
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
@@ -525,8 +560,8 @@ static bool set_up(struct daemon *d)
 	    !process_mount(&d->process, d->fs, OBJECT_ROOT,
 			   d->config->cluster.node || tiering_is_used(d->config, d->store)))
 		return false;
-	if (endpoint_start(&d->s3, d->config, d->fs, why))
-		return process_cannot_start("%s", why);
+	if (endpoint_start(&d->s3, d->config, d->fs, why) && !survives_endpoint(d, why))
+		return false;
 	err = start_admin(d);
 	if (err)
 		return store_unusable(d, "", err);
@@ -578,6 +613,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	d.pause_fd = -1;
 	mutex_init(&d.fs_mutex);
 	worker_init(&d.restart_check);
+	worker_init(&d.s3_retry);
 	process_init(&d.process, config);
 	d.config = &d.process.config;
 	d.data_dir = d.process.place.source;

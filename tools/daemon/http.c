@@ -3,8 +3,10 @@
 #include "consensus/net/socket.h"
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "tools/common/logfile.h"
 #include "tools/daemon/http_page.h"
 #include "tools/server/serve_status.h"
+#include "tools/supervise/supervised.h"
 
 #include <errno.h>
 #include <microhttpd.h>
@@ -16,6 +18,8 @@
 #define CONNECTION_BYTES ((size_t)32 << 10) /* bounds the request line and headers */
 #define CONNECTION_NS UINT64_C(10000000000)
 #define POLL_MS 200
+#define RETRY_S 1u
+#define NO_RESOURCES "cannot start the HTTP server: out of memory, threads or descriptors"
 
 struct client {
 	struct MHD_Connection *connection; /* NULL: a free slot */
@@ -23,11 +27,12 @@ struct client {
 };
 
 struct http_server {
-	struct MHD_Daemon *daemon;
+	const char *address;
+	struct MHD_Daemon *daemon; /* set under lock; NULL: it does not listen yet */
 	pthread_t thread;
 	atomic_bool stop;
 	struct mutex lock;
-	const struct admin_commands *source; /* under lock */
+	struct admin_commands *source; /* under lock */
 	/* The rest belongs to the thread. */
 	struct client clients[CONNECTIONS_MAX];
 	uint8_t status[ADMIN_PAYLOAD_MAX], ops[ADMIN_PAYLOAD_MAX];
@@ -148,11 +153,35 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
 	*context = slot;
 }
 
+static enum vs_err open_daemon(struct http_server *s, char *why)
+{
+	int fd = -1;
+
+	if (http_listen("http", s->address, &fd, why))
+		return VS_ERR_CONFIG;
+	mutex_lock(&s->lock);
+	/* The library owns fd.  Its limit leaves room for connections that are being closed. */
+	s->daemon =
+		MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, s,
+				 MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+				 2 * CONNECTIONS_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+				 CONNECTION_BYTES, MHD_OPTION_CONNECTION_TIMEOUT,
+				 (unsigned)(CONNECTION_NS / 1000000000),
+				 MHD_OPTION_NOTIFY_CONNECTION, on_connection, s, MHD_OPTION_END);
+	if (s->source)
+		s->source->http_is_down = !s->daemon;
+	mutex_unlock(&s->lock);
+	return s->daemon ? VS_OK : config_error(why, NO_RESOURCES);
+}
+
 /* The library's own timeout restarts with every byte, so the deadline is enforced here. */
 static void *run(void *arg)
 {
 	struct http_server *s = arg;
+	char why[CONFIG_WHY_MAX];
 
+	while (!s->daemon && !atomic_load(&s->stop) && open_daemon(s, why))
+		sleep(RETRY_S);
 	while (!atomic_load(&s->stop)) {
 		if (MHD_run_wait(s->daemon, POLL_MS) != MHD_YES)
 			usleep(POLL_MS * 1000);
@@ -217,38 +246,35 @@ static void server_free(struct http_server *s)
 enum vs_err http_start(const char *address, struct http_server **out, char *why)
 {
 	struct http_server *s = calloc(1, sizeof *s);
-	int fd = -1;
+	enum vs_err err;
 
 	if (!s)
 		return config_error(why, "cannot start the HTTP server: out of memory");
 	mutex_init(&s->lock);
-	if (http_listen("http", address, &fd, why)) {
-		server_free(s);
-		return VS_ERR_CONFIG;
+	s->address = address;
+	err = open_daemon(s, why);
+	if (err && supervised_resumes()) {
+		logfile(LOG_ID_SERVICE_DOWN, "%s; trying again", why);
+		err = VS_OK;
 	}
-	/* The library owns fd.  Its limit leaves room for connections that are being closed. */
-	s->daemon =
-		MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, s,
-				 MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-				 2 * CONNECTIONS_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-				 CONNECTION_BYTES, MHD_OPTION_CONNECTION_TIMEOUT,
-				 (unsigned)(CONNECTION_NS / 1000000000),
-				 MHD_OPTION_NOTIFY_CONNECTION, on_connection, s, MHD_OPTION_END);
-	if (!s->daemon || pthread_create(&s->thread, NULL, run, s)) {
+	if (!err && pthread_create(&s->thread, NULL, run, s))
+		err = config_error(why, NO_RESOURCES);
+	if (err) {
 		server_free(s);
-		return config_error(
-			why, "cannot start the HTTP server: out of memory, threads or descriptors");
+		return err;
 	}
 	*out = s;
 	return VS_OK;
 }
 
-void http_attach(struct http_server *s, const struct admin_commands *source)
+void http_attach(struct http_server *s, struct admin_commands *source)
 {
 	if (!s)
 		return;
 	mutex_lock(&s->lock);
 	s->source = source;
+	if (source)
+		source->http_is_down = !s->daemon;
 	mutex_unlock(&s->lock);
 }
 

@@ -190,7 +190,7 @@ bool process_open_log(struct process *p)
 		memcpy(supervised_memory()->log_file, path, strlen(path) + 1);
 	}
 	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
-	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC)
+	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC && !supervised_resumes())
 		return process_cannot_start("log file %s: %s%s", path, vs_err_text(err),
 					    advice(err));
 	/* A full disk, or a data directory that takes no new file, must not prevent the mount. */

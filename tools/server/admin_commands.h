@@ -33,7 +33,8 @@ struct admin_commands {
 	const struct given_paths *given; /* NULL without a daemon */
 	struct env *disk;                /* a daemon's env_posix of data_dir; else NULL */
 	const struct config *config;     /* NULL without a daemon */
-	const struct gateway_stats *s3;  /* NULL: there is no S3 endpoint */
+	atomic_bool http_is_down;
+	_Atomic(const struct gateway_stats *) s3; /* NULL: no S3 endpoint is running */
 	const char *s3_url;
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
 	atomic_bool has_lost_address, has_unknown_host;

@@ -34,6 +34,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
 					      .restart_obstacle = restart_obstacle(c, NULL),
+					      .missing_service = restart_missing_service(c),
 					      .root = root,
 					      .read_only = c->read_only},
 		&out->health);

@@ -59,6 +59,7 @@ enum cause {
 	LOCKED_OUT,
 	PEER_SETUP,
 	S3_CERTIFICATE,
+	SERVICE_DOWN,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
 	CA_EXPIRING,
@@ -246,6 +247,9 @@ static const struct {
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
 			    "put a valid certificate and its key into the files of s3-tls-cert= "
 			    "and s3-tls-key="},
+	[SERVICE_DOWN] =
+		{"service-down", HEALTH_DEGRADED,
+		 "correct what the log names under VS1014; the service then starts by itself"},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -681,6 +685,12 @@ static void check_restart(const char *obstacle, struct health *h)
 		report(h, RESTART_WOULD_FAIL, 0, "the next start would fail: %s", obstacle);
 }
 
+static void check_services(const char *missing, struct health *h)
+{
+	if (missing)
+		report(h, SERVICE_DOWN, 0, "the %s could not be started again", missing);
+}
+
 static void check_locks(const char *lost_lock, struct health *h)
 {
 	if (lost_lock && *lost_lock)
@@ -762,6 +772,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
 	check_endpoint(&f->s3, (int64_t)f->now_s, out);
+	check_services(f->missing_service, out);
 	if (f->schedule_failure)
 		report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
 		       f->schedule_failure);
@@ -807,6 +818,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		       "expires");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
+	check_services(f->missing_service, out);
 	if (f->full && c->connected)
 		report(out, NO_SPACE, 0, "no space left on the members");
 	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)

@@ -51,6 +51,7 @@ struct health_facts {
 	bool schedules_backups;       /* of metadata, and is able to make them */
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
+	const char *missing_service;  /* see restart_missing_service */
 	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
@@ -82,7 +83,7 @@ struct health_client_facts {
 	const char *lost_lock; /* as in fs_stats; may be NULL */
 	enum vs_err commit_error;
 	bool full, read_only;
-	const char *restart_obstacle;
+	const char *restart_obstacle, *missing_service;
 	enum subdir_state root; /* of the directory that it mounts */
 };
 

@@ -534,10 +534,18 @@ static bool endpoint_needs_certificate(const struct config_s3 *s3)
 	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
 }
 
+const char *restart_missing_service(const struct admin_commands *c)
+{
+	if (c->config && *c->config->s3.address && !c->s3)
+		return "S3 endpoint";
+	return c->http_is_down ? "HTTP server" : NULL;
+}
+
 static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
-	       restart_changes_key(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
+	       restart_missing_service(c) || restart_changes_key(c) || c->uploads.denied ||
+	       c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }

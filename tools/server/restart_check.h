@@ -28,5 +28,7 @@ uint32_t restart_check_step(void *commands, bool timed_out);
 
 /* The part of it that a client needs: look up host names, which may take too long for a request. */
 uint32_t restart_lookup_step(void *commands, bool timed_out);
+/* The name of a configured service that this worker has not been able to start; or NULL. */
+const char *restart_missing_service(const struct admin_commands *c);
 
 #endif

@@ -114,6 +114,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	/* A shortage is reported as such, and makes good files seem unreadable. */
 	if (!(lack_current() & LACK_RESOURCES))
 		facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
+	facts->missing_service = restart_missing_service(c);
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)
