@@ -16,7 +16,7 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
-	engine/object engine/snapshot engine/transfer engine/manifest engine/repair engine/bucket engine/tier
+	engine/object engine/snapshot engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus consensus/client
 	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse

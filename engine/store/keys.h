@@ -23,7 +23,7 @@
  *   'Q'                     read leases
  *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (snapshot_catalog.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
- *   'Y' ...                 the object store tier        (engine/tier/pack.h)
+ *   'Y' ...                 the object store tier        (engine/pack/pack.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
  *   'S' text                system values, among them the access keys of the S3 endpoint

@@ -6,7 +6,7 @@
  * counts, no later backup shares its parts, and the leader makes a new one at once.  It is
  * retained like any other, because the bucket may return its objects again.
  */
-#include "engine/tier/pack_trailer.h"
+#include "engine/pack/pack_trailer.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <stdlib.h>

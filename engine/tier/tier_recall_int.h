@@ -16,7 +16,7 @@
 #ifndef VS_ENGINE_TIER_RECALL_INT_H
 #define VS_ENGINE_TIER_RECALL_INT_H
 
-#include "engine/tier/pack.h"
+#include "engine/pack/pack.h"
 
 #define RECALL_PACKS 32u
 

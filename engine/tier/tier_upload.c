@@ -9,7 +9,7 @@
  * If a pack keeps failing but the bucket takes another of its size, the pack is halved until single
  * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).
  */
-#include "engine/tier/pack_trailer.h"
+#include "engine/pack/pack_trailer.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>

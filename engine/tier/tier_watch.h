@@ -7,7 +7,7 @@
 #define VS_ENGINE_TIER_WATCH_H
 
 #include "engine/manifest/manifest.h"
-#include "engine/tier/pack.h"
+#include "engine/pack/pack.h"
 
 struct tier_watch {
 	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */

@@ -1,5 +1,5 @@
 /* Compressed and encrypted packs, and what a tier does with wrong, missing and new keys. */
-#include "engine/tier/pack_trailer.h"
+#include "engine/pack/pack_trailer.h"
 #include "engine/tier/tier_keys.h"
 #include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_util.h"

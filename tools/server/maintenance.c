@@ -1,8 +1,8 @@
 #include "tools/server/maintenance.h"
 
 #include "engine/base/thread.h"
+#include "engine/pack/pack.h"
 #include "engine/snapshot/snapshots.h"
-#include "engine/tier/pack.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"

@@ -1,4 +1,4 @@
-#include "engine/tier/pack_trailer.h"
+#include "engine/pack/pack_trailer.h"
 
 #include "engine/base/assert.h"
 

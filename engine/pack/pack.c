@@ -1,4 +1,4 @@
-#include "engine/tier/pack.h"
+#include "engine/pack/pack.h"
 
 #include "engine/base/assert.h"
 

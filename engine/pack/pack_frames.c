@@ -1,4 +1,4 @@
-#include "engine/tier/pack_frames.h"
+#include "engine/pack/pack_frames.h"
 
 #include "engine/base/assert.h"
 
