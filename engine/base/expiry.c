@@ -21,7 +21,7 @@
 /* began_ns is a time of usable_ns, modulo 2^64, and forget_ns one of running_ns. */
 struct timer {
 	uint64_t key, began_ns, forget_ns;
-	enum expiry_kind kind; /* not saved; until it is asked about, the one that ages least */
+	enum expiry_kind kind; /* EXPIRY_KINDS until it is asked about */
 };
 
 struct expiry {
@@ -150,6 +150,8 @@ uint64_t expiry_downtime_ns(struct expiry *e)
 static uint64_t usable_ns(const struct expiry *e, enum expiry_kind kind, uint64_t now)
 	REQUIRES(e->mutex)
 {
+	if (kind == EXPIRY_KINDS)
+		return 0;
 	return (e->suspended & 1u << kind ? e->suspended_at_ns : now) - e->unusable_ns[kind];
 }
 
@@ -215,9 +217,7 @@ static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now)
 	if (e->count == e->cap && !grow(e))
 		return NULL;
 	memmove(e->timer + at + 1, e->timer + at, (e->count++ - at) * sizeof *e->timer);
-	e->timer[at] = (struct timer){.key = key,
-				      .began_ns = usable_ns(e, EXPIRY_RECOVERED, now),
-				      .kind = EXPIRY_RECOVERED};
+	e->timer[at] = (struct timer){.key = key, .kind = EXPIRY_KINDS};
 	return &e->timer[at];
 }
 

@@ -77,7 +77,8 @@ uint64_t expiry_downtime_ns(struct expiry *e);
 /* Until the next call, items of these kinds (1 << kind) cannot be used, so none ages or expires. */
 void expiry_suspend(struct expiry *e, uint32_t kinds);
 
-/* Resume the saved timers, if there are any.  VS_ERR_CORRUPT_VALUE, _NOMEM, and those of env. */
+/* Read the saved timers.  Each resumes when it is asked about, since the service of its item may
+ * not be running.  VS_ERR_CORRUPT_VALUE, _NOMEM, and those of env. */
 enum vs_err VS_MUST_USE expiry_load(struct expiry *e);
 /* Writes nothing while there are no timers.  VS_ERR_NOMEM; as env_replace_file. */
 enum vs_err VS_MUST_USE expiry_save(struct expiry *e);

@@ -149,6 +149,22 @@ static void only_a_suspended_kind_stops_ageing(void **state)
 	assert_true(is_due(1, 0));
 }
 
+/* Nobody asks about an upload while the S3 endpoint is not running. */
+static void a_saved_timer_resumes_when_it_is_asked_about(void **state)
+{
+	(void)state;
+	assert_false(is_due(1, 0));
+	env_mem_advance(mem, 6 * DAY_NS);
+	assert_int_equal(expiry_save(e), VS_OK);
+	expiry_free(e);
+	e = expiry_new(env);
+	assert_int_equal(expiry_load(e), VS_OK);
+	env_mem_advance(mem, DAY_NS);
+	assert_false(is_due(1, 0));
+	env_mem_advance(mem, DAY_NS);
+	assert_true(is_due(1, 0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -159,6 +175,8 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(an_outage_is_no_age, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_a_suspended_kind_stops_ageing, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(a_saved_timer_resumes_when_it_is_asked_about, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(version_1_is_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
