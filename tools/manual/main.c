@@ -60,6 +60,8 @@ static void markdown_section(enum option_section section)
 {
 	const struct config_section *s = &config_sections[section];
 
+	if (section == SECTION_GENERIC)
+		return; /* only the man page has these */
 	printf("\n## %s\n\n", s->title);
 	if (s->before)
 		printf("%s\n\n", s->before);
