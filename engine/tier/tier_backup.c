@@ -7,6 +7,7 @@
 #include "engine/tier/tier_deferred_int.h"
 
 #define RETRY_S 60u
+#define REVIEW_NS (TIER_NS_PER_S / 4)
 #define VERIFY_GRACES 8u /* grace periods between checks that the backups are still there */
 #define BACKLOG_BYTES (256u << 20) /* data that is not in a pack yet would be uploaded twice */
 
@@ -340,6 +341,17 @@ static enum vs_err store_retention(struct tier *t)
 	return tier_catalog_change(t, &c, &next);
 }
 
+/* A review reads every grant.  Health does not depend on it, because a status makes its own. */
+static enum vs_err review_if_due(struct tier *t, uint64_t now_ns)
+{
+	/* A follower of release 0.3.0 must see each grant while it exists. */
+	if (t->store->follows ? !t->surveyed || !expiry_has_old_member(t->store->expiry)
+			      : now_ns < t->backups.review_ns)
+		return VS_OK;
+	t->backups.review_ns = now_ns + REVIEW_NS;
+	return tier_backups_review_grants(t);
+}
+
 enum vs_err tier_step_backup(struct tier *t, bool *more)
 {
 	const uint64_t now_ns = store_mono_ns(t->store);
@@ -355,9 +367,8 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 		err = announce_retention(t);
 	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
 		err = store_retention(t);
-	if (!err && st.mode == TIER_ACTIVE && !t->read_only &&
-	    (!t->store->follows || (t->surveyed && expiry_has_old_member(t->store->expiry))))
-		err = tier_backups_review_grants(t);
+	if (!err && st.mode == TIER_ACTIVE && !t->read_only)
+		err = review_if_due(t, now_ns);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
 		b->swept = b->superseded = false;

@@ -68,8 +68,8 @@ struct tier_backups {
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
 	_Atomic uint64_t reviewed_spell; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */
-	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
-	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
+	uint64_t write_ns, sweep_ns, verify_ns, review_ns; /* no attempt before */
+	uint64_t replace_ns;                               /* of dropped backups; 0: not planned */
 	bool superseded; /* the bucket has a newer manifest than the catalog */
 	enum vs_err logged;
 	bool leftover; /* it has refused to delete some */
