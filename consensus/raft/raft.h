@@ -39,8 +39,9 @@
  * Failure detection
  * -----------------
  * An election has to wait for disks, and a heartbeat does not.  So a follower gives up on its
- * leader after the shorter silence_ms, plus up to a fifth.  Where the leader's messages have
- * recently come with long gaps, it waits twice the longest gap, up to election_ms.
+ * leader after the shorter silence_ms.  Where the leader's messages have recently come with long
+ * gaps, it waits twice the longest gap, up to election_ms.  The followers then campaign in turn,
+ * because random delays of only a few ticks would often coincide and split the vote.
  *
  * Damage
  * ------

@@ -80,6 +80,16 @@ static uint64_t patience(const struct raft *r)
 	return r->now_ms < r->patience_until_ms ? r->patience_ms : r->cfg.silence_ms;
 }
 
+/* Followers campaign in the order of their ids, half a heartbeat apart. */
+static uint64_t turn_ms(const struct raft *r)
+{
+	uint64_t turn = 1;
+
+	for (const struct member *m = r->members.m; m < r->members.m + r->members.count; m++)
+		turn += m->role == MEMBER_VOTER && m->id != r->leader && m->id < r->cfg.id;
+	return turn * r->cfg.heartbeat_ms / 2;
+}
+
 void elect_hear_leader(struct raft *r, struct raft_update *up, uint32_t leader)
 {
 	uint64_t needed_ms = 2 * (r->now_ms - r->support_ms);
@@ -91,7 +101,10 @@ void elect_hear_leader(struct raft *r, struct raft_update *up, uint32_t leader)
 		r->patience_until_ms = r->now_ms + 10ull * r->cfg.election_ms;
 	}
 	r->heard_ms = r->support_ms = r->now_ms;
-	set_timer(r, patience(r), patience(r) / (r->cfg.silence_ms ? 5 : 2));
+	if (r->cfg.silence_ms)
+		set_timer(r, patience(r) + turn_ms(r), 0);
+	else
+		elect_timer(r);
 }
 
 /* Its log is the longest, so it would win again if it took part in the next elections. */
@@ -349,9 +362,9 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 	if (r->role != RAFT_PRECANDIDATE || !r->cfg.silence_ms)
 		return;
 	/*
-	 * With the small jitter of silence_ms, two nodes often campaign at once.  If both went on,
-	 * they could split the vote.  The sender may also have refused this node a moment ago, when
-	 * it still heard the leader.
+	 * Two nodes that last heard the leader at different times can campaign at once.  If both
+	 * went on, they could split the vote.  The sender may also have refused this node a moment
+	 * ago, when it still heard the leader.
 	 */
 	if (yes && m->from < r->cfg.id)
 		r->role = RAFT_FOLLOWER;

@@ -167,6 +167,31 @@ static void others_go_on(void **state)
 	}
 }
 
+/* A second election would exceed LIVENESS_STALL_MS. */
+static void first_election_replaces_a_silent_leader(void **state)
+{
+	const uint64_t runs = work_number("VS_SEEDS", 4) * 250;
+	uint32_t split = 0;
+
+	(void)state;
+	for (uint64_t run = 0; run < runs; run++) {
+		uint64_t term;
+
+		begin(run + 1, run % 4 ? 5 : 3, LEASE_MS);
+		term = term_of(1);
+		for (uint32_t id = 2; id <= nodes; id++)
+			sync_ms[id] = run % 3 * 15;
+		set_links((struct mesh_link){.late_ms = run % 5});
+		OK(liveness_write(m, 1, 1));
+		usleep(100000);
+		mesh_cut(m, 1, true);
+		OK(liveness_write(m, 2, 2));
+		split += term_of(2) != term + 1;
+		end();
+	}
+	assert_int_equal(split, 0);
+}
+
 static void no_election_on_a_slow_network(void **state)
 {
 	uint64_t term;
@@ -433,6 +458,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(others_go_on),
+		cmocka_unit_test(first_election_replaces_a_silent_leader),
 		cmocka_unit_test(no_election_on_a_slow_network),
 		cmocka_unit_test(no_election_while_the_leader_stutters),
 		cmocka_unit_test(equally_slow_disks_are_no_fault),
