@@ -133,31 +133,27 @@ def moves():
 
 
 def open_writers():
-    """Among any number of keys, only the files with uncommitted writes stay."""
-    def refuses_unsaved(names):
-        for name in names:
-            with open(f"{TOP}/m3{top}{name}", "wb") as f:
-                f.write(b"head")
-        with contextlib.ExitStack() as stack:
-            files = {name: stack.enter_context(open(f"{TOP}/m{node}{top}{name}", mode, buffering=0))
-                     for name, node, mode in (("00", 1, "ab"), ("07", 2, "ab"), ("20", 4, "wb"), ("21", 4, "ab"),
-                                              ("30", 3, "ab"), ("39", 1, "ab"))}
-            for name in "07", "20":
-                files[name].write(b"rows")
-                os.fsync(files[name].fileno())
-            for name in unsaved:
-                files[name].write(b"rows")
-            body = "".join(f"<Object><Key>jobs/{name}</Key></Object>" for name in names)
-            reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""}).expect(200)
-            for f in files.values():
-                f.write(b"rest")
-        kept = sorted(os.listdir(f"{TOP}/m3{top}"))
-        assert reply.all("Error/{*}Key") == ["jobs/" + name for name in kept] and set(kept) <= set(unsaved), reply.body
-        return kept == unsaved
-
-    top, unsaved = "/bucket/jobs/", ["00", "21", "39"]
+    """With commit=1h.  Among any number of keys, only the files with uncommitted writes stay."""
+    top, names, unsaved = "/bucket/jobs/", [f"{n:02}" for n in range(40)], ["00", "21", "39"]
     os.mkdir(f"{TOP}/m3{top}")
-    until("the request comes before the commit timer", lambda: refuses_unsaved([f"{n:02}" for n in range(40)]))
+    for name in names:
+        with open(f"{TOP}/m3{top}{name}", "wb") as f:
+            f.write(b"head")
+    with contextlib.ExitStack() as stack:
+        files = {name: stack.enter_context(open(f"{TOP}/m{node}{top}{name}", mode, buffering=0))
+                 for name, node, mode in (("00", 1, "ab"), ("07", 2, "ab"), ("20", 4, "wb"), ("21", 4, "ab"),
+                                          ("30", 3, "ab"), ("39", 1, "ab"))}
+        for name in "07", "20":
+            files[name].write(b"rows")
+            os.fsync(files[name].fileno())
+        for name in unsaved:
+            files[name].write(b"rows")
+        body = "".join(f"<Object><Key>jobs/{name}</Key></Object>" for name in names)
+        reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""}).expect(200)
+        for f in files.values():
+            f.write(b"rest")
+    assert reply.all("Error/{*}Key") == ["jobs/" + name for name in unsaved], reply.body
+    assert sorted(os.listdir(f"{TOP}/m3{top}")) == unsaved
     for name in unsaved:
         assert read(3, top + name) == b"headrowsrest"
         s3[2]("DELETE", top + name).expect(204)
