@@ -84,6 +84,9 @@ bool tier_backup_is_outdated(struct tier *t);
 enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_state *st,
 					   const struct vs_progress *read_back, struct catalog *c,
 					   bool *superseded);
+
+/* --- tier_survey.c --- */
+
 /* VS_OK: the status now shows whatever the bucket lacks. */
 enum vs_err VS_MUST_USE tier_survey(struct tier *t);
 

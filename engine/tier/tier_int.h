@@ -66,7 +66,7 @@ struct tier_backups {
 	_Atomic uint32_t pins; /* that the backup step holds */
 	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
-	_Atomic uint64_t reviewed_spell; /* of service, at the last review of the grants; or 0 */
+	_Atomic uint64_t reviewed_period; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns, review_ns; /* no attempt before */
 	uint64_t replace_ns;                               /* of dropped backups; 0: not planned */

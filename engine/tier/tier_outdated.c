@@ -103,7 +103,7 @@ static enum vs_err drop_if_withdrawn(void *arg, struct bytes key, struct bytes v
 }
 
 /* A number that changes whenever this node may have missed a state of the store; never 0. */
-static uint64_t spell_of_service(struct tier *t)
+static uint64_t period_of_service(struct tier *t)
 {
 	return expiry_downtime_ns(t->store->expiry) + 1;
 }
@@ -117,7 +117,7 @@ static enum vs_err find_withdrawn(struct tier *t, const struct catalog *c, struc
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
 	const bool has_watched =
-		t->store->follows && t->backups.reviewed_spell == spell_of_service(t);
+		t->store->follows && t->backups.reviewed_period == period_of_service(t);
 	uint64_t noted = 0;
 	struct key prefix;
 	const enum vs_err err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_NOTED, &noted);
@@ -160,11 +160,11 @@ static enum vs_err review_grants(struct tier *t)
 enum vs_err tier_backups_review_grants(struct tier *t)
 {
 	/* The survey begins by catching up. */
-	const uint64_t spell = t->surveyed ? spell_of_service(t) : 0;
+	const uint64_t period = t->surveyed ? period_of_service(t) : 0;
 	const enum vs_err err = review_grants(t);
 
 	if (!err)
-		t->backups.reviewed_spell = spell;
+		t->backups.reviewed_period = period;
 	return err;
 }
 
