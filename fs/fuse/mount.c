@@ -204,8 +204,6 @@ static enum vs_err VS_MUST_USE start_helpers(struct mount *m)
 		err = gate_start(&m->glue, &m->gate);
 	if (!err && vfs_shared(m->glue.fs))
 		err = follower_start(m->glue.fs, m->glue.root, m->mountpoint, &m->glue.follower);
-	if (!err)
-		kernel_attach(&m->glue);
 	return err;
 }
 
@@ -223,8 +221,8 @@ static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
 	 * In a cluster the cached attributes have expired.  A notification would only make the
 	 * kernel ignore the size in the replies that it waits for, and so misplace a SEEK_END.
 	 */
-	if (!err && vfs_shared(m->glue.fs))
-		kernel_detach(&m->glue);
+	if (!err && !vfs_shared(m->glue.fs))
+		kernel_attach(&m->glue);
 	if (!err)
 		err = resume_restore(m->glue.fs, &m->resumed);
 	if (!err && vfs_shared(m->glue.fs))
@@ -516,8 +514,8 @@ enum vs_err mount_run(struct mount *m)
 	m->ran = true;
 	mutex_unlock(&m->lock);
 	err = resumes ? VS_OK : answer_init(m);
-	if (!err && !resumes)
-		err = start_helpers(m);
+	if (!err && !resumes && !(err = start_helpers(m)))
+		kernel_attach(&m->glue);
 	while (!err && started < m->threads) {
 		mutex_lock(&m->lock);
 		m->serving++;
