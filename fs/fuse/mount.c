@@ -428,6 +428,8 @@ static void *worker(void *arg)
 	sigemptyset(&set);
 	sigaddset(&set, SIGUSR2);
 	pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+	mutex_lock(&m->lock); /* wait for start_threads */
+	mutex_unlock(&m->lock);
 	if (!fuse_ops_thread_begin()) {
 		serve(m);
 		fuse_ops_thread_end();
@@ -500,6 +502,24 @@ static uint32_t clean_up(void *arg, bool timed_out)
 	return WORKER_IDLE;
 }
 
+/*
+ * Returns how many run.  A worker that resumes reports before it answers any request, because its
+ * supervisor takes an earlier end for a failed start.
+ */
+static uint32_t start_threads(struct mount *m, bool resumes)
+{
+	uint32_t started = 0;
+
+	mutex_lock(&m->lock);
+	while (started < m->threads && !pthread_create(&m->worker[started], NULL, worker, m))
+		started++;
+	m->serving = started;
+	if (started && resumes && m->ready)
+		m->ready(m->arg);
+	mutex_unlock(&m->lock);
+	return started;
+}
+
 enum vs_err mount_run(struct mount *m)
 {
 	struct sigaction sa = {.sa_handler = wake}; /* without SA_RESTART: reads end */
@@ -516,19 +536,7 @@ enum vs_err mount_run(struct mount *m)
 	err = resumes ? VS_OK : answer_init(m);
 	if (!err && !resumes && !(err = start_helpers(m)))
 		kernel_attach(&m->glue);
-	while (!err && started < m->threads) {
-		mutex_lock(&m->lock);
-		m->serving++;
-		mutex_unlock(&m->lock);
-		if (pthread_create(&m->worker[started], NULL, worker, m)) {
-			mutex_lock(&m->lock);
-			m->serving--;
-			mutex_unlock(&m->lock);
-			break;
-		}
-		started++;
-	}
-	if (!err && !started)
+	if (!err && !(started = start_threads(m, resumes)))
 		err = VS_ERR_NOMEM;
 	/* What the kernel knows will do: a request would wait for other nodes. */
 	if (!err && !resumes &&
@@ -542,7 +550,7 @@ enum vs_err mount_run(struct mount *m)
 	}
 	if (!err && resumes && worker_start(&m->cleaner, clean_up, m))
 		(void)clean_up(m, false);
-	if (!err && m->ready)
+	if (!err && !resumes && m->ready)
 		m->ready(m->arg);
 	mutex_lock(&m->lock);
 	while (m->serving) {

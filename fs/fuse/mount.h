@@ -44,7 +44,7 @@ struct mount_config {
 	bool idmap;              /* allow id-mapped mounts of it */
 	struct journal *journal; /* under a supervisor; else NULL */
 	int device; /* with fs_config.resumes: /dev/fuse, for which the journal is open */
-	/* Called once from mount_run when the mount answers; may be NULL. */
+	/* Called once when the mount answers, or just before if it resumes; may be NULL. */
 	void (*ready)(void *arg);
 	/* The session is over, but requests may still run.  May be NULL, or called repeatedly. */
 	void (*ending)(void *arg);

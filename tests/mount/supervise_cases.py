@@ -274,6 +274,28 @@ def a_killed_worker_fails_no_later_call():
     assert get(other("log")) == (b"+" + BIG[:100] + b"+" + BIG[:60_000]) * ROUNDS
 
 
+def a_worker_that_has_answered_has_started():
+    """So killing it at once is no failed start, of which five in a row end the mount."""
+    parent = status()["supervisor_pid"]
+
+    def workers():
+        found = set()
+        for pid in get(f"/proc/{parent}/task/{parent}/children").decode().split():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if get(f"/proc/{pid}/comm") != b"sh\n":
+                    found.add(int(pid))
+        return found
+
+    killed = set()
+    for _ in range(5 * ROUNDS):
+        until(lambda: workers() - killed)
+        (pid,) = workers() - killed
+        os.statvfs(MOUNT)
+        os.kill(pid, signal.SIGKILL)
+        killed.add(pid)
+    os.statvfs(MOUNT)
+
+
 def count_in_mapping(path):
     with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
         counter, count = memoryview(pages).cast("Q"), 0
@@ -621,7 +643,7 @@ def restarts_under_load():
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
          crash_repeats_no_stored_write, crash_keeps_appends, readers_keep_their_position,
-         a_killed_worker_fails_no_later_call, busy_mapping_goes_on,
+         a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
