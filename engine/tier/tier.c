@@ -555,9 +555,14 @@ uint32_t tier_unusable_kinds(struct tier *t)
 		return 0;
 	if (bucket_is_down(t) || !bucket_has_answered(t, 2 * probe_interval_ms(t)))
 		return files | 1u << EXPIRY_BACKUP;
-	/* Backups age on, because only their expiry removes an object that stays unreadable. */
+	/*
+	 * An old version may be in a faulty pack, or be what replaces a file that is.  Backups age
+	 * on, because only their expiry removes an object of theirs that stays unreadable.
+	 */
 	tier_faults_status(t, &s);
-	return *s.error || tier_require_keys(&s.state, t->config.keys, NULL) ? files : 0;
+	if (*s.error || s.damaged || s.state.missing)
+		return files;
+	return tier_require_keys(&s.state, t->config.keys, NULL) ? files : 0;
 }
 
 const char *tier_mode_name(enum tier_mode mode)

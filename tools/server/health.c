@@ -212,9 +212,10 @@ static const struct {
 	[TIER_FULL] = {"tier-unavailable", HEALTH_DEGRADED,
 		       "raise the bucket's quota, or remove files and run 'veristore-admin tier "
 		       "drop-backups'; local data can be used until the disk is full"},
-	[TIER_DAMAGED] = {"tier-damaged", HEALTH_DEGRADED,
-			  "run 'veristore-admin scrub', which repairs packs from local copies and "
-			  "names the files to restore from a backup"},
+	[TIER_DAMAGED] =
+		{"tier-damaged", HEALTH_DEGRADED,
+		 "run 'veristore-admin scrub', which repairs packs from local copies and "
+		 "names the files to restore from a backup; old versions do not expire meanwhile"},
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},
