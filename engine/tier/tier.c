@@ -11,7 +11,7 @@
 #define QUIET_AFTER_MS 2000u /* without a change of the state */
 #define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
-#define SURVEY_WAIT_MS 3000u
+#define SURVEY_WAIT_MS 5000u
 #define PROBE_FAILING_MS 1000u
 #define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -289,13 +289,13 @@ static void *backup_main(void *t)
 
 static enum vs_err survey_and_watch(struct tier *t, bool *more)
 {
-	enum vs_err err = VS_OK, watched;
+	const bool is_due = !t->surveyed && t->probed && !bucket_is_down(t);
+	const enum vs_err err = is_due ? tier_survey(t) : VS_OK;
+	const enum vs_err watched = tier_step_watch(t, more);
 
-	if (!t->surveyed && t->probed && !bucket_is_down(t)) {
-		err = tier_survey(t);
-		t->surveyed = !err;
-	}
-	watched = tier_step_watch(t, more);
+	/* Only the samples of that step show whether listed objects can be read. */
+	if (is_due && !err)
+		t->surveyed = true;
 	return watched ? watched : err;
 }
 

@@ -39,3 +39,9 @@ for folder in backups metadata packs; do
 	vs_wait 60 vs_admin health >/dev/null || fail "$folder: $(vs_admin health)"
 	restores "$KEY"
 done
+
+# The packs are listed, but cannot be read.
+vs_unmount
+bucket_rules 9001 'GET /packs/0 stall'
+vs_mount "$KEY,timeout=600"
+vs_expect 3 bucket vs_admin health
