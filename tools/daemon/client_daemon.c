@@ -98,6 +98,24 @@ static bool cannot_mount(const struct config *c, enum vs_err err, const char *wh
 				    *why ? why : vs_err_text(err));
 }
 
+/* As a running client does, a resumed worker waits for a certificate that the members accept. */
+static enum vs_err open_client(struct client_daemon *d, struct client_config *cc,
+			       char why[CHANNEL_WHY_MAX])
+{
+	for (;;) {
+		enum vs_err err = open_dialer(d, why);
+
+		cc->dialer = d->dialer;
+		if (!err)
+			err = client_open(cc, &d->client, why);
+		if (!supervised_resumes() || !*d->process.config.cluster.cert ||
+		    (err != VS_ERR_ACCES && err != VS_ERR_PERM && err != VS_ERR_CONFIG))
+			return err;
+		channel_tcp_dialer_free(&d->dialer);
+		process_pause_for_keys(why);
+	}
+}
+
 static bool open_session(struct client_daemon *d)
 {
 	struct process *p = &d->process;
@@ -119,13 +137,10 @@ static bool open_session(struct client_daemon *d)
 	make_label(p->place.path, cc.label);
 	cc.env = d->env;
 	if (!err)
-		err = open_dialer(d, why);
-	cc.dialer = d->dialer;
-	if (!err)
 		presence_begin(&d->presence, d->env, s ? s->session : 0);
 	cc.session = s && s->session ? s->session : d->presence.session;
 	if (!err)
-		err = client_open(&cc, &d->client, why);
+		err = open_client(d, &cc, why);
 	if (!err && *c->cluster.cert)
 		err = worker_start(&d->reloader, reload_certificates, d);
 	if (err && process_is_to_end(p))
@@ -139,7 +154,8 @@ static void obey_certificate(struct client_daemon *d)
 	struct client_status status;
 
 	client_status(d->client, &status);
-	if (!status.may_write && !c->read_only) {
+	/* A mount that was writable stays so, for the next certificate. */
+	if (!status.may_write && !c->read_only && !supervised_resumes()) {
 		logfile(LOG_ID_MOUNT_FLAGS, "mounting %s read-only: the certificate is read-only",
 			d->process.place.path);
 		config_make_read_only(c);

@@ -14,6 +14,7 @@
 #include "tools/daemon/early_admin.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
+#include "tools/daemon/preflight.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/tiering.h"
@@ -514,6 +515,26 @@ static bool continues_history(struct daemon *d)
 	return !err || store_unusable(d, "", err);
 }
 
+static bool load_tier_keys(struct daemon *d, char why[CONFIG_WHY_MAX])
+{
+	keyring_free(d->keys);
+	d->keys = NULL;
+	return !*d->config->tier_key ||
+	       key_file_load(d->config->tier_key, &d->keys, why, CONFIG_WHY_MAX);
+}
+
+/* The last worker may have crashed while the files were being replaced. */
+static void await_keys(struct daemon *d)
+{
+	const struct config *c = d->config;
+	char why[CONFIG_WHY_MAX];
+
+	while (!load_tier_keys(d, why) ||
+	       (d->keys && tiering_check_keys(c, d->keys, d->store, why)) ||
+	       (*c->cluster.cert && preflight_check_certificates(&c->cluster, why)))
+		process_pause_for_keys(why);
+}
+
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
 static bool set_up(struct daemon *d)
 {
@@ -522,7 +543,7 @@ static bool set_up(struct daemon *d)
 	struct fs_config fc = process_fs_config(&d->process);
 	enum vs_err err;
 
-	if (*d->config->tier_key && !key_file_load(d->config->tier_key, &d->keys, why, sizeof why))
+	if (!supervised_resumes() && !load_tier_keys(d, why))
 		return process_cannot_start("%s", why);
 	if (!process_find_place(&d->process) || !open_store(d, &report) ||
 	    !process_open_log(&d->process))
@@ -533,6 +554,8 @@ static bool set_up(struct daemon *d)
 	d->mark = d->overlay ? NULL : continuity_begin(d->env, d->config->cluster.node);
 	if (!d->config->cluster.node && !continues_history(d))
 		return false;
+	if (supervised_resumes())
+		await_keys(d);
 	if (!tiering_check(d->config, d->keys, d->store, why))
 		return process_cannot_start("%s", why);
 	write_pid(d);

@@ -92,7 +92,7 @@ static enum vs_err check_log_file(const struct config *config, const struct moun
 	return VS_OK;
 }
 
-static enum vs_err check_certificates(const struct config_cluster *c, char *why)
+enum vs_err preflight_check_certificates(const struct config_cluster *c, char *why)
 {
 	char reason[TLS_WHY_MAX] = "out of memory";
 	struct tls *tls;
@@ -159,7 +159,7 @@ enum vs_err preflight_check(const struct config *c, const struct mountpoint *pla
 	if (c->client.seed_count)
 		return err;
 	if (!err && *c->cluster.cert)
-		err = check_certificates(&c->cluster, why);
+		err = preflight_check_certificates(&c->cluster, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
 	if (!err && !store_exists(place->source))
 		err = check_ports(c, why);

@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define KEY_ATTEMPTS_PER_MESSAGE 60u
 #define LOG_FILE "veristore.log"
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 #define WAITING_THREADS 64u
@@ -165,6 +166,15 @@ bool process_find_place(struct process *p)
 	keep_given(p->config.mountpoint, p->place.path, p->given.mountpoint);
 	keep_given(p->config.log_file, p->place.log_file, p->given.log_file);
 	return true;
+}
+
+void process_pause_for_keys(const char *why)
+{
+	static uint32_t attempts;
+
+	if (attempts++ % KEY_ATTEMPTS_PER_MESSAGE == 0)
+		logfile(LOG_ID_SERVICE_DOWN, "%s; trying again", why);
+	sleep(1);
 }
 
 bool process_open_log(struct process *p)

@@ -42,6 +42,9 @@ struct process {
 /* p is zeroed.  Also sets the umask, the limit of open files and the signals that are ignored. */
 void process_init(struct process *p, const struct config *config);
 
+/* A resumed worker cannot use a key or certificate.  Log that, and pause before the next attempt.
+ */
+void process_pause_for_keys(const char *why);
 /* Report one sentence to the user and to the log.  Returns false.  Any thread. */
 bool process_cannot_start(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

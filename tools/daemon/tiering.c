@@ -57,8 +57,8 @@ bool tiering_is_used(const struct config *c, struct store *s)
 	return *c->tier.url || (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE);
 }
 
-static enum vs_err check_keys(const struct config *c, const struct keyring *keys, struct store *s,
-			      char *why)
+enum vs_err tiering_check_keys(const struct config *c, const struct keyring *keys, struct store *s,
+			       char *why)
 {
 	char reason[OBJSTORE_WHY_MAX];
 	struct tier_state st;
@@ -86,7 +86,7 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 	struct tier_state st;
 	enum vs_err err;
 
-	if (check_keys(c, keys, s, why))
+	if (tiering_check_keys(c, keys, s, why))
 		return false;
 	if (!*c->tier.url)
 		return true;

@@ -18,5 +18,8 @@ bool tiering_is_used(const struct config *c, struct store *s);
  * no obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.
  */
 bool tiering_check(const struct config *c, const struct keyring *keys, struct store *s, char *why);
+/* Only the keys.  VS_ERR_CONFIG. */
+enum vs_err VS_MUST_USE tiering_check_keys(const struct config *c, const struct keyring *keys,
+					   struct store *s, char *why);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "consensus/cluster_revocation.h"
 #include "consensus/identity.h"
+#include "consensus/net/channel_tcp.h"
 #include "consensus/net/socket.h"
 #include "consensus/service/session.h"
 #include "engine/base/env_posix.h"
@@ -435,9 +436,28 @@ static const char *check_tls_files(const struct config *c, struct cluster *clust
 		return "the certificate files are unusable";
 	tls_status(tls, &next);
 	tls_free(tls);
+	if (next.expires_at <= time(NULL))
+		return "the certificate has expired";
 	return cluster && cluster_is_revoked(cluster, next.fingerprint)
 		       ? "the key in the certificate files is revoked"
 		       : NULL;
+}
+
+/* This worker then goes on with what it had loaded, which the next one would not have. */
+static bool has_rejected_tls_files(const struct admin_commands *c)
+{
+	struct node_status s = {.count = 0};
+	struct tls_status tls;
+
+	if (c->client) {
+		channel_tcp_dialer_tls_status(c->dialer, &tls);
+		return *tls.problem;
+	}
+	(void)replica_cluster_status(c->replica, &s);
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
+		if (p->id == s.id)
+			return p->health.faults & NODE_FAULT_TLS_FILES;
+	return false;
 }
 
 /* Nobody can feed an unnamed pipe again, and a daemon's standard input is /dev/null. */
@@ -467,6 +487,8 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 	if (!obstacle)
 		obstacle =
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
+	if (!obstacle && has_rejected_tls_files(c))
+		obstacle = "the certificate files are unusable";
 	if (obstacle || !c->has_unknown_host)
 		return obstacle;
 	if (!c->client)
