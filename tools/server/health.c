@@ -79,7 +79,8 @@ static const char renew_certificate[] =
 	"node-ID.identity or node-ID.crt to that node; no restart is needed";
 static const char renew_authority[] =
 	"renew it with 'veristore-admin cert --renew-ca' in the directory that holds ca.key, and "
-	"copy the identity files or ca.crt to every machine; no restart is needed";
+	"copy the identity files or ca.crt to every machine; no restart is needed; for an "
+	"intermediate CA, get a new ca.crt from its issuer and run 'cert' for all machines";
 
 static const struct {
 	const char *name;
