@@ -43,7 +43,8 @@ static enum vs_err visit_session(void *arg, uint64_t session)
 	struct inquiry *q = arg;
 	const uint8_t answer = ask(q->fs, session, &q->question);
 
-	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_REPLACEMENT)) == CONTEST_DRAFT)
+	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_MAPPING)) &&
+	    !(answer & CONTEST_REPLACEMENT))
 		handover_flush(q->fs, session, q->question.id);
 	q->found |= answer;
 	return VS_OK;
@@ -89,12 +90,14 @@ uint8_t contest_find_writers(struct fs *fs, uint64_t id)
 
 enum vs_err contest_flush(struct fs *fs, struct inode *i)
 {
-	const struct draft *d = inode_draft(i);
+	const struct draft *d;
 	struct object_raw raw;
 	struct object o;
 	uint64_t rival = 0;
 	enum vs_err err;
 
+	mapping_drop_stored(fs, i);
+	d = inode_draft(i);
 	if (!d || !d->changed || draft_replaces(d) || i->name != NAME_LINKED ||
 	    merge_append_is_split(fs, i) || !replica_has_leader(fs->replica))
 		return VS_OK;
@@ -109,11 +112,21 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 	return err;
 }
 
+bool contest_may_be_mapped(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const bool is_mappable = i && i->mappable;
+
+	if (i)
+		inode_put(&fs->table, i);
+	return is_mappable || handover_is_mapped(fs, id);
+}
+
 void contest_collect_writes(struct fs *fs, uint64_t id)
 {
 	struct inode *i;
 
-	if ((contest_own_writers(fs, id) & CONTEST_DRAFT) && !inode_take(&fs->table, id, &i)) {
+	if (contest_own_writers(fs, id) && !inode_take(&fs->table, id, &i)) {
 		(void)!contest_flush(fs, i); /* reads go on (P7) */
 		inode_give(&fs->table, i);
 	}
@@ -154,9 +167,11 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 		const uint32_t n = width < s->count - at ? width : s->count - at;
 		const struct question q = {QUESTION_RANGE, s->files[at]->id,
 					   s->files[at + n - 1]->id};
+		const uint8_t answer = ask(s->fs, session, &q);
 
-		if (!(ask(s->fs, session, &q) & CONTEST_DRAFT)) {
-			at += n;
+		if (!(answer & CONTEST_DRAFT)) {
+			for (const uint32_t end = at + n; at < end; at++)
+				s->files[at]->is_unheard |= answer == CONTEST_SILENT;
 			width = 2 * n;
 		} else if (n > 1) {
 			width = n / 2;

@@ -31,14 +31,20 @@ enum contest_finding {
 uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 /* Those of all mounts.  Call this and the next without a claim. */
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
-/* Each mount that has a draft calls contest_flush. */
+/* Each mount that has a draft or a mapping calls contest_flush. */
 void contest_collect_writes(struct fs *fs, uint64_t id);
-/* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
+/* Whether a mapping may have stores that nothing else shows yet.  Asks no other mount. */
+bool contest_may_be_mapped(struct fs *fs, uint64_t id);
+/*
+ * Commit the stores and the writes in place to the claimed file, unless they have to wait for its
+ * owner.  The claim may be released meanwhile.
+ */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
 struct contest_file {
 	uint64_t id;
 	bool is_written; /* out: a mount that answers has writes to it that are not committed */
+	bool is_unheard; /* set if a mount does not answer */
 };
 
 /*

@@ -147,6 +147,12 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
+bool handover_is_mapped(struct fs *fs, uint64_t id)
+{
+	return coherence_is_shared(fs) &&
+	       !object_lock_find(fs->keys, id, is_mapping, NULL, &(struct object_lock){0});
+}
+
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
 	struct object_lock l;

@@ -29,6 +29,8 @@ enum vs_err VS_MUST_USE handover_await_saved(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
 /* Call without a claim before file id is opened.  It does not wait for a silent mount. */
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
+/* Whether a mount has the lock for mapping file id. */
+bool handover_is_mapped(struct fs *fs, uint64_t id);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
 /* Have that mount call contest_flush.  It does not wait for a silent one. */

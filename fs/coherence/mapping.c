@@ -390,6 +390,12 @@ static void drop_fragmented(struct fs *fs, struct inode *i)
 		drop_pages(fs, i, m);
 }
 
+void mapping_drop_stored(struct fs *fs, struct inode *i)
+{
+	if (!coherence_is_shared(fs) || mapping_may_have_stores(fs, i))
+		(void)drop_each_view(fs, i, LOCK_LATE_MS);
+}
+
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 {
 	struct inode *i = inode_find(&fs->table, id);

@@ -56,6 +56,8 @@ void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
 void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
 /* Those of all files; any that stay cannot be written back.  Needs no replica itself. */
 void mapping_drop_all(struct fs *fs);
+/* Those of a claimed file, if they may have stores.  The claim is released meanwhile. */
+void mapping_drop_stored(struct fs *fs, struct inode *i);
 /* If their ranges use too much memory, or with `always` in any case. */
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
 

@@ -12,11 +12,11 @@
 
 void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o)
 {
-	if (!condition.on_content || !S_ISREG(o->mode) || !contest_marks_record(fs))
+	if (!S_ISREG(o->mode) || !contest_marks_record(fs))
 		return;
-	if (o->nlink == 1)
+	if (o->nlink == 1 && (condition.on_content || (condition.ends_writes && !o->session)))
 		o->flags |= OBJECT_SUPERSEDED;
-	else /* its other names stay writable, so only the writers of now must fail */
+	else if (condition.on_content) /* other names stay writable, so only present writers fail */
 		o->flags = (o->flags & ~OBJECT_LINK_EPOCH) |
 			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }

@@ -160,17 +160,22 @@ def open_writers():
 
 
 def silent_writer():
-    """A mount that does not answer stops no DELETE."""
+    """A mount that does not answer stops no DELETE, but its program is told of the loss."""
     node, path = 1 + LEADER % 3, "/bucket/unheard"
     with open(f"{TOP}/m{LEADER}{path}", "wb") as f:
         f.write(b"head")
-    with open(f"{TOP}/m{node}{path}", "ab", buffering=0):
-        signal_node(node, signal.SIGSTOP)
-        try:
-            settled(lambda: s3[LEADER]("DELETE", path)).expect(204)
-        finally:
-            signal_node(node, signal.SIGCONT)
-    assert not os.path.exists(f"{TOP}/m{node}{path}")
+    try:
+        with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
+            f.write(b"rows")
+            signal_node(node, signal.SIGSTOP)
+            try:
+                settled(lambda: s3[LEADER]("DELETE", path)).expect(204)
+            finally:
+                signal_node(node, signal.SIGCONT)
+    except OSError as e:
+        assert e.errno == errno.EIO, e
+    else:
+        raise AssertionError("the write has vanished")
 
 
 def moved_directory():
@@ -286,9 +291,12 @@ def abandoned_file():
 
 
 def mappings():
+    def request(*args, **options):
+        return settled(lambda: s3[2](*args, **options))
+
     for node in 1, 2, 4:
-        gateway_mappings.run(lambda *args, **options: settled(lambda: s3[2](*args, **options)),
-                             "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", single=False)
+        gateway_mappings.run(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", single=False)
+        gateway_mappings.moves(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped")
 
 
 def linked_writers():

@@ -124,3 +124,26 @@ def run(s3, key, path, single):
             if (result, f.read()) != (told, content):
                 wrong.append((steps, result))
     assert not wrong, (path, wrong)
+
+
+def moves(s3, key, path):
+    """A read has all earlier writes and stores.  A range does not, and then the DELETE is refused."""
+    def copied():
+        s3("PUT", key + ".copy", headers={"x-amz-copy-source": key}).expect(200)
+        return s3("GET", key + ".copy").body
+
+    def in_ranges():
+        s3("HEAD", key).expect(200)
+        return s3("GET", key, headers={"range": "bytes=0-"}).body
+
+    program = Program(s3, key, path)
+    for change in program.write, program.store:
+        for read in lambda: s3("GET", key).body, copied, in_ranges, None:
+            s3("PUT", key, OLD).expect(200)
+            program.open()
+            program.map()
+            change()
+            assert not read or read() == b"new" + OLD[3:], (change, read)
+            s3("DELETE", key).expect(204 if read else 409)
+            program.unmap()
+            program.close()

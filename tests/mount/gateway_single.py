@@ -107,6 +107,7 @@ def files():
 def mappings():
     os.mkdir("mapped")
     gateway_mappings.run(s3, "/mapped/k", "mapped/k", single=True)
+    gateway_mappings.moves(s3, "/mapped/k", "mapped/k")
 
 
 def metadata():

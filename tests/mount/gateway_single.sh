@@ -44,7 +44,7 @@ refused s3=port 'expected PORT or HOST:PORT'
 refused "s3=$S3,s3-tls-cert=$T/tls.crt" 's3-tls-key= is missing'
 refused "s3=$S3,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/other.key" "not the certificate's key"
 
-vs_mount "s3=$S3,http=$IP:9001,loglevel=debug"
+vs_mount "s3=$S3,http=$IP:9001,loglevel=debug,commit=1h"
 eval "$(vs_admin key create main --env)"
 vs_expect 3 'already exists' vs_admin key create main
 vs_expect 4 'no key has the name' vs_admin key delete missing

@@ -344,11 +344,15 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }
 
+/* A range or a condition continues an earlier request, whose version a commit would end. */
 static enum fault open_content(struct api_call *c)
 {
+	const bool collects = *c->credential.id && !request_header(&c->request, "range") &&
+			      !request_header(&c->request, "if-match");
+
 	source_close(&c->source);
 	return api_fault(c, source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),
-						false, &c->source));
+						collects, &c->source));
 }
 
 static enum fault get_once(struct api_call *c, bool is_changing)

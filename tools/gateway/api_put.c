@@ -229,8 +229,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	uint64_t off = 0, len;
 	enum range_result result;
 	enum fault fault;
-	enum vs_err err =
-		source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), true, &c->source);
+	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
+					      &c->source);
 
 	if (!err && k->keeps_file && v->attr.nlink > 1)
 		err = suits_other_links(c, k, &k->keeps_file);

@@ -12,6 +12,7 @@ struct guard {
 	const struct change *change;
 	struct path path;
 	struct contest_file asked; /* of a delete: the file that the mounts were asked about */
+	int64_t asked_date_ns;
 };
 
 static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1}, {"", 0}};
@@ -141,10 +142,16 @@ static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
 	return err ? err : check_put(arg, t);
 }
 
-/* A delete may be half of a move, whose GET could not see the writes that are not committed. */
+/* A delete may be half of a move, whose read has not seen the writes that are not committed. */
 static enum vs_err VS_MUST_USE check_committed(const struct guard *g, const struct vfs_target *t)
 {
-	return t->dirty || (t->attr.id == g->asked.id && g->asked.is_written) ? VS_ERR_BUSY : VS_OK;
+	/* Those may have been committed while the mounts were asked. */
+	const bool has_changed = t->attr.date.time_ns / OBJECT_DATE_TICK_NS !=
+				 g->asked_date_ns / OBJECT_DATE_TICK_NS;
+
+	return t->dirty || (t->attr.id == g->asked.id && (g->asked.is_written || has_changed))
+		       ? VS_ERR_BUSY
+		       : VS_OK;
 }
 
 static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
@@ -589,14 +596,23 @@ static bool prepare_question(struct guard *g)
 
 	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
 		return false;
+	/* The first write ends the digest, but a store shows only when it is written back. */
+	if (contest_may_be_mapped(g->actor->fs, file->id))
+		contest_collect_writes(g->actor->fs, file->id);
+	else if (!meta_version_load(g->actor, file, &v) && v.has_digest)
+		return false;
 	g->asked = (struct contest_file){.id = file->id};
-	/* The first write ends the digest. */
-	return meta_version_load(g->actor, file, &v) || !v.has_digest;
+	g->asked_date_ns = file->date.time_ns;
+	return true;
 }
 
+/* A silent mount stops no delete (P6), but its writer gets an error. */
 static struct vfs_condition condition_of_unlink(struct guard *g)
 {
-	return condition_of(g, check_unlink, g->change->if_match);
+	struct vfs_condition condition = condition_of(g, check_unlink, g->change->if_match);
+
+	condition.ends_writes = g->asked.is_unheard;
+	return condition;
 }
 
 /* For a key that is no object. */

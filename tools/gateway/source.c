@@ -216,14 +216,16 @@ static enum vs_err VS_MUST_USE await_content(struct source *s, uint64_t bucket, 
 	return err;
 }
 
-enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes key, bool to_copy,
+enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes key, bool collects,
 				struct source *out)
 {
 	enum vs_err err = source_open(a, bucket, key, out);
 
-	if (err || out->version.has_digest) /* the first write ends the digest */
+	if (err)
 		return err;
-	if (to_copy) {
+	/* The first write ends the digest, but a store does not. */
+	if (collects &&
+	    (!out->version.has_digest || contest_may_be_mapped(a->fs, out->version.attr.id))) {
 		contest_collect_writes(a->fs, out->version.attr.id);
 		err = reopen(out, bucket, key);
 	}

@@ -23,11 +23,11 @@ struct source {
 enum vs_err VS_MUST_USE source_open(struct actor *a, uint64_t bucket, struct bytes key,
 				    struct source *out);
 /*
- * The same, but it waits briefly for the content of a file that was just truncated.  A copy may be
- * half of a move, so for that the mounts commit their writes.
+ * The same, but it waits briefly for the content of a file that was just truncated.  A read may be
+ * half of a move, so with `collects` the mounts first commit their writes in place.
  */
 enum vs_err VS_MUST_USE source_open_content(struct actor *a, uint64_t bucket, struct bytes key,
-					    bool to_copy, struct source *out);
+					    bool collects, struct source *out);
 /* The same for an object that was just found.  VS_ERR_STALE: it is gone. */
 enum vs_err VS_MUST_USE source_open_found(struct actor *a, const struct vfs_attr *attr,
 					  struct source *out);
