@@ -54,14 +54,13 @@ uint64_t metadata_first_part_size(struct bytes table)
 	return first;
 }
 
-enum vs_err metadata_load_part_size(struct fs *fs, uint64_t id, uint64_t *size)
+enum vs_err metadata_load_part_size(struct keyspace *keys, uint64_t id, uint64_t *size)
 {
 	uint8_t *table = malloc(OBJECT_XATTR_MAX);
 	size_t len = 0;
-	const enum vs_err err =
-		table ? object_xattr_get(fs->keys, id, bytes_text(METADATA_XATTR_PARTS), table,
-					 OBJECT_XATTR_MAX, &len)
-		      : VS_ERR_NOMEM;
+	const enum vs_err err = table ? object_xattr_get(keys, id, bytes_text(METADATA_XATTR_PARTS),
+							 table, OBJECT_XATTR_MAX, &len)
+				      : VS_ERR_NOMEM;
 
 	*size = err ? 0 : metadata_first_part_size(bytes_of(table, len));
 	free(table);
@@ -72,9 +71,9 @@ struct stamping {
 	char *text;
 	size_t len;
 	bool has_items;
+	bool is_touched; /* that release may have copied the digest to another content */
 };
 
-/* Validators are left out, because that release may have copied them from an edited file. */
 static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
 {
 	struct stamping *s = arg;
@@ -84,7 +83,7 @@ static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
 	size_t len;
 
 	if ((!is_encoding && !bytes_starts(name, bytes_text(VFS_XATTR_METADATA))) ||
-	    metadata_is_validator(name) || name.len > KEY_NAME_MAX ||
+	    (s->is_touched && metadata_is_validator(name)) || name.len > KEY_NAME_MAX ||
 	    !object_value_inline(value, item + name.len + 1, VALUE_MAX, &len) || len > VALUE_MAX ||
 	    (is_encoding && metadata_encoding_has_magic(bytes_of(item + name.len + 1, len))))
 		return VS_OK;
@@ -95,7 +94,7 @@ static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
 	return s->len + METADATA_ITEM_MAX + TAIL_MAX > METADATA_STAMP_MAX ? VS_ERR_END : VS_OK;
 }
 
-enum vs_err metadata_implied_stamp(struct fs *fs, uint64_t id, const struct object *o,
+enum vs_err metadata_implied_stamp(struct keyspace *keys, uint64_t id, const struct object *o,
 				   char out[METADATA_STAMP_MAX])
 {
 	struct stamping s = {.text = out};
@@ -108,25 +107,25 @@ enum vs_err metadata_implied_stamp(struct fs *fs, uint64_t id, const struct obje
 
 	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR))
 		return VS_ERR_NODATA;
-	err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_DIGEST), digest, sizeof digest,
-			       &len);
+	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_DIGEST), digest, sizeof digest, &len);
 	if (err || len < DIGEST_UPLOAD || len > sizeof digest || *digest != 1)
 		return err ? err : VS_ERR_NODATA;
-	err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_STAMP), out, 0, &len);
+	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_STAMP), out, 0, &len);
 	if (err != VS_ERR_NODATA)
 		return err ? err : VS_ERR_NODATA;
 	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "%" PRIu64 " %" PRId64,
 				 get_le64(digest + DIGEST_SIZE), o->mtime_ns);
+	put_ns = (int64_t)get_le64(digest + DIGEST_MTIME);
+	s.is_touched = put_ns != o->mtime_ns;
 	key_u64_name(&k, KEY_XATTR, id, bytes_text(HEADER_PREFIX));
-	err = keyspace_walk(fs->keys, &k, &k, add_item, &s);
+	err = keyspace_walk(keys, &k, &k, add_item, &s);
 	if (!err && s.has_items && get_le16(digest + DIGEST_PARTS))
-		err = metadata_load_part_size(fs, id, &part_size);
+		err = metadata_load_part_size(keys, id, &part_size);
 	if (err || !s.has_items)
 		return err ? err : VS_ERR_NODATA;
 	s.len += metadata_stamp_proof(digest + DIGEST_MD5, part_size, out + s.len);
 	s.len += (size_t)snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " @%" PRIu64, id);
-	put_ns = (int64_t)get_le64(digest + DIGEST_MTIME);
-	if (put_ns != o->mtime_ns)
+	if (s.is_touched)
 		snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " ~%" PRId64, put_ns);
 	return VS_OK;
 }

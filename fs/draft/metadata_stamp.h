@@ -26,9 +26,10 @@ size_t metadata_stamp_proof(const uint8_t *md5, uint64_t part_size, char out[MET
 /* From the value of METADATA_XATTR_PARTS; 0 if it has none, and 1 if it does not imply the others.
  */
 uint64_t metadata_first_part_size(struct bytes table);
-enum vs_err VS_MUST_USE metadata_load_part_size(struct fs *fs, uint64_t id, uint64_t *size);
-/* VS_ERR_NODATA: the file has a stamp of its own, or no digest, or only validators. */
-enum vs_err VS_MUST_USE metadata_implied_stamp(struct fs *fs, uint64_t id, const struct object *o,
+enum vs_err VS_MUST_USE metadata_load_part_size(struct keyspace *keys, uint64_t id, uint64_t *size);
+/* VS_ERR_NODATA: the file has a stamp of its own, or no digest, or no items. */
+enum vs_err VS_MUST_USE metadata_implied_stamp(struct keyspace *keys, uint64_t id,
+					       const struct object *o,
 					       char out[METADATA_STAMP_MAX]);
 
 #endif

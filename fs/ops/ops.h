@@ -107,9 +107,12 @@ enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
 /* Give object `to` the access ACL of object `from`, or with `from` 0 none. */
 enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from,
 					   uint64_t to);
+/* As object_xattr_get, for the stamp that a file implies (metadata_stamp.h). */
+enum vs_err VS_MUST_USE xattr_read_implied(struct keyspace *ks, uint64_t id, const struct object *o,
+					   void *buf, size_t cap, size_t *len);
 /* vfs_listxattr in any keyspace.  old: leave out security.capability. */
-enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool old,
-				   void *buf, size_t cap, size_t *len);
+enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, const struct object *o,
+				   bool privileged, bool old, void *buf, size_t cap, size_t *len);
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);

@@ -56,11 +56,11 @@ static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct byt
 		       : object_xattr_get(fs->keys, id, name, buf, cap, len);
 }
 
-static enum vs_err VS_MUST_USE read_implied(struct fs *fs, uint64_t id, const struct object *o,
-					    void *buf, size_t cap, size_t *len)
+enum vs_err xattr_read_implied(struct keyspace *ks, uint64_t id, const struct object *o, void *buf,
+			       size_t cap, size_t *len)
 {
 	char stamp[METADATA_STAMP_MAX];
-	const enum vs_err err = metadata_implied_stamp(fs, id, o, stamp);
+	const enum vs_err err = metadata_implied_stamp(ks, id, o, stamp);
 
 	if (!err && (*len = strlen(stamp)) <= cap && cap)
 		memcpy(buf, stamp, *len);
@@ -81,7 +81,7 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 		return err ? err : VS_ERR_NODATA;
 	err = read_value(fs, id, name, cap ? buf : &none, cap, len);
 	if (err == VS_ERR_NODATA && is(name, VFS_XATTR_STAMP))
-		err = read_implied(fs, id, &o, buf, cap, len);
+		err = xattr_read_implied(fs->keys, id, &o, buf, cap, len);
 	if (!err && cap && *len > cap)
 		err = VS_ERR_RANGE;
 	return err;
@@ -117,8 +117,8 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool old, void *buf,
-		       size_t cap, size_t *len)
+enum vs_err xattr_list(struct keyspace *ks, uint64_t id, const struct object *o, bool privileged,
+		       bool old, void *buf, size_t cap, size_t *len)
 {
 	struct listing l = {buf, cap, 0, privileged, old};
 	struct key k;
@@ -127,7 +127,15 @@ enum vs_err xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool o
 	key_u64(&k, KEY_XATTR, id);
 	err = keyspace_scan(ks, &k, &k, list_one, &l);
 	*len = l.len;
-	return !err && cap && l.len > cap ? VS_ERR_RANGE : err;
+	if (!err && cap && l.len > cap)
+		return VS_ERR_RANGE;
+	if (err || !*len || (err = xattr_read_implied(ks, id, o, NULL, 0, &(size_t){0})))
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	*len += sizeof VFS_XATTR_STAMP;
+	if (*len <= cap)
+		memcpy((char *)buf + *len - sizeof VFS_XATTR_STAMP, VFS_XATTR_STAMP,
+		       sizeof VFS_XATTR_STAMP);
+	return cap && *len > cap ? VS_ERR_RANGE : VS_OK;
 }
 
 enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf, size_t cap,
@@ -141,14 +149,7 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 	if (err || !(o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL)))
 		return err;
 	deferred_store(fs, id);
-	err = xattr_list(fs->keys, id, privileged, false, buf, cap, len);
-	if (err || !*len || (err = read_implied(fs, id, &o, NULL, 0, &(size_t){0})))
-		return err == VS_ERR_NODATA ? VS_OK : err;
-	*len += sizeof VFS_XATTR_STAMP;
-	if (*len <= cap)
-		memcpy((char *)buf + *len - sizeof VFS_XATTR_STAMP, VFS_XATTR_STAMP,
-		       sizeof VFS_XATTR_STAMP);
-	return cap && *len > cap ? VS_ERR_RANGE : VS_OK;
+	return xattr_list(fs->keys, id, &o, privileged, false, buf, cap, len);
 }
 
 /* --- ACLs */

@@ -259,6 +259,8 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		err = snapshot_file_xattr(n.view, n.file.id, name, buf, cap, len);
+	if (err == VS_ERR_NODATA && !bytes_cmp(name, bytes_text(VFS_XATTR_STAMP)))
+		err = xattr_read_implied(n.view, n.file.id, &n.file.o, buf, cap, len);
 	replica_snapshot_close(fs->replica, n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
@@ -274,7 +276,7 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 		return VS_OK;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = xattr_list(n.view, n.file.id, privileged, true, buf, cap, len);
+		err = xattr_list(n.view, n.file.id, &n.file.o, privileged, true, buf, cap, len);
 	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }

@@ -426,6 +426,11 @@ def unstamped():
         os.removexattr("unstamped/" + key, "user.s3-stamp")
     s3("PUT", "/unstamped/copy", headers={"x-amz-copy-source": "/unstamped/small"}).expect(200)
     assert times("small") == times("large") == times("copy") == ["17.25"] * 2
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "create", "unstamped"])
+    for key, top in ("live", "."), ("back", ".snapshots/unstamped"):
+        subprocess.check_call(["cp", "-a", top + "/unstamped/small", "unstamped/" + key])
+        assert times(key) == ["17.25"] * 2, key
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "unstamped"])
 
 
 def private_keys():
@@ -464,6 +469,7 @@ def s3cmd_sync():
         os.utime("synced/k", (1, 1))
         wanted = "md5:" + etag_of(read("synced/k"))[1:-1]
         assert [s3cmd("HEAD", "/synced/k").headers[attrs] for _ in range(2)] == [wanted] * 2
+    assert s3cmd("GET", "/synced/k", headers={"range": "bytes=0-0"}).headers.get_all(attrs) == ["mtime:1"]
     os.remove("synced/k")
 
 
@@ -578,6 +584,9 @@ def released():
             rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
     rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
     assert shown(s3, "again") == "5"
+    for key in "put", "written":
+        os.rename("old/" + key, "old/renamed")
+        assert float(shown(rclone, "renamed")) == int(os.stat("old/renamed").st_mtime), key
     write("old/saved", b"x" * 2 * MIB)
     shutil.copystat("old/copy", "old/saved")
     os.rename("old/chmodded", "old/moved")

@@ -128,6 +128,14 @@ static void put_exact_time(struct api_call *c)
 	if (time && text_is_header_value(time) && (is_mc || api_md5_header(c)) &&
 	    !meta_header(&c->headers, META_USER_TIME))
 		api_header(c, META_USER_TIME, time);
+	/* s3cmd sync gives a download this time. */
+	if (time && !agent && api_md5_header(c) && !strcmp(c->request.method, "GET") &&
+	    !meta_header(&c->headers, META_S3CMD_ATTRS)) {
+		char field[32];
+
+		snprintf(field, sizeof field, "mtime:%lld", strtoll(time, NULL, 10));
+		api_header(c, META_S3CMD_ATTRS, field);
+	}
 }
 
 /* The parameter response-NAME, or NULL.  An unsigned link must not turn an object into a page. */

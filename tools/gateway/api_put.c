@@ -250,7 +250,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	*has_digest = v->has_digest && (!v->digest.parts || (k->keeps_file && !k->kind)) &&
 		      len == v->attr.size && (!k->kind || k->kind == v->digest.sum.kind);
 	if (*has_digest && v->digest.parts)
-		err = metadata_load_part_size(c->actor.fs, v->attr.id, &c->digest.part_size);
+		err = metadata_load_part_size(replica_keyspace(actor_replica(&c->actor)),
+					      v->attr.id, &c->digest.part_size);
 	if (!err && k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))

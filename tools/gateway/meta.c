@@ -133,7 +133,6 @@ static void hash_version(const struct vfs_attr *a, uint8_t out[META_MD5_LEN])
 static void note_move(struct version *v, int64_t moved_ns)
 {
 	v->is_dated &= !moved_ns;
-	v->has_whole_seconds &= !moved_ns;
 	if (moved_ns > v->modified_ns)
 		v->modified_ns = moved_ns;
 }
