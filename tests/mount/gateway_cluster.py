@@ -351,7 +351,8 @@ def appends():
             done.wait(0.01)
         done.set()
     job.result()
-    assert written and not written - set(read(3, "/bucket/log").split())
+    lost = written - set(read(3, "/bucket/log").split())
+    assert written and not lost, lost
 
 
 def slow_clock():
