@@ -19,6 +19,7 @@ survives() # MOUNT LOG FILE BAD_FILE
 	: >"$2"
 	crash "$1"
 	vs_wait 60 grep -q 'VS101[34]' "$2" || fail "$4: no message"
+	vs_expect 2 waits veristore-admin -s "${1/m1/d1}" health
 	cp good "$3"
 	vs_expect 0 '' cp "$SELF" "$1/file"
 }

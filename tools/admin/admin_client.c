@@ -9,6 +9,7 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -106,13 +107,30 @@ bool admin_refuses_mount(const char *dir)
 	return true;
 }
 
+/* Whoever has a store open holds a lock on its directory (env_posix.c). */
+static bool is_open(const char *dir)
+{
+	const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct flock lock = {.l_type = F_WRLCK};
+	const bool locked = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
+
+	if (fd >= 0)
+		close(fd);
+	return locked;
+}
+
 static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err)
 {
 	const char *dir = c->data_dir;
 
 	if (err == VS_ERR_NOENT && config_is_client_source(dir))
-		admin_say("the client of %s is not running, or runs in another network namespace",
+		admin_say("the client of %s is not running, or runs in another network namespace, "
+			  "or its new worker waits for what its log names",
 			  c->path);
+	else if (err == VS_ERR_NOENT && is_open(dir))
+		admin_say("%s is in use, but no daemon answers; if one is starting, its log says "
+			  "what it waits for",
+			  dir);
 	else if (err == VS_ERR_NOENT)
 		admin_say("no daemon runs on %s; start it with: veristore %s MOUNTPOINT", dir, dir);
 	else if (err == VS_ERR_ACCES)
