@@ -84,6 +84,16 @@ void log_stop(struct log *l, enum vs_err err)
 	cond_broadcast(&l->changed);
 }
 
+enum vs_err log_stop_cause(struct log *l)
+{
+	enum vs_err err;
+
+	mutex_lock(&l->mutex);
+	err = l->stopped;
+	mutex_unlock(&l->mutex);
+	return err;
+}
+
 uint64_t log_last_index(struct log *l)
 {
 	uint64_t index;

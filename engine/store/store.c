@@ -7,10 +7,12 @@
 
 enum vs_err store_stop(struct store *s, enum vs_err err)
 {
+	/* The thread whose I/O has failed may come here later, or never. */
+	const enum vs_err earlier = err == VS_ERR_STOPPED ? log_stop_cause(s->log) : VS_OK;
 	enum vs_err none = VS_OK;
 
 	vs_assert(err != VS_OK);
-	atomic_compare_exchange_strong(&s->stopped, &none, err);
+	atomic_compare_exchange_strong(&s->stopped, &none, earlier ? earlier : err);
 	return err;
 }
 

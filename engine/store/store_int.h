@@ -59,7 +59,7 @@ struct store {
 	struct expiry *expiry;
 };
 
-/* Stop the store because its device failed (E3).  Returns err. */
+/* Stop the store because its device failed (E3), and keep the first cause.  Returns err. */
 enum vs_err store_stop(struct store *s, enum vs_err err);
 /*
  * Stop the store if err says that the device failed.  A failed read does not count, because
