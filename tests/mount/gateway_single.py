@@ -1041,7 +1041,8 @@ def late_bodies():
             send(client.presign("PUT", "/late/k", 600), headers, body, withdraw).expect(403)
     assert os.listdir("late") == []
     url = s3.presign("PUT", "/late/k", 4)
-    send(url, {"content-length": 1}, b"x", lambda: until("it expires", lambda: s3.send("PUT", url).status == 403)).expect(200)
+    send(url, {"content-length": 1}, b"x",
+         lambda: until("it expires", lambda: s3.send("PUT", url).status == 403)).expect(200)
 
 
 def confinement():
