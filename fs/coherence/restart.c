@@ -10,6 +10,10 @@
 #define WATCHED_MAX 8u    /* pinned views of one file */
 /* Of the first page.  One read(2) may have begun before the overwrite. */
 #define UNWATCHED_READS 3u
+#define REPEAT_MS 250u /* for the kernel to repeat the lookup of a refused open */
+
+/* What a refusal has shown about the opens of a file by unknown callers. */
+enum opens { OPENS_UNKNOWN, OPENS_REFUSED, OPENS_BY_NAME };
 
 /* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
 enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
@@ -69,10 +73,13 @@ void restart_note_lock(struct fs *fs, uint32_t thread)
 	mutex_unlock(&co->mutex);
 }
 
+/* Any process can act for a lock's holder.  But another reader of the view may be part-way. */
 static bool has_locked_since_open(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
 {
 	struct locker l;
 
+	if (h->view->readers == 1)
+		return co->lock_grants > h->lock_grants;
 	mutex_lock(&co->mutex);
 	l = co->locker[thread % LOCKERS];
 	mutex_unlock(&co->mutex);
@@ -160,6 +167,8 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
 			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
+	/* Nothing of this version has been read yet. */
+	starts |= !h->next_off && !h->may_have_read_ms && h->view->readers == 1;
 	inode_unclaim(&fs->table, h->inode);
 	return starts && restart_read(fs, h, 0, 0, 0);
 }
@@ -222,8 +231,11 @@ static void note_fstat(struct fs *fs, struct inode *i, struct view *v, const str
 		h = h->next;
 	if (off)
 		h->max_off = off;
-	if (off ? a->size < off : h->next_off >= size)
-		follow(fs, i, v, a);
+	if (off ? a->size >= off : h->next_off < size)
+		return;
+	follow(fs, i, v, a);
+	/* The kernel may ignore the new mtime in the reply, and mmap does not ask again. */
+	view_refresh(fs, i, v);
 }
 
 void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, uint64_t off)
@@ -238,6 +250,29 @@ void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, 
 		note_fstat(fs, i, v, &a, off);
 	if (i)
 		inode_give(&fs->table, i);
+}
+
+/* --- opens --- */
+
+enum vs_err restart_trace_open(struct fs *fs, uint64_t id, uint32_t number, bool *by_name)
+{
+	const uint64_t until_ms = fs_now_ms(fs) + REPEAT_MS;
+	struct vfs_attr a;
+	struct inode *i;
+	const bool pinned = take_pinned(fs, id, number, &i, &a);
+	const bool refuses = pinned && i->unknown_opens == OPENS_UNKNOWN;
+
+	while (pinned && i->unknown_opens == OPENS_REFUSED && fs_now_ms(fs) < until_ms) {
+		inode_unclaim(&fs->table, i);
+		fs_sleep(1);
+		inode_claim(&fs->table, i);
+	}
+	*by_name = !pinned || i->unknown_opens == OPENS_BY_NAME;
+	if (!*by_name)
+		i->unknown_opens = refuses ? OPENS_REFUSED : OPENS_UNKNOWN;
+	if (i)
+		inode_give(&fs->table, i);
+	return refuses ? VS_ERR_STALE : VS_OK;
 }
 
 /* --- lookups --- */
@@ -304,6 +339,8 @@ void restart_look_up(struct fs *fs, uint64_t id, const struct restart_lookup *l)
 	if (!i)
 		return;
 	inode_claim(&fs->table, i);
+	if (i->unknown_opens == OPENS_REFUSED)
+		i->unknown_opens = OPENS_BY_NAME;
 	find_pinned(fs, i, &p);
 	if (p.count)
 		look_up_pinned(fs, i, &p, l);

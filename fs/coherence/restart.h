@@ -20,7 +20,7 @@
 bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
 /* Whether h reads a version that another node has replaced, and could follow the file. */
 bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
-/* A lock can protect any file, so this thread now starts with the current version of each. */
+/* A lock can protect any file, so readers now start with the current version of each. */
 void restart_note_lock(struct fs *fs, uint32_t thread);
 /* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
@@ -42,6 +42,14 @@ bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number);
  * readers follow once all wait at the end.
  */
 void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, uint64_t off);
+
+/*
+ * An unknown caller opens that view for reading.  *by_name: it may keep a replaced version, because
+ * its lookup came first; an open through a bind mount may not.  VS_ERR_STALE has the kernel repeat
+ * the call (do_filp_open), which shows whether there is a lookup.  No call gets that twice.
+ */
+enum vs_err VS_MUST_USE restart_trace_open(struct fs *fs, uint64_t id, uint32_t number,
+					   bool *by_name);
 
 /* What a lookup of a file with a pinned view has to know.  Neither function is quick. */
 struct restart_lookup {

@@ -160,21 +160,27 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 		view_unbind(h);
 }
 
-void view_locked(struct fs *fs, struct vfs_handle *h)
+void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 {
-	struct view *v = h->view;
 	struct vfs_attr a;
 
-	if (!v || v->programs)
+	if (draft_stat(fs, i, &a))
+		return;
+	a.view = v->number;
+	view_bind(fs, v, &a);
+	if (v->version != version_of(&a, a.view))
+		drop_pages(fs, i, &a, false);
+	v = view_find(i, a.view);
+	if (v)
+		v->version = version_of(&a, a.view);
+}
+
+void view_locked(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->view || h->view->programs)
 		return;
 	inode_claim(&fs->table, h->inode);
-	if (!draft_stat(fs, h->inode, &a)) {
-		a.view = v->number;
-		view_bind(fs, v, &a);
-		if (v->version != version_of(&a, a.view))
-			drop_pages(fs, h->inode, &a, false);
-		v->version = version_of(&a, a.view);
-	}
+	view_refresh(fs, h->inode, h->view);
 	inode_unclaim(&fs->table, h->inode);
 }
 

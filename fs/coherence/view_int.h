@@ -38,6 +38,8 @@ static inline struct view *view_find(const struct inode *i, uint32_t number)
 	return v;
 }
 
+/* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
+void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
 

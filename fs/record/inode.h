@@ -73,6 +73,7 @@ struct inode {
 
 	/* Private to fs/coherence. */
 	struct view *views;                  /* [claim] */
+	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
 	struct lock_cache *lock_cache;       /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;    /* of its record, by other nodes */

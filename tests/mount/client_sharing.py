@@ -159,6 +159,57 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
 
 
+def a_new_mapping_has_one_version(a, b):
+    for n in range(10):
+        put(f"{b}{n}", b"o" * 60000)
+        fd = os.open(f"{a}{n}", os.O_RDONLY)
+        for content in b"n", b"e", b"w":
+            with mmap.mmap(fd, 0, prot=mmap.PROT_READ) as pages:
+                assert len(set(pages[:])) == 1
+            put(f"{b}{n}", content * 60000)
+
+
+def an_open_under_way_spares_other_readers(a, b):
+    done = mmap.mmap(-1, 1)
+
+    def read():
+        while not done[0]:
+            with open(a, "rb", buffering=0) as file:
+                first = file.read(8192)
+                time.sleep(0.002)
+                data = first + file.read(60000)
+            assert data == data[:1] * 60000
+
+    put(b, bytes(60000))
+    readers = [spawn(read) for _ in range(4)]
+    for n in range(200):
+        put(b, bytes([n]) * 60000)
+    done[0] = 1
+    assert list(map(join, readers)) == [0] * 4
+
+
+def an_open_without_a_lookup_gets_the_new_version(a, b):
+    put(b, b"old")
+    fd = os.open(a, os.O_RDONLY)
+    assert os.read(fd, 9) == b"old"
+    put(b, b"new one")
+    assert get(f"/proc/self/fd/{fd}") == b"new one"
+
+
+def a_lock_of_another_process_moves_a_new_reader(a, b):
+    def add(path, fd):
+        put(path, b"%d" % (int(os.read(fd, 9)) + 1))
+
+    put(b, b"0")
+    for _ in range(6):
+        for path, fd in [(path, os.open(path, os.O_RDONLY)) for path in (a, b)]:
+            with open(path + ".lock", "a") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                assert join(spawn(add, path, fd)) == 0
+            os.close(fd)
+    assert get(a) == b"12", get(a)
+
+
 def an_attribute_spares_an_unnoticed_mapping(a, b):
     put(b, b"o" * 4096)
     reader, fd = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
@@ -298,6 +349,8 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
-    a_renamed_file_works_through_o_path_and_truncate]
+    a_renamed_file_works_through_o_path_and_truncate, a_new_mapping_has_one_version,
+    an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
+    a_lock_of_another_process_moves_a_new_reader]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
