@@ -138,6 +138,18 @@ void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off)
 
 /* --- callers whose offset is unknown --- */
 
+bool restart_needs_offsets(struct fs *fs, const struct vfs_handle *h)
+{
+	bool needs;
+
+	if (!h->view || h->opener || h->usage)
+		return false;
+	inode_claim(&fs->table, h->inode);
+	needs = h->view->content && h->view->size <= SMALLEST_PAGE_BYTES;
+	inode_unclaim(&fs->table, h->inode);
+	return needs;
+}
+
 void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 {
 	const bool dropped = notify_pages(fs, h->inode->id, h->view->number, 0, 1, true);

@@ -28,7 +28,9 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
  */
 void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off);
 
-/* Such a handle is about to read(2) at an unknown offset.  A READ will show one in the first page.
+/* Whether a new handle should bypass the page cache: all its reads would send the same READ. */
+bool restart_needs_offsets(struct fs *fs, const struct vfs_handle *h);
+/* A pinned reader is about to read(2) at an unknown offset.  A READ shows one in the first page.
  */
 void restart_watch_read(struct fs *fs, struct vfs_handle *h);
 /* It fills the first page, for an unknown caller.  As restart_read. */

@@ -89,7 +89,7 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
 	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
-	if (g->direct_mmap && view_has_writer(h))
+	if (g->direct_mmap && (view_has_writer(h) || restart_needs_offsets(g->fs, h)))
 		h->flags |= VFS_OPEN_DIRECT;
 	fi->fh = (uintptr_t)h;
 	if (!err && ledger_is_open())

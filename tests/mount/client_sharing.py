@@ -10,6 +10,7 @@ import time
 import traceback
 
 A, B = sys.argv[1:3]
+KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
 libc.mmap.restype = ctypes.c_void_p
 
@@ -157,6 +158,17 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     assert get(a) == b"a longer page"
     assert os.read(fd, 2) + os.read(fd, 100) == b"d page"
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
+
+
+def a_small_file_is_current_at_each_start(a, b):
+    put(b, b"0" * 3000)
+    fd = os.open(a, os.O_RDONLY)
+    assert os.read(fd, 9) == b"0" * 9
+    for content in b"1" * 3000, b"2" * 10, b"3" * 9000:
+        put(b, content)
+        current = os.pread(fd, 9999, 0) == content
+        # Before Linux 6.6, an unknown caller's reads within one page all look the same.
+        assert current or KERNEL < (6, 6)
 
 
 def a_new_mapping_has_one_version(a, b):
@@ -351,6 +363,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
     a_renamed_file_works_through_o_path_and_truncate, a_new_mapping_has_one_version,
     an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
-    a_lock_of_another_process_moves_a_new_reader]
+    a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
