@@ -160,11 +160,14 @@ static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struc
 	return err;
 }
 
-/* The new content must not be readable by those whom the writer's umask excludes. */
+/* The new content must not be readable by those whom the writer's umask excludes, as owners either.
+ */
 static bool keeps_permissions(const struct place *p)
 {
-	return p->there && S_ISREG(p->o.mode) &&
-	       !(p->o.mode & p->u.call->umask & (S_IRGRP | S_IROTH));
+	const struct vfs_call *c = p->u.call;
+
+	return p->there && S_ISREG(p->o.mode) && !(p->o.mode & c->umask & (S_IRGRP | S_IROTH)) &&
+	       (p->o.uid == c->uid || !(c->umask & S_IROTH));
 }
 
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */

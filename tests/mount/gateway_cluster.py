@@ -149,10 +149,11 @@ def open_writers():
         for name in unsaved:
             files[name].write(b"rows")
         body = "".join(f"<Object><Key>jobs/{name}</Key></Object>" for name in names)
-        reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""}).expect(200)
+        reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""})
         for f in files.values():
             f.write(b"rest")
-    assert reply.all("Error/{*}Key") == ["jobs/" + name for name in unsaved], reply.body
+    reply.expect(409, "ConditionalRequestConflict")
+    assert b"jobs/" + unsaved[0].encode() in reply.body, reply.body
     assert sorted(os.listdir(f"{TOP}/m3{top}")) == unsaved
     for name in unsaved:
         assert read(3, top + name) == b"headrowsrest"

@@ -356,7 +356,7 @@ def outdated_md5s():
             write("outdated/k", b"edit", "r+b")
             new = tool("HEAD", "/outdated/k").headers[name]
             for key in "copy", "k", "k":
-                copy(key, {name: old}).expect(400, "BadDigest")
+                copy(key, {name: old}).expect(400, "InvalidRequest")
                 copy(key, {name: new}).expect(200)
                 assert tool("HEAD", "/outdated/" + key).headers[name] == new
     encrypted = {"x-amz-meta-s3cmd-attrs": "md5:" + "0" * 32}
@@ -448,6 +448,23 @@ def private_keys():
                 client("PUT", "/" + path, bytes(size)).expect(200)
                 assert os.stat(path).st_mode & 0o777 == mode & wider, path
         assert os.stat("inheriting/" + umask).st_mode & 0o777 == mode
+        if os.getuid() == 0:
+            os.chown(path, NOBODY, NOBODY)
+            os.chmod(path, 0o622)
+            client("PUT", "/" + path, b"secret").expect(200)
+            assert os.stat(path).st_uid == (NOBODY if umask == "022" else 0), umask
+
+
+def as_minio():
+    """What MinIO ignores or adds."""
+    s3("PUT", "/minio-like").expect(200)
+    s3("PUT", "/minio-like/k", headers={"x-amz-website-redirect-location": "/other"}).expect(200)
+    for owner, code in ("111122223333", 200), ("000000000017", 200), ("minio", 200), (os.getuid(), 200), (NOBODY, 403):
+        s3("GET", "/minio-like/k", headers={"x-amz-expected-bucket-owner": str(owner)}).expect(code)
+        s3("PUT", "/minio-like/copy", headers={"x-amz-copy-source": "/minio-like/k",
+                                               "x-amz-source-expected-bucket-owner": str(owner)}).expect(code)
+    listed = s3("GET", "/minio-like", query={"prefix": "k", "metadata": "true"})
+    assert listed.all("content-type") == [s3("HEAD", "/minio-like/k").headers["content-type"]]
 
 
 def s3cmd_sync():
@@ -895,7 +912,9 @@ def unfinished_files():
         s3("DELETE", "/unfinished/k").expect(409)
         for others in 0, 100:
             body = b"<Delete><Object><Key>k</Key></Object>%s</Delete>" % (b"<Object><Key>x</Key></Object>" * others)
-            assert s3("POST", "/unfinished", body, query={"delete": ""}).all("Code") == ["ConditionalRequestConflict"]
+            write("unfinished/x", b"")
+            s3("POST", "/unfinished", body, query={"delete": ""}).expect(409, "ConditionalRequestConflict")
+            assert os.path.exists("unfinished/x") == (not others)
     assert read("unfinished/k") == b"new"
     for n in range(200):
         write("unfinished/k", b"closed")

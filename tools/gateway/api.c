@@ -5,6 +5,7 @@
 
 #define USER_PREFIX "x-amz-meta-"
 #define USER_BYTES_MAX 2048u /* names without the prefix, and values */
+#define ACCOUNT_DIGITS 12u   /* on AWS, with leading zeros */
 #define TOKEN_CHARS "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 
 /* --- reading the request --- */
@@ -43,6 +44,17 @@ enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr
 		return api_fault(c, err);
 	*out = p.attr;
 	return p.found && S_ISDIR(p.attr.mode) ? FAULT_NONE : FAULT_NO_BUCKET;
+}
+
+/* An account of AWS or MinIO is no user here, so it is ignored, as MinIO does. */
+bool api_expects_other_owner(const struct api_call *c, const char *header,
+			     const struct vfs_attr *bucket)
+{
+	const char *owner = request_header(&c->request, header);
+	uint64_t uid;
+
+	return owner && strlen(owner) < ACCOUNT_DIGITS && text_number(owner, UINT32_MAX, &uid) &&
+	       uid != bucket->uid;
 }
 
 enum fault api_find_upload(struct api_call *c)

@@ -120,6 +120,9 @@ enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Find a bucket that the access key may use. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out);
+/* Whether that header names a user who does not own the bucket. */
+bool api_expects_other_owner(const struct api_call *c, const char *header,
+			     const struct vfs_attr *bucket);
 /* Set c->upload to that of the parameter uploadId. */
 enum fault api_find_upload(struct api_call *c);
 /* value is that of the header or parameter `name`.  If it is NULL, *out stays as it is. */

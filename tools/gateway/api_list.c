@@ -151,6 +151,8 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 	text_put(t, "<UserMetadata>");
 	for (uint32_t n = 0; n < c->headers.count; n++)
 		put_header(t, meta_header_name(&c->headers, n), c->headers.xattr[n].value.p);
+	if (!meta_header(&c->headers, "content-type"))
+		put_header(t, "content-type", API_DEFAULT_TYPE);
 	text_put(t, "</UserMetadata>");
 	tags = meta_header(&c->headers, API_TAGS_HEADER);
 	if (tags)

@@ -130,14 +130,12 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 {
 	const char *bucket;
 	enum fault fault = request_copy_source(&c->request, &bucket, &k->key);
-	const char *owner = request_header(&c->request, "x-amz-source-expected-bucket-owner");
-	uint64_t uid;
 
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
 	fault = api_find_bucket(c, bucket, &k->bucket);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
-	if (!fault && owner && (!text_number(owner, UINT32_MAX, &uid) || uid != k->bucket.uid))
+	if (!fault && api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &k->bucket))
 		return FAULT_OTHER_OWNER;
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
 }
@@ -203,7 +201,8 @@ static enum fault check_tool_md5(struct api_call *c, const struct copy *k, const
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING
 					  : api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
-	return memcmp(md5, claimed, sizeof md5) ? api_refuse(c, FAULT_DIGEST, name) : FAULT_NONE;
+	return memcmp(md5, claimed, sizeof md5) ? api_refuse(c, FAULT_SOURCE_MD5, name)
+						: FAULT_NONE;
 }
 
 /* For a large copy.  An application's metadata needs the MD5 in its stamp to outlast cp -a. */
@@ -414,7 +413,8 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 	err = change_delete_many(&c->actor, changes, count, outcomes);
 	/* Some tools ignore the errors of single keys, and would take such a file for deleted. */
 	for (uint32_t n = 0; n < count && !err; n++) {
-		if (outcomes[n] == VS_ERR_INVAL) {
+		if (outcomes[n] == VS_ERR_INVAL ||
+		    (outcomes[n] == VS_ERR_BUSY && !changes[n].if_match)) {
 			text_put(&c->detail, changes[n].key.p);
 			err = outcomes[n];
 		}

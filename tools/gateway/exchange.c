@@ -246,10 +246,8 @@ static enum fault check_key(struct exchange *x)
 static enum fault authorize(struct exchange *x)
 {
 	struct api_call *c = &x->call;
-	const char *owner = request_header(&c->request, "x-amz-expected-bucket-owner");
 	const uint64_t granting_bucket = c->bucket.id;
 	enum fault fault;
-	uint64_t uid;
 
 	if (changes(x) && c->credential.read_only)
 		return FAULT_READ_ONLY_KEY;
@@ -260,7 +258,7 @@ static enum fault authorize(struct exchange *x)
 	fault = api_find_bucket(c, c->request.bucket, &c->bucket);
 	if (!fault && !x->authenticated && c->bucket.id != granting_bucket)
 		return FAULT_ANONYMOUS;
-	if (!fault && owner && (!text_number(owner, UINT32_MAX, &uid) || uid != c->bucket.uid))
+	if (!fault && api_expects_other_owner(c, "x-amz-expected-bucket-owner", &c->bucket))
 		return FAULT_OTHER_OWNER;
 	if (!fault && x->route->scope == ROUTE_OBJECT)
 		fault = check_key(x);

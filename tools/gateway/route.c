@@ -65,7 +65,7 @@ static const char known_headers[] =
 	"source-expected-bucket-owner mp-object-size object-attributes max-parts "
 	"part-number-marker user-agent api-version te request-payer bypass-governance-retention "
 	"optional-object-attributes tagging confirm-remove-self-bucket-access cf-id "
-	"tagging-count mp-parts-count ";
+	"tagging-count mp-parts-count website-redirect-location ";
 
 /* These are accepted with the values that describe what happens anyway, or that are implemented. */
 static const struct s3_header restricted_headers[] = {

@@ -44,6 +44,7 @@
 	X(PAYLOAD_HASH, 400, "XAmzContentSHA256Mismatch", "The body does not match x-amz-content-sha256.") \
 	X(BAD_MD5, 400, "InvalidDigest", "Content-MD5 is not an MD5 in base64.") \
 	X(DIGEST, 400, "BadDigest", "The content does not match its checksum.") \
+	X(SOURCE_MD5, 400, "InvalidRequest", "The MD5 in the new metadata is not that of the copy's source.") \
 	X(SUM_KIND, 400, "InvalidRequest", "The checksum algorithms or types do not agree.") \
 	X(XML, 400, "MalformedXML", "The XML is not well-formed, or not what this operation takes.") \
 	X(METADATA, 400, "MetadataTooLarge", "User metadata may have 2 KiB, a name 247 bytes, and another stored header 4 KiB.") \
