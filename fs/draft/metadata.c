@@ -1,5 +1,7 @@
 #include "fs/draft/metadata.h"
 
+#include "engine/object/object_date.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +37,12 @@ static enum vs_err VS_MUST_USE drop_all(struct dropping *d, const char *prefix)
 static bool is_word(struct bytes text, const char *word)
 {
 	return text.len == strlen(word) && !strncasecmp(text.p, word, text.len);
+}
+
+bool metadata_is_outdated(const struct object *o)
+{
+	return S_ISREG(o->mode) && (o->flags & OBJECT_HAS_XATTR) && !o->session &&
+	       object_date(o).origin == OBJECT_ORIGIN_OLD_WRITE;
 }
 
 bool metadata_encoding_has_magic(struct bytes encoding)

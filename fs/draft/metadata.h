@@ -13,6 +13,8 @@
 
 #define METADATA_XATTR_ENCODING "user.s3.content-encoding"
 
+/* Whether an older release has written the file since it last got metadata. */
+bool metadata_is_outdated(const struct object *o);
 /* Such an encoding is checked against the content.  Any other goes with the user metadata. */
 bool metadata_encoding_has_magic(struct bytes encoding);
 /*

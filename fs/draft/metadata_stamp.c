@@ -1,5 +1,7 @@
 #include "fs/draft/metadata_stamp.h"
 
+#include "engine/object/object_date.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,8 +72,9 @@ enum vs_err metadata_load_part_size(struct keyspace *keys, uint64_t id, uint64_t
 struct stamping {
 	char *text;
 	size_t len;
+	struct bytes except; /* the name of an item to leave out */
 	bool has_items;
-	bool is_touched; /* that release may have copied the digest to another content */
+	bool omits_validators;
 };
 
 static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
@@ -83,7 +86,8 @@ static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
 	size_t len;
 
 	if ((!is_encoding && !bytes_starts(name, bytes_text(VFS_XATTR_METADATA))) ||
-	    (s->is_touched && metadata_is_validator(name)) || name.len > KEY_NAME_MAX ||
+	    (s->omits_validators && metadata_is_validator(name)) || !bytes_cmp(name, s->except) ||
+	    name.len > KEY_NAME_MAX ||
 	    !object_value_inline(value, item + name.len + 1, VALUE_MAX, &len) || len > VALUE_MAX ||
 	    (is_encoding && metadata_encoding_has_magic(bytes_of(item + name.len + 1, len))))
 		return VS_OK;
@@ -94,38 +98,67 @@ static enum vs_err add_item(void *arg, struct bytes key, struct bytes value)
 	return s->len + METADATA_ITEM_MAX + TAIL_MAX > METADATA_STAMP_MAX ? VS_ERR_END : VS_OK;
 }
 
+/* VS_ERR_NODATA: there are none, or the file has a stamp of its own. */
+static enum vs_err VS_MUST_USE add_items(struct keyspace *keys, uint64_t id, struct stamping *s)
+{
+	struct key k;
+	enum vs_err err =
+		object_xattr_get(keys, id, bytes_text(VFS_XATTR_STAMP), s->text, 0, &(size_t){0});
+
+	if (err != VS_ERR_NODATA)
+		return err ? err : VS_ERR_NODATA;
+	key_u64_name(&k, KEY_XATTR, id, bytes_text(HEADER_PREFIX));
+	err = keyspace_walk(keys, &k, &k, add_item, s);
+	return err || s->has_items ? err : VS_ERR_NODATA;
+}
+
+enum vs_err metadata_outdated_stamp(struct keyspace *keys, uint64_t id, const struct object *o,
+				    struct bytes except, char out[METADATA_STAMP_MAX])
+{
+	static const uint8_t no_md5[sizeof(uint64_t)];
+	struct stamping s = {.text = out, .except = except};
+	enum vs_err err;
+
+	if (!metadata_is_outdated(o))
+		return VS_ERR_NODATA;
+	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "0 0");
+	err = add_items(keys, id, &s);
+	if (!err)
+		(void)metadata_stamp_proof(no_md5, 0, out + s.len);
+	return err;
+}
+
 enum vs_err metadata_implied_stamp(struct keyspace *keys, uint64_t id, const struct object *o,
 				   char out[METADATA_STAMP_MAX])
 {
-	struct stamping s = {.text = out};
+	struct stamping s = {.text = out, .except = bytes_text("")};
 	uint8_t digest[DIGEST_MAX];
 	uint64_t part_size = 0;
 	int64_t put_ns;
-	struct key k;
 	size_t len;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR))
 		return VS_ERR_NODATA;
 	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_DIGEST), digest, sizeof digest, &len);
+	if (err == VS_ERR_NODATA)
+		return metadata_outdated_stamp(keys, id, o, s.except, out);
 	if (err || len < DIGEST_UPLOAD || len > sizeof digest || *digest != 1)
-		return err ? err : VS_ERR_NODATA;
-	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_STAMP), out, 0, &len);
-	if (err != VS_ERR_NODATA)
 		return err ? err : VS_ERR_NODATA;
 	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "%" PRIu64 " %" PRId64,
 				 get_le64(digest + DIGEST_SIZE), o->mtime_ns);
 	put_ns = (int64_t)get_le64(digest + DIGEST_MTIME);
-	s.is_touched = put_ns != o->mtime_ns;
-	key_u64_name(&k, KEY_XATTR, id, bytes_text(HEADER_PREFIX));
-	err = keyspace_walk(keys, &k, &k, add_item, &s);
-	if (!err && s.has_items && get_le16(digest + DIGEST_PARTS))
+	/* That release may have copied the digest, and this one stamps what it puts. */
+	s.omits_validators =
+		put_ns != o->mtime_ns || object_date(o).origin == OBJECT_ORIGIN_CURRENT;
+	err = add_items(keys, id, &s);
+	if (!err && get_le16(digest + DIGEST_PARTS))
 		err = metadata_load_part_size(keys, id, &part_size);
-	if (err || !s.has_items)
-		return err ? err : VS_ERR_NODATA;
+	if (err)
+		return err;
 	s.len += metadata_stamp_proof(digest + DIGEST_MD5, part_size, out + s.len);
 	s.len += (size_t)snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " @%" PRIu64, id);
-	if (s.is_touched)
+	if (put_ns != o->mtime_ns)
 		snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " ~%" PRId64, put_ns);
 	return VS_OK;
 }

@@ -2,8 +2,8 @@
  * metadata_stamp: the attribute that ties user metadata to a content when programs copy it.
  *
  * Release 0.3.0 wrote no stamps, so an editor's copy of its objects would keep their metadata.
- * A file with a digest therefore shows the stamp that it lacks.  tools/gateway/meta.h has the
- * formats.
+ * A file therefore shows the stamp that it lacks: that of its digest, or one that matches no
+ * content if its metadata is known to be outdated.  tools/gateway/meta.h has the formats.
  *
  * Thread rule: thread-safe.
  */
@@ -27,7 +27,11 @@ size_t metadata_stamp_proof(const uint8_t *md5, uint64_t part_size, char out[MET
  */
 uint64_t metadata_first_part_size(struct bytes table);
 enum vs_err VS_MUST_USE metadata_load_part_size(struct keyspace *keys, uint64_t id, uint64_t *size);
-/* VS_ERR_NODATA: the file has a stamp of its own, or no digest, or no items. */
+/* For a file without a digest, and all its items but one.  Errors are as below. */
+enum vs_err VS_MUST_USE metadata_outdated_stamp(struct keyspace *keys, uint64_t id,
+						const struct object *o, struct bytes except,
+						char out[METADATA_STAMP_MAX]);
+/* VS_ERR_NODATA: the file has a stamp of its own, or no items, or nothing is known about them. */
 enum vs_err VS_MUST_USE metadata_implied_stamp(struct keyspace *keys, uint64_t id,
 					       const struct object *o,
 					       char out[METADATA_STAMP_MAX]);

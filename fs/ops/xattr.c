@@ -276,7 +276,8 @@ enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inod
 
 	/* A program such as tar sets the attributes of a content before it writes that. */
 	if (!err || !d || !d->changed || i->only_reserved)
-		i->old_metadata = !err || ((o->flags & OBJECT_HAS_XATTR) && o->size && !o->session);
+		i->old_metadata = !err || metadata_is_outdated(o) ||
+				  ((o->flags & OBJECT_HAS_XATTR) && o->size && !o->session);
 	i->only_reserved = false;
 	if (err || !len)
 		return err == VS_ERR_NODATA ? VS_OK : err;
@@ -347,7 +348,27 @@ static bool is_copyable(struct bytes name, const struct object *o)
 	if (is(name, VFS_XATTR_DIGEST))
 		return S_ISDIR(o->mode);
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
-	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS);
+	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS) &&
+	       !is(name, METADATA_XATTR_PARTS);
+}
+
+/* New metadata counts although an older release has written the file.  The rest stays outdated. */
+static enum vs_err VS_MUST_USE txn_renew_metadata(struct fs *fs, struct txn *t, uint64_t id,
+						  struct bytes name, struct object *o)
+{
+	const bool is_stamp = is(name, VFS_XATTR_STAMP);
+	char stamp[METADATA_STAMP_MAX];
+	enum vs_err err;
+
+	if (object_date(o).origin != OBJECT_ORIGIN_OLD_WRITE ||
+	    (!is_stamp && !starts(name, VFS_XATTR_METADATA) && !is(name, METADATA_XATTR_ENCODING)))
+		return VS_OK;
+	err = is_stamp ? VS_ERR_NODATA : metadata_outdated_stamp(fs->keys, id, o, name, stamp);
+	if (!err)
+		err = object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_STAMP),
+				       bytes_text(stamp));
+	object_set_date(o, object_date(o).time_ns, OBJECT_ORIGIN_CURRENT);
+	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
 static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -395,12 +416,10 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		o.flags |= OBJECT_HAS_XATTR;
 		err = object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
+	if (!err && value.p)
+		err = txn_renew_metadata(fs, t, i->id, name, &o);
 	if (err)
 		return err;
-	if (value.p && object_date(&o).origin == OBJECT_ORIGIN_OLD_WRITE &&
-	    (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP) ||
-	     is(name, METADATA_XATTR_ENCODING)))
-		object_set_date(&o, object_date(&o).time_ns, OBJECT_ORIGIN_CURRENT);
 	o.ctime_ns = fs_now(fs);
 	record_txn_put(t, i->id, &o, &raw);
 	return VS_OK;

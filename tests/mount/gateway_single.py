@@ -291,6 +291,48 @@ def proved_copies():
     shutil.rmtree("proved")
 
 
+def foreign_stamps():
+    """rsync -X copies attributes without the data, also onto uploads and onto older files."""
+    def upload(key, data, given):
+        s3("PUT", "/foreign/" + key, data, headers=given).expect(200)
+
+    def in_parts(key, data, given):
+        put_parts("/foreign/" + key, [data], given)
+
+    def copy(key, data, given):
+        write("foreign/data", data)
+        upload(key, b"", {"x-amz-copy-source": "/foreign/data", "x-amz-metadata-directive": "REPLACE", **given})
+
+    def by_mount(key, data, _):
+        write("foreign/" + key, data)
+
+    def summed(data):
+        return {"x-amz-meta-md5chksum": base64.b64encode(bytes.fromhex(etag_of(data)[1:-1])).decode()}
+
+    rclone, data = new_client(), b"a" * 2 * MIB
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    os.mkdir("foreign")
+    for make_source, own in (upload, "sha"), (in_parts, "sha"), (copy, "mtime"):
+        for make_target in upload, in_parts, copy, by_mount:
+            for content in data, b"b" * len(data):
+                make_target("target", content, summed(content))
+                make_source("source", data, {"x-amz-meta-" + own: "5", **summed(data)})
+                shutil.copystat("foreign/source", "foreign/target")
+                for client in s3, rclone:
+                    found = client("HEAD", "/foreign/target").expect(200).headers
+                    assert (found["x-amz-meta-" + own] == "5") == (content == data), (make_source, make_target, found)
+                assert found["etag"] == etag_of(content) or summed(content).items() <= dict(found).items(), found
+                os.remove("foreign/target")
+    for given in {}, {"x-amz-meta-sha": "5"}:  # from a source without a stamp
+        in_parts("target", data, given)
+        os.setxattr("foreign/target", "user.s3.x-amz-meta-md5chksum", summed(b"")["x-amz-meta-md5chksum"].encode())
+        assert summed(data).items() <= dict(rclone("HEAD", "/foreign/target").headers).items()
+    put_parts("/foreign/target", PARTS[1:], {})
+    shutil.copystat("foreign/target", "foreign/source")
+    assert "trusted.veristore.parts" not in os.listxattr("foreign/source")
+    shutil.rmtree("foreign")
+
+
 def encodings():
     """An encoding is served with what was put, and with a new content that can have it."""
     def served():
@@ -411,26 +453,6 @@ def rclone_times():
             s3("PUT", "/timed/d/k", b"c", headers=given).expect(200)
             assert after(command).startswith("21.000"), command
     assert {s3("HEAD", "/timed/d/k").headers[name] for name in lists} == {"mode:420/mtime:21/uid:0"}
-
-
-def unstamped():
-    """Release 0.3.0 wrote no stamps.  Its objects keep their times, or rclone bisync takes them for changed."""
-    def times(key):
-        return [client("HEAD", "/unstamped/" + key).headers["x-amz-meta-mtime"] for client in (s3, rclone)]
-
-    rclone, given = new_client(), {"x-amz-meta-mtime": "17.25"}
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    os.mkdir("unstamped")
-    for key, size in ("small", MIB), ("large", MIB + 1):
-        s3("PUT", "/unstamped/" + key, bytes(size), headers=given).expect(200)
-        os.removexattr("unstamped/" + key, "user.s3-stamp")
-    s3("PUT", "/unstamped/copy", headers={"x-amz-copy-source": "/unstamped/small"}).expect(200)
-    assert times("small") == times("large") == times("copy") == ["17.25"] * 2
-    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "create", "unstamped"])
-    for key, top in ("live", "."), ("back", ".snapshots/unstamped"):
-        subprocess.check_call(["cp", "-a", top + "/unstamped/small", "unstamped/" + key])
-        assert times(key) == ["17.25"] * 2, key
-    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "unstamped"])
 
 
 def private_keys():

@@ -96,7 +96,11 @@ done
 vs_expect 0 evicted vs_admin tier evict /
 [ "$(rclone_md5 edited.mtime)  -" = "$(md5sum <"$MNT/files/edited.mtime")" ] || fail "no MD5: $(cat "$T/head")"
 ! grep -q '^x-amz-meta-mtime: 5\b' "$T/head" || fail "it has the time of the upload"
+cp -a "$MNT/files/upload" "$MNT/files/proved"
+vs_expect 0 evicted vs_admin tier evict /
+rclone_md5 proved
 cp -a "$MNT/files/upload" "$MNT/files/copied"
+cp -a "$MNT/files/edited.sha" "$MNT/files/unproved"
 hashed=$(md5sum <"$MNT/files/edited.mtime")
 rclone_md5 edited.sha
 grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
@@ -118,5 +122,9 @@ vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "
 	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
 vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/large"
 vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
-vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/copied"
+for name in copied unproved; do
+	vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
+	! grep -q meta-sha "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
+done
+vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"
 vs_unmount

@@ -250,15 +250,14 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	struct version *v = &c->source.version;
 	uint8_t md5[META_MD5_LEN];
 	struct meta_proof proof;
-	enum vs_err err =
-		v->has_digest ? VS_ERR_NODATA : meta_find_proof(&c->actor, v, out, &proof);
+	enum vs_err err = meta_find_proof(&c->actor, v, out, &proof);
 
 	if (err)
 		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	proof.exists = proof.exists && may_find_md5(c, proof.part_size);
 	/* An application may need its own items to decrypt the content. */
 	v->refuted = proof.exists ? proof.otherwise : META_REFUTED_VALIDATORS;
-	if (proof.exists && is_worth_proving(c, out, proof.otherwise) &&
+	if (proof.exists && may_find_md5(c, proof.part_size) &&
+	    is_worth_proving(c, out, proof.otherwise) &&
 	    !(err = api_md5(c, proof.part_size, md5)) && get_be64(md5) == proof.md5)
 		v->refuted = META_REFUTED_NONE;
 	return err ? err : inspect_headers(&c->source, key, out);
@@ -294,11 +293,11 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 
 	if (err == VS_ERR_BUSY)
 		return FAULT_HASHING;
-	if (err || (v->has_digest && (v->is_dated || !v->digest.parts)) || !name ||
+	if (err || (v->has_digest && !v->digest.parts) || !name ||
 	    meta_tool_md5(&c->headers, name, md5))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);
-	if (!is_withheld && !adds_md5)
+	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
 	if (!may_find_md5(c, 0))
 		return FAULT_ANONYMOUS;

@@ -273,14 +273,14 @@ enum vs_err inspect_headers(struct source *s, const char *key, struct meta_heade
 	const char *encoding = meta_header(out, "content-encoding");
 	const char *type = meta_header(out, "content-type") ? NULL : media_type_of(key);
 
-	if (err || (!encoding && !type) || s->version.has_digest)
+	if (err || (!encoding && !type) || (s->version.has_digest && !s->version.refuted))
 		return err;
 	/* Even a digest that is unknown or has another mtime shows that nobody has written. */
 	err = vfs_getxattr(s->actor->fs, s->version.attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
 			   &len);
-	if (err ? err != VS_ERR_NODATA : len > 0)
+	if (err ? err != VS_ERR_NODATA : len && !s->version.refuted)
 		return err;
-	if (type)
+	if (type && !len)
 		(void)meta_headers_add(out, "content-type", bytes_text(type));
 	if (!encoding)
 		return VS_OK;

@@ -13,6 +13,7 @@
 #define SECOND_NS INT64_C(1000000000)
 #define MILLISECOND_NS INT64_C(1000000)
 #define OLD_DIGEST_MAX (1u << 20) /* release 0.3.0 computed no digest for a larger copy */
+#define OLD_PUT_NS SECOND_NS /* it took less from the time in a digest to the birth of the file */
 #define DIGEST_VERSION 1u
 #define REDATED_VERSION 2u
 #define REDATED_LEN 9u /* before the digest */
@@ -78,10 +79,20 @@ static bool has_date(const struct vfs_attr *a, int64_t time_ns)
 	return a->date.is_stored && a->date.time_ns == time_ns - time_ns % OBJECT_DATE_TICK_NS;
 }
 
+/*
+ * Release 0.3.0 let root copy a digest.  Such a file was born after the put, and got its attributes
+ * later still.  The file of a put that stalled got them at its birth.
+ */
+static bool is_later_copy(const struct vfs_attr *a, int64_t put_ns)
+{
+	return a->date.origin != OBJECT_ORIGIN_CURRENT && a->btime_ns - OLD_PUT_NS > put_ns &&
+	       a->date.time_ns > a->btime_ns;
+}
+
 /* Whether the file has the content that was put at that time.  The date outlasts a new mtime. */
 static bool was_put_at(const struct vfs_attr *a, int64_t time_ns)
 {
-	return time_ns == a->mtime_ns || has_date(a, time_ns);
+	return (time_ns == a->mtime_ns || has_date(a, time_ns)) && !is_later_copy(a, time_ns);
 }
 
 static bool decode_digest(struct bytes value, struct version *v)
@@ -367,6 +378,27 @@ static enum vs_err VS_MUST_USE find_old_copy(struct actor *a, const struct versi
 	return *found ? VS_OK : err;
 }
 
+static bool lists_items(const struct stamp *s)
+{
+	return s->items[strspn(s->items, " \n")];
+}
+
+/* Programs copy stamps onto any file, so only what they cannot set tells: digest, id and dates. */
+static bool is_own_stamp(const struct stamp *s, const struct version *v, int64_t put_ns)
+{
+	const struct vfs_attr *file = &v->attr;
+	const char *md5 = strchr(s->items, '#'), *id = strchr(s->items, '@');
+
+	if (v->has_digest && (md5 || !lists_items(s)))
+		return !md5 || strtoull(md5 + 1, NULL, 16) == get_be64(v->digest.md5);
+	if (id)
+		return strtoull(id + 1, NULL, 10) == file->id &&
+		       file->date.origin != OBJECT_ORIGIN_OLD_WRITE;
+	if (file->date.is_stored && file->date.origin == OBJECT_ORIGIN_CURRENT && lists_items(s))
+		return has_date(file, put_ns);
+	return file->btime_ns <= put_ns;
+}
+
 static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v, struct stamp *s)
 {
 	const struct vfs_attr *attr = &v->attr;
@@ -375,7 +407,9 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	char *end;
 	enum vs_err err;
 
-	*s = (struct stamp){.items = "", .is_touched = v->put_ns && v->put_ns != attr->mtime_ns};
+	*s = (struct stamp){.items = "",
+			    .is_touched = v->put_ns && v->put_ns != attr->mtime_ns,
+			    .is_own = v->has_digest};
 	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
 			   sizeof s->text - 1, &len);
 	if (err == VS_ERR_NODATA)
@@ -390,10 +424,7 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	if (end)
 		mtime_ns = strtoll(end + 1, NULL, 10);
 	s->is_touched = mtime_ns != attr->mtime_ns;
-	end = strchr(s->items, '@');
-	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id &&
-				    attr->date.origin != OBJECT_ORIGIN_OLD_WRITE
-			: attr->btime_ns <= mtime_ns;
+	s->is_own = is_own_stamp(s, v, mtime_ns);
 	return VS_OK;
 }
 
@@ -409,14 +440,11 @@ bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[M
 	return !strcmp(name, META_S3CMD_ATTRS) && text_from_hex(hex, md5, META_MD5_LEN);
 }
 
-/* Parts may vary in size, so their MD5 cannot refute the file that they were put into. */
-static bool needs_proof(const struct stamp *s)
+/* Only a digest spares reading the content for the MD5 in a stamp. */
+static bool needs_proof(const struct stamp *s, const struct version *v)
 {
-	const char *mark = strchr(s->items, '#');
-
-	return s->is_old_copy ||
-	       (s->same_size && s->same_time && s->items[strspn(s->items, " \n")] &&
-		(!s->is_own || (mark && !strchr(mark, '/'))));
+	return s->is_old_copy || (s->same_size && s->same_time && lists_items(s) &&
+				  (!s->is_own || (!v->has_digest && strchr(s->items, '#'))));
 }
 
 enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct meta_headers *all,
@@ -427,7 +455,7 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	enum vs_err err = load_stamp(a, v, &s);
 	char *mark = strchr(s.items, '#');
 
-	if (err || !needs_proof(&s))
+	if (err || !needs_proof(&s, v))
 		return err ? err : VS_ERR_NODATA;
 	err = meta_headers_load(a, v->attr.id, all);
 	*out = (struct meta_proof){.exists = true, .otherwise = META_REFUTED_ALL};
@@ -454,17 +482,17 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	return VS_OK;
 }
 
-/* For a file that has lost its digest, or has never had one. */
-static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
+static bool is_current(const struct stamp *s, const struct version *v, const struct vfs_xattr *x)
 {
 	const bool agrees = s->same_size && s->same_time;
 	char hash[METADATA_ITEM_MAX];
 
 	if (strstr(s->items, item_hash(x, hash)))
-		return agrees && !(s->is_own && metadata_is_validator(x->name)) &&
-		       !(s->is_touched && holds_md5(x));
+		return (v->has_digest && s->is_own) ||
+		       (agrees && !(s->is_own && metadata_is_validator(x->name)) &&
+			!(s->is_touched && holds_md5(x)));
 	/* A stamp that lists its attributes does not vouch for those of an earlier copy. */
-	return (agrees && !s->items[strspn(s->items, " \n")]) || !metadata_is_validator(x->name);
+	return (agrees && !lists_items(s)) || !metadata_is_validator(x->name);
 }
 
 static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct version *v,
@@ -476,21 +504,26 @@ static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct versio
 	size_t len;
 	enum vs_err err = meta_headers_load(a, v->attr.id, out);
 
-	if (err || v->has_digest || !meta_describes_content(out))
+	if (err || !meta_describes_content(out))
 		return err;
 	err = load_stamp(a, v, &stamp);
 	if (err || (stamp.is_old_copy && !v->refuted))
 		return err;
+	/* Neither a directory nor an upload of release 0.3.0 was put with a stamp. */
+	if (v->has_digest && stamp.is_own &&
+	    (S_ISDIR(v->attr.mode) || v->attr.date.origin != OBJECT_ORIGIN_CURRENT))
+		return VS_OK;
 	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &len);
 	/* After a write, recovery may have made a saved version the file without removing anything.
 	 */
 	if (err ? err != VS_ERR_NODATA
-		: stamp.is_own && stamp.same_size && (len || stamp.same_time))
+		: !v->has_digest && stamp.is_own && stamp.same_size && !v->refuted &&
+			    (len || stamp.same_time))
 		return err;
 	is_outdated = err && v->attr.date.origin == OBJECT_ORIGIN_OLD_WRITE;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
-		    (!is_outdated && is_current(&stamp, &out->xattr[n]) &&
+		    (!is_outdated && is_current(&stamp, v, &out->xattr[n]) &&
 		     !(v->refuted && metadata_is_validator(out->xattr[n].name))))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
@@ -545,8 +578,8 @@ enum vs_err meta_headers_follow_mtime(struct actor *a, const struct version *v,
 	for (uint32_t n = m->count; stamp.is_touched && n--;)
 		if (holds_time(&m->xattr[n]))
 			replace_time(m, n, v);
-	if ((stamp.is_touched || !v->is_dated) && !meta_header(m, META_USER_TIME) &&
-	    !meta_header(m, META_FILE_TIME))
+	if ((stamp.is_touched || !v->is_dated || v->put_ns != v->attr.mtime_ns) &&
+	    !meta_header(m, META_USER_TIME) && !meta_header(m, META_FILE_TIME))
 		(void)meta_headers_add(m, META_FILE_TIME, file_time(v, text));
 	return err;
 }

@@ -16,6 +16,10 @@
  *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
  *
+ * A stamp's items describe the content only if that has the stamp's MD5.  The file's digest shows
+ * this, or else the content must be read, and they are withheld until then.  Without a usable MD5,
+ * the stamp must have been put with this file, or match its size and mtime.
+ *
  * The commit of a write removes the digest, the stamp and the user metadata.  An older release
  * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
  * both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
