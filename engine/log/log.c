@@ -1,3 +1,4 @@
+#include "engine/log/log_check.h"
 #include "engine/log/log_int.h"
 
 #include <stdlib.h>

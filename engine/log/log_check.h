@@ -1,5 +1,5 @@
 /*
- * log_check: whether the log's files still have what this process has written to them.
+ * log_check: whether the log works, and its files still have what this process has written.
  *
  * Thread rule: thread-safe.
  */
@@ -10,5 +10,7 @@
 
 /* Whether a segment from that one on has lost its last record, as under an old copy of its file. */
 bool log_is_overwritten(struct log *l, uint64_t first_segment);
+/* The error that has stopped the log, or VS_OK. */
+enum vs_err log_stop_cause(struct log *l);
 
 #endif

@@ -1,6 +1,7 @@
 /* The functions that every part of the store may call. */
 #include "engine/store/store_int.h"
 
+#include "engine/log/log_check.h"
 #include "engine/store/replog.h"
 
 #include <stdlib.h>
