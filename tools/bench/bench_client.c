@@ -138,19 +138,29 @@ static bool write_all(struct client *c, int fd, uint64_t bytes, const char *name
 	return true;
 }
 
-bool client_big_write(struct client *c)
+static bool write_big(struct client *c, const char *name, int flags)
 {
 	int fd;
 
 	go(c);
-	fd = open("big", O_CREAT | O_WRONLY | O_TRUNC, 0644);
+	fd = open(name, O_CREAT | O_WRONLY | flags, 0644);
 	if (fd < 0)
-		return fail(c, "create", "big");
-	if (!write_all(c, fd, c->job->bytes, "big"))
+		return fail(c, "create", name);
+	if (!write_all(c, fd, c->job->bytes, name))
 		return false;
 	if (fsync(fd) || close(fd))
-		return fail(c, "sync", "big");
+		return fail(c, "sync", name);
 	return true;
+}
+
+bool client_big_write(struct client *c)
+{
+	return write_big(c, "big", O_TRUNC);
+}
+
+bool client_big_append(struct client *c)
+{
+	return write_big(c, "appended", O_APPEND);
 }
 
 bool client_big_read(struct client *c)

@@ -58,6 +58,7 @@ bool client_run(const struct client_job *j, pid_t daemon, struct client_result *
 bool client_probe(struct client *c);       /* count writes of one block, fdatasync each */
 bool client_warm_up(struct client *c);     /* a little of everything */
 bool client_big_write(struct client *c);   /* "big", bytes in 1 MiB writes, fsync, close */
+bool client_big_append(struct client *c);  /* the same to "appended", with O_APPEND */
 bool client_big_read(struct client *c);    /* "big" in 1 MiB reads; an error when it is shorter */
 bool client_big_random(struct client *c);  /* count random 4 KiB reads of "big" */
 bool client_update_make(struct client *c); /* "uP" with bytes, synced */

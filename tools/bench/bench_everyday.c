@@ -115,6 +115,7 @@ static const struct step stream_steps[] = {
 	{LARGE_ROW("sequential read, warm"), .work = client_big_read, .cache = WARM},
 	{ROW("4 KiB random read, warm", "ops/s"), .work = client_big_random, .count = 5000,
 	 .cache = WARM},
+	{LARGE_ROW("large append + fsync"), .work = client_big_append},
 };
 
 static const struct step append_steps[] = {
@@ -153,7 +154,7 @@ static const struct group {
 	{"mixed", "latency of durable 4 KiB files, idle and beside a large writer",
 	 STEPS(mixed_steps), NULL, NULL},
 	{"list", "stat and ls -l", STEPS(list_steps), NULL, NULL},
-	{"stream", "a large file: write, cold and warm reads", STEPS(stream_steps), NULL, NULL},
+	{"stream", "a large file: write, cold and warm reads, append", STEPS(stream_steps), NULL, NULL},
 	{"append", "small appends, each with fsync", STEPS(append_steps), NULL, NULL},
 	{"sqlite", "one SQLite insert per transaction", STEPS(sqlite_steps), "sqlite3",
 	 "{ echo 'PRAGMA synchronous=FULL; CREATE TABLE t(id INTEGER PRIMARY KEY, v);' && "
