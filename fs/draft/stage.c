@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define FLIGHTS PACE_LIMIT_MAX
+/* As many windows wait as are sent.  They keep the link busy while their writer is in a step. */
+#define FLIGHTS (2 * PACE_LIMIT_MAX)
 #define WINDOWS_MAX 32u /* of one buffer */
 
 /* A thread, and the window that it proposes. */
@@ -17,6 +18,7 @@ struct flight {
 	uint64_t content; /* 0: the thread is idle */
 	uint64_t file;
 	uint8_t *bytes;
+	bool waits; /* until the pace allows one more */
 	uint64_t rest_ns, began_ns;
 	uint64_t unanswered; /* the last content that got no answer */
 };
@@ -26,6 +28,7 @@ struct stager {
 	struct cond landed;
 	struct flight flight[FLIGHTS];
 	uint32_t count; /* in flight */
+	uint32_t sent;  /* those of them that do not wait */
 	struct pace pace;
 	/* Since the last moment without a window in flight: */
 	uint64_t index; /* the highest in the log that is known */
@@ -60,11 +63,42 @@ static bool met_others(struct stager *s, uint64_t index) REQUIRES(s->mutex)
 		s->gaps += (int64_t)(index - s->index);
 		s->index = index;
 	}
-	/* The windows that are still in flight may be among them. */
-	if (--s->gaps < s->count)
+	/* The other windows that were sent may be among them. */
+	if (--s->gaps < s->sent)
 		return false;
 	s->gaps = 0;
 	return true;
+}
+
+/* Ids rise, so this is the one with the lowest.  NULL: there is none. */
+static struct flight *find_oldest(struct stager *s, bool waits) REQUIRES(s->mutex)
+{
+	struct flight *oldest = NULL;
+
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
+		if (f->content && f->waits == waits && (!oldest || f->content < oldest->content))
+			oldest = f;
+	return oldest;
+}
+
+static void send_waiting(struct stager *s) REQUIRES(s->mutex)
+{
+	struct flight *f;
+
+	while (s->sent < s->pace.limit && (f = find_oldest(s, true))) {
+		f->waits = false;
+		f->rest_ns = s->pace.rest_ns;
+		s->sent++;
+		worker_wake(&f->worker);
+	}
+}
+
+static void release(struct stager *s, struct flight *f) REQUIRES(s->mutex)
+{
+	f->content = 0;
+	free(f->bytes);
+	atomic_fetch_sub(&f->fs->dirty_bytes, f->fs->chunk_bytes);
+	s->count--;
 }
 
 static void land(struct stager *s, struct flight *f, enum vs_err err, uint64_t index)
@@ -75,10 +109,12 @@ static void land(struct stager *s, struct flight *f, enum vs_err err, uint64_t i
 			  !err && met_others(s, index));
 	if (err == VS_ERR_NO_QUORUM)
 		f->unanswered = f->content;
-	f->content = 0;
-	free(f->bytes);
-	atomic_fetch_sub(&f->fs->dirty_bytes, f->fs->chunk_bytes);
-	s->count--;
+	s->sent--;
+	release(s, f);
+	/* Those that wait would each take another timeout.  Their buffers have the bytes. */
+	while (err == VS_ERR_NO_QUORUM && (f = find_oldest(s, true)))
+		release(s, f);
+	send_waiting(s);
 	cond_broadcast(&s->landed);
 }
 
@@ -91,7 +127,7 @@ static uint32_t fly(void *arg, bool timed_out)
 
 	(void)timed_out;
 	mutex_lock(&s->mutex);
-	if (f->content) {
+	if (f->content && !f->waits) {
 		mutex_unlock(&s->mutex);
 		if (f->rest_ns)
 			usleep((useconds_t)(f->rest_ns / 1000));
@@ -167,17 +203,6 @@ static struct flight *find(struct stager *s, uint64_t content) REQUIRES(s->mutex
 	return NULL;
 }
 
-/* Ids rise, so this is the one with the lowest. */
-static struct flight *find_oldest(struct stager *s) REQUIRES(s->mutex)
-{
-	struct flight *oldest = NULL;
-
-	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
-		if (f->content && (!oldest || f->content < oldest->content))
-			oldest = f;
-	return oldest;
-}
-
 /* The writer of the file learns of a missing majority now, and not after a second timeout. */
 static enum vs_err await(struct stager *s, const struct flight *f) REQUIRES(s->mutex)
 {
@@ -194,8 +219,8 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 {
 	struct flight *f;
 
-	while (s->count >= s->pace.limit) {
-		const struct flight *oldest = find_oldest(s);
+	while (s->count >= 2 * s->pace.limit) {
+		const struct flight *oldest = find_oldest(s, false);
 		const bool own = oldest->file == file;
 
 		if (await(s, oldest))
@@ -207,12 +232,12 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 	f->content = content;
 	f->file = file;
 	f->bytes = bytes;
-	f->rest_ns = s->pace.rest_ns;
+	f->waits = true;
 	if (!s->count++) {
 		s->index = replica_last_index(f->fs->replica);
 		s->gaps = 0;
 	}
-	worker_wake(&f->worker);
+	send_waiting(s);
 	return VS_OK;
 }
 

@@ -5,6 +5,7 @@
  * proposes each full window as the only chunk of a content of its own, which the session holds
  * (hold.h), while the writer goes on.  Such transactions have no conditions and change no file, so
  * several can be in flight.  One later step moves many of these chunks into the draft's content.
+ * A window also counts as in flight while it waits for the pace (pace.h) to allow it.
  *
  * The bytes stay in the buffer until that step.  If a window did not arrive, or has changed since,
  * the step carries the bytes as usual.  The sweep removes what no buffer refers to (V15).

@@ -77,7 +77,7 @@ struct mesh_link {
 	uint32_t late_ms;      /* at most; late ones overtake each other */
 	uint32_t delay_ms;     /* of every message, in addition */
 	uint32_t mtu;          /* longer messages are lost; 0: no limit */
-	uint32_t bytes_per_ms; /* of each stream between a client and a node; 0: no limit */
+	uint32_t bytes_per_ms; /* between nodes, or of each stream of a client; 0: no limit */
 };
 void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh_link *l);
 /*

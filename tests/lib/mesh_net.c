@@ -50,6 +50,19 @@ static struct parcel *copy(const struct parcel *p)
 	return twin;
 }
 
+/* How long it takes until the link has sent len more bytes. */
+static uint64_t occupy(struct mesh *m, uint32_t from, uint32_t to, size_t len)
+{
+	const uint32_t rate = m->link[from][to].bytes_per_ms;
+	uint64_t *busy_ns = &m->busy_ns[from][to], now;
+
+	if (!rate)
+		return 0;
+	now = mesh_now_ns();
+	*busy_ns = (*busy_ns > now ? *busy_ns : now) + len * UINT64_C(1000000) / rate;
+	return *busy_ns - now;
+}
+
 /* What becomes of something on its way: how often it arrives, and how late. */
 static uint32_t fate(struct mesh *m, uint32_t from, uint32_t to, size_t len, uint64_t late_ns[2])
 {
@@ -62,7 +75,7 @@ static uint32_t fate(struct mesh *m, uint32_t from, uint32_t to, size_t len, uin
 	else if (rnd_chance(&m->rnd, l->twice, 1000))
 		times = 2;
 	for (uint32_t i = 0; i < times; i++)
-		late_ns[i] = l->delay_ms * UINT64_C(1000000) +
+		late_ns[i] = occupy(m, from, to, len) + l->delay_ms * UINT64_C(1000000) +
 			     rnd_below(&m->rnd, l->late_ms * UINT64_C(1000000) + 1);
 	mutex_unlock(&m->mutex);
 	return times;

@@ -69,11 +69,13 @@ static enum vs_err do_block(struct scene *s)
 
 static enum vs_err do_lag(struct scene *s)
 {
+	const struct mesh_link link = {.delay_ms = (uint32_t)number(s, 1) / 2,
+				       .bytes_per_ms = (uint32_t)number(s, 2)};
+
 	s->round_trip_ms = (uint32_t)number(s, 1);
 	for (uint32_t from = 1; from <= NODES; from++)
 		for (uint32_t to = 1; to <= NODES; to++)
-			mesh_set_link(s->m, from, to,
-				      &(struct mesh_link){.delay_ms = s->round_trip_ms / 2});
+			mesh_set_link(s->m, from, to, &link);
 	return VS_OK;
 }
 
