@@ -120,6 +120,64 @@ static void a_small_file_takes_one_proposal(void **state)
 	mesh_free(g.m);
 }
 
+enum { TRIP_MS = 10, NAMES = 20 };
+
+static void delay_all_links(struct group *g)
+{
+	for (uint32_t from = 1; from <= B; from++)
+		for (uint32_t to = 1; to <= B; to++)
+			mesh_set_link(g->m, from, to, &(struct mesh_link){.delay_ms = TRIP_MS / 2});
+}
+
+enum name_change { MKDIR, RENAME, RMDIR, MKNOD, UNLINK };
+
+/* The mean number of round trips that client A takes, in tenths. */
+static uint64_t trips_to_change_names(struct group *g, uint64_t dir, enum name_change what)
+{
+	const uint64_t began_ns = coop_now_ns();
+	struct fs *fs = g->fs[A];
+
+	for (uint32_t n = 0; n < NAMES; n++) {
+		const char text[] = {(char)('a' + n), 0}, new_text[] = {(char)('A' + n), 0};
+		const struct bytes name = bytes_text(text), new_name = bytes_text(new_text);
+		struct vfs_attr a;
+
+		assert_int_equal(look_up(g, A, dir, what == RMDIR ? new_text : text, &a),
+				 what == MKDIR || what == MKNOD ? VS_ERR_NOENT : VS_OK);
+		if (what == RENAME)
+			OK(vfs_rename(fs, &g->c, dir, name, dir, new_name, 0));
+		else if (what == RMDIR)
+			OK(vfs_rmdir(fs, &g->c, dir, new_name));
+		else if (what == UNLINK)
+			OK(vfs_unlink(fs, &g->c, dir, name));
+		else
+			OK(vfs_make(fs, &g->c, dir, name, what == MKDIR ? S_IFDIR : S_IFREG, 0,
+				    &a));
+	}
+	return (coop_now_ns() - began_ns) * 10 / MS / TRIP_MS / NAMES;
+}
+
+/* The loss of a name is also announced to the other members that hold a lease. */
+static void a_change_of_a_name_takes_two_round_trips(void **state)
+{
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	pass_ms(12000); /* idle leases are returned */
+	cover(&g, A, dir);
+	delay_all_links(&g);
+	for (enum name_change what = MKDIR; what <= UNLINK; what++)
+		assert_int_equal(trips_to_change_names(&g, dir, what), 20);
+	cover(&g, B, OBJECT_ROOT);
+	for (enum name_change what = MKDIR; what <= UNLINK; what++)
+		assert_in_range(trips_to_change_names(&g, dir, what), 20,
+				what == MKDIR || what == MKNOD ? 20 : 30);
+	mesh_free(g.m);
+}
+
 /* Each block of new ids takes space in the member's table, until the connection is closed. */
 static void a_client_that_caches_too_much_begins_anew(void **state)
 {
@@ -463,6 +521,7 @@ int main(void)
 		cmocka_unit_test(a_listing_is_fetched_by_pages_and_only_once),
 		cmocka_unit_test(what_changes_during_its_fetch_is_not_cached),
 		cmocka_unit_test(a_small_file_takes_one_proposal),
+		cmocka_unit_test(a_change_of_a_name_takes_two_round_trips),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
 		cmocka_unit_test(damage_on_the_way_is_noticed),
