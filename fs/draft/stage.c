@@ -30,9 +30,8 @@ struct stager {
 	uint32_t count; /* in flight */
 	uint32_t sent;  /* those of them that do not wait */
 	struct pace pace;
-	/* Since the last moment without a window in flight: */
 	uint64_t index; /* the highest in the log that is known */
-	int64_t gaps;   /* entries up to there, other than arrived windows and their steps */
+	int64_t gaps;   /* entries beside the windows in flight, other than those and their steps */
 };
 
 /* --- the threads --- */
@@ -63,8 +62,11 @@ static bool met_others(struct stager *s, uint64_t index) REQUIRES(s->mutex)
 		s->gaps += (int64_t)(index - s->index);
 		s->index = index;
 	}
-	/* The other windows that were sent may be among them. */
-	if (--s->gaps < s->sent)
+	/*
+	 * The other windows that were sent may be among them.  The bound does not fall with their
+	 * number, or one old entry would slow the writer down at the end of each file.
+	 */
+	if (--s->gaps < (s->sent > s->pace.limit ? s->sent : s->pace.limit))
 		return false;
 	s->gaps = 0;
 	return true;
@@ -235,7 +237,7 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 	f->waits = true;
 	if (!s->count++) {
 		s->index = replica_last_index(f->fs->replica);
-		s->gaps = 0;
+		s->gaps = s->gaps > 0 ? s->gaps : 0;
 	}
 	send_waiting(s);
 	return VS_OK;
@@ -308,7 +310,7 @@ enum vs_err stage_find(struct fs *fs, uint64_t content, uint64_t *index)
 void stage_note_step(struct fs *fs)
 {
 	mutex_lock(&fs->stager->mutex);
-	fs->stager->gaps--;
+	fs->stager->gaps -= fs->stager->count != 0;
 	mutex_unlock(&fs->stager->mutex);
 }
 

@@ -55,7 +55,7 @@ struct mesh {
 	struct mutex mutex; /* of what follows */
 	struct rnd rnd;
 	struct mesh_link link[MESH_MOUNTS + 1][MESH_MOUNTS + 1]; /* from, to */
-	uint64_t busy_ns[MESH_MOUNTS + 1][MESH_MOUNTS + 1]; /* until then a link is sending */
+	uint64_t busy_ns[MESH_MOUNTS + 1][MESH_MOUNTS + 1];      /* until then a link is sending */
 	atomic_bool breaks[MESH_MOUNTS + 1][MESH_MOUNTS + 1];
 };
 

@@ -154,7 +154,8 @@ static const struct group {
 	{"mixed", "latency of durable 4 KiB files, idle and beside a large writer",
 	 STEPS(mixed_steps), NULL, NULL},
 	{"list", "stat and ls -l", STEPS(list_steps), NULL, NULL},
-	{"stream", "a large file: write, cold and warm reads, append", STEPS(stream_steps), NULL, NULL},
+	{"stream", "a large file: write, cold and warm reads, append", STEPS(stream_steps), NULL,
+	 NULL},
 	{"append", "small appends, each with fsync", STEPS(append_steps), NULL, NULL},
 	{"sqlite", "one SQLite insert per transaction", STEPS(sqlite_steps), "sqlite3",
 	 "{ echo 'PRAGMA synchronous=FULL; CREATE TABLE t(id INTEGER PRIMARY KEY, v);' && "
