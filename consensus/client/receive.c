@@ -204,6 +204,8 @@ static bool on_pulse(struct client *c, const struct wire_message *m)
 		c->attachment.seen = position;
 		attachment_remember(c, false);
 	}
+	if (position.index > c->last_index)
+		c->last_index = position.index;
 	for (uint32_t n = 0; n < WIRE_TOKENS; n++)
 		c->token[n].is_slow = slow >> n & 1;
 	if (slow)

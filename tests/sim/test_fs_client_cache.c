@@ -178,6 +178,21 @@ static void a_change_of_a_name_takes_two_round_trips(void **state)
 	mesh_free(g.m);
 }
 
+/* Otherwise its next large write takes old entries for changes that wait behind it, and yields. */
+static void a_client_knows_the_end_of_the_log(void **state)
+{
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, B, "d");
+	(void)write_file(&g, B, dir, "unseen", 10);
+	OK(replica_barrier(g.fs[A]->replica));
+	assert_true(replica_last_index(g.fs[A]->replica) >= g.c.index);
+	mesh_free(g.m);
+}
+
 /* Each block of new ids takes space in the member's table, until the connection is closed. */
 static void a_client_that_caches_too_much_begins_anew(void **state)
 {
@@ -522,6 +537,7 @@ int main(void)
 		cmocka_unit_test(what_changes_during_its_fetch_is_not_cached),
 		cmocka_unit_test(a_small_file_takes_one_proposal),
 		cmocka_unit_test(a_change_of_a_name_takes_two_round_trips),
+		cmocka_unit_test(a_client_knows_the_end_of_the_log),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
 		cmocka_unit_test(damage_on_the_way_is_noticed),
