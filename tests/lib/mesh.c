@@ -98,11 +98,15 @@ static struct cluster_config cluster_config_of(struct mesh_node *n)
 	return cc;
 }
 
-/* The thread that starts this node may have to start others before it can be rebuilt. */
+/* The thread that starts this node may have to start or renew others before it can be rebuilt. */
 static bool heal_is_overdue(void *arg)
 {
 	const struct mesh_node *n = arg;
 
+	for (uint32_t id = 1; id <= MESH_NODES; id++)
+		if (n->mesh->node[id].disk && mesh_is_up(n->mesh, id) &&
+		    mesh_wants_renewal(n->mesh, id))
+			return true;
 	return mesh_now_ns() > n->heal_until_ns;
 }
 
