@@ -25,7 +25,8 @@ consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
 	sim/test_raft_faults_disk sim/test_raft_edges sim/test_raft_sim sim/test_raft_exhaust'
 fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
 	unit/test_fs_shared sim/test_fs_sim unit/test_fs_mount'
-group='sim/test_fs_scenario sim/test_node sim/test_node_sick sim/test_node_space sim/test_fs_group'
+group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick sim/test_node_space
+	sim/test_fs_group'
 client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
 pages='crash/test_mount_pages'
 posix='unit/test_env_posix crash/test_mount_power_loss'

@@ -6,6 +6,8 @@
 #define CONFLICTS_PER_REQUEST 3u
 #define SHADOW_EXTENTS 8192u /* of the largest file that gets a shadow */
 
+_Static_assert(4 * DRAFT_BATCH_BYTES <= STEP_BYTES, "a batch fits a step with its last write");
+
 /* Whether content has more than SHADOW_EXTENTS extents. */
 static enum vs_err VS_MUST_USE too_many(struct fs *fs, uint64_t content, bool *out)
 {
@@ -93,13 +95,14 @@ struct choice {
 	uint32_t max,
 		len_max; /* of a piece longer than len_max only the beginning is taken, alone */
 	uint32_t pieces; /* that were taken as a whole */
+	uint64_t end;    /* nothing is taken from here on */
 	struct run run[STEP_RUNS];
 };
 
 static enum vs_err VS_MUST_USE run_of(const struct step *s, const struct wbuf_piece *p,
-				      uint32_t len_max, struct run *r)
+				      const struct choice *c, struct run *r)
 {
-	const uint64_t left = s->d->size - p->off;
+	const uint64_t left = c->end - p->off;
 	uint64_t index = 0;
 	enum vs_err err = p->copy ? stage_find(s->fs, p->copy, &index) : VS_OK;
 
@@ -108,28 +111,30 @@ static enum vs_err VS_MUST_USE run_of(const struct step *s, const struct wbuf_pi
 			  .p = p->p,
 			  .skip = p->skip,
 			  .staged = index ? p->copy : 0};
-	if (wbuf_copy_is_current(&s->d->buf, p) && r->len == p->len && r->len <= len_max)
+	if (wbuf_copy_is_current(&s->d->buf, p) && r->len == p->len && r->len <= c->len_max)
 		r->index = index;
 	return err;
 }
 
-static enum vs_err VS_MUST_USE choose(struct step *s, struct choice *c, enum reach reach)
+static enum vs_err VS_MUST_USE choose_before(struct step *s, struct choice *c, enum reach reach,
+					     uint64_t end)
 {
 	const struct draft *d = s->d;
 	uint64_t bytes = 0;
 
+	c->end = end;
 	for (s->count = c->pieces = 0; c->pieces < d->buf.count && s->count < c->max; c->pieces++) {
 		const struct wbuf_piece *p = &d->buf.v[c->pieces];
 		struct run *r = &c->run[s->count];
 		enum vs_err err;
 
-		if (p->off >= d->size || (reach == REACH_ARRIVED && s->count && p->copy &&
-					  stage_is_in_flight(s->fs, p->copy)))
+		if (p->off >= end || (reach == REACH_ARRIVED && s->count && p->copy &&
+				      stage_is_in_flight(s->fs, p->copy)))
 			break;
-		err = run_of(s, p, c->len_max, r);
+		err = run_of(s, p, c, r);
 		if (err)
 			return guard_outcome(s->fs, s->i, err);
-		bytes += r->index ? 0 : p->len;
+		bytes += r->index ? 0 : block_up(r->len);
 		if (bytes > STEP_BYTES)
 			break;
 		s->count++;
@@ -137,8 +142,27 @@ static enum vs_err VS_MUST_USE choose(struct step *s, struct choice *c, enum rea
 			r->len = c->len_max;
 			break;
 		}
+		if (r->len < p->len && end < d->size)
+			break;
 	}
 	return VS_OK;
+}
+
+/* V21: another node's append may follow the step, so it stops where a write ended. */
+static enum vs_err VS_MUST_USE choose(struct step *s, struct choice *c, enum reach reach)
+{
+	const struct draft *d = s->d;
+	enum vs_err err = choose_before(s, c, reach, d->size);
+	uint32_t n = d->end_count;
+	uint64_t reached;
+
+	if (err || !n || c->pieces == d->buf.count)
+		return err;
+	vs_assert(s->count);
+	reached = c->run[s->count - 1].off + c->run[s->count - 1].len;
+	while (n > 1 && d->ends[n - 1] > reached)
+		n--;
+	return choose_before(s, c, REACH_BYTES, d->ends[n - 1]);
 }
 
 /* What to try when a step was too large: less of what it has. */
@@ -209,10 +233,11 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 	}
 	if (err)
 		return err;
-	if (s.count && !choice.pieces)
-		err = wbuf_drop(&d->buf, run->off, run->off + run->len);
-	else
-		wbuf_drop_first(&d->buf, choice.pieces);
+	wbuf_drop_first(&d->buf, choice.pieces);
+	run += choice.pieces;
+	if (s.count > choice.pieces)
+		err = wbuf_drop(&d->buf, run->off, block_of(run->off + run->len));
+	data_trim_ends(d);
 	data_count(fs, i);
 	*done = final ? s.final : wbuf_empty(&d->buf);
 	/* Too much lay behind the new end: it goes now, unseen. */
@@ -303,6 +328,43 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	d->buf.next_off = off + fs->chunk_bytes;
 	return err || d->buf.alloc_bytes < limit ? err
 						 : store_front(fs, i, c, REACH_ARRIVED, &done);
+}
+
+/* Stage the windows that appends have filled.  Errors of stage_window. */
+static enum vs_err VS_MUST_USE stage_appended(struct fs *fs, struct inode *i, struct draft *d)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 0; n < d->buf.count && !err; n++) {
+		const struct wbuf_piece *p = &d->buf.v[n];
+
+		if (!p->copy && p->off + p->len <= d->size && wbuf_full(&d->buf, p->off))
+			err = stage_window(fs, i, d, p->off);
+	}
+	return guard_outcome(fs, i, err);
+}
+
+enum vs_err commit_append(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c)
+{
+	const bool has_room = d->end_count < DRAFT_ENDS;
+	uint64_t limit;
+	enum vs_err err;
+	bool done;
+
+	if (!data_note_end(fs, d))
+		return VS_OK;
+	limit = has_room ? stage_limit(fs, d) : 0;
+	if (!limit)
+		return commit_early(fs, i, c);
+	err = stage_appended(fs, i, d);
+	if (err)
+		return err == VS_ERR_BUSY ? commit_early(fs, i, c) : err;
+	if (d->buf.alloc_bytes < limit && d->end_count < DRAFT_ENDS)
+		return VS_OK;
+	fs->rules->await_turn(fs, i->id);
+	err = store_front(fs, i, c, REACH_ARRIVED, &done);
+	/* A rebase has moved the bytes, and the redo log still has their old offsets. */
+	return err || !d->rebased ? err : commit_early(fs, i, c);
 }
 
 /* The commit of a file without changes only ends its pending state. */

@@ -100,6 +100,30 @@ void data_count(struct fs *fs, struct inode *i)
 	}
 }
 
+bool data_note_end(const struct fs *fs, struct draft *d)
+{
+	uint64_t len;
+
+	if (!d->appends || !d->written.count)
+		return false;
+	len = d->size - (d->end_count ? d->ends[d->end_count - 1] : d->written.v->start);
+	if (len < fs->chunk_bytes && len < DRAFT_BATCH_BYTES)
+		return false;
+	if (d->end_count < DRAFT_ENDS)
+		d->ends[d->end_count++] = d->size;
+	return true;
+}
+
+void data_trim_ends(struct draft *d)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; d->written.count && n < d->end_count; n++)
+		if (d->ends[n] > d->written.v->start && d->ends[n] <= d->size)
+			d->ends[kept++] = d->ends[n];
+	d->end_count = kept;
+}
+
 void data_touch(struct fs *fs, struct draft *d)
 {
 	if (!d->incarnation)
@@ -126,5 +150,6 @@ void data_check(const struct inode *i)
 	vs_assert(!d->written.count || d->state == DATA_MERGING);
 	vs_assert(d->state != DATA_REPLACING || d->changed);
 	vs_assert(d->state != DATA_LOST || (!d->changed && wbuf_empty(&d->buf)));
+	vs_assert(!d->end_count || (d->appends && d->written.count)); /* V21 */
 	vs_assert(d->counted == d->buf.alloc_bytes && !i->ghost);
 }

@@ -44,6 +44,9 @@ static const uint8_t data_transitions[DATA_STATES] = {
 
 #define DRAFT_NO_TIME INT64_MIN /* as in the record */
 
+#define DRAFT_ENDS 32u
+#define DRAFT_BATCH_BYTES (1u << 20) /* of appends; a chunk, if that is less */
+
 struct draft {
 	enum data_state state;
 	bool changed;    /* a commit has something to do */
@@ -68,6 +71,9 @@ struct draft {
 	bool exposed;         /* a reader got some before they were stored */
 	uint32_t conflicts;   /* of its steps, since the last one that was stored */
 	bool rebased;         /* another node writes too, so the buffer should stay small */
+	/* Where the batches of appends in the buffer end, in ascending order (V21). */
+	uint64_t ends[DRAFT_ENDS];
+	uint32_t end_count;
 };
 
 /* What other sessions require of this one's commits.  fs/coherence provides it. */
@@ -108,6 +114,10 @@ void data_free_old(struct fs *fs, struct inode *i, struct draft *old);
 void data_discard(struct fs *fs, struct inode *i);
 /* The buffer has changed: update fs->dirty_bytes, and put the inode on the dirty list. */
 void data_count(struct fs *fs, struct inode *i);
+/* A write is complete.  True: it ends a batch of appends, which is noted if there is room. */
+bool data_note_end(const struct fs *fs, struct draft *d);
+/* Forget the ends of appends that the buffer no longer has. */
+void data_trim_ends(struct draft *d);
 /* The content has changed now. */
 void data_touch(struct fs *fs, struct draft *d);
 /* Assert the invariants of the state machines; see inode_table_init. */

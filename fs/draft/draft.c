@@ -117,6 +117,8 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 		err = write_again(fs, i, d, &old);
 	i->rebasing = false;
 	d->appends = old.appends;
+	for (; !err && d->end_count < old.end_count; d->end_count++)
+		d->ends[d->end_count] = d->size - (old.size - old.ends[d->end_count]);
 	d->tentative = old.tentative;
 	d->exposed = old.exposed;
 	d->rebased = old.changed;
@@ -158,7 +160,7 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	handles_unbind(i);
 	wbuf_clear(&d->buf);
 	spans_clear(&d->written);
-	d->size = 0;
+	d->size = d->end_count = 0;
 	data_touch(fs, d);
 	data_count(fs, i);
 	return VS_OK;
@@ -362,6 +364,7 @@ void draft_take_back(struct fs *fs, struct inode *i, uint64_t size, uint64_t off
 	wbuf_cut(&d->buf, size);
 	d->size = size;
 	d->tail_clean = false;
+	data_trim_ends(d);
 	data_count(fs, i);
 }
 

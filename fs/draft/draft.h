@@ -55,6 +55,9 @@ enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_
 enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, uint64_t off, const void *buf,
 				      bool *buffered);
+/* A merging draft has got all of an append: store or stage what is due. */
+enum vs_err VS_MUST_USE commit_append(struct fs *fs, struct inode *i, struct draft *d,
+				      struct vfs_call *c);
 /* Only another mount that has opened it before, or the next worker, can read a removed file. */
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {

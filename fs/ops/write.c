@@ -35,11 +35,9 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 
 	/* not by windows: another node's append would come between the parts of this one */
 	if (d->appends && draft_merges(d)) {
-		uint64_t most = window < STEP_BYTES / 4 ? window : STEP_BYTES / 4;
-
 		err = draft_write(fs, i, d, c, off, buf, len);
 		w->placed = err ? 0 : len;
-		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
+		return err ? err : commit_append(fs, i, d, c);
 	}
 	while (len && !err) {
 		uint64_t room = window - off % window;

@@ -16,6 +16,8 @@ static enum vs_err VS_MUST_USE write_blocks(struct fs *fs, struct inode *i,
 			return VS_ERR_LOST;
 		d->appends = b->appends;
 		err = draft_write(fs, i, d, NULL, b->appends ? d->size : b->off, b->bytes, b->len);
+		if (!err && b->last)
+			(void)data_note_end(fs, d);
 	}
 	return err;
 }

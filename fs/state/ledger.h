@@ -16,7 +16,7 @@
 
 #include "consensus/replica.h"
 
-#define LEDGER_VERSION 5u
+#define LEDGER_VERSION 6u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -110,6 +110,7 @@ struct ledger_block {
 	uint64_t off;
 	_Atomic uint16_t len; /* 0: it has been stored */
 	bool appends;
+	bool last; /* of its write */
 	_Atomic uint32_t next;
 	uint8_t bytes[LEDGER_BLOCK_BYTES];
 };

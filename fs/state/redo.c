@@ -75,6 +75,7 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool ap
 
 		b->off = off + done;
 		b->appends = appends;
+		b->last = !b->next;
 		b->len = (uint16_t)(b->next ? LEDGER_BLOCK_BYTES - b->off % LEDGER_BLOCK_BYTES
 					    : data.len - done);
 		memcpy(b->bytes, (const uint8_t *)data.p + done, b->len);

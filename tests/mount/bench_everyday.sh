@@ -24,7 +24,7 @@ expect() # ROW CONDITION, on its first two values a and b
 
 GIT_DIR=$T/users-repository bench --variants plain,veristore || fail "the benchmark failed"
 for row in 'cp -a' untar find 'read a tree' 'git clone' 'git status, warm' durable stat 'ls -l' \
-	'sequential write' '4 KiB random read' '256 B append' SQLite mkdir rename unlink \
+	'sequential write' 'large append' '4 KiB random read' '256 B append' SQLite mkdir rename unlink \
 	'4 KiB create, idle, longest' '4 KiB create, mixed, median'; do
 	expect "$row" 'a > 0 && b > 0'
 done

@@ -252,6 +252,32 @@ def crash_keeps_appends():
     assert get(other("log")) == b"old" + BIG + b"12"
 
 
+def watch_sizes(path):
+    sizes = set()
+    put(path + ".watched", b"")
+    while not os.path.exists(path + ".end"):
+        sizes.add(os.stat(path).st_size)
+    return sizes
+
+
+def repeated_appends_stay_whole():
+    """V21: they take several steps, and another mount could append between any two."""
+    if OTHER == MOUNT:  # the writer's own kernel shows a write while it is under way
+        return
+    record = BIG[:100_003]
+    put("log", b"")
+    sizes = helpers.apply_async(watch_sizes, (other(os.path.abspath("log")),))
+    until(lambda: os.path.exists("log.watched"))
+    fd = os.open("log", os.O_WRONLY | os.O_APPEND)
+    for _ in range(150):
+        os.write(fd, record)
+    crash()
+    os.close(fd)
+    put("log.end", b"")
+    assert {size % len(record) for size in sizes.get(120)} <= {0}
+    assert get(other("log")) == record * 150
+
+
 def a_killed_worker_fails_no_later_call():
     """Its threads can still take requests.  They run only when this process waits."""
     put("log", b"")
@@ -642,7 +668,7 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
-         crash_repeats_no_stored_write, crash_keeps_appends, readers_keep_their_position,
+         crash_repeats_no_stored_write, crash_keeps_appends, repeated_appends_stay_whole, readers_keep_their_position,
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)

@@ -30,6 +30,7 @@ struct group {
 	struct fs *fs[MESH_MOUNTS + 1];
 	struct vfs_call c;
 	uint32_t commit_ms;     /* of the mounts that start from now on */
+	uint32_t dirty_bytes;   /* likewise */
 	uint32_t member, other; /* of client A at first, and of client B; neither leads */
 };
 
@@ -37,7 +38,7 @@ static inline void up(void *arg, uint32_t id)
 {
 	struct group *g = arg;
 	struct fs_config fc = {.replica = mesh_replica(g->m, id),
-			       .dirty_bytes = FS_DIRTY_MIN,
+			       .dirty_bytes = g->dirty_bytes,
 			       .commit_ms = g->commit_ms,
 			       .lease_ms = LEASE_MS,
 			       .grace_ms = GRACE_MS};
@@ -59,7 +60,8 @@ static inline void pass_ms(uint32_t ms)
 }
 
 /* mc has the number of nodes, and may have sizes. */
-static inline void begin_from(struct group *g, struct mesh_config mc, bool read_only)
+static inline void begin_sized(struct group *g, struct mesh_config mc, bool read_only,
+			       uint32_t dirty_bytes)
 {
 	const uint32_t nodes = mc.count;
 
@@ -69,7 +71,7 @@ static inline void begin_from(struct group *g, struct mesh_config mc, bool read_
 	mc.up = up;
 	mc.down = down;
 	mc.arg = g;
-	*g = (struct group){0};
+	*g = (struct group){.dirty_bytes = dirty_bytes};
 	coop_begin(1, 30);
 	mesh_new_with(&mc, &g->m);
 	for (uint32_t id = 1; id <= nodes; id++)
@@ -81,6 +83,11 @@ static inline void begin_from(struct group *g, struct mesh_config mc, bool read_
 	mesh_prepare_client(g->m, B, g->other, false);
 	mesh_start(g->m, A);
 	mesh_start(g->m, B);
+}
+
+static inline void begin_from(struct group *g, struct mesh_config mc, bool read_only)
+{
+	begin_sized(g, mc, read_only, FS_DIRTY_MIN);
 }
 
 static inline void begin_with(struct group *g, uint32_t nodes, bool read_only)

@@ -448,18 +448,19 @@ struct bulk_writer {
 
 static void *write_bulk(void *arg)
 {
-	static const uint8_t data[64 << 10];
+	static const uint8_t data[63 << 10];
 	const struct bulk_writer *w = arg;
 	struct vfs_call c = {0};
 
-	for (uint32_t n = 0; n < 4; n++)
+	for (uint32_t n = 0; n < 4; n++) {
 		OK(vfs_write(w->fs, &c, w->h, 0, data, sizeof data, false));
-	OK(vfs_flush(w->fs, &c, w->h));
+		OK(vfs_flush(w->fs, &c, w->h));
+	}
 	vfs_release(w->fs, w->h);
 	return NULL;
 }
 
-/* Appends are not paced as streams are, so all of them are queued at once. */
+/* Commits of less than a chunk are not paced, so all of them are queued at once. */
 static void a_small_request_overtakes_queued_writes(void **state)
 {
 	enum { WRITERS = 16, UPLINK_BYTES_PER_MS = 1000 };
