@@ -39,7 +39,8 @@ static bool may_protect_data(const char *name)
 		"tier",      "tls",      "ssl",        "key",          "cert",
 		"crypt",     "identity", "durability", "recovered",    "feature-level",
 		"read-only", "scrub",    "snapshot",   "old-versions", "lost-lock",
-		"commit",    "cluster",  "join",       "node",         "s3-upload-expiry"};
+		"commit",    "cluster",  "join",       "node",         "s3-upload-expiry",
+		"durable",   "sync",     "dirsync",    "strict"};
 	struct suggestion s = {.typed = name}, nearest = s;
 
 	config_options_suggest(&nearest);
