@@ -106,6 +106,7 @@ struct tier_backup_status {
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, and another would not */
 	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
+	bool read_only;        /* this node makes none */
 };
 const char *tier_backup_error_text(enum vs_err err);
 

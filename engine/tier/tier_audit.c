@@ -25,7 +25,8 @@ static enum vs_err verify_part(struct verification *v, const struct manifest_par
 	struct listed_part *listed = inventory_part(&v->inventory, part->nonce);
 	enum vs_err err;
 
-	if (listed && (listed->used || (!v->progress && listed->object_len == part->object_len)))
+	if (listed && (listed->used || (!v->progress && !listed->written &&
+					listed->object_len == part->object_len)))
 		return VS_OK;
 	if (v->progress && !v->progress->step(v->progress->arg, 0, 0))
 		return VS_ERR_INTR;
@@ -87,6 +88,57 @@ enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
 		*superseded = is_superseded(&v.inventory, c);
 	inventory_fini(&v.inventory);
 	return err;
+}
+
+/* A disk image that is mounted read-only shows that it is a copy by its original's newer backups.
+ */
+static void note_lost(struct tier *t, const struct catalog *c, const struct catalog *found,
+		      uint64_t newest_listed)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	const bool is_lost = newest && found->entry[newest - c->entry].state == BACKUP_DAMAGED;
+
+	t->backups.lost =
+		is_lost && newest_listed < c->next
+			? catalog_count(c, BACKUP_COMPLETE) - catalog_count(found, BACKUP_COMPLETE)
+			: 0;
+}
+
+static enum vs_err find_newest_listed(struct tier *t, const struct tier_state *st, uint64_t *number)
+{
+	struct inventory v = {.tier = st->id};
+	enum vs_err err = tier_inventory(t, &v);
+
+	*number = !err && v.backup_count ? v.backup[v.backup_count - 1].id.number : 0;
+	inventory_fini(&v);
+	return err;
+}
+
+enum vs_err tier_backups_check(struct tier *t, const struct tier_state *st)
+{
+	struct catalog c, found;
+	uint64_t newest_listed = 0;
+	bool changed = false, superseded, any;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	/* The original of a copy expires backups that the copy's catalog still lists. */
+	if (err || !c.count || tier_is_shared(t, st))
+		return err;
+	found = c;
+	err = tier_probe(t, st, &changed);
+	if (!err)
+		err = tier_backup_verify(t, st, NULL, &found, &superseded);
+	any = catalog_count(&found, BACKUP_DAMAGED) > catalog_count(&c, BACKUP_DAMAGED);
+	if (!err && any && t->read_only)
+		err = find_newest_listed(t, st, &newest_listed);
+	if (!err && t->read_only)
+		note_lost(t, &c, &found, newest_listed);
+	if (err || !any || t->read_only)
+		return err;
+	if (changed)
+		return VS_ERR_COND;
+	tier_log(t, TIER_EVENT_ERROR, "metadata backups in the bucket are missing or altered");
+	return tier_catalog_change(t, &c, &found);
 }
 
 /* --- the risks of a take-over --- */

@@ -20,6 +20,8 @@ enum backup_request {
 	REQUEST_ENCRYPTED, /* those from it on are known to be encrypted */
 };
 
+#define TIER_CHECKED_ID 1u /* of the TIER_TRAILERS record for tier_checked_until_s */
+
 /* --- tier_catalog.c --- */
 
 /* All zero if there is none.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
@@ -54,6 +56,8 @@ bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
+/* The time of the server from which on a date may mean that an object was written again. */
+uint64_t tier_checked_until_s(struct tier *t);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
 /* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
@@ -79,11 +83,23 @@ bool tier_backup_is_outdated(struct tier *t);
 
 /*
  * Mark the backups in *c that cannot be restored; the caller commits that.  With read_back their
- * parts are downloaded, else only listed.  *superseded: a restore would choose another backup.
+ * parts are downloaded, else only those that were written again.  *superseded: a restore would
+ * choose another backup.
  */
 enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_state *st,
 					   const struct vs_progress *read_back, struct catalog *c,
 					   bool *superseded);
+
+/*
+ * The same without read_back, and record the result: in the catalog, or in memory on a read-only
+ * node.  No effect on a store that may be a copy.  VS_ERR_COND.
+ */
+enum vs_err VS_MUST_USE tier_backups_check(struct tier *t, const struct tier_state *st);
+
+/* --- tier_patrol.c --- */
+
+/* The part of the watch step that looks for altered objects. */
+enum vs_err VS_MUST_USE tier_patrol_step(struct tier *t, const struct tier_state *st);
 
 /* --- tier_survey.c --- */
 

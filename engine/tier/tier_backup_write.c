@@ -10,7 +10,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define VERIFY_EVERY 24u /* backups, until each shared part has been read back */
+#define VERIFY_EVERY 24u        /* backups, until each shared part has been read back */
+#define SMALL_BYTES (16u << 20) /* of parts, which each backup reads back in full */
 
 struct backup {
 	struct tier *t;
@@ -18,13 +19,26 @@ struct backup {
 	struct inventory inventory;
 	struct manifest base; /* sorted by digest */
 	struct manifest manifest;
-	uint64_t lost; /* damaged chunks */
+	uint64_t lost;     /* damaged chunks */
+	bool verifies_all; /* shared parts */
 };
 
 static int by_digest(const void *a, const void *b)
 {
 	return memcmp(((const struct manifest_part *)a)->digest,
 		      ((const struct manifest_part *)b)->digest, MANIFEST_DIGEST_LEN);
+}
+
+/* Whether the base is small, or a backup after it was asked for. */
+static bool is_worth_verifying(const struct backup *b, const struct catalog_entry *base)
+{
+	uint64_t requested, bytes = 0;
+
+	for (size_t i = 0; i < b->base.count; i++)
+		bytes += b->base.part[i].object_len;
+	return bytes <= SMALL_BYTES ||
+	       (!tier_number_get(b->t->store, TIER_REQUEST, REQUEST_BACKUP, &requested) &&
+		requested > base->number);
 }
 
 /* Without a usable base, or after a change of the key, all parts are uploaded. */
@@ -38,19 +52,21 @@ static enum vs_err load_base(struct backup *b, const struct catalog *c)
 		manifest_fini(&b->base);
 	else
 		qsort(b->base.part, b->base.count, sizeof *b->base.part, by_digest);
+	b->verifies_all = newest && is_worth_verifying(b, newest);
 	return tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
 /*
- * A listing also shows objects that are archived, so read from each part.  Read all of it now and
- * then, or a damaged part that never changes would spoil every later backup.
+ * A listing also shows objects that are archived, so read from each part.  Read all of it at least
+ * now and then, or a damaged part that never changes would spoil every later backup.
  */
-static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part)
+static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part,
+				bool written)
 {
 	char name[MANIFEST_NAME_MAX];
 	uint8_t byte;
 
-	if (part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
+	if (b->verifies_all || written || part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
 		return tier_part_verify(b->t, b->id.tier, part);
 	manifest_part_name(b->id.tier, part->nonce, name);
 	return bucket_get_object(b->t, name, 0, &byte, 1);
@@ -67,7 +83,7 @@ static const struct manifest_part *find_in_base(const struct backup *b,
 
 	if (!listed || listed->object_len != old->object_len)
 		return NULL;
-	return check_shared(b, old) ? NULL : old;
+	return check_shared(b, old, listed->written) ? NULL : old;
 }
 
 static enum vs_err add_part(struct backup *b, struct bytes content)

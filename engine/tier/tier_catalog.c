@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#define FIRST_CHECK_S 86400u /* an upgraded store does not download all that it has */
 #define KEEP_DEFAULT_S 86400u
 #define FAULTS_CHECKED 1024u /* by one status */
 #define FIRST_S 300u
@@ -336,6 +337,11 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
+	out->read_only = t->read_only;
+	if (t->read_only && t->backups.lost) {
+		out->count -= t->backups.lost < out->count ? t->backups.lost : out->count;
+		out->damaged++;
+	}
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
@@ -350,9 +356,23 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 
 /* --- what the bucket has --- */
 
+uint64_t tier_checked_until_s(struct tier *t)
+{
+	const uint64_t now_s = tier_now_s(t);
+	uint64_t until_s;
+
+	if (!tier_number_get(t->store, TIER_TRAILERS, TIER_CHECKED_ID, &until_s))
+		return until_s;
+	return now_s > FIRST_CHECK_S ? now_s - FIRST_CHECK_S : 0;
+}
+
 static enum vs_err list_all(struct tier *t, const char *prefix, struct inventory *v)
 {
-	struct objstore_listing listing = {.prefix = prefix, .each = inventory_add, .arg = v};
+	struct objstore_listing listing = {.prefix = prefix,
+					   .each = inventory_add,
+					   .arg = v,
+					   .written = inventory_note_written,
+					   .since_s = tier_checked_until_s(t)};
 	enum vs_err err;
 
 	do

@@ -57,8 +57,9 @@ enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
 struct pack_check {
 	struct pack pack;
 	bool missing;
-	bool stale_damage; /* in deleted chunks, which a metadata backup may name */
-	uint32_t evicted;  /* chunks that were compared and have no local copy */
+	bool stale_damage; /* in deleted chunks, which a backup may name, or in the trailer */
+	bool bad_trailer;
+	uint32_t evicted; /* chunks that were compared and have no local copy */
 	uint32_t bad_count;
 	struct object_chunk bad[PACK_CHUNKS]; /* the live chunks that the bucket lacks */
 };

@@ -49,8 +49,11 @@ static void report_damage(struct scrub *c, const struct tier_state *st)
 	pack_name(st->id, &k->pack.id, name);
 	if (!c->result->errors)
 		snprintf(c->result->first_error, sizeof c->result->first_error, "pack %s is %s",
-			 name, k->missing ? "missing or truncated" : "altered");
-	c->result->errors += k->bad_count;
+			 name,
+			 k->missing       ? "missing or truncated"
+			 : k->bad_trailer ? "damaged at its end"
+					  : "altered");
+	c->result->errors += k->bad_count + k->bad_trailer;
 	c->missing |= k->missing;
 	for (uint32_t i = 0; i < k->bad_count && c->bad_count < NAMED_MAX; i++)
 		if (!has_intact_copy(c->t->store, k->bad[i]))
@@ -69,8 +72,8 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 	c->result->chunks += k->evicted;
 	c->result->bytes += k->missing ? 0 : k->pack.bytes;
 	err = tier_mend_pack(c->t, k, &spoilt);
-	c->result->mended += err ? 0 : k->bad_count;
-	if (err == VS_ERR_CORRUPT_CHUNK && k->bad_count) {
+	c->result->mended += err ? 0 : k->bad_count + k->bad_trailer;
+	if (err == VS_ERR_CORRUPT_CHUNK && (k->bad_count || k->bad_trailer)) {
 		report_damage(c, st);
 		return VS_OK;
 	}
@@ -376,6 +379,10 @@ static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
 	if (!newest)
 		return err;
 	err = sample_metadata(t, st->id, newest);
+	/* A read-only node has no backup step that would do this. */
+	if (!err && t->read_only &&
+	    (atomic_exchange(&t->backups.doubted, false) || t->backups.lost))
+		err = tier_backups_check(t, st);
 	return err || t->read_only || tier_is_shared(t, st) ? err : sample_garbage(t, newest);
 }
 
@@ -408,5 +415,7 @@ enum vs_err tier_step_watch(struct tier *t, bool *more)
 		err = sample(t, &st);
 	if (!err && now_ns >= t->watch.recheck_ns)
 		err = recheck(t);
+	if (!err && st.mode == TIER_ACTIVE && !bucket_is_down(t))
+		err = tier_patrol_step(t, &st);
 	return err ? err : tier_faults_store(t);
 }

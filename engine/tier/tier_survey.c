@@ -3,7 +3,7 @@
  * metadata backup need.  Anything may have happened to it meanwhile, so health waits for this.
  *
  * Each node makes its own, because it may use another endpoint than the leader.  Findings take the
- * same ways as those of a scrub.  The survey reads listings and one manifest, but no file data.
+ * same ways as those of a scrub.  The survey reads listings and metadata, but no file data.
  */
 #include "engine/tier/tier_backup_int.h"
 
@@ -141,7 +141,9 @@ static enum vs_err survey(struct survey *s)
 	if (err || s->st.mode != TIER_ACTIVE || (!s->st.packs && !tier_has_backups(t)))
 		return err;
 	/* The original of a copy expires backups that the copy's catalog still lists. */
-	if (!t->read_only && !tier_is_shared(t, &s->st)) {
+	if (t->read_only) {
+		err = tier_backups_check(t, &s->st);
+	} else if (!tier_is_shared(t, &s->st)) {
 		err = tier_probe(t, &s->st, &changed);
 		/* Only the leader's next fence enters another store's marker into the state. */
 		if (!err)

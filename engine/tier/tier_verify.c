@@ -58,22 +58,28 @@ static enum vs_err check_run(struct tier *t, struct pack_check *c, struct run r,
 	return VS_OK;
 }
 
-/* --- deleted chunks, whose checksums are only in the trailer --- */
+/* --- the trailer, and deleted chunks, whose checksums are only there --- */
 
 struct whole {
+	bool with_data;   /* in */
+	bool has_trailer; /* out: it is intact */
 	struct pack pack;
 	const uint8_t *tables[PACK_CHUNKS];
 	uint8_t tail[PACK_TRAILER_MAX], data[PACK_BYTES];
 };
 
-/* The length of a garbage pack is not recorded, so only its epoch tells that it had a trailer. */
-static bool may_lack_trailer(struct tier *t, const struct pack_id *id)
+static bool predates_trailers(struct tier *t, const struct pack_id *id)
 {
 	uint64_t since;
 	enum vs_err err = tier_number_get(t->store, TIER_TRAILERS, 0, &since);
 
-	return (err ? err == VS_ERR_NOENT : id->epoch < since) &&
-	       pack_is_recorded(t->store, id) == VS_ERR_NOENT;
+	return err ? err == VS_ERR_NOENT : id->epoch < since;
+}
+
+/* The length of a garbage pack is not recorded, so only its epoch tells that it had a trailer. */
+static bool may_lack_trailer(struct tier *t, const struct pack_id *id)
+{
+	return predates_trailers(t, id) && pack_is_recorded(t->store, id) == VS_ERR_NOENT;
 }
 
 /* VS_ERR_NOENT, _CORRUPT_*: it is damaged. */
@@ -89,8 +95,10 @@ static enum vs_err compare_with_trailer(struct tier *t, uint64_t tier, const str
 				 (struct pack_tail){w->tail, len, object_len}, &w->pack, w->tables);
 	if (err == VS_ERR_NOENT && object_len <= PACK_BYTES && may_lack_trailer(t, id))
 		return VS_OK;
-	if (!err)
-		err = tier_read_pack(t, id, &w->pack.layout, 0, w->data, w->pack.bytes);
+	w->has_trailer = !err;
+	if (err || !w->with_data)
+		return err;
+	err = tier_read_pack(t, id, &w->pack.layout, 0, w->data, w->pack.bytes);
 	for (uint32_t i = 0, off = 0; !err && i < w->pack.count; off += w->pack.entry[i++].len)
 		if (!chunk_matches(w->data + off, w->pack.entry[i].len, w->tables[i]))
 			err = VS_ERR_CORRUPT_CHUNK;
@@ -109,9 +117,11 @@ static bool is_damage(enum vs_err err)
 	return err == VS_ERR_NOENT || vs_err_class(err) == VS_CLASS_DAMAGE;
 }
 
-/* An object of body_len bytes is from a release that wrote no trailers. */
+enum object_damage { OBJECT_INTACT, OBJECT_BAD_TRAILER, OBJECT_BAD_DATA };
+
+/* An object of body_len bytes may be from a release that wrote no trailers. */
 static enum vs_err check_object(struct tier *t, const struct pack_id *id, uint32_t body_len,
-				bool *damaged)
+				bool with_data, enum object_damage *out)
 {
 	char name[PACK_NAME_MAX];
 	uint32_t len = 0;
@@ -120,41 +130,54 @@ static enum vs_err check_object(struct tier *t, const struct pack_id *id, uint32
 	struct whole *w;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
-	*damaged = false;
+	*out = OBJECT_INTACT;
 	pack_name(st.id, id, name);
 	if (!err)
 		err = bucket_list_prefix(t, &listing);
-	if (err || (len && len == body_len))
+	if (err || (len && len == body_len && predates_trailers(t, id)))
 		return err;
 	w = malloc(sizeof *w);
 	if (!w)
 		return VS_ERR_NOMEM;
+	w->with_data = with_data;
+	w->has_trailer = false;
 	for (uint32_t reads = 0; reads < 2 && (!reads || is_damage(err)); reads++)
 		err = len ? compare_with_trailer(t, st.id, id, len, w)
 			  : bucket_get(t, id, 0, w->tail, 1);
+	if (is_damage(err) && err != VS_ERR_NO_KEY && err != VS_ERR_NEWER_FORMAT)
+		*out = w->has_trailer ? OBJECT_BAD_DATA : OBJECT_BAD_TRAILER;
 	free(w);
 	/* One with a key that was rotated out cannot be checked here. */
-	if (err == VS_ERR_NO_KEY || err == VS_ERR_NEWER_FORMAT)
-		return VS_OK;
-	*damaged = is_damage(err);
-	return *damaged ? VS_OK : err;
+	return *out || err == VS_ERR_NO_KEY || err == VS_ERR_NEWER_FORMAT ? VS_OK : err;
 }
 
 enum vs_err tier_check_garbage(struct tier *t, const struct pack_id *id, bool *damaged)
 {
-	return check_object(t, id, 0, damaged);
+	enum object_damage damage;
+	enum vs_err err = check_object(t, id, 0, true, &damage);
+
+	*damaged = damage != OBJECT_INTACT;
+	return err;
 }
 
 enum vs_err tier_check_pack(struct tier *t, struct pack_check *c)
 {
+	enum object_damage damage;
 	bool has_deleted = false;
 	enum vs_err err =
 		check_run(t, c, (struct run){0, c->pack.count, 0, c->pack.bytes}, &has_deleted);
 
 	c->stale_damage = !err && c->missing && has_deleted;
-	if (err || c->missing || c->bad_count || !has_deleted)
+	c->bad_trailer = false;
+	if (err || c->missing || c->bad_count)
 		return err;
-	return check_object(t, &c->pack.id, pack_body_bytes(&c->pack), &c->stale_damage);
+	err = check_object(t, &c->pack.id, pack_body_bytes(&c->pack), has_deleted, &damage);
+	/* A pack that was retired meanwhile may be gone. */
+	if (damage && pack_is_recorded(t->store, &c->pack.id) == VS_ERR_NOENT)
+		return VS_ERR_COND;
+	c->stale_damage = damage != OBJECT_INTACT;
+	c->bad_trailer = damage == OBJECT_BAD_TRAILER;
+	return err;
 }
 
 /* --- before a local copy goes --- */

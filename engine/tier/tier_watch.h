@@ -9,6 +9,23 @@
 #include "engine/manifest/manifest.h"
 #include "engine/pack/pack.h"
 
+#define PATROL_SUSPECTS 1000u /* a page of a listing */
+
+/* See tier_patrol.c. */
+struct tier_patrol {
+	uint64_t list_ns, verify_ns, routine_ns; /* monotonic: nothing before */
+	uint64_t tier;                           /* its id */
+	uint32_t folder;                         /* that is being listed */
+	struct objstore_listing listing;
+	uint64_t began_s;   /* the server's time at the start of this pass; 0: none is under way */
+	uint64_t checked_s; /* as tier_checked_until_s, which a read-only node cannot advance */
+	bool metadata;      /* an object of a backup is suspect */
+	bool incomplete;    /* a suspect was left out, so the next pass must find it again */
+	uint32_t count;
+	struct pack_id suspect[PATROL_SUSPECTS];
+	struct chunk_id next; /* where the routine checks go on */
+};
+
 struct tier_watch {
 	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
 	struct chunk_id next;           /* where the samples go on */
@@ -20,6 +37,7 @@ struct tier_watch {
 	uint64_t mend_ns;         /* no failed repair is repeated before */
 	uint32_t mend_passes;
 	bool mending, tried; /* this pass repeats them; it has tried a repair */
+	struct tier_patrol patrol;
 };
 
 #endif

@@ -93,7 +93,7 @@ static void backups_share_parts_but_stand_alone(void **state)
 	restore_whole(0);
 }
 
-static void a_damaged_part_is_not_shared_for_ever(void **state)
+static void a_damaged_part_is_not_shared(void **state)
 {
 	(void)state;
 	for (uint32_t n = 0; n < 200; n++)
@@ -104,8 +104,7 @@ static void a_damaged_part_is_not_shared_for_ever(void **state)
 		if (strstr(bucket.object[i].name, "/metadata/"))
 			bucket.object[i].data[20] ^= 1;
 	assert_int_equal(restore(0), VS_ERR_BAD_SNAPSHOT);
-	for (uint32_t i = 0; i < 24; i++)
-		ok(back_up(&a));
+	ok(back_up(&a));
 	restore_whole(0);
 }
 
@@ -763,7 +762,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_backup_has_what_is_in_no_pack),
 		TEST(backups_share_parts_but_stand_alone),
-		TEST(a_damaged_part_is_not_shared_for_ever),
+		TEST(a_damaged_part_is_not_shared),
 		TEST(an_unreadable_part_is_not_shared),
 		TEST(a_scrub_has_damaged_backups_replaced),
 		TEST(the_leader_replaces_missing_backups),

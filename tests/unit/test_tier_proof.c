@@ -94,6 +94,38 @@ static void a_truncated_pack_is_a_missing_one(void **state)
 	restore_whole(0);
 }
 
+static void a_scrub_finds_a_truncated_trailer(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+
+	(void)state;
+	upload_and_evict(&a);
+	pack_object(1)->len -= 10;
+	tier_set_read_only(a.tier, true);
+	assert_int_equal(scrub_errors(), 1);
+	tier_set_read_only(a.tier, false);
+	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
+	assert_int_equal(result.mended, 1);
+	assert_int_equal(scrub_errors(), 0);
+	get_all(&a);
+}
+
+static void a_pack_that_rots_is_found_in_turn(void **state)
+{
+	bool more;
+
+	(void)state;
+	upload_and_evict(&a);
+	pack_object(2)->data[100] ^= 1;
+	ok(tier_step_watch(a.tier, &more));
+	assert_int_equal(status(&a).damaged, 0);
+	for (uint32_t i = 0; i < 4; i++) {
+		a.tier->watch.patrol.routine_ns = 1;
+		ok(tier_step_watch(a.tier, &more));
+	}
+	assert_true(status(&a).damaged > 0);
+}
+
 static void a_lost_reply_does_not_stop_a_write_once_bucket(void **state)
 {
 	(void)state;
@@ -208,6 +240,8 @@ int main(void)
 		TEST(an_unlisted_manifest_goes_before_its_packs),
 		TEST(unlisted_markers_still_count),
 		TEST(a_truncated_pack_is_a_missing_one),
+		TEST(a_scrub_finds_a_truncated_trailer),
+		TEST(a_pack_that_rots_is_found_in_turn),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
 		TEST(a_longer_retention_is_remembered_at_once),

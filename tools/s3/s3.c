@@ -5,6 +5,7 @@
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
  * That patience grows after each such failure, and follows the server's delays after a success.
  */
+#include "engine/base/checksum.h"
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"
 #include "engine/bucket/bucket_reply.h"
@@ -26,8 +27,9 @@
 #define TRANSFER_BUFFER (256L << 10)
 #define TRUST_S 25L
 #define MD5_LEN 16u
-#define CORRECTIONS_MAX 3u  /* of one request: the host, the region and the time */
-#define PATIENCE_DIVISOR 6u /* of the timeout */
+#define UPLOADS_KNOWN 16384u /* an object that has lost its place here costs one download */
+#define CORRECTIONS_MAX 3u   /* of one request: the host, the region and the time */
+#define PATIENCE_DIVISOR 6u  /* of the timeout */
 #define PATIENCE_MIN_MS 1000u
 #define UNSENT_BYTES (128 << 10)
 /* A server or proxy may have acknowledged so much of an upload, and still be reading it. */
@@ -48,6 +50,7 @@ struct s3 {
 	struct s3_route route GUARDED_BY(mutex);
 	CURL *idle[IDLE_HANDLES] GUARDED_BY(mutex); /* each keeps its connection open */
 	uint32_t idle_count GUARDED_BY(mutex);
+	_Atomic uint64_t uploaded[UPLOADS_KNOWN]; /* values of fingerprint() */
 };
 
 struct request {
@@ -529,6 +532,29 @@ bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object)
 	       strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0;
 }
 
+/* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */
+static uint64_t fingerprint(const char *name, const char *etag)
+{
+	etag += strspn(etag, "\"");
+	if (!*etag)
+		return 0;
+	return checksum_xxh3(name, strlen(name)) ^ checksum_xxh3(etag, strcspn(etag, "\""));
+}
+
+static void note_upload(struct s3 *s, const char *name, const char *etag)
+{
+	const uint64_t print = fingerprint(name, etag);
+
+	s->uploaded[print % UPLOADS_KNOWN] = print;
+}
+
+static bool is_own_upload(struct s3 *s, const char *name, const char *etag)
+{
+	const uint64_t print = fingerprint(name, etag);
+
+	return print && s->uploaded[print % UPLOADS_KNOWN] == print;
+}
+
 static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
 			  char *why)
 {
@@ -548,6 +574,8 @@ static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes dat
 	free(r.text);
 	/* With some kinds of server-side encryption, such as SSE-KMS, the ETag is no MD5. */
 	*confirmed = !err && *r.etag && (strcasestr(r.etag, hex) || checks_md5(o, name));
+	if (!err)
+		note_upload(r.s3, name, r.etag);
 	if (!err && *r.version && strcmp(r.version, "null") != 0)
 		o->versioned = true;
 	return err == VS_ERR_NOENT ? VS_ERR_TIER_DOWN : err;
@@ -635,16 +663,25 @@ static enum vs_err s3_remove(struct objstore *o, const char *name, char *why)
 }
 
 struct page {
-	const char *prefix;
-	const struct objstore_listing *listing;
+	struct s3 *s3;
+	struct objstore_listing *listing;
 };
 
-static void list_key(void *arg, const char *key, uint64_t len)
+static void list_key(void *arg, const struct s3_object *o)
 {
 	const struct page *p = arg;
+	struct objstore_listing *l = p->listing;
+	const size_t skip = strlen(p->s3->prefix);
 
-	if (!strncmp(key, p->prefix, strlen(p->prefix)))
-		p->listing->each(p->listing->arg, key + strlen(p->prefix), len);
+	if (strncmp(o->key, p->s3->prefix, skip) != 0)
+		return;
+	if (l->each)
+		l->each(l->arg, o->key + skip, o->len);
+	if (!l->written || !o->modified_s || o->modified_s < l->since_s)
+		return;
+	l->recent = true;
+	if (!is_own_upload(p->s3, o->key + skip, o->etag))
+		l->written(l->arg, o->key + skip);
 }
 
 static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing, char *why)
@@ -664,9 +701,12 @@ static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing,
 	     (!r.reply.valid || !r.reply.is_listing ||
 	      (r.reply.truncated && (!*r.reply.token || !strcmp(r.reply.token, listing->token))))))
 		err = fail(VS_ERR_TIER_DOWN, why, "the server's reply is not a valid S3 listing");
-	if (!err && listing->each) {
+	if (!err && (listing->each || listing->written)) {
+		const time_t now = curl_getdate(r.date, NULL);
+
+		listing->now_s = now > 0 ? (uint64_t)now : 0;
 		s3_reply_parse(bytes_of(r.text, r.text_len), list_key,
-			       &(struct page){r.s3->prefix, listing}, &r.reply);
+			       &(struct page){r.s3, listing}, &r.reply);
 		err = r.reply.valid ? VS_OK : VS_ERR_NOMEM;
 	}
 	if (!err)

@@ -54,7 +54,13 @@ struct s3_reply {
 	char token[OBJSTORE_TOKEN_MAX];
 };
 
-typedef void s3_key_fn(void *arg, const char *key, uint64_t len);
+/* An entry of a listing. */
+struct s3_object {
+	char key[OBJSTORE_TOKEN_MAX], etag[80];
+	uint64_t len, modified_s; /* 0: no date */
+};
+
+typedef void s3_key_fn(void *arg, const struct s3_object *o);
 
 /* Parse untrusted XML.  each, if not NULL, gets the keys of a listing. */
 void s3_reply_parse(struct bytes xml, s3_key_fn *each, void *arg, struct s3_reply *out);

@@ -10,8 +10,7 @@ struct parser {
 	struct s3_reply *reply;
 	s3_key_fn *each;
 	void *arg;
-	char key[OBJSTORE_TOKEN_MAX]; /* of the current entry of a listing */
-	uint64_t key_len;             /* the size of its object */
+	struct s3_object object; /* the current entry of a listing */
 };
 
 static void root(void *arg, const char *name)
@@ -26,6 +25,14 @@ static void copy_if_fits(char *out, size_t cap, const char *text)
 {
 	if (strlen(text) < cap)
 		memcpy(out, text, strlen(text) + 1);
+}
+
+static uint64_t parse_date(const char *text)
+{
+	struct tm tm = {0};
+	const time_t seconds = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm) ? timegm(&tm) : 0;
+
+	return seconds > 0 ? (uint64_t)seconds : 0;
 }
 
 static void element(void *arg, uint32_t depth, const char *name, const char *text)
@@ -47,13 +54,16 @@ static void element(void *arg, uint32_t depth, const char *name, const char *tex
 	} else if (depth == 2 && !strcmp(name, "NextContinuationToken")) {
 		copy_if_fits(r->token, sizeof r->token, text);
 	} else if (depth == 3 && !strcmp(name, "Key")) {
-		copy_if_fits(p->key, sizeof p->key, text);
+		copy_if_fits(p->object.key, sizeof p->object.key, text);
 	} else if (depth == 3 && !strcmp(name, "Size")) {
-		p->key_len = strtoull(text, NULL, 10);
-	} else if (depth == 2 && *p->key && p->each) {
-		p->each(p->arg, p->key, p->key_len);
-		*p->key = 0;
-		p->key_len = 0;
+		p->object.len = strtoull(text, NULL, 10);
+	} else if (depth == 3 && !strcmp(name, "ETag")) {
+		copy_if_fits(p->object.etag, sizeof p->object.etag, text);
+	} else if (depth == 3 && !strcmp(name, "LastModified")) {
+		p->object.modified_s = parse_date(text);
+	} else if (depth == 2 && *p->object.key && p->each) {
+		p->each(p->arg, &p->object);
+		p->object = (struct s3_object){.len = 0};
 	}
 }
 
