@@ -250,13 +250,13 @@ static enum vs_err echo(void *arg, struct bytes request, struct admin_stream *s,
 }
 
 static const struct admin_command commands[] = {
-	{"quick", false, false, quick, NULL, false},
-	{"slow", true, false, quick, NULL, false},
-	{"fails", false, false, fails, NULL, false},
-	{"floods", false, false, floods, NULL, false},
-	{"endless", true, true, endless, NULL, false},
-	{"echo", false, false, NULL, echo, false},
-	{NULL, false, false, NULL, NULL, false},
+	{"quick", .run = quick},
+	{"slow", .run = quick, .lengthy = true},
+	{"fails", .run = fails},
+	{"floods", .run = floods},
+	{"endless", .run = endless, .lengthy = true, .exclusive = true},
+	{"echo", .stream = echo},
+	{.name = NULL},
 };
 
 static int set_up(void **state)

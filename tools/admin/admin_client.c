@@ -418,12 +418,31 @@ enum admin_exit admin_begin(struct admin_client *c, const struct admin_request *
 	}
 }
 
+/* The command has not begun, because the daemon is replacing its store. */
+static bool is_to_repeat(struct admin_client *c, const struct admin_frame *f)
+{
+	if (f->type != ADMIN_ERROR || !admin_number(f, "repeat") ||
+	    c->repeated_ms >= c->timeout_ms || atomic_load(c->stop))
+		return false;
+	admin_break(c);
+	usleep(LOCK_STEP_MS * 1000);
+	c->repeated_ms += LOCK_STEP_MS;
+	return true;
+}
+
 enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r,
 			   struct admin_frame *out, bool *last)
 {
 	enum admin_exit rc = ADMIN_OK;
 	enum vs_err err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
 
+	while (!err && is_to_repeat(c, out)) {
+		rc = send_request(c, r);
+		*last = rc != ADMIN_OK;
+		if (rc)
+			return rc;
+		err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
+	}
 	if (err == VS_ERR_END && c->restart_ms) {
 		out->type = ADMIN_RESULT;
 		out->len = 0;
@@ -436,8 +455,10 @@ enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r
 		rc = lost(c, err, out->version);
 	else if (out->type == ADMIN_ERROR)
 		rc = refused(c, r->command, out);
-	if (*last || rc)
+	if (*last || rc) {
 		admin_break(c);
+		c->repeated_ms = 0;
+	}
 	return rc;
 }
 

@@ -285,6 +285,7 @@ static enum vs_err start_admin(struct daemon *d)
 	struct admin_server_config ac = {.data_dir = d->data_dir,
 					 .commands = vs_admin_commands,
 					 .arg = &d->commands,
+					 .await_state = admin_commands_await_state,
 					 .read_only = &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);

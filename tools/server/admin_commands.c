@@ -20,6 +20,7 @@
 
 #define REST_NS_MIN 1000000u /* a shorter sleep takes far longer than requested */
 #define REST_NS_MAX 50000000u
+#define NS_PER_S UINT64_C(1000000000)
 
 struct paced {
 	const struct vs_progress *progress;
@@ -166,67 +167,103 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct vs_progre
 	return n ? serve_put_scrubs(n, id, &r, progress, w) : VS_OK;
 }
 
+/* --- the state that a command needs --- */
+
+/* A store that is new, joins or is rebuilt is empty at first. */
+static bool is_complete(struct replica *r)
+{
+	struct store_stats stats;
+
+	store_stats(replica_store(r), &stats);
+	return stats.applied_index > 0 && node_is_whole(replica_node(r));
+}
+
+enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct node *n = replica_node(c->replica);
+	const uint64_t start_ns = opstats_now_ns();
+	enum vs_err err;
+
+	if (!n || needs == ADMIN_NO_STATE)
+		return VS_OK;
+	if (!c->rebuilds) {
+		if (needs == ADMIN_KNOWN_STATE && !node_keeps_up(n) && is_complete(c->replica))
+			return VS_OK;
+		err = replica_barrier(c->replica);
+		/* Only a node that is closing its store gives up well before the timeout. */
+		if (err != VS_ERR_NO_QUORUM ||
+		    opstats_now_ns() - start_ns >= c->config->cluster.timeout_s * NS_PER_S / 2)
+			return err;
+	}
+	snprintf(why, ADMIN_WHY_MAX,
+		 "this node is replacing or closing its store; see veristore-admin health");
+	return VS_ERR_BUSY;
+}
+
 /* clang-format off: one line a command */
 const struct admin_command vs_admin_commands[] = {
-	{"status", false, false, serve_status, NULL, false},
-	{"ops", false, false, serve_ops, NULL, false},
-	{"remount", true, false, serve_remount, NULL, false},
-	{"restart", true, false, restart, NULL, false},
-	{"snapshot", true, false, snapshot, NULL, false},
-	{"snapshot_create", true, false, serve_snapshot_create, NULL, true},
-	{"snapshot_delete", true, false, serve_snapshot_delete, NULL, true},
-	{"snapshot_restore", true, false, serve_snapshot_restore, NULL, true},
-	{"snapshot_plan", true, false, serve_snapshot_plan, NULL, false},
-	{"snapshot_schedule", true, false, serve_snapshot_schedule, NULL, false},
-	{"snapshot_list", false, false, NULL, serve_snapshot_list, false},
-	{"snapshot_diff", false, false, NULL, serve_snapshot_diff, false},
-	{"tier_status", true, false, serve_tier_status, NULL, false},
-	{"tier_flush", true, false, serve_tier_flush, NULL, false},
-	{"tier_warm", true, false, serve_tier_warm, NULL, false},
-	{"tier_evict", true, false, serve_tier_evict, NULL, false},
-	{"tier_detach", true, false, serve_tier_detach, NULL, false},
-	{"tier_take_over", true, false, serve_tier_take_over, NULL, true},
-	{"tier_backup", true, false, serve_tier_backup, NULL, true},
-	{"tier_drop_backups", true, false, serve_tier_drop_backups, NULL, true},
-	{"sync", true, false, sync_all, NULL, false},
-	{"gc", true, true, gc, NULL, true},
-	{"scrub", true, true, scrub, NULL, false},
-	{"kv_put", false, false, serve_kv_put, NULL, true},
-	{"kv_get", false, false, serve_kv_get, NULL, false},
-	{"kv_del", false, false, serve_kv_del, NULL, true},
-	{"kv_scan", false, false, serve_kv_scan, NULL, false},
-	{"kv_size", true, false, serve_kv_size, NULL, false},
-	{"kv_flush", true, false, serve_kv_flush, NULL, false},
-	{"kv_bench", true, true, serve_kv_bench, NULL, true},
-	{"object_put", false, false, NULL, serve_object_put, true},
-	{"object_get", false, false, NULL, serve_object_get, false},
-	{"object_head", false, false, serve_object_head, NULL, false},
-	{"object_delete", false, false, serve_object_delete, NULL, true},
-	{"object_list", false, false, serve_object_list, NULL, false},
-	{"bucket_create", false, false, serve_bucket_create, NULL, true},
-	{"bucket_delete", false, false, serve_bucket_delete, NULL, true},
-	{"key_add", false, false, serve_key_create, NULL, true},
-	{"key_create", false, false, serve_key_create, NULL, true},
-	{"key_list", false, false, serve_key_list, NULL, false},
-	{"key_delete", true, false, serve_key_delete, NULL, true},
-	{"backup", false, false, NULL, serve_backup, false},
-	{"member", true, false, serve_member, NULL, true},
-	{"client_list", false, false, NULL, serve_client_list, false},
-	{"client_evict", true, false, serve_client_evict, NULL, true},
-	{"revoke", true, false, serve_revoke, NULL, true},
-	{"revoke_list", false, false, NULL, serve_revoke_list, false},
-	{"transfer", true, false, serve_transfer, NULL, false},
-	{"wait", true, false, serve_wait, NULL, false},
-	{"rebuild", true, false, serve_rebuild, NULL, true},
-	{NULL, false, false, NULL, NULL, false},
+	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
+	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot", .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot_create", .run = serve_snapshot_create, .lengthy = true, .changes = true},
+	{"snapshot_delete", .run = serve_snapshot_delete, .lengthy = true, .changes = true},
+	{"snapshot_restore", .run = serve_snapshot_restore, .lengthy = true, .changes = true},
+	{"snapshot_plan", .run = serve_snapshot_plan, .lengthy = true},
+	{"snapshot_schedule", .run = serve_snapshot_schedule, .lengthy = true},
+	{"snapshot_list", .stream = serve_snapshot_list},
+	{"snapshot_diff", .stream = serve_snapshot_diff},
+	{"tier_status", .run = serve_tier_status, .lengthy = true, .needs = ADMIN_KNOWN_STATE},
+	{"tier_flush", .run = serve_tier_flush, .lengthy = true},
+	{"tier_warm", .run = serve_tier_warm, .lengthy = true},
+	{"tier_evict", .run = serve_tier_evict, .lengthy = true},
+	{"tier_detach", .run = serve_tier_detach, .lengthy = true},
+	{"tier_take_over", .run = serve_tier_take_over, .lengthy = true, .changes = true},
+	{"tier_backup", .run = serve_tier_backup, .lengthy = true, .changes = true},
+	{"tier_drop_backups", .run = serve_tier_drop_backups, .lengthy = true, .changes = true},
+	{"sync", .run = sync_all, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"gc", .run = gc, .lengthy = true, .exclusive = true, .changes = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"scrub", .run = scrub, .lengthy = true, .exclusive = true, .needs = ADMIN_KNOWN_STATE},
+	{"kv_put", .run = serve_kv_put, .changes = true},
+	{"kv_get", .run = serve_kv_get},
+	{"kv_del", .run = serve_kv_del, .changes = true},
+	{"kv_scan", .run = serve_kv_scan},
+	{"kv_size", .run = serve_kv_size, .lengthy = true},
+	{"kv_flush", .run = serve_kv_flush, .lengthy = true},
+	{"kv_bench", .run = serve_kv_bench, .lengthy = true, .exclusive = true, .changes = true},
+	{"object_put", .stream = serve_object_put, .changes = true},
+	{"object_get", .stream = serve_object_get},
+	{"object_head", .run = serve_object_head},
+	{"object_delete", .run = serve_object_delete, .changes = true},
+	{"object_list", .run = serve_object_list},
+	{"bucket_create", .run = serve_bucket_create, .changes = true},
+	{"bucket_delete", .run = serve_bucket_delete, .changes = true},
+	{"key_add", .run = serve_key_create, .changes = true},
+	{"key_create", .run = serve_key_create, .changes = true},
+	{"key_list", .run = serve_key_list},
+	{"key_delete", .run = serve_key_delete, .lengthy = true, .changes = true},
+	{"backup", .stream = serve_backup},
+	{"member", .run = serve_member, .lengthy = true, .changes = true, .needs = ADMIN_NO_STATE},
+	{"client_list", .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
+	{"client_evict", .run = serve_client_evict, .lengthy = true, .changes = true},
+	{"revoke", .run = serve_revoke, .lengthy = true, .changes = true},
+	{"revoke_list", .stream = serve_revoke_list, .needs = ADMIN_KNOWN_STATE},
+	{"transfer", .run = serve_transfer, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"wait", .run = serve_wait, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"rebuild", .run = serve_rebuild, .lengthy = true, .changes = true,
+	 .needs = ADMIN_NO_STATE},
+	{.name = NULL},
 };
 
 const struct admin_command vs_client_commands[] = {
-	{"status", false, false, serve_status, NULL, false},
-	{"ops", false, false, serve_ops, NULL, false},
-	{"remount", true, false, serve_remount, NULL, false},
-	{"restart", true, false, restart, NULL, false},
-	{"sync", true, false, sync_all, NULL, false},
-	{NULL, false, false, NULL, NULL, false},
+	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
+	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"sync", .run = sync_all, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{.name = NULL},
 };
 /* clang-format on */

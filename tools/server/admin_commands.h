@@ -7,6 +7,8 @@
  * scrub      verify everything stored             (exclusive)
  * member, transfer, wait: see serve_cluster.h
  *
+ * The server waits for the replicated state that a command needs (enum admin_needs).
+ *
  * Others: serve_kv.h, serve_object.h, serve_key.h, serve_access.h.  Names of fields end in their
  * unit: _bytes, _ns, _us, _s.
  *
@@ -51,6 +53,9 @@ struct admin_commands {
 	struct client_watch *watch;
 	uint64_t started_ns; /* opstats_now_ns */
 };
+
+/* The await_state of a server with vs_admin_commands. */
+enum vs_err VS_MUST_USE admin_commands_await_state(void *arg, enum admin_needs needs, char *why);
 
 /* Each ends with an entry without a name. */
 extern const struct admin_command vs_admin_commands[], vs_client_commands[];

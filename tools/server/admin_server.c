@@ -39,12 +39,13 @@ struct admin_server {
 /* One request on its way. */
 struct job {
 	const struct admin_command *command;
-	void *arg;
+	const struct admin_server_config *config;
 	const struct admin_frame *request;
 	struct writer out;
 	uint8_t buf[ADMIN_PAYLOAD_MAX];
 	char why[ADMIN_WHY_MAX];
 	enum vs_err err;
+	bool repeat; /* it has not begun, and may work when it is sent again */
 	_Atomic uint64_t done, total;
 	atomic_bool cancel;
 	struct mutex lock;
@@ -111,7 +112,7 @@ enum vs_err admin_stream_send(struct admin_stream *s, struct bytes data)
 /* --- one connection -------------------------------------------------------------- */
 
 /* why: a sentence that needs nothing around it; else "" and the error speaks for itself. */
-static void answer_error(int fd, enum vs_err err, const char *why)
+static void send_error(int fd, enum vs_err err, const char *why, bool repeat)
 {
 	uint8_t buf[ADMIN_WHY_MAX + 128];
 	struct writer w = writer_of(buf, sizeof buf);
@@ -119,9 +120,24 @@ static void answer_error(int fd, enum vs_err err, const char *why)
 	admin_put_text(&w, "name", vs_err_name(err));
 	admin_put_text(&w, "text", why[0] ? why : vs_err_text(err));
 	admin_put_number(&w, "sentence", why[0] != 0);
+	if (repeat)
+		admin_put_number(&w, "repeat", 1);
 	vs_assert(!w.bad);
 	/* the client may be gone; there is nobody else to tell */
 	(void)!admin_send(fd, ADMIN_ERROR, bytes_of(buf, w.len), ADMIN_IO_MS);
+}
+
+static void answer_error(int fd, enum vs_err err, const char *why)
+{
+	send_error(fd, err, why, false);
+}
+
+static bool has_state(struct job *j)
+{
+	if (j->config->await_state)
+		j->err = j->config->await_state(j->config->arg, j->command->needs, j->why);
+	j->repeat = j->err == VS_ERR_BUSY;
+	return !j->err;
 }
 
 static bool step(void *arg, uint64_t done, uint64_t total)
@@ -137,8 +153,10 @@ static void run(struct job *j)
 {
 	struct vs_progress p = {step, j};
 
-	j->err = j->command->run(j->arg, bytes_of(j->request->buf, j->request->len), &p, &j->out,
-				 j->why);
+	if (!has_state(j))
+		return;
+	j->err = j->command->run(j->config->arg, bytes_of(j->request->buf, j->request->len), &p,
+				 &j->out, j->why);
 	if (!j->err && j->out.bad)
 		j->err = VS_ERR_TOOBIG;
 }
@@ -238,12 +256,15 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 	struct admin_stream stream = {.fd = fd, .stop = &s->stop};
 	struct worker pulse;
 
+	if (!has_state(j))
+		return;
 	mutex_init(&stream.sending);
 	worker_init(&pulse);
 	(void)!worker_start(&pulse, keep_alive, &stream); /* else a slow stream times out */
 	if (atomic_fetch_add(&s->streams, 1) < ADMIN_STREAMS_MAX) {
-		j->err = j->command->stream(j->arg, bytes_of(j->request->buf, j->request->len),
-					    &stream, &j->out, j->why);
+		j->err = j->command->stream(j->config->arg,
+					    bytes_of(j->request->buf, j->request->len), &stream,
+					    &j->out, j->why);
 	} else {
 		j->err = VS_ERR_BUSY;
 		snprintf(j->why, sizeof j->why, "%u transfers are already running; try again",
@@ -311,12 +332,12 @@ static void serve_request(struct admin_server *s, int fd, const struct admin_fra
 		answer_error(fd, VS_ERR_NOTSUP, text);
 		goto out;
 	}
-	j->arg = s->config.arg;
+	j->config = &s->config;
 	j->request = request;
 	j->out = writer_of(j->buf, sizeof j->buf);
 	perform(s, fd, j);
 	if (j->err)
-		answer_error(fd, j->err, j->why);
+		send_error(fd, j->err, j->why, j->repeat);
 	else
 		(void)!admin_send(fd, ADMIN_RESULT, bytes_of(j->buf, j->out.len), ADMIN_IO_MS);
 out:

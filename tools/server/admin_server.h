@@ -48,6 +48,13 @@ enum vs_err VS_MUST_USE admin_stream_receive(struct admin_stream *s, struct admi
 /* At most ADMIN_PAYLOAD_MAX bytes; likewise. */
 enum vs_err VS_MUST_USE admin_stream_send(struct admin_stream *s, struct bytes data);
 
+/* What a command needs of the replicated state.  The strictest is the default. */
+enum admin_needs {
+	ADMIN_CURRENT_STATE, /* all that was acknowledged on any node */
+	ADMIN_KNOWN_STATE,   /* the same, or without a majority what a complete store has */
+	ADMIN_NO_STATE,      /* it concerns the process, or the node's membership */
+};
+
 struct admin_command {
 	const char *name;
 	bool lengthy;   /* runs beside PROGRESS frames */
@@ -62,6 +69,7 @@ struct admin_command {
 	enum vs_err (*stream)(void *arg, struct bytes request, struct admin_stream *s,
 			      struct writer *out, char *why);
 	bool changes; /* it changes the store, so a read-only one refuses it */
+	enum admin_needs needs;
 };
 
 struct admin_server_config {
@@ -69,6 +77,8 @@ struct admin_server_config {
 	const struct admin_command *commands; /* up to one without a name; outlive the server */
 	void *arg;                            /* for run */
 	const atomic_bool *read_only;         /* NULL: never; outlives the server */
+	/* Runs before each command; may be NULL.  VS_ERR_BUSY: the client is to ask again. */
+	enum vs_err (*await_state)(void *arg, enum admin_needs needs, char *why);
 	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
 	 * only. */
 	const struct mountinfo *client_mount;

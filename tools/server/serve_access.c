@@ -26,15 +26,11 @@ static struct cluster *cluster_of(const struct admin_commands *c, char *why)
 	return cluster;
 }
 
-/* Without a leader a list shows what this node knows. */
 static enum vs_err begin_list(const struct admin_commands *c, struct admin_stream *s, char *why)
 {
 	struct cluster *cluster = cluster_of(c, why);
-	enum vs_err err = cluster ? VS_OK : VS_ERR_NOTSUP;
 
-	if (!err && node_keeps_up(cluster_node(cluster)))
-		err = replica_barrier(c->replica);
-	return err ? err : admin_stream_begin(s, 0);
+	return cluster ? admin_stream_begin(s, 0) : VS_ERR_NOTSUP;
 }
 
 /* --- clients --- */
@@ -143,9 +139,7 @@ enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_
 		return VS_ERR_NOTSUP;
 	if (admin_find(request, "session", ADMIN_TEXT, &f))
 		return VS_ERR_INVAL;
-	err = replica_barrier(c->replica);
-	if (!err)
-		err = session_each(store_keyspace(c->store), match_session, &m);
+	err = session_each(store_keyspace(c->store), match_session, &m);
 	if (!err && m.count > 1) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "%u clients have the name %.100s; give a session from veristore-admin "

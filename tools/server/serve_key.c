@@ -110,9 +110,8 @@ enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_prog
 {
 	const struct admin_commands *c = arg;
 	struct credential key;
-	enum vs_err err = text_field(request, "after", key.name, sizeof key.name)
-				  ? replica_barrier(c->replica)
-				  : VS_ERR_INVAL;
+	enum vs_err err =
+		text_field(request, "after", key.name, sizeof key.name) ? VS_OK : VS_ERR_INVAL;
 
 	(void)progress;
 	(void)why;
@@ -132,9 +131,7 @@ enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_pr
 
 	if (!text_field(request, "name", name, sizeof name))
 		return VS_ERR_INVAL;
-	err = replica_barrier(c->replica);
-	if (!err)
-		err = credential_delete(replica_keyspace(c->replica), name);
+	err = credential_delete(replica_keyspace(c->replica), name);
 	if (err == VS_ERR_NOENT)
 		snprintf(why, ADMIN_WHY_MAX, "no key has the name %s; see veristore-admin key list",
 			 name);

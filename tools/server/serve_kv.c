@@ -116,8 +116,6 @@ enum vs_err serve_kv_get(void *arg, struct bytes request, const struct vs_progre
 	enum vs_err err = buf ? key_of(request, &key, why) : VS_ERR_NOMEM;
 
 	(void)progress;
-	if (!err)
-		err = replica_barrier(c->replica);
 	if (!err) {
 		key_text(&k, KEY_KV, key);
 		err = object_value_get(store_keyspace(c->store), &k, buf, KV_VALUE_MAX, &len);
@@ -144,8 +142,6 @@ enum vs_err serve_kv_del(void *arg, struct bytes request, const struct vs_progre
 
 	(void)progress;
 	(void)w;
-	if (!err)
-		err = replica_barrier(c->replica);
 	if (err)
 		return err;
 	key_text(&k, KEY_KV, key);
@@ -239,12 +235,9 @@ enum vs_err serve_kv_scan(void *arg, struct bytes request, const struct vs_progr
 	key_text(&k, KEY_KV, prefix);
 	if (after.len)
 		key_text(&p->after, KEY_KV, after);
-	err = replica_barrier(c->replica);
-	if (!err)
-		err = store_scan(c->store, NULL, &k,
-				 bytes_cmp(key_bytes(&p->after), key_bytes(&k)) > 0 ? &p->after
-										    : &k,
-				 take_key, p);
+	err = store_scan(c->store, NULL, &k,
+			 bytes_cmp(key_bytes(&p->after), key_bytes(&k)) > 0 ? &p->after : &k,
+			 take_key, p);
 	if (!err)
 		err = put_pairs(c->store, p, w);
 	admin_put_number(w, "more", p->more);

@@ -81,7 +81,7 @@ static enum vs_err prepare(const struct admin_commands *c)
 {
 	if (!replica_tier(c->replica))
 		return VS_ERR_NOTSUP;
-	return c->never_writable ? VS_ERR_ROFS : replica_barrier(c->replica);
+	return c->never_writable ? VS_ERR_ROFS : VS_OK;
 }
 
 enum vs_err serve_tier_status(void *arg, struct bytes request, const struct vs_progress *progress,
