@@ -19,7 +19,11 @@ survives() # MOUNT LOG FILE BAD_FILE
 	: >"$2"
 	crash "$1"
 	vs_wait 60 grep -q 'VS101[34]' "$2" || fail "$4: no message"
-	vs_expect 2 waits veristore-admin -s "${1/m1/d1}" health
+	if [ "$1" = m1 ]; then
+		vs_expect 3 'waits for usable keys' veristore-admin -s d1 health
+	else
+		vs_expect 2 waits veristore-admin -s "$1" health
+	fi
 	cp good "$3"
 	vs_expect 0 '' cp "$SELF" "$1/file"
 }
@@ -36,6 +40,12 @@ vs_mount_client veristore:// "$T/c" supervise,identity=client-app.identity
 survives c c.err client-app.identity other/client-app.identity
 survives m1 d1/veristore.log node-1.key other/node-1.key
 survives m1 d1/veristore.log key other/key
+
+# A forced restart ends with the cause, and the worker goes on once that is removed.
+mv key good
+vs_expect 3 'cannot read the key file' veristore-admin -s d1 restart --force --timeout 5
+mv good key
+vs_expect 0 '' cp "$SELF" m1/file
 
 # A read-only certificate counts only while it is installed.
 cp ca.* cluster.members reader

@@ -111,6 +111,7 @@ enum admin_exit admin_gc(struct admin_client *c, int argc, char **argv)
 	return ADMIN_OK;
 }
 
+#define START_POLL_MS 50u
 #define START_MS 300000u /* a member may have to replay its log and catch up */
 
 static enum admin_exit call(struct admin_client *c, const char *command, struct admin_frame *out)
@@ -119,6 +120,26 @@ static enum admin_exit call(struct admin_client *c, const char *command, struct 
 
 	admin_request_init(&r, command, false);
 	return admin_call(c, &r, out);
+}
+
+/* Ask until a worker serves.  One that names an obstacle gets only the time for a reply. */
+static enum admin_exit await_worker(struct admin_client *c, struct admin_frame *status)
+{
+	struct admin_field reason;
+
+	for (uint32_t waited_ms = 0;; waited_ms += START_POLL_MS) {
+		const enum admin_exit rc = call(c, "status", status);
+		const bool is_blocked = !rc && admin_number(status, "awaits_keys");
+
+		if (rc || admin_number(status, "supervisor_pid"))
+			return rc;
+		if (status->len && waited_ms >= (is_blocked ? c->timeout_ms : c->restart_ms)) {
+			admin_say("the restart of %s has not finished: %s", c->path,
+				  admin_text(status, "reason", &reason));
+			return ADMIN_FAILED;
+		}
+		usleep(START_POLL_MS * 1000);
+	}
 }
 
 enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
@@ -140,15 +161,15 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 			  c->path);
 		return ADMIN_FAILED;
 	}
-	c->restart_ms = START_MS;
+	c->restart_ms = c->has_timeout ? c->timeout_ms : START_MS;
 	c->supervisor_fd =
 		(int)syscall(SYS_pidfd_open, (pid_t)admin_number(&before, "supervisor_pid"), 0);
 	admin_request_init(&request, "restart", false);
 	if (force)
 		admin_put_number(&request.w, "force", 1);
 	rc = admin_call(c, &request, &after);
-	while (!rc && !after.len)
-		rc = call(c, "status", &after);
+	if (!rc)
+		rc = await_worker(c, &after);
 	if (c->supervisor_fd >= 0)
 		close(c->supervisor_fd);
 	if (rc)

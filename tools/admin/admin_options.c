@@ -88,6 +88,7 @@ static bool take_common(struct admin_client *c, int o, const char *word, const s
 		if (units_duration(optarg, UNITS_SECOND, UNITS_SECOND, UNITS_HOUR, &ms))
 			return wrong("invalid --timeout: expected 1s to 1h, got ", optarg);
 		c->timeout_ms = (uint32_t)ms;
+		c->has_timeout = true;
 		return true;
 	case 'k':
 		return load_keys(c, optarg);

@@ -532,8 +532,12 @@ static void await_keys(struct daemon *d)
 
 	while (!load_tier_keys(d, why) ||
 	       (d->keys && tiering_check_keys(c, d->keys, d->store, why)) ||
-	       (*c->cluster.cert && preflight_check_certificates(&c->cluster, why)))
+	       (*c->cluster.cert && preflight_check_certificates(&c->cluster, why))) {
+		early_admin_report_keys(why);
+		early_admin_start(d->data_dir);
 		process_pause_for_keys(why);
+	}
+	early_admin_report_keys("");
 }
 
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */

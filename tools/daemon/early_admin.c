@@ -5,6 +5,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #define COMMANDS_MAX 128u
@@ -14,11 +15,20 @@ static struct admin_command commands[COMMANDS_MAX];
 static struct admin_server *server;
 static bool ended;
 
+/* Not under `mutex`, which is held while the server's threads are joined. */
+static struct mutex keys_mutex = {PTHREAD_MUTEX_INITIALIZER};
+static char key_problem[ADMIN_WHY_MAX];
+
 static enum vs_err status(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *out, char *why)
 {
+	char problem[sizeof key_problem];
+
 	(void)arg, (void)request, (void)progress, (void)why;
-	serve_put_public_status(NULL, out);
+	mutex_lock(&keys_mutex);
+	memcpy(problem, key_problem, sizeof problem);
+	mutex_unlock(&keys_mutex);
+	serve_put_starting(problem, out);
 	admin_put_number(out, "pid", (uint64_t)getpid());
 	return VS_OK;
 }
@@ -54,6 +64,13 @@ void early_admin_start(const char *data_dir)
 	if (!server && !ended)
 		start(data_dir);
 	mutex_unlock(&mutex);
+}
+
+void early_admin_report_keys(const char *problem)
+{
+	mutex_lock(&keys_mutex);
+	snprintf(key_problem, sizeof key_problem, "%s", problem);
+	mutex_unlock(&keys_mutex);
 }
 
 void early_admin_end(void)

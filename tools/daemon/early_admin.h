@@ -8,6 +8,8 @@
 
 /* This process has locked the store.  No effect if it answers already, or after early_admin_end. */
 void early_admin_start(const char *data_dir);
+/* Why the start waits for usable keys; "" if it does not. */
+void early_admin_report_keys(const char *problem);
 /* Give up the socket for good. */
 void early_admin_end(void);
 

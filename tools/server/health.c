@@ -13,6 +13,7 @@
 enum cause {
 	DEVICE_FAILED,
 	STARTING,
+	AWAITS_KEYS,
 	NOT_MEMBER,
 	CERT_EXPIRED,
 	CA_EXPIRED,
@@ -51,6 +52,7 @@ enum cause {
 	TIER_KEYS_DIFFER,
 	RESTART_WOULD_FAIL,
 	TIER_BACKUP_OVERDUE,
+	TIER_BACKUP_LOST,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
 	OLD_CLOCK_AHEAD,
@@ -110,6 +112,8 @@ static const struct {
 	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
 		      "wait; if this lasts, read the daemon's log and check that a majority of the "
 		      "nodes is running"},
+	[AWAITS_KEYS] = {"starting", HEALTH_UNAVAILABLE,
+			 "correct that file; the mount then goes on by itself"},
 	[NOT_MEMBER] =
 		{"not-member", HEALTH_UNAVAILABLE,
 		 "if it was removed, stop it, and keep its data directory until a scrub of the "
@@ -228,6 +232,8 @@ static const struct {
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
+	[TIER_BACKUP_LOST] = {"tier-backup-overdue", HEALTH_DEGRADED,
+			      "mount the store without ro, so that it makes a new one"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
@@ -643,7 +649,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		       "the first key in tier-key= differs between this node and node %" PRIu32,
 		       tier->other_key_node);
 	if (tier->backups.damaged)
-		report(h, TIER_BACKUP_OVERDUE, 0,
+		report(h, tier->backups.read_only ? TIER_BACKUP_LOST : TIER_BACKUP_OVERDUE, 0,
 		       "metadata backups in the bucket are missing or altered");
 	else if (tier->backups.dropped)
 		report(h, TIER_BACKUP_OVERDUE, 0,
@@ -837,9 +843,13 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }
 
-void health_starting(struct health *out)
+void health_starting(const char *key_problem, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	check_process(0, out);
-	report(out, STARTING, 0, "the node is starting, joining or installing a snapshot");
+	if (*key_problem)
+		report(out, AWAITS_KEYS, 0, "the new worker waits for usable keys: %s",
+		       key_problem);
+	else
+		report(out, STARTING, 0, "the node is starting, joining or installing a snapshot");
 }

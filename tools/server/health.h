@@ -89,8 +89,9 @@ struct health_client_facts {
 
 void health_assess_client(const struct health_client_facts *facts, struct health *out);
 
-/* The health of a daemon whose store is not open yet, or is being replaced. */
-void health_starting(struct health *out);
+/* The health of a daemon whose store is not open yet, or is being replaced.  key_problem may be "".
+ */
+void health_starting(const char *key_problem, struct health *out);
 
 const char *health_state_name(enum health_state state);
 

@@ -424,17 +424,23 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	put_damaged_files(c, w);
 }
 
-void serve_put_public_status(const struct admin_commands *c, struct writer *w)
+void serve_put_starting(const char *key_problem, struct writer *w)
 {
 	struct health health;
 
-	if (c) {
-		put_status(c, false, w);
-		return;
-	}
-	health_starting(&health);
+	health_starting(key_problem, &health);
 	put_health(&health, w);
 	admin_put_text(w, "version", VS_VERSION);
+	if (*key_problem)
+		admin_put_number(w, "awaits_keys", 1);
+}
+
+void serve_put_public_status(const struct admin_commands *c, struct writer *w)
+{
+	if (c)
+		put_status(c, false, w);
+	else
+		serve_put_starting("", w);
 }
 
 void serve_put_ops(const struct admin_commands *c, struct writer *w)

@@ -20,6 +20,8 @@
 
 serve_fn serve_status, serve_ops;
 
+/* The status of a daemon that does not serve yet; see health_starting. */
+void serve_put_starting(const char *key_problem, struct writer *w);
 /* The status without any text that may name a stored file.  c is NULL while starting. */
 void serve_put_public_status(const struct admin_commands *c, struct writer *w);
 void serve_put_ops(const struct admin_commands *c, struct writer *w);
