@@ -137,6 +137,31 @@ static void test_disk_forgets(void **state)
 
 /* --- under the daemon ---------------------------------------------------------------- */
 
+/* Later rounds reuse the files of the store, so only the first needs their names to be synced. */
+static void test_new_store_outlasts_power_loss(void **state)
+{
+	char path[TESTFS_PATH + 64];
+	int fd;
+
+	(void)state;
+	if (testfs_missing())
+		skip();
+	snprintf(path, sizeof path, "%s/file", tfs.mnt);
+	assert_true(testfs_start(&tfs, STRICT));
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	assert_true(fd >= 0);
+	assert_int_equal(close(fd), 0);
+	assert_true(plug_pull(&disk, 0));
+	(void)testfs_signal(&tfs, SIGKILL);
+	assert_true(testfs_wait_gone(&tfs, GONE_SECONDS));
+	assert_true(plug_restore(&disk, ENV_MEM_LOSE, 1));
+	assert_true(testfs_start(&tfs, STRICT));
+	assert_int_equal(access(path, F_OK), 0);
+	assert_true(testfs_kill(&tfs));
+	plug_end(&disk);
+	assert_true(plug_start(&disk, tfs.data, crowd.seed));
+}
+
 /* Bring the power back after a loss that took the daemon with it. */
 static void power_back(struct rnd *r)
 {
@@ -284,6 +309,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_disk_forgets),
+		cmocka_unit_test(test_new_store_outlasts_power_loss),
 		cmocka_unit_test(test_power_loss),
 		cmocka_unit_test(test_left_out_sync_is_noticed),
 	};
