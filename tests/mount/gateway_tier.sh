@@ -15,6 +15,12 @@ get() # STATUS
 		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$IP:9001/files/large"
 }
 
+signed_head() # KEY CURL_OPTION...
+{
+	curl -sSI --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "${@:2}" "http://$IP:9001/files/$1"
+}
+
 rclone_md5() # KEY
 {
 	curl -sSfI --noproxy '*' -A rclone/v1.60.1 \
@@ -92,6 +98,12 @@ for name in mtime sha; do
 		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H "x-amz-meta-$name: 5" -T "$T/upload" "http://$IP:9001/files/upload"
 	head -c 200K /dev/urandom >"$MNT/files/edited.$name"
 	cp -a --attributes-only "$MNT/files/upload" "$MNT/files/edited.$name"
+	cp -a "$MNT/files/upload" "$MNT/files/unedited.$name"
+done
+cp -a "$MNT/files/unedited.mtime" "$MNT/files/unread"
+for name in mtime sha; do
+	vs_expect 0 evicted vs_admin tier evict /
+	vs_expect 0 "x-amz-meta-$name: 5" signed_head "unedited.$name"
 done
 vs_expect 0 evicted vs_admin tier evict /
 [ "$(rclone_md5 edited.mtime)  -" = "$(md5sum <"$MNT/files/edited.mtime")" ] || fail "no MD5: $(cat "$T/head")"
@@ -110,6 +122,8 @@ kill "$server"
 vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
 mount_tiered timeout=2
 get 503
+vs_expect 0 'HTTP/1.1 503' signed_head unread
+vs_expect 0 'HTTP/1.1 304' signed_head unread -H 'If-None-Match: *'
 
 # rclone gets an MD5 that was stored before the restart, or an error.
 cp "$T/large" "$MNT/files/local"

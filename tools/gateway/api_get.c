@@ -10,7 +10,6 @@
 #include <strings.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
-#define CHEAP_MAX (128u << 20)
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -154,12 +153,22 @@ static const char *override_of(const struct api_call *c, const char *name)
 											    : NULL;
 }
 
+/* The headers of a 304 do not describe the content, so they need no proof. */
+static enum fault load_stored_headers(struct api_call *c)
+{
+	enum vs_err err;
+
+	if (c->reply.status != 304)
+		return api_load_headers(c, c->request.key, !strcmp(c->request.method, "HEAD"));
+	err = meta_headers_load(&c->actor, c->source.version.attr.id, &c->headers);
+	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+}
+
 static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = override_of(c, "content-type");
-	const enum fault fault =
-		api_load_headers(c, r->key, c->reply.status != 304 && !strcmp(r->method, "HEAD"));
+	const enum fault fault = load_stored_headers(c);
 
 	if (fault)
 		return fault;
@@ -184,8 +193,10 @@ static enum fault put_stored_headers(struct api_call *c)
 		has_type |= !strcmp(name, "content-type");
 		api_header(c, name, value);
 	}
+	if (c->reply.status == 304)
+		return FAULT_NONE;
 	put_exact_time(c);
-	if (!has_type && c->reply.status != 304)
+	if (!has_type)
 		api_header(c, "Content-Type", API_DEFAULT_TYPE);
 	return FAULT_NONE;
 }
@@ -233,17 +244,6 @@ static bool may_find_md5(const struct api_call *c, uint64_t part_size)
 	       !capture_needs_tier(&c->actor, &c->source.version.attr);
 }
 
-/* Other clients do without the items of sync tools rather than wait long for their proof. */
-static bool is_worth_proving(const struct api_call *c, const struct meta_headers *m,
-			     enum meta_refuted otherwise)
-{
-	const struct vfs_attr *file = &c->source.version.attr;
-
-	return api_md5_header(c) || (otherwise == META_REFUTED_ALL && meta_has_opaque_items(m)) ||
-	       !strcmp(c->request.method, "PUT") ||
-	       (file->size <= CHEAP_MAX && !capture_needs_tier(&c->actor, file));
-}
-
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
 enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
 {
@@ -257,7 +257,6 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	/* An application may need its own items to decrypt the content. */
 	v->refuted = proof.exists ? proof.otherwise : META_REFUTED_VALIDATORS;
 	if (proof.exists && may_find_md5(c, proof.part_size) &&
-	    is_worth_proving(c, out, proof.otherwise) &&
 	    !(err = api_md5(c, proof.part_size, md5)) && get_be64(md5) == proof.md5)
 		v->refuted = META_REFUTED_NONE;
 	return err ? err : inspect_headers(&c->source, key, out);

@@ -231,8 +231,9 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
 					      &c->source);
 
-	if (!err && k->keeps_file && v->attr.nlink > 1)
-		err = suits_other_links(c, k, &k->keeps_file);
+	if (!err && k->keeps_file && v->attr.nlink > 1 &&
+	    (err = suits_other_links(c, k, &k->keeps_file)) == VS_ERR_BUSY)
+		return FAULT_HASHING;
 	if (err)
 		return api_fault(c, err);
 	if (api_preconditions(c, "x-amz-copy-source-", v) != API_PROCEED)
