@@ -417,6 +417,14 @@ def browser():
     preflight = {"origin": ORIGIN, "access-control-request-method": "PUT"}
     for change in {"origin": ORIGIN + "0"}, {"access-control-request-headers": "content-type, other"}:
         s3.send("OPTIONS", "/site/k", b"", {**preflight, **change}).expect(403, "AccessForbidden")
+    listing = {"origin": ORIGIN, "access-control-request-method": "GET",
+               "access-control-request-headers": "authorization"}
+    for reply in s3.send("OPTIONS", "/", b"", listing), s3("GET", "/", headers={"origin": ORIGIN}):
+        assert reply.expect(200).headers["access-control-allow-origin"] == "*"
+        assert "access-control-allow-credentials" not in reply.headers
+    s3.send("GET", "/", headers={"origin": ORIGIN}).expect(403)
+    s3.send("OPTIONS", "/", b"", preflight).expect(403, "AccessForbidden")
+    s3.send("OPTIONS", "/no-such-bucket", b"", listing).expect(403, "AccessForbidden")
     kind, reports = {"Content-Type": "image/svg+xml"}, queue.Queue()
     given = {name: s3.presign(method, "/site/private.svg", 600)
              for name, method in (("put", "PUT"), ("get", "GET"), ("remove", "DELETE"))}

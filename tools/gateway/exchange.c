@@ -199,6 +199,12 @@ static bool is_preflight(const struct exchange *x)
 	return !strcmp(x->call.request.method, "OPTIONS");
 }
 
+/* No owner can set these.  A page learns only what a key that it already has may list. */
+static const char service_cors[] =
+	"<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin>"
+	"<AllowedMethod>GET</AllowedMethod><AllowedHeader>*</AllowedHeader>"
+	"</CORSRule></CORSConfiguration>";
+
 /* Errors get these headers too, or a page could not read them. */
 static enum fault apply_cors(struct exchange *x)
 {
@@ -218,7 +224,8 @@ static enum fault apply_cors(struct exchange *x)
 	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
 	if (!err)
 		err = buckets_get(c->actor.fs, c->bucket.id, BUCKET_CORS, &rules, NULL);
-	cors_answer(text_bytes(&rules), &q, &x->common_headers);
+	cors_answer(*c->request.bucket ? text_bytes(&rules) : bytes_text(service_cors), &q,
+		    &x->common_headers);
 	text_fini(&rules);
 	if (err && err != VS_ERR_NOENT)
 		return api_fault(c, err);
