@@ -319,7 +319,7 @@ static enum vs_err VS_MUST_USE attempt(struct place *p)
 		err = txn_take_token(p);
 	if (err)
 		return err;
-	p->now = fs_now(p->fs);
+	p->now = (int64_t)keyspace_date_ns(p->fs->keys);
 	if (p->what->keeps_file)
 		return p->there && S_ISREG(p->o.mode) ? txn_update(p) : VS_ERR_NOENT;
 	return p->there && S_ISDIR(p->o.mode) ? txn_update(p) : txn_path(p);

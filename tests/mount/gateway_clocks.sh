@@ -14,19 +14,24 @@ cl_on_host() # ID COMMAND...: with the clock shifted by $SHIFT
 		LD_PRELOAD=${SHIFT:+$LIBRARY} "${@:2}"
 }
 
-request() # NODE PATH
+request() # NODE PATH CURL_OPTION...
 {
-	curl -sf --noproxy '*' -I -o "$T/reply" --aws-sigv4 aws:amz:us-east-1:s3 \
+	cl_on_host "$1" curl -s --noproxy '*' "${@:3}" -o "$T/reply" --aws-sigv4 aws:amz:us-east-1:s3 \
 		--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$CL_IP:900$1/bucket/$2"
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$CL_IP:900$1/$2"
+}
+
+expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent
+{
+	local date
+	date=$(date +%s -d "$(sed -n "s/$2\([^<]*\).*/\1/p" "$T/reply")")
+	((date >= began && date <= $(date +%s) + 1)) || fail "$1 is dated $((date - began)) s after the start"
 }
 
 expect_recent() # NODE PATH
 {
-	local date
-	vs_wait 60 request "$@" || fail "no reply for $2: $(cat "$T/reply")"
-	date=$(date +%s -d "$(sed -n 's/^Last-Modified: //p' "$T/reply")")
-	((date >= began && date <= $(date +%s) + 1)) || fail "$2 is dated $((date - began)) s after the start"
+	vs_wait 60 request "$1" "bucket/$2" -fI || fail "no reply for $2: $(cat "$T/reply")"
+	expect_date "$2" '^Last-Modified: '
 }
 
 began=$(date +%s)
@@ -50,6 +55,13 @@ mkdir "$T/m1/bucket" && echo new >"$T/m1/bucket/first" || fail "cannot write"
 vs_wait 120 cl_admin 1 key create test --umask 022 --env >"$T/key" || fail "no key"
 eval "$(cat "$T/key")"
 expect_recent 3 first
+expect_date 'the reply' '^Date: '
+request 3 created -f -X PUT && request 3 '?prefix=created' -f || fail "no bucket"
+expect_date 'a bucket' '.*<CreationDate>'
+request 3 'created/k?uploads=' -f -X POST && request 3 'created?uploads=' -f || fail "no upload"
+expect_date 'an upload' '.*<Initiated>'
+SHIFT=-1h request 3 bucket/first
+vs_expect 0 RequestTimeTooSkewed cat "$T/reply"
 
 # Node 1 has never heard of node 2's clock now.
 cl_stop 2 1
@@ -80,6 +92,7 @@ cl_stop 3
 SHIFT=+1h cl_start 3
 cl_await_health "$T/d3" clock
 echo new >"$T/m3/bucket/fifth" || fail "cannot write"
+vs_wait 60 request 1 bucket/fifth -f || fail "a disputed time locks clients out: $(cat "$T/reply")"
 cl_start 2
 cl_await_health "$T/d1" 'clock of node 3'
 expect_recent 1 fifth
@@ -90,10 +103,13 @@ SHIFT=-1h CL_NO_MOUNT=1 cl_start 3 "s3=$CL_IP:9003"
 end=$((began - 60))
 signature=$(printf 'GET\n\n\n%s\n/bucket/first' "$end" |
 	openssl dgst -sha1 -hmac "$AWS_SECRET_ACCESS_KEY" -binary | base64)
-curl -s --noproxy '*' -G -o "$T/reply" -d "AWSAccessKeyId=$AWS_ACCESS_KEY_ID" -d "Expires=$end" \
+curl -s --noproxy '*' -G -o "$T/presigned" -d "AWSAccessKeyId=$AWS_ACCESS_KEY_ID" -d "Expires=$end" \
 	--data-urlencode "Signature=$signature" "http://$CL_IP:9003/bucket/first" &
 waiting=$!
+request 3 bucket/first -f &
+signed=$!
 cl_start 1
 cl_start 2
+wait "$signed" || fail "a right signature was refused"
 wait "$waiting"
-vs_expect 0 expired cat "$T/reply"
+vs_expect 0 expired cat "$T/presigned"

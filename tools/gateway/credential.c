@@ -155,7 +155,7 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX) || !credential_is_id(c->id) ||
 	    !credential_is_secret(c->secret) || c->umask > CREDENTIAL_UMASK_MAX)
 		return VS_ERR_INVAL;
-	c->created_s = keyspace_now_ns(ks) / 1000000000;
+	c->created_s = keyspace_date_ns(ks) / 1000000000;
 	system_key(&by_id, BY_ID, c->id);
 	system_key(&by_name, BY_NAME, c->name);
 	txn_init(&t);

@@ -13,6 +13,11 @@
 #define DOCUMENT_FACTOR 16u        /* the text, what is parsed from it, and its echo in the reply */
 #define SMALL_PUT_MAX (256u << 10)
 
+void exchange_note_date(struct exchange_host *host, int64_t now_ns)
+{
+	atomic_store(&host->date_offset_ns, now_ns - (int64_t)opstats_now_ns());
+}
+
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 {
 	struct exchange *x = malloc(sizeof *x);
@@ -169,10 +174,13 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault parse_auth(const struct exchange *x, struct auth *out)
 {
 	const struct request *r = &x->call.request;
+	struct keyspace *keys = replica_keyspace(actor_replica(&x->call.actor));
 	const enum fault fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, out);
 
-	/* The client may share this machine's clock. */
-	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
+	/* If no majority agrees, dates follow the fastest clock, which may be wrong. */
+	return fault == FAULT_SKEWED
+		       ? auth_parse(r, (int64_t)keyspace_agreed_ns(keys) / 1000000000, out)
+		       : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -184,7 +192,8 @@ static enum fault admit(struct exchange *x)
 		fault = parse_auth(x, &x->auth);
 	if (fault == FAULT_ANONYMOUS)
 		return admit_anonymous(x);
-	if (!fault)
+	if (!fault || ((fault == FAULT_SKEWED || fault == FAULT_EXPIRED) &&
+		       !atomic_load(&x->host->knows_time)))
 		fault = enter(x);
 	if (!fault) /* a node that is starting knows the majority's time only now */
 		fault = parse_auth(x, &x->auth);
@@ -413,8 +422,7 @@ static enum fault begin_request(struct exchange *x)
 		c->form = malloc(sizeof *c->form);
 		return c->form ? form_init(c->form, type) : api_fault(c, VS_ERR_NOMEM);
 	}
-	x->is_probe =
-		is_probe(r) && auth_parse(&c->request, time(NULL), &x->auth) == FAULT_ANONYMOUS;
+	x->is_probe = is_probe(r) && auth_parse(r, 0, &x->auth) == FAULT_ANONYMOUS;
 	if (x->is_probe)
 		return strcmp(r->key, "health/live") ? enter(x) : FAULT_NONE;
 	fault = check_head(x);
@@ -433,6 +441,8 @@ void exchange_begin(struct exchange *x, const char *method)
 	text_header(&x->common_headers, "Vary", "Origin");
 	if (!x->fault && !is_preflight(x))
 		x->fault = begin_request(x);
+	if (c->actor.entered)
+		exchange_note_date(x->host, actor_now_ns(&c->actor));
 	actor_leave(&c->actor);
 }
 

@@ -29,7 +29,11 @@ struct exchange_host {
 	struct md5_cache md5s;
 	_Atomic uint64_t next_id;
 	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */
+	_Atomic int64_t date_offset_ns; /* from opstats_now_ns to the Date of replies */
 };
+
+/* Replies are dated outside the actor, where the majority's time cannot be read. */
+void exchange_note_date(struct exchange_host *host, int64_t now_ns);
 
 struct exchange {
 	struct exchange_host *host;

@@ -255,11 +255,15 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
 							     on_slow_read, x, NULL);
+	const int64_t now_ns = atomic_load(&x->host->date_offset_ns) + (int64_t)opstats_now_ns();
 	enum MHD_Result result = MHD_NO;
+	char date[TEXT_TIME_MAX];
 
 	if (!response)
 		return MHD_NO;
-	if (add_headers(response, &x->common_headers) &&
+	if (MHD_add_response_header(response, "Date", text_http_time(now_ns / 1000000000, date)) ==
+		    MHD_YES &&
+	    add_headers(response, &x->common_headers) &&
 	    (finished ? add_headers(response, &x->call.reply.headers)
 		      : MHD_add_response_header(response, "Content-Type", "application/xml") ==
 				MHD_YES))
@@ -529,6 +533,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.domain = config->domain;
 	g->host.gate.timeout_ms = config->timeout_ms;
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
+	exchange_note_date(&g->host, (int64_t)g->host.next_id); /* until the first request */
 	g->host.serves_public = config->serves_public;
 	md5_cache_init(&g->host.md5s);
 	budget_init(&g->host.budget, config->memory_bytes);
