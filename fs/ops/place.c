@@ -160,14 +160,18 @@ static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struc
 	return err;
 }
 
-/* The new content must not be readable by those whom the writer's umask excludes, as owners either.
- */
-static bool keeps_permissions(const struct place *p)
+/* False: someone whom the writer's umask excludes can read p->o, or owns it. */
+static bool suits_umask(const struct place *p)
 {
 	const struct vfs_call *c = p->u.call;
+	const uint32_t gid = p->parent.mode & S_ISGID ? p->parent.gid : c->gid;
 
-	return p->there && S_ISREG(p->o.mode) && !(p->o.mode & c->umask & (S_IRGRP | S_IROTH)) &&
-	       (p->o.uid == c->uid || !(c->umask & S_IROTH));
+	if (p->o.mode & c->umask & (S_IRGRP | S_IROTH))
+		return false;
+	if (!(c->umask & S_IROTH))
+		return true;
+	return p->o.uid == c->uid &&
+	       (!(p->o.mode & S_IRGRP) || (p->o.gid == gid && !(p->o.flags & OBJECT_HAS_ACL)));
 }
 
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */
@@ -178,7 +182,7 @@ static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, str
 
 	o->flags &= ~(uint32_t)(OBJECT_HAS_ACL | OBJECT_USER_FLAGS);
 	o->mode = p->what->mode;
-	if (keeps_permissions(p)) {
+	if (p->there && S_ISREG(p->o.mode) && suits_umask(p)) {
 		o->uid = p->o.uid;
 		o->gid = p->o.gid;
 		o->mode = S_IFREG | (p->o.mode & 0777);
@@ -322,7 +326,9 @@ static enum vs_err VS_MUST_USE attempt(struct place *p)
 	p->now = (int64_t)keyspace_date_ns(p->fs->keys);
 	if (p->what->keeps_file)
 		return p->there && S_ISREG(p->o.mode) ? txn_update(p) : VS_ERR_NOENT;
-	return p->there && S_ISDIR(p->o.mode) ? txn_update(p) : txn_path(p);
+	if (!p->there || !S_ISDIR(p->o.mode))
+		return txn_path(p);
+	return p->what->has_user_data && !suits_umask(p) ? VS_ERR_ACCES : txn_update(p);
 }
 
 static void unclaim(struct place *p)

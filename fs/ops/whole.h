@@ -96,6 +96,7 @@ struct vfs_placement {
 	uint32_t xattr_count;
 	struct bytes obsolete;     /* if not empty: see vfs_place */
 	bool keeps_file;           /* there is no content: see vfs_place */
+	bool has_user_data;        /* in the xattrs of a directory: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
@@ -114,7 +115,8 @@ struct vfs_placement {
  * name.  It keeps its mtime, and its date if mtime_ns is 0.  One of its xattrs may be of any size.
  *
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
- * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.
+ * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.  VS_ERR_ACCES:
+ * user data would go to a directory that is readable against the caller's umask.
  */
 enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
 

@@ -475,6 +475,38 @@ def private_keys():
             os.chmod(path, 0o622)
             client("PUT", "/" + path, b"secret").expect(200)
             assert os.stat(path).st_uid == (NOBODY if umask == "022" else 0), umask
+    if os.getuid() != 0:
+        return
+    os.mkdir("regrouped")
+    for umask in "007", "027", "022":
+        client, kept = new_client("--umask", umask), umask == "022"
+        for name, command in ("group", ["chgrp", str(NOBODY)]), ("acl", ["setfacl", "-m", f"u:{NOBODY}:r"]):
+            path = f"regrouped/{umask}-{name}"
+            client("PUT", "/" + path).expect(200)
+            client("PUT", f"/{path}.d/", b"first").expect(200)
+            subprocess.check_call([*command, path, path + ".d"])
+            client("PUT", "/" + path, b"secret").expect(200)
+            assert (os.stat(path).st_gid == NOBODY or "system.posix_acl_access" in os.listxattr(path)) == kept, path
+            client("PUT", f"/{path}.d/", b"secret").expect(200 if kept else 403)
+
+
+def private_folders():
+    """A private key stores nothing in a directory that others can read."""
+    os.makedirs("folders/open")
+    os.chmod("folders/open", 0o755)
+    private, note = new_client("--umask", "077"), {"x-amz-meta-note": "secret"}
+    private("PUT", "/folders/own/k", b"secret", headers=note).expect(200)
+    refused = ["open"]
+    if os.getuid() == 0:
+        os.mkdir("folders/foreign", 0o700)
+        os.chown("folders/foreign", NOBODY, NOBODY)
+        refused.append("foreign")
+    for name in refused + ["own", "new"]:
+        for body, headers in ((b"secret", None), (b"", note), (b"", {"x-amz-tagging": "secret"}),
+                              (b"", {"x-amz-copy-source": "/folders/own/k"})):
+            private("PUT", f"/folders/{name}/", body, headers=headers).expect(403 if name in refused else 200)
+        private("PUT", f"/folders/{name}/", headers={"content-type": "application/x-directory"}).expect(200)
+    s3("PUT", "/folders/open/", b"public", headers=note).expect(200)
 
 
 def as_minio():

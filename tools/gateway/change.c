@@ -425,11 +425,15 @@ enum vs_err change_check_put(struct actor *a, const struct change *c, uint64_t *
 	return err;
 }
 
-/* A directory keeps its content in an attribute. */
-static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_xattr *xattrs)
+/* A directory keeps its content in an attribute.  headers may be NULL. */
+static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_xattr *xattrs,
+					    const struct meta_headers *headers)
 {
 	if (p->file || p->data.len > VFS_PLACE_XATTR_MAX)
 		return VS_ERR_FBIG;
+	p->has_user_data =
+		p->data.len ||
+		(headers && headers->count > (meta_header(headers, "content-type") ? 1 : 0));
 	xattrs[p->xattr_count++] =
 		(struct vfs_xattr){bytes_text(META_XATTR_BODY),
 				   bytes_of(p->data.len ? p->data.p : NULL, p->data.len)};
@@ -472,7 +476,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	if (!err && path_names_dir(c->key))
-		err = as_directory(&p, xattrs);
+		err = as_directory(&p, xattrs, c->headers);
 	else if (meta_describes_content(c->headers))
 		xattrs[p.xattr_count++] =
 			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
