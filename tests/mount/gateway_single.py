@@ -586,6 +586,17 @@ def version(bucket, key):
     return listed.all("ETag")[0], listed.all("LastModified")[0]
 
 
+def touched_copies():
+    """The date of a copy without a digest outlasts a touch, in whichever part of a millisecond it falls."""
+    s3("PUT", "/touched").expect(200)
+    write("touched/source", bytes(2 * MIB))
+    for _ in range(200):
+        s3("PUT", "/touched/copy", headers={"x-amz-copy-source": "/touched/source"}).expect(200)
+        before = version("/touched", "copy")
+        os.utime("touched/copy")
+        assert version("/touched", "copy") == before, (before, version("/touched", "copy"))
+
+
 def versions():
     """The ETag and the date change with the content, and only then."""
     def after(command, key):

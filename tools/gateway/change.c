@@ -456,13 +456,19 @@ static enum vs_err VS_MUST_USE put_once(struct guard *g, struct vfs_placement *p
 	return actor_place(g->actor, p);
 }
 
+/* The file's date holds this exactly, so Last-Modified stays when a touch replaces the mtime. */
+static int64_t put_time_ns(const struct actor *a)
+{
+	return actor_now_ns(a) / OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
+}
+
 enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
 		       struct version *out)
 {
 	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
 	struct guard g = {.actor = a, .change = c};
 	struct vfs_placement p = {.mode = S_IFREG | 0666,
-				  .mtime_ns = actor_now_ns(a),
+				  .mtime_ns = put_time_ns(a),
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
