@@ -29,6 +29,7 @@ group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick 
 	sim/test_fs_group'
 client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
 pages='crash/test_mount_pages'
+retry='crash/test_shortage'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 
 mapfile -t files < <(grep '^[a-z0-9_/]*\.[ch]$' "$list" | sort -u)
@@ -104,7 +105,7 @@ build()
 	mutate || return 1
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
-		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $posix $pages} |
+		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $posix $pages $retry} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -147,6 +148,7 @@ while read -r name file; do
 	*:client-*) tests=$client ;;
 	*:pages-*) tests=$pages ;;
 	*:edge-*) tests=$store ;;
+	engine/base/env_retry.c:*) tests=$retry ;;
 	engine/base/env_posix.c:*) tests=$posix ;;
 	engine/*) tests=$engine ;;
 	consensus/*) tests=$consensus ;;
