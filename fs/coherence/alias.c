@@ -44,7 +44,12 @@ void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *
 	mutex_lock(&co->mutex);
 	f = slot_of(co, a->id);
 	if (f->id != a->id)
-		*f = (struct ledger_lookup){.id = a->id, .name = name, .names = f->names};
+		*f = (struct ledger_lookup){.id = a->id,
+					    .least_size = a->size,
+					    .name = name,
+					    .names = f->names};
+	if (a->size < f->least_size)
+		f->least_size = a->size;
 	/* Two names of an unchanged file are hard links. */
 	f->moved |= cached || (f->name != name &&
 			       (f->change != a->change || a->nlink == 1 || S_ISDIR(a->mode)));
@@ -68,6 +73,27 @@ bool alias_is_as_found(struct fs *fs, const struct vfs_attr *a)
 	same = f->id == a->id && f->change == a->change;
 	mutex_unlock(&fs->coherence->mutex);
 	return same;
+}
+
+bool alias_has_grown(struct fs *fs, const struct vfs_attr *a)
+{
+	const struct ledger_lookup *f = slot_of(fs->coherence, a->id);
+	bool grown;
+
+	mutex_lock(&fs->coherence->mutex);
+	grown = f->id == a->id && f->least_size < a->size;
+	mutex_unlock(&fs->coherence->mutex);
+	return grown;
+}
+
+void alias_note_size(struct fs *fs, const struct vfs_attr *a)
+{
+	struct ledger_lookup *f = slot_of(fs->coherence, a->id);
+
+	mutex_lock(&fs->coherence->mutex);
+	if (f->id == a->id && f->change <= a->change)
+		f->least_size = a->size;
+	mutex_unlock(&fs->coherence->mutex);
 }
 
 bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)

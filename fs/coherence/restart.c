@@ -90,7 +90,7 @@ static bool has_locked_since_open(struct coherence *co, const struct vfs_handle 
 static bool starts_again(struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
 {
 	const struct span last = h->pinned_read;
-	const bool asked = h->view->stat_thread == thread;
+	const bool asked = thread && h->view->stat_thread == thread;
 
 	h->pinned_read = (struct span){off, len && len < UINT64_MAX - off ? off + len : UINT64_MAX};
 	if (asked)
@@ -152,12 +152,15 @@ bool restart_needs_offsets(struct fs *fs, const struct vfs_handle *h)
 
 void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 {
-	const bool dropped = notify_pages(fs, h->inode->id, h->view->number, 0, 1, true);
-
 	inode_claim(&fs->table, h->inode);
 	if (h->first_page == FIRST_PAGE_DROPPED)
 		h->first_page_reads = PAGE_BYTES; /* the last read was past that page */
-	h->first_page = dropped ? FIRST_PAGE_DROPPED : FIRST_PAGE_CACHED;
+	h->first_page = FIRST_PAGE_DROPPED;
+	inode_unclaim(&fs->table, h->inode);
+	if (notify_pages(fs, h->inode->id, h->view->number, 0, 1, true))
+		return;
+	inode_claim(&fs->table, h->inode);
+	h->first_page = FIRST_PAGE_CACHED;
 	inode_unclaim(&fs->table, h->inode);
 }
 
@@ -170,7 +173,6 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 	if (h->first_page == FIRST_PAGE_DROPPED) {
 		/* Each read(2) takes a byte at least, but may need several READs. */
 		starts = ++h->first_page_reads > (size < PAGE_BYTES ? size : PAGE_BYTES);
-		h->first_page = FIRST_PAGE_CACHED;
 	} else if (h->first_page == FIRST_PAGE_UNWATCHED && !h->release_until_ms) {
 		/*
 		 * It is sendfile or a page fault, and a mapping's descriptor is usually closed.
@@ -179,6 +181,10 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
 			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
+	/* The page serves all readers of the view, so their next reads show nothing. */
+	for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o->view == h->view && o->first_page == FIRST_PAGE_DROPPED)
+			o->first_page = FIRST_PAGE_CACHED;
 	/* Nothing of this version has been read yet. */
 	starts |= !h->next_off && !h->may_have_read_ms && h->view->readers == 1;
 	inode_unclaim(&fs->table, h->inode);

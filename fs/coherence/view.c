@@ -111,6 +111,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	/* A lookup from just before the replacement may still open the old version. */
 	if (!err && !(view_shows_older(h->view, &a) && (by_name || h->view->programs) &&
 		      handle_reads_pages(h))) {
+		const bool was_pinned = view_shows_older(h->view, &a);
 		bool rebinds = handle_reads_pages(h) && h->view->content != a.content;
 
 		view_bind(fs, h->view, &a);
@@ -123,6 +124,13 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		    (rebinds &&
 		     !(fs->coherence->grants && replica_lease_covers(fs->replica, i->id).object)))
 			notify_view(fs, &(struct view_update){.id = i->id, .view = number});
+		/* sendfile, splice and mmap do not ask for the size. */
+		if (was_pinned ? a.size > h->view->size
+			       : handle_reads_pages(h) && alias_has_grown(fs, &a)) {
+			a.view = number;
+			drop_pages(fs, i, &a, false);
+			alias_note_size(fs, &a);
+		}
 	}
 	inode_unclaim(&fs->table, i);
 	return err;

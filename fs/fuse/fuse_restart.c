@@ -100,7 +100,10 @@ static bool restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
 		return false;
 	if (!proc_shows_calls(caller))
 		return !page_off && restart_first_page(fs, h);
-	return proc_is_reading(caller, true, &off, &len) && restart_read(fs, h, caller, off, len);
+	if (!proc_is_reading(caller, true, &off, &len))
+		return false;
+	/* A call from offset 0 that asks for a later page may have sent the first one already. */
+	return restart_read(fs, h, caller, !off && page_off ? 1 : off, len);
 }
 
 void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)

@@ -139,7 +139,8 @@ struct ledger_losses {
 /* An object as the kernel last looked it up (alias.h).  A rename can span two workers. */
 struct ledger_lookup {
 	uint64_t id, change;
-	uint32_t name;  /* its hash */
+	uint64_t least_size; /* in the replies since the kernel's size was last raised */
+	uint32_t name;       /* its hash */
 	uint16_t ended; /* the latest alias that was used, until alias_check_access refuses it */
 	uint8_t names;  /* counts them */
 	bool moved;     /* a rename under way may have found it under an earlier one */

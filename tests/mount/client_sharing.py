@@ -160,6 +160,15 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
 
 
+def a_reader_of_a_small_file_may_seek(a, b):
+    put(b, b"A" * 3000)
+    fd = os.open(a, os.O_RDONLY)
+    assert os.pread(fd, 10, 2000) == b"A" * 10
+    put(b, b"B" * 3000)
+    for offset in 2900, 100, 1000, 500:
+        assert os.pread(fd, 10, offset) == b"A" * 10, offset
+
+
 def a_small_file_is_current_at_each_start(a, b):
     put(b, b"0" * 3000)
     fd = os.open(a, os.O_RDONLY)
@@ -181,23 +190,46 @@ def a_new_mapping_has_one_version(a, b):
             put(f"{b}{n}", content * 60000)
 
 
-def an_open_under_way_spares_other_readers(a, b):
+def read_during_overwrites(a, b, read, count=3, size=lambda n: 5000 if n % 2 else 20000):
     done = mmap.mmap(-1, 1)
 
-    def read():
+    def version(n):
+        return bytes([n]) * size(n)
+
+    def reader():
         while not done[0]:
             with open(a, "rb", buffering=0) as file:
-                first = file.read(8192)
-                time.sleep(0.002)
-                data = first + file.read(60000)
-            assert data == data[:1] * 60000
+                data = read(file)
+            assert data == version(data[0]), (data[0], data[-1], len(data))
 
-    put(b, bytes(60000))
-    readers = [spawn(read) for _ in range(4)]
+    put(b, version(0))
+    readers = [spawn(reader) for _ in range(count)]
     for n in range(200):
-        put(b, bytes([n]) * 60000)
+        put(b, version(n))
     done[0] = 1
-    assert list(map(join, readers)) == [0] * 4
+    assert list(map(join, readers)) == [0] * count
+
+
+def an_open_under_way_spares_other_readers(a, b):
+    def read(file):
+        first = file.read(4500)
+        time.sleep(0.002)
+        return first + file.read(20000)
+
+    read_during_overwrites(a, b, read)
+
+
+def readers_in_the_first_page_spare_each_other(a, b):
+    read_during_overwrites(a, b, lambda file: b"".join(iter(lambda: file.read(500), b"")))
+
+
+def sendfile_copies_all_of_a_longer_version(a, b):
+    def read(file):
+        with open(os.memfd_create("copy"), "rb") as copy:
+            os.sendfile(copy.fileno(), file.fileno(), 0, 99999)
+            return os.pread(copy.fileno(), 99999, 0)
+
+    read_during_overwrites(a, b, read, 1, lambda n: 5000 + 100 * n)
 
 
 def an_open_without_a_lookup_gets_the_new_version(a, b):
@@ -205,7 +237,9 @@ def an_open_without_a_lookup_gets_the_new_version(a, b):
     fd = os.open(a, os.O_RDONLY)
     assert os.read(fd, 9) == b"old"
     put(b, b"new one")
-    assert get(f"/proc/self/fd/{fd}") == b"new one"
+    copy = os.memfd_create("copy")
+    os.sendfile(copy, os.open(f"/proc/self/fd/{fd}", os.O_RDONLY), 0, 99)  # it does not ask for the size
+    assert os.pread(copy, 99, 0) == b"new one"
 
 
 def a_lock_of_another_process_moves_a_new_reader(a, b):
@@ -363,6 +397,8 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
     a_renamed_file_works_through_o_path_and_truncate, a_new_mapping_has_one_version,
     an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
-    a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start]
+    a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start,
+    readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
+    a_reader_of_a_small_file_may_seek]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
