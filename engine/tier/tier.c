@@ -12,6 +12,7 @@
 #define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
 #define SURVEY_WAIT_MS 5000u
+#define SURVEY_GRACE_PERIODS 8u
 #define PROBE_FAILING_MS 1000u
 #define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -287,12 +288,23 @@ static void *backup_main(void *t)
 	return NULL;
 }
 
+/* A read-only node repeats its survey, because it has no collector that lists the bucket. */
+static bool is_survey_due(struct tier *t)
+{
+	const uint64_t age_s = (store_mono_ns(t->store) - t->watch.surveyed_ns) / TIER_NS_PER_S;
+
+	return t->probed && !bucket_is_down(t) &&
+	       (!t->surveyed || (t->read_only && age_s > SURVEY_GRACE_PERIODS * tier_grace_s(t)));
+}
+
 static enum vs_err survey_and_watch(struct tier *t, bool *more)
 {
-	const bool is_due = !t->surveyed && t->probed && !bucket_is_down(t);
+	const bool is_due = is_survey_due(t);
 	const enum vs_err err = is_due ? tier_survey(t) : VS_OK;
 	const enum vs_err watched = tier_step_watch(t, more);
 
+	if (is_due)
+		t->watch.surveyed_ns = store_mono_ns(t->store);
 	/* Only the samples of that step show whether listed objects can be read. */
 	if (is_due && !err)
 		t->surveyed = true;

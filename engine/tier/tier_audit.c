@@ -128,6 +128,9 @@ enum vs_err tier_backups_check(struct tier *t, const struct tier_state *st)
 	err = tier_probe(t, st, &changed);
 	if (!err)
 		err = tier_backup_verify(t, st, NULL, &found, &superseded);
+	for (struct catalog_entry *e = found.entry; e < found.entry + found.count; e++)
+		if (e->state == BACKUP_COMPLETE && e->number == t->backups.incomplete)
+			e->state = BACKUP_DAMAGED;
 	any = catalog_count(&found, BACKUP_DAMAGED) > catalog_count(&c, BACKUP_DAMAGED);
 	if (!err && any && t->read_only)
 		err = find_newest_listed(t, st, &newest_listed);

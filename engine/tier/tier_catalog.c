@@ -198,9 +198,15 @@ enum vs_err tier_backups_lose_pack(struct tier *t, const struct pack_id *id, uin
 		if (!err && *newest && !t->read_only)
 			err = tier_catalog_change(t, &c, &next);
 	} while (err == VS_ERR_COND && !t->stop);
-	if (err || t->read_only)
+	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	return tier_backups_renew(t);
+	if (!t->read_only)
+		return tier_backups_renew(t);
+	if (*newest > t->backups.incomplete) {
+		t->backups.incomplete = *newest;
+		t->backups.doubted = true;
+	}
+	return VS_OK;
 }
 
 static bool newest_needs_garbage(struct tier *t, const struct catalog *c, const struct pack_id *id)

@@ -5,6 +5,9 @@
  * verifies each object that is dated after the start of the last complete pass and is not as the
  * leader uploaded it.  A date alone condemns nothing, since a copied bucket has new ones too.
  * Damage that leaves the date alone is found by routine checks of one pack after the other.
+ *
+ * A single node does this even while it is read-only.  What it finds then is only in its memory, so
+ * those passes do not count once it is writable.
  */
 #include "engine/tier/tier_backup_int.h"
 
@@ -29,7 +32,7 @@ static enum vs_err verify_garbage(struct tier *t, const struct tier_state *st,
 	bool damaged = false;
 	enum vs_err err;
 
-	if (t->read_only || tier_is_shared(t, st))
+	if (tier_is_shared(t, st))
 		return VS_OK;
 	pack_dead_key(&dead, id);
 	err = store_find(t->store, NULL, &dead, &pair);
@@ -38,7 +41,10 @@ static enum vs_err verify_garbage(struct tier *t, const struct tier_state *st,
 	err = tier_backup_naming(t, id, &backup);
 	if (!err && backup)
 		err = tier_check_garbage(t, id, &damaged);
-	return !err && damaged ? tier_backups_lose_pack(t, id, &backup) : err;
+	if (err || !damaged)
+		return err;
+	t->watch.patrol.metadata = true;
+	return tier_backups_lose_pack(t, id, &backup);
 }
 
 /* Verify the first recorded pack from *at on, and advance *at.  VS_ERR_NOENT: there is none. */
@@ -135,7 +141,8 @@ static enum vs_err list_more(struct tier *t, const struct tier_state *st)
 		const uint64_t stored_s = tier_checked_until_s(t);
 
 		*l = (struct objstore_listing){.written = add_suspect, .arg = p};
-		l->since_s = p->checked_s > stored_s ? p->checked_s : stored_s;
+		p->read_only = t->read_only;
+		l->since_s = p->read_only && p->checked_s > stored_s ? p->checked_s : stored_s;
 		p->tier = st->id;
 		p->began_s = 0;
 		p->incomplete = false;
@@ -161,7 +168,7 @@ static enum vs_err end_pass(struct tier *t, const struct tier_state *st)
 	/* An idle store commits nothing. */
 	if (p->incomplete || !p->listing.recent || p->began_s <= DATE_SLACK_S)
 		return VS_OK;
-	if (!t->read_only)
+	if (!p->read_only && !t->read_only)
 		return tier_commit_number(t, st, TIER_TRAILERS, TIER_CHECKED_ID,
 					  p->began_s - DATE_SLACK_S);
 	p->checked_s = p->began_s - DATE_SLACK_S;
@@ -174,7 +181,7 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	const uint64_t now_ns = store_mono_ns(t->store);
 	enum vs_err err = VS_OK;
 
-	if (t->store->follows)
+	if (t->group.prepare && t->store->follows)
 		return VS_OK;
 	if (!p->count && !p->metadata && p->folder < FOLDER_COUNT && now_ns >= p->list_ns)
 		err = list_more(t, st);

@@ -334,20 +334,30 @@ struct garbage_sample {
 	uint32_t count;
 };
 
-/* Until the collector has given a pack its TIER_KEPT record, a new backup would seem to need it
- * too. */
+/*
+ * Until the collector has given a pack its TIER_KEPT record, a new backup would seem to need it
+ * too.  A read-only node makes neither.
+ */
+static bool is_needed(const struct garbage_sample *g, const struct pack_id *id)
+{
+	uint64_t number;
+
+	if (g->t->read_only)
+		return !tier_backup_naming(g->t, id, &number) && number == g->newest->number;
+	return id->epoch <= g->newest->epoch &&
+	       !tier_number_get(g->t->store, TIER_KEPT, id->nonce, &number) &&
+	       g->newest->number < number;
+}
+
 static enum vs_err choose_garbage(void *arg, struct bytes key, struct bytes value)
 {
 	struct garbage_sample *g = arg;
 	struct pack_id *id = &g->id[g->count];
-	uint64_t before;
 
 	(void)value;
 	key_set(&g->t->watch.next_garbage, key);
 	key_advance(&g->t->watch.next_garbage);
-	g->count += pack_dead_parse(key, id) && id->epoch <= g->newest->epoch &&
-		    !tier_number_get(g->t->store, TIER_KEPT, id->nonce, &before) &&
-		    g->newest->number < before;
+	g->count += pack_dead_parse(key, id) && is_needed(g, id);
 	return g->count == SAMPLE_OTHERS ? VS_ERR_END : VS_OK;
 }
 
@@ -363,10 +373,12 @@ static enum vs_err sample_garbage(struct tier *t, const struct catalog_entry *ne
 	err = next->len ? store_walk(t->store, NULL, &prefix, next, choose_garbage, &g) : VS_OK;
 	if (!err && !g.count)
 		err = store_walk(t->store, NULL, &prefix, &prefix, choose_garbage, &g);
-	for (uint32_t i = 0; !err && i < g.count; i++)
+	for (uint32_t i = 0; !err && i < g.count; i++) {
 		err = bucket_get(t, &g.id[i], 0, &byte, 1);
-	if (err == VS_ERR_NOENT)
-		return tier_outdate_backups(t);
+		if (err == VS_ERR_NOENT)
+			return t->read_only ? tier_backups_lose_pack(t, &g.id[i], &(uint64_t){0})
+					    : tier_outdate_backups(t);
+	}
 	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
@@ -379,11 +391,13 @@ static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
 	if (!newest)
 		return err;
 	err = sample_metadata(t, st->id, newest);
+	if (!err && !tier_is_shared(t, st))
+		err = sample_garbage(t, newest);
 	/* A read-only node has no backup step that would do this. */
 	if (!err && t->read_only &&
 	    (atomic_exchange(&t->backups.doubted, false) || t->backups.lost))
 		err = tier_backups_check(t, st);
-	return err || t->read_only || tier_is_shared(t, st) ? err : sample_garbage(t, newest);
+	return err;
 }
 
 static enum vs_err sample(struct tier *t, const struct tier_state *st)

@@ -42,6 +42,16 @@ static enum vs_err survey_backup(struct survey *s)
 	return err;
 }
 
+static enum vs_err survey_backups_read_only(struct survey *s)
+{
+	struct catalog c;
+	enum vs_err err = tier_catalog_get(s->t->store, NULL, &c);
+	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
+
+	s->backup = newest ? newest->number : 0;
+	return err ? err : tier_backups_check(s->t, &s->st);
+}
+
 static void add_listed(void *survey, const char *name, uint64_t len)
 {
 	struct survey *s = survey;
@@ -141,8 +151,8 @@ static enum vs_err survey(struct survey *s)
 	if (err || s->st.mode != TIER_ACTIVE || (!s->st.packs && !tier_has_backups(t)))
 		return err;
 	/* The original of a copy expires backups that the copy's catalog still lists. */
-	if (t->read_only) {
-		err = tier_backups_check(t, &s->st);
+	if (!tier_is_shared(t, &s->st) && t->read_only) {
+		err = survey_backups_read_only(s);
 	} else if (!tier_is_shared(t, &s->st)) {
 		err = tier_probe(t, &s->st, &changed);
 		/* Only the leader's next fence enters another store's marker into the state. */
