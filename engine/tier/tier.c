@@ -31,6 +31,17 @@ static enum vs_err refuse_own_bucket(struct tier *t)
 					    : why);
 }
 
+static bool is_to_attach(const struct tier *t)
+{
+	return *t->config.address.url && *t->config.attachment == TIER_ATTACHMENT_PENDING;
+}
+
+static void settle_attachment(struct tier *t, enum tier_attachment outcome)
+{
+	if (*t->config.attachment == TIER_ATTACHMENT_PENDING)
+		*t->config.attachment = (uint8_t)outcome;
+}
+
 static enum vs_err attach(struct tier *t)
 {
 	const struct tier_state none = {.mode = TIER_NONE};
@@ -160,13 +171,13 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	*more = false;
 	if (!err && !read_only)
 		err = tier_address_save(t, &st);
-	if (err || (st.mode == TIER_NONE &&
-		    (t->attached || t->is_own_bucket || read_only || !*t->config.address.url)))
+	if (err || (st.mode == TIER_NONE && (!is_to_attach(t) || t->is_own_bucket || read_only)))
 		return err;
 	if (st.mode == TIER_NONE) {
 		*more = true;
 		return attach(t);
 	}
+	settle_attachment(t, TIER_ATTACHMENT_DONE);
 	t->attached = true;
 	(void)bucket_note(t, TIER_ATTACHING,
 			  *t->config.address.url &&
@@ -379,7 +390,10 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->store = s;
 	t->config = *config;
 	t->read_only = config->passive;
-	t->opened_detached = !tier_state_get(s, NULL, &st) && st.mode == TIER_DETACHED;
+	if (!config->attachment)
+		t->config.attachment = &t->own_attachment;
+	if (!tier_state_get(s, NULL, &st) && st.mode == TIER_DETACHED)
+		settle_attachment(t, TIER_ATTACHMENT_IGNORED);
 	t->backups.opened_ns = store_mono_ns(s);
 	if (!config->pack_bytes)
 		t->config.pack_bytes = PACK_BYTES;
@@ -416,7 +430,7 @@ enum vs_err tier_start(struct tier *t)
 	for (; t->threads < sizeof mains / sizeof *mains; t->threads++)
 		if (pthread_create(&t->thread[t->threads], NULL, mains[t->threads], t))
 			return VS_ERR_NOMEM;
-	if (t->group.prepare || t->read_only || !*t->config.address.url)
+	if (t->group.prepare || t->read_only || !is_to_attach(t))
 		return VS_OK;
 	/* So that a new mount reports its tier, or why it has none, at once. */
 	for (uint64_t end_ms = tier_now_ms() + ATTACH_WAIT_MS;
@@ -488,11 +502,13 @@ void tier_status(struct tier *t, struct tier_status *out)
 	bucket_counters(t, out);
 	if (tier_state_get(t->store, NULL, &out->state))
 		return;
+	out->attaching = out->state.mode == TIER_NONE && is_to_attach(t);
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
 	out->backups.outdated = out->state.mode == TIER_ACTIVE && tier_backup_is_outdated(t);
-	if (out->state.mode == TIER_DETACHED || (out->state.mode == TIER_NONE && t->attached)) {
-		if (t->opened_detached && *t->config.address.url)
+	if (out->state.mode == TIER_DETACHED ||
+	    (out->state.mode == TIER_NONE && *t->config.attachment != TIER_ATTACHMENT_PENDING)) {
+		if (*t->config.attachment == TIER_ATTACHMENT_IGNORED && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,
 				 "tier= has no effect after a detach; start without it, or again "
 				 "once 'tier status' shows no tier");

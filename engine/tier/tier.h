@@ -18,9 +18,18 @@ struct tier;
 
 enum tier_event { TIER_EVENT_INFO, TIER_EVENT_ERROR, TIER_EVENT_DAMAGE };
 
+/* A mount attaches its configured address at most once, so that a detach lasts. */
+enum tier_attachment {
+	TIER_ATTACHMENT_PENDING,
+	TIER_ATTACHMENT_DONE,    /* the mount has had a tier */
+	TIER_ATTACHMENT_IGNORED, /* it began with a detached one */
+};
+
 struct tier_config {
 	/* Attach to it if the store has no tier.  An empty url: only follow the store. */
 	struct objstore_address address;
+	/* An enum tier_attachment that lasts as long as the mount.  NULL: as long as this tier. */
+	_Atomic uint8_t *attachment;
 	uint64_t cache_bytes; /* local copies of uploaded data; 0: as many as fit */
 	uint32_t pack_bytes;  /* 0: PACK_BYTES, which is the most */
 	uint32_t timeout_ms;
@@ -120,6 +129,7 @@ struct tier_status {
 	uint64_t grace_s;
 	uint32_t other_key_node; /* a member whose first key differs from that of this one; or 0 */
 	struct tier_backup_status backups;
+	bool attaching; /* the configured tier is still to be attached */
 	bool rotating;  /* the first key alone would not yet do for a start and a restore */
 	bool copy;      /* this store is a copy, and has not taken over */
 	bool versioned; /* this node has seen that the bucket keeps deleted objects */

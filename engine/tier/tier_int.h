@@ -84,7 +84,8 @@ struct tier {
 	struct tier_group group;
 	pthread_t thread[4];
 	uint32_t threads;
-	bool opened_active, opened_detached;
+	bool opened_active;
+	_Atomic uint8_t own_attachment; /* unless the configuration has one */
 	atomic_bool stop, mounted_read_only;
 	atomic_bool read_only; /* this node starts no change to the bucket */
 	struct mutex mutex;    /* for waiting on `stopping` */
@@ -99,7 +100,7 @@ struct tier {
 	struct lookups *lookups;
 	struct downloads *downloads;
 
-	atomic_bool attached;  /* a tier was seen: do not attach again after a detach */
+	atomic_bool attached;  /* a tier was seen */
 	atomic_bool probed;    /* the bucket was asked whether it is the right one */
 	atomic_bool surveyed;  /* see tier_survey */
 	atomic_bool recount;   /* a missing pack was replaced */

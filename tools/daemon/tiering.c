@@ -33,8 +33,12 @@ static uint32_t shortest_retention_s(const struct config *c)
 
 void tiering_config(const struct config *c, const struct keyring *keys, struct tier_config *out)
 {
+	static _Atomic uint8_t attachment; /* outlasts a store that is replaced */
+	struct supervision *shared = supervised_memory();
+
 	s3_read_environment();
 	*out = (struct tier_config){.address = c->tier,
+				    .attachment = shared ? &shared->tier_attachment : &attachment,
 				    .cache_bytes = c->tier_cache_bytes,
 				    .timeout_ms = c->cluster.timeout_s * 1000,
 				    .grace_s = c->tier_grace_s,
@@ -66,7 +70,8 @@ enum vs_err tiering_check_keys(const struct config *c, const struct keyring *key
 	/* A read-only mount without a key gives access to what is local. */
 	if (tier_state_at_start(s, &st) || (c->read_only && !keys))
 		return VS_OK;
-	if (keys && st.mode == TIER_NONE && !*c->tier.url && !c->cluster.node)
+	if (keys && st.mode == TIER_NONE && !*c->tier.url && !c->cluster.node &&
+	    !supervised_resumes())
 		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
 					 "not the data directory");
 	/* A member may not have learned yet that an older key is no longer used. */
@@ -88,7 +93,8 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 
 	if (tiering_check_keys(c, keys, s, why))
 		return false;
-	if (!*c->tier.url)
+	/* A mount that is in use goes on: its tier may have changed, and a refusal is an outage. */
+	if (!*c->tier.url || supervised_resumes())
 		return true;
 	if (tier_state_at_start(s, &st))
 		st.mode = TIER_NONE;
@@ -102,9 +108,6 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 				     "'veristore-admin tier detach' and wait until 'tier status' "
 				     "shows no tier",
 				     st.address.url);
-	/* For a mount that is in use, a refusal is an outage. */
-	if (supervised_resumes())
-		return true;
 	tiering_config(c, keys, &config);
 	config.timeout_ms = CHECK_MS;
 	err = tier_check_bucket(s, &config, &stop, reason);

@@ -34,7 +34,7 @@ struct keeper {
 	uint64_t started_ns, timers_saved_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
 	bool full;
-	atomic_bool has_seen_tier;
+	bool has_seen_tier;
 	bool resume;             /* a scrub was under way when the daemon last stopped */
 	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
@@ -87,11 +87,6 @@ static void look_at_tier(struct keeper *k)
 	if (k->has_seen_tier && atomic_load(&k->fs) && replica_tier(k->replica))
 		expiry_suspend(keyspace_expiry(store_keyspace(k->store)),
 			       tier_unusable_kinds(replica_tier(k->replica)));
-}
-
-bool keeper_has_seen_tier(struct keeper *k)
-{
-	return k && k->has_seen_tier;
 }
 
 /* --- snapshots --- */

@@ -45,7 +45,4 @@ void keeper_damaged_files(struct keeper *k, struct damaged_files *out);
 struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
 				      uint64_t to_avail);
 
-/* Whether the store has had a tier since the start.  k may be NULL. */
-bool keeper_has_seen_tier(struct keeper *k);
-
 #endif

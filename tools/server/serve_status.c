@@ -107,9 +107,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->schedules_backups =
 		c->config && c->config->tier_backup_s && !c->read_only &&
 		(!s->clustered || cluster_feature_level(c->store) >= CLUSTER_FEATURE_FRAMED_PACKS);
-	facts->awaits_tier = c->config && *c->config->tier.url && !c->read_only &&
-			     s->tier.state.mode == TIER_NONE && !*s->tier.error &&
-			     !keeper_has_seen_tier(c->keeper);
+	facts->awaits_tier = s->tier.attaching && !*s->tier.error && !c->read_only;
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
 	/* A shortage is reported as such, and makes good files seem unreadable. */
 	if (!(lack_current() & LACK_RESOURCES))
