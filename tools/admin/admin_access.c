@@ -79,8 +79,12 @@ static enum admin_exit list(struct admin_client *c, const struct table *t)
 		else
 			t->print_row(&answer);
 	}
-	if (!rc && c->json)
-		json_line(stdout, json_pack("{s:O}", t->json_key, rows));
+	if (!rc && c->json) {
+		json_t *result = json_of_row(&answer);
+
+		json_object_set(result, t->json_key, rows);
+		json_line(stdout, result);
+	}
 	json_decref(rows);
 	return rc;
 }

@@ -455,6 +455,9 @@ enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r
 		rc = lost(c, err, out->version);
 	else if (out->type == ADMIN_ERROR)
 		rc = refused(c, r->command, out);
+	else if (out->type == ADMIN_RESULT && admin_number(out, ADMIN_STALE))
+		admin_say("warning: this node is not following a majority, so its answer may be "
+			  "out of date; see veristore-admin health");
 	if (*last || rc) {
 		admin_break(c);
 		c->repeated_ms = 0;

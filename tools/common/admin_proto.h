@@ -52,6 +52,9 @@
 #define ADMIN_SOCKET "admin.sock" /* in DATA_DIR */
 #define ADMIN_PID_FILE "veristore.pid"
 
+/* A field of a result that comes from a state which may not be current. */
+#define ADMIN_STALE "may_be_stale"
+
 enum admin_type {
 	ADMIN_REQUEST = 1,
 	ADMIN_PROGRESS = 2,

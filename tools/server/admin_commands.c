@@ -178,7 +178,7 @@ static bool is_complete(struct replica *r)
 	return stats.applied_index > 0 && node_is_whole(replica_node(r));
 }
 
-enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, char *why)
+enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct node *n = replica_node(c->replica);
@@ -188,7 +188,8 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, char *
 	if (!n || needs == ADMIN_NO_STATE)
 		return VS_OK;
 	if (!c->rebuilds) {
-		if (needs == ADMIN_KNOWN_STATE && !node_keeps_up(n) && is_complete(c->replica))
+		*stale = needs == ADMIN_KNOWN_STATE && !node_keeps_up(n) && is_complete(c->replica);
+		if (*stale)
 			return VS_OK;
 		err = replica_barrier(c->replica);
 		/* Only a node that is closing its store gives up well before the timeout. */
@@ -245,7 +246,9 @@ const struct admin_command vs_admin_commands[] = {
 	{"key_create", .run = serve_key_create, .changes = true},
 	{"key_list", .run = serve_key_list},
 	{"key_delete", .run = serve_key_delete, .lengthy = true, .changes = true},
-	{"backup", .stream = serve_backup},
+	{"backup", .stream = serve_backup,
+	 .no_majority = "this node reaches no majority; see veristore-admin health, or back up "
+			"another node"},
 	{"member", .run = serve_member, .lengthy = true, .changes = true, .needs = ADMIN_NO_STATE},
 	{"client_list", .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
 	{"client_evict", .run = serve_client_evict, .lengthy = true, .changes = true},

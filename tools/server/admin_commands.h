@@ -55,7 +55,8 @@ struct admin_commands {
 };
 
 /* The await_state of a server with vs_admin_commands. */
-enum vs_err VS_MUST_USE admin_commands_await_state(void *arg, enum admin_needs needs, char *why);
+enum vs_err VS_MUST_USE admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale,
+						   char *why);
 
 /* Each ends with an entry without a name. */
 extern const struct admin_command vs_admin_commands[], vs_client_commands[];

@@ -134,8 +134,14 @@ static void answer_error(int fd, enum vs_err err, const char *why)
 
 static bool has_state(struct job *j)
 {
+	bool stale = false;
+
 	if (j->config->await_state)
-		j->err = j->config->await_state(j->config->arg, j->command->needs, j->why);
+		j->err = j->config->await_state(j->config->arg, j->command->needs, &stale, j->why);
+	if (stale)
+		admin_put_number(&j->out, ADMIN_STALE, 1);
+	if (j->err == VS_ERR_NO_QUORUM && j->command->no_majority)
+		snprintf(j->why, sizeof j->why, "%s", j->command->no_majority);
 	j->repeat = j->err == VS_ERR_BUSY;
 	return !j->err;
 }

@@ -70,6 +70,7 @@ struct admin_command {
 			      struct writer *out, char *why);
 	bool changes; /* it changes the store, so a read-only one refuses it */
 	enum admin_needs needs;
+	const char *no_majority; /* the message if that state needs one; NULL: the usual */
 };
 
 struct admin_server_config {
@@ -77,8 +78,11 @@ struct admin_server_config {
 	const struct admin_command *commands; /* up to one without a name; outlive the server */
 	void *arg;                            /* for run */
 	const atomic_bool *read_only;         /* NULL: never; outlives the server */
-	/* Runs before each command; may be NULL.  VS_ERR_BUSY: the client is to ask again. */
-	enum vs_err (*await_state)(void *arg, enum admin_needs needs, char *why);
+	/*
+	 * Runs before each command; may be NULL.  VS_ERR_BUSY: the client is to ask again.  It sets
+	 * *stale if the state may not be current, and the result then has ADMIN_STALE.
+	 */
+	enum vs_err (*await_state)(void *arg, enum admin_needs needs, bool *stale, char *why);
 	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
 	 * only. */
 	const struct mountinfo *client_mount;

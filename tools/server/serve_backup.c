@@ -196,14 +196,8 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	struct admin_field name, again;
 	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
 	struct store_pin *pin;
-	enum vs_err err = l ? replica_barrier(c->replica) : VS_ERR_NOMEM;
+	enum vs_err err = l ? store_pin(c->store, true, &pin) : VS_ERR_NOMEM;
 
-	if (!err)
-		err = store_pin(c->store, true, &pin);
-	if (err == VS_ERR_NO_QUORUM)
-		snprintf(why, ADMIN_WHY_MAX,
-			 "this node reaches no majority, or is replacing its store; see "
-			 "veristore-admin health, or back up another node");
 	if (err) {
 		free(l);
 		return err;

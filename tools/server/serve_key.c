@@ -57,7 +57,7 @@ static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credentia
 	uint32_t blocker = 0;
 	enum vs_err err = VS_OK;
 
-	if (cluster && credential_needs_version_2(key) && !(err = replica_barrier(replica)))
+	if (cluster && credential_needs_version_2(key))
 		err = cluster_require_feature(cluster, CLUSTER_FEATURE_S3_KEYS, &blocker);
 	if (err == VS_ERR_NOTSUP)
 		snprintf(why, ADMIN_WHY_MAX,

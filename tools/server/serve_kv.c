@@ -274,7 +274,7 @@ enum vs_err serve_kv_size(void *arg, struct bytes request, const struct vs_progr
 	const struct admin_commands *c = arg;
 	struct counting n = {.more = true};
 	struct key all;
-	enum vs_err err = replica_barrier(c->replica);
+	enum vs_err err = VS_OK;
 
 	(void)request;
 	(void)why;

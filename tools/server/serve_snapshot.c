@@ -51,7 +51,7 @@ static enum vs_err begin_change(const struct admin_commands *c, char *why)
 {
 	struct cluster *cluster = replica_cluster(c->replica);
 	uint32_t blocker = 0;
-	enum vs_err err = c->read_only ? VS_ERR_ROFS : replica_barrier(c->replica);
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
 
 	if (!err && cluster)
 		err = cluster_require_feature(cluster, CLUSTER_FEATURE_SNAPSHOTS, &blocker);
@@ -182,7 +182,7 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 	struct bytes path = field(request, "path");
 	struct snapshot_record snapshot;
 	struct restore_result result = {.partial = false};
-	enum vs_err err = dry_run ? replica_barrier(c->replica) : begin_change(c, why);
+	enum vs_err err = dry_run ? VS_OK : begin_change(c, why);
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
@@ -231,11 +231,9 @@ enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
 	struct snapshot_schedule schedule;
 	struct admin_field f;
 	bool change = false;
-	enum vs_err err = replica_barrier(c->replica);
+	enum vs_err err = snapshot_schedule_get(c->store, &schedule);
 
 	(void)progress;
-	if (!err)
-		err = snapshot_schedule_get(c->store, &schedule);
 	for (uint32_t p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++) {
 		if (!admin_find(request, snapshot_period_name(p), ADMIN_NUMBER, &f)) {
 			schedule.keep[p] = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
@@ -262,13 +260,11 @@ enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_st
 	const struct vs_progress progress = serve_keep_alive(s);
 	struct snapshot_usage usage[SNAPSHOTS_MAX];
 	struct snapshot_catalog catalog = {.count = 0};
-	enum vs_err err = replica_barrier(c->replica);
+	enum vs_err err = snapshot_catalog_load(c->store, NULL, &catalog);
 
 	(void)request;
 	(void)w;
 	(void)why;
-	if (!err)
-		err = snapshot_catalog_load(c->store, NULL, &catalog);
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
@@ -329,11 +325,9 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 	const struct vs_progress progress = serve_keep_alive(s);
 	struct keyspace *from = NULL, *to = NULL;
 	struct admin_field f;
-	enum vs_err err = replica_barrier(c->replica);
+	enum vs_err err = open_view(c, field(request, "name"), &from, why);
 
 	(void)w;
-	if (!err)
-		err = open_view(c, field(request, "name"), &from, why);
 	if (!err && !admin_find(request, "to", ADMIN_BYTES, &f))
 		err = open_view(c, f.bytes, &to, why);
 	if (!err)
