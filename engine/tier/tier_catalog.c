@@ -322,10 +322,10 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 	out->may_need_old_key = st->mode == TIER_ACTIVE && tier_backup_lags_key(t, st, c);
 	/* Under a leader of an earlier release there is no record, and no backup would make one. */
 	out->needs_old_key = out->may_need_old_key &&
-			     ((!t->store->follows && !t->read_only) ||
+			     (!t->group.prepare || !t->store->follows ||
 			      !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded));
 	/* Encryption has not begun, but a restore with this key refuses a plain backup. */
-	out->needs_old_key |= st->mode == TIER_ACTIVE && !t->read_only && !st->key[0].id &&
+	out->needs_old_key |= st->mode == TIER_ACTIVE && !st->key[0].id &&
 			      keyring_id(t->config.keys, 0) && catalog_newest(c, BACKUP_COMPLETE);
 }
 
@@ -352,12 +352,13 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
-	if (!every_s || st->mode != TIER_ACTIVE || t->read_only || !tier_may_frame(t))
+	if (!every_s || st->mode != TIER_ACTIVE || (t->read_only && tier_is_shared(t, st)) ||
+	    !tier_may_frame(t))
 		return;
 	out->dropped = tier_backups_are_dropped(t, &c);
 	out->overdue = tier_backup_distance_s(t, st, &c) >
 			       2 * tier_backup_interval_s(t, &c) + OVERDUE_SLACK_S &&
-		       (out->error || up_s > every_s || up_s > STARTING_S);
+		       (out->error || t->read_only || up_s > every_s || up_s > STARTING_S);
 }
 
 /* --- what the bucket has --- */

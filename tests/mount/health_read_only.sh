@@ -32,7 +32,22 @@ remount()
 }
 
 bucket_start
-vs_mount "$(bucket_tier 9000),segment=1M,chunk=64K,tier-grace=1"
+vs_mount segment=1M,chunk=64K
+vs_unmount
+vs_mount "$(bucket_tier 9000),ro"
+vs_expect 3 'tier= needs a mount without ro' vs_admin health
+vs_unmount
+vs_mount "$(bucket_tier 9000),tier-backup=0"
+vs_unmount
+vs_mount ro
+vs_expect 3 'the bucket has no metadata backup' vs_admin health
+vs_expect 3 'without ro' vs_admin status
+vs_unmount
+vs_mount ro,tier-backup=0
+vs_expect 0 'the bucket alone cannot restore' vs_admin status
+vs_unmount
+
+vs_mount tier-grace=1
 head -c 300K /dev/urandom >"$MNT/deleted"
 vs_expect 0 '' vs_admin tier evict /
 mapfile -t garbage < <(objects packs)
@@ -62,3 +77,12 @@ remount rm "${garbage[@]}"
 vs_expect 3 'metadata backups in the bucket' vs_admin health
 remount true
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
+
+# A key that the newest backup does not have, and a schedule that cannot be kept.
+vs_unmount
+(umask 077 && printf '%064d\n' 7 >"$T/key")
+vs_mount "ro,tier-key=$T/key"
+vs_expect 3 'the current key alone' vs_admin health
+vs_unmount
+vs_mount ro,tier-backup=1
+await_problem 'newest metadata backup in the bucket is'

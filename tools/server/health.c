@@ -52,7 +52,7 @@ enum cause {
 	TIER_KEYS_DIFFER,
 	RESTART_WOULD_FAIL,
 	TIER_BACKUP_OVERDUE,
-	TIER_BACKUP_LOST,
+	TIER_BACKUP_READ_ONLY,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
 	OLD_CLOCK_AHEAD,
@@ -232,8 +232,9 @@ static const struct {
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
-	[TIER_BACKUP_LOST] = {"tier-backup-overdue", HEALTH_DEGRADED,
-			      "mount the store without ro, so that it makes a new one"},
+	[TIER_BACKUP_READ_ONLY] = {"tier-backup-overdue", HEALTH_DEGRADED,
+				   "mount the store without ro, so that it makes a new one; "
+				   "tier-backup=0 accepts an old one"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
@@ -624,9 +625,46 @@ static void check_single_node(const struct health_facts *f, struct health *h)
 		       f->damaged);
 }
 
+/* A copy that is only read leaves them to its original. */
+static bool answers_for_backups(const struct tier_status *tier)
+{
+	return !tier->backups.read_only || !(tier->copy || tier->state.rival);
+}
+
+/* Whether a node can make a backup changes the advice, but not what a restore would give. */
+static void check_backups(const struct tier_status *tier, bool schedules_backups, struct health *h)
+{
+	const enum cause cause =
+		tier->backups.read_only ? TIER_BACKUP_READ_ONLY : TIER_BACKUP_OVERDUE;
+	char age[HUMAN_MAX];
+
+	if (tier->backups.damaged)
+		report(h, cause, 0, "metadata backups in the bucket are missing or altered");
+	else if (tier->backups.dropped)
+		report(h, cause, 0, "the bucket has no metadata backup since they were dropped");
+	else if (tier->backups.needs_old_key)
+		report(h, cause, 0,
+		       "the current key alone may not restore the newest metadata backup");
+	else if (tier->backups.overdue)
+		report(h, cause, 0,
+		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
+					   : "the bucket has no metadata backup after %s",
+		       human_seconds(tier->backups.age_s, age));
+	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
+		report(h, cause, 0, "the last metadata backup failed: %s",
+		       tier_backup_error_text(tier->backups.error));
+	else if (tier->backups.outdated)
+		report(h, cause, 0,
+		       "the newest metadata backup may bring back access or files that were given "
+		       "up, or lack data");
+	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
+		report(h, cause, 0, "the bucket has no metadata backup%s",
+		       tier->backups.read_only ? "" : " yet; the first is due within five minutes");
+}
+
 static void check_tier(const struct tier_status *tier, bool schedules_backups, struct health *h)
 {
-	char marker[PACK_NAME_MAX], age[HUMAN_MAX];
+	char marker[PACK_NAME_MAX];
 
 	if (*tier->error)
 		report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
@@ -648,37 +686,15 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		report(h, TIER_KEYS_DIFFER, 0,
 		       "the first key in tier-key= differs between this node and node %" PRIu32,
 		       tier->other_key_node);
-	if (tier->backups.damaged)
-		report(h, tier->backups.read_only ? TIER_BACKUP_LOST : TIER_BACKUP_OVERDUE, 0,
-		       "metadata backups in the bucket are missing or altered");
-	else if (tier->backups.dropped)
-		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the bucket has no metadata backup since they were dropped");
-	else if (tier->backups.needs_old_key)
-		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the current key alone may not restore the newest metadata backup");
-	else if (tier->backups.overdue)
-		report(h, TIER_BACKUP_OVERDUE, 0,
-		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
-					   : "the bucket has no metadata backup after %s",
-		       human_seconds(tier->backups.age_s, age));
-	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
-		report(h, TIER_BACKUP_OVERDUE, 0, "the last metadata backup failed: %s",
-		       tier_backup_error_text(tier->backups.error));
-	else if (tier->backups.outdated)
-		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the newest metadata backup may bring back access or files that were given "
-		       "up, or lack data");
-	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
-		report(h, TIER_BACKUP_OVERDUE, 0,
-		       "the bucket has no metadata backup yet; the first is due within five "
-		       "minutes");
+	if (answers_for_backups(tier))
+		check_backups(tier, schedules_backups, h);
 }
 
 /* A store without a schedule works as configured, so this is no alarm. */
 static const char *backup_note(const struct health_facts *f)
 {
-	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups || f->read_only)
+	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups ||
+	    !answers_for_backups(f->tier))
 		return NULL;
 	if (f->tier->backups.count)
 		return "this node schedules no metadata backups; a restore from the bucket lacks "
@@ -751,7 +767,8 @@ void health_assess(const struct health_facts *f, struct health *out)
 		report(out, TIER_UNPROVEN, 0,
 		       "the tier's bucket has not been checked since the start");
 	if (f->awaits_tier)
-		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached yet");
+		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
+		       f->read_only && !f->cluster ? ": tier= needs a mount without ro" : " yet");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)

@@ -48,7 +48,7 @@ struct health_facts {
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
 	bool serves_revoked_name;     /* see cluster_serves_revoked_name */
-	bool schedules_backups;       /* of metadata, and is able to make them */
+	bool schedules_backups;       /* of metadata, and the cluster supports them */
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
 	const char *missing_service;  /* see restart_missing_service */

@@ -105,9 +105,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
 	facts->schedules_backups =
-		c->config && c->config->tier_backup_s && !c->read_only &&
+		c->config && c->config->tier_backup_s &&
 		(!s->clustered || cluster_feature_level(c->store) >= CLUSTER_FEATURE_FRAMED_PACKS);
-	facts->awaits_tier = s->tier.attaching && !*s->tier.error && !c->read_only;
+	facts->awaits_tier = s->tier.attaching && !*s->tier.error;
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
 	/* A shortage is reported as such, and makes good files seem unreadable. */
 	if (!(lack_current() & LACK_RESOURCES))
