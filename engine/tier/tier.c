@@ -427,6 +427,8 @@ enum vs_err tier_start(struct tier *t)
 
 	if (t->config.passive)
 		return VS_OK;
+	if (downloads_start(t->downloads))
+		return VS_ERR_NOMEM;
 	for (; t->threads < sizeof mains / sizeof *mains; t->threads++)
 		if (pthread_create(&t->thread[t->threads], NULL, mains[t->threads], t))
 			return VS_ERR_NOMEM;

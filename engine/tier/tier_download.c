@@ -587,6 +587,16 @@ enum vs_err downloads_new(struct tier *t)
 	return VS_OK;
 }
 
+enum vs_err downloads_start(struct downloads *d)
+{
+	bool has_worker;
+
+	mutex_lock(&d->mutex);
+	has_worker = add_worker(d);
+	mutex_unlock(&d->mutex);
+	return has_worker ? VS_OK : VS_ERR_NOMEM;
+}
+
 void downloads_drop(struct downloads *d)
 {
 	mutex_lock(&d->mutex);

@@ -202,6 +202,8 @@ enum vs_err VS_MUST_USE tier_read_pack(struct tier *t, const struct pack_id *id,
 				       const struct pack_layout *l, uint32_t off, void *buf,
 				       uint32_t len);
 enum vs_err VS_MUST_USE downloads_new(struct tier *t);
+/* Start the first worker, so that reads do not depend on a new thread.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE downloads_start(struct downloads *d);
 void downloads_join(struct downloads *d);
 void downloads_free(struct downloads *d);
 /* Wait for downloads that are being stored, and forget the rest. */

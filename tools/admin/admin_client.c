@@ -284,6 +284,10 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 			admin_say("the daemon of %s (process %d) cannot answer: it lacks file "
 				  "descriptors; raise its limit of open files",
 				  dir, pid);
+		else if (c->lacks_thread)
+			admin_say("the daemon of %s (process %d) does not answer within %u s; "
+				  "it " ADVICE_NO_THREAD,
+				  dir, pid, c->timeout_ms / 1000);
 		else
 			admin_say("the daemon of %s (process %d) does not answer within %u s; it "
 				  "hangs or "
@@ -343,6 +347,7 @@ void admin_break(struct admin_client *c)
 {
 	close(c->fd);
 	c->fd = -1;
+	c->lacks_thread = false;
 }
 
 static enum admin_exit send_request(struct admin_client *c, const struct admin_request *r)
@@ -409,6 +414,7 @@ enum admin_exit admin_begin(struct admin_client *c, const struct admin_request *
 		}
 		if (!err && f.type == ADMIN_PROGRESS) {
 			*total = admin_number(&f, "total");
+			c->lacks_thread = admin_number(&f, "lacks_thread");
 			return ADMIN_OK;
 		}
 		rc = !err && f.type == ADMIN_ERROR ? refused(c, r->command, &f)

@@ -43,6 +43,7 @@ struct admin_client {
 	struct admin_direct *direct; /* the store, when this process holds it */
 	/* while a request is under way */
 	int fd;
+	bool lacks_thread;    /* the daemon does, so it cannot report progress */
 	uint32_t repeated_ms; /* for how long it has been sent again */
 	char data_dir[4096];
 };

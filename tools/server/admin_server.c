@@ -59,6 +59,7 @@ struct admin_stream {
 	int fd;
 	const atomic_int *stop;
 	struct mutex sending;
+	bool lacks_thread;   /* for keep_alive, so a slow stream times out */
 	atomic_bool awaited; /* the client has got the first frame, and is sending none */
 };
 
@@ -90,6 +91,8 @@ enum vs_err admin_stream_begin(struct admin_stream *s, uint64_t total)
 
 	admin_put_number(&w, "done", 0);
 	admin_put_number(&w, "total", total);
+	if (s->lacks_thread)
+		admin_put_number(&w, "lacks_thread", 1);
 	err = send_frame(s, ADMIN_PROGRESS, bytes_of(buf, w.len));
 	s->awaited = !err;
 	return err;
@@ -266,7 +269,7 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 		return;
 	mutex_init(&stream.sending);
 	worker_init(&pulse);
-	(void)!worker_start(&pulse, keep_alive, &stream); /* else a slow stream times out */
+	stream.lacks_thread = worker_start(&pulse, keep_alive, &stream) != VS_OK;
 	if (atomic_fetch_add(&s->streams, 1) < ADMIN_STREAMS_MAX) {
 		j->err = j->command->stream(j->config->arg,
 					    bytes_of(j->request->buf, j->request->len), &stream,
