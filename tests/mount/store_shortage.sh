@@ -31,6 +31,7 @@ member=$(DATA=$T/d3 vs_pid)
 prlimit --pid "$member" --nofile=3:
 cp "$T/data" "$T/m1/first" &
 vs_wait 60 eval 'cl_admin 1 health --json | grep -q out-of-resources' || fail "$(cl_admin 1 health)"
+vs_expect 0 'node 3: not verified: it lacks' timeout 60 veristore-admin -s "$T/d1" scrub
 prlimit --pid "$member" --nofile=256:
 wait $! || fail "the write failed"
 vs_wait 60 cl_admin 1 health >/dev/null || fail "$(cl_admin 1 health)"

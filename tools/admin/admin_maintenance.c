@@ -23,7 +23,7 @@ static uint64_t others(const struct admin_frame *f, const char *field, bool prin
 		return 0;
 	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at)) {
 		uint64_t errors = admin_cluster_number(f, id, "scrub_errors");
-		struct admin_field did;
+		struct admin_field did, obstacle;
 		bool done = !strcmp(admin_cluster_text(f, id, "scrub", &did), "done");
 
 		sum += done ? admin_cluster_number(f, id, field) : 0;
@@ -35,7 +35,10 @@ static uint64_t others(const struct admin_frame *f, const char *field, bool prin
 			       " replaced from another node\n",
 			       id, errors, admin_cluster_number(f, id, "scrub_mended"));
 		else if (print)
-			printf("node %s: not verified: it is unreachable\n", id);
+			words_line(stdout, "node %s: not verified: it %s", id,
+				   *admin_cluster_text(f, id, "scrub_obstacle", &obstacle)
+					   ? obstacle.text
+					   : "is unreachable");
 	}
 	return sum;
 }

@@ -66,6 +66,24 @@ const char *serve_role(struct replica *r)
 	return replica_cluster_status(r, &st) ? raft_role_name(st.role) : "single";
 }
 
+const char *serve_peer_obstacle(const struct node_peer *p)
+{
+	const uint32_t faults = p->health.faults;
+
+	if (faults & NODE_FAULT_STARVED)
+		return "lacks memory, threads or file descriptors";
+	if (faults & NODE_FAULT_DISK_HUNG)
+		return "waits for a disk that does not respond";
+	if (faults & NODE_FAULT_DISK_FULL && faults & NODE_FAULT_STALLED)
+		return "waits for disk space";
+	return NULL;
+}
+
+static bool can_work(const struct node_peer *p)
+{
+	return p->known && !serve_peer_obstacle(p);
+}
+
 /* --- scrub --- */
 
 /*
@@ -87,7 +105,7 @@ static uint32_t collect_scrubs(struct node *n, struct node_status *st, uint64_t 
 		for (uint32_t k = 0; k < now.count; k++)
 			if (now.peer[k].id == p->id)
 				*p = now.peer[k];
-		if (p->known && p->scrub != scrub) {
+		if (can_work(p) && p->scrub != scrub) {
 			node_scrub_ask(n, p->id, scrub);
 			count++;
 		}
@@ -119,6 +137,8 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 
 		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
 		put_text(w, p->id, "scrub", self || p->scrub == scrub ? "done" : "silent");
+		if (!self && p->scrub != scrub && p->known && serve_peer_obstacle(p))
+			put_text(w, p->id, "scrub_obstacle", serve_peer_obstacle(p));
 		put_number(w, p->id, "scrub_errors", self ? own->errors : p->scrub_errors);
 		/* A scrub that could not be done reports one error, but finds no damage. */
 		if (!self && p->scrub == scrub && p->scrub_errors == 1 && !p->health.damaged)
@@ -166,7 +186,7 @@ static bool find(struct node *n, uint32_t id, struct member *out, char *why)
 	return false;
 }
 
-/* Wait until the other reachable voters have applied what is committed now. */
+/* Wait until the other voters that can work have applied what is committed now. */
 static enum vs_err await_voters(struct node *n, uint32_t leaving,
 				const struct vs_progress *progress)
 {
@@ -178,7 +198,7 @@ static enum vs_err await_voters(struct node *n, uint32_t leaving,
 		const struct node_peer *p = st.peer;
 
 		while (p < st.peer + st.count && (p->id == leaving || p->member != MEMBER_VOTER ||
-						  !p->known || p->applied >= commit))
+						  !can_work(p) || p->applied >= commit))
 			p++;
 		if (p == st.peer + st.count)
 			return VS_OK;
@@ -247,7 +267,7 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 	node_status(n, &st);
 	for (uint32_t i = 0; i < st.count; i++)
 		if (st.peer[i].id != leaving && st.peer[i].member == MEMBER_VOTER &&
-		    st.peer[i].known)
+		    can_work(&st.peer[i]))
 			st.peer[others++] = st.peer[i];
 	st.count = others;
 	st.id = leaving; /* so that this node scrubs too, if it stays */

@@ -21,6 +21,9 @@ void serve_put_cluster(struct replica *r, const struct node_status *st, struct w
 /* "single", or what this node is in its cluster; static. */
 const char *serve_role(struct replica *r);
 
+/* Why no command may wait for a member, even if it answers: "lacks memory".  Static, or NULL. */
+const char *serve_peer_obstacle(const struct node_peer *p);
+
 /*
  * This node did its part of node_scrub(scrub), with result own: wait for the others
  * and put the results.  VS_ERR_INTR.

@@ -3,6 +3,7 @@
 #include "engine/object/object_api.h"
 #include "tools/s3/s3.h"
 #include "tools/server/restart_check.h"
+#include "tools/server/serve_cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -154,45 +155,51 @@ enum vs_err serve_tier_evict(void *arg, struct bytes request, const struct vs_pr
 struct detach_watch {
 	struct replica *replica;
 	const struct vs_progress *progress;
-	uint32_t unreachable; /* a member; or 0 */
+	uint32_t blocker;     /* a member that cannot download; or 0 */
+	const char *obstacle; /* its problem; NULL: it is unreachable */
 };
 
-static bool all_are_reachable(struct detach_watch *d)
+static bool all_can_download(struct detach_watch *d)
 {
 	struct node_status cluster = {.count = 0};
 
 	(void)replica_cluster_status(d->replica, &cluster);
-	for (uint32_t i = 0; !d->unreachable && i < cluster.count; i++)
-		if (cluster.peer[i].health.faults & NODE_FAULT_UNREACHABLE)
-			d->unreachable = cluster.peer[i].id;
-	return !d->unreachable;
+	for (uint32_t i = 0; !d->blocker && i < cluster.count; i++) {
+		const struct node_peer *p = &cluster.peer[i];
+		const bool unreachable = p->health.faults & NODE_FAULT_UNREACHABLE;
+
+		d->obstacle = unreachable ? NULL : serve_peer_obstacle(p);
+		if (unreachable || d->obstacle)
+			d->blocker = p->id;
+	}
+	return !d->blocker;
 }
 
 static bool watch_detach(void *arg, uint64_t done, uint64_t total)
 {
 	struct detach_watch *d = arg;
 
-	return d->progress->step(d->progress->arg, done, total) && all_are_reachable(d);
+	return d->progress->step(d->progress->arg, done, total) && all_can_download(d);
 }
 
 enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_progress *progress,
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct detach_watch watch = {c->replica, progress, 0};
+	struct detach_watch watch = {c->replica, progress, 0, NULL};
 	enum vs_err err = c->read_only ? VS_ERR_ROFS : prepare(c);
 
 	(void)request;
 	if (!err)
-		err = all_are_reachable(&watch)
+		err = all_can_download(&watch)
 			      ? tier_detach(replica_tier(c->replica),
 					    &(struct vs_progress){watch_detach, &watch})
 			      : VS_ERR_INTR;
-	if (err == VS_ERR_INTR && watch.unreachable) {
+	if (err == VS_ERR_INTR && watch.blocker) {
 		snprintf(why, ADMIN_WHY_MAX,
-			 "node %u is unreachable; start or remove it, since every node must "
-			 "download the data",
-			 watch.unreachable);
+			 "node %u %s; %s or remove it, since every node must download the data",
+			 watch.blocker, watch.obstacle ? watch.obstacle : "is unreachable",
+			 watch.obstacle ? "fix" : "start");
 		err = VS_ERR_BUSY;
 	}
 	if (err == VS_ERR_NOSPC || err == VS_ERR_CHANGED)
