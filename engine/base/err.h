@@ -92,7 +92,8 @@
 	X(TXTBSY, USER, ETXTBSY, "text file busy")                                          \
 	X(TIER_DOWN, RETRY, EIO, "the object store is unreachable")                         \
 	X(TIER_REFUSED, RETRY, EIO, "the object store refuses access")                      \
-	X(NO_KEY, RETRY, ENOKEY, "the encryption key is missing or wrong")
+	X(NO_KEY, RETRY, ENOKEY, "the encryption key is missing or wrong")                  \
+	X(BEHIND, DAMAGE, EIO, "the node has not caught up; start it in its cluster")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,

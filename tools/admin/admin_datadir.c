@@ -43,6 +43,8 @@ static enum admin_exit finish(const struct admin_client *c, struct target *t, en
 		admin_say("%s is in use; stop its daemon first", t->dir);
 	else if (err == VS_ERR_NOENT)
 		admin_say("%s is not the data directory of a cluster member", t->dir);
+	else if (err == VS_ERR_BEHIND)
+		admin_say("%s: %s, or use another node's directory", t->dir, vs_err_text(err));
 	else if (vs_err_class(err) == VS_CLASS_DAMAGE)
 		admin_say("%s is damaged or incomplete (%s); use another node's directory, "
 			  "or veristore-admin repair",

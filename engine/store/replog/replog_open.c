@@ -224,8 +224,10 @@ enum vs_err replog_leave(struct store *s)
 	last = r->last;
 	mutex_unlock(&r->mutex);
 	/* what the others have is missing here */
-	if (st.hard.damage_to || st.lost_from)
+	if (st.lost_from)
 		return VS_ERR_CORRUPT_LOG;
+	if (st.hard.damage_to)
+		return VS_ERR_BEHIND;
 	for (index = store_last_index(s) + 1; !err && index <= last; index++)
 		err = replog_apply(s, index, NULL, NULL, &out);
 	if (err)
