@@ -66,7 +66,7 @@ struct tier_backups {
 	_Atomic uint32_t pins; /* that the backup step holds */
 	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
 	_Atomic uint32_t lost; /* damaged ones with the newest, that a read-only node cannot mark */
-	_Atomic uint64_t incomplete; /* one whose garbage pack such a node has found lost; or 0 */
+	_Atomic uint64_t incomplete; /* the newest that a read-only node has found damaged */
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
 	_Atomic uint64_t reviewed_period; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */

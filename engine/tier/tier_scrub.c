@@ -172,6 +172,7 @@ static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
 				 const struct vs_progress *p, struct store_scrub_result *result)
 {
 	const struct store_scrub_result before = *result;
+	const struct catalog_entry *newest;
 	struct catalog found, now, next;
 	bool superseded;
 	enum vs_err err = tier_catalog_get(t->store, NULL, &found);
@@ -189,7 +190,11 @@ static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
 		if (!err && mark_damaged(&found, &next, result) && !t->read_only)
 			err = tier_catalog_change(t, &now, &next);
 	} while (err == VS_ERR_COND && !t->stop);
-	return err;
+	newest = err ? NULL : catalog_newest(&now, BACKUP_COMPLETE);
+	if (!t->read_only || !newest || next.entry[newest - now.entry].state != BACKUP_DAMAGED)
+		return err;
+	t->backups.incomplete = newest->number;
+	return tier_backups_check(t, st);
 }
 
 /* What the scrub found replaces what listings found before. */
