@@ -181,7 +181,8 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	const uint64_t now_ns = store_mono_ns(t->store);
 	enum vs_err err = VS_OK;
 
-	if (t->group.prepare && t->store->follows)
+	/* A leader of release 0.3.0 does none of this. */
+	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry))
 		return VS_OK;
 	if (!p->count && !p->metadata && p->folder < FOLDER_COUNT && now_ns >= p->list_ns)
 		err = list_more(t, st);
