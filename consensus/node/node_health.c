@@ -12,13 +12,15 @@
 #define SLOW_FOR_MS 2000u /* long enough for the others to report a stall that hits all disks */
 #define SLOW_FACTOR 5u
 #define STALLED_FOR_MS 5000u /* by then its clients have left it */
+#define STARVED_FOR_MS 5000u /* by then the others have probed their own resources, and reported \
+			      */
 
 struct node_health_state {
 	uint64_t cert_expiry_s, client_expiry_s, trusted_cas;
 	uint32_t cert_faults;
 	bool read_only, needs_rebuild, client_away, setup_problem;
 	uint64_t elections, counted_term;
-	uint64_t stalled_ms; /* since when; 0: it is not */
+	uint64_t stalled_ms, starved_ms; /* since when; 0: it is not */
 };
 
 struct node_health_state *node_health_new(void)
@@ -32,10 +34,35 @@ bool node_health_is_stalled(const struct node *n)
 	       node_space_awaits_transfer(n) || node_log_has_hole(n);
 }
 
+static bool has_other_voter(const struct node *n, bool starved) REQUIRES(n->mutex)
+{
+	const struct node_report *all = node_reports_all(n);
+
+	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++)
+		if (node_reports_is_live_voter(n, r) &&
+		    ((r->health.faults & NODE_FAULT_STARVED) != 0) == starved)
+			return true;
+	return false;
+}
+
+bool node_health_is_worse_off(const struct node *n)
+{
+	const uint64_t since_ms = n->health->starved_ms;
+
+	return since_ms && n->now_ms >= since_ms + STARVED_FOR_MS && has_other_voter(n, false);
+}
+
 void node_health_tick(struct node *n)
 {
 	struct node_health_state *s = n->health;
 
+	/* Members tend to have the same limits and the same load. */
+	if (has_other_voter(n, true))
+		lack_doubt_threads();
+	if (!(lack_current() & LACK_RESOURCES))
+		s->starved_ms = 0;
+	else if (!s->starved_ms)
+		s->starved_ms = n->now_ms;
 	if (!node_health_is_stalled(n))
 		s->stalled_ms = 0;
 	else if (!s->stalled_ms)

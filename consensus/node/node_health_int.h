@@ -14,6 +14,8 @@ struct node_health_state *node_health_new(void);
 /* Time a stall, and count the current term for node_elections if it has a leader. */
 void node_health_tick(struct node *n) REQUIRES(n->mutex);
 bool node_health_disk_is_slow(const struct node *n) REQUIRES(n->mutex);
+/* It has lacked resources for seconds, and another voter has them. */
+bool node_health_is_worse_off(const struct node *n) REQUIRES(n->mutex);
 /* Whether it cannot store or apply entries now. */
 bool node_health_is_stalled(const struct node *n) REQUIRES(n->mutex);
 /* Set everything in *h but the damage, which comes from the store. */

@@ -7,7 +7,6 @@
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_transfer_in.h"
-#include "engine/base/lack.h"
 
 #define OVERDUE_MS (2 * NODE_REPORT_MS + NODE_REPORT_MS / 2) /* two reports were missed */
 #define BEHIND_MS 5000u
@@ -50,9 +49,10 @@ bool node_is_impaired(struct node *n)
 	bool impaired;
 
 	mutex_lock(&n->mutex);
-	impaired = node_health_disk_is_slow(n) || node_links_is_lossy(n, n->cfg.id);
+	impaired = node_health_disk_is_slow(n) || node_links_is_lossy(n, n->cfg.id) ||
+		   node_health_is_worse_off(n);
 	mutex_unlock(&n->mutex);
-	return impaired || lack_current() & LACK_RESOURCES;
+	return impaired;
 }
 
 bool node_keeps_up(struct node *n)

@@ -49,3 +49,15 @@ vs_expect 0 '' cl_admin $restarted object get file "$T/fetched"
 cmp "$T/fetched" "$T/client/file" || fail "the restarted member has something else"
 cl_on_host "$starved" prlimit --pid "$(cl_pid "$starved")" --nproc="$(ulimit -u)":
 cl_await_health "$T/d$starved" healthy
+
+# Where no member could take it, a client keeps the connection that it has.
+for i in 1 2 3; do
+	cl_on_host $i prlimit --pid "$(cl_pid $i)" --nproc=1: || fail "cannot limit node $i"
+done
+for i in 1 2 3; do
+	vs_wait 60 eval "cl_admin $i health | grep -q 'lacks threads'" || fail "$(cl_admin $i health)"
+done
+for i in $(seq 10); do
+	{ echo "$i" >"$T/client/file" && sync "$T/client/file"; } || fail "the client has lost its member"
+	vs_expect 0 '' veristore-admin -s "$T/d1" top --count 1
+done
