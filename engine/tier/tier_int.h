@@ -17,6 +17,7 @@
 #include "engine/store/walk.h"
 #include "engine/store/write/load.h"
 #include "engine/tier/tier_bucket_int.h"
+#include "engine/tier/tier_download_int.h"
 #include "engine/tier/tier_fault_int.h"
 #include "engine/tier/tier_handover_int.h"
 #include "engine/tier/tier_recall_int.h"
@@ -195,22 +196,7 @@ bool tier_pinned_add(struct tier *t, uint64_t segment);
 bool tier_pinned_find(struct tier *t, struct chunk_id id, struct pack_range *out);
 void tier_pinned_clear(struct tier_pinned *p);
 
-/* --- tier_download.c --- */
-
-/* Read data of a pack with one request; the caller verifies it.  As bucket_get; VS_ERR_NO_KEY. */
-enum vs_err VS_MUST_USE tier_read_pack(struct tier *t, const struct pack_id *id,
-				       const struct pack_layout *l, uint32_t off, void *buf,
-				       uint32_t len);
-enum vs_err VS_MUST_USE downloads_new(struct tier *t);
-/* Start the first worker, so that reads do not depend on a new thread.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE downloads_start(struct downloads *d);
-void downloads_join(struct downloads *d);
-void downloads_free(struct downloads *d);
-/* Wait for downloads that are being stored, and forget the rest. */
-void downloads_drop(struct downloads *d);
-enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
-/* A whole chunk from wherever it is, without caching it. */
-enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
+/* --- tier_download.c: see tier_download_int.h --- */
 
 /* --- tier_cache.c --- */
 
