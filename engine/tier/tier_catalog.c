@@ -322,7 +322,7 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 	out->may_need_old_key = st->mode == TIER_ACTIVE && tier_backup_lags_key(t, st, c);
 	/* Under a leader of an earlier release there is no record, and no backup would make one. */
 	out->needs_old_key = out->may_need_old_key &&
-			     (!t->group.prepare || !t->store->follows ||
+			     (!t->store->follows || t->read_only ||
 			      !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded));
 	/* Encryption has not begun, but a restore with this key refuses a plain backup. */
 	out->needs_old_key |= st->mode == TIER_ACTIVE && !st->key[0].id &&

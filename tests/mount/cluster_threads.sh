@@ -12,7 +12,7 @@ need prlimit setpriv
 # The limit on threads does not apply to root.
 cl_on_host() # ID COMMAND...
 {
-	if [ "$(id -u)" = 0 ] && [ "$1" != client ]; then
+	if [ "$(id -u)" = 0 ] && [[ $1 = [0-9] ]]; then
 		setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
 	else
 		"${@:2}"
@@ -51,6 +51,7 @@ cl_on_host "$starved" prlimit --pid "$(cl_pid "$starved")" --nproc="$(ulimit -u)
 cl_await_health "$T/d$starved" healthy
 
 # Where no member could take it, a client keeps the connection that it has.
+client_start last "$starved"
 for i in 1 2 3; do
 	cl_on_host $i prlimit --pid "$(cl_pid $i)" --nproc=1: || fail "cannot limit node $i"
 done
@@ -58,6 +59,6 @@ for i in 1 2 3; do
 	vs_wait 60 eval "cl_admin $i health | grep -q 'lacks threads'" || fail "$(cl_admin $i health)"
 done
 for i in $(seq 10); do
-	{ echo "$i" >"$T/client/file" && sync "$T/client/file"; } || fail "the client has lost its member"
+	{ echo "$i" >"$T/last/file" && sync "$T/last/file"; } || fail "the client has lost its member"
 	vs_expect 0 '' veristore-admin -s "$T/d1" top --count 1
 done

@@ -551,7 +551,7 @@ static void only_the_owner_writes_and_deletes_backups(void **state)
 	ok(back_up(&a));
 	tier_set_read_only(a.tier, true);
 	expect_no_change(&a, VS_ERR_ROFS);
-	assert_false(status(&a).backups.overdue);
+	assert_true(status(&a).backups.overdue);
 	start_copy(env_mem_clone(a.disk), true);
 	expect_no_change(&b, VS_ERR_PERM);
 	assert_true(status(&b).backups.overdue);
@@ -672,9 +672,12 @@ static void a_rotation_ends_with_a_backup_for_the_new_key(void **state)
 	tier_number_del(&txn, TIER_SOLE_KEY, keyring_id(fresh, 0));
 	ok(tier_commit(a.tier, &txn, NULL, NULL));
 	assert_true(status(&a).backups.needs_old_key);
-	tier_set_read_only(a.tier, true);
+	store_set_leader(a.s, false);
 	assert_true(!status(&a).backups.needs_old_key && status(&a).rotating);
+	tier_set_read_only(a.tier, true);
+	assert_true(status(&a).backups.needs_old_key);
 	tier_set_read_only(a.tier, false);
+	store_set_leader(a.s, true);
 	live(&a, 2 * GRACE_S);
 	assert_false(status(&a).backups.needs_old_key || status(&a).rotating);
 	assert_true(status(&a).backups.old_key_count == 2 && manifests() == 3);
