@@ -672,12 +672,12 @@ static void a_rotation_ends_with_a_backup_for_the_new_key(void **state)
 	tier_number_del(&txn, TIER_SOLE_KEY, keyring_id(fresh, 0));
 	ok(tier_commit(a.tier, &txn, NULL, NULL));
 	assert_true(status(&a).backups.needs_old_key);
-	store_set_leader(a.s, false);
+	store_set_leader(a.store, false);
 	assert_true(!status(&a).backups.needs_old_key && status(&a).rotating);
 	tier_set_read_only(a.tier, true);
 	assert_true(status(&a).backups.needs_old_key);
 	tier_set_read_only(a.tier, false);
-	store_set_leader(a.s, true);
+	store_set_leader(a.store, true);
 	live(&a, 2 * GRACE_S);
 	assert_false(status(&a).backups.needs_old_key || status(&a).rotating);
 	assert_true(status(&a).backups.old_key_count == 2 && manifests() == 3);

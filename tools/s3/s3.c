@@ -16,6 +16,7 @@
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <openssl/evp.h>
+#include <openssl/x509_vfy.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,6 +68,7 @@ struct request {
 	CURL *curl;
 	curl_socket_t socket;
 	long status;
+	long verify_result; /* of the server's certificate: an X509_V_ code */
 	uint64_t patience_ms, heard_ms, longest_silence_ms;
 	curl_off_t up, down; /* bytes so far */
 	uint32_t segments;   /* of TCP */
@@ -272,6 +274,15 @@ static void limit_trust(CURL *c)
 	curl_easy_setopt(c, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 }
 
+static const char *certificate_advice(long verify_result)
+{
+	if (verify_result == X509_V_ERR_CERT_HAS_EXPIRED)
+		return ": it or its CA has expired; renew it, or check this node's clock";
+	if (verify_result == X509_V_ERR_CERT_NOT_YET_VALID)
+		return ": it or its CA is not valid yet; check this node's clock";
+	return "; check the host name, or set AWS_CA_BUNDLE";
+}
+
 /* Set the URL and build the signed headers, which the caller frees.  False: out of memory. */
 static bool prepare(struct request *r, const struct s3_route *route,
 		    const struct s3_credentials *credentials, struct curl_slist **list)
@@ -410,6 +421,7 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 	if (r->curl && prepare(r, route, &credentials, &headers) && configure(r, headers)) {
 		code = transfer(r);
 		curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
+		curl_easy_getinfo(r->curl, CURLINFO_SSL_VERIFYRESULT, &r->verify_result);
 		get_header(r, "ETag", r->etag, sizeof r->etag);
 		get_header(r, "x-amz-version-id", r->version, sizeof r->version);
 		get_header(r, "x-amz-bucket-region", r->region, sizeof r->region);
@@ -422,8 +434,8 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 	curl_slist_free_all(headers);
 	if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
 		return fail(VS_ERR_TIER_REFUSED, why,
-			    "the TLS certificate of the server cannot be verified; check the host "
-			    "name, or set AWS_CA_BUNDLE");
+			    "the TLS certificate of the server cannot be verified%s",
+			    certificate_advice(r->verify_result));
 	/* libcurl gives these errors also if it cannot create a socket. */
 	if ((code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST) &&
 	    (lack_probe() & LACK_DESCRIPTORS))
