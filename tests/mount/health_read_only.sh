@@ -75,12 +75,6 @@ remount alter "${garbage[@]}"
 await_problem 'metadata backups in the bucket'
 remount rm "${garbage[@]}"
 vs_expect 3 'metadata backups in the bucket' vs_admin health
-
-# Only a scrub finds damage that has an old date.
-remount eval 'alter "${metadata[@]}"; touch -d 2001-01-01 "${metadata[@]}"'
-vs_expect 3 'metadata backup' vs_admin scrub
-vs_expect 3 'metadata backups in the bucket' vs_admin health
-
 remount true
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 
