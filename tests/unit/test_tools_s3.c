@@ -504,7 +504,7 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	assert_int_equal(fclose(file), 0);
 	s3_default_region(region, sizeof region);
 	assert_string_equal(region, "one");
-	setenv("AWS_PROFILE", "p", 1);
+	setenv("AWS_DEFAULT_PROFILE", "p", 1);
 	s3_default_region(region, sizeof region);
 	assert_string_equal(region, "two");
 	setenv("AWS_REGION", "four", 1);
@@ -598,6 +598,7 @@ int main(void)
 	setenv("HOME", "/nonexistent", 1);
 	unsetenv("AWS_CA_BUNDLE");
 	unsetenv("AWS_PROFILE");
+	unsetenv("AWS_DEFAULT_PROFILE");
 	unsetenv("AWS_REGION");
 	unsetenv("AWS_DEFAULT_REGION");
 	setenv("AWS_ACCESS_KEY_ID", "dummy-key", 1);

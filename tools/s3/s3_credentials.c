@@ -76,10 +76,15 @@ struct setting {
 	size_t cap;
 };
 
+static const char *profile_name(void)
+{
+	return variable("AWS_PROFILE", variable("AWS_DEFAULT_PROFILE", "default"));
+}
+
 /* In the config file, a section other than the default one is called "profile NAME". */
 static bool is_profile(char *section, bool config)
 {
-	const char *profile = variable("AWS_PROFILE", "default");
+	const char *profile = profile_name();
 
 	if (config && !strncmp(section, "profile", 7) && isblank((unsigned char)section[7]))
 		return !strcmp(trim(section + 7), profile);
@@ -174,7 +179,7 @@ enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 					   {"aws_secret_access_key", out->secret,
 					    sizeof out->secret},
 					   {"aws_session_token", out->token, sizeof out->token}};
-	const char *profile = variable("AWS_PROFILE", "default"), *fault = NULL, *file = "";
+	const char *profile = profile_name(), *fault = NULL, *file = "";
 
 	s3_read_environment();
 	copy_variable("AWS_ACCESS_KEY_ID", out->key, sizeof out->key);
