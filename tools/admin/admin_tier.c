@@ -54,7 +54,8 @@ static void print_old_keys(const struct admin_frame *f)
 		puts("  older keys   needed until the packs and the newest metadata backup have "
 		     "the new one");
 	else if (backups.number)
-		printf("  older keys   needed only for %" PRIu64 " of the metadata backups\n",
+		printf("  older keys   needed only for %" PRIu64
+		       " of the metadata backups, unless this key has always been the first\n",
 		       backups.number);
 	else
 		puts("  older keys   not needed: the first key in this node's file suffices");
