@@ -12,8 +12,7 @@
 #define SLOW_FOR_MS 2000u /* long enough for the others to report a stall that hits all disks */
 #define SLOW_FACTOR 5u
 #define STALLED_FOR_MS 5000u /* by then its clients have left it */
-#define STARVED_FOR_MS 5000u /* by then the others have probed their own resources, and reported \
-			      */
+#define STARVED_FOR_MS 5000u /* by then the others have probed and reported their resources */
 
 struct node_health_state {
 	uint64_t cert_expiry_s, client_expiry_s, trusted_cas;
