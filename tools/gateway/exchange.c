@@ -174,13 +174,10 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault parse_auth(const struct exchange *x, struct auth *out)
 {
 	const struct request *r = &x->call.request;
-	struct keyspace *keys = replica_keyspace(actor_replica(&x->call.actor));
 	const enum fault fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, out);
 
-	/* If no majority agrees, dates follow the fastest clock, which may be wrong. */
-	return fault == FAULT_SKEWED
-		       ? auth_parse(r, (int64_t)keyspace_agreed_ns(keys) / 1000000000, out)
-		       : fault;
+	/* The client may share this machine's clock, the only one that release 0.3.0 accepts. */
+	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
 }
 
 static enum fault admit(struct exchange *x)
