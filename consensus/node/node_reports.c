@@ -179,12 +179,28 @@ static uint64_t confirmed_clock(const struct node *n) REQUIRES(n->mutex)
 	return 0;
 }
 
+/* The latest time that half of the clocks may have reached.  An unknown one (0) may be any. */
+static uint64_t upper_median(const uint64_t *time_ns, uint32_t count)
+{
+	uint64_t median_ns = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t reached = 0;
+
+		for (uint32_t k = 0; k < count; k++)
+			reached += !time_ns[k] || time_ns[k] >= time_ns[i];
+		if (2 * reached >= count && time_ns[i] > median_ns)
+			median_ns = time_ns[i];
+	}
+	return median_ns;
+}
+
 /* A restart forgets the clocks of the voters that are down, so the others vouch for them. */
 uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns)
 {
 	const struct membership *m = raft_members(n->raft);
 	const uint64_t mono_ns = store_mono_ns(n->store);
-	uint64_t time_ns[MEMBERS_MAX], agreed_ns, latest_ns = 0;
+	uint64_t time_ns[MEMBERS_MAX], agreed_ns;
 	uint32_t count = 0, agreeing = 0;
 
 	for (uint32_t i = 0; i < m->count; i++) {
@@ -195,12 +211,10 @@ uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns
 			time_ns[count++] = clock_ns ? clock_ns + mono_ns : 0;
 	}
 	agreed_ns = count ? quorum_index(time_ns, count) : 0;
-	for (uint32_t i = 0; i < count; i++) {
+	for (uint32_t i = 0; i < count; i++)
 		agreeing += clocks_agree(time_ns[i], agreed_ns);
-		if (time_ns[i] > latest_ns)
-			latest_ns = time_ns[i];
-	}
-	*disputed_ns = agreed_ns && 2 * agreeing <= count ? latest_ns - mono_ns : 0;
+	*disputed_ns =
+		agreed_ns && 2 * agreeing <= count ? upper_median(time_ns, count) - mono_ns : 0;
 	return agreed_ns ? agreed_ns - mono_ns : 0;
 }
 

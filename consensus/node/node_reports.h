@@ -89,7 +89,7 @@ uint32_t node_reports_successor_with_resources(const struct node *n) REQUIRES(n-
 /* A time after which no barrier began that a leader of an earlier term confirmed. */
 uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
 /* The latest time that the clocks of a majority have reached, in the form of clock_ns.
- * *disputed_ns: 0, or the latest of the clocks if no majority is near that time. */
+ * *disputed_ns: 0, or if no majority is near that time, the latest that the median can be. */
 uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns)
 	REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */

@@ -45,8 +45,8 @@ void expiry_free(struct expiry *e); /* may be NULL */
 /* Tell it the present time of a majority of the cluster, in ns since 1970. */
 void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
 /*
- * If no majority agrees on that time: the latest of the clocks; else 0.  Dates follow it, because
- * programs delete what is dated too early.
+ * If no majority agrees on that time: the latest that the median of the clocks can be; else 0.
+ * Dates follow it, because programs delete what is dated too early.
  */
 void expiry_set_disputed(struct expiry *e, uint64_t latest_ns);
 /* Whether a member runs release 0.3.0, which tells neither its time nor its lifetimes. */

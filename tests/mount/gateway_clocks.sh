@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# One wrong clock decides neither a signature's age nor an object's date.
+# One wrong clock decides neither a URL's expiry nor an object's date.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
@@ -60,7 +60,8 @@ request 3 created -f -X PUT && request 3 '?prefix=created' -f || fail "no bucket
 expect_date 'a bucket' '.*<CreationDate>'
 request 3 'created/k?uploads=' -f -X POST && request 3 'created?uploads=' -f || fail "no upload"
 expect_date 'an upload' '.*<Initiated>'
-SHIFT=-1h request 3 bucket/first
+SHIFT=-1h request 3 bucket/first -f || fail "a client on the node's machine is refused: $(cat "$T/reply")"
+SHIFT=-2h request 3 bucket/first
 vs_expect 0 RequestTimeTooSkewed cat "$T/reply"
 
 # Node 1 has never heard of node 2's clock now.
@@ -96,6 +97,13 @@ vs_wait 60 request 1 bucket/fifth -f || fail "a disputed time locks clients out:
 cl_start 2
 cl_await_health "$T/d1" 'clock of node 3'
 expect_recent 1 fifth
+
+# No two clocks agree, but the one in the middle is not the one that is far off.
+cl_stop 2
+SHIFT=-1m cl_start 2
+cl_await_health "$T/d1" 'clock of node 2'
+request 1 bucket/sixth -f -X PUT -d new || fail "cannot put: $(cat "$T/reply")"
+expect_recent 1 sixth
 
 # A request that has waited for the majority is judged by its time.
 cl_stop 1 2 3
