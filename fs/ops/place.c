@@ -160,6 +160,13 @@ static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struc
 	return err;
 }
 
+/* Whether the owner of directory p->o has made it where only the group could. */
+static bool is_group_folder(const struct place *p)
+{
+	return S_ISDIR(p->o.mode) && (p->o.mode & S_IRGRP) && (p->parent.mode & S_ISGID) &&
+	       !(p->parent.mode & S_IWOTH) && !(p->parent.flags & OBJECT_HAS_ACL);
+}
+
 /* False: someone whom the writer's umask excludes can read p->o, or owns it. */
 static bool suits_umask(const struct place *p)
 {
@@ -170,7 +177,7 @@ static bool suits_umask(const struct place *p)
 		return false;
 	if (!(c->umask & S_IROTH))
 		return true;
-	return p->o.uid == c->uid &&
+	return (p->o.uid == c->uid || is_group_folder(p)) &&
 	       (!(p->o.mode & S_IRGRP) || (p->o.gid == gid && !(p->o.flags & OBJECT_HAS_ACL)));
 }
 

@@ -507,6 +507,15 @@ def private_folders():
             private("PUT", f"/folders/{name}/", body, headers=headers).expect(403 if name in refused else 200)
         private("PUT", f"/folders/{name}/", headers={"content-type": "application/x-directory"}).expect(200)
     s3("PUT", "/folders/open/", b"public", headers=note).expect(200)
+    if os.getuid() != 0:
+        return
+    # The members of a group share their folders, unless an outsider could have made one.
+    member = new_client("--umask", "007")
+    for name, mode, status in ("team", 0o2770, 200), ("drop", 0o2777, 403):
+        os.makedirs(f"folders/{name}/d", 0o770)
+        os.chmod(f"folders/{name}", mode)
+        os.chown(f"folders/{name}/d", NOBODY, 0)
+        member("PUT", f"/folders/{name}/d/", headers=note).expect(status)
 
 
 def as_minio():
