@@ -516,6 +516,15 @@ def private_folders():
         os.chmod(f"folders/{name}", mode)
         os.chown(f"folders/{name}/d", NOBODY, 0)
         member("PUT", f"/folders/{name}/d/", headers=note).expect(status)
+    # Another user's folder object is protected by its parent, as a file is.
+    other = new_client("--user", f"{NOBODY}:{NOBODY}")
+    for mode, allowed in (0o1777, False), (0o755, False), (0o777, True):
+        path = f"folders/shared{mode}/d/"
+        s3("PUT", "/" + path, b"first").expect(200)
+        os.chmod(path, 0o777)
+        os.chmod(path + "..", mode)
+        other("PUT", "/" + path, b"second").expect(200 if allowed else 403)
+        other("DELETE", "/" + path).expect(204 if allowed else 403)
 
 
 def as_minio():

@@ -110,6 +110,13 @@ static enum vs_err VS_MUST_USE check_source(const struct guard *g, const struct 
 	return err;
 }
 
+/* Whether a directory is an object that belongs to another user. */
+static bool is_foreign_folder(struct actor *a, const struct vfs_attr *dir)
+{
+	return dir->uid != a->call.uid &&
+	       meta_version_load(a, dir, &(struct version){0}) != VS_ERR_NOENT;
+}
+
 /* Replacing a file takes the permission to write it, since it keeps its owner and its mode. */
 static enum vs_err check_put(void *arg, const struct vfs_target *t)
 {
@@ -126,7 +133,7 @@ static enum vs_err check_put(void *arg, const struct vfs_target *t)
 	/* The xattrs of a sticky directory are its owner's. */
 	if (!err && is_dir)
 		err = actor_may_rename(g->actor, &t->attr, &t->attr);
-	else if (!err)
+	if (!err && (!is_dir || is_foreign_folder(g->actor, &t->attr)))
 		err = actor_may_rename(g->actor, &g->path.dir, t ? &t->attr : NULL);
 	if (!err)
 		err = check_conditions(g, t);
