@@ -14,7 +14,8 @@ detach() # ADMIN...
 {
 	vs_wait 60 "$@" tier flush >/dev/null 2>&1 || fail "no tier is attached"
 	vs_expect 0 detached "$@" tier detach
-	vs_expect 0 '' "$@" tier drop-backups
+	# Without a backup, the tier ends after the grace period of one second.
+	"$@" tier drop-backups >"$T/out" 2>&1 || has_no_tier "$@" || fail "$(cat "$T/out")"
 	vs_wait 120 has_no_tier "$@" || fail "the tier stays"
 }
 
