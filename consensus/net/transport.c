@@ -5,6 +5,7 @@
 #include "engine/store/superblock.h"
 
 #include "engine/base/lack.h"
+#include "engine/base/signal_mask.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -36,12 +37,9 @@ void transport_wake(int eventfd)
 
 bool transport_thread(pthread_t *thread, void *(*entry)(void *), void *arg)
 {
-	sigset_t all, old;
-	bool ok;
+	const sigset_t old = signal_mask_block();
+	const bool ok = !pthread_create(thread, NULL, entry, arg);
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	ok = !pthread_create(thread, NULL, entry, arg);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (!ok)
 		lack_doubt_threads();

@@ -263,6 +263,12 @@ void rig_await_client(struct rig *r, int daemon)
 	await(r, daemon, answers);
 }
 
+bool rig_has_crashed(struct rig *r)
+{
+	return rig_command(r,
+			   (const char *[]){"sh", "-c", "grep VS1008 \"$0\"/log?", r->top, NULL});
+}
+
 void rig_partition(struct rig *r, int daemon, bool clients)
 {
 	uint32_t id = (uint32_t)daemon - MEMBER_MOUNT + 1;

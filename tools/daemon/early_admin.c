@@ -1,5 +1,6 @@
 #include "tools/daemon/early_admin.h"
 
+#include "engine/base/signal_mask.h"
 #include "engine/base/thread.h"
 #include "tools/server/serve_status.h"
 
@@ -44,7 +45,7 @@ static enum vs_err refuse(void *arg, struct bytes request, const struct vs_progr
 static void start(const char *data_dir)
 {
 	const struct admin_server_config config = {.data_dir = data_dir, .commands = commands};
-	sigset_t all, before;
+	sigset_t before;
 
 	for (uint32_t i = 0; vs_admin_commands[i].name; i++) {
 		vs_assert(i + 1 < COMMANDS_MAX);
@@ -52,8 +53,7 @@ static void start(const char *data_dir)
 		commands[i].run = vs_admin_commands[i].run == serve_status ? status : refuse;
 	}
 	/* This may precede process_block_signals. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_BLOCK, &all, &before);
+	before = signal_mask_block();
 	ended = admin_server_start(&config, &server) != VS_OK;
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 }

@@ -1,5 +1,6 @@
 #include "tools/supervise/supervised.h"
 
+#include "engine/base/signal_mask.h"
 #include "fs/state/redo.h"
 #include "fs/state/worker.h"
 
@@ -68,11 +69,9 @@ static uint32_t stand_in_step(void *unused, bool timed_out)
 
 static bool start_stand_in(void)
 {
-	sigset_t all, old;
+	const sigset_t old = signal_mask_block();
 	enum vs_err err;
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_BLOCK, &all, &old);
 	worker_init(&stand_in);
 	err = worker_start(&stand_in, stand_in_step, NULL);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
