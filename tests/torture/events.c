@@ -433,7 +433,7 @@ uint32_t events_play(struct play *p, const struct plan *plan)
 	for (int n = 0; n < MOUNTS; n++)
 		turns_compare_tree(p, n);
 	check_and_delete_snapshot(p, 0);
-	/* The others would hide the crash of one member. */
+	/* The others would hide a member that has not rejoined. */
 	for (int n = MEMBER_MOUNT; n < TIER_SERVER && !p->hung; n++)
 		rig_await_member(p->rig, n);
 	return played;

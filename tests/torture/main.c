@@ -254,7 +254,7 @@ static int play_seed(uint64_t seed, const char *top)
 	rig_start(&rig);
 	plan_draw(&a.plan, seed, rig.settings, rig.kinds, (uint32_t)config.steps);
 	attempt(&a);
-	/* A supervisor or a later restart would hide that. */
+	/* A supervisor, a later restart or the other members would hide that. */
 	if (rig_has_crashed(&rig)) {
 		printf("FAILED: seed %" PRIu64 ": a daemon has crashed\n%s%s", seed, a.trace,
 		       rig.output);

@@ -265,8 +265,18 @@ void rig_await_client(struct rig *r, int daemon)
 
 bool rig_has_crashed(struct rig *r)
 {
-	return rig_command(r,
-			   (const char *[]){"sh", "-c", "grep VS1008 \"$0\"/log?", r->top, NULL});
+	if (rig_command(r, (const char *[]){"sh", "-c", "grep VS1008 \"$0\"/log?", r->top, NULL}))
+		return true;
+	for (int n = 0, status; n < DAEMONS; n++) {
+		if (!r->pid[n] || waitpid(r->pid[n], &status, WNOHANG) <= 0)
+			continue;
+		r->pid[n] = 0;
+		snprintf(r->output, sizeof r->output, "daemon %d has ended with %s %d\n", n,
+			 WIFEXITED(status) ? "status" : "signal",
+			 WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+		return true;
+	}
+	return false;
 }
 
 void rig_partition(struct rig *r, int daemon, bool clients)

@@ -44,7 +44,7 @@ void rig_end_daemon(struct rig *r, int daemon, int signal);
 /* Wait until the member has a majority. */
 void rig_await_member(struct rig *r, int daemon);
 void rig_await_client(struct rig *r, int daemon);
-/* Whether a daemon has logged a crash.  The report is then in r->output. */
+/* Whether a daemon has logged a crash, or ended by itself.  r->output then has the details. */
 bool rig_has_crashed(struct rig *r);
 /* Cut a member off from the others, and perhaps from the clients. */
 void rig_partition(struct rig *r, int daemon, bool clients);
