@@ -163,3 +163,14 @@ void catalog_fail(struct catalog *c, enum vs_err err)
 	e->state = BACKUP_EXPIRED;
 	c->error = err;
 }
+
+bool catalog_condemn(struct catalog *c, uint64_t nonce)
+{
+	for (struct catalog_entry *e = c->entry; e < c->entry + c->count; e++) {
+		if (e->nonce == nonce && e->state == BACKUP_COMPLETE) {
+			e->state = BACKUP_DAMAGED;
+			return true;
+		}
+	}
+	return false;
+}

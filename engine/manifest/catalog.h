@@ -65,5 +65,7 @@ void catalog_begin(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t
  */
 void catalog_complete(struct catalog *c, uint64_t epoch);
 void catalog_fail(struct catalog *c, enum vs_err err);
+/* Mark that backup as damaged.  False: there is no such complete one. */
+bool catalog_condemn(struct catalog *c, uint64_t nonce);
 
 #endif

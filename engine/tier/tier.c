@@ -421,15 +421,22 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	return err;
 }
 
+static bool checks_bucket(const struct tier *t)
+{
+	return !t->config.passive || t->config.monitored;
+}
+
 enum vs_err tier_start(struct tier *t)
 {
-	static void *(*const mains[])(void *) = {bucket_main, cache_main, backup_main, watch_main};
+	/* A passive tier has no cache to manage. */
+	static void *(*const mains[])(void *) = {bucket_main, backup_main, watch_main, cache_main};
+	const uint32_t count = sizeof mains / sizeof *mains - t->config.passive;
 
-	if (t->config.passive)
+	if (!checks_bucket(t))
 		return VS_OK;
-	if (downloads_start(t->downloads))
+	if (!t->config.passive && downloads_start(t->downloads))
 		return VS_ERR_NOMEM;
-	for (; t->threads < sizeof mains / sizeof *mains; t->threads++)
+	for (; t->threads < count; t->threads++)
 		if (pthread_create(&t->thread[t->threads], NULL, mains[t->threads], t))
 			return VS_ERR_NOMEM;
 	if (t->group.prepare || t->read_only || !is_to_attach(t))
@@ -546,6 +553,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 		out->other_key_node = tier_other_key_node(t);
 	out->rotating = out->state.key[0].id != keyring_id(t->config.keys, 0) ||
 			tier_stale_packs(&out->state) || out->backups.may_need_old_key;
+	out->state.rival = tier_rival(t, &out->state);
 	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
@@ -558,7 +566,7 @@ bool tier_is_unproven(struct tier *t)
 {
 	struct tier_state st;
 
-	return !t->surveyed && !t->config.passive && !tier_state_get(t->store, NULL, &st) &&
+	return !t->surveyed && checks_bucket(t) && !tier_state_get(t->store, NULL, &st) &&
 	       st.mode != TIER_NONE && st.mode != TIER_DETACHED;
 }
 

@@ -38,6 +38,7 @@ struct tier_config {
 	uint32_t backup_keep_s; /* their retention; 0: as stored */
 	uint32_t retention_s;   /* the shortest of anything that users can get back; 0: unknown */
 	bool passive;           /* only read: the bucket and the local copies never change */
+	bool monitored;         /* even if passive, check the bucket in the background */
 	objstore_open_fn *open;
 	bool (*interrupted)(void);  /* the calling thread should stop waiting; may be NULL */
 	uint32_t (*haste_ms)(void); /* of that thread, for store_chunk_try_read; may be NULL */
@@ -112,6 +113,7 @@ struct tier_backup_status {
 	bool overdue;           /* two scheduled backups are missing */
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
 	bool outdated;          /* the newest must not be restored */
+	bool superseded;        /* a restore would take one that this store has not recorded */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, and another would not */
 	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
@@ -120,7 +122,7 @@ struct tier_backup_status {
 const char *tier_backup_error_text(enum vs_err err);
 
 struct tier_status {
-	struct tier_state state; /* with the address that this node uses */
+	struct tier_state state; /* with the address that this node uses, and its rival */
 	uint64_t pending_bytes;  /* not uploaded yet */
 	uint64_t cached_bytes;   /* uploaded, with a local copy */
 	uint64_t remote_bytes;   /* without a local copy */

@@ -61,13 +61,15 @@ static enum vs_err verify_backup(struct verification *v, struct catalog_entry *e
 	return tier_manifest_is_unusable(err) ? VS_OK : err;
 }
 
-/* Whether the bucket's newest manifest is not of a complete backup, as after a take-over. */
+/* A restore takes the newest manifest.  After a crash or a take-over, that may be unrecorded. */
 static bool is_superseded(const struct inventory *v, const struct catalog *c)
 {
-	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	uint64_t newest = 0;
 
-	return v->backup_count &&
-	       (!newest || v->backup[v->backup_count - 1].id.number > newest->number);
+	for (uint32_t i = 0; i < c->count; i++)
+		if (catalog_is_kept(&c->entry[i]))
+			newest = c->entry[i].number;
+	return v->backup_count && v->backup[v->backup_count - 1].id.number > newest;
 }
 
 enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
@@ -90,58 +92,24 @@ enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
 	return err;
 }
 
-/* A disk image that is mounted read-only shows that it is a copy by its original's newer backups.
- */
-static void note_lost(struct tier *t, const struct catalog *c, const struct catalog *found,
-		      uint64_t newest_listed)
+enum vs_err tier_backups_check(struct tier *t, const struct tier_state *st, enum backup_check which,
+			       bool *superseded)
 {
-	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
-	const bool is_lost = newest && found->entry[newest - c->entry].state == BACKUP_DAMAGED;
-
-	t->backups.lost =
-		is_lost && newest_listed < c->next
-			? catalog_count(c, BACKUP_COMPLETE) - catalog_count(found, BACKUP_COMPLETE)
-			: 0;
-}
-
-static enum vs_err find_newest_listed(struct tier *t, const struct tier_state *st, uint64_t *number)
-{
-	struct inventory v = {.tier = st->id};
-	enum vs_err err = tier_inventory(t, &v);
-
-	*number = !err && v.backup_count ? v.backup[v.backup_count - 1].id.number : 0;
-	inventory_fini(&v);
-	return err;
-}
-
-enum vs_err tier_backups_check(struct tier *t, const struct tier_state *st)
-{
-	struct catalog c, found;
-	uint64_t newest_listed = 0;
-	bool changed = false, superseded, any;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	const struct catalog_entry *newest;
+	bool changed = false;
+	struct catalog c;
+	enum vs_err err = tier_is_shared(t, st) ? VS_OK : tier_probe(t, st, &changed);
 
 	/* The original of a copy expires backups that the copy's catalog still lists. */
-	if (err || !c.count || tier_is_shared(t, st))
+	if (err || tier_is_shared(t, st))
 		return err;
-	found = c;
-	err = tier_probe(t, st, &changed);
+	err = changed ? VS_ERR_COND : tier_catalog_view(t, &c);
+	newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
+	if (newest && which == CHECK_NEWEST)
+		c = (struct catalog){.count = 1, .entry = {*newest}};
 	if (!err)
-		err = tier_backup_verify(t, st, NULL, &found, &superseded);
-	for (struct catalog_entry *e = found.entry; e < found.entry + found.count; e++)
-		if (e->state == BACKUP_COMPLETE && e->number == t->backups.incomplete)
-			e->state = BACKUP_DAMAGED;
-	any = catalog_count(&found, BACKUP_DAMAGED) > catalog_count(&c, BACKUP_DAMAGED);
-	if (!err && any && t->read_only)
-		err = find_newest_listed(t, st, &newest_listed);
-	if (!err && t->read_only)
-		note_lost(t, &c, &found, newest_listed);
-	if (err || !any || t->read_only)
-		return err;
-	if (changed)
-		return VS_ERR_COND;
-	tier_log(t, TIER_EVENT_ERROR, "metadata backups in the bucket are missing or altered");
-	return tier_catalog_change(t, &c, &found);
+		err = tier_backup_verify(t, st, NULL, &c, superseded);
+	return err ? err : tier_backups_condemn(t, &c);
 }
 
 /* --- the risks of a take-over --- */

@@ -266,23 +266,19 @@ static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct c
 			 tier_backup_error_text(err));
 	t->backups.logged = err;
 	t->backups.swept = false;
-	if (!err)
-		t->backups.replace_ns = 0;
-	t->backups.superseded &= err != VS_OK;
-	return err;
+	if (err)
+		return err;
+	t->backups.replace_ns = 0;
+	t->backups.superseded = false;
+	return VS_OK;
 }
 
-static enum vs_err verify(struct tier *t, const struct tier_state *st, struct catalog *c)
+static enum vs_err verify(struct tier *t, const struct tier_state *st)
 {
-	struct catalog next = *c;
-	enum vs_err err = check_owner(t, st);
+	bool superseded = t->backups.superseded;
+	const enum vs_err err = tier_backups_check(t, st, CHECK_ALL, &superseded);
 
-	if (!err)
-		err = tier_backup_verify(t, st, NULL, &next, &t->backups.superseded);
-	if (!err && catalog_count(&next, BACKUP_DAMAGED) > catalog_count(c, BACKUP_DAMAGED)) {
-		tier_log(t, TIER_EVENT_ERROR, "metadata backups are missing from the bucket");
-		err = tier_catalog_change(t, c, &next);
-	}
+	t->backups.superseded = superseded;
 	if (!err)
 		t->backups.verify_ns =
 			store_mono_ns(t->store) + VERIFY_GRACES * tier_grace_s(t) * TIER_NS_PER_S;
@@ -352,39 +348,49 @@ static enum vs_err review_if_due(struct tier *t, uint64_t now_ns)
 	return tier_backups_review_grants(t);
 }
 
+static enum vs_err update_records(struct tier *t, const struct tier_state *st, uint64_t now_ns)
+{
+	enum vs_err err = tier_catalog_store_findings(t);
+
+	if (!err && st->mode == TIER_ACTIVE)
+		err = announce_retention(t);
+	if (!err && !t->store->follows)
+		err = store_retention(t);
+	return err || st->mode != TIER_ACTIVE ? err : review_if_due(t, now_ns);
+}
+
 enum vs_err tier_step_backup(struct tier *t, bool *more)
 {
 	const uint64_t now_ns = store_mono_ns(t->store);
 	struct tier_backups *b = &t->backups;
 	struct tier_state st;
 	struct catalog c;
+	bool is_fenced;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
 	if (!err && st.mode != TIER_NONE)
 		tier_backups_age(t);
-	if (!err && st.mode == TIER_ACTIVE && !t->read_only)
-		err = announce_retention(t);
-	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
-		err = store_retention(t);
-	if (!err && st.mode == TIER_ACTIVE && !t->read_only)
-		err = review_if_due(t, now_ns);
-	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
+	if (!err && st.mode != TIER_NONE && !t->read_only)
+		err = update_records(t, &st, now_ns);
+	/* A read-only node has no leader that would verify the backups for it. */
+	if (err || st.mode == TIER_NONE || (t->store->follows && !t->read_only) ||
 	    tier_is_shared(t, &st)) {
-		b->swept = b->superseded = false;
+		b->swept = false;
+		b->superseded = false;
 		b->verify_ns = b->replace_ns = 0;
 		return err;
 	}
 	/* A fence comes after the check for a copied directory. */
-	if (t->begun_epoch != st.epoch || !st.epoch)
-		return VS_OK;
-	err = tier_catalog_get(t->store, NULL, &c);
-	if (err)
-		return err;
+	is_fenced = st.epoch && t->begun_epoch == st.epoch;
 	if (atomic_exchange(&b->doubted, false))
 		b->verify_ns = 0;
-	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t))
-		err = rest_after(t, verify(t, &st, &c), &b->verify_ns);
+	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t) &&
+	    (t->read_only || is_fenced))
+		err = rest_after(t, verify(t, &st), &b->verify_ns);
+	if (err || t->read_only || !is_fenced)
+		return err;
+	err = tier_catalog_get(t->store, NULL, &c);
 	if (err)
 		return err;
 	if (st.mode == TIER_ACTIVE && t->marked_epoch == st.epoch &&

@@ -7,7 +7,6 @@
 #ifndef VS_ENGINE_TIER_BACKUP_INT_H
 #define VS_ENGINE_TIER_BACKUP_INT_H
 
-#include "engine/manifest/catalog.h"
 #include "engine/manifest/inventory.h"
 #include "engine/tier/tier_int.h"
 
@@ -31,6 +30,14 @@ void tier_catalog_txn(struct txn *txn, const struct catalog *c);
 /* Replace the catalog, and *c, if it is still *c.  VS_ERR_COND. */
 enum vs_err VS_MUST_USE tier_catalog_change(struct tier *t, struct catalog *c,
 					    const struct catalog *next);
+/*
+ * A check reports damaged backups by tier_backups_condemn, with a catalog in which they are marked.
+ * The finding stays in memory, and enters the stored catalog whenever this node may commit.  So
+ * checks and the status read the catalog with tier_catalog_view, which has all findings.
+ */
+enum vs_err VS_MUST_USE tier_backups_condemn(struct tier *t, const struct catalog *found);
+enum vs_err VS_MUST_USE tier_catalog_view(struct tier *t, struct catalog *out);
+enum vs_err VS_MUST_USE tier_catalog_store_findings(struct tier *t);
 /* The number of the newest complete backup that may name a pack, or 0. */
 enum vs_err VS_MUST_USE tier_backup_naming(struct tier *t, const struct pack_id *id,
 					   uint64_t *newest);
@@ -82,7 +89,7 @@ bool tier_backup_is_outdated(struct tier *t);
 /* --- tier_audit.c --- */
 
 /*
- * Mark the backups in *c that cannot be restored; the caller commits that.  With read_back their
+ * Mark the backups in *c that cannot be restored; the caller reports that.  With read_back their
  * parts are downloaded, else only those that were written again.  *superseded: a restore would
  * choose another backup.
  */
@@ -90,11 +97,14 @@ enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_sta
 					   const struct vs_progress *read_back, struct catalog *c,
 					   bool *superseded);
 
+enum backup_check { CHECK_NEWEST, CHECK_ALL };
+
 /*
- * The same without read_back, and record the result: in the catalog, or in memory on a read-only
- * node.  No effect on a store that may be a copy.  VS_ERR_COND.
+ * The same without read_back, and report the result.  No effect on a store that may be a copy.
+ * VS_ERR_COND: the leader has yet to record another store's marker.
  */
-enum vs_err VS_MUST_USE tier_backups_check(struct tier *t, const struct tier_state *st);
+enum vs_err VS_MUST_USE tier_backups_check(struct tier *t, const struct tier_state *st,
+					   enum backup_check which, bool *superseded);
 
 /* --- tier_patrol.c --- */
 

@@ -8,6 +8,7 @@
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define FIRST_CHECK_S 86400u /* an upgraded store does not download all that it has */
@@ -60,6 +61,60 @@ enum vs_err tier_catalog_change(struct tier *t, struct catalog *c, const struct 
 	if (!err)
 		*c = *next;
 	return err;
+}
+
+/* Mark the complete backups that this node has found damaged.  False: there are none. */
+static bool add_findings(const struct tier *t, struct catalog *c)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < CATALOG_ENTRIES_MAX && i < t->backups.damaged_count; i++)
+		any |= catalog_condemn(c, t->backups.damaged[i]);
+	return any;
+}
+
+enum vs_err tier_catalog_view(struct tier *t, struct catalog *out)
+{
+	const enum vs_err err = tier_catalog_get(t->store, NULL, out);
+
+	if (!err)
+		(void)add_findings(t, out);
+	return err;
+}
+
+enum vs_err tier_catalog_store_findings(struct tier *t)
+{
+	struct catalog c, next;
+	enum vs_err err;
+
+	if (t->read_only || !t->backups.damaged_count)
+		return VS_OK;
+	do {
+		err = tier_catalog_get(t->store, NULL, &c);
+		next = c;
+		if (!err && add_findings(t, &next))
+			err = tier_catalog_change(t, &c, &next);
+	} while (err == VS_ERR_COND && !t->stop);
+	return err;
+}
+
+enum vs_err tier_backups_condemn(struct tier *t, const struct catalog *found)
+{
+	struct tier_backups *b = &t->backups;
+	struct catalog c;
+	const enum vs_err err = tier_catalog_view(t, &c);
+
+	for (uint32_t i = 0; !err && i < found->count; i++) {
+		const struct catalog_entry *e = &found->entry[i];
+
+		if (e->state != BACKUP_DAMAGED || !catalog_condemn(&c, e->nonce))
+			continue;
+		b->damaged[b->damaged_count++ % CATALOG_ENTRIES_MAX] = e->nonce;
+		tier_log(t, TIER_EVENT_ERROR,
+			 "objects of metadata backup %" PRIu64 " are missing or altered",
+			 e->number);
+	}
+	return err ? err : tier_catalog_store_findings(t);
 }
 
 uint64_t tier_now_s(struct tier *t)
@@ -128,7 +183,7 @@ enum vs_err tier_backups_renew(struct tier *t)
 	struct catalog c;
 	const enum vs_err err = tier_catalog_get(t->store, NULL, &c);
 
-	if (err || !c.count || t->config.passive)
+	if (err || !c.count || t->read_only)
 		return err;
 	return tier_commit_number(t, NULL, TIER_REQUEST, REQUEST_BACKUP, c.next);
 }
@@ -156,7 +211,7 @@ static enum vs_err mark_naming(struct tier *t, const struct pack_id *id, struct 
 enum vs_err tier_backup_naming(struct tier *t, const struct pack_id *id, uint64_t *newest)
 {
 	struct catalog c;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	enum vs_err err = tier_catalog_view(t, &c);
 
 	return err ? err : mark_naming(t, id, &c, newest);
 }
@@ -184,29 +239,22 @@ static enum vs_err close_garbage(struct tier *t, const struct pack_id *id)
 
 enum vs_err tier_backups_lose_pack(struct tier *t, const struct pack_id *id, uint64_t *newest)
 {
-	struct catalog c = {.next = 0}, next;
+	struct catalog c;
 	enum vs_err err;
 
-	do {
-		*newest = 0;
+	*newest = 0;
+	do
 		err = close_garbage(t, id);
-		if (!err)
-			err = tier_catalog_get(t->store, NULL, &c);
-		next = c;
-		if (!err)
-			err = mark_naming(t, id, &next, newest);
-		if (!err && *newest && !t->read_only)
-			err = tier_catalog_change(t, &c, &next);
-	} while (err == VS_ERR_COND && !t->stop);
+	while (err == VS_ERR_COND && !t->stop);
+	if (!err)
+		err = tier_catalog_view(t, &c);
+	if (!err)
+		err = mark_naming(t, id, &c, newest);
+	if (!err)
+		err = tier_backups_condemn(t, &c);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	if (!t->read_only)
-		return tier_backups_renew(t);
-	if (*newest > t->backups.incomplete) {
-		t->backups.incomplete = *newest;
-		t->backups.doubted = true;
-	}
-	return VS_OK;
+	return tier_backups_renew(t);
 }
 
 static bool newest_needs_garbage(struct tier *t, const struct catalog *c, const struct pack_id *id)
@@ -239,7 +287,7 @@ enum vs_err tier_backups_outlive_fault(struct tier *t, const struct tier_fault *
 		err = tier_backup_naming(t, &f->pack, &naming);
 	if (!err)
 		err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_BACKUP, &requested);
-	return err || requested > naming || t->read_only ? err : tier_backups_renew(t);
+	return err || requested > naming ? err : tier_backups_renew(t);
 }
 
 static bool newest_needs_faulty_garbage(struct tier *t, const struct catalog *c)
@@ -334,7 +382,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	const uint64_t every_s = t->config.backup_s, now_s = tier_now_s(t);
 	const uint64_t up_s = (store_mono_ns(t->store) - t->backups.opened_ns) / TIER_NS_PER_S;
 	struct catalog c;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	enum vs_err err = tier_catalog_view(t, &c);
 	uint64_t time_s;
 
 	if (err)
@@ -344,16 +392,12 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
 	out->read_only = t->read_only;
-	if (t->read_only && t->backups.lost) {
-		out->count -= t->backups.lost < out->count ? t->backups.lost : out->count;
-		out->damaged++;
-	}
+	out->superseded = t->backups.superseded;
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
-	if (!every_s || st->mode != TIER_ACTIVE || (t->read_only && tier_is_shared(t, st)) ||
-	    !tier_may_frame(t))
+	if (!every_s || st->mode != TIER_ACTIVE || !tier_may_frame(t))
 		return;
 	out->dropped = tier_backups_are_dropped(t, &c);
 	out->overdue = tier_backup_distance_s(t, st, &c) >

@@ -9,6 +9,7 @@
 #define VS_ENGINE_TIER_INT_H
 
 #include "engine/base/expiry.h"
+#include "engine/manifest/catalog.h"
 #include "engine/object/object_names.h"
 #include "engine/store/read/read.h"
 #include "engine/store/space/reclaim.h"
@@ -63,17 +64,17 @@ struct tier_collector {
 };
 
 struct tier_backups {
-	uint64_t opened_ns;    /* monotonic, as the times below */
-	_Atomic uint32_t pins; /* that the backup step holds */
-	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
-	_Atomic uint32_t lost; /* damaged ones with the newest, that a read-only node cannot mark */
-	_Atomic uint64_t incomplete; /* the newest that a read-only node has found damaged */
+	uint64_t opened_ns;     /* monotonic, as the times below */
+	_Atomic uint32_t pins;  /* that the backup step holds */
+	atomic_bool doubted;    /* an object of the newest is missing, so verify them now */
+	atomic_bool superseded; /* the bucket has a newer manifest than the catalog */
+	/* A ring of the nonces of those that this node has found damaged. */
+	_Atomic uint64_t damaged[CATALOG_ENTRIES_MAX], damaged_count;
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
 	_Atomic uint64_t reviewed_period; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns, review_ns; /* no attempt before */
 	uint64_t replace_ns;                               /* of dropped backups; 0: not planned */
-	bool superseded; /* the bucket has a newer manifest than the catalog */
 	enum vs_err logged;
 	bool leftover; /* it has refused to delete some */
 	bool swept;    /* the bucket has no metadata beyond the catalog */
@@ -101,13 +102,14 @@ struct tier {
 	struct lookups *lookups;
 	struct downloads *downloads;
 
-	atomic_bool attached;  /* a tier was seen */
-	atomic_bool probed;    /* the bucket was asked whether it is the right one */
-	atomic_bool surveyed;  /* see tier_survey */
-	atomic_bool recount;   /* a missing pack was replaced */
-	atomic_bool isolating; /* the leader searches a pack for the data that fails */
-	atomic_bool no_quota;  /* the last retry of deferred chunks has found the bucket full */
-	atomic_bool hurry;     /* upload even a partly filled pack */
+	atomic_bool attached;   /* a tier was seen */
+	atomic_bool probed;     /* the bucket was asked whether it is the right one */
+	atomic_bool surveyed;   /* see tier_survey */
+	atomic_bool recount;    /* a missing pack was replaced */
+	atomic_bool isolating;  /* the leader searches a pack for the data that fails */
+	atomic_bool no_quota;   /* the last retry of deferred chunks has found the bucket full */
+	atomic_bool hurry;      /* upload even a partly filled pack */
+	_Atomic uint64_t rival; /* another store's marker at the last probe; or 0 */
 	_Atomic uint64_t unproven_ms; /* when health first had to wait for `surveyed` */
 	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
@@ -227,6 +229,8 @@ enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id i
 /* --- tier_local.c --- */
 
 void tier_txn_copy(struct txn *txn, const struct tier_state *st);
+/* The marker of another store, or 0.  A read-only node makes no fence that would record it. */
+uint64_t tier_rival(struct tier *t, const struct tier_state *st);
 /* If a record cannot be read, these give the answer that keeps the packs. */
 bool tier_is_copy(struct tier *t);
 bool tier_is_shared(struct tier *t, const struct tier_state *st);

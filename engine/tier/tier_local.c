@@ -13,6 +13,11 @@
 #define ADDRESS_FILE "veristore.tier"
 #define FOLLOW_NS (3 * TIER_NS_PER_S)
 
+uint64_t tier_rival(struct tier *t, const struct tier_state *st)
+{
+	return st->rival || !t->read_only ? st->rival : t->rival;
+}
+
 bool tier_is_copy(struct tier *t)
 {
 	uint64_t epoch;
@@ -22,7 +27,7 @@ bool tier_is_copy(struct tier *t)
 
 bool tier_is_shared(struct tier *t, const struct tier_state *st)
 {
-	return st->rival || tier_is_copy(t);
+	return tier_rival(t, st) || tier_is_copy(t);
 }
 
 void tier_txn_copy(struct txn *txn, const struct tier_state *st)

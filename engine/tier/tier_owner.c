@@ -246,6 +246,8 @@ enum vs_err tier_probe(struct tier *t, const struct tier_state *st, bool *change
 	struct owners o;
 	enum vs_err err = identify(t, st, &o);
 
+	if (!err)
+		t->rival = o.foreign.count ? o.foreign.nonce[0] : 0;
 	t->probed = true;
 	*changed = err == VS_ERR_TIER_REFUSED || (!err && !o.foreign.count != !st->rival);
 	return err;

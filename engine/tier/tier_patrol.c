@@ -5,9 +5,6 @@
  * verifies each object that is dated after the start of the last complete pass and is not as the
  * leader uploaded it.  A date alone condemns nothing, since a copied bucket has new ones too.
  * Damage that leaves the date alone is found by routine checks of one pack after the other.
- *
- * A single node does this even while it is read-only.  What it finds then is only in its memory, so
- * those passes do not count once it is writable.
  */
 #include "engine/tier/tier_backup_int.h"
 
@@ -72,9 +69,12 @@ static bool is_settled(enum vs_err err)
 static enum vs_err verify_suspects(struct tier *t, const struct tier_state *st)
 {
 	struct tier_patrol *p = &t->watch.patrol;
-	enum vs_err err = p->metadata ? tier_backups_check(t, st) : VS_OK;
+	bool superseded = false;
+	enum vs_err err = p->metadata ? tier_backups_check(t, st, CHECK_ALL, &superseded) : VS_OK;
 	uint32_t done = 0;
 
+	if (superseded)
+		t->backups.doubted = true;
 	p->metadata &= !is_settled(err);
 	for (; is_settled(err) && p->count && done < BURST_PACKS && !t->stop; done++) {
 		const struct pack_id *id = &p->suspect[p->count - 1];
@@ -141,8 +141,7 @@ static enum vs_err list_more(struct tier *t, const struct tier_state *st)
 		const uint64_t stored_s = tier_checked_until_s(t);
 
 		*l = (struct objstore_listing){.written = add_suspect, .arg = p};
-		p->read_only = t->read_only;
-		l->since_s = p->read_only && p->checked_s > stored_s ? p->checked_s : stored_s;
+		l->since_s = p->checked_s > stored_s ? p->checked_s : stored_s;
 		p->tier = st->id;
 		p->began_s = 0;
 		p->incomplete = false;
@@ -168,11 +167,10 @@ static enum vs_err end_pass(struct tier *t, const struct tier_state *st)
 	/* An idle store commits nothing. */
 	if (p->incomplete || !p->listing.recent || p->began_s <= DATE_SLACK_S)
 		return VS_OK;
-	if (!p->read_only && !t->read_only)
-		return tier_commit_number(t, st, TIER_TRAILERS, TIER_CHECKED_ID,
-					  p->began_s - DATE_SLACK_S);
 	p->checked_s = p->began_s - DATE_SLACK_S;
-	return VS_OK;
+	return t->read_only
+		       ? VS_OK
+		       : tier_commit_number(t, st, TIER_TRAILERS, TIER_CHECKED_ID, p->checked_s);
 }
 
 enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
@@ -191,6 +189,8 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	/* The findings must outlive a restart before their objects count as checked. */
 	if (!err && !p->count && !p->metadata && p->folder == FOLDER_COUNT) {
 		err = tier_faults_store(t);
+		if (!err)
+			err = tier_catalog_store_findings(t);
 		if (!err)
 			err = end_pass(t, st);
 	}

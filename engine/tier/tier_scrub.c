@@ -141,60 +141,41 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 	return VS_OK;
 }
 
-/* Copy the marks of `found` to the backups that are still complete, and count those as errors. */
-static bool mark_damaged(const struct catalog *found, struct catalog *now,
-			 struct store_scrub_result *result)
+/* Backups that were damaged and replaced before, or have expired meanwhile, are no finding. */
+static void count_damaged(const struct catalog *found, struct catalog *now,
+			  struct store_scrub_result *result)
 {
 	const struct catalog_entry *newest = catalog_newest(now, BACKUP_COMPLETE);
-	bool any = false;
 
-	for (struct catalog_entry *e = now->entry; e < now->entry + now->count; e++) {
-		const struct catalog_entry *f = found->entry;
-
-		while (f < found->entry + found->count && f->nonce != e->nonce)
-			f++;
-		if (f == found->entry + found->count || f->state != BACKUP_DAMAGED ||
-		    !catalog_is_kept(e))
+	for (const struct catalog_entry *e = found->entry; e < found->entry + found->count; e++) {
+		if (e->state != BACKUP_DAMAGED ||
+		    (!catalog_condemn(now, e->nonce) &&
+		     (newest ? e->number < newest->number : !catalog_count_unreplaced(now))))
 			continue;
-		if (e->state == BACKUP_DAMAGED && newest && e < newest)
-			continue; /* reported before, and replaced */
 		if (!result->errors++)
 			snprintf(result->first_error, sizeof result->first_error,
 				 "metadata backup %" PRIu64 " in the bucket is missing or altered",
 				 e->number);
-		any |= e->state == BACKUP_COMPLETE;
-		e->state = BACKUP_DAMAGED;
 	}
-	return any;
 }
 
 static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
 				 const struct vs_progress *p, struct store_scrub_result *result)
 {
-	const struct store_scrub_result before = *result;
-	const struct catalog_entry *newest;
-	struct catalog found, now, next;
+	struct catalog found, now;
 	bool superseded;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &found);
+	enum vs_err err = tier_catalog_view(t, &found);
 
 	/* The original of a copy expires backups that the copy's catalog still lists. */
 	if (err || !found.count || tier_is_shared(t, st))
 		return err;
 	err = tier_backup_verify(t, st, p, &found, &superseded);
+	if (!err)
+		err = tier_catalog_view(t, &now);
 	if (err)
 		return err;
-	do {
-		*result = before;
-		err = tier_catalog_get(t->store, NULL, &now);
-		next = now;
-		if (!err && mark_damaged(&found, &next, result) && !t->read_only)
-			err = tier_catalog_change(t, &now, &next);
-	} while (err == VS_ERR_COND && !t->stop);
-	newest = err ? NULL : catalog_newest(&now, BACKUP_COMPLETE);
-	if (!t->read_only || !newest || next.entry[newest - now.entry].state != BACKUP_DAMAGED)
-		return err;
-	t->backups.incomplete = newest->number;
-	return tier_backups_check(t, st);
+	count_damaged(&found, &now, result);
+	return tier_backups_condemn(t, &now);
 }
 
 /* What the scrub found replaces what listings found before. */
@@ -339,19 +320,11 @@ struct garbage_sample {
 	uint32_t count;
 };
 
-/*
- * Until the collector has given a pack its TIER_KEPT record, a new backup would seem to need it
- * too.  A read-only node makes neither.
- */
 static bool is_needed(const struct garbage_sample *g, const struct pack_id *id)
 {
 	uint64_t number;
 
-	if (g->t->read_only)
-		return !tier_backup_naming(g->t, id, &number) && number == g->newest->number;
-	return id->epoch <= g->newest->epoch &&
-	       !tier_number_get(g->t->store, TIER_KEPT, id->nonce, &number) &&
-	       g->newest->number < number;
+	return !tier_backup_naming(g->t, id, &number) && number == g->newest->number;
 }
 
 static enum vs_err choose_garbage(void *arg, struct bytes key, struct bytes value)
@@ -381,8 +354,7 @@ static enum vs_err sample_garbage(struct tier *t, const struct catalog_entry *ne
 	for (uint32_t i = 0; !err && i < g.count; i++) {
 		err = bucket_get(t, &g.id[i], 0, &byte, 1);
 		if (err == VS_ERR_NOENT)
-			return t->read_only ? tier_backups_lose_pack(t, &g.id[i], &(uint64_t){0})
-					    : tier_outdate_backups(t);
+			return tier_backups_lose_pack(t, &g.id[i], &(uint64_t){0});
 	}
 	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
@@ -390,19 +362,13 @@ static enum vs_err sample_garbage(struct tier *t, const struct catalog_entry *ne
 static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
 {
 	struct catalog c;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	enum vs_err err = tier_catalog_view(t, &c);
 	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
 
 	if (!newest)
 		return err;
 	err = sample_metadata(t, st->id, newest);
-	if (!err && !tier_is_shared(t, st))
-		err = sample_garbage(t, newest);
-	/* A read-only node has no backup step that would do this. */
-	if (!err && t->read_only &&
-	    (atomic_exchange(&t->backups.doubted, false) || t->backups.lost))
-		err = tier_backups_check(t, st);
-	return err;
+	return err || tier_is_shared(t, st) ? err : sample_garbage(t, newest);
 }
 
 static enum vs_err sample(struct tier *t, const struct tier_state *st)

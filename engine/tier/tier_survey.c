@@ -12,7 +12,7 @@
 struct survey {
 	struct tier *t;
 	struct tier_state st;
-	uint64_t backup;  /* the number of the newest, unless it is damaged; or 0 */
+	uint64_t backup;  /* the number of the newest complete one; or 0 */
 	uint64_t *listed; /* the nonces of packs */
 	size_t count, cap;
 	enum vs_err err;
@@ -21,35 +21,23 @@ struct survey {
 
 static enum vs_err survey_backup(struct survey *s)
 {
-	struct catalog c, next;
-	enum vs_err err = tier_catalog_get(s->t->store, NULL, &c);
-	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
-	bool superseded;
-
-	if (!newest)
-		return err;
-	next = (struct catalog){.count = 1, .entry = {*newest}};
-	err = tier_backup_verify(s->t, &s->st, NULL, &next, &superseded);
-	if (err || next.entry[0].state == BACKUP_COMPLETE) {
-		s->backup = newest->number;
-		return err;
-	}
-	next = c;
-	next.entry[newest - c.entry].state = BACKUP_DAMAGED;
-	err = tier_catalog_change(s->t, &c, &next);
-	if (!err)
-		tier_log(s->t, TIER_EVENT_ERROR, "metadata backups are missing from the bucket");
-	return err;
-}
-
-static enum vs_err survey_backups_read_only(struct survey *s)
-{
+	const struct catalog_entry *newest;
 	struct catalog c;
-	enum vs_err err = tier_catalog_get(s->t->store, NULL, &c);
-	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
+	bool superseded = false;
+	enum vs_err err = tier_backups_check(s->t, &s->st, CHECK_NEWEST, &superseded);
 
+	/* Only the backup step can tell whether that manifest is of a backup under way. */
+	if (superseded && !s->t->backups.superseded) {
+		s->t->backups.doubted = true;
+		return VS_ERR_BUSY;
+	}
+	if (!err)
+		err = tier_catalog_view(s->t, &c);
+	if (err || tier_is_shared(s->t, &s->st))
+		return err;
+	newest = catalog_newest(&c, BACKUP_COMPLETE);
 	s->backup = newest ? newest->number : 0;
-	return err ? err : tier_backups_check(s->t, &s->st);
+	return VS_OK;
 }
 
 static void add_listed(void *survey, const char *name, uint64_t len)
@@ -144,21 +132,12 @@ static enum vs_err survey_garbage(void *survey, struct bytes key, struct bytes v
 static enum vs_err survey(struct survey *s)
 {
 	struct tier *t = s->t;
-	bool changed = false;
 	struct key dead;
 	enum vs_err err = tier_state_get(t->store, NULL, &s->st);
 
 	if (err || s->st.mode != TIER_ACTIVE || (!s->st.packs && !tier_has_backups(t)))
 		return err;
-	/* The original of a copy expires backups that the copy's catalog still lists. */
-	if (!tier_is_shared(t, &s->st) && t->read_only) {
-		err = survey_backups_read_only(s);
-	} else if (!tier_is_shared(t, &s->st)) {
-		err = tier_probe(t, &s->st, &changed);
-		/* Only the leader's next fence enters another store's marker into the state. */
-		if (!err)
-			err = changed ? VS_ERR_BUSY : survey_backup(s);
-	}
+	err = survey_backup(s);
 	if (!err)
 		err = list_packs(s);
 	if (!err)

@@ -19,7 +19,6 @@ struct tier_patrol {
 	struct objstore_listing listing;
 	uint64_t began_s;   /* the server's time at the start of this pass; 0: none is under way */
 	uint64_t checked_s; /* as tier_checked_until_s, which a read-only node cannot advance */
-	bool read_only;     /* the node was at the start of this pass */
 	bool metadata;      /* an object of a backup is suspect */
 	bool incomplete;    /* a suspect was left out, so the next pass must find it again */
 	uint32_t count;

@@ -4,6 +4,7 @@ Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests
 ("*": any) whose target or body contains TEXT.  Actions:
 
   stall    send no reply for as long as the rule is there
+  hold     the same, but forward the request first
   drop     close the connection
   CODE     answer 403 with that error code, such as AccessDenied
 """
@@ -41,13 +42,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(0.1)
         if action == "drop":
             self.close_connection = True
-        elif action:
+        elif action not in ("", "hold"):
             self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
             headers = {k: v for k, v in self.headers.items() if k.lower() != "expect"}
             server.request(self.command, self.path, body or None, headers)
             response = server.getresponse()
+            while self.action(body) == "hold":
+                time.sleep(0.1)
             self.reply(response.status, response.getheaders(), response.read())
             server.close()
 

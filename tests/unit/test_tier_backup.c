@@ -152,11 +152,16 @@ static void a_scrub_has_damaged_backups_replaced(void **state)
 		live(&a, KEEP_S + GRACE_S);
 		assert_int_equal(manifests(), 1);
 	}
-	/* A read-only node cannot mark the backup, but reports it. */
+	/* A read-only node reports the backup, and has it replaced once it is writable. */
 	tier_set_read_only(a.tier, true);
 	object_with(objects[0])->data[20] ^= 1;
 	assert_int_equal(scrub_errors(), 1);
 	assert_true(status(&a).backups.damaged == 1 && !status(&a).backups.count);
+	tier_set_read_only(a.tier, false);
+	assert_true(status(&a).backups.damaged == 1 && !status(&a).backups.count);
+	live(&a, GRACE_S);
+	assert_false(status(&a).backups.damaged);
+	restore_whole(0);
 }
 
 static void the_leader_replaces_missing_backups(void **state)

@@ -140,7 +140,8 @@ static void packs_that_only_the_newest_backup_needs_are_watched(void **state)
 	for (uint32_t i = 0; i < 3; i++) {
 		watch();
 		live(1);
-		assert_int_equal(status(&a).backups.count, 2);
+		assert_int_equal(objstore_mem_count(&bucket, "backups/"), 2);
+		assert_true(status(&a).backups.count == 1 && !status(&a).backups.damaged);
 	}
 }
 

@@ -45,6 +45,7 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .backup_s = c->tier_backup_s,
 				    .backup_keep_s = c->tier_backup_keep_s,
 				    .retention_s = shortest_retention_s(c),
+				    .monitored = true,
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
 				    .haste_ms = caller_haste_ms,

@@ -49,6 +49,7 @@ enum cause {
 	TIER_FULL,
 	TIER_DAMAGED,
 	TIER_SHARED,
+	TIER_SHARED_READ_ONLY,
 	TIER_KEYS_DIFFER,
 	RESTART_WOULD_FAIL,
 	TIER_BACKUP_OVERDUE,
@@ -224,6 +225,11 @@ static const struct {
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},
+	[TIER_SHARED_READ_ONLY] =
+		{"tier-shared", HEALTH_DEGRADED,
+		 "the other store may delete packs that this one needs, so copy out what you need "
+		 "and rely on its health; if it is gone, mount without ro and run 'veristore-admin "
+		 "tier take-over'"},
 	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
 			      "copy one key file to every node, and restart them one at a time"},
 	[RESTART_WOULD_FAIL] = {"restart-would-fail", HEALTH_DEGRADED,
@@ -233,8 +239,8 @@ static const struct {
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
 	[TIER_BACKUP_READ_ONLY] = {"tier-backup-overdue", HEALTH_DEGRADED,
-				   "mount the store without ro, so that it makes a new one; "
-				   "tier-backup=0 accepts an old one"},
+				   "mount the store without ro, and run 'veristore-admin tier "
+				   "backup'; tier-backup=0 accepts an old one"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
@@ -657,6 +663,9 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 		report(h, cause, 0,
 		       "the newest metadata backup may bring back access or files that were given "
 		       "up, or lack data");
+	else if (tier->backups.superseded)
+		report(h, cause, 0,
+		       "a restore would take a metadata backup that this store has not recorded");
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		report(h, cause, 0, "the bucket has no metadata backup%s",
 		       tier->backups.read_only ? "" : " yet; the first is due within five minutes");
@@ -664,6 +673,7 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 
 static void check_tier(const struct tier_status *tier, bool schedules_backups, struct health *h)
 {
+	const enum cause shared = tier->backups.read_only ? TIER_SHARED_READ_ONLY : TIER_SHARED;
 	char marker[PACK_NAME_MAX];
 
 	if (*tier->error)
@@ -675,11 +685,11 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
 	pack_marker_name(tier->state.id, tier->state.rival, marker);
 	if (tier->state.rival)
-		report(h, TIER_SHARED, 0,
+		report(h, shared, 0,
 		       "no packs are deleted: a copy of this store uses them too (marker %s)",
 		       marker);
 	else if (tier->copy)
-		report(h, TIER_SHARED, 0,
+		report(h, shared, 0,
 		       "no packs are deleted: this store is a copy, and its original may need "
 		       "them");
 	if (tier->other_key_node)
