@@ -36,6 +36,12 @@ static bool is_to_attach(const struct tier *t)
 	return *t->config.address.url && *t->config.attachment == TIER_ATTACHMENT_PENDING;
 }
 
+bool tier_is_detached(const struct tier_state *st, enum tier_attachment attachment)
+{
+	return st->mode == TIER_DETACHED ||
+	       (st->mode == TIER_NONE && attachment != TIER_ATTACHMENT_PENDING);
+}
+
 static void settle_attachment(struct tier *t, enum tier_attachment outcome)
 {
 	if (*t->config.attachment == TIER_ATTACHMENT_PENDING)
@@ -515,8 +521,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
 	out->backups.outdated = out->state.mode == TIER_ACTIVE && tier_backup_is_outdated(t);
-	if (out->state.mode == TIER_DETACHED ||
-	    (out->state.mode == TIER_NONE && *t->config.attachment != TIER_ATTACHMENT_PENDING)) {
+	out->detached = tier_is_detached(&out->state, *t->config.attachment);
+	if (out->detached) {
 		if (*t->config.attachment == TIER_ATTACHMENT_IGNORED && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,
 				 "tier= has no effect after a detach; start without it, or again "

@@ -60,6 +60,8 @@ struct tier_group {
 	bool (*reads_frames)(void *arg);
 };
 
+/* Whether a mount has had a tier in that state, and attaches none again.  It then needs no key. */
+bool tier_is_detached(const struct tier_state *st, enum tier_attachment attachment);
 /* Whether this member agreed to one of keys, so the others may have changed to it without it. */
 bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring *keys);
 /* Whether keys has every key that the tier uses.  VS_ERR_NO_KEY, with why unless that is NULL. */
@@ -132,6 +134,7 @@ struct tier_status {
 	uint32_t other_key_node; /* a member whose first key differs from that of this one; or 0 */
 	struct tier_backup_status backups;
 	bool attaching; /* the configured tier is still to be attached */
+	bool detached;  /* this mount has had a tier, and attaches none again */
 	bool rotating;  /* the first key alone would not yet do for a start and a restore */
 	bool copy;      /* this store is a copy, and has not taken over */
 	bool versioned; /* this node has seen that the bucket keeps deleted objects */

@@ -530,7 +530,7 @@ static void await_keys(struct daemon *d)
 	const struct config *c = d->config;
 	char why[CONFIG_WHY_MAX];
 
-	while (!load_tier_keys(d, why) ||
+	while ((!load_tier_keys(d, why) && !tiering_is_detached(d->store)) ||
 	       (d->keys && tiering_check_keys(c, d->keys, d->store, why)) ||
 	       (*c->cluster.cert && preflight_check_certificates(&c->cluster, why))) {
 		early_admin_report_keys(why);

@@ -62,6 +62,14 @@ bool tiering_is_used(const struct config *c, struct store *s)
 	return *c->tier.url || (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE);
 }
 
+bool tiering_is_detached(struct store *s)
+{
+	struct tier_state st;
+
+	return !tier_state_at_start(s, &st) &&
+	       tier_is_detached(&st, supervised_memory()->tier_attachment);
+}
+
 enum vs_err tiering_check_keys(const struct config *c, const struct keyring *keys, struct store *s,
 			       char *why)
 {

@@ -13,6 +13,9 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 /* Whether the store has a tier, or the options will attach one. */
 bool tiering_is_used(const struct config *c, struct store *s);
 
+/* For a new worker: whether the mount's tier was detached, so that it needs no key. */
+bool tiering_is_detached(struct store *s);
+
 /*
  * Whether tier= and the keys fit the store, and the server accepts them; an unreachable server is
  * no obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.

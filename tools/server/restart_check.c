@@ -375,7 +375,7 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 	if (has_lost_member_address(c))
 		return "this member's address is not one of this machine";
 	obstacle = check_identity(c);
-	if (!obstacle && *c->config->tier.url)
+	if (!obstacle && tier && *c->config->tier.url)
 		obstacle = s3_obstacle(c->config->tier.endpoint);
 	return obstacle || !tier || !*c->config->tier_key
 		       ? obstacle
@@ -471,19 +471,19 @@ static bool is_used_up(const char *path)
 const char *restart_worker_obstacle(const struct admin_commands *c)
 {
 	struct client_status client;
-	struct tier_status tier;
+	struct tier_status tier = {.detached = true};
 	struct node_status s;
 	const char *obstacle;
 
-	if (is_used_up(c->config->tier_key) || is_used_up(c->config->cluster.key) ||
-	    is_used_up(c->config->s3.key))
+	if (c->replica)
+		replica_tier_status(c->replica, &tier);
+	if ((!tier.detached && is_used_up(c->config->tier_key)) ||
+	    is_used_up(c->config->cluster.key) || is_used_up(c->config->s3.key))
 		return "a key came from a pipe or standard input, which cannot be read again";
 	/* In a larger cluster the other members serve that client meanwhile. */
 	if (has_keys_on_own_client(c) && replica_cluster_status(c->replica, &s) && s.count < 3)
 		return KEYS_ON_CLIENT;
-	if (c->replica)
-		replica_tier_status(c->replica, &tier);
-	obstacle = check_files(c, c->replica ? &tier.state : NULL);
+	obstacle = check_files(c, tier.detached ? NULL : &tier.state);
 	if (!obstacle)
 		obstacle =
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
