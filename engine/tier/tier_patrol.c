@@ -4,7 +4,8 @@
  * The tier never overwrites an object.  So the leader lists the bucket, a page at a time, and
  * verifies each object that is dated after the start of the last complete pass and is not as the
  * leader uploaded it.  A date alone condemns nothing, since a copied bucket has new ones too.
- * Damage that leaves the date alone is found by routine checks of one pack after the other.
+ * Damage that leaves the date alone is found by routine checks of one pack after the other, and
+ * of one part of the newest metadata backup after the other.
  */
 #include "engine/tier/tier_backup_int.h"
 
@@ -111,6 +112,30 @@ static enum vs_err verify_in_turn(struct tier *t, const struct tier_state *st)
 	return is_settled(err) || err == VS_ERR_COND ? VS_OK : err;
 }
 
+/* Earlier backups may share a damaged part.  One that was asked for verifies all that it shares. */
+static enum vs_err verify_part_in_turn(struct tier *t, const struct tier_state *st)
+{
+	struct tier_watch *w = &t->watch;
+	struct tier_patrol *p = &w->patrol;
+	const struct catalog found = {.count = 1,
+				      .entry = {{.nonce = w->backup, .state = BACKUP_DAMAGED}}};
+	const struct manifest_part *part = &w->manifest.part[p->next_part++ % w->manifest.count];
+	enum vs_err err = VS_OK;
+
+	if (!p->part_ns)
+		p->next_part = tier_random(t);
+	else
+		err = tier_part_verify(t, st->id, part);
+	p->part_ns = store_mono_ns(t->store) + ROUTINE_MIN_S * TIER_NS_PER_S;
+	/* One mismatch may be a fault of the network. */
+	if (err == VS_ERR_BAD_SNAPSHOT)
+		err = tier_part_verify(t, st->id, part);
+	if (err != VS_ERR_BAD_SNAPSHOT)
+		return is_settled(err) ? VS_OK : err;
+	err = tier_backups_renew(t);
+	return err ? err : tier_backups_condemn(t, &found);
+}
+
 /* --- listing --- */
 
 static void add_suspect(void *patrol, const char *name)
@@ -196,5 +221,7 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	}
 	if (!err && now_ns >= p->routine_ns)
 		err = verify_in_turn(t, st);
+	if (!err && now_ns >= p->part_ns && t->watch.manifest.count && !tier_is_shared(t, st))
+		err = verify_part_in_turn(t, st);
 	return err == VS_ERR_COND ? VS_OK : err;
 }

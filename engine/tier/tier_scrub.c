@@ -365,8 +365,10 @@ static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
 	enum vs_err err = tier_catalog_view(t, &c);
 	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
 
-	if (!newest)
+	if (!newest) {
+		manifest_fini(&t->watch.manifest);
 		return err;
+	}
 	err = sample_metadata(t, st->id, newest);
 	return err || tier_is_shared(t, st) ? err : sample_garbage(t, newest);
 }

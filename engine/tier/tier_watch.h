@@ -13,9 +13,9 @@
 
 /* See tier_patrol.c. */
 struct tier_patrol {
-	uint64_t list_ns, verify_ns, routine_ns; /* monotonic: nothing before */
-	uint64_t tier;                           /* its id */
-	uint32_t folder;                         /* that is being listed */
+	uint64_t list_ns, verify_ns, routine_ns, part_ns; /* monotonic: nothing before */
+	uint64_t tier;                                    /* its id */
+	uint32_t folder;                                  /* that is being listed */
 	struct objstore_listing listing;
 	uint64_t began_s;   /* the server's time at the start of this pass; 0: none is under way */
 	uint64_t checked_s; /* as tier_checked_until_s, which a read-only node cannot advance */
@@ -24,6 +24,7 @@ struct tier_patrol {
 	uint32_t count;
 	struct pack_id suspect[PATROL_SUSPECTS];
 	struct chunk_id next; /* where the routine checks go on */
+	uint64_t next_part;
 };
 
 struct tier_watch {

@@ -126,6 +126,23 @@ static void a_pack_that_rots_is_found_in_turn(void **state)
 	assert_true(status(&a).damaged > 0);
 }
 
+static void metadata_that_rots_is_found_in_turn(void **state)
+{
+	bool more;
+
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	object_with("/metadata/")->data[20] ^= 1;
+	for (uint32_t i = 0; i <= parts(); i++) {
+		env_mem_advance(a.disk, 600 * TIER_NS_PER_S);
+		ok(tier_step_watch(a.tier, &more));
+	}
+	assert_int_equal(status(&a).backups.damaged, 1);
+	live(&a, GRACE_S);
+	restore_whole(0);
+}
+
 static void a_lost_reply_does_not_stop_a_write_once_bucket(void **state)
 {
 	(void)state;
@@ -242,6 +259,7 @@ int main(void)
 		TEST(a_truncated_pack_is_a_missing_one),
 		TEST(a_scrub_finds_a_truncated_trailer),
 		TEST(a_pack_that_rots_is_found_in_turn),
+		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
 		TEST(a_longer_retention_is_remembered_at_once),
