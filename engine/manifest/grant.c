@@ -1,8 +1,12 @@
 #include "engine/manifest/grant.h"
 
 #include "engine/base/checksum.h"
+#include "engine/object/object.h"
+
+#include <sys/stat.h>
 
 struct walk {
+	struct keyspace *ks;
 	grant_fn *each;
 	void *arg;
 };
@@ -30,7 +34,7 @@ enum vs_err grant_walk_keys(struct keyspace *ks, grant_fn *each, void *arg)
 	err = grant_digest(ks, key_bytes(&revocations), &digest);
 	if (!err)
 		err = each(arg, key_bytes(&revocations), digest);
-	return err ? err : keyspace_walk(ks, &s3, &s3, visit, &(struct walk){each, arg});
+	return err ? err : keyspace_walk(ks, &s3, &s3, visit, &(struct walk){ks, each, arg});
 }
 
 static enum vs_err visit_xattr(void *walk, struct bytes key, struct bytes value)
@@ -38,9 +42,31 @@ static enum vs_err visit_xattr(void *walk, struct bytes key, struct bytes value)
 	return key_makes_public(key) ? visit(walk, key, value) : VS_OK;
 }
 
+static enum vs_err stop_if_public(void *unused, struct bytes key, struct bytes value)
+{
+	(void)unused;
+	(void)value;
+	return key_makes_public(key) ? VS_ERR_EXIST : VS_OK;
+}
+
+static enum vs_err visit_entry(void *walk, struct bytes key, struct bytes value)
+{
+	const struct walk *w = walk;
+	struct object_entry e;
+	enum vs_err err;
+
+	if (object_entry_decode(value, &e) || e.type != S_IFDIR >> 12)
+		return VS_OK; /* it names no bucket */
+	err = keyspace_walk_id(w->ks, KEY_XATTR, e.object, stop_if_public, NULL);
+	return err == VS_ERR_EXIST ? visit(walk, key, value) : err;
+}
+
 enum vs_err grant_walk_public(struct keyspace *ks, grant_fn *each, void *arg)
 {
-	return keyspace_walk_kind(ks, KEY_XATTR, visit_xattr, &(struct walk){each, arg});
+	struct walk w = {ks, each, arg};
+	const enum vs_err err = keyspace_walk_kind(ks, KEY_XATTR, visit_xattr, &w);
+
+	return err ? err : keyspace_walk_id(ks, KEY_ENTRY, OBJECT_ROOT, visit_entry, &w);
 }
 
 enum vs_err grant_digest(struct keyspace *ks, struct bytes key, uint64_t *out)

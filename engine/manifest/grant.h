@@ -1,8 +1,9 @@
 /*
  * grant: the pairs of a store that decide who gets in, and that a restore would bring back.
  *
- * They are the S3 keys, the settings that make buckets public, and the count of revoked TLS keys,
- * which admits all that are revoked later.  A grant is withdrawn when its value changes or goes.
+ * They are the S3 keys, the settings and names of public buckets, and the count of revoked TLS
+ * keys, which admits all that are revoked later.  A grant is withdrawn when its value changes or
+ * goes.
  *
  * Thread rule: thread-safe.  The errors are those of the keyspace.
  */

@@ -29,6 +29,7 @@ vs_expect 0 '"note"' vs_admin health --json
 
 publish kept
 publish removed
+publish moved
 vs_expect 0 '' vs_admin snapshot create public
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 vs_expect 0 '' vs_admin key create another
@@ -36,7 +37,15 @@ vs_expect 0 'lacks all changes since' vs_admin status
 rm -r "$MNT/removed"
 vs_expect 0 '' vs_admin gc
 cl_await_health "$DATA" healthy
-vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000" s3://bucket/files from-bucket
+mkdir "$MNT/private"
+mv "$MNT/moved" "$MNT/private/"
+cl_await_health "$DATA" healthy
+RESTORE=(veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000")
+vs_expect 0 '' "${RESTORE[@]}" s3://bucket/files from-bucket
+! grep withdrawn out || fail "a warning for the newest backup"
+first=$("${RESTORE[@]}" --list s3://bucket/files | awk 'NR == 2 {print $1}')
+vs_expect 0 '' "${RESTORE[@]}" --from "$first" s3://bucket/files from-first
+cp out first.out
 vs_expect 0 '' vs_admin backup --snapshot public public.vsb
 vs_expect 0 '' veristore-admin restore public.vsb from-snapshot
 vs_expect 0 '' veristore-admin fsck from-snapshot
@@ -46,7 +55,9 @@ DATA=$T/from-bucket
 vs_mount "ro,$PUBLIC"
 vs_expect 0 text curl -fsS "http://$CL_IP:9001/kept/file"
 vs_expect 22 '' curl -fsS "http://$CL_IP:9001/removed/file"
+vs_expect 22 '' curl -fsS "http://$CL_IP:9001/moved/file"
 vs_unmount
+grep -q withdrawn first.out || fail "no warning for an earlier backup: $(cat first.out)"
 
 DATA=$T/from-snapshot
 vs_mount "$PUBLIC"

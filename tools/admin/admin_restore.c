@@ -383,6 +383,11 @@ static enum admin_exit choose(struct restore *r, const struct listed_backup *b)
 	return err ? ADMIN_FAILED : ADMIN_OK;
 }
 
+static bool is_newest(const struct inventory *v, const struct listed_backup *b)
+{
+	return b + 1 == v->backup + v->backup_count || b[1].id.tier != b->id.tier;
+}
+
 /* Without a directory, list the backups. */
 static enum admin_exit from_bucket(struct restore *r, const char *url, const char *from)
 {
@@ -404,6 +409,11 @@ static enum admin_exit from_bucket(struct restore *r, const char *url, const cha
 		rc = choose(r, b);
 	if (rc)
 		return rc;
+	if (!is_newest(tier_restore_inventory(r->bucket), b))
+		admin_say(
+			"this is not the newest backup, so it may grant access that was withdrawn "
+			"since; check 'revoke list', 'key list' and the public buckets before "
+			"you serve it");
 	err = make_store(r);
 	return err ? failed(r, err) : report(r);
 }
