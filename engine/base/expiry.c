@@ -88,10 +88,16 @@ bool expiry_has_old_member(const struct expiry *e)
 	return e && e->has_old_member;
 }
 
+uint64_t expiry_majority_ns(struct expiry *e)
+{
+	const uint64_t offset = e->majority_ns;
+
+	return offset ? offset + mono_ns(e) : e->env->ops->now_real_ns(e->env);
+}
+
 uint64_t expiry_now_ns(struct expiry *e)
 {
-	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
-	const uint64_t majority = offset ? offset + mono_ns(e) : own;
+	const uint64_t own = e->env->ops->now_real_ns(e->env), majority = expiry_majority_ns(e);
 	const uint64_t skew = own > majority ? own - majority : majority - own;
 
 	return skew < EXPIRY_SKEW_S * NS_PER_S ? own : majority;

@@ -67,9 +67,9 @@ keeps 1 2 || fail "one wrong clock expires entries"
 
 # An object gets the majority's time, or a cache would take a new one for unmodified.
 eval "$(cl_admin 1 key create slow --env)"
-s3() # PATH CURL_OPTION...
+s3() # PATH CURL_OPTION...: from the machine of node 3, or with $SHIFT
 {
-	faketime -f -30d curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
+	faketime -f "${SHIFT:--30d}" curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
 		-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "${@:2}" "http://$(cl_addr 8)$1"
 }
 vs_expect 0 '' s3 /before/object -X PUT -d new
@@ -78,4 +78,6 @@ vs_expect 0 '' s3 /before/object -X PUT -d new
 # A rename by a fast clock must not freeze the dates below that directory.
 { mkdir "$T/m2/before/old" && mv "$T/m2/before/old" "$T/m2/before/new"; } || fail "cannot rename"
 vs_expect 0 '' s3 /before/new/object -X PUT -d new
-vs_expect 0 "$(date -ur "$T/m1/before/new/object" '+%d %b %Y %T')" s3 /before/new/object -I
+put=$(stat -c %Y "$T/m1/before/new/object")
+SHIFT=+0 vs_expect 0 "Modified: $(date -ud "@$put" '+%a, %d %b %Y %T')" s3 /before/new/object -I
+vs_expect 0 "Modified: $(date -ud "@$((put - 30 * 86400))" '+%a, %d %b %Y %T')" s3 /before/new/object -I

@@ -21,10 +21,11 @@ request() # NODE PATH CURL_OPTION...
 		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$CL_IP:900$1/$2"
 }
 
-expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent
+expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent for a client with $SHIFT
 {
-	local date
+	local date shift=${SHIFT:-0h}
 	date=$(date +%s -d "$(sed -n "s/$2\([^<]*\).*/\1/p" "$T/reply")")
+	date=$((date - ${shift%h} * 3600))
 	((date >= began && date <= $(date +%s) + 1)) || fail "$1 is dated $((date - began)) s after the start"
 }
 
@@ -32,6 +33,16 @@ expect_recent() # NODE PATH
 {
 	vs_wait 60 request "$1" "bucket/$2" -fI || fail "no reply for $2: $(cat "$T/reply")"
 	expect_date "$2" '^Last-Modified: '
+}
+
+# aws s3 sync skips an edit that is older than the date in the listing.
+expect_recent_upload() # NODE PATH
+{
+	vs_wait 60 request "$1" "bucket/$2" -f -X PUT -d new || fail "cannot put $2: $(cat "$T/reply")"
+	request "$1" "bucket?prefix=$2" -f || fail "cannot list $2"
+	expect_date "$2 in a listing" '.*<LastModified>'
+	expect_recent "$1" "$2"
+	expect_date 'the reply' '^Date: '
 }
 
 began=$(date +%s)
@@ -61,6 +72,9 @@ expect_date 'a bucket' '.*<CreationDate>'
 request 3 'created/k?uploads=' -f -X POST && request 3 'created?uploads=' -f || fail "no upload"
 expect_date 'an upload' '.*<Initiated>'
 SHIFT=-1h request 3 bucket/first -f || fail "a client on the node's machine is refused: $(cat "$T/reply")"
+SHIFT=-1h expect_recent 3 first
+SHIFT=-1h expect_recent_upload 3 slow
+expect_recent 3 slow
 SHIFT=-2h request 3 bucket/first
 vs_expect 0 RequestTimeTooSkewed cat "$T/reply"
 
@@ -83,17 +97,28 @@ done
 # Nobody knows which clock is right.
 cl_stop 1 3
 cl_start 1 "s3=$CL_IP:9001"
-SHIFT=-1h cl_start 3
+SHIFT=-1h cl_start 3 "s3=$CL_IP:9003"
 cl_await_health "$T/d3" clock
 echo new >"$T/m3/bucket/fourth" || fail "cannot write"
 expect_recent 1 fourth
+expect_recent_upload 1 beside-slow
+expect_recent_upload 3 at-slow
 
 # A date that a fast clock has given meanwhile counts from when the majority is back.
 cl_stop 3
-SHIFT=+1h cl_start 3
+SHIFT=+1h cl_start 3 "s3=$CL_IP:9003"
 cl_await_health "$T/d3" clock
+cl_await_health "$T/d1" clock
 echo new >"$T/m3/bucket/fifth" || fail "cannot write"
 vs_wait 60 request 1 bucket/fifth -f || fail "a disputed time locks clients out: $(cat "$T/reply")"
+expect_recent 1 fifth
+expect_recent 1 first
+expect_recent_upload 1 beside-fast
+expect_recent_upload 3 at-fast
+for name in beside-fast at-fast; do
+	mtime=$(stat -c %Y "$T/m1/bucket/$name")
+	((mtime >= began && mtime <= $(date +%s) + 1)) || fail "the wrong clock lasts in $name"
+done
 cl_start 2
 cl_await_health "$T/d1" 'clock of node 3'
 expect_recent 1 fifth
@@ -104,6 +129,13 @@ SHIFT=-1m cl_start 2
 cl_await_health "$T/d1" 'clock of node 2'
 request 1 bucket/sixth -f -X PUT -d new || fail "cannot put: $(cat "$T/reply")"
 expect_recent 1 sixth
+
+# A clock that is too close to be reported would still hide a quick edit.
+cl_stop 2 3
+cl_start 2
+SHIFT=+20 cl_start 3 "s3=$CL_IP:9003"
+cl_await_health "$T/d3" healthy
+expect_recent_upload 3 seventh
 
 # A request that has waited for the majority is judged by its time.
 cl_stop 1 2 3

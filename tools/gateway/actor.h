@@ -27,7 +27,8 @@ struct actor {
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
 	struct vfs_call call;
-	bool privileged; /* no permission is checked, whatever the uid */
+	int64_t client_clock_ns; /* see clock_note_client */
+	bool privileged;         /* no permission is checked, whatever the uid */
 	bool entered;
 };
 

@@ -1,6 +1,7 @@
 /* The operations that store content, as an object or as a part, and those that delete objects. */
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/clock.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
 
@@ -172,7 +173,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 /* The file keeps its mtime, but the object is new. */
 static void renew_file_time(struct api_call *c)
 {
-	const int64_t now_ns = actor_now_ns(&c->actor);
+	const int64_t now_ns = clock_stored_ns(&c->actor);
 	char time[32];
 
 	snprintf(time, sizeof time, "%" PRId64 ".%09" PRId64, now_ns / 1000000000,
@@ -293,7 +294,7 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 	struct text *t = api_xml_begin(c, root);
 
 	api_header(c, "ETag", v->etag); /* minio-js looks only here */
-	text_xml_time(t, "LastModified", v->modified_ns);
+	text_xml_time(t, "LastModified", clock_shown_ns(&c->actor, v->modified_ns));
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);
 	return api_xml_end(c, root);

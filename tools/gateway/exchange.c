@@ -2,6 +2,7 @@
 
 #include "tools/common/logfile.h"
 #include "tools/gateway/capture.h"
+#include "tools/gateway/clock.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
@@ -26,6 +27,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 		return NULL;
 	memset(x, 0, offsetof(struct exchange, call.request));
 	x->host = host;
+	x->date_offset_ns = atomic_load(&host->date_offset_ns);
 	x->call.actor =
 		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
@@ -171,13 +173,14 @@ static enum fault admit_anonymous(struct exchange *x)
 	return FAULT_NONE;
 }
 
-static enum fault parse_auth(const struct exchange *x, struct auth *out)
+static enum fault parse_auth(struct exchange *x, struct auth *out)
 {
+	struct actor *a = &x->call.actor;
 	const struct request *r = &x->call.request;
-	const enum fault fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, out);
+	const enum fault fault = auth_parse(r, actor_now_ns(a) / 1000000000, out);
 
-	/* The client may share this machine's clock, the only one that release 0.3.0 accepts. */
-	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
+	clock_note_client(a, out->client_s, x->started_ns);
+	return fault == FAULT_SKEWED ? auth_parse(r, clock_client_ns(a) / 1000000000, out) : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -438,8 +441,11 @@ void exchange_begin(struct exchange *x, const char *method)
 	text_header(&x->common_headers, "Vary", "Origin");
 	if (!x->fault && !is_preflight(x))
 		x->fault = begin_request(x);
-	if (c->actor.entered)
+	if (c->actor.entered) {
 		exchange_note_date(x->host, actor_now_ns(&c->actor));
+		/* SDKs set their clock by the Date of a reply. */
+		x->date_offset_ns = clock_client_ns(&c->actor) - (int64_t)opstats_now_ns();
+	}
 	actor_leave(&c->actor);
 }
 

@@ -255,7 +255,7 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
 							     on_slow_read, x, NULL);
-	const int64_t now_ns = atomic_load(&x->host->date_offset_ns) + (int64_t)opstats_now_ns();
+	const int64_t now_ns = x->date_offset_ns + (int64_t)opstats_now_ns();
 	enum MHD_Result result = MHD_NO;
 	char date[TEXT_TIME_MAX];
 

@@ -1,6 +1,7 @@
 #include "tools/gateway/meta.h"
 
 #include "fs/record/date.h"
+#include "tools/gateway/clock.h"
 #include "tools/gateway/wire/request.h"
 #include "tools/gateway/wire/text.h"
 
@@ -8,8 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FUTURE_MOVES 251u
-#define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define SECOND_NS INT64_C(1000000000)
 #define MILLISECOND_NS INT64_C(1000000)
 #define OLD_DIGEST_MAX (1u << 20) /* release 0.3.0 computed no digest for a larger copy */
@@ -210,45 +209,21 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
 }
 
-/* When this process first met that time in the future.  Forgetting it only makes the date later. */
-static int64_t noticed_ns(int64_t future_ns, int64_t now_ns)
-{
-	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
-	static int64_t future[FUTURE_MOVES], noticed[FUTURE_MOVES];
-	const size_t n = (size_t)future_ns % FUTURE_MOVES;
-
-	mutex_lock(&mutex);
-	if (future[n] == future_ns)
-		now_ns = noticed[n];
-	future[n] = future_ns;
-	noticed[n] = now_ns;
-	mutex_unlock(&mutex);
-	return now_ns;
-}
-
-/* A time in the future would hide every change below that directory until then. */
-static void note_past_move(const struct actor *a, struct version *v, int64_t moved_ns)
-{
-	const int64_t now_ns = moved_ns ? actor_now_ns(a) : 0;
-
-	note_move(v, moved_ns > now_ns + AHEAD_NS ? noticed_ns(moved_ns, now_ns) : moved_ns);
-}
-
 enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
 			       struct bytes name, int64_t moved_ns)
 {
-	const int64_t now_ns = actor_now_ns(a);
+	const int64_t shown_ns = clock_shown_ns(a, v->modified_ns);
 	int64_t linked_ns = 0;
 	const enum vs_err err = S_ISREG(v->attr.mode) && v->attr.moved_ns
 					? date_of_link(a->fs, dir, name, v->attr.id, &linked_ns)
 					: VS_OK;
 
-	if (v->modified_ns > now_ns + AHEAD_NS) {
-		v->modified_ns = noticed_ns(v->modified_ns, now_ns);
-		v->is_dated = false;
-	}
-	note_past_move(a, v, linked_ns);
-	note_past_move(a, v, moved_ns);
+	v->is_dated &= shown_ns == v->modified_ns;
+	v->modified_ns = shown_ns;
+	if (linked_ns)
+		note_move(v, clock_shown_ns(a, linked_ns));
+	if (moved_ns)
+		note_move(v, clock_shown_ns(a, moved_ns));
 	return err;
 }
 

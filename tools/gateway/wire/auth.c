@@ -92,6 +92,7 @@ static enum fault parse_header_v2(const struct request *r, struct bytes value, i
 		return FAULT_NO_DATE;
 	if (!take_claims_v2(a, key_id, value, amz_date ? "" : date))
 		return FAULT_AUTH_HEADER;
+	a->client_s = time_s;
 	return llabs(time_s - now_s) > AUTH_SKEW_S ? FAULT_SKEWED : FAULT_NONE;
 }
 
@@ -108,6 +109,7 @@ static enum fault parse_header(const struct request *r, const char *value, int64
 	a->signed_headers = field(value, "SignedHeaders=");
 	if (!take_claims(a, field(value, "Credential="), field(value, "Signature=")))
 		return FAULT_AUTH_HEADER;
+	a->client_s = time_s;
 	if (llabs(time_s - now_s) > AUTH_SKEW_S)
 		return FAULT_SKEWED;
 	a->payload_hash = request_header(r, "x-amz-content-sha256");
@@ -135,8 +137,10 @@ static enum fault parse_query(const struct request *r, int64_t now_s, struct aut
 	    !take_claims(a, bytes_text(param(r, "X-Amz-Credential")),
 			 bytes_text(param(r, "X-Amz-Signature"))))
 		return FAULT_AUTH_QUERY;
-	if (time_s - now_s > AUTH_SKEW_S)
+	if (time_s - now_s > AUTH_SKEW_S) {
+		a->client_s = time_s;
 		return FAULT_SKEWED;
+	}
 	a->payload_hash = request_header(r, "x-amz-content-sha256");
 	if (!a->payload_hash)
 		a->payload_hash = request_param(r, "X-Amz-Content-Sha256");

@@ -22,6 +22,8 @@ struct auth {
 	const char *policy;  /* of a form, which is all that is signed; or NULL */
 	struct bytes signed_headers;
 	const char *payload_hash;
+	int64_t client_s; /* the client's present time; 0: a URL or form may have been signed
+			     earlier */
 	struct sigv4_signer signer; /* set by auth_verify */
 };
 
