@@ -506,6 +506,12 @@ def private_folders():
                               (b"", {"x-amz-copy-source": "/folders/own/k"})):
             private("PUT", f"/folders/{name}/", body, headers=headers).expect(403 if name in refused else 200)
         private("PUT", f"/folders/{name}/", headers={"content-type": "application/x-directory"}).expect(200)
+        # s3fs stores what stat would show, at each chmod or touch.
+        stat = {f"x-amz-meta-{item}": "1" for item in ("mode", "uid", "gid", "atime", "ctime", "mtime")}
+        copy = {"x-amz-copy-source": f"/folders/{name}/", "x-amz-metadata-directive": "REPLACE"}
+        for headers in stat, {**stat, **copy}:
+            private("PUT", f"/folders/{name}/", headers=headers).expect(200)
+        private("PUT", f"/folders/{name}/", headers={**stat, **note}).expect(403 if name in refused else 200)
     s3("PUT", "/folders/open/", b"public", headers=note).expect(200)
     if os.getuid() != 0:
         return
@@ -1217,6 +1223,20 @@ def permissions():
         for method in "PUT", "DELETE":
             s3(method, "/modes/k").expect(403)
         subprocess.check_call(["chattr", "-i", "modes/k"])
+        # The flags of a directory protect its folder objects as they protect its files.
+        for flag, added in ("i", 403), ("a", 200):
+            for key in "file", "folder/":
+                s3("PUT", f"/modes/{flag}/{key}", b"first").expect(200)
+            os.mkdir(f"modes/{flag}/plain")
+            subprocess.check_call(["chattr", "+" + flag, f"modes/{flag}"])
+            for key in "file", "folder/":
+                for method in "PUT", "DELETE":
+                    s3(method, f"/modes/{flag}/{key}").expect(403)
+                assert s3("GET", f"/modes/{flag}/{key}").expect(200).body == b"first"
+            s3("DELETE", f"/modes/{flag}/plain/").expect(204)
+            for key in "new", "plain/":
+                s3("PUT", f"/modes/{flag}/{key}").expect(added)
+            subprocess.check_call(["chattr", "-" + flag, f"modes/{flag}"])
 
 
 def adopted():

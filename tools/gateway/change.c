@@ -2,6 +2,7 @@
 
 #include "fs/coherence/contest.h"
 #include "tools/gateway/clock.h"
+#include "tools/gateway/wire/request.h"
 #include "tools/gateway/wire/text.h"
 
 #include <stdlib.h>
@@ -111,31 +112,64 @@ static enum vs_err VS_MUST_USE check_source(const struct guard *g, const struct 
 	return err;
 }
 
-/* Whether a directory is an object that belongs to another user. */
-static bool is_foreign_folder(struct actor *a, const struct vfs_attr *dir)
+/* VS_ERR_NOTEMPTY: the directory is an object. */
+static enum vs_err VS_MUST_USE check_no_object(struct actor *a, const struct vfs_attr *dir)
 {
-	return dir->uid != a->call.uid &&
-	       meta_version_load(a, dir, &(struct version){0}) != VS_ERR_NOENT;
+	struct version v;
+	enum vs_err err = meta_version_load(a, dir, &v);
+
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NOTEMPTY;
+}
+
+/* The xattrs of a sticky directory are its owner's. */
+static enum vs_err VS_MUST_USE check_may_mark(const struct guard *g, const struct vfs_attr *dir)
+{
+	const enum vs_err err = actor_may(g->actor, dir, VFS_MAY_WRITE);
+
+	return err ? err : actor_may_rename(g->actor, dir, dir);
+}
+
+/*
+ * No entry of the parent changes, but that protects a folder object as it does a file.  `if_none`
+ * is the result for a directory that is no object; VS_OK goes on.
+ */
+static enum vs_err VS_MUST_USE check_folder(const struct guard *g, const struct vfs_attr *dir,
+					    enum vs_err if_none)
+{
+	enum vs_err err = check_no_object(g->actor, dir);
+	const bool is_object = err == VS_ERR_NOTEMPTY;
+
+	if (!is_object && (err || if_none))
+		return err ? err : if_none;
+	if (g->path.dir.flags & (is_object ? OBJECT_PROTECTED : OBJECT_IMMUTABLE))
+		return VS_ERR_PERM;
+	err = check_may_mark(g, dir);
+	return err || !is_object || dir->uid == g->actor->call.uid
+		       ? err
+		       : actor_may_rename(g->actor, &g->path.dir, dir);
 }
 
 /* Replacing a file takes the permission to write it, since it keeps its owner and its mode. */
+static enum vs_err VS_MUST_USE check_file(const struct guard *g, const struct vfs_attr *file)
+{
+	const enum vs_err err =
+		S_ISREG(file->mode) ? actor_may(g->actor, file, VFS_MAY_WRITE) : VS_ERR_NOTDIR;
+
+	return err ? err : actor_may_rename(g->actor, &g->path.dir, file);
+}
+
 static enum vs_err check_put(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
-	bool is_dir = t && S_ISDIR(t->attr.mode);
-	enum vs_err err = VS_OK;
+	const bool is_dir = t && S_ISDIR(t->attr.mode);
+	enum vs_err err;
 
-	if (t && is_dir != path_names_dir(g->change->key))
-		return is_dir ? VS_ERR_ISDIR : VS_ERR_NOTDIR;
-	if (t && !is_dir && !S_ISREG(t->attr.mode))
-		return VS_ERR_NOTDIR;
-	if (t)
-		err = actor_may(g->actor, &t->attr, VFS_MAY_WRITE);
-	/* The xattrs of a sticky directory are its owner's. */
-	if (!err && is_dir)
-		err = actor_may_rename(g->actor, &t->attr, &t->attr);
-	if (!err && (!is_dir || is_foreign_folder(g->actor, &t->attr)))
-		err = actor_may_rename(g->actor, &g->path.dir, t ? &t->attr : NULL);
+	if (!t)
+		err = actor_may_rename(g->actor, &g->path.dir, NULL);
+	else if (is_dir != path_names_dir(g->change->key))
+		err = is_dir ? VS_ERR_ISDIR : VS_ERR_NOTDIR;
+	else
+		err = is_dir ? check_folder(g, &t->attr, VS_OK) : check_file(g, &t->attr);
 	if (!err)
 		err = check_conditions(g, t);
 	return err ? err : check_source(g, t);
@@ -143,11 +177,11 @@ static enum vs_err check_put(void *arg, const struct vfs_target *t)
 
 static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
 {
-	const struct guard *g = arg;
-	struct version v;
-	enum vs_err err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
+	const enum vs_err err = t && S_ISDIR(t->attr.mode)
+					? check_folder(arg, &t->attr, VS_ERR_NOENT)
+					: VS_ERR_NOENT;
 
-	return err ? err : check_put(arg, t);
+	return err ? err : check_conditions(arg, t);
 }
 
 /* A delete may be half of a move, whose read has not seen the writes that are not committed. */
@@ -177,14 +211,6 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 /* --- directories without objects --- */
 
 /* In the checks below, VS_ERR_NOTEMPTY means that the directory is to stay. */
-static enum vs_err VS_MUST_USE check_no_object(struct actor *a, const struct vfs_attr *dir)
-{
-	struct version v;
-	enum vs_err err = meta_version_load(a, dir, &v);
-
-	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NOTEMPTY;
-}
-
 static enum vs_err check_rmdir(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
@@ -433,15 +459,25 @@ enum vs_err change_check_put(struct actor *a, const struct change *c, uint64_t *
 	return err;
 }
 
+/* s3fs and rclone store the others with every folder, and they are no secret. */
+static bool tells_more_than_stat(const struct meta_headers *m)
+{
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!request_word_in("content-type x-amz-meta-mode x-amz-meta-uid x-amz-meta-gid "
+				     "x-amz-meta-atime x-amz-meta-btime x-amz-meta-ctime "
+				     "x-amz-meta-mtime ",
+				     meta_header_name(m, n)))
+			return true;
+	return false;
+}
+
 /* A directory keeps its content in an attribute.  headers may be NULL. */
 static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_xattr *xattrs,
 					    const struct meta_headers *headers)
 {
 	if (p->file || p->data.len > VFS_PLACE_XATTR_MAX)
 		return VS_ERR_FBIG;
-	p->has_user_data =
-		p->data.len ||
-		(headers && headers->count > (meta_header(headers, "content-type") ? 1 : 0));
+	p->has_user_data = p->data.len || (headers && tells_more_than_stat(headers));
 	xattrs[p->xattr_count++] =
 		(struct vfs_xattr){bytes_text(META_XATTR_BODY),
 				   bytes_of(p->data.len ? p->data.p : NULL, p->data.len)};
@@ -584,8 +620,7 @@ static enum vs_err check_release(void *arg, const struct vfs_target *t)
 
 	if (err != VS_ERR_EXIST)
 		return err ? err : VS_ERR_NOENT;
-	err = actor_may(g->actor, &t->attr, VFS_MAY_WRITE);
-	return err ? err : actor_may_rename(g->actor, &t->attr, &t->attr);
+	return check_may_mark(g, &t->attr);
 }
 
 /* A mount's directory outlasts the deletion of its key, but no longer keeps that from a put. */
