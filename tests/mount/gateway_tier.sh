@@ -137,7 +137,7 @@ vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "
 vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/large"
 vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
 for name in copied unproved; do
-	vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
+	vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 	! grep -q meta-sha "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"

@@ -228,12 +228,6 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 	return true;
 }
 
-enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN])
-{
-	return md5_cache_get(c->md5s, &c->source, part_size, strcmp(c->request.method, "GET") != 0,
-			     md5);
-}
-
 /* An unsigned HEAD costs its sender nothing, so it must not fetch a file from the tier. */
 static bool may_find_md5(const struct api_call *c, uint64_t part_size)
 {
@@ -244,22 +238,44 @@ static bool may_find_md5(const struct api_call *c, uint64_t part_size)
 	       !capture_needs_tier(&c->actor, &c->source.version.attr);
 }
 
+enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN])
+{
+	const bool may_store = strcmp(c->request.method, "GET") != 0;
+
+	return may_find_md5(c, part_size)
+		       ? md5_cache_get(c->md5s, &c->source, part_size, may_store, md5)
+		       : VS_ERR_ACCES;
+}
+
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
+static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta_proof *proof)
+{
+	uint8_t md5[META_MD5_LEN];
+	const enum vs_err err = proof->exists ? api_md5(c, proof->part_size, md5) : VS_OK;
+
+	if (!proof->exists) /* an application may need its own items to decrypt the content */
+		c->source.version.refuted = META_REFUTED_VALIDATORS;
+	else if (!err)
+		c->source.version.refuted =
+			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
+	return err;
+}
+
 enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
 {
-	struct version *v = &c->source.version;
-	uint8_t md5[META_MD5_LEN];
+	const struct version *v = &c->source.version;
+	struct meta_stamp stamp;
 	struct meta_proof proof;
-	enum vs_err err = meta_find_proof(&c->actor, v, out, &proof);
+	enum vs_err err = meta_load(&c->actor, v, &stamp, out);
 
+	if (!err && meta_find_proof(v, &stamp, out, &proof))
+		err = check_proof(c, &proof);
+	if (!err)
+		err = meta_keep_current(&c->actor, v, &stamp, out);
 	if (err)
-		return err == VS_ERR_NODATA ? inspect_headers(&c->source, key, out) : err;
-	/* An application may need its own items to decrypt the content. */
-	v->refuted = proof.exists ? proof.otherwise : META_REFUTED_VALIDATORS;
-	if (proof.exists && may_find_md5(c, proof.part_size) &&
-	    !(err = api_md5(c, proof.part_size, md5)) && get_be64(md5) == proof.md5)
-		v->refuted = META_REFUTED_NONE;
-	return err ? err : inspect_headers(&c->source, key, out);
+		return err;
+	meta_follow_mtime(v, &stamp, out);
+	return inspect_headers(&c->source, key, out);
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
@@ -298,8 +314,6 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);
 	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
-	if (!may_find_md5(c, 0))
-		return FAULT_ANONYMOUS;
 	err = api_md5(c, 0, md5);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
@@ -309,9 +323,12 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	else
 		(void)text_base64(md5, sizeof md5, text);
 	if (is_withheld && strstr(withheld, text)) {
-		err = meta_headers_load(&c->actor, v->attr.id, &c->headers);
-		return api_fault(c,
-				 err ? err : meta_headers_follow_mtime(&c->actor, v, &c->headers));
+		struct meta_stamp stamp;
+
+		err = meta_load(&c->actor, v, &stamp, &c->headers);
+		if (!err)
+			meta_follow_mtime(v, &stamp, &c->headers);
+		return api_fault(c, err);
 	}
 	if (adds_md5)
 		put_md5(c, name, text);

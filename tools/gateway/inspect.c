@@ -269,12 +269,12 @@ enum vs_err inspect_headers(struct source *s, const char *key, struct meta_heade
 {
 	uint8_t magic[MAGIC_LEN] = {0};
 	size_t len = 0;
-	enum vs_err err = meta_headers_of(s->actor, &s->version, out);
 	const char *encoding = meta_header(out, "content-encoding");
 	const char *type = meta_header(out, "content-type") ? NULL : media_type_of(key);
+	enum vs_err err;
 
-	if (err || (!encoding && !type) || (s->version.has_digest && !s->version.refuted))
-		return err;
+	if ((!encoding && !type) || (s->version.has_digest && !s->version.refuted))
+		return VS_OK;
 	/* Even a digest that is unknown or has another mtime shows that nobody has written. */
 	err = vfs_getxattr(s->actor->fs, s->version.attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
 			   &len);

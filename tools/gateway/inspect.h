@@ -19,8 +19,8 @@
 enum vs_err VS_MUST_USE inspect_digest(struct source *s, enum sum_kind kind, uint64_t off,
 				       uint64_t len, struct digest *out);
 /*
- * As meta_headers_of.  What a mount has written has the type of its key by default, and no
- * Content-Encoding that it contradicts.
+ * Complete the current headers.  What a mount has written has the type of its key by default, and
+ * no Content-Encoding that it contradicts.
  */
 enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key,
 					struct meta_headers *out);

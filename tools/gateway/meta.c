@@ -325,16 +325,6 @@ static const char *item_hash(const struct vfs_xattr *x, char buf[METADATA_ITEM_M
 	return buf;
 }
 
-/* What the stamp says about a file. */
-struct stamp {
-	char text[META_STAMP_MAX];
-	const char *items;
-	bool same_size, same_time;
-	bool is_touched; /* the file had another mtime when it got its headers */
-	bool is_own;     /* the file is the one that was put, and no later copy of its attributes */
-	bool is_old_copy; /* there is no stamp; see find_old_copy */
-};
-
 /*
  * Release 0.3.0 gave a large copy neither a digest nor a stamp.  What it has served for such a file
  * stays, unless the record shows that no CopyObject has made it so.
@@ -353,13 +343,13 @@ static enum vs_err VS_MUST_USE find_old_copy(struct actor *a, const struct versi
 	return *found ? VS_OK : err;
 }
 
-static bool lists_items(const struct stamp *s)
+static bool lists_items(const struct meta_stamp *s)
 {
 	return s->items[strspn(s->items, " \n")];
 }
 
 /* Programs copy stamps onto any file, so only what they cannot set tells: digest, id and dates. */
-static bool is_own_stamp(const struct stamp *s, const struct version *v, int64_t put_ns)
+static bool is_own_stamp(const struct meta_stamp *s, const struct version *v, int64_t put_ns)
 {
 	const struct vfs_attr *file = &v->attr;
 	const char *md5 = strchr(s->items, '#'), *id = strchr(s->items, '@');
@@ -374,7 +364,8 @@ static bool is_own_stamp(const struct stamp *s, const struct version *v, int64_t
 	return file->btime_ns <= put_ns;
 }
 
-static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v, struct stamp *s)
+static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v,
+					  struct meta_stamp *s)
 {
 	const struct vfs_attr *attr = &v->attr;
 	size_t len;
@@ -382,16 +373,16 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	char *end;
 	enum vs_err err;
 
-	*s = (struct stamp){.items = "",
-			    .is_touched = v->put_ns && v->put_ns != attr->mtime_ns,
-			    .is_own = v->has_digest};
+	*s = (struct meta_stamp){.items = "",
+				 .is_touched = v->put_ns && v->put_ns != attr->mtime_ns,
+				 .is_own = v->has_digest};
 	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
 			   sizeof s->text - 1, &len);
 	if (err == VS_ERR_NODATA)
 		return find_old_copy(a, v, &s->is_old_copy);
 	if (err)
 		return err == VS_ERR_RANGE ? VS_OK : err;
-	s->same_size = strtoull(s->text, &end, 10) == attr->size && v->refuted != META_REFUTED_ALL;
+	s->same_size = strtoull(s->text, &end, 10) == attr->size;
 	mtime_ns = strtoll(end, &end, 10);
 	s->same_time = mtime_ns == attr->mtime_ns;
 	s->items = end;
@@ -401,6 +392,19 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version 
 	s->is_touched = mtime_ns != attr->mtime_ns;
 	s->is_own = is_own_stamp(s, v, mtime_ns);
 	return VS_OK;
+}
+
+enum vs_err meta_load(struct actor *a, const struct version *v, struct meta_stamp *s,
+		      struct meta_headers *all)
+{
+	const enum vs_err err = meta_headers_load(a, v->attr.id, all);
+
+	return err ? err : load_stamp(a, v, s);
+}
+
+static bool fits_size(const struct meta_stamp *s, const struct version *v)
+{
+	return s->same_size && v->refuted != META_REFUTED_ALL;
 }
 
 bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[META_MD5_LEN])
@@ -416,23 +420,20 @@ bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[M
 }
 
 /* Only a digest spares reading the content for the MD5 in a stamp. */
-static bool needs_proof(const struct stamp *s, const struct version *v)
+static bool needs_proof(const struct meta_stamp *s, const struct version *v)
 {
-	return s->is_old_copy || (s->same_size && s->same_time && lists_items(s) &&
+	return s->is_old_copy || (fits_size(s, v) && s->same_time && lists_items(s) &&
 				  (!s->is_own || (!v->has_digest && strchr(s->items, '#'))));
 }
 
-enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct meta_headers *all,
-			    struct meta_proof *out)
+bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
+		     const struct meta_headers *all, struct meta_proof *out)
 {
 	uint8_t claimed[META_MD5_LEN];
-	struct stamp s;
-	enum vs_err err = load_stamp(a, v, &s);
-	char *mark = strchr(s.items, '#');
+	char *mark = strchr(s->items, '#');
 
-	if (err || !needs_proof(&s, v))
-		return err ? err : VS_ERR_NODATA;
-	err = meta_headers_load(a, v->attr.id, all);
+	if (!needs_proof(s, v))
+		return false;
 	*out = (struct meta_proof){.exists = true, .otherwise = META_REFUTED_ALL};
 	if (mark) {
 		out->md5 = strtoull(mark + 1, &mark, 16);
@@ -449,17 +450,18 @@ enum vs_err meta_find_proof(struct actor *a, const struct version *v, struct met
 	} else {
 		out->exists = false;
 	}
-	if (err || !s.is_old_copy)
-		return err;
+	if (!s->is_old_copy)
+		return true;
 	if (!out->exists || out->otherwise != META_REFUTED_ALL)
-		return VS_ERR_NODATA;
+		return false;
 	out->otherwise = META_REFUTED_VALIDATORS; /* no stamp ties the others to that MD5 */
-	return VS_OK;
+	return true;
 }
 
-static bool is_current(const struct stamp *s, const struct version *v, const struct vfs_xattr *x)
+static bool is_current(const struct meta_stamp *s, const struct version *v,
+		       const struct vfs_xattr *x)
 {
-	const bool agrees = s->same_size && s->same_time;
+	const bool agrees = fits_size(s, v) && s->same_time;
 	char hash[METADATA_ITEM_MAX];
 
 	if (strstr(s->items, item_hash(x, hash)))
@@ -470,46 +472,35 @@ static bool is_current(const struct stamp *s, const struct version *v, const str
 	return (agrees && !lists_items(s)) || !metadata_is_validator(x->name);
 }
 
-static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct version *v,
-					    struct meta_headers *out)
+enum vs_err meta_keep_current(struct actor *a, const struct version *v, const struct meta_stamp *s,
+			      struct meta_headers *out)
 {
-	struct stamp stamp;
 	bool is_outdated;
 	uint32_t kept = 0;
 	size_t len;
-	enum vs_err err = meta_headers_load(a, v->attr.id, out);
+	enum vs_err err;
 
-	if (err || !meta_describes_content(out))
-		return err;
-	err = load_stamp(a, v, &stamp);
-	if (err || (stamp.is_old_copy && !v->refuted))
-		return err;
+	if (!meta_describes_content(out) || (s->is_old_copy && !v->refuted))
+		return VS_OK;
 	/* Neither a directory nor an upload of release 0.3.0 was put with a stamp. */
-	if (v->has_digest && stamp.is_own &&
+	if (v->has_digest && s->is_own &&
 	    (S_ISDIR(v->attr.mode) || v->attr.date.origin != OBJECT_ORIGIN_CURRENT))
 		return VS_OK;
 	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &len);
 	/* After a write, recovery may have made a saved version the file without removing anything.
 	 */
 	if (err ? err != VS_ERR_NODATA
-		: !v->has_digest && stamp.is_own && stamp.same_size && !v->refuted &&
-			    (len || stamp.same_time))
+		: !v->has_digest && s->is_own && s->same_size && !v->refuted &&
+			    (len || s->same_time))
 		return err;
 	is_outdated = err && v->attr.date.origin == OBJECT_ORIGIN_OLD_WRITE;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
-		    (!is_outdated && is_current(&stamp, v, &out->xattr[n]) &&
+		    (!is_outdated && is_current(s, v, &out->xattr[n]) &&
 		     !(v->refuted && metadata_is_validator(out->xattr[n].name))))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
-}
-
-enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
-{
-	const enum vs_err err = load_current(a, v, out);
-
-	return err ? err : meta_headers_follow_mtime(a, v, out);
 }
 
 /* The mtime, as precise as a listing has shown it.  A tool takes any other time for a change. */
@@ -542,21 +533,17 @@ static void replace_time(struct meta_headers *m, uint32_t n, const struct versio
 	(void)meta_headers_add(m, name, field ? bytes_text(value) : file_time(v, value));
 }
 
-enum vs_err meta_headers_follow_mtime(struct actor *a, const struct version *v,
-				      struct meta_headers *m)
+void meta_follow_mtime(const struct version *v, const struct meta_stamp *s, struct meta_headers *m)
 {
-	struct stamp stamp = {.is_touched = false};
+	const bool is_touched = s->is_touched && !(v->has_digest && v->put_ns == v->attr.mtime_ns);
 	char text[TIME_TEXT_MAX];
-	const enum vs_err err =
-		v->has_digest && v->put_ns == v->attr.mtime_ns ? VS_OK : load_stamp(a, v, &stamp);
 
-	for (uint32_t n = m->count; stamp.is_touched && n--;)
+	for (uint32_t n = m->count; is_touched && n--;)
 		if (holds_time(&m->xattr[n]))
 			replace_time(m, n, v);
-	if ((stamp.is_touched || !v->is_dated || v->put_ns != v->attr.mtime_ns) &&
+	if ((is_touched || !v->is_dated || v->put_ns != v->attr.mtime_ns) &&
 	    !meta_header(m, META_USER_TIME) && !meta_header(m, META_FILE_TIME))
 		(void)meta_headers_add(m, META_FILE_TIME, file_time(v, text));
-	return err;
 }
 
 const char *meta_header(const struct meta_headers *m, const char *name)

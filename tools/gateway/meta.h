@@ -21,8 +21,8 @@
  * the stamp must have been put with this file, or match its size and mtime.
  *
  * The commit of a write removes the digest, the stamp and the user metadata.  An older release
- * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
- * both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
+ * removes only the digest, and editors copy the other two to a new file; meta_keep_current allows
+ * for both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
  * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE or
  * its mark `made`.
  *
@@ -136,12 +136,6 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
 /* Those of object id, as far as they fit. */
 enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
-/* The same for a version, without user metadata that was put with another content. */
-enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v,
-					struct meta_headers *out);
-/* Give the headers of a version the time of its file.  meta_headers_of includes this. */
-enum vs_err VS_MUST_USE meta_headers_follow_mtime(struct actor *a, const struct version *v,
-						  struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* False: that header is missing, or does not hold a sync tool's MD5. */
@@ -155,15 +149,33 @@ bool meta_has_opaque_items(const struct meta_headers *m);
 struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
 			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX]);
 
+/* What the stamp says about a file.  Only this module reads the fields.  Not to be copied. */
+struct meta_stamp {
+	char text[META_STAMP_MAX];
+	const char *items;
+	bool same_size, same_time;
+	bool is_touched; /* the file had another mtime when it got its headers */
+	bool is_own;     /* the file is the one that was put, and no later copy of its attributes */
+	bool is_old_copy; /* there is no stamp; see find_old_copy */
+};
+/* All stored headers of a version, and its stamp. */
+enum vs_err VS_MUST_USE meta_load(struct actor *a, const struct version *v, struct meta_stamp *s,
+				  struct meta_headers *all);
+/* Remove the user metadata that was put with another content. */
+enum vs_err VS_MUST_USE meta_keep_current(struct actor *a, const struct version *v,
+					  const struct meta_stamp *s, struct meta_headers *out);
+/* Give the headers of a version the time of its file. */
+void meta_follow_mtime(const struct version *v, const struct meta_stamp *s, struct meta_headers *m);
+
 /* What the content must match for its metadata to count. */
 struct meta_proof {
 	bool exists;
 	uint64_t md5, part_size; /* the first 8 bytes; see md5_cache_find */
 	enum meta_refuted otherwise;
 };
-/* Also loads all headers.  VS_ERR_NODATA: the stamp decides without the content. */
-enum vs_err VS_MUST_USE meta_find_proof(struct actor *a, const struct version *v,
-					struct meta_headers *all, struct meta_proof *out);
+/* False: the stamp decides without the content. */
+bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
+		     const struct meta_headers *all, struct meta_proof *out);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
 
