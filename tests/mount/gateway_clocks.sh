@@ -26,7 +26,7 @@ expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent
 	local date shift=${SHIFT:-0h}
 	date=$(date +%s -d "$(sed -n "s/$2\([^<]*\).*/\1/p" "$T/reply")")
 	date=$((date - ${shift%h} * 3600))
-	((date >= began && date <= $(date +%s) + 1)) || fail "$1 is dated $((date - began)) s after the start"
+	((date >= began && date <= ${LATEST:-$(date +%s) + 1})) || fail "$1 is dated $((date - began)) s after the start"
 }
 
 expect_recent() # NODE PATH
@@ -104,7 +104,7 @@ expect_recent 1 fourth
 expect_recent_upload 1 beside-slow
 expect_recent_upload 3 at-slow
 
-# A date that a fast clock has given meanwhile counts from when the majority is back.
+# A date that a fast clock has given meanwhile counts from the file's ctime, or from when the majority is back.
 cl_stop 3
 SHIFT=+1h cl_start 3 "s3=$CL_IP:9003"
 cl_await_health "$T/d3" clock
@@ -119,9 +119,13 @@ for name in beside-fast at-fast; do
 	mtime=$(stat -c %Y "$T/m1/bucket/$name")
 	((mtime >= began && mtime <= $(date +%s) + 1)) || fail "the wrong clock lasts in $name"
 done
+echo new >"$T/m1/bucket/mounted" || fail "cannot write"
+written=$(date +%s)
 cl_start 2
 cl_await_health "$T/d1" 'clock of node 3'
 expect_recent 1 fifth
+sleep 2 # an edit in this time must not seem older than the object
+LATEST=$written expect_recent 1 mounted
 
 # No two clocks agree, but the one in the middle is not the one that is far off.
 cl_stop 2

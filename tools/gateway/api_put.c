@@ -294,7 +294,8 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 	struct text *t = api_xml_begin(c, root);
 
 	api_header(c, "ETag", v->etag); /* minio-js looks only here */
-	text_xml_time(t, "LastModified", clock_shown_ns(&c->actor, v->modified_ns));
+	text_xml_time(t, "LastModified",
+		      clock_shown_ns(&c->actor, v->modified_ns, v->attr.ctime_ns));
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);
 	return api_xml_end(c, root);

@@ -79,12 +79,12 @@ static int64_t lead_ns(int64_t time_ns, int64_t other_ns)
 				  : 0;
 }
 
-int64_t clock_shown_ns(const struct actor *a, int64_t date_ns)
+int64_t clock_shown_ns(const struct actor *a, int64_t date_ns, int64_t ctime_ns)
 {
 	const struct times t = read_times(a);
 
 	if (date_ns > t.cluster_ns + AHEAD_NS)
-		date_ns = noticed_ns(date_ns, t.cluster_ns);
+		date_ns = ctime_ns <= t.cluster_ns ? ctime_ns : noticed_ns(date_ns, t.cluster_ns);
 	if (date_ns > t.stored_ns + AHEAD_NS) /* a mount has dated it, by the cluster's date */
 		date_ns -= lead_ns(t.cluster_ns, t.stored_ns);
 	return date_ns - lead_ns(t.stored_ns, t.client_ns);

@@ -20,7 +20,10 @@ void clock_note_client(struct actor *a, int64_t client_s, uint64_t mono_ns);
 int64_t clock_client_ns(const struct actor *a);
 /* The date for what it changes now. */
 int64_t clock_stored_ns(const struct actor *a);
-/* A stored date on that clock.  It is not in the future, where it would hide edits until then. */
-int64_t clock_shown_ns(const struct actor *a, int64_t date_ns);
+/*
+ * A stored date on that clock.  It is not in the future, where it would hide edits until then.
+ * ctime_ns is the time of that change or a later one by its writer's clock, or else date_ns.
+ */
+int64_t clock_shown_ns(const struct actor *a, int64_t date_ns, int64_t ctime_ns);
 
 #endif
