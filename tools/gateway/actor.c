@@ -1,11 +1,33 @@
 #include "tools/gateway/actor.h"
 
 #include "fs/coherence/notify.h"
+#include "fs/state/opstats.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
 #define POLL_MS 10u
+#define SECOND_NS INT64_C(1000000000)
+
+void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns)
+{
+	/* A signature has whole seconds.  The range keeps all differences from overflowing. */
+	a->client_clock_ns = client_s > 0 && client_s <= UINT32_MAX
+				     ? client_s * SECOND_NS + SECOND_NS / 2 - (int64_t)mono_ns
+				     : 0;
+}
+
+struct clock actor_clock(const struct actor *a)
+{
+	struct keyspace *ks = replica_keyspace(actor_replica(a));
+	const int64_t now_ns = actor_now_ns(a);
+
+	if (!a->client_clock_ns || !keyspace_expiry(ks))
+		return (struct clock){now_ns, now_ns, now_ns};
+	return clock_choose(a->client_clock_ns + (int64_t)opstats_now_ns(), now_ns,
+			    (int64_t)expiry_majority_ns(keyspace_expiry(ks)),
+			    (int64_t)keyspace_now_ns(ks));
+}
 
 enum vs_err actor_enter(struct actor *a)
 {

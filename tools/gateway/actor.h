@@ -12,6 +12,7 @@
 #include "engine/base/budget.h"
 #include "fs/fs.h"
 #include "fs/ops/whole.h"
+#include "tools/gateway/wire/clock.h"
 
 #include <stdatomic.h>
 #include <sys/stat.h>
@@ -27,7 +28,7 @@ struct actor {
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
 	struct vfs_call call;
-	int64_t client_clock_ns; /* see clock_note_client */
+	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
 	bool entered;
 };
@@ -41,6 +42,10 @@ static inline int64_t actor_now_ns(const struct actor *a)
 {
 	return (int64_t)keyspace_date_ns(replica_keyspace(actor_replica(a)));
 }
+
+/* The client's clock read client_s at that time of opstats_now_ns.  0: it has not told. */
+void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns);
+struct clock actor_clock(const struct actor *a);
 
 /* Both may be repeated.  Leave before waiting for a client.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE actor_enter(struct actor *a);

@@ -1,7 +1,6 @@
 /* The operations that store content, as an object or as a part, and those that delete objects. */
 #include "tools/gateway/api.h"
 
-#include "tools/gateway/clock.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
 
@@ -173,7 +172,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 /* The file keeps its mtime, but the object is new. */
 static void renew_file_time(struct api_call *c)
 {
-	const int64_t now_ns = clock_stored_ns(&c->actor);
+	const int64_t now_ns = actor_clock(&c->actor).stored_ns;
 	char time[32];
 
 	snprintf(time, sizeof time, "%" PRId64 ".%09" PRId64, now_ns / 1000000000,
@@ -291,11 +290,11 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 
 static enum fault put_copy_result(struct api_call *c, const char *root, const struct version *v)
 {
+	const struct clock clock = actor_clock(&c->actor);
 	struct text *t = api_xml_begin(c, root);
 
 	api_header(c, "ETag", v->etag); /* minio-js looks only here */
-	text_xml_time(t, "LastModified",
-		      clock_shown_ns(&c->actor, v->modified_ns, v->attr.ctime_ns));
+	text_xml_time(t, "LastModified", clock_shown_ns(&clock, v->modified_ns, v->attr.ctime_ns));
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);
 	return api_xml_end(c, root);

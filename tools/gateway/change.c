@@ -1,7 +1,6 @@
 #include "tools/gateway/change.h"
 
 #include "fs/coherence/contest.h"
-#include "tools/gateway/clock.h"
 #include "tools/gateway/wire/request.h"
 #include "tools/gateway/wire/text.h"
 
@@ -503,7 +502,7 @@ static enum vs_err VS_MUST_USE put_once(struct guard *g, struct vfs_placement *p
 /* The file's date holds this exactly, so Last-Modified stays when a touch replaces the mtime. */
 static int64_t put_time_ns(const struct actor *a)
 {
-	return clock_stored_ns(a) / OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
+	return actor_clock(a).stored_ns / OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
 }
 
 enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
@@ -572,9 +571,9 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 		return err ? err : VS_ERR_BUSY;
 	/* Mappings take a new date for new content.  Older members accept only the file's mtime. */
 	if (meta_trusts_dates(a)) {
-		digest = meta_digest_redated(c->digest, file, clock_stored_ns(a), buf);
+		digest = meta_digest_redated(c->digest, file, actor_clock(a).stored_ns, buf);
 	} else {
-		p.mtime_ns = clock_stored_ns(a);
+		p.mtime_ns = actor_clock(a).stored_ns;
 		if (c->digest)
 			digest = meta_digest_encode(c->digest, file->size, file->mtime_ns, buf);
 	}

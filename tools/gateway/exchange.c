@@ -2,7 +2,6 @@
 
 #include "tools/common/logfile.h"
 #include "tools/gateway/capture.h"
-#include "tools/gateway/clock.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
@@ -179,8 +178,9 @@ static enum fault parse_auth(struct exchange *x, struct auth *out)
 	const struct request *r = &x->call.request;
 	const enum fault fault = auth_parse(r, actor_now_ns(a) / 1000000000, out);
 
-	clock_note_client(a, out->client_s, x->started_ns);
-	return fault == FAULT_SKEWED ? auth_parse(r, clock_client_ns(a) / 1000000000, out) : fault;
+	actor_note_clock(a, out->client_s, x->started_ns);
+	return fault == FAULT_SKEWED ? auth_parse(r, actor_clock(a).client_ns / 1000000000, out)
+				     : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -444,7 +444,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	if (c->actor.entered) {
 		exchange_note_date(x->host, actor_now_ns(&c->actor));
 		/* SDKs set their clock by the Date of a reply. */
-		x->date_offset_ns = clock_client_ns(&c->actor) - (int64_t)opstats_now_ns();
+		x->date_offset_ns = actor_clock(&c->actor).client_ns - (int64_t)opstats_now_ns();
 	}
 	actor_leave(&c->actor);
 }
