@@ -10,10 +10,10 @@ FAULTS=$((1 << $(kill -l SEGV) - 1 | 1 << $(kill -l BUS) - 1 | 1 << $(kill -l IL
 handles_faults() # PID
 {
 	local mask count=0
-	for mask in $(awk '/^SigBlk/ {print $2}' /proc/"$1"/task/*/status); do
+	while read -r _ mask; do
 		((!(16#$mask & FAULTS))) || return 1
 		count=$((count + 1))
-	done
+	done < <(grep -h ^SigBlk /proc/"$1"/task/*/status)
 	((count > 1))
 }
 
