@@ -235,8 +235,8 @@ enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
 enum vs_err VS_MUST_USE log_prepare(struct log *l);
 /*
  * Whether many records of so many bytes in all, none larger than half a segment,
- * can be ordered one after the other; prepares what it can.  The disk's free
- * space counts for segments that are not prepared yet.  VS_ERR_NOSPC, _STOPPED, _IO_*.
+ * can be ordered one after the other; prepares what it can, the reserve included.  The disk's
+ * free space counts for segments that are not prepared yet.  VS_ERR_NOSPC, _STOPPED, _IO_*.
  */
 enum vs_err VS_MUST_USE log_room_for(struct log *l, uint64_t bytes);
 /* Whether they would leave the reserve alone. */

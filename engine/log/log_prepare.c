@@ -301,7 +301,9 @@ enum vs_err log_room_for(struct log *l, uint64_t bytes)
 	uint64_t missing;
 
 	mutex_lock(&l->mutex);
-	if (missing_spares(l, bytes, true))
+	/* The reserve has to exist as files, because another program may take the free space. */
+	missing = missing_spares(l, bytes, false);
+	if (missing && (missing_spares(l, bytes, true) || could_make(l, missing)))
 		err = alone(l, prepare);
 	missing = missing_spares(l, bytes, true);
 	if (err == VS_ERR_NOSPC && !missing)

@@ -141,8 +141,9 @@ enum vs_err VS_MUST_USE replog_sync(struct store *s);
 
 /*
  * Make sure that so many entries with so many payload bytes in all can be
- * written next.  Prepares segments, may block.  use_reserve: they may free space;
- * others get the reserve only when there is nothing to clean.  VS_ERR_NOSPC, _STOPPED, _NOMEM.
+ * written next.  Cleans and prepares segments, may block.  If that is not enough, they take the
+ * reserve; without use_reserve, not while replog_keep holds back garbage.  VS_ERR_NOSPC, _STOPPED,
+ * _NOMEM.
  */
 enum vs_err VS_MUST_USE replog_room(struct store *s, uint64_t bytes, uint32_t entries,
 				    bool use_reserve);

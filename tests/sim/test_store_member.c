@@ -143,19 +143,34 @@ static void configurations_of_all_lengths(void **state)
 
 /* --- room --- */
 
+static uint64_t spares_of(struct shelf *f)
+{
+	struct log_stats log;
+
+	log_stats(f->s->log, &log);
+	return log.spare_segments;
+}
+
+/* Another program takes all that is free. */
+static void fill_disk(struct shelf *f)
+{
+	struct env_space disk;
+
+	OK(f->config.env->ops->space(f->config.env, &disk));
+	env_mem_set_capacity(f->disk, disk.total_bytes - disk.free_bytes);
+}
+
 /* The garbage is kept for another node at first: data waits, and leaves the cleaner its reserve. */
 static void F84_data_waits_for_the_cleaner(void **state)
 {
 	struct shelf *f = shelf_new(true);
-	struct env_space disk;
 
 	(void)state;
 	replog_keep(f->s, 0);
 	shelf_put(f, 12, SHELF_CHUNK);
 	shelf_drop(f, 0, 1, 3);
 	store_prepare(f->s);
-	OK(f->config.env->ops->space(f->config.env, &disk));
-	env_mem_set_capacity(f->disk, disk.total_bytes - disk.free_bytes);
+	fill_disk(f);
 	shelf_put(f, 3, SHELF_CHUNK);
 	assert_int_equal(replog_room(f->s, SHELF_CHUNK, 1, false), VS_ERR_NOSPC);
 	OK(replog_room(f->s, SHELF_CHUNK, 1, true));
@@ -163,6 +178,41 @@ static void F84_data_waits_for_the_cleaner(void **state)
 	OK(replog_room(f->s, SHELF_CHUNK, 1, false));
 	assert_true(log_reserve_stays(f->s->log, SHELF_CHUNK));
 	shelf_check(f);
+	shelf_free(f);
+}
+
+/* The deletes that would help the cleaner come after this entry. */
+static void F84_data_does_not_wait_for_a_cleaner_without_space(void **state)
+{
+	struct shelf *f = shelf_new(true);
+
+	(void)state;
+	shelf_put(f, 12, SHELF_CHUNK);
+	shelf_drop(f, 0, 1, 3);
+	store_prepare(f->s);
+	fill_disk(f);
+	while (spares_of(f) > 1)
+		shelf_put(f, 1, SHELF_CHUNK);
+	OK(replog_room(f->s, SHELF_CHUNK, 1, false));
+	shelf_put(f, 1, SHELF_CHUNK);
+	shelf_check(f);
+	shelf_free(f);
+}
+
+/* The log outruns the thread that prepares segments, and free space can vanish at any time. */
+static void F84_the_reserve_is_allocated_before_each_entry(void **state)
+{
+	struct shelf *f = shelf_new(true);
+	uint64_t spares;
+
+	(void)state;
+	store_prepare(f->s);
+	spares = spares_of(f);
+	for (uint32_t n = 0; n < 20; n++) {
+		OK(replog_room(f->s, SHELF_CHUNK + 1000, 1, false));
+		shelf_put(f, 1, SHELF_CHUNK);
+		assert_in_range(spares_of(f), spares - 1, spares);
+	}
 	shelf_free(f);
 }
 
@@ -216,6 +266,8 @@ int main(void)
 		cmocka_unit_test(F81_entry_leaves_the_log_meanwhile),
 		cmocka_unit_test(configurations_of_all_lengths),
 		cmocka_unit_test(F84_data_waits_for_the_cleaner),
+		cmocka_unit_test(F84_data_does_not_wait_for_a_cleaner_without_space),
+		cmocka_unit_test(F84_the_reserve_is_allocated_before_each_entry),
 		cmocka_unit_test(refusals_take_room),
 		cmocka_unit_test(entries_leave_room_for_starts_and_votes),
 	};

@@ -387,6 +387,28 @@ bool replog_has_room(struct store *s, uint64_t bytes)
 	return log_reserve_stays(s->log, bytes);
 }
 
+/* Whether replog_keep holds back a whole segment of applied entries. */
+static bool keeps_segments(struct store *s)
+{
+	const uint64_t applied = store_last_index(s);
+	struct replog *r = s->replog;
+	uint64_t first;
+	bool keeps;
+
+	mutex_lock(&r->mutex);
+	first = r->keep > r->base.index ? r->keep : r->base.index;
+	keeps = first < applied &&
+		replog_behind(r, first).segment != replog_behind(r, applied).segment;
+	mutex_unlock(&r->mutex);
+	return keeps;
+}
+
+/* Whether the cleaner can gain space later without any further entry (F84). */
+static bool can_clean_later(struct store *s)
+{
+	return keeps_segments(s) && space_reclaimable(s).cleanable_bytes;
+}
+
 enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool use_reserve)
 {
 	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
@@ -395,7 +417,7 @@ enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool 
 	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
 	while (!err && !log_reserve_stays(s->log, all))
 		err = reclaim_space(s, true);
-	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !space_reclaimable(s).cleanable_bytes)))
+	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !can_clean_later(s))))
 		err = log_room_for(s->log, all + VOTES_BYTES);
 	return store_stop_if_fatal(s, err);
 }
