@@ -208,16 +208,19 @@ static enum vs_err await_space(struct node *n, const struct job *job) EXCLUDES(n
 	uint64_t bytes = 0, data = 0;
 	/* A leader admits none of these once it is exhausted, so the ballast has room for them. */
 	bool is_own = job->leads;
+	bool use_reserve;
 
 	for (uint32_t i = 0; i < job->count; i++) {
 		bytes += job->entry[job->repair_count + i].p->len;
 		data += job->entry[job->repair_count + i].p->e.data.len;
 		is_own &= !job->entry[job->repair_count + i].p->origin;
 	}
+	/* Only a leader releases the log that the nodes keep, so it must not wait for that. */
+	use_reserve = !data || job->leads;
 	for (bool first = true;; first = false) {
 		enum vs_err err = (data || !is_own) && replog_is_exhausted(n->store)
 					  ? VS_ERR_NOSPC
-					  : replog_room(n->store, bytes, job->count, !data);
+					  : replog_room(n->store, bytes, job->count, use_reserve);
 		uint64_t until;
 
 		if (err != VS_ERR_NOSPC)

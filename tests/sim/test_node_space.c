@@ -75,7 +75,7 @@ static void fill(uint32_t number, uint8_t data[CHUNK])
 	rnd_fill(&r, data, CHUNK);
 }
 
-static enum vs_err put(uint32_t id)
+static enum vs_err put_with(uint32_t id, bool use_reserve)
 {
 	uint32_t number = g.count++;
 	struct txn_result res;
@@ -86,12 +86,18 @@ static enum vs_err put(uint32_t id)
 	vs_assert(number < CHUNKS);
 	fill(number, data);
 	txn_init(&t);
+	t.use_reserve = use_reserve;
 	t.data = bytes_of(data, CHUNK);
 	txn_chunk(&t, 0, CHUNK, 1);
 	err = replica_propose(mesh_replica(g.m, id), &t, &res);
 	txn_fini(&t);
 	g.index[number] = err ? 0 : res.index;
 	return err;
+}
+
+static enum vs_err put(uint32_t id)
+{
+	return put_with(id, false);
 }
 
 /* Change the references of every step-th chunk; those that lose one must have had one. */
@@ -225,6 +231,23 @@ static void F56_other_programs_fill_all_disks(void **state)
 	for (uint32_t id = 1; id <= 3; id++)
 		has_all(id);
 	refer(3, 0, 1, -1);
+	mesh_free(g.m);
+}
+
+/* A leader that waits steps down, and then nobody decides that the log may be dropped. */
+static void F56_a_leader_does_not_wait_for_the_log_that_it_keeps(void **state)
+{
+	(void)state;
+	begin(1);
+	OK(put_keys(1, 0, 64));
+	coop_sleep(2);
+	mesh_cut(g.m, 3, true);
+	env_mem_set_capacity(mesh_disk(g.m, 1), 1);
+	for (uint32_t n = 0; n < 34; n++) /* two segments of garbage */
+		OK(put_keys(1, 0, 64));
+	OK(put_with(1, true));
+	assert_false(g.blocked);
+	has_all(1);
 	mesh_free(g.m);
 }
 
@@ -395,6 +418,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(F56_F84_no_node_is_overfilled),
 		cmocka_unit_test(F56_other_programs_fill_all_disks),
+		cmocka_unit_test(F56_a_leader_does_not_wait_for_the_log_that_it_keeps),
 		cmocka_unit_test(F70_copy_goes_on_after_a_restart),
 		cmocka_unit_test(F70_copy_of_an_earlier_state_begins_anew),
 		cmocka_unit_test(F70_needless_remains_are_removed),
