@@ -194,7 +194,9 @@ static bool is_member_fault(struct client *c, struct attempt *a, bool is_current
 	if (status == VS_ERR_TIER_DOWN || status == VS_ERR_TIER_REFUSED)
 		return ++a->member_faults < c->status.members.count &&
 		       (!is_current || count_tier_move(c));
-	if (status == VS_ERR_NO_QUORUM || status == VS_ERR_INTR)
+	/* These pass, so the call goes on until its timeout. */
+	if (status == VS_ERR_NO_QUORUM || status == VS_ERR_INTR || status == VS_ERR_NOMEM ||
+	    status == VS_ERR_MFILE)
 		return true;
 	return (vs_err_class(status) == VS_CLASS_FATAL || status == VS_ERR_DIVERGED ||
 		status == VS_ERR_CORRUPT_PAGE) &&

@@ -4,6 +4,7 @@
 #include "engine/tier/tier.h"
 #include "fs/record/deferred.h"
 #include "tests/fixtures/records.h"
+#include "tests/lib/alloc_fail.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/client_group.h"
 #include "tests/sim/shelf.h"
@@ -127,6 +128,78 @@ static void a_client_tries_each_member_once_for_the_tier(void **state)
 		vfs_release(g.fs[A], h);
 		mesh_free(g.m);
 		objstore_mem_fini(&bucket);
+	}
+}
+
+static struct {
+	uint32_t member;
+	bool has_ended, is_over;
+} shortage;
+
+static bool fails_on_member(void)
+{
+	return coop_own_group() == shortage.member && ++alloc_fail_count == alloc_fail_at;
+}
+
+static void end_member(void *arg, uint32_t id, enum vs_err err)
+{
+	(void)arg;
+	vs_assert(id == shortage.member && err == VS_ERR_NOMEM);
+	shortage.has_ended = true;
+}
+
+/* As a service manager would. */
+static void *restart_member(void *mesh)
+{
+	while (!shortage.has_ended && !shortage.is_over)
+		usleep(10000);
+	if (shortage.has_ended) {
+		mesh_kill(mesh, shortage.member, ENV_MEM_LOSE);
+		mesh_start(mesh, shortage.member);
+	}
+	return NULL;
+}
+
+/* False: the member has made fewer allocations than `failing`. */
+static bool read_and_write_in_a_shortage(struct group *g, uint64_t failing)
+{
+	struct vfs_handle *h;
+	pthread_t manager;
+	char name[32];
+	uint64_t file;
+
+	snprintf(name, sizeof name, "f%u", (unsigned)failing);
+	file = write_file(g, B, OBJECT_ROOT, name, 20000);
+	memset(&shortage, 0, sizeof shortage);
+	shortage.member = status_of(g, A).member;
+	assert_int_equal(pthread_create(&manager, NULL, restart_member, g->m), 0);
+	alloc_fail_count = 0;
+	alloc_fail_at = failing;
+	alloc_fail_ask = fails_on_member;
+	h = open_file(g, A, file, 0);
+	expect_byte(g, A, h, 10000, 'f');
+	vfs_release(g->fs[A], h);
+	*name = 'g';
+	(void)write_file(g, A, OBJECT_ROOT, name, 20000);
+	alloc_fail_ask = NULL;
+	shortage.is_over = true;
+	assert_int_equal(pthread_join(manager, NULL), 0);
+	return alloc_fail_count >= failing;
+}
+
+/* The client moves to another member, or waits for its only one. */
+static void a_program_does_not_see_the_shortage_of_a_member(void **state)
+{
+	(void)state;
+	for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+		uint64_t failing = 1;
+		struct group g;
+
+		begin_from(&g, (struct mesh_config){.count = nodes, .failed = end_member}, false);
+		while (read_and_write_in_a_shortage(&g, failing))
+			failing++;
+		assert_true(failing > 10);
+		mesh_free(g.m);
 	}
 }
 
@@ -404,6 +477,7 @@ int main(void)
 		cmocka_unit_test(distance_and_elections_cause_no_move),
 		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
 		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),
+		cmocka_unit_test(a_program_does_not_see_the_shortage_of_a_member),
 		cmocka_unit_test(a_client_does_not_attach_to_disks_that_were_put_back),
 		cmocka_unit_test(a_stored_run_record_is_obeyed),
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
