@@ -37,6 +37,18 @@ wait $! || fail "the write failed"
 vs_wait 60 cl_admin 1 health >/dev/null || fail "$(cl_admin 1 health)"
 cl_stop 1 2 3
 
+# A removal names the shortage that keeps the remaining copy from being verified.
+rm -r "$T"/d[123]
+cl_form 2 segment=256K,chunk=64K
+prlimit --pid "$(cl_pid 2)" --nofile=3:
+cl_await_health "$T/d1" 'lacks memory, threads or file descriptors'
+vs_expect 2 'node 2 lacks memory, threads or file descriptors' cl_admin 1 member remove 1
+prlimit --pid "$(cl_pid 2)" --nofile=256:
+cl_stop 1 2
+
+# The command names its own shortage.  Three descriptors are open, and a pipe needs two.
+vs_expect 2 'too many open files' prlimit --nofile=4 veristore-admin -s "$T/d1" member remove 1
+
 # With no descriptor at all, the store waits.
 DATA=$T/alone
 vs_mount segment=256K,chunk=64K

@@ -140,7 +140,7 @@ static enum vs_err ask(void (*question)(const char *path, struct answer *a), con
 	pid_t pid;
 
 	if (pipe(fd) < 0)
-		return VS_ERR_NOMEM;
+		return VS_ERR_MFILE;
 	pid = fork();
 	if (pid < 0) {
 		close(fd[0]);

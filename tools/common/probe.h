@@ -20,7 +20,7 @@
 /*
  * Whether path answers a stat that the kernel cannot answer by itself.  VS_OK and *is_dir,
  * VS_ERR_NOENT, _ACCES, VS_ERR_STALE (a mount whose daemon is gone), VS_ERR_TIMEOUT, _IO_OPEN
- * (anything else), _NOMEM (no process).
+ * (anything else), _NOMEM (no process), _MFILE.
  */
 enum vs_err VS_MUST_USE probe_stat(const char *path, uint32_t ms, int *is_dir);
 

@@ -248,6 +248,31 @@ static enum vs_err secure_tier(struct replica *r, uint32_t leaving,
 	return VS_ERR_BUSY;
 }
 
+/* A node that cannot scrub may have a good copy all the same. */
+static void explain_no_copy(struct node *n, uint32_t leaving, bool scrubbed, char *why)
+{
+	struct node_status st;
+
+	node_status(n, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		if (p->id == leaving || p->member != MEMBER_VOTER || !p->known ||
+		    !serve_peer_obstacle(p))
+			continue;
+		snprintf(why, ADMIN_WHY_MAX,
+			 "node %u is kept, because no other copy is verified: node %u %s; see "
+			 "veristore-admin health",
+			 leaving, p->id, serve_peer_obstacle(p));
+		return;
+	}
+	if (scrubbed)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no other node passed its scrub, so node %u may hold the last good copy "
+			 "of some data and is kept; see veristore-admin status",
+			 leaving);
+	else
+		snprintf(why, ADMIN_WHY_MAX, "no other node has a copy");
+}
+
 /* That node may hold the last good copy of something; see cluster_copy_suffices. */
 static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 				     const struct vs_progress *progress, char *why)
@@ -281,13 +306,7 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 			return VS_OK;
 		node_sleep(n, LOOK_MS);
 	}
-	if (others)
-		snprintf(why, ADMIN_WHY_MAX,
-			 "no other node passed its scrub, so node %u may hold the last good copy "
-			 "of some data and is kept; see veristore-admin status",
-			 leaving);
-	else
-		snprintf(why, ADMIN_WHY_MAX, "no other node has a copy");
+	explain_no_copy(n, leaving, others > 0, why);
 	return others ? VS_ERR_BUSY : VS_ERR_NOTSUP;
 }
 
