@@ -22,20 +22,12 @@ void replica_request_replacement(struct local_replica *r, enum vs_err damage)
 	mutex_unlock(&r->mutex);
 }
 
-/* Whichever thread reports first, it names the error that stopped the store. */
-static enum vs_err cause_of(const struct local_replica *r, enum vs_err err)
-{
-	const enum vs_err first =
-		err == VS_ERR_STOPPED && r->store ? replog_stop_cause(r->store) : VS_OK;
-
-	return vs_err_stops(first) || vs_err_is_shortage(first) ? first : err;
-}
-
 void replica_fail(struct local_replica *r, enum vs_err err)
 {
 	if (atomic_exchange(&r->failed, true))
 		return;
-	err = cause_of(r, err);
+	if (r->store)
+		err = replog_stop_cause(r->store, err);
 	if (r->config.rebuilds && replica_rebuild_cures(err))
 		replica_request_replacement(r, err);
 	else if (r->config.failed)

@@ -83,23 +83,12 @@ void node_wake_all(struct node *n)
 	for_each_cond(&n->cond, cond_broadcast);
 }
 
-/* Another thread may meet the stopped store before the one whose I/O has failed reports that. */
-static enum vs_err cause_of(const struct node *n, enum vs_err err)
-{
-	struct store_stats st;
-
-	if (err != VS_ERR_STOPPED)
-		return err;
-	store_stats(n->store, &st);
-	return vs_err_class(st.stopped) == VS_CLASS_FATAL ? st.stopped : err;
-}
-
 void node_fail(struct node *n, enum vs_err err)
 {
 	vs_assert(err != VS_OK);
 	if (node_has_ended(n))
 		return;
-	n->failed = cause_of(n, err);
+	n->failed = replog_stop_cause(n->store, err);
 	node_wake_all(n);
 	if (n->cfg.failed)
 		n->cfg.failed(n->cfg.arg, n->failed);

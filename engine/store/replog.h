@@ -196,7 +196,10 @@ bool replog_has_room(struct store *s, uint64_t bytes);
 bool replog_is_exhausted(struct store *s);
 /* Whether some I/O of the store waits for space, a descriptor or memory.  Takes no lock. */
 bool replog_is_waiting(struct store *s);
-/* The error that has stopped the store, or VS_OK.  Takes no lock. */
-enum vs_err replog_stop_cause(struct store *s);
+/*
+ * The error to report for err.  A thread may meet the stopped store before the one that stopped it
+ * reports, so VS_ERR_STOPPED becomes that device error or shortage.  Takes no lock.
+ */
+enum vs_err replog_stop_cause(struct store *s, enum vs_err err);
 
 #endif

@@ -17,9 +17,11 @@ enum vs_err store_stop(struct store *s, enum vs_err err)
 	return err;
 }
 
-enum vs_err replog_stop_cause(struct store *s)
+enum vs_err replog_stop_cause(struct store *s, enum vs_err err)
 {
-	return atomic_load(&s->stopped);
+	const enum vs_err first = err == VS_ERR_STOPPED ? atomic_load(&s->stopped) : VS_OK;
+
+	return vs_err_class(first) == VS_CLASS_FATAL || vs_err_is_shortage(first) ? first : err;
 }
 
 enum vs_err store_stop_if_fatal(struct store *s, enum vs_err err)
