@@ -7,17 +7,6 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 # shellcheck source=tests/mount/lib_client.sh
 . "$SRC/tests/mount/lib_client.sh"
-need prlimit setpriv
-
-# The limit on threads does not apply to root.
-cl_on_host() # ID COMMAND...
-{
-	if [ "$(id -u)" = 0 ] && [[ $1 = [0-9] ]]; then
-		setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
-	else
-		"${@:2}"
-	fi
-}
 
 has_other_leader()
 {
@@ -29,31 +18,26 @@ has_left()
 	client_is client member "$other" || client_is client member "$restarted"
 }
 
-mkdir "$T/bin"
-cp "$VS_BIN/veristore" "$T/bin/"
-PATH=$T/bin:$PATH
-chmod 777 "$T"
-cl_on_host 1 test -x "$T/bin/veristore" || skip "users cannot reach $T"
-CL_NO_MOUNT=1
+cl_as_user
 cl_form 3
 starved=$(cl_leader)
 other=$((starved % 3 + 1)) restarted=$(((starved + 1) % 3 + 1))
 client_start client "$starved"
 cl_stop $restarted
-cl_on_host "$starved" prlimit --pid "$(cl_pid "$starved")" --nproc=1: || fail "cannot limit the leader"
+cl_limit_threads "$starved" 1
 cl_start $restarted
 vs_wait 30 has_other_leader || fail "it keeps leading: $(cl_admin $other health)"
 vs_wait 30 has_left || fail "its client stays: $(client_admin client health)"
 echo written >"$T/client/file" || fail "the client cannot write"
 vs_expect 0 '' cl_admin $restarted object get file "$T/fetched"
 cmp "$T/fetched" "$T/client/file" || fail "the restarted member has something else"
-cl_on_host "$starved" prlimit --pid "$(cl_pid "$starved")" --nproc="$(ulimit -u)":
+cl_limit_threads "$starved"
 cl_await_health "$T/d$starved" healthy
 
 # Where no member could take it, a client keeps the connection that it has.
 client_start last "$starved"
 for i in 1 2 3; do
-	cl_on_host $i prlimit --pid "$(cl_pid $i)" --nproc=1: || fail "cannot limit node $i"
+	cl_limit_threads $i 1
 done
 for i in 1 2 3; do
 	vs_wait 60 eval "cl_admin $i health | grep -q 'lacks threads'" || fail "$(cl_admin $i health)"

@@ -18,6 +18,8 @@
 #   cl_admin ID ARGS...      veristore-admin of node ID
 #   cl_number ID FIELD       a number of `status --json`
 #   cl_same ID ID...         wait until these nodes have applied the same
+#   cl_as_user               from now on, nodes run as an ordinary user and have no mounts
+#   cl_limit_threads ID [COUNT]  of such a node; without COUNT, lift the limit
 #
 # Node ID has its data in $T/dID, its mount on $T/mID.  An address of 127.0.0.0/8
 # of our own: no port can be somebody else's.
@@ -37,6 +39,33 @@ cl_addr()
 cl_on_host() # ID COMMAND...
 {
 	"${@:2}"
+}
+
+# The limit on threads does not apply to root.  Clients, whose names are no numbers, stay root's.
+cl_as_user()
+{
+	need prlimit setpriv
+	# shellcheck disable=SC2317
+	cl_on_host()
+	{
+		if [ "$(id -u)" = 0 ] && [[ $1 = [0-9] ]]; then
+			setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
+		else
+			"${@:2}"
+		fi
+	}
+	mkdir "$T/bin"
+	cp "$VS_BIN/veristore" "$T/bin/"
+	PATH=$T/bin:$PATH
+	chmod 777 "$T"
+	cl_on_host 1 test -x "$T/bin/veristore" || skip "users cannot reach $T"
+	CL_NO_MOUNT=1
+}
+
+cl_limit_threads()
+{
+	cl_on_host "$1" prlimit --pid "$(cl_pid "$1")" --nproc="${2:-$(ulimit -u)}": ||
+		fail "cannot set the limit of node $1"
 }
 
 cl_launch() # ID OPTIONS

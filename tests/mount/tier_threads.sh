@@ -3,31 +3,15 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
-need prlimit setpriv
-
-# The limit on threads does not apply to root.
-cl_on_host() # ID COMMAND...
-{
-	if [ "$(id -u)" = 0 ]; then
-		setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
-	else
-		"${@:2}"
-	fi
-}
 
 bucket_start
 bucket_proxy 9001
-mkdir "$T/bin"
-cp "$VS_BIN/veristore" "$T/bin/"
-PATH=$T/bin:$PATH
-chmod 777 "$T"
-cl_on_host 1 test -x "$T/bin/veristore" || skip "users cannot reach $T"
-CL_NO_MOUNT=1
+cl_as_user
 cl_form 1 "$(bucket_tier 9001),segment=1M,chunk=64K,timeout=10"
 head -c 300K /dev/urandom >"$T/file"
 vs_expect 0 '' cl_admin 1 object put file "$T/file"
 vs_wait 60 cl_admin 1 tier evict /file >/dev/null 2>&1 || fail "the file is not evicted"
-cl_on_host 1 prlimit --pid "$(cl_pid 1)" --nproc=1: || fail "cannot limit the daemon"
+cl_limit_threads 1 1
 
 # No thread can tell the command that it is the bucket that keeps it waiting.
 bucket_rules 9001 'GET /packs/ stall'
@@ -36,4 +20,4 @@ bucket_rules 9001
 vs_wait 90 cl_admin 1 backup "$T/backup" >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 vs_expect 0 '' cl_admin 1 object get file "$T/fetched"
 cmp "$T/file" "$T/fetched" || fail "the file differs"
-cl_on_host 1 prlimit --pid "$(cl_pid 1)" --nproc="$(ulimit -u)":
+cl_limit_threads 1
