@@ -9,6 +9,9 @@ vs_unshare --net
 unset "${!AWS_@}"
 export HOME=$T no_proxy='*' AWS_CA_BUNDLE=$T/tls.crt
 vs_expect 0 '' ip link set lo mtu 1500 gso_max_size 1500
+# Acknowledgements share the queue with the data.  A connection that has measured the fast line would
+# fill it at once, and then rightly count as silent.  A small window keeps the queue short.
+echo 4096 8192 8192 >/proc/sys/net/ipv4/tcp_rmem || fail "cannot limit the window"
 vs_expect 0 '' openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 \
 	-addext subjectAltName=IP:127.0.0.1 -keyout "$T/tls.key" -out "$T/tls.crt"
 vs_mount "s3=127.0.0.1:9000,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/tls.key,segment=4M"
