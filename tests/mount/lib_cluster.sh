@@ -1,3 +1,4 @@
+#!/bin/bash
 # Helpers for cases with several nodes on this machine; sourced after lib.sh:
 #
 #   . "$(dirname "$0")/lib.sh"
