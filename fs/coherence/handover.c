@@ -1,6 +1,8 @@
 #include "fs/coherence/handover.h"
 #include "engine/base/run_clock.h"
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view.h"
 #include "fs/record/owner.h"
 
 #define POLL_MS 2u
@@ -115,36 +117,51 @@ static bool is_mapping(void *arg, const struct object_lock *l)
 	return l->usage && l->owner == USAGE_MAP;
 }
 
-/* What a creator has written in place must not land in the version that replaces it. */
-static void settle_creator(struct fs *fs, uint64_t id)
+uint64_t handover_find_mapper(struct fs *fs, uint64_t id)
 {
-	uint64_t rival = 0;
+	struct object_lock l;
 
-	if (!find_rival(fs, id, &rival) && rival)
-		(void)!request(fs, rival, (struct question){.kind = QUESTION_SETTLE, .id = id},
+	if (!coherence_is_shared(fs) || object_lock_find(fs->keys, id, is_mapping, NULL, &l))
+		return 0;
+	return l.session == fs->session ? 0 : l.session;
+}
+
+/* session 0: nobody is asked. */
+static void ask(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
+{
+	if (session)
+		(void)!request(fs, session, (struct question){.kind = what, .id = id},
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 {
-	struct object_lock other = {0};
+	uint64_t other = 0;
 
 	if (!replica_clustered(fs->replica))
 		return;
+	/* What a creator has written in place must not land in the version that replaces it. */
 	if (open_flags & VFS_OPEN_TRUNC) {
-		settle_creator(fs, id);
+		if (!find_rival(fs, id, &other))
+			ask(fs, other, QUESTION_SETTLE, id);
 		return;
 	}
-	/*
-	 * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.
-	 * And what a program copies before it truncates a log must include the latest lines.
-	 */
-	if (object_lock_find(fs->keys, id, is_mapping, NULL, &other) && (open_flags & VFS_OPEN_MAP))
-		(void)!find_rival(fs, id, &other.session);
-	if (other.session && other.session != fs->session)
-		(void)!request(fs, other.session,
-			       (struct question){.kind = QUESTION_SAVE, .id = id},
-			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+	other = handover_find_mapper(fs, id);
+	if (other) /* so that fstat reaches handover_collect_stores */
+		notify_view(fs, &(struct view_update){.id = id});
+	/* What a program copies before it truncates a log must include the latest lines. */
+	if (other || ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)))
+		ask(fs, other, QUESTION_SAVE, id);
+}
+
+void handover_collect_stores(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	inode_put(&fs->table, i);
+	ask(fs, handover_find_mapper(fs, id), QUESTION_SAVE, id);
 }
 
 bool handover_is_mapped(struct fs *fs, uint64_t id)
@@ -155,17 +172,12 @@ bool handover_is_mapped(struct fs *fs, uint64_t id)
 
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
-	struct object_lock l;
-
-	if (!object_lock_find(fs->keys, id, is_mapping, NULL, &l) && l.session != fs->session)
-		(void)!request(fs, l.session, (struct question){.kind = what, .id = id},
-			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+	ask(fs, handover_find_mapper(fs, id), what, id);
 }
 
 void handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
-	(void)!request(fs, session, (struct question){.kind = QUESTION_FLUSH, .id = id},
-		       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+	ask(fs, session, QUESTION_FLUSH, id);
 }
 
 /* --- answering --- */

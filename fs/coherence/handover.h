@@ -29,7 +29,14 @@ enum vs_err VS_MUST_USE handover_await_saved(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
 /* Call without a claim before file id is opened.  It does not wait for a silent mount. */
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
-/* Whether a mount has the lock for mapping file id. */
+/*
+ * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an
+ * open has the mapping's mount commit, and this does it for the fstat or flock of an open file.
+ */
+void handover_collect_stores(struct fs *fs, uint64_t id);
+/* The other session that has the lock for mapping file id, or 0. */
+uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
+/* Whether any mount has that lock. */
 bool handover_is_mapped(struct fs *fs, uint64_t id);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);

@@ -68,6 +68,8 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, 
 		lock_close(g->fs, w->ino, w->want.owner, true);
 		err = VS_ERR_BUSY;
 	}
+	if (!err && w->want.flock) /* a mapping excludes fcntl locks */
+		handover_collect_stores(g->fs, w->ino);
 	if (!err) {
 		(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 		view_locked(g->fs, h);

@@ -70,6 +70,27 @@ def a_mapping_is_complete_after_munmap(a, b):
         assert get(f"{b}{n}") == bytes([n]) * size.value
 
 
+def an_older_descriptor_sees_unmapped_stores(a, b):
+    size = ctypes.c_size_t(4096)
+    put(a, bytes(4096))
+    fd = os.open(a, os.O_RDWR)
+    # The mappings that are left keep the kernel from releasing the file, as a late RELEASE does.
+    maps = [ctypes.c_void_p(libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
+            for _ in range(9)]
+    os.close(fd)
+    ctypes.memset(maps[0], 9, 1)
+    for n in range(1, 9):
+        with open(b, "rb" if n & 1 else "r+b", buffering=0) as reader:
+            os.fstat(reader.fileno())
+            ctypes.memset(maps[n], n, 1)
+            libc.munmap(maps[n], size)
+            if n & 2:
+                fcntl.flock(reader, fcntl.LOCK_SH)
+            else:
+                os.fstat(reader.fileno())
+            assert reader.read(1) == bytes([n]), n
+
+
 def writable_mappings_that_only_read_share_a_file(a, b):
     put(a, b"x" * 65536)
     maps = [mmap.mmap(os.open(path, os.O_RDWR), 0) for path in (a, b)]
@@ -399,6 +420,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
     a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start,
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
-    a_reader_of_a_small_file_may_seek]
+    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
