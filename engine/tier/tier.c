@@ -308,20 +308,29 @@ static void *backup_main(void *t)
 /* A read-only node repeats its survey, because it has no collector that lists the bucket. */
 static bool is_survey_due(struct tier *t)
 {
-	const uint64_t age_s = (store_mono_ns(t->store) - t->watch.surveyed_ns) / TIER_NS_PER_S;
+	if (t->surveyed && !t->read_only) {
+		bucket_forget_checks(t, BUCKET_CHECK_SURVEY, BUCKET_CHECK_SURVEY);
+		return false;
+	}
+	return t->probed && !bucket_is_down(t) && store_mono_ns(t->store) >= t->watch.survey_ns;
+}
 
-	return t->probed && !bucket_is_down(t) &&
-	       (!t->surveyed || (t->read_only && age_s > SURVEY_GRACE_PERIODS * tier_grace_s(t)));
+static enum vs_err survey(struct tier *t)
+{
+	const enum vs_err err = tier_survey(t);
+
+	if (!err || t->surveyed)
+		t->watch.survey_ns = store_mono_ns(t->store) +
+				     SURVEY_GRACE_PERIODS * tier_grace_s(t) * TIER_NS_PER_S;
+	return bucket_note_check(t, BUCKET_CHECK_SURVEY, err, &t->watch.survey_ns);
 }
 
 static enum vs_err survey_and_watch(struct tier *t, bool *more)
 {
 	const bool is_due = is_survey_due(t);
-	const enum vs_err err = is_due ? tier_survey(t) : VS_OK;
+	const enum vs_err err = is_due ? survey(t) : VS_OK;
 	const enum vs_err watched = tier_step_watch(t, more);
 
-	if (is_due)
-		t->watch.surveyed_ns = store_mono_ns(t->store);
 	/* Only the samples of that step show whether listed objects can be read. */
 	if (is_due && !err)
 		t->surveyed = true;
@@ -542,6 +551,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (!*out->error && !bucket_wastes_uploads(t, out->error))
 		(void)bucket_refuses_objects(t, out->error);
 	tier_faults_status(t, out);
+	if (!*out->error)
+		(void)bucket_fails_check(t, out->error);
 	if (!*out->error && bucket_is_full(t))
 		snprintf(out->error, sizeof out->error, BUCKET_FULL);
 	if (!*out->error &&

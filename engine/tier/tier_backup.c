@@ -273,18 +273,6 @@ static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct c
 	return VS_OK;
 }
 
-static enum vs_err verify(struct tier *t, const struct tier_state *st)
-{
-	bool superseded = t->backups.superseded;
-	const enum vs_err err = tier_backups_check(t, st, CHECK_ALL, &superseded);
-
-	t->backups.superseded = superseded;
-	if (!err)
-		t->backups.verify_ns =
-			store_mono_ns(t->store) + VERIFY_GRACES * tier_grace_s(t) * TIER_NS_PER_S;
-	return err;
-}
-
 static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct catalog *c)
 {
 	struct catalog planned;
@@ -310,6 +298,21 @@ static enum vs_err rest_after(struct tier *t, enum vs_err err, uint64_t *until_n
 		*until_ns = store_mono_ns(t->store) +
 			    (every_s && every_s < RETRY_S ? every_s : RETRY_S) * TIER_NS_PER_S;
 	return vs_err_stops(err) || vs_err_class(err) == VS_CLASS_RETRY ? err : VS_OK;
+}
+
+static enum vs_err verify(struct tier *t, const struct tier_state *st)
+{
+	struct tier_backups *b = &t->backups;
+	bool superseded = b->superseded;
+	const enum vs_err checked = tier_backups_check(t, st, CHECK_ALL, &superseded);
+	const enum vs_err err = rest_after(t, checked, &b->verify_ns);
+
+	b->superseded = superseded;
+	if (!checked)
+		b->verify_ns =
+			store_mono_ns(t->store) + VERIFY_GRACES * tier_grace_s(t) * TIER_NS_PER_S;
+	(void)bucket_note_check(t, BUCKET_CHECK_BACKUPS, checked, &b->verify_ns);
+	return err;
 }
 
 static enum vs_err announce_retention(struct tier *t)
@@ -376,6 +379,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	/* A read-only node has no leader that would verify the backups for it. */
 	if (err || st.mode == TIER_NONE || (t->store->follows && !t->read_only) ||
 	    tier_is_shared(t, &st)) {
+		bucket_forget_checks(t, BUCKET_CHECK_BACKUPS, BUCKET_CHECK_BACKUPS);
 		b->swept = false;
 		b->superseded = false;
 		b->verify_ns = b->replace_ns = 0;
@@ -387,7 +391,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 		b->verify_ns = 0;
 	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t) &&
 	    (t->read_only || is_fenced))
-		err = rest_after(t, verify(t, &st), &b->verify_ns);
+		err = verify(t, &st);
 	if (err || t->read_only || !is_fenced)
 		return err;
 	err = tier_catalog_get(t->store, NULL, &c);

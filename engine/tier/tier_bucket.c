@@ -19,6 +19,7 @@
 #define WASTED_MAX 4u     /* packs in a row that were accepted and not returned; then a pause */
 #define FAILURE_EPOCHS 2u /* a leader of an earlier release does not withdraw an announcement */
 #define WASTED_PAUSE_NS (30 * TIER_NS_PER_S)
+#define CHECK_RETRY_NS (5 * TIER_NS_PER_S)
 
 struct failure {
 	uint32_t count; /* in a row */
@@ -52,6 +53,8 @@ struct tier_bucket {
 	struct failure wasted GUARDED_BY(mutex);
 	uint64_t wasted_ns GUARDED_BY(mutex);
 	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
+	struct failure check[BUCKET_CHECKS] GUARDED_BY(mutex);
+	atomic_bool logged_failure; /* and no recovery since */
 	struct refusals unreadable GUARDED_BY(mutex), undeletable GUARDED_BY(mutex);
 	struct receipt unverified[UNVERIFIED_MAX] GUARDED_BY(mutex);
 	uint32_t unverified_count GUARDED_BY(mutex);
@@ -91,11 +94,23 @@ bool bucket_is_versioned(struct tier *t)
 	return t->bucket->versioned;
 }
 
+static void log_change(struct tier *t)
+{
+	char why[OBJSTORE_WHY_MAX];
+	const bool failing = bucket_failing(t, why) || bucket_fails_check(t, why);
+
+	if (atomic_exchange(&t->bucket->logged_failure, failing) == failing)
+		return;
+	if (failing)
+		tier_log(t, TIER_EVENT_ERROR, "cannot use the object store: %s", why);
+	else
+		tier_log(t, TIER_EVENT_INFO, "the object store works again");
+}
+
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why)
 {
 	struct failure *f = &t->bucket->failure[activity];
-	bool before = bucket_failing(t, NULL);
 
 	if (t->stop)
 		return err;
@@ -109,11 +124,61 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	if (f->count)
 		snprintf(f->why, sizeof f->why, "%s", *why ? why : vs_err_text(err));
 	mutex_unlock(&t->bucket->mutex);
-	if (!before && err && bucket_failing(t, NULL))
-		tier_log(t, TIER_EVENT_ERROR, "cannot use the object store: %s", why);
-	if (before && !bucket_failing(t, NULL))
-		tier_log(t, TIER_EVENT_INFO, "the object store works again");
+	log_change(t);
 	return err;
+}
+
+enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_err err,
+			      uint64_t *due_ns)
+{
+	static const char *const names[BUCKET_CHECKS] = {
+		[BUCKET_CHECK_SURVEY] = "the search for missing objects",
+		[BUCKET_CHECK_SAMPLES] = "the sampling of objects",
+		[BUCKET_CHECK_BACKUPS] = "the check of the metadata backups",
+		[BUCKET_CHECK_LISTING] = "the listing of packs and backups",
+		[BUCKET_CHECK_SUSPECTS] = "the check of rewritten objects",
+		[BUCKET_CHECK_PACK] = "the routine check of a pack",
+		[BUCKET_CHECK_PART] = "the routine check of metadata"};
+	const uint64_t now_ns = store_mono_ns(t->store);
+	struct tier_bucket *b = t->bucket;
+	struct failure *f = &b->check[check];
+	const char *why = b->failure[TIER_READING].why;
+
+	mutex_lock(&b->mutex);
+	if (!err) {
+		f->count = 0;
+	} else if ((err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) && !t->stop) {
+		f->count = 1;
+		snprintf(f->why, sizeof f->why, "%s has failed: %.150s", names[check],
+			 *why ? why : vs_err_text(err));
+	}
+	if (f->count)
+		*due_ns = now_ns + CHECK_RETRY_NS;
+	mutex_unlock(&b->mutex);
+	log_change(t);
+	return err;
+}
+
+void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_check last)
+{
+	mutex_lock(&t->bucket->mutex);
+	for (uint32_t i = first; i <= last; i++)
+		t->bucket->check[i].count = 0;
+	mutex_unlock(&t->bucket->mutex);
+}
+
+bool bucket_fails_check(struct tier *t, char *why)
+{
+	bool failing = false;
+
+	mutex_lock(&t->bucket->mutex);
+	for (uint32_t i = 0; i < BUCKET_CHECKS && !failing; i++) {
+		failing = t->bucket->check[i].count > 0;
+		if (failing && why)
+			memcpy(why, t->bucket->check[i].why, OBJSTORE_WHY_MAX);
+	}
+	mutex_unlock(&t->bucket->mutex);
+	return failing;
 }
 
 bool bucket_is_wrong(struct tier *t)
@@ -202,6 +267,16 @@ bool bucket_refuses_objects(struct tier *t, char *why)
 			 b->unreadable.count ? "read" : "delete", r->of[0].name, r->of[0].why);
 	mutex_unlock(&b->mutex);
 	return any;
+}
+
+bool bucket_refuses_reads(struct tier *t)
+{
+	bool refuses;
+
+	mutex_lock(&t->bucket->mutex);
+	refuses = t->bucket->unreadable.count > 0;
+	mutex_unlock(&t->bucket->mutex);
+	return refuses;
 }
 
 bool bucket_refuses_to_read(struct tier *t, const char *name)

@@ -20,6 +20,21 @@ enum tier_activity {
 	TIER_ACTIVITIES
 };
 
+/*
+ * The periodic checks that health relies on.  One that has failed proves nothing, whatever other
+ * requests succeed meanwhile, so each keeps its failure until it succeeds itself.
+ */
+enum bucket_check {
+	BUCKET_CHECK_SURVEY,
+	BUCKET_CHECK_SAMPLES,
+	BUCKET_CHECK_BACKUPS,
+	BUCKET_CHECK_LISTING,
+	BUCKET_CHECK_SUSPECTS,
+	BUCKET_CHECK_PACK,
+	BUCKET_CHECK_PART,
+	BUCKET_CHECKS
+};
+
 struct tier_bucket *bucket_new(void);
 void bucket_free(struct tier_bucket *b);
 /* Set the counts of requests, failures and transferred bytes in *out. */
@@ -32,6 +47,7 @@ uint64_t bucket_upload_progress(struct tier *t);
 uint64_t bucket_download_progress(struct tier *t);
 /* Whether some object cannot be read or deleted; why may be NULL. */
 bool bucket_refuses_objects(struct tier *t, char *why);
+bool bucket_refuses_reads(struct tier *t);
 bool bucket_refuses_to_read(struct tier *t, const char *name);
 /* Count a pack as unreadable until bucket_check_pack succeeds. */
 void bucket_note_silent(struct tier *t, const char *name);
@@ -80,6 +96,16 @@ enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listi
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
+/*
+ * Record how a check has ended, and return err.  An error that is not the bucket's changes nothing.
+ * While the check counts as failed, this sets the monotonic time *due_ns to its next attempt.
+ */
+enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_err err,
+			      uint64_t *due_ns);
+/* This node no longer makes the checks from first to last. */
+void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
+/* Whether a check counts as failed; why may be NULL. */
+bool bucket_fails_check(struct tier *t, char *why);
 /* Whether the last request of a kind that uploads need has failed, unless the bucket is full. */
 bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */

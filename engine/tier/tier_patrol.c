@@ -61,10 +61,19 @@ static enum vs_err verify_next(struct tier *t, struct chunk_id *at)
 	return err;
 }
 
-/* Health names an object that is refused, and a key that is missing. */
-static bool is_settled(enum vs_err err)
+/* Health names a key that is missing, and an object that is refused; but not a listing. */
+static bool is_settled(struct tier *t, enum vs_err err)
 {
-	return !err || err == VS_ERR_TIER_REFUSED || err == VS_ERR_NO_KEY || err == VS_ERR_NOENT;
+	if (err == VS_ERR_TIER_REFUSED)
+		return bucket_refuses_reads(t);
+	return !err || err == VS_ERR_NO_KEY || err == VS_ERR_NOENT;
+}
+
+static enum vs_err end_check(struct tier *t, enum bucket_check check, enum vs_err err,
+			     uint64_t *due_ns)
+{
+	return bucket_note_check(t, check, is_settled(t, err) || err == VS_ERR_COND ? VS_OK : err,
+				 due_ns);
 }
 
 static enum vs_err verify_suspects(struct tier *t, const struct tier_state *st)
@@ -76,8 +85,8 @@ static enum vs_err verify_suspects(struct tier *t, const struct tier_state *st)
 
 	if (superseded)
 		t->backups.doubted = true;
-	p->metadata &= !is_settled(err);
-	for (; is_settled(err) && p->count && done < BURST_PACKS && !t->stop; done++) {
+	p->metadata &= !is_settled(t, err);
+	for (; is_settled(t, err) && p->count && done < BURST_PACKS && !t->stop; done++) {
 		const struct pack_id *id = &p->suspect[p->count - 1];
 		struct chunk_id at = id->first;
 
@@ -86,16 +95,17 @@ static enum vs_err verify_suspects(struct tier *t, const struct tier_state *st)
 			err = verify_garbage(t, st, id);
 		else if (!err)
 			err = verify_next(t, &at);
-		p->count -= is_settled(err);
+		p->count -= is_settled(t, err);
 	}
 	p->verify_ns = store_mono_ns(t->store) + (done ? done : 1) * TIER_NS_PER_S;
-	return is_settled(err) || err == VS_ERR_COND ? VS_OK : err;
+	return end_check(t, BUCKET_CHECK_SUSPECTS, err, &p->verify_ns);
 }
 
 static enum vs_err verify_in_turn(struct tier *t, const struct tier_state *st)
 {
 	struct tier_patrol *p = &t->watch.patrol;
 	const uint64_t spread_s = ROUTINE_PASS_S / (st->packs ? st->packs : 1);
+	const struct chunk_id from = p->next;
 	enum vs_err err = VS_OK;
 
 	/* Or a node that restarts often would never reach the later packs. */
@@ -109,7 +119,9 @@ static enum vs_err verify_in_turn(struct tier *t, const struct tier_state *st)
 	}
 	p->routine_ns = store_mono_ns(t->store) +
 			(spread_s > ROUTINE_MIN_S ? spread_s : ROUTINE_MIN_S) * TIER_NS_PER_S;
-	return is_settled(err) || err == VS_ERR_COND ? VS_OK : err;
+	if (!is_settled(t, err) && (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED))
+		p->next = from;
+	return end_check(t, BUCKET_CHECK_PACK, err, &p->routine_ns);
 }
 
 /* Earlier backups may share a damaged part.  One that was asked for verifies all that it shares. */
@@ -130,8 +142,10 @@ static enum vs_err verify_part_in_turn(struct tier *t, const struct tier_state *
 	/* One mismatch may be a fault of the network. */
 	if (err == VS_ERR_BAD_SNAPSHOT)
 		err = tier_part_verify(t, st->id, part);
+	p->next_part -= err == VS_ERR_TIER_DOWN;
 	if (err != VS_ERR_BAD_SNAPSHOT)
-		return is_settled(err) ? VS_OK : err;
+		return end_check(t, BUCKET_CHECK_PART, err, &p->part_ns);
+	bucket_forget_checks(t, BUCKET_CHECK_PART, BUCKET_CHECK_PART);
 	err = tier_backups_renew(t);
 	return err ? err : tier_backups_condemn(t, &found);
 }
@@ -152,6 +166,16 @@ static void add_suspect(void *patrol, const char *name)
 		p->incomplete = true;
 	else if (pack_name_parse(p->tier, name, &id))
 		p->suspect[p->count++] = id;
+}
+
+/* A listing that has failed begins its folder again, and only the page that failed cures it. */
+static void count_page(struct tier_patrol *p, enum vs_err err)
+{
+	if (err)
+		p->owed = (p->owed ? p->owed : 1) + p->pages;
+	else if (p->owed)
+		p->owed = *p->listing.token ? p->owed - 1 : 0;
+	p->pages = !err && *p->listing.token ? p->pages + 1 : 0;
 }
 
 /* One page, and the next folders' first ones as long as a page ends its folder. */
@@ -177,11 +201,16 @@ static enum vs_err list_more(struct tier *t, const struct tier_state *st)
 			      ? bucket_list_prefix(t, l)
 			      : bucket_list(t, p->folder == FOLDER_PARTS ? "metadata" : "packs", l);
 		p->began_s = p->began_s ? p->began_s : l->now_s;
+		count_page(p, err);
 	} while (!err && !*l->token && ++p->folder < FOLDER_COUNT);
 	/* The server may no longer know the token. */
 	if (err)
 		*l->token = 0;
-	return err;
+	if (!err && p->owed) {
+		p->list_ns = store_mono_ns(t->store) + TIER_NS_PER_S;
+		return VS_OK;
+	}
+	return bucket_note_check(t, BUCKET_CHECK_LISTING, err, &p->list_ns);
 }
 
 static enum vs_err end_pass(struct tier *t, const struct tier_state *st)
@@ -205,8 +234,10 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	enum vs_err err = VS_OK;
 
 	/* A leader of release 0.3.0 does none of this. */
-	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry))
+	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry)) {
+		bucket_forget_checks(t, BUCKET_CHECK_LISTING, BUCKET_CHECK_PART);
 		return VS_OK;
+	}
 	if (!p->count && !p->metadata && p->folder < FOLDER_COUNT && now_ns >= p->list_ns)
 		err = list_more(t, st);
 	if (!err && (p->count || p->metadata) && now_ns >= p->verify_ns)
@@ -221,7 +252,9 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	}
 	if (!err && now_ns >= p->routine_ns)
 		err = verify_in_turn(t, st);
-	if (!err && now_ns >= p->part_ns && t->watch.manifest.count && !tier_is_shared(t, st))
+	if (!t->watch.manifest.count || tier_is_shared(t, st))
+		bucket_forget_checks(t, BUCKET_CHECK_PART, BUCKET_CHECK_PART);
+	else if (!err && now_ns >= p->part_ns)
 		err = verify_part_in_turn(t, st);
 	return err == VS_ERR_COND ? VS_OK : err;
 }

@@ -385,7 +385,8 @@ static enum vs_err sample(struct tier *t, const struct tier_state *st)
 		err = sample_next(t, st, p);
 	free(p);
 	t->watch.sample_ns = store_mono_ns(t->store) + PROBE_NS;
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	return bucket_note_check(t, BUCKET_CHECK_SAMPLES, err == VS_ERR_NOENT ? VS_OK : err,
+				 &t->watch.sample_ns);
 }
 
 enum vs_err tier_step_watch(struct tier *t, bool *more)
@@ -396,6 +397,8 @@ enum vs_err tier_step_watch(struct tier *t, bool *more)
 
 	*more = false;
 	tier_secure_step(t);
+	if (!err && st.mode != TIER_ACTIVE)
+		bucket_forget_checks(t, BUCKET_CHECK_SURVEY, BUCKET_CHECK_PART);
 	if (err || st.mode == TIER_NONE || !t->probed || bucket_is_wrong(t))
 		return err;
 	if (st.mode == TIER_ACTIVE && !bucket_is_down(t) && now_ns >= t->watch.sample_ns)

@@ -17,6 +17,8 @@ struct tier_patrol {
 	uint64_t tier;                                    /* its id */
 	uint32_t folder;                                  /* that is being listed */
 	struct objstore_listing listing;
+	uint32_t pages;     /* of that folder, so far */
+	uint32_t owed;      /* pages until the listing has passed the one that failed */
 	uint64_t began_s;   /* the server's time at the start of this pass; 0: none is under way */
 	uint64_t checked_s; /* as tier_checked_until_s, which a read-only node cannot advance */
 	bool metadata;      /* an object of a backup is suspect */
@@ -29,7 +31,7 @@ struct tier_patrol {
 
 struct tier_watch {
 	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
-	uint64_t surveyed_ns;           /* monotonic: when tier_survey last ran */
+	uint64_t survey_ns;             /* the same for tier_survey */
 	struct chunk_id next;           /* where the samples go on */
 	struct key next_garbage;        /* empty: at the first */
 	uint64_t next_part;

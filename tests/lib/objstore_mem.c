@@ -119,6 +119,8 @@ static enum vs_err mem_list(struct objstore *base, struct objstore_listing *l, c
 
 	if (begin(m, "", why) == OBJSTORE_ABSENT)
 		return VS_ERR_TIER_DOWN;
+	if (refuses(m->unlistable, l->prefix) || refuses(m->unlistable, l->token))
+		return VS_ERR_TIER_REFUSED;
 	for (uint32_t n = 0; n < PAGE; n++) {
 		const char *next = "";
 		size_t len = 0;

@@ -37,8 +37,10 @@ struct objstore_mem {
 	_Atomic(const char *) failing;
 	_Atomic uint32_t failing_above;
 	_Atomic(const char *) unlisted; /* listings omit the names that contain this */
-	atomic_bool write_once;         /* uploads to an existing name are refused */
-	_Atomic uint64_t quota;         /* bytes of all objects; 0: no limit */
+	/* A page of a listing is refused if its prefix, or the name before it, contains this. */
+	_Atomic(const char *) unlistable;
+	atomic_bool write_once; /* uploads to an existing name are refused */
+	_Atomic uint64_t quota; /* bytes of all objects; 0: no limit */
 	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
 	void (*hook)(void *arg, const char *name);

@@ -143,6 +143,53 @@ static void metadata_that_rots_is_found_in_turn(void **state)
 	restore_whole(0);
 }
 
+/* One turn of the background work, which ends with a request that succeeds. */
+static bool checks_fail(void)
+{
+	const struct tier_state st = status(&a).state;
+	bool more;
+
+	env_mem_advance(a.disk, 30 * TIER_NS_PER_S);
+	(void)!tier_step_watch(a.tier, &more);
+	ok(tier_probe(a.tier, &st, &more));
+	(void)step_backup(&a);
+	ok(tier_probe(a.tier, &st, &more));
+	return *status(&a).error;
+}
+
+static void only_its_own_success_cures_a_failed_check(void **state)
+{
+	const char *pages[] = {MANIFEST_FOLDER, "/metadata/", "/packs/", NULL};
+	struct objstore_listing first = {.each = NULL};
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	ok(bucket_list(a.tier, "packs", &first));
+	pages[3] = first.token; /* the second page of the packs */
+	for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
+		assert_false(checks_fail());
+		bucket.unlistable = pages[i];
+		for (uint32_t turn = 0; turn < 8; turn++)
+			assert_true(checks_fail() || turn < 2);
+		bucket.unlistable = NULL;
+		(void)checks_fail();
+	}
+	assert_false(checks_fail());
+}
+
+static void a_refused_listing_clears_no_suspect(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	assert_false(checks_fail());
+	a.tier->watch.patrol.metadata = true;
+	bucket.unlistable = MANIFEST_FOLDER;
+	(void)checks_fail();
+	assert_true(a.tier->watch.patrol.metadata);
+}
+
 static void a_lost_reply_does_not_stop_a_write_once_bucket(void **state)
 {
 	(void)state;
@@ -260,6 +307,8 @@ int main(void)
 		TEST(a_scrub_finds_a_truncated_trailer),
 		TEST(a_pack_that_rots_is_found_in_turn),
 		TEST(metadata_that_rots_is_found_in_turn),
+		TEST(only_its_own_success_cures_a_failed_check),
+		TEST(a_refused_listing_clears_no_suspect),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
 		TEST(a_longer_retention_is_remembered_at_once),
