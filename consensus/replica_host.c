@@ -243,9 +243,9 @@ enum vs_err replica_back_up_access(struct replica *replica, const struct vs_prog
 	struct tier_status status;
 
 	replica_tier_status(replica, &status);
-	if (status.state.mode != TIER_ACTIVE || !tier_has_backups(tier))
-		return VS_OK;
-	return tier_back_up(tier, progress);
+	if (status.state.mode != TIER_ACTIVE)
+		return status.backups.outdated ? VS_ERR_INVAL : VS_OK;
+	return tier_has_backups(tier) ? tier_back_up(tier, progress) : VS_OK;
 }
 
 void replica_tier_status(struct replica *replica, struct tier_status *out)

@@ -122,6 +122,7 @@ void replica_tier_status(struct replica *r, struct tier_status *out);
 /*
  * Call after access was withdrawn, which a restore of an earlier metadata backup would undo.
  * As tier_back_up, if there are backups.  The request outlasts an interruption and a restart.
+ * VS_ERR_INVAL: the backups of a detached tier still grant it.
  */
 enum vs_err VS_MUST_USE replica_back_up_access(struct replica *replica,
 					       const struct vs_progress *progress);

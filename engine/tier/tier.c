@@ -529,8 +529,11 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->attaching = out->state.mode == TIER_NONE && is_to_attach(t);
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
-	out->backups.outdated = out->state.mode == TIER_ACTIVE && tier_backup_is_outdated(t);
 	out->detached = tier_is_detached(&out->state, *t->config.attachment);
+	/* A detached copy leaves the backups to its original. */
+	out->backups.outdated = out->state.mode != TIER_NONE &&
+				!(out->detached && tier_is_shared(t, &out->state)) &&
+				tier_backup_is_outdated(t);
 	if (out->detached) {
 		if (*t->config.attachment == TIER_ATTACHMENT_IGNORED && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,

@@ -64,3 +64,14 @@ vs_mount "$PUBLIC"
 vs_expect 0 text cat "$MNT/removed/file"
 vs_expect 22 403 curl -fsS "http://$CL_IP:9001/removed/file"
 vs_unmount
+
+# A detached tier cannot renew the backups that it retains.
+DATA=$T/tiered
+vs_mount tier-backup=0
+vs_expect 0 detached vs_admin tier detach
+vs_expect 0 healthy vs_admin health
+vs_expect 0 'after a detach, tier drop-backups' vs_admin key delete another
+vs_expect 3 drop-backups vs_admin health
+vs_expect 0 '' vs_admin tier drop-backups
+cl_await_health "$DATA" healthy
+vs_unmount

@@ -292,7 +292,7 @@ static void print_outcome(bool by_name)
 			  "that it is the SHA-256 of the public key, or use revoke file");
 	if (admin_number(&answer, "backup_failed"))
 		admin_say("warning: a restore from the bucket would admit this key; run "
-			  "veristore-admin tier backup");
+			  "veristore-admin tier backup, or after a detach, tier drop-backups");
 	if (admin_number(&answer, "other_sessions"))
 		admin_say("warning: a client of that name is still mounted with another key; see "
 			  "veristore-admin client list");

@@ -309,7 +309,7 @@ static enum admin_exit revoke_key(struct admin_client *c, const char *name)
 			  "veristore-admin tier backup succeeds");
 	if (!rc && admin_number(&answer, "backup_failed"))
 		admin_say("warning: a restore from the bucket would admit this key; run "
-			  "veristore-admin tier backup");
+			  "veristore-admin tier backup, or after a detach, tier drop-backups");
 	return rc;
 }
 

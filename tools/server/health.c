@@ -54,6 +54,7 @@ enum cause {
 	RESTART_WOULD_FAIL,
 	TIER_BACKUP_OVERDUE,
 	TIER_BACKUP_READ_ONLY,
+	TIER_BACKUP_DETACHED,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
 	OLD_CLOCK_AHEAD,
@@ -241,6 +242,8 @@ static const struct {
 	[TIER_BACKUP_READ_ONLY] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				   "mount the store without ro, and run 'veristore-admin tier "
 				   "backup'; tier-backup=0 accepts an old one"},
+	[TIER_BACKUP_DETACHED] = {"tier-backup-overdue", HEALTH_DEGRADED,
+				  "run 'veristore-admin tier drop-backups' on a mount without ro"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
@@ -679,6 +682,10 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	if (*tier->error)
 		report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
 		       "cannot use the tier's bucket: %s", tier->error);
+	if (tier->state.mode == TIER_DETACHED && tier->backups.outdated)
+		report(h, TIER_BACKUP_DETACHED, 0,
+		       "until 'tier drop-backups', the metadata backups of the detached tier may "
+		       "bring back access that was withdrawn");
 	if (tier->state.mode == TIER_DETACHED)
 		return;
 	if (tier->damaged || tier->state.missing)
