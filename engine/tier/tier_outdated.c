@@ -124,7 +124,7 @@ static enum vs_err find_withdrawn(struct tier *t, const struct catalog *c, struc
 
 	if (err)
 		return err;
-	if (newest && !t->read_only && (has_watched ? !noted : noted < newest->number))
+	if (newest && (has_watched ? !noted : noted < newest->number))
 		tier_number_put(txn, TIER_REQUEST, REQUEST_NOTED, newest->number);
 	tier_key(&prefix, TIER_GRANT);
 	return store_walk(t->store, NULL, &prefix, &prefix, drop_if_withdrawn,

@@ -55,11 +55,27 @@ static void a_backup_with_unknown_grants_is_replaced(void **state)
 	expect_renewal(true);
 }
 
+static void a_read_only_mount_doubts_unknown_grants(void **state)
+{
+	struct txn txn;
+
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	tier_set_read_only(a.tier, true);
+	assert_false(status(&a).backups.outdated);
+	txn_init(&txn);
+	tier_number_del(&txn, TIER_REQUEST, REQUEST_NOTED);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+	assert_true(status(&a).backups.outdated);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_a_withdrawal_renews_the_backup),
 		TEST(a_backup_with_unknown_grants_is_replaced),
+		TEST(a_read_only_mount_doubts_unknown_grants),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
