@@ -35,6 +35,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .full = is_full(client_replica(c->client), &out->fs),
 					      .restart_obstacle = restart_obstacle(c, NULL),
 					      .missing_service = restart_missing_service(c),
+					      .refusing_member = c->refusing_member,
 					      .root = root,
 					      .read_only = c->read_only},
 		&out->health);

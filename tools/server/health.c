@@ -74,6 +74,7 @@ enum cause {
 	LOCK_LOST,
 	CERT_READ_ONLY,
 	CLIENT_CERTIFICATE,
+	CLIENT_TLS_REFUSED,
 };
 
 static const char raise_limits[] =
@@ -99,6 +100,9 @@ static const struct {
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
 		 "ca.key, and copy its identity file, or it and ca.crt, to the client; no new "
 		 "mount is needed"},
+	[CLIENT_TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
+				"make this client and that node trust each other's CA, and check that "
+				"the node's certificate names it; no new mount is needed"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
@@ -871,6 +875,10 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		       human_seconds((uint64_t)imaxabs(c->clock_ahead_s), skew),
 		       c->clock_ahead_s > 0 ? "ahead of" : "behind");
 	check_client_certificate(f->tls, f->now_s, out);
+	if (f->refusing_member && c->connected)
+		report(out, CLIENT_TLS_REFUSED, f->refusing_member,
+		       "this client cannot use node %u: one refuses the other's certificate",
+		       f->refusing_member);
 	if (!c->may_write)
 		report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
 	else if (f->read_only)

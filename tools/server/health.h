@@ -84,6 +84,7 @@ struct health_client_facts {
 	enum vs_err commit_error;
 	bool full, read_only;
 	const char *restart_obstacle, *missing_service;
+	uint32_t refusing_member; /* with which TLS fails; or 0 */
 	enum subdir_state root; /* of the directory that it mounts */
 };
 

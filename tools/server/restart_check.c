@@ -216,8 +216,7 @@ static bool accepts_connections(const char *address)
 	return accepts;
 }
 
-/* The member's certificate may not name this address. */
-static bool is_refused_at(const struct channel_dialer *dialer, const char *address)
+static enum vs_err try_dial(const struct channel_dialer *dialer, const char *address)
 {
 	char why[CHANNEL_WHY_MAX];
 	struct channel *channel;
@@ -225,7 +224,29 @@ static bool is_refused_at(const struct channel_dialer *dialer, const char *addre
 
 	if (!err)
 		channel->ops->close(channel);
+	return err;
+}
+
+/* The member's certificate may not name this address. */
+static bool is_refused_at(const struct channel_dialer *dialer, const char *address)
+{
+	const enum vs_err err = try_dial(dialer, address);
+
 	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG;
+}
+
+/* A member to which this client could not move, because one refuses the other's certificate. */
+static uint32_t find_refusing_member(const struct admin_commands *c)
+{
+	struct client_status s;
+
+	client_status(c->client, &s);
+	if (!s.connected || !*c->config->cluster.cert)
+		return 0;
+	for (const struct member *m = s.members.m; m < s.members.m + s.members.count; m++)
+		if (m->id != s.member && try_dial(c->dialer, m->addr) == VS_ERR_ACCES)
+			return m->id;
+	return 0;
 }
 
 /* A running client learns of other members, but a new one has only the addresses it is given. */
@@ -340,7 +361,8 @@ uint32_t restart_lookup_step(void *commands, bool timed_out)
 	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
 	c->has_lost_address =
 		is_foreign_address(c->config->http) || is_foreign_address(c->config->s3.address);
-	return c->has_unknown_host ? STEP_MS : LOOKUP_MS;
+	c->refusing_member = c->client ? find_refusing_member(c) : 0;
+	return c->has_unknown_host || c->refusing_member ? STEP_MS : LOOKUP_MS;
 }
 
 static const char *check_identity(const struct admin_commands *c)

@@ -26,7 +26,7 @@ void restart_tier_status(const struct admin_commands *c, struct tier_status *out
 /* A worker_fn for admin_commands: check uploads, and tell other members of any problem here. */
 uint32_t restart_check_step(void *commands, bool timed_out);
 
-/* The part of it that a client needs: look up host names, which may take too long for a request. */
+/* What may take too long for a request: look up host names, and on a client dial the members. */
 uint32_t restart_lookup_step(void *commands, bool timed_out);
 /* The name of a configured service that this worker has not been able to start; or NULL. */
 const char *restart_missing_service(const struct admin_commands *c);
