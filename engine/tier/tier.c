@@ -111,7 +111,8 @@ static uint64_t probe_interval_ms(const struct tier *t)
 /* Keep the health of an idle node up to date, and answer the marker of a copy. */
 static void probe(struct tier *t, const struct tier_state *st)
 {
-	const bool troubled = bucket_failing(t, NULL) || bucket_refuses_objects(t, NULL);
+	const bool troubled = bucket_failing(t, NULL) || bucket_fails_check(t, NULL) ||
+			      bucket_refuses_objects(t, NULL);
 	struct tier_state own = *st;
 	bool changed = false;
 
@@ -123,7 +124,7 @@ static void probe(struct tier *t, const struct tier_state *st)
 	if (t->probed_ms &&
 	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : probe_interval_ms(t)))
 		return;
-	(void)!tier_probe(t, st, &changed);
+	(void)bucket_note_check(t, BUCKET_CHECK_OWNERS, tier_probe(t, st, &changed), NULL);
 	if (changed)
 		t->collector.unmarked_ns = 0;
 	t->collector.fenced &= !changed;

@@ -132,6 +132,7 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 			      uint64_t *due_ns)
 {
 	static const char *const names[BUCKET_CHECKS] = {
+		[BUCKET_CHECK_OWNERS] = "the check of the owner markers",
 		[BUCKET_CHECK_SURVEY] = "the search for missing objects",
 		[BUCKET_CHECK_SAMPLES] = "the sampling of objects",
 		[BUCKET_CHECK_BACKUPS] = "the check of the metadata backups",
@@ -152,7 +153,7 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 		snprintf(f->why, sizeof f->why, "%s has failed: %.150s", names[check],
 			 *why ? why : vs_err_text(err));
 	}
-	if (f->count)
+	if (f->count && due_ns)
 		*due_ns = now_ns + CHECK_RETRY_NS;
 	mutex_unlock(&b->mutex);
 	log_change(t);

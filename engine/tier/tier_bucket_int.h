@@ -25,6 +25,7 @@ enum tier_activity {
  * requests succeed meanwhile, so each keeps its failure until it succeeds itself.
  */
 enum bucket_check {
+	BUCKET_CHECK_OWNERS,
 	BUCKET_CHECK_SURVEY,
 	BUCKET_CHECK_SAMPLES,
 	BUCKET_CHECK_BACKUPS,
@@ -99,6 +100,7 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 /*
  * Record how a check has ended, and return err.  An error that is not the bucket's changes nothing.
  * While the check counts as failed, this sets the monotonic time *due_ns to its next attempt.
+ * due_ns may be NULL.
  */
 enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_err err,
 			      uint64_t *due_ns);

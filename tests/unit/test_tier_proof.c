@@ -178,6 +178,21 @@ static void only_its_own_success_cures_a_failed_check(void **state)
 	assert_false(checks_fail());
 }
 
+static void a_download_does_not_cure_a_failed_probe(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	bucket.unlistable = "/owners/";
+	a.tier->probed_ms = 0;
+	rounds(&a, 1);
+	get_all(&a);
+	assert_true(*status(&a).error);
+	bucket.unlistable = NULL;
+	a.tier->probed_ms = 0;
+	rounds(&a, 1);
+	assert_false(*status(&a).error);
+}
+
 static void a_refused_listing_clears_no_suspect(void **state)
 {
 	(void)state;
@@ -308,6 +323,7 @@ int main(void)
 		TEST(a_pack_that_rots_is_found_in_turn),
 		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(only_its_own_success_cures_a_failed_check),
+		TEST(a_download_does_not_cure_a_failed_probe),
 		TEST(a_refused_listing_clears_no_suspect),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
