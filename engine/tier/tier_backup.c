@@ -187,7 +187,10 @@ enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struc
 
 /* --- the schedule --- */
 
-/* A backup right after a drop would keep the packs that the drop was meant to free. */
+/*
+ * A backup right after a drop would keep the packs that the drop was meant to free.  The wait
+ * begins with the first call.
+ */
 static bool may_replace_dropped(struct tier *t)
 {
 	const uint64_t settle_s = 2 * tier_grace_s(t) + RETRY_S, now_ns = store_mono_ns(t->store);
@@ -398,7 +401,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (err)
 		return err;
 	if (st.mode == TIER_ACTIVE && t->marked_epoch == st.epoch &&
-	    (is_requested(t, &c) || (now_ns >= b->write_ns && is_scheduled(t, &st, &c)))) {
+	    (is_requested(t, &c) || (is_scheduled(t, &st, &c) && now_ns >= b->write_ns))) {
 		err = back_up(t, &st, &c);
 		if (err && is_requested(t, &c))
 			return vs_err_stops(err) ? err : VS_ERR_BUSY;

@@ -770,9 +770,24 @@ static void a_backup_is_imported_into_a_tier(void **state)
 	assert_int_equal(packs(), 0);
 }
 
+static void the_wait_after_a_drop_includes_the_pause_after_a_failure(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	a.tier->config.backup_s = 3600;
+	a.tier->backups.write_ns = store_mono_ns(a.store) + 60 * TIER_NS_PER_S;
+	ok(tier_drop_backups(a.tier));
+	live(&a, 2 * GRACE_S + 60);
+	assert_int_equal(manifests(), 0);
+	live(&a, 2 * GRACE_S);
+	assert_int_equal(manifests(), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(the_wait_after_a_drop_includes_the_pause_after_a_failure),
 		TEST(a_backup_has_what_is_in_no_pack),
 		TEST(backups_share_parts_but_stand_alone),
 		TEST(a_damaged_part_is_not_shared),
