@@ -412,8 +412,8 @@ static enum admin_exit from_bucket(struct restore *r, const char *url, const cha
 	if (!is_newest(tier_restore_inventory(r->bucket), b))
 		admin_say(
 			"this is not the newest backup, so it may grant access that was withdrawn "
-			"since; check 'revoke list', 'key list' and the public buckets before "
-			"you serve it");
+			"since; check 'key list' and the public buckets before you serve it, and "
+			"'revoke list' once it runs as a cluster");
 	err = make_store(r);
 	return err ? failed(r, err) : report(r);
 }

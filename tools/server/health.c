@@ -658,6 +658,8 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 	else if (tier->backups.needs_old_key)
 		report(h, cause, 0,
 		       "the current key alone may not restore the newest metadata backup");
+	else if (tier->backups.overdue && tier->backups.count && !tier->backups.age_s)
+		report(h, cause, 0, "the newest metadata backup in the bucket is dated in the future");
 	else if (tier->backups.overdue)
 		report(h, cause, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
@@ -697,7 +699,8 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	pack_marker_name(tier->state.id, tier->state.rival, marker);
 	if (tier->state.rival)
 		report(h, shared, 0,
-		       "no packs are deleted: a copy of this store uses them too (marker %s)",
+		       "no packs are deleted: %s uses them too (marker %s)",
+		       tier->backups.read_only ? "a copy of this store, or its running cluster," : "a copy of this store",
 		       marker);
 	else if (tier->copy)
 		report(h, shared, 0,
