@@ -41,9 +41,9 @@ struct admin_commands {
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
 	atomic_bool has_lost_address, has_unknown_host;
 	_Atomic uint32_t refusing_member; /* with which a client's TLS fails; or 0 */
-	atomic_bool rebuilds; /* the command has given up this store */
-	uint32_t steps;       /* of restart_check_step */
-	bool had_obstacle;    /* when that step last looked, for the other members */
+	atomic_bool rebuilds;             /* the command has given up this store */
+	uint32_t steps;                   /* of restart_check_step */
+	bool had_obstacle;                /* when that step last looked, for the other members */
 	struct upload_check uploads;
 	uint32_t failing_steps; /* of restart_check_step in a row, with an error of the tier */
 	atomic_bool read_only;  /* a remount changes it */

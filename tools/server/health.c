@@ -100,9 +100,10 @@ static const struct {
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
 		 "ca.key, and copy its identity file, or it and ca.crt, to the client; no new "
 		 "mount is needed"},
-	[CLIENT_TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
-				"make this client and that node trust each other's CA, and check that "
-				"the node's certificate names it; no new mount is needed"},
+	[CLIENT_TLS_REFUSED] =
+		{"tls-refused", HEALTH_DEGRADED,
+		 "make this client and that node trust each other's CA, and check that "
+		 "the node's certificate names it; no new mount is needed"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
@@ -659,7 +660,8 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 		report(h, cause, 0,
 		       "the current key alone may not restore the newest metadata backup");
 	else if (tier->backups.overdue && tier->backups.count && !tier->backups.age_s)
-		report(h, cause, 0, "the newest metadata backup in the bucket is dated in the future");
+		report(h, cause, 0,
+		       "the newest metadata backup in the bucket is dated in the future");
 	else if (tier->backups.overdue)
 		report(h, cause, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
@@ -698,9 +700,9 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
 	pack_marker_name(tier->state.id, tier->state.rival, marker);
 	if (tier->state.rival)
-		report(h, shared, 0,
-		       "no packs are deleted: %s uses them too (marker %s)",
-		       tier->backups.read_only ? "a copy of this store, or its running cluster," : "a copy of this store",
+		report(h, shared, 0, "no packs are deleted: %s uses them too (marker %s)",
+		       tier->backups.read_only ? "a copy of this store, or its running cluster,"
+					       : "a copy of this store",
 		       marker);
 	else if (tier->copy)
 		report(h, shared, 0,

@@ -85,7 +85,7 @@ struct health_client_facts {
 	bool full, read_only;
 	const char *restart_obstacle, *missing_service;
 	uint32_t refusing_member; /* with which TLS fails; or 0 */
-	enum subdir_state root; /* of the directory that it mounts */
+	enum subdir_state root;   /* of the directory that it mounts */
 };
 
 void health_assess_client(const struct health_client_facts *facts, struct health *out);
