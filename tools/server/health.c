@@ -100,10 +100,8 @@ static const struct {
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
 		 "ca.key, and copy its identity file, or it and ca.crt, to the client; no new "
 		 "mount is needed"},
-	[CLIENT_TLS_REFUSED] =
-		{"tls-refused", HEALTH_DEGRADED,
-		 "make this client and that node trust each other's CA, and check that "
-		 "the node's certificate names it; no new mount is needed"},
+	[CLIENT_TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
+				"give both the same CAs, and that node its own certificate"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
@@ -660,8 +658,7 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 		report(h, cause, 0,
 		       "the current key alone may not restore the newest metadata backup");
 	else if (tier->backups.overdue && tier->backups.count && !tier->backups.age_s)
-		report(h, cause, 0,
-		       "the newest metadata backup in the bucket is dated in the future");
+		report(h, cause, 0, "the newest metadata backup is dated in the future");
 	else if (tier->backups.overdue)
 		report(h, cause, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
