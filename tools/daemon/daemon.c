@@ -35,6 +35,7 @@
 #define LOCK_WAIT_MS 10000
 #define LOCK_STEP_MS 50
 #define DRAIN_MS 10000
+#define PID_RETRY_MS 2000u
 #define S3_RETRY_MS 1000u
 
 struct daemon {
@@ -59,7 +60,8 @@ struct daemon {
 	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
 	struct keeper *keeper;
 	struct history_mark *mark; /* NULL: not supervised, or nothing is written */
-	struct worker restart_check;
+	struct worker restart_check, pid_retry;
+	bool has_pid_file;
 	struct shutdown_guard guard;
 };
 
@@ -225,19 +227,29 @@ static void log_report(const struct daemon *d, const struct store_report *r)
 
 /* --- files beside the store ----------------------------------------------------------- */
 
-static void write_pid(const struct daemon *d)
+/* It is for people and scripts only, so a full disk must not keep the store closed. */
+static bool write_pid(const struct daemon *d)
 {
 	char path[CONFIG_PATH_MAX + 32], text[32];
+	bool written;
 	int fd, n;
 
 	snprintf(path, sizeof path, "%s/" ADMIN_PID_FILE, d->data_dir);
 	n = snprintf(text, sizeof text, "%d\n", (int)getpid());
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
-	/* for people and scripts only; a full disk must not keep the store closed */
-	if (fd < 0 || write(fd, text, (size_t)n) != n)
-		logfile(LOG_ID_NO_PID_FILE, "%s cannot be written", path);
+	written = fd >= 0 && write(fd, text, (size_t)n) == n;
 	if (fd >= 0)
 		close(fd);
+	return written;
+}
+
+static uint32_t retry_pid(void *daemon, bool timed_out)
+{
+	struct daemon *d = daemon;
+
+	(void)timed_out;
+	d->has_pid_file = write_pid(d);
+	return d->has_pid_file ? WORKER_IDLE : PID_RETRY_MS;
 }
 
 static void remove_pid(const struct daemon *d)
@@ -317,6 +329,8 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->restart_check, restart_lookup_step, &d->commands);
 	if (!err && *d->config->s3.address && !d->s3.gateway)
 		err = worker_start(&d->s3_retry, retry_endpoint, d);
+	if (!err && !d->has_pid_file)
+		err = worker_start(&d->pid_retry, retry_pid, d);
 	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
@@ -326,6 +340,7 @@ static void stop_admin(struct daemon *d)
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
 	(void)worker_stop(&d->restart_check);
+	(void)worker_stop(&d->pid_retry);
 	(void)worker_stop(&d->s3_retry);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
@@ -563,7 +578,9 @@ static bool set_up(struct daemon *d)
 		await_keys(d);
 	if (!tiering_check(d->config, d->keys, d->store, why))
 		return process_cannot_start("%s", why);
-	write_pid(d);
+	d->has_pid_file = write_pid(d);
+	if (!d->has_pid_file)
+		logfile(LOG_ID_NO_PID_FILE, "%s/" ADMIN_PID_FILE " cannot be written", d->data_dir);
 	process_block_signals();
 	if (*d->config->http && http_start(d->config->http, &d->http, why))
 		return process_cannot_start("%s", why);
@@ -642,6 +659,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	mutex_init(&d.fs_mutex);
 	worker_init(&d.restart_check);
 	worker_init(&d.s3_retry);
+	worker_init(&d.pid_retry);
 	process_init(&d.process, config);
 	d.config = &d.process.config;
 	d.data_dir = d.process.place.source;
