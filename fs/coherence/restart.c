@@ -36,6 +36,27 @@ static void follow(struct fs *fs, struct inode *i, struct view *v, const struct 
 	}
 }
 
+/*
+ * Make the next read of the first len bytes of a pinned view, or of any for 0, send a READ.  The
+ * claim is released meanwhile.  False: not done.
+ */
+static bool watch_view(struct fs *fs, struct inode *i, uint32_t number, uint64_t len, bool soon)
+{
+	struct view *v = view_find(i, number);
+	bool dropped;
+
+	if (!v || !v->has_pages)
+		return true;
+	v->watches++;
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages(fs, i->id, number, 0, len, soon);
+	inode_claim(&fs->table, i);
+	v = view_find(i, number); /* it may have been closed, and opened again */
+	if (v && v->watches)
+		v->watches--;
+	return dropped;
+}
+
 /* --- reads --- */
 
 bool restart_may_lag(struct fs *fs, const struct vfs_handle *h)
@@ -156,11 +177,8 @@ void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 	if (h->first_page == FIRST_PAGE_DROPPED)
 		h->first_page_reads = PAGE_BYTES; /* the last read was past that page */
 	h->first_page = FIRST_PAGE_DROPPED;
-	inode_unclaim(&fs->table, h->inode);
-	if (notify_pages(fs, h->inode->id, h->view->number, 0, 1, true))
-		return;
-	inode_claim(&fs->table, h->inode);
-	h->first_page = FIRST_PAGE_CACHED;
+	if (!watch_view(fs, h->inode, h->view->number, 1, true))
+		h->first_page = FIRST_PAGE_CACHED;
 	inode_unclaim(&fs->table, h->inode);
 }
 
@@ -315,13 +333,15 @@ static void find_pinned(struct fs *fs, struct inode *i, struct pinned *p)
 	}
 }
 
-/* Make the next read of the first len bytes, or of any for 0, send a READ. */
+/* watch_view for each that has not followed meanwhile. */
 static void watch(struct fs *fs, struct inode *i, const struct pinned *p, uint64_t len, bool soon)
 {
-	inode_unclaim(&fs->table, i);
-	for (uint32_t n = 0; n < p->count; n++)
-		(void)notify_pages(fs, i->id, p->number[n], 0, len, soon);
-	inode_claim(&fs->table, i);
+	for (uint32_t n = 0; n < p->count; n++) {
+		const struct view *v = view_find(i, p->number[n]);
+
+		if (v && view_shows_older(v, &p->now))
+			(void)watch_view(fs, i, p->number[n], len, soon);
+	}
 }
 
 /* The claim is released meanwhile. */
@@ -339,12 +359,16 @@ static void look_up_pinned(struct fs *fs, struct inode *i, struct pinned *p,
 	for (uint32_t n = 0; n < p->count; n++) {
 		struct view *v = view_find(i, p->number[n]);
 
+		if (!v)
+			continue;
 		if (is_stat)
 			v->stat_thread = l->thread;
-		if (mounted && !v->nameless)
+		if (mounted && !v->nameless) {
 			follow(fs, i, v, &p->now);
-		else
+			view_refresh(fs, i, v);
+		} else {
 			v->nameless |= named;
+		}
 	}
 	watch(fs, i, p, is_stat || mounted ? 0 : 1, false);
 }

@@ -11,6 +11,7 @@
 
 #define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
 #define SCAN_MS 1000u      /* a scan keeps the old size for so long */
+#define WATCH_MS 200u
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
 
@@ -117,6 +118,8 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		view_bind(fs, h->view, &a);
 		h->version = version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
+		if (*keep_pages || !handle_reads_pages(h))
+			h->view->has_pages = true;
 		if (*keep_pages || h->view->readers > 1)
 			h->may_have_read_ms = fs_now_ms(fs) + FIRST_READ_MS;
 		/* An older version's size may be in a reply under way, or kept by attr_timeout=. */
@@ -162,10 +165,42 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 {
 	if (!h->view)
 		return;
+	h->view->has_pages = true;
 	h->view->probing = false;
 	*cached_version(fs, h->inode->id) = inode_draft(h->inode) ? 0 : h->version;
 	if (!handle_reads_pages(h))
 		view_unbind(h);
+}
+
+bool view_refuses_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, bool is_one_page)
+{
+	struct view *v = h->view;
+	struct vfs_attr a;
+	bool refuses;
+
+	if (!v)
+		return false;
+	inode_claim(&fs->table, h->inode);
+	refuses = !(is_one_page && v->refused_fill) && !draft_stat(fs, h->inode, &a) &&
+		  off > (view_shows_older(v, &a) ? view_pinned_size(fs, h->inode, v) : a.size);
+	v->refused_fill |= refuses;
+	inode_unclaim(&fs->table, h->inode);
+	return refuses;
+}
+
+/*
+ * Let the drops for watching v pass, so that they overtake no later reply.  One that takes longer
+ * is waiting for a page, and so has passed.  The claim is released meanwhile.
+ */
+static void await_watches(struct fs *fs, struct inode *i, uint32_t number)
+{
+	const struct view *v;
+
+	for (uint32_t ms = 0; ms < WATCH_MS && (v = view_find(i, number)) && v->watches; ms++) {
+		inode_unclaim(&fs->table, i);
+		fs_sleep(1);
+		inode_claim(&fs->table, i);
+	}
 }
 
 void view_refresh(struct fs *fs, struct inode *i, struct view *v)
@@ -178,6 +213,7 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 	view_bind(fs, v, &a);
 	if (v->version != version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
+	await_watches(fs, i, a.view);
 	v = view_find(i, a.view);
 	if (v)
 		v->version = version_of(&a, a.view);
@@ -223,6 +259,16 @@ bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 	inside = len && off < h->view->size && len <= h->view->size - off;
 	inode_unclaim(&fs->table, h->inode);
 	return atomic_exchange(&h->scan_end, off + len) <= off && off && inside;
+}
+
+bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size)
+{
+	bool shrunk;
+
+	inode_claim(&fs->table, h->inode);
+	shrunk = size < h->view->newest_size || size < h->view->size;
+	inode_unclaim(&fs->table, h->inode);
+	return shrunk;
 }
 
 bool view_content(const struct vfs_handle *h, uint64_t *content)
@@ -286,13 +332,13 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 		       bool *drop)
 {
 	const uint64_t now = fs_now_ms(fs), size = view_pinned_size(fs, i, v);
-	bool all_at_end = true, part_way = false;
+	bool all_at_end = true, part_way = false, probes = false;
 
 	if (!v->probe_ms)
 		v->probe_ms = now;
 	if (!v->probing && now - v->probe_ms >= PROBE_MS) {
-		v->probing = true;
-		*drop = true;
+		v->probing = probes = true;
+		*drop = v->has_pages;
 		v->probe_ms = now;
 		v->stats = 0;
 	}
@@ -300,7 +346,7 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->view != v || !handle_reads_pages(h))
 			continue;
-		if (*drop)
+		if (probes)
 			h->empty_reads = v->readers == 1 && request == VIEW_READ;
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
 		part_way |= size != UINT64_MAX && is_part_way(h, request, size);

@@ -15,6 +15,11 @@
  * growing file learns the new size only when it needs it, or after a second: else it would lose its
  * read-ahead with each append.  mapping.h has the rules for mappings.
  *
+ * Only a reply can lower the kernel's size: attributes, or a short READ.  The kernel ignores both
+ * if a notification or another short READ overtakes them (fuse_change_attributes,
+ * fuse_read_update_size), and then shows zeros up to its old size.  So pages are dropped to watch a
+ * reader only once there are any, and a READ behind the end gets no empty reply at first.
+ *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
 #ifndef VS_FS_VIEW_H
@@ -50,8 +55,15 @@ void view_count_read(struct vfs_handle *h);
 bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a);
 /* Such a handle reads len bytes (0: unknown) at off.  True: that is a VIEW_SCAN. */
 bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
+/* Whether h's view was last given more than this size. */
+bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
+/*
+ * That READ has found nothing at off.  True: fail it, because its empty reply could overtake the
+ * one that has the end of the file.  The kernel asks again for a single page that it needs.
+ */
+bool view_refuses_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, bool is_one_page);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 

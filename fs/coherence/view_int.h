@@ -19,6 +19,10 @@ struct view {
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
 	int64_t mtime_ns;         /* as last sent to the kernel */
 	uint64_t checked_ms;      /* when a read last got the present size; 0: the next one must */
+	_Atomic bool
+		has_pages; /* false: the kernel has none, so dropping them would show nothing */
+	uint32_t watches;  /* such drops that are under way (restart.c) */
+	bool refused_fill; /* see view_refuses_fill */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */

@@ -276,6 +276,9 @@ static bool try_read(const struct standby_request *r)
 	else if (buf)
 		err = r->handle ? read_live(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
+	if (!err && !got && r->fills &&
+	    view_refuses_fill(fs, r->handle, r->off, r->size <= (size_t)getpagesize()))
+		err = VS_ERR_STALE;
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
 	if (answers)
 		fuse_reply_bytes(r->req, err, buf, got);
@@ -327,9 +330,9 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		return;
 	}
 	err = fills ? begin_mapping(fs, h) : VS_OK;
-	if (fills)
-		fuse_restart_splice(req, h, (uint64_t)off, size);
-	else if ((h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_WRITE)) == VFS_OPEN_DIRECT)
+	if (fills && fuse_restart_splice(req, h, (uint64_t)off, size))
+		err = VS_ERR_STALE;
+	if (!fills && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_WRITE)) == VFS_OPEN_DIRECT)
 		fuse_restart_uncached(req, h, (uint64_t)off, size);
 	merge_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);

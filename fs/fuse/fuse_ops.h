@@ -157,7 +157,8 @@ enum vs_err VS_MUST_USE fuse_choose_view(fuse_req_t req, const char *name, struc
 void fuse_restart_stat(fuse_req_t req, uint64_t id);
 void fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
 void fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
-void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
+/* True: fail this READ.  A notification may have overtaken it, so it cannot lower the size. */
+bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
 
 /* fuse_file.c: open files. */
 void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills);

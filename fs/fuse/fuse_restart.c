@@ -106,7 +106,7 @@ static bool restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
 	return restart_read(fs, h, caller, !off && page_off ? 1 : off, len);
 }
 
-void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
 	struct fs *fs = fuse_fs_of(req);
 	uint8_t last_byte = 0;
@@ -114,10 +114,11 @@ void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uin
 	size_t got;
 
 	if (!restarts(fs, h, off) || vfs_getattr(fs, vfs_handle_id(h), &a))
-		return;
+		return false;
 	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
 		a.size = 0;
 	kernel_change_version(fuse_glue_of(req),
 			      fuse_node_of(fuse_glue_of(req), a.id, fuse_ops_request()->view),
 			      (struct span){off, off + len}, a.size, last_byte);
+	return a.size < off + len && view_has_shrunk(fs, h, a.size);
 }

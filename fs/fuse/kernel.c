@@ -12,6 +12,7 @@
 
 #define SOON_MS 100u
 #define POLL_US 50u
+#define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
 
 static bool has_returned(void *arg, uint32_t caller)
 {
@@ -118,10 +119,11 @@ static bool change_pages(const void *arg)
 /* Wait only briefly, because the caller's own request may keep a page locked. */
 static bool change_pages_soon(const struct page_errand *e)
 {
-	enum errand_result result;
+	const enum errand_result result =
+		atomic_fetch_add(&e->glue->drop_threads, 1) < DROP_THREADS_MAX
+			? errand_run(change_pages, e, sizeof *e, SOON_MS)
+			: ERRAND_NOT_RUN;
 
-	atomic_fetch_add(&e->glue->drop_threads, 1);
-	result = errand_run(change_pages, e, sizeof *e, SOON_MS);
 	if (result == ERRAND_NOT_RUN)
 		atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return result == ERRAND_TRUE;

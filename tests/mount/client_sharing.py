@@ -181,6 +181,27 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
 
 
+def send(file, size):
+    with open(os.memfd_create("copy"), "rb") as copy:
+        os.sendfile(copy.fileno(), file.fileno(), 0, size)
+        return os.pread(copy.fileno(), size, 0)
+
+
+def a_shorter_version_ends_without_zeros(a, b):
+    for n in range(40):
+        put(b, b"")
+        os.truncate(b, 32 << 20)
+        with open(a, "rb", buffering=0) as file:
+            file.read(8192)
+            file.read(8192)
+            put(b, b"n" * (n * 1024 + 1024))
+            if n % 4 == 3:
+                assert os.pread(file.fileno(), 9, 0) in (bytes(9), b"n" * 9)
+                assert os.pread(file.fileno(), 9, 32 << 20) == b""
+            data = send(file, 16 << 20) if n % 4 == 1 else os.pread(file.fileno(), 16 << 20, 0)
+            assert data in (bytes(16 << 20), get(b)), (n, len(data))
+
+
 def a_reader_of_a_small_file_may_seek(a, b):
     put(b, b"A" * 3000)
     fd = os.open(a, os.O_RDONLY)
@@ -245,12 +266,7 @@ def readers_in_the_first_page_spare_each_other(a, b):
 
 
 def sendfile_copies_all_of_a_longer_version(a, b):
-    def read(file):
-        with open(os.memfd_create("copy"), "rb") as copy:
-            os.sendfile(copy.fileno(), file.fileno(), 0, 99999)
-            return os.pread(copy.fileno(), 99999, 0)
-
-    read_during_overwrites(a, b, read, 1, lambda n: 5000 + 100 * n)
+    read_during_overwrites(a, b, lambda file: send(file, 99999), 1, lambda n: 5000 + 100 * n)
 
 
 def an_open_without_a_lookup_gets_the_new_version(a, b):
@@ -420,6 +436,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
     a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start,
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
-    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores]
+    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
