@@ -62,8 +62,10 @@ enum vs_err moved_path(struct fs *fs, uint64_t root, uint64_t id, uint64_t dir, 
 	struct object_entry e;
 	enum vs_err err = record_lookup(fs, dir, name, &e);
 
+	if (err == VS_ERR_NOENT || (!err && e.object != id))
+		return VS_ERR_CHANGED;
 	if (!err)
-		err = e.object == id ? prepend(&c, name) : VS_ERR_NOENT;
+		err = prepend(&c, name);
 	while (!err && c.child != root)
 		err = c.child == OBJECT_ROOT ? VS_ERR_NOENT : climb(fs, &c);
 	path[cap - 1] = 0;

@@ -14,7 +14,8 @@
 
 /*
  * The path of the name from directory root, with a leading slash.  Scans each ancestor's parent.
- * VS_ERR_NOENT: the name no longer stands for object id, or is not below root.  VS_ERR_NAMETOOLONG.
+ * VS_ERR_CHANGED: the name no longer stands for object id.  VS_ERR_NOENT: it is not below root.
+ * VS_ERR_NAMETOOLONG.
  */
 enum vs_err VS_MUST_USE moved_path(struct fs *fs, uint64_t root, uint64_t id, uint64_t dir,
 				   struct bytes name, char *path, size_t cap);

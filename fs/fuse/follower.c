@@ -65,11 +65,13 @@ static enum vs_err path_of(const struct follower *f, const struct move *m, char 
 	memcpy(path, f->mountpoint, len);
 	err = moved_path(f->fs, f->root, m->id, m->dir, bytes_of(m->name, m->name_len), path + len,
 			 PATH_MAX - len);
+	/* It has moved again.  Nothing else reports a move by this mount. */
+	if (err == VS_ERR_CHANGED)
+		(void)!moved_report(f->fs, m->id);
 	fs_leave(f->fs);
 	return err;
 }
 
-/* A directory that has moved again is queued again. */
 static void follow(const struct follower *f, const struct move *m)
 {
 	char path[PATH_MAX] = "", after[PATH_MAX] = "";
