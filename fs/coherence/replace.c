@@ -22,9 +22,10 @@ void replace_init_record(struct fs *fs, uint32_t open_flags, struct object *o)
 		return;
 	if (open_flags & VFS_OPEN_EXCL)
 		o->flags |= OBJECT_EXCLUSIVE;
-	/* Appends merge in any order. */
-	if (coherence_is_shared(fs) && (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC)) &&
-	    !(open_flags & VFS_OPEN_APPEND))
+	/* Appends merge in any order, so the usual open of a log makes no owner. */
+	if (coherence_is_shared(fs) &&
+	    ((open_flags & VFS_OPEN_TRUNC) ||
+	     (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_APPEND)) == VFS_OPEN_WRITE))
 		o->saver = OBJECT_UNSAVED;
 }
 
