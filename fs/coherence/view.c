@@ -172,20 +172,23 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 		view_unbind(h);
 }
 
-bool view_refuses_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, bool is_one_page)
+bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
+		      bool is_one_page)
 {
 	struct view *v = h->view;
 	struct vfs_attr a;
 	bool refuses;
 
-	if (!v)
-		return false;
+	if (!v || (got && !v->writers))
+		return true;
 	inode_claim(&fs->table, h->inode);
-	refuses = !(is_one_page && v->refused_fill) && !draft_stat(fs, h->inode, &a) &&
+	refuses = !got && !(is_one_page && v->refused_fill) && !draft_stat(fs, h->inode, &a) &&
 		  off > (view_shows_older(v, &a) ? view_pinned_size(fs, h->inode, v) : a.size);
 	v->refused_fill |= refuses;
+	if (!refuses && off + got < v->size)
+		v->size = off + got;
 	inode_unclaim(&fs->table, h->inode);
-	return refuses;
+	return !refuses;
 }
 
 /*
@@ -301,7 +304,7 @@ void view_replacing(struct fs *fs, struct inode *i)
 		return;
 	for (struct view *v = i->views; v; v = v->next)
 		if (!view_shows_older(v, &a))
-			v->content = 0;
+			v->content = v->size = 0;
 }
 
 /* --- attributes --- */

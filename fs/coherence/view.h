@@ -60,10 +60,12 @@ bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /*
- * That READ has found nothing at off.  True: fail it, because its empty reply could overtake the
- * one that has the end of the file.  The kernel asks again for a single page that it needs.
+ * That READ has got less than it asked for at off, which lowers the kernel's size.  False: fail
+ * it, because its empty reply could overtake the one that has the end of the file.  The kernel
+ * asks again for a single page that it needs.
  */
-bool view_refuses_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, bool is_one_page);
+bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
+		      bool is_one_page);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 

@@ -276,8 +276,8 @@ static bool try_read(const struct standby_request *r)
 	else if (buf)
 		err = r->handle ? read_live(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
-	if (!err && !got && r->fills &&
-	    view_refuses_fill(fs, r->handle, r->off, r->size <= (size_t)getpagesize()))
+	if (!err && r->fills && got < r->size &&
+	    !view_fills_short(fs, r->handle, r->off, got, r->size <= (size_t)getpagesize()))
 		err = VS_ERR_STALE;
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
 	if (answers)

@@ -365,6 +365,44 @@ def a_renamed_directory_can_be_entered(a, b):
         assert os.getcwd() == f"{a}{n}"
 
 
+def a_working_directory_follows_renames_on_both_mounts(a, b):
+    def is_at(path):
+        try:
+            return os.getcwd() == path
+        except FileNotFoundError:
+            return False
+
+    a, b = os.path.abspath(a), os.path.abspath(b)
+    os.mkdir(a)
+    os.chdir(a)
+    for _ in range(100):
+        os.rename(b, b + ".moved")
+        os.rename(a + ".moved", a)
+        wait_until(lambda: is_at(a))
+
+
+def a_lock_gives_the_size_after_a_truncation_here(a, b):
+    put(a, bytes(99999))
+    fd = os.open(a, os.O_RDWR)
+    os.fstat(fd)
+    writer = os.open(a, os.O_WRONLY | os.O_TRUNC)  # without an fstat, which would show the new size
+    os.write(writer, b"short")
+    os.close(writer)
+    os.truncate(b, 20000)
+    fcntl.lockf(fd, fcntl.LOCK_EX)
+    pages = libc.mmap(None, ctypes.c_size_t(20000), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    assert ctypes.string_at(pages, 20000) == b"short".ljust(20000, b"\0")
+
+
+def a_creator_that_truncates_and_appends_is_an_owner(a, b):
+    for flag in os.O_TRUNC, os.O_EXCL:
+        fd = os.open(f"{a}{flag}", os.O_WRONLY | os.O_CREAT | os.O_APPEND | flag)
+        os.write(fd, b"first line")
+        os.truncate(f"{b}{flag}", 5)
+        os.close(fd)
+        assert get(f"{b}{flag}") == b"first"
+
+
 def a_deadlock_is_refused(a, _):
     locked = mmap.mmap(-1, 2)
 
@@ -436,6 +474,8 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
     a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start,
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
-    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros]
+    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
+    a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
+    a_creator_that_truncates_and_appends_is_an_owner]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
