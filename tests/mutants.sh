@@ -28,7 +28,7 @@ fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
 group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick sim/test_node_space
 	sim/test_fs_group'
 client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
-pages='crash/test_mount_pages'
+pages='crash/test_mount_pages crash/test_mount_coherence'
 retry='crash/test_shortage'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 

@@ -67,6 +67,7 @@ VS_BIN=${VS_BIN:-$SRC/build/release}
 PATH=$VS_BIN:$PATH:/usr/sbin:$SRC/build # deps.sh puts promtool there
 
 T=$(mktemp -d "${TMPDIR:-/tmp}/vs.XXXXXX") || exit 1
+export VS_TEST_DIR=$T # marks the processes of this test for vs_cleanup
 # a process that dies with the mount must not keep the directory busy
 cd / || exit 1
 DATA=$T/data
@@ -224,6 +225,8 @@ vs_cleanup()
 	[ -z "${VS_MEMBER:-}" ] || vs_store_pid >"$T/member.pid"
 	find "$T" -xdev -name '*.pid' -type f 2>/dev/null | while read -r f; do
 		pid=$(head -n1 "$f" | tr -cd 0-9)
+		# The pid of a daemon that was killed may belong to another test's by now.
+		grep -qsaF "$T" "/proc/${pid:-none}/cmdline" "/proc/${pid:-none}/environ" || continue
 		# A supervisor would start another worker.
 		if grep -qs veristore-supervision "/proc/${pid:-none}/maps"; then
 			m=$(awk '/^PPid:/ {print $2}' "/proc/$pid/status")
