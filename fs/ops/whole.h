@@ -14,6 +14,8 @@
 
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
+/* The content of a directory that is an object. */
+#define VFS_XATTR_BODY "trusted.veristore.body"
 /* These make a bucket public. */
 #define VFS_XATTR_POLICY KEY_XATTR_POLICY
 #define VFS_XATTR_PUBLIC KEY_XATTR_PUBLIC

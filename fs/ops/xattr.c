@@ -371,6 +371,43 @@ static enum vs_err VS_MUST_USE txn_renew_metadata(struct fs *fs, struct txn *t, 
 	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
+/* One that is absent or too long is empty. */
+static enum vs_err VS_MUST_USE read_short(struct fs *fs, uint64_t id, const char *name,
+					  uint8_t *buf, size_t cap, struct bytes *out)
+{
+	size_t len = 0;
+	const enum vs_err err = read_value(fs, id, bytes_text(name), buf, cap, &len);
+
+	*out = bytes_of(buf, err || len > cap ? 0 : len);
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+/* A program changes an attribute of a directory.  What validates its body changes with that. */
+static enum vs_err VS_MUST_USE txn_folder_xattr(struct fs *fs, struct txn *t, uint64_t id,
+						struct bytes name, struct bytes value)
+{
+	uint8_t old_digest[FOLDER_DIGEST_MAX], buf[FOLDER_DIGEST_MAX],
+		old_body[VFS_PLACE_XATTR_MAX];
+	struct bytes digest, body;
+	enum vs_err err;
+
+	if (!is(name, VFS_XATTR_DIGEST) && !is(name, VFS_XATTR_BODY))
+		return object_txn_xattr(fs->keys, t, id, name, value);
+	err = read_short(fs, id, VFS_XATTR_DIGEST, old_digest, sizeof old_digest, &digest);
+	if (err)
+		return err;
+	if (is(name, VFS_XATTR_DIGEST))
+		return object_txn_xattr(fs->keys, t, id, name,
+					folder_digest_copied(fs, digest, value, buf));
+	err = read_short(fs, id, VFS_XATTR_BODY, old_body, sizeof old_body, &body);
+	if (err)
+		return err;
+	digest = folder_digest_of_body(fs, digest, body, value, buf);
+	if (digest.p)
+		err = object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_DIGEST), digest);
+	return err ? err : object_txn_xattr(fs->keys, t, id, name, value);
+}
+
 static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name, struct bytes value, uint32_t flags,
 					    struct txn *t)
@@ -399,8 +436,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	}
 	if (value.p && (flags & VFS_XATTR_CREATE) && present)
 		return VS_ERR_EXIST;
-	/* rsync -X removes an implied stamp that it has listed, after the items that implied it. */
-	if (!present && !value.p && is(name, VFS_XATTR_STAMP))
+	/* rsync -X removes what it has listed, and its earlier changes may have removed these. */
+	if (!present && !value.p && (is(name, VFS_XATTR_STAMP) || is(name, VFS_XATTR_MADE)))
 		return VS_OK;
 	if (!present && (value.p ? flags & VFS_XATTR_REPLACE : !acl))
 		return VS_ERR_NODATA;
@@ -414,7 +451,9 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = set_acl(fs, t, i->id, name, value, flags, &o);
 	} else {
 		o.flags |= OBJECT_HAS_XATTR;
-		err = object_txn_xattr(fs->keys, t, i->id, name, value);
+		err = S_ISDIR(o.mode) && c->of_program
+			      ? txn_folder_xattr(fs, t, i->id, name, value)
+			      : object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
 	if (!err && value.p)
 		err = txn_renew_metadata(fs, t, i->id, name, &o);

@@ -1256,6 +1256,52 @@ def adopted():
     s3("HEAD", "/adopted/mode/").expect(404)
 
 
+def restored_folders():
+    """The validators of a folder object change with its body, also if root sets that."""
+    body, digest, made = ("trusted.veristore." + name for name in ("body", "digest", "made"))
+
+    def changes_to(content, change):
+        before = s3("GET", "/restored/d/").expect(200).headers
+        time.sleep(1.1)  # dates have whole seconds
+        change()
+        for condition, header in ("if-modified-since", "last-modified"), ("if-none-match", "etag"):
+            assert s3("GET", "/restored/d/", headers={condition: before[header]}).expect(200).body == content
+        s3("GET", "/restored/d/", headers={"if-unmodified-since": before["last-modified"]}).expect(412)
+
+    def restore(saved, *names):
+        for name in names:
+            os.setxattr("restored/d", name, saved[name])
+
+    os.mkdir("restored")
+    uri, headers, _ = s3.prepare("PUT", "/restored/d/", payload="UNSIGNED-PAYLOAD")
+    connection = s3.connect()
+    connection.putrequest("PUT", uri, skip_host=True)
+    for name, value in headers.items():
+        if name.lower() != "content-length":
+            connection.putheader(name, value)
+    connection.endheaders()
+    assert connection.getresponse().status == 200, "a folder needs no Content-Length"
+    if os.getuid() != 0:
+        return
+    etag = s3("PUT", "/restored/d/", b"v1").expect(200).headers["etag"]
+    first = {name: os.getxattr("restored/d", name) for name in (body, digest)}
+    for order in (digest, body), (body, digest):
+        s3("PUT", "/restored/d/", b"v2").expect(200)
+        changes_to(b"v1", lambda: restore(first, *order))
+    restored = s3("GET", "/restored/d/").expect(200).headers
+    assert restored["etag"] == etag
+    stored = os.getxattr("restored/d", digest)
+    restore(first, body, digest)
+    assert os.getxattr("restored/d", digest) == stored, "the same content has a new date"
+    changes_to(b"longer", lambda: os.setxattr("restored/d", body, b"longer"))
+    changes_to(b"", lambda: os.removexattr("restored/d", body))
+
+    # rsync -X removes what it has listed after it has set the rest.
+    s3("PUT", "/restored/made/k").expect(200)
+    os.setxattr("restored/made", "user.note", b"x")
+    os.removexattr("restored/made", made)
+
+
 def completions():
     """Of a completion and an abort at once, exactly one succeeds."""
     s3("PUT", "/completions").expect(200)

@@ -284,12 +284,13 @@ static enum fault authorize(struct exchange *x)
 static enum fault expect_body(struct exchange *x)
 {
 	const bool is_content = x->route->flags & ROUTE_CONTENT;
-	struct payload_rules rules = {.max_len = is_content ? API_CONTENT_MAX : DOCUMENT_MAX,
-				      .too_long = is_content ? FAULT_TOO_LARGE
-							     : FAULT_DOCUMENT_TOO_LARGE,
-				      .is_content = is_content,
-				      .foreign_sum = x->route->flags & ROUTE_FOREIGN_SUM,
-				      .kind = x->call.digest.sum.kind};
+	struct payload_rules rules = {
+		.max_len = is_content ? API_CONTENT_MAX : DOCUMENT_MAX,
+		.too_long = is_content ? FAULT_TOO_LARGE : FAULT_DOCUMENT_TOO_LARGE,
+		.is_content = is_content,
+		.needs_length = is_content && !path_names_dir(bytes_text(x->call.request.key)),
+		.foreign_sum = x->route->flags & ROUTE_FOREIGN_SUM,
+		.kind = x->call.digest.sum.kind};
 
 	if (x->call.form) {
 		rules.max_len = x->call.form_limits.max_len;

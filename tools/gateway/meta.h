@@ -24,7 +24,7 @@
  * removes only the digest, and editors copy the other two to a new file; meta_keep_current allows
  * for both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
  * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE or
- * its mark `made`.
+ * its mark `made`.  If a program sets its body or digest, fs/ops/folder.c renews the digest.
  *
  * Thread rule: that of the actor; the rest is pure.
  */
@@ -41,7 +41,7 @@
 #define META_RCLONE_MD5 "x-amz-meta-md5chksum"
 #define META_S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
 #define META_XATTR_PARTS METADATA_XATTR_PARTS
-#define META_XATTR_BODY "trusted.veristore.body"
+#define META_XATTR_BODY VFS_XATTR_BODY
 
 #define META_PART_MIN (5u << 20) /* bytes of each but the last */
 #define META_MD5_LEN 16u

@@ -40,7 +40,7 @@ static enum fault find_length(struct payload *p, const struct request *r)
 
 	p->expected_len = UINT64_MAX;
 	if (!len)
-		return p->rules.is_content && !in_pieces ? FAULT_NO_LENGTH : FAULT_NONE;
+		return p->rules.needs_length && !in_pieces ? FAULT_NO_LENGTH : FAULT_NONE;
 	if (!text_number(len, INT64_MAX, &p->expected_len))
 		return FAULT_ARGUMENT;
 	return p->expected_len > p->rules.max_len ? p->rules.too_long : FAULT_NONE;

@@ -17,7 +17,8 @@
 struct payload_rules {
 	uint64_t max_len;
 	enum fault too_long;
-	bool is_content;    /* of an object: it gets an MD5, and its length must be known */
+	bool is_content;    /* of an object: it gets an MD5 */
+	bool needs_length;  /* a request that tells none is refused, not taken for empty */
 	bool foreign_sum;   /* a checksum header is about something else */
 	enum sum_kind kind; /* the checksum to compute, or SUM_NONE for the request's choice */
 };
