@@ -113,6 +113,8 @@ vs_expect 0 evicted vs_admin tier evict /
 rclone_md5 proved
 cp -a "$MNT/files/upload" "$MNT/files/copied"
 cp -a "$MNT/files/edited.sha" "$MNT/files/unproved"
+gzip -c "$T/large" >"$MNT/files/encoded" && setfattr -n user.s3.content-encoding -v gzip "$MNT/files/encoded" ||
+	fail "cannot write"
 hashed=$(md5sum <"$MNT/files/edited.mtime")
 rclone_md5 edited.sha
 grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
@@ -136,7 +138,7 @@ vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "
 	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
 vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/large"
 vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
-for name in copied unproved; do
+for name in copied unproved encoded; do
 	vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 	! grep -q meta-sha "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 done

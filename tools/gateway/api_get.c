@@ -229,12 +229,16 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 }
 
 /* An unsigned HEAD costs its sender nothing, so it must not fetch a file from the tier. */
+static bool spares_tier(const struct api_call *c)
+{
+	return !*c->credential.id && !strcmp(c->request.method, "HEAD");
+}
+
 static bool may_find_md5(const struct api_call *c, uint64_t part_size)
 {
 	uint8_t md5[META_MD5_LEN];
 
-	return *c->credential.id || strcmp(c->request.method, "HEAD") != 0 ||
-	       md5_cache_find(&c->source, part_size, md5) ||
+	return !spares_tier(c) || md5_cache_find(&c->source, part_size, md5) ||
 	       !capture_needs_tier(&c->actor, &c->source.version.attr);
 }
 
@@ -275,7 +279,7 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (err)
 		return err;
 	meta_follow_mtime(v, &stamp, out);
-	return inspect_headers(&c->source, key, out);
+	return inspect_headers(&c->source, key, spares_tier(c), out);
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
