@@ -124,6 +124,7 @@ struct client {
 	struct key_cache *cache;
 	uint64_t last_index;
 	_Atomic uint64_t date_offset_ns; /* the member's date less the monotonic time; or 0 */
+	uint64_t pulse_offset_ns;        /* the same by the last pulse alone; of the receiver */
 	uint64_t next_id, ids_end;
 	uint64_t grace_ns;
 	struct chunk_id damaged; /* the last one that was reported */

@@ -189,6 +189,16 @@ static bool on_status(struct client *c, const struct wire_message *m)
 	return is_valid;
 }
 
+/* One pulse that was held up must not set the dates back. */
+static void note_date(struct client *c, uint64_t date_ns)
+{
+	const uint64_t offset = date_ns - c->cfg.env->ops->now_mono_ns(c->cfg.env);
+	const bool may_be_late = c->pulse_offset_ns - offset < EXPIRY_SKEW_S * UINT64_C(1000000000);
+
+	c->date_offset_ns = may_be_late ? c->pulse_offset_ns : offset;
+	c->pulse_offset_ns = offset;
+}
+
 static bool on_pulse(struct client *c, const struct wire_message *m)
 {
 	struct reader r = wire_reader(m);
@@ -198,7 +208,7 @@ static bool on_pulse(struct client *c, const struct wire_message *m)
 
 	if (r.bad)
 		return false;
-	c->date_offset_ns = date_ns - c->cfg.env->ops->now_mono_ns(c->cfg.env);
+	note_date(c, date_ns);
 	mutex_lock(&c->mutex);
 	if (position.index > c->attachment.seen.index) {
 		c->attachment.seen = position;

@@ -284,6 +284,11 @@ struct node_status {
 	enum raft_role role;
 	uint32_t count;
 	struct node_peer peer[MEMBERS_MAX]; /* this node included */
+	/* If no majority of the clocks agrees: the two members whose clocks differ most. */
+	struct node_dispute {
+		uint32_t ahead, behind;
+		uint64_t skew_s; /* rounded; 0: there is no such difference */
+	} dispute;
 };
 
 void node_status(struct node *n, struct node_status *out);

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (208 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (217 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -75,6 +75,25 @@ static uint64_t undisputed_clock(const struct node *n) REQUIRES(n->mutex)
 	return disputed_ns ? 0 : clock_ns;
 }
 
+/* This node's monotonic time, and for each member the time that its own has certainly reached. */
+static void write_echoes(const struct node *n, struct writer *w) REQUIRES(n->mutex)
+{
+	const struct node_report *all = node_reports_all(n);
+	const uint64_t mono_ns = store_mono_ns(n->store);
+	uint8_t count = 0;
+
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		count += all[i].mono_ns != 0;
+	writer_le64(w, mono_ns);
+	writer_u8(w, count);
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+		if (!all[i].mono_ns)
+			continue;
+		writer_le32(w, all[i].id);
+		writer_le64(w, all[i].mono_ns + mono_ns);
+	}
+}
+
 void node_gossip_send(struct node *n, struct node_report *own)
 {
 	const struct node_space_report space = node_space_publish(n);
@@ -91,6 +110,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	node_health_fill(n, &own->health);
 	node_links_missed(n, node_writer_busy_ms(n) >= DEAF_MS, &own->missed);
 	own->clock_ns = store_now_ns(n->store) - store_mono_ns(n->store);
+	own->bounds = (struct peer_clock){own->clock_ns, own->clock_ns, true};
 	own->agreed_ns = undisputed_clock(n);
 	store_report(n, own);
 	writer_le64(&w, own->mark_index);
@@ -125,6 +145,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le64(&w, own->health.client_expiry_s);
 	writer_le64(&w, own->health.trusted_cas);
 	writer_le64(&w, own->agreed_ns ? own->agreed_ns + store_mono_ns(n->store) : 0);
+	write_echoes(n, &w);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -150,6 +171,30 @@ static void read_timing_and_links(const struct node *n, struct reader *r,
 	report->term = term;
 	report->earlier_support_ms = quiet_ms < n->now_ms ? n->now_ms - quiet_ms : 0;
 	report->missed = missed;
+}
+
+/* time_ns is the sender's wall clock.  The rest of the report follows the health fields. */
+static void read_clocks(const struct node *n, struct reader *r, uint64_t time_ns,
+			struct node_report *report) REQUIRES(n->mutex)
+{
+	const struct node_report *old = node_reports_find(n, report->id);
+	const uint64_t mono_ns = store_mono_ns(n->store), agreed_ns = reader_le64(r);
+	const uint64_t sent_ns = reader_le64(r);
+	struct peer_clock bounds = {time_ns - mono_ns, time_ns - mono_ns, false};
+
+	for (uint8_t count = reader_u8(r); count; count--) {
+		const uint32_t id = reader_le32(r);
+		const int64_t round_trip_ns = (int64_t)(mono_ns - reader_le64(r));
+
+		if (id != n->cfg.id || r->bad)
+			continue;
+		bounds.max_ns = bounds.min_ns + (round_trip_ns > 0 ? (uint64_t)round_trip_ns : 0);
+		bounds.is_bounded = true;
+	}
+	report->mono_ns = sent_ns ? (sent_ns - mono_ns - 1) | 1 : 0; /* a known one is never 0 */
+	report->bounds = old ? peer_clock_narrow(old->bounds, bounds) : bounds;
+	report->clock_ns = peer_clock_estimate(report->bounds, store_now_ns(n->store) - mono_ns);
+	report->agreed_ns = agreed_ns ? report->clock_ns + (agreed_ns - time_ns) : 0;
 }
 
 void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
@@ -197,8 +242,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	time_ns = reader_le64(&r);
 	report.health.client_expiry_s = reader_le64(&r);
 	report.health.trusted_cas = reader_le64(&r);
-	report.clock_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
-	time_ns = reader_le64(&r);
-	report.agreed_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
+	if (time_ns)
+		read_clocks(n, &r, time_ns, &report);
 	store_report(n, &report);
 }

@@ -45,7 +45,7 @@ struct node_health {
 	uint64_t damaged;         /* unrepaired pages, records and chunks */
 	uint64_t cert_expiry_s;   /* Unix time; 0: no TLS */
 	uint64_t client_expiry_s; /* the earliest among the certificates of its clients; 0: none */
-	int64_t clock_ahead_s;    /* of the time of the majority; added by the observer */
+	int64_t clock_ahead_s;    /* of a majority that agrees; added by the observer */
 	uint64_t trusted_cas;     /* tls_status.trusted; 0: no TLS */
 };
 

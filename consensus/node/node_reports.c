@@ -161,9 +161,7 @@ uint64_t node_reports_earlier_terms_end(const struct node *n)
 
 static bool clocks_agree(uint64_t a_ns, uint64_t b_ns)
 {
-	const uint64_t skew_ns = EXPIRY_SKEW_S * UINT64_C(1000000000);
-
-	return a_ns && b_ns && (a_ns - b_ns < skew_ns || b_ns - a_ns < skew_ns);
+	return a_ns && b_ns && (a_ns - b_ns < EXPIRY_AGREE_NS || b_ns - a_ns < EXPIRY_AGREE_NS);
 }
 
 /* A clock that some member knows to be the majority's, or 0. */
@@ -200,7 +198,7 @@ uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns
 {
 	const struct membership *m = raft_members(n->raft);
 	const uint64_t mono_ns = store_mono_ns(n->store);
-	uint64_t time_ns[MEMBERS_MAX], agreed_ns;
+	uint64_t time_ns[MEMBERS_MAX], agreed_ns, latest_ns;
 	uint32_t count = 0, agreeing = 0;
 
 	for (uint32_t i = 0; i < m->count; i++) {
@@ -213,8 +211,8 @@ uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns
 	agreed_ns = count ? quorum_index(time_ns, count) : 0;
 	for (uint32_t i = 0; i < count; i++)
 		agreeing += clocks_agree(time_ns[i], agreed_ns);
-	*disputed_ns =
-		agreed_ns && 2 * agreeing <= count ? upper_median(time_ns, count) - mono_ns : 0;
+	latest_ns = 2 * agreeing <= count ? upper_median(time_ns, count) : 0;
+	*disputed_ns = latest_ns ? latest_ns - mono_ns : 0;
 	return agreed_ns ? agreed_ns - mono_ns : 0;
 }
 

@@ -7,6 +7,7 @@
 #ifndef VS_CONSENSUS_NODE_REPORTS_H
 #define VS_CONSENSUS_NODE_REPORTS_H
 
+#include "consensus/net/peer_clock.h"
 #include "consensus/node/node_int.h"
 
 #define NODE_REPORT_MS 1000u /* between two reports of a node */
@@ -61,8 +62,11 @@ struct node_report {
 	uint64_t earlier_support_ms; /* see raft_status; on the receiver's clock, and never too
 					early */
 	struct node_missed missed;
-	uint64_t clock_ns;  /* its wall clock minus the monotonic one here; 0: not reported */
-	uint64_t agreed_ns; /* likewise the time on which it knows a majority to agree */
+	uint64_t clock_ns;        /* its wall clock minus the monotonic one here; 0: not reported */
+	uint64_t agreed_ns;       /* likewise the time on which it knows a majority to agree */
+	struct peer_clock bounds; /* of which clock_ns is the estimate */
+	uint64_t mono_ns;         /* its monotonic clock minus the one here is at least this; 0: not
+				     reported */
 	/* Set by node_reports_store. */
 	uint64_t heard_ms; /* 0: this place is unused */
 	struct node_watch watch;
@@ -89,7 +93,7 @@ uint32_t node_reports_successor_with_resources(const struct node *n) REQUIRES(n-
 /* A time after which no barrier began that a leader of an earlier term confirmed. */
 uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
 /* The latest time that the clocks of a majority have reached, in the form of clock_ns.
- * *disputed_ns: 0, or if no majority is near that time, the latest that the median can be. */
+ * *disputed_ns: 0, or if no majority agrees on that time, the latest that the median can be. */
 uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns)
 	REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */

@@ -171,17 +171,40 @@ static void fill_from_core(const struct node *n, struct node_peer *p) REQUIRES(n
 	}
 }
 
+static struct node_dispute find_dispute(const struct node *n) REQUIRES(n->mutex)
+{
+	const struct membership *m = raft_members(n->raft);
+	const struct node_report *ahead = NULL, *behind = NULL;
+
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct node_report *r = node_reports_find(n, m->m[i].id);
+
+		if (!r || !r->bounds.is_bounded)
+			continue;
+		if (!ahead || (int64_t)(r->clock_ns - ahead->clock_ns) > 0)
+			ahead = r;
+		if (!behind || (int64_t)(r->clock_ns - behind->clock_ns) < 0)
+			behind = r;
+	}
+	if (!ahead || !behind)
+		return (struct node_dispute){0};
+	return (struct node_dispute){ahead->id, behind->id,
+				     (ahead->clock_ns - behind->clock_ns + 500000000) / 1000000000};
+}
+
 void node_status(struct node *n, struct node_status *out)
 {
 	const struct membership *m;
-	uint64_t commit, clock_ns;
+	uint64_t commit, clock_ns, disputed_ns;
 
 	memset(out, 0, sizeof *out);
 	mutex_lock(&n->mutex);
 	(void)node_now(n);
 	m = raft_members(n->raft);
 	commit = node_reports_highest_commit(n);
-	clock_ns = node_reports_majority_clock(n, &(uint64_t){0});
+	clock_ns = node_reports_majority_clock(n, &disputed_ns);
+	if (disputed_ns)
+		out->dispute = find_dispute(n);
 	out->id = n->cfg.id;
 	out->leader = n->st.leader;
 	out->cluster = n->cfg.cluster;
@@ -201,7 +224,7 @@ void node_status(struct node *n, struct node_status *out)
 		p->lag = commit > p->applied ? commit - p->applied : 0;
 		add_observed_faults(n, report, p);
 		p->health.lacks_clock = report && !report->clock_ns;
-		if (clock_ns && report && report->clock_ns)
+		if (clock_ns && !disputed_ns && report && report->clock_ns)
 			p->health.clock_ahead_s =
 				(int64_t)(report->clock_ns - clock_ns) / 1000000000;
 	}

@@ -105,9 +105,7 @@ uint64_t expiry_now_ns(struct expiry *e)
 
 uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns)
 {
-	return own_ns >= majority_ns && own_ns - majority_ns < EXPIRY_SKEW_S * NS_PER_S
-		       ? own_ns
-		       : majority_ns;
+	return own_ns - majority_ns < EXPIRY_AGREE_NS ? own_ns : majority_ns;
 }
 
 uint64_t expiry_date_ns(struct expiry *e)

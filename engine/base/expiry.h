@@ -21,7 +21,8 @@
 
 #define EXPIRY_FILE "veristore.ages"
 #define EXPIRY_TIMERS_MAX 65536u /* further items begin to age when earlier ones are gone */
-#define EXPIRY_SKEW_S 30         /* clocks that differ by less agree */
+#define EXPIRY_SKEW_S 30         /* a smaller error of a clock does not matter to schedules */
+#define EXPIRY_AGREE_NS UINT64_C(1000000000) /* clocks that differ by less agree on dates */
 
 /* These values are part of the stored keys. */
 enum expiry_kind {
@@ -56,10 +57,9 @@ bool expiry_has_old_member(const struct expiry *e); /* a client has NULL */
 uint64_t expiry_majority_ns(struct expiry *e);
 /* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */
 uint64_t expiry_now_ns(struct expiry *e);
-/* The same, but never behind the majority: for dates that are compared across nodes. */
+/* For dates that are compared across nodes: never behind the majority, and hardly ahead. */
 uint64_t expiry_date_ns(struct expiry *e);
-/* That choice.  A time from elsewhere is late by its delay, so the own one may be a little ahead.
- */
+/* That choice.  A time from elsewhere is late, so the own one may be a little ahead. */
 uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns);
 
 /*

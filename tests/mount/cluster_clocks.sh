@@ -1,5 +1,5 @@
 #!/bin/bash
-# A wrong clock expires nothing, on one node or in a cluster, and health names it.
+# A wrong clock expires nothing, on one node or in a cluster, and health reports it.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
@@ -53,9 +53,7 @@ cl_stop 2 3
 SHIFT=+30d cl_start 2
 SHIFT=-30d cl_start 3 "s3=$(cl_addr 8)"
 for id in 1 2 3; do
-	for skew in 2 3; do
-		vs_wait 60 reports $id "the clock of node $skew" || fail "node $id: $(cl_admin $id health)"
-	done
+	vs_wait 60 reports $id "the clocks of nodes 2 and 3 differ" || fail "node $id: $(cl_admin $id health)"
 done
 set_aside 3 past
 vs_wait 60 cl_admin 1 transfer-leader 2 >"$T/out" 2>&1 || fail "node 2 does not lead"
@@ -67,9 +65,9 @@ keeps 1 2 || fail "one wrong clock expires entries"
 
 # An object gets the majority's time, or a cache would take a new one for unmodified.
 eval "$(cl_admin 1 key create slow --env)"
-s3() # PATH CURL_OPTION...: from the machine of node 3, or with $SHIFT
+s3() # PATH CURL_OPTION...
 {
-	faketime -f "${SHIFT:--30d}" curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
+	SHIFT=-30d cl_on_host 3 curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
 		-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "${@:2}" "http://$(cl_addr 8)$1"
 }
 vs_expect 0 '' s3 /before/object -X PUT -d new
@@ -78,6 +76,4 @@ vs_expect 0 '' s3 /before/object -X PUT -d new
 # A rename by a fast clock must not freeze the dates below that directory.
 { mkdir "$T/m2/before/old" && mv "$T/m2/before/old" "$T/m2/before/new"; } || fail "cannot rename"
 vs_expect 0 '' s3 /before/new/object -X PUT -d new
-put=$(stat -c %Y "$T/m1/before/new/object")
-SHIFT=+0 vs_expect 0 "Modified: $(date -ud "@$put" '+%a, %d %b %Y %T')" s3 /before/new/object -I
-vs_expect 0 "Modified: $(date -ud "@$((put - 30 * 86400))" '+%a, %d %b %Y %T')" s3 /before/new/object -I
+vs_expect 0 "$(date -ur "$T/m1/before/new/object" '+%d %b %Y %T')" s3 /before/new/object -I

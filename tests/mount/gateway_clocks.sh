@@ -21,11 +21,11 @@ request() # NODE PATH CURL_OPTION...
 		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$CL_IP:900$1/$2"
 }
 
-expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent for a client with $SHIFT
+expect_date() # WHAT PREFIX: the date that follows PREFIX in the reply is recent, or $AHEAD seconds later
 {
-	local date shift=${SHIFT:-0h}
+	local date
 	date=$(date +%s -d "$(sed -n "s/$2\([^<]*\).*/\1/p" "$T/reply")")
-	date=$((date - ${shift%h} * 3600))
+	date=$((date - ${AHEAD:-0}))
 	((date >= began && date <= ${LATEST:-$(date +%s) + 1})) || fail "$1 is dated $((date - began)) s after the start"
 }
 
@@ -95,14 +95,18 @@ for shift in +1h -1h; do
 done
 
 # Nobody knows which clock is right.
-cl_stop 1 3
-cl_start 1 "s3=$CL_IP:9001"
-SHIFT=-1h cl_start 3 "s3=$CL_IP:9003"
-cl_await_health "$T/d3" clock
-echo new >"$T/m3/bucket/fourth" || fail "cannot write"
-expect_recent 1 fourth
-expect_recent_upload 1 beside-slow
-expect_recent_upload 3 at-slow
+for shift in -15 -1h; do
+	cl_stop 1 3
+	cl_start 1 "s3=$CL_IP:9001"
+	SHIFT=$shift cl_start 3 "s3=$CL_IP:9003"
+	cl_await_health "$T/d1" 'clocks of nodes 1 and 3 differ'
+	cl_await_health "$T/d3" 'clocks of nodes 1 and 3 differ'
+	began=$(date +%s)
+	echo new >"$T/m3/bucket/fourth" || fail "cannot write"
+	expect_recent 1 fourth
+	expect_recent_upload 1 beside-slow
+	expect_recent_upload 3 at-slow
+done
 
 # A date that a fast clock has given meanwhile counts from the file's ctime, or from when the majority is back.
 cl_stop 3
@@ -111,8 +115,15 @@ cl_await_health "$T/d3" clock
 cl_await_health "$T/d1" clock
 echo new >"$T/m3/bucket/fifth" || fail "cannot write"
 vs_wait 60 request 1 bucket/fifth -f || fail "a disputed time locks clients out: $(cat "$T/reply")"
-expect_recent 1 fifth
-expect_recent 1 first
+AHEAD=3600 expect_recent 1 fifth
+AHEAD=3600 expect_recent 3 fifth
+expect_recent 1 fourth
+echo old >"$T/m1/bucket/replaced" && request 1 bucket/replaced -fI || fail "cannot write"
+cached=$(sed -n 's/^Last-Modified: \(.*\)\r/\1/p' "$T/reply")
+sleep 1 # dates have whole seconds
+request 1 bucket/replaced -f -X PUT -d new || fail "cannot put: $(cat "$T/reply")"
+vs_expect 0 200 request 1 bucket/replaced -w '%{http_code}' -H "If-Modified-Since: $cached"
+vs_expect 0 412 request 1 bucket/replaced -w '%{http_code}' -H "If-Unmodified-Since: $cached"
 expect_recent_upload 1 beside-fast
 expect_recent_upload 3 at-fast
 for name in beside-fast at-fast; do
@@ -130,7 +141,7 @@ LATEST=$written expect_recent 1 mounted
 # No two clocks agree, but the one in the middle is not the one that is far off.
 cl_stop 2
 SHIFT=-1m cl_start 2
-cl_await_health "$T/d1" 'clock of node 2'
+cl_await_health "$T/d1" 'clocks of nodes 2 and 3 differ'
 request 1 bucket/sixth -f -X PUT -d new || fail "cannot put: $(cat "$T/reply")"
 expect_recent 1 sixth
 
@@ -140,6 +151,9 @@ cl_start 2
 SHIFT=+20 cl_start 3 "s3=$CL_IP:9003"
 cl_await_health "$T/d3" healthy
 expect_recent_upload 3 seventh
+echo new >"$T/m3/bucket/eighth" || fail "cannot write"
+expect_recent 3 eighth
+expect_recent 1 eighth
 
 # A request that has waited for the majority is judged by its time.
 cl_stop 1 2 3

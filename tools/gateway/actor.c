@@ -17,16 +17,14 @@ void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns)
 				     : 0;
 }
 
-struct clock actor_clock(const struct actor *a)
+int64_t actor_change_ns(const struct actor *a)
 {
-	struct keyspace *ks = replica_keyspace(actor_replica(a));
-	const int64_t now_ns = actor_now_ns(a);
+	struct expiry *e = keyspace_expiry(replica_keyspace(actor_replica(a)));
 
-	if (!a->client_clock_ns || !keyspace_expiry(ks))
-		return (struct clock){now_ns, now_ns, now_ns};
-	return clock_choose(a->client_clock_ns + (int64_t)opstats_now_ns(), now_ns,
-			    (int64_t)expiry_majority_ns(keyspace_expiry(ks)),
-			    (int64_t)keyspace_now_ns(ks));
+	if (!a->client_clock_ns || !e)
+		return actor_now_ns(a);
+	return clock_choose(a->client_clock_ns + (int64_t)opstats_now_ns(), actor_now_ns(a),
+			    (int64_t)expiry_majority_ns(e));
 }
 
 enum vs_err actor_enter(struct actor *a)

@@ -45,7 +45,8 @@ static inline int64_t actor_now_ns(const struct actor *a)
 
 /* The client's clock read client_s at that time of opstats_now_ns.  0: it has not told. */
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns);
-struct clock actor_clock(const struct actor *a);
+/* The date for what the request changes now; see clock_choose. */
+int64_t actor_change_ns(const struct actor *a);
 
 /* Both may be repeated.  Leave before waiting for a client.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE actor_enter(struct actor *a);

@@ -172,7 +172,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 /* The file keeps its mtime, but the object is new. */
 static void renew_file_time(struct api_call *c)
 {
-	const int64_t now_ns = actor_clock(&c->actor).stored_ns;
+	const int64_t now_ns = actor_change_ns(&c->actor);
 	char time[32];
 
 	snprintf(time, sizeof time, "%" PRId64 ".%09" PRId64, now_ns / 1000000000,
@@ -290,11 +290,11 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 
 static enum fault put_copy_result(struct api_call *c, const char *root, const struct version *v)
 {
-	const struct clock clock = actor_clock(&c->actor);
+	const int64_t now_ns = actor_now_ns(&c->actor);
 	struct text *t = api_xml_begin(c, root);
 
 	api_header(c, "ETag", v->etag); /* minio-js looks only here */
-	text_xml_time(t, "LastModified", clock_shown_ns(&clock, v->modified_ns, v->attr.ctime_ns));
+	text_xml_time(t, "LastModified", clock_shown_ns(now_ns, v->modified_ns, v->attr.ctime_ns));
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);
 	return api_xml_end(c, root);

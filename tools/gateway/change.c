@@ -499,10 +499,24 @@ static enum vs_err VS_MUST_USE put_once(struct guard *g, struct vfs_placement *p
 	return actor_place(g->actor, p);
 }
 
-/* The file's date holds this exactly, so Last-Modified stays when a touch replaces the mtime. */
-static int64_t put_time_ns(const struct actor *a)
+/* Date conditions would miss a put that is dated before the version that it replaces. */
+static bool may_date(struct actor *a, const struct change *c, int64_t date_ns)
 {
-	return actor_clock(a).stored_ns / OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
+	struct guard g = {.actor = a, .change = c};
+	struct version v;
+
+	return !resolve(&g, c->key) && (!g.path.found || meta_version_load(a, &g.path.attr, &v) ||
+					v.modified_ns <= date_ns);
+}
+
+/* The file's date holds this exactly, so Last-Modified stays when a touch replaces the mtime. */
+static int64_t put_time_ns(struct actor *a, const struct change *c)
+{
+	const int64_t now_ns = actor_now_ns(a), chosen_ns = actor_change_ns(a);
+	const int64_t date_ns =
+		chosen_ns >= now_ns || may_date(a, c, chosen_ns) ? chosen_ns : now_ns;
+
+	return date_ns / OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
 }
 
 enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
@@ -511,7 +525,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
 	struct guard g = {.actor = a, .change = c};
 	struct vfs_placement p = {.mode = S_IFREG | 0666,
-				  .mtime_ns = put_time_ns(a),
+				  .mtime_ns = put_time_ns(a, c),
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
@@ -571,9 +585,9 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 		return err ? err : VS_ERR_BUSY;
 	/* Mappings take a new date for new content.  Older members accept only the file's mtime. */
 	if (meta_trusts_dates(a)) {
-		digest = meta_digest_redated(c->digest, file, actor_clock(a).stored_ns, buf);
+		digest = meta_digest_redated(c->digest, file, actor_change_ns(a), buf);
 	} else {
-		p.mtime_ns = actor_clock(a).stored_ns;
+		p.mtime_ns = actor_change_ns(a);
 		if (c->digest)
 			digest = meta_digest_encode(c->digest, file->size, file->mtime_ns, buf);
 	}

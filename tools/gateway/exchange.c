@@ -176,11 +176,13 @@ static enum fault parse_auth(struct exchange *x, struct auth *out)
 {
 	struct actor *a = &x->call.actor;
 	const struct request *r = &x->call.request;
-	const enum fault fault = auth_parse(r, actor_now_ns(a) / 1000000000, out);
+	enum fault fault = auth_parse(r, actor_now_ns(a) / 1000000000, out);
 
 	actor_note_clock(a, out->client_s, x->started_ns);
-	return fault == FAULT_SKEWED ? auth_parse(r, actor_clock(a).client_ns / 1000000000, out)
-				     : fault;
+	if (fault == FAULT_SKEWED)
+		fault = auth_parse(r, actor_change_ns(a) / 1000000000, out);
+	/* The client may share this machine's clock, the only one that release 0.3.0 accepts. */
+	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -445,7 +447,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	if (c->actor.entered) {
 		exchange_note_date(x->host, actor_now_ns(&c->actor));
 		/* SDKs set their clock by the Date of a reply. */
-		x->date_offset_ns = actor_clock(&c->actor).client_ns - (int64_t)opstats_now_ns();
+		x->date_offset_ns = actor_change_ns(&c->actor) - (int64_t)opstats_now_ns();
 	}
 	actor_leave(&c->actor);
 }

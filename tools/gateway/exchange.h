@@ -38,7 +38,7 @@ void exchange_note_date(struct exchange_host *host, int64_t now_ns);
 struct exchange {
 	struct exchange_host *host;
 	uint64_t started_ns;
-	int64_t date_offset_ns; /* as that of the host, by the client's clock */
+	int64_t date_offset_ns; /* as that of the host, but for actor_change_ns */
 	char id[17];
 	const struct route *route; /* NULL: not known */
 	enum fault fault;

@@ -211,8 +211,8 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
 			       struct bytes name, int64_t moved_ns)
 {
-	const struct clock clock = actor_clock(a);
-	const int64_t shown_ns = clock_shown_ns(&clock, v->modified_ns, v->attr.ctime_ns);
+	const int64_t now_ns = actor_now_ns(a);
+	const int64_t shown_ns = clock_shown_ns(now_ns, v->modified_ns, v->attr.ctime_ns);
 	int64_t linked_ns = 0;
 	const enum vs_err err = S_ISREG(v->attr.mode) && v->attr.moved_ns
 					? date_of_link(a->fs, dir, name, v->attr.id, &linked_ns)
@@ -221,9 +221,9 @@ enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_
 	v->is_dated &= shown_ns == v->modified_ns;
 	v->modified_ns = shown_ns;
 	if (linked_ns)
-		note_move(v, clock_shown_ns(&clock, linked_ns, v->attr.ctime_ns));
+		note_move(v, clock_shown_ns(now_ns, linked_ns, v->attr.ctime_ns));
 	if (moved_ns)
-		note_move(v, clock_shown_ns(&clock, moved_ns, moved_ns));
+		note_move(v, clock_shown_ns(now_ns, moved_ns, moved_ns));
 	return err;
 }
 

@@ -1,6 +1,7 @@
 #include "tools/server/health.h"
 
 #include "tools/common/human.h"
+#include "tools/server/skew.h"
 
 #include "consensus/net/tls.h"
 #include "engine/base/lack.h"
@@ -532,18 +533,12 @@ static void check_clients_of(const struct health_facts *f, const struct node_pee
 
 static void check_clock(const struct node_peer *p, int64_t old_ahead_s, struct health *h)
 {
-	const int64_t ahead_s = p->health.clock_ahead_s;
-	char skew[HUMAN_MAX];
+	char text[SKEW_TEXT_MAX];
 
-	if (old_ahead_s)
-		report(h, OLD_CLOCK_AHEAD, p->id,
-		       "the clock of node %u is %s ahead, and its older release expires "
-		       ".recovered and uploads by it",
-		       p->id, human_seconds((uint64_t)old_ahead_s, skew));
-	if (imaxabs(ahead_s) >= EXPIRY_SKEW_S)
-		report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s %s the cluster's", p->id,
-		       human_seconds((uint64_t)imaxabs(ahead_s), skew),
-		       ahead_s > 0 ? "ahead of" : "behind");
+	if (skew_of_old_member(p->id, old_ahead_s, text))
+		report(h, OLD_CLOCK_AHEAD, p->id, "%s", text);
+	if (skew_from_cluster(p->health.clock_ahead_s, text))
+		report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s", p->id, text);
 }
 
 static void check_trust(const struct node_peer *self, const struct node_peer *p, struct health *h)
@@ -603,6 +598,7 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 {
 	const struct node_status *s = f->cluster;
 	uint32_t full = f->full ? fullest_node(s) : 0;
+	char skew[SKEW_TEXT_MAX];
 
 	if (!s->count) {
 		report(h, STARTING, s->id, "node %u is joining the cluster", s->id);
@@ -623,6 +619,8 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 		if (!is_kept_out_by_tls(f, i))
 			check_member(f, &s->peer[i],
 				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
+	if (skew_in_dispute(&s->dispute, f->serves_s3, skew))
+		report(h, CLOCK_SKEW, 0, "%s", skew);
 	check_certificates(f, false, h);
 	for (uint32_t i = 0; i < s->count; i++)
 		check_clients_of(f, &s->peer[i], h);
@@ -848,7 +846,7 @@ static void check_client_certificate(const struct tls_status *tls, uint64_t now_
 void health_assess_client(const struct health_client_facts *f, struct health *out)
 {
 	const struct client_status *c = f->client;
-	char skew[HUMAN_MAX];
+	char skew[SKEW_TEXT_MAX];
 
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	check_process(0, out);
@@ -872,10 +870,8 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
-	if (imaxabs(c->clock_ahead_s) >= EXPIRY_SKEW_S)
-		report(out, CLOCK_SKEW, 0, "the clock of this client is %s %s the cluster's",
-		       human_seconds((uint64_t)imaxabs(c->clock_ahead_s), skew),
-		       c->clock_ahead_s > 0 ? "ahead of" : "behind");
+	if (skew_from_cluster(c->clock_ahead_s, skew))
+		report(out, CLOCK_SKEW, 0, "the clock of this client is %s", skew);
 	check_client_certificate(f->tls, f->now_s, out);
 	if (f->refusing_member && c->connected)
 		report(out, CLIENT_TLS_REFUSED, f->refusing_member,

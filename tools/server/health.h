@@ -47,8 +47,9 @@ struct health_facts {
 	bool uploads_denied;               /* see upload_check.h */
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
-	bool serves_revoked_name;     /* see cluster_serves_revoked_name */
-	bool schedules_backups;       /* of metadata, and the cluster supports them */
+	bool serves_revoked_name; /* see cluster_serves_revoked_name */
+	bool schedules_backups;   /* of metadata, and the cluster supports them */
+	bool serves_s3;
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
 	const char *missing_service;  /* see restart_missing_service */

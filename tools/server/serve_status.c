@@ -122,7 +122,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	/* With several members the callers may be nodes, which have their own cause. */
 	facts->refuses_all_clients =
 		s->cluster.count == 1 && cluster_refuses_all_clients(replica_cluster(c->replica));
-	if (c->config && *c->config->s3.address && *c->config->s3.cert)
+	facts->serves_s3 = c->config && *c->config->s3.address;
+	if (facts->serves_s3 && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);

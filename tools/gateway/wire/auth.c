@@ -137,10 +137,8 @@ static enum fault parse_query(const struct request *r, int64_t now_s, struct aut
 	    !take_claims(a, bytes_text(param(r, "X-Amz-Credential")),
 			 bytes_text(param(r, "X-Amz-Signature"))))
 		return FAULT_AUTH_QUERY;
-	if (time_s - now_s > AUTH_SKEW_S) {
-		a->client_s = time_s;
+	if (time_s - now_s > AUTH_SKEW_S)
 		return FAULT_SKEWED;
-	}
 	a->payload_hash = request_header(r, "x-amz-content-sha256");
 	if (!a->payload_hash)
 		a->payload_hash = request_param(r, "X-Amz-Content-Sha256");
