@@ -279,6 +279,8 @@ enum vs_err staging_txn_move(struct keyspace *live, struct txn *t, struct stagin
 		txn_add(t, &k, OBJECT_OFF_PARENT, (int64_t)(m->to - m->from));
 		if (m->to_recovered)
 			object_txn_seal(t, e.object, &o);
+		else /* as a rename does, this dates the directory and all that is below it */
+			txn_max(t, &k, OBJECT_OFF_RDEV, (int64_t)keyspace_date_ns(live));
 		m->dirs++;
 	}
 	return t->bad;

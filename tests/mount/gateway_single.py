@@ -1302,6 +1302,31 @@ def restored_folders():
     os.removexattr("restored/made", made)
 
 
+def folder_snapshots():
+    """A restore dates a folder object anew, as it does a file, and leaves later uploads alone."""
+    keys = "/undone/p/", "/undone/p/d/", "/undone/p/f"
+    s3("PUT", "/undone").expect(200)
+    for key in keys:
+        s3("PUT", key, b"v1").expect(200)
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "create", "undone"])
+    for path in "/undone/p", "/undone":
+        time.sleep(1.1)  # dates have whole seconds
+        seen = {}
+        for key in keys:
+            s3("PUT", key, b"v2").expect(200)
+            seen[key] = s3("HEAD", key).expect(200).headers["last-modified"]
+        s3("PUT", "/undone/p/later", b"v2").expect(200)
+        for key in "/undone/p/", "/undone/p/later":
+            date = s3("HEAD", key).expect(200).headers["last-modified"]
+            s3("GET", key, headers={"range": "bytes=1-", "if-range": date}).expect(206)
+        time.sleep(1.1)
+        subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "restore", "undone", path])
+        for key in keys:
+            assert s3("GET", key, headers={"if-modified-since": seen[key]}).expect(200).body == b"v1"
+            s3("GET", key, headers={"if-unmodified-since": seen[key]}).expect(412)
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "undone"])
+
+
 def completions():
     """Of a completion and an abort at once, exactly one succeeds."""
     s3("PUT", "/completions").expect(200)

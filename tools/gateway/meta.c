@@ -146,6 +146,13 @@ static void note_move(struct version *v, int64_t moved_ns)
 		v->modified_ns = moved_ns;
 }
 
+/* A put that came later, by more than the clocks differ, is not affected by a directory's move. */
+static void note_dir_move(struct version *v, int64_t moved_ns)
+{
+	if (moved_ns >= v->modified_ns - SECOND_NS)
+		note_move(v, moved_ns);
+}
+
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out)
 {
 	const uint8_t *value = digest.p;
@@ -171,7 +178,10 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 		out->modified_ns -= out->modified_ns % SECOND_NS;
 		out->is_dated &= out->modified_ns <= out->put_ns;
 	}
-	note_move(out, attr->moved_ns);
+	if (S_ISDIR(attr->mode))
+		note_dir_move(out, attr->moved_ns);
+	else
+		note_move(out, attr->moved_ns);
 	parts = out->has_digest ? out->digest.parts : 1;
 	if (out->has_digest)
 		memcpy(hash, out->digest.md5, sizeof hash);
@@ -223,7 +233,7 @@ enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_
 	if (linked_ns)
 		note_move(v, clock_shown_ns(now_ns, linked_ns, v->attr.ctime_ns));
 	if (moved_ns)
-		note_move(v, clock_shown_ns(now_ns, moved_ns, moved_ns));
+		note_dir_move(v, clock_shown_ns(now_ns, moved_ns, moved_ns));
 	return err;
 }
 
