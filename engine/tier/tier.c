@@ -531,10 +531,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
 	out->detached = tier_is_detached(&out->state, *t->config.attachment);
-	/* A detached copy leaves the backups to its original. */
-	out->backups.outdated = out->state.mode != TIER_NONE &&
-				!(out->detached && tier_is_shared(t, &out->state)) &&
-				tier_backup_is_outdated(t);
+	out->backups.outdated = out->state.mode != TIER_NONE && tier_backup_is_outdated(t);
+	out->copy = out->state.mode != TIER_NONE && tier_is_copy(t);
 	if (out->detached) {
 		if (*t->config.attachment == TIER_ATTACHMENT_IGNORED && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,
@@ -575,7 +573,6 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->rotating = out->state.key[0].id != keyring_id(t->config.keys, 0) ||
 			tier_stale_packs(&out->state) || out->backups.may_need_old_key;
 	out->state.rival = tier_rival(t, &out->state);
-	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
 	out->remote_bytes = tier_remote_bytes(t);

@@ -627,15 +627,16 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 	const struct tier_collector *c = &t->collector;
 	struct key_pair pair;
 	struct key dead;
+	uint64_t unused;
 
 	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || tier_is_held(t))
 		return false;
 	if (tier_is_shared(t, st))
-		return true;
-	/* A bucket that never got a pack is not waited for. */
-	if (cannot_delete(t) &&
-	    (!st->next.index || expiry_is_due(t->store->expiry, EXPIRY_TIER_HOLD, 1, st->since_ns,
-					      grace_ns(t) + ABANDON_NS)))
+		return !tier_number_get(t->store, TIER_REQUEST, REQUEST_LEAVE, &unused);
+	/* A bucket that never got a pack, and has no backup, is not waited for. */
+	if (cannot_delete(t) && ((!st->next.index && !tier_has_backups(t)) ||
+				 expiry_is_due(t->store->expiry, EXPIRY_TIER_HOLD, 1, st->since_ns,
+					       grace_ns(t) + ABANDON_NS)))
 		return true;
 	tier_key(&dead, TIER_DEAD);
 	return !st->packs && c->round_mode == TIER_DETACHED && c->rounds_to_listing &&

@@ -168,21 +168,29 @@ enum vs_err tier_backups_review_grants(struct tier *t)
 	return err;
 }
 
+/* Without a complete backup, any other may be restored until a sweep has deleted its manifest. */
+static const struct catalog_entry *oldest_candidate(const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+
+	return newest || !c->count ? newest : c->entry;
+}
+
 bool tier_backup_is_outdated(struct tier *t)
 {
 	struct catalog c;
-	const struct catalog_entry *newest =
-		tier_catalog_get(t->store, NULL, &c) ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
+	const struct catalog_entry *restored =
+		tier_catalog_get(t->store, NULL, &c) ? NULL : oldest_candidate(&c);
 	uint64_t below = 0;
 	struct txn txn;
 	bool outdated;
 
 	txn_init(&txn);
 	/* In this order, because a review may turn a record into a request meanwhile. */
-	outdated =
-		newest && (find_withdrawn(t, &c, &txn) || txn.changes ||
-			   tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_OUTDATED, &below) ||
-			   newest->number < below);
+	outdated = restored &&
+		   (find_withdrawn(t, &c, &txn) || txn.changes ||
+		    tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_OUTDATED, &below) ||
+		    restored->number < below);
 	txn_fini(&txn);
 	return outdated;
 }

@@ -14,7 +14,7 @@
  * whose marker has reached the bucket (E40), and a marker is removed only for a later one.
  */
 #include "engine/object/object_api.h"
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_backup_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -445,6 +445,7 @@ static enum vs_err claim(struct tier *t, const struct owners *o, uint64_t marker
 		tier_number_put(&txn, TIER_MARKER, o->foreign.nonce[i], next.epoch);
 	tier_number_put(&txn, TIER_MARKER, marker, next.epoch);
 	tier_number_del(&txn, TIER_COPY, 0);
+	tier_number_del(&txn, TIER_REQUEST, REQUEST_LEAVE);
 	tier_number_put(&txn, TIER_GRACE, 0, grace_s);
 	return tier_commit(t, &txn, o->st, &next);
 }

@@ -427,6 +427,14 @@ static enum vs_err begin(struct tier *t)
 	return err ? err : set_mode(t, &st, TIER_DETACHING);
 }
 
+/* Only this command gives up a shared bucket: a store that is shared later may be its only user. */
+static enum vs_err leave_if_shared(struct tier *t, const struct tier_state *st)
+{
+	return st->mode == TIER_DETACHED && tier_is_shared(t, st)
+		       ? tier_commit_number(t, st, TIER_REQUEST, REQUEST_LEAVE, 0)
+		       : VS_OK;
+}
+
 enum vs_err tier_detach(struct tier *t, const struct vs_progress *p)
 {
 	uint64_t total = tier_remote_bytes(t);
@@ -440,6 +448,12 @@ enum vs_err tier_detach(struct tier *t, const struct vs_progress *p)
 		uint64_t left = tier_remote_bytes(t);
 
 		err = tier_state_get(t->store, NULL, &st);
+		if (!err)
+			err = leave_if_shared(t, &st);
+		if (err == VS_ERR_COND && !t->stop) {
+			err = VS_OK;
+			continue;
+		}
 		if (err || st.mode != TIER_DETACHING)
 			return st.mode == TIER_ACTIVE ? VS_ERR_CHANGED : err;
 		if (!p->step(p->arg, total > left ? total - left : 0, total) ||

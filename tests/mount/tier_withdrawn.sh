@@ -72,6 +72,15 @@ vs_expect 0 detached vs_admin tier detach
 vs_expect 0 healthy vs_admin health
 vs_expect 0 'after a detach, tier drop-backups' vs_admin key delete another
 vs_expect 3 drop-backups vs_admin health
+
+# That also holds once the store looks like a copy.
+vs_unmount
+chmod -R go-rwx "$DATA"
+vs_mount tier-backup=0,tier-grace=1
+vs_wait 60 sh -c "veristore-admin -s '$DATA' health --json | grep -q tier-shared" ||
+	fail "the copy is not reported: $(vs_admin health)"
+vs_expect 3 'bring back access' vs_admin health
+vs_expect 0 '' vs_admin tier take-over
 vs_expect 0 '' vs_admin tier drop-backups
 cl_await_health "$DATA" healthy
 vs_unmount

@@ -70,12 +70,89 @@ static void a_read_only_mount_doubts_unknown_grants(void **state)
 	assert_true(status(&a).backups.outdated);
 }
 
+static void detach_and_withdraw(void)
+{
+	put_record(S3_KEY, bytes_text("secret"));
+	ok(back_up(&a));
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
+	put_record(S3_KEY, bytes_text("another"));
+}
+
+static void expect_detached_and_outdated(struct rig *r)
+{
+	live(r, 4 * GRACE_S);
+	assert_int_equal(manifests(), 1);
+	assert_int_equal(status(r).state.mode, TIER_DETACHED);
+	assert_true(status(r).backups.outdated);
+}
+
+static void a_store_that_is_moved_after_a_detach_answers_for_its_backups(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	detach_and_withdraw();
+	ok(store_checkpoint(a.store, NULL));
+	start_copy(env_mem_clone(a.disk), true);
+	expect_detached_and_outdated(&b);
+	assert_true(status(&b).copy);
+	ok(tier_take_over(b.tier));
+	ok(tier_drop_backups(b.tier));
+	live(&b, 8 * GRACE_S);
+	assert_int_equal(status(&b).state.mode, TIER_NONE);
+	assert_int_equal(packs() + manifests() + parts(), 0);
+}
+
+static void a_copy_of_a_detached_store_leaves_by_its_own_detach(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	detach_and_withdraw();
+	ok(store_checkpoint(a.store, NULL));
+	start_copy(env_mem_clone(a.disk), true);
+	expect_detached_and_outdated(&b);
+	expect_detached_and_outdated(&a);
+	ok(tier_detach(b.tier, &(struct vs_progress){drive, &b}));
+	live(&b, 4 * GRACE_S);
+	assert_int_equal(status(&b).state.mode, TIER_NONE);
+	expect_detached_and_outdated(&a);
+	assert_false(status(&a).state.rival);
+}
+
+static void drop_an_undeletable_backup(void)
+{
+	detach_and_withdraw();
+	bucket.undeletable = MANIFEST_FOLDER;
+	ok(tier_drop_backups(a.tier));
+	expect_detached_and_outdated(&a);
+	bucket.undeletable = NULL;
+	live(&a, 8 * GRACE_S);
+	assert_false(manifests() || status(&a).backups.outdated);
+}
+
+static void a_dropped_backup_is_outdated_until_it_is_deleted(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	drop_an_undeletable_backup();
+}
+
+static void a_tier_without_packs_waits_for_its_backups(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	drop_an_undeletable_backup();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_a_withdrawal_renews_the_backup),
 		TEST(a_backup_with_unknown_grants_is_replaced),
 		TEST(a_read_only_mount_doubts_unknown_grants),
+		TEST(a_store_that_is_moved_after_a_detach_answers_for_its_backups),
+		TEST(a_copy_of_a_detached_store_leaves_by_its_own_detach),
+		TEST(a_dropped_backup_is_outdated_until_it_is_deleted),
+		TEST(a_tier_without_packs_waits_for_its_backups),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

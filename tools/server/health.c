@@ -685,13 +685,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	if (*tier->error)
 		report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
 		       "cannot use the tier's bucket: %s", tier->error);
-	if (tier->state.mode == TIER_DETACHED && tier->backups.outdated)
-		report(h, TIER_BACKUP_DETACHED, 0,
-		       "until 'tier drop-backups', the metadata backups of the detached tier may "
-		       "bring back access that was withdrawn");
-	if (tier->state.mode == TIER_DETACHED)
-		return;
-	if (tier->damaged || tier->state.missing)
+	if (tier->state.mode != TIER_DETACHED && (tier->damaged || tier->state.missing))
 		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
 	pack_marker_name(tier->state.id, tier->state.rival, marker);
 	if (tier->state.rival)
@@ -703,6 +697,12 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		report(h, shared, 0,
 		       "no packs are deleted: this store is a copy, and its original may need "
 		       "them");
+	if (tier->state.mode == TIER_DETACHED && tier->backups.outdated)
+		report(h, TIER_BACKUP_DETACHED, 0,
+		       "until 'tier drop-backups', the metadata backups of the detached tier may "
+		       "bring back access that was withdrawn");
+	if (tier->state.mode == TIER_DETACHED)
+		return;
 	if (tier->other_key_node)
 		report(h, TIER_KEYS_DIFFER, 0,
 		       "the first key in tier-key= differs between this node and node %" PRIu32,
