@@ -29,6 +29,12 @@ rclone_md5() # KEY
 		sed -n 's/^x-amz-meta-md5chksum: \(.*\)\r/\1/p' | base64 -d | od -An -tx1 | tr -d ' '
 }
 
+has_only_time() # KEY HEADERS
+{
+	grep -q "^x-amz-meta-mtime: $(stat -c %.9Y "$MNT/files/$1")" "$2" || fail "$1 lacks its time: $(cat "$2")"
+	! grep -qiE 'meta-sha|content-encoding' "$2" || fail "$1 has metadata without a proof: $(cat "$2")"
+}
+
 mount_tiered() # OPTIONS
 {
 	(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9001,s3-public,tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") ||
@@ -127,16 +133,27 @@ get 503
 vs_expect 0 'HTTP/1.1 503' signed_head unread
 vs_expect 0 'HTTP/1.1 304' signed_head unread -H 'If-None-Match: *'
 
-# rclone gets an MD5 that was stored before the restart, or an error.
+# rclone gets an MD5 that was stored before the restart, or a stand-in that matches no other file.
+# Without one, move --checksum would delete a file unsent.  After an error, move --update would.
 cp "$T/large" "$MNT/files/local"
 [ "$(rclone_md5 edited.mtime)  -" = "$hashed" ] || fail "the MD5 was not stored: $(cat "$T/head")"
-rclone_md5 large 2>&1 | grep -q 'error: 503' || fail "$(cat "$T/head")"
+for name in large unread unproved encoded; do
+	rclone_md5 "$name" | tee -a "$T/stand-ins" | grep -Ex '0{16}[0-9a-f]{16}' || fail "$name: $(cat "$T/head")"
+	has_only_time "$name" "$T/head"
+done
+[ "$(sort -u "$T/stand-ins" | wc -l)" = 4 ] || fail "files share a stand-in: $(cat "$T/stand-ins")"
+vs_expect 0 'HTTP/1.1 503' signed_head large -A '' # s3cmd stops at an error
 [ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
 
 # An unsigned HEAD does not go to the tier, which would give it 503 now.
 vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
 	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
-vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/large"
+# After an error, rclone --update would take the file for new and overwrite a later edit.
+for name in large copied unproved encoded; do
+	vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/$name"
+	has_only_time "$name" "$T/out"
+	! grep -q md5chksum "$T/out" || fail "$name has an MD5: $(cat "$T/out")"
+done
 vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
 for name in copied unproved encoded; do
 	vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
