@@ -168,6 +168,17 @@ void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_c
 	mutex_unlock(&t->bucket->mutex);
 }
 
+bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last)
+{
+	bool failing = false;
+
+	mutex_lock(&t->bucket->mutex);
+	for (uint32_t i = first; i <= last; i++)
+		failing |= t->bucket->check[i].count > 0;
+	mutex_unlock(&t->bucket->mutex);
+	return failing;
+}
+
 bool bucket_fails_check(struct tier *t, char *why)
 {
 	bool failing = false;

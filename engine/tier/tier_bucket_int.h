@@ -106,6 +106,8 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 			      uint64_t *due_ns);
 /* This node no longer makes the checks from first to last. */
 void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
+/* Whether one of the checks from first to last counts as failed. */
+bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
 /* Whether a check counts as failed; why may be NULL. */
 bool bucket_fails_check(struct tier *t, char *why);
 /* Whether the last request of a kind that uploads need has failed, unless the bucket is full. */

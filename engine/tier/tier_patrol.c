@@ -233,11 +233,13 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	const uint64_t now_ns = store_mono_ns(t->store);
 	enum vs_err err = VS_OK;
 
-	/* A leader of release 0.3.0 does none of this. */
-	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry)) {
-		bucket_forget_checks(t, BUCKET_CHECK_LISTING, BUCKET_CHECK_PART);
+	/*
+	 * A leader of release 0.3.0 does none of this.  A former leader goes on until its failed
+	 * checks succeed, or each handover would make the cluster healthy for a while.
+	 */
+	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry) &&
+	    !bucket_owes_checks(t, BUCKET_CHECK_LISTING, BUCKET_CHECK_PART))
 		return VS_OK;
-	}
 	if (!p->count && !p->metadata && p->folder < FOLDER_COUNT && now_ns >= p->list_ns)
 		err = list_more(t, st);
 	if (!err && (p->count || p->metadata) && now_ns >= p->verify_ns)

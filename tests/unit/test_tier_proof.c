@@ -178,6 +178,34 @@ static void only_its_own_success_cures_a_failed_check(void **state)
 	assert_false(checks_fail());
 }
 
+static enum vs_err is_caught_up(void *arg)
+{
+	(void)arg;
+	return VS_OK;
+}
+
+static void handing_over_does_not_cure_a_failed_check(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	assert_false(checks_fail());
+	bucket.unlistable = MANIFEST_FOLDER;
+	for (uint32_t turn = 0; turn < 3; turn++)
+		assert_true(checks_fail() || turn < 2);
+	a.tier->group.prepare = is_caught_up;
+	store_set_leader(a.store, false);
+	for (uint32_t turn = 0; turn < 4; turn++)
+		assert_true(checks_fail());
+	bucket.unlistable = NULL;
+	assert_false(checks_fail());
+	/* From then on, the listing is left to the leader. */
+	bucket.unlistable = MANIFEST_FOLDER;
+	assert_false(checks_fail());
+	bucket.unlistable = NULL;
+	store_set_leader(a.store, true);
+}
+
 static void a_download_does_not_cure_a_failed_probe(void **state)
 {
 	(void)state;
@@ -323,6 +351,7 @@ int main(void)
 		TEST(a_pack_that_rots_is_found_in_turn),
 		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(only_its_own_success_cures_a_failed_check),
+		TEST(handing_over_does_not_cure_a_failed_check),
 		TEST(a_download_does_not_cure_a_failed_probe),
 		TEST(a_refused_listing_clears_no_suspect),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
