@@ -69,7 +69,9 @@ void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
 		catch_up(fs);
 	if (!restart_is_possible(fs, h))
 		return;
-	if (!proc_shows_calls(caller))
+	/* Before Linux 6.5 each part of a sendfile gets here, and /proc shows where the call began.
+	 */
+	if (!proc_shows_calls(caller) || proc_is_reading(caller, true, &off, &len))
 		restart_watch_read(fs, h);
 	else if (proc_is_reading(caller, false, &off, &len) &&
 		 restart_read(fs, h, caller, off, len))

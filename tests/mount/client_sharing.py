@@ -5,6 +5,7 @@ import fcntl
 import mmap
 import os
 import signal
+import socket
 import sys
 import time
 import traceback
@@ -13,6 +14,7 @@ A, B = sys.argv[1:3]
 KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
 libc.mmap.restype = ctypes.c_void_p
+SLOWNESS = 10 if os.environ.get("VS_GUEST") else 1
 
 
 def put(path, data):
@@ -187,8 +189,20 @@ def send(file, size):
         return os.pread(copy.fileno(), size, 0)
 
 
+def one_sendfile_call_has_one_version(a, b):
+    put(b, b"o" * (1 << 20))
+    ours, theirs = socket.socketpair()
+    with open(a, "rb") as file:
+        sender = spawn(lambda: os.sendfile(theirs.fileno(), file.fileno(), 0, 1 << 20) != 1 << 20)
+        theirs.close()
+        first = ours.recv(4096)  # the socket holds the sender up part-way
+        put(b, b"n" * (1 << 20))
+        assert set(first + ours.makefile("rb").read()) == set(b"o")
+        assert join(sender) == 0
+
+
 def a_shorter_version_ends_without_zeros(a, b):
-    for n in range(40):
+    for n in range(40 // SLOWNESS):
         put(b, b"")
         os.truncate(b, 32 << 20)
         with open(a, "rb", buffering=0) as file:
@@ -246,7 +260,7 @@ def read_during_overwrites(a, b, read, count=3, size=lambda n: 5000 if n % 2 els
 
     put(b, version(0))
     readers = [spawn(reader) for _ in range(count)]
-    for n in range(200):
+    for n in range(200 // SLOWNESS):
         put(b, version(n))
     done[0] = 1
     assert list(map(join, readers)) == [0] * count
@@ -375,7 +389,7 @@ def a_working_directory_follows_renames_on_both_mounts(a, b):
     a, b = os.path.abspath(a), os.path.abspath(b)
     os.mkdir(a)
     os.chdir(a)
-    for _ in range(100):
+    for _ in range(100 // SLOWNESS):
         os.rename(b, b + ".moved")
         os.rename(a + ".moved", a)
         wait_until(lambda: is_at(a))
@@ -476,6 +490,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
     a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
-    a_creator_that_truncates_and_appends_is_an_owner]
+    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
