@@ -124,6 +124,15 @@ gzip -c "$T/large" >"$MNT/files/encoded" && setfattr -n user.s3.content-encoding
 hashed=$(md5sum <"$MNT/files/edited.mtime")
 rclone_md5 edited.sha
 grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
+cp "$T/large" "$MNT/files/public"
+vs_expect 0 evicted vs_admin tier evict /
+
+# Without an MD5, an unsigned rclone --checksum would compare sizes.
+vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
+vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/public"
+[ "$(sed -n 's/^x-amz-meta-md5chksum: \(.*\)\r/\1/p' "$T/out" | base64 -d | od -An -tx1 | tr -d ' ')  -" = "$(md5sum <"$T/large")" ] ||
+	fail "an unsigned HEAD has no MD5: $(cat "$T/out")"
 vs_expect 0 evicted vs_admin tier evict /
 vs_unmount
 kill "$server"
@@ -145,18 +154,15 @@ done
 vs_expect 0 'HTTP/1.1 503' signed_head large -A '' # s3cmd stops at an error
 [ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
 
-# An unsigned HEAD does not go to the tier, which would give it 503 now.
-vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$IP:9001/files?acl="
 # After an error, rclone --update would take the file for new and overwrite a later edit.
 for name in large copied unproved encoded; do
 	vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/$name"
 	has_only_time "$name" "$T/out"
-	! grep -q md5chksum "$T/out" || fail "$name has an MD5: $(cat "$T/out")"
+	grep -q 'md5chksum: AAAAAAAAAA' "$T/out" || fail "$name has no stand-in: $(cat "$T/out")"
 done
 vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
 for name in copied unproved encoded; do
-	vs_expect 0 'HTTP/1.1 403' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
+	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 	! grep -q meta-sha "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"

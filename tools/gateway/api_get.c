@@ -228,27 +228,11 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 	return true;
 }
 
-/* An unsigned HEAD costs its sender nothing, so it must not fetch a file from the tier. */
-static bool spares_tier(const struct api_call *c)
-{
-	return !*c->credential.id && !strcmp(c->request.method, "HEAD");
-}
-
-static bool may_find_md5(const struct api_call *c, uint64_t part_size)
-{
-	uint8_t md5[META_MD5_LEN];
-
-	return !spares_tier(c) || md5_cache_find(&c->source, part_size, md5) ||
-	       !capture_needs_tier(&c->actor, &c->source.version.attr);
-}
-
 enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN])
 {
 	const bool may_store = strcmp(c->request.method, "GET") != 0;
 
-	return may_find_md5(c, part_size)
-		       ? md5_cache_get(c->md5s, &c->source, part_size, may_store, md5)
-		       : VS_ERR_ACCES;
+	return md5_cache_get(c->md5s, &c->source, part_size, may_store, md5);
 }
 
 /*
@@ -260,8 +244,7 @@ static bool goes_without_content(const struct api_call *c, enum vs_err err)
 	const char *name = api_md5_header(c);
 
 	return name && !strcmp(name, META_RCLONE_MD5) && !strcmp(c->request.method, "HEAD") &&
-	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ||
-		(err == VS_ERR_ACCES && spares_tier(c)));
+	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED);
 }
 
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
@@ -295,7 +278,7 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (err)
 		return err;
 	meta_follow_mtime(v, &stamp, out);
-	err = inspect_headers(&c->source, key, spares_tier(c), out);
+	err = inspect_headers(&c->source, key, out);
 	if (!goes_without_content(c, err))
 		return err;
 	meta_headers_remove(out, "content-encoding");
@@ -316,10 +299,7 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 	meta_headers_remove(&c->headers, name);
 }
 
-/*
- * Eight zero bytes and a hash of the ETag match no other content, so move --checksum deletes no
- * file unsent.  An unsigned client gets none: it can read the file, which would fail that check.
- */
+/* Eight zero bytes and a hash of the ETag match no file, so move --checksum deletes none unsent. */
 static enum fault put_md5_stand_in(struct api_call *c)
 {
 	const char *etag = c->source.version.etag;
@@ -328,8 +308,7 @@ static enum fault put_md5_stand_in(struct api_call *c)
 
 	put_be64(md5 + 8, checksum_xxh3(etag, strlen(etag)));
 	(void)text_base64(md5, sizeof md5, text);
-	if (!spares_tier(c))
-		put_md5(c, META_RCLONE_MD5, text);
+	put_md5(c, META_RCLONE_MD5, text);
 	return FAULT_NONE;
 }
 

@@ -265,8 +265,7 @@ static bool contradicts(const char *encoding, uint32_t magic)
 	       (magic & ~0xfu) != 0x184d2a50u;
 }
 
-enum vs_err inspect_headers(struct source *s, const char *key, bool spares_tier,
-			    struct meta_headers *out)
+enum vs_err inspect_headers(struct source *s, const char *key, struct meta_headers *out)
 {
 	uint8_t magic[MAGIC_LEN] = {0};
 	size_t len = 0;
@@ -285,8 +284,6 @@ enum vs_err inspect_headers(struct source *s, const char *key, bool spares_tier,
 		(void)meta_headers_add(out, "content-type", bytes_text(type));
 	if (!encoding)
 		return VS_OK;
-	if (spares_tier && capture_needs_tier(s->actor, &s->version.attr))
-		return VS_ERR_ACCES;
 	err = vfs_read(s->actor->fs, s->file, 0, magic, sizeof magic, &len);
 	if (!err && contradicts(encoding, get_le32(magic)))
 		meta_headers_remove(out, "content-encoding");

@@ -20,10 +20,9 @@ enum vs_err VS_MUST_USE inspect_digest(struct source *s, enum sum_kind kind, uin
 				       uint64_t len, struct digest *out);
 /*
  * Complete the current headers.  What a mount has written has the type of its key by default, and
- * no Content-Encoding that it contradicts.  VS_ERR_ACCES: that takes the tier, which is to be
- * spared.
+ * no Content-Encoding that it contradicts.
  */
-enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key, bool spares_tier,
+enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key,
 					struct meta_headers *out);
 
 #define MD5_CACHE_FILES 4096u
