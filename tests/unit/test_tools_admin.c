@@ -455,6 +455,28 @@ static void many_clients(void **state)
 	}
 }
 
+/* There are more connections than threads, so some are not even accepted. */
+static void a_stopping_server_has_unread_requests_repeated(void **state)
+{
+	struct fixture *f = *state;
+	int fds[ADMIN_THREADS + 2];
+	struct admin_frame frame;
+	struct admin_field repeat;
+
+	for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
+		assert_int_equal(admin_connect(f->dir, 5000, &fds[i]), VS_OK);
+	admin_server_stop(f->server);
+	f->server = NULL;
+	for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
+		assert_int_equal(admin_receive(fds[i], 5000, NULL, &frame), VS_OK);
+		assert_int_equal(frame.type, ADMIN_ERROR);
+		assert_int_equal(admin_find(bytes_of(frame.buf, frame.len), "repeat", ADMIN_NUMBER,
+					    &repeat),
+				 VS_OK);
+		close(fds[i]);
+	}
+}
+
 static void silence_is_a_timeout(void **state)
 {
 	struct admin_frame frame;
@@ -486,6 +508,8 @@ int main(void)
 						tear_down),
 		cmocka_unit_test_setup_teardown(F87_server_survives_garbage, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(many_clients, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_stopping_server_has_unread_requests_repeated,
+						set_up, tear_down),
 		cmocka_unit_test(silence_is_a_timeout),
 	};
 

@@ -135,6 +135,12 @@ static void answer_error(int fd, enum vs_err err, const char *why)
 	send_error(fd, err, why, false);
 }
 
+/* The server stops before it has read the request, so the client can safely send that again. */
+static void defer_request(int fd)
+{
+	send_error(fd, VS_ERR_BUSY, "the daemon is stopping, or replacing its store", true);
+}
+
 static bool has_state(struct job *j)
 {
 	bool stale = false;
@@ -374,6 +380,8 @@ void admin_server_serve(struct admin_server *s, int fd)
 		answer_error(fd, err, "");
 	else if (!err)
 		serve_request(s, fd, &request);
+	else if (atomic_load(&s->stop))
+		defer_request(fd);
 	if (err == VS_ERR_NOTSUP || err == VS_ERR_BAD_FRAME)
 		logfile(LOG_ID_ADMIN_BAD_FRAME, "process %d sent an invalid frame: %s", pid,
 			vs_err_text(err));
@@ -458,16 +466,26 @@ static void stop_threads(struct admin_server *s)
 		vs_assert(!pthread_join(s->threads[i], NULL));
 }
 
+static void close_listener(int listen_fd)
+{
+	(void)shutdown(listen_fd, SHUT_RD); /* refuses further connections */
+	for (int fd; (fd = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0;) {
+		defer_request(fd);
+		close(fd);
+	}
+	close(listen_fd);
+}
+
 static void free_server(struct admin_server *s)
 {
 	if (s->wake_fd >= 0)
 		close(s->wake_fd);
 	if (s->spare_fd >= 0)
-		close(s->spare_fd);
+		close_listener(s->spare_fd);
 	if (s->listen_fd >= 0) {
 		if (!s->is_client)
 			admin_unlisten(s->data_dir);
-		close(s->listen_fd);
+		close_listener(s->listen_fd);
 	}
 	mutex_fini(&s->lock);
 	free(s);
