@@ -269,6 +269,27 @@ bool replog_is_waiting(struct store *s)
 	return env_is_waiting(s->env);
 }
 
+static uint64_t segment_files(const struct log_stats *log)
+{
+	return log->segments + log->free_segments + log->spare_segments;
+}
+
+/* A segment that is created between the two readings would count as free space and as a spare. */
+static enum vs_err VS_MUST_USE read_disk_and_log(struct store *s, struct env_space *disk,
+						 struct log_stats *log)
+{
+	uint64_t files;
+	enum vs_err err;
+
+	log_stats(s->log, log);
+	do {
+		files = segment_files(log);
+		err = s->env->ops->space(s->env, disk);
+		log_stats(s->log, log);
+	} while (!err && files != segment_files(log));
+	return err;
+}
+
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
 	/* What deletes, checkpoints and cleaning need is never offered. */
@@ -278,11 +299,10 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	struct log_stats log;
 	struct env_space disk;
 	uint64_t ready, surplus, kept;
-	enum vs_err err = s->env->ops->space(s->env, &disk);
+	enum vs_err err = read_disk_and_log(s, &disk, &log);
 
 	if (err)
 		return err;
-	log_stats(s->log, &log);
 	/* A segment that is being created counts as free space until it is a spare. */
 	if (disk.free_bytes < log.free_before_bytes)
 		disk.free_bytes = least(log.free_before_bytes, disk.free_bytes + s->segment_bytes);
@@ -296,9 +316,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	rwlock_unlock(&s->lock);
 	tree = settled(tree);
 	reclaim = space_reclaimable(s);
-	out->file_bytes =
-		(log.segments + log.free_segments + log.spare_segments) * s->segment_bytes +
-		tree.file_pages * TREE_PAGE;
+	out->file_bytes = segment_files(&log) * s->segment_bytes + tree.file_pages * TREE_PAGE;
 	out->garbage_bytes = space_garbage(s, &log, out->live_bytes);
 	out->used_bytes = out->live_bytes + tree.used_pages * TREE_PAGE + reclaim.pinned_bytes;
 	ready = least(disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes,
