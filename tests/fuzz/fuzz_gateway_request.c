@@ -17,7 +17,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 static enum fault read_body(const struct request *r, const struct auth *auth, struct bytes body,
 			    size_t piece_len, struct digest *digest)
 {
-	static const struct payload_rules rules = {4096, FAULT_TOO_LARGE, true, false, SUM_NONE};
+	static const struct payload_rules rules = {.max_len = 4096,
+						   .too_long = FAULT_TOO_LARGE,
+						   .is_content = true,
+						   .needs_length = true,
+						   .kind = SUM_NONE};
 	struct payload p;
 	enum fault fault = payload_init(&p, r, auth, &rules);
 
