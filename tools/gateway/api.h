@@ -96,7 +96,7 @@ api_fn api_open_object; /* as c->source */
  * right, and with adds_md5 that of any content.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5);
-/* md5_cache_get for c->source.  A GET stores nothing.  VS_ERR_ACCES: see may_find_md5. */
+/* md5_cache_get for c->source.  A GET stores nothing. */
 enum vs_err VS_MUST_USE api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN]);
 /* inspect_headers for c->source, with copied metadata only if the content proves it right. */
 enum vs_err VS_MUST_USE api_inspect_headers(struct api_call *c, const char *key,
