@@ -86,14 +86,19 @@ static void expect_detached_and_outdated(struct rig *r)
 	assert_true(status(r).backups.outdated);
 }
 
-static void a_store_that_is_moved_after_a_detach_answers_for_its_backups(void **state)
+static void copy_detached_store(void)
 {
-	(void)state;
 	upload_and_evict(&a);
 	detach_and_withdraw();
 	ok(store_checkpoint(a.store, NULL));
 	start_copy(env_mem_clone(a.disk), true);
 	expect_detached_and_outdated(&b);
+}
+
+static void a_store_that_is_moved_after_a_detach_answers_for_its_backups(void **state)
+{
+	(void)state;
+	copy_detached_store();
 	assert_true(status(&b).copy);
 	ok(tier_take_over(b.tier));
 	ok(tier_drop_backups(b.tier));
@@ -105,11 +110,7 @@ static void a_store_that_is_moved_after_a_detach_answers_for_its_backups(void **
 static void a_copy_of_a_detached_store_leaves_by_its_own_detach(void **state)
 {
 	(void)state;
-	upload_and_evict(&a);
-	detach_and_withdraw();
-	ok(store_checkpoint(a.store, NULL));
-	start_copy(env_mem_clone(a.disk), true);
-	expect_detached_and_outdated(&b);
+	copy_detached_store();
 	expect_detached_and_outdated(&a);
 	ok(tier_detach(b.tier, &(struct vs_progress){drive, &b}));
 	live(&b, 4 * GRACE_S);
