@@ -168,39 +168,39 @@ void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_c
 	mutex_unlock(&t->bucket->mutex);
 }
 
+/* Whether one of f[0] to f[count - 1] has failed so many times in a row; why may be NULL. */
+static bool find_failure(struct tier_bucket *b, const struct failure *f, uint32_t count,
+			 uint32_t times, char *why)
+{
+	uint32_t i = 0;
+
+	mutex_lock(&b->mutex);
+	while (i < count && f[i].count < times)
+		i++;
+	if (i < count && why)
+		memcpy(why, f[i].why, OBJSTORE_WHY_MAX);
+	mutex_unlock(&b->mutex);
+	return i < count;
+}
+
 bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last)
 {
-	bool failing = false;
-
-	mutex_lock(&t->bucket->mutex);
-	for (uint32_t i = first; i <= last; i++)
-		failing |= t->bucket->check[i].count > 0;
-	mutex_unlock(&t->bucket->mutex);
-	return failing;
+	return find_failure(t->bucket, &t->bucket->check[first], last - first + 1, 1, NULL);
 }
 
 bool bucket_fails_check(struct tier *t, char *why)
 {
-	bool failing = false;
+	return find_failure(t->bucket, t->bucket->check, BUCKET_CHECKS, 1, why);
+}
 
-	mutex_lock(&t->bucket->mutex);
-	for (uint32_t i = 0; i < BUCKET_CHECKS && !failing; i++) {
-		failing = t->bucket->check[i].count > 0;
-		if (failing && why)
-			memcpy(why, t->bucket->check[i].why, OBJSTORE_WHY_MAX);
-	}
-	mutex_unlock(&t->bucket->mutex);
-	return failing;
+bool bucket_failing(struct tier *t, char *why)
+{
+	return find_failure(t->bucket, t->bucket->failure, TIER_ACTIVITIES, FAILING_AFTER, why);
 }
 
 bool bucket_is_wrong(struct tier *t)
 {
-	bool wrong;
-
-	mutex_lock(&t->bucket->mutex);
-	wrong = t->bucket->failure[TIER_IDENTIFYING].count > 0;
-	mutex_unlock(&t->bucket->mutex);
-	return wrong;
+	return find_failure(t->bucket, &t->bucket->failure[TIER_IDENTIFYING], 1, 1, NULL);
 }
 
 static bool says_full(const char *why)
@@ -226,20 +226,6 @@ bool bucket_hinders_uploads(struct tier *t)
 		 t->bucket->failure[TIER_KEYING].count;
 	mutex_unlock(&t->bucket->mutex);
 	return failed;
-}
-
-bool bucket_failing(struct tier *t, char *why)
-{
-	bool failing = false;
-
-	mutex_lock(&t->bucket->mutex);
-	for (uint32_t i = 0; i < TIER_ACTIVITIES && !failing; i++) {
-		failing = t->bucket->failure[i].count >= FAILING_AFTER;
-		if (failing && why)
-			memcpy(why, t->bucket->failure[i].why, OBJSTORE_WHY_MAX);
-	}
-	mutex_unlock(&t->bucket->mutex);
-	return failing;
 }
 
 uint64_t bucket_upload_progress(struct tier *t)
