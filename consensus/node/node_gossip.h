@@ -15,6 +15,10 @@
  *   u32 milliseconds of a write, u64 term, u64 milliseconds since raft_status.earlier_support_ms
  *   u8 count, and a u32 for each member whose large messages were missed
  *   u64 wall clock in nanoseconds, u64 earliest expiry of a client's certificate
+ *   u64 the certificate authorities that it trusts (struct node_health)
+ *   u64 the time on which a majority agrees, in nanoseconds; 0: none does
+ *   u64 monotonic time, u8 count, and for each member its u32 id and the u64 monotonic time that
+ *       it has certainly reached
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

@@ -106,10 +106,11 @@ enum vs_err VS_MUST_USE tier_step_backup(struct tier *t, bool *more);
 enum vs_err VS_MUST_USE tier_step_watch(struct tier *t, bool *more);
 
 struct tier_backup_status {
-	uint64_t count;   /* of complete metadata backups */
-	uint64_t damaged; /* further ones, whose objects are missing or altered */
-	uint64_t time_s;  /* of the newest; 0: there is none */
-	uint64_t age_s;   /* of the newest, or else of the tier */
+	uint64_t count;     /* of complete metadata backups */
+	uint64_t damaged;   /* further ones, whose objects are missing or altered */
+	uint64_t undeleted; /* further ones, which have expired or failed */
+	uint64_t time_s;    /* of the newest; 0: there is none */
+	uint64_t age_s;     /* of the newest, or else of the tier */
 	uint64_t keep_s;
 	enum vs_err error;      /* of the last attempt */
 	bool overdue;           /* two scheduled backups are missing */

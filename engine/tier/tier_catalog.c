@@ -391,6 +391,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
+	out->undeleted = catalog_count(&c, BACKUP_EXPIRED);
 	out->read_only = t->read_only;
 	out->superseded = t->backups.superseded;
 	out->time_s = out->count ? time_s : 0;

@@ -698,7 +698,8 @@ static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 		return err;
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
 	tier_log(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
-		 shared || failing ? "objects may remain in it" : "its packs were deleted");
+		 shared || failing ? "objects may remain in it, metadata backups included"
+				   : "its packs were deleted");
 	return VS_OK;
 }
 

@@ -176,6 +176,16 @@ static const struct catalog_entry *oldest_candidate(const struct catalog *c)
 	return newest || !c->count ? newest : c->entry;
 }
 
+/* A review replaces a complete backup whose grants are unknown; any other can only be deleted. */
+static bool has_unknown_grants(struct tier *t, const struct catalog_entry *e)
+{
+	uint64_t noted = 0;
+
+	return e->state != BACKUP_COMPLETE && e->state != BACKUP_RUNNING &&
+	       (tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_NOTED, &noted) ||
+		noted < e->number);
+}
+
 bool tier_backup_is_outdated(struct tier *t)
 {
 	struct catalog c;
@@ -190,7 +200,7 @@ bool tier_backup_is_outdated(struct tier *t)
 	outdated = restored &&
 		   (find_withdrawn(t, &c, &txn) || txn.changes ||
 		    tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_OUTDATED, &below) ||
-		    restored->number < below);
+		    restored->number < below || has_unknown_grants(t, restored));
 	txn_fini(&txn);
 	return outdated;
 }

@@ -170,8 +170,13 @@ static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
 	if (err || !found.count || tier_is_shared(t, st))
 		return err;
 	err = tier_backup_verify(t, st, p, &found, &superseded);
-	if (!err)
-		err = tier_catalog_view(t, &now);
+	/* The periodic check takes the failure over, since other requests may succeed. */
+	if (err) {
+		(void)bucket_note_check(t, BUCKET_CHECK_BACKUPS, err, NULL);
+		t->backups.doubted = true;
+		return err;
+	}
+	err = tier_catalog_view(t, &now);
 	if (err)
 		return err;
 	count_damaged(&found, &now, result);

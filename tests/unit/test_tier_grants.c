@@ -144,6 +144,60 @@ static void a_tier_without_packs_waits_for_its_backups(void **state)
 	drop_an_undeletable_backup();
 }
 
+static void an_undeleted_backup_with_unknown_grants_is_outdated(void **state)
+{
+	struct txn txn;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
+	bucket.undeletable = MANIFEST_FOLDER;
+	ok(tier_drop_backups(a.tier));
+	live(&a, 4 * GRACE_S);
+	assert_false(status(&a).backups.outdated);
+	assert_int_equal(status(&a).backups.undeleted, 1);
+	txn_init(&txn); /* as release 0.3.0 leaves it */
+	tier_number_del(&txn, TIER_REQUEST, REQUEST_NOTED);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+	expect_detached_and_outdated(&a);
+}
+
+static void a_stored_request_to_leave_is_understood(void **state)
+{
+	struct txn txn;
+	struct key k;
+
+	(void)state;
+	copy_detached_store();
+	key_set(&k, FIXTURE_BYTES(LEAVE_1_KEY));
+	txn_init(&txn);
+	txn_put(&txn, &k, FIXTURE_BYTES(LEAVE_1_VALUE));
+	ok(tier_commit(b.tier, &txn, NULL, NULL));
+	live(&b, 4 * GRACE_S);
+	assert_int_equal(status(&b).state.mode, TIER_NONE);
+	assert_int_equal(manifests(), 1);
+}
+
+static void a_failed_scrub_of_the_backups_stays_reported(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+	bool more;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	bucket.unlistable = "metadata";
+	assert_int_equal(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding,
+				    NULL),
+			 VS_ERR_TIER_REFUSED);
+	ok(bucket_list(a.tier, "owners", &(struct objstore_listing){.each = NULL}));
+	assert_string_not_equal(status(&a).error, "");
+	bucket.unlistable = NULL;
+	ok(tier_step_backup(a.tier, &more));
+	assert_string_equal(status(&a).error, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -154,6 +208,9 @@ int main(void)
 		TEST(a_copy_of_a_detached_store_leaves_by_its_own_detach),
 		TEST(a_dropped_backup_is_outdated_until_it_is_deleted),
 		TEST(a_tier_without_packs_waits_for_its_backups),
+		TEST(an_undeleted_backup_with_unknown_grants_is_outdated),
+		TEST(a_stored_request_to_leave_is_understood),
+		TEST(a_failed_scrub_of_the_backups_stays_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -38,6 +38,7 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 	admin_put_number(w, "tier_rotating", tier->rotating);
 	admin_put_number(w, "tier_other_key_node", tier->other_key_node);
 	admin_put_number(w, "tier_backup_time", tier->backups.time_s);
+	admin_put_number(w, "tier_undeleted_backups", tier->backups.undeleted);
 	if (tier->backups.error)
 		admin_put_text(w, "tier_backup_error", tier_backup_error_text(tier->backups.error));
 	TIER_STATISTICS(PUT_METRIC)
