@@ -84,3 +84,9 @@ vs_expect 0 '' vs_admin tier take-over
 vs_expect 0 '' vs_admin tier drop-backups
 cl_await_health "$DATA" healthy
 vs_unmount
+
+# A copy cannot know that its original is gone, so its detach says what it leaves behind.
+DATA=$T/from-bucket
+vs_mount tier-backup=0
+vs_expect 0 'delete them yourself' vs_admin tier detach
+vs_unmount

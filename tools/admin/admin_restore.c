@@ -238,6 +238,7 @@ static enum admin_exit report(const struct restore *r)
 	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
 		   r->dir, result->head.index, result->head.counters.objects,
 		   human_bytes(result->head.counters.live_bytes, size));
+	puts("its S3 keys, public buckets and revoked certificates are those of that time");
 	if (*r->tier.address.url)
 		words_line(stdout, "its data is in %s%s", r->tier.address.url,
 			   r->tier.keys ? ", encrypted; mount it with tier-key=" : "");

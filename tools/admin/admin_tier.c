@@ -31,6 +31,8 @@ static void print_backups(const struct admin_frame *f)
 		       admin_number(f, "tier_backups") > 1 ? "s" : "",
 		       human_seconds(admin_number(f, "tier_backup_age_s"), age),
 		       human_seconds(admin_number(f, "tier_backup_keep_s"), keep));
+	else if (admin_number(f, "tier_undeleted_backups"))
+		puts("  metadata     only dropped or failed backups, which are not deleted yet");
 	else
 		puts("  metadata     no backup in the bucket");
 	if (*admin_text(f, "tier_backup_error", &error))
@@ -119,6 +121,26 @@ static const char *path_in_store(struct admin_client *c, const char *path)
 	return absolute + strlen(mount.point);
 }
 
+static void print_detach(const struct admin_frame *f)
+{
+	const bool shared = admin_number(f, "tier_shared");
+	struct admin_field url;
+
+	printf("detached: all data is local, and the packs %s\n"
+	       "remove the tier options on every node before its next start\n",
+	       shared ? "are left to the other copy of this store"
+		      : "will be deleted after the grace period");
+	if (shared)
+		admin_say(
+			"this store will not delete or watch its packs and metadata backups in %s; "
+			"if no other copy needs them, delete them yourself, because a restore "
+			"from them also admits keys that you delete or revoke later",
+			admin_text(f, "tier", &url));
+	else if (admin_number(f, "tier_backups"))
+		puts("metadata backups keep their packs until they expire, or until 'tier "
+		     "drop-backups'");
+}
+
 static void print_result(const char *verb, const struct admin_frame *f)
 {
 	struct admin_field url;
@@ -133,13 +155,7 @@ static void print_result(const char *verb, const struct admin_frame *f)
 		       human_bytes(admin_number(f, "tier_stored_bytes"), size),
 		       admin_number(f, "tier_packs"));
 	} else if (!strcmp(verb, "detach")) {
-		printf("detached: all data is local, and the packs %s\n"
-		       "remove the tier options on every node before its next start\n",
-		       admin_number(f, "tier_shared") ? "are left to the other copy of this store"
-						      : "will be deleted after the grace period");
-		if (admin_number(f, "tier_backups") && !admin_number(f, "tier_shared"))
-			puts("metadata backups keep their packs until they expire, or until 'tier "
-			     "drop-backups'");
+		print_detach(f);
 	} else if (!strcmp(verb, "backup")) {
 		words_line(stdout, "the metadata is backed up in %s", admin_text(f, "tier", &url));
 	} else if (!strcmp(verb, "drop-backups")) {
