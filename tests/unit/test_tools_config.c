@@ -145,6 +145,10 @@ static void usual_spellings(void **state)
 	assert_int_equal(c.recovered_s, 86400);
 	assert_string_equal(c.http, "127.0.0.1:9100");
 	assert_int_equal(c.durability, FS_DURABILITY_STRICT);
+	assert_string_equal(c.ambiguous, "");
+	assert_int_equal(parse_options("recovered=1M", &c, why), VS_OK);
+	assert_int_equal(c.recovered_s, 60);
+	assert_string_equal(c.ambiguous, "recovered=1M means 1min: M is minutes, not months");
 }
 
 static void remount_changes_only_flags(void **state)

@@ -92,8 +92,9 @@ struct config {
 	enum config_loglevel loglevel;
 	char fuse_options[CONFIG_FUSE_MAX]; /* comma separated, still escaped */
 	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
-	char unknown[CONFIG_WHY_MAX];       /* with no_mount: a warning about an unknown option */
-	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
+	char ambiguous[CONFIG_WHY_MAX]; /* a warning about a value that may mean something else */
+	char unknown[CONFIG_WHY_MAX];   /* with no_mount: a warning about an unknown option */
+	char http[MEMBER_ADDR_MAX];     /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
 	struct config_client client;
 	struct config_s3 s3;

@@ -2,6 +2,7 @@
 #include "engine/base/assert.h"
 #include "tools/common/config_int.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #define HELP_COLUMN 31
@@ -64,6 +65,13 @@ static enum vs_err parse_size(const struct config_option *o, const char *value, 
 	return VS_OK;
 }
 
+static bool may_mean_months(const char *duration)
+{
+	const char *unit = strchr(duration, 'M');
+
+	return unit && !isalpha((unsigned char)unit[1]);
+}
+
 static enum vs_err parse_duration(const struct config_option *o, const char *value,
 				  struct config *c, char *why)
 {
@@ -80,6 +88,9 @@ static enum vs_err parse_duration(const struct config_option *o, const char *val
 				    units_duration_text(o->min, min),
 				    units_duration_text(o->max, max),
 				    o->bare_ms ? "milliseconds" : "seconds");
+	if (o->max >= 30 * UNITS_DAY && may_mean_months(value))
+		(void)config_error(c->ambiguous, "%s=%.64s means %s: M is minutes, not months",
+				   o->name, value, units_duration_text(ms, min));
 	set_number(o, c, ms);
 	return VS_OK;
 }

@@ -36,8 +36,8 @@ const struct config_option config_options[] = {
 	 .max = 365 * UNITS_DAY, .can_disable = true},
 	{SECTION_STORE, "recovered", "DURATION", "lifetime of /.recovered entries",
 	 "How long unfinished file versions are kept in `/.recovered` after a crash or a stop. "
-	 "With 0, nothing is saved there and existing entries stay. On a client only 0 has an "
-	 "effect, because the members expire the entries.",
+	 "With 0, this mount saves nothing there and expires nothing. In a cluster the longest "
+	 "of the members' other values applies; on a client only 0 has an effect.",
 	 FIELD(SECONDS, recovered_s), .for_clients = true, .initial = 7 * UNITS_DAY,
 	 .min = UNITS_SECOND, .max = 3650 * UNITS_DAY, .can_disable = true},
 	{SECTION_STORE, "old-versions", "all|root|hidden",

@@ -88,6 +88,8 @@ int main(int argc, char **argv)
 	}
 	if (*config.unknown)
 		words_line(stderr, "veristore: warning: %s", config.unknown);
+	if (*config.ambiguous)
+		words_line(stderr, "veristore: warning: %s", config.ambiguous);
 	if (config.remount)
 		return remount_request(&config) ? DAEMON_OK : DAEMON_CANNOT_START;
 #ifdef M_ARENA_MAX
