@@ -391,6 +391,28 @@ static void lease_of_the_old_leader_is_over_before_a_write(void **state)
 	}
 }
 
+/*
+ * The kernel of a killed daemon still serves what it has cached, and the next daemon cannot recall
+ * that.  Its own change is announced to no one else, and needs no barrier, which would wait too.
+ */
+static void restarted_node_writes_after_its_earlier_lease(void **state)
+{
+	struct replica_cover cover;
+
+	(void)state;
+	begin(1, 3, 1500);
+	OK(replica_lease_barrier(mesh_replica(m, 3), 0, NULL));
+	cover = replica_lease_covers(mesh_replica(m, 3), 7);
+	assert_true(cover.object);
+	mesh_kill_process(m, 3);
+	mesh_start(m, 3);
+	OK(node_barrier(node(3)));
+	assert_true(replica_mono_ns(mesh_replica(m, 3)) < cover.until_ms * MS);
+	OK(liveness_write(m, 3, 7));
+	assert_true(replica_mono_ns(mesh_replica(m, 3)) >= cover.until_ms * MS);
+	end();
+}
+
 static void clean_stop_returns_the_lease(void **state)
 {
 	uint64_t began_ns;
@@ -467,6 +489,7 @@ int main(void)
 		cmocka_unit_test(decision_of_a_leader_lapses_with_its_term),
 		cmocka_unit_test(lease_of_the_old_leader_is_over_before_a_write),
 		cmocka_unit_test(no_work_before_the_session_is_recorded),
+		cmocka_unit_test(restarted_node_writes_after_its_earlier_lease),
 		cmocka_unit_test(clean_stop_returns_the_lease),
 		cmocka_unit_test(write_that_is_slower_than_an_epoch),
 		cmocka_unit_test(lease_is_revoked_over_a_slow_network),
