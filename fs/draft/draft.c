@@ -383,10 +383,7 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 	}
 	if (size % WBUF_BLOCK && !splits_block(fs, d, o, size))
 		err = dirty_block(fs, i, d, o, block_of(size));
-	/*
-	 * A committed file loses its extents with the commit of the new size; one
-	 * without a name sees no commit, and growing again must not show them.
-	 */
+	/* The commit of the new size frees the extents.  Where none follows, free them now. */
 	d->tail_clean = false;
 	if (!err && (draft_is_separate(d) || name_is_pending(i) || name_is_unlinked(i)) &&
 	    !draft_unstored(d, o))

@@ -578,6 +578,37 @@ static void dirty_is_bounded(void **state)
 	free(b);
 }
 
+/* No commit follows the truncation of these files, so it has to free the blocks itself. */
+static void truncation_frees_blocks_without_a_commit(void **state)
+{
+	enum { PENDING, REPLACING, UNLINKED, KINDS };
+	const struct vfs_setattr shorter = {.set = VFS_SET_SIZE, .size = CHUNK};
+
+	(void)state;
+	for (int kind = 0; kind < KINDS; kind++) {
+		struct vfs_handle *h;
+		struct vfs_attr a;
+		struct world w;
+
+		world_new(&w, 1);
+		if (kind == PENDING)
+			h = create(&w, ROOT, "f");
+		else
+			h = open_id(&w, make_file(&w, ROOT, "f", ""),
+				    VFS_OPEN_WRITE | (kind == REPLACING ? VFS_OPEN_TRUNC : 0));
+		fill_file(&w, h, 'x', (size_t)4 * CHUNK);
+		if (kind == UNLINKED) {
+			OK(vfs_fsync(w.fs, &w.c, h));
+			OK(vfs_unlink(w.fs, &w.c, ROOT, nm("f")));
+		}
+		assert_int_equal(attr_of(&w, vfs_handle_id(h)).blocks, 4 * CHUNK / 512);
+		OK(vfs_setattr(w.fs, &w.c, vfs_handle_id(h), &shorter, &a));
+		assert_int_equal(a.blocks, CHUNK / 512);
+		close_handle(&w, h);
+		world_free(&w);
+	}
+}
+
 static void write_pattern(struct world *w, struct vfs_handle *h, uint64_t off, size_t len)
 {
 	uint8_t buf[12000];
@@ -642,6 +673,7 @@ int main(void)
 		cmocka_unit_test(kernel_hears_of_lost_bytes),
 		cmocka_unit_test(kernel_hears_of_every_loss),
 		cmocka_unit_test(dirty_is_bounded),
+		cmocka_unit_test(truncation_frees_blocks_without_a_commit),
 		cmocka_unit_test(copied_ends),
 	};
 
