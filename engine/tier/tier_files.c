@@ -98,6 +98,7 @@ struct visit {
 	struct tier *t;
 	const struct vs_progress *progress;
 	enum vs_err (*each)(struct visit *v, struct chunk_id id); /* NULL: add up the sizes */
+	tier_guard_fn prepare; /* for each file while the sizes are added up; or NULL */
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
 	size_t count, cap;
@@ -152,7 +153,8 @@ static enum vs_err visit_object(struct visit *v, uint64_t id)
 	if (v->each)
 		return store_walk_id(v->t->store, NULL, KEY_EXTENT, o.content, visit_extent, v);
 	v->total += o.alloc_bytes;
-	return report(v);
+	err = v->prepare ? v->prepare(v->t->config.guard->arg, id, v->progress) : VS_OK;
+	return err ? err : report(v);
 }
 
 static enum vs_err visit_entry(void *arg, struct bytes key, struct bytes value)
@@ -248,7 +250,8 @@ enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress 
 enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
 		       uint64_t *bytes)
 {
-	struct visit v = {.t = t, .progress = p};
+	const struct tier_guard *guard = t->config.guard;
+	struct visit v = {.t = t, .progress = p, .prepare = guard ? guard->prepare : NULL};
 	struct tier_state st;
 	bool changed;
 	enum vs_err err = visit_tree(&v, object);

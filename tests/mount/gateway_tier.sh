@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
 # It keeps its version although the file is overwritten and its packs become garbage.
+# rclone's HEAD gets the true MD5 or 503.
 # The tier is the S3 endpoint of another store.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
@@ -35,10 +36,34 @@ has_only_time() # KEY HEADERS
 	! grep -qiE 'meta-sha|content-encoding' "$2" || fail "$1 has metadata without a proof: $(cat "$2")"
 }
 
+mount_without_endpoint() # OPTIONS
+{
+	(eval "$tier_key" && no_proxy='*' vs_mount "tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") || exit 1
+}
+
 mount_tiered() # OPTIONS
 {
-	(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9001,s3-public,tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") ||
-		exit 1
+	mount_without_endpoint "s3=$IP:9001,s3-public,$1"
+}
+
+note_md5() # KEY
+{
+	md5sum <"$MNT/files/$1" >"$T/$1.md5"
+}
+
+has_md5() # KEY
+{
+	[ "$(rclone_md5 "$1")  -" = "$(cat "$T/$1.md5")" ] || fail "$1 lacks its MD5: $(cat "$T/head")"
+}
+
+evicted_bytes()
+{
+	vs_admin tier status --json | sed -n 's/.*"tier_remote_bytes": *\([0-9]*\).*/\1/p'
+}
+
+has_evicted() # BYTES
+{
+	[ "$(evicted_bytes)" -ge "$1" ]
 }
 
 vs_mount "s3=$IP:9000"
@@ -58,7 +83,7 @@ server=$(vs_pid)
 
 DATA=$T/tiered MNT=$T/tiered-mnt
 mkdir "$MNT"
-mount_tiered timeout=120,tier-grace=1
+mount_tiered timeout=120,tier-grace=1,segment=8M
 eval "$(vs_admin key create user --env)"
 head -c 6M /dev/urandom >"$T/large"
 mkdir "$MNT/files" && cp "$T/large" "$MNT/files" || fail "cannot write"
@@ -106,26 +131,39 @@ for name in mtime sha; do
 	cp -a --attributes-only "$MNT/files/upload" "$MNT/files/edited.$name"
 	cp -a "$MNT/files/upload" "$MNT/files/unedited.$name"
 done
-cp -a "$MNT/files/unedited.mtime" "$MNT/files/unread"
-for name in mtime sha; do
-	vs_expect 0 evicted vs_admin tier evict /
-	vs_expect 0 "x-amz-meta-$name: 5" signed_head "unedited.$name"
-done
-vs_expect 0 evicted vs_admin tier evict /
-[ "$(rclone_md5 edited.mtime)  -" = "$(md5sum <"$MNT/files/edited.mtime")" ] || fail "no MD5: $(cat "$T/head")"
-! grep -q '^x-amz-meta-mtime: 5\b' "$T/head" || fail "it has the time of the upload"
-cp -a "$MNT/files/upload" "$MNT/files/proved"
-vs_expect 0 evicted vs_admin tier evict /
-rclone_md5 proved
-cp -a "$MNT/files/upload" "$MNT/files/copied"
-cp -a "$MNT/files/edited.sha" "$MNT/files/unproved"
 gzip -c "$T/large" >"$MNT/files/encoded" && setfattr -n user.s3.content-encoding -v gzip "$MNT/files/encoded" ||
 	fail "cannot write"
-hashed=$(md5sum <"$MNT/files/edited.mtime")
-rclone_md5 edited.sha
-grep -q '^HTTP/1.1 200' "$T/head" && ! grep -q meta-sha "$T/head" || fail "outdated metadata: $(cat "$T/head")"
-cp "$T/large" "$MNT/files/public"
+cp "$T/large" "$MNT/files/appended"
+for name in large edited.mtime edited.sha unedited.mtime unedited.sha; do
+	note_md5 "$name"
+done
 vs_expect 0 evicted vs_admin tier evict /
+vs_unmount
+
+# Without an endpoint no MD5 is stored, so the first HEAD reads these from the tier.
+mount_without_endpoint timeout=120
+for name in unhashed public; do
+	cp "$T/large" "$MNT/files/$name"
+done
+cp -a "$MNT/files/upload" "$MNT/files/unproved"
+cp -a "$MNT/files/upload" "$MNT/files/proved"
+note_md5 public
+vs_expect 0 evicted vs_admin tier evict /
+cp "$T/large" "$MNT/files/earlier"
+note_md5 earlier
+vs_unmount
+
+# The limit of the cache evicts files that no client has asked for, after their MD5s are stored.
+mount_tiered timeout=120,tier-cache=1M
+before=$(evicted_bytes)
+for name in new rewritten rewritten; do
+	head -c 6M /dev/urandom >"$T/content" && cp "$T/content" "$MNT/files/$name" || fail "cannot write"
+	note_md5 "$name"
+done
+head -c 40M /dev/urandom >"$MNT/files/filler"
+vs_wait 120 has_evicted $((before + (40 << 20))) || fail "nothing is evicted: $(vs_admin tier status)"
+vs_expect 0 'x-amz-meta-sha: 5' signed_head proved
+echo more >>"$MNT/files/appended"
 
 # Without an MD5, an unsigned rclone --checksum would compare sizes.
 vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
@@ -133,37 +171,41 @@ vs_expect 0 '' curl -sSf --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "
 vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/public"
 [ "$(sed -n 's/^x-amz-meta-md5chksum: \(.*\)\r/\1/p' "$T/out" | base64 -d | od -An -tx1 | tr -d ' ')  -" = "$(md5sum <"$T/large")" ] ||
 	fail "an unsigned HEAD has no MD5: $(cat "$T/out")"
-vs_expect 0 evicted vs_admin tier evict /
+for name in public proved appended; do
+	vs_expect 0 evicted vs_admin tier evict "/files/$name"
+done
 vs_unmount
 kill "$server"
 vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
 mount_tiered timeout=2
 get 503
-vs_expect 0 'HTTP/1.1 503' signed_head unread
-vs_expect 0 'HTTP/1.1 304' signed_head unread -H 'If-None-Match: *'
+! cat "$MNT/files/new" >/dev/null 2>&1 || fail "the limit of the cache has not evicted the file"
 
-# rclone gets an MD5 that was stored before the restart, or a stand-in that matches no other file.
-# Without one, move --checksum would delete a file unsent.  After an error, move --update would.
+# After a failed HEAD, rclone move --update would take the object for new and delete a later edit.
 cp "$T/large" "$MNT/files/local"
-[ "$(rclone_md5 edited.mtime)  -" = "$hashed" ] || fail "the MD5 was not stored: $(cat "$T/head")"
-for name in large unread unproved encoded; do
-	rclone_md5 "$name" | tee -a "$T/stand-ins" | grep -Ex '0{16}[0-9a-f]{16}' || fail "$name: $(cat "$T/head")"
+note_md5 local
+for name in large public earlier new rewritten local unedited.mtime unedited.sha; do
+	has_md5 "$name"
+done
+for name in edited.mtime edited.sha; do
+	has_md5 "$name"
 	has_only_time "$name" "$T/head"
 done
-[ "$(sort -u "$T/stand-ins" | wc -l)" = 4 ] || fail "files share a stand-in: $(cat "$T/stand-ins")"
-vs_expect 0 'HTTP/1.1 503' signed_head large -A '' # s3cmd stops at an error
-[ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
-
-# After an error, rclone --update would take the file for new and overwrite a later edit.
-for name in large copied unproved encoded; do
-	vs_expect 0 'HTTP/1.1 200' curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/$name"
-	has_only_time "$name" "$T/out"
-	grep -q 'md5chksum: AAAAAAAAAA' "$T/out" || fail "$name has no stand-in: $(cat "$T/out")"
-done
-vs_expect 0 md5chksum curl -sSI --noproxy '*' -A rclone/v1.60.1 "http://$IP:9001/files/edited.mtime"
-for name in copied unproved encoded; do
-	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
-	! grep -q meta-sha "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
+for name in mtime sha; do
+	vs_expect 0 "x-amz-meta-$name: 5" signed_head "unedited.$name"
 done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"
+vs_expect 0 'md5:' signed_head large -A '' # s3cmd
+
+# What only the content can tell is never invented.
+for name in unhashed appended unproved encoded; do
+	for agent in rclone/v1.60.1 ''; do
+		vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A "$agent"
+		! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
+	done
+done
+for name in unproved encoded; do
+	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
+done
+vs_expect 0 'HTTP/1.1 304' signed_head unproved -H 'If-None-Match: *'
 vs_unmount

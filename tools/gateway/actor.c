@@ -47,6 +47,14 @@ void actor_leave(struct actor *a)
 	a->entered = false;
 }
 
+enum vs_err actor_yield(struct actor *a)
+{
+	if (atomic_load(&a->gate->closed))
+		return VS_ERR_BUSY;
+	actor_leave(a);
+	return actor_enter(a);
+}
+
 enum vs_err actor_may(const struct actor *a, const struct vfs_attr *attr, uint32_t access)
 {
 	return a->privileged ? VS_OK : vfs_access(a->fs, &a->call, attr, access);

@@ -53,6 +53,8 @@ enum vs_err VS_MUST_USE actor_enter(struct actor *a);
 /* Without a time limit.  False: the gate is closed, and fs_free does what is left to do. */
 bool actor_enter_patiently(struct actor *a);
 void actor_leave(struct actor *a);
+/* Between steps of long work, let the replica be replaced.  VS_ERR_BUSY: the gate is closed. */
+enum vs_err VS_MUST_USE actor_yield(struct actor *a);
 
 /* vfs_access and vfs_access_name for this user. */
 enum vs_err VS_MUST_USE actor_may(const struct actor *a, const struct vfs_attr *attr,

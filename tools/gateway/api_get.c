@@ -235,18 +235,6 @@ enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5
 	return md5_cache_get(c->md5s, &c->source, part_size, may_store, md5);
 }
 
-/*
- * Whether the request is answered although err keeps it from the content.  After a failed HEAD,
- * rclone takes the present time for the file's, and --update then discards a newer file.
- */
-static bool goes_without_content(const struct api_call *c, enum vs_err err)
-{
-	const char *name = api_md5_header(c);
-
-	return name && !strcmp(name, META_RCLONE_MD5) && !strcmp(c->request.method, "HEAD") &&
-	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED);
-}
-
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
 static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta_proof *proof)
 {
@@ -258,10 +246,7 @@ static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta
 	else if (!err)
 		c->source.version.refuted =
 			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
-	if (!goes_without_content(c, err))
-		return err;
-	c->source.version.refuted = proof->otherwise;
-	return VS_OK;
+	return err;
 }
 
 enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
@@ -278,11 +263,7 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (err)
 		return err;
 	meta_follow_mtime(v, &stamp, out);
-	err = inspect_headers(&c->source, key, out);
-	if (!goes_without_content(c, err))
-		return err;
-	meta_headers_remove(out, "content-encoding");
-	return VS_OK;
+	return inspect_headers(&c->source, key, out);
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
@@ -299,22 +280,9 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 	meta_headers_remove(&c->headers, name);
 }
 
-/* Eight zero bytes and a hash of the ETag match no file, so move --checksum deletes none unsent. */
-static enum fault put_md5_stand_in(struct api_call *c)
-{
-	const char *etag = c->source.version.etag;
-	uint8_t md5[META_MD5_LEN] = {0};
-	char text[TEXT_BASE64_MAX];
-
-	put_be64(md5 + 8, checksum_xxh3(etag, strlen(etag)));
-	(void)text_base64(md5, sizeof md5, text);
-	put_md5(c, META_RCLONE_MD5, text);
-	return FAULT_NONE;
-}
-
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  So it gets the MD5, a stand-in or an error.  Other clients are spared the
+ * of one size for equal.  So it gets the MD5 or an error.  Other clients are spared the
  * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
@@ -335,8 +303,6 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
 	err = api_md5(c, 0, md5);
-	if (goes_without_content(c, err))
-		return put_md5_stand_in(c);
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, META_S3CMD_ATTRS))

@@ -102,6 +102,15 @@ bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META
 	return true;
 }
 
+bool md5_cache_has_file(const struct source *s)
+{
+	struct key k;
+
+	key_of(&k, s->version.attr.id, 0);
+	return !keyspace_get(replica_keyspace(actor_replica(s->actor)), &k, &(uint8_t){0}, 0,
+			     &(size_t){0});
+}
+
 static void txn_sweep(struct md5_cache *m, const struct actor *a, struct txn *t)
 {
 	struct key prefix, k;
@@ -124,12 +133,14 @@ static void txn_sweep(struct md5_cache *m, const struct actor *a, struct txn *t)
 	}
 }
 
-static void store(struct md5_cache *m, const struct actor *a, const struct md5_entry *e)
+static enum vs_err VS_MUST_USE store(struct md5_cache *m, const struct actor *a,
+				     const struct md5_entry *e)
 {
 	uint8_t value[HEAD_LEN + META_ETAG_MAX] = {VERSION};
 	struct txn_result result;
 	struct txn t;
 	struct key k;
+	enum vs_err err;
 
 	memcpy(value + 1, e->md5, META_MD5_LEN);
 	memcpy(value + HEAD_LEN, e->etag, META_ETAG_MAX);
@@ -137,9 +148,9 @@ static void store(struct md5_cache *m, const struct actor *a, const struct md5_e
 	txn_init(&t);
 	txn_sweep(m, a, &t);
 	txn_put(&t, &k, bytes_of(value, HEAD_LEN + strlen(e->etag)));
-	/* Reads go on when the disk is full (P7), and the next request tries again. */
-	(void)!keyspace_propose(replica_keyspace(actor_replica(a)), &t, &result);
+	err = keyspace_propose(replica_keyspace(actor_replica(a)), &t, &result);
 	txn_fini(&t);
+	return err;
 }
 
 /* --- computing --- */
@@ -213,23 +224,46 @@ static enum vs_err VS_MUST_USE advance(struct md5_entry *e, struct source *s)
 	return ok ? VS_OK : VS_ERR_NOMEM;
 }
 
-/* Between two steps, the replica may be replaced and the daemon may stop. */
-static enum vs_err VS_MUST_USE go_on(struct actor *a, uint64_t began_ns)
+static enum vs_err VS_MUST_USE go_on(const struct source *s, const struct vs_progress *p,
+				     uint64_t done)
 {
-	if (atomic_load(&a->gate->closed) ||
-	    (replica_mono_ns(actor_replica(a)) - began_ns) / 1000000 >= a->gate->timeout_ms)
-		return VS_ERR_BUSY;
-	actor_leave(a);
-	return actor_enter(a);
+	return p->step(p->arg, done, s->version.attr.size) ? actor_yield(s->actor) : VS_ERR_INTR;
+}
+
+/* *out is the completed entry, for give. */
+static enum vs_err VS_MUST_USE compute(struct md5_cache *m, struct source *s, uint64_t part_size,
+				       const struct vs_progress *p, struct md5_entry **out)
+{
+	struct md5_entry *e;
+	enum vs_err err = VS_OK;
+
+	while (!(e = take(m, &s->version, part_size)) && !(err = go_on(s, p, 0)))
+		usleep(POLL_US);
+	if (!e)
+		return err;
+	while (!err && e->done < s->version.attr.size && !(err = go_on(s, p, e->done)))
+		err = advance(e, s);
+	if (err)
+		give(m, e);
+	else
+		*out = e;
+	return err;
+}
+
+static bool is_before(void *deadline_ns, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return opstats_now_ns() < *(const uint64_t *)deadline_ns;
 }
 
 enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_size, bool may_store,
 			  uint8_t md5[META_MD5_LEN])
 {
-	const uint64_t began_ns = replica_mono_ns(actor_replica(s->actor));
+	uint64_t deadline_ns = opstats_now_ns() + s->actor->gate->timeout_ms * UINT64_C(1000000);
 	const uint64_t size = s->version.attr.size;
 	struct md5_entry small = {.part_size = part_size}, *e;
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	if (md5_cache_find(s, part_size, md5))
 		return VS_OK;
@@ -241,15 +275,28 @@ enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_s
 		memcpy(md5, small.md5, META_MD5_LEN);
 		return err;
 	}
-	while (!(e = take(m, &s->version, part_size)) && !(err = go_on(s->actor, began_ns)))
-		usleep(POLL_US);
-	if (!e)
-		return err;
-	while (!err && e->done < size && !(err = go_on(s->actor, began_ns)))
-		err = advance(e, s);
+	err = compute(m, s, part_size, &(struct vs_progress){is_before, &deadline_ns}, &e);
+	if (err)
+		return err == VS_ERR_INTR ? VS_ERR_BUSY : err;
 	memcpy(md5, e->md5, META_MD5_LEN);
-	if (!err && may_store && !replica_is_read_only(actor_replica(s->actor)))
-		store(m, s->actor, e);
+	/* Reads go on when the disk is full (P7), and the next request tries again. */
+	if (may_store && !replica_is_read_only(actor_replica(s->actor)))
+		(void)!store(m, s->actor, e);
+	give(m, e);
+	return VS_OK;
+}
+
+enum vs_err md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part_size,
+			    const struct vs_progress *p)
+{
+	struct md5_entry *e;
+	enum vs_err err = compute(m, s, part_size, p, &e);
+
+	if (err)
+		return err;
+	/* Another thread or node may have been faster. */
+	if (!md5_cache_find(s, part_size, (uint8_t[META_MD5_LEN]){0}))
+		err = store(m, s->actor, e);
 	give(m, e);
 	return err;
 }

@@ -48,11 +48,16 @@ void md5_cache_fini(struct md5_cache *m);
 
 /* A part size other than 0 asks for the MD5 of the parts' MD5s.  False: none is stored. */
 bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN]);
+/* Whether the MD5 of any version of the file is stored. */
+bool md5_cache_has_file(const struct source *s);
 /*
- * The same, but it reads the content if need be.  VS_ERR_BUSY: the actor's timeout has passed, and
- * the next call continues.  Other errors are those of source_read.
+ * As md5_cache_find, but it reads the content if need be.  VS_ERR_BUSY: the actor's timeout has
+ * passed, and the next call continues.  Other errors are those of source_read.
  */
 enum vs_err VS_MUST_USE md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_size,
 				      bool may_store, uint8_t md5[META_MD5_LEN]);
+/* Compute and store it, for as long as p allows.  Errors are also those of a proposal. */
+enum vs_err VS_MUST_USE md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part_size,
+					const struct vs_progress *p);
 
 #endif
