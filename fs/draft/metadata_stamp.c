@@ -1,6 +1,7 @@
 #include "fs/draft/metadata_stamp.h"
 
 #include "engine/object/object_date.h"
+#include "fs/record/stored_digest.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,10 +10,6 @@
 #define HEADER_PREFIX "user.s3."
 #define VALUE_MAX 4096u /* a longer one is not served */
 #define TAIL_MAX (METADATA_PROOF_MAX + 48u)
-
-/* Offsets in a digest of version 1. */
-enum { DIGEST_SIZE = 1, DIGEST_MTIME = 9, DIGEST_MD5 = 17, DIGEST_PARTS = 33, DIGEST_UPLOAD = 35 };
-#define DIGEST_MAX 128u
 #define PART_SIZE_LEN 5u
 
 bool metadata_is_validator(struct bytes name)
@@ -132,33 +129,32 @@ enum vs_err metadata_implied_stamp(struct keyspace *keys, uint64_t id, const str
 				   char out[METADATA_STAMP_MAX])
 {
 	struct stamping s = {.text = out, .except = bytes_text("")};
-	uint8_t digest[DIGEST_MAX];
+	uint8_t value[STORED_DIGEST_MAX];
+	struct stored_digest d;
 	uint64_t part_size = 0;
-	int64_t put_ns;
 	size_t len;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR))
 		return VS_ERR_NODATA;
-	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_DIGEST), digest, sizeof digest, &len);
+	err = object_xattr_get(keys, id, bytes_text(VFS_XATTR_DIGEST), value, sizeof value, &len);
 	if (err == VS_ERR_NODATA)
 		return metadata_outdated_stamp(keys, id, o, s.except, out);
-	if (err || len < DIGEST_UPLOAD || len > sizeof digest || *digest != 1)
+	if (err || !stored_digest_decode(bytes_of(value, len), &d))
 		return err ? err : VS_ERR_NODATA;
-	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "%" PRIu64 " %" PRId64,
-				 get_le64(digest + DIGEST_SIZE), o->mtime_ns);
-	put_ns = (int64_t)get_le64(digest + DIGEST_MTIME);
+	s.len = (size_t)snprintf(out, METADATA_STAMP_MAX, "%" PRIu64 " %" PRId64, d.size,
+				 o->mtime_ns);
 	/* That release may have copied the digest, and this one stamps what it puts. */
 	s.omits_validators =
-		put_ns != o->mtime_ns || object_date(o).origin == OBJECT_ORIGIN_CURRENT;
+		d.time_ns != o->mtime_ns || object_date(o).origin == OBJECT_ORIGIN_CURRENT;
 	err = add_items(keys, id, &s);
-	if (!err && get_le16(digest + DIGEST_PARTS))
+	if (!err && d.parts)
 		err = metadata_load_part_size(keys, id, &part_size);
 	if (err)
 		return err;
-	s.len += metadata_stamp_proof(digest + DIGEST_MD5, part_size, out + s.len);
+	s.len += metadata_stamp_proof(d.md5, part_size, out + s.len);
 	s.len += (size_t)snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " @%" PRIu64, id);
-	if (put_ns != o->mtime_ns)
-		snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " ~%" PRId64, put_ns);
+	if (d.time_ns != o->mtime_ns)
+		snprintf(out + s.len, METADATA_STAMP_MAX - s.len, " ~%" PRId64, d.time_ns);
 	return VS_OK;
 }

@@ -11,6 +11,7 @@
 #include "fs/coherence/pending.h"
 #include "fs/draft/draft.h"
 #include "fs/ops/whole.h"
+#include "fs/record/stored_digest.h"
 
 /* --- names (dir.c, remove.c) --- */
 
@@ -125,12 +126,11 @@ enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t,
 
 /* --- folder.c: the digest that a directory gets in place of the present one --- */
 
-#define FOLDER_DIGEST_MAX 128u
 /* A program sets a digest.  It gets the present date, unless nothing else changes. */
 struct bytes folder_digest_copied(struct fs *fs, struct bytes present, struct bytes copied,
-				  uint8_t buf[FOLDER_DIGEST_MAX]);
+				  uint8_t buf[STORED_DIGEST_MAX]);
 /* A program sets or removes the body.  A NULL result: the digest stays. */
 struct bytes folder_digest_of_body(struct fs *fs, struct bytes present, struct bytes old_body,
-				   struct bytes body, uint8_t buf[FOLDER_DIGEST_MAX]);
+				   struct bytes body, uint8_t buf[STORED_DIGEST_MAX]);
 
 #endif

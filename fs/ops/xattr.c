@@ -386,7 +386,7 @@ static enum vs_err VS_MUST_USE read_short(struct fs *fs, uint64_t id, const char
 static enum vs_err VS_MUST_USE txn_folder_xattr(struct fs *fs, struct txn *t, uint64_t id,
 						struct bytes name, struct bytes value)
 {
-	uint8_t old_digest[FOLDER_DIGEST_MAX], buf[FOLDER_DIGEST_MAX],
+	uint8_t old_digest[STORED_DIGEST_MAX], buf[STORED_DIGEST_MAX],
 		old_body[VFS_PLACE_XATTR_MAX];
 	struct bytes digest, body;
 	enum vs_err err;

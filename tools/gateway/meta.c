@@ -1,6 +1,7 @@
 #include "tools/gateway/meta.h"
 
 #include "fs/record/date.h"
+#include "fs/record/stored_digest.h"
 #include "tools/gateway/wire/request.h"
 #include "tools/gateway/wire/text.h"
 
@@ -12,7 +13,6 @@
 #define MILLISECOND_NS INT64_C(1000000)
 #define OLD_DIGEST_MAX (1u << 20) /* release 0.3.0 computed no digest for a larger copy */
 #define OLD_PUT_NS SECOND_NS /* it took less from the time in a digest to the birth of the file */
-#define DIGEST_VERSION 1u
 #define REDATED_VERSION 2u
 #define REDATED_LEN 9u /* before the digest */
 #define TIME_TEXT_MAX 48u
@@ -20,6 +20,7 @@
 #define NAMES_MAX 65536u /* as for listxattr(2) */
 
 _Static_assert(META_STAMP_MAX >= 128 + (METADATA_ITEM_MAX - 1) * META_HEADERS_MAX, "all items fit");
+_Static_assert(META_DIGEST_MAX == REDATED_LEN + STORED_DIGEST_MIN + META_SUM_MAX, "a digest fits");
 
 size_t meta_sum_len(enum sum_kind kind)
 {
@@ -37,18 +38,16 @@ size_t meta_sum_len(enum sum_kind kind)
 struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t mtime_ns,
 				uint8_t buf[META_DIGEST_MAX])
 {
-	struct writer w = writer_of(buf, META_DIGEST_MAX);
+	struct stored_digest stored = {.size = size,
+				       .time_ns = mtime_ns,
+				       .parts = d->parts,
+				       .sum_kind = (uint8_t)d->sum.kind,
+				       .is_composite = d->sum.composite,
+				       .sum = {d->sum.value, meta_sum_len(d->sum.kind)}};
 
-	writer_u8(&w, DIGEST_VERSION);
-	writer_le64(&w, size);
-	writer_le64(&w, (uint64_t)mtime_ns);
-	writer_bytes(&w, d->md5, sizeof d->md5);
-	writer_le16(&w, d->parts);
-	writer_bytes(&w, d->upload, sizeof d->upload);
-	writer_u8(&w, (uint8_t)d->sum.kind);
-	writer_u8(&w, d->sum.composite);
-	writer_bytes(&w, d->sum.value, meta_sum_len(d->sum.kind));
-	return bytes_of(buf, w.len);
+	memcpy(stored.md5, d->md5, sizeof d->md5);
+	memcpy(stored.upload, d->upload, sizeof d->upload);
+	return stored_digest_encode(&stored, buf);
 }
 
 struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *file,
@@ -62,14 +61,6 @@ struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *
 	put_le64(buf + 1, (uint64_t)now_ns);
 	memcpy(buf + REDATED_LEN, digest.p, digest.len);
 	return bytes_of(buf, REDATED_LEN + digest.len);
-}
-
-static void read_bytes(struct reader *r, uint8_t *out, size_t len)
-{
-	const uint8_t *p = reader_take(r, len);
-
-	if (p)
-		memcpy(out, p, len);
 }
 
 static bool has_date(const struct vfs_attr *a, int64_t time_ns)
@@ -95,33 +86,26 @@ static bool was_put_at(const struct vfs_attr *a, int64_t time_ns)
 
 static bool decode_digest(struct bytes value, struct version *v)
 {
-	struct reader r = reader_of(value.p, value.len);
-	struct digest d = {.parts = 0};
-	uint8_t format = reader_u8(&r), kind;
-	uint64_t size = reader_le64(&r);
-	int64_t mtime_ns = (int64_t)reader_le64(&r);
+	struct stored_digest d;
 
-	read_bytes(&r, d.md5, sizeof d.md5);
-	d.parts = reader_le16(&r);
-	read_bytes(&r, d.upload, sizeof d.upload);
-	kind = reader_u8(&r);
-	if (format != DIGEST_VERSION || kind >= SUM_KINDS)
+	if (!stored_digest_decode(value, &d) || d.sum_kind >= SUM_KINDS)
 		return false;
-	v->put_ns = mtime_ns;
-	d.sum.kind = kind;
-	d.sum.composite = reader_u8(&r);
-	read_bytes(&r, d.sum.value, meta_sum_len(kind));
-	if (!reader_done(&r) ||
-	    (S_ISDIR(v->attr.mode) ? size > VFS_PLACE_XATTR_MAX
-				   : size != v->attr.size || !was_put_at(&v->attr, mtime_ns)))
+	v->put_ns = d.time_ns;
+	if (d.sum.len != meta_sum_len(d.sum_kind) ||
+	    (S_ISDIR(v->attr.mode) ? d.size > VFS_PLACE_XATTR_MAX
+				   : d.size != v->attr.size || !was_put_at(&v->attr, d.time_ns)))
 		return false;
-	v->attr.size = size;
+	v->attr.size = d.size;
 	/* An older release renames a file, or copies a digest, without marking it as moved. */
-	if (S_ISDIR(v->attr.mode) || mtime_ns > v->modified_ns)
-		v->modified_ns = mtime_ns;
+	if (S_ISDIR(v->attr.mode) || d.time_ns > v->modified_ns)
+		v->modified_ns = d.time_ns;
 	if (S_ISDIR(v->attr.mode))
-		v->attr.mtime_ns = mtime_ns;
-	v->digest = d;
+		v->attr.mtime_ns = d.time_ns;
+	v->digest = (struct digest){.parts = d.parts,
+				    .sum = {.kind = d.sum_kind, .composite = d.is_composite}};
+	memcpy(v->digest.md5, d.md5, sizeof d.md5);
+	memcpy(v->digest.upload, d.upload, sizeof d.upload);
+	memcpy(v->digest.sum.value, d.sum.p, d.sum.len);
 	return true;
 }
 
@@ -637,10 +621,14 @@ bool meta_parts_get(struct bytes table, enum sum_kind kind, uint32_t number, str
 	if (sum_len != meta_sum_len(part->sum.kind))
 		return false;
 	for (uint32_t n = 0; n < number && !r.bad; n++) {
+		const uint8_t *sum;
+
 		part->off += part->size;
 		part->size = reader_le32(&r);
 		part->size |= (uint64_t)reader_u8(&r) << 32;
-		read_bytes(&r, part->sum.value, sum_len);
+		sum = reader_take(&r, sum_len);
+		if (sum)
+			memcpy(part->sum.value, sum, sum_len);
 	}
 	return number && !r.bad;
 }

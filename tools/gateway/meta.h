@@ -8,8 +8,7 @@
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
- *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
- *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
+ *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
  *                             with the date of the content as its mtime, or one zero byte
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
