@@ -63,7 +63,7 @@ static void serve(struct request *r, struct bytes body)
 	const char *culprit;
 	struct auth auth;
 
-	if (r->fault || auth_parse(r, NOW_S, &auth))
+	if (r->fault || auth_parse(r, &auth) || auth_check_time(&auth, NOW_S))
 		return;
 	(void)auth_verify(&auth, r, "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY");
 	request_hoist(r);

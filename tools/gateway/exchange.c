@@ -172,17 +172,15 @@ static enum fault admit_anonymous(struct exchange *x)
 	return FAULT_NONE;
 }
 
-static enum fault parse_auth(struct exchange *x, struct auth *out)
+static enum fault check_time(struct exchange *x)
 {
-	struct actor *a = &x->call.actor;
-	const struct request *r = &x->call.request;
-	enum fault fault = auth_parse(r, actor_now_ns(a) / 1000000000, out);
+	const struct actor *a = &x->call.actor;
+	enum fault fault = auth_check_time(&x->auth, actor_now_ns(a) / 1000000000);
 
-	actor_note_clock(a, out->client_s, x->started_ns);
 	if (fault == FAULT_SKEWED)
-		fault = auth_parse(r, actor_change_ns(a) / 1000000000, out);
+		fault = auth_check_time(&x->auth, actor_change_ns(a) / 1000000000);
 	/* The client may share this machine's clock, the only one that release 0.3.0 accepts. */
-	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
+	return fault == FAULT_SKEWED ? auth_check_time(&x->auth, time(NULL)) : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -191,14 +189,16 @@ static enum fault admit(struct exchange *x)
 	enum fault fault = pass_gate(x);
 
 	if (!fault)
-		fault = parse_auth(x, &x->auth);
-	if (fault == FAULT_ANONYMOUS)
-		return admit_anonymous(x);
-	if (!fault || ((fault == FAULT_SKEWED || fault == FAULT_EXPIRED) &&
-		       !atomic_load(&x->host->knows_time)))
+		fault = auth_parse(r, &x->auth);
+	if (fault)
+		return fault == FAULT_ANONYMOUS ? admit_anonymous(x) : fault;
+	actor_note_clock(&x->call.actor, x->auth.client_s, x->started_ns);
+	if (atomic_load(&x->host->knows_time))
+		fault = check_time(x);
+	if (!fault)
 		fault = enter(x);
 	if (!fault) /* a node that is starting knows the majority's time only now */
-		fault = parse_auth(x, &x->auth);
+		fault = check_time(x);
 	if (fault || (fault = authenticate(x)))
 		return fault;
 	request_hoist(r);
@@ -425,7 +425,7 @@ static enum fault begin_request(struct exchange *x)
 		c->form = malloc(sizeof *c->form);
 		return c->form ? form_init(c->form, type) : api_fault(c, VS_ERR_NOMEM);
 	}
-	x->is_probe = is_probe(r) && auth_parse(r, 0, &x->auth) == FAULT_ANONYMOUS;
+	x->is_probe = is_probe(r) && auth_parse(r, &x->auth) == FAULT_ANONYMOUS;
 	if (x->is_probe)
 		return strcmp(r->key, "health/live") ? enter(x) : FAULT_NONE;
 	fault = check_head(x);

@@ -78,9 +78,15 @@ static bool take_claims_v2(struct auth *a, struct bytes key_id, struct bytes sig
 	       copy_item(signature, a->signature, sizeof a->signature);
 }
 
+static void take_client_time(struct auth *a, int64_t time_s)
+{
+	a->client_s = time_s;
+	a->from_s = time_s - AUTH_SKEW_S;
+	a->end_s = time_s + AUTH_SKEW_S + 1;
+}
+
 /* KEY:SIGNATURE */
-static enum fault parse_header_v2(const struct request *r, struct bytes value, int64_t now_s,
-				  struct auth *a)
+static enum fault parse_header_v2(const struct request *r, struct bytes value, struct auth *a)
 {
 	const char *amz_date = request_header(r, "x-amz-date");
 	const char *date = amz_date ? amz_date : request_header(r, "date");
@@ -92,12 +98,11 @@ static enum fault parse_header_v2(const struct request *r, struct bytes value, i
 		return FAULT_NO_DATE;
 	if (!take_claims_v2(a, key_id, value, amz_date ? "" : date))
 		return FAULT_AUTH_HEADER;
-	a->client_s = time_s;
-	return llabs(time_s - now_s) > AUTH_SKEW_S ? FAULT_SKEWED : FAULT_NONE;
+	take_client_time(a, time_s);
+	return FAULT_NONE;
 }
 
-static enum fault parse_header(const struct request *r, const char *value, int64_t now_s,
-			       struct auth *a)
+static enum fault parse_header(const struct request *r, const char *value, struct auth *a)
 {
 	const char *date = request_header(r, "x-amz-date");
 	int64_t time_s;
@@ -109,9 +114,7 @@ static enum fault parse_header(const struct request *r, const char *value, int64
 	a->signed_headers = field(value, "SignedHeaders=");
 	if (!take_claims(a, field(value, "Credential="), field(value, "Signature=")))
 		return FAULT_AUTH_HEADER;
-	a->client_s = time_s;
-	if (llabs(time_s - now_s) > AUTH_SKEW_S)
-		return FAULT_SKEWED;
+	take_client_time(a, time_s);
 	a->payload_hash = request_header(r, "x-amz-content-sha256");
 	return a->payload_hash ? FAULT_NONE : FAULT_NO_PAYLOAD_HASH;
 }
@@ -123,7 +126,7 @@ static const char *param(const struct request *r, const char *name)
 	return value ? value : "";
 }
 
-static enum fault parse_query(const struct request *r, int64_t now_s, struct auth *a)
+static enum fault parse_query(const struct request *r, struct auth *a)
 {
 	uint64_t expires_s;
 	int64_t time_s;
@@ -137,17 +140,17 @@ static enum fault parse_query(const struct request *r, int64_t now_s, struct aut
 	    !take_claims(a, bytes_text(param(r, "X-Amz-Credential")),
 			 bytes_text(param(r, "X-Amz-Signature"))))
 		return FAULT_AUTH_QUERY;
-	if (time_s - now_s > AUTH_SKEW_S)
-		return FAULT_SKEWED;
+	a->from_s = time_s - AUTH_SKEW_S;
+	a->end_s = time_s + (int64_t)expires_s;
 	a->payload_hash = request_header(r, "x-amz-content-sha256");
 	if (!a->payload_hash)
 		a->payload_hash = request_param(r, "X-Amz-Content-Sha256");
 	if (!a->payload_hash)
 		a->payload_hash = AUTH_UNSIGNED;
-	return now_s >= time_s + (int64_t)expires_s ? FAULT_EXPIRED : FAULT_NONE;
+	return FAULT_NONE;
 }
 
-static enum fault parse_query_v2(const struct request *r, int64_t now_s, struct auth *a)
+static enum fault parse_query_v2(const struct request *r, struct auth *a)
 {
 	uint64_t end_s;
 
@@ -155,7 +158,8 @@ static enum fault parse_query_v2(const struct request *r, int64_t now_s, struct 
 	    !take_claims_v2(a, bytes_text(param(r, "AWSAccessKeyId")),
 			    bytes_text(param(r, "Signature")), param(r, "Expires")))
 		return FAULT_AUTH_QUERY;
-	return now_s >= (int64_t)end_s ? FAULT_EXPIRED : FAULT_NONE;
+	a->end_s = (int64_t)end_s;
+	return FAULT_NONE;
 }
 
 enum fault auth_parse_form(const struct form *f, struct auth *out)
@@ -178,21 +182,21 @@ enum fault auth_parse_form(const struct form *f, struct auth *out)
 	return valid ? FAULT_NONE : FAULT_FORM_FIELD;
 }
 
-enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out)
+enum fault auth_parse(const struct request *r, struct auth *out)
 {
 	const char *header = request_header(r, "authorization");
 	const bool in_query = request_param(r, "X-Amz-Algorithm");
 	enum fault fault;
 
-	*out = (struct auth){.payload_hash = NULL};
+	*out = (struct auth){.expires = !header};
 	if (!header && !in_query)
-		return request_param(r, "AWSAccessKeyId") ? parse_query_v2(r, now_s, out)
+		return request_param(r, "AWSAccessKeyId") ? parse_query_v2(r, out)
 							  : FAULT_ANONYMOUS;
 	if (header && in_query)
 		return FAULT_AUTH_QUERY;
 	if (header && !strncmp(header, "AWS ", 4))
-		return parse_header_v2(r, bytes_text(header + 4), now_s, out);
-	fault = header ? parse_header(r, header, now_s, out) : parse_query(r, now_s, out);
+		return parse_header_v2(r, bytes_text(header + 4), out);
+	fault = header ? parse_header(r, header, out) : parse_query(r, out);
 	for (uint32_t n = 0; n < r->header_count && !fault; n++) {
 		const char *name = r->header[n].name;
 
@@ -202,6 +206,13 @@ enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out)
 			fault = FAULT_UNSIGNED_HEADER;
 	}
 	return fault || is_signed(out, "host") ? fault : FAULT_UNSIGNED_HEADER;
+}
+
+enum fault auth_check_time(const struct auth *a, int64_t now_s)
+{
+	if (now_s >= a->end_s)
+		return a->expires ? FAULT_EXPIRED : FAULT_SKEWED;
+	return now_s < a->from_s ? FAULT_SKEWED : FAULT_NONE;
 }
 
 /* --- the canonical request; its strings lie one after another in one text --- */

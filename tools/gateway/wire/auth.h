@@ -22,13 +22,17 @@ struct auth {
 	const char *policy;  /* of a form, which is all that is signed; or NULL */
 	struct bytes signed_headers;
 	const char *payload_hash;
-	int64_t client_s; /* the client's present time; 0: a URL or form may have been signed
-			     earlier */
+	int64_t client_s;      /* the client's present time; 0: a URL or form may have been signed
+				  earlier */
+	int64_t from_s, end_s; /* it is valid in [from_s, end_s) */
+	bool expires;          /* it is a URL, so a later time is no skew */
 	struct sigv4_signer signer; /* set by auth_verify */
 };
 
-/* Check all that needs no secret. */
-enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out);
+/* Check all that needs no secret and no clock. */
+enum fault auth_parse(const struct request *r, struct auth *out);
+/* For a result of auth_parse.  FAULT_SKEWED, FAULT_EXPIRED. */
+enum fault auth_check_time(const struct auth *a, int64_t now_s);
 enum fault auth_parse_form(const struct form *f, struct auth *out);
 enum fault auth_verify(struct auth *a, const struct request *r, const char *secret);
 /* Compare in constant time. */
