@@ -104,8 +104,7 @@ enum vs_err VS_MUST_USE api_inspect_headers(struct api_call *c, const char *key,
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;
-enum fault api_store_object(struct api_call *c, struct version *out); /* as api_put_object */
-/* api_form.c; the first checks the policy, and gives the request the form's key and headers. */
+/* For a form; the first checks the policy, and gives the request the form's key and headers. */
 api_fn api_take_form, api_post_object;
 /* api_upload.c */
 api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
