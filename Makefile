@@ -223,7 +223,7 @@ test-arm64: ## cross-build, and open the format fixtures under qemu-user; as roo
 	+@bash tests/platform/arm64.sh
 
 STEPS := test test-long test-guest test-s3 test-containers check test-systemd test-debian test-arm64 torture mutants
-release-check: ## every suite, for hours; STEPS="target..." selects; as root
+release-check: ## all but soak and fuzz, for hours; STEPS="target..." selects; as root
 	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
 	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }
 	@echo 'release-check: passed: $(STEPS)'
