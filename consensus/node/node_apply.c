@@ -11,6 +11,7 @@
 
 struct node_apply {
 	uint64_t commit, applied;
+	uint64_t awaited; /* the highest index that a barrier has waited for */
 	bool claimed, stuck;
 	bool halted;  /* for good, by a damaged page */
 	bool at_mark; /* the entry being applied is a mark; owned by the thread with the claim */
@@ -68,6 +69,17 @@ bool node_apply_is_due(const struct node *n)
 {
 	return n->apply->applied < node_apply_limit(n) && !n->apply->claimed && !n->apply->halted &&
 	       !n->failed;
+}
+
+void node_apply_note_waiter(struct node *n, uint64_t index)
+{
+	if (index > n->apply->awaited)
+		n->apply->awaited = index;
+}
+
+bool node_apply_is_awaited(const struct node *n)
+{
+	return n->apply->applied < n->apply->awaited || node_slots_are_in_use(n);
 }
 
 bool node_apply_is_claimed(const struct node *n)

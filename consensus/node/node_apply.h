@@ -29,6 +29,10 @@ uint64_t node_apply_limit(const struct node *n) REQUIRES(n->mutex);
 
 /* There are entries to apply, and no thread has the claim. */
 bool node_apply_is_due(const struct node *n) REQUIRES(n->mutex);
+/* A call waits until that entry is applied. */
+void node_apply_note_waiter(struct node *n, uint64_t index) REQUIRES(n->mutex);
+/* Such a call, or a proposal of this node, may be waiting. */
+bool node_apply_is_awaited(const struct node *n) REQUIRES(n->mutex);
 bool node_apply_is_claimed(const struct node *n) REQUIRES(n->mutex);
 /* The last attempt ended with NODE_APPLY_NO_SPACE or NODE_APPLY_DAMAGED. */
 bool node_apply_is_stuck(const struct node *n) REQUIRES(n->mutex);

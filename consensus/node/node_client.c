@@ -135,6 +135,7 @@ static enum vs_err await_applied(struct node *n, uint64_t index, uint64_t until,
 {
 	enum vs_err err = VS_OK;
 
+	node_apply_note_waiter(n, index);
 	while (node_apply_index(n) < index && !err)
 		if (node_has_ended(n) || !node_work_help_apply(n))
 			err = await_progress(n, until, cancel);

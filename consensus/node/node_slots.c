@@ -179,6 +179,11 @@ void node_slots_wake(struct node *n)
 	mutex_lock(&n->mutex);
 }
 
+bool node_slots_are_in_use(const struct node *n)
+{
+	return n->slots->inflight_bytes;
+}
+
 bool node_slots_owns(const struct node *n, uint64_t session)
 {
 	return session - n->slots->first_session < NODE_PROPOSAL_SLOTS;

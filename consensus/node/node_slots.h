@@ -58,6 +58,8 @@ void node_slots_complete(struct node *n, const struct replog_outcome *o) REQUIRE
 /* Wake the proposers of those, and the waiters on cond.progress.  Releases the mutex meanwhile. */
 void node_slots_wake(struct node *n) REQUIRES(n->mutex);
 
+/* Whether a proposal of this node is in flight. */
+bool node_slots_are_in_use(const struct node *n) REQUIRES(n->mutex);
 /* Whether the session is one of this node's slots.  Needs no mutex. */
 bool node_slots_owns(const struct node *n, uint64_t session);
 /* The proposals submitted so far. */

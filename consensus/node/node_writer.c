@@ -275,10 +275,13 @@ static enum vs_err write_jobs(struct node *n, struct job *jobs, struct raft_even
 		if (!err)
 			err = write_job(n, job);
 		if (!err) {
-			/* Entries that others have made durable are applied during the sync. */
+			/*
+			 * Entries that others have made durable are applied during the sync if a
+			 * call waits for them.  Otherwise that follows the sync, or the next tick.
+			 */
 			mutex_lock(&n->mutex);
 			node_log_note_written(n, job->seq, job->last_index);
-			if (node_apply_is_due(n))
+			if (node_apply_is_due(n) && node_apply_is_awaited(n))
 				cond_signal(&n->cond.apply);
 			mutex_unlock(&n->mutex);
 		}

@@ -351,6 +351,65 @@ static void a_peer_without_memory_for_a_chunk(void **state)
 
 /* --- disks --- */
 
+enum waiter { WAITER_NONE, WAITER_BARRIER, WAITER_PROPOSAL };
+
+static void *await_entry(void *index)
+{
+	OK(node_wait(node(2), *(const uint64_t *)index));
+	return NULL;
+}
+
+/* Node 2 learns of a commit with the next entry.  True: it applies that as soon as it syncs. */
+static bool applies_during_sync(enum waiter waiter)
+{
+	struct node *n = node(2);
+	struct node_proposal p;
+	pthread_t thread;
+	uint64_t index;
+	bool applied;
+
+	/* Neither a tick nor a heartbeat is due for a while. */
+	for (uint64_t before = n->heartbeat_ms; n->heartbeat_ms == before;)
+		usleep(100);
+	OK(mesh_add(m, 1, "a", 1));
+	usleep(500);
+	index = n->st.last;
+	if (waiter == WAITER_BARRIER)
+		assert_int_equal(pthread_create(&thread, NULL, await_entry, &index), 0);
+	mutex_lock(&n->mutex);
+	assert_true(waiter != WAITER_PROPOSAL || node_slots_acquire(n, &p, 1, 0));
+	mutex_unlock(&n->mutex);
+	usleep(100);
+	assert_true(n->st.applied < index);
+
+	hangs[2] = true;
+	OK(mesh_add(m, 1, "a", 1));
+	usleep(500);
+	applied = n->st.applied >= index;
+	usleep(NODE_TICK_MS * 1000);
+	assert_true(n->st.applied >= index);
+	hangs[2] = false;
+
+	if (waiter == WAITER_BARRIER)
+		assert_int_equal(pthread_join(thread, NULL), 0);
+	mutex_lock(&n->mutex);
+	if (waiter == WAITER_PROPOSAL)
+		node_slots_release(n, &p);
+	mutex_unlock(&n->mutex);
+	usleep(2 * NODE_TICK_MS * 1000);
+	return applied;
+}
+
+static void a_sync_wakes_the_apply_thread_only_for_a_waiter(void **state)
+{
+	(void)state;
+	begin();
+	assert_true(applies_during_sync(WAITER_BARRIER));
+	assert_true(applies_during_sync(WAITER_PROPOSAL));
+	assert_false(applies_during_sync(WAITER_NONE));
+	end();
+}
+
 static void F57_disk_hangs_for_good(void **state)
 {
 	(void)state;
@@ -770,6 +829,7 @@ int main(void)
 		cmocka_unit_test(chunks_that_nobody_asked_for),
 		cmocka_unit_test(short_and_surplus_fetches_are_dropped),
 		cmocka_unit_test(a_peer_without_memory_for_a_chunk),
+		cmocka_unit_test(a_sync_wakes_the_apply_thread_only_for_a_waiter),
 		cmocka_unit_test(F57_disk_hangs_for_good),
 		cmocka_unit_test(F56_majority_cannot_write_at_all),
 		cmocka_unit_test(F56_garbage_that_does_not_become_room),
