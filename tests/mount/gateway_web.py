@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-from gateway_client import PATIENCE_S, Client, admin, crc32, etag_of, query_text
+from gateway_client import PATIENCE_S, Client, Reply, admin, crc32, etag_of, query_text
 
 ADDRESS, ORIGIN = "127.0.0.1:9000", "http://127.0.0.1:9001"
 DATA, MNT = sys.argv[1:3]
@@ -127,6 +127,15 @@ def keys():
     second("PUT", "/team", headers=PUBLIC, query={"acl": ""}).expect(403)
     s3("GET", "/team/d/k").expect(403)
     assert imported("GET", "/").expect(200).all("Name") == ["team"]
+
+    # A connection remembers its signing key, which must serve no other secret or day.
+    connection = s3.connect()
+    forger = Client(ADDRESS, {**second.key, "secret_key": first.key["secret_key"]})
+    for client, age_s, status in ((first, 0, 200), (first, 2, 200), (forger, 0, 403), (second, 0, 200),
+                                  (second, 86400, 200)):
+        connection.request("GET", client.presign("GET", "/team/d/k", 90000, age_s))
+        Reply(connection.getresponse()).expect(status)
+    connection.close()
 
 
 def urls():

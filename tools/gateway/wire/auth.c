@@ -4,8 +4,11 @@
 
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+
+#define DAY_LEN 8u /* of a date */
 
 /* Take the text up to the separator off *list. */
 static struct bytes next_item(struct bytes *list, char separator)
@@ -40,7 +43,7 @@ static bool is_signed(const struct auth *a, const char *name)
 static bool take_claims(struct auth *a, struct bytes credential, struct bytes signature)
 {
 	return copy_item(next_item(&credential, '/'), a->key_id, sizeof a->key_id) &&
-	       !bytes_cmp(next_item(&credential, '/'), bytes_of(a->date, 8)) &&
+	       !bytes_cmp(next_item(&credential, '/'), bytes_of(a->date, DAY_LEN)) &&
 	       copy_item(next_item(&credential, '/'), a->region, sizeof a->region) &&
 	       !bytes_cmp(credential, bytes_text("s3/aws4_request")) &&
 	       (a->signed_headers.len || a->policy) && signature.len &&
@@ -331,6 +334,27 @@ static bool sign(struct auth *a, const struct request *r, const char *strings, u
 	return sigv4_sign_message(&a->signer, &m, names, out);
 }
 
+/* Deriving the key takes a fifth of a small request, and a connection's next one has the same. */
+static bool init_signer(struct auth *a, const char *secret)
+{
+	static _Thread_local struct {
+		char secret[SIGV4_SECRET_MAX], region[SIGV4_REGION_MAX];
+		struct sigv4_signer signer;
+	} last;
+
+	if (strncmp(last.signer.date, a->date, DAY_LEN) != 0 ||
+	    strcmp(last.region, a->region) != 0 || strcmp(last.secret, secret) != 0) {
+		if (!sigv4_signer_init(&a->signer, secret, a->date, a->region))
+			return false;
+		last.signer = a->signer;
+		snprintf(last.secret, sizeof last.secret, "%s", secret);
+		memcpy(last.region, a->region, sizeof last.region);
+	}
+	a->signer = last.signer;
+	memcpy(a->signer.date, a->date, sizeof a->signer.date);
+	return true;
+}
+
 static enum fault verify_canonical(struct auth *a, const struct request *r, const char *secret,
 				   bool sorts_values)
 {
@@ -346,8 +370,7 @@ static enum fault verify_canonical(struct auth *a, const struct request *r, cons
 	put_query(&t, r, sorts_values);
 	end_string(&t);
 	if (put_headers(&t, a, r, &count)) {
-		if (t.bad || !sigv4_signer_init(&a->signer, secret, a->date, a->region) ||
-		    !sign(a, r, t.p, count, expected))
+		if (t.bad || !init_signer(a, secret) || !sign(a, r, t.p, count, expected))
 			fault = FAULT_UNAVAILABLE;
 		else if (auth_same_signature(expected, a->signature))
 			fault = FAULT_NONE;

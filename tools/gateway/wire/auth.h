@@ -3,7 +3,7 @@
  *
  * Any region is accepted.
  *
- * Thread rule: no shared state; hostile input is fine.
+ * Thread rule: each thread remembers its last signing key; hostile input is fine.
  */
 #ifndef VS_TOOLS_AUTH_H
 #define VS_TOOLS_AUTH_H
