@@ -131,3 +131,8 @@ start "$gone"
 start $b
 expect_healthy 1 2 3
 [ "$(cl_number $a revoked_keys)" = 2 ] || fail "the rebuilt node lacks the list"
+
+# A removed member's certificate needs a revocation of its own.
+vs_expect 0 "revoke node $gone" cl_admin $a member remove "$gone"
+vs_expect 0 "of node-$gone" cl_admin $a revoke node "$gone"
+[ "$(cl_number $a revoked_keys)" = 3 ] || fail "the removed member's new key is not revoked"

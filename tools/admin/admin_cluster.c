@@ -114,7 +114,13 @@ enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
 	admin_put_number(&r.w, "id", id);
 	if (addr)
 		admin_put_text(&r.w, "addr", addr);
-	return admin_call(c, &r, &f);
+	rc = admin_call(c, &r, &f);
+	if (!rc && admin_number(&f, "uses_tls"))
+		admin_say(
+			"removal does not revoke a certificate: until 'veristore-admin revoke node "
+			"%s', its holder can still mount as a client",
+			argv[1]);
+	return rc;
 }
 
 enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **argv)

@@ -385,12 +385,16 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 	struct member m = {.id = (uint32_t)number_of(request, "id")};
 	struct admin_field op, addr;
 
-	(void)out;
 	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
 		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
-	if (!strcmp(op.text, "remove"))
+	if (!strcmp(op.text, "remove")) {
+		struct tls_status tls;
+
+		cluster_tls_status(replica_cluster(r), &tls);
+		admin_put_number(out, "uses_tls", tls.expires_at != 0);
 		return find(n, m.id, &m, why) ? remove_member(r, m.id, progress, why)
 					      : VS_ERR_NOENT;
+	}
 	if (!strcmp(op.text, "promote")) {
 		if (!find(n, m.id, &m, why))
 			return VS_ERR_NOENT;
