@@ -194,7 +194,8 @@ enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struc
 static bool may_replace_dropped(struct tier *t)
 {
 	const uint64_t settle_s = 2 * tier_grace_s(t) + RETRY_S, now_ns = store_mono_ns(t->store);
-	const uint64_t wait_s = settle_s < t->config.backup_s ? settle_s : t->config.backup_s;
+	const uint64_t every_s = t->config.backup_s;
+	const uint64_t wait_s = every_s && every_s < settle_s ? every_s : settle_s;
 
 	if (!t->backups.replace_ns)
 		t->backups.replace_ns = now_ns + wait_s * TIER_NS_PER_S;
@@ -212,27 +213,47 @@ static bool is_owed(struct tier *t, const struct catalog *c)
 	       newest->number >= dropped && newest->number < number;
 }
 
+static bool is_requested(struct tier *t, enum backup_request what, const struct catalog *c)
+{
+	uint64_t number;
+
+	return !tier_number_get(t->store, TIER_REQUEST, what, &number) && number >= c->next;
+}
+
+/* Even a backlog of uploads delays a backup no longer. */
+static bool is_late(struct tier *t, const struct tier_state *st, const struct catalog *c)
+{
+	const uint64_t every_s = t->config.backup_s;
+
+	return every_s && tier_backup_distance_s(t, st, c) >= every_s + every_s / 2;
+}
+
+/* The leader may have a longer interval, or none. */
+static enum vs_err ask_if_late(struct tier *t, const struct tier_state *st)
+{
+	struct catalog c;
+	const enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	if (err || !is_late(t, st, &c) || catalog_count(&c, BACKUP_RUNNING) ||
+	    is_requested(t, REQUEST_SCHEDULED, &c))
+		return err;
+	return tier_commit_number(t, NULL, TIER_REQUEST, REQUEST_SCHEDULED, c.next);
+}
+
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
 	const uint64_t every_s = t->config.backup_s, age_s = tier_backup_distance_s(t, st, c);
+	const bool is_wanted = is_requested(t, REQUEST_SCHEDULED, c);
 
-	if (every_s && tier_backups_are_dropped(t, c))
+	if ((every_s || is_wanted) && tier_backups_are_dropped(t, c))
 		return may_replace_dropped(t);
 	if (every_s && c->error && c->error != VS_ERR_COND)
 		return true;
 	if (catalog_count_unreplaced(c) || t->backups.superseded ||
-	    tier_backup_lags_key(t, st, c) || is_owed(t, c))
+	    tier_backup_lags_key(t, st, c) || is_owed(t, c) || is_wanted || is_late(t, st, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
-	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);
-}
-
-static bool is_requested(struct tier *t, const struct catalog *c)
-{
-	uint64_t number;
-
-	return !tier_number_get(t->store, TIER_REQUEST, REQUEST_BACKUP, &number) &&
-	       number >= c->next;
+	       tier_pending_bytes(t, st) <= BACKLOG_BYTES;
 }
 
 /*
@@ -362,6 +383,8 @@ static enum vs_err update_records(struct tier *t, const struct tier_state *st, u
 		err = announce_retention(t);
 	if (!err && !t->store->follows)
 		err = store_retention(t);
+	if (!err && t->store->follows && st->mode == TIER_ACTIVE)
+		err = ask_if_late(t, st);
 	return err || st->mode != TIER_ACTIVE ? err : review_if_due(t, now_ns);
 }
 
@@ -401,9 +424,10 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (err)
 		return err;
 	if (st.mode == TIER_ACTIVE && t->marked_epoch == st.epoch &&
-	    (is_requested(t, &c) || (is_scheduled(t, &st, &c) && now_ns >= b->write_ns))) {
+	    (is_requested(t, REQUEST_BACKUP, &c) ||
+	     (is_scheduled(t, &st, &c) && now_ns >= b->write_ns))) {
 		err = back_up(t, &st, &c);
-		if (err && is_requested(t, &c))
+		if (err && is_requested(t, REQUEST_BACKUP, &c))
 			return vs_err_stops(err) ? err : VS_ERR_BUSY;
 		if (err)
 			return rest_after(t, err, &b->write_ns);

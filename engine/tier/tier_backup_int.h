@@ -18,6 +18,7 @@ enum backup_request {
 	REQUEST_NOTED,     /* those up to it have their grants recorded, or are outdated */
 	REQUEST_ENCRYPTED, /* those from it on are known to be encrypted */
 	REQUEST_LEAVE,     /* leave all of them, and the packs, to another store; always 0 */
+	REQUEST_SCHEDULED, /* a follower's schedule wants the one with this number */
 };
 
 #define TIER_CHECKED_ID 1u /* of the TIER_TRAILERS record for tier_checked_until_s */

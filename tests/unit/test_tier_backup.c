@@ -1,4 +1,5 @@
 /* Metadata backups in the bucket, and stores that are restored from a bucket or into one. */
+#include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_backup_util.h"
 
 #include <stdlib.h>
@@ -511,6 +512,31 @@ static void lose_the_lead(void *arg, const char *name)
 		a.store->follows = true;
 }
 
+static void a_leader_without_a_schedule_serves_that_of_a_follower(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	live(&a, 2 * EVERY_S);
+	assert_int_equal(manifests(), 1);
+	schedule(&a);
+	a.store->follows = true;
+	ok(step_backup(&a));
+	a.store->follows = false;
+	a.tier->config.backup_s = 0;
+	live(&a, 4 * GRACE_S);
+	assert_true(status(&a).backups.age_s < 2 * EVERY_S);
+
+	ok(tier_drop_backups(a.tier));
+	live(&a, 4 * GRACE_S);
+	assert_int_equal(manifests(), 0);
+	put_record(FIXTURE_BYTES(SCHEDULED_1_KEY), FIXTURE_BYTES(SCHEDULED_1_VALUE));
+	live(&a, GRACE_S);
+	assert_int_equal(manifests(), 0);
+	live(&a, 3 * GRACE_S + 60);
+	assert_int_equal(manifests(), 1);
+}
+
 static void the_next_leader_goes_on(void **state)
 {
 	struct catalog c;
@@ -807,6 +833,7 @@ int main(void)
 		TEST(a_detached_tier_keeps_its_backups_for_the_retention),
 		TEST(an_interruption_leaves_every_manifest_usable),
 		TEST(slow_backups_leave_time_for_other_work),
+		TEST(a_leader_without_a_schedule_serves_that_of_a_follower),
 		TEST(the_next_leader_goes_on),
 		TEST(only_the_owner_writes_and_deletes_backups),
 		TEST(a_restored_store_deletes_only_after_taking_over),
