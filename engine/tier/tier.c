@@ -241,7 +241,9 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 		err = tier_cache_announce_writers(t);
 	if (!err && st.mode == TIER_ACTIVE)
 		err = bucket_announce_failure(t, &st);
-	return err ? err : tier_damage_log_files(t);
+	if (!err)
+		err = tier_damage_log_files(t);
+	return err ? err : tier_refill_step(t, &st);
 }
 
 /* --- threads --- */
@@ -527,6 +529,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	bucket_counters(t, out);
 	if (tier_state_get(t->store, NULL, &out->state))
 		return;
+	out->lacks_data = tier_lacks_data(t, &out->state);
 	out->attaching = out->state.mode == TIER_NONE && is_to_attach(t);
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);

@@ -136,12 +136,13 @@ struct tier_status {
 	uint64_t grace_s;
 	uint32_t other_key_node; /* a member whose first key differs from that of this one; or 0 */
 	struct tier_backup_status backups;
-	bool attaching; /* the configured tier is still to be attached */
-	bool detached;  /* this mount has had a tier, and attaches none again */
-	bool rotating;  /* the first key alone would not yet do for a start and a restore */
-	bool copy;      /* this store is a copy, and has not taken over */
-	bool versioned; /* this node has seen that the bucket keeps deleted objects */
-	bool writable;  /* a full disk only slows writers down */
+	bool attaching;  /* the configured tier is still to be attached */
+	bool detached;   /* this mount has had a tier, and attaches none again */
+	bool rotating;   /* the first key alone would not yet do for a start and a restore */
+	bool lacks_data; /* this member has no copy of some data that no pack keeps */
+	bool copy;       /* this store is a copy, and has not taken over */
+	bool versioned;  /* this node has seen that the bucket keeps deleted objects */
+	bool writable;   /* a full disk only slows writers down */
 	char error[OBJSTORE_WHY_MAX]; /* why the bucket cannot be used; empty if it can */
 };
 /* Contacts neither the bucket nor other nodes. */

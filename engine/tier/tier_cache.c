@@ -154,7 +154,7 @@ bool tier_wait_for_space(void *tier, bool for_data)
 }
 
 /* Leave the store's reserve alone, since deleting and the replicated log depend on it. */
-static enum vs_err make_space(struct tier *t, uint32_t len)
+enum vs_err tier_cache_make_space(struct tier *t, uint32_t len)
 {
 	struct store_space space;
 	enum vs_err err;
@@ -173,7 +173,7 @@ enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
 	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
 
 	if (!err)
-		err = make_space(t, len);
+		err = tier_cache_make_space(t, len);
 	if (!err)
 		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
 	free(buf);

@@ -120,6 +120,7 @@ struct tier {
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
 	uint64_t tried_recall; /* owned by the cache step */
+	struct tier_refill refill;
 	struct tier_backups backups;
 	struct tier_watch watch;
 	struct tier_securing securing; /* under the mutex */
@@ -218,6 +219,8 @@ enum vs_err VS_MUST_USE tier_cache_announce_writers(struct tier *t);
 uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
 /* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
 void tier_report_lost_pack(struct tier *t, const struct tier_state *st);
+/* Wait until the disk can take len bytes more.  VS_ERR_NOSPC. */
+enum vs_err VS_MUST_USE tier_cache_make_space(struct tier *t, uint32_t len);
 /* Download a chunk to the local disk.  VS_OK if it has been deleted. */
 enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
 /* Read the tier's state and the recall.  If it is active, evict what exceeds the limits. */

@@ -6,6 +6,7 @@
  * member downloads what it lacks, takes a checkpoint and acknowledges.  Only when all have done so
  * does the leader enter TIER_DETACHED, in which the collector deletes the packs (E43).
  */
+#include "engine/store/chunk/chunk_read.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 
@@ -14,6 +15,9 @@
 #define VERSION 1u
 #define DEAD_DIVISOR 8u /* a pack with less dead data is not worth moving */
 #define BATCH 16u       /* changes of one transaction */
+#define REFILL_NS TIER_NS_PER_S
+#define REFILL_RETRY_NS (30 * TIER_NS_PER_S)
+#define REST_FACTOR 20u /* searching in vain takes at most this fraction of the time */
 
 static bool has_acknowledged(struct tier *t, enum tier_record record, uint32_t node,
 			     uint64_t request)
@@ -464,5 +468,95 @@ enum vs_err tier_detach(struct tier *t, const struct vs_progress *p)
 			err = VS_OK;
 		}
 	}
+	return err;
+}
+
+/*
+ * --- a member that has missed its part (E50) ---
+ *
+ * Acknowledgements are in the log, so they also count for a member that was put back from an
+ * earlier copy, or rebuilt, since it gave them.  It fetches what it lacks from the others.
+ */
+
+struct refill_pass {
+	struct tier *t;
+	enum tier_mode mode;
+	bool fetched, failed;
+};
+
+static bool keeps_packs(enum tier_mode mode)
+{
+	return mode == TIER_ACTIVE || mode == TIER_DETACHING;
+}
+
+bool tier_lacks_data(struct tier *t, const struct tier_state *st)
+{
+	return t->group.prepare &&
+	       (t->refill.is_lacking || (!keeps_packs(st->mode) && tier_remote_bytes(t)));
+}
+
+/* If no member has the chunk, the ordinary read records that as damage. */
+static enum vs_err fetch_from_members(struct tier *t, struct chunk_id id, uint32_t len)
+{
+	void *buf = malloc(len);
+	enum vs_err err = buf ? tier_cache_make_space(t, len) : VS_ERR_NOMEM;
+
+	if (!err && store_chunk_read_replicas(t->store, id, buf, len))
+		err = store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
+	free(buf);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err refill_chunk(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct refill_pass *p = arg;
+	struct tier *t = p->t;
+	enum vs_err err = t->stop ? VS_ERR_INTR : VS_OK;
+
+	if (err || c->place.segment || (keeps_packs(p->mode) && !tier_is_unindexed(t, id, c)))
+		return err;
+	t->refill.is_lacking = true;
+	/* The others have deleted chunks that a member which is behind still knows. */
+	if (!p->fetched)
+		err = t->group.prepare(t->group.arg);
+	if (err && err != VS_ERR_NOTSUP)
+		return err;
+	p->fetched = true;
+	err = fetch_from_members(t, id, c->len);
+	p->failed |= err != VS_OK;
+	return vs_err_class(err) == VS_CLASS_DAMAGE ? VS_OK : err;
+}
+
+static enum vs_err refill_all(struct refill_pass *p, const struct tier_state *st)
+{
+	const struct chunk_id first = {0, 0};
+	enum vs_err err;
+
+	if (!tier_remote_bytes(p->t))
+		return VS_OK;
+	if (!keeps_packs(st->mode))
+		return tier_walk_chunks(p->t, first, refill_chunk, p);
+	err = tier_walk_deferred(p->t, first, st->next, refill_chunk, p);
+	return err ? err : tier_walk_chunks(p->t, st->next, refill_chunk, p);
+}
+
+enum vs_err tier_refill_step(struct tier *t, const struct tier_state *st)
+{
+	const uint64_t start_ns = store_mono_ns(t->store);
+	struct tier_refill *r = &t->refill;
+	struct refill_pass p = {.t = t, .mode = st->mode};
+	uint64_t end_ns;
+	enum vs_err err;
+
+	if (!t->group.prepare || (start_ns < r->due_ns && tier_remote_bytes(t)))
+		return VS_OK;
+	err = refill_all(&p, st);
+	if (!err && r->is_lacking)
+		err = store_checkpoint(t->store, NULL);
+	if (!err)
+		r->is_lacking = p.failed;
+	end_ns = store_mono_ns(t->store);
+	r->due_ns = end_ns + (p.failed ? REFILL_RETRY_NS : REFILL_NS) +
+		    (p.fetched ? 0 : REST_FACTOR * (end_ns - start_ns));
 	return err;
 }

@@ -51,4 +51,14 @@ enum vs_err VS_MUST_USE tier_recall_finish(struct tier *t, const struct tier_sta
 enum vs_err VS_MUST_USE tier_detach_local(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_state *st);
 
+struct tier_refill {
+	atomic_bool is_lacking; /* a pass has found something, and none has succeeded since */
+	uint64_t due_ns;        /* monotonic; owned by the cache step */
+};
+
+/* Whether this member has no copy of some data that no pack keeps. */
+bool tier_lacks_data(struct tier *t, const struct tier_state *st);
+/* The part of the cache step that fetches that data from the other members. */
+enum vs_err VS_MUST_USE tier_refill_step(struct tier *t, const struct tier_state *st);
+
 #endif

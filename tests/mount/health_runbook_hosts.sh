@@ -50,11 +50,11 @@ END
 while IFS='|' read -r cause test; do
 	grep -v "^$cause|" "$SRC/tests/$test" | grep -w -- "$cause" >/dev/null || fail "$test lacks $cause"
 done <"$T/elsewhere"
-grep -zoP '\] =\s*\{"\K[a-z0-9-]+(?=", HEALTH_)' "$SRC/tools/server/health.c" | tr '\0' '\n' | sort -u >"$T/causes"
+grep -zoP '\] =\s*\{"\K[a-z0-9-]+(?=", HEALTH_)' "$SRC/tools/server/health_cause.c" | tr '\0' '\n' | sort -u >"$T/causes"
 {
 	cut -d'|' -f1 "$T/elsewhere"
 	awk -F'|' 'NF == 7 && $3 ~ /^(degraded|read-only|unavailable)$/ {print $4}' "$SRC"/tests/mount/health_runbook*.sh
-} | sort -u | diff "$T/causes" - || fail "the causes of health.c (<) and of the tests (>) differ"
+} | sort -u | diff "$T/causes" - || fail "the causes of health_cause.c (<) and of the tests (>) differ"
 while read -r cause; do
 	grep -q "^|[^|]*\`$cause\`" "$SRC/docs/runbook.md" || fail "$cause is not in the runbook"
 done <"$T/causes"

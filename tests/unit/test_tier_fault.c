@@ -1,4 +1,5 @@
 /* The list of packs that the bucket does not return intact, and all that depends on it. */
+#include "engine/store/chunk/chunk_read.h"
 #include "engine/tier/tier_deferred_int.h"
 #include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_backup_util.h"
@@ -474,6 +475,56 @@ static void a_full_bucket_defers_nothing(void **state)
 	assert_int_equal(status(&a).state.next.index, 0);
 }
 
+static enum vs_err is_caught_up(void *arg)
+{
+	(void)arg;
+	return VS_OK;
+}
+
+static enum vs_err fetch_from_b(void *arg, uint64_t index, uint32_t data_off, void *buf,
+				uint32_t len)
+{
+	return *(bool *)arg ? store_chunk_read_own(b.store, index, data_off, 0, buf, len)
+			    : VS_ERR_NOENT;
+}
+
+/* E50 */
+static void a_member_that_missed_a_recall_fetches_the_data(void **state)
+{
+	static bool b_answers;
+	struct tier_state st, old;
+	static struct pack p;
+	struct txn txn;
+	bool more;
+
+	(void)state;
+	ok(store_checkpoint(a.store, NULL));
+	start_copy(env_mem_clone(a.disk), false);
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, &(struct tier_group){.self = 1, .prepare = is_caught_up});
+	store_set_fetch(a.store, fetch_from_b, &b_answers);
+	ok(tier_state_get(a.store, NULL, &old));
+	ok(pack_from(a.store, (struct chunk_id){0, 0}, &p));
+	st = old;
+	txn_init(&txn);
+	for (uint32_t i = 0; i < p.count; i++)
+		tier_number_put(&txn, TIER_DEFERRED, p.entry[i].id.index, p.entry[i].id.data_off);
+	pack_txn_retire(&txn, &p, 0, &st);
+	ok(tier_commit(a.tier, &txn, &old, &st));
+
+	ok(tier_step_cache(a.tier, &more));
+	assert_true(status(&a).lacks_data);
+	assert_int_equal(store_damage(a.store).chunks, p.count);
+	b_answers = true;
+	env_mem_advance(a.disk, 60 * TIER_NS_PER_S);
+	ok(tier_step_cache(a.tier, &more));
+	assert_false(status(&a).lacks_data);
+	assert_int_equal(status(&a).remote_bytes, VALUES * VALUE - p.bytes);
+	assert_int_equal(store_damage(a.store).chunks, 0);
+	b_answers = false;
+	get_all(&a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -498,6 +549,7 @@ int main(void)
 		TEST(a_fault_counts_until_no_restore_needs_its_pack),
 		TEST(a_control_upload_that_is_left_spoils_no_backup),
 		TEST(a_full_bucket_defers_nothing),
+		TEST(a_member_that_missed_a_recall_fetches_the_data),
 		TEST(stored_records_are_read_and_later_versions_keep_data),
 	};
 

@@ -1,6 +1,7 @@
 #include "tools/server/health.h"
 
 #include "tools/common/human.h"
+#include "tools/server/health_cause_int.h"
 #include "tools/server/skew.h"
 
 #include "consensus/net/tls.h"
@@ -8,278 +9,7 @@
 #include "engine/bucket/bucket_reply.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
-
-enum cause {
-	DEVICE_FAILED,
-	STARTING,
-	AWAITS_KEYS,
-	NOT_MEMBER,
-	CERT_EXPIRED,
-	CA_EXPIRED,
-	CERT_REVOKED,
-	TLS_REFUSED,
-	NO_MAJORITY,
-	NO_MAJORITY_IN_TLS,
-	UNCONFIRMED_COPY,
-	LOG_DAMAGED,
-	NO_LEADER,
-	NO_SPACE,
-	NO_SPACE_TO_DELETE,
-	REBUILD_HELD,
-	DIVERGED,
-	DISK_HUNG,
-	DISK_SLOW,
-	DISK_FULL,
-	STARVED,
-	STORE_WAITS,
-	UNREACHABLE,
-	MISSING,
-	RECOVERING,
-	ISOLATED,
-	LOSSY,
-	BEHIND,
-	REPLICA_DAMAGE,
-	REBUILD_WAITS,
-	METADATA_DAMAGE,
-	DAMAGE,
-	IO_ERRORS,
-	TIER_UNAVAILABLE,
-	TIER_UNPROVEN,
-	TIER_FULL,
-	TIER_DAMAGED,
-	TIER_SHARED,
-	TIER_SHARED_READ_ONLY,
-	TIER_KEYS_DIFFER,
-	RESTART_WOULD_FAIL,
-	TIER_BACKUP_OVERDUE,
-	TIER_BACKUP_READ_ONLY,
-	TIER_BACKUP_DETACHED,
-	SCHEDULE_FAILING,
-	CLOCK_SKEW,
-	OLD_CLOCK_AHEAD,
-	REVOKED_NAME,
-	CAS_DIFFER,
-	LOCKED_OUT,
-	PEER_SETUP,
-	S3_CERTIFICATE,
-	SERVICE_DOWN,
-	CERT_UNUSABLE,
-	CERT_EXPIRING,
-	CA_EXPIRING,
-	MOUNTED_READ_ONLY,
-	NO_MEMBER,
-	ROOT_REMOVED,
-	ROOT_REPLACED,
-	LOCK_LOST,
-	CERT_READ_ONLY,
-	CLIENT_CERTIFICATE,
-	CLIENT_TLS_REFUSED,
-};
-
-static const char raise_limits[] =
-	"raise that daemon's limits on memory, threads and open files; it continues by itself";
-static const char renew_certificate[] =
-	"renew it with 'veristore-admin cert ID' in the directory that holds ca.key, and copy "
-	"node-ID.identity or node-ID.crt to that node; no restart is needed";
-static const char renew_authority[] =
-	"renew it with 'veristore-admin cert --renew-ca' in the directory that holds ca.key, and "
-	"copy the identity files or ca.crt to every machine; no restart is needed; for an "
-	"intermediate CA, get a new ca.crt from its issuer and run 'cert' for all machines";
-
-static const struct {
-	const char *name;
-	enum health_state state;
-	const char *advice;
-} causes[] = {
-	[NO_MEMBER] = {"no-member", HEALTH_UNAVAILABLE,
-		       "check the network and this client's certificate, and run 'veristore-admin "
-		       "health' on the members; the mount resumes by itself"},
-	[CLIENT_CERTIFICATE] =
-		{"client-certificate", HEALTH_DEGRADED,
-		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
-		 "ca.key, and copy its identity file, or it and ca.crt, to the client; no new "
-		 "mount is needed"},
-	[CLIENT_TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
-				"give both the same CAs, and that node its own certificate"},
-	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
-		       "restart the program that has this file open; 'fuser FILE' names it"},
-	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
-			  "unmount, and mount a directory that exists"},
-	[ROOT_REPLACED] =
-		{"directory-replaced", HEALTH_UNAVAILABLE,
-		 "stop the programs that use this mount, copy what they have written since "
-		 "the restore, and mount again"},
-	[CERT_READ_ONLY] = {"mounted-read-only", HEALTH_READ_ONLY,
-			    "to write, give it a certificate made without --read-only"},
-	[DEVICE_FAILED] = {"device-failed", HEALTH_UNAVAILABLE,
-			   "check the disk and the kernel log, then mount again"},
-	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
-		      "wait; if this lasts, read the daemon's log and check that a majority of the "
-		      "nodes is running"},
-	[AWAITS_KEYS] = {"starting", HEALTH_UNAVAILABLE,
-			 "correct that file; the mount then goes on by itself"},
-	[NOT_MEMBER] =
-		{"not-member", HEALTH_UNAVAILABLE,
-		 "if it was removed, stop it, and keep its data directory until a scrub of the "
-		 "cluster is clean; to add it again, start it with an empty data "
-		 "directory, a new id and join="},
-	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
-	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
-	[CERT_REVOKED] = {"certificate-revoked", HEALTH_DEGRADED,
-			  "if that machine can be trusted, run 'veristore-admin cert --new-key ID' "
-			  "in the directory that holds ca.key and copy both files to it; otherwise "
-			  "run 'veristore-admin member remove ID'"},
-	[TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
-			 "give both nodes the tls- options, the same ca.crt, and their own valid "
-			 "certificates from that same authority ('veristore-admin cert ID' in the "
-			 "directory that holds its ca.key)"},
-	[NO_MAJORITY_IN_TLS] =
-		{"no-majority", HEALTH_UNAVAILABLE,
-		 "correct the certificates first: the nodes that refuse them are running"},
-	[NO_MAJORITY] =
-		{"no-majority", HEALTH_UNAVAILABLE,
-		 "start the missing nodes or repair the network; only if they are lost for good "
-		 "or exit because their stores are damaged, stop a surviving node and run "
-		 "'veristore-admin force-new-cluster DATA_DIR'"},
-	[UNCONFIRMED_COPY] = {"unconfirmed-copy", HEALTH_UNAVAILABLE,
-			      "start all voting nodes; or, if the copy is known to be current, "
-			      "stop that node and run 'veristore-admin confirm-move DATA_DIR'"},
-	[LOG_DAMAGED] = {"log-damaged", HEALTH_UNAVAILABLE,
-			 "start all voting nodes, so that the entries can be fetched; if all are "
-			 "running and this lasts, no good copy is left: stop the nodes, salvage "
-			 "one with 'veristore-admin repair', and start a new cluster from it"},
-	[NO_LEADER] = {"no-leader", HEALTH_UNAVAILABLE,
-		       "an election takes a few seconds; if this lasts, start any missing nodes "
-		       "and check the network and the disks; a new cluster may need all its nodes"},
-	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
-		      "delete files or snapshots, or free space on the disk that holds the data "
-		      "directory"},
-	[NO_SPACE_TO_DELETE] = {"no-space", HEALTH_READ_ONLY,
-				"free space on the disk that holds the data directory, or enlarge "
-				"it; the daemon continues by itself"},
-	[REBUILD_HELD] = {"rebuild-held", HEALTH_DEGRADED,
-			  "mount that node without ro: it then discards its store and rebuilds it, "
-			  "once another node has verified its copy"},
-	[DIVERGED] =
-		{"node-diverged", HEALTH_DEGRADED,
-		 "start all nodes, so that a majority can rebuild the wrong one; if this lasts "
-		 "with all of them running, stop them, run 'veristore-admin force-new-cluster "
-		 "DATA_DIR' on one whose files are right, and join the others with empty "
-		 "directories"},
-	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
-		       "check the disk and the kernel log of that node; its daemon exits if a "
-		       "write takes 20 s, so start it again once the disk works"},
-	[DISK_SLOW] = {"disk-slow", HEALTH_DEGRADED,
-		       "check the disk of that node, its kernel log and what else uses that disk; "
-		       "the other nodes go on at their own pace"},
-	[DISK_FULL] =
-		{"disk-full", HEALTH_DEGRADED,
-		 "free space on the disk that holds that node's data directory, or enlarge it"},
-	[STARVED] = {"out-of-resources", HEALTH_DEGRADED, raise_limits},
-	[STORE_WAITS] = {"out-of-resources", HEALTH_UNAVAILABLE, raise_limits},
-	[UNREACHABLE] = {"node-unreachable", HEALTH_DEGRADED,
-			 "start that node, or check its log and the network; if it is lost for "
-			 "good, join a new node and run 'veristore-admin member remove ID'"},
-	[MISSING] = {"node-unreachable", HEALTH_DEGRADED,
-		     "start that node, or check its log and the network"},
-	[RECOVERING] = {"node-recovering", HEALTH_DEGRADED,
-			"keep the other nodes running until it has caught up"},
-	[ISOLATED] = {"node-isolated", HEALTH_DEGRADED,
-		      "check the network and the firewall between that node and the leader"},
-	[LOSSY] = {"link-lossy", HEALTH_DEGRADED,
-		   "check the MTU and the packet loss between that node and the others, in both "
-		   "directions, for example with 'ping -M do -s 1472'"},
-	[BEHIND] = {"node-behind", HEALTH_DEGRADED,
-		    "wait if it is catching up or receiving a snapshot; otherwise check its disk "
-		    "and its log, and restart it"},
-	[REPLICA_DAMAGE] = {"replica-damaged", HEALTH_DEGRADED,
-			    "keep all nodes running and run 'veristore-admin scrub': the node "
-			    "repairs or rebuilds itself from intact peers; then check its disk"},
-	[REBUILD_WAITS] =
-		{"rebuild-waiting", HEALTH_DEGRADED,
-		 "keep all nodes running and use another node's mount; if this lasts, run "
-		 "'veristore-admin scrub' on the other nodes and restore or remove the "
-		 "files that it names"},
-	[METADATA_DAMAGE] =
-		{"metadata-damaged", HEALTH_DEGRADED,
-		 "stop all nodes, salvage each with 'veristore-admin repair', mount the "
-		 "results, copy into one of them what it lacks from the others, and "
-		 "start a new cluster from it"},
-	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
-		    "check the disk; restore the files that 'veristore-admin scrub' names from a "
-		    "backup "
-		    "and delete the snapshots that it names, wait half a minute, then run "
-		    "'veristore-admin gc' and scrub again; if damage remains, unmount and use "
-		    "'veristore-admin repair'"},
-	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,
-		       "check the daemon's log, the disk and free memory, then repeat the write"},
-	[TIER_UNAVAILABLE] = {"tier-unavailable", HEALTH_DEGRADED,
-			      "check the object store, the network and this node's credentials; "
-			      "local data can be used until the disk is full"},
-	[TIER_UNPROVEN] = {"tier-unavailable", HEALTH_DEGRADED,
-			   "wait; if this lasts, check the object store and the network"},
-	[TIER_FULL] = {"tier-unavailable", HEALTH_DEGRADED,
-		       "raise the bucket's quota, or remove files and run 'veristore-admin tier "
-		       "drop-backups'; local data can be used until the disk is full"},
-	[TIER_DAMAGED] =
-		{"tier-damaged", HEALTH_DEGRADED,
-		 "run 'veristore-admin scrub', which repairs packs from local copies and "
-		 "names the files to restore from a backup; old versions do not expire meanwhile"},
-	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
-			 "detach or discard all copies but one, then run 'veristore-admin tier "
-			 "take-over' on that one"},
-	[TIER_SHARED_READ_ONLY] =
-		{"tier-shared", HEALTH_DEGRADED,
-		 "the other store may delete packs that this one needs, so copy out what you need "
-		 "and rely on its health; if it is gone, mount without ro and run 'veristore-admin "
-		 "tier take-over'"},
-	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
-			      "copy one key file to every node, and restart them one at a time"},
-	[RESTART_WOULD_FAIL] = {"restart-would-fail", HEALTH_DEGRADED,
-				"keep the daemon running and correct that; if a key or a file of "
-				"the store is lost, run 'veristore-admin backup' now"},
-	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
-				 "run 'veristore-admin tier backup', which makes one or names the "
-				 "cause"},
-	[TIER_BACKUP_READ_ONLY] = {"tier-backup-overdue", HEALTH_DEGRADED,
-				   "mount the store without ro, and run 'veristore-admin tier "
-				   "backup'; tier-backup=0 accepts an old one"},
-	[TIER_BACKUP_DETACHED] = {"tier-backup-overdue", HEALTH_DEGRADED,
-				  "run 'veristore-admin tier drop-backups' on a mount without ro"},
-	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
-			      "delete snapshots that are no longer needed, or free space; the "
-			      "snapshot is then taken within seconds"},
-	[CAS_DIFFER] = {"authorities-differ", HEALTH_DEGRADED,
-			"give all members the same CAs, in their identity files or tls-ca"},
-	[LOCKED_OUT] = {"clients-locked-out", HEALTH_DEGRADED,
-			"put this node's earlier TLS files back, or give the clients matching "
-			"ones; if they are to stay out, unmount them and restart this node"},
-	[PEER_SETUP] = {"node-misconfigured", HEALTH_DEGRADED,
-			"keep that node running, and run 'veristore-admin health' there"},
-	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
-			"compare the clocks of the nodes, and synchronize them with NTP"},
-	[OLD_CLOCK_AHEAD] = {"clock-skew", HEALTH_DEGRADED,
-			     "correct that node's clock, then upgrade or restart it"},
-	[REVOKED_NAME] =
-		{"revocation-incomplete", HEALTH_DEGRADED,
-		 "compare 'veristore-admin client list' with 'revoke list', and revoke that "
-		 "name again; if it may stay, renew its certificate"},
-	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
-			    "put a valid certificate and its key into the files of s3-tls-cert= "
-			    "and s3-tls-key="},
-	[SERVICE_DOWN] =
-		{"service-down", HEALTH_DEGRADED,
-		 "correct what the log names under VS1014; the service then starts by itself"},
-	[CERT_UNUSABLE] =
-		{"certificate-unusable", HEALTH_DEGRADED,
-		 "correct the files before that node restarts; its log names the problem"},
-	[CERT_EXPIRING] = {"certificate-expiring", HEALTH_DEGRADED, renew_certificate},
-	[CA_EXPIRING] = {"ca-expiring", HEALTH_DEGRADED, renew_authority},
-	[MOUNTED_READ_ONLY] = {"mounted-read-only", HEALTH_READ_ONLY,
-			       "mount it without ro to write"},
-};
 
 /* Only a member's first match is reported: the later ones tend to be its consequences. */
 static const struct {
@@ -309,43 +39,18 @@ const char *health_state_name(enum health_state state)
 	return names[state];
 }
 
-static void __attribute__((format(printf, 4, 5)))
-report(struct health *h, enum cause cause, uint32_t node, const char *format, ...)
-{
-	const bool intended = cause == MOUNTED_READ_ONLY || cause == CERT_READ_ONLY;
-	struct health_problem *p;
-	va_list ap;
-
-	/* Replacing a member needs a working cluster. */
-	if (cause == UNREACHABLE && h->state == HEALTH_UNAVAILABLE)
-		cause = MISSING;
-	/* A mount that is read-only on purpose must not hide a fault. */
-	if (causes[cause].state > h->state && !(intended && h->attention))
-		h->state = causes[cause].state;
-	h->attention |= !intended;
-	if (h->count == HEALTH_PROBLEMS_MAX)
-		return;
-	p = &h->problem[h->count++];
-	*p = (struct health_problem){.cause = causes[cause].name,
-				     .node = node,
-				     .advice = causes[cause].advice};
-	va_start(ap, format);
-	vsnprintf(p->reason, sizeof p->reason, format, ap);
-	va_end(ap);
-}
-
 static void check_process(uint32_t node, struct health *h)
 {
 	const uint32_t lacks = lack_current();
 
 	if (lacks & LACK_HOLDS_STORE)
-		report(h, STORE_WAITS, node, "the store waits: this daemon lacks %s",
-		       lack_text(lacks));
+		health_report(h, STORE_WAITS, node, "the store waits: this daemon lacks %s",
+			      lack_text(lacks));
 	else if (lacks & LACK_RESOURCES)
-		report(h, STARVED, node, "this daemon lacks %s", lack_text(lacks));
+		health_report(h, STARVED, node, "this daemon lacks %s", lack_text(lacks));
 	if (lacks & LACK_SPACE)
-		report(h, NO_SPACE_TO_DELETE, node,
-		       "no space left: this node's disk is full, even for deleting files");
+		health_report(h, NO_SPACE_TO_DELETE, node,
+			      "no space left: this node's disk is full, even for deleting files");
 }
 
 static bool has(const struct node_peer *p, uint32_t fault)
@@ -377,12 +82,12 @@ static void check_certificates(const struct health_facts *f, bool expired, struc
 			continue;
 		tls_date((int64_t)expiry, date);
 		if (!has(p, NODE_FAULT_CA_FIRST)) {
-			report(h, expired ? CERT_EXPIRED : CERT_EXPIRING, p->id,
-			       "the certificate of node %u %s on %s", p->id, verb, date);
+			health_report(h, expired ? CERT_EXPIRED : CERT_EXPIRING, p->id,
+				      "the certificate of node %u %s on %s", p->id, verb, date);
 		} else if (expiry != reported_ca) {
 			reported_ca = expiry;
-			report(h, expired ? CA_EXPIRED : CA_EXPIRING, p->id,
-			       "the CA certificate on node %u %s on %s", p->id, verb, date);
+			health_report(h, expired ? CA_EXPIRED : CA_EXPIRING, p->id,
+				      "the CA certificate on node %u %s on %s", p->id, verb, date);
 		}
 	}
 }
@@ -404,8 +109,8 @@ static bool check_tls(const struct health_facts *f, struct health *h)
 		const struct node_peer *p = &f->cluster->peer[i];
 
 		if (f->revoked[i])
-			report(h, CERT_REVOKED, p->id, "the certificate of node %u (%s) is revoked",
-			       p->id, p->addr);
+			health_report(h, CERT_REVOKED, p->id,
+				      "the certificate of node %u (%s) is revoked", p->id, p->addr);
 		any |= f->revoked[i];
 	}
 	for (uint32_t i = 0; i < f->cluster->count; i++) {
@@ -413,8 +118,8 @@ static bool check_tls(const struct health_facts *f, struct health *h)
 
 		if (f->revoked[i] || !is_kept_out_by_tls(f, i))
 			continue;
-		report(h, TLS_REFUSED, p->id, "TLS with node %u (%s) fails: %s", p->id, p->addr,
-		       f->tls_failure[i]);
+		health_report(h, TLS_REFUSED, p->id, "TLS with node %u (%s) fails: %s", p->id,
+			      p->addr, f->tls_failure[i]);
 		any = true;
 	}
 	return any;
@@ -441,22 +146,29 @@ static void check_majority(const struct node_status *s, bool tls_fails, struct h
 	needed = voters / 2 + 1;
 	/* A follower needs only its leader, which steps down if it loses the majority. */
 	if (reachable < needed && (!led || s->leader == s->id))
-		report(h, tls_fails ? NO_MAJORITY_IN_TLS : NO_MAJORITY, 0,
-		       "no majority: %u of %u voting nodes reachable, %u needed", reachable, voters,
-		       needed);
+		health_report(h, tls_fails ? NO_MAJORITY_IN_TLS : NO_MAJORITY, 0,
+			      "no majority: %u of %u voting nodes reachable, %u needed", reachable,
+			      voters, needed);
 	else if (!led && copied)
-		report(h, UNCONFIRMED_COPY, copied,
-		       "no leader: node %u runs on a copied data directory and may not vote yet",
-		       copied);
+		health_report(
+			h, UNCONFIRMED_COPY, copied,
+			"no leader: node %u runs on a copied data directory and may not vote yet",
+			copied);
 	else if (!led && damaged)
-		report(h, LOG_DAMAGED, damaged,
-		       "no leader: node %u lacks log entries that may have been acknowledged",
-		       damaged);
+		health_report(
+			h, LOG_DAMAGED, damaged,
+			"no leader: node %u lacks log entries that may have been acknowledged",
+			damaged);
 	else if (!led)
-		report(h, NO_LEADER, 0, "no leader: no node has the votes of a majority");
+		health_report(h, NO_LEADER, 0, "no leader: no node has the votes of a majority");
 }
 
 /* The reachable voter with the least free space. */
+static uint64_t usable_bytes(const struct node_peer *p)
+{
+	return has(p, NODE_FAULT_DISK_FULL) ? 0 : 1 + p->free_bytes;
+}
+
 static uint32_t fullest_node(const struct node_status *s)
 {
 	const struct node_peer *fullest = NULL;
@@ -465,7 +177,7 @@ static uint32_t fullest_node(const struct node_status *s)
 		const struct node_peer *p = &s->peer[i];
 
 		if (p->reported && p->member == MEMBER_VOTER && !has(p, NODE_FAULT_UNREACHABLE) &&
-		    (!fullest || p->free_bytes < fullest->free_bytes))
+		    (!fullest || usable_bytes(p) < usable_bytes(fullest)))
 			fullest = p;
 	}
 	return fullest ? fullest->id : s->id;
@@ -526,9 +238,10 @@ static void check_clients_of(const struct health_facts *f, const struct node_pee
 	char date[TLS_DATE_MAX];
 
 	if (expiry && expiry <= f->now_s + TLS_EXPIRY_WARNING_S && !has(p, NODE_FAULT_UNREACHABLE))
-		report(h, CLIENT_CERTIFICATE, p->id,
-		       "the certificate of a client of node %u %s on %s", p->id,
-		       expiry <= f->now_s ? "expired" : "expires", tls_date((int64_t)expiry, date));
+		health_report(h, CLIENT_CERTIFICATE, p->id,
+			      "the certificate of a client of node %u %s on %s", p->id,
+			      expiry <= f->now_s ? "expired" : "expires",
+			      tls_date((int64_t)expiry, date));
 }
 
 static void check_clock(const struct node_peer *p, int64_t old_ahead_s, struct health *h)
@@ -536,9 +249,9 @@ static void check_clock(const struct node_peer *p, int64_t old_ahead_s, struct h
 	char text[SKEW_TEXT_MAX];
 
 	if (skew_of_old_member(p->id, old_ahead_s, text))
-		report(h, OLD_CLOCK_AHEAD, p->id, "%s", text);
+		health_report(h, OLD_CLOCK_AHEAD, p->id, "%s", text);
 	if (skew_from_cluster(p->health.clock_ahead_s, text))
-		report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s", p->id, text);
+		health_report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s", p->id, text);
 }
 
 static void check_trust(const struct node_peer *self, const struct node_peer *p, struct health *h)
@@ -546,8 +259,8 @@ static void check_trust(const struct node_peer *self, const struct node_peer *p,
 	const uint64_t ours = self->health.trusted_cas, theirs = p->health.trusted_cas;
 
 	if (ours && theirs && ours != theirs)
-		report(h, CAS_DIFFER, p->id, "nodes %u and %u trust different CAs", self->id,
-		       p->id);
+		health_report(h, CAS_DIFFER, p->id, "nodes %u and %u trust different CAs", self->id,
+			      p->id);
 }
 
 /* Reads then wait for the entries that this node cannot store. */
@@ -570,8 +283,8 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		skip |= NODE_FAULT_STARVED | NODE_FAULT_DISK_FULL;
 	for (size_t i = 0; i < sizeof member_faults / sizeof *member_faults; i++) {
 		if (has(p, member_faults[i].fault & ~skip)) {
-			report(h, member_faults[i].cause, p->id, "node %u (%s) %s", p->id, p->addr,
-			       member_faults[i].text);
+			health_report(h, member_faults[i].cause, p->id, "node %u (%s) %s", p->id,
+				      p->addr, member_faults[i].text);
 			break;
 		}
 	}
@@ -583,15 +296,15 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		return;
 	/* The advice for REPLICA_DAMAGE promises a rebuild. */
 	if (damaged && !(has(p, NODE_FAULT_REBUILD_HELD) && damage_cause(f, p) == REPLICA_DAMAGE))
-		report(h, damage_cause(f, p), p->id,
-		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
-		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
-		       damaged);
+		health_report(h, damage_cause(f, p), p->id,
+			      "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
+			      p->damage.other ? "metadata, and waits for an intact copy" : "data",
+			      damaged);
 	check_clock(p, f->old_clock_ahead_s[p - f->cluster->peer], h);
 	check_trust(member(f->cluster, f->cluster->id), p, h);
-	if (has(p, NODE_FAULT_TLS_FILES))
-		report(h, CERT_UNUSABLE, p->id,
-		       "node %u cannot use the certificate files on its disk", p->id);
+	if (has(p, NODE_FAULT_TLS_FILES) && !has(p, NODE_FAULT_STARVED))
+		health_report(h, CERT_UNUSABLE, p->id,
+			      "node %u cannot use the certificate files on its disk", p->id);
 }
 
 static void check_cluster(const struct health_facts *f, struct health *h)
@@ -601,11 +314,12 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	char skew[SKEW_TEXT_MAX];
 
 	if (!s->count) {
-		report(h, STARTING, s->id, "node %u is joining the cluster", s->id);
+		health_report(h, STARTING, s->id, "node %u is joining the cluster", s->id);
 		return;
 	}
 	if (!member(s, s->id)) {
-		report(h, NOT_MEMBER, s->id, "node %u is not a member of the cluster", s->id);
+		health_report(h, NOT_MEMBER, s->id, "node %u is not a member of the cluster",
+			      s->id);
 		return;
 	}
 	/* First, because an expired certificate may be why nodes cannot connect. */
@@ -614,13 +328,14 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	if (full && is_held_up_by_starved(s))
 		h->state = h->state > HEALTH_READ_ONLY ? h->state : HEALTH_READ_ONLY;
 	else if (full && !(full == s->id && lack_current() & LACK_SPACE))
-		report(h, NO_SPACE, full, "no space left: the disk of node %u is full", full);
+		health_report(h, NO_SPACE, full, "no space left: the disk of node %u is full",
+			      full);
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!is_kept_out_by_tls(f, i))
 			check_member(f, &s->peer[i],
 				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
 	if (skew_in_dispute(&s->dispute, f->serves_s3, skew))
-		report(h, CLOCK_SKEW, 0, "%s", skew);
+		health_report(h, CLOCK_SKEW, 0, "%s", skew);
 	check_certificates(f, false, h);
 	for (uint32_t i = 0; i < s->count; i++)
 		check_clients_of(f, &s->peer[i], h);
@@ -629,10 +344,10 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 static void check_single_node(const struct health_facts *f, struct health *h)
 {
 	if (f->full && !(lack_current() & LACK_SPACE))
-		report(h, NO_SPACE, 0, "no space left: the disk is full");
+		health_report(h, NO_SPACE, 0, "no space left: the disk is full");
 	if (f->damaged)
-		report(h, DAMAGE, 0, "stored data is damaged (checksum errors: %" PRIu64 ")",
-		       f->damaged);
+		health_report(h, DAMAGE, 0, "stored data is damaged (checksum errors: %" PRIu64 ")",
+			      f->damaged);
 }
 
 /* A copy that is only read leaves them to its original. */
@@ -649,32 +364,38 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 	char age[HUMAN_MAX];
 
 	if (tier->backups.damaged)
-		report(h, cause, 0, "metadata backups in the bucket are missing or altered");
+		health_report(h, cause, 0, "metadata backups in the bucket are missing or altered");
 	else if (tier->backups.dropped)
-		report(h, cause, 0, "the bucket has no metadata backup since they were dropped");
+		health_report(h, cause, 0,
+			      "the bucket has no metadata backup since they were dropped");
 	else if (tier->backups.needs_old_key)
-		report(h, cause, 0,
-		       "the current key alone may not restore the newest metadata backup");
+		health_report(h, cause, 0,
+			      "the current key alone may not restore the newest metadata backup");
 	else if (tier->backups.overdue && tier->backups.count && !tier->backups.age_s)
-		report(h, cause, 0, "the newest metadata backup is dated in the future");
+		health_report(h, cause, 0, "the newest metadata backup is dated in the future");
 	else if (tier->backups.overdue)
-		report(h, cause, 0,
-		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
-					   : "the bucket has no metadata backup after %s",
-		       human_seconds(tier->backups.age_s, age));
+		health_report(h, cause, 0,
+			      tier->backups.count
+				      ? "the newest metadata backup in the bucket is %s old"
+				      : "the bucket has no metadata backup after %s",
+			      human_seconds(tier->backups.age_s, age));
 	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
-		report(h, cause, 0, "the last metadata backup failed: %s",
-		       tier_backup_error_text(tier->backups.error));
+		health_report(h, cause, 0, "the last metadata backup failed: %s",
+			      tier_backup_error_text(tier->backups.error));
 	else if (tier->backups.outdated)
-		report(h, cause, 0,
-		       "the newest metadata backup may bring back access or files that were given "
-		       "up, or lack data");
+		health_report(
+			h, cause, 0,
+			"the newest metadata backup may bring back access or files that were given "
+			"up, or lack data");
 	else if (tier->backups.superseded)
-		report(h, cause, 0,
-		       "a restore would take a metadata backup that this store has not recorded");
+		health_report(
+			h, cause, 0,
+			"a restore would take a metadata backup that this store has not recorded");
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
-		report(h, cause, 0, "the bucket has no metadata backup%s",
-		       tier->backups.read_only ? "" : " yet; the first is due within five minutes");
+		health_report(h, cause, 0, "the bucket has no metadata backup%s",
+			      tier->backups.read_only
+				      ? ""
+				      : " yet; the first is due within five minutes");
 }
 
 static void check_tier(const struct tier_status *tier, bool schedules_backups, struct health *h)
@@ -683,30 +404,35 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 	char marker[PACK_NAME_MAX];
 
 	if (*tier->error)
-		report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
-		       "cannot use the tier's bucket: %s", tier->error);
+		health_report(h, strstr(tier->error, BUCKET_FULL) ? TIER_FULL : TIER_UNAVAILABLE, 0,
+			      "cannot use the tier's bucket: %s", tier->error);
 	if (tier->state.mode != TIER_DETACHED && (tier->damaged || tier->state.missing))
-		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
+		health_report(h, TIER_DAMAGED, 0,
+			      "packs in the tier's bucket are missing or altered");
 	pack_marker_name(tier->state.id, tier->state.rival, marker);
 	if (tier->state.rival)
-		report(h, shared, 0, "no packs are deleted: %s uses them too (marker %s)",
-		       tier->backups.read_only ? "a copy of this store, or its running cluster,"
-					       : "a copy of this store",
-		       marker);
+		health_report(h, shared, 0, "no packs are deleted: %s uses them too (marker %s)",
+			      tier->backups.read_only
+				      ? "a copy of this store, or its running cluster,"
+				      : "a copy of this store",
+			      marker);
 	else if (tier->copy)
-		report(h, shared, 0,
-		       "no packs are deleted: this store is a copy, and its original may need "
-		       "them");
+		health_report(
+			h, shared, 0,
+			"no packs are deleted: this store is a copy, and its original may need "
+			"them");
 	if (tier->state.mode == TIER_DETACHED && tier->backups.outdated)
-		report(h, TIER_BACKUP_DETACHED, 0,
-		       "until 'tier drop-backups', the metadata backups of the detached tier may "
-		       "bring back access that was withdrawn");
+		health_report(
+			h, TIER_BACKUP_DETACHED, 0,
+			"until 'tier drop-backups', the metadata backups of the detached tier may "
+			"bring back access that was withdrawn");
 	if (tier->state.mode == TIER_DETACHED)
 		return;
 	if (tier->other_key_node)
-		report(h, TIER_KEYS_DIFFER, 0,
-		       "the first key in tier-key= differs between this node and node %" PRIu32,
-		       tier->other_key_node);
+		health_report(
+			h, TIER_KEYS_DIFFER, 0,
+			"the first key in tier-key= differs between this node and node %" PRIu32,
+			tier->other_key_node);
 	if (answers_for_backups(tier))
 		check_backups(tier, schedules_backups, h);
 }
@@ -727,20 +453,20 @@ static const char *backup_note(const struct health_facts *f)
 static void check_restart(const char *obstacle, struct health *h)
 {
 	if (obstacle)
-		report(h, RESTART_WOULD_FAIL, 0, "the next start would fail: %s", obstacle);
+		health_report(h, RESTART_WOULD_FAIL, 0, "the next start would fail: %s", obstacle);
 }
 
 static void check_services(const char *missing, struct health *h)
 {
 	if (missing)
-		report(h, SERVICE_DOWN, 0, "the %s could not be started again", missing);
+		health_report(h, SERVICE_DOWN, 0, "the %s could not be started again", missing);
 }
 
 static void check_locks(const char *lost_lock, struct health *h)
 {
 	if (lost_lock && *lost_lock)
-		report(h, LOCK_LOST, 0, "this mount refuses changes: it has lost the lock on %s",
-		       lost_lock);
+		health_report(h, LOCK_LOST, 0,
+			      "this mount refuses changes: it has lost the lock on %s", lost_lock);
 }
 
 static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, struct health *h)
@@ -748,15 +474,16 @@ static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, st
 	char date[TLS_DATE_MAX];
 
 	if (s3->problem)
-		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's TLS files are unusable: %s",
-		       s3->problem);
+		health_report(h, S3_CERTIFICATE, 0, "the S3 endpoint's TLS files are unusable: %s",
+			      s3->problem);
 	else if (s3->valid_from > now_s)
-		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's certificate is not valid before %s",
-		       tls_date(s3->valid_from, date));
+		health_report(h, S3_CERTIFICATE, 0,
+			      "the S3 endpoint's certificate is not valid before %s",
+			      tls_date(s3->valid_from, date));
 	else if (s3->expires_at && s3->expires_at - now_s <= TLS_EXPIRY_WARNING_S)
-		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's certificate %s on %s",
-		       s3->expires_at <= now_s ? "expired" : "expires",
-		       tls_date(s3->expires_at, date));
+		health_report(h, S3_CERTIFICATE, 0, "the S3 endpoint's certificate %s on %s",
+			      s3->expires_at <= now_s ? "expired" : "expires",
+			      tls_date(s3->expires_at, date));
 }
 
 /* Only if nothing else is wrong: the others often have the same problem, and this names no cause.
@@ -767,16 +494,17 @@ static void check_peer_setup(const struct node_status *s, struct health *h)
 		return;
 	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
 		if (p->id != s->id && has(p, NODE_FAULT_SETUP))
-			report(h, PEER_SETUP, p->id,
-			       "the files or bucket access of node %u need attention", p->id);
+			health_report(h, PEER_SETUP, p->id,
+				      "the files or bucket access of node %u need attention",
+				      p->id);
 }
 
 void health_assess(const struct health_facts *f, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY, .note = backup_note(f)};
 	if (f->device_error)
-		report(out, DEVICE_FAILED, 0, "the device failed: %s",
-		       vs_err_text(f->device_error));
+		health_report(out, DEVICE_FAILED, 0, "the device failed: %s",
+			      vs_err_text(f->device_error));
 	check_process(f->cluster ? f->cluster->id : 0, out);
 	if (f->cluster)
 		check_cluster(f, out);
@@ -784,47 +512,55 @@ void health_assess(const struct health_facts *f, struct health *out)
 		check_single_node(f, out);
 	if (f->tier)
 		check_tier(f->tier, f->schedules_backups, out);
+	if (f->tier && f->tier->lacks_data && f->cluster && !f->damaged)
+		health_report(out, RECOVERING, f->cluster->id,
+			      "this node is fetching file data that the tier no longer keeps");
 	if (f->tier_is_unproven && out->state != HEALTH_UNAVAILABLE)
-		report(out, TIER_UNPROVEN, 0,
-		       "the tier's bucket has not been checked since the start");
+		health_report(out, TIER_UNPROVEN, 0,
+			      "the tier's bucket has not been checked since the start");
 	if (f->awaits_tier)
-		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
-		       f->read_only && !f->cluster ? ": tier= needs a mount without ro" : " yet");
+		health_report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
+			      f->read_only && !f->cluster ? ": tier= needs a mount without ro"
+							  : " yet");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)
-		report(out, TIER_KEYS_DIFFER, 0,
-		       "the file of tier-key= has a new first key, which is not used before a "
-		       "restart");
+		health_report(
+			out, TIER_KEYS_DIFFER, 0,
+			"the file of tier-key= has a new first key, which is not used before a "
+			"restart");
 	if (f->uploads_denied)
-		report(out, TIER_UNAVAILABLE, 0, "the tier's bucket denies this node's uploads");
+		health_report(out, TIER_UNAVAILABLE, 0,
+			      "the tier's bucket denies this node's uploads");
 	if (f->locked_out)
-		report(out, LOCKED_OUT, 0,
-		       "%u of this node's clients have not returned since its TLS files changed",
-		       f->locked_out);
+		health_report(
+			out, LOCKED_OUT, 0,
+			"%u of this node's clients have not returned since its TLS files changed",
+			f->locked_out);
 	if (f->serves_revoked_name)
-		report(out, REVOKED_NAME, 0,
-		       "this node or a client was revoked by name, but uses another key, whose "
-		       "certificate is dated before the revocation");
+		health_report(
+			out, REVOKED_NAME, 0,
+			"this node or a client was revoked by name, but uses another key, whose "
+			"certificate is dated before the revocation");
 	if (f->refuses_all_clients)
-		report(out, LOCKED_OUT, 0,
-		       "TLS has failed with every client since this node started");
+		health_report(out, LOCKED_OUT, 0,
+			      "TLS has failed with every client since this node started");
 	if (f->space_error)
-		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
-		       vs_err_text(f->space_error));
+		health_report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
+			      vs_err_text(f->space_error));
 	/* Other commit errors have causes that are reported above for as long as they last. */
 	if (vs_err_class(f->commit_error) == VS_CLASS_FATAL || f->commit_error == VS_ERR_NOMEM ||
 	    (vs_err_class(f->commit_error) == VS_CLASS_DAMAGE && !f->damaged))
-		report(out, IO_ERRORS, 0, "the last commit failed: %s",
-		       vs_err_text(f->commit_error));
+		health_report(out, IO_ERRORS, 0, "the last commit failed: %s",
+			      vs_err_text(f->commit_error));
 	check_endpoint(&f->s3, (int64_t)f->now_s, out);
 	check_services(f->missing_service, out);
 	if (f->schedule_failure)
-		report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
-		       f->schedule_failure);
+		health_report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
+			      f->schedule_failure);
 	check_peer_setup(f->cluster, out);
 	if (f->read_only)
-		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
+		health_report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }
 
 static void check_client_certificate(const struct tls_status *tls, uint64_t now_s, struct health *h)
@@ -833,14 +569,14 @@ static void check_client_certificate(const struct tls_status *tls, uint64_t now_
 	char date[TLS_DATE_MAX];
 
 	if (*tls->problem)
-		report(h, CLIENT_CERTIFICATE, 0, "the certificate files are unusable: %.200s",
-		       tls->problem);
+		health_report(h, CLIENT_CERTIFICATE, 0,
+			      "the certificate files are unusable: %.200s", tls->problem);
 	if (!expiry || expiry > now_s + TLS_EXPIRY_WARNING_S)
 		return;
 	tls_date(tls->expires_at, date);
-	report(h, CLIENT_CERTIFICATE, 0, "the %s certificate %s on %s",
-	       tls->ca_expires_first ? "CA" : "client's", expiry <= now_s ? "expired" : "expires",
-	       date);
+	health_report(h, CLIENT_CERTIFICATE, 0, "the %s certificate %s on %s",
+		      tls->ca_expires_first ? "CA" : "client's",
+		      expiry <= now_s ? "expired" : "expires", date);
 }
 
 void health_assess_client(const struct health_client_facts *f, struct health *out)
@@ -851,36 +587,37 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	check_process(0, out);
 	if (!c->connected)
-		report(out, NO_MEMBER, 0, "no member serves this client%s%.200s",
-		       *c->problem ? ": " : "", c->problem);
+		health_report(out, NO_MEMBER, 0, "no member serves this client%s%.200s",
+			      *c->problem ? ": " : "", c->problem);
 	else if (!c->has_majority)
-		report(out, NO_MEMBER, c->member, "node %u (%s) has no majority", c->member,
-		       c->address);
+		health_report(out, NO_MEMBER, c->member, "node %u (%s) has no majority", c->member,
+			      c->address);
 	if (f->root == SUBDIR_REMOVED)
-		report(out, ROOT_REMOVED, 0, "the mounted directory was removed");
+		health_report(out, ROOT_REMOVED, 0, "the mounted directory was removed");
 	else if (f->root == SUBDIR_RECOVERED)
-		report(out, ROOT_REPLACED, 0,
-		       "a snapshot restore moved the mounted directory to /.recovered, where it "
-		       "expires");
+		health_report(
+			out, ROOT_REPLACED, 0,
+			"a snapshot restore moved the mounted directory to /.recovered, where it "
+			"expires");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
 	check_services(f->missing_service, out);
 	if (f->full && c->connected)
-		report(out, NO_SPACE, 0, "no space left on the members");
+		health_report(out, NO_SPACE, 0, "no space left on the members");
 	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)
-		report(out, IO_ERRORS, 0, "the last commit failed: %s",
-		       vs_err_text(f->commit_error));
+		health_report(out, IO_ERRORS, 0, "the last commit failed: %s",
+			      vs_err_text(f->commit_error));
 	if (skew_from_cluster(c->clock_ahead_s, skew))
-		report(out, CLOCK_SKEW, 0, "the clock of this client is %s", skew);
+		health_report(out, CLOCK_SKEW, 0, "the clock of this client is %s", skew);
 	check_client_certificate(f->tls, f->now_s, out);
 	if (f->refusing_member && c->connected)
-		report(out, CLIENT_TLS_REFUSED, f->refusing_member,
-		       "this client cannot use node %u: one refuses the other's certificate",
-		       f->refusing_member);
+		health_report(out, CLIENT_TLS_REFUSED, f->refusing_member,
+			      "this client cannot use node %u: one refuses the other's certificate",
+			      f->refusing_member);
 	if (!c->may_write)
-		report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
+		health_report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
 	else if (f->read_only)
-		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
+		health_report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }
 
 void health_starting(const char *key_problem, struct health *out)
@@ -888,8 +625,9 @@ void health_starting(const char *key_problem, struct health *out)
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	check_process(0, out);
 	if (*key_problem)
-		report(out, AWAITS_KEYS, 0, "the new worker waits for usable keys: %s",
-		       key_problem);
+		health_report(out, AWAITS_KEYS, 0, "the new worker waits for usable keys: %s",
+			      key_problem);
 	else
-		report(out, STARTING, 0, "the node is starting, joining or installing a snapshot");
+		health_report(out, STARTING, 0,
+			      "the node is starting, joining or installing a snapshot");
 }

@@ -616,6 +616,6 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	if (node && (c->had_obstacle || is_thorough))
 		c->had_obstacle = restart_obstacle(c, &tier.state) != NULL;
 	if (node)
-		node_set_setup_problem(node, has_setup_problem(c));
+		node_set_setup_problem(node, tier.lacks_data || has_setup_problem(c));
 	return STEP_MS;
 }

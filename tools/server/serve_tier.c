@@ -207,7 +207,8 @@ enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_p
 		snprintf(why, ADMIN_WHY_MAX, "the tier stays attached: %s",
 			 err == VS_ERR_NOSPC
 				 ? "there is not enough space for its data on this node's disk"
-				 : "a node could not download all data; its log has the cause");
+				 : "a node could not download all data; look for 'cannot detach' "
+				   "in the nodes' logs");
 	return answer(c, err, w, why);
 }
 

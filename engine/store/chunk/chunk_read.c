@@ -59,6 +59,8 @@ enum vs_err store_chunk_repair(struct store *s, uint64_t index, uint32_t data_of
 		err = mover_switch(s, &batch);
 	mover_end(s);
 	free(buf);
+	if (!err)
+		integrity_set_damaged(s, (struct chunk_id){index, data_off}, false);
 	return err;
 }
 

@@ -1,0 +1,82 @@
+/*
+ * health_cause_int: the causes of bad health, each with its name, state and advice.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_TOOLS_HEALTH_CAUSE_INT_H
+#define VS_TOOLS_HEALTH_CAUSE_INT_H
+
+#include "tools/server/health.h"
+
+enum cause {
+	DEVICE_FAILED,
+	STARTING,
+	AWAITS_KEYS,
+	NOT_MEMBER,
+	CERT_EXPIRED,
+	CA_EXPIRED,
+	CERT_REVOKED,
+	TLS_REFUSED,
+	NO_MAJORITY,
+	NO_MAJORITY_IN_TLS,
+	UNCONFIRMED_COPY,
+	LOG_DAMAGED,
+	NO_LEADER,
+	NO_SPACE,
+	NO_SPACE_TO_DELETE,
+	REBUILD_HELD,
+	DIVERGED,
+	DISK_HUNG,
+	DISK_SLOW,
+	DISK_FULL,
+	STARVED,
+	STORE_WAITS,
+	UNREACHABLE,
+	MISSING,
+	RECOVERING,
+	ISOLATED,
+	LOSSY,
+	BEHIND,
+	REPLICA_DAMAGE,
+	REBUILD_WAITS,
+	METADATA_DAMAGE,
+	DAMAGE,
+	IO_ERRORS,
+	TIER_UNAVAILABLE,
+	TIER_UNPROVEN,
+	TIER_FULL,
+	TIER_DAMAGED,
+	TIER_SHARED,
+	TIER_SHARED_READ_ONLY,
+	TIER_KEYS_DIFFER,
+	RESTART_WOULD_FAIL,
+	TIER_BACKUP_OVERDUE,
+	TIER_BACKUP_READ_ONLY,
+	TIER_BACKUP_DETACHED,
+	SCHEDULE_FAILING,
+	CLOCK_SKEW,
+	OLD_CLOCK_AHEAD,
+	REVOKED_NAME,
+	CAS_DIFFER,
+	LOCKED_OUT,
+	PEER_SETUP,
+	S3_CERTIFICATE,
+	SERVICE_DOWN,
+	CERT_UNUSABLE,
+	CERT_EXPIRING,
+	CA_EXPIRING,
+	MOUNTED_READ_ONLY,
+	NO_MEMBER,
+	ROOT_REMOVED,
+	ROOT_REPLACED,
+	LOCK_LOST,
+	CERT_READ_ONLY,
+	CLIENT_CERTIFICATE,
+	CLIENT_TLS_REFUSED,
+};
+
+/* Add a problem to h, and raise its state to that of the cause.  node 0: not about one member. */
+void health_report(struct health *h, enum cause cause, uint32_t node, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+
+#endif
