@@ -285,6 +285,48 @@ def copied_grants():
     assert not is_public("renamed")
 
 
+def private_objects():
+    """The bucket's ACL does not expose an object that was put as private."""
+    def expect(key, is_public):
+        for method in "GET", "HEAD":
+            reply = s3.send(method, "/shown/" + key).expect(200 if is_public else 403)
+            assert is_public or reply.headers["etag"] is None
+        assert ("READ" in s3("GET", "/shown/" + key, query={"acl": ""}).expect(200).all("Permission")) == is_public
+
+    def copy(source, key, **headers):
+        s3("PUT", "/shown/" + key, headers={"x-amz-copy-source": "shown/" + source, **headers}).expect(200)
+
+    s3("PUT", "/shown", headers=PUBLIC).expect(200)
+    s3("PUT", "/shown/plain", b"data").expect(200)
+    for key in "hidden", "folder/":
+        s3("PUT", "/shown/" + key, b"secret", headers=PRIVATE).expect(200)
+        expect(key, False)
+    expect("plain", True)
+    upload = s3("POST", "/shown/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]
+    etag = s3("PUT", "/shown/parts", b"secret", query={"uploadId": upload, "partNumber": "1"}).headers["etag"]
+    s3("POST", "/shown/parts", f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+       "</CompleteMultipartUpload>".encode(), query={"uploadId": upload}).expect(200)
+    expect("parts", False)
+    for directive in "COPY", "REPLACE":
+        for source, acl, is_public in ("hidden", {}, False), ("hidden", PUBLIC, True), ("plain", PRIVATE, False):
+            copy(source, "copy", **acl, **{"x-amz-metadata-directive": directive})
+            expect("copy", is_public)
+    copy("hidden", "hidden", **{"x-amz-metadata-directive": "REPLACE"})
+    with open("shown/hidden", "w") as file:
+        file.write("edited")
+    expect("hidden", False)
+    for acl in PRIVATE, PUBLIC:
+        s3("PUT", "/shown/plain", headers=acl, query={"acl": ""}).expect(200)
+        expect("plain", acl is PUBLIC)
+
+    # As on S3, a policy covers every object.  mc makes a bucket private by deleting it.
+    s3("PUT", "/shown", policy("shown/hidden"), query={"policy": ""}).expect(204)
+    expect("hidden", True)
+    s3("DELETE", "/shown", query={"policy": ""}).expect(204)
+    for key in "hidden", "plain":
+        expect(key, False)
+
+
 def tags():
     def of(key):
         reply = s3("GET", "/tags/" + key, query={"tagging": ""}).expect(200)

@@ -50,6 +50,7 @@ struct api_call {
 	struct form_limits form_limits;
 	_Atomic uint64_t
 		*growing_upload; /* gets the directory of one that receives a part; or NULL */
+	bool is_admitted_by_acl; /* an anonymous reader, who gets no private object */
 	bool ended_upload;
 	bool repeats; /* see api_fault_or_repeat */
 	/* The rest is large, and is not cleared. */
@@ -72,6 +73,10 @@ api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_poli
 	api_get_object_acl, api_put_object_acl;
 /* Refuse x-amz-acl: public-read for a key that the bucket does not make public. */
 api_fn api_check_new_acl;
+/* Mark c->headers as private if the request asks for that, or else if c->source is. */
+api_fn api_take_acl, api_copy_acl;
+/* Refuse c->source to an anonymous reader if it is private. */
+api_fn api_check_object_acl;
 bool api_asks_public(const struct api_call *c);
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */
@@ -83,6 +88,10 @@ api_fn api_get_tags, api_put_tags, api_delete_tags, api_get_bucket_tags, api_put
 	api_delete_bucket_tags;
 /* Replace the tags in c->headers with those of the request, or with those of c->source. */
 api_fn api_take_tags, api_copy_tags;
+/* Read or replace one stored header of c->source; an empty value is none. */
+enum fault api_load_header(struct api_call *c, const char *xattr,
+			   char stored[VFS_PLACE_XATTR_MAX + 1]);
+enum fault api_store_header(struct api_call *c, const char *xattr, struct bytes stored);
 /* Tags that do not parse are omitted. */
 void api_tag_headers(struct api_call *c, const char *stored);
 void api_xml_tags(struct api_call *c, const char *stored);

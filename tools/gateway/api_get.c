@@ -371,7 +371,7 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 	enum fault fault = open_content(c);
 	enum api_verdict verdict;
 
-	if (fault)
+	if (fault || (fault = api_check_object_acl(c)))
 		return fault;
 	verdict = api_preconditions(c, "", &c->source.version);
 	if (verdict == API_FAILED)

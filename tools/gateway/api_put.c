@@ -37,6 +37,8 @@ enum fault api_begin_put(struct api_call *c)
 
 	if (!fault)
 		fault = api_take_tags(c);
+	if (!fault)
+		fault = api_take_acl(c);
 	return fault ? fault : check_put(c);
 }
 
@@ -378,6 +380,8 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 	}
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
+	if (!fault && k->take_tags)
+		fault = api_copy_acl(c);
 	source_close(&c->source);
 	return fault;
 }

@@ -5,6 +5,9 @@
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
+#define ACL_HEADER "x-amz-acl"
+#define XATTR_ACL META_HEADER_PREFIX ACL_HEADER
+#define PRIVATE "private"
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
@@ -99,10 +102,13 @@ enum fault api_put_policy(struct api_call *c)
 	return fault ? fault : api_set(c, BUCKET_POLICY, json);
 }
 
+/* MinIO has no other grant, so this is how its tools make a bucket private. */
 enum fault api_delete_policy(struct api_call *c)
 {
+	const enum fault fault = api_set(c, BUCKET_ACL, bytes_text(""));
+
 	c->reply.status = 204;
-	return api_set(c, BUCKET_POLICY, bytes_text(""));
+	return fault ? fault : api_set(c, BUCKET_POLICY, bytes_text(""));
 }
 
 enum fault api_get_policy_status(struct api_call *c)
@@ -118,18 +124,18 @@ enum fault api_get_policy_status(struct api_call *c)
 	return api_xml_end(c, "PolicyStatus");
 }
 
-/* --- ACLs; that of an object only reflects the settings of its bucket --- */
+/* --- ACLs; that of an object can only exempt it from the ACL of its bucket --- */
 
 bool api_asks_public(const struct api_call *c)
 {
-	const char *acl = request_header(&c->request, "x-amz-acl");
+	const char *acl = request_header(&c->request, ACL_HEADER);
 
 	return acl && !strcmp(acl, BUCKET_PUBLIC_READ);
 }
 
 static enum fault read_acl(const struct api_call *c, uint32_t owner, bool *is_public)
 {
-	const char *acl = request_header(&c->request, "x-amz-acl");
+	const char *acl = request_header(&c->request, ACL_HEADER);
 
 	*is_public = api_asks_public(c);
 	if (acl && *acl)
@@ -173,47 +179,99 @@ enum fault api_put_bucket_acl(struct api_call *c)
 		     : api_set(c, BUCKET_ACL, bytes_text(is_public ? BUCKET_PUBLIC_READ : ""));
 }
 
-static enum fault is_key_public(struct api_call *c, bool *is_public)
+enum key_grant { KEY_PRIVATE, KEY_PUBLIC_BY_ACL, KEY_PUBLIC_BY_POLICY };
+
+static enum fault find_key_grant(struct api_call *c, enum key_grant *out)
 {
 	const struct policy_query q = {c->request.bucket, POLICY_GET, c->request.key};
-	const enum vs_err err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, NULL);
+	enum bucket_setting by = BUCKET_POLICY;
+	const enum vs_err err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, NULL, &by);
 
-	*is_public = !err;
+	*out = err ? KEY_PRIVATE : by == BUCKET_ACL ? KEY_PUBLIC_BY_ACL : KEY_PUBLIC_BY_POLICY;
 	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
 }
 
-static enum fault require_acl(struct api_call *c, bool wanted)
+static enum fault is_marked_private(struct api_call *c, bool *is_private)
 {
-	bool is_public;
-	const enum fault fault = is_key_public(c, &is_public);
+	char stored[VFS_PLACE_XATTR_MAX + 1];
+	const enum fault fault = api_load_header(c, XATTR_ACL, stored);
 
-	return fault || is_public == wanted ? fault : FAULT_OBJECT_ACL;
+	*is_private = *stored;
+	return fault;
 }
 
 enum fault api_check_new_acl(struct api_call *c)
 {
-	return api_asks_public(c) ? require_acl(c, true) : FAULT_NONE;
+	enum key_grant grant = KEY_PUBLIC_BY_ACL;
+	const enum fault fault = api_asks_public(c) ? find_key_grant(c, &grant) : FAULT_NONE;
+
+	return fault || grant != KEY_PRIVATE ? fault : FAULT_OBJECT_ACL;
+}
+
+/* Some tools ask for private with every upload, so it is stored only where it has an effect. */
+static enum fault set_acl_header(struct api_call *c, bool was_private)
+{
+	const char *acl = request_header(&c->request, ACL_HEADER);
+	enum key_grant grant = KEY_PRIVATE;
+	const enum fault fault =
+		acl && *acl && !api_asks_public(c) ? find_key_grant(c, &grant) : FAULT_NONE;
+
+	meta_headers_remove(&c->headers, ACL_HEADER);
+	if (fault || api_asks_public(c) || !(was_private || grant == KEY_PUBLIC_BY_ACL))
+		return fault;
+	return meta_headers_add(&c->headers, ACL_HEADER, bytes_text(PRIVATE)) ? FAULT_NONE
+									      : FAULT_METADATA;
+}
+
+enum fault api_take_acl(struct api_call *c)
+{
+	return set_acl_header(c, false);
+}
+
+enum fault api_copy_acl(struct api_call *c)
+{
+	bool is_private;
+	const enum fault fault = is_marked_private(c, &is_private);
+
+	return fault ? fault : set_acl_header(c, is_private);
+}
+
+enum fault api_check_object_acl(struct api_call *c)
+{
+	bool is_private = false;
+	const enum fault fault =
+		c->is_admitted_by_acl ? is_marked_private(c, &is_private) : FAULT_NONE;
+
+	return fault || !is_private ? fault : FAULT_ANONYMOUS;
 }
 
 enum fault api_get_object_acl(struct api_call *c)
 {
-	bool is_public;
+	enum key_grant grant;
+	bool is_private;
 	enum fault fault = api_open_object(c);
 
-	if (fault || (fault = is_key_public(c, &is_public)))
+	if (fault || (fault = find_key_grant(c, &grant)) ||
+	    (fault = is_marked_private(c, &is_private)))
 		return fault;
-	return put_acl(c, c->source.version.attr.uid, is_public);
+	return put_acl(c, c->source.version.attr.uid,
+		       grant == KEY_PUBLIC_BY_POLICY ||
+			       (grant == KEY_PUBLIC_BY_ACL && !is_private));
 }
 
 enum fault api_put_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
+	enum key_grant grant;
 	bool is_public;
 	enum fault fault = api_open_object(c);
 
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
-	if (fault || (fault = read_acl(c, attr->uid, &is_public)))
+	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
+	    (fault = find_key_grant(c, &grant)))
 		return fault;
-	return require_acl(c, is_public);
+	if (grant == KEY_PUBLIC_BY_ACL)
+		return api_store_header(c, XATTR_ACL, bytes_text(is_public ? "" : PRIVATE));
+	return is_public == (grant == KEY_PUBLIC_BY_POLICY) ? FAULT_NONE : FAULT_OBJECT_ACL;
 }

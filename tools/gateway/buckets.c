@@ -86,12 +86,14 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 }
 
 enum vs_err buckets_find_grant(struct fs *fs, uint64_t bucket, const struct policy_query *q,
-			       struct vfs_call *author)
+			       struct vfs_call *author, enum bucket_setting *by)
 {
 	struct text policy = {0}, acl = {0};
 	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &policy, author);
 
+	*by = BUCKET_POLICY;
 	if (!err && !policy_allows(text_bytes(&policy), q)) {
+		*by = BUCKET_ACL;
 		err = buckets_get(fs, bucket, BUCKET_ACL, &acl, author);
 		if (!err && strcmp(text_string(&acl), BUCKET_PUBLIC_READ) != 0)
 			err = VS_ERR_ACCES;

@@ -40,9 +40,10 @@ enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_
 enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				    enum bucket_setting which, struct bytes document);
 
-/* Find the user who has allowed q to everyone.  VS_ERR_ACCES: nobody has. */
+/* Find the user who has allowed q to everyone, and by which setting.  VS_ERR_ACCES: nobody has. */
 enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,
-					   const struct policy_query *q, struct vfs_call *author);
+					   const struct policy_query *q, struct vfs_call *author,
+					   enum bucket_setting *by);
 /* Whether a grant is in effect.  A policy is not once its bucket has another name. */
 enum vs_err VS_MUST_USE buckets_is_public(struct fs *fs, uint64_t bucket, const char *name,
 					  bool *out);

@@ -79,7 +79,7 @@
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
 	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
 	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
-	X(OBJECT_ACL, 501, "NotImplemented", "An object has no ACL of its own. The policy or ACL of the bucket decides whether it is public.") \
+	X(OBJECT_ACL, 501, "NotImplemented", "An object ACL cannot override the bucket policy, or make an object of a private bucket public.") \
 	X(CORS, 400, "InvalidRequest", "Each of up to 100 CORS rules needs origins with at most one '*', and methods among GET, HEAD, PUT, POST and DELETE.") \
 	X(TAG, 400, "InvalidTag", "An object may have 10 tags of 4 KiB in all, and a bucket 50. Keys are distinct and have 1 to 128 characters, values up to 256.") \
 	X(NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket policy does not exist.") \
