@@ -490,6 +490,23 @@ def private_keys():
             client("PUT", f"/{path}.d/", b"secret").expect(200 if kept else 403)
 
 
+def private_copies():
+    """As with cp, a copy is not readable for a class of users that cannot read its source."""
+    os.mkdir("narrow")
+    for mode, copied in (0o600, 0o600), (0o440, 0o640), (0o755, 0o644):
+        for size in 1, 2 * MIB:
+            name = f"narrow/{mode:o}-{size}"
+            write(name, bytes(size))
+            os.chmod(name, mode)
+            source = {"x-amz-copy-source": name}
+            s3("PUT", f"/{name}.d/whole", headers=source).expect(200)
+            path = f"/{name}.d/parts"
+            upload = s3("POST", path, query={"uploads": ""}).expect(200).all("UploadId")[0]
+            s3("PUT", path, headers=source, query={"uploadId": upload, "partNumber": "1"}).expect(200)
+            s3.complete(path, upload, [bytes(size)]).expect(200)
+            assert [os.stat(f"{name}.d/{n}").st_mode & 0o777 for n in ("", "whole", "parts")] == [0o755, copied, copied]
+
+
 def private_folders():
     """A private key stores nothing in a directory that others can read."""
     os.makedirs("folders/open")

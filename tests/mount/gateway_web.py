@@ -303,9 +303,8 @@ def private_objects():
         expect(key, False)
     expect("plain", True)
     upload = s3("POST", "/shown/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]
-    etag = s3("PUT", "/shown/parts", b"secret", query={"uploadId": upload, "partNumber": "1"}).headers["etag"]
-    s3("POST", "/shown/parts", f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
-       "</CompleteMultipartUpload>".encode(), query={"uploadId": upload}).expect(200)
+    s3.put_part("/shown/parts", upload, 1, b"secret").expect(200)
+    s3.complete("/shown/parts", upload, [b"secret"]).expect(200)
     expect("parts", False)
     for directive in "COPY", "REPLACE":
         for source, acl, is_public in ("hidden", {}, False), ("hidden", PUBLIC, True), ("plain", PRIVATE, False):

@@ -109,8 +109,10 @@ static enum vs_err VS_MUST_USE copy_bytes(struct sink *s, struct source *from, u
 
 enum vs_err sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_t len)
 {
+	const uint32_t mode = from->version.attr.mode;
 	enum vs_err err;
 
+	s->denied |= (mode & S_IRGRP ? 0 : S_IRWXG) | (mode & S_IROTH ? 0 : S_IRWXO);
 	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin || from->copy)
 		return copy_bytes(s, from, off, len);
 	err = flush(s);
@@ -136,6 +138,7 @@ enum vs_err sink_content(struct sink *s, struct vfs_placement *p)
 {
 	enum vs_err err = s->file ? flush(s) : VS_OK;
 
+	p->mode &= ~s->denied;
 	p->file = s->file;
 	p->data = bytes_of(s->buf, s->len);
 	return err;

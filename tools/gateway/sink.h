@@ -17,6 +17,7 @@ struct sink {
 	struct vfs_handle *file; /* NULL: there is none yet */
 	uint64_t size;           /* with what is in the buffer */
 	uint64_t synced_size;
+	uint32_t denied; /* the permissions of classes that cannot read something that was copied */
 	uint8_t *buf;
 	size_t len, cap;
 };
@@ -32,7 +33,7 @@ enum vs_err VS_MUST_USE sink_copy(struct sink *s, struct source *from, uint64_t 
 /* Give the file an attribute that is too long for vfs_place. */
 enum vs_err VS_MUST_USE sink_set_xattr(struct sink *s, const char *name, struct bytes value);
 
-/* Set p->file or p->data, which are valid until s changes. */
+/* Set p->file or p->data, which are valid until s changes.  As with cp, p->mode is narrowed. */
 enum vs_err VS_MUST_USE sink_content(struct sink *s, struct vfs_placement *p);
 
 #endif
