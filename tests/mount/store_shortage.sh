@@ -37,6 +37,18 @@ wait $! || fail "the write failed"
 vs_wait 60 cl_admin 1 health >/dev/null || fail "$(cl_admin 1 health)"
 cl_stop 1 2 3
 
+# A removal leaves a majority that can write.
+rm -r "$T"/d[123]
+cl_form 3 segment=256K,chunk=64K
+vs_expect 0 '' cl_admin 1 transfer-leader 1
+prlimit --pid "$(cl_pid 3)" --fsize=1:
+head -c 1M /dev/urandom >"$T/m1/file" || fail "two members cannot write"
+cl_await_health "$T/d1" 'cannot write: its disk is full'
+vs_expect 3 'node 3 cannot write to its disk' cl_admin 1 member remove 2
+prlimit --pid "$(cl_pid 3)" --fsize=unlimited:
+cl_await_health "$T/d1" healthy
+cl_stop 1 2 3
+
 # A removal names the shortage that keeps the remaining copy from being verified.
 rm -r "$T"/d[123]
 cl_form 2 segment=256K,chunk=64K

@@ -313,28 +313,33 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 /* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
 static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *why)
 {
-	uint32_t voters = 0, reachable = 0, missing = 0;
+	const uint32_t disabling =
+		NODE_FAULT_UNREACHABLE | NODE_FAULT_DISK_FULL | NODE_FAULT_DISK_HUNG;
+	const struct node_peer *missing = NULL;
+	uint32_t voters = 0, able = 0;
 	struct node_status st;
 	bool needed = false;
 
 	node_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
-		bool up = !(p->health.faults & NODE_FAULT_UNREACHABLE);
+		bool up = !(p->health.faults & disabling);
 
 		if (p->member != MEMBER_VOTER)
 			continue;
 		needed |= p->id == id && up;
 		voters += p->id != id;
-		reachable += p->id != id && up;
+		able += p->id != id && up;
 		if (!up)
-			missing = p->id;
+			missing = p;
 	}
-	if (!needed || !missing || reachable > voters / 2)
+	if (!needed || !missing || able > voters / 2)
 		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
-		 "removing node %u would leave no majority, because node %u is unreachable; "
-		 "start or remove that node first",
-		 id, missing);
+		 "removing node %u would leave no majority, because node %u %s or remove that node "
+		 "first",
+		 id, missing->id,
+		 missing->health.faults & NODE_FAULT_UNREACHABLE ? "is unreachable; start"
+								 : "cannot write to its disk; fix");
 	return VS_ERR_BUSY;
 }
 
