@@ -496,7 +496,7 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	(void)state;
 	assert_non_null(file);
 	fputs("\xef\xbb\xbf[default]\r\nregion=one\n[profile p]\nregion = "
-	      "two\naws_access_key_id=k\n"
+	      "two # a comment\naws_access_key_id=k\n"
 	      "aws_secret_access_key=s\n[p]\nregion=three\n"
 	      "[profile colons]\naws_access_key_id: k\naws_secret_access_key : s=\n"
 	      "ca_bundle = ~/a:b\n[profile role]\nrole_arn = arn:aws:iam::1:role/r\n",

@@ -540,8 +540,9 @@ bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object)
 
 	*left_object = !put_garbled(&r, o, name, why) &&
 		       (o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0));
-	return r.status == 403 &&
-	       strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0;
+	return !strcmp(r.reply.code, "AuthorizationHeaderMalformed") ||
+	       (r.status == 403 &&
+		strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0);
 }
 
 /* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */

@@ -159,6 +159,9 @@ void s3_default_region(char *out, size_t cap)
 	snprintf(out, cap, "%s", variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "")));
 	if (!*out)
 		read_profile(true, &(struct setting){"region", out, cap}, 1);
+	/* A server names its region only in reply to a well-formed one, so no comment may follow.
+	 */
+	out[strcspn(out, " \t\r#;/,")] = 0;
 	if (!*out)
 		snprintf(out, cap, "us-east-1");
 }
