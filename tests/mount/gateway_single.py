@@ -278,6 +278,11 @@ def proved_copies():
            headers={"x-amz-copy-source": "/proved/even", "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
     for key in "parts", "even", "one", "empty", "copy":
         check(key)
+    for content in b"data", b"DATA":  # with a new mtime
+        write("proved/back", content)
+        subprocess.check_call(["cp", "--attributes-only", "--preserve=xattr", "proved/plain", "proved/back"])
+        assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").expect(200).headers) == (content == b"data")
+        os.remove("proved/back")
     for key in "plain", "parts":  # as release 0.3.0 has put them
         os.removexattr("proved/" + key, "user.s3-stamp")
         check(key)

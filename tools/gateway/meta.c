@@ -413,10 +413,16 @@ bool meta_tool_md5(const struct meta_headers *m, const char *name, uint8_t md5[M
 	return !strcmp(name, META_S3CMD_ATTRS) && text_from_hex(hex, md5, META_MD5_LEN);
 }
 
+/* A copy with another mtime, as from cp --preserve=xattr, needs the MD5 to vouch for it. */
+static bool fits_time(const struct meta_stamp *s, const struct version *v)
+{
+	return s->same_time || (!s->is_own && !v->refuted && strchr(s->items, '#'));
+}
+
 /* Only a digest spares reading the content for the MD5 in a stamp. */
 static bool needs_proof(const struct meta_stamp *s, const struct version *v)
 {
-	return s->is_old_copy || (fits_size(s, v) && s->same_time && lists_items(s) &&
+	return s->is_old_copy || (fits_size(s, v) && fits_time(s, v) && lists_items(s) &&
 				  (!s->is_own || (!v->has_digest && strchr(s->items, '#'))));
 }
 
@@ -455,7 +461,7 @@ bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
 static bool is_current(const struct meta_stamp *s, const struct version *v,
 		       const struct vfs_xattr *x)
 {
-	const bool agrees = fits_size(s, v) && s->same_time;
+	const bool agrees = fits_size(s, v) && fits_time(s, v);
 	char hash[METADATA_ITEM_MAX];
 
 	if (strstr(s->items, item_hash(x, hash)))
