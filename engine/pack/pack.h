@@ -32,6 +32,7 @@
  *                           bucket is full; 0: they work
  *   'Y' 'G' digest64        u8 version 1, the key of a grant (grant.h) that a backup may hold
  *   'Y' 'g' 0               u64 grace period in seconds
+ *   'Y' 'J' node64          u64 seconds after which that member wants a backup; 0: never
  *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept
  *   'Y' 'n' node64          u64 stamp of that node's data directory
  *   'Y' 'l' pack id         a pack that the bucket does not return intact: u8 version 1, u8 kind,
@@ -67,6 +68,7 @@ enum tier_record {
 	TIER_DEMAND = 'D',
 	TIER_FAILING = 'F',
 	TIER_GRANT = 'G',
+	TIER_INTERVAL = 'J',
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',

@@ -115,6 +115,7 @@ struct tier_backup_status {
 	uint64_t age_s;     /* of the newest, or else of the tier */
 	uint64_t keep_s;
 	enum vs_err error;      /* of the last attempt */
+	bool scheduled;         /* by this node or another member */
 	bool overdue;           /* two scheduled backups are missing */
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
 	bool outdated;          /* the newest must not be restored */

@@ -194,8 +194,8 @@ enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struc
 static bool may_replace_dropped(struct tier *t)
 {
 	const uint64_t settle_s = 2 * tier_grace_s(t) + RETRY_S, now_ns = store_mono_ns(t->store);
-	const uint64_t every_s = t->config.backup_s;
-	const uint64_t wait_s = every_s && every_s < settle_s ? every_s : settle_s;
+	const uint64_t every_s = tier_backup_every_s(t);
+	const uint64_t wait_s = settle_s < every_s ? settle_s : every_s;
 
 	if (!t->backups.replace_ns)
 		t->backups.replace_ns = now_ns + wait_s * TIER_NS_PER_S;
@@ -213,47 +213,27 @@ static bool is_owed(struct tier *t, const struct catalog *c)
 	       newest->number >= dropped && newest->number < number;
 }
 
-static bool is_requested(struct tier *t, enum backup_request what, const struct catalog *c)
-{
-	uint64_t number;
-
-	return !tier_number_get(t->store, TIER_REQUEST, what, &number) && number >= c->next;
-}
-
-/* Even a backlog of uploads delays a backup no longer. */
-static bool is_late(struct tier *t, const struct tier_state *st, const struct catalog *c)
-{
-	const uint64_t every_s = t->config.backup_s;
-
-	return every_s && tier_backup_distance_s(t, st, c) >= every_s + every_s / 2;
-}
-
-/* The leader may have a longer interval, or none. */
-static enum vs_err ask_if_late(struct tier *t, const struct tier_state *st)
-{
-	struct catalog c;
-	const enum vs_err err = tier_catalog_get(t->store, NULL, &c);
-
-	if (err || !is_late(t, st, &c) || catalog_count(&c, BACKUP_RUNNING) ||
-	    is_requested(t, REQUEST_SCHEDULED, &c))
-		return err;
-	return tier_commit_number(t, NULL, TIER_REQUEST, REQUEST_SCHEDULED, c.next);
-}
-
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
-	const uint64_t every_s = t->config.backup_s, age_s = tier_backup_distance_s(t, st, c);
-	const bool is_wanted = is_requested(t, REQUEST_SCHEDULED, c);
+	const uint64_t every_s = tier_backup_every_s(t), age_s = tier_backup_distance_s(t, st, c);
 
-	if ((every_s || is_wanted) && tier_backups_are_dropped(t, c))
+	if (every_s && tier_backups_are_dropped(t, c))
 		return may_replace_dropped(t);
 	if (every_s && c->error && c->error != VS_ERR_COND)
 		return true;
 	if (catalog_count_unreplaced(c) || t->backups.superseded ||
-	    tier_backup_lags_key(t, st, c) || is_owed(t, c) || is_wanted || is_late(t, st, c))
+	    tier_backup_lags_key(t, st, c) || is_owed(t, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
-	       tier_pending_bytes(t, st) <= BACKLOG_BYTES;
+	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);
+}
+
+static bool is_requested(struct tier *t, const struct catalog *c)
+{
+	uint64_t number;
+
+	return !tier_number_get(t->store, TIER_REQUEST, REQUEST_BACKUP, &number) &&
+	       number >= c->next;
 }
 
 /*
@@ -316,7 +296,7 @@ static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct cat
 /* Each attempt costs listings and a checkpoint, so one that failed is not repeated at once. */
 static enum vs_err rest_after(struct tier *t, enum vs_err err, uint64_t *until_ns)
 {
-	const uint64_t every_s = t->config.backup_s;
+	const uint64_t every_s = tier_backup_every_s(t);
 
 	if (err && err != VS_ERR_COND)
 		*until_ns = store_mono_ns(t->store) +
@@ -339,14 +319,18 @@ static enum vs_err verify(struct tier *t, const struct tier_state *st)
 	return err;
 }
 
-static enum vs_err announce_retention(struct tier *t)
+static enum vs_err announce_options(struct tier *t)
 {
+	uint64_t every_s = 0;
 	struct txn txn;
 
 	if (!t->group.members ||
-	    tier_retention_get(t->store, t->group.self) == t->config.backup_keep_s)
+	    (tier_retention_get(t->store, t->group.self) == t->config.backup_keep_s &&
+	     !tier_number_or_zero(t->store, TIER_INTERVAL, t->group.self, &every_s) &&
+	     every_s == t->config.backup_s))
 		return VS_OK;
 	txn_init(&txn);
+	tier_number_put(&txn, TIER_INTERVAL, t->group.self, t->config.backup_s);
 	tier_retention_put(&txn, t->group.self, t->config.backup_keep_s);
 	return tier_commit(t, &txn, NULL, NULL);
 }
@@ -380,11 +364,9 @@ static enum vs_err update_records(struct tier *t, const struct tier_state *st, u
 	enum vs_err err = tier_catalog_store_findings(t);
 
 	if (!err && st->mode == TIER_ACTIVE)
-		err = announce_retention(t);
+		err = announce_options(t);
 	if (!err && !t->store->follows)
 		err = store_retention(t);
-	if (!err && t->store->follows && st->mode == TIER_ACTIVE)
-		err = ask_if_late(t, st);
 	return err || st->mode != TIER_ACTIVE ? err : review_if_due(t, now_ns);
 }
 
@@ -424,10 +406,9 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (err)
 		return err;
 	if (st.mode == TIER_ACTIVE && t->marked_epoch == st.epoch &&
-	    (is_requested(t, REQUEST_BACKUP, &c) ||
-	     (is_scheduled(t, &st, &c) && now_ns >= b->write_ns))) {
+	    (is_requested(t, &c) || (is_scheduled(t, &st, &c) && now_ns >= b->write_ns))) {
 		err = back_up(t, &st, &c);
-		if (err && is_requested(t, REQUEST_BACKUP, &c))
+		if (err && is_requested(t, &c))
 			return vs_err_stops(err) ? err : VS_ERR_BUSY;
 		if (err)
 			return rest_after(t, err, &b->write_ns);

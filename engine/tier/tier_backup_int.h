@@ -18,7 +18,6 @@ enum backup_request {
 	REQUEST_NOTED,     /* those up to it have their grants recorded, or are outdated */
 	REQUEST_ENCRYPTED, /* those from it on are known to be encrypted */
 	REQUEST_LEAVE,     /* leave all of them, and the packs, to another store; always 0 */
-	REQUEST_SCHEDULED, /* a follower's schedule wants the one with this number */
 };
 
 #define TIER_CHECKED_ID 1u /* of the TIER_TRAILERS record for tier_checked_until_s */
@@ -51,6 +50,8 @@ enum vs_err VS_MUST_USE tier_backups_lose_pack(struct tier *t, const struct pack
 enum vs_err VS_MUST_USE tier_backups_outlive_fault(struct tier *t, const struct tier_fault *f);
 uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
+/* The shortest interval that a member has.  0: none has a schedule. */
+uint64_t tier_backup_every_s(const struct tier *t);
 /* Shorter before the first backup, since nothing can be restored without one.  0: no schedule. */
 uint64_t tier_backup_interval_s(const struct tier *t, const struct catalog *c);
 /*

@@ -146,11 +146,28 @@ static uint64_t backup_time_s(const struct tier_state *st, const struct catalog 
 	return newest ? newest->time_s : st->since_ns / TIER_NS_PER_S;
 }
 
+uint64_t tier_backup_every_s(const struct tier *t)
+{
+	uint32_t ids[TIER_MEMBERS_MAX];
+	const uint32_t count = t->group.members ? t->group.members(t->group.arg, ids) : 0;
+	uint64_t every_s = t->config.backup_s;
+
+	for (uint32_t i = 0; i < count; i++) {
+		uint64_t wanted_s = 0;
+
+		if (ids[i] != t->group.self &&
+		    !tier_number_get(t->store, TIER_INTERVAL, ids[i], &wanted_s) && wanted_s &&
+		    (!every_s || wanted_s < every_s))
+			every_s = wanted_s;
+	}
+	return every_s;
+}
+
 uint64_t tier_backup_interval_s(const struct tier *t, const struct catalog *c)
 {
-	return t->config.backup_s < FIRST_S || catalog_newest(c, BACKUP_COMPLETE)
-		       ? t->config.backup_s
-		       : FIRST_S;
+	const uint64_t every_s = tier_backup_every_s(t);
+
+	return every_s < FIRST_S || catalog_newest(c, BACKUP_COMPLETE) ? every_s : FIRST_S;
 }
 
 uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
@@ -379,7 +396,7 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 
 void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier_backup_status *out)
 {
-	const uint64_t every_s = t->config.backup_s, now_s = tier_now_s(t);
+	const uint64_t every_s = tier_backup_every_s(t), now_s = tier_now_s(t);
 	const uint64_t up_s = (store_mono_ns(t->store) - t->backups.opened_ns) / TIER_NS_PER_S;
 	struct catalog c;
 	enum vs_err err = tier_catalog_view(t, &c);
@@ -393,6 +410,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
 	out->undeleted = catalog_count(&c, BACKUP_EXPIRED);
 	out->read_only = t->read_only;
+	out->scheduled = every_s != 0;
 	out->superseded = t->backups.superseded;
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;

@@ -512,29 +512,35 @@ static void lose_the_lead(void *arg, const char *name)
 		a.store->follows = true;
 }
 
-static void a_leader_without_a_schedule_serves_that_of_a_follower(void **state)
+static uint32_t two_members(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 {
+	(void)arg;
+	ids[0] = 1;
+	ids[1] = 2;
+	return 2;
+}
+
+static void the_shortest_interval_of_the_members_applies(void **state)
+{
+	uint64_t announced = 0;
+
 	(void)state;
 	upload_and_evict(&a);
-	ok(back_up(&a));
-	live(&a, 2 * EVERY_S);
-	assert_int_equal(manifests(), 1);
-	schedule(&a);
-	a.store->follows = true;
-	ok(step_backup(&a));
-	a.store->follows = false;
-	a.tier->config.backup_s = 0;
-	live(&a, 4 * GRACE_S);
-	assert_true(status(&a).backups.age_s < 2 * EVERY_S);
-
-	ok(tier_drop_backups(a.tier));
-	live(&a, 4 * GRACE_S);
-	assert_int_equal(manifests(), 0);
-	put_record(FIXTURE_BYTES(SCHEDULED_1_KEY), FIXTURE_BYTES(SCHEDULED_1_VALUE));
-	live(&a, GRACE_S);
-	assert_int_equal(manifests(), 0);
-	live(&a, 3 * GRACE_S + 60);
-	assert_int_equal(manifests(), 1);
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 1, .members = two_members});
+	live(&a, 120);
+	assert_false(manifests() || status(&a).backups.scheduled);
+	put_record(FIXTURE_BYTES(INTERVAL_1_KEY), FIXTURE_BYTES(INTERVAL_1_VALUE));
+	for (uint32_t own_s = 0; own_s <= 3600; own_s += 3600) {
+		a.tier->config.backup_s = own_s;
+		live(&a, 150);
+		assert_true(status(&a).backups.scheduled && status(&a).backups.count);
+		assert_true(status(&a).backups.age_s <= 60 + GRACE_S);
+		ok(tier_drop_backups(a.tier));
+		live(&a, 2 * GRACE_S);
+		assert_true(status(&a).backups.dropped);
+	}
+	ok(tier_number_get(a.store, TIER_INTERVAL, 1, &announced));
+	assert_int_equal(announced, 3600);
 }
 
 static void the_next_leader_goes_on(void **state)
@@ -833,7 +839,7 @@ int main(void)
 		TEST(a_detached_tier_keeps_its_backups_for_the_retention),
 		TEST(an_interruption_leaves_every_manifest_usable),
 		TEST(slow_backups_leave_time_for_other_work),
-		TEST(a_leader_without_a_schedule_serves_that_of_a_follower),
+		TEST(the_shortest_interval_of_the_members_applies),
 		TEST(the_next_leader_goes_on),
 		TEST(only_the_owner_writes_and_deletes_backups),
 		TEST(a_restored_store_deletes_only_after_taking_over),

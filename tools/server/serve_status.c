@@ -105,7 +105,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
 	facts->schedules_backups =
-		c->config && c->config->tier_backup_s &&
+		s->tier.backups.scheduled &&
 		(!s->clustered || cluster_feature_level(c->store) >= CLUSTER_FEATURE_FRAMED_PACKS);
 	facts->awaits_tier = s->tier.attaching && !*s->tier.error;
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
