@@ -306,6 +306,11 @@ def private_objects():
     s3.put_part("/shown/parts", upload, 1, b"secret").expect(200)
     s3.complete("/shown/parts", upload, [b"secret"]).expect(200)
     expect("parts", False)
+    upload = s3("POST", "/shown/joined", query={"uploads": ""}).expect(200).all("UploadId")[0]
+    s3("PUT", "/shown/joined", headers={"x-amz-copy-source": "shown/hidden"},
+       query={"uploadId": upload, "partNumber": "1"}).expect(200)
+    s3.complete("/shown/joined", upload, [b"secret"]).expect(200)
+    expect("joined", False)
     for directive in "COPY", "REPLACE":
         for source, acl, is_public in ("hidden", {}, False), ("hidden", PUBLIC, True), ("plain", PRIVATE, False):
             copy(source, "copy", **acl, **{"x-amz-metadata-directive": directive})

@@ -75,6 +75,8 @@ api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_poli
 api_fn api_check_new_acl;
 /* Mark c->headers as private if the request asks for that, or else if c->source is. */
 api_fn api_take_acl, api_copy_acl;
+/* Mark c->upload as private if c->source is. */
+api_fn api_copy_part_acl;
 /* Refuse c->source to an anonymous reader if it is private. */
 api_fn api_check_object_acl;
 bool api_asks_public(const struct api_call *c);

@@ -217,7 +217,8 @@ struct copy {
 	bool onto_itself, keeps_file;
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
-	api_fn *take_tags;  /* or NULL */
+	api_fn *take_tags; /* or NULL */
+	api_fn *take_acl;
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
 };
@@ -380,8 +381,8 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 	}
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
-	if (!fault && k->take_tags)
-		fault = api_copy_acl(c);
+	if (!fault)
+		fault = k->take_acl(c);
 	source_close(&c->source);
 	return fault;
 }
@@ -406,6 +407,7 @@ enum fault api_copy_object(struct api_call *c)
 	struct copy k = {.keeps_headers = !directive || strcmp(directive, "REPLACE") != 0,
 			 .take_tags = tagging && !strcmp(tagging, "REPLACE") ? api_take_tags
 									     : api_copy_tags,
+			 .take_acl = api_copy_acl,
 			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
 	struct change change = api_change(c);
 	bool has_digest = false;
@@ -436,7 +438,7 @@ enum fault api_copy_object(struct api_call *c)
 
 enum fault api_copy_part(struct api_call *c)
 {
-	struct copy k = {.keeps_headers = false};
+	struct copy k = {.take_acl = api_copy_part_acl};
 	struct version v;
 	enum fault fault = api_begin_part(c);
 

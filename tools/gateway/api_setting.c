@@ -236,6 +236,17 @@ enum fault api_copy_acl(struct api_call *c)
 	return fault ? fault : set_acl_header(c, is_private);
 }
 
+enum fault api_copy_part_acl(struct api_call *c)
+{
+	bool is_private;
+	const enum fault fault = is_marked_private(c, &is_private);
+
+	if (fault || !is_private)
+		return fault;
+	return api_fault(c, vfs_setxattr(c->actor.fs, &c->actor.call, c->upload.dir.id,
+					 bytes_text(XATTR_ACL), bytes_text(PRIVATE), 0));
+}
+
 enum fault api_check_object_acl(struct api_call *c)
 {
 	bool is_private = false;
