@@ -176,6 +176,9 @@ static enum vs_err change(struct node *n, bool remove, const struct member *m)
 	if (err)
 		return err;
 	mutex_lock(&n->mutex);
+	/* The others cut off a leader that removes itself, often before it learns the outcome. */
+	if (remove && m->id == n->cfg.id)
+		node_change_step_down(n);
 	until_ms = node_now(n) + n->cfg.timeout_ms;
 	while (!err && !is_committed(n, remove, m)) {
 		err = n->st.config_pending ? VS_ERR_BUSY : ask_leader(n, NODE_CHANGE, body);

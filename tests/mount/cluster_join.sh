@@ -47,4 +47,10 @@ vs_wait 120 member 2 follower && vs_wait 120 member 3 follower ||
 vs_wait 60 diff -r "$SRC/tests/mount" "$T/m3/dir" >/dev/null || fail "node 3 has other files"
 cl_kill 1
 echo after >"$T/m2/after" || fail "the new cluster does not survive its founder"
+
+# --- the leader removes itself
+cl_start 1
+vs_wait 120 healthy 1 || fail "not healthy with the founder: $(cat "$T/out")"
+vs_expect 0 '' cl_admin 1 transfer-leader 1
+vs_expect 0 '' cl_admin 1 member remove 1
 exit 0
