@@ -28,7 +28,7 @@
 #define NOTICE_S (2 * TIER_PROBE_MS / 1000) /* a running leader answers a marker within this */
 #define WRONG_BUCKET                                                                              \
 	"this is not the bucket that has the store's packs, or it was emptied: its owner marker " \
-	"is missing; check tier-endpoint="
+	"is missing; check tier-endpoint=, or omit tier= after a detach"
 
 struct markers {
 	uint64_t nonce[MARKERS_MAX];

@@ -110,7 +110,9 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 			t.info.identity.node);
 		err = yes || admin_confirmed() ? datadir_confirm_move(t.env) : VS_ERR_INVAL;
 	}
-	return finish(c, &t, err, "will vote from its next start on");
+	return finish(c, &t, err,
+		      "will vote from its next start on, unless a peer then shows that this copy "
+		      "is old; in that case confirm it once more");
 }
 
 enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
