@@ -362,13 +362,23 @@ static bool can_supply_data(struct node *n, uint32_t id)
 static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs_progress *progress,
 				 char *why)
 {
+	struct node_status st;
 	enum vs_err err = check_majority_without(r, id, why);
 
 	if (!err && can_supply_data(replica_node(r), id))
 		err = verify_other_copy(r, id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
 		err = check_majority_without(r, id, why);
-	return err ? err : cluster_remove_member(replica_cluster(r), id);
+	if (err)
+		return err;
+	err = cluster_remove_member(replica_cluster(r), id);
+	node_status(replica_node(r), &st);
+	if (err == VS_ERR_TIMEOUT && id == st.id)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this node was cut off before it learned whether it is removed; check "
+			 "'member "
+			 "list' on another node");
+	return err;
 }
 
 static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
