@@ -7,8 +7,9 @@
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
 mkdir "$T/d3"
 mount -t tmpfs -o size=48M none "$T/d3" || skip "cannot mount a tmpfs"
-cl_form 3 segment=1M,chunk=64K,timeout=2
+cl_form 3 segment=1M,chunk=64K
 cl_stop 3
+cl_await_health "$T/d1" unreachable
 head -c 64M /dev/urandom >"$T/m1/large" || fail "two members cannot write"
 # A restart ends the retention of the log for node 3.
 for id in 1 2; do
