@@ -246,7 +246,9 @@ def policies():
         assert (s3.send("GET", f"/grants/pub/k?response-{name}={value}").expect(200).headers[name] == value) == is_safe
     s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
     s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
-    s3("PUT", "/grants/pub/k", headers=PRIVATE, query={"acl": ""}).expect(501)
+    for acl, status in (PRIVATE, 403), (PUBLIC, 200):
+        s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(200)
+        s3.send("GET", "/grants/pub/k").expect(status)
     put(policy("grants", Action="s3:ListBucket", Condition={"StringLike": {"s3:prefix": "pub/*"}})).expect(204)
     for path, status in ("?prefix=pub/", 200), ("?prefix=pub", 403), ("/pub/k", 403):
         s3.send("GET", "/grants" + path).expect(status)
@@ -323,12 +325,14 @@ def private_objects():
         s3("PUT", "/shown/plain", headers=acl, query={"acl": ""}).expect(200)
         expect("plain", acl is PUBLIC)
 
-    # As on S3, a policy covers every object.  mc makes a bucket private by deleting it.
-    s3("PUT", "/shown", policy("shown/hidden"), query={"policy": ""}).expect(204)
-    expect("hidden", True)
-    s3("DELETE", "/shown", query={"policy": ""}).expect(204)
-    for key in "hidden", "plain":
-        expect(key, False)
+    # mc reads, edits and writes the policy, or deletes it.
+    shown = s3("GET", "/shown", query={"policy": ""}).expect(200).body
+    for document, is_public in (shown, True), (policy("shown/other"), False), (None, False):
+        s3("PUT", "/shown", headers=PUBLIC, query={"acl": ""}).expect(200)
+        s3("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
+        s3.send("GET", "/shown").expect(200 if is_public else 403)
+        expect("plain", is_public)
+        expect("hidden", False)
 
 
 def tags():

@@ -2,7 +2,8 @@
 # The S3 endpoint for web applications: who may do what, presigned URLs, forms, CORS, public reading,
 # tags and imported keys, and a browser that uses them.  The cases are in gateway_web.py.
 . "$(dirname "$0")/lib.sh"
-need python3 chromium ip
+. "$SRC/tests/mount/lib_cluster.sh"
+need python3 chromium curl ip
 vs_unshare --net
 export DBUS_SYSTEM_BUS_ADDRESS=disabled: DBUS_SESSION_BUS_ADDRESS=disabled:
 
@@ -29,3 +30,11 @@ DATA=$T/fixture
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/2.backup" "$DATA"
 vs_mount s3=9000,s3-public
 cases fixture
+vs_unmount
+
+# An endpoint of release 0.3.0 would not keep private objects out of public-read.
+cl_form 1 s3=9000,s3-public,feature-level=3
+eval "$(cl_admin 1 key create owner --env)"
+vs_expect 0 'needs feature level 4' curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 \
+	-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
+	-H x-amz-acl:public-read -X PUT http://127.0.0.1:9000/early

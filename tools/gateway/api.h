@@ -50,7 +50,6 @@ struct api_call {
 	struct form_limits form_limits;
 	_Atomic uint64_t
 		*growing_upload; /* gets the directory of one that receives a part; or NULL */
-	bool is_admitted_by_acl; /* an anonymous reader, who gets no private object */
 	bool ended_upload;
 	bool repeats; /* see api_fault_or_repeat */
 	/* The rest is large, and is not cleared. */

@@ -8,6 +8,7 @@
 #define ACL_HEADER "x-amz-acl"
 #define XATTR_ACL META_HEADER_PREFIX ACL_HEADER
 #define PRIVATE "private"
+#define ALLOW_ALL "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},\"Action\":"
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
@@ -58,6 +59,9 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
+	/* An endpoint of release 0.3.0 accepts private objects without marking them. */
+	if (document.len && which == BUCKET_ACL && !meta_trusts_dates(&c->actor))
+		return FAULT_ACL_NEEDS_UPGRADE;
 	return api_fault_or_repeat(c, buckets_is_grant(which)
 					      ? set_grant(c, which, document)
 					      : buckets_set(&c->actor, c->bucket.id,
@@ -85,10 +89,31 @@ enum fault api_delete_cors(struct api_call *c)
 	return api_set(c, BUCKET_CORS, bytes_text(""));
 }
 
+/* MinIO's tools know no other grant.  So public-read shows as a policy, and any policy ends it. */
 enum fault api_get_policy(struct api_call *c)
 {
+	struct text *t = &c->reply.body;
+	enum fault fault = api_get(c, BUCKET_POLICY, FAULT_NO_POLICY, t);
+
 	api_header(c, "Content-Type", "application/json");
-	return api_get(c, BUCKET_POLICY, FAULT_NO_POLICY, &c->reply.body);
+	if (fault != FAULT_NO_POLICY || (fault = api_get(c, BUCKET_ACL, FAULT_NO_POLICY, t)))
+		return fault;
+	t->len = 0;
+	text_printf(t,
+		    "{\"Version\":\"2012-10-17\",\"Statement\":[" ALLOW_ALL
+		    "[\"s3:GetBucketLocation\",\"s3:ListBucket\"],"
+		    "\"Resource\":[\"arn:aws:s3:::%s\"]}," ALLOW_ALL
+		    "[\"s3:GetObject\"],\"Resource\":[\"arn:aws:s3:::%s/*\"]}]}",
+		    c->request.bucket, c->request.bucket);
+	return FAULT_NONE;
+}
+
+static enum fault set_policy(struct api_call *c, struct bytes json)
+{
+	const enum fault fault = api_set(c, BUCKET_POLICY, json);
+
+	c->reply.status = 204;
+	return fault ? fault : api_set(c, BUCKET_ACL, bytes_text(""));
 }
 
 enum fault api_put_policy(struct api_call *c)
@@ -98,17 +123,12 @@ enum fault api_put_policy(struct api_call *c)
 					 ? FAULT_SETTING_TOO_LARGE
 					 : policy_check(json, c->request.bucket, &c->detail);
 
-	c->reply.status = 204;
-	return fault ? fault : api_set(c, BUCKET_POLICY, json);
+	return fault ? fault : set_policy(c, json);
 }
 
-/* MinIO has no other grant, so this is how its tools make a bucket private. */
 enum fault api_delete_policy(struct api_call *c)
 {
-	const enum fault fault = api_set(c, BUCKET_ACL, bytes_text(""));
-
-	c->reply.status = 204;
-	return fault ? fault : api_set(c, BUCKET_POLICY, bytes_text(""));
+	return set_policy(c, bytes_text(""));
 }
 
 enum fault api_get_policy_status(struct api_call *c)
@@ -124,7 +144,7 @@ enum fault api_get_policy_status(struct api_call *c)
 	return api_xml_end(c, "PolicyStatus");
 }
 
-/* --- ACLs; that of an object can only exempt it from the ACL of its bucket --- */
+/* --- ACLs; that of an object can only exempt it from the grant of its bucket --- */
 
 bool api_asks_public(const struct api_call *c)
 {
@@ -208,7 +228,7 @@ enum fault api_check_new_acl(struct api_call *c)
 	return fault || grant != KEY_PRIVATE ? fault : FAULT_OBJECT_ACL;
 }
 
-/* Some tools ask for private with every upload, so it is stored only where it has an effect. */
+/* Some tools ask for private with every upload, and on S3 and MinIO a policy covers those. */
 static enum fault set_acl_header(struct api_call *c, bool was_private)
 {
 	const char *acl = request_header(&c->request, ACL_HEADER);
@@ -250,8 +270,7 @@ enum fault api_copy_part_acl(struct api_call *c)
 enum fault api_check_object_acl(struct api_call *c)
 {
 	bool is_private = false;
-	const enum fault fault =
-		c->is_admitted_by_acl ? is_marked_private(c, &is_private) : FAULT_NONE;
+	const enum fault fault = *c->credential.id ? FAULT_NONE : is_marked_private(c, &is_private);
 
 	return fault || !is_private ? fault : FAULT_ANONYMOUS;
 }
@@ -265,9 +284,7 @@ enum fault api_get_object_acl(struct api_call *c)
 	if (fault || (fault = find_key_grant(c, &grant)) ||
 	    (fault = is_marked_private(c, &is_private)))
 		return fault;
-	return put_acl(c, c->source.version.attr.uid,
-		       grant == KEY_PUBLIC_BY_POLICY ||
-			       (grant == KEY_PUBLIC_BY_ACL && !is_private));
+	return put_acl(c, c->source.version.attr.uid, grant != KEY_PRIVATE && !is_private);
 }
 
 enum fault api_put_object_acl(struct api_call *c)
@@ -282,7 +299,7 @@ enum fault api_put_object_acl(struct api_call *c)
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
 	    (fault = find_key_grant(c, &grant)))
 		return fault;
-	if (grant == KEY_PUBLIC_BY_ACL)
-		return api_store_header(c, XATTR_ACL, bytes_text(is_public ? "" : PRIVATE));
-	return is_public == (grant == KEY_PUBLIC_BY_POLICY) ? FAULT_NONE : FAULT_OBJECT_ACL;
+	if (grant == KEY_PRIVATE)
+		return is_public ? FAULT_OBJECT_ACL : FAULT_NONE;
+	return api_store_header(c, XATTR_ACL, bytes_text(is_public ? "" : PRIVATE));
 }

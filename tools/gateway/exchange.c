@@ -156,7 +156,7 @@ static enum fault admit_anonymous(struct exchange *x)
 	struct policy_query q;
 	enum fault fault =
 		c->serves_public && describe_public(&c->request, &q) ? enter(x) : FAULT_ANONYMOUS;
-	enum bucket_setting by = BUCKET_ACL;
+	enum bucket_setting by;
 	enum vs_err err;
 
 	if (fault)
@@ -168,7 +168,6 @@ static enum fault admit_anonymous(struct exchange *x)
 		return err == VS_ERR_NOENT || err == VS_ERR_ACCES ? FAULT_ANONYMOUS
 								  : api_fault(c, err);
 	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
-	c->is_admitted_by_acl = by == BUCKET_ACL;
 	x->auth.payload_hash = AUTH_UNSIGNED;
 	x->admitted = true;
 	return FAULT_NONE;

@@ -62,7 +62,7 @@
 	X(NO_VERSION, 404, "NoSuchVersion", "The only version of an object is 'null'.") \
 	X(COLLISION, 409, "KeyConflict", "The key names a directory or a special file, or leads through a file.") \
 	X(PRECONDITION, 412, "PreconditionFailed", "At least one of the conditions does not hold.") \
-	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags. Copy the object onto itself with the new tags.") \
+	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags and ACL. Copy the object onto itself with the new ones.") \
 	X(BEING_WRITTEN, 409, "ConditionalRequestConflict", "Another writer is changing the object, or has its file open. Try again.") \
 	X(RANGE, 416, "InvalidRange", "The range is not satisfiable.") \
 	X(RANGE_AND_PART, 400, "InvalidRequest", "A request cannot have both Range and partNumber.") \
@@ -75,11 +75,12 @@
 	X(OBJECT_SIZE, 400, "InvalidRequest", "The parts do not add up to x-amz-mp-object-size.") \
 	/* settings */ \
 	X(NOT_OWNER, 403, "AccessDenied", "Only the owner may change this setting.") \
+	X(ACL_NEEDS_UPGRADE, 403, "AccessDenied", "The ACL public-read needs feature level 4. Upgrade every node, or use a policy.") \
 	X(PUBLIC_IS_OFF, 403, "AccessDenied", "Public reading needs the daemon's option s3-public.") \
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
 	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
 	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
-	X(OBJECT_ACL, 501, "NotImplemented", "An object ACL cannot override the bucket policy, or make an object of a private bucket public.") \
+	X(OBJECT_ACL, 501, "NotImplemented", "An object ACL cannot make an object public. The policy or ACL of the bucket must cover it.") \
 	X(CORS, 400, "InvalidRequest", "Each of up to 100 CORS rules needs origins with at most one '*', and methods among GET, HEAD, PUT, POST and DELETE.") \
 	X(TAG, 400, "InvalidTag", "An object may have 10 tags of 4 KiB in all, and a bucket 50. Keys are distinct and have 1 to 128 characters, values up to 256.") \
 	X(NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket policy does not exist.") \
