@@ -123,6 +123,14 @@ enum vs_err tier_find_pack(struct tier *t, struct chunk_id id, struct tier_pack 
 	return VS_OK;
 }
 
+bool tier_has_damaged_pack(struct tier *t, struct chunk_id id)
+{
+	struct tier_pack pack;
+
+	return !tier_find_pack(t, id, &pack, &(uint32_t){0}) &&
+	       tier_fault_of(t, &pack.id) >= FAULT_DAMAGED;
+}
+
 void tier_hold_pack(struct tier *t, const struct tier_pack *pack)
 {
 	atomic_fetch_add(count_of(t, &pack->id), 1);

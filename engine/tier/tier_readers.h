@@ -19,6 +19,8 @@ struct tier_pack {
 /* The pack of a live chunk, and the chunk's offset in it.  VS_ERR_NOENT: it is not uploaded. */
 enum vs_err VS_MUST_USE tier_find_pack(struct tier *t, struct chunk_id id, struct tier_pack *pack,
 				       uint32_t *off);
+/* Whether the pack of a live chunk is known to be missing or altered. */
+bool tier_has_damaged_pack(struct tier *t, struct chunk_id id);
 void tier_hold_pack(struct tier *t, const struct tier_pack *pack);
 void tier_release_pack(struct tier *t, const struct tier_pack *pack);
 /* The caller verifies the bytes.  It blocks.  VS_ERR_NOENT, _CORRUPT_CHUNK, _TIER_*. */

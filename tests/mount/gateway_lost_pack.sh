@@ -1,0 +1,28 @@
+#!/bin/bash
+# A copy of an object whose pack is known to be missing fails, and does not replace its target.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_bucket.sh"
+need curl
+
+copy() # SOURCE TARGET
+{
+	curl -sS --noproxy '*' -w 'status %{http_code}' --aws-sigv4 aws:amz:us-east-1:s3 \
+		--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+		-H "x-amz-copy-source: files/$1" -X PUT "http://$CL_IP:9001/files/$2"
+}
+
+bucket_start
+vs_mount "$(bucket_tier 9000),s3=$CL_IP:9001,timeout=2"
+eval "$(vs_admin key create owner --env 2>/dev/null)"
+mkdir "$MNT/files"
+head -c 3M /dev/urandom >"$MNT/files/lost"
+vs_expect 0 evicted vs_admin tier evict /
+rm "$BUCKET"/files/*/packs/*
+vs_expect 3 '' vs_admin scrub
+
+head -c 3M /dev/urandom | tee "$T/good" >"$MNT/files/good"
+vs_expect 0 '<Error>' copy lost good
+cmp "$T/good" "$MNT/files/good" || fail "the target was replaced"
+vs_expect 0 CopyObjectResult copy good other
+cmp "$T/good" "$MNT/files/other" || fail "an intact object cannot be copied"
