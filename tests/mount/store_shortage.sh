@@ -45,6 +45,10 @@ prlimit --pid "$(cl_pid 3)" --fsize=1:
 head -c 1M /dev/urandom >"$T/m1/file" || fail "two members cannot write"
 cl_await_health "$T/d1" 'cannot write: its disk is full'
 vs_expect 3 'node 3 cannot write to its disk' cl_admin 1 member remove 2
+cl_stop 2
+cl_await_health "$T/d1" unreachable
+vs_expect 3 'node 3 cannot write to its disk' cl_admin 1 member remove 2
+cl_start 2
 prlimit --pid "$(cl_pid 3)" --fsize=unlimited:
 cl_await_health "$T/d1" healthy
 cl_stop 1 2 3

@@ -318,21 +318,24 @@ static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *
 	const struct node_peer *missing = NULL;
 	uint32_t voters = 0, able = 0;
 	struct node_status st;
-	bool needed = false;
+	const struct node_peer *leaver = NULL;
 
 	node_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
-		bool up = !(p->health.faults & disabling);
-
 		if (p->member != MEMBER_VOTER)
 			continue;
-		needed |= p->id == id && up;
 		voters += p->id != id;
-		able += p->id != id && up;
-		if (!up)
+		if (p->id == id)
+			leaver = p;
+		else if (p->health.faults & disabling)
 			missing = p;
+		else
+			able++;
 	}
-	if (!needed || !missing || able > voters / 2)
+	if (!leaver || !missing || able > voters / 2)
+		return VS_OK;
+	/* Without a majority now, the proposal fails by itself. */
+	if (leaver->health.faults & missing->health.faults & NODE_FAULT_UNREACHABLE)
 		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
 		 "removing node %u would leave no majority, because node %u %s or remove that node "
