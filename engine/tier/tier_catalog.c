@@ -122,16 +122,17 @@ uint64_t tier_now_s(struct tier *t)
 	return tier_now_ns(t) / TIER_NS_PER_S;
 }
 
+/* The longest of the members applies, so that a change of leader deletes nothing. */
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)
 {
-	uint32_t ids[TIER_MEMBERS_MAX], keep_s = t->config.backup_keep_s;
+	const uint32_t stored_s = c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
+	uint32_t ids[TIER_MEMBERS_MAX];
 	const uint32_t count = t->group.members ? t->group.members(t->group.arg, ids) : 0;
+	uint32_t keep_s = t->config.backup_keep_s ? t->config.backup_keep_s : stored_s;
 
-	if (!keep_s)
-		keep_s = c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
-	/* The longest applies, so that a change of leader deletes nothing. */
 	for (uint32_t i = 0; i < count; i++) {
-		const uint32_t wanted_s = tier_retention_get(t->store, ids[i]);
+		const uint32_t announced_s = tier_retention_get(t->store, ids[i]);
+		const uint32_t wanted_s = announced_s ? announced_s : stored_s;
 
 		if (ids[i] != t->group.self && wanted_s > keep_s)
 			keep_s = wanted_s;

@@ -543,6 +543,27 @@ static void the_shortest_interval_of_the_members_applies(void **state)
 	assert_int_equal(announced, 3600);
 }
 
+static void a_member_without_a_retention_wants_the_stored_one(void **state)
+{
+	struct txn txn;
+
+	(void)state;
+	schedule(&a);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 1, .members = two_members});
+	a.tier->config.backup_keep_s = 1;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	live(&a, 4 * GRACE_S);
+	assert_true(status(&a).backups.keep_s == KEEP_S && manifests() == 2);
+	txn_init(&txn);
+	tier_retention_put(&txn, 2, 1);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+	live(&a, 4 * GRACE_S);
+	assert_true(status(&a).backups.keep_s == 1 && manifests() == 1);
+}
+
 static void the_next_leader_goes_on(void **state)
 {
 	struct catalog c;
@@ -840,6 +861,7 @@ int main(void)
 		TEST(an_interruption_leaves_every_manifest_usable),
 		TEST(slow_backups_leave_time_for_other_work),
 		TEST(the_shortest_interval_of_the_members_applies),
+		TEST(a_member_without_a_retention_wants_the_stored_one),
 		TEST(the_next_leader_goes_on),
 		TEST(only_the_owner_writes_and_deletes_backups),
 		TEST(a_restored_store_deletes_only_after_taking_over),
