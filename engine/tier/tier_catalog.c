@@ -415,7 +415,10 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->superseded = t->backups.superseded;
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
-	out->keep_s = tier_backup_keep_s(t, &c);
+	/* A leader of release 0.3.0 applies its own retention, and stores it. */
+	out->keep_s = t->store->follows && c.keep_s && expiry_has_old_member(t->store->expiry)
+			      ? c.keep_s
+			      : tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
 	if (!every_s || st->mode != TIER_ACTIVE || !tier_may_frame(t))
 		return;

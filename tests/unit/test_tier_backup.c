@@ -562,6 +562,14 @@ static void a_member_without_a_retention_wants_the_stored_one(void **state)
 	ok(tier_commit(a.tier, &txn, NULL, NULL));
 	live(&a, 4 * GRACE_S);
 	assert_true(status(&a).backups.keep_s == 1 && manifests() == 1);
+
+	ok(back_up(&a));
+	a.tier->config.backup_keep_s = KEEP_S;
+	a.store->follows = true;
+	assert_int_equal(status(&a).backups.keep_s, KEEP_S);
+	expiry_set_old_member(a.store->expiry, true);
+	assert_int_equal(status(&a).backups.keep_s, 1);
+	a.store->follows = false;
 }
 
 static void the_next_leader_goes_on(void **state)
