@@ -511,6 +511,7 @@ enum vs_err gateway_renew(struct gateway *g, const char *cert, const char *key, 
 	g->starting = false;
 	snprintf(why, why_cap, "%.*s", (int)strcspn(g->why, "\n"), g->why);
 	mutex_unlock(&g->lock);
+	g->host.stats.refuses_certificate = !s->daemon;
 	if (!s->daemon) {
 		free(s);
 		return VS_ERR_CONFIG;

@@ -11,6 +11,7 @@
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/gateway/gateway.h"
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
 
@@ -587,7 +588,8 @@ const char *restart_missing_service(const struct admin_commands *c)
 
 static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
+	return endpoint_needs_certificate(&c->config->s3) ||
+	       (c->s3 && c->s3->refuses_certificate) || c->had_obstacle ||
 	       restart_missing_service(c) || restart_changes_key(c) || c->uploads.denied ||
 	       c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||

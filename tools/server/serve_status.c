@@ -125,6 +125,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->serves_s3 = c->config && *c->config->s3.address;
 	if (facts->serves_s3 && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
+	if (!facts->s3.problem && c->s3 && c->s3->refuses_certificate)
+		facts->s3.problem = "its TLS library refuses them, and the log has the reason";
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 
