@@ -44,6 +44,11 @@ ends "an unmount"
 vs_expect 0 "" veristore-admin fsck "$DATA"
 
 start
+rm "$T/bin/veristore"
+vs_expect 3 "the program file is missing" vs_admin health
+vs_expect 3 "did not take over" vs_admin restart
+vs_expect 0 "cannot execute" grep VS1011 "$DATA/veristore.log"
+install "$VS_BIN/veristore" "$T/bin"
 vs_expect 0 "" vs_admin restart
 kill -TERM "$supervisor"
 ends SIGTERM

@@ -4,28 +4,20 @@
 #include "consensus/net/tls_credentials.h"
 #include "tools/common/logfile.h"
 #include "tools/daemon/http.h"
+#include "tools/gateway/wire/handshake.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define RELOAD_MS 1000u
-#define PEM_MAX ((size_t)64 << 10)
 
 static enum vs_err VS_MUST_USE read_pem(const char *option, const char *path, char **out, char *why)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), error;
-	ssize_t len;
+	const int error = handshake_read_pem(path, out);
 
-	*out = calloc(1, PEM_MAX + 1);
-	len = fd >= 0 && *out ? read(fd, *out, PEM_MAX) : -1;
-	error = errno;
-	if (fd >= 0)
-		close(fd);
-	return len >= 0 ? VS_OK
-			: config_error(why, "option %s=: cannot read %.300s: %s", option, path,
-				       strerror(error));
+	return error ? config_error(why, "option %s=: cannot read %.300s: %s", option, path,
+				    strerror(error))
+		     : VS_OK;
 }
 
 static enum vs_err VS_MUST_USE read_files(const struct config_s3 *c, struct endpoint_pem *out,
@@ -73,6 +65,8 @@ static enum vs_err VS_MUST_USE check_pem(const struct endpoint_pem *e, const str
 		err = config_error(why,
 				   "option s3-tls-cert=: %.300s has expired or is not yet valid",
 				   c->cert);
+	else if (renews && (reason = handshake_problem(e->cert, e->key)))
+		err = config_error(why, "option s3-tls-cert=: %.300s: %s", c->cert, reason);
 	EVP_PKEY_free(key);
 	sk_X509_pop_free(chain, X509_free);
 	BIO_free(cert_text);
@@ -120,12 +114,11 @@ static uint32_t reload(void *arg, bool timed_out)
 
 	(void)timed_out;
 	if (hash == e->seen && hash != e->loaded) {
-		if (!err && !(err = check_pem(&pem, e->config, true, why))) {
-			e->loaded = hash; /* the library would refuse them again */
+		if (!err)
+			err = check_pem(&pem, e->config, true, why);
+		if (!err)
 			err = gateway_renew(e->gateway, pem.cert, pem.key, why, sizeof why);
-		}
-		if (err == VS_ERR_NOMEM)
-			e->loaded = 0;
+		e->loaded = err ? e->loaded : hash;
 		if (!err)
 			logfile(LOG_ID_S3_RELOADED, "TLS files reloaded for the S3 endpoint");
 		else if (hash != e->refused)

@@ -7,6 +7,7 @@
 #include "tools/common/logfile.h"
 #include "tools/gateway/hasher.h"
 #include "tools/gateway/slow.h"
+#include "tools/gateway/wire/handshake.h"
 
 #include <fcntl.h>
 #include <microhttpd.h>
@@ -26,7 +27,6 @@
 #define SWEEP_MS 60000u
 #define SWEEP_RETRY_MS 5000u
 #define SECOND_NS UINT64_C(1000000000)
-#define TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"
 
 struct client {
 	struct client *prev, *next;
@@ -443,7 +443,7 @@ static struct MHD_Daemon *start_daemon(struct gateway *g, int socket, const char
 					      (void *)(uintptr_t)cert},
 					     {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)key},
 					     {MHD_OPTION_HTTPS_PRIORITIES, 0,
-					      (void *)(uintptr_t)TLS_PRIORITIES},
+					      (void *)(uintptr_t)HANDSHAKE_PRIORITIES},
 					     {MHD_OPTION_END, 0, NULL}};
 
 	return MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
@@ -511,7 +511,6 @@ enum vs_err gateway_renew(struct gateway *g, const char *cert, const char *key, 
 	g->starting = false;
 	snprintf(why, why_cap, "%.*s", (int)strcspn(g->why, "\n"), g->why);
 	mutex_unlock(&g->lock);
-	g->host.stats.refuses_certificate = !s->daemon;
 	if (!s->daemon) {
 		free(s);
 		return VS_ERR_CONFIG;

@@ -37,7 +37,6 @@ struct gateway_stats {
 	_Atomic uint64_t received_bytes, sent_bytes;
 	_Atomic uint64_t connections, refused_connections;
 	_Atomic uint64_t expired_uploads;
-	atomic_bool refuses_certificate; /* that of the last gateway_renew */
 };
 
 struct gateway;

@@ -11,9 +11,10 @@
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
-#include "tools/gateway/gateway.h"
+#include "tools/gateway/wire/handshake.h"
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
+#include "tools/supervise/supervised.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -415,6 +416,13 @@ static bool is_no_directory(const char *path)
 	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP;
 }
 
+static bool is_program(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
+}
+
 /* What a new mount needs, but a new worker of this one does not. */
 static const char *check_addresses(const struct admin_commands *c)
 {
@@ -440,6 +448,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle && any_key_file(c->config, is_unlinked, NULL))
 		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
 			   "removed, and the new one cannot be checked";
+	if (!obstacle && supervised_program() && !is_program(supervised_program()))
+		obstacle = "the program file is missing or cannot be executed";
 	return obstacle ? obstacle : check_addresses(c);
 }
 
@@ -451,7 +461,7 @@ static const char *check_tls_files(const struct config *c, struct cluster *clust
 	struct tls_status next;
 	struct tls *tls;
 
-	if (*c->s3.address && *c->s3.cert && tls_server_status(c->s3.cert, c->s3.key).problem)
+	if (*c->s3.address && *c->s3.cert && handshake_status(c->s3.cert, c->s3.key).problem)
 		return "the S3 endpoint's TLS files are unusable";
 	if (!*cc->cert || is_read_once(cc->cert) || is_read_once(cc->key) || is_read_once(cc->ca))
 		return NULL;
@@ -574,7 +584,7 @@ static bool endpoint_needs_certificate(const struct config_s3 *s3)
 
 	if (!*s3->address || !*s3->cert)
 		return false;
-	s = tls_server_status(s3->cert, s3->key);
+	s = handshake_status(s3->cert, s3->key);
 	return s.problem || s.valid_from > now ||
 	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
 }
@@ -588,8 +598,7 @@ const char *restart_missing_service(const struct admin_commands *c)
 
 static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3) ||
-	       (c->s3 && c->s3->refuses_certificate) || c->had_obstacle ||
+	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
 	       restart_missing_service(c) || restart_changes_key(c) || c->uploads.denied ||
 	       c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||

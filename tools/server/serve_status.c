@@ -10,6 +10,7 @@
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
 #include "tools/gateway/buckets.h"
+#include "tools/gateway/wire/handshake.h"
 #include "tools/server/abandoned_files.h"
 #include "tools/server/client_report.h"
 #include "tools/server/damaged_files.h"
@@ -124,9 +125,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		s->cluster.count == 1 && cluster_refuses_all_clients(replica_cluster(c->replica));
 	facts->serves_s3 = c->config && *c->config->s3.address;
 	if (facts->serves_s3 && *c->config->s3.cert)
-		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
-	if (!facts->s3.problem && c->s3 && c->s3->refuses_certificate)
-		facts->s3.problem = "its TLS library refuses them, and the log has the reason";
+		facts->s3 = handshake_status(c->config->s3.cert, c->config->s3.key);
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 

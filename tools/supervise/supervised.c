@@ -115,6 +115,11 @@ struct supervision *supervised_memory(void)
 	return shared;
 }
 
+const char *supervised_program(void)
+{
+	return supervised_memory() ? getenv(SUPERVISION_PROGRAM) : NULL;
+}
+
 bool supervised_resumes(void)
 {
 	return resumes;

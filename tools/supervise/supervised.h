@@ -22,6 +22,8 @@ void supervised_stand_down(void);
 
 /* NULL without a supervisor. */
 struct supervision *supervised_memory(void);
+/* The path of the installed program; NULL without a supervisor. */
+const char *supervised_program(void);
 /* Whether this is a later worker. */
 bool supervised_resumes(void);
 /* Whether it is one that does not serve yet.  An ending signal then has to wait. */

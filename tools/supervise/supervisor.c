@@ -87,6 +87,7 @@ static _Noreturn void execute(const struct supervisor *s, bool installed)
 {
 	int fds[] = {s->device, s->memory, s->socket};
 	const int program = fcntl(s->program, F_DUPFD_CLOEXEC, SUPERVISION_FDS);
+	char text[MOUNTINFO_PATH_MAX + 128];
 
 	for (int n = 0; n < 3; n++)
 		fds[n] = fcntl(fds[n], F_DUPFD_CLOEXEC, SUPERVISION_FDS);
@@ -101,6 +102,8 @@ static _Noreturn void execute(const struct supervisor *s, bool installed)
 		execv(s->installed, s->config->argv);
 	else
 		fexecve(program, s->config->argv, environ);
+	snprintf(text, sizeof text, "cannot execute %s: %s", s->installed, strerror(errno));
+	say(s, LOG_ID_WORKER_ENDED, text);
 	_exit(EXIT_CANNOT_START);
 }
 
@@ -288,7 +291,8 @@ static bool prepare(struct supervisor *s)
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC);
 	s->memory = memfd_create("veristore-supervision", MFD_CLOEXEC);
 	if (s->signals < 0 || s->memory < 0 || ftruncate(s->memory, sizeof *s->shared) ||
-	    mountinfo_absolute((const char *)getauxval(AT_EXECFN), s->installed))
+	    mountinfo_absolute((const char *)getauxval(AT_EXECFN), s->installed) ||
+	    setenv(SUPERVISION_PROGRAM, s->installed, 1))
 		return false;
 	s->shared = supervised_map(s->memory);
 	return s->shared;
