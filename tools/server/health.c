@@ -443,6 +443,9 @@ static const char *backup_note(const struct health_facts *f)
 	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups ||
 	    !answers_for_backups(f->tier))
 		return NULL;
+	if (f->tier->backups.scheduled)
+		return "no metadata backups are made, because they need feature level 3; until the "
+		       "cluster has it, the bucket alone cannot restore the files";
 	if (f->tier->backups.count)
 		return "this node schedules no metadata backups; a restore from the bucket lacks "
 		       "all changes since the last one";
