@@ -499,7 +499,9 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	      "two # a comment\naws_access_key_id=k\n"
 	      "aws_secret_access_key=s\n[p]\nregion=three\n"
 	      "[profile colons]\naws_access_key_id: k\naws_secret_access_key : s=\n"
-	      "ca_bundle = ~/a:b\n[profile role]\nrole_arn = arn:aws:iam::1:role/r\n",
+	      "ca_bundle = ~/a:b\n[profile role]\nrole_arn = arn:aws:iam::1:role/r\n"
+	      "[profile \"a b\"]\naws_access_key_id=k\ns3 =\n  aws_access_key_id=nested\n"
+	      "aws_secret_access_key=s\n",
 	      file);
 	assert_int_equal(fclose(file), 0);
 	s3_default_region(region, sizeof region);
@@ -520,6 +522,9 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	assert_string_equal(c.secret, "s=");
 	assert_true(s3_ca_file(path, sizeof path));
 	assert_string_equal(path, "/nonexistent/a:b");
+	setenv("AWS_PROFILE", "a b", 1);
+	assert_int_equal(s3_credentials(&c, why), VS_OK);
+	assert_true(!strcmp(c.key, "k") && !strcmp(c.secret, "s"));
 	setenv("AWS_PROFILE", "role", 1);
 	assert_int_equal(s3_credentials(&c, why), VS_ERR_TIER_REFUSED);
 	assert_non_null(strstr(why, "role_arn"));

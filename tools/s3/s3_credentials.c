@@ -81,13 +81,23 @@ static const char *profile_name(void)
 	return variable("AWS_PROFILE", variable("AWS_DEFAULT_PROFILE", "default"));
 }
 
+static char *unquote(char *text)
+{
+	const size_t len = strlen(text);
+
+	if (len < 2 || !strchr("\"'", *text) || text[len - 1] != *text)
+		return text;
+	text[len - 1] = 0;
+	return text + 1;
+}
+
 /* In the config file, a section other than the default one is called "profile NAME". */
 static bool is_profile(char *section, bool config)
 {
 	const char *profile = profile_name();
 
 	if (config && !strncmp(section, "profile", 7) && isblank((unsigned char)section[7]))
-		return !strcmp(trim(section + 7), profile);
+		return !strcmp(unquote(trim(section + 7)), profile);
 	return !strcmp(section, profile) && (!config || !strcmp(profile, "default"));
 }
 
@@ -98,17 +108,20 @@ static const char *read_profile(bool config, const struct setting *settings, siz
 	FILE *file = fopen(path, "re");
 	char line[S3_TOKEN_MAX];
 	const char *fault = NULL;
+	size_t parent_indent = SIZE_MAX; /* of a name without a value, such as "s3 =" */
 	bool inside = false;
 
 	if (!file)
 		return access(path, F_OK) ? NULL : "check its owner and mode";
 	while (!fault && fgets(line, sizeof line, file)) {
+		const size_t indent = strspn(line, " \t");
 		char *name = trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
 
 		if (!strncmp(line, "\xff\xfe", 2) || !strncmp(line, "\xfe\xff", 2))
 			fault = "it is in UTF-16; save it as UTF-8";
-		if (!mark)
+		if (!mark || strchr("#;", *name) || (indent > parent_indent && *name != '['))
 			continue;
+		parent_indent = *name == '[' || mark[1] ? SIZE_MAX : indent;
 		*mark = 0;
 		if (*name == '[')
 			inside = is_profile(trim(name + 1), config);
