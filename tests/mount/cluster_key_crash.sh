@@ -25,6 +25,7 @@ openssl rand -hex 32 >old
 openssl rand -hex 32 >new
 cat new old >both
 vs_expect 1 'with a comma' veristore "$DATA" "$MNT" -o "$member,$tier;tier-key=old"
+vs_expect 1 'is not an option' veristore "$DATA" "$MNT" -o "$member,$tier,x-tier-key=old"
 vs_mount "$member,$tier,tier-key=old"
 seq 100000 | tee file >m1/file
 vs_wait 60 vs_admin tier evict / >out 2>&1 || fail "no upload: $(cat out)"

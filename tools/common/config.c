@@ -83,6 +83,9 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 			why,
 			"tier-key= is inside the value of '%.96s'; separate options with a comma",
 			name);
+	if (config_same_name(name, "x-tier-key"))
+		return config_error(why,
+				    "x-tier-key= is not an option; use tier-key=, or remove it");
 	err = config_options_take(name, value, c, why);
 	if (err == VS_ERR_NOENT)
 		err = config_mount_take(name, value, c, why);
