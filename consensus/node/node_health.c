@@ -112,6 +112,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= blocked || node_space_is_full(n) || node_space_awaits_transfer(n)
 			     ? NODE_FAULT_DISK_FULL
 			     : 0;
+	h->faults |= blocked || node_space_awaits_transfer(n) ? NODE_FAULT_BLOCKED : 0;
 	h->faults |= blocked && is_starved(n->cfg.env) ? NODE_FAULT_STARVED : 0;
 	h->faults |= lack_current() & LACK_RESOURCES ? NODE_FAULT_STARVED : 0;
 	h->faults |= node_space_is_squeezed(n) ? NODE_FAULT_SQUEEZED : 0;

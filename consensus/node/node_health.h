@@ -31,11 +31,12 @@ enum node_fault {
 	NODE_FAULT_SQUEEZED = 1 << 13,     /* not a fault: see node_space_is_squeezed */
 	NODE_FAULT_SETUP = 1 << 14,        /* its own files or options need attention */
 	NODE_FAULT_STARVED = 1 << 15,      /* it lacks memory, threads or descriptors */
+	NODE_FAULT_BLOCKED = 1 << 16,      /* with DISK_FULL: not even deletions fit */
 	/* Added by the observer, in node_status. */
-	NODE_FAULT_UNREACHABLE = 1 << 16,
-	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
-	NODE_FAULT_ISOLATED = 1 << 18, /* it has had no leader for seconds, unlike the observer */
-	NODE_FAULT_LOSSY = 1 << 19,    /* its small messages arrive, but large ones are lost */
+	NODE_FAULT_UNREACHABLE = 1 << 24,
+	NODE_FAULT_BEHIND = 1 << 25,   /* it has not applied what was committed seconds ago */
+	NODE_FAULT_ISOLATED = 1 << 26, /* it has had no leader for seconds, unlike the observer */
+	NODE_FAULT_LOSSY = 1 << 27,    /* its small messages arrive, but large ones are lost */
 };
 
 /* All zero for a node of a version that does not report it. */

@@ -115,6 +115,10 @@ enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
 	if (addr)
 		admin_put_text(&r.w, "addr", addr);
 	rc = admin_call(c, &r, &f);
+	if (!rc && admin_number(&f, "unchecked"))
+		admin_say("node %s did not answer, so it was not checked for last copies; keep its "
+			  "data directory until 'veristore-admin scrub' is clean",
+			  argv[1]);
 	if (!rc && admin_number(&f, "uses_tls"))
 		admin_say(
 			"removal does not revoke a certificate: until 'veristore-admin revoke node "

@@ -313,8 +313,8 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 /* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
 static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *why)
 {
-	const uint32_t disabling =
-		NODE_FAULT_UNREACHABLE | NODE_FAULT_DISK_FULL | NODE_FAULT_DISK_HUNG;
+	const uint32_t disabling = NODE_FAULT_UNREACHABLE | NODE_FAULT_BLOCKED |
+				   NODE_FAULT_STALLED | NODE_FAULT_DISK_HUNG;
 	const struct node_peer *missing = NULL;
 	uint32_t voters = 0, able = 0;
 	struct node_status st;
@@ -363,12 +363,14 @@ static bool can_supply_data(struct node *n, uint32_t id)
 }
 
 static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs_progress *progress,
-				 char *why)
+				 struct writer *out, char *why)
 {
 	struct node_status st;
 	enum vs_err err = check_majority_without(r, id, why);
+	const bool is_checked = can_supply_data(replica_node(r), id);
 
-	if (!err && can_supply_data(replica_node(r), id))
+	admin_put_number(out, "unchecked", !is_checked);
+	if (!err && is_checked)
 		err = verify_other_copy(r, id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
 		err = check_majority_without(r, id, why);
@@ -379,8 +381,7 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 	if (err == VS_ERR_TIMEOUT && id == st.id)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "this node was cut off before it learned whether it is removed; check "
-			 "'member "
-			 "list' on another node");
+			 "'member list' on another node");
 	return err;
 }
 
@@ -410,7 +411,7 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 
 		cluster_tls_status(replica_cluster(r), &tls);
 		admin_put_number(out, "uses_tls", tls.expires_at != 0);
-		return find(n, m.id, &m, why) ? remove_member(r, m.id, progress, why)
+		return find(n, m.id, &m, why) ? remove_member(r, m.id, progress, out, why)
 					      : VS_ERR_NOENT;
 	}
 	if (!strcmp(op.text, "promote")) {
