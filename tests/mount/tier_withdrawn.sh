@@ -89,4 +89,5 @@ vs_unmount
 DATA=$T/from-bucket
 vs_mount tier-backup=0
 vs_expect 0 'delete them yourself' vs_admin tier detach
+grep -qE 'backups in s3://[^ ]*[^/]/[0-9a-f]{16}/;' "$T/out" || fail "the advice covers other stores"
 vs_unmount

@@ -124,18 +124,18 @@ static const char *path_in_store(struct admin_client *c, const char *path)
 static void print_detach(const struct admin_frame *f)
 {
 	const bool shared = admin_number(f, "tier_shared");
-	struct admin_field url;
+	struct admin_field url, id;
 
 	printf("detached: all data is local, and the packs %s\n"
 	       "remove the tier options on every node before its next start\n",
 	       shared ? "are left to the other copy of this store"
 		      : "will be deleted after the grace period");
 	if (shared)
-		admin_say(
-			"this store will not delete or watch its packs and metadata backups in %s; "
-			"if no other copy needs them, delete them yourself, because a restore "
-			"from them also admits keys that you delete or revoke later",
-			admin_text(f, "tier", &url));
+		admin_say("this store will not delete or watch its packs and metadata backups in "
+			  "%s/%s/; "
+			  "if no other copy needs them, delete them yourself, because a restore "
+			  "from them also admits keys that you delete or revoke later",
+			  admin_text(f, "tier", &url), admin_text(f, "tier_id", &id));
 	else if (admin_number(f, "tier_backups"))
 		puts("metadata backups keep their packs until they expire, or until 'tier "
 		     "drop-backups'");

@@ -23,7 +23,7 @@ struct tier_config serve_tier_passive(const struct keyring *keys)
 
 void serve_put_tier(const struct tier_status *tier, struct writer *w)
 {
-	char key_id[17];
+	char id[17];
 
 	admin_put_text(w, "tier_state", tier_mode_name(tier->state.mode));
 	if (*tier->error)
@@ -32,9 +32,11 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 		return;
 	admin_put_text(w, "tier", tier->state.address.url);
 	admin_put_text(w, "tier_endpoint", tier->state.address.endpoint);
-	snprintf(key_id, sizeof key_id, "%016" PRIx64, tier->state.key[0].id);
+	snprintf(id, sizeof id, "%016" PRIx64, tier->state.id);
+	admin_put_text(w, "tier_id", id);
+	snprintf(id, sizeof id, "%016" PRIx64, tier->state.key[0].id);
 	if (tier->state.key[0].id)
-		admin_put_text(w, "tier_key_id", key_id);
+		admin_put_text(w, "tier_key_id", id);
 	admin_put_number(w, "tier_rotating", tier->rotating);
 	admin_put_number(w, "tier_other_key_node", tier->other_key_node);
 	admin_put_number(w, "tier_backup_time", tier->backups.time_s);
