@@ -17,6 +17,7 @@
 #define CHANNEL_CERTIFICATE_LEN 32u
 
 struct channel;
+struct channel_loop;
 
 enum channel_alarm {
 	CHANNEL_ALARM_OFF,
@@ -44,6 +45,23 @@ struct channel_ops {
 	void (*set_alarm)(struct channel *c, enum channel_alarm when);
 	/* False: it did not go off, for at most timeout_ms. */
 	bool (*await_alarm)(struct channel *c, uint32_t timeout_ms);
+	/*
+	 * Have the alarm go off in a loop instead, before it is first set.  If *loop is NULL, it is
+	 * made for channels of this kind, and outlives them.  False: no memory or no descriptor.
+	 */
+	bool (*join)(struct channel *c, struct channel_loop **loop, uint32_t tag);
+};
+
+struct channel_loop_ops {
+	/* The next alarm and its channel's tag.  CHANNEL_ALARM_OFF: none in time, or stopped. */
+	enum channel_alarm (*await)(struct channel_loop *l, uint32_t timeout_ms, uint32_t *tag);
+	/* End all waits, also later ones. */
+	void (*stop)(struct channel_loop *l);
+	void (*close)(struct channel_loop *l);
+};
+
+struct channel_loop {
+	const struct channel_loop_ops *ops;
 };
 
 /* Implementations embed this as their first member. */

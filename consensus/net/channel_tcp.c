@@ -19,14 +19,22 @@ struct tcp_channel {
 	struct channel base;
 	struct stream socket; /* plain; with TLS it carries the records */
 	atomic_bool cut;
-	int alarm; /* an epoll instance with the socket and ready_fd, both EPOLLONESHOT */
+	int alarm; /* an epoll instance with the socket and `ready`, both EPOLLONESHOT */
+	int ready; /* always readable: ready_fd, or in a loop an eventfd of its own */
+	uint32_t tag;
+	bool is_joined; /* `alarm` is the loop's */
 
 	struct mutex mutex;
 	struct tls_session *tls GUARDED_BY(mutex); /* NULL: none */
 	size_t encrypted; /* the writer's: bytes whose records are not all sent yet */
 };
 
-/* Always readable.  All channels share it, and it is never closed. */
+struct tcp_loop {
+	struct channel_loop base;
+	int epoll, stop; /* an eventfd */
+};
+
+/* Always readable.  All channels outside loops share it, and it is never closed. */
 static _Atomic int ready_fd = -1;
 
 static struct tcp_channel *tcp_of(struct channel *c)
@@ -164,19 +172,29 @@ static void close_channel(struct channel *channel)
 	struct tcp_channel *c = tcp_of(channel);
 
 	tls_session_free(c->tls);
-	close(c->alarm);
+	close(c->is_joined ? c->ready : c->alarm);
 	stream_close(&c->socket);
 	mutex_fini(&c->mutex);
 	free(c);
 }
 
+/* Even a descriptor whose alarm is off reports the end of its stream once. */
+static bool control(int epoll, int op, int fd, uint32_t tag, enum channel_alarm alarm, bool is_on)
+{
+	struct epoll_event e = {.events = EPOLLONESHOT | (is_on ? EPOLLIN : 0),
+				.data.u64 = (uint64_t)alarm << 32 | tag};
+
+	return !epoll_ctl(epoll, op, fd, &e);
+}
+
 static void set_alarm(struct channel *channel, enum channel_alarm when)
 {
 	const struct tcp_channel *c = tcp_of(channel);
-	struct epoll_event e = {.events = EPOLLONESHOT | (when == CHANNEL_ALARM_OFF ? 0 : EPOLLIN)};
-	const int fd = when == CHANNEL_ALARM_NOW ? ready_fd : c->socket.fd;
+	const int fd = when == CHANNEL_ALARM_NOW ? c->ready : c->socket.fd;
+	const bool is_set =
+		control(c->alarm, EPOLL_CTL_MOD, fd, c->tag, when, when != CHANNEL_ALARM_OFF);
 
-	vs_assert(!epoll_ctl(c->alarm, EPOLL_CTL_MOD, fd, &e)); /* it allocates nothing */
+	vs_assert(is_set); /* it allocates nothing */
 }
 
 static bool await_alarm(struct channel *channel, uint32_t timeout_ms)
@@ -186,29 +204,95 @@ static bool await_alarm(struct channel *channel, uint32_t timeout_ms)
 	return epoll_wait(tcp_of(channel)->alarm, &e, 1, (int)timeout_ms) == 1;
 }
 
+static bool add_alarms(int epoll, int socket_fd, int ready, uint32_t tag)
+{
+	return control(epoll, EPOLL_CTL_ADD, socket_fd, tag, CHANNEL_ALARM_INPUT, false) &&
+	       control(epoll, EPOLL_CTL_ADD, ready, tag, CHANNEL_ALARM_NOW, false);
+}
+
 /* -1: no descriptor or no memory. */
 static int open_alarm(int socket_fd)
 {
-	struct epoll_event off = {.events = EPOLLONESHOT};
 	int none = -1, fd = ready_fd < 0 ? eventfd(1, EFD_CLOEXEC) : -1;
 
 	if (fd >= 0 && !atomic_compare_exchange_strong(&ready_fd, &none, fd))
 		close(fd);
 	fd = epoll_create1(EPOLL_CLOEXEC);
-	if (fd >= 0 && (epoll_ctl(fd, EPOLL_CTL_ADD, socket_fd, &off) ||
-			epoll_ctl(fd, EPOLL_CTL_ADD, ready_fd, &off))) {
+	if (fd >= 0 && !add_alarms(fd, socket_fd, ready_fd, 0)) {
 		close(fd);
 		return -1;
 	}
 	return fd;
 }
 
+static enum channel_alarm loop_await(struct channel_loop *loop, uint32_t timeout_ms, uint32_t *tag)
+{
+	struct epoll_event e;
+
+	if (epoll_wait(((struct tcp_loop *)loop)->epoll, &e, 1, (int)timeout_ms) != 1)
+		return CHANNEL_ALARM_OFF;
+	*tag = (uint32_t)e.data.u64;
+	return (enum channel_alarm)(e.data.u64 >> 32);
+}
+
+static void loop_stop(struct channel_loop *loop)
+{
+	(void)eventfd_write(((struct tcp_loop *)loop)->stop, 1);
+}
+
+static void loop_close(struct channel_loop *loop)
+{
+	struct tcp_loop *l = (struct tcp_loop *)loop;
+
+	if (l->epoll >= 0)
+		close(l->epoll);
+	if (l->stop >= 0)
+		close(l->stop);
+	free(l);
+}
+
+static struct channel_loop *loop_new(void)
+{
+	static const struct channel_loop_ops ops = {loop_await, loop_stop, loop_close};
+	struct epoll_event stopped = {.events = EPOLLIN,
+				      .data.u64 = (uint64_t)CHANNEL_ALARM_OFF << 32};
+	struct tcp_loop *l = malloc(sizeof *l);
+
+	if (!l)
+		return NULL;
+	*l = (struct tcp_loop){{&ops}, epoll_create1(EPOLL_CLOEXEC), eventfd(0, EFD_CLOEXEC)};
+	if (l->epoll >= 0 && l->stop >= 0 && !epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->stop, &stopped))
+		return &l->base;
+	loop_close(&l->base);
+	return NULL;
+}
+
+static bool join(struct channel *channel, struct channel_loop **loop, uint32_t tag)
+{
+	struct tcp_channel *c = tcp_of(channel);
+	int ready;
+
+	vs_assert(!c->is_joined);
+	if (!*loop)
+		*loop = loop_new();
+	ready = *loop ? eventfd(1, EFD_CLOEXEC) : -1;
+	if (ready < 0)
+		return false;
+	close(c->alarm);
+	c->alarm = ((struct tcp_loop *)*loop)->epoll;
+	c->ready = ready;
+	c->tag = tag;
+	c->is_joined = true;
+	return add_alarms(c->alarm, c->socket.fd, ready, tag);
+}
+
 struct channel *channel_tcp_new(struct stream *s)
 {
 	static const struct channel_ops plain = {plain_read,    plain_write, await_writable, cut,
-						 close_channel, set_alarm,   await_alarm};
-	static const struct channel_ops secure = {secure_read,   secure_write, await_writable, cut,
-						  close_channel, set_alarm,    await_alarm};
+						 close_channel, set_alarm,   await_alarm,    join};
+	static const struct channel_ops secure = {secure_read, secure_write,  await_writable,
+						  cut,         close_channel, set_alarm,
+						  await_alarm, join};
 	struct tcp_channel *c = calloc(1, sizeof *c);
 
 	vs_assert(s->fd >= 0);
@@ -220,6 +304,7 @@ struct channel *channel_tcp_new(struct stream *s)
 	socket_tune_patient(s->fd);
 	c->base.ops = s->tls ? &secure : &plain;
 	c->socket.fd = s->fd;
+	c->ready = ready_fd;
 	c->tls = s->tls;
 	mutex_init(&c->mutex);
 	*s = (struct stream){.fd = -1};

@@ -1,9 +1,8 @@
 /*
- * connection: the threads that serve one client.
+ * connection: serving one client's messages, in the threads of the pool (wire_pool.h).
  *
  * The thread that receives a request serves it.  Before one that may wait for other nodes or
- * clients it ends its turn at the wire, so that answers to recalls always get through.  Another
- * thread awaits that turn, and wakes only if a message arrives meanwhile (C17).
+ * clients it ends its turn at the wire, so that answers to recalls always get through (C17).
  *
  * Stacks take memory too (P8).  Once the threads have used up their share, local reads queue behind
  * those of their connection that are being served.  Other requests may depend on each other.
@@ -13,40 +12,8 @@
 #include <stdlib.h>
 
 #define LARGE_BYTES (64u << 10)
-#define IDLE_THREAD_MS 10000u
-#define OWN_THREADS 2u               /* of each connection: one reads, and one serves */
+#define OWN_THREADS 2u               /* a busy connection: one reads, and one serves */
 #define BUDGET_PER_THREAD (2u << 20) /* for the others */
-
-static void *connection_main(void *arg);
-
-void connection_join_ended(struct connection *c)
-{
-	for (struct connection_thread *t = c->thread; t <= c->thread + WIRE_TOKENS; t++) {
-		if (t->has_ended) {
-			pthread_join(t->id, NULL);
-			*t = (struct connection_thread){0};
-		}
-	}
-}
-
-static bool add_thread(struct connection *c) REQUIRES(c->service->mutex)
-{
-	struct connection_thread *t = c->thread;
-
-	connection_join_ended(c);
-	while (t < c->thread + WIRE_TOKENS && t->connection)
-		t++;
-	if (t->connection)
-		return false;
-	t->connection = c;
-	if (pthread_create(&t->id, NULL, connection_main, t)) {
-		t->connection = NULL;
-		return false;
-	}
-	c->running_count++;
-	c->service->thread_count++;
-	return true;
-}
 
 /* Small messages never wait, because requests in flight may depend on them.  False: c is closed. */
 static bool take_buffer(struct connection *c, size_t len)
@@ -108,156 +75,118 @@ static bool is_short(const struct wire_message *m)
 	return m->kind == WIRE_FETCH || m->kind == WIRE_CHUNK || m->kind == WIRE_CAPACITY;
 }
 
-/* Serve what arrives until a request needs a thread of its own.  NULL: the connection is closed. */
-static struct wire_message *read_requests(struct connection *c)
+/* Serve one message, unless it is a request that may wait, which is returned. */
+static struct wire_message *read_message(struct connection *c)
 {
 	struct wire_message *m;
-	enum vs_err err = VS_OK;
+	const enum vs_err err = receive(c, &m);
+	bool admitted;
 
-	while (!c->closed && !(err = receive(c, &m))) {
-		const bool is_request = m->kind < WIRE_REQUESTS_END;
-		bool admitted = false;
-
-		if (is_request) {
-			mutex_lock(&c->service->mutex);
-			admitted = admit(c, m);
-			mutex_unlock(&c->service->mutex);
-		}
-		if (admitted && !is_short(m))
-			return m;
-		if (admitted)
-			serve_request(c, m);
-		else if (is_request)
-			request_refuse(c, "it sent a request out of turn, or too many");
-		else
-			serve_notice(c, m);
-		release(c, m);
+	if (err) {
+		if (err == VS_ERR_BAD_FRAME)
+			request_refuse(c, "it sent a damaged or malformed message");
+		connection_close(c);
+		return NULL;
 	}
-	if (err == VS_ERR_BAD_FRAME)
-		request_refuse(c, "it sent a damaged or malformed message");
-	connection_close(c);
-	return NULL;
-}
-
-static bool must_queue_read(const struct connection *c) REQUIRES(c->service->mutex)
-{
-	const struct service *s = c->service;
-
-	return c->reading_count && !c->idle_count &&
-	       s->thread_count >=
-		       (uint64_t)OWN_THREADS * s->count + s->budget.limit_bytes / BUDGET_PER_THREAD;
-}
-
-static void serve_queued_reads(struct connection *c) REQUIRES(c->service->mutex)
-{
-	while (c->reads_taken != c->reads_queued) {
-		struct wire_message *m = c->queued_read[c->reads_taken++ % WIRE_TOKENS];
-
-		mutex_unlock(&c->service->mutex);
+	if (m->kind >= WIRE_REQUESTS_END) {
+		serve_notice(c, m);
+		release(c, m);
+		return NULL;
+	}
+	mutex_lock(&c->service->mutex);
+	admitted = admit(c, m);
+	mutex_unlock(&c->service->mutex);
+	if (admitted && !is_short(m))
+		return m;
+	if (admitted)
 		serve_request(c, m);
-		release(c, m);
-		mutex_lock(&c->service->mutex);
-	}
-}
-
-/* False: this thread is not needed, because another one reads or awaits the turn. */
-static bool await_turn(struct connection *c) REQUIRES(c->service->mutex)
-{
-	bool has_turn;
-
-	do {
-		c->idle_count++;
-		mutex_unlock(&c->service->mutex);
-		has_turn = wire_await_turn(c->wire, IDLE_THREAD_MS);
-		mutex_lock(&c->service->mutex);
-		c->idle_count--;
-	} while (!has_turn && !c->is_read && !c->idle_count);
-	vs_assert(!has_turn || !c->is_read); /* C17 */
-	c->is_read |= has_turn;
-	return has_turn;
-}
-
-/* The next request for this thread, which has the turn.  NULL: the connection has ended. */
-static struct wire_message *take_request(struct connection *c, bool *is_local)
-	REQUIRES(c->service->mutex)
-{
-	while (!c->has_ended) {
-		struct wire_message *m;
-
-		mutex_unlock(&c->service->mutex);
-		m = read_requests(c);
-		*is_local = m && is_local_read(c, m);
-		if (!m)
-			reservations_store(c);
-		mutex_lock(&c->service->mutex);
-		c->has_ended = !m;
-		if (!*is_local || !must_queue_read(c))
-			return m;
-		c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
-	}
+	else
+		request_refuse(c, "it sent a request out of turn, or too many");
+	release(c, m);
 	return NULL;
 }
 
-static void *connection_main(void *arg) NO_TSA
+/* True: a thread that is serving another read will take it.  Otherwise the caller is one now. */
+static bool queue_read(struct connection *c, struct wire_message *m)
 {
-	struct connection_thread *self = arg;
-	struct connection *c = self->connection;
 	struct service *s = c->service;
+	bool is_queued;
 
 	mutex_lock(&s->mutex);
-	while (!c->has_ended && await_turn(c)) {
-		bool is_local = false;
-		struct wire_message *m = take_request(c, &is_local);
-
-		c->is_read = false;
-		if (!m) {
-			wire_end_turn(c->wire); /* it is cut, so the next thread wakes and ends */
-			break;
-		}
-		c->reading_count += is_local;
-		/* Without another thread, the first one to finish its request reads on. */
-		if (!c->idle_count)
-			(void)add_thread(c);
-		mutex_unlock(&s->mutex);
-		wire_end_turn(c->wire);
-		serve_request(c, m);
-		release(c, m);
-		mutex_lock(&s->mutex);
-		if (is_local)
-			serve_queued_reads(c);
-		c->reading_count -= is_local;
-	}
-	c->running_count--;
-	s->thread_count--;
-	self->has_ended = true;
+	is_queued = c->reading_count && wire_pool_busy_count(s->pool) >=
+						(uint64_t)OWN_THREADS * s->count +
+							s->budget.limit_bytes / BUDGET_PER_THREAD;
+	if (is_queued)
+		c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
+	else
+		c->reading_count++;
 	mutex_unlock(&s->mutex);
-	return NULL;
+	return is_queued;
 }
 
-void connection_start(struct service *s, struct wire *wire, const struct channel_peer *peer) NO_TSA
+static struct wire_message *next_queued_read(struct connection *c)
+{
+	struct wire_message *m = NULL;
+
+	mutex_lock(&c->service->mutex);
+	if (c->reads_taken != c->reads_queued)
+		m = c->queued_read[c->reads_taken++ % WIRE_TOKENS];
+	else
+		c->reading_count--;
+	mutex_unlock(&c->service->mutex);
+	return m;
+}
+
+void connection_serve(void *connection)
+{
+	struct connection *c = connection;
+	struct wire_message *m = NULL;
+	bool is_local = false;
+
+	for (bool has_input = true; has_input && !m && !c->closed;) {
+		m = read_message(c);
+		is_local = m && is_local_read(c, m);
+		if (is_local && queue_read(c, m))
+			m = NULL;
+		has_input = wire_has_input(c->wire);
+	}
+	if (!m && c->closed) {
+		reservations_store(c);
+		c->has_ended = true;
+		return;
+	}
+	wire_end_turn(c->wire);
+	for (; m; m = is_local ? next_queued_read(c) : NULL) {
+		serve_request(c, m);
+		release(c, m);
+	}
+}
+
+void connection_start(struct service *s, struct channel *channel,
+		      const struct channel_peer *peer) NO_TSA
 {
 	struct connection *c = calloc(1, sizeof *c);
 
 	if (!c) {
-		wire_free(wire);
+		channel->ops->close(channel);
+		return;
+	}
+	if (wire_pool_add(s->pool, channel, &s->budget.used_bytes, c, &c->wire)) {
+		free(c);
 		return;
 	}
 	c->service = s;
-	c->wire = wire;
 	c->party = ++s->parties;
 	c->session.peer = *peer;
 	c->heard_ms = c->taken_ms = c->status_ms = service_run_ms(s);
-	wire_end_turn(wire);
 	c->next = s->connections;
 	s->connections = c;
 	s->count++;
-	if (!add_thread(c))
-		connection_close(c);
+	wire_end_turn(c->wire);
 }
 
 void connection_free(struct connection *c)
 {
-	connection_join_ended(c);
 	wire_free(c->wire);
 	free(c);
 }

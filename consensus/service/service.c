@@ -53,7 +53,6 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 {
 	const uint64_t patience_ms = (uint64_t)TIMEOUT_CLOSE_HEARTBEATS * status->heartbeat_ms;
 
-	connection_join_ended(c);
 	send_pulse(c);
 	if (c->progress != wire_progress(c->wire) || c->is_held_back) {
 		c->progress = wire_progress(c->wire);
@@ -75,7 +74,8 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 static struct connection *take_finished(struct service *s, uint64_t now) REQUIRES(s->mutex)
 {
 	for (struct connection **at = &s->connections, *c; (c = *at); at = &c->next) {
-		if (c->closed && !c->running_count && (now >= c->lease_until_ms || s->stop)) {
+		if (c->has_ended && (now >= c->lease_until_ms || s->stop) &&
+		    wire_pool_remove(s->pool, c->wire)) {
 			*at = c->next;
 			watch_forget(c);
 			recall_forget(c);
@@ -139,7 +139,7 @@ static uint32_t count_open(const struct service *s)
 	return count;
 }
 
-/* A member without clients needs neither the table nor the thread. */
+/* A member without clients needs neither the table nor threads. */
 static bool can_accept(struct service *s) REQUIRES(s->mutex)
 {
 	if (s->stop || s->count >= SERVICE_CLIENTS_MAX + CLOSED_MAX ||
@@ -147,27 +147,24 @@ static bool can_accept(struct service *s) REQUIRES(s->mutex)
 		return false;
 	if (!s->table)
 		s->table = watch_table_new();
-	if (s->table && !s->running)
+	if (!s->pool)
+		s->pool = wire_pool_new(SERVICE_CLIENTS_MAX + CLOSED_MAX, connection_serve);
+	if (s->table && s->pool && !s->running)
 		s->running = !pthread_create(&s->thread, NULL, service_main, s);
 	return s->running;
 }
 
 void service_accept(struct service *s, struct channel *channel, const struct channel_peer *peer)
 {
-	struct wire *wire;
-
-	if (wire_new(channel, &s->budget.used_bytes, &wire))
-		return;
 	mutex_lock(&s->mutex);
 	if (can_accept(s)) {
 		if (!s->connections)
 			cond_signal(&s->wake);
-		connection_start(s, wire, peer);
-		wire = NULL;
+		connection_start(s, channel, peer);
+	} else {
+		channel->ops->close(channel);
 	}
 	mutex_unlock(&s->mutex);
-	if (wire)
-		wire_free(wire);
 }
 
 void service_disconnect(struct service *s, bool (*match)(void *arg, const struct channel_peer *p),
@@ -274,6 +271,8 @@ void service_stop(struct service *s)
 	if (s->running)
 		pthread_join(s->thread, NULL);
 	s->running = false;
+	wire_pool_free(s->pool);
+	s->pool = NULL;
 }
 
 void service_free(struct service *s)

@@ -8,12 +8,12 @@
  *   status.c      the state of this member, as clients see it
  *   attach.c      attaching and ending sessions
  *   request.c     all other requests
- *   connection.c  the threads of a connection
+ *   connection.c  receiving and admitting messages
  *   service.c     life cycle and heartbeats
  *   expiry.c      ending the sessions of absent clients
  *
  * One mutex guards the service and its connections.  Messages are queued under it, which fixes
- * their order.  It comes before the mutexes of the lease and of a wire.
+ * their order.  It comes before the mutexes of the lease, the pool and a wire.
  */
 #ifndef VS_CONSENSUS_SERVICE_INT_H
 #define VS_CONSENSUS_SERVICE_INT_H
@@ -22,7 +22,7 @@
 #include "consensus/service/kv_guard.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
-#include "consensus/wire/wire.h"
+#include "consensus/wire/wire_pool.h"
 #include "engine/base/budget.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
@@ -71,12 +71,6 @@ struct reservation {
 	uint8_t meta[];
 };
 
-struct connection_thread {
-	struct connection *connection; /* NULL: the place is free */
-	pthread_t id;
-	bool has_ended;
-};
-
 struct connection {
 	struct connection *next;
 	struct service *service;
@@ -90,10 +84,8 @@ struct connection {
 	_Atomic bool closed;
 
 	/* connection.c */
-	_Atomic bool is_held_back; /* its next message waits for the budget */
-	bool is_read, has_ended;
-	uint32_t idle_count, running_count;
-	struct connection_thread thread[WIRE_TOKENS + 1];
+	_Atomic bool is_held_back;                     /* its next message waits for the budget */
+	_Atomic bool has_ended;                        /* it is closed, and will be read no more */
 	uint32_t reading_count;                        /* threads that serve local reads */
 	struct wire_message *queued_read[WIRE_TOKENS]; /* a ring; those threads take them */
 	uint32_t reads_queued, reads_taken;
@@ -137,8 +129,8 @@ struct service {
 	struct service_stats stats;
 	struct connection *connections;
 	uint64_t parties;
-	uint32_t thread_count;     /* the sum of running_count */
 	struct watch_table *table; /* NULL until the first client comes */
+	struct wire_pool *pool;    /* likewise */
 	struct reservation *reservations;
 	struct history_term history;          /* the latest record that this member has read */
 	uint64_t applied_term, applied_index; /* of the last transaction that was reported */
@@ -253,12 +245,10 @@ void serve_notice(struct connection *c, const struct wire_message *m);
 
 /* --- connection.c --- */
 
-/* Add a connection to the service, and start its first thread.  Needs the mutex.  Takes the wire.
- */
-void connection_start(struct service *s, struct wire *wire, const struct channel_peer *peer);
-/* Join the threads that have ended.  Needs the mutex. */
-void connection_join_ended(struct connection *c);
-/* Its threads have ended, and it is out of the list and the table. */
+/* Add a connection to the service.  Needs the mutex.  Takes the channel. */
+void connection_start(struct service *s, struct channel *channel, const struct channel_peer *peer);
+wire_serve_fn connection_serve;
+/* It is out of the pool, the list and the table. */
 void connection_free(struct connection *c);
 
 #endif

@@ -12,6 +12,7 @@ struct wire {
 	struct channel *channel;
 	_Atomic uint64_t *queued_total;
 	_Atomic uint64_t progress, sent;
+	bool has_thread; /* or else its channel has joined a loop */
 	pthread_t thread;
 
 	struct mutex mutex;
@@ -20,13 +21,14 @@ struct wire {
 	size_t queued_bytes GUARDED_BY(mutex);
 	bool cut GUARDED_BY(mutex);
 	bool writing GUARDED_BY(mutex); /* one thread owns the three fields below */
-	bool due GUARDED_BY(mutex);     /* the wire's thread has to write */
+	bool due GUARDED_BY(mutex);     /* another thread has to write */
 	struct bytes unsent;            /* part of `out` or of `large` */
 	struct wire_message *large;
 	uint8_t out[BUFFER_BYTES];
 
-	_Atomic bool is_read; /* a thread has the turn, and owns the fields below */
-	bool is_drained;      /* the last read left nothing in the channel's own buffers */
+	_Atomic bool has_buffered; /* CHANNEL_ALARM_NOW was set for input */
+	_Atomic bool is_read;      /* a thread has the turn, and owns the fields below */
+	bool is_drained;           /* the last read left nothing in the channel's own buffers */
 	size_t in_off, in_len;
 	uint8_t in[BUFFER_BYTES];
 };
@@ -164,6 +166,14 @@ static void take_next(struct wire *w) REQUIRES(w->mutex)
 		w->large ? bytes_of(w->large->bytes, encoded_len(w->large)) : bytes_of(w->out, len);
 }
 
+static void wake_writer(struct wire *w)
+{
+	if (w->has_thread)
+		cond_signal(&w->wake);
+	else
+		w->channel->ops->set_alarm(w->channel, CHANNEL_ALARM_NOW);
+}
+
 /* Write until nothing is left, or without `waits` until the channel is full. */
 static void drain(struct wire *w, bool waits) REQUIRES(w->mutex)
 {
@@ -190,9 +200,9 @@ static void drain(struct wire *w, bool waits) REQUIRES(w->mutex)
 					     w->unsent.len - (size_t)n);
 	}
 	w->writing = false;
-	if (w->unsent.len) {
+	if (w->unsent.len && !w->cut) {
 		w->due = true;
-		cond_signal(&w->wake);
+		wake_writer(w);
 	}
 }
 
@@ -208,7 +218,7 @@ void wire_flush_soon(struct wire *w)
 	mutex_lock(&w->mutex);
 	w->due = true;
 	mutex_unlock(&w->mutex);
-	cond_signal(&w->wake);
+	wake_writer(w);
 }
 
 static void *writer_main(void *arg)
@@ -247,11 +257,34 @@ bool wire_await_turn(struct wire *w, uint32_t timeout_ms)
 	return false;
 }
 
+bool wire_attend(struct wire *w, enum channel_alarm alarm)
+{
+	const bool has_turn =
+		(alarm == CHANNEL_ALARM_INPUT || atomic_exchange(&w->has_buffered, false)) &&
+		!atomic_exchange(&w->is_read, true);
+
+	vs_assert(!w->has_thread);
+	if (alarm == CHANNEL_ALARM_INPUT)
+		return has_turn;
+	mutex_lock(&w->mutex);
+	/* One alarm may stand for both, and neither may wait for the other. */
+	if (w->due && has_turn) {
+		wake_writer(w);
+	} else if (w->due) {
+		w->due = false;
+		drain(w, true);
+	}
+	mutex_unlock(&w->mutex);
+	return has_turn;
+}
+
 void wire_end_turn(struct wire *w)
 {
 	const enum channel_alarm when = wire_has_input(w) ? CHANNEL_ALARM_NOW : CHANNEL_ALARM_INPUT;
 
 	w->is_read = false;
+	if (when == CHANNEL_ALARM_NOW)
+		w->has_buffered = true;
 	w->channel->ops->set_alarm(w->channel, when);
 }
 
@@ -379,7 +412,8 @@ static void deallocate(struct wire *w)
 	free(w);
 }
 
-enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, struct wire **out)
+enum vs_err wire_new_joined(struct channel *channel, _Atomic uint64_t *queued_bytes,
+			    struct wire **out)
 {
 	struct wire *w = calloc(1, sizeof *w);
 
@@ -392,6 +426,18 @@ enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, st
 	w->queued_total = queued_bytes;
 	mutex_init(&w->mutex);
 	cond_init(&w->wake);
+	*out = w;
+	return VS_OK;
+}
+
+enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, struct wire **out)
+{
+	struct wire *w;
+	const enum vs_err err = wire_new_joined(channel, queued_bytes, &w);
+
+	if (err)
+		return err;
+	w->has_thread = true;
 	if (pthread_create(&w->thread, NULL, writer_main, w)) {
 		deallocate(w);
 		return VS_ERR_NOMEM;
@@ -403,6 +449,7 @@ enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, st
 void wire_free(struct wire *w)
 {
 	wire_cut(w);
-	pthread_join(w->thread, NULL);
+	if (w->has_thread)
+		pthread_join(w->thread, NULL);
 	deallocate(w);
 }

@@ -60,6 +60,9 @@ struct wire;
  */
 enum vs_err VS_MUST_USE wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes,
 				 struct wire **out);
+/* The same for a channel that has joined a loop, whose threads stand in for the wire's own. */
+enum vs_err VS_MUST_USE wire_new_joined(struct channel *channel, _Atomic uint64_t *queued_bytes,
+					struct wire **out);
 /* End a receive, drop what is queued, and send nothing more.  Does not block. */
 void wire_cut(struct wire *w);
 void wire_free(struct wire *w);
@@ -77,6 +80,8 @@ void wire_flush_soon(struct wire *w);
 bool wire_try_turn(struct wire *w);
 /* Take it once it is free and there may be input, or the wire has ended.  False: not in time. */
 bool wire_await_turn(struct wire *w, uint32_t timeout_ms);
+/* Act on an alarm from the loop: take the turn (true), or write what is due, which may block. */
+bool wire_attend(struct wire *w, enum channel_alarm alarm);
 /* This wakes no thread unless there is input.  Does not block. */
 void wire_end_turn(struct wire *w);
 /* Whether bytes may have left the socket that are not received yet.  Needs the turn. */

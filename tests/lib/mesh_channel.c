@@ -23,6 +23,20 @@ struct segment {
 	uint8_t bytes[];
 };
 
+struct loop_event {
+	struct loop_event *next;
+	enum channel_alarm alarm;
+	uint32_t tag;
+};
+
+struct mesh_loop {
+	struct channel_loop loop;
+	struct mutex mutex; /* after that of a pair */
+	struct cond changed;
+	struct loop_event *first;
+	bool is_stopped;
+};
+
 struct end {
 	struct channel channel;
 	struct stream_pair *pair;
@@ -34,6 +48,8 @@ struct end {
 	bool is_cut;   /* here */
 	bool is_reset; /* the other end has gone, and this one hears of it */
 	bool alarm_on_input, alarm_now;
+	struct mesh_loop *loop; /* that it has joined, or NULL */
+	uint32_t tag;
 	struct cond changed;
 };
 
@@ -64,6 +80,42 @@ static uint64_t draw(struct mesh *m, uint64_t below)
 	n = rnd_below(&m->rnd, below);
 	mutex_unlock(&m->mutex);
 	return n;
+}
+
+static bool has_input(const struct end *e)
+{
+	return e->first || e->is_reset || e->is_cut;
+}
+
+/* As in epoll, an alarm that is waiting already does not go off twice. */
+static void post(const struct end *e, enum channel_alarm alarm)
+{
+	const uint32_t group = mesh_work_for(0);
+	struct loop_event **at = &e->loop->first;
+
+	mutex_lock(&e->loop->mutex);
+	while (*at && ((*at)->tag != e->tag || (*at)->alarm != alarm))
+		at = &(*at)->next;
+	if (!*at) {
+		*at = alloc_sure(sizeof **at);
+		**at = (struct loop_event){NULL, alarm, e->tag};
+		cond_signal(&e->loop->changed);
+	}
+	mutex_unlock(&e->loop->mutex);
+	(void)mesh_work_for(group);
+}
+
+static void notify(struct end *e)
+{
+	cond_broadcast(&e->changed);
+	if (e->loop && e->alarm_now) {
+		e->alarm_now = false;
+		post(e, CHANNEL_ALARM_NOW);
+	}
+	if (e->loop && e->alarm_on_input && has_input(e)) {
+		e->alarm_on_input = false;
+		post(e, CHANNEL_ALARM_INPUT);
+	}
 }
 
 static size_t take(struct end *e, void *buf, size_t cap)
@@ -135,7 +187,7 @@ static void append(struct end *from, const void *buf, size_t len)
 		at = &(*at)->next;
 	*at = s;
 	from->other->queued += len;
-	cond_broadcast(&from->other->changed);
+	notify(from->other);
 }
 
 static long channel_write(struct channel *c, const void *buf, size_t len)
@@ -151,8 +203,8 @@ static long channel_write(struct channel *c, const void *buf, size_t len)
 	if (n > 0 && atomic_exchange(&m->breaks[e->id][e->other->id], false)) {
 		len = draw(m, len + 1);
 		e->is_reset = e->other->is_reset = true;
-		cond_broadcast(&e->changed);
-		cond_broadcast(&e->other->changed);
+		notify(e);
+		notify(e->other);
 	}
 	if (n > 0 && len && !env_mem_is_off(e->disk))
 		append(e, buf, len);
@@ -179,8 +231,8 @@ static void channel_cut(struct channel *c)
 	if (!e->is_cut && (!env_mem_is_off(e->disk) || draw(e->pair->mesh, 2)))
 		e->other->is_reset = true;
 	e->is_cut = true;
-	cond_broadcast(&e->changed);
-	cond_broadcast(&e->other->changed);
+	notify(e);
+	notify(e->other);
 	mutex_unlock(&e->pair->mutex);
 }
 
@@ -191,6 +243,7 @@ static void channel_close(struct channel *c)
 
 	channel_cut(c);
 	mutex_lock(&p->mutex);
+	((struct end *)c)->loop = NULL;
 	is_last = !--p->open_ends;
 	mutex_unlock(&p->mutex);
 	if (!is_last)
@@ -204,11 +257,6 @@ static void channel_close(struct channel *c)
 	free(p);
 }
 
-static bool has_input(const struct end *e)
-{
-	return e->first || e->is_reset || e->is_cut;
-}
-
 static void channel_set_alarm(struct channel *c, enum channel_alarm when)
 {
 	struct end *e = (struct end *)c;
@@ -220,7 +268,7 @@ static void channel_set_alarm(struct channel *c, enum channel_alarm when)
 	else
 		e->alarm_on_input = when == CHANNEL_ALARM_INPUT;
 	if (e->alarm_now || has_input(e))
-		cond_broadcast(&e->changed);
+		notify(e);
 	mutex_unlock(&e->pair->mutex);
 	(void)mesh_work_for(group);
 }
@@ -247,12 +295,77 @@ static bool channel_await_alarm(struct channel *c, uint32_t timeout_ms)
 	return is_due;
 }
 
+static enum channel_alarm loop_await(struct channel_loop *loop, uint32_t timeout_ms, uint32_t *tag)
+{
+	struct mesh_loop *l = (struct mesh_loop *)loop;
+	const uint32_t group = mesh_work_for(0);
+	const uint64_t until_ms = mesh_now_ns() / 1000000 + timeout_ms;
+	enum channel_alarm alarm = CHANNEL_ALARM_OFF;
+	struct loop_event *event;
+	uint64_t now_ms;
+
+	mutex_lock(&l->mutex);
+	while (!l->first && !l->is_stopped && (now_ms = mesh_now_ns() / 1000000) < until_ms)
+		(void)cond_wait_ms(&l->changed, &l->mutex, (uint32_t)(until_ms - now_ms));
+	event = l->first;
+	if (event) {
+		l->first = event->next;
+		alarm = event->alarm;
+		*tag = event->tag;
+		free(event);
+	}
+	mutex_unlock(&l->mutex);
+	(void)mesh_work_for(group);
+	return alarm;
+}
+
+static void loop_stop(struct channel_loop *loop)
+{
+	struct mesh_loop *l = (struct mesh_loop *)loop;
+
+	mutex_lock(&l->mutex);
+	l->is_stopped = true;
+	cond_broadcast(&l->changed);
+	mutex_unlock(&l->mutex);
+}
+
+static void loop_close(struct channel_loop *loop)
+{
+	struct mesh_loop *l = (struct mesh_loop *)loop;
+
+	for (struct loop_event *event; (event = l->first); free(event))
+		l->first = event->next;
+	cond_fini(&l->changed);
+	mutex_fini(&l->mutex);
+	free(l);
+}
+
+static bool channel_join(struct channel *c, struct channel_loop **loop, uint32_t tag)
+{
+	static const struct channel_loop_ops ops = {loop_await, loop_stop, loop_close};
+	struct end *e = (struct end *)c;
+
+	if (!*loop) {
+		struct mesh_loop *l = alloc_sure(sizeof *l);
+
+		*l = (struct mesh_loop){.loop = {&ops}};
+		mutex_init(&l->mutex);
+		cond_init(&l->changed);
+		*loop = &l->loop;
+	}
+	mutex_lock(&e->pair->mutex);
+	e->loop = (struct mesh_loop *)*loop;
+	e->tag = tag;
+	mutex_unlock(&e->pair->mutex);
+	return true;
+}
+
 static struct stream_pair *pair_new(struct mesh_node *client, struct mesh_node *node)
 {
 	static const struct channel_ops ops = {channel_read,           channel_write,
 					       channel_await_writable, channel_cut,
 					       channel_close,          channel_set_alarm,
-					       channel_await_alarm};
+					       channel_await_alarm,    channel_join};
 	struct stream_pair *p = alloc_sure(sizeof *p);
 
 	*p = (struct stream_pair){.mesh = client->mesh, .open_ends = 2};
