@@ -36,6 +36,8 @@ struct env_posix {
 	struct env env;
 	int dir_fd;
 	int lock_fd; /* -1: not locked */
+	uid_t owner; /* of new files, if root has locked another user's store; else 0 */
+	gid_t group;
 };
 
 struct env_file {
@@ -91,6 +93,30 @@ static enum vs_err io_err_of(int eno, enum vs_err site)
 									       : site;
 }
 
+/* Without the privilege, the file stays root's. */
+static void give_to_owner(const struct env_posix *p, int fd)
+{
+	(void)!fchown(fd, p->owner, p->group);
+}
+
+static int open_file(const struct env_posix *p, const char *name, int how)
+{
+	int fd;
+
+	/* Only a file that is new is given away, so no link can lead to another one. */
+	if (p->owner && how & O_CREAT) {
+		fd = openat(p->dir_fd, name, how | O_EXCL, 0600);
+		if (fd >= 0) {
+			give_to_owner(p, fd);
+			return fd;
+		}
+	}
+	do
+		fd = openat(p->dir_fd, name, how, 0600);
+	while (fd < 0 && errno == EINTR);
+	return fd;
+}
+
 static enum vs_err posix_open(struct env *e, const char *name, int flags, struct env_file **out)
 {
 	int how = O_CLOEXEC | (flags & ENV_WRITE ? O_RDWR : O_RDONLY);
@@ -104,9 +130,7 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 	f = malloc(sizeof *f + strlen(name) + 1);
 	if (!f)
 		return VS_ERR_NOMEM;
-	do
-		fd = openat(self(e)->dir_fd, name, how, 0600);
-	while (fd < 0 && errno == EINTR);
+	fd = open_file(self(e), name, how);
 	if (fd < 0) {
 		enum vs_err err = env_posix_error(errno, VS_ERR_IO_OPEN);
 
@@ -381,8 +405,17 @@ static enum vs_err posix_mkdir(struct env *e, const char *name)
 {
 	struct stat st;
 
-	if (mkdirat(self(e)->dir_fd, name, 0700) == 0)
+	if (mkdirat(self(e)->dir_fd, name, 0700) == 0) {
+		const int fd = self(e)->owner ? open_file(self(e), name,
+							  O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+					      : -1;
+
+		if (fd >= 0) {
+			give_to_owner(self(e), fd);
+			close(fd);
+		}
 		return VS_OK;
+	}
 	if (errno != EEXIST)
 		return env_posix_error(errno, VS_ERR_IO_DIR);
 	if (fstatat(self(e)->dir_fd, name, &st, 0) < 0)
@@ -464,12 +497,11 @@ static bool claim_directory(int fd)
 static enum vs_err posix_lock(struct env *e, const char *name)
 {
 	struct env_posix *p = self(e);
+	struct stat st;
 	int fd;
 
 	vs_assert(p->lock_fd < 0);
-	do
-		fd = openat(p->dir_fd, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	while (fd < 0 && errno == EINTR);
+	fd = open_file(p, name, O_RDWR | O_CREAT | O_CLOEXEC);
 	if (fd < 0)
 		return env_posix_error(errno, VS_ERR_IO_OPEN);
 	if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
@@ -479,6 +511,10 @@ static enum vs_err posix_lock(struct env *e, const char *name)
 		return err;
 	}
 	p->lock_fd = fd;
+	if (!p->owner && !geteuid() && !fstat(fd, &st) && st.st_uid) {
+		p->owner = st.st_uid;
+		p->group = st.st_gid;
+	}
 	if (claim_directory(p->dir_fd))
 		return VS_OK;
 	e->ops->unlock(e);
@@ -645,7 +681,9 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 				 type_of(fd) == BTRFS_SUPER_MAGIC, descriptors_per_store(),
 				 subvolume_of(fd), true},
 				fd,
-				-1};
+				-1,
+				0,
+				0};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
 		env_posix_close(&p->env);

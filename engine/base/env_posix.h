@@ -1,6 +1,8 @@
 /*
  * env_posix: the environment on a POSIX system.
  *
+ * Once root has taken a lock whose file is another user's, new files belong to that user.
+ *
  * Thread rule: see env.h.
  */
 #ifndef VS_BASE_ENV_POSIX_H
