@@ -23,6 +23,8 @@ vs_expect 1 'line 1 is too short' veristore "$DATA" "$MNT" -o tier-key=short.key
 vs_expect 1 'is the key file' veristore "$DATA" "$MNT" -o tier-key=old.key,log=old.key
 [ ! -e "$DATA" ] || fail "a refused start made a store"
 vs_expect 1 'needs tier=' veristore "$DATA" "$MNT" -o tier-key=old.key
+vs_expect 1 'needs tier=' veristore "$T/missing" "$MNT" -o tier-key=old.key
+[ ! -e "$T/missing" ] || fail "a refused start has made a store"
 
 vs_mount segment=4M
 head -c 300K /dev/urandom >"$MNT/secret-name"

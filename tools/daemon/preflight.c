@@ -4,6 +4,7 @@
 #include "tools/common/mountinfo.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
+#include "tools/daemon/tiering.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -160,6 +161,8 @@ enum vs_err preflight_check(const struct config *c, const struct mountpoint *pla
 		return err;
 	if (!err && *c->cluster.cert)
 		err = preflight_check_certificates(&c->cluster, why);
+	if (!err && !store_exists(place->source))
+		err = tiering_check_key_has_tier(c, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
 	if (!err && !store_exists(place->source))
 		err = check_ports(c, why);

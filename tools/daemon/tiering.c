@@ -70,6 +70,14 @@ bool tiering_is_detached(struct store *s)
 	       tier_is_detached(&st, supervised_memory()->tier_attachment);
 }
 
+enum vs_err tiering_check_key_has_tier(const struct config *c, char *why)
+{
+	if (*c->tier_key && !*c->tier.url && !c->cluster.node)
+		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
+					 "not the data directory");
+	return VS_OK;
+}
+
 enum vs_err tiering_check_keys(const struct config *c, const struct keyring *keys, struct store *s,
 			       char *why)
 {
@@ -79,10 +87,8 @@ enum vs_err tiering_check_keys(const struct config *c, const struct keyring *key
 	/* A read-only mount without a key gives access to what is local. */
 	if (tier_state_at_start(s, &st) || (c->read_only && !keys))
 		return VS_OK;
-	if (keys && st.mode == TIER_NONE && !*c->tier.url && !c->cluster.node &&
-	    !supervised_resumes())
-		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
-					 "not the data directory");
+	if (st.mode == TIER_NONE && !supervised_resumes() && tiering_check_key_has_tier(c, why))
+		return VS_ERR_CONFIG;
 	/* A member may not have learned yet that an older key is no longer used. */
 	if (c->cluster.node)
 		memset(st.key + 1, 0, sizeof st.key - sizeof *st.key);
