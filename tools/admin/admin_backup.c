@@ -102,8 +102,9 @@ static enum admin_exit put_base(const struct admin_client *c, struct admin_reque
 	else
 		rc = read_base(c, z, b);
 	if (!rc && !backup_chain_is_beside(c->keys, b->name, zreader_head(z)))
-		admin_say("warning: the backups that %s builds on are not all in its directory; "
-			  "check the chain with veristore-admin backup --verify",
+		admin_say("warning: the backups that %s builds on are not all in its directory, "
+			  "or need an older key; check the chain with veristore-admin backup "
+			  "--verify",
 			  b->name);
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);

@@ -220,7 +220,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"tier_flush", .run = serve_tier_flush, .lengthy = true},
 	{"tier_warm", .run = serve_tier_warm, .lengthy = true},
 	{"tier_evict", .run = serve_tier_evict, .lengthy = true},
-	{"tier_detach", .run = serve_tier_detach, .lengthy = true},
+	{"tier_detach", .run = serve_tier_detach, .lengthy = true, .changes = true},
 	{"tier_take_over", .run = serve_tier_take_over, .lengthy = true, .changes = true},
 	{"tier_backup", .run = serve_tier_backup, .lengthy = true, .changes = true},
 	{"tier_drop_backups", .run = serve_tier_drop_backups, .lengthy = true, .changes = true},

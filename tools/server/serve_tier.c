@@ -190,7 +190,7 @@ enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_p
 {
 	const struct admin_commands *c = arg;
 	struct detach_watch watch = {c->replica, progress, 0, NULL};
-	enum vs_err err = c->read_only ? VS_ERR_ROFS : prepare(c);
+	enum vs_err err = prepare(c);
 
 	(void)request;
 	if (!err)
