@@ -259,6 +259,14 @@ bool cluster_identity_is_damaged(struct cluster *c)
 	return err == VS_ERR_CORRUPT_VALUE || (!err && stored.node != c->cfg.id);
 }
 
+bool cluster_identity_looks_copied(struct cluster *c)
+{
+	struct identity stored;
+
+	return !identity_read(c->owner.env, &stored) && !(stored.flags & IDENTITY_RESTORED) &&
+	       !identity_check_stamp(c->owner.env, &stored) && stored.flags & IDENTITY_RESTORED;
+}
+
 enum vs_err cluster_publish_addresses(struct cluster *c)
 {
 	struct membership *moved = &c->identity.moved; /* only this thread changes it */

@@ -56,6 +56,9 @@ if [ "$(id -u)" = 0 ]; then
 	rc=$?
 	[ $rc = 2 ] || fail "another user may ask the daemon: $rc $(cat "$T/other.err")"
 	veristore-admin -s "$DATA" status >/dev/null || fail "root may not ask"
+	mknod -m 600 "$T/private-fuse" c 10 229 && mount --bind "$T/private-fuse" /dev/fuse || fail "no device"
+	vs_expect 3 '/dev/fuse' veristore-admin -s "$DATA" health
+	umount /dev/fuse
 fi
 as_user veristore-admin -s "$MNT" status >/dev/null || fail "the user may not ask"
 vs_kill

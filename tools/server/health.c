@@ -532,6 +532,10 @@ void health_assess(const struct health_facts *f, struct health *out)
 			out, TIER_KEYS_DIFFER, 0,
 			"the file of tier-key= has a new first key, which is not used before a "
 			"restart");
+	if (f->looks_copied)
+		health_report(out, LOOKS_COPIED, 0,
+			      "after a chmod, chown or touch, this node's data directory looks "
+			      "like a copy");
 	if (f->uploads_denied)
 		health_report(out, TIER_UNAVAILABLE, 0,
 			      "the tier's bucket denies this node's uploads");

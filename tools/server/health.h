@@ -42,6 +42,7 @@ struct health_facts {
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
 	bool tier_is_unproven;             /* its bucket was not checked since the start */
+	bool looks_copied;                 /* its data directory would, at the next start */
 	bool awaits_tier;                  /* tier= has not taken effect yet */
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
 	bool uploads_denied;               /* see upload_check.h */

@@ -413,7 +413,7 @@ static bool is_no_directory(const char *path)
 
 	if (!statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st))
 		return !S_ISDIR(st.stx_mode);
-	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP;
+	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
 }
 
 static bool is_program(const char *path)
@@ -428,6 +428,8 @@ static const char *check_addresses(const struct admin_commands *c)
 {
 	if (*c->given->mountpoint && is_no_directory(c->given->mountpoint))
 		return "the mount point's path is gone: a directory or link in it was changed";
+	if (*c->given->mountpoint && access("/dev/fuse", R_OK | W_OK))
+		return "/dev/fuse cannot be opened";
 	if (c->has_unknown_host)
 		return UNKNOWN_HOST;
 	if (c->client && client_watch_has_moved(c->watch))
@@ -596,11 +598,19 @@ const char *restart_missing_service(const struct admin_commands *c)
 	return c->http_is_down ? "HTTP server" : NULL;
 }
 
+bool restart_loses_vote(const struct admin_commands *c)
+{
+	struct node_status s;
+
+	return replica_cluster_status(c->replica, &s) && s.count > 1 &&
+	       cluster_identity_looks_copied(replica_cluster(c->replica));
+}
+
 static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
-	       restart_missing_service(c) || restart_changes_key(c) || c->uploads.denied ||
-	       c->failing_steps > LASTING_STEPS ||
+	       restart_missing_service(c) || restart_changes_key(c) || restart_loses_vote(c) ||
+	       c->uploads.denied || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }

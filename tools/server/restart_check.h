@@ -15,6 +15,9 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 /* The same for a new worker of a supervised mount, while everything else keeps running. */
 const char *restart_worker_obstacle(const struct admin_commands *c);
 
+/* Whether this member would have to catch up before it votes after its next start. */
+bool restart_loses_vote(const struct admin_commands *c);
+
 /* Whether the file of tier-key= begins with another key than when it was loaded. */
 bool restart_changes_key(const struct admin_commands *c);
 /* tier_has_appended_key for that file. */

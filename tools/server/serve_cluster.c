@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define LOOK_MS 200u
+#define FIRST_LOOK_MS 20u
 #define REPORTS_MS 4000u /* for the reports of all nodes to arrive */
 
 /* --- status --- */
@@ -57,6 +58,24 @@ void serve_put_cluster(struct replica *r, const struct node_status *st, struct w
 		put_text(w, p->id, "version", p->version);
 	}
 	admin_put_text(w, "node_ids", ids);
+}
+
+static bool awaits_report(const struct node_status *st)
+{
+	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
+		if (p->id != st->id && !p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE))
+			return true;
+	return false;
+}
+
+void serve_await_reports(struct replica *r)
+{
+	struct node_status st;
+
+	for (uint32_t ms = 0;
+	     ms <= REPORTS_MS && replica_cluster_status(r, &st) && awaits_report(&st);
+	     ms += FIRST_LOOK_MS)
+		node_sleep(replica_node(r), FIRST_LOOK_MS);
 }
 
 const char *serve_role(struct replica *r)
@@ -320,6 +339,7 @@ static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *
 	struct node_status st;
 	const struct node_peer *leaver = NULL;
 
+	serve_await_reports(r);
 	node_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
 		if (p->member != MEMBER_VOTER)
@@ -483,11 +503,13 @@ enum vs_err serve_rebuild(void *arg, struct bytes request, const struct vs_progr
 {
 	struct replica *r = ((const struct admin_commands *)arg)->replica;
 	struct node *n = node_of(arg, why);
-	enum vs_err err = n ? check_others_reachable(n, why) : VS_ERR_NOTSUP;
 	struct node_status st;
+	enum vs_err err;
 
 	(void)request;
 	(void)out;
+	serve_await_reports(r);
+	err = n ? check_others_reachable(n, why) : VS_ERR_NOTSUP;
 	if (err)
 		return err;
 	node_status(n, &st);

@@ -18,6 +18,8 @@
 /* The status fields of the cluster and its members. */
 void serve_put_cluster(struct replica *r, const struct node_status *st, struct writer *w);
 
+/* After a start, wait until each member has reported or counts as unreachable. */
+void serve_await_reports(struct replica *r);
 /* "single", or what this node is in its cluster; static. */
 const char *serve_role(struct replica *r);
 

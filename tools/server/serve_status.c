@@ -80,6 +80,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	/* First, because it may wait for the answer that the tier's status then shows. */
 	const bool is_unproven = stays_unproven(c);
 
+	serve_await_reports(c->replica);
 	memset(s, 0, sizeof *s);
 	store_stop_if_overwritten(c->store);
 	store_stats(c->store, &s->store);
@@ -114,6 +115,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	if (!(lack_current() & LACK_RESOURCES))
 		facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
 	facts->missing_service = restart_missing_service(c);
+	facts->looks_copied = restart_loses_vote(c);
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)
