@@ -298,6 +298,51 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 	return err ? err : vfs_getattr(fs, id, out);
 }
 
+enum vs_err attr_txn_change_mode(struct update *u, uint64_t id, struct object *o,
+				 struct vfs_mode_change change)
+{
+	const uint32_t mode = vfs_changed_mode(o->mode, change);
+
+	if (mode == o->mode)
+		return VS_OK;
+	if ((o->flags & OBJECT_PROTECTED) || (u->call->uid && u->call->uid != o->uid))
+		return VS_ERR_PERM;
+	o->mode = mode;
+	return o->flags & OBJECT_HAS_ACL ? xattr_chmod(u->fs, &u->txn, id, o) : VS_OK;
+}
+
+static enum vs_err VS_MUST_USE txn_mode(struct update *u, struct vfs_mode_change change)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(u->fs, u->inode->id, &raw, &o);
+
+	if (err || (err = attr_txn_change_mode(u, u->inode->id, &o, change)))
+		return err;
+	o.ctime_ns = fs_now(u->fs);
+	u->txn.use_reserve = true; /* a full disk must not keep a file readable */
+	record_txn_put(&u->txn, u->inode->id, &o, &raw);
+	return VS_OK;
+}
+
+enum vs_err vfs_change_mode_at(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes top,
+			       struct bytes below, struct vfs_mode_change change)
+{
+	const struct vfs_condition path = {.top = top, .below = below};
+	struct update u;
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, id, &i);
+
+	if (err)
+		return err;
+	update_begin(&u, fs, c, i);
+	do
+		err = dir_txn_require_path(fs, &u.txn, path, id, txn_mode(&u, change));
+	while (update_again(&u, &err));
+	inode_give(&fs->table, i);
+	return err;
+}
+
 static enum vs_err VS_MUST_USE txn_flags(struct fs *fs, struct txn *t, struct vfs_call *c,
 					 struct inode *i, uint32_t flags)
 {

@@ -82,7 +82,7 @@ enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t 
 
 enum vs_err dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn *t,
 			    uint64_t acl_dir, const struct object *parent, uint64_t id,
-			    struct object *o)
+			    uint32_t granted, struct object *o)
 {
 	o->uid = c->uid;
 	o->gid = c->gid;
@@ -92,7 +92,8 @@ enum vs_err dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn 
 		if (S_ISDIR(o->mode))
 			o->mode |= S_ISGID;
 	}
-	return S_ISLNK(o->mode) ? VS_OK : xattr_inherit(fs, t, acl_dir, parent, id, c->umask, o);
+	return S_ISLNK(o->mode) ? VS_OK
+				: xattr_inherit(fs, t, acl_dir, parent, id, c->umask, granted, o);
 }
 
 enum vs_err dir_txn_require_path(struct fs *fs, struct txn *t, struct vfs_condition condition,
@@ -289,7 +290,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	o->parent = S_ISDIR(m->mode) ? m->dir : 0;
 	o->tail = m->target;
 	o->size = m->target.len;
-	err = dir_txn_inherit(fs, c, t, m->dir, &dir, m->ids[0], o);
+	err = dir_txn_inherit(fs, c, t, m->dir, &dir, m->ids[0], 0, o);
 	if (err)
 		return err;
 	date_content(fs, o);

@@ -32,11 +32,11 @@ enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t di
 				       int64_t now);
 /*
  * Give the new object o its owner, and what it inherits from directory `parent`.  The default ACL
- * is read from directory acl_dir.
+ * is read from directory acl_dir.  It gets the permission bits `granted` in any case.
  */
 enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn *t,
 					uint64_t acl_dir, const struct object *parent, uint64_t id,
-					struct object *o);
+					uint32_t granted, struct object *o);
 /* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
 enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
 					    const struct inode *i, const struct object *o);
@@ -98,16 +98,19 @@ enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct
 /* The same if the content changes only in case it is shorter than `end`. */
 enum vs_err VS_MUST_USE attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *c,
 					   uint32_t forbidden, uint64_t end);
+/* Change o->mode; the caller stores o.  VS_ERR_PERM: that would change another user's object. */
+enum vs_err VS_MUST_USE attr_txn_change_mode(struct update *u, uint64_t id, struct object *o,
+					     struct vfs_mode_change change);
 /* ACL of a new object in a directory: sets o's mode and flags, adds xattrs to t. */
 enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
 				      const struct object *dir_o, uint64_t id, uint32_t umask,
-				      struct object *o);
+				      uint32_t granted, struct object *o);
 /* chmod: the access ACL follows o->mode. */
 enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
 				    const struct object *o);
-/* Give object `to` the access ACL of object `from`, or with `from` 0 none. */
-enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from,
-					   uint64_t to);
+/* Give object `to` the access ACL of object `from` with that mode, or with `from` 0 none. */
+enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to,
+					   uint32_t mode);
 /* As object_xattr_get, for the stamp that a file implies (metadata_stamp.h). */
 enum vs_err VS_MUST_USE xattr_read_implied(struct keyspace *ks, uint64_t id, const struct object *o,
 					   void *buf, size_t cap, size_t *len);

@@ -70,6 +70,8 @@ static enum vs_err VS_MUST_USE txn_update(struct place *p)
 		err = keyspace_walk(p->fs->keys, &prefix, &prefix, drop_obsolete, p);
 	if (!err)
 		err = txn_xattrs(p, p->e.object, &p->o);
+	if (!err)
+		err = attr_txn_change_mode(&p->u, p->e.object, &p->o, p->what->mode_change);
 	p->u.txn.use_reserve = true;
 	for (uint32_t n = 0; n < p->what->xattr_count; n++)
 		p->u.txn.use_reserve &= !p->what->xattrs[n].value.p;
@@ -106,12 +108,14 @@ static void txn_link(struct place *p, struct bytes name, const struct object_ent
 }
 
 /* A default ACL is passed down unchanged, so every level inherits that of what->dir. */
-static enum vs_err VS_MUST_USE txn_inherit(struct place *p, uint64_t id, struct object *o)
+static enum vs_err VS_MUST_USE txn_inherit(struct place *p, uint64_t id, uint32_t granted,
+					   struct object *o)
 {
 	/* The writer cannot ask for a mode, so a private umask is that, and limits the ACL. */
 	if (p->u.call->umask & S_IROTH)
 		o->mode &= ~(p->u.call->umask & 0777);
-	return dir_txn_inherit(p->fs, p->u.call, &p->u.txn, p->what->dir, &p->parent, id, o);
+	return dir_txn_inherit(p->fs, p->u.call, &p->u.txn, p->what->dir, &p->parent, id, granted,
+			       o);
 }
 
 static enum vs_err VS_MUST_USE txn_mark_dir(struct place *p, uint64_t id, struct object *o)
@@ -125,7 +129,7 @@ static enum vs_err VS_MUST_USE txn_new_dir(struct place *p, uint32_t level, stru
 {
 	const uint64_t id = p->first_id + level * IDS_PER_NAME;
 	struct object o = new_object(p, S_IFDIR | 0777);
-	enum vs_err err = txn_inherit(p, id, &o);
+	enum vs_err err = txn_inherit(p, id, 0, &o);
 
 	if (!err)
 		err = txn_mark_dir(p, id, &o);
@@ -184,23 +188,24 @@ static bool suits_umask(const struct place *p)
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */
 static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, struct object *o)
 {
+	const struct vfs_mode_change change = p->what->mode_change;
 	bool had_acl = o->flags & OBJECT_HAS_ACL;
 	enum vs_err err = VS_OK;
 
 	o->flags &= ~(uint32_t)(OBJECT_HAS_ACL | OBJECT_USER_FLAGS);
-	o->mode = p->what->mode;
+	o->mode = p->what->mode & ~change.clear;
 	if (p->there && S_ISREG(p->o.mode) && suits_umask(p)) {
 		o->uid = p->o.uid;
 		o->gid = p->o.gid;
-		o->mode = S_IFREG | (p->o.mode & 0777);
+		o->mode = vfs_changed_mode(S_IFREG | (p->o.mode & 0777), change);
 		o->flags |= p->o.flags & (OBJECT_HAS_ACL | OBJECT_NODUMP | OBJECT_NOATIME);
 		if (o->flags & OBJECT_HAS_ACL)
-			err = xattr_txn_copy_acl(p->fs, &p->u.txn, p->e.object, id);
+			err = xattr_txn_copy_acl(p->fs, &p->u.txn, p->e.object, id, o->mode);
 	} else {
-		err = txn_inherit(p, id, o);
+		err = txn_inherit(p, id, change.set, o);
 	}
 	if (!err && had_acl && !(o->flags & OBJECT_HAS_ACL))
-		err = xattr_txn_copy_acl(p->fs, &p->u.txn, 0, id);
+		err = xattr_txn_copy_acl(p->fs, &p->u.txn, 0, id, 0);
 	return err;
 }
 
@@ -332,7 +337,8 @@ static enum vs_err VS_MUST_USE attempt(struct place *p)
 		return err;
 	p->now = (int64_t)keyspace_date_ns(p->fs->keys);
 	if (p->what->keeps_file)
-		return p->there && S_ISREG(p->o.mode) ? txn_update(p) : VS_ERR_NOENT;
+		return p->there && !((p->o.mode ^ p->what->mode) & S_IFMT) ? txn_update(p)
+									   : VS_ERR_NOENT;
 	if (!p->there || !S_ISDIR(p->o.mode))
 		return txn_path(p);
 	return p->what->has_user_data && !suits_umask(p) ? VS_ERR_ACCES : txn_update(p);

@@ -86,6 +86,16 @@ struct vfs_token {
 	struct bytes name;
 };
 
+/* Permission bits to add and to remove, as chmod(1) does.  The access ACL follows. */
+struct vfs_mode_change {
+	uint32_t set, clear;
+};
+
+static inline uint32_t vfs_changed_mode(uint32_t mode, struct vfs_mode_change change)
+{
+	return (mode & ~change.clear) | change.set;
+}
+
 struct vfs_placement {
 	uint64_t dir;
 	struct bytes path; /* names with '/' between them; all but the last are new directories */
@@ -100,6 +110,7 @@ struct vfs_placement {
 	bool keeps_file;           /* there is no content: see vfs_place */
 	bool has_user_data;        /* in the xattrs of a directory: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
+	struct vfs_mode_change mode_change; /* it overrides the umask, and a mode that is kept */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
 	struct vfs_attr attr;   /* out: of what has the name now */
@@ -113,8 +124,9 @@ struct vfs_placement {
  * keeps it.
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and
- * loses the others that begin with `obsolete`.  With keeps_file, so does the file that has the
- * name.  It keeps its mtime, and its date if mtime_ns is 0.  One of its xattrs may be of any size.
+ * loses the others that begin with `obsolete`.  With keeps_file, so does whatever has the name and
+ * the type.  It keeps its mtime, and its date if mtime_ns is 0.  One of its xattrs may be of any
+ * size.  In both cases only the owner may change the mode (VS_ERR_PERM).
  *
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
  * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.  VS_ERR_ACCES:
@@ -131,6 +143,11 @@ enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_
 enum vs_err VS_MUST_USE vfs_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id,
 					    struct bytes top, struct bytes below,
 					    struct vfs_xattr x);
+
+/* The same for its mode.  VS_ERR_PERM: the caller is not the owner. */
+enum vs_err VS_MUST_USE vfs_change_mode_at(struct fs *fs, struct vfs_call *c, uint64_t id,
+					   struct bytes top, struct bytes below,
+					   struct vfs_mode_change change);
 
 #define VFS_REMOVALS_MAX 64u
 

@@ -175,14 +175,14 @@ static enum vs_err VS_MUST_USE acl_store(struct fs *fs, struct txn *t, uint64_t 
 }
 
 enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const struct object *dir_o,
-			  uint64_t id, uint32_t umask, struct object *o)
+			  uint64_t id, uint32_t umask, uint32_t granted, struct object *o)
 {
 	struct acl a;
 	bool minimal;
 	enum vs_err err;
 
 	if (!(dir_o->flags & OBJECT_HAS_DEFACL)) {
-		o->mode &= ~(umask & 0777);
+		o->mode = (o->mode & ~(umask & 0777)) | granted;
 		return VS_OK;
 	}
 	err = acl_load(fs, dir, ACL_DEFAULT, &a);
@@ -194,25 +194,21 @@ enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const stru
 			return err;
 		o->flags |= OBJECT_HAS_DEFACL;
 	}
-	o->mode = (o->mode & ~0777u) | acl_create(&a, o->mode & 0777, &minimal);
+	o->mode = (o->mode & ~0777u) | acl_create(&a, o->mode & 0777, &minimal) | granted;
 	if (minimal)
 		return VS_OK;
+	acl_chmod(&a, o->mode);
 	o->flags |= OBJECT_HAS_ACL;
 	return acl_store(fs, t, id, ACL_ACCESS, &a);
 }
 
 enum vs_err xattr_chmod(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
 {
-	struct acl a;
-	enum vs_err err = acl_load(fs, id, ACL_ACCESS, &a);
-
-	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
-	acl_chmod(&a, o->mode);
-	return acl_store(fs, t, id, ACL_ACCESS, &a);
+	return xattr_txn_copy_acl(fs, t, id, id, o->mode);
 }
 
-enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to)
+enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to,
+			       uint32_t mode)
 {
 	struct acl a;
 	enum vs_err err;
@@ -222,6 +218,7 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 	err = acl_load(fs, from, ACL_ACCESS, &a);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
+	acl_chmod(&a, mode);
 	return acl_store(fs, t, to, ACL_ACCESS, &a);
 }
 

@@ -37,7 +37,7 @@ s3 = new_client("5001:5001", "--umask", "077")
 imported = Client(ADDRESS, {"access_key": "minio", "secret_key": "an old/secret"})
 
 
-def operations(bucket):
+def operations(bucket, acl):
     """Name, method, path, query, body, headers and the owner's status, in an order that works."""
     b, k, copy = "/" + bucket, f"/{bucket}/k", {"x-amz-copy-source": f"/{bucket}/k"}
     upload, aborted = ({"uploadId": s3.begin_upload(k)} for _ in range(2))
@@ -50,8 +50,8 @@ def operations(bucket):
     yield row("ListBuckets", "GET", "/")
     yield row("CreateBucket", "PUT", b)
     yield row("HeadBucket", "HEAD", b)
-    yield row("PutObject", "PUT", k, body=b"x")
     yield row("PostObject", "POST", b, status=204)
+    yield row("PutObject", "PUT", k, body=b"x", headers=acl)
     yield row("CopyObject", "PUT", k + "2", headers=copy)
     yield row("GetObject", "GET", k)
     yield row("HeadObject", "HEAD", k)
@@ -100,7 +100,7 @@ def callers():
     for bucket, acl in ("closed", PRIVATE), ("open", PUBLIC):
         s3("PUT", "/" + bucket, headers=acl).expect(200)
         covered = set()
-        for name, method, path, query, body, headers, status in operations(bucket):
+        for name, method, path, query, body, headers, status in operations(bucket, acl):
             covered.add(name)
             foreign = attempt(stranger)
             assert name != "DeleteObjects" or foreign.all("Code") == ["AccessDenied"]
@@ -246,9 +246,9 @@ def policies():
         assert (s3.send("GET", f"/grants/pub/k?response-{name}={value}").expect(200).headers[name] == value) == is_safe
     s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
     s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
-    for acl, status in (PRIVATE, 403), (PUBLIC, 200):
-        s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(200)
-        s3.send("GET", "/grants/pub/k").expect(status)
+    for acl, status in (PRIVATE, 409), (PUBLIC, 200):
+        s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(status)
+        s3.send("GET", "/grants/pub/k").expect(200)
     put(policy("grants", Action="s3:ListBucket", Condition={"StringLike": {"s3:prefix": "pub/*"}})).expect(204)
     for path, status in ("?prefix=pub/", 200), ("?prefix=pub", 403), ("/pub/k", 403):
         s3.send("GET", "/grants" + path).expect(status)
@@ -267,7 +267,7 @@ def copied_grants():
     s3("PUT", "/never", headers=PUBLIC).expect(409, "BucketAlreadyOwnedByYou")
     for _ in range(2):
         s3("PUT", "/once", headers=PUBLIC).expect(200)
-    s3("PUT", "/once/k").expect(200)
+    s3("PUT", "/once/k", headers=PUBLIC).expect(200)
     s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
     s3("PUT", "/once", CORS, query={"cors": ""}).expect(200)
     admin(DATA, "snapshot", "create", "public")
@@ -288,51 +288,118 @@ def copied_grants():
 
 
 def private_objects():
-    """The bucket's ACL does not expose an object that was put as private."""
+    """Under the bucket's ACL, an object is public if others can read its file."""
     def expect(key, is_public):
         for method in "GET", "HEAD":
-            reply = s3.send(method, "/shown/" + key).expect(200 if is_public else 403)
+            reply = app.send(method, "/shown/" + key).expect(200 if is_public else 403)
             assert is_public or reply.headers["etag"] is None
-        assert ("READ" in s3("GET", "/shown/" + key, query={"acl": ""}).expect(200).all("Permission")) == is_public
+        assert ("READ" in app("GET", "/shown/" + key, query={"acl": ""}).expect(200).all("Permission")) == is_public
+        assert bool(os.stat("shown/" + key).st_mode & 0o004) == is_public, key
 
     def copy(source, key, **headers):
-        s3("PUT", "/shown/" + key, headers={"x-amz-copy-source": "shown/" + source, **headers}).expect(200)
+        app("PUT", "/shown/" + key, headers={"x-amz-copy-source": "shown/" + source, **headers}).expect(200)
 
-    s3("PUT", "/shown", headers=PUBLIC).expect(200)
-    s3("PUT", "/shown/plain", b"data").expect(200)
-    for key in "hidden", "folder/":
-        s3("PUT", "/shown/" + key, b"secret", headers=PRIVATE).expect(200)
+    def in_parts(client, key, acl, source=None):
+        path = "/shown/" + key
+        upload = client("POST", path, headers=acl, query={"uploads": ""}).expect(200).all("UploadId")[0]
+        client.put_part(path, upload, 1, b"secret").expect(200)
+        if source:
+            client("PUT", path, headers={"x-amz-copy-source": "shown/" + source},
+                   query={"uploadId": upload, "partNumber": "1"}).expect(200)
+        client.complete(path, upload, [b"secret"]).expect(200)
+        assert not any("acl" in name for name in os.listxattr("shown/" + key))
+
+    def set_acl(client, key, acl):
+        return client("PUT", "/shown/" + key, headers=acl, query={"acl": ""})
+
+    app = new_client("5001:5001")
+    app("PUT", "/shown", headers=PUBLIC).expect(200)
+    app("PUT", "/shown/hidden", b"secret", headers=PRIVATE).expect(200)
+    subprocess.check_call("cp hidden by-cp && cp -a hidden by-sed && sed -i s/s/S/ by-sed && chown 5001 by-*",
+                          shell=True, cwd="shown")
+    for key in "by-cp", "by-sed", "hidden":
         expect(key, False)
+    app("PUT", "/shown/plain", b"data").expect(200)
     expect("plain", True)
-    upload = s3("POST", "/shown/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]
-    s3.put_part("/shown/parts", upload, 1, b"secret").expect(200)
-    s3.complete("/shown/parts", upload, [b"secret"]).expect(200)
-    expect("parts", False)
-    upload = s3("POST", "/shown/joined", query={"uploads": ""}).expect(200).all("UploadId")[0]
-    s3("PUT", "/shown/joined", headers={"x-amz-copy-source": "shown/hidden"},
-       query={"uploadId": upload, "partNumber": "1"}).expect(200)
-    s3.complete("/shown/joined", upload, [b"secret"]).expect(200)
+    s3("PUT", "/shown/by-umask", b"secret").expect(200)
+    expect("by-umask", False)
+    for client in app, s3:
+        for acl in PRIVATE, PUBLIC, PRIVATE:
+            for key in "put", "folder/":
+                client("PUT", "/shown/" + key, headers=acl).expect(200)
+            in_parts(client, "parts", acl)
+            fields = {"key": "form", "acl": acl["x-amz-acl"]}
+            client.post_form("/shown", {**fields, **client.sign_form([{"bucket": "shown"}, fields])}, b"").expect(204)
+            for key in "put", "folder/", "parts", "form":
+                expect(key, acl is PUBLIC)
+    app("PUT", "/shown/joined").expect(200)
+    in_parts(app, "joined", {}, "hidden")
     expect("joined", False)
     for directive in "COPY", "REPLACE":
-        for source, acl, is_public in ("hidden", {}, False), ("hidden", PUBLIC, True), ("plain", PRIVATE, False):
+        for source, acl, is_public in ("hidden", PUBLIC, True), ("hidden", {}, False), ("plain", PRIVATE, False):
             copy(source, "copy", **acl, **{"x-amz-metadata-directive": directive})
             expect("copy", is_public)
-    copy("hidden", "hidden", **{"x-amz-metadata-directive": "REPLACE"})
-    with open("shown/hidden", "w") as file:
-        file.write("edited")
-    expect("hidden", False)
+    inode = os.stat("shown/hidden").st_ino
+    for acl in PUBLIC, PRIVATE, {}:
+        copy("hidden", "hidden", **acl, **{"x-amz-metadata-directive": "REPLACE"})
+        expect("hidden", acl is PUBLIC)
+    assert os.stat("shown/hidden").st_ino == inode
     for acl in PRIVATE, PUBLIC:
-        s3("PUT", "/shown/plain", headers=acl, query={"acl": ""}).expect(200)
+        set_acl(app, "plain", acl).expect(200)
         expect("plain", acl is PUBLIC)
 
+    # No request for one key opens another, or changes the mode of another user's file.
+    os.link("shown/hidden", "shown/link")
+    set_acl(app, "link", PUBLIC).expect(409)
+    copy("link", "link", **PUBLIC, **{"x-amz-metadata-directive": "REPLACE"})
+    expect("link", True)
+    expect("hidden", False)
+    colleague = new_client("5002:5001")
+    for path, mode in ("shown", 0o775), ("shown/hidden", 0o660), ("shown/folder", 0o770):
+        os.chmod(path, mode)
+    set_acl(colleague, "hidden", PUBLIC).expect(403)
+    colleague("PUT", "/shown/folder/", headers=PUBLIC).expect(403)
+    colleague("PUT", "/shown/hidden", headers={"x-amz-copy-source": "shown/hidden", **PUBLIC,
+                                               "x-amz-metadata-directive": "REPLACE"}).expect(403)
+    expect("hidden", False)
+
+    # A POSIX ACL follows the mode, whether it is inherited, passed on or kept.
+    stranger = new_client("5003:5003")
+    app("PUT", "/shown/listed/").expect(200)
+    subprocess.check_call(["setfacl", "-d", "-m", "u:5009:r,o::-", "shown/listed"])
+    for change, acl in (app, PUBLIC), (app, PRIVATE), (None, PUBLIC), (None, PRIVATE):
+        (app("PUT", "/shown/listed/k", headers=acl) if change else set_acl(app, "listed/k", acl)).expect(200)
+        stranger("GET", "/shown/listed/k").expect(200 if acl is PUBLIC else 403)
+        assert "system.posix_acl_access" in os.listxattr("shown/listed/k")
+
+    # An object that the granting user cannot reach is not reported as public.
+    root = new_client("0")
+    os.mkdir("shown/roots", 0o700)
+    root("PUT", "/shown/roots/k").expect(200)
+    app.send("GET", "/shown/roots/k").expect(403)
+    assert "READ" not in root("GET", "/shown/roots/k", query={"acl": ""}).expect(200).all("Permission")
+    root("DELETE", "/shown/roots/k").expect(204)
+    os.rmdir("shown/roots")
+
     # mc reads, edits and writes the policy, or deletes it.
-    shown = s3("GET", "/shown", query={"policy": ""}).expect(200).body
+    shown = app("GET", "/shown", query={"policy": ""}).expect(200).body
     for document, is_public in (shown, True), (policy("shown/other"), False), (None, False):
-        s3("PUT", "/shown", headers=PUBLIC, query={"acl": ""}).expect(200)
-        s3("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        s3.send("GET", "/shown").expect(200 if is_public else 403)
-        expect("plain", is_public)
-        expect("hidden", False)
+        set_acl(app, "", PUBLIC).expect(200)
+        app.send("GET", "/shown/hidden").expect(403)
+        for _ in range(2):
+            app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
+            for path in "/shown", "/shown/plain":
+                app.send("GET", path).expect(200 if is_public else 403)
+            expect("hidden", False)
+
+    # Without a grant, and under a policy alone, an object's ACL changes no mode.
+    for document in None, policy("shown/*"):
+        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
+        app("PUT", "/shown/plain", headers=PRIVATE).expect(200)
+        set_acl(app, "plain", PRIVATE).expect(409 if document else 200)
+        assert os.stat("shown/plain").st_mode & 0o777 == 0o644
+        app.send("GET", "/shown/hidden").expect(200 if document else 403)
+    app("DELETE", "/shown", query={"policy": ""}).expect(204)
 
 
 def tags():
@@ -409,7 +476,7 @@ def mirrors():
     s3("PUT", "/mirrored", headers=PUBLIC).expect(200)
     dates = []
     for _ in range(5):
-        s3("PUT", "/mirrored/k", b"data").expect(200)
+        s3("PUT", "/mirrored/k", b"data", headers=PUBLIC).expect(200)
         dates += s3("GET", "/mirrored").all("LastModified")
         time.sleep(0.002)
     assert dates == sorted(set(dates)), dates
@@ -521,6 +588,11 @@ def fixture():
         assert imported("GET", path, query={"tagging": ""}).expect(200).all("Key") == ["a&b"]
     imported("PUT", "/old/new").expect(200)
     assert os.stat("old/new").st_mode & 0o777 == 0o664
+
+
+def fixture_with_modes():
+    s3.send("GET", "/old/shown").expect(200)
+    s3.send("GET", "/old/hidden").expect(403)
 
 
 for case in sys.argv[3:]:

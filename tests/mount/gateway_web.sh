@@ -3,7 +3,7 @@
 # tags and imported keys, and a browser that uses them.  The cases are in gateway_web.py.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
-need python3 chromium curl ip
+need python3 chromium curl ip setfacl
 vs_unshare --net
 export DBUS_SYSTEM_BUS_ADDRESS=disabled: DBUS_SESSION_BUS_ADDRESS=disabled:
 
@@ -30,6 +30,13 @@ DATA=$T/fixture
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/2.backup" "$DATA"
 vs_mount s3=9000,s3-public
 cases fixture
+vs_unmount
+
+# Version 2 of a policy.
+DATA=$T/modes
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/6.backup" "$DATA"
+vs_mount s3=9000,s3-public
+cases fixture_with_modes
 vs_unmount
 
 # An endpoint of release 0.3.0 would not keep private objects out of public-read.

@@ -86,6 +86,11 @@ static enum vs_err VS_MUST_USE tell_kernel(struct actor *a, uint64_t dir, struct
 	return actor_enter(a);
 }
 
+static enum vs_err VS_MUST_USE tell_attributes(struct actor *a, uint64_t id)
+{
+	return tell_kernel(a, id, bytes_text(""), 0); /* no name has changed */
+}
+
 static enum vs_err check_free(void *arg, const struct vfs_target *t)
 {
 	(void)arg;
@@ -99,9 +104,11 @@ enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 	struct bytes rest = p->path;
 	enum vs_err err = vfs_place(a->fs, &a->call, p);
 
+	if (!err && p->keeps_file)
+		return tell_attributes(a, p->attr.id);
 	if (!err)
 		err = tell_kernel(a, p->dir, object_path_next(&rest),
-				  S_ISDIR(p->mode) || p->keeps_file ? p->attr.id : p->replaced);
+				  S_ISDIR(p->mode) ? p->attr.id : p->replaced);
 	if (!err)
 		vfs_let_go(a->fs, p->replaced);
 	return err;
@@ -158,7 +165,16 @@ enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *bucket, co
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	return tell_kernel(a, id, bytes_text(""), 0); /* no name has changed */
+	return tell_attributes(a, id);
+}
+
+enum vs_err actor_change_mode(struct actor *a, uint64_t id, const char *bucket, const char *key,
+			      struct vfs_mode_change change)
+{
+	const enum vs_err err = vfs_change_mode_at(a->fs, &a->call, id, bytes_text(bucket),
+						   bytes_text(key), change);
+
+	return err ? err : tell_attributes(a, id);
 }
 
 enum vs_err actor_sync(struct actor *a)

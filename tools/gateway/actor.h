@@ -75,6 +75,8 @@ enum vs_err VS_MUST_USE actor_remove_many(struct actor *a, struct vfs_removal **
 /* vfs_change_xattr_at; an empty value removes the xattr, if it is there. */
 enum vs_err VS_MUST_USE actor_set_xattr(struct actor *a, uint64_t id, const char *bucket,
 					const char *key, const char *name, struct bytes value);
+enum vs_err VS_MUST_USE actor_change_mode(struct actor *a, uint64_t id, const char *bucket,
+					  const char *key, struct vfs_mode_change change);
 /* For actor_place: VS_ERR_EXIST unless the name is free. */
 extern const struct vfs_condition actor_if_free;
 /* Wait until everything that the actor has changed or seen is durable (P1). */

@@ -21,6 +21,7 @@
 
 #define API_CONTENT_MAX (UINT64_C(5) << 30) /* of one request */
 #define API_TAGS_HEADER "x-amz-tagging"     /* it is stored like the others, but not sent */
+#define API_ACL_HEADER "x-amz-acl"          /* only an unfinished upload stores it */
 #define API_DEFAULT_TYPE "binary/octet-stream"
 #define API_PAGE_MAX 1000u
 #define API_PIECE_BYTES (1u << 20) /* a longer body is read while it is sent */
@@ -36,9 +37,10 @@ struct reply {
 struct api_call {
 	struct actor actor;
 	struct vfs_attr bucket;
-	struct sink sink;     /* the body, if it is content */
-	struct text document; /* the body otherwise */
-	struct digest digest; /* of the body */
+	struct bucket_grant grant; /* of an anonymous reader */
+	struct sink sink;          /* the body, if it is content */
+	struct text document;      /* the body otherwise */
+	struct digest digest;      /* of the body */
 	struct source source;
 	struct reply reply;
 	struct md5_cache *md5s;
@@ -72,12 +74,12 @@ api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_poli
 	api_get_object_acl, api_put_object_acl;
 /* Refuse x-amz-acl: public-read for a key that the bucket does not make public. */
 api_fn api_check_new_acl;
-/* Mark c->headers as private if the request asks for that, or else if c->source is. */
-api_fn api_take_acl, api_copy_acl;
-/* Mark c->upload as private if c->source is. */
-api_fn api_copy_part_acl;
-/* Refuse c->source to an anonymous reader if it is private. */
-api_fn api_check_object_acl;
+/*
+ * What that value of x-amz-acl, which may be NULL, does to an object's mode in c->bucket.  Without
+ * one, an object is private if `denied` (see struct sink) excludes others.
+ */
+enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
+			struct vfs_mode_change *out);
 bool api_asks_public(const struct api_call *c);
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */
@@ -89,10 +91,6 @@ api_fn api_get_tags, api_put_tags, api_delete_tags, api_get_bucket_tags, api_put
 	api_delete_bucket_tags;
 /* Replace the tags in c->headers with those of the request, or with those of c->source. */
 api_fn api_take_tags, api_copy_tags;
-/* Read or replace one stored header of c->source; an empty value is none. */
-enum fault api_load_header(struct api_call *c, const char *xattr,
-			   char stored[VFS_PLACE_XATTR_MAX + 1]);
-enum fault api_store_header(struct api_call *c, const char *xattr, struct bytes stored);
 /* Tags that do not parse are omitted. */
 void api_tag_headers(struct api_call *c, const char *stored);
 void api_xml_tags(struct api_call *c, const char *stored);

@@ -371,8 +371,10 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 	enum fault fault = open_content(c);
 	enum api_verdict verdict;
 
-	if (fault || (fault = api_check_object_acl(c)))
+	if (fault)
 		return fault;
+	if (!buckets_covers_mode(&c->grant, c->source.version.attr.mode))
+		return FAULT_ANONYMOUS;
 	verdict = api_preconditions(c, "", &c->source.version);
 	if (verdict == API_FAILED)
 		return FAULT_PRECONDITION;

@@ -37,16 +37,22 @@ enum fault api_begin_put(struct api_call *c)
 
 	if (!fault)
 		fault = api_take_tags(c);
-	if (!fault)
-		fault = api_take_acl(c);
 	return fault ? fault : check_put(c);
+}
+
+static enum fault take_acl(struct api_call *c, struct vfs_mode_change *out)
+{
+	return api_acl_mode(c, request_header(&c->request, API_ACL_HEADER), c->sink.denied, out);
 }
 
 static enum fault store_object(struct api_call *c, struct version *out)
 {
 	struct change change = api_change(c);
+	const enum fault fault = take_acl(c, &change.mode);
 	enum vs_err err;
 
+	if (fault)
+		return fault;
 	change.digest = &c->digest;
 	err = change_put(&c->actor, &change, &c->sink, out);
 	if (err)
@@ -80,7 +86,7 @@ static void replace_head(struct request *r, const struct form *f)
 	r->is_form = true;
 	for (const struct s3_header *h = f->field; h < f->field + f->count; h++) {
 		if (!strcmp(h->name, "acl"))
-			request_set_header(r, "x-amz-acl", h->value);
+			request_set_header(r, API_ACL_HEADER, h->value);
 		else if (request_is_hoisted(h->name) &&
 			 !request_word_in("x-amz-algorithm x-amz-credential x-amz-signature ",
 					  h->name))
@@ -218,7 +224,7 @@ struct copy {
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
 	api_fn *take_tags; /* or NULL */
-	api_fn *take_acl;
+	struct vfs_mode_change mode;
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
 };
@@ -254,15 +260,17 @@ static bool has_all_of(const struct meta_headers *m, const struct meta_headers *
 	return true;
 }
 
-/* Links share their metadata, so a key that gets other metadata needs a file of its own. */
+/* Links share their metadata and mode, so a key that gets others needs a file of its own. */
 static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struct copy *k,
 						 bool *suits)
 {
+	const uint32_t mode = c->source.version.attr.mode;
 	struct meta_headers now;
 	const enum vs_err err = api_inspect_headers(c, k->key, &now);
 
 	*suits = !err && !k->keeps_headers && k->take_tags == api_copy_tags &&
-		 has_all_of(&now, &c->headers) && has_all_of(&c->headers, &now);
+		 vfs_changed_mode(mode, k->mode) == mode && has_all_of(&now, &c->headers) &&
+		 has_all_of(&c->headers, &now);
 	return err;
 }
 
@@ -381,8 +389,6 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 	}
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
-	if (!fault)
-		fault = k->take_acl(c);
 	source_close(&c->source);
 	return fault;
 }
@@ -407,7 +413,6 @@ enum fault api_copy_object(struct api_call *c)
 	struct copy k = {.keeps_headers = !directive || strcmp(directive, "REPLACE") != 0,
 			 .take_tags = tagging && !strcmp(tagging, "REPLACE") ? api_take_tags
 									     : api_copy_tags,
-			 .take_acl = api_copy_acl,
 			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
 	struct change change = api_change(c);
 	bool has_digest = false;
@@ -424,7 +429,11 @@ enum fault api_copy_object(struct api_call *c)
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
 	if (!fault)
+		fault = take_acl(c, &k.mode);
+	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
+	if (!fault) /* now with what the source denies */
+		fault = take_acl(c, &change.mode);
 	if (!fault && k.keeps_file && !k.keeps_headers)
 		renew_file_time(c);
 	change.digest = has_digest ? &c->digest : NULL;
@@ -438,7 +447,7 @@ enum fault api_copy_object(struct api_call *c)
 
 enum fault api_copy_part(struct api_call *c)
 {
-	struct copy k = {.take_acl = api_copy_part_acl};
+	struct copy k = {0};
 	struct version v;
 	enum fault fault = api_begin_part(c);
 

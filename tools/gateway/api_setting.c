@@ -1,13 +1,11 @@
 /* The operations on CORS rules, policies and ACLs. */
 #include "tools/gateway/api.h"
 
+#include "consensus/cluster.h"
 #include "consensus/replica_host.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
-#define ACL_HEADER "x-amz-acl"
-#define XATTR_ACL META_HEADER_PREFIX ACL_HEADER
-#define PRIVATE "private"
 #define ALLOW_ALL "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},\"Action\":"
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
@@ -40,6 +38,8 @@ static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, stru
 	uint64_t deadline_ns = opstats_now_ns() + BACKUP_WAIT_NS;
 	struct text old = {0};
 	const bool may_withdraw = buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
+				  (which == BUCKET_POLICY && buckets_get(c->actor.fs, c->bucket.id,
+									 BUCKET_ACL, &old, NULL)) ||
 				  (old.len && bytes_cmp(text_bytes(&old), document) != 0);
 	const enum vs_err err =
 		buckets_set(&c->actor, c->bucket.id, c->request.bucket, which, document);
@@ -51,6 +51,13 @@ static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, stru
 	return err;
 }
 
+/* An endpoint of release 0.3.0 accepts private objects without changing their modes. */
+static bool all_heed_object_acls(struct replica *r)
+{
+	return !replica_clustered(r) ||
+	       cluster_feature_level(replica_store(r)) >= CLUSTER_FEATURE_S3_ACLS;
+}
+
 enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
 	if (api_check_owner(c, &c->bucket))
@@ -59,8 +66,7 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
-	/* An endpoint of release 0.3.0 accepts private objects without marking them. */
-	if (document.len && which == BUCKET_ACL && !meta_trusts_dates(&c->actor))
+	if (document.len && which == BUCKET_ACL && !all_heed_object_acls(actor_replica(&c->actor)))
 		return FAULT_ACL_NEEDS_UPGRADE;
 	return api_fault_or_repeat(c, buckets_is_grant(which)
 					      ? set_grant(c, which, document)
@@ -110,10 +116,8 @@ enum fault api_get_policy(struct api_call *c)
 
 static enum fault set_policy(struct api_call *c, struct bytes json)
 {
-	const enum fault fault = api_set(c, BUCKET_POLICY, json);
-
 	c->reply.status = 204;
-	return fault ? fault : api_set(c, BUCKET_ACL, bytes_text(""));
+	return api_set(c, BUCKET_POLICY, json);
 }
 
 enum fault api_put_policy(struct api_call *c)
@@ -144,18 +148,18 @@ enum fault api_get_policy_status(struct api_call *c)
 	return api_xml_end(c, "PolicyStatus");
 }
 
-/* --- ACLs; that of an object can only exempt it from the grant of its bucket --- */
+/* --- ACLs; that of an object is the permission of others to read its file --- */
 
 bool api_asks_public(const struct api_call *c)
 {
-	const char *acl = request_header(&c->request, ACL_HEADER);
+	const char *acl = request_header(&c->request, API_ACL_HEADER);
 
 	return acl && !strcmp(acl, BUCKET_PUBLIC_READ);
 }
 
 static enum fault read_acl(const struct api_call *c, uint32_t owner, bool *is_public)
 {
-	const char *acl = request_header(&c->request, ACL_HEADER);
+	const char *acl = request_header(&c->request, API_ACL_HEADER);
 
 	*is_public = api_asks_public(c);
 	if (acl && *acl)
@@ -199,107 +203,97 @@ enum fault api_put_bucket_acl(struct api_call *c)
 		     : api_set(c, BUCKET_ACL, bytes_text(is_public ? BUCKET_PUBLIC_READ : ""));
 }
 
-enum key_grant { KEY_PRIVATE, KEY_PUBLIC_BY_ACL, KEY_PUBLIC_BY_POLICY };
-
-static enum fault find_key_grant(struct api_call *c, enum key_grant *out)
+/* VS_ERR_ACCES: no grant covers the key. */
+static enum vs_err VS_MUST_USE find_key_grant(const struct api_call *c, struct bucket_grant *out)
 {
 	const struct policy_query q = {c->request.bucket, POLICY_GET, c->request.key};
-	enum bucket_setting by = BUCKET_POLICY;
-	const enum vs_err err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, NULL, &by);
 
-	*out = err ? KEY_PRIVATE : by == BUCKET_ACL ? KEY_PUBLIC_BY_ACL : KEY_PUBLIC_BY_POLICY;
-	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
+	return buckets_find_grant(c->actor.fs, c->bucket.id, &q, out);
 }
 
-static enum fault is_marked_private(struct api_call *c, bool *is_private)
+static enum fault require_key_grant(struct api_call *c)
 {
-	char stored[VFS_PLACE_XATTR_MAX + 1];
-	const enum fault fault = api_load_header(c, XATTR_ACL, stored);
+	const enum vs_err err = find_key_grant(c, &(struct bucket_grant){0});
 
-	*is_private = *stored;
-	return fault;
+	return err == VS_ERR_ACCES ? FAULT_OBJECT_ACL : api_fault(c, err);
 }
 
 enum fault api_check_new_acl(struct api_call *c)
 {
-	enum key_grant grant = KEY_PUBLIC_BY_ACL;
-	const enum fault fault = api_asks_public(c) ? find_key_grant(c, &grant) : FAULT_NONE;
-
-	return fault || grant != KEY_PRIVATE ? fault : FAULT_OBJECT_ACL;
+	return api_asks_public(c) ? require_key_grant(c) : FAULT_NONE;
 }
 
-/* Some tools ask for private with every upload, and on S3 and MinIO a policy covers those. */
-static enum fault set_acl_header(struct api_call *c, bool was_private)
+enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
+			struct vfs_mode_change *out)
 {
-	const char *acl = request_header(&c->request, ACL_HEADER);
-	enum key_grant grant = KEY_PRIVATE;
-	const enum fault fault =
-		acl && *acl && !api_asks_public(c) ? find_key_grant(c, &grant) : FAULT_NONE;
+	bool heeds_modes = false;
+	const enum vs_err err =
+		(acl && *acl) || (denied & S_IROTH)
+			? buckets_heeds_modes(c->actor.fs, c->bucket.id, &heeds_modes)
+			: VS_OK;
 
-	meta_headers_remove(&c->headers, ACL_HEADER);
-	if (fault || api_asks_public(c) || !(was_private || grant == KEY_PUBLIC_BY_ACL))
-		return fault;
-	return meta_headers_add(&c->headers, ACL_HEADER, bytes_text(PRIVATE)) ? FAULT_NONE
-									      : FAULT_METADATA;
+	*out = (struct vfs_mode_change){0};
+	if (heeds_modes && acl && !strcmp(acl, BUCKET_PUBLIC_READ))
+		out->set = S_IROTH;
+	else if (heeds_modes)
+		out->clear = S_IROTH;
+	return api_fault(c, err);
 }
 
-enum fault api_take_acl(struct api_call *c)
+/* Whether an unsigned request could read c->source if it had that mode. */
+static enum fault would_be_public(struct api_call *c, uint32_t mode, bool *out)
 {
-	return set_acl_header(c, false);
-}
+	struct bucket_grant grant = {0};
+	struct actor reader = c->actor;
+	struct path p;
+	enum vs_err err = find_key_grant(c, &grant);
 
-enum fault api_copy_acl(struct api_call *c)
-{
-	bool is_private;
-	const enum fault fault = is_marked_private(c, &is_private);
-
-	return fault ? fault : set_acl_header(c, is_private);
-}
-
-enum fault api_copy_part_acl(struct api_call *c)
-{
-	bool is_private;
-	const enum fault fault = is_marked_private(c, &is_private);
-
-	if (fault || !is_private)
-		return fault;
-	return api_fault(c, vfs_setxattr(c->actor.fs, &c->actor.call, c->upload.dir.id,
-					 bytes_text(XATTR_ACL), bytes_text(PRIVATE), 0));
-}
-
-enum fault api_check_object_acl(struct api_call *c)
-{
-	bool is_private = false;
-	const enum fault fault = *c->credential.id ? FAULT_NONE : is_marked_private(c, &is_private);
-
-	return fault || !is_private ? fault : FAULT_ANONYMOUS;
+	reader.call = grant.author;
+	if (!err)
+		err = path_resolve(&reader, OBJECT_ROOT, bytes_text(c->request.bucket), &p);
+	if (!err)
+		err = path_resolve(&reader, c->bucket.id, bytes_text(c->request.key), &p);
+	if (!err)
+		err = actor_may(&reader, &c->source.version.attr, VFS_MAY_READ);
+	*out = !err && buckets_covers_mode(&grant, mode);
+	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
 }
 
 enum fault api_get_object_acl(struct api_call *c)
 {
-	enum key_grant grant;
-	bool is_private;
+	const struct vfs_attr *attr = &c->source.version.attr;
+	bool is_public;
 	enum fault fault = api_open_object(c);
 
-	if (fault || (fault = find_key_grant(c, &grant)) ||
-	    (fault = is_marked_private(c, &is_private)))
+	if (fault || (fault = would_be_public(c, attr->mode, &is_public)))
 		return fault;
-	return put_acl(c, c->source.version.attr.uid, grant != KEY_PRIVATE && !is_private);
+	return put_acl(c, attr->uid, is_public);
+}
+
+static enum fault check_can_hide(struct api_call *c)
+{
+	bool stays_public;
+	const enum fault fault = would_be_public(c, 0, &stays_public);
+
+	return fault || !stays_public ? fault : FAULT_PUBLIC_BY_POLICY;
 }
 
 enum fault api_put_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
-	enum key_grant grant;
+	struct vfs_mode_change change;
 	bool is_public;
 	enum fault fault = api_open_object(c);
 
-	if (!fault)
+	if (!fault && api_check_owner(c, attr))
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
-	    (fault = find_key_grant(c, &grant)))
+	    (fault = is_public ? require_key_grant(c) : check_can_hide(c)) ||
+	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)) ||
+	    vfs_changed_mode(attr->mode, change) == attr->mode)
 		return fault;
-	if (grant == KEY_PRIVATE)
-		return is_public ? FAULT_OBJECT_ACL : FAULT_NONE;
-	return api_store_header(c, XATTR_ACL, bytes_text(is_public ? "" : PRIVATE));
+	if (S_ISREG(attr->mode) && attr->nlink > 1)
+		return FAULT_LINKED;
+	return api_fault_or_repeat(c, actor_change_mode(&c->actor, attr->id, c->request.bucket,
+							c->request.key, change));
 }

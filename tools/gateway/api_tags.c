@@ -28,12 +28,12 @@ static enum fault encode(const struct tags *tags, struct text *stored)
 										 : FAULT_NONE;
 }
 
-enum fault api_load_header(struct api_call *c, const char *xattr,
-			   char stored[VFS_PLACE_XATTR_MAX + 1])
+static enum fault load(struct api_call *c, char stored[VFS_PLACE_XATTR_MAX + 1])
 {
 	size_t len = 0;
-	const enum vs_err err = vfs_getxattr(c->actor.fs, c->source.version.attr.id,
-					     bytes_text(xattr), stored, VFS_PLACE_XATTR_MAX, &len);
+	const enum vs_err err =
+		vfs_getxattr(c->actor.fs, c->source.version.attr.id, bytes_text(XATTR_TAGS), stored,
+			     VFS_PLACE_XATTR_MAX, &len);
 
 	stored[err ? 0 : len] = 0;
 	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? FAULT_NONE : api_fault(c, err);
@@ -67,7 +67,7 @@ enum fault api_take_tags(struct api_call *c)
 enum fault api_copy_tags(struct api_call *c)
 {
 	char stored[VFS_PLACE_XATTR_MAX + 1];
-	const enum fault fault = api_load_header(c, XATTR_TAGS, stored);
+	const enum fault fault = load(c, stored);
 
 	return fault ? fault : set_header(c, bytes_text(stored));
 }
@@ -129,33 +129,28 @@ enum fault api_get_tags(struct api_call *c)
 	char stored[VFS_PLACE_XATTR_MAX + 1];
 	enum fault fault = api_open_object(c);
 
-	if (fault || (fault = api_load_header(c, XATTR_TAGS, stored)))
+	if (fault || (fault = load(c, stored)))
 		return fault;
 	return put_tagging(c, stored);
 }
 
-enum fault api_store_header(struct api_call *c, const char *xattr, struct bytes stored)
+static enum fault store(struct api_call *c, struct bytes stored)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
-	enum fault fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
+	enum fault fault = api_open_object(c);
 
+	if (!fault)
+		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (!fault && S_ISREG(attr->mode) && attr->nlink > 1) {
 		char now[VFS_PLACE_XATTR_MAX + 1];
 
-		fault = api_load_header(c, xattr, now);
+		fault = load(c, now);
 		return fault || !bytes_cmp(bytes_text(now), stored) ? fault : FAULT_LINKED;
 	}
 	if (fault)
 		return fault;
 	return api_fault_or_repeat(c, actor_set_xattr(&c->actor, attr->id, c->request.bucket,
-						      c->request.key, xattr, stored));
-}
-
-static enum fault store(struct api_call *c, struct bytes stored)
-{
-	const enum fault fault = api_open_object(c);
-
-	return fault ? fault : api_store_header(c, XATTR_TAGS, stored);
+						      c->request.key, XATTR_TAGS, stored));
 }
 
 enum fault api_put_tags(struct api_call *c)

@@ -28,6 +28,18 @@ static enum fault choose_sum(const struct request *r, struct sum *out)
 	return FAULT_NONE;
 }
 
+static enum fault keep_acl(struct api_call *c)
+{
+	const char *acl = request_header(&c->request, API_ACL_HEADER);
+	struct vfs_mode_change change;
+	const enum fault fault = api_acl_mode(c, acl, 0, &change);
+
+	if (fault || !(change.set | change.clear))
+		return fault;
+	return meta_headers_add(&c->headers, API_ACL_HEADER, bytes_text(acl)) ? FAULT_NONE
+									      : FAULT_METADATA;
+}
+
 enum fault api_create_upload(struct api_call *c)
 {
 	struct upload *u = &c->upload;
@@ -36,7 +48,7 @@ enum fault api_create_upload(struct api_call *c)
 
 	if (!fault && path_names_dir(bytes_text(c->request.key)))
 		fault = FAULT_COLLISION;
-	if (fault || (fault = api_begin_put(c)))
+	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)))
 		return fault;
 	/* The time comes first, because the uploads of one key are listed in the order of ids. */
 	put_be64(id, (uint64_t)actor_now_ns(&c->actor));
@@ -228,26 +240,29 @@ static enum fault check_whole(struct api_call *c)
 }
 
 /* Parts from the object itself make this conditional.  If they add up to it, its file stays. */
-static enum vs_err VS_MUST_USE store(struct api_call *c, const struct assembly *a,
-				     struct version *out)
+static enum fault store(struct api_call *c, const struct assembly *a, struct version *out)
 {
 	const struct bytes table = bytes_of(a->table.p, a->table.len);
 	struct change change = api_change(c);
-	enum vs_err err;
+	struct path p = {.found = false};
+	enum vs_err err =
+		a->differs ? VS_OK : path_resolve(&c->actor, c->bucket.id, change.key, &p);
+	const bool keeps_file = !err && p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size;
+	const enum fault fault = err ? api_fault(c, err)
+				     : api_acl_mode(c, meta_header(&c->headers, API_ACL_HEADER),
+						    keeps_file ? 0 : c->sink.denied, &change.mode);
 
+	if (fault)
+		return fault;
+	meta_headers_remove(&c->headers, API_ACL_HEADER);
 	c->digest.part_size = metadata_first_part_size(table);
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
 	change.source_etag = *a->source_etag ? a->source_etag : NULL;
-	if (!a->differs) {
-		struct path p;
-
-		err = path_resolve(&c->actor, c->bucket.id, change.key, &p);
-		if (err || (p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size))
-			return err ? err : change_describe(&c->actor, &change, table, out);
-	}
+	if (keeps_file)
+		return api_fault(c, change_describe(&c->actor, &change, table, out));
 	err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);
-	return err ? err : change_put(&c->actor, &change, &c->sink, out);
+	return api_fault(c, err ? err : change_put(&c->actor, &change, &c->sink, out));
 }
 
 static enum fault put_object(struct api_call *c, const struct document_parts *parts,
@@ -268,7 +283,7 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	if (!fault)
 		fault = check_whole(c);
 	if (!fault)
-		fault = api_fault(c, store(c, &a, out));
+		fault = store(c, &a, out);
 	free(table);
 	return fault;
 }

@@ -3,11 +3,14 @@
  *
  * A setting is the attribute trusted.veristore.cors, .policy, .acl or .tags of the directory:
  *
- *   u8 version (1) | u32 uid | u32 gid | u64 directory | document
+ *   u8 version (1 or 2) | u32 uid | u32 gid | u64 directory | document
  *
  * The ids are those of the key that set it.  Anonymous readers act as that user, so a grant exposes
  * nothing that its author cannot read.  A grant counts only on the directory that it was made for,
  * so restoring a snapshot does not bring back one that was revoked.
+ *
+ * The ACL public-read covers only files that others may read.  So does a policy that has replaced
+ * it, because MinIO's tools write back the policy that they are shown.  That one has version 2.
  *
  * Thread rule: that of the actor.
  */
@@ -27,23 +30,37 @@ static inline bool buckets_is_grant(enum bucket_setting which)
 	return which == BUCKET_POLICY || which == BUCKET_ACL;
 }
 
+struct bucket_grant {
+	struct vfs_call author;
+	bool heeds_modes; /* it covers only files that others may read */
+};
+
+static inline bool buckets_covers_mode(const struct bucket_grant *grant, uint32_t mode)
+{
+	return !grant->heeds_modes || (mode & S_IROTH);
+}
+
 /* Change name, at first "", to that of the next bucket with the prefix.  VS_ERR_END. */
 enum vs_err VS_MUST_USE buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
 				     struct vfs_attr *attr);
 /* Without a check of permissions.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs_attr *out);
 
-/* Append the document, if there is one.  author may be NULL. */
+/* Append the document, if there is one.  grant may be NULL. */
 enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
-				    struct text *document, struct vfs_call *author);
-/* An empty document removes the setting.  VS_ERR_CHANGED: the bucket has lost that name. */
+				    struct text *document, struct bucket_grant *grant);
+/*
+ * An empty document removes the setting.  A change of the policy also removes the ACL.
+ * VS_ERR_CHANGED: the bucket has lost that name.
+ */
 enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				    enum bucket_setting which, struct bytes document);
 
-/* Find the user who has allowed q to everyone, and by which setting.  VS_ERR_ACCES: nobody has. */
+/* Find the grant that allows q to everyone.  VS_ERR_ACCES: there is none. */
 enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,
-					   const struct policy_query *q, struct vfs_call *author,
-					   enum bucket_setting *by);
+					   const struct policy_query *q, struct bucket_grant *out);
+/* Whether any grant of the bucket heeds modes. */
+enum vs_err VS_MUST_USE buckets_heeds_modes(struct fs *fs, uint64_t bucket, bool *out);
 /* Whether a grant is in effect.  A policy is not once its bucket has another name. */
 enum vs_err VS_MUST_USE buckets_is_public(struct fs *fs, uint64_t bucket, const char *name,
 					  bool *out);

@@ -529,6 +529,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
+				  .mode_change = c->mode,
 				  .token = c->upload};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];
@@ -575,6 +576,7 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .obsolete = bytes_text(META_HEADER_PREFIX),
 				  .keeps_file = true,
+				  .mode_change = c->mode,
 				  .token = c->upload};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];

@@ -28,6 +28,7 @@ struct change {
 	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
 	const struct meta_headers *headers;   /* of a put; may be NULL */
 	const struct digest *digest;          /* of a put; may be NULL for a file */
+	struct vfs_mode_change mode;          /* of a put */
 	struct vfs_token upload;              /* that a put completes; see upload_token */
 	const char *source_etag; /* of a copy onto itself: the version that it has read; or NULL */
 };

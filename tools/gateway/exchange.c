@@ -156,17 +156,17 @@ static enum fault admit_anonymous(struct exchange *x)
 	struct policy_query q;
 	enum fault fault =
 		c->serves_public && describe_public(&c->request, &q) ? enter(x) : FAULT_ANONYMOUS;
-	enum bucket_setting by;
 	enum vs_err err;
 
 	if (fault)
 		return fault;
 	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
 	if (!err)
-		err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, &c->actor.call, &by);
+		err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, &c->grant);
 	if (err)
 		return err == VS_ERR_NOENT || err == VS_ERR_ACCES ? FAULT_ANONYMOUS
 								  : api_fault(c, err);
+	c->actor.call = c->grant.author;
 	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
 	x->auth.payload_hash = AUTH_UNSIGNED;
 	x->admitted = true;

@@ -7,7 +7,6 @@
  *                             and "/SIZE" of the first part if there were parts;
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
- *   user.s3.x-amz-acl         "private": no grant of the bucket makes the object public
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
  *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1

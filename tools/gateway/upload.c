@@ -175,6 +175,7 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 	struct vfs_placement p = {.dir = u->dir.id,
 				  .path = part_name(number, name),
 				  .mode = S_IFREG | 0644, /* the directory protects it */
+				  .mode_change.clear = content->denied,
 				  .mtime_ns = now_ns,
 				  .xattrs = xattrs,
 				  .xattr_count = *origin->etag ? 2 : 1};

@@ -5,9 +5,9 @@
  * hexadecimal.  Its parts are the files in it, named by five digits.  So they are replicated, are
  * in backups and survive a crash like any file, but no mount shows them.
  *
- * The directory has the object's stored headers (meta.h), and trusted.veristore.upload:
- * u8 version (1) | u8 checksum kind | u8 composite | key.  The upload ends when that attribute is
- * removed; upload_sweep deletes the rest.
+ * The directory has the object's stored headers (meta.h), its x-amz-acl as one more, and
+ * trusted.veristore.upload: u8 version (1) | u8 checksum kind | u8 composite | key.  The upload
+ * ends when that attribute is removed; upload_sweep deletes the rest.
  *
  * A part that was copied from the upload's own key has trusted.veristore.origin: u64 offset | ETag.
  *
