@@ -141,6 +141,11 @@ bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_o
 	return r->ops->chunk_is_evicted(r, index, data_off);
 }
 
+enum vs_err replica_clip_to_intact(struct replica *r, uint64_t content, uint64_t off, uint64_t *len)
+{
+	return r->ops->clip_to_intact ? r->ops->clip_to_intact(r, content, off, len) : VS_OK;
+}
+
 void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg)
 {
 	r->ops->set_observer(r, observe, arg);

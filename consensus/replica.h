@@ -90,6 +90,12 @@ void replica_snapshot_close(struct replica *r, struct keyspace *view); /* may be
 bool replica_has_tier(struct replica *r);
 /* Whether reading a chunk needs the object store tier. */
 bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
+/*
+ * Shorten *len to the bytes from off of a content that precede any chunk which is known to be
+ * damaged or in a lost pack.  Another copy may make up for it.  A client knows of none.
+ */
+enum vs_err VS_MUST_USE replica_clip_to_intact(struct replica *r, uint64_t content, uint64_t off,
+					       uint64_t *len);
 /* Allow split blocks (keys.h) for good.  As a proposal; VS_ERR_NOTSUP: a member is too old. */
 enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
 

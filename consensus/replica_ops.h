@@ -19,6 +19,8 @@ struct replica_ops {
 	enum vs_err (*snapshot_open)(struct replica *r, uint64_t id, struct keyspace **out);
 	bool (*has_tier)(struct replica *r);
 	bool (*chunk_is_evicted)(struct replica *r, uint64_t index, uint32_t data_off);
+	enum vs_err (*clip_to_intact)(struct replica *r, uint64_t content, uint64_t off,
+				      uint64_t *len); /* or NULL */
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
 	bool (*ask)(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
 	enum vs_err (*each_session)(struct replica *r, replica_session_fn each,

@@ -1,5 +1,7 @@
 /*
  * copy: copy_file_range: whole blocks share their chunks, the rest is copied.
+ *
+ * So is a chunk with known damage: reading it finds a good copy, or reports the loss.
  */
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
@@ -206,8 +208,17 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
 {
 	uint64_t shared = share_len(k), head = OBJECT_BLOCK - k->from_off % OBJECT_BLOCK;
-	enum vs_err err;
+	uint64_t intact = shared;
+	enum vs_err err = shared ? replica_clip_to_intact(k->fs->replica, source_content(k),
+							  k->from_off, &intact)
+				 : VS_OK;
 
+	if (err)
+		return err;
+	if (intact < shared) {
+		shared = intact & ~(uint64_t)(OBJECT_BLOCK - 1);
+		head = COPY_BYTES;
+	}
 	if (shared) {
 		err = share(k, shared);
 		*copied = err ? 0 : shared;

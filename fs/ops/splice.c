@@ -8,6 +8,7 @@ static enum vs_err VS_MUST_USE txn_extents(struct update *u, uint64_t content, u
 {
 	struct object_extent all[STEP_CLONES];
 	uint32_t count;
+	uint64_t intact;
 	bool more;
 	enum vs_err err = object_extents(u->fs->keys, content, off, off + *len, all,
 					 step_clones_max(u->fs), &count, &more);
@@ -16,6 +17,10 @@ static enum vs_err VS_MUST_USE txn_extents(struct update *u, uint64_t content, u
 		return err;
 	if (more && all[count - 1].end < off + *len)
 		*len = all[count - 1].end - off;
+	intact = *len;
+	err = replica_clip_to_intact(u->fs->replica, content, off, &intact);
+	if (!err && intact < *len)
+		return VS_ERR_NOTSUP; /* vfs_copy reads it */
 	for (struct object_extent *e = all; e < all + count && !err; e++) {
 		const uint64_t start = e->start > off ? e->start : off;
 		int64_t allocated = 0;

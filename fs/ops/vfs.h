@@ -201,7 +201,10 @@ enum vs_err VS_MUST_USE vfs_fallocate(struct fs *fs, struct vfs_call *c, struct 
 /* VS_ERR_NXIO. */
 enum vs_err VS_MUST_USE vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hole,
 				 uint64_t *out);
-/* *copied may be less than len.  VS_ERR_INVAL: ranges of one file overlap. */
+/*
+ * *copied may be less than len.  Data with known damage is read instead of shared, which may fail.
+ * VS_ERR_INVAL: ranges of one file overlap.
+ */
 enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 				 uint64_t from_off, struct vfs_handle *to, uint64_t to_off,
 				 uint64_t len, uint64_t *copied);

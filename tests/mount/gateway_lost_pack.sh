@@ -1,5 +1,6 @@
 #!/bin/bash
 # A copy of an object whose pack is known to be missing fails, and does not replace its target.
+# So does a copy on the mount.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
@@ -26,3 +27,7 @@ vs_expect 0 '<Error>' copy lost good
 cmp "$T/good" "$MNT/files/good" || fail "the target was replaced"
 vs_expect 0 CopyObjectResult copy good other
 cmp "$T/good" "$MNT/files/other" || fail "an intact object cannot be copied"
+
+vs_expect 1 'Input/output error' cp "$MNT/files/lost" "$MNT/files/by-cp"
+vs_expect 0 '' cp "$MNT/files/good" "$MNT/files/by-cp"
+cmp "$T/good" "$MNT/files/by-cp" || fail "an intact file cannot be copied"

@@ -178,53 +178,21 @@ void capture_free(struct capture *m)
 	free(m);
 }
 
-static bool is_evicted(struct replica *r, struct chunk_id id)
+/* VS_ERR_NODATA: it is evicted. */
+static enum vs_err require_local(void *replica, struct bytes key, struct bytes value)
 {
-	return store_chunk_is_evicted(replica_store(r), id);
-}
+	struct object_extent e;
+	const enum vs_err err = object_extent_decode(key, value, &e);
 
-static bool is_damaged(struct replica *r, struct chunk_id id)
-{
-	struct chunk_id damaged[STORE_DAMAGED_MAX];
-
-	for (uint32_t n = store_damaged_chunks(replica_store(r), damaged); n--;)
-		if (!chunk_id_cmp(damaged[n], id))
-			return true;
-	return is_evicted(r, id) && tier_has_damaged_pack(replica_tier(r), id);
-}
-
-static bool has_chunk(struct replica *r, uint64_t content, uint64_t off, uint64_t end,
-		      bool (*matches)(struct replica *r, struct chunk_id id))
-{
-	struct object_extent e[BATCH];
-	uint32_t count;
-
-	for (bool more = true; more && off < end; off = e[count - 1].end) {
-		if (object_extents(replica_keyspace(r), content, off, end, e, BATCH, &count,
-				   &more) ||
-		    !count)
-			return false;
-		for (uint32_t n = 0; n < count; n++)
-			if (matches(r, (struct chunk_id){e[n].index, e[n].data_off}))
-				return true;
-	}
-	return false;
+	return err || !replica_chunk_is_evicted(replica, e.index, e.data_off) ? err : VS_ERR_NODATA;
 }
 
 bool capture_needs_tier(const struct actor *a, const struct vfs_attr *attr)
 {
 	struct replica *r = actor_replica(a);
 
-	return replica_has_tier(r) && has_chunk(r, attr->content, 0, attr->size, is_evicted);
-}
-
-bool capture_may_be_lost(const struct actor *a, const struct vfs_attr *attr, uint64_t off,
-			 uint64_t len)
-{
-	struct replica *r = actor_replica(a);
-
-	return (replica_has_tier(r) || store_damage(replica_store(r)).chunks) &&
-	       has_chunk(r, attr->content, off, off + len, is_damaged);
+	return replica_has_tier(r) &&
+	       keyspace_walk_id(replica_keyspace(r), KEY_EXTENT, attr->content, require_local, r);
 }
 
 /* The first piece that ends after off. */

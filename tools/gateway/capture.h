@@ -25,11 +25,8 @@ enum vs_err VS_MUST_USE capture_take(struct actor *a, const struct vfs_attr *att
 /* m may be NULL. */
 void capture_free(struct capture *m);
 
-/* Whether a part of the file is only in the tier. */
+/* Whether a part of the file is only in the tier.  True if its extents cannot be read. */
 bool capture_needs_tier(const struct actor *a, const struct vfs_attr *attr);
-/* Whether this node knows of damage in that range, which another copy may make up for. */
-bool capture_may_be_lost(const struct actor *a, const struct vfs_attr *attr, uint64_t off,
-			 uint64_t len);
 
 /* It may allocate a chunk.  VS_ERR_STALE: the bytes are gone. */
 enum vs_err VS_MUST_USE capture_read(struct capture *m, uint64_t off, uint8_t *buf, size_t len);

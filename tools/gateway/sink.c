@@ -1,7 +1,5 @@
 #include "tools/gateway/sink.h"
 
-#include "tools/gateway/capture.h"
-
 #include "fs/record/space.h"
 
 #include <stdlib.h>
@@ -115,8 +113,7 @@ enum vs_err sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_
 	enum vs_err err;
 
 	s->denied |= (mode & S_IRGRP ? 0 : S_IRWXG) | (mode & S_IROTH ? 0 : S_IRWXO);
-	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin || from->copy ||
-	    capture_may_be_lost(s->actor, &from->version.attr, off, len))
+	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin || from->copy)
 		return copy_bytes(s, from, off, len);
 	err = flush(s);
 	if (!err)
