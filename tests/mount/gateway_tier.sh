@@ -145,8 +145,8 @@ mount_without_endpoint timeout=120
 for name in unhashed public; do
 	cp "$T/large" "$MNT/files/$name"
 done
-cp -a "$MNT/files/upload" "$MNT/files/unproved"
-cp -a "$MNT/files/upload" "$MNT/files/proved"
+cp -a --reflink=never "$MNT/files/upload" "$MNT/files/unproved"
+cp -a --reflink=never "$MNT/files/upload" "$MNT/files/proved"
 note_md5 public
 vs_expect 0 evicted vs_admin tier evict /
 cp "$T/large" "$MNT/files/earlier"

@@ -211,6 +211,31 @@ static void a_restart_finds_new_files_and_stores_nothing_twice(void **state)
 	assert_int_equal(replica_last_index(w.replica), index + 1);
 }
 
+static enum vs_err count_key(void *count, struct bytes key, struct bytes value)
+{
+	(void)key;
+	(void)value;
+	++*(uint32_t *)count;
+	return VS_OK;
+}
+
+static void the_md5s_of_deleted_chunks_are_removed(void **state)
+{
+	const uint64_t id = new_file("f", 0, CHUNK);
+	uint32_t count = 0;
+	struct key k;
+
+	(void)state;
+	for (uint32_t n = 0; n < 5; n++) {
+		write_at(id, 0, CHUNK);
+		passes();
+		assert_true(has_md5(id));
+	}
+	key_text(&k, KEY_SYSTEM, nm("chunk-md5/"));
+	OK(keyspace_walk(replica_keyspace(w.replica), &k, &k, count_key, &count));
+	assert_int_equal(count, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -221,6 +246,7 @@ int main(void)
 		TEST(a_huge_hole_holds_up_nothing),
 		TEST(the_command_hashes_at_once_and_can_be_interrupted),
 		TEST(a_restart_finds_new_files_and_stores_nothing_twice),
+		TEST(the_md5s_of_deleted_chunks_are_removed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

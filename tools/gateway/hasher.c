@@ -1,7 +1,5 @@
 #include "tools/gateway/hasher.h"
 
-#include <stdlib.h>
-
 #define MS_NS UINT64_C(1000000)
 #define PAUSE_MS 1000u
 #define PAUSE_FACTOR 20u        /* scanning takes at most this fraction of the time */
@@ -68,41 +66,55 @@ static enum vs_err VS_MUST_USE check_due(struct pass *p, const struct source *s)
 	return VS_ERR_NODATA;
 }
 
-/* Copied metadata may need the MD5 of parts as its proof. */
+/* Metadata that is copied, now or later, may need the MD5 of parts as its proof. */
 static enum vs_err VS_MUST_USE store_proof(const struct pass *p, struct source *s)
 {
-	struct meta_headers *all = malloc(sizeof *all);
 	struct meta_stamp stamp;
 	struct meta_proof proof;
-	enum vs_err err = all ? meta_load(s->actor, &s->version, &stamp, all) : VS_ERR_NOMEM;
+	const enum vs_err err = meta_load_stamp(s->actor, &s->version, &stamp);
 
-	if (!err && meta_find_proof(&s->version, &stamp, all, &proof) && proof.exists &&
-	    proof.part_size)
-		err = md5_cache_store(p->hasher->md5s, s, proof.part_size, p->progress);
-	free(all);
-	return err;
+	if (err || !meta_stamp_proof(&s->version, &stamp, &proof) || !proof.part_size)
+		return err;
+	return md5_cache_store(p->hasher->md5s, s, proof.part_size, p->progress);
 }
 
-static enum vs_err VS_MUST_USE hash_file(struct pass *p, uint64_t id)
+static enum vs_err VS_MUST_USE read_file(struct pass *p, const struct vfs_attr *file)
 {
-	struct source s = {.actor = &p->actor};
-	const struct version *v = &s.version;
-	struct vfs_attr file;
-	uint64_t began_ns;
-	enum vs_err err = vfs_stat_committed(p->actor.fs, id, &file);
+	struct source s;
+	enum vs_err err = source_open_found(&p->actor, file, &s);
 
-	if (err || (err = meta_version_load(&p->actor, &file, &s.version)) ||
-	    (v->has_digest && !v->digest.parts) ||
-	    md5_cache_find(&s, 0, (uint8_t[META_MD5_LEN]){0}) || (err = check_due(p, &s)))
-		return err;
-	began_ns = opstats_now_ns();
-	err = source_open_found(&p->actor, &file, &s);
 	if (!err)
 		err = store_proof(p, &s);
 	if (!err) /* last, because it marks the file as done */
 		err = md5_cache_store(p->hasher->md5s, &s, 0, p->progress);
 	source_close(&s);
-	p->hashing_ns += opstats_now_ns() - began_ns;
+	return err;
+}
+
+static bool find_md5(const struct source *s, uint8_t md5[META_MD5_LEN])
+{
+	memcpy(md5, s->version.digest.md5, META_MD5_LEN);
+	return (s->version.has_digest && !s->version.digest.parts) || md5_cache_find(s, 0, md5);
+}
+
+static enum vs_err VS_MUST_USE hash_file(struct pass *p, uint64_t id)
+{
+	struct source s = {.actor = &p->actor};
+	uint8_t md5[META_MD5_LEN];
+	struct vfs_attr file;
+	uint64_t began_ns;
+	enum vs_err err = vfs_stat_committed(p->actor.fs, id, &file);
+
+	if (err || (err = meta_version_load(&p->actor, &file, &s.version)))
+		return err;
+	began_ns = opstats_now_ns();
+	/* A copy on a mount gets no digest, and defragmentation gives a file other chunks. */
+	if (find_md5(&s, md5))
+		err = md5_cache_keep(p->hasher->md5s, &s, md5);
+	else if (!(err = check_due(p, &s)))
+		err = read_file(p, &file);
+	if (err != VS_ERR_NODATA) /* that was only scanning */
+		p->hashing_ns += opstats_now_ns() - began_ns;
 	return err;
 }
 

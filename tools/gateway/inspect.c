@@ -15,7 +15,8 @@
 #define KEPT_MIN (1u << 20) /* reading a smaller local file costs less than a log entry */
 #define POLL_US 10000u
 #define PREFIX "md5/"
-#define NAME_TEXT_MAX 48u
+#define LAYOUT_PREFIX "chunk-md5/"
+#define NAME_TEXT_MAX 96u
 #define VERSION 1u
 #define HEAD_LEN (1u + META_MD5_LEN)
 #define SWEPT_KEYS 8u /* for each one that is stored */
@@ -77,6 +78,72 @@ void md5_cache_fini(struct md5_cache *m)
 
 /* --- stored results --- */
 
+/* The chunks of a content, however its extents divide them. */
+struct layout {
+	uint64_t size, hash;
+	struct object_extent run;    /* the adjacent extents that are not in the hash yet */
+	struct object_extent newest; /* its index is 0 if there are no chunks */
+};
+
+static void end_run(struct layout *l)
+{
+	const struct object_extent *e = &l->run;
+	const uint64_t fields[] = {l->hash, e->start, e->end, e->index, e->data_off, e->skip};
+	uint8_t b[sizeof fields];
+
+	for (size_t n = 0; n < sizeof fields / sizeof *fields; n++)
+		put_le64(b + 8 * n, fields[n]);
+	l->hash = checksum_xxh3(b, sizeof b);
+	if (e->index > l->newest.index)
+		l->newest = *e;
+}
+
+static enum vs_err add_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct layout *l = arg;
+	struct object_extent e, *run = &l->run;
+	const enum vs_err err = object_extent_decode(key, value, &e);
+
+	if (err || e.start >= l->size)
+		return err;
+	if (e.index != run->index || e.data_off != run->data_off || e.start != run->end ||
+	    e.skip != run->skip + (run->end - run->start)) {
+		end_run(l);
+		*run = e;
+	}
+	run->end = e.end < l->size ? e.end : l->size;
+	return VS_OK;
+}
+
+/* VS_ERR_STALE: the file is changing, or is no longer that version.  VS_ERR_NODATA: no chunks. */
+static enum vs_err VS_MUST_USE layout_key(const struct source *s, uint64_t part_size, struct key *k)
+{
+	struct actor *a = s->actor;
+	struct version now = s->version;
+	struct layout l = {.size = now.attr.size, .hash = now.attr.size};
+	char name[NAME_TEXT_MAX];
+	struct vfs_attr file;
+	enum vs_err err = vfs_stat_committed(a->fs, now.attr.id, &file);
+
+	if (!err && file.change != now.attr.change)
+		err = meta_version_load(a, &file, &now);
+	if (!err)
+		err = keyspace_walk_id(replica_keyspace(actor_replica(a)), KEY_EXTENT,
+				       now.attr.content, add_extent, &l);
+	if (!err)
+		err = vfs_stat_committed(a->fs, now.attr.id, &file);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+	/* Every change of a file's extents also changes its record. */
+	if (file.change != now.attr.change || strcmp(now.etag, s->version.etag) != 0)
+		return VS_ERR_STALE;
+	end_run(&l);
+	snprintf(name, sizeof name, LAYOUT_PREFIX "%" PRIu64 "/%" PRIu64 "/%" PRIu32 "/%" PRIu64,
+		 l.hash, l.newest.index, l.newest.data_off, part_size);
+	key_text(k, KEY_SYSTEM, bytes_text(name));
+	return l.newest.index ? VS_OK : VS_ERR_NODATA;
+}
+
 static void key_of(struct key *k, uint64_t id, uint64_t part_size)
 {
 	char name[NAME_TEXT_MAX];
@@ -85,21 +152,28 @@ static void key_of(struct key *k, uint64_t id, uint64_t part_size)
 	key_text(k, KEY_SYSTEM, bytes_text(name));
 }
 
-bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN])
+/* etag is empty for the key of a layout. */
+static bool get(const struct actor *a, const struct key *k, const char *etag,
+		uint8_t md5[META_MD5_LEN])
 {
-	const struct version *v = &s->version;
 	uint8_t value[HEAD_LEN + META_ETAG_MAX];
-	struct key k;
 	size_t len;
 
-	key_of(&k, v->attr.id, part_size);
-	if (keyspace_get(replica_keyspace(actor_replica(s->actor)), &k, value, sizeof value,
-			 &len) ||
-	    len != HEAD_LEN + strlen(v->etag) || *value != VERSION ||
-	    memcmp(value + HEAD_LEN, v->etag, len - HEAD_LEN) != 0)
+	if (keyspace_get(replica_keyspace(actor_replica(a)), k, value, sizeof value, &len) ||
+	    len != HEAD_LEN + strlen(etag) || *value != VERSION ||
+	    memcmp(value + HEAD_LEN, etag, len - HEAD_LEN) != 0)
 		return false;
 	memcpy(md5, value + 1, META_MD5_LEN);
 	return true;
+}
+
+bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN])
+{
+	struct key k;
+
+	key_of(&k, s->version.attr.id, part_size);
+	return get(s->actor, &k, s->version.etag, md5) ||
+	       (!layout_key(s, part_size, &k) && get(s->actor, &k, "", md5));
 }
 
 bool md5_cache_has_file(const struct source *s)
@@ -111,46 +185,102 @@ bool md5_cache_has_file(const struct source *s)
 			     &(size_t){0});
 }
 
-static void txn_sweep(struct md5_cache *m, const struct actor *a, struct txn *t)
+/* These get the first number of a key, and the text after it. */
+typedef bool is_gone_fn(const struct actor *a, uint64_t first, const char *rest);
+
+static bool file_is_gone(const struct actor *a, uint64_t id, const char *rest)
 {
+	(void)rest;
+	return vfs_stat_committed(a->fs, id, &(struct vfs_attr){0}) == VS_ERR_NOENT;
+}
+
+static bool chunk_is_gone(const struct actor *a, uint64_t hash, const char *rest)
+{
+	uint64_t number[2];
+	char *end;
+
+	(void)hash;
+	for (size_t n = 0; n < 2; n++, rest = end)
+		number[n] = strtoull(rest + (*rest == '/'), &end, 10);
+	return keyspace_chunk_len(replica_keyspace(actor_replica(a)), number[0],
+				  (uint32_t)number[1], &(uint32_t){0}) == VS_ERR_NOENT;
+}
+
+static void txn_sweep(const struct actor *a, struct txn *t, const char *kind,
+		      _Atomic uint64_t *next, is_gone_fn *is_gone)
+{
+	char name[NAME_TEXT_MAX], *rest;
 	struct key prefix, k;
 
-	key_text(&prefix, KEY_SYSTEM, bytes_text(PREFIX));
-	key_of(&k, m->next_swept, 0);
+	key_text(&prefix, KEY_SYSTEM, bytes_text(kind));
+	snprintf(name, sizeof name, "%s%" PRIu64, kind, atomic_load(next));
+	key_text(&k, KEY_SYSTEM, bytes_text(name));
 	for (uint32_t n = 0; n < SWEPT_KEYS; n++, key_advance(&k)) {
-		char name[NAME_TEXT_MAX];
-		uint64_t id;
+		uint64_t first;
 
 		if (object_first_key(replica_keyspace(actor_replica(a)), &prefix, &k)) {
-			m->next_swept = 0;
+			*next = 0;
 			return;
 		}
 		snprintf(name, sizeof name, "%.*s", (int)(k.len - prefix.len),
 			 (const char *)k.b + prefix.len);
-		m->next_swept = id = strtoull(name, NULL, 10);
-		if (vfs_stat_committed(a->fs, id, &(struct vfs_attr){0}) == VS_ERR_NOENT)
+		*next = first = strtoull(name, &rest, 10);
+		if (is_gone(a, first, rest))
 			txn_del(t, &k);
 	}
 }
 
-static enum vs_err VS_MUST_USE store(struct md5_cache *m, const struct actor *a,
-				     const struct md5_entry *e)
+static void txn_put_md5(struct txn *t, const struct key *k, const char *etag,
+			const uint8_t md5[META_MD5_LEN])
 {
 	uint8_t value[HEAD_LEN + META_ETAG_MAX] = {VERSION};
+	const size_t etag_len = strlen(etag);
+
+	memcpy(value + 1, md5, META_MD5_LEN);
+	memcpy(value + HEAD_LEN, etag, etag_len + 1);
+	txn_put(t, k, bytes_of(value, HEAD_LEN + etag_len));
+}
+
+/* Either key may be NULL. */
+static enum vs_err VS_MUST_USE propose(struct md5_cache *m, const struct source *s,
+				       const struct key *of_file, const struct key *of_layout,
+				       const uint8_t md5[META_MD5_LEN])
+{
 	struct txn_result result;
 	struct txn t;
-	struct key k;
 	enum vs_err err;
 
-	memcpy(value + 1, e->md5, META_MD5_LEN);
-	memcpy(value + HEAD_LEN, e->etag, META_ETAG_MAX);
-	key_of(&k, e->id, e->part_size);
 	txn_init(&t);
-	txn_sweep(m, a, &t);
-	txn_put(&t, &k, bytes_of(value, HEAD_LEN + strlen(e->etag)));
-	err = keyspace_propose(replica_keyspace(actor_replica(a)), &t, &result);
+	txn_sweep(s->actor, &t, PREFIX, &m->next_file, file_is_gone);
+	txn_sweep(s->actor, &t, LAYOUT_PREFIX, &m->next_layout, chunk_is_gone);
+	if (of_file)
+		txn_put_md5(&t, of_file, s->version.etag, md5);
+	if (of_layout)
+		txn_put_md5(&t, of_layout, "", md5);
+	err = keyspace_propose(replica_keyspace(actor_replica(s->actor)), &t, &result);
 	txn_fini(&t);
 	return err;
+}
+
+static enum vs_err VS_MUST_USE store(struct md5_cache *m, const struct source *s,
+				     const struct md5_entry *e)
+{
+	struct key of_file, of_layout;
+	const bool has_layout = !layout_key(s, e->part_size, &of_layout);
+
+	key_of(&of_file, e->id, e->part_size);
+	return propose(m, s, &of_file, has_layout ? &of_layout : NULL, e->md5);
+}
+
+enum vs_err md5_cache_keep(struct md5_cache *m, const struct source *s,
+			   const uint8_t md5[META_MD5_LEN])
+{
+	struct key k;
+	const enum vs_err err = layout_key(s, 0, &k);
+
+	if (err || get(s->actor, &k, "", (uint8_t[META_MD5_LEN]){0}))
+		return err ? err : VS_ERR_NODATA;
+	return propose(m, s, NULL, &k, md5);
 }
 
 /* --- computing --- */
@@ -281,7 +411,7 @@ enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_s
 	memcpy(md5, e->md5, META_MD5_LEN);
 	/* Reads go on when the disk is full (P7), and the next request tries again. */
 	if (may_store && !replica_is_read_only(actor_replica(s->actor)))
-		(void)!store(m, s->actor, e);
+		(void)!store(m, s, e);
 	give(m, e);
 	return VS_OK;
 }
@@ -296,7 +426,7 @@ enum vs_err md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part
 		return err;
 	/* Another thread or node may have been faster. */
 	if (!md5_cache_find(s, part_size, (uint8_t[META_MD5_LEN]){0}))
-		err = store(m, s->actor, e);
+		err = store(m, s, e);
 	give(m, e);
 	return err;
 }

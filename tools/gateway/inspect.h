@@ -2,10 +2,16 @@
  * inspect: what only the bytes of an object can tell, because a mount may have written them.
  *
  * An MD5 that was costly is stored for all nodes.  It is kept apart from the file, so storing it
- * changes no record and disturbs no mount, and a write need not remove it.  Each new one removes
- * some whose files are gone.
+ * changes no record and disturbs no mount, and a write need not remove it.  It is stored for the
+ * file's version, which outlasts defragmentation, and for its chunks, which never change and which
+ * renames, copies and snapshots share.  Each new one removes some whose file or newest chunk is
+ * gone.
  *
- *   ['S' "md5/" file id "/" part size, both decimal] -> u8 version (1) | 16 bytes MD5 | the ETag
+ *   ['S' "md5/" file id "/" part size] -> u8 version (1) | 16 bytes MD5 | the ETag
+ *   ['S' "chunk-md5/" hash of size and extents "/" log index "/" offset of the newest chunk "/"
+ *        part size] -> u8 version (1) | 16 bytes MD5
+ *
+ * The numbers are decimal.
  *
  * Thread rule: that of the actor.
  */
@@ -31,7 +37,7 @@ enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key,
 struct md5_cache {
 	struct mutex mutex;
 	uint64_t uses;
-	_Atomic uint64_t next_swept; /* a file id */
+	_Atomic uint64_t next_file, next_layout; /* to sweep: the first numbers of the keys */
 	struct md5_entry {
 		uint64_t id, part_size;
 		char etag[META_ETAG_MAX];
@@ -56,6 +62,9 @@ bool md5_cache_has_file(const struct source *s);
  */
 enum vs_err VS_MUST_USE md5_cache_get(struct md5_cache *m, struct source *s, uint64_t part_size,
 				      bool may_store, uint8_t md5[META_MD5_LEN]);
+/* Store a known one for the chunks that the file has now.  VS_ERR_NODATA: there is no need. */
+enum vs_err VS_MUST_USE md5_cache_keep(struct md5_cache *m, const struct source *s,
+				       const uint8_t md5[META_MD5_LEN]);
 /* Compute and store it, for as long as p allows.  Errors are also those of a proposal. */
 enum vs_err VS_MUST_USE md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part_size,
 					const struct vs_progress *p);

@@ -358,8 +358,7 @@ static bool is_own_stamp(const struct meta_stamp *s, const struct version *v, in
 	return file->btime_ns <= put_ns;
 }
 
-static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v,
-					  struct meta_stamp *s)
+enum vs_err meta_load_stamp(struct actor *a, const struct version *v, struct meta_stamp *s)
 {
 	const struct vfs_attr *attr = &v->attr;
 	size_t len;
@@ -393,7 +392,7 @@ enum vs_err meta_load(struct actor *a, const struct version *v, struct meta_stam
 {
 	const enum vs_err err = meta_headers_load(a, v->attr.id, all);
 
-	return err ? err : load_stamp(a, v, s);
+	return err ? err : meta_load_stamp(a, v, s);
 }
 
 static bool fits_size(const struct meta_stamp *s, const struct version *v)
@@ -426,21 +425,31 @@ static bool needs_proof(const struct meta_stamp *s, const struct version *v)
 				  (!s->is_own || (!v->has_digest && strchr(s->items, '#'))));
 }
 
+bool meta_stamp_proof(const struct version *v, const struct meta_stamp *s, struct meta_proof *out)
+{
+	char *mark = strchr(s->items, '#');
+
+	*out = (struct meta_proof){.otherwise = META_REFUTED_ALL};
+	if (!mark || !s->same_size)
+		return false;
+	out->md5 = strtoull(mark + 1, &mark, 16);
+	out->part_size = *mark == '/' ? strtoull(mark + 1, &mark, 10) : 0;
+	/* A smaller size stands for parts that vary. */
+	out->exists = !out->part_size || out->part_size >= v->attr.size ||
+		      out->part_size >= META_PART_MIN;
+	return out->exists;
+}
+
 bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
 		     const struct meta_headers *all, struct meta_proof *out)
 {
 	uint8_t claimed[META_MD5_LEN];
-	char *mark = strchr(s->items, '#');
 
 	if (!needs_proof(s, v))
 		return false;
 	*out = (struct meta_proof){.exists = true, .otherwise = META_REFUTED_ALL};
-	if (mark) {
-		out->md5 = strtoull(mark + 1, &mark, 16);
-		out->part_size = *mark == '/' ? strtoull(mark + 1, NULL, 10) : 0;
-		/* A smaller size stands for parts that vary. */
-		out->exists = !out->part_size || out->part_size >= v->attr.size ||
-			      out->part_size >= META_PART_MIN;
+	if (strchr(s->items, '#')) {
+		out->exists = meta_stamp_proof(v, s, out);
 	} else if (meta_tool_md5(all, META_RCLONE_MD5, claimed) ||
 		   meta_tool_md5(all, META_S3CMD_ATTRS, claimed)) {
 		out->md5 = get_be64(claimed);

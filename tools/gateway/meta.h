@@ -157,7 +157,9 @@ struct meta_stamp {
 	bool is_own;     /* the file is the one that was put, and no later copy of its attributes */
 	bool is_old_copy; /* there is no stamp; see find_old_copy */
 };
-/* All stored headers of a version, and its stamp. */
+enum vs_err VS_MUST_USE meta_load_stamp(struct actor *a, const struct version *v,
+					struct meta_stamp *s);
+/* The same, and all stored headers. */
 enum vs_err VS_MUST_USE meta_load(struct actor *a, const struct version *v, struct meta_stamp *s,
 				  struct meta_headers *all);
 /* Remove the user metadata that was put with another content. */
@@ -172,6 +174,8 @@ struct meta_proof {
 	uint64_t md5, part_size; /* the first 8 bytes; see md5_cache_find */
 	enum meta_refuted otherwise;
 };
+/* False: the stamp has none that a content of this size could match. */
+bool meta_stamp_proof(const struct version *v, const struct meta_stamp *s, struct meta_proof *out);
 /* False: the stamp decides without the content. */
 bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
 		     const struct meta_headers *all, struct meta_proof *out);
