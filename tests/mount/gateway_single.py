@@ -289,11 +289,45 @@ def proved_copies():
         for name in os.listxattr("proved/" + key):
             os.removexattr("proved/" + key, name)
         assert os.listxattr("proved/" + key) == []
-    for last in b"", PARTS[1] + b"longer":
-        put_parts("/proved/odd", [PARTS[0], last], given)
-        shutil.copy2("proved/odd", "proved/back")
-        assert "x-amz-meta-sha" in s3("HEAD", "/proved/back").headers
+    for parts in [PARTS[0], b""], [PARTS[0] + b"longer", *PARTS[1:]], [b"x"], [PARTS[0], PARTS[1] + b"longer"]:
+        put_parts("/proved/odd", parts, given)
+        check("odd")
+    for headers in {}, given, given:  # a copy onto itself, of an object without a stamp's proof and with one
+        s3("PUT", "/proved/odd",
+           headers={"x-amz-copy-source": "/proved/odd", "x-amz-metadata-directive": "REPLACE", **headers}).expect(200)
+        if headers:
+            check("odd")
+    upload = s3("POST", "/proved/joined", headers=given, query={"uploads": ""}).expect(200).all("UploadId")[0]
+    for number, data in enumerate(parts, 1):  # such parts are not read when they are copied
+        s3("PUT", "/proved/piece", data).expect(200)
+        s3("PUT", "/proved/joined", headers={"x-amz-copy-source": "/proved/piece"},
+           query={"uploadId": upload, "partNumber": number}).expect(200)
+    s3.complete("/proved/joined", upload, parts).expect(200)
+    check("joined")
+    for content in b"123456789", b"987654321":  # the stored form, with the check value of CRC-32C
+        write("proved/back", content)
+        item = os.getxattr("proved/joined", "user.s3-stamp").split()[2]
+        os.setxattr("proved/back", "user.s3.x-amz-meta-sha", b"5")
+        os.setxattr("proved/back", "user.s3-stamp", b"9 1 " + item + b" #0123456789abcdef/1=e3069283")
+        assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").headers) == (content == b"123456789")
+        os.remove("proved/back")
     shutil.rmtree("proved")
+
+
+def stored_sums():
+    """The fixture has a file that was renamed after its MD5 was stored, and part 3 of an upload."""
+    reply = s3("PUT", "/old/copy", headers={"x-amz-copy-source": "/old/renamed"}).expect(200)
+    assert reply.headers["etag"] == etag_of(read("old/renamed"))
+    upload, = s3("GET", "/old", query={"uploads": ""}).expect(200).all("UploadId")
+    parts = [PARTS[0], PARTS[1] + b"longer", b"tail"]
+    for number in 1, 2:
+        s3.put_part("/old/parts", upload, number, parts[number - 1]).expect(200)
+    s3.complete("/old/parts", upload, parts).expect(200)
+    for content in b"".join(parts), b"".join(parts)[:-1] + b"!":
+        write("old/back", content)
+        shutil.copystat("old/parts", "old/back")
+        assert ("x-amz-meta-sha" in s3("HEAD", "/old/back").expect(200).headers) == content.endswith(b"tail")
+        os.remove("old/back")
 
 
 def foreign_stamps():

@@ -128,6 +128,13 @@ vs_mount "s3=$S3"
 cases released
 vs_unmount
 
+# Version 1 of the MD5s of chunks, and of the CRC of a part.
+DATA=$T/chunks
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/7.backup" "$DATA"
+vs_mount "s3=$S3,s3-upload-expiry=3650d"
+cases stored_sums
+vs_unmount
+
 # Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
 DATA=$T/hashed
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"

@@ -325,6 +325,27 @@ static enum fault find_md5(struct api_call *c, bool *found)
 	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 }
 
+/* For a copy onto itself that keeps a digest whose parts vary. */
+static enum fault find_crc(struct api_call *c)
+{
+	const struct version *v = &c->source.version;
+	uint8_t value[META_MD5_LEN];
+	struct meta_stamp stamp;
+	struct meta_proof proof;
+	enum vs_err err = meta_load_stamp(&c->actor, v, &stamp);
+
+	if (!err && stamp.is_own && meta_stamp_proof(v, &stamp, &proof) &&
+	    proof.part_size == META_WHOLE_CRC)
+		put_be64(value, proof.md5);
+	else if (err || !meta_has_opaque_items(&c->headers))
+		return api_fault(c, err);
+	else if ((err = api_md5(c, META_WHOLE_CRC, value)))
+		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
+	c->digest.has_crc = true;
+	c->digest.crc = (uint32_t)get_be64(value);
+	return FAULT_NONE;
+}
+
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
 static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_digest, bool *has_digest)
 {
@@ -367,6 +388,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		return fault;
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
+	if (!err && *has_digest && meta_parts_vary(&c->digest))
+		return find_crc(c);
 	if (err || *has_digest)
 		return api_fault(c, err);
 	if (!needs_digest && len > API_PIECE_BYTES)

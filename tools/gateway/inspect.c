@@ -345,7 +345,10 @@ static enum vs_err VS_MUST_USE advance(struct md5_entry *e, struct source *s)
 	ok = summer_take(&e->part, &d);
 	summer_add(&e->parts, bytes_of(d.md5, sizeof d.md5));
 	if (ok && end == size) {
-		ok = !e->part_size || summer_take(&e->parts, &d);
+		if (e->part_size == META_WHOLE_CRC)
+			put_be64(d.md5, d.crc);
+		else if (e->part_size)
+			ok = summer_take(&e->parts, &d);
 		memcpy(e->md5, d.md5, sizeof d.md5);
 		end_sums(e);
 	}

@@ -52,7 +52,10 @@ struct md5_cache {
 void md5_cache_init(struct md5_cache *m); /* m is zeroed */
 void md5_cache_fini(struct md5_cache *m);
 
-/* A part size other than 0 asks for the MD5 of the parts' MD5s.  False: none is stored. */
+/*
+ * A part size other than 0 asks for the MD5 of the parts' MD5s, or with META_WHOLE_CRC for that in
+ * the first 8 bytes.  False: none is stored.
+ */
 bool md5_cache_find(const struct source *s, uint64_t part_size, uint8_t md5[META_MD5_LEN]);
 /* Whether the MD5 of any version of the file is stored. */
 bool md5_cache_has_file(const struct source *s);

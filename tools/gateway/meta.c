@@ -434,6 +434,10 @@ bool meta_stamp_proof(const struct version *v, const struct meta_stamp *s, struc
 		return false;
 	out->md5 = strtoull(mark + 1, &mark, 16);
 	out->part_size = *mark == '/' ? strtoull(mark + 1, &mark, 10) : 0;
+	if (*mark == '=') {
+		out->md5 = strtoull(mark + 1, NULL, 16);
+		out->part_size = META_WHOLE_CRC;
+	}
 	/* A smaller size stands for parts that vary. */
 	out->exists = !out->part_size || out->part_size >= v->attr.size ||
 		      out->part_size >= META_PART_MIN;
@@ -597,8 +601,12 @@ struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, ui
 	for (uint32_t n = 0; n < m->count; n++)
 		if (describes_content(&m->xattr[n]))
 			end += strlen(item_hash(&m->xattr[n], end));
-	if (d && meta_describes_content(m))
+	if (d && meta_describes_content(m)) {
 		end += metadata_stamp_proof(d->md5, d->parts ? d->part_size : 0, end);
+		if (meta_parts_vary(d) && d->has_crc)
+			end += snprintf(end, META_STAMP_MAX - (size_t)(end - buf), "=%08" PRIx32,
+					d->crc);
+	}
 	if (id)
 		snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " @%" PRIu64, id);
 	return bytes_text(buf);

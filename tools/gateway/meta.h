@@ -4,7 +4,8 @@
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
  *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
  *                             its user metadata; then " #HEX" with 8 bytes of its ETag, if known,
- *                             and "/SIZE" of the first part if there were parts;
+ *                             and "/SIZE" of the first part if there were parts, or "/1" and, if
+ *                             known, "=HEX" with the content's CRC-32C if their sizes vary;
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
@@ -42,7 +43,8 @@
 #define META_XATTR_PARTS METADATA_XATTR_PARTS
 #define META_XATTR_BODY VFS_XATTR_BODY
 
-#define META_PART_MIN (5u << 20) /* bytes of each but the last */
+#define META_PART_MIN (5u << 20)  /* bytes of each but the last */
+#define META_WHOLE_CRC UINT64_MAX /* as a part size: not an MD5, but the CRC-32C as a u64 */
 #define META_MD5_LEN 16u
 #define META_UPLOAD_LEN 16u
 #define META_SUM_MAX 32u
@@ -68,9 +70,17 @@ struct digest {
 	uint8_t md5[META_MD5_LEN]; /* with parts: of their MD5s */
 	uint16_t parts;            /* 0: it was not a multipart upload */
 	uint64_t part_size;        /* of the first, for a stamp; it is not stored here */
+	bool has_crc;
+	uint32_t crc; /* CRC-32C of the content; likewise */
 	uint8_t upload[META_UPLOAD_LEN];
 	struct sum sum;
 };
+
+/* Whether the MD5 cannot be computed again from the content and part_size. */
+static inline bool meta_parts_vary(const struct digest *d)
+{
+	return d->parts > 1 && d->part_size == 1;
+}
 
 /* The metadata that the content has not proved right. */
 enum meta_refuted { META_REFUTED_NONE, META_REFUTED_VALIDATORS, META_REFUTED_ALL };
@@ -148,7 +158,7 @@ bool meta_has_opaque_items(const struct meta_headers *m);
 struct bytes meta_stamp(const struct meta_headers *m, const struct digest *d, uint64_t size,
 			int64_t mtime_ns, uint64_t id, char buf[META_STAMP_MAX]);
 
-/* What the stamp says about a file.  Only this module reads the fields.  Not to be copied. */
+/* What the stamp says about a file.  Only this module reads its text.  Not to be copied. */
 struct meta_stamp {
 	char text[META_STAMP_MAX];
 	const char *items;

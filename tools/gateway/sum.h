@@ -35,6 +35,7 @@ void sum_append_crc(struct sum *whole, const struct sum *part, uint64_t len);
 struct summer {
 	enum sum_kind kind;
 	uint64_t crc;
+	uint32_t crc32c; /* with the MD5 */
 	EVP_MD_CTX *sha, *md5;
 	bool failed;
 };
@@ -42,7 +43,8 @@ struct summer {
 void summer_init(struct summer *s, enum sum_kind kind, bool with_md5);
 void summer_fini(struct summer *s);
 void summer_add(struct summer *s, struct bytes data);
-/* Set out->sum, and out->md5 if that was asked for; then begin anew.  False: OpenSSL failed. */
+/* Set out->sum, and with_md5 also out->md5 and out->crc; then begin anew.  False: OpenSSL failed.
+ */
 bool summer_take(struct summer *s, struct digest *out);
 
 #endif
