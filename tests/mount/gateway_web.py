@@ -28,6 +28,12 @@ def new_client(user, *options):
     return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, *options))
 
 
+def applied_index():
+    """The exit status is about the health, which a slow disk may lower."""
+    return json.loads(subprocess.run(["veristore-admin", "-s", DATA, "--json", "status"],
+                                     stdout=subprocess.PIPE).stdout)["applied_index"]
+
+
 def policy(resource, **changes):
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::" + resource}
     return json.dumps({"Version": "2012-10-17", "Statement": [{**statement, **changes}]}).encode()
@@ -391,6 +397,12 @@ def private_objects():
             for path in "/shown", "/shown/plain":
                 app.send("GET", path).expect(200 if is_public else 403)
             expect("hidden", False)
+
+    # No crash can leave public-read beside the policy that replaces it.
+    set_acl(app, "", PUBLIC).expect(200)
+    before = applied_index()
+    app("PUT", "/shown", policy("shown/other"), query={"policy": ""}).expect(204)
+    assert applied_index() == before + 1
 
     # Without a grant, and under a policy alone, an object's ACL changes no mode.
     for document in None, policy("shown/*"):
