@@ -103,4 +103,13 @@ if ! grep -q '^user_allow_other' /etc/fuse.conf 2>/dev/null; then
 	[ -s "$T/start.err" ] || fail "no reason given"
 	vs_mounted && fail "mounted all the same"
 fi
+if [ "$(id -u)" = 0 ]; then
+	echo user_allow_other >"$T/fuse.conf"
+	mount --bind "$T/fuse.conf" /etc/fuse.conf || fail "cannot replace fuse.conf"
+	DATA=$T/home/shared
+	start -o allow_other || fail "start with allow_other: $(cat "$T/start.err")"
+	vs_expect 0 healthy vs_admin health
+	echo '#user_allow_other' >"$T/fuse.conf"
+	vs_expect 3 'lacks user_allow_other' vs_admin health
+fi
 exit 0

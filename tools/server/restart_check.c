@@ -423,6 +423,22 @@ static bool is_program(const char *path)
 	return !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
 }
 
+/* As fusermount3 reads it. */
+static bool lacks_user_allow_other(void)
+{
+	FILE *file = fopen("/etc/fuse.conf", "re");
+	char line[256], word[32];
+	bool found = false;
+
+	if (!file)
+		return errno == ENOENT; /* fusermount3 may be able to read it */
+	while (!found && fgets(line, sizeof line, file))
+		found = sscanf(line, " %31[^ \t\r\n#]", word) == 1 &&
+			!strcmp(word, "user_allow_other");
+	fclose(file);
+	return !found;
+}
+
 /* What a new mount needs, but a new worker of this one does not. */
 static const char *check_addresses(const struct admin_commands *c)
 {
@@ -430,6 +446,9 @@ static const char *check_addresses(const struct admin_commands *c)
 		return "the mount point's path is gone: a directory or link in it was changed";
 	if (*c->given->mountpoint && access("/dev/fuse", R_OK | W_OK))
 		return "/dev/fuse cannot be opened";
+	if (*c->given->mountpoint && c->config->allow_other && geteuid() &&
+	    lacks_user_allow_other())
+		return "/etc/fuse.conf lacks user_allow_other";
 	if (c->has_unknown_host)
 		return UNKNOWN_HOST;
 	if (c->client && client_watch_has_moved(c->watch))
