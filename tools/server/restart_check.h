@@ -7,7 +7,7 @@
 #define VS_TOOLS_RESTART_CHECK_H
 
 #include "tools/common/config.h"
-#include "tools/server/admin_commands.h"
+#include "tools/server/restart_address.h"
 
 /* Why the next start would fail, as a static text; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier);
@@ -29,8 +29,6 @@ void restart_tier_status(const struct admin_commands *c, struct tier_status *out
 /* A worker_fn for admin_commands: check uploads, and tell other members of any problem here. */
 uint32_t restart_check_step(void *commands, bool timed_out);
 
-/* What may take too long for a request: look up host names, and on a client dial the members. */
-uint32_t restart_lookup_step(void *commands, bool timed_out);
 /* The name of a configured service that this worker has not been able to start; or NULL. */
 const char *restart_missing_service(const struct admin_commands *c);
 
