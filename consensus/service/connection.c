@@ -4,14 +4,16 @@
  * The thread that receives a request serves it.  Before one that may wait for other nodes or
  * clients it ends its turn at the wire, so that answers to recalls always get through (C17).
  *
- * Stacks take memory too (P8).  Once the threads have used up their share, local reads queue behind
- * those of their connection that are being served.  Other requests may depend on each other.
+ * Reads depend on no other request, so they can queue behind those that are being served.  They do
+ * when they would take the last threads, and local ones also when the threads have used up their
+ * share of memory (P8).
  */
 #include "consensus/service/service_int.h"
 
 #include <stdlib.h>
 
 #define LARGE_BYTES (64u << 10)
+#define SPARE_THREADS 4u             /* that reads leave to other messages */
 #define OWN_THREADS 2u               /* a busy connection: one reads, and one serves */
 #define BUDGET_PER_THREAD (2u << 20) /* for the others */
 
@@ -106,47 +108,68 @@ static struct wire_message *read_message(struct connection *c)
 	return NULL;
 }
 
-/* True: a thread that is serving another read will take it.  Otherwise the caller is one now. */
-static bool queue_read(struct connection *c, struct wire_message *m)
+/* NULL: it is no read. */
+static struct read_queue *queue_of(struct connection *c, const struct wire_message *m)
 {
-	struct service *s = c->service;
-	bool is_queued;
-
-	mutex_lock(&s->mutex);
-	is_queued = c->reading_count && wire_pool_busy_count(s->pool) >=
-						(uint64_t)OWN_THREADS * s->count +
-							s->budget.limit_bytes / BUDGET_PER_THREAD;
-	if (is_queued)
-		c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
-	else
-		c->reading_count++;
-	mutex_unlock(&s->mutex);
-	return is_queued;
+	if (m->kind != WIRE_READ)
+		return NULL;
+	return is_local_read(c, m) ? &c->service->local_reads : &c->service->tier_reads;
 }
 
-static struct wire_message *next_queued_read(struct connection *c)
+static bool must_queue(struct service *s, const struct read_queue *q) REQUIRES(s->mutex)
 {
-	struct wire_message *m = NULL;
+	const uint64_t share =
+		(uint64_t)OWN_THREADS * s->count + s->budget.limit_bytes / BUDGET_PER_THREAD;
+
+	return q->serving_count &&
+	       ((q == &s->local_reads && wire_pool_busy_count(s->pool) >= share) ||
+		!wire_pool_keep_idle(s->pool, SPARE_THREADS));
+}
+
+/* True: a thread that is serving the queue will take it.  Otherwise the caller is one now. */
+static bool queue_read(struct connection *c, struct read_queue *q, struct wire_message *m)
+{
+	struct queued_read *read = NULL;
 
 	mutex_lock(&c->service->mutex);
-	if (c->reads_taken != c->reads_queued)
-		m = c->queued_read[c->reads_taken++ % WIRE_TOKENS];
-	else
-		c->reading_count--;
+	if (must_queue(c->service, q) && (read = malloc(sizeof *read))) {
+		*read = (struct queued_read){NULL, c, m};
+		*(q->first ? &q->last->next : &q->first) = read;
+		q->last = read;
+		c->queued_count++;
+	} else {
+		q->serving_count++;
+	}
 	mutex_unlock(&c->service->mutex);
-	return m;
+	return read;
+}
+
+static void serve_queue(struct service *s, struct read_queue *q)
+{
+	mutex_lock(&s->mutex);
+	for (struct queued_read *read; (read = q->first); free(read)) {
+		q->first = read->next;
+		mutex_unlock(&s->mutex);
+		serve_request(read->connection, read->message);
+		release(read->connection, read->message);
+		mutex_lock(&s->mutex);
+		read->connection->queued_count--;
+	}
+	q->serving_count--;
+	mutex_unlock(&s->mutex);
 }
 
 void connection_serve(void *connection)
 {
 	struct connection *c = connection;
 	struct wire_message *m = NULL;
-	bool is_local = false;
+	struct read_queue *q = NULL;
 
+	c->is_read = true;
 	for (bool has_input = true; has_input && !m && !c->closed;) {
 		m = read_message(c);
-		is_local = m && is_local_read(c, m);
-		if (is_local && queue_read(c, m))
+		q = m ? queue_of(c, m) : NULL;
+		if (q && queue_read(c, q, m))
 			m = NULL;
 		has_input = wire_has_input(c->wire);
 	}
@@ -155,11 +178,14 @@ void connection_serve(void *connection)
 		c->has_ended = true;
 		return;
 	}
+	c->is_read = false;
 	wire_end_turn(c->wire);
-	for (; m; m = is_local ? next_queued_read(c) : NULL) {
-		serve_request(c, m);
-		release(c, m);
-	}
+	if (!m)
+		return;
+	serve_request(c, m);
+	release(c, m);
+	if (q)
+		serve_queue(c->service, q);
 }
 
 void connection_start(struct service *s, struct channel *channel,

@@ -70,11 +70,19 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 		send_status(c, status, run_ms);
 }
 
+/* No thread is left to read or write for it, which must not cost a client its connection. */
+static void stand_in(struct connection *c, uint64_t run_ms)
+{
+	wire_flush(c->wire);
+	if (!c->is_read)
+		c->heard_ms = run_ms;
+}
+
 /* Take a connection out that nothing needs any more.  NULL: there is none. */
 static struct connection *take_finished(struct service *s, uint64_t now) REQUIRES(s->mutex)
 {
 	for (struct connection **at = &s->connections, *c; (c = *at); at = &c->next) {
-		if (c->has_ended && (now >= c->lease_until_ms || s->stop) &&
+		if (c->has_ended && !c->queued_count && (now >= c->lease_until_ms || s->stop) &&
 		    wire_pool_remove(s->pool, c->wire)) {
 			*at = c->next;
 			watch_forget(c);
@@ -91,16 +99,19 @@ static void tick(struct service *s) REQUIRES(s->mutex)
 	struct wire_status status;
 	struct connection *c;
 	uint64_t run_ms, now;
-	bool has_silent = false;
+	bool has_silent = false, is_starved;
 
 	mutex_unlock(&s->mutex);
 	status_measure(s, &status);
 	mutex_lock(&s->mutex);
 	run_ms = service_run_ms(s);
 	now = service_now_ms(s);
+	is_starved = s->connections && !wire_pool_keep_idle(s->pool, 1);
 	for (c = s->connections; c; c = c->next) {
 		if (!c->closed)
 			tend(c, &status, run_ms, now);
+		if (is_starved)
+			stand_in(c, run_ms);
 		has_silent |= c->attached && !c->closed &&
 			      run_ms > c->heard_ms + 2 * (uint64_t)status.heartbeat_ms;
 	}

@@ -71,6 +71,17 @@ struct reservation {
 	uint8_t meta[];
 };
 
+struct queued_read {
+	struct queued_read *next;
+	struct connection *connection;
+	struct wire_message *message;
+};
+
+struct read_queue {
+	struct queued_read *first, *last;
+	uint32_t serving_count; /* threads; each empties the queue before it leaves */
+};
+
 struct connection {
 	struct connection *next;
 	struct service *service;
@@ -84,11 +95,10 @@ struct connection {
 	_Atomic bool closed;
 
 	/* connection.c */
-	_Atomic bool is_held_back;                     /* its next message waits for the budget */
-	_Atomic bool has_ended;                        /* it is closed, and will be read no more */
-	uint32_t reading_count;                        /* threads that serve local reads */
-	struct wire_message *queued_read[WIRE_TOKENS]; /* a ring; those threads take them */
-	uint32_t reads_queued, reads_taken;
+	_Atomic bool is_held_back;         /* its next message waits for the budget */
+	_Atomic bool has_ended;            /* it is closed, and will be read no more */
+	_Atomic bool is_read;              /* a thread is receiving */
+	uint32_t queued_count;             /* of its reads that a queue has, or is serving */
 	uint32_t tokens;                   /* in flight, a bit for each */
 	uint32_t slow_tokens, tick_tokens; /* of those: for a whole tick; since the last one */
 	uint32_t request_bytes[WIRE_TOKENS];
@@ -131,6 +141,7 @@ struct service {
 	uint64_t parties;
 	struct watch_table *table; /* NULL until the first client comes */
 	struct wire_pool *pool;    /* likewise */
+	struct read_queue local_reads, tier_reads;
 	struct reservation *reservations;
 	struct history_term history;          /* the latest record that this member has read */
 	uint64_t applied_term, applied_index; /* of the last transaction that was reported */

@@ -79,20 +79,22 @@ static void join_ended(struct wire_pool *p) REQUIRES(p->mutex)
 	}
 }
 
-/* If this fails, alarms wait for the first thread that finishes its work. */
-static void keep_idle_thread(struct wire_pool *p) REQUIRES(p->mutex)
+static bool keep_idle(struct wire_pool *p, uint32_t count) REQUIRES(p->mutex)
 {
-	struct pool_thread *t = p->idle_count ? NULL : malloc(sizeof *t);
+	while (p->idle_count < count) {
+		struct pool_thread *t = malloc(sizeof *t);
 
-	if (!t)
-		return;
-	*t = (struct pool_thread){.next = p->threads, .pool = p};
-	if (pthread_create(&t->id, NULL, pool_main, t)) {
-		free(t);
-		return;
+		if (!t)
+			return false;
+		*t = (struct pool_thread){.next = p->threads, .pool = p};
+		if (pthread_create(&t->id, NULL, pool_main, t)) {
+			free(t);
+			return false;
+		}
+		p->threads = t;
+		p->idle_count++;
 	}
-	p->threads = t;
-	p->idle_count++;
+	return true;
 }
 
 static void attend(struct wire_pool *p, struct pool_slot *slot, enum channel_alarm alarm)
@@ -104,7 +106,7 @@ static void attend(struct wire_pool *p, struct pool_slot *slot, enum channel_ala
 	slot->user_count++;
 	p->busy_count++;
 	p->idle_count--;
-	keep_idle_thread(p);
+	(void)keep_idle(p, 1); /* else alarms wait for the first thread that finishes its work */
 	mutex_unlock(&p->mutex);
 	if (wire_attend(own.wire, alarm))
 		p->serve(own.arg);
@@ -147,15 +149,11 @@ enum vs_err wire_pool_add(struct wire_pool *p, struct channel *channel,
 {
 	enum vs_err err = VS_ERR_NOMEM;
 	uint32_t tag = 0;
-	bool has_joined;
 
 	mutex_lock(&p->mutex);
 	while (tag < p->slot_count && p->slot[tag].wire)
 		tag++;
-	has_joined = tag < p->slot_count && channel->ops->join(channel, &p->loop, tag);
-	if (has_joined)
-		keep_idle_thread(p);
-	if (has_joined && p->idle_count)
+	if (tag < p->slot_count && channel->ops->join(channel, &p->loop, tag) && keep_idle(p, 1))
 		err = wire_new_joined(channel, queued_bytes, out);
 	else
 		channel->ops->close(channel);
@@ -179,6 +177,17 @@ bool wire_pool_remove(struct wire_pool *p, const struct wire *w)
 		slot->wire = NULL;
 	mutex_unlock(&p->mutex);
 	return is_unused;
+}
+
+bool wire_pool_keep_idle(struct wire_pool *p, uint32_t count)
+{
+	bool has_enough;
+
+	mutex_lock(&p->mutex);
+	vs_assert(p->loop);
+	has_enough = keep_idle(p, count);
+	mutex_unlock(&p->mutex);
+	return has_enough;
 }
 
 uint32_t wire_pool_busy_count(struct wire_pool *p)

@@ -31,6 +31,8 @@ enum vs_err VS_MUST_USE wire_pool_add(struct wire_pool *p, struct channel *chann
 /* False: a thread is still working for it.  Otherwise none will, and wire_free may follow. */
 bool wire_pool_remove(struct wire_pool *p, const struct wire *w);
 
+/* Start threads until so many are idle; only after a wire was added.  False: there are no more. */
+bool wire_pool_keep_idle(struct wire_pool *p, uint32_t count);
 /* The threads that are working for a wire now. */
 uint32_t wire_pool_busy_count(struct wire_pool *p);
 

@@ -50,7 +50,7 @@ cl_as_user()
 	cl_on_host()
 	{
 		if [ "$(id -u)" = 0 ] && [[ $1 = [0-9] ]]; then
-			setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
+			setpriv --reuid="${CL_USER:-65534}" --regid=65534 --clear-groups --inh-caps=-all "${@:2}"
 		else
 			"${@:2}"
 		fi
