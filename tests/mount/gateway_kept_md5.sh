@@ -28,7 +28,8 @@ mkdir "$F"
 for name in moved copied deleted overwritten upload other; do
 	head -c 3000001 /dev/urandom >"$T/$name"
 done
-cp "$T"/{moved,copied,deleted,overwritten} "$F"
+touch "$T/empty"
+cp "$T"/{moved,copied,deleted,overwritten,empty} "$F"
 vs_expect 0 '' request upload -f -T "$T/upload"
 vs_expect 0 evicted vs_admin tier evict /
 vs_expect 0 '' vs_admin snapshot create before
@@ -48,6 +49,7 @@ for name in copied upload; do
 done
 vs_expect 0 CopyObjectResult request copied.s3 -X PUT -H 'x-amz-copy-source: files/copied'
 has_md5 renamed moved
+has_md5 empty empty
 has_md5 copied.cp copied
 has_md5 upload.cp upload
 has_md5 overwritten other

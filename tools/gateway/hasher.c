@@ -133,7 +133,7 @@ static enum vs_err visit(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err = actor_yield(&p->actor);
 
 	if (err || object_decode(value, &o) || !S_ISREG(o.mode) || (o.flags & OBJECT_INLINE) ||
-	    !o.nlink)
+	    !o.size || !o.nlink)
 		return err;
 	err = hash_file(p, key_id(key));
 	return concerns_one_file(err) && p->actor.entered ? VS_OK : err;

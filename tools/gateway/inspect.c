@@ -374,6 +374,9 @@ static enum vs_err VS_MUST_USE compute(struct md5_cache *m, struct source *s, ui
 		usleep(POLL_US);
 	if (!e)
 		return err;
+	/* An empty file needs one step too. */
+	if (!s->version.attr.size)
+		err = advance(e, s);
 	while (!err && e->done < s->version.attr.size && !(err = go_on(s, p, e->done)))
 		err = advance(e, s);
 	if (err)
