@@ -161,6 +161,7 @@ static bool local_chunk_is_evicted(struct replica *replica, uint64_t index, uint
 struct known_damage {
 	struct store *store;
 	struct tier *tier; /* or NULL */
+	bool unlisted;     /* as after a restart: then any local chunk may be the damaged one */
 	uint32_t count;
 	struct chunk_id chunk[STORE_DAMAGED_MAX];
 };
@@ -170,8 +171,8 @@ static bool is_damaged(const struct known_damage *d, struct chunk_id id)
 	for (uint32_t n = 0; n < d->count; n++)
 		if (!chunk_id_cmp(d->chunk[n], id))
 			return true;
-	return d->tier && store_chunk_is_evicted(d->store, id) &&
-	       tier_has_damaged_pack(d->tier, id);
+	return d->tier && store_chunk_is_evicted(d->store, id) ? tier_has_damaged_pack(d->tier, id)
+							       : d->unlisted;
 }
 
 static enum vs_err local_clip_to_intact(struct replica *replica, uint64_t content, uint64_t off,
@@ -184,7 +185,8 @@ static enum vs_err local_clip_to_intact(struct replica *replica, uint64_t conten
 	bool more;
 
 	d.count = store_damaged_chunks(r->store, d.chunk);
-	more = d.count || d.tier;
+	d.unlisted = store_damage(r->store).unlisted;
+	more = d.count || d.tier || d.unlisted;
 	for (uint64_t at = off; more && at < off + *len;) {
 		uint32_t count;
 		const enum vs_err err = object_extents(replica_keyspace(replica), content, at,
