@@ -354,9 +354,6 @@ static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *
 	}
 	if (!leaver || !missing || able > voters / 2)
 		return VS_OK;
-	/* Without a majority now, the proposal fails by itself. */
-	if (leaver->health.faults & missing->health.faults & NODE_FAULT_UNREACHABLE)
-		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
 		 "removing node %u would leave no majority, because node %u %s or remove that node "
 		 "first",
@@ -386,9 +383,13 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 				 struct writer *out, char *why)
 {
 	struct node_status st;
-	enum vs_err err = check_majority_without(r, id, why);
-	const bool is_checked = can_supply_data(replica_node(r), id);
+	/* Without a leader, this node does not know who is running. */
+	enum vs_err err = replica_cluster_status(r, &st) && st.leader ? VS_OK : replica_barrier(r);
+	bool is_checked;
 
+	if (!err)
+		err = check_majority_without(r, id, why);
+	is_checked = can_supply_data(replica_node(r), id);
 	admin_put_number(out, "unchecked", !is_checked);
 	if (!err && is_checked)
 		err = verify_other_copy(r, id, progress, why);
