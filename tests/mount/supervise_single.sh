@@ -46,8 +46,11 @@ vs_expect 0 "" veristore-admin fsck "$DATA"
 start
 rm "$T/bin/veristore"
 vs_expect 3 "the program file is missing" vs_admin health
-vs_expect 3 "did not take over" vs_admin restart
+vs_expect 3 "the next start would fail" vs_admin restart
+vs_expect 3 "did not take over" vs_admin restart --force
 vs_expect 0 "cannot execute" grep VS1011 "$DATA/veristore.log"
+head -c 100k "$VS_BIN/veristore" | install /dev/stdin "$T/bin/veristore"
+vs_expect 3 "the program file is missing" vs_admin health
 install "$VS_BIN/veristore" "$T/bin"
 vs_expect 0 "" vs_admin restart
 kill -TERM "$supervisor"

@@ -188,8 +188,8 @@ static const struct {
 	[OLD_CLOCK_AHEAD] = {"clock-skew", HEALTH_DEGRADED,
 			     "correct that node's clock, then upgrade or restart it"},
 	[LOOKS_COPIED] = {"unconfirmed-copy", HEALTH_DEGRADED,
-			  "restart this node now, while the others run; its next start has no vote "
-			  "until it has caught up"},
+			  "once all other nodes run, restart this one; at its next start it has no "
+			  "vote until it has caught up"},
 	[REVOKED_NAME] =
 		{"revocation-incomplete", HEALTH_DEGRADED,
 		 "compare 'veristore-admin client list' with 'revoke list', and revoke that "

@@ -15,6 +15,7 @@
 #include "tools/server/client_watch.h"
 #include "tools/supervise/supervised.h"
 
+#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -236,11 +237,32 @@ static bool is_no_directory(const char *path)
 	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
 }
 
-static bool is_program(const char *path)
+/* A script passes.  The section headers end an ELF file. */
+static bool is_cut_short(int fd, uint64_t size)
 {
-	struct stat st;
+	Elf64_Ehdr h;
 
-	return !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
+	return pread(fd, &h, sizeof h, 0) == sizeof h && !memcmp(h.e_ident, ELFMAG, SELFMAG) &&
+	       h.e_ident[EI_CLASS] == ELFCLASS64 &&
+	       h.e_shoff + (uint64_t)h.e_shnum * h.e_shentsize > size;
+}
+
+static const char *check_program(void)
+{
+	const char *path = supervised_program();
+	struct stat st;
+	bool is_whole;
+	int fd;
+
+	if (!path)
+		return NULL;
+	is_whole = !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
+	fd = is_whole ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	if (fd >= 0) {
+		is_whole = !is_cut_short(fd, (uint64_t)st.st_size);
+		close(fd);
+	}
+	return is_whole ? NULL : "the program file is missing, incomplete or not executable";
 }
 
 /* As fusermount3 reads it. */
@@ -289,8 +311,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle && any_key_file(c->config, is_unlinked, NULL))
 		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
 			   "removed, and the new one cannot be checked";
-	if (!obstacle && supervised_program() && !is_program(supervised_program()))
-		obstacle = "the program file is missing or cannot be executed";
+	if (!obstacle)
+		obstacle = check_program();
 	return obstacle ? obstacle : check_addresses(c);
 }
 
@@ -342,6 +364,21 @@ static bool is_used_up(const char *path)
 	return is_read_once(path) && (!realpath(path, real) || !strcmp(real, "/dev/null"));
 }
 
+/* Whether the other voters are neither all running nor a majority. */
+static bool misses_voter(const struct admin_commands *c)
+{
+	uint32_t voters = 0, running = 0;
+	struct node_status s = {.count = 0};
+
+	(void)replica_cluster_status(c->replica, &s);
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++) {
+		voters += p->member == MEMBER_VOTER;
+		running += p->member == MEMBER_VOTER && p->id != s.id && p->reported &&
+			   !(p->health.faults & NODE_FAULT_UNREACHABLE);
+	}
+	return running + 1 < voters && running <= voters / 2;
+}
+
 const char *restart_worker_obstacle(const struct admin_commands *c)
 {
 	struct client_status client;
@@ -357,7 +394,12 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 	/* In a larger cluster the other members serve that client meanwhile. */
 	if (has_keys_on_own_client(c) && replica_cluster_status(c->replica, &s) && s.count < 3)
 		return KEYS_ON_CLIENT;
+	if (c->replica && restart_loses_vote(c) && misses_voter(c))
+		return "the data directory looks like a copy, so this node needs the voter that is "
+		       "down";
 	obstacle = check_files(c, tier.detached ? NULL : &tier.state);
+	if (!obstacle)
+		obstacle = check_program();
 	if (!obstacle)
 		obstacle =
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
