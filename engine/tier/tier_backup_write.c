@@ -133,11 +133,13 @@ static enum vs_err add_parts(struct backup *b, const struct store_pin *pin)
 	enum vs_err err = buf ? transfer_export_open(b->t->store, pin, &config, &x) : VS_ERR_NOMEM;
 
 	for (size_t len = 1; !err && len;) {
+		const uint64_t began_ms = tier_now_ms();
+
 		err = is_abandoned(b->t) ? VS_ERR_COND : transfer_export_part(x, buf, &len);
 		if (!err && len)
 			err = add_part(b, bytes_of(buf, len));
 		/* The pin keeps segments from being evicted, but only until this loop ends. */
-		tier_cache_note_progress(b->t);
+		tier_cache_excuse(b->t, began_ms);
 	}
 	transfer_export_close(x);
 	free(buf);

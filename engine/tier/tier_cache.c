@@ -17,6 +17,7 @@
 #define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
 #define SLOW_AFTER 2u       /* such periods; then the proof goes on in the background */
 #define SLOW_MAX 4u
+#define OTHER_UPLOAD (UINT64_C(1) << 32) /* a step of TIER_PROGRESS that is not for a pack */
 
 struct tier_cache {
 	atomic_bool pressure;        /* a writer waits for space */
@@ -24,6 +25,7 @@ struct tier_cache {
 	_Atomic uint64_t waited_ms;  /* when a writer last waited */
 	/* The same for new file data.  Other changes, such as access times, are worth no risk. */
 	_Atomic uint64_t data_waited_ms;
+	_Atomic uint32_t packs_begun, packs_ended; /* uploads */
 	/* When each segment was last read, measured in segment ids. */
 	_Atomic uint64_t newest_segment, used[USE_SLOTS];
 	struct mutex evict_mutex;  /* from checking the mode to the end of an eviction */
@@ -33,6 +35,8 @@ struct tier_cache {
 	uint64_t futile_until_ms;
 	uint64_t outage_until_ms, refused_until_ms;
 	uint64_t sent, announced, announce_ms; /* the progress of uploads, as last seen */
+	uint32_t packs_seen;                   /* packs_ended then */
+	uint64_t seen_ms;
 	bool knows_demand;
 	uint64_t demand, demand_ms; /* TIER_DEMAND, and when it was last seen to change */
 	uint64_t demand_due_ms;
@@ -85,9 +89,26 @@ bool tier_stalled(struct tier *t)
 	return since && tier_now_ms() - since >= t->config.timeout_ms;
 }
 
-void tier_cache_note_progress(struct tier *t)
+/* Work that will free space goes on, so writers keep waiting for it. */
+static void note_progress(struct tier *t)
 {
 	t->cache->waiting_ms = 0;
+}
+
+void tier_cache_excuse(struct tier *t, uint64_t began_ms)
+{
+	const uint64_t now_ms = tier_now_ms();
+	uint64_t since_ms = t->cache->waiting_ms;
+	const uint64_t from_ms = began_ms > since_ms ? began_ms : since_ms;
+
+	if (since_ms && from_ms < since_ms + t->config.timeout_ms && from_ms < now_ms)
+		(void)atomic_compare_exchange_strong(&t->cache->waiting_ms, &since_ms,
+						     since_ms + now_ms - from_ms);
+}
+
+void tier_cache_note_pack(struct tier *t, bool has_ended)
+{
+	atomic_fetch_add(has_ended ? &t->cache->packs_ended : &t->cache->packs_begun, 1);
 }
 
 enum vs_err tier_cache_watch_uploads(struct tier *t)
@@ -95,23 +116,29 @@ enum vs_err tier_cache_watch_uploads(struct tier *t)
 	const uint64_t sent = bucket_upload_progress(t), now_ms = tier_now_ms();
 	struct tier_cache *c = t->cache;
 	const bool sending = sent && sent != c->sent;
+	const uint32_t packs_ended = c->packs_ended;
+	const bool sends_packs = sending && c->packs_begun != c->packs_seen;
 	uint64_t announced = 0;
 	struct txn txn;
 	enum vs_err err = tier_number_or_zero(t->store, TIER_PROGRESS, 0, &announced);
 
 	if (err)
 		return err;
-	if (sending || announced != c->announced) {
+	if (sending || announced != c->announced)
 		t->progress_ms = now_ms;
-		tier_cache_note_progress(t);
-	}
+	if (sends_packs || (announced - c->announced) % OTHER_UPLOAD)
+		note_progress(t);
+	else if (sending)
+		tier_cache_excuse(t, c->seen_ms);
+	c->seen_ms = now_ms;
+	c->packs_seen = packs_ended;
 	c->sent = sent;
 	c->announced = announced;
 	if (!sending || !t->group.members || now_ms < c->announce_ms)
 		return VS_OK;
 	c->announce_ms = now_ms + t->config.timeout_ms / 4;
 	txn_init(&txn);
-	tier_number_put(&txn, TIER_PROGRESS, 0, announced + 1);
+	tier_number_put(&txn, TIER_PROGRESS, 0, announced + (sends_packs ? 1 : OTHER_UPLOAD));
 	return tier_commit(t, &txn, NULL, NULL);
 }
 
@@ -214,7 +241,7 @@ static enum vs_err await_proof(const struct proof *p, const char *name, uint32_t
 
 		if (err != VS_ERR_TIMEOUT || t->stop || bucket_download_progress(t) == before)
 			return err;
-		tier_cache_note_progress(t);
+		note_progress(t);
 	}
 	return VS_ERR_STALE;
 }
@@ -235,7 +262,7 @@ static void collect_slow(struct proof *p)
 	const uint64_t received = bucket_download_progress(t);
 
 	if (c->slow_count && received != c->received)
-		tier_cache_note_progress(t);
+		note_progress(t);
 	c->received = received;
 	for (uint32_t i = c->slow_count; i--;) {
 		const struct pack_id *id = &c->slow[i];
@@ -314,7 +341,7 @@ static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *
 	if (err == VS_ERR_TIMEOUT) {
 		bucket_note_silent(t, name);
 		if (bucket_refuses_to_read(t, name))
-			tier_cache_note_progress(t); /* the next pass gets further */
+			note_progress(t); /* the next pass gets further */
 	}
 	return err;
 }

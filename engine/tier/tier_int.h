@@ -210,8 +210,9 @@ void tier_cache_touch(void *tier, uint64_t segment);
 bool tier_wait_for_space(void *tier, bool for_data);
 bool tier_stalled(struct tier *t);
 bool tier_has_waiting_writers(const struct tier *t); /* on this node, lately */
-/* Work that will free space goes on, so writers keep waiting for it. */
-void tier_cache_note_progress(struct tier *t);
+/* A backup holds space but frees none, so its time since then is only left out of their wait. */
+void tier_cache_excuse(struct tier *t, uint64_t began_ms);
+void tier_cache_note_pack(struct tier *t, bool has_ended); /* before and after its upload */
 /* Do that if a slow upload has advanced, here or on the leader. */
 enum vs_err VS_MUST_USE tier_cache_watch_uploads(struct tier *t);
 /* Tell the other members if writers on this one have long been waiting for space. */

@@ -115,9 +115,11 @@ static void *send_pack(void *arg)
 	if (u->built && u->object && u->pack.count) {
 		pack_name(u->how.tier, &u->pack.id, name);
 		u->begun_ns = store_mono_ns(u->t->store);
+		tier_cache_note_pack(u->t, false);
 		u->err = bucket_offer(u->t, name, bytes_of(u->object, u->len), &u->offer);
 		if (!u->err && (u->replaces || u->late))
 			u->err = read_back(u, name);
+		tier_cache_note_pack(u->t, true);
 	}
 	if (!u->err || !u->built)
 		drop_object(u);
