@@ -2,7 +2,7 @@
 # A renewed S3 certificate with which no client could connect is reported, and replaces nothing.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
-need openssl curl
+need openssl curl faketime
 cd "$T" || exit 1
 
 make_certificate() # NAME KEY OPTION...
@@ -66,6 +66,11 @@ is_refused 'too weak'
 issue issuer P-256
 cat other.crt >>new.crt
 is_refused 'issuer'
+faketime '1000 days ago' openssl req -x509 -key issuer.key -subj /CN=issuer -days 900 -CA root.crt -CAkey root.key \
+	-out expired.crt || fail "no expired certificate"
+issue issuer P-256
+cat expired.crt >>new.crt
+is_refused 'expired on'
 
 issue issuer rsa:2048
 cat issuer.crt root.crt >>new.crt

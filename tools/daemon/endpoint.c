@@ -36,10 +36,13 @@ static uint64_t hash_of(const struct endpoint_pem *pem)
 	return checksum_xxh3(both, sizeof both);
 }
 
-static bool is_valid_now(const X509 *cert)
+static bool is_valid_now(const STACK_OF(X509) * chain)
 {
-	return X509_cmp_current_time(X509_get0_notBefore(cert)) < 0 &&
-	       X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if (X509_cmp_current_time(X509_get0_notBefore(sk_X509_value(chain, i))) >= 0 ||
+		    X509_cmp_current_time(X509_get0_notAfter(sk_X509_value(chain, i))) <= 0)
+			return false;
+	return true;
 }
 
 /* The HTTP library would find these mistakes later, and say less about them. */
@@ -61,9 +64,10 @@ static enum vs_err VS_MUST_USE check_pem(const struct endpoint_pem *e, const str
 	else if (X509_check_private_key(sk_X509_value(chain, 0), key) != 1)
 		err = config_error(why, "option s3-tls-key=: %.300s is not the certificate's key",
 				   c->key);
-	else if (renews && !is_valid_now(sk_X509_value(chain, 0)))
+	else if (renews && !is_valid_now(chain))
 		err = config_error(why,
-				   "option s3-tls-cert=: %.300s has expired or is not yet valid",
+				   "option s3-tls-cert=: a certificate in %.300s has expired or is "
+				   "not yet valid",
 				   c->cert);
 	else if (renews && (reason = handshake_problem(e->cert, e->key)))
 		err = config_error(why, "option s3-tls-cert=: %.300s: %s", c->cert, reason);

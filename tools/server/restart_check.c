@@ -316,6 +316,17 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	return obstacle ? obstacle : check_addresses(c);
 }
 
+static bool endpoint_needs_certificate(const struct config_s3 *s3, int64_t margin_s)
+{
+	const int64_t now = time(NULL);
+	struct tls_server_status s;
+
+	if (!*s3->address || !*s3->cert)
+		return false;
+	s = handshake_status(s3->cert, s3->key);
+	return s.problem || s.valid_from > now || (s.expires_at && s.expires_at - now <= margin_s);
+}
+
 /* Health has causes of its own for these. */
 static const char *check_tls_files(const struct config *c, struct cluster *cluster)
 {
@@ -324,8 +335,8 @@ static const char *check_tls_files(const struct config *c, struct cluster *clust
 	struct tls_status next;
 	struct tls *tls;
 
-	if (*c->s3.address && *c->s3.cert && handshake_status(c->s3.cert, c->s3.key).problem)
-		return "the S3 endpoint's TLS files are unusable";
+	if (endpoint_needs_certificate(&c->s3, 0))
+		return "the S3 endpoint's TLS files are unusable, or not valid today";
 	if (!*cc->cert || is_read_once(cc->cert) || is_read_once(cc->key) || is_read_once(cc->ca))
 		return NULL;
 	if (tls_new(cc->cert, cc->key, cc->ca, &tls, why))
@@ -460,18 +471,6 @@ void restart_tier_status(const struct admin_commands *c, struct tier_status *out
 		s3_default_region(address->region, sizeof address->region);
 }
 
-static bool endpoint_needs_certificate(const struct config_s3 *s3)
-{
-	const int64_t now = time(NULL);
-	struct tls_server_status s;
-
-	if (!*s3->address || !*s3->cert)
-		return false;
-	s = handshake_status(s3->cert, s3->key);
-	return s.problem || s.valid_from > now ||
-	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
-}
-
 const char *restart_missing_service(const struct admin_commands *c)
 {
 	if (c->config && *c->config->s3.address && !c->s3)
@@ -489,9 +488,9 @@ bool restart_loses_vote(const struct admin_commands *c)
 
 static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3) || c->had_obstacle ||
-	       restart_missing_service(c) || restart_changes_key(c) || restart_loses_vote(c) ||
-	       c->uploads.denied || c->failing_steps > LASTING_STEPS ||
+	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
+	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
+	       restart_loses_vote(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }
