@@ -77,7 +77,7 @@ void shortage_exit(struct process *p, enum vs_err cause)
 	char text[160];
 
 	snprintf(text, sizeof text, "%s: the daemon exits, and its next start recovers the store",
-		 vs_err_text(cause));
+		 cause == VS_ERR_NOMEM ? "out of memory or threads" : vs_err_text(cause));
 	logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.source, text);
 	background_failed(text);
 	if (p->mount && process_is_to_end(p) && !atomic_load(&p->ending))
