@@ -404,14 +404,26 @@ def private_objects():
     app("PUT", "/shown", policy("shown/other"), query={"policy": ""}).expect(204)
     assert applied_index() == before + 1
 
-    # Without a grant, and under a policy alone, an object's ACL changes no mode.
+    # Without a grant, and under a policy alone, an upload's ACL changes no mode.
     for document in None, policy("shown/*"):
         app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
         app("PUT", "/shown/plain", headers=PRIVATE).expect(200)
-        set_acl(app, "plain", PRIVATE).expect(409 if document else 200)
         assert os.stat("shown/plain").st_mode & 0o777 == 0o644
         app.send("GET", "/shown/hidden").expect(200 if document else 403)
+    set_acl(app, "plain", PRIVATE).expect(409)
     app("DELETE", "/shown", query={"policy": ""}).expect(204)
+
+    # What is made private around the closing of a bucket stays so when it is opened again.
+    set_acl(app, "", PUBLIC).expect(200)
+    upload = app("POST", "/shown/late", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]
+    app.put_part("/shown/late", upload, 1, b"secret").expect(200)
+    set_acl(app, "", PRIVATE).expect(200)
+    app.complete("/shown/late", upload, [b"secret"]).expect(200)
+    set_acl(app, "plain", PRIVATE).expect(200)
+    set_acl(app, "", PUBLIC).expect(200)
+    for key in "late", "plain":
+        expect(key, False)
+    set_acl(app, "", PRIVATE).expect(200)
 
 
 def tags():

@@ -289,9 +289,14 @@ enum fault api_put_object_acl(struct api_call *c)
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
 	    (fault = is_public ? require_key_grant(c) : check_can_hide(c)) ||
-	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)) ||
-	    vfs_changed_mode(attr->mode, change) == attr->mode)
+	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)))
 		return fault;
+	/* Unlike an upload's header, which tools send by default, this prepares for a later grant.
+	 */
+	if (!is_public && c->serves_public)
+		change.clear = S_IROTH;
+	if (vfs_changed_mode(attr->mode, change) == attr->mode)
+		return FAULT_NONE;
 	if (S_ISREG(attr->mode) && attr->nlink > 1)
 		return FAULT_LINKED;
 	return api_fault_or_repeat(c, actor_change_mode(&c->actor, attr->id, c->request.bucket,

@@ -271,16 +271,20 @@ static enum fault store(struct api_call *c, const struct assembly *a, struct ver
 {
 	const struct bytes table = bytes_of(a->table.p, a->table.len);
 	struct change change = api_change(c);
+	const char *acl = meta_header(&c->headers, API_ACL_HEADER);
 	struct path p = {.found = false};
 	enum vs_err err =
 		a->differs ? VS_OK : path_resolve(&c->actor, c->bucket.id, change.key, &p);
 	const bool keeps_file = !err && p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size;
-	const enum fault fault = err ? api_fault(c, err)
-				     : api_acl_mode(c, meta_header(&c->headers, API_ACL_HEADER),
-						    keeps_file ? 0 : c->sink.denied, &change.mode);
+	const enum fault fault =
+		err ? api_fault(c, err)
+		    : api_acl_mode(c, acl, keeps_file ? 0 : c->sink.denied, &change.mode);
 
 	if (fault)
 		return fault;
+	/* It was kept because it counted, and the bucket may have been closed only for now. */
+	if (acl && strcmp(acl, BUCKET_PUBLIC_READ) != 0)
+		change.mode.clear = S_IROTH;
 	meta_headers_remove(&c->headers, API_ACL_HEADER);
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
