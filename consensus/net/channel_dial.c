@@ -103,7 +103,8 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 		return fail(
 			VS_ERR_IO_READ,
 			s->tls ? "it closed the connection or did not answer; its log may say why"
-			       : "it closed the connection or did not answer; does it require TLS?",
+			       : "it closed the connection or did not answer; does it require TLS, "
+				 "or lack resources?",
 			why);
 	}
 	if (frame_client_answer_decode(frame, &answer))
