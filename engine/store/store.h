@@ -248,8 +248,7 @@ uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED
 struct store_damage {
 	uint64_t digest; /* of the ids of the damaged chunks */
 	uint32_t chunks;
-	bool other,
-		unlisted; /* pages or the log are damaged; so may be chunks that are not listed */
+	bool other, unlisted; /* pages or the log are damaged; chunks beyond the list may be */
 };
 struct store_damage store_damage(struct store *s);
 

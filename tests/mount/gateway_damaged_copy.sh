@@ -13,7 +13,12 @@ vs_remount
 vs_unmount
 IFS=: read -r file off _ < <(grep -rabo 'to be damaged' "$DATA") || fail "the data is not in the store"
 printf X | dd of="$file" bs=1 seek="$off" conv=notrunc status=none
+vs_mount
+vs_expect 1 'Input/output error' md5sum "$MNT/files/bad"
+vs_unmount
 vs_mount "s3=$S3"
+vs_expect 3 'stored data is damaged' vs_admin health
+vs_expect 1 'Input/output error' cp "$MNT/files/bad" "$MNT/files/copy"
 vs_expect 3 '' vs_admin scrub
 
 vs_expect 1 'Input/output error' cp "$MNT/files/bad" "$MNT/files/copy"

@@ -3,6 +3,7 @@
 #include "engine/base/thread.h"
 #include "engine/pack/pack.h"
 #include "engine/snapshot/snapshots.h"
+#include "engine/store/store_files.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
@@ -415,9 +416,11 @@ static void *keep(void *arg)
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);
+		(void)!store_record_damage(k->store); /* a failure stops the store */
 		save_timers(k, SAVE_TIMERS_S);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
+	(void)!store_record_damage(k->store);
 	save_timers(k, 0);
 	return NULL;
 }

@@ -428,6 +428,23 @@ enum vs_err checkpoint_record_scrub(struct store *s, struct superblock_scrub scr
 	return err;
 }
 
+enum vs_err store_record_damage(struct store *s)
+{
+	struct chunk_id ids[STORE_DAMAGED_MAX];
+	const uint32_t count = integrity_damaged(s, ids);
+	enum vs_err err = VS_OK;
+
+	if (!count)
+		return VS_OK;
+	checkpoint_acquire(s);
+	if (count > s->checkpointer->last.scrub.errors) {
+		s->checkpointer->last.scrub.errors = count;
+		err = checkpoint_write(s, false, NULL);
+	}
+	checkpoint_release(s);
+	return err;
+}
+
 enum vs_err store_pin(struct store *s, bool fresh, struct store_pin **out)
 {
 	enum vs_err err = fresh ? store_checkpoint(s, NULL) : VS_OK;
