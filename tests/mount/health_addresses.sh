@@ -31,6 +31,8 @@ sed -i "s/$(cl_addr 3)/$(cl_addr 5)/" identity
 cl_await_health d3 'another address'
 cl_await_health d1 'node 3 need attention'
 vs_expect 3 node-misconfigured cl_admin 1 health --json
+sed "s/$(cl_addr 2)/$(cl_addr 5)/" node-3.identity >identity
+vs_expect 3 'gives a running member another address' cl_admin 3 health
 cp node-3.identity identity
 cl_await_health d1 healthy
 

@@ -122,7 +122,19 @@ static const char *load(struct config_cluster *c, bool is_client, struct identit
 	return cause || is_client ? cause : apply_to_member(id, c);
 }
 
-const char *config_identity_obstacle(const struct config *running, const char *recorded)
+static bool moves_any(const struct membership *file, const struct membership *founders)
+{
+	for (const struct member *m = founders->m; m < founders->m + founders->count; m++) {
+		const struct member *next = membership_find(file, m->id);
+
+		if (next && strcmp(next->addr, m->addr) != 0)
+			return true;
+	}
+	return false;
+}
+
+const char *config_identity_obstacle(const struct config *running, const char *recorded,
+				     const struct membership *founders)
 {
 	struct config_cluster copy = running->cluster;
 	struct identity id = {0};
@@ -135,6 +147,9 @@ const char *config_identity_obstacle(const struct config *running, const char *r
 	    (!self ||
 	     (recorded && strcmp(self->addr, copy.addr) != 0 && strcmp(self->addr, recorded) != 0)))
 		return "the file of identity= gives this node another address, or none";
+	if (running->cluster.members_from_identity && !id.founded &&
+	    moves_any(&id.members, founders))
+		return "the file of identity= gives a running member another address";
 	return NULL;
 }
 

@@ -7,8 +7,10 @@
 /*
  * Why a start would fail with the lines before the PEM blocks, as a static text; or NULL.
  * recorded is the address at which the other members expect this node; NULL: unknown.
+ * founders are the other running members whose addresses a start would take from the file.
  */
-const char *config_identity_obstacle(const struct config *running, const char *recorded);
+const char *config_identity_obstacle(const struct config *running, const char *recorded,
+				     const struct membership *founders);
 
 /* The addresses that the next start of this client would dial. */
 void config_identity_seeds(const struct config *running, struct config_client *out);

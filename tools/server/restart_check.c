@@ -190,16 +190,25 @@ static bool can_write_file(const char *path)
 
 static const char *check_identity(const struct admin_commands *c)
 {
+	struct membership founders = {.count = 0};
 	const char *recorded = NULL;
 	struct node_status s;
+	struct node_view view;
 
-	/* A founder records the address that it starts with, and only a leader proves that right.
-	 */
-	if (c->replica && replica_cluster_status(c->replica, &s) && s.leader)
-		for (uint32_t i = 0; i < s.count; i++)
-			if (s.peer[i].id == s.id)
-				recorded = s.peer[i].addr;
-	return config_identity_obstacle(c->config, recorded);
+	/* A founder records the address that it starts with; only a leader proves that right. */
+	if (!c->replica || !replica_cluster_status(c->replica, &s) || !s.leader)
+		return config_identity_obstacle(c->config, NULL, &founders);
+	node_view(replica_node(c->replica), &view);
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++) {
+		const struct member *m = membership_find(&view.members, p->id);
+
+		if (p->id == s.id)
+			recorded = p->addr;
+		else if (m && !view.index && p->reported &&
+			 !(p->health.faults & NODE_FAULT_UNREACHABLE))
+			founders.m[founders.count++] = *m;
+	}
+	return config_identity_obstacle(c->config, recorded, &founders);
 }
 
 static const char *check_files(const struct admin_commands *c, const struct tier_state *tier)
