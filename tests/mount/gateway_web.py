@@ -413,6 +413,13 @@ def private_objects():
     set_acl(app, "plain", PRIVATE).expect(409)
     app("DELETE", "/shown", query={"policy": ""}).expect(204)
 
+    # s3cmd writes the source's ACL to each copy.
+    replayed = app("GET", "/shown/plain", query={"acl": ""}).expect(200).body
+    for document in policy("shown/*"), None:
+        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
+        app("PUT", "/shown/plain", replayed, query={"acl": ""}).expect(200)
+        assert os.stat("shown/plain").st_mode & 0o777 == 0o644
+
     # What is made private around the closing of a bucket stays so when it is opened again.
     set_acl(app, "", PUBLIC).expect(200)
     upload = app("POST", "/shown/late", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]

@@ -281,6 +281,9 @@ static enum fault check_can_hide(struct api_call *c)
 enum fault api_put_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
+	const char *canned = request_header(&c->request, API_ACL_HEADER);
+	/* A document may be another object's, which s3cmd repeats for each copy. */
+	const bool must_hide = canned && *canned && !api_asks_public(c);
 	struct vfs_mode_change change;
 	bool is_public;
 	enum fault fault = api_open_object(c);
@@ -288,12 +291,13 @@ enum fault api_put_object_acl(struct api_call *c)
 	if (!fault && api_check_owner(c, attr))
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
-	    (fault = is_public ? require_key_grant(c) : check_can_hide(c)) ||
+	    (is_public && (fault = require_key_grant(c))) ||
+	    (must_hide && (fault = check_can_hide(c))) ||
 	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)))
 		return fault;
 	/* Unlike an upload's header, which tools send by default, this prepares for a later grant.
 	 */
-	if (!is_public && c->serves_public)
+	if (must_hide && c->serves_public)
 		change.clear = S_IROTH;
 	if (vfs_changed_mode(attr->mode, change) == attr->mode)
 		return FAULT_NONE;
