@@ -220,6 +220,7 @@ enum vs_err transport_new(const struct transport_config *config, struct transpor
 	atomic_init(&t->cluster, config->cluster);
 	mutex_init(&t->mutex);
 	cond_init(&t->stopped);
+	cond_init(&t->spare_wake);
 	mutex_init(&t->changing);
 	t->listener = -1;
 	t->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -240,7 +241,9 @@ enum vs_err transport_start(struct transport *t)
 {
 	vs_assert(!t->started);
 	t->reloads = t->tls && transport_thread(&t->reload, reload_main, t);
-	if ((t->tls && !t->reloads) || !transport_thread(&t->accept, accept_main, t))
+	t->has_spare = transport_thread(&t->spare, spare_main, t);
+	if ((t->tls && !t->reloads) || !t->has_spare ||
+	    !transport_thread(&t->accept, accept_main, t))
 		return VS_ERR_NOMEM;
 	mutex_lock(&t->mutex);
 	t->started = true;
@@ -259,11 +262,14 @@ void transport_free(struct transport *t)
 	mutex_lock(&t->mutex);
 	atomic_store(&t->stop, true);
 	cond_signal(&t->stopped);
+	cond_signal(&t->spare_wake);
 	mutex_unlock(&t->mutex);
 	if (t->started) {
 		transport_wake(t->wake);
 		pthread_join(t->accept, NULL);
 	}
+	if (t->has_spare)
+		pthread_join(t->spare, NULL);
 	/* A caller that waits in the queue would not turn to another member. */
 	if (t->listener >= 0)
 		close(t->listener);
@@ -279,6 +285,7 @@ void transport_free(struct transport *t)
 		close(t->wake);
 	tls_free(t->tls);
 	cond_fini(&t->stopped);
+	cond_fini(&t->spare_wake);
 	mutex_fini(&t->mutex);
 	mutex_fini(&t->changing);
 	free(t);

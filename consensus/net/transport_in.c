@@ -436,11 +436,12 @@ static void sweep(struct transport *t, bool wait)
 		bool ended;
 
 		mutex_lock(&t->mutex);
-		ended = g->used && (g->done || wait);
+		ended = g->used && (g->done || (wait && g->has_thread));
 		mutex_unlock(&t->mutex);
 		if (!ended)
 			continue;
-		pthread_join(g->thread, NULL);
+		if (g->has_thread)
+			pthread_join(g->thread, NULL);
 		mutex_lock(&t->mutex);
 		g->used = false;
 		mutex_unlock(&t->mutex);
@@ -472,20 +473,48 @@ static struct guest *free_slot(struct transport *t)
 	return slot;
 }
 
+void *spare_main(void *arg)
+{
+	struct transport *t = arg;
+
+	mutex_lock(&t->mutex);
+	while (t->spare_guest || !atomic_load(&t->stop)) {
+		struct guest *g = t->spare_guest;
+
+		if (!g) {
+			cond_wait(&t->spare_wake, &t->mutex);
+			continue;
+		}
+		mutex_unlock(&t->mutex);
+		guest_main(g);
+		mutex_lock(&t->mutex);
+		t->spare_guest = NULL;
+	}
+	mutex_unlock(&t->mutex);
+	return NULL;
+}
+
 static void welcome(struct transport *t, struct guest *g, int fd)
 {
+	bool is_served;
+
 	mutex_lock(&t->mutex);
 	*g = (struct guest){.t = t,
 			    .used = true,
 			    .since_ms = transport_now_ms(),
 			    .stream = {.fd = fd}};
 	mutex_unlock(&t->mutex);
-	if (transport_thread(&g->thread, guest_main, g))
+	g->has_thread = transport_thread(&g->thread, guest_main, g);
+	if (g->has_thread)
 		return;
 	mutex_lock(&t->mutex);
-	g->used = false;
+	g->used = is_served = !t->spare_guest && !atomic_load(&t->stop);
+	if (is_served)
+		t->spare_guest = g;
+	cond_signal(&t->spare_wake);
 	mutex_unlock(&t->mutex);
-	close(fd);
+	if (!is_served)
+		close(fd);
 }
 
 /* Peers know a connection by the key that made it, so revoking the new one would not cut these. */

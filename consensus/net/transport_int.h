@@ -84,6 +84,7 @@ struct target {
 struct guest {
 	struct transport *t;
 	pthread_t thread;
+	bool has_thread; /* or else the spare one serves it */
 	/* All under transport.mutex. */
 	bool used, done;        /* done: the thread can be joined */
 	bool spoke, introduced; /* spoke: a byte has arrived */
@@ -98,9 +99,9 @@ struct transport {
 	struct tls *tls;
 	int listener, wake;
 	uint16_t port;
-	pthread_t accept, reload;
-	bool started, reloads;
-	struct cond stopped;
+	pthread_t accept, reload, spare;
+	bool started, reloads, has_spare;
+	struct cond stopped, spare_wake;
 	_Atomic bool stop;
 	_Atomic uint64_t cluster;
 	_Atomic bool has_admitted;   /* the handshake of some caller has succeeded */
@@ -110,7 +111,8 @@ struct transport {
 	uint32_t peer_count; /* slots that have threads */
 	struct peer peers[PEERS_MAX];
 	struct guest guests[GUESTS_MAX];
-	struct notices said; /* about strangers */
+	struct guest *spare_guest; /* NULL: the spare thread is free */
+	struct notices said;       /* about strangers */
 };
 
 /* transport.c */
@@ -163,6 +165,8 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 /* transport_in.c */
 void *reload_main(void *arg);
 void *accept_main(void *transport);
+/* Serves one caller at a time for which no thread could be created. */
+void *spare_main(void *arg);
 void guests_cut(struct transport *t, uint32_t id); /* 0: all */
 void guests_cut_key(struct transport *t, const uint8_t *fingerprint);
 

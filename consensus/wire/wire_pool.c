@@ -153,7 +153,8 @@ enum vs_err wire_pool_add(struct wire_pool *p, struct channel *channel,
 	mutex_lock(&p->mutex);
 	while (tag < p->slot_count && p->slot[tag].wire)
 		tag++;
-	if (tag < p->slot_count && channel->ops->join(channel, &p->loop, tag) && keep_idle(p, 1))
+	if (tag < p->slot_count && channel->ops->join(channel, &p->loop, tag) &&
+	    (keep_idle(p, 1) || p->busy_count))
 		err = wire_new_joined(channel, queued_bytes, out);
 	else
 		channel->ops->close(channel);

@@ -38,3 +38,9 @@ bucket_rules 9001
 for pid in "${readers[@]}"; do
 	wait "$pid" || fail "a read has failed"
 done
+
+# A client can connect when no thread is left.
+cl_limit_threads 1 1
+mkdir "$T/late"
+vs_mount_client "veristore://$(cl_addr 1)" "$T/late" timeout=10
+cmp "$T/source/1.1" "$T/late/new.1" || fail "a new client is not served"
