@@ -21,6 +21,9 @@ cl_kill 3
 rm -rf "$T/d3"
 cl_refused 3 "node=3,cluster=$CL_MEMBERS" 'belonged to another data directory'
 vs_expect 3 'node 3 is unreachable' cl_admin 1 member remove 2
+vs_expect 0 '' cl_admin 1 member add "8@$(cl_addr 8)"
+vs_expect 3 'promoting node 8 would leave no majority' cl_admin 1 member promote 8
+vs_expect 0 '' cl_admin 1 member remove 8
 cl_join 4
 vs_wait 120 member 4 follower || fail "node 4 gets no vote: $(cl_admin 1 member list)"
 cl_admin 1 member remove 3 || fail "node 3 cannot be removed"

@@ -329,35 +329,47 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 	return others ? VS_ERR_BUSY : VS_ERR_NOTSUP;
 }
 
-/* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
-static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *why)
+/* A member that is full like the whole cluster still counts: it stores all that the others do. */
+static bool can_store(const struct node_peer *p)
 {
-	const uint32_t disabling = NODE_FAULT_UNREACHABLE | NODE_FAULT_BLOCKED |
-				   NODE_FAULT_STALLED | NODE_FAULT_DISK_HUNG;
+	const uint32_t faults = p->health.faults;
+
+	return !(faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_BLOCKED | NODE_FAULT_STALLED |
+			   NODE_FAULT_DISK_HUNG)) &&
+	       !(faults & NODE_FAULT_DISK_FULL && faults & NODE_FAULT_SQUEEZED);
+}
+
+/*
+ * Whether a majority remains when that node gains or loses its vote.  A change takes effect before
+ * it commits, so one that leaves none cannot be undone.
+ */
+static enum vs_err check_majority(struct replica *r, uint32_t id, bool will_vote, char *why)
+{
 	const struct node_peer *missing = NULL;
 	uint32_t voters = 0, able = 0;
+	bool changes = false;
 	struct node_status st;
-	const struct node_peer *leaver = NULL;
+	/* Without a leader, this node does not know who is running. */
+	const enum vs_err err =
+		replica_cluster_status(r, &st) && st.leader ? VS_OK : replica_barrier(r);
 
+	if (err)
+		return err;
 	serve_await_reports(r);
 	node_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
-		if (p->member != MEMBER_VOTER)
-			continue;
-		voters += p->id != id;
-		if (p->id == id)
-			leaver = p;
-		else if (p->health.faults & disabling)
-			missing = p;
-		else
-			able++;
+		const bool votes = p->id == id ? will_vote : p->member == MEMBER_VOTER;
+
+		changes |= votes != (p->member == MEMBER_VOTER);
+		voters += votes;
+		able += votes && can_store(p);
+		missing = votes && !can_store(p) ? p : missing;
 	}
-	if (!leaver || !missing || able > voters / 2)
+	if (!changes || !missing || able > voters / 2)
 		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
-		 "removing node %u would leave no majority, because node %u %s or remove that node "
-		 "first",
-		 id, missing->id,
+		 "%s node %u would leave no majority, because node %u %s or remove that node first",
+		 will_vote ? "promoting" : "removing", id, missing->id,
 		 missing->health.faults & NODE_FAULT_UNREACHABLE ? "is unreachable; start"
 								 : "cannot write to its disk; fix");
 	return VS_ERR_BUSY;
@@ -383,18 +395,14 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 				 struct writer *out, char *why)
 {
 	struct node_status st;
-	/* Without a leader, this node does not know who is running. */
-	enum vs_err err = replica_cluster_status(r, &st) && st.leader ? VS_OK : replica_barrier(r);
-	bool is_checked;
+	enum vs_err err = check_majority(r, id, false, why);
+	const bool is_checked = can_supply_data(replica_node(r), id);
 
-	if (!err)
-		err = check_majority_without(r, id, why);
-	is_checked = can_supply_data(replica_node(r), id);
 	admin_put_number(out, "unchecked", !is_checked);
 	if (!err && is_checked)
 		err = verify_other_copy(r, id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
-		err = check_majority_without(r, id, why);
+		err = check_majority(r, id, false, why);
 	if (err)
 		return err;
 	err = cluster_remove_member(replica_cluster(r), id);
@@ -436,10 +444,11 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 					      : VS_ERR_NOENT;
 	}
 	if (!strcmp(op.text, "promote")) {
-		if (!find(n, m.id, &m, why))
-			return VS_ERR_NOENT;
+		const enum vs_err err =
+			find(n, m.id, &m, why) ? check_majority(r, m.id, true, why) : VS_ERR_NOENT;
+
 		m.role = MEMBER_VOTER;
-		return node_member_set(n, &m);
+		return err ? err : node_member_set(n, &m);
 	}
 	if (strcmp(op.text, "add") != 0 || admin_find(request, "addr", ADMIN_TEXT, &addr) ||
 	    strlen(addr.text) >= sizeof m.addr)
