@@ -609,6 +609,13 @@ def not_public():
     assert b"s3-public" in s3("PUT", "/site", headers=PUBLIC, query={"acl": ""}).expect(403).body
     s3("DELETE", "/site", query={"policy": ""}).expect(204)
 
+    # Another node may have the option, and open the bucket later.
+    app = new_client("5001:5001")
+    app("PUT", "/not-yet").expect(200)
+    app("PUT", "/not-yet/k", b"secret").expect(200)
+    app("PUT", "/not-yet/k", headers=PRIVATE, query={"acl": ""}).expect(200)
+    assert os.stat("not-yet/k").st_mode & 0o777 == 0o640
+
 
 def fixture():
     headers = s3.send("GET", "/old/k", b"", {"origin": ORIGIN}).expect(200).headers

@@ -297,7 +297,7 @@ enum fault api_put_object_acl(struct api_call *c)
 		return fault;
 	/* Unlike an upload's header, which tools send by default, this prepares for a later grant.
 	 */
-	if (must_hide && c->serves_public)
+	if (must_hide)
 		change.clear = S_IROTH;
 	if (vfs_changed_mode(attr->mode, change) == attr->mode)
 		return FAULT_NONE;
