@@ -664,12 +664,17 @@ static void writers_on_every_node_wait_while_data_leaves(void **state)
 	rounds(&a, 2);
 	while (tier_wait_for_space(a.tier, true) || tier_wait_for_space(follower.tier, true))
 		;
-	for (uint64_t sent = 0; sent < 2; sent++) {
+	/* Nothing is sent, then a backup, then a pack. */
+	for (uint64_t sent = 0; sent < 3; sent++) {
+		if (sent == 2) {
+			tier_cache_note_pack(a.tier, false);
+			usleep(1000 * HASTY_MS); /* until the next announcement is due */
+		}
 		bucket.base.sent = sent;
 		ok(tier_cache_watch_uploads(a.tier));
 		ok(tier_cache_watch_uploads(follower.tier));
-		assert_int_equal(tier_stalled(a.tier), !sent);
-		assert_int_equal(tier_stalled(follower.tier), !sent);
+		assert_int_equal(tier_stalled(a.tier), sent < 2);
+		assert_int_equal(tier_stalled(follower.tier), sent < 2);
 	}
 	tier_close(follower.tier);
 	open_tier(&a, PATIENT_MS, NULL);
