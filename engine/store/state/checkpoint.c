@@ -431,7 +431,8 @@ enum vs_err checkpoint_record_scrub(struct store *s, struct superblock_scrub scr
 enum vs_err store_record_damage(struct store *s)
 {
 	struct chunk_id ids[STORE_DAMAGED_MAX];
-	const uint32_t count = integrity_damaged(s, ids);
+	const uint32_t count =
+		integrity_damaged(s, ids) + (integrity_total(s, INTEGRITY_CORRUPT_PAGE) != 0);
 	enum vs_err err = VS_OK;
 
 	if (!count)
