@@ -205,7 +205,7 @@ static const char *check_identity(const struct admin_commands *c)
 		if (p->id == s.id)
 			recorded = p->addr;
 		else if (m && !view.index && p->reported &&
-			 !(p->health.faults & NODE_FAULT_UNREACHABLE))
+			 !(p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY)))
 			founders.m[founders.count++] = *m;
 	}
 	return config_identity_obstacle(c->config, recorded, &founders);
