@@ -25,6 +25,12 @@ CL_NO_MOUNT=1 cl_launch 3 identity=identity,timeout=2
 cp node-3.identity identity
 ! cl_health_says d3 'next start' || fail "the corrected file is reported"
 cl_stop 3
+sed "s/$(cl_addr 1)/$(cl_addr 6)/; s/$(cl_addr 2)/$(cl_addr 7)/" node-3.identity >identity
+CL_NO_MOUNT=1 cl_launch 3 identity=identity,timeout=2
+cl_await_health d3 'network link'
+cp node-3.identity identity
+! cl_health_says d3 'next start' || fail "the corrected addresses of its peers are reported"
+cl_stop 3
 cl_launch 3 identity=identity
 cl_await_health d3 healthy
 sed -i "s/$(cl_addr 3)/$(cl_addr 5)/" identity

@@ -192,6 +192,7 @@ static const char *check_identity(const struct admin_commands *c)
 {
 	struct membership founders = {.count = 0};
 	const char *recorded = NULL;
+	bool links_work = true;
 	struct node_status s;
 	struct node_view view;
 
@@ -202,12 +203,16 @@ static const char *check_identity(const struct admin_commands *c)
 	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++) {
 		const struct member *m = membership_find(&view.members, p->id);
 
+		links_work &= !(p->health.faults & NODE_FAULT_LOSSY);
 		if (p->id == s.id)
 			recorded = p->addr;
 		else if (m && !view.index && p->reported &&
-			 !(p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY)))
+			 !(p->health.faults & NODE_FAULT_UNREACHABLE))
 			founders.m[founders.count++] = *m;
 	}
+	/* Peers that dial this node report to it, even if it has wrong addresses for them. */
+	if (!links_work)
+		founders.count = 0;
 	return config_identity_obstacle(c->config, recorded, &founders);
 }
 
