@@ -1168,8 +1168,12 @@ def signatures():
     s3.send("DELETE", url).expect(403, "SignatureDoesNotMatch")
     s3.send("GET", s3.presign("GET", "/signed/k", 60, age_s=120)).expect(403, "AccessDenied")
     assert s3("GET", "/k", headers={"host": "signed.localhost:1"}).expect(200).body == b"data"
-    assert s3("GET", "/signed/k", headers={"host": "s3.localhost:1"}).expect(200).body == b"data"
     s3("GET", "/signed/k", headers={"host": "missing.localhost:1"}).expect(404, "NoSuchBucket")
+    os.mkdir("db")  # too short for CreateBucket, but a bucket all the same
+    s3("PUT", "/db/k", b"short").expect(200)
+    assert s3("GET", "/k", headers={"host": "db.localhost:1"}).expect(200).body == b"short"
+    os.remove("db/k")
+    os.rmdir("db")
     for query in "events=a&events=b", "events=b&events=a":  # minio-go does not sort the values
         _, headers, signer = s3.prepare("GET", "/signed")
         prefix = headers.pop("authorization").rpartition("=")[0]

@@ -5,8 +5,6 @@
 #include <ctype.h>
 #include <strings.h>
 
-#define BUCKET_NAME_MIN 3u
-
 /* Append to the text.  NULL: it is full, or r has failed before. */
 static char *append(struct request *r, const char *s, size_t len)
 {
@@ -95,16 +93,12 @@ void request_add_header(struct request *r, const char *name, const char *value)
 	r->header_count += h == end;
 }
 
-/*
- * The length of the bucket's name at the start of the host; 0: there is none.  Clients put only a
- * name that S3 allows there, so a shorter one, as in s3.localhost, is part of the endpoint's name.
- */
+/* The length of the bucket's name at the start of the host; 0: there is none. */
 static size_t bucket_in_host(const char *host, const char *domain)
 {
 	const size_t len = host ? strcspn(host, ":") : 0, domain_len = strlen(domain);
 
-	if (!domain_len || len < domain_len + 1 + BUCKET_NAME_MIN ||
-	    host[len - domain_len - 1] != '.' ||
+	if (!domain_len || len < domain_len + 2 || host[len - domain_len - 1] != '.' ||
 	    strncasecmp(host + len - domain_len, domain, domain_len) != 0)
 		return 0;
 	return len - domain_len - 1;
