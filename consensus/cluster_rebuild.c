@@ -313,18 +313,15 @@ static const char *rebuild_reason(struct cluster *c)
 {
 	enum node_rebuild_need need = node_rebuild_need(cluster_node(c));
 	struct store_damage damage;
-	struct store_stats stats;
-	bool found;
 
 	if (need == NODE_REBUILD_DIVERGED)
 		return "has diverged";
 	if (need == NODE_REBUILD_NO_SPACE)
 		return "leaves no space for a snapshot";
-	store_stats(c->store, &stats);
 	damage = store_damage(c->store);
 	/* A rebuild brings no chunk that a fetch could not get. */
-	found = damage.other || stats.tree.corrupt_pages || stats.scrub.errors > damage.chunks;
-	return need == NODE_REBUILD_DAMAGED || found ? "is damaged" : NULL;
+	return need == NODE_REBUILD_DAMAGED || damage.other || damage.unlisted ? "is damaged"
+									       : NULL;
 }
 
 enum vs_err cluster_rebuild_ask(struct cluster *c)

@@ -161,7 +161,7 @@ static bool local_chunk_is_evicted(struct replica *replica, uint64_t index, uint
 struct known_damage {
 	struct store *store;
 	struct tier *tier; /* or NULL */
-	bool unlisted;     /* as after a restart: then any local chunk may be the damaged one */
+	bool unlisted;     /* then any local chunk may be damaged */
 	uint32_t count;
 	struct chunk_id chunk[STORE_DAMAGED_MAX];
 };

@@ -182,10 +182,11 @@ bool node_note_rebuild_need(struct node *n, bool needed)
 
 uint64_t node_damaged_items(const struct store_stats *stats)
 {
-	uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
+	const uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
+	const uint64_t found = stats->scrub.errors > by_reads ? stats->scrub.errors : by_reads;
 
-	/* Reads and the scrub may have found the same items. */
-	return stats->scrub.errors > by_reads ? stats->scrub.errors : by_reads;
+	/* The three counts may cover the same items. */
+	return found > stats->known_damage ? found : stats->known_damage;
 }
 
 uint64_t node_elections(struct node *n)

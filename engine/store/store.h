@@ -228,8 +228,7 @@ enum vs_err VS_MUST_USE store_gc(struct store *s, const struct vs_progress *p,
 struct store_scrub_result {
 	uint64_t pages, records, chunks, bytes, errors;
 	uint64_t mended;       /* damaged chunks replaced from another replica: no errors */
-	uint64_t other_errors; /* those that are not in the data of a chunk; not kept across a
-				  restart */
+	uint64_t other_errors; /* its own finds outside chunks; not kept across a restart */
 	uint64_t finished_real_ns;
 	char first_error[160];
 };
@@ -238,7 +237,7 @@ enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct vs_progress *p
 				    struct store_scrub_result *out);
 
 /*
- * The chunks that reads and scrubs have found damaged since the store was opened, without those
+ * The chunks that reads and scrubs have found damaged, also before a restart, without those
  * that were repaired or deleted or that a later scrub found intact.  Returns how many.
  */
 #define STORE_DAMAGED_MAX 256u /* further ones are not remembered */
@@ -284,6 +283,7 @@ struct store_stats {
 	uint64_t state_hash;
 	uint64_t corrupt_chunks; /* unrepaired, found by reads since the last scrub */
 	uint64_t mended_chunks;  /* and replaced from another replica */
+	uint64_t known_damage;   /* the items of store_damage */
 	uint64_t uptime_ns;
 	enum vs_err stopped;
 	struct tree_stats tree;

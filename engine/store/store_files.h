@@ -25,7 +25,5 @@ bool store_start_is_damaged(struct store *s);
  * would survive a restart.  Checkpoints do this too, and each write checks its segment of the log.
  */
 void store_stop_if_overwritten(struct store *s);
-/* Add the damage that reads have found to the last scrub's errors, which outlast a start. */
-enum vs_err VS_MUST_USE store_record_damage(struct store *s);
 
 #endif

@@ -1,11 +1,12 @@
 /*
  * fuzz_superblock: any bytes as a superblock slot, as they are and with a
- * checksum made to fit, so that the decoder is reached; and as a segment table.
+ * checksum made to fit, so that the decoder is reached; and as a segment table and a damage list.
  */
 #include "engine/store/superblock.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/store/damage_list.h"
 #include "tests/lib/env_mem.h"
 
 #include <stdlib.h>
@@ -45,6 +46,7 @@ static void table(const uint8_t *data, size_t len)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	uint8_t slot[SUPERBLOCK_BYTES] = {0};
+	struct damage_list damage;
 
 	if (len)
 		memcpy(slot, data, len < sizeof slot ? len : sizeof slot);
@@ -52,5 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	put_le64(slot + SUPERBLOCK_BYTES - 8, checksum_xxh3(slot, SUPERBLOCK_BYTES - 8));
 	decode(slot);
 	table(data, len);
+	if (!damage_list_decode(bytes_of(data, len), &damage))
+		vs_assert(damage_list_encode(&damage, slot) == len && !memcmp(slot, data, len));
 	return 0;
 }

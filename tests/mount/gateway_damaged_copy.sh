@@ -36,6 +36,6 @@ for first, last, status in (1, 6000000, 500), (1, 3000000, 200), (6000001, 80000
        headers={"x-amz-copy-source": "files/bad", "x-amz-copy-source-range": f"bytes={first}-{last}"}).expect(status)
 END
 
-# Only the number of damaged chunks outlasts a restart.
 vs_remount
 vs_expect 1 'Input/output error' cp "$MNT/files/bad" "$MNT/files/copy"
+cmp -n 3M "$T/content" "$MNT/files/copy" || fail "the data before the damage was not copied"

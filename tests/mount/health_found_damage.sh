@@ -22,6 +22,12 @@ vs_expect 1 'Input/output error' md5sum "$MNT/large"
 vs_expect 0 '' vs_admin restart
 vs_expect 3 damaged vs_admin health
 vs_unmount
+rm "$DATA/veristore.damage"
+vs_mount
+vs_expect 1 'Input/output error' md5sum "$MNT/large"
+vs_remount
+vs_expect 3 damaged vs_admin health
+vs_unmount
 
 DATA=$T/second
 vs_mount

@@ -49,6 +49,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.fsck",
 					       "/veristore.ages*",
 					       "/veristore.ballast*",
+					       "/veristore.damage*",
 					       "/veristore.node*",
 					       "/veristore.quota*",
 					       "/veristore.revoked*",

@@ -102,8 +102,6 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 		return VS_ERR_BUSY;
 	if (node && node_leads(node))
 		(void)!node_transfer_leadership(node, 0); /* else there is an election */
-	if (c->store)
-		(void)!store_record_damage(c->store); /* a failure stops the store */
 	err = mount_suspend(c->mount);
 	if (!err) {
 		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);

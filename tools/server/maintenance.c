@@ -416,11 +416,9 @@ static void *keep(void *arg)
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);
-		(void)!store_record_damage(k->store); /* a failure stops the store */
 		save_timers(k, SAVE_TIMERS_S);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
-	(void)!store_record_damage(k->store);
 	save_timers(k, 0);
 	return NULL;
 }

@@ -257,8 +257,7 @@ struct store_damage store_damage(struct store *s)
 		key_chunk(&k, ids[i].index, ids[i].data_off);
 		d.digest += checksum_xxh3(k.b, k.len);
 	}
-	d.unlisted = d.chunks == STORE_DAMAGED_MAX || integrity_last_scrub(s).errors > d.chunks;
-	d.other =
-		integrity_total(s, INTEGRITY_CORRUPT_PAGE) || integrity_last_scrub(s).other_errors;
+	d.unlisted = integrity_has(s, DAMAGE_UNLISTED);
+	d.other = integrity_has(s, DAMAGE_OTHER);
 	return d;
 }

@@ -386,6 +386,8 @@ enum vs_err store_open(const struct store_config *config, struct store_report *r
 	/* before anybody is promised anything: an older program must not read it as it was */
 	else if (!err && outdated(s, config))
 		err = store_checkpoint(s, NULL);
+	if (!err)
+		err = integrity_load(s, checkpoint_last(s));
 	if (err) {
 		explain(report, err);
 		store_free(s);

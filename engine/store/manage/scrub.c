@@ -59,6 +59,7 @@ static void note(struct scrub *c, const char *what, uint64_t a, uint64_t b, enum
 static void note_other(struct scrub *c, const char *what, uint64_t a, uint64_t b, enum vs_err err)
 {
 	c->r.other_errors++;
+	integrity_flag(c->s, DAMAGE_OTHER);
 	note(c, what, a, b, err);
 }
 
@@ -203,9 +204,12 @@ static enum vs_err scrub_chunks(struct scrub *c)
 static enum vs_err run(struct scrub *c, struct store_scrub_result *out)
 {
 	struct store *s = c->s;
+	struct chunk_id damaged[STORE_DAMAGED_MAX];
 	struct store_stats st;
 	enum vs_err err;
 
+	if (c->phase == NONE)
+		integrity_begin_scrub(s);
 	store_stats(s, &st);
 	c->done = c->r.bytes;
 	c->total = st.live_bytes + st.tree.used_pages * TREE_PAGE;
@@ -219,6 +223,7 @@ static enum vs_err run(struct scrub *c, struct store_scrub_result *out)
 		return err;
 	c->r.mended = integrity_total(s, INTEGRITY_REPAIRED_CHUNK) - st.mended_chunks;
 	c->r.finished_real_ns = store_now_ns(s);
+	(void)store_damaged_chunks(s, damaged); /* forgets the deleted ones */
 	integrity_finish_scrub(s, &c->r);
 	err = checkpoint_record_scrub(s, figures(&c->r));
 	*out = c->r;

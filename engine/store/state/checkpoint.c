@@ -367,6 +367,7 @@ enum vs_err checkpoint_write(struct store *s, bool clean, struct store_checkpoin
 	atomic_store(&c->generation, f.sb.generation);
 	freed = give_back(s, &f);
 	free(f.segs);
+	integrity_save(s);
 	atomic_store(&c->time_ns, store_mono_ns(s));
 	atomic_store(&c->duration_ns, atomic_load(&c->time_ns) - start);
 	mutex_lock(&c->mutex);
@@ -424,24 +425,6 @@ enum vs_err checkpoint_record_scrub(struct store *s, struct superblock_scrub scr
 	checkpoint_acquire(s);
 	s->checkpointer->last.scrub = scrub;
 	err = checkpoint_write(s, false, NULL);
-	checkpoint_release(s);
-	return err;
-}
-
-enum vs_err store_record_damage(struct store *s)
-{
-	struct chunk_id ids[STORE_DAMAGED_MAX];
-	const uint32_t count =
-		integrity_damaged(s, ids) + (integrity_total(s, INTEGRITY_CORRUPT_PAGE) != 0);
-	enum vs_err err = VS_OK;
-
-	if (!count)
-		return VS_OK;
-	checkpoint_acquire(s);
-	if (count > s->checkpointer->last.scrub.errors) {
-		s->checkpointer->last.scrub.errors = count;
-		err = checkpoint_write(s, false, NULL);
-	}
 	checkpoint_release(s);
 	return err;
 }
