@@ -33,7 +33,7 @@ enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs
 	if (!c->uid)
 		return VS_OK;
 	/* Linux ignores an ACL whose mask is empty. */
-	if (c->uid != a->uid && (a->mode & S_IRWXG)) {
+	if (a->id && c->uid != a->uid && (a->mode & S_IRWXG)) {
 		enum vs_err err = check_acl(fs, c, a, access);
 
 		if (err != VS_ERR_NODATA)

@@ -43,7 +43,7 @@ enum vs_err VS_MUST_USE vfs_next_name(struct fs *fs, uint64_t dir, struct bytes 
 /* --- permissions (access.c), as Linux checks them; uid 0 has all --- */
 
 enum vfs_access { VFS_MAY_SEARCH = 1, VFS_MAY_WRITE = 2, VFS_MAY_READ = 4 };
-/* Check the mode and the ACL.  VS_ERR_ACCES. */
+/* Check the mode, and the ACL unless the id is 0.  VS_ERR_ACCES. */
 enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
 				   const struct vfs_attr *a, uint32_t access);
 /* Check that the caller may add a name to dir, or take one from `entry`.  VS_ERR_ACCES, _PERM. */

@@ -433,6 +433,66 @@ def private_objects():
     set_acl(app, "", PRIVATE).expect(200)
 
 
+def copies_open_nothing():
+    """Without an ACL of its own, a copy is open to nobody who could not read its source."""
+    def copy(client, source, path, headers=None):
+        client("PUT", path, headers={"x-amz-copy-source": source, **(headers or {})}).expect(200)
+
+    app, root, colleague = new_client("5001:5001"), new_client("0"), new_client("5002:5001")
+    app("PUT", "/staging").expect(200)
+    app("PUT", "/staging", policy("staging/pub/*"), query={"policy": ""}).expect(204)
+    app("PUT", "/front", headers=PUBLIC).expect(200)
+    for source, status in ("staging/pub/k", 200), ("staging/k", 403):
+        app("PUT", "/" + source, b"data").expect(200)
+        for client in root, app:
+            for key in "copy", "parts":
+                app("DELETE", "/front/" + key).expect(204)
+            copy(client, source, "/front/copy")
+            upload = client.begin_upload("/front/parts")
+            client("PUT", "/front/parts", headers={"x-amz-copy-source": source},
+                   query={"uploadId": upload, "partNumber": "1"}).expect(200)
+            client.complete("/front/parts", upload, [b"data"]).expect(200)
+            for key in "copy", "parts":
+                app.send("GET", "/front/" + key).expect(status)
+    copy(app, "staging/k", "/front/copy", PUBLIC)
+    app.send("GET", "/front/copy").expect(200)
+    copy(app, "staging/k", "/staging/copy")
+    assert os.stat("staging/copy").st_mode & 0o777 == 0o644
+
+    # With a POSIX ACL, the group's bits are only the mask.
+    subprocess.check_call("chmod 600 k && setfacl -m u:5003:r k && mkdir team && chown 5001 team && "
+                          "setfacl -d -m u:5003:r,g::-,o::- team", shell=True, cwd="staging")
+    for key, client, status in ("moved", colleague, 403), ("team/moved", new_client("5003:5003"), 200):
+        copy(app, "staging/k", "/staging/" + key)
+        client("GET", "/staging/" + key).expect(status)
+    for bucket in "/staging", "/front":
+        app("DELETE", bucket, query={"policy": ""}).expect(204)
+
+
+def public_or_refused():
+    """A request for public-read succeeds only if the object is then public."""
+    app, private = new_client("5001:5001"), new_client("5002:5002", "--umask", "077")
+    for bucket, document in ("by-acl", None), ("by-policy", policy("by-policy/*")):
+        app("PUT", "/" + bucket, headers={} if document else PUBLIC).expect(200)
+        if document:
+            app("PUT", "/" + bucket, document, query={"policy": ""}).expect(204)
+        os.chmod(bucket, 0o777)
+        private("PUT", f"/{bucket}/closed/old").expect(200)
+        for client, key, status in ((private, "k", 200), (private, "new/k", 403), (private, "closed/k", 403),
+                                    (new_client("5002:5001", "--umask", "077"), "in-group", 403),
+                                    (new_client("5002:5001", "--umask", "007"), "team/k", 200), (s3, "own/k", 200)):
+            client("PUT", f"/{bucket}/{key}", headers=PUBLIC).expect(status)
+            assert os.path.exists(f"{bucket}/{key}") == (status == 200)
+            if status == 200:
+                app.send("GET", f"/{bucket}/{key}").expect(200)
+        private("PUT", f"/{bucket}/closed/old", headers=PUBLIC, query={"acl": ""}).expect(403)
+        private("PUT", f"/{bucket}/later").expect(200)
+        app.send("GET", f"/{bucket}/later").expect(403)
+        private("PUT", f"/{bucket}/later", headers=PUBLIC, query={"acl": ""}).expect(200)
+        app.send("GET", f"/{bucket}/later").expect(200)
+        app("DELETE", "/" + bucket, query={"policy": ""}).expect(204)
+
+
 def tags():
     def of(key):
         reply = s3("GET", "/tags/" + key, query={"tagging": ""}).expect(200)

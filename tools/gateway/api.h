@@ -72,7 +72,7 @@ const char *api_absent_feature(const struct request *r);
 api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_policy,
 	api_delete_policy, api_get_policy_status, api_get_bucket_acl, api_put_bucket_acl,
 	api_get_object_acl, api_put_object_acl;
-/* Refuse x-amz-acl: public-read for a key that the bucket does not make public. */
+/* Refuse x-amz-acl: public-read for a key that it would not make public. */
 api_fn api_check_new_acl;
 /*
  * What that value of x-amz-acl, which may be NULL, does to an object's mode in c->bucket.  Without
@@ -80,6 +80,9 @@ api_fn api_check_new_acl;
  */
 enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
 			struct vfs_mode_change *out);
+/* Close the copy of c->source, which has that key, to those whom more than its mode keeps out. */
+enum vs_err VS_MUST_USE api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name,
+					const char *key);
 bool api_asks_public(const struct api_call *c);
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */

@@ -219,7 +219,7 @@ enum fault api_put_part(struct api_call *c)
 
 struct copy {
 	struct vfs_attr bucket;
-	const char *key;
+	const char *bucket_name, *key;
 	bool onto_itself, keeps_file;
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
@@ -231,12 +231,11 @@ struct copy {
 
 static enum fault find_source(struct api_call *c, struct copy *k)
 {
-	const char *bucket;
-	enum fault fault = request_copy_source(&c->request, &bucket, &k->key);
+	enum fault fault = request_copy_source(&c->request, &k->bucket_name, &k->key);
 
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
-	fault = api_find_bucket(c, bucket, &k->bucket);
+	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
 	if (!fault && api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &k->bucket))
 		return FAULT_OTHER_OWNER;
@@ -386,6 +385,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	    ((fault = check_tool_md5(c, k, META_RCLONE_MD5)) ||
 	     (fault = check_tool_md5(c, k, META_S3CMD_ATTRS))))
 		return fault;
+	if (!err && !k->onto_itself)
+		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key);
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && *has_digest && meta_parts_vary(&c->digest))

@@ -3,6 +3,7 @@
 
 #include "consensus/cluster.h"
 #include "consensus/replica_host.h"
+#include "fs/state/acl.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
@@ -203,79 +204,161 @@ enum fault api_put_bucket_acl(struct api_call *c)
 		     : api_set(c, BUCKET_ACL, bytes_text(is_public ? BUCKET_PUBLIC_READ : ""));
 }
 
-/* VS_ERR_ACCES: no grant covers the key. */
-static enum vs_err VS_MUST_USE find_key_grant(const struct api_call *c, struct bucket_grant *out)
-{
-	const struct policy_query q = {c->request.bucket, POLICY_GET, c->request.key};
+/* An unsigned request for one key. */
+struct visit {
+	struct bucket_grant grant;
+	struct actor reader;
+	struct path path;
+	bool is_granted;
+};
 
-	return buckets_find_grant(c->actor.fs, c->bucket.id, &q, out);
+/* VS_ERR_ACCES: no grant covers the key, or its author cannot search the way. */
+static enum vs_err VS_MUST_USE visit_key(const struct api_call *c, uint64_t bucket,
+					 const char *name, const char *key, struct visit *v)
+{
+	const struct policy_query q = {name, POLICY_GET, key};
+	enum vs_err err;
+
+	*v = (struct visit){.reader = c->actor};
+	err = buckets_find_grant(c->actor.fs, bucket, &q, &v->grant);
+	v->is_granted = !err;
+	v->reader.call = v->grant.author;
+	if (!err)
+		err = path_resolve(&v->reader, OBJECT_ROOT, bytes_text(name), &v->path);
+	return err ? err : path_resolve(&v->reader, bucket, bytes_text(key), &v->path);
 }
 
-static enum fault require_key_grant(struct api_call *c)
+static enum vs_err VS_MUST_USE visit_own_key(const struct api_call *c, struct visit *v)
 {
-	const enum vs_err err = find_key_grant(c, &(struct bucket_grant){0});
+	return visit_key(c, c->bucket.id, c->request.bucket, c->request.key, v);
+}
 
-	return err == VS_ERR_ACCES ? FAULT_OBJECT_ACL : api_fault(c, err);
+static enum vs_err VS_MUST_USE visit_file(const struct visit *v, const struct vfs_attr *file)
+{
+	return buckets_covers_mode(&v->grant, file->mode)
+		       ? actor_may(&v->reader, file, VFS_MAY_READ)
+		       : VS_ERR_ACCES;
+}
+
+/* What the user would make in dir, apart from a default ACL. */
+static struct vfs_attr new_attr(const struct vfs_call *user, const struct vfs_attr *dir,
+				uint32_t mode)
+{
+	return (struct vfs_attr){.uid = user->uid,
+				 .gid = dir->mode & S_ISGID ? dir->gid : user->gid,
+				 .mode = mode & ~user->umask};
+}
+
+/* Refuse public-read unless it makes the key public.  file is NULL for an upload. */
+static enum fault check_can_publish(struct api_call *c, const struct vfs_attr *file)
+{
+	struct visit v;
+	enum vs_err err = visit_own_key(c, &v);
+	const struct vfs_attr dir = new_attr(&c->actor.call, &v.path.dir, S_IFDIR | 0777);
+	struct vfs_attr published =
+		file ? *file : new_attr(&c->actor.call, &v.path.dir, S_IFREG | 0666);
+
+	published.mode |= S_IROTH;
+	published.id = 0; /* the stored ACL does not have that bit yet */
+	if (!err && !v.path.has_parent)
+		err = actor_may(&v.reader, &dir, VFS_MAY_SEARCH);
+	if (!err)
+		err = visit_file(&v, &published);
+	if (err != VS_ERR_ACCES)
+		return api_fault(c, err);
+	return v.is_granted ? FAULT_HIDDEN_FROM_GRANT : FAULT_OBJECT_ACL;
 }
 
 enum fault api_check_new_acl(struct api_call *c)
 {
-	return api_asks_public(c) ? require_key_grant(c) : FAULT_NONE;
+	return api_asks_public(c) ? check_can_publish(c, NULL) : FAULT_NONE;
 }
 
 enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
 			struct vfs_mode_change *out)
 {
-	bool heeds_modes = false;
-	const enum vs_err err =
-		(acl && *acl) || (denied & S_IROTH)
-			? buckets_heeds_modes(c->actor.fs, c->bucket.id, &heeds_modes)
-			: VS_OK;
+	bool hides = false;
+	enum vs_err err = VS_OK;
 
 	*out = (struct vfs_mode_change){0};
-	if (heeds_modes && acl && !strcmp(acl, BUCKET_PUBLIC_READ))
+	if (acl && !strcmp(acl, BUCKET_PUBLIC_READ))
 		out->set = S_IROTH;
-	else if (heeds_modes)
+	else if ((acl && *acl) || (denied & S_IROTH))
+		err = buckets_heeds_modes(c->actor.fs, c->bucket.id, &hides);
+	if (hides)
 		out->clear = S_IROTH;
 	return api_fault(c, err);
 }
 
-/* Whether an unsigned request could read c->source if it had that mode. */
-static enum fault would_be_public(struct api_call *c, uint32_t mode, bool *out)
+/* Whether the source's group is kept out by its POSIX ACL, and the copy inherits none. */
+static enum vs_err VS_MUST_USE would_open_to_group(struct api_call *c, bool *out)
 {
-	struct bucket_grant grant = {0};
-	struct actor reader = c->actor;
+	const struct vfs_attr *source = &c->source.version.attr;
+	const struct vfs_call member = {.uid = UINT32_MAX, .gid = source->gid};
 	struct path p;
-	enum vs_err err = find_key_grant(c, &grant);
+	enum vs_err err = source->mode & S_IRGRP
+				  ? vfs_access(c->actor.fs, &member, source, VFS_MAY_READ)
+				  : VS_OK;
 
-	reader.call = grant.author;
+	*out = false;
+	if (err != VS_ERR_ACCES)
+		return err;
+	err = path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &p);
 	if (!err)
-		err = path_resolve(&reader, OBJECT_ROOT, bytes_text(c->request.bucket), &p);
+		err = vfs_getxattr(c->actor.fs, p.dir.id, bytes_text(ACL_DEFAULT), NULL, 0,
+				   &(size_t){0});
+	*out = err == VS_ERR_NODATA;
+	return *out ? VS_OK : err;
+}
+
+enum vs_err api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name, const char *key)
+{
+	bool opens_to_group, heeds_modes = false;
+	struct visit v;
+	enum vs_err err = would_open_to_group(c, &opens_to_group);
+
+	if (opens_to_group)
+		c->sink.denied |= S_IRWXG;
 	if (!err)
-		err = path_resolve(&reader, c->bucket.id, bytes_text(c->request.key), &p);
+		err = buckets_heeds_modes(c->actor.fs, c->bucket.id, &heeds_modes);
+	if (err || !heeds_modes)
+		return err;
+	err = visit_key(c, bucket, name, key, &v);
 	if (!err)
-		err = actor_may(&reader, &c->source.version.attr, VFS_MAY_READ);
-	*out = !err && buckets_covers_mode(&grant, mode);
-	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
+		err = visit_file(&v, &c->source.version.attr);
+	if (err != VS_ERR_ACCES)
+		return err;
+	c->sink.denied |= S_IRWXO;
+	return VS_OK;
 }
 
 enum fault api_get_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
-	bool is_public;
-	enum fault fault = api_open_object(c);
+	const enum fault fault = api_open_object(c);
+	struct visit v;
+	enum vs_err err;
 
-	if (fault || (fault = would_be_public(c, attr->mode, &is_public)))
+	if (fault)
 		return fault;
-	return put_acl(c, attr->uid, is_public);
+	err = visit_own_key(c, &v);
+	if (!err)
+		err = visit_file(&v, attr);
+	return err && err != VS_ERR_ACCES ? api_fault(c, err) : put_acl(c, attr->uid, !err);
 }
 
 static enum fault check_can_hide(struct api_call *c)
 {
-	bool stays_public;
-	const enum fault fault = would_be_public(c, 0, &stays_public);
+	struct vfs_attr hidden = c->source.version.attr;
+	struct visit v;
+	enum vs_err err = visit_own_key(c, &v);
 
-	return fault || !stays_public ? fault : FAULT_PUBLIC_BY_POLICY;
+	hidden.mode &= ~(uint32_t)S_IROTH;
+	if (!err)
+		err = visit_file(&v, &hidden);
+	if (!err)
+		return FAULT_PUBLIC_BY_POLICY;
+	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
 }
 
 enum fault api_put_object_acl(struct api_call *c)
@@ -291,7 +374,7 @@ enum fault api_put_object_acl(struct api_call *c)
 	if (!fault && api_check_owner(c, attr))
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
-	    (is_public && (fault = require_key_grant(c))) ||
+	    (is_public && (fault = check_can_publish(c, attr))) ||
 	    (must_hide && (fault = check_can_hide(c))) ||
 	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)))
 		return fault;
