@@ -161,6 +161,11 @@ bool node_space_is_squeezed(const struct node *n)
 	return has_lasted(n, n->space->squeezed_ms, SQUEEZED_MS);
 }
 
+bool node_space_has_shrunk(const struct node *n)
+{
+	return n->space->squeezed_ms != 0;
+}
+
 bool node_space_awaits_transfer(const struct node *n)
 {
 	return n->space->failed_transfer_ms != 0;

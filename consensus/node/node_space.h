@@ -37,6 +37,8 @@ uint64_t node_space_ready(const struct node *n) REQUIRES(n->mutex);
 bool node_space_is_full(const struct node *n) REQUIRES(n->mutex);
 /* Whether another program has filled this node's disk, and has not given any of it back. */
 bool node_space_is_squeezed(const struct node *n) REQUIRES(n->mutex);
+/* The same without waiting for it to last, so a segment that is being created may cause it. */
+bool node_space_has_shrunk(const struct node *n) REQUIRES(n->mutex);
 
 /* The writer waits for space, or no longer does. */
 void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);

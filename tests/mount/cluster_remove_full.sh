@@ -18,6 +18,10 @@ vs_expect 1 'No space left' dd if=/dev/zero of="$T/d3/other" bs=1M
 vs_wait 60 dd if=/dev/urandom of="$T/m1/large" bs=1M count=2 status=none || fail "two members cannot write"
 cl_await_health "$T/d1" 'cannot write: its disk is full'
 vs_expect 3 'node 3 cannot write to its disk' cl_admin 1 member remove 2
+cl_stop 3
+cl_start 3
+vs_wait 60 eval '! is_reported_down' || fail "node 3 does not return"
+vs_expect 3 'node 3 cannot write to its disk' cl_admin 1 member remove 2
 rm "$T/d3/other" "$T/m1/large"
 cl_await_health "$T/d1" healthy
 

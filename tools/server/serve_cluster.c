@@ -336,7 +336,8 @@ static bool can_store(const struct node_peer *p)
 
 	return !(faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_BLOCKED | NODE_FAULT_STALLED |
 			   NODE_FAULT_DISK_HUNG)) &&
-	       !(faults & NODE_FAULT_DISK_FULL && faults & NODE_FAULT_SQUEEZED);
+	       !(faults & NODE_FAULT_DISK_FULL &&
+		 faults & (NODE_FAULT_SQUEEZED | NODE_FAULT_SHRUNK));
 }
 
 /*
