@@ -115,7 +115,8 @@ static const struct {
 		      "check the network and the firewall between that node and the leader"},
 	[LOSSY] = {"link-lossy", HEALTH_DEGRADED,
 		   "check the MTU and the packet loss between that node and the others, in both "
-		   "directions, for example with 'ping -M do -s 1472'"},
+		   "directions, for example with 'ping -M do -s 1472'; also check that it was "
+		   "started with their right addresses"},
 	[BEHIND] = {"node-behind", HEALTH_DEGRADED,
 		    "wait if it is catching up or receiving a snapshot; otherwise check its disk "
 		    "and its log, and restart it"},
