@@ -333,7 +333,8 @@ enum vs_err cluster_rebuild_ask(struct cluster *c)
 	bool wanted, held, granted;
 
 	node_status(cluster_node(c), &st);
-	reason = st.count > 1 ? rebuild_reason(c) : NULL;
+	/* A node that joins may know a leader, but no members yet. */
+	reason = st.count > 1 || (st.leader && st.leader != st.id) ? rebuild_reason(c) : NULL;
 	wanted = node_note_rebuild_need(cluster_node(c), reason != NULL);
 	held = reason && !wanted;
 	if ((wanted && !r->wanted) || (held && !r->held)) {

@@ -41,6 +41,7 @@ enum node_news {
 	NODE_NEWS_DISK,         /* disk full, slow or hung */
 	NODE_NEWS_MEMBERS,      /* the membership changed */
 	NODE_NEWS_TRANSFER,     /* a state transfer is sent or received */
+	NODE_NEWS_NO_SPACE,     /* the one that is received does not fit */
 	NODE_NEWS_DIVERGED,     /* the state differs from that of the others */
 	NODE_NEWS_PEER,         /* a connection to another node came, went or was refused */
 	NODE_NEWS_RELOADED,     /* new TLS files are in use */

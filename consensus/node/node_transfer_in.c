@@ -239,7 +239,8 @@ enum vs_err node_rebuild(struct node *n)
 	bool alone;
 
 	mutex_lock(&n->mutex);
-	alone = membership_voters(raft_members(n->raft)) < 2;
+	alone = membership_voters(raft_members(n->raft)) < 2 &&
+		(!n->st.leader || n->st.leader == n->cfg.id);
 	if (!alone) {
 		n->transfer_in->rebuild = true;
 		cond_signal(&n->cond.transfer);
@@ -318,7 +319,9 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 		abort_transfer(n);
 	} else {
 		if (!in_the_way || !t->in_the_way)
-			node_notify(n, NODE_NEWS_TRANSFER, "cannot store the snapshot%s: %s",
+			node_notify(n,
+				    err == VS_ERR_NOSPC ? NODE_NEWS_NO_SPACE : NODE_NEWS_TRANSFER,
+				    "cannot store the snapshot%s: %s",
 				    in_the_way ? " beside the old store" : "", vs_err_text(err));
 		t->in_the_way = in_the_way;
 		if (err == VS_ERR_NOSPC)

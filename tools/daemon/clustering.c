@@ -1,16 +1,31 @@
 #include "tools/daemon/clustering.h"
 
+#include "consensus/replica_host.h"
 #include "engine/base/assert.h"
+#include "engine/base/lack.h"
 #include "engine/base/thread.h"
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"
+#include "tools/common/words.h"
+#include "tools/daemon/early_admin.h"
 #include "tools/daemon/member_file.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 /* The last refusal; start-up reads it when it failed, then there is one thread. */
 static struct mutex lock = {PTHREAD_MUTEX_INITIALIZER};
 static char refusal[CONFIG_WHY_MAX], heard[CONFIG_WHY_MAX / 2];
+
+static atomic_bool joins, has_told_of_space;
+
+/* Whoever starts the daemon is waiting, and the log may be on the full disk. */
+static void tell_joiner_of_space(const char *text)
+{
+	lack_note(LACK_SPACE);
+	if (!atomic_exchange(&has_told_of_space, true))
+		words_line(stderr, "veristore: %s; the join waits for free space", text);
+}
 
 static void news(void *arg, enum node_news what, const char *text)
 {
@@ -22,6 +37,7 @@ static void news(void *arg, enum node_news what, const char *text)
 		[NODE_NEWS_DISK] = LOG_ID_CLUSTER_DISK,
 		[NODE_NEWS_MEMBERS] = LOG_ID_CLUSTER_MEMBERS,
 		[NODE_NEWS_TRANSFER] = LOG_ID_CLUSTER_COPY,
+		[NODE_NEWS_NO_SPACE] = LOG_ID_CLUSTER_COPY,
 		[NODE_NEWS_DIVERGED] = LOG_ID_CLUSTER_DIVERGED,
 		[NODE_NEWS_PEER] = LOG_ID_CLUSTER_PEER,
 		[NODE_NEWS_RELOADED] = LOG_ID_CLUSTER_PEER,
@@ -35,6 +51,8 @@ static void news(void *arg, enum node_news what, const char *text)
 	if (what == NODE_NEWS_RELOADED)
 		logfile_reset_rate(ids[what]);
 	logfile(ids[what], "%s", text);
+	if (what == NODE_NEWS_NO_SPACE && atomic_load(&joins))
+		tell_joiner_of_space(text);
 	mutex_lock(&lock);
 	/* what another node said of this one explains the most */
 	if (what == NODE_NEWS_PEER || what == NODE_NEWS_CERTIFICATE)
@@ -70,6 +88,17 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .version = VS_VERSION,
 				       .news = news};
 	memcpy(out->addr, cc->addr, sizeof out->addr);
+}
+
+enum vs_err clustering_join(struct replica *r, const char *data_dir)
+{
+	enum vs_err err;
+
+	early_admin_start(data_dir);
+	atomic_store(&joins, true);
+	err = replica_catch_up(r);
+	atomic_store(&joins, false);
+	return err;
 }
 
 bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage, bool wait,

@@ -13,6 +13,10 @@
 /* c has node != 0 and outlives *out. */
 void clustering_config(const struct config *c, struct cluster_config *out);
 
+/* replica_catch_up for a new node, which meanwhile tells its user and health why it waits. */
+struct replica;
+enum vs_err VS_MUST_USE clustering_join(struct replica *r, const char *data_dir);
+
 /* Why the node could not start, as far as it said so; "" when it did not. */
 const char *clustering_why(void);
 
