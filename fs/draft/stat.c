@@ -4,6 +4,7 @@
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
 #include "fs/record/unreported.h"
+#include "fs/state/ledger.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
 static void overlay(struct fs *fs, const struct draft *d, const struct object *o,
@@ -74,7 +75,7 @@ enum vs_err draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out)
 		add_inode_state(i, out);
 	if (err != VS_ERR_NOENT || !i->ghost)
 		return err;
-	record_attr(i->ghost, i->id, out);
+	record_attr(&i->ghost->ghost.attributes, i->id, out);
 	return VS_OK;
 }
 

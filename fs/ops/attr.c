@@ -7,6 +7,7 @@
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
+#include "fs/state/ledger.h"
 
 enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
@@ -275,8 +276,8 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 	if (err)
 		return err;
 	if (i->ghost) {
-		set_owner(c, s, i->ghost);
-		set_times(fs, NULL, s, i->ghost);
+		set_owner(c, s, &i->ghost->ghost.attributes);
+		set_times(fs, NULL, s, &i->ghost->ghost.attributes);
 		rest = 0;
 	} else if (s->handle && handle_is_lost(s->handle)) {
 		err = VS_ERR_LOST;

@@ -73,15 +73,13 @@ void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bo
 
 void dir_removed(struct fs *fs, struct inode *i, const struct object *o)
 {
+	struct object last = *o;
+
 	discard(fs, i, 0);
-	i->ghost = malloc(sizeof *i->ghost);
-	if (!i->ghost)
-		return;
-	*i->ghost = *o;
-	i->ghost->nlink = i->ghost->entries = 0;
-	i->ghost->ctime_ns = fs_now(fs);
-	i->ghost->tail = bytes_of(NULL, 0);
-	name_move(&fs->table, i, NAME_KEPT);
+	last.nlink = last.entries = 0;
+	last.ctime_ns = fs_now(fs);
+	last.tail = bytes_of(NULL, 0);
+	name_keep_ghost(&fs->table, i, &last);
 }
 
 /* After a failure here, the sweep or the end of the session deletes it. */

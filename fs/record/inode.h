@@ -43,7 +43,7 @@ struct inode {
 	_Atomic uint32_t writers;      /* [claim] to change; those with VFS_OPEN_WRITE */
 	struct vfs_handle *handles;    /* [claim] */
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
-	struct object *ghost;          /* [claim] the attributes of a removed directory */
+	struct ledger_entry *ghost;    /* [claim] of a removed directory (name.h), or NULL */
 
 	/* [claim] to change; readable handles in LOSS_CRASHED, which no kernel cache may serve */
 	_Atomic uint32_t crashed_readers;

@@ -1,6 +1,16 @@
 #include "fs/record/name.h"
 
+#include "fs/state/ledger.h"
+
 #include <stdlib.h>
+
+static void free_ghost(struct ledger_entry *e)
+{
+	if (e && e->number)
+		ledger_remove(e);
+	else
+		free(e);
+}
 
 void name_move(struct inode_table *t, struct inode *i, enum name_state to)
 {
@@ -9,12 +19,23 @@ void name_move(struct inode_table *t, struct inode *i, enum name_state to)
 		inode_hold(t, i);
 		t->kept++;
 	} else if (i->name == NAME_KEPT) {
-		free(i->ghost);
+		free_ghost(i->ghost);
 		i->ghost = NULL;
 		t->kept--;
 		inode_put(t, i);
 	}
 	i->name = to;
+}
+
+void name_keep_ghost(struct inode_table *t, struct inode *i, const struct object *attributes)
+{
+	const struct ledger_entry e = {.kind = LEDGER_GHOST, .ghost = {i->id, *attributes}};
+
+	i->ghost = ledger_is_open() ? ledger_add(&e) : NULL;
+	if (!i->ghost && (i->ghost = malloc(sizeof e)))
+		memcpy(i->ghost, &e, sizeof e);
+	if (i->ghost)
+		name_move(t, i, NAME_KEPT);
 }
 
 void name_settle(struct inode_table *t, struct inode *i)

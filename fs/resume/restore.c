@@ -445,6 +445,19 @@ static enum vs_err VS_MUST_USE recover_keys(struct fs *fs, enum key_kind kind)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+static enum vs_err VS_MUST_USE restore_ghost(struct fs *fs, struct ledger_entry *e)
+{
+	struct inode *i;
+	const enum vs_err err = inode_take(&fs->table, e->ghost.id, &i);
+
+	if (err)
+		return err;
+	i->ghost = e;
+	name_move(&fs->table, i, NAME_KEPT);
+	inode_give(&fs->table, i);
+	return VS_OK;
+}
+
 enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 {
 	enum vs_err err;
@@ -462,6 +475,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	for (struct ledger_entry *e = NULL; !err && (e = ledger_next(e));)
 		if (e->kind == LEDGER_HOLDER)
 			err = adopt_holder(fs, e);
+		else if (e->kind == LEDGER_GHOST)
+			err = restore_ghost(fs, e);
 		else if (e->kind == LEDGER_PAGES)
 			adopt_current_pages(fs, &e->pages);
 		else if (e->kind == LEDGER_KNOWN && e->known.dir)

@@ -15,6 +15,7 @@
 #define VS_FS_LEDGER_H
 
 #include "consensus/replica.h"
+#include "engine/object/object.h"
 
 #define LEDGER_VERSION 6u
 #define LEDGER_ENTRIES (1u << 20)
@@ -31,6 +32,7 @@ enum ledger_kind {
 	LEDGER_KNOWN,
 	LEDGER_STALE,
 	LEDGER_REDO,
+	LEDGER_GHOST,
 };
 
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
@@ -106,6 +108,12 @@ struct ledger_redo {
 	bool replaces; /* the writes began on an empty version */
 };
 
+/* A removed directory that the kernel still knows, with its last attributes. */
+struct ledger_ghost {
+	uint64_t id;
+	struct object attributes;
+};
+
 struct ledger_block {
 	uint64_t off;
 	_Atomic uint16_t len; /* 0: it has been stored */
@@ -128,6 +136,7 @@ struct ledger_entry {
 		struct ledger_known known;
 		struct ledger_stale stale;
 		struct ledger_redo redo;
+		struct ledger_ghost ghost;
 	};
 };
 

@@ -658,6 +658,19 @@ def references_stay():
         os.close(path)
 
 
+def removed_directory_stays():
+    os.mkdir("gone", 0o750)
+    fd = os.open("gone", os.O_RDONLY)
+    os.rmdir("gone")
+    for event, mode in (restart, 0o700), (crash, 0o711):
+        os.fchmod(fd, mode)
+        event()
+        os.utime(fd)  # so that the kernel asks
+        assert (os.fstat(fd).st_nlink, os.fstat(fd).st_mode & 0o777) == (0, mode)
+        assert os.listdir(fd) == []
+    os.close(fd)
+
+
 def crashes_under_load():
     under_load(crash)
 
@@ -671,7 +684,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          crash_repeats_no_stored_write, crash_keeps_appends, repeated_appends_stay_whole, readers_keep_their_position,
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
-         removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
+         removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
+         restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
