@@ -78,7 +78,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = was->size;
 	h->view->has_pages = true;
-	h->view->version = h->version = 0;
+	h->view->version = h->view->change = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;

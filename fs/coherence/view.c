@@ -79,6 +79,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		/* While the file has an owner, the kernel may have looked up another version. */
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
+		v->change = a->change;
 		v->version = version_of(a, number);
 		v->next = i->views;
 		i->views = v;
@@ -380,9 +381,9 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		a->volatile_ = true;
 	}
 	/* The kernel notices another node's change only by the size or the mtime. */
-	if (v->foreign_changes != i->foreign_changes && a->size == v->size &&
-	    a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR && !view_shows_older(v, a) &&
-	    !handles_use(i, USAGE_MAP))
+	if (v->foreign_changes != i->foreign_changes && (!v->change || v->change != a->change) &&
+	    a->size == v->size && a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR &&
+	    !view_shows_older(v, a) && !handles_use(i, USAGE_MAP))
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
@@ -396,6 +397,8 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		*drop = true;
 	else
 		v->size = a->size;
+	if (v->foreign_changes != i->foreign_changes)
+		v->change = view_shows_older(v, a) ? 0 : a->change;
 	v->foreign_changes = i->foreign_changes;
 	if (request == VIEW_READ && !v->writers && !view_shows_older(v, a))
 		v->checked_ms = fs_now_ms(fs);

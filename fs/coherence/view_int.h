@@ -12,6 +12,7 @@ struct view {
 	uint32_t number, readers;
 	uint32_t cached_writers;  /* writable handles that read through the pages too */
 	uint32_t foreign_changes; /* of the inode, when size was set */
+	uint64_t change;          /* of the record, when that count last differed; 0: unknown */
 	_Atomic uint32_t writers, programs;
 	_Atomic uint64_t content; /* 0: not bound */
 	uint64_t size;            /* no page was filled while the file was shorter */

@@ -2,6 +2,8 @@
 #include "consensus/service/history.h"
 #include "consensus/wire/wire.h"
 #include "engine/tier/tier.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view.h"
 #include "fs/record/deferred.h"
 #include "tests/fixtures/records.h"
 #include "tests/lib/alloc_fail.h"
@@ -321,6 +323,53 @@ static void an_open_file_outlasts_the_session_of_its_remover(void **state)
 	}
 }
 
+static void count_page_drops(void *count, const struct view_update *u)
+{
+	*(uint32_t *)count += u->pages;
+}
+
+/* A drop waits for the reads of those pages, and may do so while a listing locks the directory. */
+static void a_move_drops_only_the_pages_of_changed_files(void **state)
+{
+	struct group g;
+
+	(void)state;
+	for (uint32_t changes = 0; changes < 2; changes++) {
+		struct vfs_handle *reader, *writer;
+		struct vfs_attr a;
+		uint32_t drops = 0;
+		uint64_t file;
+
+		begin(&g);
+		file = write_file(&g, B, OBJECT_ROOT, "f", 10000);
+		reader = open_file(&g, A, file, 0);
+		OK(view_open(g.fs[A], reader, 0, true, &(bool){false}));
+		OK(vfs_getattr(g.fs[A], file, &a));
+		vfs_set_notify(g.fs[A],
+			       &(struct vfs_notify){.view = count_page_drops, .arg = &drops});
+		mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
+		if (changes) {
+			writer = open_file(&g, B, file, VFS_OPEN_WRITE);
+			OK(vfs_write(g.fs[B], &g.c, writer, 0, "new", 3, false));
+			OK(vfs_flush(g.fs[B], &g.c, writer));
+			vfs_release(g.fs[B], writer);
+			OK(vfs_setattr(g.fs[B], &g.c, file,
+				       &(struct vfs_setattr){.set = VFS_SET_MTIME,
+							     .mtime_ns = a.mtime_ns},
+				       &a));
+		}
+		OK(vfs_fresh(g.fs[A]));
+		pass_ms(1000);
+		assert_int_not_equal(status_of(&g, A).member, g.member);
+		OK(vfs_getattr(g.fs[A], file, &a));
+		OK(view_attr(g.fs[A], VIEW_LOOKUP, &a));
+		assert_int_equal(drops, changes);
+		vfs_set_notify(g.fs[A], NULL);
+		vfs_release(g.fs[A], reader);
+		mesh_free(g.m);
+	}
+}
+
 static void a_background_commit_times_out_only_for_a_call_that_waits(void **state)
 {
 	struct vfs_handle *h;
@@ -482,6 +531,7 @@ int main(void)
 		cmocka_unit_test(a_stored_run_record_is_obeyed),
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
+		cmocka_unit_test(a_move_drops_only_the_pages_of_changed_files),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(no_close_hides_lost_writes),
 		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
