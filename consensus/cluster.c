@@ -230,13 +230,6 @@ static bool knows_owners(void *arg)
 	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_OWNERS;
 }
 
-static bool records_terms(void *arg)
-{
-	const struct cluster *c = arg;
-
-	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_TERM_RECORDS;
-}
-
 static bool sessions_keep_up(void *arg)
 {
 	return cluster_sessions_keep_up(arg);
@@ -261,7 +254,6 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .mark = c->owner.mark,
 					  .env = c->owner.env,
 					  .admit = admit_session,
-					  .records_terms = records_terms,
 					  .knows_owners = knows_owners,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,

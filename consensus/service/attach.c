@@ -16,7 +16,7 @@ struct knowledge {
 
 static enum vs_err VS_MUST_USE extend_history(struct service *s)
 {
-	const bool begin = (s->count || s->cfg.mark) && s->cfg.records_terms(s->cfg.arg);
+	const bool begin = s->count || s->cfg.mark;
 	struct history_term latest;
 	enum vs_err err = history_extend(s->cfg.store, s->cfg.env, begin, &latest);
 

@@ -56,8 +56,7 @@ struct service_config {
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
-	bool (*knows_owners)(void *arg);  /* see replica_knows_owners */
-	bool (*records_terms)(void *arg); /* the feature level allows history.h */
+	bool (*knows_owners)(void *arg); /* see replica_knows_owners */
 	bool (*sessions_keep_up)(void *arg);
 	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */
 	void *arg;
