@@ -31,7 +31,7 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 				    .mark_hash = get_le64(mark + 8),
 				    .free_bytes = space.free_bytes,
 				    .damage = store_damage(n->store),
-				    .health.damaged = node_damaged_items(&st),
+				    .health.damaged = st.known_damage,
 				    .sync_p50_us = st.log.sync_us_p50,
 				    .sync_p99_us = st.log.sync_us_p99};
 	snprintf(out->version, sizeof out->version, "%s", n->cfg.version ? n->cfg.version : "");

@@ -181,15 +181,6 @@ bool node_note_rebuild_need(struct node *n, bool needed)
 	return wanted;
 }
 
-uint64_t node_damaged_items(const struct store_stats *stats)
-{
-	const uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
-	const uint64_t found = stats->scrub.errors > by_reads ? stats->scrub.errors : by_reads;
-
-	/* The three counts may cover the same items. */
-	return found > stats->known_damage ? found : stats->known_damage;
-}
-
 uint64_t node_elections(struct node *n)
 {
 	uint64_t elections;

@@ -11,7 +11,6 @@
 #include <stdint.h>
 
 struct node;
-struct store_stats;
 
 enum node_fault {
 	/* Reported by the node itself; these values are sent over the network. */
@@ -63,9 +62,6 @@ void node_set_read_only(struct node *n, bool read_only);
 void node_set_client_away(struct node *n, bool away);
 /* Record whether the store needs a rebuild.  Returns whether to start one: never if read-only. */
 bool node_note_rebuild_need(struct node *n, bool needed);
-
-/* Unrepaired damage, as far as reads and the last scrub have found it.  Pure. */
-uint64_t node_damaged_items(const struct store_stats *stats);
 
 /* How many terms with a leader this node has seen since it started. */
 uint64_t node_elections(struct node *n);

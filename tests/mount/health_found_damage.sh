@@ -27,6 +27,9 @@ vs_mount
 vs_expect 1 'Input/output error' md5sum "$MNT/large"
 vs_remount
 vs_expect 3 damaged vs_admin health
+vs_expect 3 'damaged file: large' vs_admin scrub
+rm "$MNT/large"
+vs_wait 60 vs_admin health || fail "the damage outlasts its file"
 vs_unmount
 
 DATA=$T/second

@@ -102,7 +102,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 					       fs_is_full(c->fs),
 				       .tier = &s->tier,
 				       .read_only = c->read_only,
-				       .damaged = node_damaged_items(&s->store),
+				       .damaged = s->store.known_damage,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};

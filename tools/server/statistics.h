@@ -96,8 +96,8 @@ struct statistics {
 	       "Bytes written to the log.")                                                     \
 	METRIC("mended_chunks", s->store.mended_chunks, "mended_chunks_total",                  \
 	       "Damaged chunks repaired from another node.")                                    \
-	METRIC("damaged", node_damaged_items(&s->store), "damaged_items",                       \
-	       "Unrepaired damage found by reads or the last scrub.")
+	METRIC("damaged", s->store.known_damage, "damaged_items",                               \
+	       "Damaged items that reads or scrubs have found, and that still exist.")
 
 /* Reported only by the nodes of a cluster. */
 #define CLUSTER_STATISTICS(FIELD, METRIC)                                                     \
