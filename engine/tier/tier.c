@@ -563,7 +563,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (!*out->error &&
 	    tier_check_deferred(t, (struct chunk_id){0, 0}, out->state.next) == VS_ERR_TIER_REFUSED)
 		snprintf(out->error, sizeof out->error,
-			 "it refuses the data of some files, which only the nodes have; the "
+			 "it refuses the data of some files, or that data is damaged on the nodes; "
+			 "the "
 			 "leader's log names them, unless the bucket was full");
 	if (!*out->error && t->isolating)
 		snprintf(out->error, sizeof out->error,

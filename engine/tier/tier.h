@@ -119,6 +119,7 @@ struct tier_backup_status {
 	bool overdue;           /* two scheduled backups are missing */
 	bool dropped;           /* all were dropped, and the schedule has not made another yet */
 	bool outdated;          /* the newest must not be restored */
+	bool lacks_data;        /* the newest omits data that was damaged or refused */
 	bool superseded;        /* a restore would take one that this store has not recorded */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, and another would not */

@@ -213,6 +213,15 @@ static bool is_owed(struct tier *t, const struct catalog *c)
 	       newest->number >= dropped && newest->number < number;
 }
 
+/* The pause bounds the attempts, should a chunk fail that is not known to be damaged. */
+static bool can_add_lacking_data(struct tier *t, const struct tier_state *st,
+				 const struct catalog *c)
+{
+	return tier_backup_lacks_data(t, c) && tier_backup_distance_s(t, st, c) >= RETRY_S &&
+	       !store_damage(t->store).chunks &&
+	       !tier_check_deferred(t, (struct chunk_id){0, 0}, st->next);
+}
+
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
 	const uint64_t every_s = tier_backup_every_s(t), age_s = tier_backup_distance_s(t, st, c);
@@ -222,7 +231,7 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 	if (every_s && c->error && c->error != VS_ERR_COND)
 		return true;
 	if (catalog_count_unreplaced(c) || t->backups.superseded ||
-	    tier_backup_lags_key(t, st, c) || is_owed(t, c))
+	    tier_backup_lags_key(t, st, c) || is_owed(t, c) || can_add_lacking_data(t, st, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);

@@ -18,6 +18,7 @@ enum backup_request {
 	REQUEST_NOTED,     /* those up to it have their grants recorded, or are outdated */
 	REQUEST_ENCRYPTED, /* those from it on are known to be encrypted */
 	REQUEST_LEAVE,     /* leave all of them, and the packs, to another store; always 0 */
+	REQUEST_LACKING,   /* this one omits file data, so replace it once another would not */
 };
 
 #define TIER_CHECKED_ID 1u /* of the TIER_TRAILERS record for tier_checked_until_s */
@@ -62,6 +63,8 @@ uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
 				const struct catalog *c);
 /* Whether the backups were dropped, and none has been made since. */
 bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
+/* Whether the newest backup omits data that was damaged or refused. */
+bool tier_backup_lacks_data(struct tier *t, const struct catalog *c);
 /* Whether the newest backup may be unencrypted, or need an older key that no pack has any more. */
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */

@@ -20,6 +20,7 @@ struct backup {
 	struct manifest base; /* sorted by digest */
 	struct manifest manifest;
 	uint64_t lost;     /* damaged chunks */
+	bool is_partial;   /* it omits the deferred chunks */
 	bool verifies_all; /* shared parts */
 };
 
@@ -172,6 +173,7 @@ static enum vs_err add_parts_without_deferred(struct backup *b, const struct sto
 
 	b->manifest.count = 0;
 	b->lost = 0;
+	b->is_partial = true;
 	b->t->backups.partial = pin;
 	err = add_parts(b, pin);
 	b->t->backups.partial = NULL;
@@ -248,6 +250,8 @@ static enum vs_err run(struct backup *b, struct catalog *c)
 		err = tier_backup_note_key(b->t, b->manifest.key_id, b->id.number);
 	if (!err)
 		err = upload_state(b, &pinned);
+	if (!err && (b->lost || b->is_partial))
+		err = tier_commit_number(b->t, NULL, TIER_REQUEST, REQUEST_LACKING, b->id.number);
 	if (!err)
 		err = upload_manifest(b);
 	/* The next leader, or the next start, finds the entry and lets it expire. */

@@ -335,6 +335,15 @@ bool tier_backups_are_dropped(struct tier *t, const struct catalog *c)
 	       (newest ? newest->number : 0) < below;
 }
 
+bool tier_backup_lacks_data(struct tier *t, const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	uint64_t number;
+
+	return newest && !tier_number_get(t->store, TIER_REQUEST, REQUEST_LACKING, &number) &&
+	       newest->number <= number;
+}
+
 /* The number of the first backup that is known to need only the current key. */
 static uint64_t first_with_sole_key(struct tier *t, const struct tier_state *st)
 {
@@ -409,6 +418,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
+	out->lacks_data = tier_backup_lacks_data(t, &c);
 	out->undeleted = catalog_count(&c, BACKUP_EXPIRED);
 	out->read_only = t->read_only;
 	out->scheduled = every_s != 0;

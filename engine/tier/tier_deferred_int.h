@@ -1,6 +1,7 @@
 /*
- * tier_deferred_int: the chunks that are in no pack because the bucket refuses their content.
- * No release evicts such a chunk.  A TIER_DEFERRED record names its log entry.
+ * tier_deferred_int: the chunks that are in no pack because the bucket refuses their content,
+ * or because they are damaged.  No release evicts such a chunk.  A TIER_DEFERRED record names its
+ * log entry.
  *
  * Thread rule: thread-safe.
  */

@@ -7,7 +7,8 @@
  * request the packs are kept for the next step, so that nothing that has arrived is sent again.
  *
  * If a pack keeps failing but the bucket takes another of its size, the pack is halved until single
- * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).
+ * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).  So are damaged
+ * chunks, which are found in the same way.
  */
 #include "engine/pack/pack_trailer.h"
 #include "engine/tier/tier_deferred_int.h"
@@ -29,7 +30,8 @@ struct upload {
 	uint8_t *object; /* until it is verified */
 	size_t len;
 	bool full, threaded, built;
-	bool late; /* of a deferred chunk */
+	bool late;    /* of a deferred chunk */
+	bool damaged; /* one of its chunks is, so it was not built */
 	struct bucket_offer offer;
 	uint64_t begun_ns; /* of the last attempt */
 	pthread_t thread;
@@ -41,21 +43,22 @@ static enum vs_err fill(struct upload *u, uint8_t *data)
 {
 	struct pack *p = &u->pack;
 	uint32_t planned = p->count;
+	enum vs_err result = VS_OK;
 
 	p->count = p->bytes = 0;
 	for (uint32_t i = 0; i < planned; i++) {
 		enum vs_err err = tier_load(u->t, p->entry[i].id, data + p->bytes, p->entry[i].len);
 
-		/* A damaged chunk must not hold up the others.  It is never evicted. */
-		if (err == VS_ERR_NOENT ||
-		    (!u->replaces && (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ)))
+		if (err == VS_ERR_NOENT)
 			continue;
-		if (err)
+		if (err && (u->replaces || (err != VS_ERR_CORRUPT_CHUNK && err != VS_ERR_IO_READ)))
 			return err;
 		p->bytes += p->entry[i].len;
 		p->entry[p->count++] = p->entry[i];
+		result = result ? result : err;
 	}
-	return VS_OK;
+	u->damaged = result != VS_OK;
+	return result;
 }
 
 static enum vs_err choose_encoding(struct tier *t, const struct tier_state *st,
@@ -151,9 +154,9 @@ static enum vs_err record(const struct upload *u)
 				&next);
 	if (advances)
 		next.next = u->to;
-	if (u->offer.rejected)
-		tier_number_put(&txn, TIER_DEFERRED, u->pack.id.first.index,
-				u->pack.id.first.data_off);
+	if (u->offer.rejected || u->damaged)
+		tier_number_put(&txn, TIER_DEFERRED, u->pack.entry[0].id.index,
+				u->pack.entry[0].id.data_off);
 	else
 		pack_txn_add(&txn, &u->pack, &next);
 	if (u->how.framed && tier_number_get(u->t->store, TIER_TRAILERS, 0, &since) == VS_ERR_NOENT)
@@ -195,7 +198,7 @@ static bool takes_control(const struct upload *u, const struct tier_state *st)
 /* Send these chunks as a new pack that the bucket may well reject. */
 static void send_suspects(struct upload *u, const struct pack_entry *entry, uint32_t count)
 {
-	u->built = false;
+	u->built = u->damaged = false;
 	u->offer = (struct bucket_offer){.suspect = true};
 	u->pack.count = count;
 	u->pack.bytes = 0;
@@ -224,11 +227,11 @@ static enum vs_err isolate(const struct upload *whole, const struct tier_state *
 	for (uint32_t at = 0, count = p->count; !err && at < p->count;) {
 		count = count < p->count - at ? count : p->count - at;
 		send_suspects(u, p->entry + at, count);
-		if (u->offer.rejected && count > 1) {
+		if ((u->offer.rejected || u->damaged) && count > 1) {
 			count /= 2;
 			continue;
 		}
-		if (u->offer.rejected && takes_control(u, st)) {
+		if (u->damaged || (u->offer.rejected && takes_control(u, st))) {
 			u->err = VS_OK;
 			u->t->collector.deferred_named = false;
 		}
@@ -329,8 +332,9 @@ void tier_upload_forget(struct tier *t)
 /* Record a pack that was sent, in parts if need be, and keep health informed. */
 static enum vs_err finish(const struct upload *u, const struct tier_state *st)
 {
-	const enum vs_err err =
-		u->offer.rejected && takes_control(u, st) ? isolate(u, st) : record(u);
+	const enum vs_err err = u->damaged || (u->offer.rejected && takes_control(u, st))
+					? isolate(u, st)
+					: record(u);
 
 	if (!err || ((err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) && *u->offer.why))
 		(void)bucket_note(u->t, TIER_UPLOADING, err, u->offer.why);
@@ -415,7 +419,7 @@ static enum vs_err add_retry(void *arg, struct chunk_id id, const struct chunk_r
 
 static void log_path(void *t, const char *path)
 {
-	tier_log(t, TIER_EVENT_ERROR, "the bucket refuses data of /%s", path);
+	tier_log(t, TIER_EVENT_ERROR, "the bucket refuses data of /%s, or it is damaged", path);
 }
 
 static enum vs_err name_deferred(struct tier *t, const struct tier_state *st)
@@ -464,7 +468,7 @@ static enum vs_err retry_chunks(struct tier *t, const struct tier_state *st, str
 					 u);
 	if (!err && u->pack.count) {
 		send_suspects(u, u->pack.entry, u->pack.count);
-		err = u->pack.count ? record(u) : VS_ERR_EXIST;
+		err = u->pack.count && !u->damaged ? record(u) : VS_ERR_EXIST;
 		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
 	free(u);

@@ -387,6 +387,10 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 			h, cause, 0,
 			"the newest metadata backup may bring back access or files that were given "
 			"up, or lack data");
+	else if (tier->backups.lacks_data)
+		health_report(
+			h, cause, 0,
+			"the newest metadata backup lacks file data that was damaged or refused");
 	else if (tier->backups.superseded)
 		health_report(
 			h, cause, 0,
