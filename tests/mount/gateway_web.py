@@ -459,6 +459,14 @@ def copies_open_nothing():
     copy(app, "staging/k", "/staging/copy")
     assert os.stat("staging/copy").st_mode & 0o777 == 0o644
 
+    # Another key of the user completes a private key's upload over a file that all can read.
+    app("PUT", "/staging/late").expect(200)
+    upload = s3.begin_upload("/staging/late")
+    s3.put_part("/staging/late", upload, 1, b"secret").expect(200)
+    app.complete("/staging/late", upload, [b"secret"]).expect(200)
+    assert os.stat("staging/late").st_mode & 0o777 == 0o600
+    assert not any("umask" in name for name in os.listxattr("staging/late"))
+
     # With a POSIX ACL, the group's bits are only the mask.
     subprocess.check_call("chmod 600 k && setfacl -m u:5003:r k && mkdir team && chown 5001 team && "
                           "setfacl -d -m u:5003:r,g::-,o::- team", shell=True, cwd="staging")

@@ -40,6 +40,28 @@ static enum fault keep_acl(struct api_call *c)
 									      : FAULT_METADATA;
 }
 
+/* Another key may complete the upload. */
+static enum fault keep_umask(struct api_call *c)
+{
+	char octal[8];
+
+	if (!(c->actor.call.umask & S_IROTH))
+		return FAULT_NONE;
+	snprintf(octal, sizeof octal, "%03o", c->actor.call.umask & 0777);
+	return meta_headers_add(&c->headers, UPLOAD_UMASK_HEADER, bytes_text(octal))
+		       ? FAULT_NONE
+		       : FAULT_METADATA;
+}
+
+static void apply_kept_umask(struct api_call *c)
+{
+	const char *octal = meta_header(&c->headers, UPLOAD_UMASK_HEADER);
+
+	if (octal)
+		c->actor.call.umask |= (uint32_t)strtoul(octal, NULL, 8) & 0777;
+	meta_headers_remove(&c->headers, UPLOAD_UMASK_HEADER);
+}
+
 enum fault api_create_upload(struct api_call *c)
 {
 	struct upload *u = &c->upload;
@@ -48,7 +70,7 @@ enum fault api_create_upload(struct api_call *c)
 
 	if (!fault && path_names_dir(bytes_text(c->request.key)))
 		fault = FAULT_COLLISION;
-	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)))
+	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)) || (fault = keep_umask(c)))
 		return fault;
 	/* The time comes first, because the uploads of one key are listed in the order of ids. */
 	put_be64(id, (uint64_t)actor_now_ns(&c->actor));
@@ -308,8 +330,10 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	sink_init(&c->sink, &c->actor, dir);
 	if (!fault)
 		fault = api_fault(c, meta_headers_load(&c->actor, c->upload.dir.id, &c->headers));
-	if (!fault)
+	if (!fault) {
+		apply_kept_umask(c);
 		fault = assemble(c, &a, parts);
+	}
 	if (!fault)
 		fault = check_whole(c);
 	if (!fault && meta_parts_vary(&c->digest) && meta_describes_content(&c->headers))

@@ -5,9 +5,9 @@
  * hexadecimal.  Its parts are the files in it, named by five digits.  So they are replicated, are
  * in backups and survive a crash like any file, but no mount shows them.
  *
- * The directory has the object's stored headers (meta.h), its x-amz-acl as one more, and
- * trusted.veristore.upload: u8 version (1) | u8 checksum kind | u8 composite | key.  The upload
- * ends when that attribute is removed; upload_sweep deletes the rest.
+ * The directory has the object's stored headers (meta.h), its x-amz-acl and the octal umask of a
+ * private key as two more, and trusted.veristore.upload: u8 version (1) | u8 checksum kind | u8
+ * composite | key.  The upload ends when that attribute is removed; upload_sweep deletes the rest.
  *
  * A part whose bytes were read has trusted.veristore.crc: u8 version (1) | u32 CRC-32C.
  * A part that was copied from the upload's own key has trusted.veristore.origin: u64 offset | ETag.
@@ -20,6 +20,7 @@
 #include "tools/gateway/path.h"
 #include "tools/gateway/sink.h"
 
+#define UPLOAD_UMASK_HEADER "umask"
 #define UPLOAD_PARTS_MAX 10000u
 #define UPLOAD_ID_LEN (2 * META_UPLOAD_LEN)
 
