@@ -7,6 +7,9 @@ mkdir "$T/d2"
 mount -t tmpfs -o size=96M small "$T/d2" 2>/dev/null || skip "no small disk can be mounted here"
 CL_OPTIONS=segment=4M
 cl_form 1
+cl_stop 1
+cl_start 1
+vs_expect 0 healthy cl_admin 1 health # it waits for the election
 head -c 40M /dev/urandom >"$T/m1/large"
 head -c 66M /dev/zero >"$T/d2/veristore.other"
 cl_join 2 &

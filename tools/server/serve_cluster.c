@@ -62,6 +62,8 @@ void serve_put_cluster(struct replica *r, const struct node_status *st, struct w
 
 static bool awaits_report(const struct node_status *st)
 {
+	if (st->count == 1 && !st->leader) /* a sole member is about to elect itself */
+		return true;
 	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
 		if (p->id != st->id && !p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE))
 			return true;
