@@ -66,7 +66,11 @@ enum vs_err VS_MUST_USE store_build_put(struct store_build *b, struct bytes key,
 enum vs_err VS_MUST_USE store_build_chunk(struct store_build *b, const struct store_chunk *c,
 					  const void *data);
 
-/* Of a store that was resumed: the same with the data it has.  VS_ERR_NOENT: it has none. */
+/* No pack has the data of that chunk of store_build_store either, so it is known damage. */
+void store_build_note_lost(struct store *s, struct chunk_id id);
+
+/* Of a store that was resumed: store_build_chunk with the data it has.  VS_ERR_NOENT: it has none.
+ */
 enum vs_err VS_MUST_USE store_build_keep(struct store_build *b, const struct store_chunk *c);
 /* Remove what is behind key `after` and before `before`; an empty one is no limit. */
 enum vs_err VS_MUST_USE store_build_drop(struct store_build *b, const struct key *after,

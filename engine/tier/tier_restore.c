@@ -1,6 +1,7 @@
 /* Restoring a metadata backup.  There is no store yet, so this talks to the bucket by itself. */
 #include "engine/tier/tier_restore.h"
 
+#include "engine/store/store_build.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <stdlib.h>
@@ -189,7 +190,10 @@ static enum vs_err count_lost(void *arg, struct chunk_id id, const struct chunk_
 {
 	struct losses *c = arg;
 
-	c->chunks += record->place.segment == 0 && !store_tier_has(c->store, NULL, id);
+	if (record->place.segment || store_tier_has(c->store, NULL, id))
+		return VS_OK;
+	c->chunks++;
+	store_build_note_lost(c->store, id);
 	return VS_OK;
 }
 

@@ -116,6 +116,7 @@ struct transfer_import_config {
 	struct env *env;      /* the directory of the new store; outlives the import */
 	uint64_t cache_bytes; /* 0: the default */
 	uint64_t cluster_id;  /* of the new store; 0: that of the transfer */
+	bool lacks_packs;     /* the transfer refers to none, so the data that it omits is damage */
 	/*
 	 * A replica that replaces its store with the group's state: its term and vote,
 	 * which must not be lost with the old store (F01).  NULL: a store of its own.

@@ -201,6 +201,9 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 			   : store_build_chunk(im->build, &c, im->config.offload ? NULL : data);
 	if (err)
 		return err;
+	if (!kept && !data && im->config.lacks_packs)
+		store_build_note_lost(store_build_store(im->build),
+				      (struct chunk_id){c.index, c.data_off});
 	im->totals.chunks += f->type == FRAME_CHUNK;
 	im->totals.based += f->type == FRAME_BASE;
 	im->totals.data_bytes += f->data.len;

@@ -28,8 +28,16 @@ vs_expect 1 'Input/output error' md5sum "$MNT/large"
 vs_remount
 vs_expect 3 damaged vs_admin health
 vs_expect 3 'damaged file: large' vs_admin scrub
+vs_expect 3 '' vs_admin backup "$T/backup"
 rm "$MNT/large"
-vs_wait 60 vs_admin health || fail "the damage outlasts its file"
+vs_wait 60 vs_admin health >/dev/null || fail "the damage outlasts its file"
+vs_unmount
+
+# A store that is restored without some data knows that from its start.
+DATA=$T/restored
+vs_expect 3 damaged veristore-admin restore "$T/backup" "$DATA"
+vs_mount
+vs_expect 3 damaged vs_admin health
 vs_unmount
 
 DATA=$T/second

@@ -136,6 +136,7 @@ static enum vs_err import_files(struct restore *r, struct transfer_import_config
 	enum vs_err err = VS_OK;
 	uint64_t left;
 
+	config->lacks_packs = true;
 	config->base = backup_chain_chunk;
 	config->arg = r->chain;
 	if (*r->tier.address.url)

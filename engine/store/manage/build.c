@@ -4,6 +4,7 @@
 #include "engine/store/read/read.h"
 #include "engine/store/replog/replog_open.h"
 #include "engine/store/state/checkpoint.h"
+#include "engine/store/state/integrity.h"
 #include "engine/store/state/state.h"
 #include "engine/store/write/load.h"
 
@@ -93,6 +94,11 @@ enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c
 	state_backlog_add(s, (struct backlog){.bytes = c->len});
 	rwlock_unlock(&s->lock);
 	return !err && checkpoint_due(s) ? store_checkpoint(s, NULL) : err;
+}
+
+void store_build_note_lost(struct store *s, struct chunk_id id)
+{
+	integrity_set_damaged(s, id, true);
 }
 
 enum vs_err store_build_keep(struct store_build *b, const struct store_chunk *c)

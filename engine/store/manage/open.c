@@ -490,5 +490,6 @@ enum vs_err store_build_again(const struct store_config *config, struct store **
 
 enum vs_err store_build_end(struct store *s)
 {
+	integrity_keep(s, checkpoint_last(s));
 	return end_creating(s, BUILDING_FILE);
 }

@@ -72,8 +72,10 @@ enum vs_err integrity_load(struct store *s, const struct superblock *sb)
 		return err;
 	if (!err && found.store_made_ns != sb->made_ns)
 		err = VS_ERR_NOENT; /* it describes the store that this one has replaced */
+	if (err)
+		found = (struct damage_list){.store_made_ns = sb->made_ns};
 	mutex_lock(&in->mutex);
-	in->damage = err ? (struct damage_list){.store_made_ns = sb->made_ns} : found;
+	in->damage = found;
 	/* Releases up to 0.3.0 kept only the number of a scrub's errors. */
 	if (err && (err != VS_ERR_NOENT || sb->scrub.errors || sb->scrub_cursor.found.errors))
 		(void)damage_list_flag(&in->damage, DAMAGE_UNLISTED);
@@ -82,6 +84,14 @@ enum vs_err integrity_load(struct store *s, const struct superblock *sb)
 	in->is_loaded = true;
 	mutex_unlock(&in->mutex);
 	return VS_OK;
+}
+
+void integrity_keep(struct store *s, const struct superblock *sb)
+{
+	mutex_lock(&s->integrity->mutex);
+	s->integrity->damage.store_made_ns = sb->made_ns;
+	s->integrity->is_loaded = true;
+	mutex_unlock(&s->integrity->mutex);
 }
 
 void integrity_save(struct store *s)

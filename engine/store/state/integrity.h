@@ -28,6 +28,8 @@ void integrity_free(struct integrity *in);
 void integrity_restore(struct store *s, const struct superblock *sb);
 /* Read the file once the store is open; nothing is written before.  Fails only in a shortage. */
 enum vs_err VS_MUST_USE integrity_load(struct store *s, const struct superblock *sb);
+/* Instead, for a store that was just built: the file is to have what was found meanwhile. */
+void integrity_keep(struct store *s, const struct superblock *sb);
 /* Write the file if it is outdated. */
 void integrity_save(struct store *s);
 
