@@ -76,6 +76,22 @@ static void E51_a_failed_read_outlasts_a_crash(void **state)
 	shelf_free(f);
 }
 
+static void a_chunk_that_the_device_cannot_read_is_damaged(void **state)
+{
+	struct shelf *f = shelf_of(2);
+	uint8_t block[CHECKSUM_BLOCK];
+
+	(void)state;
+	shelf_check(f);
+	env_mem_fail_mask(f->disk, ENV_MEM_READ);
+	env_mem_fail_at(f->disk, 1, ENV_MEM_FAIL_ON);
+	assert_int_equal(store_chunk_read(f->s, f->chunk[1].index, 0, 0, block, sizeof block),
+			 VS_ERR_IO_READ);
+	crash_and_open(f);
+	expect_damage(f, 1, false, false);
+	shelf_free(f);
+}
+
 static bool damage_behind(void *arg, uint64_t done, uint64_t total)
 {
 	struct shelf *f = arg;
@@ -197,6 +213,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(E51_a_failed_read_outlasts_a_crash),
+		cmocka_unit_test(a_chunk_that_the_device_cannot_read_is_damaged),
 		cmocka_unit_test(a_scrub_reports_what_a_read_found_behind_it),
 		cmocka_unit_test(only_a_later_scrub_clears_a_damaged_page),
 		cmocka_unit_test(damage_beyond_the_list_stays_until_a_scrub),

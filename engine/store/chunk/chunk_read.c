@@ -111,8 +111,7 @@ static enum vs_err damaged_chunk(struct store *s, uint64_t index, uint32_t data_
 		*fetched = true;
 		return VS_OK;
 	}
-	if ((bad.segment || !store_tier_has(s, NULL, (struct chunk_id){index, data_off})) &&
-	    why == VS_ERR_CORRUPT_CHUNK) {
+	if (bad.segment || !store_tier_has(s, NULL, (struct chunk_id){index, data_off})) {
 		integrity_count(s, INTEGRITY_CORRUPT_CHUNK);
 		integrity_set_damaged(s, (struct chunk_id){index, data_off}, true);
 	}
