@@ -62,20 +62,29 @@ void serve_put_cluster(struct replica *r, const struct node_status *st, struct w
 
 static bool awaits_report(const struct node_status *st)
 {
-	if (st->count == 1 && !st->leader) /* a sole member is about to elect itself */
-		return true;
 	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
 		if (p->id != st->id && !p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE))
 			return true;
 	return false;
 }
 
+/* A sole member elects itself just after its start. */
+static bool awaits_election(struct replica *r, const struct node_status *st)
+{
+	struct store_stats stats;
+
+	if (st->count != 1 || st->leader)
+		return false;
+	store_stats(replica_store(r), &stats);
+	return stats.uptime_ns / 1000000 < REPORTS_MS;
+}
+
 void serve_await_reports(struct replica *r)
 {
 	struct node_status st;
 
-	for (uint32_t ms = 0;
-	     ms <= REPORTS_MS && replica_cluster_status(r, &st) && awaits_report(&st);
+	for (uint32_t ms = 0; ms <= REPORTS_MS && replica_cluster_status(r, &st) &&
+			      (awaits_report(&st) || awaits_election(r, &st));
 	     ms += FIRST_LOOK_MS)
 		node_sleep(replica_node(r), FIRST_LOOK_MS);
 }
