@@ -76,12 +76,40 @@ static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t i
 	return err == VS_ERR_TOOBIG ? VS_OK : err;
 }
 
+static enum vs_err VS_MUST_USE find_early_mark(struct fs *fs, uint64_t id, const struct object *o,
+					       bool *found)
+{
+	const enum vs_err err =
+		o->flags & OBJECT_HAS_XATTR
+			? object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_EARLY), &(uint8_t){0},
+					   0, &(size_t){0})
+			: VS_ERR_NODATA;
+
+	*found = !err;
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+static enum vs_err VS_MUST_USE txn_early_mark(struct fs *fs, struct txn *t, uint64_t id,
+					      bool is_set)
+{
+	static const uint8_t version = 1;
+
+	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_EARLY),
+				bytes_of(is_set ? &version : NULL, is_set));
+}
+
 enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
 			       const struct object *o)
 {
-	enum vs_err err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
+	bool is_marked = false;
+	enum vs_err err = i->only_reserved ? VS_OK : find_early_mark(fs, i->id, o, &is_marked);
 	size_t len = 0;
 
+	if (!err && is_marked)
+		err = txn_early_mark(fs, t, i->id, false);
+	if (err)
+		return err;
+	err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
 	/* Another node's endpoint may have described the old content since the draft began. */
 	if (err && !i->only_reserved && (o->flags & OBJECT_HAS_XATTR))
 		err = object_xattr_get(fs->keys, i->id, bytes_text(VFS_XATTR_DIGEST), &(uint8_t){0},
@@ -126,28 +154,46 @@ enum vs_err metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode 
 	return object_txn_xattr(fs->keys, t, i->id, name, bytes_text(next));
 }
 
+/* A mark without a draft is that of a crash, which has dropped the content of those items. */
+static enum vs_err VS_MUST_USE txn_before_set(struct fs *fs, struct txn *t, const struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	const bool is_early = d && d->changed && !i->only_reserved;
+	struct object_raw raw;
+	struct object o;
+	bool is_marked = false;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	if (!err)
+		err = find_early_mark(fs, i->id, &o, &is_marked);
+	if (!err && (is_early ? i->old_metadata : is_marked))
+		err = txn_drop(fs, t, i->id);
+	if (!err && is_early != is_marked)
+		err = txn_early_mark(fs, t, i->id, is_early);
+	if (err || txn_is_empty(t))
+		return err;
+	o.flags |= OBJECT_HAS_XATTR;
+	record_txn_put(t, i->id, &o, &raw);
+	return VS_OK;
+}
+
 enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 				struct bytes name)
 {
 	const struct draft *d = inode_draft(i);
-	struct object_raw raw;
-	struct object o;
 	struct update u;
 	enum vs_err err;
 
-	if (!i->old_metadata || !d || !d->changed ||
+	if ((name_is_pending(i) && !i->old_metadata) ||
 	    (!bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) &&
 	     !bytes_starts(name, bytes_text(METADATA_XATTR_ENCODING)) &&
 	     !bytes_starts(name, bytes_text(VFS_XATTR_STAMP))))
 		return VS_OK;
 	update_begin(&u, fs, c, i);
-	do {
-		err = record_get(fs, i->id, &raw, &o);
-		if (!err)
-			err = txn_drop(fs, &u.txn, i->id);
-		if (!err)
-			record_txn_put(&u.txn, i->id, &o, &raw);
-	} while (update_again(&u, &err));
-	i->old_metadata = err != VS_OK;
+	do
+		err = txn_before_set(fs, &u.txn, i);
+	while (update_again(&u, &err));
+	if (!err && d && d->changed)
+		i->old_metadata = false;
 	return err;
 }

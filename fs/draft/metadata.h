@@ -28,7 +28,10 @@ void metadata_keep(struct inode *i);
 /* o has got a new mtime.  A stamp that matched the file follows. */
 enum vs_err VS_MUST_USE metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
 					   const struct object *o, int64_t old_mtime_ns);
-/* Before a program sets an xattr: metadata for the draft replaces that of the old content. */
+/*
+ * Before a program sets an xattr: metadata for the draft replaces that of the old content, and
+ * VFS_XATTR_EARLY withholds it until the draft is stored.
+ */
 enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name);
 

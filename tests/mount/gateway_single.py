@@ -1026,6 +1026,31 @@ def leftover_metadata():
     assert (headers["x-amz-meta-author"], headers["x-amz-meta-mtime"]) == ("b", None)
 
 
+def early_metadata():
+    """What a program sets while it overwrites a file does not describe the old content."""
+    def shown(key):
+        reply = s3("GET", "/early/" + key).expect(200)
+        return reply.body, reply.headers["x-amz-meta-a"], reply.headers["x-amz-meta-b"]
+
+    s3("PUT", "/early").expect(200)
+    s3("PUT", "/early/put", b"old", headers={"x-amz-meta-a": "old"}).expect(200)
+    write("early/written", b"old")
+    for key in "put", "written":
+        with open("early/" + key, "wb", 0) as f:
+            for name in "a", "b":
+                f.write(b"new")
+                os.setxattr(f.fileno(), "user.s3.x-amz-meta-" + name, b"new")
+                assert shown(key) == (b"old", None, None)
+            assert not any("early" in name for name in os.listxattr(f.fileno()))
+        assert shown(key) == (b"newnew", "new", "new")
+
+    # A crash leaves this mark on the old content, as in version 1 of its format.
+    os.setxattr("early/put", "trusted.veristore.early", b"\1")
+    assert shown("put") == (b"newnew", None, None)
+    os.setxattr("early/put", "user.s3.x-amz-meta-a", b"later")
+    assert shown("put") == (b"newnew", "later", None)
+
+
 def open_files():
     """A copy has the writes so far, and then a DELETE is an rm."""
     os.mkdir("open")

@@ -485,6 +485,29 @@ static bool is_current(const struct meta_stamp *s, const struct version *v,
 	return (agrees && !lists_items(s)) || !metadata_is_validator(x->name);
 }
 
+/* VS_ERR_NODATA: it has no such mark, or a request has described the content since. */
+static enum vs_err VS_MUST_USE find_early_mark(struct actor *a, const struct version *v)
+{
+	enum vs_err err = v->has_digest
+				  ? VS_OK
+				  : vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST),
+						 NULL, 0, &(size_t){0});
+
+	if (err != VS_ERR_NODATA)
+		return err ? err : VS_ERR_NODATA;
+	return vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_EARLY), NULL, 0, &(size_t){0});
+}
+
+static void drop_description(struct meta_headers *m)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!describes_content(&m->xattr[n]))
+			m->xattr[kept++] = m->xattr[n];
+	m->count = kept;
+}
+
 enum vs_err meta_keep_current(struct actor *a, const struct version *v, const struct meta_stamp *s,
 			      struct meta_headers *out)
 {
@@ -493,7 +516,14 @@ enum vs_err meta_keep_current(struct actor *a, const struct version *v, const st
 	size_t len;
 	enum vs_err err;
 
-	if (!meta_describes_content(out) || (s->is_old_copy && !v->refuted))
+	if (!meta_describes_content(out))
+		return VS_OK;
+	err = find_early_mark(a, v);
+	if (!err)
+		drop_description(out);
+	if (err != VS_ERR_NODATA)
+		return err;
+	if (s->is_old_copy && !v->refuted)
 		return VS_OK;
 	/* Neither a directory nor an upload of release 0.3.0 was put with a stamp. */
 	if (v->has_digest && s->is_own &&

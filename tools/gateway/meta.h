@@ -12,6 +12,7 @@
  *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
  *                             with the date of the content as its mtime, or one zero byte
+ *   trusted.veristore.early   u8 version (1): the items were set for content that is not committed
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
  *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
