@@ -87,6 +87,8 @@ bool tier_manifest_is_unusable(enum vs_err err);
 /* Record the grants of that backup, before its manifest is uploaded or after it is restored. */
 enum vs_err VS_MUST_USE tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
 						uint64_t number);
+/* At the same times, record that it omits file data. */
+enum vs_err VS_MUST_USE tier_backup_note_lack(struct tier *t, uint64_t number);
 /* Ask for a backup if the existing ones may hold a grant that was withdrawn.  VS_ERR_COND. */
 enum vs_err VS_MUST_USE tier_backups_review_grants(struct tier *t);
 /* Whether the newest backup is still to be replaced after that, or after tier_outdate_backups. */

@@ -251,7 +251,7 @@ static enum vs_err run(struct backup *b, struct catalog *c)
 	if (!err)
 		err = upload_state(b, &pinned);
 	if (!err && (b->lost || b->is_partial))
-		err = tier_commit_number(b->t, NULL, TIER_REQUEST, REQUEST_LACKING, b->id.number);
+		err = tier_backup_note_lack(b->t, b->id.number);
 	if (!err)
 		err = upload_manifest(b);
 	/* The next leader, or the next start, finds the entry and lets it expire. */

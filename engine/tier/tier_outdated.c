@@ -77,6 +77,15 @@ enum vs_err tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
 	return store_note(t, &txn);
 }
 
+enum vs_err tier_backup_note_lack(struct tier *t, uint64_t number)
+{
+	struct txn txn;
+
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_REQUEST, REQUEST_LACKING, number);
+	return store_note(t, &txn);
+}
+
 struct review {
 	struct store *store;
 	struct txn *txn;

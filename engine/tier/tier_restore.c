@@ -309,6 +309,8 @@ static enum vs_err examine(struct tier_restore *r, struct store *s, const struct
 		err = check_packs(r, t, st->packs);
 	if (!err)
 		err = tier_backup_note_grants(t, NULL, r->id.number);
+	if (!err && losses.chunks)
+		err = tier_backup_note_lack(t, r->id.number);
 	tier_close(t);
 	r->result.lost = losses.chunks;
 	return err;

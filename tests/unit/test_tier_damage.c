@@ -1,6 +1,6 @@
 /* Local damage in data that the bucket does not have yet. */
 #include "tests/fixtures/records.h"
-#include "tests/unit/test_tier_util.h"
+#include "tests/unit/test_tier_backup_util.h"
 
 #include <stdlib.h>
 
@@ -31,22 +31,6 @@ static void flip(uint32_t n)
 	snprintf(name, sizeof name, "log/%08x", s->slot);
 	free(segments);
 	assert_true(env_mem_flip(a.disk, name, places[n].off, 1));
-}
-
-static bool step_backup(void *arg, uint64_t done, uint64_t total)
-{
-	bool more;
-
-	(void)arg;
-	rounds(&a, 1);
-	(void)!tier_step_backup(a.tier, &more);
-	return done <= total;
-}
-
-static void live(uint32_t seconds)
-{
-	for (uint32_t s = 0; s < seconds; s += GRACE_S / 2)
-		step_backup(NULL, 0, 0);
 }
 
 static void repair(uint32_t n)
@@ -85,12 +69,14 @@ static void a_backup_that_lacks_data_is_reported_until_it_is_replaced(void **sta
 	open_tier(&a, HASTY_MS, NULL);
 	flip(DAMAGED);
 	rounds(&a, 2);
-	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
-	live(200);
+	ok(back_up(&a));
+	live(&a, 200);
 	open_tier(&a, HASTY_MS, NULL);
 	assert_true(status(&a).backups.lacks_data && status(&a).backups.count == 1);
+	ok(restore(0));
+	assert_true(status(&b).backups.lacks_data && store_damage(b.store).chunks == 1);
 	ok(set(&a, DAMAGED, false));
-	live(200);
+	live(&a, 200);
 	assert_true(!status(&a).backups.lacks_data && status(&a).backups.count);
 	assert_string_equal(status(&a).error, "");
 }
@@ -99,7 +85,7 @@ static void the_stored_record_of_such_a_backup_is_read(void **state)
 {
 	(void)state;
 	rounds(&a, 2);
-	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	ok(back_up(&a));
 	put_record(FIXTURE_BYTES(LACKING_1_KEY), FIXTURE_BYTES(LACKING_1_VALUE));
 	assert_true(status(&a).backups.lacks_data);
 }
