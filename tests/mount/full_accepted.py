@@ -15,6 +15,7 @@ SIZE = 16 << 20
 
 def fill(directory):
     fd = os.open(f"{directory}/filler", os.O_WRONLY | os.O_CREAT)
+    os.lseek(fd, 0, os.SEEK_END)
     for length in 1 << 20, 1 << 16:
         try:
             while True:
@@ -130,8 +131,9 @@ def check_failed_msync():
     for n in range(20):
         with open(f"{mount}/mapped{n}", "wb") as f:
             f.write(bytes(size))
-    fill(other)
     for n in range(20):
+        if n % 5 == 0:  # cleaning may still free what earlier cases have deleted
+            fill(other)
         name = f"mapped{n}"
         fd = os.open(f"{mount}/{name}", os.O_RDWR)
         errors = []
