@@ -194,6 +194,17 @@ enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *dialer, bool
 	return event;
 }
 
+bool channel_tcp_dialer_accepts_files(const struct channel_dialer *dialer)
+{
+	struct dialer *d = dialer->arg;
+	bool accepts;
+
+	mutex_lock(&d->mutex);
+	accepts = !d->tls || tls_client_accepts_files(d->tls, time(NULL));
+	mutex_unlock(&d->mutex);
+	return accepts;
+}
+
 void channel_tcp_dialer_tls_status(const struct channel_dialer *dialer, struct tls_status *out)
 {
 	const struct dialer *d = dialer->arg;

@@ -49,5 +49,7 @@ enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, bool is_r
 				       char message[TLS_WHY_MAX]);
 /* All zero without TLS.  Does no I/O. */
 void channel_tcp_dialer_tls_status(const struct channel_dialer *d, struct tls_status *out);
+/* See tls_client_accepts_files.  Blocks on file reads. */
+bool channel_tcp_dialer_accepts_files(const struct channel_dialer *d);
 
 #endif

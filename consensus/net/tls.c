@@ -219,19 +219,44 @@ static bool has_revoked_key(const struct tls *t, const struct tls_credentials *c
 	return true;
 }
 
+/* If it returns true, the caller owns next->ctx. */
+static bool parse_successor(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
+			    const char *host, struct tls_credentials *next, char why[TLS_WHY_MAX])
+{
+	if (!tls_credentials_parse(files, next, why))
+		return false;
+	if (acceptable(next, now, id, host, why) && !has_revoked_key(t, next, why) &&
+	    (id || t->is_refused || keeps_session(t, next, why)))
+		return true;
+	SSL_CTX_free(next->ctx);
+	return false;
+}
+
+bool tls_client_accepts_files(struct tls *t, int64_t now)
+{
+	struct tls_credentials next;
+	struct tls_files files;
+	char why[TLS_WHY_MAX];
+	bool accepts;
+
+	if (!t->reloadable)
+		return true;
+	accepts = tls_files_read(&files, t->path, why) &&
+		  parse_successor(t, &files, now, 0, "", &next, why);
+	if (accepts)
+		SSL_CTX_free(next.ctx);
+	tls_files_fini(&files);
+	return accepts;
+}
+
 static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
 		   const char *host, char why[TLS_WHY_MAX])
 {
 	struct tls_credentials next;
 	SSL_CTX *old;
 
-	if (!tls_credentials_parse(files, &next, why))
+	if (!parse_successor(t, files, now, id, host, &next, why))
 		return false;
-	if (!acceptable(&next, now, id, host, why) || has_revoked_key(t, &next, why) ||
-	    (!id && !t->is_refused && !keeps_session(t, &next, why))) {
-		SSL_CTX_free(next.ctx);
-		return false;
-	}
 	mutex_lock(&t->mutex);
 	old = t->current.ctx;
 	t->current = next;

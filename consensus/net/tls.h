@@ -85,6 +85,8 @@ enum tls_event {
  */
 enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
 			char message[TLS_WHY_MAX]);
+/* Whether a client's tls_poll would take the files as they are now.  Same thread rule. */
+bool tls_client_accepts_files(struct tls *t, int64_t now);
 
 /*
  * Unless the members refuse a client, it reloads no files with another name or an unrelated CA,

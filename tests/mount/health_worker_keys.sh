@@ -38,6 +38,15 @@ vs_wait 60 cl_admin 1 tier backup >out 2>&1 || fail "no tier: $(cat out)"
 mkdir c reader
 vs_mount_client veristore:// "$T/c" supervise,identity=client-app.identity
 survives c c.err client-app.identity other/client-app.identity
+
+# A restart does not rely on the worker having noticed the new file.
+vs_expect 0 '' veristore-admin cert --client renamed
+for wrong in client-renamed.identity other/client-app.identity; do
+	vs_wait 60 veristore-admin -s c health >out || fail "the client does not recover: $(cat out)"
+	cp "$wrong" client-app.identity
+	vs_expect 3 'would fail' veristore-admin -s c restart --timeout 5
+	cp good client-app.identity
+done
 survives m1 d1/veristore.log node-1.key other/node-1.key
 survives m1 d1/veristore.log key other/key
 

@@ -372,7 +372,7 @@ static bool has_rejected_tls_files(const struct admin_commands *c)
 
 	if (c->client) {
 		channel_tcp_dialer_tls_status(c->dialer, &tls);
-		return *tls.problem;
+		return *tls.problem || !channel_tcp_dialer_accepts_files(c->dialer);
 	}
 	(void)replica_cluster_status(c->replica, &s);
 	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
