@@ -206,10 +206,10 @@ static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo
 		waited += LOCK_STEP_MS;
 	}
 	if ((err == VS_ERR_NOENT || err == VS_ERR_LOCKED) && is_served(c, m)) {
-		admin_say(
-			"%s is mounted, but its daemon has no socket in %s; if that directory was "
-			"removed or replaced, copy the files out of the mount before it stops",
-			m->point, c->data_dir);
+		admin_say("%s is mounted, but its daemon has no socket in %s; try again if its "
+			  "worker is being replaced; if that directory was "
+			  "removed or replaced, copy the files out of the mount before it stops",
+			  m->point, c->data_dir);
 		return ADMIN_UNREACHABLE;
 	}
 	if (err && err != VS_ERR_LOCKED && text[0]) {

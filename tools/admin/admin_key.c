@@ -254,6 +254,7 @@ static void take_keys(json_t *keys, char last[CREDENTIAL_NAME_MAX + 1])
 static void print_row(const json_t *key)
 {
 	const json_t *buckets = json_object_get(key, "buckets");
+	const json_t *mask = json_object_get(key, "umask");
 	char user[48];
 
 	snprintf(user, sizeof user, "%lld:%lld", json_integer_value(json_object_get(key, "uid")),
@@ -263,7 +264,11 @@ static void print_row(const json_t *key)
 	       json_is_true(json_object_get(key, "read_only")) ? "read-only" : "read-write");
 	for (size_t n = 0; n < json_array_size(buckets); n++)
 		printf(" %s", json_string_value(json_array_get(buckets, n)));
-	puts(json_array_size(buckets) ? "" : " (all)");
+	if (!json_array_size(buckets))
+		fputs(" (all)", stdout);
+	if (mask && json_integer_value(mask) != CREDENTIAL_UMASK)
+		printf("  (umask %03llo)", (unsigned long long)json_integer_value(mask));
+	putchar('\n');
 }
 
 static enum admin_exit list(struct admin_client *c)
