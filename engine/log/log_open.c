@@ -191,13 +191,15 @@ static enum vs_err read_header(struct opening *o, struct segment *s, struct reco
 		return err;
 	err = ops->sync_reread(s->file);
 	if (!err)
-		err = ops->pread(s->file, block, sizeof block, 0, &got);
-	if (!err)
 		err = ops->size(s->file, &size);
+	if (!err)
+		err = ops->pread(s->file, block, sizeof block, 0, &got);
 	if (!err)
 		err = record_segment_decode(block, h);
 	if (err == VS_ERR_CORRUPT_SEGMENT)
 		err = guess_header(o, s, size, h);
+	else if (err == VS_ERR_IO_READ && !guess_header(o, s, size, h))
+		err = VS_OK;
 	unpin(o, s);
 	if (err)
 		return err;

@@ -38,19 +38,20 @@ static size_t read_at(struct salvage *s, struct env_file *f, void *buf, size_t l
 static bool identify(struct salvage *s, const char *name, struct record_segment *out)
 {
 	const struct env_ops *ops = s->config->from->ops;
-	uint8_t b[RECORD_BLOCK + LOG_RECORD_HEADER];
+	uint8_t b[RECORD_BLOCK];
 	struct env_file *f;
 	struct record r;
-	size_t got;
+	bool has_header, has_record;
 
 	if (!open_file(s, name, &f))
 		return false;
-	got = read_at(s, f, b, sizeof b, 0);
+	has_header = read_at(s, f, b, sizeof b, 0) == sizeof b && !record_segment_decode(b, out);
+	has_record = !has_header &&
+		     read_at(s, f, b, LOG_RECORD_HEADER, RECORD_BLOCK) == LOG_RECORD_HEADER &&
+		     record_decode(b, &r);
 	ops->close(f);
-	if (got >= RECORD_BLOCK && !record_segment_decode(b, out))
-		return true;
-	if (got < sizeof b || !record_decode(b + RECORD_BLOCK, &r))
-		return false;
+	if (!has_record)
+		return has_header;
 	*out = (struct record_segment){.kind = r.type == LOG_VALUE ? LOG_KIND_VALUE : LOG_KIND_LOG,
 				       .cluster_id = r.cluster_id,
 				       .id = r.segment};

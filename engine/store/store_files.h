@@ -17,7 +17,7 @@ bool store_lacks_file(struct store *s, const char *dir,
 		      bool (*is_missing)(const char *dir, const char *name));
 /*
  * Whether what a start reads first is damaged or outdated: the superblock, the segment table, the
- * tree's root and bitmap, and the header of the log's last segment.
+ * tree's root and bitmap, and the start of the log's last segment.
  */
 bool store_start_is_damaged(struct store *s);
 /*

@@ -29,6 +29,18 @@ bool env_mem_flip(struct env_mem *m, const char *name, uint64_t off, uint8_t xor
 	return ok;
 }
 
+bool env_mem_break_first_block(struct env_mem *m, const char *name)
+{
+	struct disk_file *f;
+
+	mutex_lock(&m->lock);
+	f = file_of(m, name);
+	if (f)
+		f->is_first_block_unreadable = true;
+	mutex_unlock(&m->lock);
+	return f != NULL;
+}
+
 bool env_mem_lose_next(struct env_mem *m, const char *name)
 {
 	struct disk_file *f;

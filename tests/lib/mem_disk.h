@@ -34,6 +34,7 @@ struct disk_file {
 	uint32_t opens;
 	bool gone;            /* its space is free, though a crash may bring it back */
 	bool lose, misdirect; /* the next write */
+	bool is_first_block_unreadable;
 	int64_t delta;
 	struct env_mem_stats stats;
 	size_t at; /* place in disk.file */

@@ -7,6 +7,7 @@
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
 #include "engine/store/state/checkpoint.h"
+#include "engine/store/store_files.h"
 #include "engine/tree/tree_page.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
@@ -255,6 +256,48 @@ static void test_damaged(void **state)
 	assert_true(saved > all * 8 / 10 && none <= runs / 16);
 }
 
+/* A segment's first record repeats what its header says. */
+static void test_unreadable_segment_header_loses_nothing(void **state)
+{
+	struct work *w = busy(1);
+	struct files files = {.count = 0};
+	struct model want = expected(w);
+	struct env_mem *to = env_mem_new(1);
+	struct salvage_result r;
+	struct store *s;
+	uint32_t broken = 0;
+	enum vs_err err;
+
+	(void)state;
+	work_crash(w, ENV_MEM_KEEP, 1);
+	env_mem_each_file(w->m, note_file, &files);
+	for (uint32_t i = 0; i < files.count; i++) {
+		uint64_t first = 0;
+
+		env_mem_peek(w->m, files.name[i], &first, sizeof first, ENV_MEM_BLOCK);
+		if (first && !strncmp(files.name[i], "log/", 4))
+			broken += env_mem_break_first_block(w->m, files.name[i]);
+	}
+	assert_true(broken > 1);
+	s = save(w->m, to, &r);
+	assert_non_null(s);
+	assert_true(!r.lost_chunks && r.entries > 0);
+	assert_int_equal(digest_of(s), model_digest(&want));
+	assert_int_equal(store_close(s), VS_OK);
+	assert_true(work_open(w, true, &err));
+	assert_int_equal(err, VS_OK);
+	assert_false(store_start_is_damaged(w->s));
+	for (uint32_t i = 0; i < files.count; i++)
+		if (!strncmp(files.name[i], "log/", 4)) {
+			env_mem_break_first_block(w->m, files.name[i]);
+			env_mem_poke(w->m, files.name[i], (char[8]){0}, 8, ENV_MEM_BLOCK);
+		}
+	assert_true(store_start_is_damaged(w->s));
+	model_fini(&want);
+	env_mem_free(to);
+	work_free(w);
+}
+
 /* A closed store of many leaves, and its last checkpoint. */
 static struct env_mem *many_keys(uint32_t count, struct superblock *sb)
 {
@@ -381,6 +424,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_whole),
 		cmocka_unit_test(test_damaged),
+		cmocka_unit_test(test_unreadable_segment_header_loses_nothing),
 		cmocka_unit_test(test_damaged_branch),
 		cmocka_unit_test(test_no_id_is_given_out_again),
 	};

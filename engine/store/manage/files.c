@@ -93,6 +93,7 @@ static enum vs_err check_log_end(struct store *s)
 {
 	uint8_t block[RECORD_BLOCK];
 	struct record_segment header;
+	struct record first;
 	uint32_t count;
 	struct log_segment *all = store_segments(s, &count);
 	enum vs_err err = VS_OK;
@@ -106,6 +107,10 @@ static enum vs_err check_log_end(struct store *s)
 		err = read_file(s->env, name, 0, block, sizeof block);
 		if (!err)
 			err = record_segment_decode(block, &header);
+		/* A start then goes by the first record. */
+		if (err && !read_file(s->env, name, RECORD_BLOCK, block, LOG_RECORD_HEADER) &&
+		    record_decode(block, &first))
+			err = VS_OK;
 	}
 	free(all);
 	return err;
@@ -122,5 +127,6 @@ bool store_start_is_damaged(struct store *s)
 		err = check_log_end(s);
 	/* A checkpoint frees what the previous one used. */
 	checkpoint_stats(s, &after);
-	return vs_err_class(err) == VS_CLASS_DAMAGE && after.generation == before.generation;
+	return (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) &&
+	       after.generation == before.generation;
 }
