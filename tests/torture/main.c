@@ -296,6 +296,10 @@ static bool seed_passes(uint64_t seed)
 	}
 	if (pid < 0 || waitpid(pid, &status, 0) < 0)
 		err(2, "cannot run a seed");
+	if (WIFSIGNALED(status) || WEXITSTATUS(status) > 1)
+		printf("FAILED: seed %" PRIu64 ": the test has ended with %s %d\n", seed,
+		       WIFSIGNALED(status) ? "signal" : "status",
+		       WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 	if (status && config.keep)
 		printf("kept: %s\n", dir.top);
 	else
