@@ -156,3 +156,21 @@ void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 					    .names = (uint8_t)(f->names + (f->name != hash))};
 	mutex_unlock(&co->mutex);
 }
+
+void alias_note_rename(struct fs *fs, const struct object_entry *e, uint64_t dir, struct bytes name)
+{
+	struct coherence *co = fs->coherence;
+	const struct ledger_lookup *f;
+	bool had_alias;
+
+	if (!co->shared)
+		return;
+	mutex_lock(&co->mutex);
+	f = slot_of(co, e->object);
+	had_alias = f->id == e->object && (f->moved || f->ended);
+	mutex_unlock(&co->mutex);
+	moved_followed(fs, e->object, dir, name);
+	/* The kernel moves the alias, and working directories stay behind. */
+	if (had_alias && S_ISDIR((uint32_t)e->type << 12))
+		notify_moved(fs, e->object, dir, name);
+}

@@ -16,6 +16,8 @@
 
 #include "fs/record/types.h"
 
+struct object_entry;
+
 struct alias_lookup {
 	uint32_t thread;
 	uint64_t dir;
@@ -40,5 +42,8 @@ bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view);
 enum vs_err VS_MUST_USE alias_check_access(struct fs *fs, uint64_t id, uint32_t view);
 /* The kernel has object id under this name now, and no rename under way uses an older one. */
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
+/* As moved_followed, after this mount's own rename. */
+void alias_note_rename(struct fs *fs, const struct object_entry *e, uint64_t dir,
+		       struct bytes name);
 
 #endif

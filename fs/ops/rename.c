@@ -6,8 +6,8 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
+#include "fs/coherence/alias.h"
 #include "fs/coherence/lock_loss.h"
-#include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/date.h"
@@ -378,9 +378,9 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 	unclaim(fs, &r.from);
 	unclaim(fs, &r.to);
 	if (!err)
-		moved_followed(fs, r.from.e.object, new_dir, new_name);
+		alias_note_rename(fs, &r.from.e, new_dir, new_name);
 	if (!err && flags == VFS_RENAME_EXCHANGE)
-		moved_followed(fs, r.to.e.object, dir, name);
+		alias_note_rename(fs, &r.to.e, dir, name);
 	if (!err && dir != new_dir)
 		cache_await_fences(fs, dir);
 	if (!err && dir != new_dir && flags == VFS_RENAME_EXCHANGE)

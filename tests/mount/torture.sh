@@ -15,3 +15,4 @@ torture 1 300 noptrace,signals create,replace,append,resize,lock,map,opath
 torture 9 200 pidns,clocks,tier,evict name,cwd,race,s3,snapshot
 torture 5006 300 supervise create,append,lock,map,opath,cwd
 torture 46 350 kill,restart,pause,partition append,resize,lock
+torture 17985939648 240 clocks,kill,restart,pause create,lock,cwd,s3,snapshot
