@@ -1,52 +1,72 @@
 #include "fs/fuse/errand.h"
 
-#include <pthread.h>
+#include "engine/base/thread.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#define NS_PER_S 1000000000
-
+/* Freed by its thread if the caller has left, else by the caller. */
 struct errand {
 	bool (*run)(const void *arg);
+	struct mutex mutex;
+	struct cond done;
+	enum errand_result result;
+	bool has_caller_left;
 	max_align_t arg[];
 };
 
-/* Returns NULL for false. */
+static void errand_free(struct errand *e)
+{
+	cond_fini(&e->done);
+	mutex_fini(&e->mutex);
+	free(e);
+}
+
 static void *errand_main(void *arg)
 {
-	static char yes;
 	struct errand *e = arg;
-	const bool result = e->run(e->arg);
+	const enum errand_result result = e->run(e->arg) ? ERRAND_TRUE : ERRAND_FALSE;
+	bool frees;
 
-	free(e);
-	return result ? &yes : NULL;
+	mutex_lock(&e->mutex);
+	e->result = result;
+	frees = e->has_caller_left;
+	cond_signal(&e->done);
+	mutex_unlock(&e->mutex);
+	if (frees)
+		errand_free(e);
+	return NULL;
 }
 
 enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, size_t len,
 			      uint32_t wait_ms)
 {
 	struct errand *e = malloc(sizeof *e + len);
-	struct timespec until;
+	enum errand_result result;
 	pthread_t thread;
-	void *result;
-	int64_t ns;
 
 	if (!e)
 		return ERRAND_NOT_RUN;
-	e->run = run;
+	*e = (struct errand){.run = run, .result = ERRAND_RUNNING};
 	memcpy(e->arg, arg, len);
+	mutex_init(&e->mutex);
+	cond_init(&e->done);
 	if (pthread_create(&thread, NULL, errand_main, e)) {
-		free(e);
+		errand_free(e);
 		return ERRAND_NOT_RUN;
 	}
-	clock_gettime(CLOCK_REALTIME, &until);
-	ns = until.tv_nsec + (int64_t)wait_ms * 1000000;
-	until.tv_sec += ns / NS_PER_S;
-	until.tv_nsec = ns % NS_PER_S;
-	if (!(wait_ms == ERRAND_FOREVER ? pthread_join(thread, &result)
-					: pthread_timedjoin_np(thread, &result, &until)))
-		return result ? ERRAND_TRUE : ERRAND_FALSE;
-	pthread_detach(thread);
-	return ERRAND_RUNNING;
+	mutex_lock(&e->mutex);
+	while (e->result == ERRAND_RUNNING &&
+	       (cond_wait_ms(&e->done, &e->mutex, wait_ms) || wait_ms == ERRAND_FOREVER))
+		;
+	result = e->result;
+	e->has_caller_left = result == ERRAND_RUNNING;
+	mutex_unlock(&e->mutex);
+	if (result == ERRAND_RUNNING) {
+		pthread_detach(thread);
+	} else {
+		pthread_join(thread, NULL);
+		errand_free(e);
+	}
+	return result;
 }
