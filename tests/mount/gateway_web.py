@@ -273,6 +273,8 @@ def copied_grants():
     s3("PUT", "/never", headers=PUBLIC).expect(409, "BucketAlreadyOwnedByYou")
     for _ in range(2):
         s3("PUT", "/once", headers=PUBLIC).expect(200)
+    s3("PUT", "/once", headers=PRIVATE).expect(409, "BucketAlreadyOwnedByYou")
+    s3("PUT", "/never", headers=PRIVATE).expect(200)
     s3("PUT", "/once/k", headers=PUBLIC).expect(200)
     s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
     s3("PUT", "/once", CORS, query={"cors": ""}).expect(200)

@@ -88,13 +88,14 @@ static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *locat
 }
 
 /* rclone creates the bucket before an upload, with the ACL that is meant for the object. */
-static enum fault require_public(struct api_call *c)
+static enum fault require_same_acl(struct api_call *c)
 {
 	struct text acl = {0};
-	const enum fault fault = api_get(c, BUCKET_ACL, FAULT_BUCKET_OWNED, &acl);
+	const enum vs_err err = buckets_get(c->actor.fs, c->bucket.id, BUCKET_ACL, &acl, NULL);
+	const bool is_same = (acl.len != 0) == api_asks_public(c);
 
 	text_fini(&acl);
-	return fault;
+	return err || is_same ? api_fault(c, err) : FAULT_BUCKET_OWNED;
 }
 
 /* As in the region us-east-1, it is no error to create a bucket again that one can write to. */
@@ -121,9 +122,10 @@ enum fault api_create_bucket(struct api_call *c)
 	}
 	if (fault == FAULT_NO_BUCKET || (!fault && actor_may_rename(&c->actor, &c->bucket, NULL)))
 		return FAULT_BUCKET_EXISTS;
-	if (!fault && api_asks_public(c))
-		fault = is_new ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ))
-			       : require_public(c);
+	if (!fault && is_new && api_asks_public(c))
+		fault = api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ));
+	else if (!fault && !is_new && request_header(&c->request, API_ACL_HEADER))
+		fault = require_same_acl(c);
 	if (fault)
 		return fault;
 	snprintf(path, sizeof path, "/%s", c->request.bucket);
