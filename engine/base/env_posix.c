@@ -153,6 +153,32 @@ static void posix_close(struct env_file *f)
 	free(f);
 }
 
+/* O_DIRECT is a flag of the open file, so this opens it again. */
+static bool posix_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	const size_t skip = off % DIRECT_ALIGN;
+	const size_t span = (skip + len + DIRECT_ALIGN - 1) / DIRECT_ALIGN * DIRECT_ALIGN;
+	uint8_t *blocks;
+	char path[32];
+	bool whole;
+	int fd;
+
+	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
+	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	blocks = aligned_alloc(DIRECT_ALIGN, span);
+	/* btrfs goes through the page cache if the buffer has no pages yet (btrfs_direct_read). */
+	for (size_t at = 0; blocks && at < span; at += DIRECT_ALIGN)
+		blocks[at] = 0;
+	whole = blocks && pread(fd, blocks, span, (off_t)(off - skip)) >= (ssize_t)(skip + len);
+	if (whole)
+		memcpy(buf, blocks + skip, len);
+	free(blocks);
+	close(fd);
+	return whole;
+}
+
 static enum vs_err posix_pread(struct env_file *f, void *buf, size_t len, uint64_t off, size_t *got)
 {
 	size_t done = 0;
@@ -165,11 +191,14 @@ static enum vs_err posix_pread(struct env_file *f, void *buf, size_t len, uint64
 		n = pread(f->fd, (char *)buf + done, want, (off_t)(off + done));
 		if (n < 0 && errno == EINTR)
 			continue;
-		if (n < 0)
-			return errno == ENOMEM ? VS_ERR_NOMEM : VS_ERR_IO_READ;
+		if (n < 0 && errno == ENOMEM)
+			return VS_ERR_NOMEM;
+		/* A bad sector fails its whole folio in the page cache. */
+		if (n < 0 && !posix_read_direct(f, (char *)buf + done, want, off + done))
+			return VS_ERR_IO_READ;
 		if (n == 0)
 			break;
-		done += (size_t)n;
+		done += n < 0 ? want : (size_t)n;
 	}
 	*got = done;
 	return VS_OK;
@@ -265,29 +294,6 @@ static enum vs_err posix_sync(struct env_file *f)
 	if (rc < 0)
 		return io_err_of(errno, VS_ERR_IO_SYNC);
 	return is_replaced(f) ? VS_ERR_IO_SYNC : VS_OK;
-}
-
-/* O_DIRECT is a flag of the open file, so this opens it again. */
-static bool posix_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
-{
-	const size_t skip = off % DIRECT_ALIGN;
-	const size_t span = (skip + len + DIRECT_ALIGN - 1) / DIRECT_ALIGN * DIRECT_ALIGN;
-	uint8_t *blocks;
-	char path[32];
-	bool whole;
-	int fd;
-
-	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
-	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	blocks = aligned_alloc(DIRECT_ALIGN, span);
-	whole = blocks && pread(fd, blocks, span, (off_t)(off - skip)) >= (ssize_t)(skip + len);
-	if (whole)
-		memcpy(buf, blocks + skip, len);
-	free(blocks);
-	close(fd);
-	return whole;
 }
 
 static void posix_drop_cache(struct env_file *f)
