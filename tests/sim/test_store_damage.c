@@ -1,4 +1,5 @@
 /* Known damage (E51): what reads and scrubs find stays known until it is gone. */
+#include "engine/store/space/cleaner.h"
 #include "engine/store/state/integrity.h"
 #include "tests/fixtures/records.h"
 #include "tests/sim/shelf.h"
@@ -88,6 +89,20 @@ static void a_chunk_that_the_device_cannot_read_is_damaged(void **state)
 	assert_int_equal(store_chunk_read(f->s, f->chunk[1].index, 0, 0, block, sizeof block),
 			 VS_ERR_IO_READ);
 	crash_and_open(f);
+	expect_damage(f, 1, false, false);
+	shelf_free(f);
+}
+
+static void compaction_reports_a_damaged_chunk(void **state)
+{
+	struct shelf *f = shelf_of(40);
+	uint64_t cleaned = 0, moved = 0;
+
+	(void)state;
+	flip_chunk(f, 0);
+	shelf_drop(f, 1, 0, 39);
+	OK(store_checkpoint(f->s, NULL));
+	OK(cleaner_step(f->s, true, &cleaned, &moved));
 	expect_damage(f, 1, false, false);
 	shelf_free(f);
 }
@@ -214,6 +229,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(E51_a_failed_read_outlasts_a_crash),
 		cmocka_unit_test(a_chunk_that_the_device_cannot_read_is_damaged),
+		cmocka_unit_test(compaction_reports_a_damaged_chunk),
 		cmocka_unit_test(a_scrub_reports_what_a_read_found_behind_it),
 		cmocka_unit_test(only_a_later_scrub_clears_a_damaged_page),
 		cmocka_unit_test(damage_beyond_the_list_stays_until_a_scrub),

@@ -3,6 +3,7 @@
 #include "engine/store/chunk/mover.h"
 #include "engine/store/read/read.h"
 #include "engine/store/space/space.h"
+#include "engine/store/state/integrity.h"
 #include "engine/store/state/pin.h"
 
 #include <stdlib.h>
@@ -17,6 +18,8 @@ static enum vs_err move_chunk(struct store *s, struct chunk_move *m, uint8_t *bu
 	if (err || !chunk_is_at(&c, m->from))
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	err = store_chunk_verify(s, m->index, &c, buf);
+	if (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ)
+		integrity_set_damaged(s, (struct chunk_id){m->index, m->data_off}, true);
 	if (err)
 		return err;
 	err = mover_copy(s, m, &c, buf);
@@ -95,7 +98,7 @@ enum vs_err cleaner_step(struct store *s, bool force, uint64_t *cleaned, uint64_
 		err = clean_segment(s, id, moved);
 		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 			break;
-		/* damage keeps its segment; that is for reads and scrub to report */
+		/* Damage keeps its segment. */
 		log_segment_spoilt(s->log, id);
 		err = VS_OK;
 	}
