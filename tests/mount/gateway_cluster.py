@@ -8,9 +8,11 @@ import http.client
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
+import time
 
 import gateway_mappings
 from gateway_client import Client, Reply, admin, etag_of, until
@@ -425,6 +427,28 @@ def lagging_node():
     finally:
         signal_node(node, signal.SIGCONT)
     assert [connection.getresponse().status for connection in waiting] == [403, 200, 200, 200]
+
+
+def abandoned_requests():
+    """A stalled node drops a change whose client has hung up, but answers a prompt one."""
+    def send(method, path):
+        uri, headers, _ = s3[node].prepare(method, path, b"old" * (method == "PUT"))
+        connection = s3[node].connect()
+        connection.request(method, uri, b"old" * (method == "PUT"), headers)
+        connection.sock.shutdown(socket.SHUT_WR)
+        return connection
+
+    node = 1 + LEADER % 3
+    signal_node(node, signal.SIGSTOP)
+    try:
+        waiting = [send("PUT", "/bucket/late"), send("DELETE", "/bucket/late")]
+        settled(lambda: s3[LEADER]("PUT", "/bucket/late", b"new")).expect(200)
+        time.sleep(1)
+    finally:
+        signal_node(node, signal.SIGCONT)
+    assert [connection.getresponse().status for connection in waiting] == [503, 503]
+    assert s3[LEADER]("GET", "/bucket/late").expect(200).body == b"new"
+    settled(lambda: Reply(send("PUT", "/bucket/late").getresponse())).expect(200)
 
 
 def slow_reply():

@@ -6,12 +6,16 @@
 #include "tools/gateway/wire/cors.h"
 
 #include <inttypes.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <stdlib.h>
 
 #define PAGE_BYTES (16u << 20)     /* a listing of the longest keys, all of their bytes escaped */
 #define OPERATION_BYTES (2u << 20) /* the tables of a copy, a completion or a deletion */
 #define DOCUMENT_FACTOR 16u        /* the text, what is parsed from it, and its echo in the reply */
 #define SMALL_PUT_MAX (256u << 10)
+#define HALF_CLOSE_MS 500u
 
 void exchange_note_date(struct exchange_host *host, int64_t now_ns)
 {
@@ -26,6 +30,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 		return NULL;
 	memset(x, 0, offsetof(struct exchange, call.request));
 	x->host = host;
+	x->socket = -1;
 	x->date_offset_ns = atomic_load(&host->date_offset_ns);
 	x->call.actor =
 		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
@@ -522,6 +527,26 @@ static enum fault authorize_again(struct exchange *x)
 	return authorize(x);
 }
 
+/*
+ * A client that has given up may have repeated its change elsewhere, and made newer ones.  One that
+ * closes only its sending side looks the same, so a request that has not waited is still served.
+ */
+static bool is_abandoned(const struct exchange *x)
+{
+	struct pollfd peer = {.fd = x->socket, .events = POLLRDHUP};
+	struct tcp_info info;
+
+	return poll(&peer, 1, 0) == 1 &&
+	       !getsockopt(x->socket, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) &&
+	       info.tcpi_last_data_recv >= HALF_CLOSE_MS;
+}
+
+static enum fault attempt(struct exchange *x)
+{
+	return changes(x) && is_abandoned(x) ? api_fault(&x->call, VS_ERR_TIMEOUT)
+					     : x->route->run(&x->call);
+}
+
 static enum fault run(struct exchange *x)
 {
 	struct api_call *c = &x->call;
@@ -534,13 +559,13 @@ static enum fault run(struct exchange *x)
 	if (!fault && has_body(&c->request))
 		fault = authorize_again(x);
 	if (!fault)
-		fault = x->route->run(c);
+		fault = attempt(x);
 	for (uint32_t n = 1; c->repeats && n < CHANGE_ATTEMPTS; n++) {
 		c->repeats = false;
 		c->cause = VS_OK;
 		fault = authorize_again(x);
 		if (!fault)
-			fault = x->route->run(c);
+			fault = attempt(x);
 	}
 	if (!fault && changes(x))
 		fault = api_fault(c, actor_sync(&c->actor));

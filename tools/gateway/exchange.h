@@ -40,6 +40,7 @@ struct exchange {
 	uint64_t started_ns;
 	int64_t date_offset_ns; /* as that of the host, but for actor_change_ns */
 	char id[17];
+	int socket;                /* of the client; -1: unknown */
 	const struct route *route; /* NULL: not known */
 	enum fault fault;
 	bool begun, authenticated;

@@ -334,6 +334,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 	if (!x->begun) {
 		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, &x->call.request);
 		x->call.growing_upload = &client_of(connection)->upload;
+		x->socket = client_of(connection)->fd;
 		exchange_begin(x, method);
 		if (refuses_at_once(x, connection))
 			result = respond(connection, x);
