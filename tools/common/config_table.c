@@ -93,8 +93,8 @@ const struct config_option config_options[] = {
 	 "it. A node whose data directory was lost must join under a new id.",
 	 FIELD(CUSTOM, cluster.node), .parse = config_parse_node, .range_text = "from 1"},
 	{SECTION_CLUSTER, "cluster", "ID@HOST:PORT+...", "initial members; the same list on each",
-	 "The initial members, separated by plus signs; use the same list on each. After the first "
-	 "start, the stored membership takes precedence.",
+	 "The initial members, separated by plus signs; use the same list on each. Later it only "
+	 "corrects their addresses, until a change of members stores those too.",
 	 FIELD(CUSTOM, cluster.members), .parse = config_parse_members},
 	{SECTION_CLUSTER, "join", "HOST:PORT", "join a running cluster through this member",
 	 "Join a running cluster through the member at this address. The new node votes once it "
