@@ -9,7 +9,7 @@ need faketime
 cd "$T" || exit 1
 
 # shellcheck disable=SC2016
-LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
+LIBRARY=$(vs_libfaketime)
 
 cl_on_host() # ID COMMAND...: five days have passed, except for node 3
 {

@@ -7,7 +7,7 @@
 need faketime curl
 
 # shellcheck disable=SC2016
-LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
+LIBRARY=$(vs_libfaketime)
 CL_OPTIONS+=,commit=1
 
 cl_on_host() # ID COMMAND...: with the clock shifted by $SHIFT

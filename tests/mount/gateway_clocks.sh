@@ -6,7 +6,7 @@
 need curl faketime openssl
 
 # shellcheck disable=SC2016
-LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
+LIBRARY=$(vs_libfaketime)
 
 cl_on_host() # ID COMMAND...: with the clock shifted by $SHIFT
 {

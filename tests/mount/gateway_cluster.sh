@@ -21,7 +21,7 @@ eval "$(cl_admin "$leader" key create test --env)"
 mkdir "$T/m4"
 # shellcheck disable=SC2016
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h env FAKETIME=-1h DONT_FAKE_MONOTONIC=1 \
-	FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 LD_PRELOAD="$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')"
+	FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 LD_PRELOAD="$(vs_libfaketime)"
 cases visible moved_directory rotated_directory rotated_attributes moved_empty_tree appends
 cl_stop 1 2 3
 for id in 1 2 3; do

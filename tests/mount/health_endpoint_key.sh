@@ -66,7 +66,7 @@ is_refused 'too weak'
 issue issuer P-256
 cat other.crt >>new.crt
 is_refused 'issuer'
-faketime '1000 days ago' openssl req -x509 -key issuer.key -subj /CN=issuer -days 900 -CA root.crt -CAkey root.key \
+LD_PRELOAD=$(vs_libfaketime) FAKETIME=-1000d openssl req -x509 -key issuer.key -subj /CN=issuer -days 900 -CA root.crt -CAkey root.key \
 	-out expired.crt || fail "no expired certificate"
 issue issuer P-256
 cat expired.crt >>new.crt

@@ -48,5 +48,5 @@ cl_await_health "$MNT" healthy
 # shellcheck disable=SC2016
 vs_mount_client veristore:// "$T/shifted" identity=client-r.identity env FAKETIME=+30d \
 	DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 \
-	LD_PRELOAD="$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')"
+	LD_PRELOAD="$(vs_libfaketime)"
 cl_await_health shifted "ahead of the cluster's"

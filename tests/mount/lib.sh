@@ -119,6 +119,12 @@ vs_mounted()
 		/proc/self/mountinfo
 }
 
+# The library's path.  faketime(1) fails if a killed process with its pid has left a semaphore.
+vs_libfaketime()
+{
+	compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' | head -n 1
+}
+
 # vs_wait SECONDS CMD...
 vs_wait()
 {
