@@ -36,12 +36,29 @@ void log_scan_seek(struct log_scan *s, struct env_file *file, uint64_t segment, 
 	s->buf_len = 0;
 }
 
+static enum vs_err fill_window(struct log_scan *s, uint32_t off, uint32_t len)
+{
+	size_t got;
+	enum vs_err err;
+
+	vs_assert(len <= s->buf_cap);
+	s->buf_len = 0;
+	err = s->env->ops->pread(s->file, s->buf, len, off, &got);
+	if (err)
+		return err;
+	/* a file cut short reads as zeros: no record */
+	memset(s->buf + got, 0, len - got);
+	s->buf_off = off;
+	s->buf_len = len;
+	s->bytes_read += got;
+	return VS_OK;
+}
+
 /* Have [off, off + len) in the window; NULL in *p when the segment ends before. */
 static enum vs_err fetch(struct log_scan *s, uint32_t off, uint32_t len, const uint8_t **p)
 {
 	uint32_t want;
 	enum vs_err err;
-	size_t got;
 
 	*p = NULL;
 	if ((uint64_t)off + len > s->bytes)
@@ -52,16 +69,11 @@ static enum vs_err fetch(struct log_scan *s, uint32_t off, uint32_t len, const u
 		want = close ? WINDOW : GLANCE;
 		want = want < len ? len : want;
 		want = want > s->bytes - off ? s->bytes - off : want;
-		vs_assert(want <= s->buf_cap);
-		s->buf_len = 0;
-		err = s->env->ops->pread(s->file, s->buf, want, off, &got);
+		err = fill_window(s, off, want);
+		if (err == VS_ERR_IO_READ && want > len)
+			err = fill_window(s, off, len); /* the bad block may lie beyond */
 		if (err)
 			return err;
-		/* a file cut short reads as zeros: no record */
-		memset(s->buf + got, 0, want - got);
-		s->buf_off = off;
-		s->buf_len = want;
-		s->bytes_read += got;
 	}
 	*p = s->buf + (off - s->buf_off);
 	return VS_OK;
@@ -140,18 +152,21 @@ static enum vs_err next(struct log_scan *s, bool damaged, struct record *r, stru
 	uint32_t fresh = record_align(s->off);
 	enum vs_err err = VS_ERR_END;
 	const uint8_t *p;
+	bool unreadable;
 
 	/*
 	 * The fresh block first: a record there that continues the chain was
 	 * written after a restart that dropped what still stands at s->off.
 	 */
 	if (fresh != s->off) {
-		err = fetch(s, s->off, LOG_RECORD_HEADER, &p); /* the window starts here */
-		if (!err)
-			err = try_at(s, fresh, damaged, r, out);
+		(void)fetch(s, s->off, LOG_RECORD_HEADER, &p); /* the window starts here */
+		err = try_at(s, fresh, damaged, r, out);
 	}
-	if (err == VS_ERR_END)
+	unreadable = err == VS_ERR_IO_READ;
+	if (err == VS_ERR_END || unreadable)
 		err = try_at(s, s->off, damaged, r, out);
+	if (err == VS_ERR_END && unreadable)
+		return VS_ERR_IO_READ;
 	if (err)
 		return err;
 	s->off = out->record_off + record_len(r->meta_len, r->data_len);
@@ -227,6 +242,29 @@ static bool own_records(const struct log_scan *s, const uint8_t *p, uint32_t len
 	return seen;
 }
 
+/* As fetch, with zeros for the blocks that cannot be read.  VS_ERR_IO_READ: none can. */
+static enum vs_err fetch_readable(struct log_scan *s, uint32_t off, uint32_t len, const uint8_t **p)
+{
+	enum vs_err result = VS_ERR_IO_READ;
+
+	s->buf_len = 0;
+	memset(s->buf, 0, len);
+	for (uint32_t at = 0, part; at < len; at += part) {
+		size_t got;
+		enum vs_err err;
+
+		part = RECORD_BLOCK - (off + at) % RECORD_BLOCK;
+		part = part < len - at ? part : len - at;
+		err = s->env->ops->pread(s->file, s->buf + at, part, off + at, &got);
+		if (err && err != VS_ERR_IO_READ)
+			return err;
+		if (!err)
+			result = VS_OK;
+	}
+	*p = s->buf;
+	return result;
+}
+
 enum vs_err log_scan_behind(struct log_scan *s, bool probe, struct log_behind *b)
 {
 	const uint32_t overlap = LOG_RECORD_HEADER + LOG_HARD_LEN;
@@ -237,6 +275,8 @@ enum vs_err log_scan_behind(struct log_scan *s, bool probe, struct log_behind *b
 	for (uint32_t off = s->off; off + LOG_RECORD_HEADER <= s->bytes;) {
 		len = s->bytes - off < WINDOW ? s->bytes - off : WINDOW;
 		err = fetch(s, off, len, &p);
+		if (err == VS_ERR_IO_READ)
+			err = fetch_readable(s, off, len, &p);
 		if (err)
 			return err;
 		vs_assert(p);

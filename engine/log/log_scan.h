@@ -20,6 +20,9 @@
  * verified, and a mismatch there is a torn tail.  A member of a group reads on past damage
  * below that place if log_scan_damaged finds the record, so that the later ones are kept.
  *
+ * A block that cannot be read is an error only where the chain may go on in it, or where its data
+ * has to be verified.  The error may pass, so it never ends the log.
+ *
  * Thread rule: one thread per scan object; the file stays open meanwhile.
  */
 #ifndef VS_ENGINE_LOG_SCAN_H

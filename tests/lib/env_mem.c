@@ -211,7 +211,8 @@ static enum vs_err mem_pread(struct env_file *f, void *buf, size_t len, uint64_t
 	v = v == FAIL_SPACE ? FAIL : v;
 	silent = v == FAIL && m->fail >= ENV_MEM_FAIL_GARBLE;
 	v = silent ? GO : v;
-	if (v == GO && f->file->is_first_block_unreadable && off < ENV_MEM_BLOCK)
+	if (v == GO && off < f->file->unreadable_end &&
+	    off + len + ENV_MEM_BLOCK > f->file->unreadable_end)
 		v = FAIL;
 	if (v == GO) {
 		uint64_t size = f->file->size;

@@ -149,8 +149,8 @@ void env_mem_set_sync_hook(struct env_mem *m, void (*hook)(void *arg, const char
 /* Damage at rest, in both images. */
 bool env_mem_flip(struct env_mem *m, const char *name, uint64_t off, uint8_t xor);
 
-/* Reads that start in the file's first block fail with VS_ERR_IO_READ. */
-bool env_mem_break_first_block(struct env_mem *m, const char *name);
+/* Reads that touch the block at off fail with VS_ERR_IO_READ.  A file has one such block. */
+bool env_mem_break_block(struct env_mem *m, const char *name, uint64_t off);
 
 /* The next write to name reports success and writes nothing. */
 bool env_mem_lose_next(struct env_mem *m, const char *name);

@@ -29,14 +29,14 @@ bool env_mem_flip(struct env_mem *m, const char *name, uint64_t off, uint8_t xor
 	return ok;
 }
 
-bool env_mem_break_first_block(struct env_mem *m, const char *name)
+bool env_mem_break_block(struct env_mem *m, const char *name, uint64_t off)
 {
 	struct disk_file *f;
 
 	mutex_lock(&m->lock);
 	f = file_of(m, name);
 	if (f)
-		f->is_first_block_unreadable = true;
+		f->unreadable_end = (off / ENV_MEM_BLOCK + 1) * ENV_MEM_BLOCK;
 	mutex_unlock(&m->lock);
 	return f != NULL;
 }

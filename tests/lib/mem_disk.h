@@ -32,9 +32,9 @@ struct disk_file {
 	uint8_t *used; /* one per block: has space on the device */
 	uint64_t used_cap, used_count;
 	uint32_t opens;
-	bool gone;            /* its space is free, though a crash may bring it back */
-	bool lose, misdirect; /* the next write */
-	bool is_first_block_unreadable;
+	bool gone;               /* its space is free, though a crash may bring it back */
+	bool lose, misdirect;    /* the next write */
+	uint64_t unreadable_end; /* of a block; 0: none */
 	int64_t delta;
 	struct env_mem_stats stats;
 	size_t at; /* place in disk.file */

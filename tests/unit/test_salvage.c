@@ -276,7 +276,7 @@ static void test_unreadable_segment_header_loses_nothing(void **state)
 
 		env_mem_peek(w->m, files.name[i], &first, sizeof first, ENV_MEM_BLOCK);
 		if (first && !strncmp(files.name[i], "log/", 4))
-			broken += env_mem_break_first_block(w->m, files.name[i]);
+			broken += env_mem_break_block(w->m, files.name[i], 0);
 	}
 	assert_true(broken > 1);
 	s = save(w->m, to, &r);
@@ -289,7 +289,7 @@ static void test_unreadable_segment_header_loses_nothing(void **state)
 	assert_false(store_start_is_damaged(w->s));
 	for (uint32_t i = 0; i < files.count; i++)
 		if (!strncmp(files.name[i], "log/", 4)) {
-			env_mem_break_first_block(w->m, files.name[i]);
+			env_mem_break_block(w->m, files.name[i], 0);
 			env_mem_poke(w->m, files.name[i], (char[8]){0}, 8, ENV_MEM_BLOCK);
 		}
 	assert_true(store_start_is_damaged(w->s));

@@ -3,6 +3,7 @@
 #include "engine/store/chunk/mover.h"
 #include "engine/store/read/paging.h"
 #include "engine/store/read/read.h"
+#include "engine/store/state/checkpoint.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/store_tier.h"
 
@@ -61,6 +62,8 @@ enum vs_err store_chunk_repair(struct store *s, uint64_t index, uint32_t data_of
 	free(buf);
 	if (!err)
 		integrity_set_damaged(s, (struct chunk_id){index, data_off}, false);
+	if (!err && bad.segment)
+		checkpoint_request(s); /* the next start may need a record in the damaged block */
 	return err;
 }
 

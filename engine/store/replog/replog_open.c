@@ -164,7 +164,8 @@ enum vs_err replog_recover(struct store *s, const struct log_config *config,
 
 	lc.lossy = r->lossy;
 	err = read_from(s, &lc, base, sb, segs, report);
-	if (vs_err_class(err) == VS_CLASS_DAMAGE && base->index < sb->log.index)
+	if ((vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) &&
+	    base->index < sb->log.index)
 		err = read_from(s, &lc, &sb->log, sb, segs, report);
 	if (err)
 		return err;

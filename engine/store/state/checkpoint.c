@@ -41,6 +41,7 @@ struct checkpointer {
 	struct segtable_blocks segtable[2];
 
 	uint64_t keep_values; /* see checkpoint_keep_values; guarded by the store's lock */
+	_Atomic bool is_requested;
 	_Atomic uint64_t index, generation, duration_ns, time_ns; /* of the last checkpoint */
 };
 
@@ -341,6 +342,7 @@ enum vs_err checkpoint_write(struct store *s, bool clean, struct store_checkpoin
 	struct frozen f = {.segs = NULL};
 	enum vs_err err = grow_segs(s, &f);
 
+	atomic_store(&c->is_requested, false);
 	check_files(s);
 	if (atomic_load(&s->stopped))
 		err = VS_ERR_STOPPED;
@@ -457,6 +459,11 @@ void checkpoint_keep_values(struct store *s, uint64_t from)
 
 /* --- status --- */
 
+void checkpoint_request(struct store *s)
+{
+	atomic_store(&s->checkpointer->is_requested, true);
+}
+
 bool checkpoint_due(struct store *s)
 {
 	uint64_t age = store_mono_ns(s) - checkpoint_time_ns(s);
@@ -472,7 +479,7 @@ bool checkpoint_due(struct store *s)
 	rwlock_unlock(&s->lock);
 	return tree.dirty_pages > tree.frames / 4 || backlog.meta_bytes > DUE_META_BYTES ||
 	       backlog.records > DUE_RECORDS || backlog.bytes > bytes ||
-	       (backlog.records && age > DUE_AGE_NS);
+	       (backlog.records && age > DUE_AGE_NS) || atomic_load(&s->checkpointer->is_requested);
 }
 
 uint64_t checkpoint_time_ns(struct store *s)

@@ -49,6 +49,8 @@ void checkpoint_keep_values(struct store *s, uint64_t from) REQUIRES(s->lock);
 
 /* --- status --- */
 
+/* Make one due. */
+void checkpoint_request(struct store *s);
 bool checkpoint_due(struct store *s);
 /* When the last checkpoint ended, by the monotonic clock. */
 uint64_t checkpoint_time_ns(struct store *s);

@@ -1,5 +1,7 @@
 #include "engine/store/state/integrity.h"
 
+#include "engine/store/state/checkpoint.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -132,15 +134,21 @@ uint64_t integrity_total(struct store *s, enum integrity_event event)
 	return atomic_load(&s->integrity->totals[event]);
 }
 
-/* A repair is durable only with the next checkpoint, so a removal is not written before. */
+/*
+ * A repair is durable only with the next checkpoint, so a removal is not written before.  That
+ * checkpoint also spares the next start the damaged part of the log.
+ */
 void integrity_set_damaged(struct store *s, struct chunk_id id, bool damaged)
 {
 	struct integrity *in = s->integrity;
+	bool changed;
 
 	mutex_lock(&in->mutex);
-	in->is_outdated |=
-		damaged ? damage_list_add(&in->damage, id) : damage_list_remove(&in->damage, id);
+	changed = damaged ? damage_list_add(&in->damage, id) : damage_list_remove(&in->damage, id);
+	in->is_outdated |= changed;
 	mutex_unlock(&in->mutex);
+	if (changed)
+		checkpoint_request(s);
 	if (damaged)
 		integrity_save(s);
 }
