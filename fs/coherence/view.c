@@ -135,6 +135,9 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 			drop_pages(fs, i, &a, false);
 			alias_note_size(fs, &a);
 		}
+	} else if (!err) {
+		/* Until a READ comes, the view's first open may still have to drop older pages. */
+		*keep_pages &= h->view->has_pages;
 	}
 	inode_unclaim(&fs->table, i);
 	return err;

@@ -621,6 +621,31 @@ static void a_scan_does_not_take_back_a_new_size(void **state)
 	vfs_release(w.fs, reader);
 }
 
+/* The first open may be preempted before the kernel has dropped the pages of an earlier version. */
+static void a_reader_of_a_replaced_version_keeps_only_its_pages(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *readers[3], *writer;
+	bool keep_pages;
+
+	(void)state;
+	for (int n = 0; n < 3; n++)
+		readers[n] = open_id(&w, id, 0);
+	OK(view_open(w.fs, readers[0], 0, true, &keep_pages));
+	assert_false(keep_pages);
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &writer));
+	OK(vfs_write(other, &w.c, writer, 0, "new", 3, false));
+	OK(vfs_flush(other, &w.c, writer));
+	vfs_release(other, writer);
+	OK(view_open(w.fs, readers[1], 0, true, &keep_pages));
+	assert_false(keep_pages);
+	view_fill(w.fs, readers[0]);
+	OK(view_open(w.fs, readers[2], 0, true, &keep_pages));
+	assert_true(keep_pages);
+	for (int n = 0; n < 3; n++)
+		vfs_release(w.fs, readers[n]);
+}
+
 static void note_size(void *size, const struct view_update *u)
 {
 	*(uint64_t *)size = u->size;
@@ -672,6 +697,7 @@ int main(void)
 		T(foreign_files),
 		T(an_overtaken_rename_is_not_one_between_hard_links),
 		T(an_overtaken_truncation_is_repeated),
+		T(a_reader_of_a_replaced_version_keeps_only_its_pages),
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
 		T(recovery_meets_late_write),
