@@ -225,7 +225,7 @@ static struct view *take_pinned(struct fs *fs, uint64_t id, uint32_t number, str
 	return v && !draft_stat(fs, *i, a) && can_follow(v, a) ? v : NULL;
 }
 
-bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number)
+bool restart_is_pinned(struct fs *fs, uint64_t id, uint32_t number)
 {
 	struct vfs_attr a;
 	struct inode *i;

@@ -36,8 +36,8 @@ void restart_watch_read(struct fs *fs, struct vfs_handle *h);
 /* It fills the first page, for an unknown caller.  As restart_read. */
 bool restart_first_page(struct fs *fs, struct vfs_handle *h);
 
-/* Whether that view is pinned, so that the next function applies. */
-bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number);
+/* Whether that view is pinned and could follow.  Only then does the next function apply. */
+bool restart_is_pinned(struct fs *fs, uint64_t id, uint32_t number);
 /*
  * A reader calls fstat at offset off.  The view follows if its only one is about to read again from
  * the start, or if it waits at the end and has to notice a truncation, as tail -f does.  Several

@@ -168,21 +168,6 @@ static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 		fuse_reply_open(req, fi);
 }
 
-/* Whether an open follows a lookup that returned its view. */
-static enum vs_err VS_MUST_USE find_origin(fuse_req_t req, fuse_ino_t ino, int how, bool *by_name)
-{
-	const struct rawreq *raw = fuse_ops_request();
-
-	*by_name = true;
-	if (fs_config(fuse_fs_of(req))->entry_timeout_ms)
-		return VS_OK;
-	if (!raw->caller && !opens_for_writing(how))
-		return restart_trace_open(fuse_fs_of(req), ino, raw->view, by_name);
-	*by_name = atomic_exchange(fuse_looked_up(req), 0) ==
-		   fuse_node_of(fuse_glue_of(req), ino, raw->view);
-	return VS_OK;
-}
-
 static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
@@ -192,7 +177,7 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	enum vs_err err = alias_check_access(fuse_fs_of(req), ino, view);
 
 	if (!err)
-		err = find_origin(req, ino, fi->flags, &by_name);
+		err = fuse_find_origin(req, ino, opens_for_writing(fi->flags), &by_name);
 	if (!err)
 		err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
 	tell_mode(req, ino, &c);

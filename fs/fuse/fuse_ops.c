@@ -67,7 +67,7 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (!err && !self)
 		reference_add(fuse_fs_of(req), parent, name, &a);
 	if (!err)
-		*fuse_looked_up(req) = fuse_node_of(fuse_glue_of(req), a.id, a.view);
+		fuse_note_found(req, &a);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
 	else if (follower_is_caller(l.thread))

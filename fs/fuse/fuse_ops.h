@@ -23,7 +23,14 @@
 
 #include <fuse_lowlevel.h>
 
-#define FUSE_LOOKUP_SLOTS 1024u
+#define FUSE_WALK_SLOTS 1024u
+
+/* What shows whether a caller's next OPEN follows a lookup. */
+struct fuse_path_walk {
+	_Atomic uint64_t found;   /* the node id of its last lookup; 0 once that is opened */
+	_Atomic uint64_t refused; /* the file whose OPEN the kernel is to repeat, or 0 */
+	_Atomic bool found_again; /* that file has been looked up since */
+};
 
 /* The session's userdata. */
 struct fuse_glue {
@@ -47,8 +54,7 @@ struct fuse_glue {
 	uint32_t page_drops_max;  /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
-	_Atomic uint64_t
-		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
+	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;
@@ -91,11 +97,6 @@ static inline struct fuse_glue *fuse_glue_of(fuse_req_t req)
 static inline uint64_t fuse_object_of(fuse_req_t req, fuse_ino_t node)
 {
 	return rawreq_object_of(fuse_glue_of(req)->root, node);
-}
-
-static inline _Atomic uint64_t *fuse_looked_up(fuse_req_t req)
-{
-	return &fuse_glue_of(req)->looked_up[fuse_ops_request()->caller % FUSE_LOOKUP_SLOTS];
 }
 
 static inline struct fs *fuse_fs_of(fuse_req_t req)
@@ -150,6 +151,10 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 /* fuse_restart.c: readers of a replaced version. */
 /* view_attr for a name that is about to be sent in a lookup or a listing. */
 enum vs_err VS_MUST_USE fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a);
+/* Call before a lookup is answered with *a. */
+void fuse_note_found(fuse_req_t req, const struct vfs_attr *a);
+/* *by_name: an open follows a lookup that returned its view, unlike one through a bind mount. */
+enum vs_err VS_MUST_USE fuse_find_origin(fuse_req_t req, uint64_t id, bool writes, bool *by_name);
 /*
  * Call before serving: GETATTR without a handle, and with a read-only one; a copy or a READ that
  * bypasses the pages; a READ of pages.

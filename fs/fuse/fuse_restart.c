@@ -3,6 +3,8 @@
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 
+#include <stdatomic.h>
+
 #define CATCH_UP_NS UINT64_C(1000000000)
 
 struct lookup {
@@ -35,12 +37,54 @@ enum vs_err fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *
 	return view_attr(g->fs, VIEW_LOOKUP, a);
 }
 
+static struct fuse_path_walk *walk_of(fuse_req_t req)
+{
+	return &fuse_glue_of(req)->walks[fuse_ops_request()->caller % FUSE_WALK_SLOTS];
+}
+
+void fuse_note_found(fuse_req_t req, const struct vfs_attr *a)
+{
+	struct fuse_path_walk *walk = walk_of(req);
+
+	walk->found = fuse_node_of(fuse_glue_of(req), a->id, a->view);
+	if (walk->refused == a->id)
+		walk->found_again = true;
+}
+
+/*
+ * The lookup may have been cached, or its note overwritten.  So before the view's readers lose
+ * their version, ESTALE has the kernel walk the path again (do_filp_open).
+ */
+enum vs_err fuse_find_origin(fuse_req_t req, uint64_t id, bool writes, bool *by_name)
+{
+	const struct rawreq *raw = fuse_ops_request();
+	struct fuse_path_walk *walk = walk_of(req);
+	struct fs *fs = fuse_fs_of(req);
+	uint64_t refused = id;
+	bool repeats;
+
+	*by_name = true;
+	if (fs_config(fs)->entry_timeout_ms)
+		return VS_OK;
+	if (!raw->caller && !writes)
+		return restart_trace_open(fs, id, raw->view, by_name);
+	repeats = atomic_compare_exchange_strong(&walk->refused, &refused, 0);
+	*by_name = atomic_exchange(&walk->found, 0) ==
+			   fuse_node_of(fuse_glue_of(req), id, raw->view) ||
+		   (repeats && walk->found_again) || !restart_is_pinned(fs, id, raw->view);
+	if (*by_name || repeats || writes)
+		return VS_OK;
+	walk->found_again = false;
+	walk->refused = id;
+	return VS_ERR_STALE;
+}
+
 void fuse_restart_stat(fuse_req_t req, uint64_t id)
 {
 	const struct rawreq *raw = fuse_ops_request();
 	uint64_t off;
 
-	if (restart_stat_matters(fuse_fs_of(req), id, raw->view) &&
+	if (restart_is_pinned(fuse_fs_of(req), id, raw->view) &&
 	    proc_is_in_fstat(raw->caller, &off))
 		restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, off);
 }

@@ -4,6 +4,8 @@
 
 #include <dirent.h>
 #include <linux/fs.h>
+#include <sys/fanotify.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 
 enum { VERSIONS = 60, VERSION_MAX = 400000 };
@@ -228,6 +230,50 @@ static void readers_get_whole_versions(void)
 		assert_int_equal(join(readers[n]), 0);
 }
 
+static void read_one_version(const char *path)
+{
+	assert_in_range(read_version(path), 2, 3);
+}
+
+/* By a process whose id is equal modulo the size of any table that the daemon may keep. */
+static void look_up_as_twin_of(pid_t twin, const char *path)
+{
+	for (pid_t pid = 0; !pid || (pid - twin) % 1024;) {
+		pid = fork();
+		assert_ok(pid);
+		if (!pid)
+			_exit((getpid() - twin) % 1024 ? 0 : access(path, F_OK));
+		assert_int_equal(waitpid(pid, NULL, 0), pid);
+	}
+}
+
+/* fanotify holds an open between its lookup and its OPEN request. */
+static void a_slow_open_leaves_a_reader_its_version(void)
+{
+	const int group = fanotify_init(FAN_CLASS_CONTENT, O_RDONLY);
+	struct fanotify_event_metadata event;
+	char first, last;
+	pid_t opener;
+	int reader;
+
+	assert_ok(group);
+	write_version("A/f", O_TRUNC, 2, version_len(2));
+	write_version("A/other", O_TRUNC, 1, 1);
+	reader = file_open("B/f", O_RDONLY);
+	assert_int_equal(read(reader, &first, 1), 1);
+	assert_ok(fanotify_mark(group, FAN_MARK_ADD, FAN_OPEN_PERM, reader, NULL));
+	opener = spawn(read_one_version, "B/f");
+	assert_int_equal(read(group, &event, sizeof event), sizeof event);
+	assert_ok(fanotify_mark(group, FAN_MARK_FLUSH, 0, AT_FDCWD, NULL));
+	write_version("A/f", O_TRUNC, 3, version_len(3));
+	look_up_as_twin_of(opener, "B/other");
+	assert_ok(write(group, &(struct fanotify_response){event.fd, FAN_ALLOW},
+			sizeof(struct fanotify_response)));
+	assert_int_equal(join(opener), 0);
+	assert_int_equal(pread(reader, &last, 1, (off_t)version_len(2) - 1), 1);
+	assert_int_equal(last, first);
+}
+
 /* The first reader is half way through a cached file when a shorter or longer one replaces it. */
 static void replaced_under_cached_reader(void)
 {
@@ -396,6 +442,7 @@ int main(void)
 	static const struct mountcase cases[] = {
 		MOUNTCASE(changes_are_visible, 3, ""),
 		MOUNTCASE(readers_get_whole_versions, 3, ""),
+		MOUNTCASE(a_slow_open_leaves_a_reader_its_version, 3, ""),
 		MOUNTCASE(replaced_under_cached_reader, 3, ""),
 		MOUNTCASE(paused_reader_beside_tail, 3, ""),
 		MOUNTCASE(followers_see_appends, 3, ""),
