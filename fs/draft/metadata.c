@@ -1,6 +1,7 @@
 #include "fs/draft/metadata.h"
 
 #include "engine/object/object_date.h"
+#include "fs/draft/metadata_early.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,38 +77,18 @@ static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t i
 	return err == VS_ERR_TOOBIG ? VS_OK : err;
 }
 
-static enum vs_err VS_MUST_USE find_early_mark(struct fs *fs, uint64_t id, const struct object *o,
-					       bool *found)
-{
-	const enum vs_err err =
-		o->flags & OBJECT_HAS_XATTR
-			? object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_EARLY), &(uint8_t){0},
-					   0, &(size_t){0})
-			: VS_ERR_NODATA;
-
-	*found = !err;
-	return err == VS_ERR_NODATA ? VS_OK : err;
-}
-
-static enum vs_err VS_MUST_USE txn_early_mark(struct fs *fs, struct txn *t, uint64_t id,
-					      bool is_set)
-{
-	static const uint8_t version = 1;
-
-	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_EARLY),
-				bytes_of(is_set ? &version : NULL, is_set));
-}
-
 enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
 			       const struct object *o)
 {
-	bool is_marked = false;
-	enum vs_err err = i->only_reserved ? VS_OK : find_early_mark(fs, i->id, o, &is_marked);
+	const struct bytes early = bytes_text(VFS_XATTR_EARLY);
 	size_t len = 0;
+	enum vs_err err = !i->only_reserved && (o->flags & OBJECT_HAS_XATTR)
+				  ? object_xattr_get(fs->keys, i->id, early, &(uint8_t){0}, 0, &len)
+				  : VS_ERR_NODATA;
 
-	if (!err && is_marked)
-		err = txn_early_mark(fs, t, i->id, false);
-	if (err)
+	if (!err)
+		err = object_txn_xattr(fs->keys, t, i->id, early, bytes_of(NULL, 0));
+	if (err && err != VS_ERR_NODATA)
 		return err;
 	err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
 	/* Another node's endpoint may have described the old content since the draft began. */
@@ -154,22 +135,43 @@ enum vs_err metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode 
 	return object_txn_xattr(fs->keys, t, i->id, name, bytes_text(next));
 }
 
-/* A mark without a draft is that of a crash, which has dropped the content of those items. */
-static enum vs_err VS_MUST_USE txn_before_set(struct fs *fs, struct txn *t, const struct inode *i)
+static bool is_served(const struct inode *i, struct bytes name)
+{
+	return bytes_starts(name, bytes_text(METADATA_XATTR_PREFIX)) &&
+	       (!name_is_pending(i) || i->old_metadata);
+}
+
+static bool describes_draft(const struct vfs_call *c, const struct inode *i)
 {
 	const struct draft *d = inode_draft(i);
-	const bool is_early = d && d->changed && !i->only_reserved;
+
+	return c->of_program && d && d->changed && !i->only_reserved;
+}
+
+static enum vs_err VS_MUST_USE txn_set_copy(struct fs *fs, struct txn *t, uint64_t id,
+					    const struct metadata_early *copy)
+{
+	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_EARLY),
+				bytes_of(copy->value, copy->len));
+}
+
+/* A copy that a crash has left still describes the committed content. */
+static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const struct inode *i,
+					     struct metadata_early *copy)
+{
 	struct object_raw raw;
 	struct object o;
-	bool is_marked = false;
+	bool has_copy = false;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
 	if (!err)
-		err = find_early_mark(fs, i->id, &o, &is_marked);
-	if (!err && (is_early ? i->old_metadata : is_marked))
+		err = metadata_early_find(fs->keys, i->id, &has_copy);
+	if (!err && !has_copy)
+		err = metadata_early_make(fs->keys, i->id, copy);
+	if (!err && !has_copy)
+		err = txn_set_copy(fs, t, i->id, copy);
+	if (!err && i->old_metadata)
 		err = txn_drop(fs, t, i->id);
-	if (!err && is_early != is_marked)
-		err = txn_early_mark(fs, t, i->id, is_early);
 	if (err || txn_is_empty(t))
 		return err;
 	o.flags |= OBJECT_HAS_XATTR;
@@ -177,23 +179,49 @@ static enum vs_err VS_MUST_USE txn_before_set(struct fs *fs, struct txn *t, cons
 	return VS_OK;
 }
 
-enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
-				struct bytes name)
+enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+				   struct bytes name)
 {
-	const struct draft *d = inode_draft(i);
+	struct metadata_early copy = {.value = NULL};
 	struct update u;
 	enum vs_err err;
 
-	if ((name_is_pending(i) && !i->old_metadata) ||
-	    (!bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) &&
-	     !bytes_starts(name, bytes_text(METADATA_XATTR_ENCODING)) &&
-	     !bytes_starts(name, bytes_text(VFS_XATTR_STAMP))))
+	if (!is_served(i, name) || !describes_draft(c, i))
 		return VS_OK;
 	update_begin(&u, fs, c, i);
-	do
-		err = txn_before_set(fs, &u.txn, i);
-	while (update_again(&u, &err));
-	if (!err && d && d->changed)
-		i->old_metadata = false;
+	do {
+		metadata_early_fini(&copy);
+		err = txn_make_copy(fs, &u.txn, i, &copy);
+	} while (update_again(&u, &err));
+	metadata_early_fini(&copy);
+	i->old_metadata &= err != VS_OK;
+	return err;
+}
+
+enum vs_err metadata_after_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+				  struct bytes name, struct bytes value)
+{
+	struct metadata_early copy = {.value = NULL};
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	enum vs_err err;
+
+	if (!is_served(i, name) || describes_draft(c, i))
+		return VS_OK;
+	update_begin(&u, fs, c, i);
+	do {
+		metadata_early_fini(&copy);
+		err = record_get(fs, i->id, &raw, &o);
+		if (!err)
+			err = metadata_early_load(fs->keys, i->id, &copy);
+		if (!err && copy.value)
+			err = metadata_early_set(&copy, name, value);
+		if (!err && copy.value)
+			err = txn_set_copy(fs, &u.txn, i->id, &copy);
+		if (!err && copy.value)
+			record_txn_put(&u.txn, i->id, &o, &raw);
+	} while (update_again(&u, &err));
+	metadata_early_fini(&copy);
 	return err;
 }

@@ -29,10 +29,13 @@ void metadata_keep(struct inode *i);
 enum vs_err VS_MUST_USE metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
 					   const struct object *o, int64_t old_mtime_ns);
 /*
- * Before a program sets an xattr: metadata for the draft replaces that of the old content, and
- * VFS_XATTR_EARLY withholds it until the draft is stored.
+ * Call around the change of an xattr; value.p is NULL for a removal.  A program's metadata for the
+ * draft replaces that of the old content, which keeps a copy (metadata_early.h).  Any other change
+ * applies to that copy too.
  */
-enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
-					    struct bytes name);
+enum vs_err VS_MUST_USE metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+					       struct bytes name);
+enum vs_err VS_MUST_USE metadata_after_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+					      struct bytes name, struct bytes value);
 
 #endif

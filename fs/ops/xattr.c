@@ -475,8 +475,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	if (value.p && c->of_program)
-		err = metadata_before_set(fs, c, i, name);
+	err = metadata_before_change(fs, c, i, name);
 	if (!err) {
 		update_begin(&u, fs, c, i);
 		do {
@@ -485,6 +484,8 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			err = dir_txn_require_path(fs, &u.txn, path, id, err);
 		} while (update_again(&u, &err));
 	}
+	if (!err)
+		err = metadata_after_change(fs, c, i, name, value);
 	inode_give(&fs->table, i);
 	return err;
 }

@@ -132,7 +132,7 @@ void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 #define VFS_XATTR_STAMP "user.s3-stamp"
 /* The first change of the content removes this, or beside a stamp empties it until the commit. */
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
-/* The metadata was set for content that is not committed. */
+/* The S3 attributes of the committed content (fs/draft/metadata_early.h). */
 #define VFS_XATTR_EARLY "trusted.veristore.early"
 
 #endif

@@ -1028,27 +1028,43 @@ def leftover_metadata():
 
 def early_metadata():
     """What a program sets while it overwrites a file does not describe the old content."""
+    names = "x-amz-meta-a", "content-encoding", "cache-control", "x-amz-meta-b"
+
     def shown(key):
         reply = s3("GET", "/early/" + key).expect(200)
-        return reply.body, reply.headers["x-amz-meta-a"], reply.headers["x-amz-meta-b"]
+        return [reply.body] + [reply.headers[name] for name in names]
+
+    def tags_of(key):
+        return s3("GET", "/early/" + key, query={"tagging": ""}).expect(200).body
 
     s3("PUT", "/early").expect(200)
-    s3("PUT", "/early/put", b"old", headers={"x-amz-meta-a": "old"}).expect(200)
+    s3("PUT", "/early/put", b"old", headers={name: "old" for name in names[:3]}).expect(200)
     write("early/written", b"old")
     for key in "put", "written":
+        before = shown(key)
         with open("early/" + key, "wb", 0) as f:
-            for name in "a", "b":
-                f.write(b"new")
-                os.setxattr(f.fileno(), "user.s3.x-amz-meta-" + name, b"new")
-                assert shown(key) == (b"old", None, None)
+            for name in reversed(names):
+                f.write(b"n")
+                os.setxattr(f.fileno(), "user.s3." + name, b"new")
+                assert shown(key) == before
+            os.setxattr(f.fileno(), "user.s3.x-amz-tagging", b"scan=clean")
+            assert b"clean" not in tags_of(key)
+            os.removexattr(f.fileno(), "user.s3.cache-control")
+            assert shown(key) == before
             assert not any("early" in name for name in os.listxattr(f.fileno()))
-        assert shown(key) == (b"newnew", "new", "new")
+        assert shown(key) == [b"nnnn", "new", "new", None, "new"]
+        assert b"clean" in tags_of(key)
 
-    # A crash leaves this mark on the old content, as in version 1 of its format.
-    os.setxattr("early/put", "trusted.veristore.early", b"\1")
-    assert shown("put") == (b"newnew", None, None)
+    # A crash leaves such a copy on the old content, as in version 1 of its format.
+    os.setxattr("early/put", "trusted.veristore.early", b"\1\x14user.s3.x-amz-meta-b\3\0old")
+    assert shown("put") == [b"nnnn", None, None, None, "old"]
     os.setxattr("early/put", "user.s3.x-amz-meta-a", b"later")
-    assert shown("put") == (b"newnew", "later", None)
+    assert shown("put") == [b"nnnn", "later", None, None, "old"]
+    tags = b"<Tagging><TagSet><Tag><Key>k</Key><Value>later</Value></Tag></TagSet></Tagging>"
+    s3("PUT", "/early/put", tags, query={"tagging": ""}).expect(200)
+    assert b"later" in tags_of("put")
+    s3("DELETE", "/early/put", query={"tagging": ""}).expect(204)
+    assert b"later" not in tags_of("put")
 
 
 def open_files():

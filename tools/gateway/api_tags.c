@@ -31,9 +31,8 @@ static enum fault encode(const struct tags *tags, struct text *stored)
 static enum fault load(struct api_call *c, char stored[VFS_PLACE_XATTR_MAX + 1])
 {
 	size_t len = 0;
-	const enum vs_err err =
-		vfs_getxattr(c->actor.fs, c->source.version.attr.id, bytes_text(XATTR_TAGS), stored,
-			     VFS_PLACE_XATTR_MAX, &len);
+	const enum vs_err err = meta_get(&c->actor, c->source.version.attr.id, XATTR_TAGS, stored,
+					 VFS_PLACE_XATTR_MAX, &len);
 
 	stored[err ? 0 : len] = 0;
 	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? FAULT_NONE : api_fault(c, err);

@@ -1,5 +1,6 @@
 #include "tools/gateway/meta.h"
 
+#include "fs/draft/metadata_early.h"
 #include "fs/record/date.h"
 #include "fs/record/stored_digest.h"
 #include "tools/gateway/wire/request.h"
@@ -264,7 +265,30 @@ bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes val
 	return true;
 }
 
-enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out)
+enum vs_err meta_get(struct actor *a, uint64_t id, const char *name, void *buf, size_t cap,
+		     size_t *len)
+{
+	const enum vs_err own = vfs_getxattr(a->fs, id, bytes_text(name), buf, cap, len);
+	struct metadata_early copy;
+	struct bytes item, value;
+	enum vs_err err = metadata_early_load(a->fs->keys, id, &copy);
+
+	if (!err)
+		err = copy.value ? VS_ERR_NODATA : own;
+	while (err == VS_ERR_NODATA && metadata_early_next(&copy, &item, &value)) {
+		if (bytes_cmp(item, bytes_text(name)))
+			continue;
+		*len = value.len;
+		err = value.len > cap ? VS_ERR_RANGE : VS_OK;
+		if (!err)
+			memcpy(buf, value.p, value.len);
+	}
+	metadata_early_fini(&copy);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE load_own_headers(struct actor *a, uint64_t id,
+						struct meta_headers *out)
 {
 	char *names = malloc(NAMES_MAX), value[VFS_PLACE_XATTR_MAX];
 	size_t names_len = 0, len;
@@ -286,6 +310,27 @@ enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers 
 	}
 	free(names);
 	return err == VS_ERR_RANGE ? VS_OK : err;
+}
+
+/* The copy is made before the first change, so it is looked for after the reading. */
+enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out)
+{
+	struct metadata_early copy = {.value = NULL};
+	struct bytes name, value;
+	char text[KEY_NAME_MAX + 1];
+	enum vs_err err = load_own_headers(a, id, out);
+
+	if (!err)
+		err = metadata_early_load(a->fs->keys, id, &copy);
+	if (copy.value)
+		meta_headers_init(out);
+	while (metadata_early_next(&copy, &name, &value)) {
+		snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.p);
+		if (bytes_starts(bytes_text(text), bytes_text(META_HEADER_PREFIX)))
+			(void)meta_headers_add(out, text + strlen(META_HEADER_PREFIX), value);
+	}
+	metadata_early_fini(&copy);
+	return err;
 }
 
 static bool is_one_of(const char *headers, const struct vfs_xattr *x)
@@ -369,8 +414,7 @@ enum vs_err meta_load_stamp(struct actor *a, const struct version *v, struct met
 	*s = (struct meta_stamp){.items = "",
 				 .is_touched = v->put_ns && v->put_ns != attr->mtime_ns,
 				 .is_own = v->has_digest};
-	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
-			   sizeof s->text - 1, &len);
+	err = meta_get(a, attr->id, VFS_XATTR_STAMP, s->text, sizeof s->text - 1, &len);
 	if (err == VS_ERR_NODATA)
 		return find_old_copy(a, v, &s->is_old_copy);
 	if (err)
@@ -485,29 +529,6 @@ static bool is_current(const struct meta_stamp *s, const struct version *v,
 	return (agrees && !lists_items(s)) || !metadata_is_validator(x->name);
 }
 
-/* VS_ERR_NODATA: it has no such mark, or a request has described the content since. */
-static enum vs_err VS_MUST_USE find_early_mark(struct actor *a, const struct version *v)
-{
-	enum vs_err err = v->has_digest
-				  ? VS_OK
-				  : vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST),
-						 NULL, 0, &(size_t){0});
-
-	if (err != VS_ERR_NODATA)
-		return err ? err : VS_ERR_NODATA;
-	return vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_EARLY), NULL, 0, &(size_t){0});
-}
-
-static void drop_description(struct meta_headers *m)
-{
-	uint32_t kept = 0;
-
-	for (uint32_t n = 0; n < m->count; n++)
-		if (!describes_content(&m->xattr[n]))
-			m->xattr[kept++] = m->xattr[n];
-	m->count = kept;
-}
-
 enum vs_err meta_keep_current(struct actor *a, const struct version *v, const struct meta_stamp *s,
 			      struct meta_headers *out)
 {
@@ -516,14 +537,7 @@ enum vs_err meta_keep_current(struct actor *a, const struct version *v, const st
 	size_t len;
 	enum vs_err err;
 
-	if (!meta_describes_content(out))
-		return VS_OK;
-	err = find_early_mark(a, v);
-	if (!err)
-		drop_description(out);
-	if (err != VS_ERR_NODATA)
-		return err;
-	if (s->is_old_copy && !v->refuted)
+	if (!meta_describes_content(out) || (s->is_old_copy && !v->refuted))
 		return VS_OK;
 	/* Neither a directory nor an upload of release 0.3.0 was put with a stamp. */
 	if (v->has_digest && s->is_own &&

@@ -12,9 +12,9 @@
  *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
  *                             with the date of the content as its mtime, or one zero byte
- *   trusted.veristore.early   u8 version (1): the items were set for content that is not committed
- *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
- *   trusted.veristore.body    the bytes of an object that is a directory
+ *   trusted.veristore.early   while it exists, it stands in for user.s3*
+ * (fs/draft/metadata_early.h) trusted.veristore.parts   u8 checksum length | for each part: u32, u8
+ * size | checksum trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
  *
  * A stamp's items describe the content only if that has the stamp's MD5.  The file's digest shows
@@ -144,6 +144,9 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 
 /* False: the name, the value or all together are too long. */
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
+/* vfs_getxattr for an attribute that describes the committed content. */
+enum vs_err VS_MUST_USE meta_get(struct actor *a, uint64_t id, const char *name, void *buf,
+				 size_t cap, size_t *len);
 /* Those of object id, as far as they fit. */
 enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
 /* The value of that header, or NULL. */
