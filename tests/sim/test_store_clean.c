@@ -152,7 +152,7 @@ static void second_copies_are_garbage(void **state)
 	shelf_free(f);
 }
 
-/* The segment that is cleaned first cannot be: its data, its records or its file are bad. */
+/* The segment that is cleaned first has bad data, bad records or no file. */
 static void F82_damage_keeps_only_its_own_segment(void **state)
 {
 	(void)state;
@@ -172,8 +172,11 @@ static void F82_damage_keeps_only_its_own_segment(void **state)
 		else
 			OK(f->config.env->ops->unlink(f->config.env, name));
 		OK(clean_all(f));
-		assert_int_equal(segments(f), 5);
-		f->chunk[0].index = 0;
+		assert_int_equal(segments(f), what == 1 ? 4 : 5);
+		if (what == 1)
+			assert_int_not_equal(shelf_place(f, 0).segment, bad.segment);
+		else
+			f->chunk[0].index = 0;
 		shelf_check(f);
 		shelf_free(f);
 	}

@@ -116,6 +116,30 @@ static bool damage_behind(void *arg, uint64_t done, uint64_t total)
 	return true;
 }
 
+/* The segment is full of live data, and only its own header or that of a record is damaged. */
+static void gc_empties_a_segment_whose_headers_are_damaged(void **state)
+{
+	(void)state;
+	for (uint32_t of_record = 0; of_record < 2; of_record++) {
+		struct shelf *f = shelf_of(9);
+		const struct log_place at = shelf_place(f, 1);
+		struct store_gc_result result = {.bytes_moved = 0};
+
+		assert_true(env_mem_flip(f->disk, shelf_file(f, at.segment),
+					 of_record ? at.off - 100 : 20, 1));
+		assert_int_equal(scrub_errors(f, NULL), 1);
+		expect_damage(f, 0, true, false);
+		OK(cleaner_run(f->s, NULL, &result));
+		OK(store_checkpoint(f->s, NULL));
+		assert_int_equal(result.bytes_moved, 3 * SHELF_CHUNK);
+		assert_int_equal(scrub_errors(f, NULL), 0);
+		crash_and_open(f);
+		expect_damage(f, 0, false, false);
+		shelf_check(f);
+		shelf_free(f);
+	}
+}
+
 static void a_scrub_reports_what_a_read_found_behind_it(void **state)
 {
 	struct shelf *f = shelf_of(40);
@@ -230,6 +254,7 @@ int main(void)
 		cmocka_unit_test(E51_a_failed_read_outlasts_a_crash),
 		cmocka_unit_test(a_chunk_that_the_device_cannot_read_is_damaged),
 		cmocka_unit_test(compaction_reports_a_damaged_chunk),
+		cmocka_unit_test(gc_empties_a_segment_whose_headers_are_damaged),
 		cmocka_unit_test(a_scrub_reports_what_a_read_found_behind_it),
 		cmocka_unit_test(only_a_later_scrub_clears_a_damaged_page),
 		cmocka_unit_test(damage_beyond_the_list_stays_until_a_scrub),

@@ -130,6 +130,7 @@ static const struct {
 		 "files that it names"},
 	[METADATA_DAMAGE] =
 		{"metadata-damaged", HEALTH_DEGRADED,
+		 "run 'veristore-admin gc' on each node, then scrub; if damage remains, "
 		 "stop all nodes, salvage each with 'veristore-admin repair', mount the "
 		 "results, copy into one of them what it lacks from the others, and "
 		 "start a new cluster from it"},

@@ -55,9 +55,7 @@ void mover_end(struct store *s)
 	mover_unlock(s);
 }
 
-/* A chunk was written at off of this segment. */
-static enum vs_err batch_add(struct move_batch *batch, uint64_t index, uint32_t data_off,
-			     uint32_t off)
+enum vs_err mover_add(struct move_batch *batch, uint64_t index, uint32_t data_off, uint32_t off)
 {
 	if (batch->count == batch->cap) {
 		uint32_t cap = batch->cap ? batch->cap * 2 : 256;
@@ -83,12 +81,12 @@ static enum vs_err list_record(void *arg, const struct log_record *rec)
 	struct txn_item it;
 
 	if (rec->type == LOG_VALUE && rec->meta.len == 12)
-		return batch_add(arg, get_le64(meta), get_le32(meta + 8), rec->data.off);
+		return mover_add(arg, get_le64(meta), get_le32(meta + 8), rec->data.off);
 	if (rec->type != LOG_TXN || !rec->data_len || txn_reader_init(&r, rec->meta))
 		return VS_OK;
 	while (!err && txn_reader_next(&r, &it) == VS_OK)
 		if (it.kind == TXN_CHUNK)
-			err = batch_add(arg, rec->index, it.data_off, rec->data.off + it.data_off);
+			err = mover_add(arg, rec->index, it.data_off, rec->data.off + it.data_off);
 	return err;
 }
 

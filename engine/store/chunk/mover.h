@@ -45,6 +45,9 @@ void mover_end(struct store *s);
  * batch->chunks, also after an error.  VS_ERR_NOMEM, and the errors of log_walk.
  */
 enum vs_err VS_MUST_USE mover_list(struct store *s, struct move_batch *batch);
+/* Add one chunk, which is at off of that segment.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE mover_add(struct move_batch *batch, uint64_t index, uint32_t data_off,
+				  uint32_t off);
 /* After mover_begin: copy verified data, and set m->to and m->len.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE mover_copy(struct store *s, struct chunk_move *m,
 				   const struct chunk_record *c, const uint8_t *buf);

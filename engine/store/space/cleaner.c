@@ -5,8 +5,36 @@
 #include "engine/store/space/space.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/pin.h"
+#include "engine/store/walk.h"
 
 #include <stdlib.h>
+
+static bool is_damage(enum vs_err err)
+{
+	return vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ;
+}
+
+static enum vs_err list_indexed(void *arg, struct bytes key, struct bytes value)
+{
+	struct move_batch *batch = arg;
+	struct chunk_record c;
+	const enum vs_err err = key.len == 13 ? chunk_decode(value, &c) : VS_ERR_CORRUPT_VALUE;
+
+	if (err || c.place.segment != batch->segment)
+		return err;
+	return mover_add(batch, key_id(key), get_be32((const uint8_t *)key.p + 9), c.place.off);
+}
+
+/* If the segment's records do not tell its chunks, the index of all chunks does. */
+static enum vs_err list_chunks(struct store *s, struct move_batch *batch)
+{
+	const enum vs_err err = mover_list(s, batch);
+
+	if (!is_damage(err))
+		return err;
+	batch->count = 0;
+	return store_walk_kind(s, NULL, KEY_CHUNK, list_indexed, batch);
+}
 
 /* Copy one chunk if it still lives at m->from. */
 static enum vs_err move_chunk(struct store *s, struct chunk_move *m, uint8_t *buf, uint64_t *bytes)
@@ -36,7 +64,7 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err)
-		err = mover_list(s, &batch);
+		err = list_chunks(s, &batch);
 	for (uint32_t i = 0; i < batch.count && !err && !full; i++) {
 		err = move_chunk(s, &batch.chunks[i], buf, moved);
 		full = err == VS_ERR_NOSPC;
@@ -96,7 +124,7 @@ enum vs_err cleaner_step(struct store *s, bool force, uint64_t *cleaned, uint64_
 	mover_begin(s);
 	while ((id = choose(s, force))) {
 		err = clean_segment(s, id, moved);
-		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
+		if (!is_damage(err))
 			break;
 		/* Damage keeps its segment. */
 		log_segment_spoilt(s->log, id);
@@ -119,6 +147,17 @@ static int by_live_bytes(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
+/* It reads the segment only if a scrub has found such damage somewhere. */
+static bool has_damaged_headers(struct store *s, uint64_t id)
+{
+	struct move_batch batch = {.segment = id};
+	const bool damaged = integrity_has(s, DAMAGE_OTHER) && (is_damage(log_reread(s->log, id)) ||
+								is_damage(mover_list(s, &batch)));
+
+	free(batch.chunks);
+	return damaged;
+}
+
 enum vs_err cleaner_run(struct store *s, const struct vs_progress *p, struct store_gc_result *out)
 {
 	const struct store_pins pins = store_pins_now(s);
@@ -132,14 +171,13 @@ enum vs_err cleaner_run(struct store *s, const struct vs_progress *p, struct sto
 	for (uint32_t i = 0; i < n && !err; i++) {
 		const struct log_segment *g = &segs[i];
 
-		if (g->state != LOG_SEG_ADOPTED || !g->live_count ||
-		    !space_worth_cleaning(g, true) || store_pins_hold(&pins, g))
+		if (g->state != LOG_SEG_ADOPTED || !g->live_count || store_pins_hold(&pins, g) ||
+		    !(space_worth_cleaning(g, true) || has_damaged_headers(s, g->id)))
 			continue;
 		mover_begin(s);
 		err = clean_segment(s, g->id, &out->bytes_moved);
 		mover_end(s);
-		if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ ||
-		    err == VS_ERR_STALE) {
+		if (is_damage(err) || err == VS_ERR_STALE) {
 			log_segment_spoilt(s->log, g->id);
 			err = VS_OK;
 		} else if (!err && ++out->segments_cleaned % (1 + n / 256) == 0) {

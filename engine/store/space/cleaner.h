@@ -18,7 +18,10 @@
  */
 enum vs_err VS_MUST_USE cleaner_step(struct store *s, bool force, uint64_t *cleaned,
 				     uint64_t *moved);
-/* Clean every segment that is worth it, adding to *out.  VS_ERR_NOSPC: take a checkpoint. */
+/*
+ * Clean every segment that is worth it or has damaged headers, adding to *out.  VS_ERR_NOSPC: take
+ * a checkpoint.
+ */
 enum vs_err VS_MUST_USE cleaner_run(struct store *s, const struct vs_progress *p,
 				    struct store_gc_result *out);
 
