@@ -7,6 +7,19 @@
 
 #define NAME_LEN_MAX 64u
 
+enum vs_err env_read_file(struct env *e, const char *name, void *buf, size_t len, uint64_t off,
+			  size_t *got)
+{
+	struct env_file *f;
+	enum vs_err err = e->ops->open(e, name, ENV_READ, &f);
+
+	if (err)
+		return err;
+	err = e->ops->pread(f, buf, len, off, got);
+	e->ops->close(f);
+	return err;
+}
+
 enum vs_err env_replace_file(struct env *e, const char *name, const struct iovec *iov, int n)
 {
 	char new_name[NAME_LEN_MAX + sizeof ".new"];

@@ -180,6 +180,10 @@ static inline enum vs_err VS_MUST_USE env_pwrite(struct env *e, struct env_file 
 	return e->ops->pwritev(f, &iov, 1, off);
 }
 
+/* Open a file for one pread.  *got is less than len at its end.  The errors of both. */
+enum vs_err VS_MUST_USE env_read_file(struct env *e, const char *name, void *buf, size_t len,
+				      uint64_t off, size_t *got);
+
 /*
  * Replace the file `name` in the top directory with iov[0..n-1], durably.  After an error or a
  * crash it has either its old or its new contents, and NAME.new may remain.  Calls for one name

@@ -171,10 +171,8 @@ static enum vs_err guess_header(const struct opening *o, struct segment *s, uint
 	if (got < sizeof head || !record_decode(head, &r) || size < LOG_SEGMENT_MIN ||
 	    size > LOG_SEGMENT_MAX || size % RECORD_BLOCK)
 		return VS_ERR_CORRUPT_SEGMENT;
-	*h = (struct record_segment){.kind = r.type == LOG_VALUE ? LOG_KIND_VALUE : LOG_KIND_LOG,
-				     .cluster_id = r.cluster_id,
-				     .id = r.segment,
-				     .bytes = (uint32_t)size};
+	*h = record_segment_of(&r);
+	h->bytes = (uint32_t)size;
 	return VS_OK;
 }
 

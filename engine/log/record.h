@@ -115,4 +115,12 @@ void record_segment_encode(const struct record_segment *s, uint8_t *out);
 /* VS_ERR_CORRUPT_SEGMENT, VS_ERR_NEWER_FORMAT. */
 enum vs_err VS_MUST_USE record_segment_decode(const uint8_t *in, struct record_segment *out);
 
+/* What a record tells about its segment, if that has lost its header; the size is 0. */
+static inline struct record_segment record_segment_of(const struct record *r)
+{
+	return (struct record_segment){.kind = r->type == LOG_VALUE ? LOG_KIND_VALUE : LOG_KIND_LOG,
+				       .cluster_id = r->cluster_id,
+				       .id = r->segment};
+}
+
 #endif

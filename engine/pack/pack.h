@@ -147,13 +147,6 @@ struct pack {
 	struct pack_layout layout;
 };
 
-static inline int chunk_id_cmp(struct chunk_id a, struct chunk_id b)
-{
-	if (a.index != b.index)
-		return a.index < b.index ? -1 : 1;
-	return (a.data_off > b.data_off) - (a.data_off < b.data_off);
-}
-
 static inline struct chunk_id chunk_id_after(struct chunk_id id)
 {
 	return (struct chunk_id){id.index, id.data_off + 1};

@@ -52,9 +52,7 @@ static bool identify(struct salvage *s, const char *name, struct record_segment 
 	ops->close(f);
 	if (!has_record)
 		return has_header;
-	*out = (struct record_segment){.kind = r.type == LOG_VALUE ? LOG_KIND_VALUE : LOG_KIND_LOG,
-				       .cluster_id = r.cluster_id,
-				       .id = r.segment};
+	*out = record_segment_of(&r);
 	return true;
 }
 

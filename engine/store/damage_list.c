@@ -19,8 +19,7 @@ static uint32_t position(const struct damage_list *l, struct chunk_id id)
 {
 	uint32_t i = 0;
 
-	while (i < l->count &&
-	       (l->chunk[i].index != id.index || l->chunk[i].data_off != id.data_off))
+	while (i < l->count && chunk_id_cmp(l->chunk[i], id))
 		i++;
 	return i;
 }

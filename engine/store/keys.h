@@ -227,6 +227,13 @@ struct chunk_id {
 	uint32_t data_off;
 };
 
+static inline int chunk_id_cmp(struct chunk_id a, struct chunk_id b)
+{
+	if (a.index != b.index)
+		return a.index < b.index ? -1 : 1;
+	return (a.data_off > b.data_off) - (a.data_off < b.data_off);
+}
+
 /*
  * Whether a pair holds a reference to a chunk, and to which.  This is all that the store knows
  * about the values of extents, extended attributes and shell keys.

@@ -564,8 +564,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	    tier_check_deferred(t, (struct chunk_id){0, 0}, out->state.next) == VS_ERR_TIER_REFUSED)
 		snprintf(out->error, sizeof out->error,
 			 "it refuses the data of some files, or that data is damaged on the nodes; "
-			 "the "
-			 "leader's log names them, unless the bucket was full");
+			 "the leader's log names them, unless the bucket was full");
 	if (!*out->error && t->isolating)
 		snprintf(out->error, sizeof out->error,
 			 "it keeps failing on some data; later uploads wait until that is found");

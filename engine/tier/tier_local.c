@@ -135,14 +135,9 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 enum vs_err tier_address_load(struct env *env, struct tier_state *out)
 {
 	uint8_t buf[TREE_VALUE_MAX + 4];
-	struct env_file *f;
 	size_t len = 0;
-	enum vs_err err = env->ops->open(env, ADDRESS_FILE, ENV_READ, &f);
+	const enum vs_err err = env_read_file(env, ADDRESS_FILE, buf, sizeof buf, 0, &len);
 
-	if (err)
-		return err;
-	err = env->ops->pread(f, buf, sizeof buf, 0, &len);
-	env->ops->close(f);
 	if (err || len < 4 || checksum_crc32c(buf, len - 4) != get_le32(buf + len - 4))
 		return err ? err : VS_ERR_CORRUPT_VALUE;
 	return tier_state_decode(bytes_of(buf, len - 4), out);

@@ -136,8 +136,7 @@ static const struct {
 		 "start a new cluster from it"},
 	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
 		    "check the disk; restore the files that 'veristore-admin scrub' names from a "
-		    "backup "
-		    "and delete the snapshots that it names, wait half a minute, then run "
+		    "backup and delete the snapshots that it names, wait half a minute, then run "
 		    "'veristore-admin gc' and scrub again; if damage remains, unmount and use "
 		    "'veristore-admin repair'"},
 	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,

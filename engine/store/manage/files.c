@@ -37,16 +37,8 @@ bool store_lacks_file(struct store *s, const char *dir,
 static enum vs_err read_file(struct env *env, const char *name, uint64_t off, uint8_t *buf,
 			     size_t len)
 {
-	struct env_file *f;
-	size_t got;
-	enum vs_err err = env->ops->open(env, name, ENV_READ, &f);
-
-	if (err)
-		return err;
 	memset(buf, 0, len);
-	err = env->ops->pread(f, buf, len, off, &got);
-	env->ops->close(f);
-	return err;
+	return env_read_file(env, name, buf, len, off, &(size_t){0});
 }
 
 static enum vs_err check_page(struct env *env, struct env_file *tree, struct tree_ref ref)

@@ -53,14 +53,9 @@ void integrity_restore(struct store *s, const struct superblock *sb)
 static enum vs_err read_list(struct env *env, struct damage_list *out)
 {
 	uint8_t file[DAMAGE_LIST_BYTES_MAX];
-	struct env_file *f;
 	size_t len = 0;
-	enum vs_err err = env->ops->open(env, INTEGRITY_FILE, ENV_READ, &f);
+	const enum vs_err err = env_read_file(env, INTEGRITY_FILE, file, sizeof file, 0, &len);
 
-	if (err)
-		return err;
-	err = env->ops->pread(f, file, sizeof file, 0, &len);
-	env->ops->close(f);
 	return err ? err : damage_list_decode(bytes_of(file, len), out);
 }
 
