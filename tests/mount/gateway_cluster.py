@@ -444,9 +444,12 @@ def abandoned_requests():
         waiting = [send("PUT", "/bucket/late"), send("DELETE", "/bucket/late")]
         settled(lambda: s3[LEADER]("PUT", "/bucket/late", b"new")).expect(200)
         time.sleep(1)
+        send("PUT", "/bucket/late").close()  # like the end of a long body, it has not waited
     finally:
         signal_node(node, signal.SIGCONT)
     assert [connection.getresponse().status for connection in waiting] == [503, 503]
+    settled(lambda: s3[node]("PUT", "/bucket/later", b"")).expect(200)
+    time.sleep(1)
     assert s3[LEADER]("GET", "/bucket/late").expect(200).body == b"new"
     settled(lambda: Reply(send("PUT", "/bucket/late").getresponse())).expect(200)
 

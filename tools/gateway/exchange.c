@@ -4,18 +4,15 @@
 #include "tools/gateway/capture.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
+#include "tools/gateway/wire/hangup.h"
 
 #include <inttypes.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
 #include <stdlib.h>
 
 #define PAGE_BYTES (16u << 20)     /* a listing of the longest keys, all of their bytes escaped */
 #define OPERATION_BYTES (2u << 20) /* the tables of a copy, a completion or a deletion */
 #define DOCUMENT_FACTOR 16u        /* the text, what is parsed from it, and its echo in the reply */
 #define SMALL_PUT_MAX (256u << 10)
-#define HALF_CLOSE_MS 500u
 
 void exchange_note_date(struct exchange_host *host, int64_t now_ns)
 {
@@ -527,24 +524,15 @@ static enum fault authorize_again(struct exchange *x)
 	return authorize(x);
 }
 
-/*
- * A client that has given up may have repeated its change elsewhere, and made newer ones.  One that
- * closes only its sending side looks the same, so a request that has not waited is still served.
- */
-static bool is_abandoned(const struct exchange *x)
-{
-	struct pollfd peer = {.fd = x->socket, .events = POLLRDHUP};
-	struct tcp_info info;
-
-	return poll(&peer, 1, 0) == 1 &&
-	       !getsockopt(x->socket, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) &&
-	       info.tcpi_last_data_recv >= HALF_CLOSE_MS;
-}
-
+/* Once is enough for a half close, and a second urgent byte would put the first into the stream. */
 static enum fault attempt(struct exchange *x)
 {
-	return changes(x) && is_abandoned(x) ? api_fault(&x->call, VS_ERR_TIMEOUT)
-					     : x->route->run(&x->call);
+	if (changes(x) && hangup_has_closed(x->socket)) {
+		if (hangup_is_abandoned(x->socket))
+			return api_fault(&x->call, VS_ERR_TIMEOUT);
+		x->socket = -1;
+	}
+	return x->route->run(&x->call);
 }
 
 static enum fault run(struct exchange *x)
