@@ -155,9 +155,16 @@ static enum vs_err VS_MUST_USE txn_set_copy(struct fs *fs, struct txn *t, uint64
 				bytes_of(copy->value, copy->len));
 }
 
+static bool ends_with_content(struct bytes name)
+{
+	return bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) ||
+	       bytes_starts(name, bytes_text(METADATA_XATTR_ENCODING)) ||
+	       bytes_starts(name, bytes_text(VFS_XATTR_STAMP));
+}
+
 /* A copy that a crash has left still describes the committed content. */
 static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const struct inode *i,
-					     struct metadata_early *copy)
+					     bool replaces, struct metadata_early *copy)
 {
 	struct object_raw raw;
 	struct object o;
@@ -171,7 +178,8 @@ static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const
 	if (!err && !has_copy)
 		err = txn_set_copy(fs, t, i->id, copy);
 	if (!err && i->old_metadata)
-		err = txn_drop(fs, t, i->id);
+		err = replaces ? txn_drop(fs, t, i->id)
+			       : drop_all(&(struct dropping){fs->keys, t, i->id}, VFS_XATTR_DIGEST);
 	if (err || txn_is_empty(t))
 		return err;
 	o.flags |= OBJECT_HAS_XATTR;
@@ -180,8 +188,9 @@ static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const
 }
 
 enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-				   struct bytes name)
+				   struct bytes name, struct bytes value)
 {
+	const bool replaces = value.p && ends_with_content(name);
 	struct metadata_early copy = {.value = NULL};
 	struct update u;
 	enum vs_err err;
@@ -191,10 +200,11 @@ enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct ino
 	update_begin(&u, fs, c, i);
 	do {
 		metadata_early_fini(&copy);
-		err = txn_make_copy(fs, &u.txn, i, &copy);
+		err = txn_make_copy(fs, &u.txn, i, replaces, &copy);
 	} while (update_again(&u, &err));
 	metadata_early_fini(&copy);
-	i->old_metadata &= err != VS_OK;
+	if (!err && replaces)
+		i->old_metadata = false;
 	return err;
 }
 

@@ -34,7 +34,7 @@ enum vs_err VS_MUST_USE metadata_txn_touch(struct fs *fs, struct txn *t, const s
  * applies to that copy too.
  */
 enum vs_err VS_MUST_USE metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-					       struct bytes name);
+					       struct bytes name, struct bytes value);
 enum vs_err VS_MUST_USE metadata_after_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 					      struct bytes name, struct bytes value);
 

@@ -475,7 +475,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	err = metadata_before_change(fs, c, i, name);
+	err = metadata_before_change(fs, c, i, name, value);
 	if (!err) {
 		update_begin(&u, fs, c, i);
 		do {

@@ -1050,10 +1050,22 @@ def early_metadata():
             os.setxattr(f.fileno(), "user.s3.x-amz-tagging", b"scan=clean")
             assert b"clean" not in tags_of(key)
             os.removexattr(f.fileno(), "user.s3.cache-control")
+            os.setxattr(f.fileno(), "user.s3-stamp", b"1" * 200)
+            assert shown(key) == before
+            os.removexattr(f.fileno(), "user.s3-stamp")
             assert shown(key) == before
             assert not any("early" in name for name in os.listxattr(f.fileno()))
         assert shown(key) == [b"nnnn", "new", "new", None, "new"]
         assert b"clean" in tags_of(key)
+
+    s3("PUT", "/early/stripped", b"old", headers={name: "old" for name in names}).expect(200)
+    with open("early/stripped", "wb", 0) as f:
+        f.write(b"new")
+        for name in os.listxattr(f.fileno()):
+            if name.startswith("user."):
+                os.removexattr(f.fileno(), name)
+                assert shown("stripped") == [b"old"] + ["old"] * 4
+    assert shown("stripped") == [b"new"] + [None] * 4
 
     # A crash leaves such a copy on the old content, as in version 1 of its format.
     os.setxattr("early/put", "trusted.veristore.early", b"\1\x14user.s3.x-amz-meta-b\3\0old")

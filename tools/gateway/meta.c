@@ -415,6 +415,7 @@ enum vs_err meta_load_stamp(struct actor *a, const struct version *v, struct met
 				 .is_touched = v->put_ns && v->put_ns != attr->mtime_ns,
 				 .is_own = v->has_digest};
 	err = meta_get(a, attr->id, VFS_XATTR_STAMP, s->text, sizeof s->text - 1, &len);
+	s->text[err ? 0 : len] = 0;
 	if (err == VS_ERR_NODATA)
 		return find_old_copy(a, v, &s->is_old_copy);
 	if (err)
