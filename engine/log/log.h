@@ -58,6 +58,7 @@ struct log_config {
 	 * what is lost.
 	 */
 	bool lossy;
+	bool salvages; /* with lossy: a read error is damage, and unreadable data is delivered */
 };
 
 struct log_record {

@@ -393,6 +393,8 @@ static enum vs_err check_end(struct opening *o, bool damage)
 		if (err)
 			return err;
 		err = log_scan_behind(&o->scan, id != first, &b);
+		if (err == VS_ERR_IO_READ && o->l->config.salvages)
+			err = VS_OK;
 		more = false;
 		mutex_lock(&o->l->mutex);
 		for (uint32_t i = 0; i < o->l->table_count && !more; i++) {
@@ -414,6 +416,13 @@ static enum vs_err check_end(struct opening *o, bool damage)
 	if (!err && b.vouched)
 		lose(o, &b);
 	return err;
+}
+
+static enum vs_err verify_data(struct opening *o, const struct log_record *rec)
+{
+	const enum vs_err err = rec->damaged ? VS_ERR_CORRUPT_RECORD : log_scan_data(&o->scan, rec);
+
+	return err == VS_ERR_IO_READ && o->l->config.salvages ? VS_OK : err;
 }
 
 static uint64_t here(const struct opening *o)
@@ -455,11 +464,11 @@ static enum vs_err measure(struct opening *o)
 			err = VS_ERR_END;
 		}
 	}
-	if (err == VS_ERR_IO_READ)
+	if (err == VS_ERR_IO_READ && !o->l->config.salvages)
 		return damaged(o, o->at->info.id, o->at->info.slot, o->scan.off, err,
 			       "cannot read the log");
-	if (err == VS_ERR_END)
-		err = check_end(o, damage);
+	if (err == VS_ERR_END || err == VS_ERR_IO_READ)
+		err = check_end(o, damage || err == VS_ERR_IO_READ);
 	if (!err)
 		o->measured = here(o);
 	return err;
@@ -510,7 +519,7 @@ static enum vs_err replay(struct opening *o)
 		before = o->scan;
 		err = here(o) == o->measured ? VS_ERR_END : next_record(o, &r, &rec);
 		if (!err && here(o) > o->synced && r.index > o->synced_index)
-			err = rec.damaged ? VS_ERR_CORRUPT_RECORD : log_scan_data(&o->scan, &rec);
+			err = verify_data(o, &rec);
 		if (err == VS_ERR_CORRUPT_RECORD) {
 			/* not all of it reached the disk: the log ends before it */
 			o->scan.off = before.off;

@@ -21,7 +21,7 @@
  * below that place if log_scan_damaged finds the record, so that the later ones are kept.
  *
  * A block that cannot be read is an error only where the chain may go on in it, or where its data
- * has to be verified.  The error may pass, so it never ends the log.
+ * has to be verified.  The error may pass, so it ends the log only for a salvage.
  *
  * Thread rule: one thread per scan object; the file stays open meanwhile.
  */

@@ -72,7 +72,8 @@ static enum vs_err read_log(struct tail *t)
 					  .cluster_id = sb->cluster_id,
 					  .segment_bytes = sb->segment_bytes,
 					  .reserve_segments = 2,
-					  .lossy = true};
+					  .lossy = true,
+					  .salvages = true};
 	struct log_segment at = {.id = sb->log.segment,
 				 .kind = LOG_KIND_LOG,
 				 .state = LOG_SEG_ACTIVE,
@@ -92,7 +93,10 @@ static enum vs_err read_log(struct tail *t)
 	err = log_open(&config, &sb->log, &at, 1, take, t, &report, &log);
 	log_close(log);
 	if (report.lost_from)
-		salvage_say(t->s, "the log is damaged behind entry %llu: later changes are lost",
+		salvage_say(t->s,
+			    "the log is damaged behind entry %llu: later changes are lost, so "
+			    "repeat any "
+			    "recent revocation or deletion of a key",
 			    (ull)report.lost_from - 1);
 	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 		return err;
