@@ -234,10 +234,12 @@ static uint8_t *read_chunk(struct store *s, const struct request *q, uint32_t *l
 	enum vs_err err = store_chunk_len(s, q->index, q->data_off, len);
 	uint8_t *buf;
 
-	if (err == VS_ERR_CORRUPT_PAGE || err == VS_ERR_IO_READ) {
+	if (err == VS_ERR_CORRUPT_PAGE || err == VS_ERR_IO_READ || err == VS_ERR_NOENT) {
+		const struct chunk_id id = {q->index, q->data_off};
+
 		*len = q->len;
-		err = store_chunk_search(s, (struct chunk_id){q->index, q->data_off}, q->off, len,
-					 &buf);
+		err = err == VS_ERR_NOENT ? store_chunk_read_unapplied(s, id, q->off, len, &buf)
+					  : store_chunk_search(s, id, q->off, len, &buf);
 		return err ? NULL : buf;
 	}
 	if (err)

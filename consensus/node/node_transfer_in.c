@@ -7,6 +7,7 @@
 #include "consensus/node/node_transfer_out.h"
 #include "consensus/node/node_work.h"
 #include "engine/store/install.h"
+#include "engine/store/last_copy.h"
 #include "engine/store/store_tier.h"
 #include "engine/transfer/transfer.h"
 
@@ -67,6 +68,17 @@ static enum vs_err import_discard(struct import *im)
 	return install_discard(im->top);
 }
 
+static enum vs_err read_unapplied(struct store *old, struct chunk_id id, void *buf, uint32_t len)
+{
+	uint8_t *found = NULL;
+	const enum vs_err err = store_chunk_read_unapplied(old, id, 0, &len, &found);
+
+	if (!err)
+		memcpy(buf, found, len);
+	free(found);
+	return err;
+}
+
 /*
  * The old store may have the last good copy of a chunk that the sender could not read, or has left
  * to the tier.  Keeping a copy is cheaper than proving that the bucket has it.
@@ -78,6 +90,8 @@ static enum vs_err read_old_chunk(void *arg, const struct store_chunk *c, void *
 	uint32_t len = 0;
 	const enum vs_err err = store_chunk_len(im->old, c->index, c->data_off, &len);
 
+	if (err == VS_ERR_NOENT)
+		return read_unapplied(im->old, id, buf, c->len);
 	if (err || len != c->len || store_chunk_is_evicted(im->old, id))
 		return err ? err : VS_ERR_NOENT;
 	if (im->spare_bytes >= len)

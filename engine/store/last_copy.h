@@ -26,5 +26,11 @@ struct store_log_end store_opened_end(const struct store *s);
  */
 enum vs_err VS_MUST_USE store_chunk_search(struct store *s, struct chunk_id id, uint32_t off,
 					   uint32_t *len, uint8_t **out);
+/*
+ * The same for a chunk of an entry that a member has not applied.  That entry may never be
+ * committed, so the caller verifies the data.  VS_ERR_NOENT: there is no such chunk.
+ */
+enum vs_err VS_MUST_USE store_chunk_read_unapplied(struct store *s, struct chunk_id id,
+						   uint32_t off, uint32_t *len, uint8_t **out);
 
 #endif

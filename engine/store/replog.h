@@ -115,8 +115,8 @@ enum vs_err VS_MUST_USE replog_write(struct store *s, const struct replog_write 
 
 /*
  * Repair an entry in place, durably, from any thread: one wrong byte in its header, and its body
- * unless e is NULL.  VS_ERR_CORRUPT_RECORD: the header is beyond that, or e is another entry;
- * _IO_*.
+ * unless e is NULL.  If the header is beyond that, e makes an applied entry leave the log, with all
+ * before it.  VS_ERR_CORRUPT_RECORD: it stays damaged, or e is another entry; _IO_*.
  */
 enum vs_err VS_MUST_USE replog_repair(struct store *s, uint64_t index,
 				      const struct replog_entry *e);

@@ -50,6 +50,7 @@ struct replog {
 	uint64_t last GUARDED_BY(mutex);            /* entries behind base, up to here */
 	struct log_position base GUARDED_BY(mutex); /* behind entry base.index */
 	uint64_t keep GUARDED_BY(mutex);
+	uint64_t given_up GUARDED_BY(mutex); /* an applied entry that cannot be kept; or 0 */
 	uint64_t mark_index GUARDED_BY(mutex), mark_hash GUARDED_BY(mutex);
 	struct replog_state state GUARDED_BY(mutex);
 	bool lossy, torn; /* fixed */

@@ -65,7 +65,9 @@ static void F59_only_the_same_entry_is_put_back(void **state)
 		e.table = wrong == 3 ? other : e.table;
 		env_mem_fail_at(f->disk, wrong > 3,
 				wrong == 4 ? ENV_MEM_FAIL_ASTRAY : ENV_MEM_FAIL_ONCE);
-		assert_int_equal(repair(f, &e), wrong < 5 ? VS_ERR_CORRUPT_RECORD : VS_ERR_IO_READ);
+		/* Without its header nothing is written, and the applied entry leaves the log. */
+		assert_int_equal(repair(f, &e), wrong < 4 ? VS_ERR_CORRUPT_RECORD : VS_OK);
+		assert_int_equal(replog_base(f->s), wrong < 4 ? 0 : 6);
 		shelf_crash(f);
 		shelf_check(f);
 		shelf_free(f);

@@ -1,5 +1,6 @@
 /* Reading a chunk without the tree, for a replica that needs it (last_copy.h). */
 #include "engine/store/chunk_record.h"
+#include "engine/store/replog_int.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/state.h"
 #include "engine/store/store_int.h"
@@ -114,4 +115,41 @@ enum vs_err store_chunk_search(struct store *s, struct chunk_id id, uint32_t off
 	if (err == VS_ERR_CORRUPT_CHUNK)
 		integrity_set_damaged(s, id, true);
 	return err;
+}
+
+static enum vs_err search_entry(struct store *s, const struct replog_slot *slot, struct search *q)
+{
+	const uint32_t head_len = record_head_len(slot->meta_len, slot->data_len);
+	uint8_t *head = malloc(head_len);
+	enum vs_err err = head ? log_read(s->log, 0, (struct log_place){slot->segment, slot->off},
+					  0, head, head_len)
+			       : VS_ERR_NOMEM;
+
+	if (!err)
+		err = look_at_record(
+			q, &(struct log_record){.type = slot->type,
+						.index = q->id.index,
+						.meta = bytes_of(head + LOG_RECORD_HEADER,
+								 slot->meta_len),
+						.table = head + LOG_RECORD_HEADER + slot->meta_len,
+						.data = {slot->segment, slot->off + head_len},
+						.data_len = slot->data_len});
+	free(head);
+	return err || q->place.segment ? err : VS_ERR_NOENT;
+}
+
+enum vs_err store_chunk_read_unapplied(struct store *s, struct chunk_id id, uint32_t off,
+				       uint32_t *len, uint8_t **out)
+{
+	struct search q = {.id = id};
+	struct replog_slot slot;
+	const enum vs_err err = s->replog && replog_find(s->replog, id.index, &slot)
+					? search_entry(s, &slot, &q)
+					: VS_ERR_NOENT;
+
+	if (err)
+		return err;
+	if (!*len)
+		*len = q.len;
+	return read_found(s, &q, off, *len, out);
 }

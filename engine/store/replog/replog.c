@@ -252,6 +252,22 @@ static enum vs_err repair_body(struct store *s, const struct replog_slot *slot,
 			   iov, 3);
 }
 
+/*
+ * The next start cannot read past that entry, so a checkpoint saves what is applied.  If that
+ * includes the entry, the log begins after it.  Otherwise `cause` is returned.
+ */
+static enum vs_err give_up(struct store *s, uint64_t index, enum vs_err cause)
+{
+	const bool is_applied = index <= store_last_index(s);
+	struct replog *r = s->replog;
+
+	mutex_lock(&r->mutex);
+	if (is_applied && index > r->given_up)
+		r->given_up = index;
+	mutex_unlock(&r->mutex);
+	return !store_checkpoint(s, NULL) && is_applied ? VS_OK : cause;
+}
+
 enum vs_err replog_repair(struct store *s, uint64_t index, const struct replog_entry *e)
 {
 	struct replog_slot slot;
@@ -263,6 +279,8 @@ enum vs_err replog_repair(struct store *s, uint64_t index, const struct replog_e
 	err = repair_header(s, &slot, &h);
 	if (!err && e)
 		err = repair_body(s, &slot, &h, e);
+	else if (e && (err == VS_ERR_CORRUPT_RECORD || err == VS_ERR_IO_READ))
+		err = give_up(s, index, err);
 	return err == VS_ERR_STALE ? VS_OK : store_stop_if_fatal(s, err);
 }
 

@@ -143,6 +143,7 @@ void replog_freeze(struct store *s, struct superblock *sb)
 
 	mutex_lock(&r->mutex);
 	first = r->keep < applied ? r->keep : applied;
+	first = first < r->given_up ? r->given_up : first;
 	sb->log = replog_behind(r, applied);
 	sb->log.next_segment_id = now.next_segment_id;
 	sb->term = sb->log.term;
