@@ -55,6 +55,8 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	if (!salvage_matches(t->data, rec->data_len, rec->table)) {
 		t->s->r.lost_chunks++;
 		salvage_say(t->s, "the data of entry %llu is damaged", (ull)rec->index);
+	} else {
+		t->s->r.bytes += rec->data_len;
 	}
 	err = apply(t, &e);
 	if (!err) {

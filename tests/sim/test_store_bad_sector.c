@@ -203,6 +203,7 @@ static void in_the_log_that_is_salvaged(void **state)
 		assert_int_equal(r.lost_chunks, 1);
 		memcpy(saved->chunk, f->chunk, sizeof f->chunk);
 		saved->count = in_data ? bad : bad - 1; /* that one ends in the block */
+		assert_int_equal(r.bytes, saved->count * CHUNK_LEN);
 		saved->config.member = true;
 		shelf_check(saved);
 		shelf_free(saved);
