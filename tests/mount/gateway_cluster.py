@@ -474,6 +474,45 @@ def slow_reply():
     assert Reply(response).all("Deleted/{*}Key") == ["after"]
 
 
+def slow_failures():
+    """mc takes any whole reply with status 200 for a copy, and HTTP/1.0 cannot show a broken one."""
+    def begin(method, path, version, framing, body=b"", **options):
+        uri, headers, _ = s3[LEADER].prepare(method, path, body, **options)
+        connection = s3[LEADER].connect()
+        connection.connect()
+        fields = "".join(f"{name}: {value}\r\n" for name, value in {**headers, **framing}.items())
+        connection.sock.sendall(f"{method} {uri} HTTP/{version}\r\n{fields}\r\n".encode())
+        return connection.sock
+
+    def reply_on(sock):
+        response = http.client.HTTPResponse(sock)
+        response.begin()
+        return response
+
+    body, others = b"<Delete><Object><Key>none</Key></Object></Delete>", set(NODES) - {LEADER}
+    settled(lambda: s3[LEADER]("PUT", "/bucket/source", b"data")).expect(200)
+    delete = begin("POST", "/bucket", "1.0", {"content-length": len(body)}, body, query={"delete": ""})
+    copy = begin("PUT", "/bucket/target", "1.1", {"transfer-encoding": "chunked", "expect": "100-continue"},
+                 headers={"x-amz-copy-source": "/bucket/source"})
+    assert b" 100 " in copy.recv(100)
+    time.sleep(1)
+    try:
+        for node in others:
+            signal_node(node, signal.SIGSTOP)
+        delete.sendall(body)
+        copy.sendall(b"0\r\n\r\n")
+        assert reply_on(delete).status == 503
+        response = reply_on(copy)
+        assert response.status == 200
+        try:
+            raise AssertionError(response.read())
+        except http.client.IncompleteRead as cut:
+            assert b"<Error" not in cut.partial
+    finally:
+        for node in others:
+            signal_node(node, signal.SIGCONT)
+
+
 def leader_dies():
     """What was acknowledged stays, and an upload that began on the leader ends elsewhere."""
     first, second = (s3[n] for n in NODES if n != LEADER)

@@ -42,6 +42,9 @@ cl_logged "$leader" 'rebuilding this node'
 cases rebuilt
 cl_voters "$leader" 3
 cases silent_writer lagging_node abandoned_requests slow_reply
+cl_stop "$leader"
+cl_start "$leader" "s3=$CL_IP:900$leader,timeout=7"
+cases slow_failures
 
 cl_stop 1 2 3
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=1"

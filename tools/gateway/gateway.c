@@ -249,10 +249,12 @@ static struct MHD_Response *response_of(struct exchange *x)
 								 MHD_RESPMEM_PERSISTENT);
 }
 
-/* The exchange outlives the response. */
-static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x)
+/* The exchange outlives the response.  In HTTP/1.0 a body that breaks off looks complete. */
+static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x,
+			       const char *version)
 {
-	const bool finished = slow_finish(x, PATIENCE_MS);
+	const bool finished =
+		slow_finish(x, strcmp(version, MHD_HTTP_VERSION_1_0) ? PATIENCE_MS : SLOW_FOREVER);
 	struct MHD_Response *response =
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
@@ -326,7 +328,6 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 	uint64_t deadline_ns = 0;
 
 	(void)path;
-	(void)version;
 	if (!x || !client_of(connection))
 		return MHD_NO;
 	if (!x->admitted)
@@ -337,12 +338,12 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 		x->socket = client_of(connection)->fd;
 		exchange_begin(x, method);
 		if (refuses_at_once(x, connection))
-			result = respond(connection, x);
+			result = respond(connection, x, version);
 	} else if (*body_len) {
 		feed(g, x, bytes_of(body, *body_len));
 		*body_len = 0;
 	} else {
-		result = respond(connection, x);
+		result = respond(connection, x, version);
 	}
 	/* The time spent here, as without a majority, is not the client's. */
 	if (!x->admitted)

@@ -33,7 +33,8 @@ static bool await(struct slow *s, int ms)
 
 bool slow_finish(struct exchange *x, uint32_t patience_ms)
 {
-	struct slow *s = !x->fault && x->route && (x->route->flags & ROUTE_SLOW)
+	struct slow *s = patience_ms != SLOW_FOREVER && !x->fault && x->route &&
+					 (x->route->flags & ROUTE_SLOW)
 				 ? calloc(1, sizeof *s)
 				 : NULL;
 
@@ -59,9 +60,9 @@ ssize_t slow_read(struct exchange *x, char *buf, size_t max)
 			*buf = ' ';
 			return 1;
 		}
-		/* Some clients would take a late error of DeleteObjects for a result without
-		 * errors. */
-		if (x->call.reply.body.bad || (x->fault && x->route->run == api_delete_objects))
+		/* Clients expect a late error only of a completion.  mc mv would delete the source.
+		 */
+		if (x->call.reply.body.bad || (x->fault && x->route->run != api_complete_upload))
 			return -1;
 		body = text_bytes(&x->call.reply.body);
 	}

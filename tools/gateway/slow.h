@@ -2,7 +2,8 @@
  * slow: keeping the connection alive during a long operation.
  *
  * The operation runs in a thread of its own.  If it takes long, the reply begins with status 200
- * and goes on with spaces, and the result or the error follows in the body, as on S3.
+ * and goes on with spaces, and the result follows in the body, as on S3.  A failure breaks the
+ * connection; only that of a completion is told in the body.
  *
  * Thread rule: the thread of the connection.
  */
@@ -10,6 +11,8 @@
 #define VS_TOOLS_SLOW_H
 
 #include "tools/gateway/exchange.h"
+
+#define SLOW_FOREVER UINT32_MAX
 
 /* exchange_finish, but wait patience_ms at most.  False: it goes on, and slow_read has the body. */
 bool slow_finish(struct exchange *x, uint32_t patience_ms);
