@@ -643,6 +643,11 @@ void mount_stop(struct mount *m)
 	mutex_unlock(&m->lock);
 }
 
+uint32_t mount_minor(const struct mount *m)
+{
+	return minor(m->glue.device);
+}
+
 int mount_device(const struct mount *m)
 {
 	return fuse_session_fd(m->se);

@@ -73,6 +73,9 @@ enum vs_err VS_MUST_USE mount_run(struct mount *m);
  */
 void mount_stop(struct mount *m);
 
+/* Of the device number that its files have; 0 until it serves. */
+uint32_t mount_minor(const struct mount *m);
+
 /* --- under a supervisor --- */
 
 int mount_device(const struct mount *m);

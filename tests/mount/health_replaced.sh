@@ -44,6 +44,16 @@ vs_expect 2 'removed or replaced' veristore-admin -s "$MNT" --timeout 1 backup "
 [ ! -e "$T/backup" ] || fail "the copy was backed up in place of the mount"
 vs_expect 2 'removed or replaced' veristore-admin -s "$MNT" --timeout 1 status
 
+# Nor does the daemon of the copy answer for the mount, as in a container with the same paths.
+mkdir "$T/other"
+vs_expect 0 '' veristore "$DATA" "$T/other"
+vs_expect 0 '' veristore-admin -s "$T/other" snapshot create kept
+vs_expect 2 'serves another mount' veristore-admin -s "$MNT" snapshot delete kept
+vs_expect 2 'serves another mount' veristore-admin -s "$MNT" health
+vs_expect 1 'serves another mount' veristore "$DATA" "$MNT" -o remount,ro
+vs_expect 0 kept veristore-admin -s "$T/other" snapshot list
+MNT=$T/other vs_unmount
+
 is_refused()
 {
 	! echo lost 2>/dev/null >>"$MNT/other"

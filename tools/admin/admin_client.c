@@ -352,10 +352,13 @@ void admin_break(struct admin_client *c)
 
 static enum admin_exit send_request(struct admin_client *c, const struct admin_request *r)
 {
+	uint8_t payload[sizeof r->buf];
+	struct writer w = writer_of(payload, sizeof payload);
 	enum admin_exit rc = ADMIN_OK;
 	enum vs_err err;
 
-	if (r->w.bad) {
+	writer_bytes(&w, r->buf, r->w.len);
+	if (r->w.bad || w.cap - w.len < sizeof ADMIN_MOUNT + 16) {
 		admin_say("argument too long: a request has at most %u bytes", ADMIN_PAYLOAD_MAX);
 		return ADMIN_USAGE;
 	}
@@ -373,10 +376,12 @@ static enum admin_exit send_request(struct admin_client *c, const struct admin_r
 		rc = locate(c, &m);
 		if (!rc)
 			rc = connect_to(c, &m, r);
+		if (!rc && *m.point)
+			admin_put_number(&w, ADMIN_MOUNT, m.minor);
 	}
 	if (rc)
 		return rc;
-	err = admin_send(c->fd, ADMIN_REQUEST, bytes_of(r->buf, r->w.len), c->timeout_ms);
+	err = admin_send(c->fd, ADMIN_REQUEST, bytes_of(payload, w.len), c->timeout_ms);
 	/* when sending fails the daemon may still have said why */
 	if (err && err != VS_ERR_END) {
 		rc = lost(c, err, 0);

@@ -52,6 +52,8 @@
 #define ADMIN_SOCKET "admin.sock" /* in DATA_DIR */
 #define ADMIN_PID_FILE "veristore.pid"
 
+/* A field of a request that came by way of a mount: the minor number of its device. */
+#define ADMIN_MOUNT "mount_minor"
 /* A field of a result that comes from a state which may not be current. */
 #define ADMIN_STALE "may_be_stale"
 

@@ -299,6 +299,7 @@ static enum vs_err start_admin(struct daemon *d)
 					 .commands = vs_admin_commands,
 					 .arg = &d->commands,
 					 .await_state = admin_commands_await_state,
+					 .is_other_mount = admin_commands_is_other_mount,
 					 .read_only = &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);

@@ -26,6 +26,7 @@ static enum vs_err call_daemon(const struct mountinfo *m, const char *options,
 		return err;
 	admin_put_text(&w, "command", "remount");
 	admin_put_text(&w, "options", options);
+	admin_put_number(&w, ADMIN_MOUNT, m->minor);
 	err = admin_send(fd, ADMIN_REQUEST, bytes_of(frame->buf, w.len), TIMEOUT_MS);
 	for (frame->type = ADMIN_PROGRESS; !err && frame->type == ADMIN_PROGRESS;)
 		err = admin_receive(fd, TIMEOUT_MS, NULL, frame);

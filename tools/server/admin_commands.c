@@ -179,6 +179,14 @@ static bool is_complete(struct replica *r)
 	return stats.applied_index > 0 && node_is_whole(replica_node(r));
 }
 
+bool admin_commands_is_other_mount(void *arg, uint64_t minor)
+{
+	const struct admin_commands *c = arg;
+	const uint32_t own = c->mount ? mount_minor(c->mount) : 0;
+
+	return c->config->no_mount || (own && own != minor);
+}
+
 enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale, char *why)
 {
 	const struct admin_commands *c = arg;

@@ -59,6 +59,9 @@ struct admin_commands {
 enum vs_err VS_MUST_USE admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale,
 						   char *why);
 
+/* Its is_other_mount. */
+bool admin_commands_is_other_mount(void *arg, uint64_t minor);
+
 /* Each ends with an entry without a name. */
 extern const struct admin_command vs_admin_commands[], vs_client_commands[];
 

@@ -319,6 +319,16 @@ static void perform(struct admin_server *s, int fd, struct job *j)
 		unclaim(s);
 }
 
+/* The same path can be another directory, in a container or after a rename. */
+static bool is_for_other_mount(const struct admin_server *s, const struct admin_frame *request)
+{
+	struct admin_field f;
+
+	return s->config.is_other_mount &&
+	       !admin_find(bytes_of(request->buf, request->len), ADMIN_MOUNT, ADMIN_NUMBER, &f) &&
+	       s->config.is_other_mount(s->config.arg, f.number);
+}
+
 static void serve_request(struct admin_server *s, int fd, const struct admin_frame *request)
 {
 	struct admin_field f;
@@ -328,6 +338,13 @@ static void serve_request(struct admin_server *s, int fd, const struct admin_fra
 	if (request->type != ADMIN_REQUEST ||
 	    admin_find(bytes_of(request->buf, request->len), "command", ADMIN_TEXT, &f)) {
 		answer_error(fd, VS_ERR_BAD_FRAME, "malformed request");
+		return;
+	}
+	if (is_for_other_mount(s, request)) {
+		answer_error(fd, VS_ERR_NOTSUP,
+			     "the daemon at the path of this mount's data directory serves another "
+			     "mount; "
+			     "name the data directory itself, where the mount's daemon sees it");
 		return;
 	}
 	j = calloc(1, sizeof *j);

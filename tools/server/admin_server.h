@@ -83,6 +83,9 @@ struct admin_server_config {
 	 * *stale if the state may not be current, and the result then has ADMIN_STALE.
 	 */
 	enum vs_err (*await_state)(void *arg, enum admin_needs needs, bool *stale, char *why);
+	/* Whether a mount is certainly not this daemon's, although it names data_dir; may be NULL.
+	 */
+	bool (*is_other_mount)(void *arg, uint64_t minor);
 	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
 	 * only. */
 	const struct mountinfo *client_mount;
