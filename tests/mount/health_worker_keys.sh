@@ -14,7 +14,7 @@ survives() # MOUNT LOG FILE BAD_FILE
 {
 	cp "$3" good
 	cp "$4" "$3"
-	vs_wait 60 eval "veristore-admin -s $1 health | grep 'certificate files\|tier-key'" || fail "$4 is not reported"
+	vs_wait 60 eval "veristore-admin -s $1 health | grep 'certificate files\|tier-key\|identity='" || fail "$4 is not reported"
 	vs_expect 3 'would fail' veristore-admin -s "$1" restart
 	: >"$2"
 	crash "$1"
@@ -38,6 +38,8 @@ vs_wait 60 cl_admin 1 tier backup >out 2>&1 || fail "no tier: $(cat out)"
 mkdir c reader
 vs_mount_client veristore:// "$T/c" supervise,identity=client-app.identity
 survives c c.err client-app.identity other/client-app.identity
+: >empty
+survives c c.err client-app.identity empty
 
 # A restart does not rely on the worker having noticed the new file.
 vs_expect 0 '' veristore-admin cert --client renamed

@@ -5,11 +5,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define HEAD_MAX 4096u
+#define REMEMBERED "VERISTORE_IDENTITY_HEAD"
 
 struct identity {
 	uint32_t node; /* 0: a client */
@@ -111,15 +114,36 @@ static const char *apply_to_member(const struct identity *id, struct config_clus
 }
 
 /* Returns the cause of a failure, or NULL. */
+static const char *apply_head(char *head, struct config_cluster *c, bool is_client,
+			      struct identity *id)
+{
+	const char *cause = parse_head(head, id);
+
+	return cause || is_client ? cause : apply_to_member(id, c);
+}
+
+/* Returns the cause of a failure, or NULL. */
 static const char *load(struct config_cluster *c, bool is_client, struct identity *id)
 {
 	char head[HEAD_MAX] = "";
 	const char *cause = read_head(c->identity, head);
 
 	if (!cause)
-		cause = parse_head(head, id);
+		cause = apply_head(head, c, is_client, id);
 	explicit_bzero(head, sizeof head);
-	return cause || is_client ? cause : apply_to_member(id, c);
+	return cause;
+}
+
+void config_identity_remember(const struct config *c)
+{
+	char head[HEAD_MAX] = "", *pem;
+
+	if (*c->cluster.identity && !read_head(c->cluster.identity, head) &&
+	    (pem = strstr(head, "-----BEGIN"))) {
+		*pem = 0;
+		(void)setenv(REMEMBERED, head, 1);
+	}
+	explicit_bzero(head, sizeof head);
 }
 
 static bool moves_any(const struct membership *file, const struct membership *founders)
@@ -175,12 +199,18 @@ enum vs_err config_identity_load(struct config *c, char *why)
 {
 	char *const files[] = {c->cluster.cert, c->cluster.key, c->cluster.ca};
 	const bool is_client = config_is_client_source(c->source);
-	const char *path = c->cluster.identity, *cause;
+	const char *path = c->cluster.identity, *remembered = getenv(REMEMBERED), *cause;
 	struct identity id = {0};
 
 	if (!*path)
 		return VS_OK;
 	cause = load(&c->cluster, is_client, &id);
+	if (cause && remembered) {
+		char head[HEAD_MAX];
+
+		snprintf(head, sizeof head, "%s", remembered);
+		cause = apply_head(head, &c->cluster, is_client, &id);
+	}
 	if (cause)
 		return config_error(why, "cannot use identity=%.200s: %s", path, cause);
 	if (is_client)

@@ -12,6 +12,12 @@
 const char *config_identity_obstacle(const struct config *running, const char *recorded,
 				     const struct membership *founders);
 
+/*
+ * Leave the lines before the PEM blocks in the environment.  A later worker that finds the file
+ * unusable goes by them, and then waits for the certificates.
+ */
+void config_identity_remember(const struct config *c);
+
 /* The addresses that the next start of this client would dial. */
 void config_identity_seeds(const struct config *running, struct config_client *out);
 

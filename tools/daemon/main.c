@@ -2,6 +2,7 @@
  * veristore: mount a data directory (daemon.c) or a cluster (client_daemon.c).  This file is the
  * command line.
  */
+#include "tools/common/config_identity.h"
 #include "tools/common/version.h"
 #include "tools/common/words.h"
 #include "tools/daemon/background.h"
@@ -62,10 +63,12 @@ static bool become_daemon(struct config *c, char **argv)
 		return supervised_succeed(c);
 	/* a node may have to wait for the others before its mount answers */
 	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
-	if (c->supervise && !c->no_mount)
+	if (c->supervise && !c->no_mount) {
+		config_identity_remember(c);
 		supervisor_run(&(struct supervisor_config){argv, supervisor_ready,
 							   supervisor_ending, background_failed,
 							   mountpoint_detach});
+	}
 	return true;
 }
 
