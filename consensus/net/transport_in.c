@@ -280,8 +280,9 @@ static const char *open_stream(struct guest *g, bool loopback, struct stream *s,
 	mutex_unlock(&t->mutex);
 	/* Handshakes with callers that gave up in the listen queue would make the next ones late.
 	 */
-	if (first == TLS_FIRST_BYTE && poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0)
-		return SAID_NOTHING;
+	if ((first == TLS_FIRST_BYTE || first < 0) &&
+	    poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0)
+		return first < 0 ? "" : SAID_NOTHING; /* a check of the port is not logged */
 	if (first == TLS_FIRST_BYTE && t->tls && !shake_hands(t, s, text))
 		return text;
 	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))

@@ -6,6 +6,8 @@
 vs_unshare --net
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_bucket.sh
+. "$SRC/tests/mount/lib_bucket.sh"
 cd "$T" || exit 1
 
 echo '127.0.0.1 localhost alpha beta' | tee hosts >hosts.good
@@ -27,6 +29,13 @@ cat hosts.good >hosts
 cl_await_health d1 healthy
 cl_await_health "$MNT" healthy
 
+# A name that resolves to the wrong machine, like a firewall, stops only new connections.
+printf '127.0.0.1 localhost alpha\n192.0.2.9 beta\n' >hosts
+cl_await_health d1 'no new connection'
+cat hosts.good >hosts
+cl_await_health d1 healthy
+! grep 'said nothing' d?/veristore.log || fail "the checks fill the log"
+
 # The same for an address that the daemon listens on.
 DATA=$T/single MNT=$T/m3
 mkdir "$MNT"
@@ -38,3 +47,15 @@ for option in http=192.0.2.1:9470 s3=192.0.2.1:9000,s3-insecure-plaintext; do
 	cl_await_health single 'is not one of this machine'
 	vs_unmount
 done
+
+# And for the bucket.
+DATA=$T/server
+bucket_start
+echo "$CL_IP bucket" >hosts
+vs_mount segment=4M,tier=s3://bucket/files,tier-endpoint=http://bucket:9000
+vs_expect 0 '' vs_admin tier backup
+cl_await_health tiered healthy
+: >hosts
+cl_await_health tiered 'no new connection to the tier'
+echo "$CL_IP bucket" >hosts
+cl_await_health tiered healthy

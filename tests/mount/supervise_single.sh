@@ -34,7 +34,9 @@ echo text >"$MNT/file"
 exec 7<"$MNT/file"
 install /bin/false "$T/bin/veristore"
 vs_expect 3 "did not take over" vs_admin restart
+vs_expect 3 "installed program has failed" vs_admin health
 install "$VS_BIN/veristore" "$T/bin"
+vs_expect 0 healthy vs_admin health
 vs_expect 0 "restarted as version" vs_admin restart
 [ "/proc/$(vs_pid)/exe" -ef "$T/bin/veristore" ] || fail "the old program still runs"
 [ "$(cat <&7)" = text ] || fail "a descriptor did not survive the upgrade"

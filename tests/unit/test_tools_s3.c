@@ -564,11 +564,9 @@ static void a_local_shortage_is_not_blamed_on_the_server(void **state)
 
 static void a_full_bucket_is_no_denial_of_uploads(void **state)
 {
-	bool left_object;
-
 	(void)state;
 	connect_to(is_full, "127.0.0.1", "");
-	assert_false(s3_denies_uploads(client, "probe", &left_object));
+	assert_int_equal(s3_try_upload(client, "probe"), S3_UPLOAD_ALLOWED);
 	assert_int_not_equal(requests, 0);
 }
 

@@ -533,16 +533,20 @@ static bool checks_md5(struct objstore *o, const char *beside)
 	return s->md5_check == MD5_CHECKED;
 }
 
-bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object)
+enum s3_upload s3_try_upload(struct objstore *o, const char *name)
 {
 	char why[OBJSTORE_WHY_MAX];
 	struct request r;
 
-	*left_object = !put_garbled(&r, o, name, why) &&
-		       (o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0));
-	return !strcmp(r.reply.code, "AuthorizationHeaderMalformed") ||
-	       (r.status == 403 &&
-		strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0);
+	if (!put_garbled(&r, o, name, why))
+		return o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0)
+			       ? S3_UPLOAD_KEPT
+			       : S3_UPLOAD_ALLOWED;
+	if (!strcmp(r.reply.code, "AuthorizationHeaderMalformed") ||
+	    (r.status == 403 &&
+	     strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0))
+		return S3_UPLOAD_DENIED;
+	return r.status ? S3_UPLOAD_ALLOWED : S3_UPLOAD_UNANSWERED;
 }
 
 /* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */

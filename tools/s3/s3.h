@@ -27,11 +27,14 @@ const char *s3_obstacle(const char *endpoint);
 /* Changes when the credentials do. */
 uint64_t s3_credentials_hash(void);
 
-/*
- * Try an upload under an unused name; a full bucket is no denial.  *left_object: the server keeps
- * it, or a version of it.
- */
-bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object);
+enum s3_upload {
+	S3_UPLOAD_ALLOWED, /* also by a full bucket */
+	S3_UPLOAD_KEPT,    /* allowed, and the server keeps the object or a version of it */
+	S3_UPLOAD_DENIED,
+	S3_UPLOAD_UNANSWERED,
+};
+/* Try an upload under an unused name. */
+enum s3_upload s3_try_upload(struct objstore *o, const char *name);
 
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;

@@ -40,6 +40,8 @@ struct admin_commands {
 	const char *s3_url;
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
 	atomic_bool has_lost_address, has_unknown_host;
+	_Atomic uint32_t
+		failed_dials; /* checks in a row that could not connect to a running peer */
 	_Atomic uint32_t refusing_member; /* with which a client's TLS fails; or 0 */
 	atomic_bool rebuilds;             /* the command has given up this store */
 	uint32_t steps;                   /* of restart_check_step */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #define DIAL_MS 500u
+#define PEER_DIAL_MS 1500u
 
 static bool has_address(const struct membership *members, const char *address)
 {
@@ -18,7 +19,7 @@ static bool has_address(const struct membership *members, const char *address)
 	return false;
 }
 
-static bool accepts_connections(const char *address)
+static bool accepts_connections(const char *address, uint32_t wait_ms)
 {
 	char host[SOCKET_HOST_MAX];
 	struct addrinfo *all;
@@ -30,7 +31,7 @@ static bool accepts_connections(const char *address)
 	if (socket_split(address, host, &port) || socket_resolve(host, port, &all))
 		return false;
 	for (const struct addrinfo *ai = all; ai && !accepts; ai = ai->ai_next)
-		accepts = !socket_connect(ai, DIAL_MS, &fd, &why);
+		accepts = !socket_connect(ai, wait_ms, &fd, &why);
 	freeaddrinfo(all);
 	if (accepts)
 		close(fd);
@@ -89,7 +90,7 @@ bool restart_has_lost_seeds(const struct admin_commands *c)
 		const bool was_removed =
 			has_address(first, seed) && !has_address(&status.members, seed);
 
-		if (!was_removed && accepts_connections(seed) &&
+		if (!was_removed && accepts_connections(seed, DIAL_MS) &&
 		    (has_address(&status.members, seed) || !is_refused_at(c->dialer, seed)))
 			return false;
 	}
@@ -120,6 +121,21 @@ static bool has_unknown_peer(const struct admin_commands *c)
 	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
 		if (p->id != s.id && !(p->health.faults & NODE_FAULT_UNREACHABLE) &&
 		    restart_is_unknown_host(p->addr))
+			return true;
+	return false;
+}
+
+/* Established connections outlast a new firewall rule, or a name that leads elsewhere. */
+static bool has_undialable_peer(const struct admin_commands *c)
+{
+	struct node_status s;
+
+	if (!c->replica || !replica_cluster_status(c->replica, &s))
+		return false;
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
+		if (p->id != s.id && p->reported &&
+		    !(p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY)) &&
+		    !accepts_connections(p->addr, PEER_DIAL_MS))
 			return true;
 	return false;
 }
@@ -179,6 +195,7 @@ uint32_t restart_lookup_step(void *commands, bool timed_out)
 
 	(void)timed_out;
 	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
+	c->failed_dials = has_undialable_peer(c) ? c->failed_dials + 1 : 0;
 	c->has_lost_address =
 		is_foreign_address(c->config->http) || is_foreign_address(c->config->s3.address);
 	c->refusing_member = c->client ? find_refusing_member(c) : 0;

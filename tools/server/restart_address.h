@@ -10,6 +10,7 @@
 
 #define RESTART_STEP_MS 2000u
 #define RESTART_LOOKUP_MS 10000u
+#define RESTART_DIALS_MAX 4u /* they outlast the time in which a stopped member is noticed */
 
 /* A worker_fn for admin_commands: note what may take too long to find out during a request. */
 uint32_t restart_lookup_step(void *commands, bool timed_out);

@@ -29,6 +29,8 @@
 
 #define LASTING_STEPS 5u /* a shorter failure of the bucket is not worth telling the others */
 #define UNKNOWN_HOST "the host name of a member no longer resolves"
+#define NO_NEW_CONNECTION \
+	"no new connection to a running member succeeds; check its host name and the firewall"
 #define KEYS_ON_CLIENT "a credentials, key or certificate file is on a client mount of this cluster"
 
 /* A pipe or terminal cannot be read again. */
@@ -307,6 +309,10 @@ static const char *check_addresses(const struct admin_commands *c)
 		return "/etc/fuse.conf lacks user_allow_other";
 	if (c->has_unknown_host)
 		return UNKNOWN_HOST;
+	if (c->failed_dials >= RESTART_DIALS_MAX)
+		return NO_NEW_CONNECTION;
+	if (c->uploads.unreachable)
+		return "no new connection to the tier's bucket succeeds; check its host name";
 	if (c->client && client_watch_has_moved(c->watch))
 		return "the mounted directory no longer has the path that this client mounts";
 	if (c->client && restart_has_lost_seeds(c))
@@ -327,6 +333,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 			   "removed, and the new one cannot be checked";
 	if (!obstacle)
 		obstacle = check_program();
+	if (!obstacle && supervised_program_has_failed())
+		obstacle = "the installed program has failed to take over this mount; see the log";
 	return obstacle ? obstacle : check_addresses(c);
 }
 
@@ -430,6 +438,8 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
 	if (!obstacle && has_rejected_tls_files(c))
 		obstacle = "the certificate files are unusable";
+	if (!obstacle && !c->has_unknown_host && c->failed_dials >= RESTART_DIALS_MAX)
+		obstacle = NO_NEW_CONNECTION;
 	if (obstacle || !c->has_unknown_host)
 		return obstacle;
 	if (!c->client)
@@ -517,7 +527,7 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	struct tier_status tier;
 
 	store_stop_if_overwritten(c->store);
-	if (c->has_unknown_host || is_thorough)
+	if (c->has_unknown_host || c->failed_dials || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
 	c->failing_steps = *tier.error || (replica_tier(c->replica) &&
@@ -525,7 +535,7 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 				   ? c->failing_steps + 1
 				   : 0;
 	if (c->read_only)
-		c->uploads.denied = false;
+		c->uploads.denied = c->uploads.unreachable = false;
 	else
 		upload_check_step(&c->uploads, c->store, &tier);
 	if (node && (c->had_obstacle || is_thorough))

@@ -8,6 +8,7 @@
 #define FIRST_NS UINT64_C(20000000000)
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
+#define UNANSWERED_MAX 3u /* attempts in a row */
 
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier)
 {
@@ -15,11 +16,12 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 	const atomic_bool stop = false;
 	char name[PACK_NAME_MAX];
 	struct objstore *bucket;
-	bool left_object;
+	enum s3_upload result;
 
 	/* Health reports these by itself, and the bucket may be another store's (E45). */
 	if (tier->state.mode != TIER_ACTIVE || *tier->error || tier->copy) {
-		u->denied = false;
+		u->denied = u->unreachable = false;
+		u->unanswered = 0;
 		return;
 	}
 	u->credentials = s3_credentials_hash();
@@ -31,8 +33,11 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		return;
 	snprintf(name, sizeof name, "%016" PRIx64 "/probes/%" PRIu64, tier->state.id,
 		 store_now_ns(s));
-	u->denied = s3_denies_uploads(bucket, name, &left_object);
+	result = s3_try_upload(bucket, name);
 	bucket->close(bucket);
-	if (!u->denied)
-		u->due_ns = left_object ? UINT64_MAX : now_ns + EVERY_NS;
+	u->denied = result == S3_UPLOAD_DENIED;
+	u->unanswered = result == S3_UPLOAD_UNANSWERED ? u->unanswered + 1 : 0;
+	u->unreachable = u->unanswered >= UNANSWERED_MAX;
+	if (!u->denied && !u->unanswered)
+		u->due_ns = result == S3_UPLOAD_KEPT ? UINT64_MAX : now_ns + EVERY_NS;
 }

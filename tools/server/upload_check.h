@@ -1,8 +1,9 @@
 /*
  * upload_check: whether this node may write to the tier's bucket.  An idle node and a follower only
- * read it, so they would learn that after a restart or an election.
+ * read it, so they would learn that after a restart or an election.  It uses a new connection, as
+ * the next start would.
  *
- * Thread rule: one thread calls the step; any may read `denied`.
+ * Thread rule: one thread calls the step; any may read the atomic fields.
  */
 #ifndef VS_TOOLS_UPLOAD_CHECK_H
 #define VS_TOOLS_UPLOAD_CHECK_H
@@ -12,7 +13,8 @@
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, due_ns;
-	atomic_bool denied;
+	uint32_t unanswered; /* attempts in a row */
+	atomic_bool denied, unreachable;
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */

@@ -1,5 +1,6 @@
 #include "tools/supervise/supervised.h"
 
+#include "engine/base/checksum.h"
 #include "engine/base/signal_mask.h"
 #include "fs/state/redo.h"
 #include "fs/state/worker.h"
@@ -120,6 +121,26 @@ const char *supervised_program(void)
 	return supervised_memory() ? getenv(SUPERVISION_PROGRAM) : NULL;
 }
 
+/* It changes when the file is replaced or rewritten.  0: unknown. */
+static uint64_t identify_file(const char *path)
+{
+	struct stat st;
+
+	if (!path || stat(path, &st))
+		return 0;
+	return checksum_xxh3((uint64_t[]){st.st_dev, st.st_ino, (uint64_t)st.st_ctim.tv_sec,
+					  (uint64_t)st.st_ctim.tv_nsec},
+			     4 * sizeof(uint64_t));
+}
+
+bool supervised_program_has_failed(void)
+{
+	const uint64_t installed = identify_file(supervised_program());
+	const uint64_t own = identify_file("/proc/self/exe");
+
+	return installed && installed == shared->tried_program && own && own != installed;
+}
+
 bool supervised_resumes(void)
 {
 	return resumes;
@@ -151,6 +172,8 @@ void supervised_serve(int device)
 		_exit(EXIT_FAILURE);
 	if (fds[1] >= 0)
 		close(fds[1]);
+	if (shared->crashes == shared->crashes_before)
+		shared->tried_program = 0;
 	serves = true;
 }
 
@@ -193,6 +216,8 @@ void supervised_cancel_restart(void)
 
 void supervised_restart(void)
 {
+	shared->tried_program = identify_file(supervised_program());
+	shared->crashes_before = shared->crashes;
 	shared->restarts++;
 	_exit(EXIT_SUCCESS);
 }

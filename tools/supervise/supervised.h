@@ -24,6 +24,8 @@ void supervised_stand_down(void);
 struct supervision *supervised_memory(void);
 /* The path of the installed program; NULL without a supervisor. */
 const char *supervised_program(void);
+/* Whether a restart has executed the file that is installed now, and another program runs. */
+bool supervised_program_has_failed(void);
 /* Whether this is a later worker. */
 bool supervised_resumes(void);
 /* Whether it is one that does not serve yet.  An ending signal then has to wait. */

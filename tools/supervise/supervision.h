@@ -23,7 +23,7 @@
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
 #define SUPERVISION_PROGRAM "VERISTORE_PROGRAM" /* in every worker: what a restart executes */
-#define SUPERVISION_VERSION (3u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+#define SUPERVISION_VERSION (4u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
 
 enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
 
@@ -43,6 +43,9 @@ struct supervision {
 	uint64_t session;
 	_Atomic uint64_t mount_flags;         /* a remount changes them */
 	uint64_t source_device, source_inode; /* of the data directory */
+	/* The file that the last restart was to execute, or 0 once that serves; `crashes` by then.
+	 */
+	uint64_t tried_program, crashes_before;
 	struct history_mark history;
 	struct client_memory client;
 	struct journal journal;
