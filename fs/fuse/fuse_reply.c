@@ -52,13 +52,25 @@ static struct cache_timeouts timeouts_of(fuse_req_t req, const struct vfs_attr *
 				   : cache_timeouts(fuse_fs_of(req), a);
 }
 
+/*
+ * It is part of a file handle.  After a rollback or a restore, the same id can be another object.
+ * The kernel has 32 bits for it, and ends an inode whose generation changes.
+ */
+static uint32_t generation_of(const struct vfs_attr *a)
+{
+	/* These directories are made up, or get their record later. */
+	if (a->id == OBJECT_RECOVERED_ROOT || (snapdir_owns(a->id) && S_ISDIR(a->mode)))
+		return 1;
+	return checksum_crc32c(&a->btime_ns, sizeof a->btime_ns) >> 1 | 1;
+}
+
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)
 {
 	struct cache_timeouts t = timeouts_of(req, a);
 
 	*e = (struct fuse_entry_param){
 		.ino = fuse_node_of(fuse_glue_of(req), a->id, a->view),
-		.generation = 1,
+		.generation = a->id == fuse_glue_of(req)->root ? 0 : generation_of(a),
 		.attr_timeout = t.attr_ms / 1e3,
 		.entry_timeout = t.name_ms / 1e3,
 	};
