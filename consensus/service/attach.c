@@ -206,6 +206,9 @@ void serve_namesakes(struct connection *c, const struct wire_message *request)
 	if (m)
 		m->status = session_each(c->service->keys, add_namesake,
 					 &(struct namesakes){&c->session, &m->body});
+	if (m && !m->status)
+		m->status = session_each_former(c->service->keys, add_namesake,
+						&(struct namesakes){&c->session, &m->body});
 	mutex_lock(&c->service->mutex);
 	reply_queue(c, request->token, m, false);
 	mutex_unlock(&c->service->mutex);
@@ -226,20 +229,33 @@ static bool answers(struct service *s, uint64_t session)
 	return true;
 }
 
+static enum vs_err VS_MUST_USE remove_abandoned_files(struct service *s, uint64_t session)
+{
+	const enum vs_err err = session_close_former(s->keys, session);
+
+	return err ? err : session_sweep(s->keys, session);
+}
+
 /* The end is conditional on the record, so a client that attaches meanwhile keeps its session. */
 void serve_succeed(struct connection *c, const struct wire_message *request)
 {
 	struct service *s = c->service;
 	struct reader r = wire_reader(request);
+	const uint64_t id = reader_le64(&r);
 	struct session old;
-	enum vs_err err = session_get(s->keys, reader_le64(&r), &old);
+	enum vs_err err = session_get(s->keys, id, &old);
+	const bool is_former = err == VS_ERR_NOENT;
 
+	if (is_former)
+		err = session_get_former(s->keys, id, &old);
 	if (!reader_done(&r))
 		request_refuse(c, MALFORMED);
 	else if (err)
 		reply_status(c, request, err);
 	else if (!is_namesake(&old, &c->session))
 		request_deny(c, request);
+	else if (is_former)
+		reply_status(c, request, remove_abandoned_files(s, id));
 	else
-		reply_status(c, request, answers(s, old.id) ? VS_ERR_BUSY : end_for_good(s, &old));
+		reply_status(c, request, answers(s, id) ? VS_ERR_BUSY : end_for_good(s, &old));
 }

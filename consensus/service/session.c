@@ -6,6 +6,7 @@
 #define SLOT_KEY "S" SESSION_KEYS "-slot/"
 #define ERA_KEY "S" SESSION_KEYS "-era/"
 #define ENDED_KEY "S" SESSION_KEYS "-ended/"
+#define FORMER_KEY "S" SESSION_KEYS "-former/"
 #define HISTORY_KEY "S" SESSION_KEYS "-history"
 #define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
 #define SLOT_LEN 16u
@@ -109,18 +110,30 @@ uint64_t session_of_record(const struct txn_item *it, uint64_t *generation)
 
 /* --- reading --- */
 
-enum vs_err session_get(struct keyspace *ks, uint64_t id, struct session *out)
+static enum vs_err VS_MUST_USE get_record(struct keyspace *ks, const char *kind, uint64_t id,
+					  struct session *out)
 {
 	struct key_pair pair;
 	struct key k;
 	enum vs_err err;
 
-	make_key(&k, RECORD_KEY, id);
+	make_key(&k, kind, id);
 	err = keyspace_find(ks, &k, &pair);
 	return err ? err : decode(id, pair_value(&pair), out);
 }
 
+enum vs_err session_get(struct keyspace *ks, uint64_t id, struct session *out)
+{
+	return get_record(ks, RECORD_KEY, id, out);
+}
+
+enum vs_err session_get_former(struct keyspace *ks, uint64_t id, struct session *out)
+{
+	return get_record(ks, FORMER_KEY, id, out);
+}
+
 struct visit {
+	const char *kind;
 	enum vs_err (*each)(void *arg, const struct session *s);
 	void *arg;
 };
@@ -129,19 +142,29 @@ static enum vs_err visit_record(void *arg, struct bytes key, struct bytes value)
 {
 	const struct visit *v = arg;
 	struct session s;
-	enum vs_err err = decode(id_of(key, RECORD_KEY), value, &s);
+	enum vs_err err = decode(id_of(key, v->kind), value, &s);
 
 	return err ? err : v->each(v->arg, &s);
+}
+
+static enum vs_err VS_MUST_USE visit_records(struct keyspace *ks, struct visit v)
+{
+	struct key prefix;
+
+	key_set(&prefix, bytes_text(v.kind));
+	return keyspace_walk(ks, &prefix, &prefix, visit_record, &v);
 }
 
 enum vs_err session_each(struct keyspace *ks,
 			 enum vs_err (*each)(void *arg, const struct session *s), void *arg)
 {
-	struct visit v = {each, arg};
-	struct key prefix;
+	return visit_records(ks, (struct visit){RECORD_KEY, each, arg});
+}
 
-	key_set(&prefix, bytes_text(RECORD_KEY));
-	return keyspace_walk(ks, &prefix, &prefix, visit_record, &v);
+enum vs_err session_each_former(struct keyspace *ks,
+				enum vs_err (*each)(void *arg, const struct session *s), void *arg)
+{
+	return visit_records(ks, (struct visit){FORMER_KEY, each, arg});
 }
 
 enum vs_err session_next_ended(struct keyspace *ks, uint64_t *id)
@@ -204,11 +227,53 @@ static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
 
 /* --- ending --- */
 
-enum vs_err session_end(struct keyspace *ks, const struct session *s, enum session_ending how)
+static bool may_have_pending_files(struct keyspace *ks, uint64_t id)
+{
+	struct key prefix, k;
+
+	key_u64(&prefix, KEY_PENDING, id);
+	k = prefix;
+	return object_first_key(ks, &prefix, &k) != VS_ERR_END;
+}
+
+static enum vs_err drop_former_if_empty(void *ks, const struct session *s)
 {
 	struct key k;
 	struct txn t;
 
+	if (may_have_pending_files(ks, s->id))
+		return VS_OK;
+	make_key(&k, FORMER_KEY, s->id);
+	txn_init(&t);
+	txn_del(&t, &k);
+	return propose(ks, &t);
+}
+
+enum vs_err session_close_former(struct keyspace *ks, uint64_t id)
+{
+	struct key k;
+	struct txn t;
+
+	txn_init(&t);
+	make_key(&k, RECORD_KEY, id);
+	txn_if_absent(&t, &k);
+	make_key(&k, FORMER_KEY, id);
+	txn_if_present(&t, &k);
+	txn_del(&t, &k);
+	make_key(&k, ENDED_KEY, id);
+	txn_put(&t, &k, bytes_of(&(uint8_t){SESSION_CLOSED}, 1));
+	return propose(ks, &t);
+}
+
+enum vs_err session_end(struct keyspace *ks, const struct session *s, enum session_ending how)
+{
+	const bool abandons = how != SESSION_CLOSED && may_have_pending_files(ks, s->id);
+	uint8_t value[RECORD_MAX];
+	struct key k;
+	struct txn t;
+
+	if (abandons)
+		(void)!session_each_former(ks, drop_former_if_empty, ks); /* or the next one does */
 	txn_init(&t);
 	txn_if_record(&t, s);
 	make_key(&k, RECORD_KEY, s->id);
@@ -217,6 +282,9 @@ enum vs_err session_end(struct keyspace *ks, const struct session *s, enum sessi
 	txn_del(&t, &k);
 	make_key(&k, ENDED_KEY, s->id);
 	txn_put(&t, &k, bytes_of(&(uint8_t){(uint8_t)how}, 1));
+	make_key(&k, FORMER_KEY, s->id);
+	if (abandons)
+		txn_put(&t, &k, encode(s, value));
 	return propose(ks, &t);
 }
 

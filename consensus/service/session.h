@@ -8,6 +8,8 @@
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     u64; reservations are conditional on it
  *   'S' "client-ended/" id64   u8 enum session_ending, or empty; its holds are being released
+ *   'S' "client-former/" id64  the last record of an ended session that may have left abandoned
+ *                              files, so that the next mount can claim them
  *   'S' "client-history"       u64, random.  A restored or forced cluster gets another, because
  *                              the object ids that its clients know may mean other files there
  *
@@ -47,6 +49,13 @@ enum vs_err VS_MUST_USE session_get(struct keyspace *ks, uint64_t id, struct ses
 enum vs_err VS_MUST_USE session_each(struct keyspace *ks,
 				     enum vs_err (*each)(void *arg, const struct session *s),
 				     void *arg);
+/* The same two for former sessions. */
+enum vs_err VS_MUST_USE session_get_former(struct keyspace *ks, uint64_t id, struct session *out);
+enum vs_err VS_MUST_USE session_each_former(struct keyspace *ks,
+					    enum vs_err (*each)(void *arg, const struct session *s),
+					    void *arg);
+/* Its mount has ended, so the next session_sweep leaves nothing.  VS_ERR_COND: it has returned. */
+enum vs_err VS_MUST_USE session_close_former(struct keyspace *ks, uint64_t id);
 /*
  * End a session now and release its locks and files.  Its client is disconnected, and begins a new
  * session if it is still let in.  VS_ERR_NOENT, and the errors of a proposal.

@@ -483,6 +483,40 @@ static void a_client_ends_its_dead_predecessor_but_no_twin(void **state)
 	mesh_free(g.m);
 }
 
+/* A reboot often takes longer than a session lasts. */
+static void a_client_removes_the_abandoned_files_of_its_expired_predecessor(void **state)
+{
+	struct client_config config;
+	char why[CHANNEL_WHY_MAX];
+	struct vfs_handle *h;
+	struct client *next;
+	struct vfs_attr a;
+	struct group g;
+	struct key former;
+
+	(void)state;
+	begin(&g);
+	OK(vfs_create(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("copy"), 0644,
+		      VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_EXCL, &h, &a));
+	OK(look_up(&g, B, OBJECT_ROOT, "copy", &a));
+	key_set(&former, bytes_text("Sclient-former/"));
+	put_be64(former.b + former.len, g.fs[A]->session);
+	former.len += 8;
+	coop_pause(A, 200000 * MS);
+	pass_ms(60000);
+	OK(keyspace_find(g.fs[1]->keys, &former, &(struct key_pair){0}));
+	config = mesh_client_config(g.m, A, g.other);
+	OK(client_open(&config, &next, why));
+	assert_int_equal(client_end_predecessors(mesh_client(g.m, B), says, &(bool){true}), 0);
+	assert_int_equal(client_end_predecessors(next, says, &(bool){false}), 0);
+	OK(look_up(&g, B, OBJECT_ROOT, "copy", &a));
+	assert_int_equal(client_end_predecessors(next, says, &(bool){true}), 1);
+	assert_int_equal(look_up(&g, B, OBJECT_ROOT, "copy", &a), VS_ERR_NOENT);
+	assert_int_equal(client_end_predecessors(next, says, &(bool){true}), 0);
+	client_close(next);
+	mesh_free(g.m);
+}
+
 static void a_member_knows_its_old_clients(void **state)
 {
 	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
@@ -522,6 +556,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiting_client_leaves_a_silent_member_within_a_second),
+		cmocka_unit_test(a_client_removes_the_abandoned_files_of_its_expired_predecessor),
 		cmocka_unit_test(a_member_knows_its_old_clients),
 		cmocka_unit_test(distance_and_elections_cause_no_move),
 		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
