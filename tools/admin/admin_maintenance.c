@@ -185,6 +185,10 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 			  c->path, version.text);
 		return ADMIN_FAILED;
 	}
+	if (admin_number(&after, "worker_lost_files"))
+		admin_say("warning: %" PRIu64
+			  " open files have lost data or locks; the log has the cause",
+			  admin_number(&after, "worker_lost_files"));
 	if (c->json)
 		json_line(stdout, json_pack("{s:b,s:s}", "ok", true, "version", version.text));
 	else

@@ -5,6 +5,7 @@
 #include "engine/base/lack.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_files.h"
+#include "fs/fuse/mount.h"
 #include "tools/common/config.h"
 #include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
@@ -369,6 +370,8 @@ static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct wr
 		admin_put_number(w, "supervisor_pid", (uint64_t)getppid());
 		admin_put_number(w, "worker_restarts", supervised_memory()->restarts);
 		admin_put_number(w, "worker_crashes", supervised_memory()->crashes);
+		admin_put_number(w, "worker_lost_files",
+				 c->mount ? mount_resumed(c->mount)->lost : 0);
 	}
 	admin_put_number(w, "time_s", now_s);
 	admin_put_text(w, c->client ? "source" : "data_dir", c->data_dir);
