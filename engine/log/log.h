@@ -53,9 +53,8 @@ struct log_config {
 	uint32_t segments_max;     /* beyond it the disk counts as full; 0: no limit */
 	uint32_t keep_free;        /* free segments kept for recycling; more are deleted */
 	/*
-	 * A member of a group, whose peers have its entries.  A damaged record that can be
-	 * identified is delivered as such.  At other damage the log ends, and the report says
-	 * what is lost.
+	 * Of a member, whose peers have its entries.  A damaged record that can be identified is
+	 * delivered as such.  At other damage the log ends, and the report says what is lost.
 	 */
 	bool lossy;
 	bool salvages; /* with lossy: a read error is damage, and unreadable data is delivered */
