@@ -58,10 +58,10 @@ static struct cache_timeouts timeouts_of(fuse_req_t req, const struct vfs_attr *
  */
 static uint32_t generation_of(const struct vfs_attr *a)
 {
-	/* These directories are made up, or get their record later. */
-	if (a->id == OBJECT_RECOVERED_ROOT || (snapdir_owns(a->id) && S_ISDIR(a->mode)))
-		return 1;
-	return checksum_crc32c(&a->btime_ns, sizeof a->btime_ns) >> 1 | 1;
+	const uint64_t times[] = {(uint64_t)a->btime_ns, a->snapshot_ns};
+
+	/* It is shown before it has a record. */
+	return a->id == OBJECT_RECOVERED_ROOT ? 1 : checksum_crc32c(times, sizeof times) >> 1 | 1;
 }
 
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)

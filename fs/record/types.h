@@ -82,6 +82,7 @@ struct vfs_attr {
 	uint64_t rdev;
 	uint64_t ino; /* what programs see in place of id, unless it is 0 */
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
+	uint64_t snapshot_ns;     /* when the snapshot that it is in was taken; else 0 */
 	struct object_date date;  /* of the record's content */
 	int64_t moved_ns;         /* if it has had another name: see date.h; else 0 */
 	bool volatile_;           /* may change without the kernel's knowledge: do not cache */

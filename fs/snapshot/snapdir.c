@@ -11,6 +11,8 @@ static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 /* An inode, for the time of one request.  Close its view after an error, too. */
 struct opened {
 	uint64_t snapshot;
+	uint64_t created_ns; /* of the snapshot; this and the next only from open_dated */
+	bool is_listed;
 	struct keyspace *view;
 	struct snapshot_file file;
 };
@@ -23,6 +25,27 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 	n->view = NULL;
 	err = replica_snapshot_open(fs->replica, n->snapshot, &n->view);
 	return err ? err : snapshot_file_get(n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
+}
+
+static enum vs_err note_creation(void *arg, const struct snapshot_entry *e)
+{
+	struct opened *n = arg;
+
+	n->is_listed = e->id == n->snapshot;
+	n->created_ns = e->created_ns;
+	return VS_ERR_END;
+}
+
+/* open_ino, for attr_of. */
+static enum vs_err open_dated(struct fs *fs, uint64_t ino, struct opened *n)
+{
+	enum vs_err err = open_ino(fs, ino, n);
+
+	if (err)
+		return err;
+	n->is_listed = false;
+	err = snapshot_list(fs->keys, n->snapshot - 1, note_creation, n);
+	return err || n->is_listed ? err : VS_ERR_STALE;
 }
 
 /*
@@ -47,6 +70,7 @@ static void attr_of(const struct opened *n, struct vfs_attr *out)
 	if (S_ISREG(out->mode))
 		out->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
 	out->rdev = 0;
+	out->snapshot_ns = n->created_ns;
 	/* A snapshot can be deleted, and its name used again, without the kernel's knowledge. */
 	out->volatile_ = n->file.id == OBJECT_ROOT;
 }
@@ -99,7 +123,7 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 
 	if (ino == SNAPDIR_INO)
 		return top_attr(fs, out);
-	err = open_ino(fs, ino, &n);
+	err = open_dated(fs, ino, &n);
 	if (!err)
 		attr_of(&n, out);
 	replica_snapshot_close(fs->replica, n.view);
@@ -138,7 +162,7 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 		return snapdir_getattr(fs, dir, out);
 	if (dir == SNAPDIR_INO)
 		return up ? vfs_getattr(fs, OBJECT_ROOT, out) : lookup_snapshot(fs, name, out);
-	err = open_ino(fs, dir, &n);
+	err = open_dated(fs, dir, &n);
 	if (!err && up)
 		err = snapdir_getattr(fs, parent_of(&n), out);
 	else if (!err && !(err = snapshot_file_lookup(n.view, n.file.id, name, &n.file)))
@@ -199,7 +223,7 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 	struct listing l = {.fs = fs, .each = each, .arg = arg};
 	bool top = dir == SNAPDIR_INO;
 	struct key prefix, first;
-	enum vs_err err = top ? replica_barrier(fs->replica) : open_ino(fs, dir, &l.n);
+	enum vs_err err = top ? replica_barrier(fs->replica) : open_dated(fs, dir, &l.n);
 
 	if (!err && !dir_list_dots(dir, top ? OBJECT_ROOT : parent_of(&l.n), &off, each, arg))
 		err = VS_ERR_END;

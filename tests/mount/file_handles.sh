@@ -42,3 +42,19 @@ echo payroll >"$MNT/payroll"
 vs_expect 0 "$inode" stat -c %i "$MNT/payroll"
 vs_expect 0 'Stale file handle' handle read -
 vs_unmount
+
+# The same goes for the numbers of snapshots.
+cp -a "$DATA" "$T/copy"
+vs_mount
+vs_expect 0 '' vs_admin snapshot create monday
+vs_expect 0 '' handle save "$MNT/.snapshots/monday/payroll"
+vs_unmount
+vs_mount
+vs_expect 0 payroll handle read -
+vs_unmount
+rm -r "$DATA"
+mv "$T/copy" "$DATA"
+vs_mount
+vs_expect 0 '' vs_admin snapshot create tuesday
+vs_expect 0 'Stale file handle' handle read -
+vs_unmount
