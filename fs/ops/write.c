@@ -360,6 +360,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (err && !(flags & VFS_WRITE_BACK)) {
 		unreported_note_write(fs, h);
 		loss_move(h, LOSS_NONE);
+	} else if (err == VS_ERR_LOST) {
+		loss_move(h, LOSS_REFUSED); /* the kernel tells only the next close */
 	}
 	inode_unclaim(&fs->table, i);
 	*written = err ? 0 : w.data.len;

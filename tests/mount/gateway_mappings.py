@@ -37,6 +37,10 @@ class Program:
     def close_copy(self):
         os.close(os.dup(self.fd))
 
+    def drop_copy(self):
+        """As Python's mmap does, which ignores the result."""
+        libc.close(os.dup(self.fd))
+
     def read(self):
         assert os.pread(self.fd, 3, 0) == OLD[:3]
 
@@ -106,6 +110,7 @@ def run(s3, key, path, single):
         ("open_reader fill open map close store loses unmap", False, stored),
         ("open map wins store sync", True, b"put"),
         ("open map wins store unmap close", True, b"put"),
+        ("open map wins store unmap drop_copy close", True, b"put"),
         ("open map close wins store unmap", True, b"put"),
         ("open map wins close store unmap", True, b"put"),
         ("open wins read map close store unmap", True, b"put"),
