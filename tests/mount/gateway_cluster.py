@@ -455,9 +455,12 @@ def abandoned_requests():
 
 
 def slow_reply():
-    """While an operation waits for the majority, its reply has begun and goes on with spaces."""
-    body, others = b"<Delete><Object><Key>after</Key></Object></Delete>", set(NODES) - {LEADER}
-    uri, headers, _ = s3[LEADER].prepare("POST", "/bucket", body, query={"delete": ""})
+    """While a completion waits for the majority, its reply has begun and goes on with spaces."""
+    upload = settled(lambda: s3[LEADER]("POST", "/bucket/slow", query={"uploads": ""})).all("UploadId")[0]
+    etag = s3[LEADER].put_part("/bucket/slow", upload, 1, b"part").expect(200).headers["etag"]
+    part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+    body, others = f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode(), set(NODES) - {LEADER}
+    uri, headers, _ = s3[LEADER].prepare("POST", "/bucket/slow", body, query={"uploadId": upload})
     connection = s3[LEADER].connect()
     connection.request("POST", uri, None, {**headers, "content-length": len(body), "expect": "100-continue"})
     assert b" 100 " in connection.sock.recv(100)
@@ -471,11 +474,11 @@ def slow_reply():
     finally:
         for node in others:
             signal_node(node, signal.SIGCONT)
-    assert Reply(response).all("Deleted/{*}Key") == ["after"]
+    assert Reply(response).all("Key") == ["slow"]
 
 
 def slow_failures():
-    """mc takes any whole reply with status 200 for a copy, and HTTP/1.0 cannot show a broken one."""
+    """Some clients and proxies take any reply with status 200 for a success."""
     def begin(method, path, version, framing, body=b"", **options):
         uri, headers, _ = s3[LEADER].prepare(method, path, body, **options)
         connection = s3[LEADER].connect()
@@ -501,13 +504,7 @@ def slow_failures():
             signal_node(node, signal.SIGSTOP)
         delete.sendall(body)
         copy.sendall(b"0\r\n\r\n")
-        assert reply_on(delete).status == 503
-        response = reply_on(copy)
-        assert response.status == 200
-        try:
-            raise AssertionError(response.read())
-        except http.client.IncompleteRead as cut:
-            assert b"<Error" not in cut.partial
+        assert [reply_on(sock).status for sock in (delete, copy)] == [503, 503]
     finally:
         for node in others:
             signal_node(node, signal.SIGCONT)

@@ -21,6 +21,7 @@
 #define SYNC_BYTES (UINT64_C(4) << 20)
 #define DRAIN_MS 5000u
 #define PATIENCE_MS 5000u                /* before the reply of a slow operation begins */
+#define PATIENCE_MAX_MS 45000u           /* clients and proxies usually wait for a minute */
 #define FIRST_REQUEST_NS (2 * SECOND_NS) /* to get admitted, before it counts as idle */
 #define POLL_MS 10u
 #define WATCH_MS 500u
@@ -249,12 +250,26 @@ static struct MHD_Response *response_of(struct exchange *x)
 								 MHD_RESPMEM_PERSISTENT);
 }
 
-/* The exchange outlives the response.  In HTTP/1.0 a body that breaks off looks complete. */
+/*
+ * After status 200, no way to tell a failure reaches all clients through all proxies, except for a
+ * completion.  So an outage gets its real status first, and HTTP/1.0 always does.
+ */
+static uint32_t patience_ms(const struct exchange *x, const char *version)
+{
+	const uint64_t outage_ms = 2 * (uint64_t)x->host->gate.timeout_ms;
+
+	if (!strcmp(version, MHD_HTTP_VERSION_1_0))
+		return SLOW_FOREVER;
+	if (outage_ms < PATIENCE_MS || (x->route && x->route->run == api_complete_upload))
+		return PATIENCE_MS;
+	return outage_ms < PATIENCE_MAX_MS ? (uint32_t)outage_ms : PATIENCE_MAX_MS;
+}
+
+/* The exchange outlives the response. */
 static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x,
 			       const char *version)
 {
-	const bool finished =
-		slow_finish(x, strcmp(version, MHD_HTTP_VERSION_1_0) ? PATIENCE_MS : SLOW_FOREVER);
+	const bool finished = slow_finish(x, patience_ms(x, version));
 	struct MHD_Response *response =
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
