@@ -480,6 +480,11 @@ void cluster_tls_status(struct cluster *c, struct tls_status *out)
 	transport_tls_status(c->transport, out);
 }
 
+bool cluster_can_reach(struct cluster *c, uint32_t id, const char *addr)
+{
+	return !c->transport || transport_can_reach(c->transport, id, addr);
+}
+
 bool cluster_trusts(struct cluster *c, struct bytes pem)
 {
 	return c->transport && transport_trusts(c->transport, pem);

@@ -174,4 +174,7 @@ void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGER
 /* Inside message() or request(): whether more has arrived by the same connection. */
 bool transport_more(void);
 
+/* Whether a new connection to addr succeeds, and with TLS finds that node.  Blocks for seconds. */
+bool transport_can_reach(struct transport *t, uint32_t id, const char *addr);
+
 #endif

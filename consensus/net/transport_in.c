@@ -260,6 +260,11 @@ void transport_digest_to_key(struct transport *t, uint8_t hash[TLS_FINGERPRINT_L
 	mutex_unlock(&t->mutex);
 }
 
+static bool has_closed(const struct stream *s)
+{
+	return poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0;
+}
+
 /*
  * Set up TLS, and read the first header into buf.  NULL, or why the connection ends.  A caller that
  * disagrees about TLS gets an answer in plaintext, from which it can tell the cause.
@@ -280,12 +285,13 @@ static const char *open_stream(struct guest *g, bool loopback, struct stream *s,
 	mutex_unlock(&t->mutex);
 	/* Handshakes with callers that gave up in the listen queue would make the next ones late.
 	 */
-	if ((first == TLS_FIRST_BYTE || first < 0) &&
-	    poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0)
-		return first < 0 ? "" : SAID_NOTHING; /* a check of the port is not logged */
+	if (first == TLS_FIRST_BYTE && has_closed(s))
+		return SAID_NOTHING;
 	if (first == TLS_FIRST_BYTE && t->tls && !shake_hands(t, s, text))
 		return text;
-	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
+	if (first < 0 || !stream_read_all(s, buf, 1))
+		return has_closed(s) ? "" : SAID_NOTHING; /* transport_can_reach is not logged */
+	if (!stream_read_all(s, buf + 1, FRAME_HEADER_LEN - 1))
 		return SAID_NOTHING;
 	if (first == TLS_FIRST_BYTE && !t->tls) {
 		(void)client_answer(t, s, FRAME_CLIENT_OTHER_VERSION);

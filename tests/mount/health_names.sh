@@ -34,6 +34,21 @@ printf '127.0.0.1 localhost alpha\n192.0.2.9 beta\n' >hosts
 cl_await_health d1 'no new connection'
 cat hosts.good >hosts
 cl_await_health d1 healthy
+unshare --net python3 -m http.server 7002 >/dev/null 2>&1 &
+stranger=$!
+vs_wait 60 eval "[ ! /proc/$stranger/ns/net -ef /proc/self/ns/net ]" || fail "no namespace"
+{ ip link add near type veth peer name far netns "$stranger" && ip address add 192.0.2.10/30 dev near &&
+	ip link set near up && nsenter -n -t "$stranger" ip address add 192.0.2.9/30 dev far &&
+	nsenter -n -t "$stranger" ip link set far up; } || fail "no link"
+vs_wait 60 bash -c ': </dev/tcp/192.0.2.9/7002' 2>/dev/null || fail "no other server"
+printf '127.0.0.1 localhost alpha\n192.0.2.9 beta\n' >hosts
+cl_await_health d1 'no new connection'
+kill "$stranger"
+printf '192.0.2.20 alpha beta\n' >hosts
+cl_await_health "$MNT" 'no new connection'
+cat hosts.good >hosts
+cl_await_health d1 healthy
+cl_await_health "$MNT" healthy
 ! grep 'said nothing' d?/veristore.log || fail "the checks fill the log"
 
 # The same for an address that the daemon listens on.

@@ -34,6 +34,7 @@ echo text >"$MNT/file"
 exec 7<"$MNT/file"
 install /bin/false "$T/bin/veristore"
 vs_expect 3 "did not take over" vs_admin restart
+install /bin/false "$T/bin/veristore"
 vs_expect 3 "installed program has failed" vs_admin health
 install "$VS_BIN/veristore" "$T/bin"
 vs_expect 0 healthy vs_admin health

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #define DIAL_MS 500u
-#define PEER_DIAL_MS 1500u
+#define MEMBER_DIAL_MS 1500u
 
 static bool has_address(const struct membership *members, const char *address)
 {
@@ -135,9 +135,22 @@ static bool has_undialable_peer(const struct admin_commands *c)
 	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
 		if (p->id != s.id && p->reported &&
 		    !(p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY)) &&
-		    !accepts_connections(p->addr, PEER_DIAL_MS))
+		    !cluster_can_reach(replica_cluster(c->replica), p->id, p->addr))
 			return true;
 	return false;
+}
+
+static bool has_only_undialable_members(const struct admin_commands *c)
+{
+	struct client_status s;
+
+	client_status(c->client, &s);
+	if (!s.connected || accepts_connections(s.address, MEMBER_DIAL_MS))
+		return false;
+	for (const struct member *m = s.members.m; m < s.members.m + s.members.count; m++)
+		if (m->id != s.member && accepts_connections(m->addr, MEMBER_DIAL_MS))
+			return false;
+	return true;
 }
 
 static bool has_only_unknown_seeds(const struct admin_commands *c)
@@ -195,9 +208,12 @@ uint32_t restart_lookup_step(void *commands, bool timed_out)
 
 	(void)timed_out;
 	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
-	c->failed_dials = has_undialable_peer(c) ? c->failed_dials + 1 : 0;
+	c->failed_dials = (c->client ? has_only_undialable_members(c) : has_undialable_peer(c))
+				  ? c->failed_dials + 1
+				  : 0;
 	c->has_lost_address =
 		is_foreign_address(c->config->http) || is_foreign_address(c->config->s3.address);
 	c->refusing_member = c->client ? find_refusing_member(c) : 0;
-	return c->has_unknown_host || c->refusing_member ? RESTART_STEP_MS : RESTART_LOOKUP_MS;
+	return c->has_unknown_host || c->refusing_member || c->failed_dials ? RESTART_STEP_MS
+									    : RESTART_LOOKUP_MS;
 }

@@ -334,7 +334,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle)
 		obstacle = check_program();
 	if (!obstacle && supervised_program_has_failed())
-		obstacle = "the installed program has failed to take over this mount; see the log";
+		obstacle = "the installed program has failed to take over this mount; see the log, "
+			   "then run restart again";
 	return obstacle ? obstacle : check_addresses(c);
 }
 

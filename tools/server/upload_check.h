@@ -13,7 +13,7 @@
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, due_ns;
-	uint32_t unanswered; /* attempts in a row */
+	uint32_t unsent; /* attempts in a row */
 	atomic_bool denied, unreachable;
 };
 

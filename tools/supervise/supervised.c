@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #define POLL_MS 50u
+#define HEAD_BYTES 16384u
 
 enum course { RUNNING, RESTARTING, ENDING };
 
@@ -121,16 +122,17 @@ const char *supervised_program(void)
 	return supervised_memory() ? getenv(SUPERVISION_PROGRAM) : NULL;
 }
 
-/* It changes when the file is replaced or rewritten.  0: unknown. */
+/* A hash of its size and its first bytes, which in a program include the build id.  0: unknown. */
 static uint64_t identify_file(const char *path)
 {
+	const int fd = path ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+	uint8_t head[HEAD_BYTES];
 	struct stat st;
+	const ssize_t len = fd < 0 || fstat(fd, &st) ? -1 : read(fd, head, sizeof head);
 
-	if (!path || stat(path, &st))
-		return 0;
-	return checksum_xxh3((uint64_t[]){st.st_dev, st.st_ino, (uint64_t)st.st_ctim.tv_sec,
-					  (uint64_t)st.st_ctim.tv_nsec},
-			     4 * sizeof(uint64_t));
+	if (fd >= 0)
+		close(fd);
+	return len < 0 ? 0 : checksum_xxh3(head, (size_t)len) + (uint64_t)st.st_size;
 }
 
 bool supervised_program_has_failed(void)
