@@ -455,26 +455,39 @@ def abandoned_requests():
 
 
 def slow_reply():
-    """While a completion waits for the majority, its reply has begun and goes on with spaces."""
-    upload = settled(lambda: s3[LEADER]("POST", "/bucket/slow", query={"uploads": ""})).all("UploadId")[0]
-    etag = s3[LEADER].put_part("/bucket/slow", upload, 1, b"part").expect(200).headers["etag"]
-    part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
-    body, others = f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode(), set(NODES) - {LEADER}
-    uri, headers, _ = s3[LEADER].prepare("POST", "/bucket/slow", body, query={"uploadId": upload})
-    connection = s3[LEADER].connect()
-    connection.request("POST", uri, None, {**headers, "content-length": len(body), "expect": "100-continue"})
-    assert b" 100 " in connection.sock.recv(100)
+    """Two completions wait long for the majority.  Their replies begin, and the loser's breaks off."""
+    def begin():
+        upload = settled(lambda: s3[LEADER]("POST", "/bucket/slow", query={"uploads": ""})).all("UploadId")[0]
+        etag = s3[LEADER].put_part("/bucket/slow", upload, 1, b"part").expect(200).headers["etag"]
+        part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+        body = f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode()
+        uri, headers, _ = s3[LEADER].prepare("POST", "/bucket/slow", body, query={"uploadId": upload},
+                                             headers={"if-none-match": "*"})
+        connection = s3[LEADER].connect()
+        connection.request("POST", uri, None, {**headers, "content-length": len(body), "expect": "100-continue"})
+        assert b" 100 " in connection.sock.recv(100)
+        return connection, body
+
+    def outcome(response):
+        try:
+            return Reply(response).all("Key")
+        except http.client.IncompleteRead as cut:
+            return ["broken" + cut.partial.decode().strip()]
+
+    requests, others = [begin(), begin()], set(NODES) - {LEADER}
     try:
         for node in others:
             signal_node(node, signal.SIGSTOP)
-        connection.send(body)
-        response = connection.getresponse()
-        assert response.status == 200 and response.readline().startswith(b"<?xml")
-        assert response.read(1) == b" ", response.read()
+        for connection, body in requests:
+            connection.send(body)
+        responses = [connection.getresponse() for connection, _ in requests]
+        for response in responses:
+            assert response.status == 200 and response.readline().startswith(b"<?xml")
+            assert response.read(1) == b" ", response.read()
     finally:
         for node in others:
             signal_node(node, signal.SIGCONT)
-    assert Reply(response).all("Key") == ["slow"]
+    assert sorted(map(outcome, responses)) == [["broken"], ["slow"]]
 
 
 def slow_failures():

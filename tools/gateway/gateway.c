@@ -251,8 +251,8 @@ static struct MHD_Response *response_of(struct exchange *x)
 }
 
 /*
- * After status 200, no way to tell a failure reaches all clients through all proxies, except for a
- * completion.  So an outage gets its real status first, and HTTP/1.0 always does.
+ * After status 200, no way to tell a failure reaches all clients through all proxies.  So an outage
+ * gets its real status first, and HTTP/1.0 always does.
  */
 static uint32_t patience_ms(const struct exchange *x, const char *version)
 {
@@ -260,7 +260,7 @@ static uint32_t patience_ms(const struct exchange *x, const char *version)
 
 	if (!strcmp(version, MHD_HTTP_VERSION_1_0))
 		return SLOW_FOREVER;
-	if (outage_ms < PATIENCE_MS || (x->route && x->route->run == api_complete_upload))
+	if (outage_ms < PATIENCE_MS)
 		return PATIENCE_MS;
 	return outage_ms < PATIENCE_MAX_MS ? (uint32_t)outage_ms : PATIENCE_MAX_MS;
 }

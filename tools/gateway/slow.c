@@ -60,9 +60,8 @@ ssize_t slow_read(struct exchange *x, char *buf, size_t max)
 			*buf = ' ';
 			return 1;
 		}
-		/* Clients expect a late error only of a completion.  mc mv would delete the source.
-		 */
-		if (x->call.reply.body.bad || (x->fault && x->route->run != api_complete_upload))
+		/* mc, minio-py and s3fs would take an error in the body for a success. */
+		if (x->call.reply.body.bad || x->fault)
 			return -1;
 		body = text_bytes(&x->call.reply.body);
 	}

@@ -3,7 +3,7 @@
  *
  * The operation runs in a thread of its own.  If it takes long, the reply begins with status 200
  * and goes on with spaces, and the result follows in the body, as on S3.  A failure breaks the
- * connection; only that of a completion is told in the body.
+ * connection.
  *
  * Thread rule: the thread of the connection.
  */
