@@ -34,6 +34,16 @@ void service_extend_history(struct service *s)
 	(void)!extend_history(s);
 }
 
+bool service_has_position(struct service *s)
+{
+	bool has;
+
+	mutex_lock(&s->mutex);
+	has = s->history.term >= s->applied_term;
+	mutex_unlock(&s->mutex);
+	return has;
+}
+
 /* Fills in k->history if that is 0.  VS_ERR_CONFIG: the client has known another history. */
 static enum vs_err VS_MUST_USE check_history(struct service *s, uint64_t session,
 					     struct knowledge *k)

@@ -98,7 +98,7 @@ static struct wire_message *read_message(struct connection *c)
 	mutex_lock(&c->service->mutex);
 	admitted = admit(c, m);
 	mutex_unlock(&c->service->mutex);
-	if (admitted && !is_short(m))
+	if (admitted && !(is_short(m) && service_has_position(c->service)))
 		return m;
 	if (admitted)
 		serve_request(c, m);

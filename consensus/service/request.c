@@ -147,6 +147,11 @@ void serve_request(struct connection *c, const struct wire_message *request)
 	};
 
 	vs_assert(request->kind < WIRE_REQUESTS_END);
+	/* A client must learn the position of what it is shown.  But a failure must not stop reads.
+	 */
+	if ((request->kind == WIRE_FETCH || request->kind == WIRE_PROPOSE) &&
+	    !service_has_position(c->service))
+		service_extend_history(c->service);
 	if (serve[request->kind])
 		serve[request->kind](c, request);
 	else

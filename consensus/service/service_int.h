@@ -244,6 +244,8 @@ void status_measure(struct service *s, struct wire_status *out);
 void status_encode(const struct connection *c, struct wire_status status, struct writer *w);
 
 /* attach.c */
+/* False for a moment after an election, until the applied term has its record. */
+bool service_has_position(struct service *s);
 void serve_attach(struct connection *c, const struct wire_message *request);
 void serve_detach(struct connection *c, const struct wire_message *request);
 void serve_namesakes(struct connection *c, const struct wire_message *request);

@@ -355,7 +355,6 @@ void mesh_save_disk(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
 
-	vs_assert(!n->up);
 	drop_saved(n);
 	n->saved = env_mem_clone(n->disk);
 	env_mem_kill(n->saved);

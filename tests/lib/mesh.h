@@ -113,7 +113,7 @@ bool mesh_is_up(struct mesh *m, uint32_t id);
 void mesh_replace(struct mesh *m, uint32_t id);
 uint32_t mesh_member(struct mesh *m, uint32_t id);
 
-/* Copy the disk of a node that is down; and put that copy back, if there is one. */
+/* Copy the disk of a node, as after a kill if it runs; and put that copy back, if there is one. */
 void mesh_save_disk(struct mesh *m, uint32_t id);
 bool mesh_restore_disk(struct mesh *m, uint32_t id);
 /* Whether the node's next starts have a cluster= option that lists only itself. */

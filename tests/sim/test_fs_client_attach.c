@@ -244,6 +244,33 @@ static void a_client_does_not_attach_to_disks_that_were_put_back(void **state)
 	}
 }
 
+/* The copies are of running members, and all that A sees afterwards is of the next term. */
+static void a_client_notices_a_rollback_just_after_an_election(void **state)
+{
+	struct vfs_attr a;
+	struct group g;
+	uint32_t leader;
+
+	(void)state;
+	begin(&g);
+	mesh_stop(g.m, B);
+	OK(vfs_fresh(g.fs[A]));
+	pass_ms(3000);
+	for (uint32_t id = 1; id <= 3; id++)
+		mesh_save_disk(g.m, id);
+	leader = mesh_leader(g.m);
+	OK(node_transfer_leadership(replica_node(mesh_replica(g.m, leader)), leader % 3 + 1));
+	(void)make_dir(&g, 1, "lost");
+	OK(look_up(&g, A, OBJECT_ROOT, "lost", &a));
+	mesh_cut(g.m, A, true);
+	restart_all(&g, 3, true);
+	(void)make_dir(&g, 1, "other");
+	mesh_cut(g.m, A, false);
+	assert_int_equal(vfs_fresh(g.fs[A]), VS_ERR_NO_QUORUM);
+	assert_non_null(strstr(status_of(&g, A).problem, "restored"));
+	mesh_free(g.m);
+}
+
 static void a_stored_run_record_is_obeyed(void **state)
 {
 	struct shelf *f = shelf_new(false);
@@ -563,6 +590,7 @@ int main(void)
 		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),
 		cmocka_unit_test(a_program_does_not_see_the_shortage_of_a_member),
 		cmocka_unit_test(a_client_does_not_attach_to_disks_that_were_put_back),
+		cmocka_unit_test(a_client_notices_a_rollback_just_after_an_election),
 		cmocka_unit_test(a_stored_run_record_is_obeyed),
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
