@@ -28,7 +28,8 @@ for i in $(seq 20); do
 done
 mkdir "$MNT/d" && rmdir "$MNT/d" && mv "$MNT/f1" "$MNT/g" && ls -l "$MNT" >/dev/null
 vs_wait 60 scrubbed || fail "no scrub by the daemon"
-grep -q ' info store VS2007 scrub found nothing wrong' "$DATA/veristore.log" || fail "scrub is not in the log"
+vs_wait 60 grep -q ' info store VS2007 scrub found nothing wrong' "$DATA/veristore.log" ||
+	fail "scrub is not in the log"
 health 0 healthy
 vs_admin status | grep -q '^  slowest      [a-z]* .*, inode [0-9]*, .* ago$' || fail "no slowest operation"
 
