@@ -12,9 +12,9 @@
  *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
  *                             with the date of the content as its mtime, or one zero byte
- *   trusted.veristore.early   while it exists, it stands in for user.s3*
- * (fs/draft/metadata_early.h) trusted.veristore.parts   u8 checksum length | for each part: u32, u8
- * size | checksum trusted.veristore.body    the bytes of an object that is a directory
+ *   trusted.veristore.early   stands in for user.s3* while it exists (fs/draft/metadata_early.h)
+ *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
+ *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
  *
  * A stamp's items describe the content only if that has the stamp's MD5.  The file's digest shows
