@@ -262,7 +262,7 @@ cluster_restart_keeps_open_files()
 	expect_held_files_kept /mnt/node3
 }
 
-# The set-up of docs/clients.md for a member's own machine.  The client is started first.
+# The set-up of docs/install.md for a member's own machine.  The client is started first.
 client_beside_member()
 {
 	printf 'DATA_DIR=/srv/disk/member\nMOUNTPOINT=--no-mount\nOPTIONS=%s\n' \
