@@ -1,10 +1,9 @@
 /*
- * history: whether this cluster's log contains an entry that a client or a supervised mount
- * has seen.
+ * history: whether this cluster's log contains an entry that a mount has seen.
  *
  * Data directories that are put back from copies repeat terms, indexes and object ids.  But they
  * begin with an election, so the term of the copy ends earlier than it did before, and later terms
- * are other ones.  From its first client on, a cluster therefore keeps a record of each term:
+ * are other ones.  From its first mount on, a cluster therefore keeps a record of each term:
  *
  *   'S' "client-term/" ~term64   u64 random nonce, u64 its last index or UINT64_MAX
  *
@@ -25,9 +24,9 @@ struct history_term {
 	uint64_t term, nonce, last_index;
 };
 
-/* What a mount may have shown, in memory that outlives its process.  All zeros at first. */
+/* What a mount may have shown, in memory that outlives its worker.  All zeros at first. */
 struct history_mark {
-	_Atomic bool is_kept; /* a later process clears this until it has verified the mark */
+	_Atomic bool is_kept; /* false from a change of worker or store until it is verified */
 	_Atomic uint64_t index;
 	_Atomic uint64_t run;  /* the nonce of a single node */
 	_Atomic uint32_t copy; /* the process may die while it writes the other */

@@ -60,7 +60,7 @@ struct daemon {
 	struct endpoint s3;
 	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
 	struct keeper *keeper;
-	struct history_mark *mark; /* NULL: not supervised, or nothing is written */
+	struct history_mark *mark; /* or NULL; see continuity.h */
 	struct worker restart_check, pid_retry;
 	bool has_pid_file;
 	struct shutdown_guard guard;
@@ -398,6 +398,8 @@ static void pause_users(void *arg)
 {
 	struct daemon *d = arg;
 
+	if (d->mark)
+		d->mark->is_kept = false; /* the next store is verified against it */
 	if (d->fs && !d->fs_paused) {
 		fs_pause(d->fs);
 		d->fs_paused = true;
@@ -451,11 +453,32 @@ static void reopened(void *arg, enum vs_err err)
 	d->pause_fd = -1;
 }
 
+static bool refuse_other_history(const struct daemon *d)
+{
+	return process_cannot_start("%s is not the store that this mount has served, or is an "
+				    "older copy; unmount it and mount again",
+				    d->data_dir);
+}
+
+/* A single node asks before it writes, and a member after it has caught up. */
+static bool continues_history(struct daemon *d)
+{
+	const enum vs_err err =
+		d->mark && !d->mark->is_kept ? history_verify_mark(d->store, d->mark) : VS_OK;
+
+	if (err == VS_ERR_CONFIG)
+		return refuse_other_history(d);
+	return !err || store_unusable(d, "", err);
+}
+
 static void resume_users(void *arg)
 {
 	struct daemon *d = arg;
-	enum vs_err err = fs_resume(d->fs);
+	enum vs_err err;
 
+	if (!continues_history(d))
+		_exit(DAEMON_DEVICE_FAILED);
+	err = fs_resume(d->fs);
 	if (err)
 		device_failed(d, err);
 	d->fs_paused = false;
@@ -516,24 +539,6 @@ static void log_expiry(struct bytes name, bool for_space)
 		(const char *)name.p, for_space ? "space is short" : "they have expired");
 }
 
-static bool refuse_other_history(const struct daemon *d)
-{
-	return process_cannot_start("%s is not the store that this mount has served, or is an "
-				    "older copy; unmount it and mount again",
-				    d->data_dir);
-}
-
-/* A single node asks before it writes, and a member after it has caught up. */
-static bool continues_history(struct daemon *d)
-{
-	const enum vs_err err =
-		d->mark && supervised_resumes() ? history_verify_mark(d->store, d->mark) : VS_OK;
-
-	if (err == VS_ERR_CONFIG)
-		return refuse_other_history(d);
-	return !err || store_unusable(d, "", err);
-}
-
 static bool load_tier_keys(struct daemon *d, char why[CONFIG_WHY_MAX])
 {
 	keyring_free(d->keys);
@@ -574,7 +579,8 @@ static bool set_up(struct daemon *d)
 	log_report(d, &report);
 	if (!continuity_accepts_directory(d->data_dir, report.created))
 		return refuse_other_history(d);
-	d->mark = d->overlay ? NULL : continuity_begin(d->env, d->config->cluster.node);
+	if (!d->overlay && !d->config->no_mount)
+		d->mark = continuity_begin(d->env, d->config->cluster.node);
 	if (!d->config->cluster.node && !continues_history(d))
 		return false;
 	if (supervised_resumes())

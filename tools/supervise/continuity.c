@@ -22,10 +22,12 @@ bool continuity_accepts_directory(const char *path, bool is_new)
 
 struct history_mark *continuity_begin(struct env *env, bool is_member)
 {
-	struct history_mark *mark = supervised_memory() ? &supervised_memory()->history : NULL;
+	static struct history_mark unsupervised;
+	struct history_mark *mark =
+		supervised_memory() ? &supervised_memory()->history : &unsupervised;
 	uint64_t nonce;
 
-	if (!mark)
+	if (!supervised_memory() && !is_member)
 		return NULL;
 	mark->is_kept = !supervised_resumes();
 	if (mark->is_kept && !is_member) {
