@@ -400,6 +400,27 @@ def private_objects():
                 app.send("GET", path).expect(200 if is_public else 403)
             expect("hidden", False)
 
+    # `private` fails while public-read lives on in a policy that was written back.
+    for document, status in (shown, 409), (policy("shown/other/*"), 200):
+        set_acl(app, "", PUBLIC).expect(200)
+        app("PUT", "/shown", document, query={"policy": ""}).expect(204)
+        set_acl(app, "", PRIVATE).expect(status)
+        app("PUT", "/shown", headers=PRIVATE).expect(status)
+        app.send("GET", "/shown/plain").expect(403 if status == 200 else 200)
+    app("DELETE", "/shown", query={"policy": ""}).expect(204)
+
+    # Root's public-read does not open the private directories of other users.
+    set_acl(root, "", PUBLIC).expect(200)
+    for owner, status in (0, 200), (5002, 403):
+        os.mkdir("shown/home", 0o700)
+        os.chown("shown/home", owner, owner)
+        root("PUT", "/shown/home/k").expect(200)
+        app.send("GET", "/shown/home/k").expect(status)
+        app.send("GET", "/shown?prefix=home/").expect(status)
+        set_acl(root, "home/k", PUBLIC).expect(status)
+        root("DELETE", "/shown/home/k").expect(204)
+        os.rmdir("shown/home")
+
     # No crash can leave public-read beside the policy that replaces it.
     set_acl(app, "", PUBLIC).expect(200)
     before = applied_index()

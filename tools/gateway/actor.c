@@ -57,7 +57,11 @@ enum vs_err actor_yield(struct actor *a)
 
 enum vs_err actor_may(const struct actor *a, const struct vfs_attr *attr, uint32_t access)
 {
-	return a->privileged ? VS_OK : vfs_access(a->fs, &a->call, attr, access);
+	struct vfs_call user = a->call;
+
+	if (a->is_ordinary && !user.uid && attr->uid)
+		user.uid = UINT32_MAX;
+	return a->privileged ? VS_OK : vfs_access(a->fs, &user, attr, access);
 }
 
 enum vs_err actor_may_rename(const struct actor *a, const struct vfs_attr *dir,

@@ -30,6 +30,7 @@ struct actor {
 	struct vfs_call call;
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
+	bool is_ordinary;        /* uid 0 is a user like any other */
 	bool entered;
 };
 

@@ -95,7 +95,10 @@ static enum fault require_same_acl(struct api_call *c)
 	const bool is_same = (acl.len != 0) == api_asks_public(c);
 
 	text_fini(&acl);
-	return err || is_same ? api_fault(c, err) : FAULT_BUCKET_OWNED;
+	if (err)
+		return api_fault(c, err);
+	return is_same && (api_asks_public(c) || !api_check_can_close(c)) ? FAULT_NONE
+									  : FAULT_BUCKET_OWNED;
 }
 
 /* As in the region us-east-1, it is no error to create a bucket again that one can write to. */

@@ -7,7 +7,7 @@
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
-#define ALLOW_ALL "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},\"Action\":"
+#define ACL_SID "BucketAclPublicRead"
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
@@ -96,6 +96,15 @@ enum fault api_delete_cors(struct api_call *c)
 	return api_set(c, BUCKET_CORS, bytes_text(""));
 }
 
+static void put_statement(struct api_call *c, const char *sid, const char *actions,
+			  const char *keys)
+{
+	text_printf(&c->reply.body,
+		    "{\"Sid\":\"%s%s\",\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
+		    "\"Action\":[%s],\"Resource\":[\"arn:aws:s3:::%s%s\"]}",
+		    ACL_SID, sid, actions, c->request.bucket, keys);
+}
+
 /* MinIO's tools know no other grant.  So public-read shows as a policy, and any policy ends it. */
 enum fault api_get_policy(struct api_call *c)
 {
@@ -106,12 +115,11 @@ enum fault api_get_policy(struct api_call *c)
 	if (fault != FAULT_NO_POLICY || (fault = api_get(c, BUCKET_ACL, FAULT_NO_POLICY, t)))
 		return fault;
 	t->len = 0;
-	text_printf(t,
-		    "{\"Version\":\"2012-10-17\",\"Statement\":[" ALLOW_ALL
-		    "[\"s3:GetBucketLocation\",\"s3:ListBucket\"],"
-		    "\"Resource\":[\"arn:aws:s3:::%s\"]}," ALLOW_ALL
-		    "[\"s3:GetObject\"],\"Resource\":[\"arn:aws:s3:::%s/*\"]}]}",
-		    c->request.bucket, c->request.bucket);
+	text_put(t, "{\"Version\":\"2012-10-17\",\"Statement\":[");
+	put_statement(c, "List", "\"s3:GetBucketLocation\",\"s3:ListBucket\"", "");
+	text_put(t, ",");
+	put_statement(c, "Get", "\"s3:GetObject\"", "/*");
+	text_put(t, "]}");
 	return FAULT_NONE;
 }
 
@@ -195,11 +203,25 @@ enum fault api_get_bucket_acl(struct api_call *c)
 	return fault;
 }
 
+/* mc writes back the statements that stood for public-read, with their Sid. */
+enum fault api_check_can_close(struct api_call *c)
+{
+	struct text policy = {0};
+	const enum vs_err err =
+		buckets_get(c->actor.fs, c->bucket.id, BUCKET_POLICY, &policy, NULL);
+	const bool has_acl = strstr(text_string(&policy), ACL_SID);
+
+	text_fini(&policy);
+	return err || !has_acl ? api_fault(c, err) : FAULT_ACL_IN_POLICY;
+}
+
 enum fault api_put_bucket_acl(struct api_call *c)
 {
 	bool is_public;
-	const enum fault fault = read_acl(c, c->bucket.uid, &is_public);
+	enum fault fault = read_acl(c, c->bucket.uid, &is_public);
 
+	if (!fault && !is_public && !(fault = api_check_owner(c, &c->bucket)))
+		fault = api_check_can_close(c);
 	return fault ? fault
 		     : api_set(c, BUCKET_ACL, bytes_text(is_public ? BUCKET_PUBLIC_READ : ""));
 }
@@ -222,7 +244,7 @@ static enum vs_err VS_MUST_USE visit_key(const struct api_call *c, uint64_t buck
 	*v = (struct visit){.reader = c->actor};
 	err = buckets_find_grant(c->actor.fs, bucket, &q, &v->grant);
 	v->is_granted = !err;
-	v->reader.call = v->grant.author;
+	buckets_act_as_author(&v->reader, &v->grant);
 	if (!err)
 		err = path_resolve(&v->reader, OBJECT_ROOT, bytes_text(name), &v->path);
 	return err ? err : path_resolve(&v->reader, bucket, bytes_text(key), &v->path);

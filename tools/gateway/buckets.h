@@ -9,8 +9,9 @@
  * nothing that its author cannot read.  A grant counts only on the directory that it was made for,
  * so restoring a snapshot does not bring back one that was revoked.
  *
- * The ACL public-read covers only files that others may read.  So does a policy that has replaced
- * it, because MinIO's tools write back the policy that they are shown.  That one has version 2.
+ * The ACL public-read covers only files that others may read, and does not use the privileges of
+ * root.  The same holds for a policy that has replaced it, because MinIO's tools write back the
+ * policy that they are shown.  That one has version 2.
  *
  * Thread rule: that of the actor.
  */
@@ -34,6 +35,12 @@ struct bucket_grant {
 	struct vfs_call author;
 	bool heeds_modes; /* it covers only files that others may read */
 };
+
+static inline void buckets_act_as_author(struct actor *a, const struct bucket_grant *grant)
+{
+	a->call = grant->author;
+	a->is_ordinary = grant->heeds_modes;
+}
 
 static inline bool buckets_covers_mode(const struct bucket_grant *grant, uint32_t mode)
 {

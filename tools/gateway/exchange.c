@@ -168,7 +168,7 @@ static enum fault admit_anonymous(struct exchange *x)
 	if (err)
 		return err == VS_ERR_NOENT || err == VS_ERR_ACCES ? FAULT_ANONYMOUS
 								  : api_fault(c, err);
-	c->actor.call = c->grant.author;
+	buckets_act_as_author(&c->actor, &c->grant);
 	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
 	x->auth.payload_hash = AUTH_UNSIGNED;
 	x->admitted = true;
