@@ -97,8 +97,7 @@ static enum vs_err read_log(struct tail *t)
 	if (report.lost_from)
 		salvage_say(t->s,
 			    "the log is damaged behind entry %llu: later changes are lost, so "
-			    "repeat any "
-			    "recent revocation or deletion of a key",
+			    "repeat any recent revocation or deletion of a key",
 			    (ull)report.lost_from - 1);
 	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 		return err;

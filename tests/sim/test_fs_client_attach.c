@@ -295,6 +295,24 @@ static void a_stored_run_record_is_obeyed(void **state)
 	shelf_free(f);
 }
 
+static void the_fixture_of_a_former_session_is_read(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	struct session s;
+	struct key k;
+
+	(void)state;
+	key_set(&k, FIXTURE_BYTES(FORMER_1_KEY));
+	OK(keyspace_put_from_reserve(store_keyspace(f->s), &k, FIXTURE_BYTES(FORMER_1_VALUE)));
+	OK(session_get_former(store_keyspace(f->s), 9, &s));
+	assert_int_equal(s.member, 2);
+	assert_int_equal(s.generation, 4);
+	assert_string_equal(s.peer.name, "web");
+	assert_string_equal(s.peer.address, "::1");
+	assert_string_equal(s.label, "/m");
+	shelf_free(f);
+}
+
 /* A copy of a running member has the record of the term, which then ends at an earlier index. */
 static void a_term_ends_where_the_next_one_begins(void **state)
 {
@@ -583,6 +601,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiting_client_leaves_a_silent_member_within_a_second),
+		cmocka_unit_test(the_fixture_of_a_former_session_is_read),
 		cmocka_unit_test(a_client_removes_the_abandoned_files_of_its_expired_predecessor),
 		cmocka_unit_test(a_member_knows_its_old_clients),
 		cmocka_unit_test(distance_and_elections_cause_no_move),
