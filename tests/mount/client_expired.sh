@@ -8,7 +8,6 @@
 need faketime
 cd "$T" || exit 1
 
-# shellcheck disable=SC2016
 LIBRARY=$(vs_libfaketime)
 
 cl_on_host() # ID COMMAND...: five days have passed, except for node 3

@@ -6,7 +6,6 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 need faketime curl
 
-# shellcheck disable=SC2016
 LIBRARY=$(vs_libfaketime)
 CL_OPTIONS+=,commit=1
 

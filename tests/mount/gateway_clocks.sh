@@ -5,7 +5,6 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 need curl faketime openssl
 
-# shellcheck disable=SC2016
 LIBRARY=$(vs_libfaketime)
 
 cl_on_host() # ID COMMAND...: with the clock shifted by $SHIFT
