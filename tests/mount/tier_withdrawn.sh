@@ -41,13 +41,13 @@ mkdir "$MNT/private"
 mv "$MNT/moved" "$MNT/private/"
 cl_await_health "$DATA" healthy
 RESTORE=(veristore-admin restore -o "tier-endpoint=http://$CL_IP:9000")
-vs_expect 0 '' "${RESTORE[@]}" s3://bucket/files from-bucket
+vs_expect 0 'its S3 keys' "${RESTORE[@]}" s3://bucket/files from-bucket
 ! grep withdrawn out || fail "a warning for the newest backup"
 first=$("${RESTORE[@]}" --list s3://bucket/files | awk 'NR == 2 {print $1}')
 vs_expect 0 '' "${RESTORE[@]}" --from "$first" s3://bucket/files from-first
 cp out first.out
 vs_expect 0 '' vs_admin backup --snapshot public public.vsb
-vs_expect 0 '' veristore-admin restore public.vsb from-snapshot
+vs_expect 0 'it has no S3 keys' veristore-admin restore public.vsb from-snapshot
 vs_expect 0 '' veristore-admin fsck from-snapshot
 vs_unmount
 

@@ -11,6 +11,7 @@
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
+#include "tools/gateway/credential.h"
 #include "tools/s3/s3.h"
 
 #include <inttypes.h>
@@ -38,6 +39,7 @@ struct restore {
 	struct backup_chain *chain;
 	struct tier_restore *bucket;
 	struct tier_restore_result result;
+	bool lacks_s3_keys; /* as the backup of a snapshot always does */
 	struct bar bar;
 	char why[512];
 };
@@ -159,6 +161,7 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 	struct store_config config = {.env = env};
 	struct store_report report;
 	struct tier *tier = NULL;
+	struct credential key;
 	struct store *s;
 	enum vs_err err = store_open(&config, &report, &s), closed;
 
@@ -173,6 +176,7 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 	/* A named snapshot has the records of removed files that were open, but not their data. */
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(s), 0);
+	r->lacks_s3_keys = credential_next(store_keyspace(s), "", &key) == VS_ERR_END;
 	if (!err && tier)
 		err = tier_restore_settle(tier);
 	if (tier)
@@ -239,7 +243,10 @@ static enum admin_exit report(const struct restore *r)
 	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
 		   r->dir, result->head.index, result->head.counters.objects,
 		   human_bytes(result->head.counters.live_bytes, size));
-	puts("its S3 keys, public buckets and revoked certificates are those of that time");
+	puts(r->lacks_s3_keys
+		     ? "it has no S3 keys, and knows of no access withdrawn after the backup"
+		     : "its S3 keys, public buckets and revoked certificates are those of that "
+		       "time");
 	if (*r->tier.address.url)
 		words_line(stdout, "its data is in %s%s", r->tier.address.url,
 			   r->tier.keys ? ", encrypted; mount it with tier-key=" : "");
