@@ -290,10 +290,10 @@ static enum vs_err take_down(struct client_daemon *d)
 	if (d->fs)
 		err = fs_free(d->fs);
 	(void)worker_stop(&d->reloader);
+	(void)worker_stop(&d->resolver);
 	if (d->client)
 		client_close(d->client);
 	presence_end(&d->presence);
-	(void)worker_stop(&d->resolver);
 	worker_fini(&d->resolver);
 	worker_fini(&d->reloader);
 	channel_tcp_dialer_free(&d->dialer);
