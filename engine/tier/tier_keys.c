@@ -198,11 +198,25 @@ static enum vs_err agree(struct tier *t, struct tier_state *st, char *why)
 	return VS_ERR_NO_KEY;
 }
 
+/* A member starts from its last checkpoint, which may name a key that the log has retired since. */
+static enum vs_err require_present_keys(struct tier *t, struct tier_state *st, char *why)
+{
+	enum vs_err err = VS_OK;
+
+	if (t->group.prepare && !bucket_failing(t, NULL) &&
+	    tier_require_keys(st, t->config.keys, NULL)) {
+		err = t->group.prepare(t->group.arg);
+		if (!err)
+			err = tier_state_get(t->store, NULL, st);
+	}
+	return err ? err : tier_require_keys(st, t->config.keys, why);
+}
+
 enum vs_err tier_keys_step(struct tier *t, struct tier_state *st)
 {
-	const bool writes = !t->read_only && st->mode == TIER_ACTIVE;
 	char why[OBJSTORE_WHY_MAX] = "";
-	enum vs_err err = tier_require_keys(st, t->config.keys, why);
+	enum vs_err err = require_present_keys(t, st, why);
+	const bool writes = !t->read_only && st->mode == TIER_ACTIVE;
 
 	if (!err && writes)
 		err = announce(t, st);

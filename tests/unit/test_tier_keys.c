@@ -213,6 +213,25 @@ static void a_wrong_or_missing_key_changes_nothing(void **state)
 	ok(get(&a, VALUES - 1));
 }
 
+static enum vs_err has_no_majority(void *arg)
+{
+	(void)arg;
+	return VS_ERR_NO_QUORUM;
+}
+
+/* Its log may hold the end of a rotation. */
+static void a_member_catches_up_before_it_logs_a_missing_key(void **state)
+{
+	bool more;
+
+	(void)state;
+	use_keys(key_a, NULL);
+	upload_and_evict(&a);
+	use_keys(key_b, &(struct tier_group){.self = 1, .prepare = has_no_majority});
+	assert_int_equal(tier_step_bucket(a.tier, &more), VS_ERR_NO_QUORUM);
+	assert_false(bucket_failing(a.tier, NULL));
+}
+
 static void a_new_key_replaces_plaintext_and_older_keys(void **state)
 {
 	bool more;
@@ -436,6 +455,7 @@ int main(void)
 		KEY_TEST(a_window_in_a_large_chunk_is_one_frame),
 		KEY_TEST(an_altered_frame_costs_only_its_own_chunks),
 		KEY_TEST(a_wrong_or_missing_key_changes_nothing),
+		KEY_TEST(a_member_catches_up_before_it_logs_a_missing_key),
 		KEY_TEST(a_new_key_replaces_plaintext_and_older_keys),
 		KEY_TEST(only_a_key_added_after_the_rotation_counts_as_appended),
 		KEY_TEST(the_stored_list_of_older_keys_is_read),
