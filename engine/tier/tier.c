@@ -332,11 +332,12 @@ static enum vs_err survey_and_watch(struct tier *t, bool *more)
 {
 	const bool is_due = is_survey_due(t);
 	const enum vs_err err = is_due ? survey(t) : VS_OK;
-	const enum vs_err watched = tier_step_watch(t, more);
+	enum vs_err watched;
 
-	/* Only the samples of that step show whether listed objects can be read. */
 	if (is_due && !err)
 		t->surveyed = true;
+	watched = tier_step_watch(t, more);
+	t->watched = t->surveyed;
 	return watched ? watched : err;
 }
 
@@ -583,22 +584,27 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
 }
 
-bool tier_is_unproven(struct tier *t)
+static bool needs_proof(struct tier *t)
 {
 	struct tier_state st;
 
-	return !t->surveyed && checks_bucket(t) && !tier_state_get(t->store, NULL, &st) &&
-	       st.mode != TIER_NONE && st.mode != TIER_DETACHED;
+	return checks_bucket(t) && !tier_state_get(t->store, NULL, &st) && st.mode != TIER_NONE &&
+	       st.mode != TIER_DETACHED;
+}
+
+bool tier_is_unproven(struct tier *t)
+{
+	return !t->surveyed && needs_proof(t);
 }
 
 void tier_await_proof(struct tier *t)
 {
 	uint64_t none = 0;
 
-	if (!tier_is_unproven(t))
+	if (t->watched || !needs_proof(t))
 		return;
 	atomic_compare_exchange_strong(&t->unproven_ms, &none, tier_now_ms());
-	while (!t->surveyed && !bucket_is_down(t) &&
+	while (!t->watched && !bucket_is_down(t) &&
 	       tier_now_ms() < t->unproven_ms + SURVEY_WAIT_MS && tier_sleep(t, 1))
 		;
 }

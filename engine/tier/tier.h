@@ -151,7 +151,7 @@ struct tier_status {
 void tier_status(struct tier *t, struct tier_status *out);
 /* Whether the bucket has not been compared with the store since the start. */
 bool tier_is_unproven(struct tier *t);
-/* Wait for that comparison, but only for the first seconds after the first call. */
+/* Wait for that and the first periodic checks, but only in the seconds after the first call. */
 void tier_await_proof(struct tier *t);
 /* What cannot be used now for lack of the bucket, for expiry_suspend. */
 uint32_t tier_unusable_kinds(struct tier *t);

@@ -105,12 +105,13 @@ struct tier {
 	atomic_bool attached;   /* a tier was seen */
 	atomic_bool probed;     /* the bucket was asked whether it is the right one */
 	atomic_bool surveyed;   /* see tier_survey */
+	atomic_bool watched;    /* a watch step has followed that */
 	atomic_bool recount;    /* a missing pack was replaced */
 	atomic_bool isolating;  /* the leader searches a pack for the data that fails */
 	atomic_bool no_quota;   /* the last retry of deferred chunks has found the bucket full */
 	atomic_bool hurry;      /* upload even a partly filled pack */
 	_Atomic uint64_t rival; /* another store's marker at the last probe; or 0 */
-	_Atomic uint64_t unproven_ms; /* when health first had to wait for `surveyed` */
+	_Atomic uint64_t unproven_ms; /* when health first had to wait for `watched` */
 	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
 		following_ns; /* since when this node, with a new stamp, has had a leader */

@@ -3,7 +3,7 @@
  * metadata backup need.  Anything may have happened to it meanwhile, so health waits for this.
  *
  * Each node makes its own, because it may use another endpoint than the leader.  Findings take the
- * same ways as those of a scrub.  The survey reads listings and metadata, but no file data.
+ * same ways as those of a scrub.  The survey reads listings and metadata, and a byte of a pack.
  */
 #include "engine/tier/tier_backup_int.h"
 
@@ -91,6 +91,7 @@ static bool is_listed(const struct survey *s, const struct pack_id *id)
 static enum vs_err survey_packs(struct survey *s)
 {
 	const struct pack_id *id = &s->pack.id;
+	bool has_read = false; /* a listing does not show that its objects can be read */
 
 	for (struct chunk_id at = {0, 0}; chunk_id_cmp(at, s->st.next) < 0;
 	     at = pack_end(&s->pack)) {
@@ -98,7 +99,8 @@ static enum vs_err survey_packs(struct survey *s)
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
-		err = is_listed(s, id) ? VS_OK : bucket_check_pack(s->t, id);
+		err = has_read && is_listed(s, id) ? VS_OK : bucket_check_pack(s->t, id);
+		has_read = true;
 		if (err == VS_ERR_NOENT) {
 			tier_fault_add_damage(s->t, id, 1);
 			err = tier_faults_store(s->t);

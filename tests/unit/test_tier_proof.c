@@ -206,6 +206,30 @@ static void handing_over_does_not_cure_a_failed_check(void **state)
 	store_set_leader(a.store, true);
 }
 
+static void count_unproven_reads(void *count, const char *name)
+{
+	*(_Atomic uint32_t *)count += strstr(name, "/packs/0") && tier_is_unproven(a.tier);
+}
+
+/* Each request may take seconds, and health is degraded meanwhile. */
+static void the_proof_after_a_start_reads_one_pack(void **state)
+{
+	static _Atomic uint32_t reads;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, PATIENT_MS, NULL);
+	bucket.hook = count_unproven_reads;
+	bucket.hook_arg = &reads;
+	ok(tier_start(a.tier));
+	while (tier_is_unproven(a.tier))
+		(void)tier_sleep(a.tier, 1);
+	tier_join(a.tier);
+	bucket.hook = NULL;
+	assert_int_equal(reads, 1);
+	open_tier(&a, PATIENT_MS, NULL);
+}
+
 static void a_download_does_not_cure_a_failed_probe(void **state)
 {
 	(void)state;
@@ -352,6 +376,7 @@ int main(void)
 		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(only_its_own_success_cures_a_failed_check),
 		TEST(handing_over_does_not_cure_a_failed_check),
+		TEST(the_proof_after_a_start_reads_one_pack),
 		TEST(a_download_does_not_cure_a_failed_probe),
 		TEST(a_refused_listing_clears_no_suspect),
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),

@@ -67,7 +67,7 @@ static bool stays_unproven(const struct admin_commands *c)
 	struct tier *t = replica_tier(c->replica);
 	struct node_status cluster;
 
-	if (!t || !tier_is_unproven(t))
+	if (!t)
 		return false;
 	if (!replica_cluster_status(c->replica, &cluster) || cluster.leader)
 		tier_await_proof(t);
