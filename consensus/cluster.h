@@ -132,8 +132,8 @@ bool cluster_refuses_all_clients(struct cluster *c);
 int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *member);
 /* As tls_trusts; false without TLS. */
 bool cluster_trusts(struct cluster *c, struct bytes pem);
-/* As transport_can_reach. */
-bool cluster_can_reach(struct cluster *c, uint32_t id, const char *addr);
+/* As transport_probe. */
+bool cluster_probe(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
 /* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
 

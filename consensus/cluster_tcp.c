@@ -480,9 +480,9 @@ void cluster_tls_status(struct cluster *c, struct tls_status *out)
 	transport_tls_status(c->transport, out);
 }
 
-bool cluster_can_reach(struct cluster *c, uint32_t id, const char *addr)
+bool cluster_probe(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX])
 {
-	return !c->transport || transport_can_reach(c->transport, id, addr);
+	return !c->transport || transport_probe(c->transport, peer, why);
 }
 
 bool cluster_trusts(struct cluster *c, struct bytes pem)

@@ -510,6 +510,7 @@ void client_status(struct client *c, struct client_status *out)
 	out->lease_ms = c->status.lease_ms;
 	out->session_ms = c->status.session_ms;
 	out->members = c->status.members;
+	out->running = c->status.running;
 	out->cache_bytes = key_cache_bytes(c->cache);
 	out->cache_limit_bytes = c->cfg.cache_bytes;
 	mutex_unlock(&c->mutex);

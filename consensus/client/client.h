@@ -100,6 +100,7 @@ struct client_status {
 	char problem[CHANNEL_WHY_MAX]; /* why it is not connected */
 	int64_t clock_ahead_s;         /* of this machine, against the cluster; 0 if unknown */
 	struct membership members;
+	uint32_t running; /* as in wire_status */
 	uint64_t cache_bytes, cache_limit_bytes;
 	/* Since client_open. */
 	uint64_t requests; /* all but renewals, heartbeats and questions about free space */

@@ -185,6 +185,7 @@ static bool on_status(struct client *c, const struct wire_message *m)
 
 	mutex_lock(&c->mutex);
 	is_valid = client_take_status(c, &r, client_is_attached(c));
+	c->status.running = client_is_attached(c) ? m->token : 0;
 	mutex_unlock(&c->mutex);
 	return is_valid;
 }

@@ -88,10 +88,9 @@ static enum vs_err explain_verdict(enum frame_client_verdict verdict, char why[C
 }
 
 static enum vs_err greet(const struct dialer *d, const char *host, struct stream *s,
-			 char why[CHANNEL_WHY_MAX])
+			 struct frame_client_answer *answer, char why[CHANNEL_WHY_MAX])
 {
 	uint8_t frame[FRAME_HEADER_LEN];
-	struct frame_client_answer answer;
 	enum vs_err err = d->tls ? tls_handshake(d->tls, s->fd, false, &s->tls, why) : VS_OK;
 
 	if (err)
@@ -107,18 +106,15 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 				 "or lack resources?",
 			why);
 	}
-	if (frame_client_answer_decode(frame, &answer))
+	if (frame_client_answer_decode(frame, answer))
 		return fail(VS_ERR_CONFIG, "it is not a VeriStore member", why);
-	err = s->tls ? check_member(s->tls, answer.member, host, why) : VS_OK;
-	return err ? err : explain_verdict(answer.verdict, why);
+	return s->tls ? check_member(s->tls, answer->member, host, why) : VS_OK;
 }
 
-static enum vs_err dial(void *arg, const char *address, struct channel **out,
-			char why[CHANNEL_WHY_MAX])
+/* Connect *s, and get a member's answer.  The caller closes *s, also after an error. */
+static enum vs_err call(struct dialer *d, const char *address, struct stream *s,
+			struct frame_client_answer *answer, char why[CHANNEL_WHY_MAX])
 {
-	struct dialer *d = arg;
-	struct stream s = {.fd = -1};
-	struct channel *channel = NULL;
 	char host[SOCKET_HOST_MAX];
 	uint16_t port;
 	enum vs_err err;
@@ -128,9 +124,22 @@ static enum vs_err dial(void *arg, const char *address, struct channel **out,
 	mutex_lock(&d->mutex);
 	poll_files(d);
 	mutex_unlock(&d->mutex);
-	err = reach(d, host, port, &s, why);
+	err = reach(d, host, port, s, why);
 	if (!err)
-		err = greet(d, host, &s, why);
+		err = greet(d, host, s, answer, why);
+	return err;
+}
+
+static enum vs_err dial(void *arg, const char *address, struct channel **out,
+			char why[CHANNEL_WHY_MAX])
+{
+	struct frame_client_answer answer;
+	struct stream s = {.fd = -1};
+	struct channel *channel = NULL;
+	enum vs_err err = call(arg, address, &s, &answer, why);
+
+	if (!err)
+		err = explain_verdict(answer.verdict, why);
 	if (!err)
 		channel = channel_tcp_new(&s);
 	stream_close(&s);
@@ -138,6 +147,23 @@ static enum vs_err dial(void *arg, const char *address, struct channel **out,
 		return err ? err : fail(VS_ERR_NOMEM, "out of memory", why);
 	*out = channel;
 	return VS_OK;
+}
+
+enum vs_err channel_tcp_dialer_probe(const struct channel_dialer *dialer, const char *address,
+				     uint64_t cluster, uint32_t *member, char why[CHANNEL_WHY_MAX])
+{
+	struct frame_client_answer answer;
+	struct stream s = {.fd = -1};
+	enum vs_err err = call(dialer->arg, address, &s, &answer, why);
+
+	stream_close(&s);
+	if (!err && answer.verdict != FRAME_CLIENT_NOT_READY)
+		err = explain_verdict(answer.verdict, why);
+	if (!err && answer.cluster && answer.cluster != cluster)
+		err = fail(VS_ERR_CONFIG, "belongs to another cluster", why);
+	if (!err)
+		*member = answer.member;
+	return err;
 }
 
 enum vs_err channel_tcp_dialer_new(const char *cert, const char *key, const char *ca, bool insecure,

@@ -47,6 +47,13 @@ void channel_tcp_dialer_free(struct channel_dialer *d);
  */
 enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, bool is_refused,
 				       char message[TLS_WHY_MAX]);
+/*
+ * Dial, and hang up once a member of that cluster has answered, ready or not.  *member is its id.
+ * The errors of dial.
+ */
+enum vs_err VS_MUST_USE channel_tcp_dialer_probe(const struct channel_dialer *d,
+						 const char *address, uint64_t cluster,
+						 uint32_t *member, char why[CHANNEL_WHY_MAX]);
 /* All zero without TLS.  Does no I/O. */
 void channel_tcp_dialer_tls_status(const struct channel_dialer *d, struct tls_status *out);
 /* See tls_client_accepts_files.  Blocks on file reads. */

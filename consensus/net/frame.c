@@ -11,7 +11,7 @@
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
 #define MAGIC_ANSWER 0x43525356u  /* "VSRC" */
 
-enum { PROTOCOL_MIN_OFF = 4, VERDICT_OFF = 6, FROM_OFF = 16 };
+enum { PROTOCOL_MIN_OFF = 4, VERDICT_OFF = 6, CLUSTER_OFF = 8, FROM_OFF = 16 };
 enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 
 static bool header_ok(const uint8_t *h)
@@ -234,6 +234,7 @@ void frame_client_answer_encode(const struct frame_client_answer *a, void *heade
 	put_le32(h, MAGIC_ANSWER);
 	h[PROTOCOL_MIN_OFF] = FRAME_CLIENT_PROTOCOL;
 	put_le16(h + VERDICT_OFF, (uint16_t)a->verdict);
+	put_le64(h + CLUSTER_OFF, a->cluster);
 	put_le32(h + FROM_OFF, a->member);
 	header_seal(h, 0, checksum_crc32c(NULL, 0));
 }
@@ -249,7 +250,9 @@ enum vs_err frame_client_answer_decode(const void *header, struct frame_client_a
 	if (magic == MAGIC_HELLO || h[PROTOCOL_MIN_OFF] != FRAME_CLIENT_PROTOCOL ||
 	    verdict >= FRAME_CLIENT_VERDICTS)
 		verdict = FRAME_CLIENT_OTHER_VERSION;
-	*out = (struct frame_client_answer){.verdict = verdict, .member = get_le32(h + FROM_OFF)};
+	*out = (struct frame_client_answer){.verdict = verdict,
+					    .member = get_le32(h + FROM_OFF),
+					    .cluster = get_le64(h + CLUSTER_OFF)};
 	return VS_OK;
 }
 

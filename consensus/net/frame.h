@@ -23,7 +23,10 @@
  * preface is a hello that is zero but for protocols from 128 up.  So a member that knows no clients
  * answers it too, with a hello that refuses the protocol.  Otherwise the answer is:
  *     0 u32 magic "VSRC"   4 u8 protocol     5 u8 zero    6 u16 verdict
- *     8 u64 zero          16 u32 from       20 zero ...  80 to 95 as above
+ *     8 u64 cluster       16 u32 from       20 zero ...  80 to 95 as above
+ *
+ * A probe is a hello whose `to` is its `from`.  Every release refuses it before it has any effect,
+ * and answers with its own hello.
  *
  * Two nodes use the highest protocol in both their ranges, and refuse each other if there is none.
  *
@@ -84,6 +87,7 @@ enum frame_client_verdict {
 struct frame_client_answer {
 	enum frame_client_verdict verdict;
 	uint32_t member;
+	uint64_t cluster; /* 0: the member is joining, or runs release 0.3.0 */
 };
 
 /* What a node says of itself. */

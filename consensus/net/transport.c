@@ -126,8 +126,8 @@ bool transport_is_revoked(const struct transport *t, const struct tls_session *t
 	return t->config.revoked(t->config.arg, remote.fingerprint);
 }
 
-enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
-				   struct tls_session *tls, uint32_t expected, const char *host)
+enum frame_verdict transport_identify(struct transport *t, const struct frame_hello *h,
+				      struct tls_session *tls, uint32_t expected, const char *host)
 {
 	uint64_t cluster = atomic_load(&t->cluster);
 
@@ -145,9 +145,15 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
 		return FRAME_OTHER_NODE;
 	if (h->format != SUPERBLOCK_FORMAT)
 		return FRAME_OTHER_VERSION;
-	if (tls && !tls_names(tls, h->from, host))
-		return FRAME_BAD_NAME;
-	return t->config.admit(t->config.arg, h);
+	return tls && !tls_names(tls, h->from, host) ? FRAME_BAD_NAME : FRAME_WELCOME;
+}
+
+enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
+				   struct tls_session *tls, uint32_t expected, const char *host)
+{
+	const enum frame_verdict v = transport_identify(t, h, tls, expected, host);
+
+	return v ? v : t->config.admit(t->config.arg, h);
 }
 
 /* --- life --- */

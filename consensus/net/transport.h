@@ -174,7 +174,10 @@ void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGER
 /* Inside message() or request(): whether more has arrived by the same connection. */
 bool transport_more(void);
 
-/* Whether a new connection to addr succeeds, and with TLS finds that node.  Blocks for seconds. */
-bool transport_can_reach(struct transport *t, uint32_t id, const char *addr);
+/*
+ * Dial a peer as a start would, beside the established connections.  False: why that does not reach
+ * the node that is connected to this one.  Blocks for seconds.
+ */
+bool transport_probe(struct transport *t, uint32_t id, char why[TLS_WHY_MAX]);
 
 #endif

@@ -11,7 +11,9 @@ _Static_assert(CHANNEL_TEXT_MAX == TLS_NAME_MAX, "any name fits");
 
 bool client_answer(const struct transport *t, struct stream *s, enum frame_client_verdict verdict)
 {
-	const struct frame_client_answer answer = {.verdict = verdict, .member = t->config.id};
+	const struct frame_client_answer answer = {.verdict = verdict,
+						   .member = t->config.id,
+						   .cluster = atomic_load(&t->cluster)};
 	uint8_t frame[FRAME_HEADER_LEN];
 
 	frame_client_answer_encode(&answer, frame);

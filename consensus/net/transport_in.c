@@ -222,6 +222,19 @@ static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 	return v;
 }
 
+bool guests_have_namesake(struct transport *t, const struct frame_hello *h)
+{
+	bool found = false;
+
+	mutex_lock(&t->mutex);
+	for (const struct guest *g = t->guests; g < t->guests + GUESTS_MAX; g++)
+		found |= g->used && !g->done && g->introduced && g->hello.from == h->from &&
+			 (g->hello.store_id != h->store_id ||
+			  g->hello.incarnations[0] != h->incarnations[0]);
+	mutex_unlock(&t->mutex);
+	return found;
+}
+
 /* It is there again: no need to wait before the next dial. */
 static void call_back(struct transport *t, uint32_t id)
 {
@@ -289,9 +302,7 @@ static const char *open_stream(struct guest *g, bool loopback, struct stream *s,
 		return SAID_NOTHING;
 	if (first == TLS_FIRST_BYTE && t->tls && !shake_hands(t, s, text))
 		return text;
-	if (first < 0 || !stream_read_all(s, buf, 1))
-		return has_closed(s) ? "" : SAID_NOTHING; /* transport_can_reach is not logged */
-	if (!stream_read_all(s, buf + 1, FRAME_HEADER_LEN - 1))
+	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
 		return SAID_NOTHING;
 	if (first == TLS_FIRST_BYTE && !t->tls) {
 		(void)client_answer(t, s, FRAME_CLIENT_OTHER_VERSION);
@@ -334,6 +345,8 @@ static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAM
 		answer.verdict = enter(g, h);
 	if (!stream_write_all(s, buf, frame_hello_encode(&answer, buf)))
 		return "hung up";
+	if (h->from && h->to == h->from)
+		return ""; /* a probe, whose sender reports the outcome */
 	return answer.verdict ? frame_verdict_text(answer.verdict) : NULL;
 }
 

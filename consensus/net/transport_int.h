@@ -43,7 +43,8 @@ struct line {
 	struct transport *t;
 	struct peer *peer;
 	enum frame_lane lane;
-	int wake; /* eventfd: something to do for the thread */
+	bool is_probe; /* of transport_probe: it has no thread, and is never up */
+	int wake;      /* eventfd: something to do for the thread */
 	pthread_t thread;
 	_Atomic bool stop;
 
@@ -123,6 +124,9 @@ bool transport_is_revoked(const struct transport *t, const struct tls_session *t
  * Judge who is at the other end: it says h; expected is the id that was
  * dialled (0: any), host the name the certificate may have instead of node-ID.
  */
+enum frame_verdict transport_identify(struct transport *t, const struct frame_hello *h,
+				      struct tls_session *tls, uint32_t expected, const char *host);
+/* The same, and then ask admit(), which may record the peer. */
 enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
 				   struct tls_session *tls, uint32_t expected, const char *host);
 /*
@@ -167,6 +171,8 @@ void *reload_main(void *arg);
 void *accept_main(void *transport);
 /* Serves one caller at a time for which no thread could be created. */
 void *spare_main(void *arg);
+/* Whether another process with the id of h's sender is connected to this node. */
+bool guests_have_namesake(struct transport *t, const struct frame_hello *h);
 void guests_cut(struct transport *t, uint32_t id); /* 0: all */
 void guests_cut_key(struct transport *t, const uint8_t *fingerprint);
 

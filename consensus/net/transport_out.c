@@ -205,7 +205,8 @@ static bool check_key(struct line *l, const struct tls_session *tls)
 static const char *greet(struct line *l, const struct target *to, const char *host,
 			 struct stream *s, char text[TLS_WHY_MAX], bool *in_tls)
 {
-	struct frame_hello h = transport_hello(l->t, to->id, l->lane);
+	struct frame_hello h =
+		transport_hello(l->t, l->is_probe ? l->t->config.id : to->id, l->lane);
 	uint8_t buf[FRAME_HELLO_MAX];
 	enum frame_verdict v;
 	enum vs_err err;
@@ -231,6 +232,12 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	if (err)
 		return err == VS_ERR_IO_READ ? "hung up, or does not answer (its log may say why)"
 					     : "something else than a node listens there";
+	if (l->is_probe) {
+		v = transport_identify(l->t, &h, s->tls, to->id, host);
+		if (!v && guests_have_namesake(l->t, &h))
+			v = FRAME_OTHER_NODE;
+		return v ? frame_verdict_text(v) : NULL;
+	}
 	if (h.verdict) {
 		/* A refusal can stop this node, so it must come from the node that was dialed. */
 		if (l->t->config.refused && (!to->id || h.from == to->id) &&
@@ -254,24 +261,55 @@ static void set_tls_failure(struct line *l, const char *why)
 	mutex_unlock(&l->t->mutex);
 }
 
-/* True: the line is up, and *s its stream. */
-static bool dial(struct line *l, const struct target *to, struct stream *s)
+/* Connect *s and greet the peer.  The result is that of greet; the caller hangs up. */
+static const char *call(struct line *l, const struct target *to, struct stream *s,
+			char text[TLS_WHY_MAX], bool *in_tls)
 {
-	char host[SOCKET_HOST_MAX], text[TLS_WHY_MAX] = "refused";
+	char host[SOCKET_HOST_MAX];
 	struct addrinfo *list;
 	const char *why;
-	bool in_tls = false;
 	uint16_t port;
 
 	*s = (struct stream){.fd = -1};
-	if (socket_split(to->addr, host, &port) || socket_resolve(host, port, &list)) {
-		why = socket_error(VS_ERR_NOENT);
-	} else {
-		why = reach(l, to, list, s);
-		freeaddrinfo(list);
-		if (!why)
-			why = greet(l, to, host, s, text, &in_tls);
-	}
+	if (socket_split(to->addr, host, &port) || socket_resolve(host, port, &list))
+		return socket_error(VS_ERR_NOENT);
+	why = reach(l, to, list, s);
+	freeaddrinfo(list);
+	return why ? why : greet(l, to, host, s, text, in_tls);
+}
+
+bool transport_probe(struct transport *t, uint32_t id, char why[TLS_WHY_MAX])
+{
+	struct line l = {.t = t, .is_probe = true, .stream = {.fd = -1}};
+	char text[TLS_WHY_MAX] = "refused";
+	const char *cause;
+	struct target to;
+	struct stream s;
+	bool in_tls;
+
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		if (t->peers[i].used && t->peers[i].id == id)
+			l.peer = &t->peers[i];
+	mutex_unlock(&t->mutex);
+	if (!l.peer || !target_now(&l, &to))
+		return true;
+	mutex_init(&l.mutex);
+	cause = call(&l, &to, &s, text, &in_tls);
+	if (cause)
+		snprintf(why, TLS_WHY_MAX, "%s", cause);
+	hang_up(&l, &s);
+	mutex_fini(&l.mutex);
+	return !cause;
+}
+
+/* True: the line is up, and *s its stream. */
+static bool dial(struct line *l, const struct target *to, struct stream *s)
+{
+	char text[TLS_WHY_MAX] = "refused";
+	bool in_tls = false;
+	const char *why = call(l, to, s, text, &in_tls);
+
 	if (l->lane == FRAME_CONTROL)
 		set_tls_failure(l, why && in_tls ? why : "");
 	if (!why) {

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (217 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (221 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -146,6 +146,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le64(&w, own->health.trusted_cas);
 	writer_le64(&w, own->agreed_ns ? own->agreed_ns + store_mono_ns(n->store) : 0);
 	write_echoes(n, &w);
+	writer_le32(&w, own->health.undialable);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -244,5 +245,6 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.health.trusted_cas = reader_le64(&r);
 	if (time_ns)
 		read_clocks(n, &r, time_ns, &report);
+	report.health.undialable = reader_le32(&r);
 	store_report(n, &report);
 }

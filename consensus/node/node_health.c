@@ -18,6 +18,7 @@ struct node_health_state {
 	uint64_t cert_expiry_s, client_expiry_s, trusted_cas;
 	uint32_t cert_faults;
 	bool read_only, needs_rebuild, client_away, setup_problem;
+	uint32_t undialable;
 	uint64_t elections, counted_term;
 	uint64_t stalled_ms, starved_ms; /* since when; 0: it is not */
 };
@@ -104,6 +105,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->client_expiry_s = s->client_expiry_s;
 	h->trusted_cas = s->trusted_cas;
+	h->undialable = s->undialable;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
 	h->faults |= s->setup_problem ? NODE_FAULT_SETUP : 0;
@@ -142,10 +144,11 @@ void node_set_trusted_cas(struct node *n, uint64_t hash)
 	mutex_unlock(&n->mutex);
 }
 
-void node_set_setup_problem(struct node *n, bool exists)
+void node_set_setup_problem(struct node *n, bool exists, uint32_t undialable)
 {
 	mutex_lock(&n->mutex);
 	n->health->setup_problem = exists;
+	n->health->undialable = undialable;
 	mutex_unlock(&n->mutex);
 }
 

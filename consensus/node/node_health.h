@@ -48,12 +48,13 @@ struct node_health {
 	uint64_t client_expiry_s; /* the earliest among the certificates of its clients; 0: none */
 	int64_t clock_ahead_s;    /* of a majority that agrees; added by the observer */
 	uint64_t trusted_cas;     /* tls_status.trusted; 0: no TLS */
+	uint32_t undialable; /* a running member to which it cannot open a new connection; or 0 */
 };
 
 /* The state of this node's certificate, as in struct tls_status. */
 void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
 void node_set_trusted_cas(struct node *n, uint64_t hash);
-void node_set_setup_problem(struct node *n, bool exists);
+void node_set_setup_problem(struct node *n, bool exists, uint32_t undialable);
 void node_set_client_expiry(struct node *n, int64_t expires_at);
 
 /* Tell the others that this node leaves scheduled work to them. */

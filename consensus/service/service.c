@@ -28,8 +28,10 @@ static void send_status(struct connection *c, const struct wire_status *status, 
 {
 	struct wire_message *m = wire_message_new(WIRE_STATUS, WIRE_STATUS_MAX);
 
-	if (m)
+	if (m) {
 		status_encode(c, *status, &m->body);
+		m->token = status->running;
+	}
 	c->status_ms = now;
 	c->status_flags = status->flags;
 	wire_queue(c->wire, m);

@@ -35,6 +35,13 @@ void status_measure(struct service *s, struct wire_status *out)
 				    .cluster = node.cluster,
 				    .ids_floor = snapshot_ids_end(s->cfg.store),
 				    .members = view.members};
+	for (const struct node_peer *p = node.peer; p < node.peer + node.count; p++) {
+		const struct member *m = membership_find(&view.members, p->id);
+
+		if (m && (p->reported || p->id == node.id) &&
+		    !(p->health.faults & NODE_FAULT_UNREACHABLE))
+			out->running |= 1u << (m - view.members.m);
+	}
 	if (!s->cfg.space.measure(s->cfg.space.arg, &out->space) && service_can_serve(s))
 		out->flags |= WIRE_KEEPS_UP;
 	if (store_tier_active(s->cfg.store, NULL))

@@ -133,6 +133,7 @@ bool wire_status_decode(struct reader *r, struct wire_status *out)
 {
 	struct bytes members;
 
+	out->running = 0;
 	out->flags = reader_u8(r);
 	out->member = reader_le32(r);
 	out->heartbeat_ms = reader_le32(r);

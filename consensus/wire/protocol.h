@@ -65,7 +65,7 @@ enum wire_kind {
 
 	/* From the member. */
 	WIRE_REPLY = 64,
-	WIRE_STATUS,     /* its heartbeat */
+	WIRE_STATUS,     /* its heartbeat; the token is wire_status.running */
 	WIRE_OWN_CHANGE, /* u64 index, the changes of a transaction: apply them */
 	WIRE_CHANGE,     /* the same from another session: forget the keys with those ids */
 	WIRE_GRANT,      /* {u64 id, u8 enum wire_cover} under the lease in the header */
@@ -151,6 +151,8 @@ struct wire_status {
 	uint64_t ids_floor; /* lower ids are older than a snapshot, and cost it a version */
 	struct wire_space space;
 	struct membership members;
+	/* Not encoded.  Bit i: it hears from members.m[i].  Release 0.3.0 sets none. */
+	uint32_t running;
 };
 #define WIRE_STATUS_MAX (41u + WIRE_SPACE_LEN + MEMBERSHIP_ENCODED_MAX)
 

@@ -1,11 +1,13 @@
 """bucket_proxy.py HOST PORT SERVER_PORT RULES: forwards S3 requests, and disturbs some of them.
 
 Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests with that method
-("*": any) whose target or body contains TEXT.  Actions:
+("*": any; "NEW": any on a connection that was opened under such a rule) whose target or body
+contains TEXT.  Actions:
 
   stall    send no reply for as long as the rule is there
   hold     the same, but forward the request first
   drop     close the connection
+  NUMBER   answer with that status
   CODE     answer 403 with that error code, such as AccessDenied
 """
 import http.client
@@ -20,10 +22,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
+    def setup(self) -> None:
+        super().setup()
+        with open(RULES, encoding="ascii") as rules:
+            self.wildcards = ("*", "NEW") if "NEW" in rules.read().split() else ("*",)
+
     def action(self, body: bytes) -> str:
         with open(RULES, encoding="ascii") as rules:
             for method, text, action in map(str.split, rules):
-                if method in ("*", self.command) and (text in self.path or text.encode() in body):
+                if method in (*self.wildcards, self.command) and (text in self.path or text.encode() in body):
                     return action
         return ""
 
@@ -42,6 +49,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(0.1)
         if action == "drop":
             self.close_connection = True
+        elif action.isdigit():
+            self.reply(int(action), [], b"")
         elif action not in ("", "hold"):
             self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:

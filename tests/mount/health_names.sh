@@ -23,8 +23,8 @@ cl_await_health d1 healthy
 vs_mount_client veristore:// "$MNT" identity=client-a.identity
 
 echo '127.0.0.1 localhost' >hosts
-cl_await_health d1 'no longer resolves'
-cl_await_health "$MNT" 'no longer resolves'
+cl_await_health d1 'unknown host'
+cl_await_health "$MNT" 'unknown host'
 cat hosts.good >hosts
 cl_await_health d1 healthy
 cl_await_health "$MNT" healthy

@@ -39,7 +39,8 @@ echo text >"$T/m1/dir/file"
 client_start c 1/dir supervise,timeout=2
 mv "$T/m1/dir" "$T/m1/moved"
 cl_stop 1
-vs_expect 3 "the mount goes on" client_admin c restart
+vs_wait 60 client_is c connected 0 || fail "the client stays connected"
+vs_expect 3 "connection refused; the mount goes on" client_admin c restart
 client_signal c KILL
 vs_expect 1 "Input/output error" timeout 60 cat "$T/c/file"
 cl_start 1

@@ -546,7 +546,7 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name)
 	    (r.status == 403 &&
 	     strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0))
 		return S3_UPLOAD_DENIED;
-	return r.status || r.sent ? S3_UPLOAD_ALLOWED : S3_UPLOAD_UNSENT;
+	return S3_UPLOAD_ALLOWED;
 }
 
 /* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */

@@ -28,10 +28,9 @@ const char *s3_obstacle(const char *endpoint);
 uint64_t s3_credentials_hash(void);
 
 enum s3_upload {
-	S3_UPLOAD_ALLOWED, /* also by a full or slow bucket */
+	S3_UPLOAD_ALLOWED, /* or the answer does not tell, as from a full or slow bucket */
 	S3_UPLOAD_KEPT,    /* allowed, and the server keeps the object or a version of it */
 	S3_UPLOAD_DENIED,
-	S3_UPLOAD_UNSENT, /* there was no connection */
 };
 /* Try an upload under an unused name. */
 enum s3_upload s3_try_upload(struct objstore *o, const char *name);

@@ -81,6 +81,8 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 {
 	const struct admin_commands *c = arg;
 	struct node *node = c->replica ? replica_node(c->replica) : NULL;
+	struct client_status client = {.connected = true};
+	char text[RESTART_TEXT_MAX];
 	struct admin_field force;
 	const char *obstacle;
 	enum vs_err err;
@@ -89,8 +91,9 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 	(void)w;
 	if (!supervised_memory() || !c->mount)
 		return VS_ERR_NOTSUP;
-	obstacle = admin_find(request, "force", ADMIN_NUMBER, &force) ? restart_worker_obstacle(c)
-								      : NULL;
+	obstacle = admin_find(request, "force", ADMIN_NUMBER, &force)
+			   ? restart_worker_obstacle(c, text)
+			   : NULL;
 	if (obstacle) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the next start would fail: %s; the mount goes on (--force restarts "
@@ -107,9 +110,11 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);
 		supervised_restart();
 	}
+	if (c->client)
+		client_status(c->client, &client);
 	snprintf(why, ADMIN_WHY_MAX,
-		 "cannot save the open files for a restart: %s; the mount goes on",
-		 vs_err_text(err));
+		 "cannot save the open files for a restart: %.190s; the mount goes on",
+		 client.connected || !*client.problem ? vs_err_text(err) : client.problem);
 	supervised_cancel_restart();
 	return err;
 }

@@ -20,6 +20,7 @@
 #include "consensus/replica_host.h"
 #include "fs/fs.h"
 #include "tools/server/admin_server.h"
+#include "tools/server/dial_failure.h"
 #include "tools/server/upload_check.h"
 
 #include <stdatomic.h>
@@ -39,13 +40,13 @@ struct admin_commands {
 	_Atomic(const struct gateway_stats *) s3; /* NULL: no S3 endpoint is running */
 	const char *s3_url;
 	uint64_t first_key_id; /* of tier-key=, as it was loaded */
-	atomic_bool has_lost_address, has_unknown_host;
-	_Atomic uint32_t
-		failed_dials; /* checks in a row that could not connect to a running peer */
-	_Atomic uint32_t refusing_member; /* with which a client's TLS fails; or 0 */
-	atomic_bool rebuilds;             /* the command has given up this store */
-	uint32_t steps;                   /* of restart_check_step */
-	bool had_obstacle;                /* when that step last looked, for the other members */
+	atomic_bool has_lost_address;
+	/* The new connections that a worker needs; on a client also a new mount, and a failover. */
+	struct dial_failure worker_dials, mount_dials, failover_dials;
+	bool dials_fail;      /* at the last attempt */
+	atomic_bool rebuilds; /* the command has given up this store */
+	uint32_t steps;       /* of restart_check_step */
+	bool had_obstacle;    /* when that step last looked, for the other members */
 	struct upload_check uploads;
 	uint32_t failing_steps; /* of restart_check_step in a row, with an error of the tier */
 	atomic_bool read_only;  /* a remount changes it */

@@ -20,6 +20,8 @@ static bool is_full(struct replica *r, const struct fs_stats *fs)
 void client_report_collect(const struct admin_commands *c, struct client_report *out)
 {
 	const enum subdir_state root = client_watch_root(c->watch);
+	const struct dial_outcome failover = dial_failure_get(&c->failover_dials);
+	char text[RESTART_TEXT_MAX];
 
 	client_status(c->client, &out->client);
 	fs_local_stats(c->fs, &out->fs);
@@ -33,9 +35,9 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .lost_lock = out->fs.lost_lock,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
-					      .restart_obstacle = restart_obstacle(c, NULL),
+					      .restart_obstacle = restart_obstacle(c, NULL, text),
 					      .missing_service = restart_missing_service(c),
-					      .refusing_member = c->refusing_member,
+					      .failover = failover,
 					      .root = root,
 					      .read_only = c->read_only},
 		&out->health);

@@ -14,7 +14,6 @@ struct client_watch {
 	uint64_t root;
 	const char *path, *mountpoint;
 	_Atomic bool has_moved;
-	struct membership first_members;
 	struct worker worker;
 	bool began_recovered; /* a directory of /.recovered was mounted on purpose */
 	bool may_write;       /* at the last step */
@@ -107,7 +106,6 @@ enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t ro
 			       const char *path, const char *mountpoint, struct client_watch **out)
 {
 	struct client_watch *w = malloc(sizeof *w);
-	struct client_status status;
 	enum vs_err err;
 
 	if (!w)
@@ -119,8 +117,6 @@ enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t ro
 				   .mountpoint = mountpoint,
 				   .began_recovered = subdir_is_recovered(fs, root),
 				   .state = SUBDIR_PRESENT};
-	client_status(client, &status);
-	w->first_members = status.members;
 	mutex_init(&w->mutex);
 	cond_init(&w->looked);
 	worker_init(&w->worker);
@@ -146,11 +142,6 @@ void client_watch_stop(struct client_watch *w)
 bool client_watch_has_moved(const struct client_watch *w)
 {
 	return w->has_moved;
-}
-
-const struct membership *client_watch_first_members(const struct client_watch *w)
-{
-	return &w->first_members;
 }
 
 enum subdir_state client_watch_root(struct client_watch *w)

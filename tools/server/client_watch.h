@@ -29,7 +29,4 @@ enum subdir_state client_watch_root(struct client_watch *w);
 /* Whether its path led elsewhere at that look. */
 bool client_watch_has_moved(const struct client_watch *w);
 
-/* The members at the time of the mount. */
-const struct membership *client_watch_first_members(const struct client_watch *w);
-
 #endif

@@ -500,10 +500,13 @@ static void check_peer_setup(const struct node_status *s, struct health *h)
 	if (!s || h->count)
 		return;
 	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
-		if (p->id != s->id && has(p, NODE_FAULT_SETUP))
+		if (p->id != s->id && p->health.undialable)
 			health_report(h, PEER_SETUP, p->id,
-				      "the files or bucket access of node %u need attention",
-				      p->id);
+				      "node %u cannot open a new connection to node %u", p->id,
+				      p->health.undialable);
+		else if (p->id != s->id && has(p, NODE_FAULT_SETUP))
+			health_report(h, PEER_SETUP, p->id,
+				      "the files or connections of node %u need attention", p->id);
 }
 
 void health_assess(const struct health_facts *f, struct health *out)
@@ -621,10 +624,10 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	if (skew_from_cluster(c->clock_ahead_s, skew))
 		health_report(out, CLOCK_SKEW, 0, "the clock of this client is %s", skew);
 	check_client_certificate(f->tls, f->now_s, out);
-	if (f->refusing_member && c->connected)
-		health_report(out, CLIENT_TLS_REFUSED, f->refusing_member,
-			      "this client cannot use node %u: one refuses the other's certificate",
-			      f->refusing_member);
+	if (f->failover.err && c->connected)
+		health_report(out,
+			      f->failover.err == VS_ERR_ACCES ? CLIENT_TLS_REFUSED : CLIENT_CUT_OFF,
+			      f->failover.member, "%s", f->failover.text);
 	if (!c->may_write)
 		health_report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
 	else if (f->read_only)

@@ -18,6 +18,7 @@
 #include "consensus/node/node.h"
 #include "engine/tier/tier.h"
 #include "fs/fuse/subdir.h"
+#include "tools/server/dial_failure.h"
 
 #define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
 #define HEALTH_REASON_MAX 256u
@@ -86,8 +87,8 @@ struct health_client_facts {
 	enum vs_err commit_error;
 	bool full, read_only;
 	const char *restart_obstacle, *missing_service;
-	uint32_t refusing_member; /* with which TLS fails; or 0 */
-	enum subdir_state root;   /* of the directory that it mounts */
+	struct dial_outcome failover; /* a running member that it could not move to */
+	enum subdir_state root;       /* of the directory that it mounts */
 };
 
 void health_assess_client(const struct health_client_facts *facts, struct health *out);

@@ -28,6 +28,9 @@ static const struct {
 		 "mount is needed"},
 	[CLIENT_TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
 				"give both the same CAs, and that node its own certificate"},
+	[CLIENT_CUT_OFF] = {"node-unreachable", HEALTH_DEGRADED,
+			    "check that node's host name and the firewall; this client could not "
+			    "move to it if its own member stopped"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,

@@ -74,6 +74,7 @@ enum cause {
 	CERT_READ_ONLY,
 	CLIENT_CERTIFICATE,
 	CLIENT_TLS_REFUSED,
+	CLIENT_CUT_OFF,
 };
 
 /* Add a problem to h, and raise its state to that of the cause.  node 0: not about one member. */

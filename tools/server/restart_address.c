@@ -1,15 +1,97 @@
 #include "tools/server/restart_address.h"
 
+#include "consensus/client/client.h"
+#include "consensus/net/channel_tcp.h"
 #include "consensus/net/socket.h"
 #include "tools/common/config_identity.h"
-#include "tools/server/client_watch.h"
+#include "tools/common/logfile.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#define DIAL_MS 500u
-#define MEMBER_DIAL_MS 1500u
+/* --- new connections --- */
+
+static void note(struct admin_commands *c, struct dial_failure *f, const struct dial_outcome *o)
+{
+	c->dials_fail |= o->err != VS_OK;
+	if (!dial_failure_note(f, o))
+		return;
+	if (c->client)
+		logfile(LOG_ID_CLIENT_DISCONNECTED, "%s: %s", c->mountpoint, o->text);
+	else
+		logfile(LOG_ID_CLUSTER_PEER, "%s", o->text);
+}
+
+/* Established connections outlast a new firewall rule, or a name that leads elsewhere. */
+static void dial_peers(struct admin_commands *c)
+{
+	struct dial_outcome o = {.err = VS_OK};
+	struct node_status s = {.count = 0};
+	char why[TLS_WHY_MAX];
+
+	(void)replica_cluster_status(c->replica, &s);
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count && !o.err; p++) {
+		if (p->id == s.id || !p->reported ||
+		    p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY) ||
+		    cluster_probe(replica_cluster(c->replica), p->id, why))
+			continue;
+		o = (struct dial_outcome){.err = VS_ERR_IO_OPEN, .member = p->id};
+		snprintf(o.text, sizeof o.text, "no new connection to node %u (%s): %.120s", p->id,
+			 p->addr, why);
+	}
+	note(c, &c->worker_dials, &o);
+}
+
+/* What a client has found by dialing. */
+struct round {
+	const struct channel_dialer *dialer;
+	struct client_status status;
+	uint32_t reached; /* bit i: status.members.m[i] has answered at some address */
+	char why[CHANNEL_WHY_MAX];
+};
+
+static void round_init(struct round *r, const struct admin_commands *c)
+{
+	*r = (struct round){.dialer = c->dialer};
+	client_status(c->client, &r->status);
+}
+
+/* An address may be an alias or a proxy, so only the answer tells which member it leads to. */
+static enum vs_err dial_member(struct round *r, const char *address)
+{
+	const struct membership *members = &r->status.members;
+	const struct member *m;
+	uint32_t id;
+	const enum vs_err err =
+		channel_tcp_dialer_probe(r->dialer, address, r->status.cluster, &id, r->why);
+
+	if (err)
+		return err;
+	m = membership_find(members, id);
+	snprintf(r->why, sizeof r->why, "node %u answers there%s", id,
+		 m ? "" : ", which is not a member");
+	r->reached |= m ? 1u << (m - members->m) : 0;
+	return m ? VS_OK : VS_ERR_NOENT;
+}
+
+static struct dial_outcome dial_seeds(struct round *r, const struct config_client *next)
+{
+	struct dial_outcome o = {.err = VS_OK};
+
+	for (uint32_t i = 0; i < next->seed_count; i++) {
+		o.err = dial_member(r, next->seed[i]);
+		if (!o.err)
+			break;
+		snprintf(
+			o.text, sizeof o.text,
+			"no member is at the addresses that this client mounts; start one, or list "
+			"the present members (%.63s: %.60s)",
+			next->seed[i], r->why);
+	}
+	return o;
+}
 
 static bool has_address(const struct membership *members, const char *address)
 {
@@ -19,150 +101,73 @@ static bool has_address(const struct membership *members, const char *address)
 	return false;
 }
 
-static bool accepts_connections(const char *address, uint32_t wait_ms)
+/* Whether one of the addresses of a failover leads to members.m[i]. */
+static enum vs_err dial_for_failover(struct round *r, const struct config_client *running,
+				     uint32_t i, char why[CHANNEL_WHY_MAX])
 {
-	char host[SOCKET_HOST_MAX];
-	struct addrinfo *all;
-	bool accepts = false;
-	const char *why;
-	uint16_t port;
-	int fd = -1;
+	const struct membership *members = &r->status.members;
+	enum vs_err err = r->reached >> i & 1 ? VS_OK : dial_member(r, members->m[i].addr);
 
-	if (socket_split(address, host, &port) || socket_resolve(host, port, &all))
-		return false;
-	for (const struct addrinfo *ai = all; ai && !accepts; ai = ai->ai_next)
-		accepts = !socket_connect(ai, wait_ms, &fd, &why);
-	freeaddrinfo(all);
-	if (accepts)
-		close(fd);
-	return accepts;
+	memcpy(why, r->why, CHANNEL_WHY_MAX);
+	/* A member that refuses a certificate is running, whatever is known of it. */
+	if (!(r->status.running >> i & 1) && err != VS_ERR_ACCES)
+		return VS_OK;
+	for (uint32_t k = 0; k < running->seed_count && !(r->reached >> i & 1); k++)
+		if (!has_address(members, running->seed[k]))
+			(void)dial_member(r, running->seed[k]);
+	if (r->reached >> i & 1)
+		return VS_OK;
+	return err ? err : VS_ERR_NOENT;
 }
 
-static enum vs_err try_dial(const struct channel_dialer *dialer, const char *address)
+static void dial_members(struct admin_commands *c)
 {
+	struct dial_outcome worker = {.err = VS_OK}, mount = worker, failover = worker;
 	char why[CHANNEL_WHY_MAX];
-	struct channel *channel;
-	const enum vs_err err = dialer->dial(dialer->arg, address, &channel, why);
-
-	if (!err)
-		channel->ops->close(channel);
-	return err;
-}
-
-/* The member's certificate may not name this address. */
-static bool is_refused_at(const struct channel_dialer *dialer, const char *address)
-{
-	const enum vs_err err = try_dial(dialer, address);
-
-	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG;
-}
-
-/* A member to which this client could not move, because one refuses the other's certificate. */
-static uint32_t find_refusing_member(const struct admin_commands *c)
-{
-	struct client_status s;
-
-	client_status(c->client, &s);
-	if (!s.connected || !*c->config->cluster.cert)
-		return 0;
-	for (const struct member *m = s.members.m; m < s.members.m + s.members.count; m++)
-		if (m->id != s.member && try_dial(c->dialer, m->addr) == VS_ERR_ACCES)
-			return m->id;
-	return 0;
-}
-
-bool restart_has_lost_seeds(const struct admin_commands *c)
-{
-	const struct membership *first = client_watch_first_members(c->watch);
-	struct client_status status;
 	struct config_client next;
+	struct round r;
 
-	client_status(c->client, &status);
-	if (!status.connected)
-		return false; /* reported as such */
+	round_init(&r, c);
 	config_identity_seeds(c->config, &next);
-	for (uint32_t i = 0; i < next.seed_count; i++)
-		if (!strcmp(next.seed[i], status.address))
-			return false;
-	/* An address that is no member's may be an alias or a proxy. */
-	for (uint32_t i = 0; i < next.seed_count; i++) {
-		const char *seed = next.seed[i];
-		const bool was_removed =
-			has_address(first, seed) && !has_address(&status.members, seed);
+	if (r.status.connected)
+		mount = dial_seeds(&r, &next);
+	for (uint32_t i = 0; r.status.connected && i < r.status.members.count; i++) {
+		const struct member *m = &r.status.members.m[i];
+		const enum vs_err err = dial_for_failover(&r, &c->config->client, i, why);
 
-		if (!was_removed && accepts_connections(seed, DIAL_MS) &&
-		    (has_address(&status.members, seed) || !is_refused_at(c->dialer, seed)))
-			return false;
+		if (!err || failover.err)
+			continue;
+		failover = (struct dial_outcome){.err = err, .member = m->id};
+		snprintf(failover.text, sizeof failover.text,
+			 "this client cannot use node %u (%s): %.120s", m->id, m->addr, why);
 	}
-	return true;
+	/* The next worker also dials the members that this one knows. */
+	if (r.status.connected && !r.reached && (worker.err = dial_member(&r, r.status.address)))
+		snprintf(worker.text, sizeof worker.text,
+			 "no new connection to a member succeeds (%s: %.110s)", r.status.address,
+			 r.why);
+	note(c, &c->worker_dials, &worker);
+	note(c, &c->mount_dials, &mount);
+	note(c, &c->failover_dials, &failover);
 }
 
-bool restart_is_unknown_host(const char *address)
-{
-	char host[SOCKET_HOST_MAX];
-	struct addrinfo *all;
-	uint16_t port;
-
-	if (socket_split(address, host, &port))
-		return false;
-	if (socket_resolve(host, port, &all))
-		return errno == ENOENT || errno == EAGAIN;
-	freeaddrinfo(all);
-	return false;
-}
-
-/* The name of a member that is down may have gone with it. */
-static bool has_unknown_peer(const struct admin_commands *c)
-{
-	struct node_status s;
-
-	if (!replica_cluster_status(c->replica, &s))
-		return false;
-	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
-		if (p->id != s.id && !(p->health.faults & NODE_FAULT_UNREACHABLE) &&
-		    restart_is_unknown_host(p->addr))
-			return true;
-	return false;
-}
-
-/* Established connections outlast a new firewall rule, or a name that leads elsewhere. */
-static bool has_undialable_peer(const struct admin_commands *c)
-{
-	struct node_status s;
-
-	if (!c->replica || !replica_cluster_status(c->replica, &s))
-		return false;
-	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
-		if (p->id != s.id && p->reported &&
-		    !(p->health.faults & (NODE_FAULT_UNREACHABLE | NODE_FAULT_LOSSY)) &&
-		    !cluster_can_reach(replica_cluster(c->replica), p->id, p->addr))
-			return true;
-	return false;
-}
-
-static bool has_only_undialable_members(const struct admin_commands *c)
-{
-	struct client_status s;
-
-	client_status(c->client, &s);
-	if (!s.connected || accepts_connections(s.address, MEMBER_DIAL_MS))
-		return false;
-	for (const struct member *m = s.members.m; m < s.members.m + s.members.count; m++)
-		if (m->id != s.member && accepts_connections(m->addr, MEMBER_DIAL_MS))
-			return false;
-	return true;
-}
-
-static bool has_only_unknown_seeds(const struct admin_commands *c)
+struct dial_outcome restart_check_seeds(const struct admin_commands *c)
 {
 	struct config_client next;
+	struct round r;
 
+	round_init(&r, c);
+	if (!r.status.connected)
+		return (struct dial_outcome){.err = VS_OK}; /* reported as such */
 	config_identity_seeds(c->config, &next);
 	for (uint32_t i = 0; i < next.seed_count; i++)
-		if (!restart_is_unknown_host(next.seed[i]))
-			return false;
-	return next.seed_count;
+		if (!strcmp(next.seed[i], r.status.address))
+			return dial_failure_get(&c->mount_dials);
+	/* The addresses may have been edited just now, or their members stopped. */
+	return dial_seeds(&r, &next);
 }
+
+/* --- the addresses of this machine --- */
 
 static bool is_foreign_address(const char *address)
 {
@@ -207,13 +212,12 @@ uint32_t restart_lookup_step(void *commands, bool timed_out)
 	struct admin_commands *c = commands;
 
 	(void)timed_out;
-	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
-	c->failed_dials = (c->client ? has_only_undialable_members(c) : has_undialable_peer(c))
-				  ? c->failed_dials + 1
-				  : 0;
+	c->dials_fail = false;
+	if (c->client)
+		dial_members(c);
+	else
+		dial_peers(c);
 	c->has_lost_address =
 		is_foreign_address(c->config->http) || is_foreign_address(c->config->s3.address);
-	c->refusing_member = c->client ? find_refusing_member(c) : 0;
-	return c->has_unknown_host || c->refusing_member || c->failed_dials ? RESTART_STEP_MS
-									    : RESTART_LOOKUP_MS;
+	return c->dials_fail ? RESTART_STEP_MS : RESTART_LOOKUP_MS;
 }

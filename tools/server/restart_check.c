@@ -28,9 +28,6 @@
 #include <unistd.h>
 
 #define LASTING_STEPS 5u /* a shorter failure of the bucket is not worth telling the others */
-#define UNKNOWN_HOST "the host name of a member no longer resolves"
-#define NO_NEW_CONNECTION \
-	"no new connection to a running member succeeds; check its host name and the firewall"
 #define KEYS_ON_CLIENT "a credentials, key or certificate file is on a client mount of this cluster"
 
 /* A pipe or terminal cannot be read again. */
@@ -297,8 +294,26 @@ static bool lacks_user_allow_other(void)
 	return !found;
 }
 
+static const char *explain(struct dial_outcome outcome, char text[RESTART_TEXT_MAX])
+{
+	snprintf(text, RESTART_TEXT_MAX, "%s", outcome.text);
+	return outcome.err ? text : NULL;
+}
+
+static const char *check_connections(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
+{
+	struct tier *tier = c->replica ? replica_tier(c->replica) : NULL;
+	char why[OBJSTORE_WHY_MAX];
+
+	if (!tier || !tier_lacks_new_connections(tier, why))
+		return explain(dial_failure_get(&c->worker_dials), text);
+	snprintf(text, RESTART_TEXT_MAX, "no new connection to the tier's bucket succeeds: %.200s",
+		 why);
+	return text;
+}
+
 /* What a new mount needs, but a new worker of this one does not. */
-static const char *check_addresses(const struct admin_commands *c)
+static const char *check_addresses(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
 {
 	if (*c->given->mountpoint && is_no_directory(c->given->mountpoint))
 		return "the mount point's path is gone: a directory or link in it was changed";
@@ -307,21 +322,13 @@ static const char *check_addresses(const struct admin_commands *c)
 	if (*c->given->mountpoint && c->config->allow_other && geteuid() &&
 	    lacks_user_allow_other())
 		return "/etc/fuse.conf lacks user_allow_other";
-	if (c->has_unknown_host)
-		return UNKNOWN_HOST;
-	if (c->failed_dials >= RESTART_DIALS_MAX)
-		return NO_NEW_CONNECTION;
-	if (c->uploads.unreachable)
-		return "no new connection to the tier's bucket succeeds; check its host name";
 	if (c->client && client_watch_has_moved(c->watch))
 		return "the mounted directory no longer has the path that this client mounts";
-	if (c->client && restart_has_lost_seeds(c))
-		return "no member is at the addresses that this client mounts; start one, or list "
-		       "the present members as their certificates name them";
-	return NULL;
+	return c->client ? explain(restart_check_seeds(c), text) : NULL;
 }
 
-const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier)
+const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier,
+			     char text[RESTART_TEXT_MAX])
 {
 	const char *obstacle;
 
@@ -336,7 +343,9 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle && supervised_program_has_failed())
 		obstacle = "the installed program has failed to take over this mount; see the log, "
 			   "then run restart again";
-	return obstacle ? obstacle : check_addresses(c);
+	if (!obstacle)
+		obstacle = check_connections(c, text);
+	return obstacle ? obstacle : check_addresses(c, text);
 }
 
 static bool endpoint_needs_certificate(const struct config_s3 *s3, int64_t margin_s)
@@ -413,9 +422,8 @@ static bool misses_voter(const struct admin_commands *c)
 	return running + 1 < voters && running <= voters / 2;
 }
 
-const char *restart_worker_obstacle(const struct admin_commands *c)
+const char *restart_worker_obstacle(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
 {
-	struct client_status client;
 	struct tier_status tier = {.detached = true};
 	struct node_status s;
 	const char *obstacle;
@@ -439,15 +447,7 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
 	if (!obstacle && has_rejected_tls_files(c))
 		obstacle = "the certificate files are unusable";
-	if (!obstacle && !c->has_unknown_host && c->failed_dials >= RESTART_DIALS_MAX)
-		obstacle = NO_NEW_CONNECTION;
-	if (obstacle || !c->has_unknown_host)
-		return obstacle;
-	if (!c->client)
-		return UNKNOWN_HOST;
-	/* A client's next worker also dials the members that this one knows. */
-	client_status(c->client, &client);
-	return restart_is_unknown_host(client.address) ? UNKNOWN_HOST : NULL;
+	return obstacle ? obstacle : check_connections(c, text);
 }
 
 /* The file of tier-key= as it is now, or NULL. */
@@ -525,10 +525,11 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	struct admin_commands *c = commands;
 	struct node *node = replica_node(c->replica);
 	const bool is_thorough = c->steps++ % (RESTART_LOOKUP_MS / RESTART_STEP_MS) == 0;
+	char text[RESTART_TEXT_MAX];
 	struct tier_status tier;
 
 	store_stop_if_overwritten(c->store);
-	if (c->has_unknown_host || c->failed_dials || is_thorough)
+	if (c->dials_fail || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
 	c->failing_steps = *tier.error || (replica_tier(c->replica) &&
@@ -536,12 +537,13 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 				   ? c->failing_steps + 1
 				   : 0;
 	if (c->read_only)
-		c->uploads.denied = c->uploads.unreachable = false;
+		c->uploads.denied = false;
 	else
 		upload_check_step(&c->uploads, c->store, &tier);
 	if (node && (c->had_obstacle || is_thorough))
-		c->had_obstacle = restart_obstacle(c, &tier.state) != NULL;
+		c->had_obstacle = restart_obstacle(c, &tier.state, text) != NULL;
 	if (node)
-		node_set_setup_problem(node, tier.lacks_data || has_setup_problem(c));
+		node_set_setup_problem(node, tier.lacks_data || has_setup_problem(c),
+				       dial_failure_get(&c->worker_dials).member);
 	return RESTART_STEP_MS;
 }

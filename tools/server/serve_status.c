@@ -114,7 +114,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
 	/* A shortage is reported as such, and makes good files seem unreadable. */
 	if (!(lack_current() & LACK_RESOURCES))
-		facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
+		facts->restart_obstacle = restart_obstacle(c, &s->tier.state, s->restart_obstacle);
 	facts->missing_service = restart_missing_service(c);
 	facts->looks_copied = restart_loses_vote(c);
 	facts->has_unloaded_key = restart_changes_key(c);

@@ -17,6 +17,7 @@
 #include "consensus/service/service.h"
 #include "fs/fs.h"
 #include "tools/gateway/gateway.h"
+#include "tools/server/restart_check.h"
 
 /* Filled by collect() in serve_status.c. */
 struct statistics {
@@ -25,8 +26,9 @@ struct statistics {
 	struct fs_stats fs;
 	struct tier_status tier;
 	uint64_t snapshots, newest_snapshot_s;
-	const char *schedule_failure; /* NULL: none */
-	bool clustered;               /* the rest is zero on a single node */
+	const char *schedule_failure;            /* NULL: none */
+	char restart_obstacle[RESTART_TEXT_MAX]; /* health_facts may point here */
+	bool clustered;                          /* the rest is zero on a single node */
 	struct node_status cluster;
 	struct node_counts counts;
 	struct lease_stats lease;

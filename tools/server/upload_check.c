@@ -8,7 +8,6 @@
 #define FIRST_NS UINT64_C(20000000000)
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
-#define UNSENT_MAX 3u /* attempts in a row */
 
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier)
 {
@@ -20,8 +19,7 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 
 	/* Health reports these by itself, and the bucket may be another store's (E45). */
 	if (tier->state.mode != TIER_ACTIVE || *tier->error || tier->copy) {
-		u->denied = u->unreachable = false;
-		u->unsent = 0;
+		u->denied = false;
 		return;
 	}
 	u->credentials = s3_credentials_hash();
@@ -36,8 +34,6 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 	result = s3_try_upload(bucket, name);
 	bucket->close(bucket);
 	u->denied = result == S3_UPLOAD_DENIED;
-	u->unsent = result == S3_UPLOAD_UNSENT ? u->unsent + 1 : 0;
-	u->unreachable = u->unsent >= UNSENT_MAX;
-	if (!u->denied && !u->unsent)
+	if (!u->denied)
 		u->due_ns = result == S3_UPLOAD_KEPT ? UINT64_MAX : now_ns + EVERY_NS;
 }

@@ -1,9 +1,8 @@
 /*
  * upload_check: whether this node may write to the tier's bucket.  An idle node and a follower only
- * read it, so they would learn that after a restart or an election.  It uses a new connection, as
- * the next start would.
+ * read it, so they would learn that after a restart or an election.
  *
- * Thread rule: one thread calls the step; any may read the atomic fields.
+ * Thread rule: one thread calls the step; any may read `denied`.
  */
 #ifndef VS_TOOLS_UPLOAD_CHECK_H
 #define VS_TOOLS_UPLOAD_CHECK_H
@@ -13,8 +12,7 @@
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, due_ns;
-	uint32_t unsent; /* attempts in a row */
-	atomic_bool denied, unreachable;
+	atomic_bool denied;
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */
