@@ -127,6 +127,15 @@ static enum vs_err call(struct dialer *d, const char *address, struct stream *s,
 	err = reach(d, host, port, s, why);
 	if (!err)
 		err = greet(d, host, s, answer, why);
+	if (err || !s->tls)
+		return err;
+	mutex_lock(&d->mutex);
+	if (answer->verdict == FRAME_CLIENT_WELCOME)
+		tls_confirm_reload(d->tls, s->tls);
+	else if (answer->verdict == FRAME_CLIENT_REVOKED && tls_undo_reload(d->tls, s->tls))
+		err = fail(VS_ERR_BUSY, "the new key is revoked; going back to the earlier one",
+			   why);
+	mutex_unlock(&d->mutex);
 	return err;
 }
 

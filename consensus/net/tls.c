@@ -19,6 +19,9 @@ struct tls {
 	struct tls_digest loaded, seen;
 	int64_t polled_at, warned_at;
 	bool is_refused;
+	struct tls_credentials earlier; /* of a client, until a reload is confirmed; or no ctx */
+	struct tls_digest earlier_files;
+	uint8_t undone_key[TLS_FINGERPRINT_LEN];
 	tls_revoked_fn *is_revoked;
 	void *arg;
 
@@ -86,6 +89,7 @@ void tls_free(struct tls *t)
 	if (!t)
 		return;
 	SSL_CTX_free(current_credentials(t).ctx);
+	SSL_CTX_free(t->earlier.ctx);
 	for (enum tls_file i = 0; i < TLS_FILES; i++)
 		free(t->path[i]);
 	mutex_fini(&t->mutex);
@@ -212,7 +216,10 @@ static bool keeps_session(struct tls *t, const struct tls_credentials *next, cha
 static bool has_revoked_key(const struct tls *t, const struct tls_credentials *c,
 			    char why[TLS_WHY_MAX])
 {
-	if (!t->is_revoked || !t->is_revoked(t->arg, c->identity.fingerprint))
+	const uint8_t *key = c->identity.fingerprint;
+
+	if (memcmp(key, t->undone_key, sizeof t->undone_key) != 0 &&
+	    !(t->is_revoked && t->is_revoked(t->arg, key)))
 		return false;
 	snprintf(why, TLS_WHY_MAX,
 		 "the key is revoked; make another with veristore-admin cert --new-key");
@@ -249,21 +256,60 @@ bool tls_client_accepts_files(struct tls *t, int64_t now)
 	return accepts;
 }
 
+/* The caller owns the context of the result.  Each session holds its own reference to that. */
+static struct tls_credentials exchange(struct tls *t, const struct tls_credentials *next,
+				       const struct tls_digest *files)
+{
+	struct tls_credentials old;
+
+	mutex_lock(&t->mutex);
+	old = t->current;
+	t->current = *next;
+	mutex_unlock(&t->mutex);
+	t->loaded = *files;
+	t->warned_at = 0;
+	return old;
+}
+
 static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
 		   const char *host, char why[TLS_WHY_MAX])
 {
 	struct tls_credentials next;
-	SSL_CTX *old;
 
 	if (!parse_successor(t, files, now, id, host, &next, why))
 		return false;
-	mutex_lock(&t->mutex);
-	old = t->current.ctx;
-	t->current = next;
-	mutex_unlock(&t->mutex);
-	SSL_CTX_free(old); /* each session holds its own reference */
-	t->loaded = files->digest;
-	t->warned_at = 0;
+	if (id || t->earlier.ctx) {
+		SSL_CTX_free(exchange(t, &next, &files->digest).ctx);
+	} else {
+		t->earlier_files = t->loaded;
+		t->earlier = exchange(t, &next, &files->digest);
+	}
+	return true;
+}
+
+static bool tries_reload(struct tls *t, const struct tls_session *s)
+{
+	return t->earlier.ctx && SSL_get_SSL_CTX(s->ssl) == current_credentials(t).ctx;
+}
+
+void tls_confirm_reload(struct tls *t, const struct tls_session *s)
+{
+	if (!tries_reload(t, s))
+		return;
+	SSL_CTX_free(t->earlier.ctx);
+	t->earlier.ctx = NULL;
+}
+
+bool tls_undo_reload(struct tls *t, const struct tls_session *s)
+{
+	struct tls_credentials revoked;
+
+	if (!tries_reload(t, s))
+		return false;
+	revoked = exchange(t, &t->earlier, &t->earlier_files);
+	t->earlier.ctx = NULL;
+	memcpy(t->undone_key, revoked.identity.fingerprint, sizeof t->undone_key);
+	SSL_CTX_free(revoked.ctx);
 	return true;
 }
 

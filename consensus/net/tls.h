@@ -94,6 +94,14 @@ bool tls_client_accepts_files(struct tls *t, int64_t now);
  */
 void tls_set_refused(struct tls *t, bool is_refused);
 
+/*
+ * A client has no list of revoked keys, so it keeps what it used before a reload until a member has
+ * answered.  These report that answer to the session s; same thread rule.  After an undo, tls_poll
+ * rejects files with that key.  False: there was nothing to go back to.
+ */
+void tls_confirm_reload(struct tls *t, const struct tls_session *s);
+bool tls_undo_reload(struct tls *t, const struct tls_session *s);
+
 /* Reload no files whose key is revoked.  is_revoked may be NULL.  Call before tls_poll. */
 typedef bool tls_revoked_fn(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 void tls_set_revocations(struct tls *t, tls_revoked_fn *is_revoked, void *arg);

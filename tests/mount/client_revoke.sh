@@ -97,9 +97,18 @@ for id in 1 2 3; do
 		veristore "veristore://$(cl_addr $id)" "$T/again" -o "$(tls client-laptop)"
 done
 echo later >"$T/007/later" || fail "another client cannot write"
+cp -a "$T/pki" "$T/revoked-pki"
 cert --client laptop --new-key
 client_holds laptop later later
 holder_finish laptop
+
+# It keeps that key if the revoked one is put back.
+cp -a "$T/pki" "$T/good-pki"
+cp "$T"/revoked-pki/client-laptop.* "$T/pki"
+cl_await_health "$T/laptop" 'files are unusable: the key is revoked'
+echo kept >"$T/laptop/kept" || fail "the client has dropped its good key"
+cp "$T"/good-pki/client-laptop.* "$T/pki"
+cl_await_health "$T/laptop" healthy
 
 # Two keys with one name, and the key of a member that is also used for a client.
 cp -a "$T/pki" "$T/twin-pki"
