@@ -389,30 +389,18 @@ def private_objects():
     root("DELETE", "/shown/roots/k").expect(204)
     os.rmdir("shown/roots")
 
-    # mc reads, edits and writes the policy, or deletes it.
-    shown = app("GET", "/shown", query={"policy": ""}).expect(200).body
-    for document, is_public in (shown, True), (policy("shown/other"), False), (None, False):
+    # mc copies the policy that it is shown, which would cover private objects.  A change of it ends the ACL.
+    for document in policy("shown/other"), None:
         set_acl(app, "", PUBLIC).expect(200)
-        app.send("GET", "/shown/hidden").expect(403)
-        for _ in range(2):
-            app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-            for path in "/shown", "/shown/plain":
-                app.send("GET", path).expect(200 if is_public else 403)
-            expect("hidden", False)
-
-    # `private` fails while public-read lives on in a policy that was written back.
-    for document, status in (shown, 409), (policy("shown/other/*"), 200):
-        set_acl(app, "", PUBLIC).expect(200)
-        app("PUT", "/shown", document, query={"policy": ""}).expect(204)
-        set_acl(app, "", PRIVATE).expect(status)
-        app("PUT", "/shown", headers=PRIVATE).expect(status)
-        app.send("GET", "/shown/plain").expect(403 if status == 200 else 200)
-    app("DELETE", "/shown", query={"policy": ""}).expect(204)
-
-    # Root's public-read does not open the private directories of other users.
+        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
+        for path in "/shown", "/shown/plain", "/shown/hidden":
+            app.send("GET", path).expect(403)
     set_acl(root, "", PUBLIC).expect(200)
-    for owner, status in (0, 200), (5002, 403):
-        os.mkdir("shown/home", 0o700)
+    app("GET", "/shown", query={"policy": ""}).expect(404, "NoSuchBucketPolicy")
+
+    # Root's public-read opens no directory that is closed to a user with its ids.
+    for owner, mode, status in (0, 0o700, 200), (0, 0o600, 403), (5002, 0o700, 403):
+        os.mkdir("shown/home", mode)
         os.chown("shown/home", owner, owner)
         root("PUT", "/shown/home/k").expect(200)
         app.send("GET", "/shown/home/k").expect(status)
@@ -717,11 +705,6 @@ def fixture():
         assert imported("GET", path, query={"tagging": ""}).expect(200).all("Key") == ["a&b"]
     imported("PUT", "/old/new").expect(200)
     assert os.stat("old/new").st_mode & 0o777 == 0o664
-
-
-def fixture_with_modes():
-    s3.send("GET", "/old/shown").expect(200)
-    s3.send("GET", "/old/hidden").expect(403)
 
 
 for case in sys.argv[3:]:

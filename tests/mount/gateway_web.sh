@@ -34,13 +34,6 @@ vs_mount s3=9000,s3-public
 cases fixture
 vs_unmount
 
-# Version 2 of a policy.
-DATA=$T/modes
-vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/6.backup" "$DATA"
-vs_mount s3=9000,s3-public
-cases fixture_with_modes
-vs_unmount
-
 # An endpoint of release 0.3.0 would not keep private objects out of public-read.
 cl_form 1 s3=9000,s3-public,feature-level=3
 eval "$(cl_admin 1 key create owner --env)"

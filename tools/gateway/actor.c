@@ -58,10 +58,14 @@ enum vs_err actor_yield(struct actor *a)
 enum vs_err actor_may(const struct actor *a, const struct vfs_attr *attr, uint32_t access)
 {
 	struct vfs_call user = a->call;
+	struct vfs_attr file = *attr;
 
-	if (a->is_ordinary && !user.uid && attr->uid)
+	/* An id that no user has takes the place of root's. */
+	if (a->is_ordinary && !user.uid) {
 		user.uid = UINT32_MAX;
-	return a->privileged ? VS_OK : vfs_access(a->fs, &user, attr, access);
+		file.uid = attr->uid ? attr->uid : UINT32_MAX;
+	}
+	return a->privileged ? VS_OK : vfs_access(a->fs, &user, &file, access);
 }
 
 enum vs_err actor_may_rename(const struct actor *a, const struct vfs_attr *dir,

@@ -72,8 +72,6 @@ const char *api_absent_feature(const struct request *r);
 api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_policy,
 	api_delete_policy, api_get_policy_status, api_get_bucket_acl, api_put_bucket_acl,
 	api_get_object_acl, api_put_object_acl;
-/* Refuse the ACL private for a bucket that it would leave public. */
-api_fn api_check_can_close;
 /* Refuse x-amz-acl: public-read for a key that it would not make public. */
 api_fn api_check_new_acl;
 /*

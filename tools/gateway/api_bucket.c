@@ -90,15 +90,10 @@ static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *locat
 /* rclone creates the bucket before an upload, with the ACL that is meant for the object. */
 static enum fault require_same_acl(struct api_call *c)
 {
-	struct text acl = {0};
-	const enum vs_err err = buckets_get(c->actor.fs, c->bucket.id, BUCKET_ACL, &acl, NULL);
-	const bool is_same = (acl.len != 0) == api_asks_public(c);
+	bool is_public;
+	const enum vs_err err = buckets_has_public_acl(c->actor.fs, c->bucket.id, &is_public);
 
-	text_fini(&acl);
-	if (err)
-		return api_fault(c, err);
-	return is_same && (api_asks_public(c) || !api_check_can_close(c)) ? FAULT_NONE
-									  : FAULT_BUCKET_OWNED;
+	return err || is_public == api_asks_public(c) ? api_fault(c, err) : FAULT_BUCKET_OWNED;
 }
 
 /* As in the region us-east-1, it is no error to create a bucket again that one can write to. */

@@ -7,7 +7,6 @@
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
-#define ACL_SID "BucketAclPublicRead"
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
@@ -96,31 +95,10 @@ enum fault api_delete_cors(struct api_call *c)
 	return api_set(c, BUCKET_CORS, bytes_text(""));
 }
 
-static void put_statement(struct api_call *c, const char *sid, const char *actions,
-			  const char *keys)
-{
-	text_printf(&c->reply.body,
-		    "{\"Sid\":\"%s%s\",\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
-		    "\"Action\":[%s],\"Resource\":[\"arn:aws:s3:::%s%s\"]}",
-		    ACL_SID, sid, actions, c->request.bucket, keys);
-}
-
-/* MinIO's tools know no other grant.  So public-read shows as a policy, and any policy ends it. */
 enum fault api_get_policy(struct api_call *c)
 {
-	struct text *t = &c->reply.body;
-	enum fault fault = api_get(c, BUCKET_POLICY, FAULT_NO_POLICY, t);
-
 	api_header(c, "Content-Type", "application/json");
-	if (fault != FAULT_NO_POLICY || (fault = api_get(c, BUCKET_ACL, FAULT_NO_POLICY, t)))
-		return fault;
-	t->len = 0;
-	text_put(t, "{\"Version\":\"2012-10-17\",\"Statement\":[");
-	put_statement(c, "List", "\"s3:GetBucketLocation\",\"s3:ListBucket\"", "");
-	text_put(t, ",");
-	put_statement(c, "Get", "\"s3:GetObject\"", "/*");
-	text_put(t, "]}");
-	return FAULT_NONE;
+	return api_get(c, BUCKET_POLICY, FAULT_NO_POLICY, &c->reply.body);
 }
 
 static enum fault set_policy(struct api_call *c, struct bytes json)
@@ -203,25 +181,11 @@ enum fault api_get_bucket_acl(struct api_call *c)
 	return fault;
 }
 
-/* mc writes back the statements that stood for public-read, with their Sid. */
-enum fault api_check_can_close(struct api_call *c)
-{
-	struct text policy = {0};
-	const enum vs_err err =
-		buckets_get(c->actor.fs, c->bucket.id, BUCKET_POLICY, &policy, NULL);
-	const bool has_acl = strstr(text_string(&policy), ACL_SID);
-
-	text_fini(&policy);
-	return err || !has_acl ? api_fault(c, err) : FAULT_ACL_IN_POLICY;
-}
-
 enum fault api_put_bucket_acl(struct api_call *c)
 {
 	bool is_public;
-	enum fault fault = read_acl(c, c->bucket.uid, &is_public);
+	const enum fault fault = read_acl(c, c->bucket.uid, &is_public);
 
-	if (!fault && !is_public && !(fault = api_check_owner(c, &c->bucket)))
-		fault = api_check_can_close(c);
 	return fault ? fault
 		     : api_set(c, BUCKET_ACL, bytes_text(is_public ? BUCKET_PUBLIC_READ : ""));
 }
@@ -306,7 +270,7 @@ enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
 	if (acl && !strcmp(acl, BUCKET_PUBLIC_READ))
 		out->set = S_IROTH;
 	else if ((acl && *acl) || (denied & S_IROTH))
-		err = buckets_heeds_modes(c->actor.fs, c->bucket.id, &hides);
+		err = buckets_has_public_acl(c->actor.fs, c->bucket.id, &hides);
 	if (hides)
 		out->clear = S_IROTH;
 	return api_fault(c, err);
@@ -342,7 +306,7 @@ enum vs_err api_narrow_copy(struct api_call *c, uint64_t bucket, const char *nam
 	if (opens_to_group)
 		c->sink.denied |= S_IRWXG;
 	if (!err)
-		err = buckets_heeds_modes(c->actor.fs, c->bucket.id, &heeds_modes);
+		err = buckets_has_public_acl(c->actor.fs, c->bucket.id, &heeds_modes);
 	if (err || !heeds_modes)
 		return err;
 	err = visit_key(c, bucket, name, key, &v);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #define RECORD_VERSION 1u
-#define RECORD_VERSION_MODES 2u
 #define RECORD_FIXED 17u
 #define LIST_MAX 4096u /* bytes */
 
@@ -55,15 +54,13 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 				 : VS_ERR_NOMEM;
 
 	/* That of a later release counts as absent, and so allows nothing. */
-	if (!err && len > RECORD_FIXED &&
-	    (*record == RECORD_VERSION || *record == RECORD_VERSION_MODES) &&
+	if (!err && len > RECORD_FIXED && *record == RECORD_VERSION &&
 	    (!buckets_is_grant(which) || get_le64(record + 9) == bucket)) {
 		text_add(document, bytes_of(record + RECORD_FIXED, len - RECORD_FIXED));
 		if (grant)
 			*grant = (struct bucket_grant){{.uid = get_le32(record + 1),
 							.gid = get_le32(record + 5)},
-						       which == BUCKET_ACL ||
-							       *record == RECORD_VERSION_MODES};
+						       which == BUCKET_ACL};
 	}
 	free(record);
 	if (document->bad)
@@ -71,47 +68,26 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 	return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err buckets_heeds_modes(struct fs *fs, uint64_t bucket, bool *out)
+enum vs_err buckets_has_public_acl(struct fs *fs, uint64_t bucket, bool *out)
 {
-	struct bucket_grant grant = {.heeds_modes = false};
-	struct text documents = {0};
-	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &documents, &grant);
+	struct text acl = {0};
+	const enum vs_err err = buckets_get(fs, bucket, BUCKET_ACL, &acl, NULL);
 
-	if (!err)
-		err = buckets_get(fs, bucket, BUCKET_ACL, &documents, &grant);
-	text_fini(&documents);
-	*out = grant.heeds_modes;
+	*out = acl.len;
+	text_fini(&acl);
 	return err;
 }
 
-struct setting {
-	struct fs *fs;
-	uint64_t bucket;
-	enum bucket_setting which;
-	struct text record;
-};
-
-/* The version is chosen here, because the transaction depends on what this reads. */
-static enum vs_err check_setting(void *arg, const struct vfs_target *t)
+static enum vs_err check_same_bucket(void *bucket, const struct vfs_target *t)
 {
-	struct setting *s = arg;
-	bool heeds_modes;
-	enum vs_err err;
-
-	if (!t || t->attr.id != s->bucket)
-		return VS_ERR_CHANGED;
-	if (s->which != BUCKET_POLICY || !s->record.len)
-		return VS_OK;
-	err = buckets_heeds_modes(s->fs, s->bucket, &heeds_modes);
-	*s->record.p = heeds_modes ? RECORD_VERSION_MODES : RECORD_VERSION;
-	return err;
+	return t && t->attr.id == *(const uint64_t *)bucket ? VS_OK : VS_ERR_CHANGED;
 }
 
 enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 			enum bucket_setting which, struct bytes document)
 {
 	uint8_t fixed[RECORD_FIXED] = {RECORD_VERSION};
-	struct setting s = {a->fs, bucket, which, {0}};
+	struct text record = {0};
 	struct vfs_xattr changes[] = {{.name = bytes_text(xattrs[which])},
 				      {.name = bytes_text(xattrs[BUCKET_ACL])}};
 	struct vfs_placement p = {.dir = OBJECT_ROOT,
@@ -120,19 +96,19 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				  .xattrs = changes,
 				  .xattr_count = which == BUCKET_POLICY ? 2 : 1,
 				  .keeps_file = true,
-				  .condition = {.check = check_setting, .arg = &s}};
+				  .condition = {.check = check_same_bucket, .arg = &bucket}};
 	enum vs_err err;
 
 	put_le32(fixed + 1, a->call.uid);
 	put_le32(fixed + 5, a->call.gid);
 	put_le64(fixed + 9, bucket);
 	if (document.len) {
-		text_add(&s.record, bytes_of(fixed, sizeof fixed));
-		text_add(&s.record, document);
-		changes->value = text_bytes(&s.record);
+		text_add(&record, bytes_of(fixed, sizeof fixed));
+		text_add(&record, document);
+		changes->value = text_bytes(&record);
 	}
-	err = s.record.bad ? VS_ERR_NOMEM : actor_place(a, &p);
-	text_fini(&s.record);
+	err = record.bad ? VS_ERR_NOMEM : actor_place(a, &p);
+	text_fini(&record);
 	return err == VS_ERR_NOTDIR ? VS_ERR_CHANGED : err;
 }
 

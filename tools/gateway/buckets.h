@@ -3,15 +3,14 @@
  *
  * A setting is the attribute trusted.veristore.cors, .policy, .acl or .tags of the directory:
  *
- *   u8 version (1 or 2) | u32 uid | u32 gid | u64 directory | document
+ *   u8 version (1) | u32 uid | u32 gid | u64 directory | document
  *
  * The ids are those of the key that set it.  Anonymous readers act as that user, so a grant exposes
  * nothing that its author cannot read.  A grant counts only on the directory that it was made for,
  * so restoring a snapshot does not bring back one that was revoked.
  *
  * The ACL public-read covers only files that others may read, and does not use the privileges of
- * root.  The same holds for a policy that has replaced it, because MinIO's tools write back the
- * policy that they are shown.  That one has version 2.
+ * root.  No policy says the same, so it is never shown as one, which tools would copy.
  *
  * Thread rule: that of the actor.
  */
@@ -57,7 +56,8 @@ enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs
 enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
 				    struct text *document, struct bucket_grant *grant);
 /*
- * An empty document removes the setting.  A change of the policy also removes the ACL.
+ * An empty document removes the setting.  A change of the policy also removes the ACL, because
+ * MinIO's tools know no other grant, and report the bucket as private afterwards.
  * VS_ERR_CHANGED: the bucket has lost that name.
  */
 enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char *name,
@@ -66,8 +66,8 @@ enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char
 /* Find the grant that allows q to everyone.  VS_ERR_ACCES: there is none. */
 enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,
 					   const struct policy_query *q, struct bucket_grant *out);
-/* Whether any grant of the bucket heeds modes. */
-enum vs_err VS_MUST_USE buckets_heeds_modes(struct fs *fs, uint64_t bucket, bool *out);
+/* Whether the bucket has the ACL public-read. */
+enum vs_err VS_MUST_USE buckets_has_public_acl(struct fs *fs, uint64_t bucket, bool *out);
 /* Whether a grant is in effect.  A policy is not once its bucket has another name. */
 enum vs_err VS_MUST_USE buckets_is_public(struct fs *fs, uint64_t bucket, const char *name,
 					  bool *out);
