@@ -2,6 +2,7 @@
 
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
+#include "engine/base/timeouts.h"
 #include "fs/coherence/cache.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
@@ -24,6 +25,7 @@ struct waiter {
 	uint64_t since_ms, barrier; /* the first barrier that begins after it */
 	struct run_clock waited;
 	bool interrupted;
+	bool met_pause; /* it has waited for a new store, which takes longer than an election */
 	size_t len;
 	uint64_t bytes[];
 };
@@ -77,6 +79,7 @@ static int verdict_of(struct gate *g, struct waiter *w, bool entered, uint64_t d
 {
 	uint64_t now = now_ms(), waited = run_clock_read(&w->waited, now, GAP_MS);
 
+	w->met_pause |= !entered;
 	if (entered &&
 	    (w->barrier <= done || w->raw.needs == RAWREQ_NOTHING || reads_in_outage(g, &w->raw)))
 		return SERVE;
@@ -91,7 +94,8 @@ static int verdict_of(struct gate *g, struct waiter *w, bool entered, uint64_t d
 		return EIO;
 	/* Programs do not expect EINTR from stat, and SA_RESTART does not repeat a FUSE request. */
 	if (w->raw.needs != RAWREQ_NOTHING && w->interrupted &&
-	    (waited >= replica_interrupt_ms(fs_config(g->glue->fs)->replica) ||
+	    (waited >= (w->met_pause ? TIMEOUT_CALL_MS
+				     : replica_interrupt_ms(fs_config(g->glue->fs)->replica)) ||
 	     proc_is_killing(w->raw.caller)))
 		return EINTR;
 	return WAIT;
