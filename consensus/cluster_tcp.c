@@ -5,6 +5,7 @@
 #include "consensus/cluster_revocation.h"
 #include "consensus/net/transport.h"
 #include "consensus/revocation.h"
+#include "consensus/service/history.h"
 #include "consensus/service/key_holder.h"
 #include "engine/base/assert.h"
 
@@ -87,6 +88,23 @@ static bool is_other_cluster(struct cluster *c, uint64_t cluster)
 	other = cluster && c->identity.cluster && cluster != c->identity.cluster;
 	mutex_unlock(&c->identity_mutex);
 	return other;
+}
+
+static struct frame_position on_position(void *arg)
+{
+	const struct cluster *c = arg;
+	const struct wire_position p =
+		c->store ? history_position(c->store) : (struct wire_position){0};
+
+	return (struct frame_position){p.term, p.nonce, p.index};
+}
+
+static bool on_excludes(void *arg, struct frame_position p)
+{
+	const struct cluster *c = arg;
+
+	return c->store &&
+	       history_excludes(c->store, &(struct wire_position){p.term, p.nonce, p.index});
 }
 
 static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
@@ -357,6 +375,8 @@ static enum vs_err listen_there(struct cluster *c)
 				      .message = on_message,
 				      .request = on_request,
 				      .admit = on_admit,
+				      .position = on_position,
+				      .excludes = on_excludes,
 				      .revoked = on_revoked,
 				      .admit_client = on_admit_client,
 				      .client = on_client,

@@ -11,6 +11,8 @@
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
 #define MAGIC_ANSWER 0x43525356u  /* "VSRC" */
 
+#define HELLO_TAKES_POSITION 1u
+
 enum { PROTOCOL_MIN_OFF = 4, VERDICT_OFF = 6, CLUSTER_OFF = 8, FROM_OFF = 16 };
 enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 
@@ -72,14 +74,21 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	writer_le32(&w, hello->format);
 	writer_u8(&w, FRAME_PROTOCOL_MAX);
 	writer_u8(&w, hello->feature_level);
-	writer_le16(&w, 0);
+	writer_le16(&w, hello->takes_position ? HELLO_TAKES_POSITION : 0);
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		writer_le64(&w, hello->incarnations[i]);
 	writer_le64(&w, hello->origin);
 	vs_assert(!w.bad);
-	memcpy(body, hello->addr, len);
-	header_seal(h, (uint32_t)len, checksum_crc32c(body, len));
-	return FRAME_HEADER_LEN + len;
+	w = writer_of(body, FRAME_HELLO_MAX - FRAME_HEADER_LEN);
+	writer_bytes(&w, hello->addr, len);
+	if (hello->position.term) {
+		writer_u8(&w, 0);
+		writer_le64(&w, hello->position.term);
+		writer_le64(&w, hello->position.nonce);
+		writer_le64(&w, hello->position.index);
+	}
+	header_seal(h, (uint32_t)w.len, checksum_crc32c(body, w.len));
+	return FRAME_HEADER_LEN + w.len;
 }
 
 /* Whole frame of a type: header and body verify.  *body points into b. */
@@ -94,6 +103,22 @@ static enum vs_err frame_split(struct bytes b, uint32_t magic, struct bytes *bod
 	if (get_le32(h + BODY_CRC_OFF) != checksum_crc32c(body->p, body->len))
 		return VS_ERR_BAD_FRAME;
 	return VS_OK;
+}
+
+/* Take the position off the end of a hello's body.  False: it is malformed. */
+static bool take_position(struct bytes *body, struct frame_position *out)
+{
+	const size_t len = strnlen(body->p, body->len);
+	struct reader r;
+
+	if (len == body->len)
+		return true;
+	r = reader_of((const uint8_t *)body->p + len + 1, body->len - len - 1);
+	out->term = reader_le64(&r);
+	out->nonce = reader_le64(&r);
+	out->index = reader_le64(&r);
+	body->len = len;
+	return reader_done(&r) && out->term;
 }
 
 enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
@@ -122,12 +147,12 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	hello.format = reader_le32(&r);
 	reader_u8(&r);
 	hello.feature_level = reader_u8(&r);
-	reader_le16(&r);
+	hello.takes_position = reader_le16(&r) & HELLO_TAKES_POSITION;
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		hello.incarnations[i] = reader_le64(&r);
 	hello.origin = reader_le64(&r);
-	if (body.len >= sizeof hello.addr || memchr(body.p, 0, body.len) || lane >= FRAME_LANES ||
-	    verdict >= FRAME_VERDICTS || !hello.from)
+	if (!take_position(&body, &hello.position) || body.len >= sizeof hello.addr ||
+	    lane >= FRAME_LANES || verdict >= FRAME_VERDICTS || !hello.from)
 		return VS_ERR_BAD_FRAME;
 	hello.lane = lane;
 	hello.verdict = verdict;

@@ -10,10 +10,11 @@
  * Hello, little-endian:
  *     0 u32 magic "VSRH"   4 u8 lowest protocol   5 u8 lane   6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
- *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 zero
+ *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 flags
  *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
- *    body: the address it listens at
+ *    body: the address it listens at.  The answer to a hello with flag 1 may add a zero byte and a
+ *          position: u64 term, u64 nonce, u64 index.  Other flags are ignored.
  * Request:
  *     0 u32 magic "VSRQ"   4 u8 protocol     5 u8 zero    6 u16 kind
  *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
@@ -41,7 +42,8 @@
 
 #define FRAME_HEADER_LEN MESSAGE_HEADER_LEN
 #define FRAME_ADDR_MAX MEMBER_ADDR_MAX /* with the final zero */
-#define FRAME_HELLO_MAX (FRAME_HEADER_LEN + FRAME_ADDR_MAX)
+#define FRAME_POSITION_LEN 24u
+#define FRAME_HELLO_MAX (FRAME_HEADER_LEN + FRAME_ADDR_MAX + FRAME_POSITION_LEN)
 #define FRAME_REQUEST_MAX MESSAGE_DATA_MAX /* bytes of a request's body */
 #define FRAME_LEN_MAX ((size_t)MESSAGE_LEN_MAX + MESSAGE_DATA_MAX)
 
@@ -90,6 +92,11 @@ struct frame_client_answer {
 	uint64_t cluster; /* 0: the member is joining, or runs release 0.3.0 */
 };
 
+/* A committed entry of one history (consensus/service/history.h).  Term 0: none. */
+struct frame_position {
+	uint64_t term, nonce, index;
+};
+
 /* What a node says of itself. */
 struct frame_hello {
 	uint64_t cluster; /* 0: joins */
@@ -102,6 +109,8 @@ struct frame_hello {
 	uint8_t feature_level; /* the highest it supports */
 	bool dialed;           /* set for admit(): it answered at the address known for its id */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/identity.h */
+	bool takes_position;
+	struct frame_position position; /* only in the answer to a node that takes it */
 	enum frame_lane lane;
 	enum frame_verdict verdict;
 	char addr[FRAME_ADDR_MAX]; /* where it listens */

@@ -87,6 +87,14 @@ struct transport_config {
 	 * FRAME_WELCOME or the reason to refuse.
 	 */
 	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
+	/*
+	 * This node's position for the answer to a hello, and whether that of an answer is of
+	 * another history.  Raft takes two logs for equal where their terms are, but histories
+	 * repeat terms. A node sends only where it has dialed, so the one with the later term keeps
+	 * them apart. Both may be NULL.
+	 */
+	struct frame_position (*position)(void *arg);
+	bool (*excludes)(void *arg, struct frame_position p);
 	/* Whether the key of a node or client is revoked.  May be NULL. */
 	bool (*revoked)(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 	/* Whether to serve this client, whose certificate has been checked. */

@@ -343,6 +343,9 @@ static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAM
 	}
 	if (!answer.verdict)
 		answer.verdict = enter(g, h);
+	if ((!answer.verdict || answer.verdict == FRAME_ROLLED_BACK) && h->takes_position &&
+	    t->config.position)
+		answer.position = t->config.position(t->config.arg);
 	if (!stream_write_all(s, buf, frame_hello_encode(&answer, buf)))
 		return "hung up";
 	if (h->from && h->to == h->from)

@@ -238,6 +238,10 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 			v = FRAME_OTHER_NODE;
 		return v ? frame_verdict_text(v) : NULL;
 	}
+	/* Before the verdict, which would have this node catch up from that history. */
+	if (l->t->config.excludes && l->t->config.excludes(l->t->config.arg, h.position))
+		return "has another history, because data directories were put back; remove the "
+		       "nodes of one history, and join them anew";
 	if (h.verdict) {
 		/* A refusal can stop this node, so it must come from the node that was dialed. */
 		if (l->t->config.refused && (!to->id || h.from == to->id) &&

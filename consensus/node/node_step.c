@@ -229,8 +229,10 @@ enum raft_verdict node_step(struct node *n, struct raft_event *ev,
 	err = raft_step(n->raft, ev, &s->update);
 	if (err) {
 		node_notify(n, NODE_NEWS_DIVERGED,
-			    "nodes %u and %u contradict each other in term %llu at index %llu",
-			    evidence->a, evidence->b, (unsigned long long)evidence->term,
+			    "nodes %u and %u contradict each other in term %llu at index %llu, as "
+			    "after data directories were put back from copies",
+			    evidence->a == evidence->b ? n->cfg.id : evidence->a, evidence->b,
+			    (unsigned long long)evidence->term,
 			    (unsigned long long)evidence->index);
 		node_fail(n, err);
 		return RAFT_REFUSED;

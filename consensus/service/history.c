@@ -164,6 +164,30 @@ enum vs_err history_verify(struct store *store, const struct wire_position *seen
 	return h.nonce == seen->nonce && seen->index <= h.last_index ? VS_OK : VS_ERR_CONFIG;
 }
 
+/* The record is read first, so the entry is not older than the record's own. */
+struct wire_position history_position(struct store *store)
+{
+	struct history_term h;
+	struct replog_boot log;
+
+	if (get_latest(store_keyspace(store), &h) || replog_boot(store, &log) ||
+	    log.applied_term != h.term)
+		return (struct wire_position){0};
+	return (struct wire_position){h.term, h.nonce, log.applied_index};
+}
+
+bool history_excludes(struct store *store, const struct wire_position *seen)
+{
+	struct history_term h;
+	struct replog_boot log;
+
+	if (!seen->term || replog_boot(store, &log))
+		return false;
+	if (log.applied_term > seen->term)
+		return history_verify(store, seen) == VS_ERR_CONFIG;
+	return !get(store_keyspace(store), seen->term, &h) && h.nonce != seen->nonce;
+}
+
 /* --- a mount's mark --- */
 
 /* Without a record, the nonce and the last index are 0. */

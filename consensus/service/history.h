@@ -1,5 +1,5 @@
 /*
- * history: whether this cluster's log contains an entry that a mount has seen.
+ * history: whether this cluster's log contains an entry that a mount or a peer has seen.
  *
  * Data directories that are put back from copies repeat terms, indexes and object ids.  But they
  * begin with an election, so the term of the copy ends earlier than it did before, and later terms
@@ -46,7 +46,11 @@ enum vs_err VS_MUST_USE history_extend(struct store *store, struct env *env, boo
 				       struct history_term *out);
 /* Call after a barrier.  VS_ERR_CONFIG: the entry is of another history. */
 enum vs_err VS_MUST_USE history_verify(struct store *store, const struct wire_position *seen);
-/* The same for a member or a single node.  Afterwards the mark is kept. */
+/* The last applied entry; none if its term has no record yet, or that cannot be read. */
+struct wire_position history_position(struct store *store);
+/* history_verify without a barrier.  False also if this store is too far behind to tell. */
+bool history_excludes(struct store *store, const struct wire_position *seen);
+/* history_verify for a member or a single node.  Afterwards the mark is kept. */
 enum vs_err VS_MUST_USE history_verify_mark(struct store *store, struct history_mark *m);
 /* A single node begins to write: for the mount that keeps m, or for another if m is NULL. */
 enum vs_err VS_MUST_USE history_begin_run(struct store *store, struct history_mark *m);

@@ -359,7 +359,11 @@ static void device_failed(void *arg, enum vs_err err)
 
 	if (vs_err_is_shortage(err))
 		shortage_exit(&d->process, err);
-	if (err != VS_ERR_CONFIG)
+	if (err == VS_ERR_INTERNAL)
+		snprintf(text, sizeof text,
+			 "this node has found a contradiction: the daemon ends, "
+			 "nothing more is acknowledged; see the log before this line");
+	else if (err != VS_ERR_CONFIG)
 		snprintf(text, sizeof text,
 			 "the device under the data directory failed (%s)%s: the daemon ends, "
 			 "nothing more is acknowledged; check the disk, then mount again",
