@@ -14,7 +14,6 @@
 #define SURVEY_WAIT_MS 5000u
 #define SURVEY_GRACE_PERIODS 8u
 #define PROBE_FAILING_MS 1000u
-#define RECONNECT_MS 2000u
 #define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
 
@@ -329,34 +328,6 @@ static enum vs_err survey(struct tier *t)
 	return bucket_note_check(t, BUCKET_CHECK_SURVEY, err, &t->watch.survey_ns);
 }
 
-/*
- * Established connections outlast a change of the name, the gateway or the firewall, so repeat the
- * check of a start.  If they fail too, that is an outage, which their requests record.
- */
-static void try_new_connection(struct tier *t)
-{
-	const uint64_t now_ms = tier_now_ms();
-	struct tier_config config = t->config;
-	char why[OBJSTORE_WHY_MAX] = "";
-	struct tier_state st;
-	enum vs_err err = VS_OK;
-
-	if (!t->watch.connect_ms)
-		t->watch.connect_ms = now_ms + probe_interval_ms(t);
-	if (now_ms < t->watch.connect_ms)
-		return;
-	if (!tier_state_get(t->store, NULL, &st) && !bucket_is_down(t) &&
-	    (st.mode == TIER_ACTIVE || st.mode == TIER_DETACHING)) {
-		bucket_address(t, &st);
-		config.address = st.address;
-		err = tier_check_bucket(t->store, &config, &t->stop, why);
-	}
-	if (err && bucket_list(t, "owners", &(struct objstore_listing){.each = NULL}))
-		err = VS_OK;
-	bucket_note_new_connection(t, err, why);
-	t->watch.connect_ms = tier_now_ms() + (err ? RECONNECT_MS : probe_interval_ms(t));
-}
-
 static enum vs_err survey_and_watch(struct tier *t, bool *more)
 {
 	const bool is_due = is_survey_due(t);
@@ -367,8 +338,6 @@ static enum vs_err survey_and_watch(struct tier *t, bool *more)
 		t->surveyed = true;
 	watched = tier_step_watch(t, more);
 	t->watched = t->surveyed;
-	if (t->config.monitored)
-		try_new_connection(t);
 	return watched ? watched : err;
 }
 

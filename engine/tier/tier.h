@@ -153,8 +153,6 @@ void tier_status(struct tier *t, struct tier_status *out);
 bool tier_is_unproven(struct tier *t);
 /* Wait for that and the first periodic checks, but only in the seconds after the first call. */
 void tier_await_proof(struct tier *t);
-/* Whether only the established connections to the bucket work; why has OBJSTORE_WHY_MAX bytes. */
-bool tier_lacks_new_connections(struct tier *t, char *why);
 /* What cannot be used now for lack of the bucket, for expiry_suspend. */
 uint32_t tier_unusable_kinds(struct tier *t);
 const char *tier_mode_name(enum tier_mode mode);

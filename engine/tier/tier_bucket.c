@@ -54,7 +54,6 @@ struct tier_bucket {
 	uint64_t wasted_ns GUARDED_BY(mutex);
 	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
 	struct failure check[BUCKET_CHECKS] GUARDED_BY(mutex);
-	struct failure new_connection GUARDED_BY(mutex);
 	atomic_bool logged_failure; /* and no recovery since */
 	struct refusals unreadable GUARDED_BY(mutex), undeletable GUARDED_BY(mutex);
 	struct receipt unverified[UNVERIFIED_MAX] GUARDED_BY(mutex);
@@ -197,25 +196,6 @@ bool bucket_fails_check(struct tier *t, char *why)
 bool bucket_failing(struct tier *t, char *why)
 {
 	return find_failure(t->bucket, t->bucket->failure, TIER_ACTIVITIES, FAILING_AFTER, why);
-}
-
-void bucket_note_new_connection(struct tier *t, enum vs_err err, const char *why)
-{
-	struct failure *f = &t->bucket->new_connection;
-	uint32_t count;
-
-	mutex_lock(&t->bucket->mutex);
-	count = f->count = err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ? f->count + 1 : 0;
-	snprintf(f->why, sizeof f->why, "%s", why);
-	mutex_unlock(&t->bucket->mutex);
-	if (count == FAILING_AFTER && !t->stop)
-		tier_log(t, TIER_EVENT_ERROR, "no new connection to the object store succeeds: %s",
-			 why);
-}
-
-bool tier_lacks_new_connections(struct tier *t, char *why)
-{
-	return find_failure(t->bucket, &t->bucket->new_connection, 1, FAILING_AFTER, why);
 }
 
 bool bucket_is_wrong(struct tier *t)

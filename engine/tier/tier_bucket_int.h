@@ -108,8 +108,6 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
 /* Whether one of the checks from first to last counts as failed. */
 bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
-/* Record how tier_check_bucket has ended, for tier_lacks_new_connections. */
-void bucket_note_new_connection(struct tier *t, enum vs_err err, const char *why);
 /* Whether a check counts as failed; why may be NULL. */
 bool bucket_fails_check(struct tier *t, char *why);
 /* Whether the last request of a kind that uploads need has failed, unless the bucket is full. */

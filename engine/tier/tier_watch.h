@@ -32,7 +32,6 @@ struct tier_patrol {
 struct tier_watch {
 	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
 	uint64_t survey_ns;             /* the same for tier_survey */
-	uint64_t connect_ms;            /* the same for a new connection, by tier_now_ms */
 	struct chunk_id next;           /* where the samples go on */
 	struct key next_garbage;        /* empty: at the first */
 	uint64_t next_part;

@@ -71,6 +71,6 @@ vs_mount segment=4M,tier=s3://bucket/files,tier-endpoint=http://bucket:9000
 vs_expect 0 '' vs_admin tier backup
 cl_await_health tiered healthy
 : >hosts
-cl_await_health tiered 'no new connection to the tier'
+cl_await_health tiered 'resolve host'
 echo "$CL_IP bucket" >hosts
 cl_await_health tiered healthy

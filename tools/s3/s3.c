@@ -26,7 +26,7 @@
 #define REPLY_MAX (4u << 20)
 #define URL_MAX (3 * (OBJSTORE_TOKEN_MAX + 3 * OBJSTORE_URL_MAX))
 #define TRANSFER_BUFFER (256L << 10)
-#define TRUST_S 25L
+#define REUSE_S 25L
 #define MD5_LEN 16u
 #define UPLOADS_KNOWN 16384u /* an object that has lost its place here costs one download */
 #define CORRECTIONS_MAX 3u   /* of one request: the host, the region and the time */
@@ -266,11 +266,15 @@ static bool add_header(struct curl_slist **list, const char *name, const char *v
 	return longer || !*value;
 }
 
-/* An old connection or session would hide that the server's certificate no longer verifies. */
-static void limit_trust(CURL *c)
+/*
+ * An old connection, address or TLS session would hide what the next start meets: another server
+ * under that name, a firewall, or a certificate that no longer verifies.
+ */
+static void limit_reuse(CURL *c)
 {
-	curl_easy_setopt(c, CURLOPT_MAXLIFETIME_CONN, TRUST_S);
-	curl_easy_setopt(c, CURLOPT_CA_CACHE_TIMEOUT, TRUST_S);
+	curl_easy_setopt(c, CURLOPT_MAXLIFETIME_CONN, REUSE_S);
+	curl_easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
+	curl_easy_setopt(c, CURLOPT_CA_CACHE_TIMEOUT, REUSE_S);
 	curl_easy_setopt(c, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 }
 
@@ -312,8 +316,7 @@ static bool prepare(struct request *r, const struct s3_route *route,
 	for (const struct s3_header *h = headers; h->name; h++)
 		if (!add_header(list, h->name, h->value))
 			return false;
-	if (route->tls)
-		limit_trust(r->curl);
+	limit_reuse(r->curl);
 	return s3_sign(&m, credentials, authorization) &&
 	       add_header(list, "Authorization", authorization) &&
 	       !curl_easy_setopt(r->curl, CURLOPT_URL, url);

@@ -13,9 +13,9 @@
 #include "tools/gateway/wire/handshake.h"
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
+#include "tools/server/restart_program.h"
 #include "tools/supervise/supervised.h"
 
-#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -250,34 +250,6 @@ static bool is_no_directory(const char *path)
 	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
 }
 
-/* A script passes.  The section headers end an ELF file. */
-static bool is_cut_short(int fd, uint64_t size)
-{
-	Elf64_Ehdr h;
-
-	return pread(fd, &h, sizeof h, 0) == sizeof h && !memcmp(h.e_ident, ELFMAG, SELFMAG) &&
-	       h.e_ident[EI_CLASS] == ELFCLASS64 &&
-	       h.e_shoff + (uint64_t)h.e_shnum * h.e_shentsize > size;
-}
-
-static const char *check_program(void)
-{
-	const char *path = supervised_program();
-	struct stat st;
-	bool is_whole;
-	int fd;
-
-	if (!path)
-		return NULL;
-	is_whole = !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
-	fd = is_whole ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-	if (fd >= 0) {
-		is_whole = !is_cut_short(fd, (uint64_t)st.st_size);
-		close(fd);
-	}
-	return is_whole ? NULL : "the program file is missing, incomplete or not executable";
-}
-
 /* As fusermount3 reads it. */
 static bool lacks_user_allow_other(void)
 {
@@ -298,18 +270,6 @@ static const char *explain(struct dial_outcome outcome, char text[RESTART_TEXT_M
 {
 	snprintf(text, RESTART_TEXT_MAX, "%s", outcome.text);
 	return outcome.err ? text : NULL;
-}
-
-static const char *check_connections(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
-{
-	struct tier *tier = c->replica ? replica_tier(c->replica) : NULL;
-	char why[OBJSTORE_WHY_MAX];
-
-	if (!tier || !tier_lacks_new_connections(tier, why))
-		return explain(dial_failure_get(&c->worker_dials), text);
-	snprintf(text, RESTART_TEXT_MAX, "no new connection to the tier's bucket succeeds: %.200s",
-		 why);
-	return text;
 }
 
 /* What a new mount needs, but a new worker of this one does not. */
@@ -339,12 +299,14 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
 			   "removed, and the new one cannot be checked";
 	if (!obstacle)
-		obstacle = check_program();
+		obstacle = restart_check_program();
 	if (!obstacle && supervised_program_has_failed())
 		obstacle = "the installed program has failed to take over this mount; see the log, "
 			   "then run restart again";
+	if (!obstacle && restart_program_is_older())
+		obstacle = "the installed program is of an older release than the running one";
 	if (!obstacle)
-		obstacle = check_connections(c, text);
+		obstacle = explain(dial_failure_get(&c->worker_dials), text);
 	return obstacle ? obstacle : check_addresses(c, text);
 }
 
@@ -441,13 +403,13 @@ const char *restart_worker_obstacle(const struct admin_commands *c, char text[RE
 		       "down";
 	obstacle = check_files(c, tier.detached ? NULL : &tier.state);
 	if (!obstacle)
-		obstacle = check_program();
+		obstacle = restart_check_program();
 	if (!obstacle)
 		obstacle =
 			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
 	if (!obstacle && has_rejected_tls_files(c))
 		obstacle = "the certificate files are unusable";
-	return obstacle ? obstacle : check_connections(c, text);
+	return obstacle ? obstacle : explain(dial_failure_get(&c->worker_dials), text);
 }
 
 /* The file of tier-key= as it is now, or NULL. */

@@ -1,0 +1,16 @@
+/*
+ * restart_program: whether the installed program could take the place of the running one.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_RESTART_PROGRAM_H
+#define VS_TOOLS_RESTART_PROGRAM_H
+
+#include <stdbool.h>
+
+/* Why a supervisor could not execute it, as a static text; or NULL. */
+const char *restart_check_program(void);
+/* Runs each newly installed file once with --version, for up to two seconds. */
+bool restart_program_is_older(void);
+
+#endif
