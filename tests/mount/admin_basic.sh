@@ -30,6 +30,9 @@ commands=$($A --help | sed -n '/^commands:/,/^$/s/^  \([a-z]*\) .*/\1/p')
 for c in $commands; do
 	grep -q "^\.It Cm $c\( .*\)*$" "$SRC/tools/man/veristore-admin.8" || fail "the man page lacks $c"
 done
+for c in gc rebuild scrub; do
+	[ "$($A $c --help)" = "usage: veristore-admin [-s PATH] $c" ] || fail "$c --help prints a result"
+done
 
 # --- no daemon
 ends 2 "no such file" $A -s "$T/nowhere" status

@@ -158,7 +158,7 @@ enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv)
 	struct admin_frame f;
 	enum admin_exit rc = admin_plain(c, argc, argv, &f);
 
-	if (!rc && !c->json)
+	if (!rc && !c->help && !c->json)
 		puts("the node is rebuilding from its peers; see veristore-admin status");
 	return rc;
 }

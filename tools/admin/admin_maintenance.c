@@ -73,7 +73,7 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 	enum admin_exit rc = admin_plain(c, argc, argv, &f);
 	uint64_t errors;
 
-	if (rc)
+	if (rc || c->help)
 		return rc;
 	errors = admin_number(&f, "scrub_errors");
 	if (c->json) {
@@ -99,7 +99,7 @@ enum admin_exit admin_gc(struct admin_client *c, int argc, char **argv)
 	char a[HUMAN_MAX], b[HUMAN_MAX];
 	enum admin_exit rc = admin_plain(c, argc, argv, &f);
 
-	if (rc)
+	if (rc || c->help)
 		return rc;
 	if (c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
