@@ -128,6 +128,9 @@ enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *
 	struct txn_result r = {0};
 	enum vs_err err = deferred_propose(fs, t, &r);
 
+	/* The change that came first may be a later one of the same caller. */
+	if (err == VS_ERR_COND && c && c->has_given_up && c->has_given_up(c->caller))
+		return VS_ERR_TIMEOUT;
 	if (err)
 		return err;
 	if (c)

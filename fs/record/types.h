@@ -72,6 +72,9 @@ struct vfs_call {
 	bool (*in_group)(void *caller, uint32_t gid);
 	/* Whether the caller surely may not act as the owner of others' files; NULL: unknown. */
 	bool (*unprivileged)(void *caller);
+	/* Asked after a conflict.  True: do not try again, but fail with VS_ERR_TIMEOUT.  May be
+	 * NULL. */
+	bool (*has_given_up)(void *caller);
 	void *caller;
 };
 

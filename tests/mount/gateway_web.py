@@ -389,12 +389,13 @@ def private_objects():
     root("DELETE", "/shown/roots/k").expect(204)
     os.rmdir("shown/roots")
 
-    # mc copies the policy that it is shown, which would cover private objects.  A change of it ends the ACL.
-    for document in policy("shown/other"), None:
-        set_acl(app, "", PUBLIC).expect(200)
+    # mc copies the policy that it is shown, which would cover private objects.  Only its deletion ends the ACL.
+    set_acl(app, "", PUBLIC).expect(200)
+    for document, status in (policy("shown/other"), 200), (None, 403):
         app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        for path in "/shown", "/shown/plain", "/shown/hidden":
-            app.send("GET", path).expect(403)
+        app.send("GET", "/shown/hidden").expect(403)
+        for path in "/shown", "/shown/plain":
+            app.send("GET", path).expect(status)
     set_acl(root, "", PUBLIC).expect(200)
     app("GET", "/shown", query={"policy": ""}).expect(404, "NoSuchBucketPolicy")
 
@@ -409,10 +410,11 @@ def private_objects():
         root("DELETE", "/shown/home/k").expect(204)
         os.rmdir("shown/home")
 
-    # No crash can leave public-read beside the policy that replaces it.
+    # No crash can leave public-read after the deletion of the policy.
     set_acl(app, "", PUBLIC).expect(200)
-    before = applied_index()
     app("PUT", "/shown", policy("shown/other"), query={"policy": ""}).expect(204)
+    before = applied_index()
+    app("DELETE", "/shown", query={"policy": ""}).expect(204)
     assert applied_index() == before + 1
 
     # Without a grant, and under a policy alone, an upload's ACL changes no mode.

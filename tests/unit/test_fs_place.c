@@ -145,11 +145,56 @@ static void place_keeps_the_rules(void **state)
 	world_free(&w);
 }
 
+struct race {
+	struct world *world;
+	bool is_overtaken, gives_up;
+};
+
+static enum vs_err overtake_once(void *arg, const struct vfs_target *target)
+{
+	struct race *r = arg;
+
+	(void)target;
+	if (!r->is_overtaken)
+		place(r->world, r->gives_up ? "left" : "kept", 2000);
+	r->is_overtaken = true;
+	return VS_OK;
+}
+
+static bool gives_up(void *race)
+{
+	return ((const struct race *)race)->gives_up;
+}
+
+static void a_conflict_is_repeated_only_for_a_caller_that_waits(void **state)
+{
+	struct world w;
+
+	(void)state;
+	world_new(&w, 9);
+	for (int leaves = 0; leaves < 2; leaves++) {
+		const char *name = leaves ? "left" : "kept";
+		struct race r = {&w, false, leaves};
+		struct vfs_call c = {.has_given_up = gives_up, .caller = &r};
+		struct vfs_placement p = {.dir = OBJECT_ROOT,
+					  .path = nm(name),
+					  .mode = S_IFREG | 0644,
+					  .data = bytes_of(data, 1),
+					  .condition = {.check = overtake_once, .arg = &r}};
+
+		assert_int_equal(vfs_place(w.fs, &c, &p), leaves ? VS_ERR_TIMEOUT : VS_OK);
+		vfs_let_go(w.fs, p.replaced);
+		assert_true(has(&w, name, leaves ? 2000 : 1));
+	}
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(placed_as_a_whole),
 		cmocka_unit_test(place_keeps_the_rules),
+		cmocka_unit_test(a_conflict_is_repeated_only_for_a_caller_that_waits),
 
 	};
 

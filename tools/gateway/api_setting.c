@@ -37,10 +37,11 @@ static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, stru
 {
 	uint64_t deadline_ns = opstats_now_ns() + BACKUP_WAIT_NS;
 	struct text old = {0};
-	const bool may_withdraw = buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
-				  (which == BUCKET_POLICY && buckets_get(c->actor.fs, c->bucket.id,
-									 BUCKET_ACL, &old, NULL)) ||
-				  (old.len && bytes_cmp(text_bytes(&old), document) != 0);
+	const bool may_withdraw =
+		buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
+		(which == BUCKET_POLICY && !document.len &&
+		 buckets_get(c->actor.fs, c->bucket.id, BUCKET_ACL, &old, NULL)) ||
+		(old.len && bytes_cmp(text_bytes(&old), document) != 0);
 	const enum vs_err err =
 		buckets_set(&c->actor, c->bucket.id, c->request.bucket, which, document);
 

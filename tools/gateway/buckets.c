@@ -94,7 +94,7 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				  .path = bytes_text(name),
 				  .mode = S_IFDIR,
 				  .xattrs = changes,
-				  .xattr_count = which == BUCKET_POLICY ? 2 : 1,
+				  .xattr_count = which == BUCKET_POLICY && !document.len ? 2 : 1,
 				  .keeps_file = true,
 				  .condition = {.check = check_same_bucket, .arg = &bucket}};
 	enum vs_err err;

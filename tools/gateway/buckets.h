@@ -56,7 +56,7 @@ enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs
 enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
 				    struct text *document, struct bucket_grant *grant);
 /*
- * An empty document removes the setting.  A change of the policy also removes the ACL, because
+ * An empty document removes the setting.  Removing the policy also removes the ACL, because
  * MinIO's tools know no other grant, and report the bucket as private afterwards.
  * VS_ERR_CHANGED: the bucket has lost that name.
  */

@@ -525,14 +525,25 @@ static enum fault authorize_again(struct exchange *x)
 }
 
 /* Once is enough for a half close, and a second urgent byte would put the first into the stream. */
+static bool has_given_up(void *exchange)
+{
+	struct exchange *x = exchange;
+
+	if (!hangup_has_closed(x->socket))
+		return false;
+	if (hangup_is_abandoned(x->socket))
+		return true;
+	x->socket = -1;
+	return false;
+}
+
 static enum fault attempt(struct exchange *x)
 {
-	if (changes(x) && hangup_has_closed(x->socket)) {
-		if (hangup_is_abandoned(x->socket))
-			return api_fault(&x->call, VS_ERR_TIMEOUT);
-		x->socket = -1;
-	}
-	return x->route->run(&x->call);
+	if (!changes(x))
+		return x->route->run(&x->call);
+	x->call.actor.call.has_given_up = has_given_up;
+	x->call.actor.call.caller = x;
+	return has_given_up(x) ? api_fault(&x->call, VS_ERR_TIMEOUT) : x->route->run(&x->call);
 }
 
 static enum fault run(struct exchange *x)
