@@ -306,6 +306,7 @@ static enum vs_err make_node(struct cluster *c)
 	nc.seeds_index = c->identity.members_index;
 	nc.moved = c->identity.moved;
 	nc.restored = c->identity.flags & IDENTITY_RESTORED;
+	nc.confirmed = c->identity.flags & IDENTITY_CONFIRMED;
 	mutex_unlock(&c->identity_mutex);
 	err = node_new(&nc, &lc.node);
 	if (!err) {

@@ -237,7 +237,7 @@ void cluster_identity_save(struct cluster *c)
 	if (view.restored || c->rolled_back)
 		flags |= IDENTITY_RESTORED;
 	if (atomic_load(&c->entered))
-		flags |= IDENTITY_ACTIVE;
+		flags = (flags & ~(uint32_t)IDENTITY_CONFIRMED) | IDENTITY_ACTIVE;
 	c->identity_dirty |= flags != id->flags;
 	id->flags = flags;
 	if (view.committed && view.index > id->members_index) {

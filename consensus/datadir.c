@@ -192,7 +192,7 @@ static enum vs_err clear_restored(struct env *env, struct identity *id,
 				  const struct membership *unused)
 {
 	(void)unused;
-	id->flags &= ~(uint32_t)IDENTITY_RESTORED;
+	id->flags = (id->flags & ~(uint32_t)IDENTITY_RESTORED) | IDENTITY_CONFIRMED;
 	return identity_advance(env, id);
 }
 

@@ -36,6 +36,7 @@ enum identity_flag {
 	IDENTITY_ACTIVE = 8,     /* the node has taken part, so its store cannot be new */
 	IDENTITY_LEGACY = 16,    /* from version 1: the founders are unknown */
 	IDENTITY_TENTATIVE = 32, /* a founder that has met no peer: its options may still change */
+	IDENTITY_CONFIRMED = 64, /* by confirm-move, and the node has not taken part since */
 };
 
 struct identity_peer {

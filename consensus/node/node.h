@@ -62,8 +62,8 @@ struct node_config {
 	/* The members as of seeds_index, to talk to until the log reaches that entry. */
 	struct membership seeds;
 	uint64_t seeds_index;
-	struct membership moved; /* addresses that override those in the log */
-	bool restored;           /* see raft_boot */
+	struct membership moved;  /* addresses that override those in the log */
+	bool restored, confirmed; /* see raft_boot */
 	bool rebuilds; /* after a damaged page, keep the log until the rebuild; else fail */
 	struct node_net net;
 	uint32_t timeout_ms;   /* 0: 30 s */

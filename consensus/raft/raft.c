@@ -60,6 +60,7 @@ enum vs_err raft_restore(struct raft *r, const struct raft_boot *boot)
 	r->hard = boot->hard;
 	r->nonce = boot->nonce;
 	r->torn = boot->torn;
+	r->confirmed = boot->confirmed;
 	if (boot->restored)
 		rejoin_begin(r);
 	r->snapshot = *s;
@@ -170,6 +171,8 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 		r->hard.era++;
 		raft_write_hard(r, up);
 	}
+	if (r->confirmed)
+		elect_skip_terms(r, up);
 	/* The copy may predate the other members: give them time to connect. */
 	if (r->rejoin && membership_voters(&r->members) == 1)
 		r->abstain_ms = now_ms + 2ull * r->cfg.election_ms;

@@ -76,6 +76,10 @@
  * in a unanimous election.  That winner has the best log that still exists, so a cluster
  * whose disks were all moved starts again.
  *
+ * Copies that elect a leader may abandon a history that went on after they were made.  Equal terms
+ * must still mean equal logs, so the new one skips a random number of terms, at least term_gap: at
+ * the candidacy of a restored node, and at the start of one that was confirmed to be current.
+ *
  * Thread rule: pure; one owner per struct raft.
  */
 #ifndef VS_CONSENSUS_RAFT_H
@@ -97,6 +101,7 @@ struct raft_config {
 	uint32_t id;
 	uint32_t election_ms;       /* timeouts are drawn from [election_ms, 1.5 * election_ms] */
 	uint32_t heartbeat_ms;      /* at most a third of election_ms */
+	uint32_t term_gap;          /* see "Restored disks"; may be 0 */
 	uint32_t silence_ms;        /* see "Failure detection"; 0: election_ms applies */
 	uint32_t disk_ms;           /* a write older than this means a hung disk (F57) */
 	uint32_t append_bytes;      /* payload bytes of one APPEND; a larger entry goes alone */
@@ -120,8 +125,9 @@ struct raft_boot {
 	 * term if hard.damage_to covers it.
 	 */
 	uint64_t damage_from, damage_to;
-	bool restored; /* see "Restored disks" */
-	bool torn;     /* the last write was dropped; see "Damage" */
+	bool restored;  /* see "Restored disks" */
+	bool confirmed; /* the same */
+	bool torn;      /* the last write was dropped; see "Damage" */
 };
 
 /* VS_ERR_CONFIG, VS_ERR_NOMEM.  *out is owned by the caller until raft_free. */

@@ -49,6 +49,18 @@ static void enter_term(struct raft *r, struct raft_update *up, uint64_t term, ui
 	raft_write_hard(r, up);
 }
 
+static uint64_t terms_to_skip(const struct raft *r)
+{
+	const uint64_t gap = r->cfg.term_gap;
+
+	return gap ? gap + spread(r->random + r->cfg.id) % gap : 0;
+}
+
+void elect_skip_terms(struct raft *r, struct raft_update *up)
+{
+	enter_term(r, up, r->hard.term + 1 + terms_to_skip(r), 0);
+}
+
 void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_t leader)
 {
 	enum raft_role was = r->role;
@@ -211,7 +223,7 @@ static void ask_voters(struct raft *r, struct raft_update *up, enum message_type
 static void begin_vote(struct raft *r, struct raft_update *up, bool by_transfer)
 {
 	vs_assert(may_campaign(r)); /* C12 */
-	enter_term(r, up, r->hard.term + 1, r->cfg.id);
+	enter_term(r, up, r->hard.term + 1 + (r->rejoin ? terms_to_skip(r) : 0), r->cfg.id);
 	r->role = RAFT_CANDIDATE;
 	r->leader = 0;
 	r->vote_count = 0;

@@ -68,6 +68,7 @@ struct raft {
 	uint64_t earlier_support_ms; /* support_ms when this term began */
 	uint64_t resigned_until_ms;  /* it does not campaign before then */
 	bool torn;
+	bool confirmed;      /* from raft_boot */
 	uint64_t abstain_ms; /* until then it has no part in elections (raft.h, "Restored disks") */
 	uint64_t doubt_ms;   /* until then its vote needs unanimity (raft.h, "Damage") */
 	uint64_t retry_term; /* the last term that followed a split vote early */
@@ -137,6 +138,7 @@ struct progress *raft_peer(struct raft *r, uint32_t id);
 
 /* raft_elect.c */
 void elect_timer(struct raft *r);
+void elect_skip_terms(struct raft *r, struct raft_update *up);
 void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_t leader);
 /* The connections of a peer ended. */
 void elect_lost(struct raft *r, uint32_t peer);

@@ -27,7 +27,8 @@ fork_history() # COMMAND
 		fusermount3 -uz "$T/m$n"
 		rm -r "$T/d$n"
 		mv "$T/copy$n" "$T/d$n"
-		"$1" vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
+		# That release skips no terms afterwards, like a disk image that nobody takes for a copy.
+		as_released vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
 	done
 	for n in 1 2; do "$1" cl_start $n segment=4M; done
 	echo new >"$T/m1/new" || fail "the copies cannot write"
