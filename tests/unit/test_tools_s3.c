@@ -259,6 +259,23 @@ static void redirects_are_followed_within_the_domain(void **state)
 	assert_int_equal(requests, 1);
 }
 
+static void a_redirect_expires(void **state)
+{
+	const struct objstore_address address = {.url = "s3://b/p",
+						 .endpoint = "http://s3.localhost"};
+	struct s3_route r;
+
+	(void)state;
+	s3_route_init(&r, &address);
+	assert_true(s3_route_correct(&r, &(struct s3_hints){"b.eu.s3.localhost", "", false, 0}));
+	r.direct_ms = 10;
+	s3_route_expire(&r, 9);
+	assert_string_equal(r.host, "b.eu.s3.localhost");
+	s3_route_expire(&r, 10);
+	assert_string_equal(r.host, "s3.localhost");
+	assert_false(r.virtual_host);
+}
+
 /* This sends nothing. */
 static void a_redirect_cannot_leave_the_scheme_or_the_domain(void **state)
 {
@@ -576,6 +593,7 @@ int main(void)
 		cmocka_unit_test(replies_are_classified),
 		cmocka_unit_test(the_size_of_another_object_proves_nothing),
 		cmocka_unit_test(redirects_are_followed_within_the_domain),
+		cmocka_unit_test(a_redirect_expires),
 		cmocka_unit_test(a_redirect_cannot_leave_the_scheme_or_the_domain),
 		cmocka_unit_test(the_region_is_learned_and_the_endpoint_may_have_a_path),
 		cmocka_unit_test(requests_follow_the_clock_of_the_server),

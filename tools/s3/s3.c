@@ -473,7 +473,8 @@ static bool correct(const struct request *r, struct s3_route *route)
 	return r->status >= 300 && s3_route_correct(route, &hints);
 }
 
-/* Corrections that lead to an answer are kept, except for the host of a temporary redirect. */
+/* Corrections that lead to an answer are kept.  A redirect is reused like a connection, if at all.
+ */
 static enum vs_err perform(struct request *r, char *why)
 {
 	struct s3 *s = r->s3;
@@ -485,6 +486,7 @@ static enum vs_err perform(struct request *r, char *why)
 	mutex_lock(&s->mutex);
 	route = s->route;
 	mutex_unlock(&s->mutex);
+	s3_route_expire(&route, now_ms());
 	while ((err = attempt(r, &route, why)) && corrections < CORRECTIONS_MAX &&
 	       correct(r, &route)) {
 		temporary |= r->status == 307;
@@ -492,6 +494,8 @@ static enum vs_err perform(struct request *r, char *why)
 	}
 	if (!corrections || (err && err != VS_ERR_NOENT))
 		return err;
+	if (!temporary && route.direct_ms <= now_ms())
+		route.direct_ms = now_ms() + REUSE_S * 1000;
 	mutex_lock(&s->mutex);
 	if (temporary) {
 		memcpy(route.host, s->route.host, sizeof route.host);

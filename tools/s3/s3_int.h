@@ -27,13 +27,14 @@ bool s3_sign(const struct s3_message *m, const struct s3_credentials *credential
 	     char out[S3_AUTHORIZATION_MAX]);
 
 struct s3_route {
-	bool tls, virtual_host;
+	bool tls, virtual_host, origin_is_virtual;
 	char bucket[OBJSTORE_URL_MAX];
 	char origin[OBJSTORE_URL_MAX],
 		host[S3_HOST_MAX];   /* as configured and as used, with ports */
 	char path[OBJSTORE_URL_MAX]; /* of the endpoint */
 	char region[64];
 	int64_t clock_offset_s; /* the server's time less this machine's */
+	uint64_t direct_ms;     /* from then on, requests go to the configured host again */
 };
 
 /* What a refusal says about a better request.  The strings are untrusted, and may be empty. */
@@ -45,6 +46,8 @@ struct s3_hints {
 };
 
 void s3_route_init(struct s3_route *r, const struct objstore_address *address);
+/* Forget a redirect, unless direct_ms lies ahead. */
+void s3_route_expire(struct s3_route *r, uint64_t now_ms);
 /* True if r has changed, so that the request is worth repeating. */
 bool s3_route_correct(struct s3_route *r, const struct s3_hints *h);
 

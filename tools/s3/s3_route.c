@@ -20,13 +20,21 @@ void s3_route_init(struct s3_route *r, const struct objstore_address *address)
 	int host_len = (int)strcspn(host, "/");
 
 	*r = (struct s3_route){.tls = strncmp(address->endpoint, "http:", 5) != 0,
-			       .virtual_host = address->virtual_host};
+			       .origin_is_virtual = address->virtual_host};
 	snprintf(r->bucket, sizeof r->bucket, "%.*s", (int)strcspn(bucket, "/"), bucket);
 	snprintf(r->origin, sizeof r->origin, "%.*s", host_len, host);
-	snprintf(r->host, sizeof r->host, "%s%s%s", r->virtual_host ? r->bucket : "",
-		 r->virtual_host ? "." : "", r->origin);
 	snprintf(r->path, sizeof r->path, "%s", host + host_len);
 	snprintf(r->region, sizeof r->region, "%s", address->region);
+	s3_route_expire(r, 0);
+}
+
+void s3_route_expire(struct s3_route *r, uint64_t now_ms)
+{
+	if (now_ms < r->direct_ms)
+		return;
+	r->virtual_host = r->origin_is_virtual;
+	snprintf(r->host, sizeof r->host, "%s%s%s", r->virtual_host ? r->bucket : "",
+		 r->virtual_host ? "." : "", r->origin);
 }
 
 static size_t name_len(const char *host)
