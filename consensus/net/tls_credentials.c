@@ -476,6 +476,21 @@ static uint64_t hash_of_names(X509 *cert)
 }
 
 /* Verify our own certificate as a peer with the same CA file would. */
+/*
+ * A member learns from a client's chain when that client's copy of the root expires.  OpenSSL adds
+ * the root by itself only to a lone certificate.
+ */
+static void send_root(const struct tls_credentials *c, const STACK_OF(X509) * verified)
+{
+	X509 *root = sk_X509_value(verified, sk_X509_num(verified) - 1);
+	STACK_OF(X509) *sent = NULL;
+
+	SSL_CTX_get0_chain_certs(c->ctx, &sent);
+	if (sk_X509_num(sent) > 0 && X509_self_signed(root, 0) == 1 &&
+	    X509_cmp(root, sk_X509_value(sent, sk_X509_num(sent) - 1)))
+		(void)SSL_CTX_add1_chain_cert(c->ctx, root);
+}
+
 static int verify_chain(struct tls_credentials *c, int purpose)
 {
 	X509_STORE_CTX *verify = X509_STORE_CTX_new();
@@ -498,6 +513,8 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 			narrow_validity(c, sk_X509_value(chain, i), true);
 			c->authorities += key_hash(sk_X509_value(chain, i));
 		}
+		if (error == X509_V_OK && c->identity.role != TLS_MEMBER)
+			send_root(c, chain);
 	}
 	X509_STORE_CTX_free(verify);
 	ERR_clear_error();
