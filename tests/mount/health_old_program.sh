@@ -1,17 +1,20 @@
 #!/bin/bash
-# Health notices that an older release was installed over the running program.
+# Health notices that the path by which the daemon was started no longer has a usable program.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_release.sh"
 
 built=$(command -v veristore)
 mkdir "$T/bin"
-install "$built" "$T/bin"
+ln -s "$built" "$T/bin"
 PATH=$T/bin:$PATH
 for options in segment=4M segment=4M,supervise; do
 	vs_mount $options
-	install "$RELEASE_TREE/build/release/veristore" "$T/bin"
+	ln -sf "$RELEASE_TREE/build/release/veristore" "$T/bin"
 	cl_await_health "$DATA" 'older release'
+	rm "$T/bin/veristore"
+	head -c 100K "$built" | install /dev/stdin "$T/bin/veristore"
+	cl_await_health "$DATA" 'incomplete'
 	install "$built" "$T/bin"
 	cl_await_health "$DATA" healthy
 	vs_unmount

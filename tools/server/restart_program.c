@@ -1,26 +1,51 @@
 #include "tools/server/restart_program.h"
 
 #include "engine/base/thread.h"
+#include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
 #include "tools/supervise/supervised.h"
 
 #include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define OWN_PROGRAM "/proc/self/exe"
-#define DELETED " (deleted)"
 #define ANSWER_MS 2000
+
+static char started_as[MOUNTINFO_PATH_MAX];
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+	return a->st_dev == b->st_dev && a->st_ino == b->st_ino &&
+	       a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+void restart_note_program(void)
+{
+	struct stat found, own;
+
+	if (mountinfo_absolute((const char *)getauxval(AT_EXECFN), started_as) ||
+	    stat(started_as, &found) || stat(OWN_PROGRAM, &own) || !is_same_file(&found, &own))
+		*started_as = 0;
+}
+
+/* NULL: unknown. */
+static const char *installed_program(void)
+{
+	if (supervised_program())
+		return supervised_program();
+	return *started_as ? started_as : NULL;
+}
 
 /* A script passes.  The section headers end an ELF file. */
 static bool is_cut_short(int fd, uint64_t size)
@@ -34,7 +59,7 @@ static bool is_cut_short(int fd, uint64_t size)
 
 const char *restart_check_program(void)
 {
-	const char *path = supervised_program();
+	const char *path = installed_program();
 	struct stat st;
 	bool is_whole;
 	int fd;
@@ -51,9 +76,9 @@ const char *restart_check_program(void)
 }
 
 /* The first output of `path --version`, or "".  False: it gave no answer, but may another time. */
-static bool ask_version(char *path, char *text, size_t cap)
+static bool ask_version(const char *path, char *text, size_t cap)
 {
-	char *argv[] = {path, "--version", NULL}, *env[] = {NULL};
+	char *argv[] = {"veristore", "--version", NULL}, *env[] = {NULL};
 	posix_spawn_file_actions_t files;
 	ssize_t len = -1;
 	pid_t pid = 0;
@@ -79,20 +104,6 @@ static bool ask_version(char *path, char *text, size_t cap)
 	return len >= 0;
 }
 
-/* Without a supervisor, it is the file that has taken the name of the running one. */
-static bool find_installed(char path[PATH_MAX])
-{
-	ssize_t len;
-
-	if (supervised_program())
-		return snprintf(path, PATH_MAX, "%s", supervised_program()) < PATH_MAX;
-	len = readlink(OWN_PROGRAM, path, PATH_MAX) - (ssize_t)strlen(DELETED);
-	if (len <= 0 || memcmp(path + len, DELETED, strlen(DELETED)) != 0)
-		return false;
-	path[len] = 0;
-	return true;
-}
-
 /* A wrapper script may do anything, so it is not run. */
 static bool is_elf(const char *path)
 {
@@ -106,22 +117,17 @@ static bool is_elf(const char *path)
 	return is;
 }
 
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-	return a->st_dev == b->st_dev && a->st_ino == b->st_ino &&
-	       a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
-}
-
 bool restart_program_is_older(void)
 {
 	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of the next two */
 	static struct stat asked;
 	static bool was_older;
-	char path[PATH_MAX], text[64], version[32];
+	const char *path = installed_program();
+	char text[64], version[32];
 	struct stat installed, own;
 	bool is_older;
 
-	if (!find_installed(path) || stat(path, &installed) || stat(OWN_PROGRAM, &own) ||
+	if (!path || stat(path, &installed) || stat(OWN_PROGRAM, &own) ||
 	    is_same_file(&installed, &own) || !is_elf(path))
 		return false;
 	mutex_lock(&mutex);

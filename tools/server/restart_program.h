@@ -8,7 +8,9 @@
 
 #include <stdbool.h>
 
-/* Why a supervisor could not execute it, as a static text; or NULL. */
+/* Remember the path that was executed.  Call first, before the directory changes. */
+void restart_note_program(void);
+/* Why it could not be executed, as a static text; or NULL. */
 const char *restart_check_program(void);
 /* Runs each newly installed file once with --version, for up to two seconds. */
 bool restart_program_is_older(void);
