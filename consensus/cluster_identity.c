@@ -179,6 +179,7 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 	err = replog_boot(c->store, &b);
 	if (err)
 		return err;
+	c->saved_term = b.applied_term;
 	offered = id->offered_origin != 0;
 	cluster_origin_adopt(id, &b);
 	first = is_first_start(c);

@@ -89,6 +89,7 @@ struct cluster {
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	bool must_join;
+	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	struct stall stall[MEMBERS_MAX]; /* used by cluster_tend only */
 
 	/* Guards these once the transport runs; held while the file is written. */

@@ -5,6 +5,7 @@
 #include "consensus/cluster_int.h"
 
 #include "consensus/revocation.h"
+#include "consensus/service/history.h"
 #include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
@@ -527,6 +528,20 @@ static void tend_sessions(struct cluster *c)
 			return;
 }
 
+/*
+ * After kill -9, peers compare only what a checkpoint has.  So one follows the skipped terms that
+ * begin a history.  After an error the next call tries again.
+ */
+static void extend_history(struct cluster *c)
+{
+	uint64_t term;
+
+	service_extend_history(c->service);
+	term = history_position(c->store).term;
+	if (term >= c->saved_term + NODE_TERM_GAP && !store_checkpoint(c->store, NULL))
+		c->saved_term = term;
+}
+
 void cluster_tend(struct cluster *c)
 {
 	struct node *n = cluster_node(c);
@@ -560,7 +575,7 @@ void cluster_tend(struct cluster *c)
 		if (!err)
 			err = cluster_feature_begin(c);
 		if (!err && c->owner.mark)
-			service_extend_history(c->service); /* before the mount shows anything */
+			extend_history(c); /* before the mount shows anything */
 		if (!err)
 			atomic_store(&c->entered, true);
 		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)
@@ -575,7 +590,7 @@ void cluster_tend(struct cluster *c)
 	if (!err)
 		err = cluster_feature_tend(c);
 	if (!err)
-		service_extend_history(c->service);
+		extend_history(c);
 	if (!err && node_leads(n)) {
 		tend_sessions(c);
 		drop_lifetimes_of_former_members(c, LIFETIMES_RECOVERED);

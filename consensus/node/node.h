@@ -27,6 +27,7 @@
 #include "consensus/raft/raft.h"
 #include "engine/store/replog.h"
 
+#define NODE_TERM_GAP 1000000u   /* more than the elections in the life of a cluster */
 #define NODE_VERSION_MAX 24u     /* bytes with the NUL */
 #define NODE_PROPOSAL_SLOTS 256u /* proposals under way at once */
 

@@ -20,7 +20,6 @@
 #define UNCOMMITTED_BYTES (64u << 20)
 #define ENTRIES_MIN (1u << 20)
 #define TERMS_MAX 4096u
-#define TERM_GAP 1000000u             /* more than the elections in the life of a cluster */
 #define BATCH_HOLD_BYTES (256u << 10) /* a shorter queue waits for the sync in progress */
 
 struct node_stepper {
@@ -114,7 +113,7 @@ enum vs_err node_step_restore(struct node *n, const struct replog_boot *b, uint6
 					   .heartbeat_ms = HEARTBEAT_MS,
 					   .silence_ms = NODE_LEADER_SILENCE_MS,
 					   .disk_ms = DISK_MS,
-					   .term_gap = TERM_GAP,
+					   .term_gap = NODE_TERM_GAP,
 					   .append_bytes = APPEND_BYTES,
 					   .inflight_bytes = INFLIGHT_BYTES,
 					   .uncommitted_bytes = UNCOMMITTED_BYTES,

@@ -43,3 +43,33 @@ for copies in '1 2' '1 2 3'; do
 		rm -r "$T/d$n"
 	done
 done
+
+# Two moves give the abandoned history the later term.  Its node must not replace the copies.
+cl_form 3
+echo base >"$T/m1/base" || fail "cannot write"
+cl_same 1 2 3
+crash 1 2 3
+for n in 1 2; do cp -a "$T/d$n" "$T/copy$n"; done
+for move in 1 2; do
+	for n in 1 2 3; do touch "$T/d$n"/veristore.stamp*; done
+	for n in 1 2 3; do cl_start $n; done
+	mkdir "$T/m3/old$move" || fail "cannot write"
+	vs_expect 0 '' cl_admin 3 snapshot
+	crash 1 2 3
+done
+for n in 1 2; do
+	rm -r "$T/d$n"
+	mv "$T/copy$n" "$T/d$n"
+	vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
+	cl_start $n
+done
+for n in 1 2; do echo new >"$T/m$n/new$n" || fail "the copies cannot write"; done
+crash 1 2
+for n in 3 1 2; do cl_start $n; done
+cl_logged 3 'has another history'
+crash 1 2 3
+for n in 1 2; do
+	vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
+	cl_start $n
+done
+cl_holds 1 new2 new
