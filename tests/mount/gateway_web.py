@@ -207,6 +207,7 @@ def forms():
     s3.post_form("/forms", fields, b"x").expect(400, "EntityTooSmall")
     s3.post_form("/forms", fields, data + b"x").expect(400, "EntityTooLarge")
     s3.post_form("/forms", fields, data, end=b"").expect(400, "MalformedPOSTRequest")
+    s3.post_form("/forms", fields, b"head\r\n--limits\r\nrest").expect(400, "MalformedPOSTRequest")
     assert s3.keys("/forms") == []
     assert s3.post_form("/forms", fields, data).expect(201).all("Key") == ["up/a;b.txt"]
     reply = s3("GET", "/forms/up/a;b.txt")
@@ -238,6 +239,7 @@ def policies():
                    {"Resource": "arn:aws:s3:::grants/${aws:userid}"}, {"Condition": {"Bool": {"aws:x": "true"}}}):
         put(policy("grants/*", **change)).expect(400, "MalformedPolicy")
     put(policy("grants/pub/*")).expect(204)
+    new_client("0")("PUT", "/grants", policy("grants/pub/*"), query={"policy": ""}).expect(204)  # as mc edits it
     for path, status in (("/pub/k", 200), ("/pub/missing", 404), ("/pub/../public", 404), ("/public", 403), ("", 403),
                          ("/pub/roots", 403), ("-missing/k", 403), ("/pub/k?tagging", 403), ("/public?cors=1", 403),
                          ("/public?versionId=1", 403)):

@@ -97,17 +97,22 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				  .xattr_count = which == BUCKET_POLICY && !document.len ? 2 : 1,
 				  .keeps_file = true,
 				  .condition = {.check = check_same_bucket, .arg = &bucket}};
-	enum vs_err err;
+	struct bucket_grant grant = {.author = a->call};
+	enum vs_err err = which == BUCKET_POLICY && !a->call.uid
+				  ? buckets_get(a->fs, bucket, which, &record, &grant)
+				  : VS_OK;
 
-	put_le32(fixed + 1, a->call.uid);
-	put_le32(fixed + 5, a->call.gid);
+	record.len = 0;
+	put_le32(fixed + 1, grant.author.uid);
+	put_le32(fixed + 5, grant.author.gid);
 	put_le64(fixed + 9, bucket);
 	if (document.len) {
 		text_add(&record, bytes_of(fixed, sizeof fixed));
 		text_add(&record, document);
 		changes->value = text_bytes(&record);
 	}
-	err = record.bad ? VS_ERR_NOMEM : actor_place(a, &p);
+	if (!err)
+		err = record.bad ? VS_ERR_NOMEM : actor_place(a, &p);
 	text_fini(&record);
 	return err == VS_ERR_NOTDIR ? VS_ERR_CHANGED : err;
 }

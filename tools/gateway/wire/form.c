@@ -165,17 +165,24 @@ static bool read_head(struct form *f)
 	return true;
 }
 
-/* The last bytes wait, because a delimiter may begin among them. */
-static struct bytes read_file(struct form *f)
+/*
+ * The last bytes wait, because a delimiter may begin among them.  False: the file contains the
+ * boundary, so its end is unknown.
+ */
+static bool read_file(struct form *f, struct bytes *content)
 {
 	const size_t left = f->input.len - f->used, held = strlen(f->delimiter);
 	const char *start = f->input.p + f->used, *end = memmem(start, left, f->delimiter, held);
 	const size_t len = end ? (size_t)(end - start) : left > held ? left - held : 0;
 
 	f->used += len;
-	if (end)
-		f->state = FORM_COMPLETE;
-	return bytes_of(start, len);
+	*content = bytes_of(start, len);
+	if (!end || left - len < held + 2)
+		return true;
+	if (memcmp(end + held, "--", 2) != 0 && memcmp(end + held, "\r\n", 2) != 0)
+		return false;
+	f->state = FORM_COMPLETE;
+	return true;
 }
 
 enum fault form_feed(struct form *f, struct bytes body, struct bytes *content)
@@ -193,7 +200,5 @@ enum fault form_feed(struct form *f, struct bytes body, struct bytes *content)
 		return FAULT_UNAVAILABLE;
 	if (!read_head(f))
 		return FAULT_FORM;
-	if (f->state == FORM_IN_FILE)
-		*content = read_file(f);
-	return FAULT_NONE;
+	return f->state != FORM_IN_FILE || read_file(f, content) ? FAULT_NONE : FAULT_FORM;
 }
