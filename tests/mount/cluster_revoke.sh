@@ -98,9 +98,11 @@ cl_admin $a revoke list --json | jq -e --arg key "$key" --argjson node "$gone" '
 	any(.name == "spare" and .node == 0)' >/dev/null || fail "$(cl_admin $a revoke list)"
 cl_admin $a metrics | grep -x 'veristore_revoked_keys 2' >/dev/null || fail "wrong metric"
 
-# A renewed certificate does not help, and neither does a restart of the others.
+# A renewed certificate does not help, and neither does a restart of the others.  The node is
+# restarted: if it applied its revocation before it was cut off, it would not reload the files.
 cert "$gone"
-cl_logged "$gone" "TLS files reloaded"
+cl_stop "$gone"
+start "$gone"
 cl_stop $a
 cl_kill $b
 rm "$T/d$a/veristore.revoked" || fail "node $a has no copy of the list"
