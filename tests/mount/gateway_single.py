@@ -729,6 +729,17 @@ def upgraded():
     assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.888Z")
 
 
+def copied_over():
+    """With release 4635dde, root has run cp -a over two multipart objects, and left their MD5s."""
+    rclone = new_client("--user", "0")
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    subprocess.check_call(["cp", "-a", "old/later", "old/again"])
+    for key in "earlier", "later", "again":
+        found = rclone("HEAD", "/old/" + key).expect(200).headers
+        told = base64.b64decode(found["x-amz-meta-md5chksum"] or "").hex() or found["etag"].strip('"')
+        assert told == etag_of(b"BBBB\n").strip('"'), (key, found)
+
+
 def released():
     """Release 4635dde has stored these.  They keep what it showed, unless its mount has edited them."""
     def shown(client, key):

@@ -128,6 +128,12 @@ vs_mount "s3=$S3"
 cases released
 vs_unmount
 
+DATA=$T/copied-over
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/8.backup" "$DATA"
+vs_mount "s3=$S3"
+cases copied_over
+vs_unmount
+
 # Version 1 of the MD5s of chunks, and of the CRC of a part.
 DATA=$T/chunks
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/7.backup" "$DATA"

@@ -18,7 +18,8 @@
 #define REDATED_LEN 9u /* before the digest */
 #define TIME_TEXT_MAX 48u
 #define PART_SIZE_LEN 5u
-#define NAMES_MAX 65536u /* as for listxattr(2) */
+#define S3CMD_ENCRYPTED "x-amz-meta-s3tools-gpgenc" /* then its MD5 is that of the plaintext */
+#define NAMES_MAX 65536u                            /* as for listxattr(2) */
 
 _Static_assert(META_STAMP_MAX >= 128 + (METADATA_ITEM_MAX - 1) * META_HEADERS_MAX, "all items fit");
 _Static_assert(META_DIGEST_MAX == REDATED_LEN + STORED_DIGEST_MIN + META_SUM_MAX, "a digest fits");
@@ -502,8 +503,7 @@ bool meta_find_proof(const struct version *v, const struct meta_stamp *s,
 	} else if (meta_tool_md5(all, META_RCLONE_MD5, claimed) ||
 		   meta_tool_md5(all, META_S3CMD_ATTRS, claimed)) {
 		out->md5 = get_be64(claimed);
-		/* If s3cmd has encrypted a file, its MD5 is that of the plaintext. */
-		if (meta_header(all, "x-amz-meta-s3tools-gpgenc"))
+		if (meta_header(all, S3CMD_ENCRYPTED))
 			out->otherwise = META_REFUTED_VALIDATORS;
 	} else {
 		out->exists = false;
@@ -530,6 +530,33 @@ static bool is_current(const struct meta_stamp *s, const struct version *v,
 	return (agrees && !lists_items(s)) || !metadata_is_validator(x->name);
 }
 
+/* Only an upload keeps an MD5 that is known to be wrong.  Any other is left from another content.
+ */
+static bool has_wrong_md5(const struct version *v, const struct meta_stamp *s,
+			  const struct meta_headers *m)
+{
+	struct meta_proof proof = {.md5 = get_be64(v->digest.md5), .part_size = v->digest.parts};
+	uint8_t claimed[META_MD5_LEN];
+
+	if (v->has_digest ? s->is_own && v->attr.date.origin == OBJECT_ORIGIN_CURRENT
+			  : !meta_stamp_proof(v, s, &proof))
+		return false;
+	if (proof.part_size || meta_header(m, S3CMD_ENCRYPTED))
+		return false;
+	return (meta_tool_md5(m, META_RCLONE_MD5, claimed) && get_be64(claimed) != proof.md5) ||
+	       (meta_tool_md5(m, META_S3CMD_ATTRS, claimed) && get_be64(claimed) != proof.md5);
+}
+
+static void remove_validators(struct meta_headers *m)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!metadata_is_validator(m->xattr[n].name))
+			m->xattr[kept++] = m->xattr[n];
+	m->count = kept;
+}
+
 enum vs_err meta_keep_current(struct actor *a, const struct version *v, const struct meta_stamp *s,
 			      struct meta_headers *out)
 {
@@ -538,6 +565,8 @@ enum vs_err meta_keep_current(struct actor *a, const struct version *v, const st
 	size_t len;
 	enum vs_err err;
 
+	if (v->refuted || has_wrong_md5(v, s, out))
+		remove_validators(out);
 	if (!meta_describes_content(out) || (s->is_old_copy && !v->refuted))
 		return VS_OK;
 	/* Neither a directory nor an upload of release 0.3.0 was put with a stamp. */
@@ -554,8 +583,7 @@ enum vs_err meta_keep_current(struct actor *a, const struct version *v, const st
 	is_outdated = err && v->attr.date.origin == OBJECT_ORIGIN_OLD_WRITE;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!describes_content(&out->xattr[n]) ||
-		    (!is_outdated && is_current(s, v, &out->xattr[n]) &&
-		     !(v->refuted && metadata_is_validator(out->xattr[n].name))))
+		    (!is_outdated && is_current(s, v, &out->xattr[n])))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
