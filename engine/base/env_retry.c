@@ -378,9 +378,13 @@ static enum vs_err retry_lock(struct env *e, const char *name)
 {
 	enum vs_err err = self(e)->below->ops->lock(self(e)->below, name);
 
-	if (!err)
-		ballast_start(&self(e)->ballast);
-	return err;
+	if (err)
+		return err;
+	ballast_start(&self(e)->ballast);
+	/* There even a start needs new space, and an idle store would meet no refusal before it. */
+	if (e->copies_on_write)
+		quota_watch(&self(e)->quota);
+	return VS_OK;
 }
 
 static enum vs_err retry_space(struct env *e, struct env_space *out)

@@ -16,11 +16,14 @@
 struct quota {
 	struct env *env;
 	_Atomic uint64_t refused_bytes; /* 0: not reached */
-	_Atomic uint64_t trial_ns;      /* no trial before this time */
+	_Atomic uint64_t tried_ns;      /* of the last trial; UINT64_MAX during one */
+	_Atomic bool is_watched;
 };
 
 /* A file could not grow by so much.  This has no effect if the disk is visibly full. */
 void quota_note_refusal(struct quota *q, uint64_t bytes);
+/* From now on, also make a trial now and then while it is not reached. */
+void quota_watch(struct quota *q);
 /* May block for a trial. */
 bool quota_is_reached(struct quota *q);
 

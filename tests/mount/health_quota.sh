@@ -1,0 +1,25 @@
+#!/bin/bash
+# Health reports a btrfs quota that is lowered below what an idle store uses.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+need mkfs.btrfs btrfs
+[ "$(id -u)" = 0 ] || skip "mounting a disk needs root"
+
+DISK=$T/disk
+mkdir "$DISK"
+truncate -s 400M "$T/image"
+mkfs.btrfs -q "$T/image" >/dev/null || fail "mkfs.btrfs"
+mount -o loop "$T/image" "$DISK" || skip "cannot mount btrfs"
+btrfs quota enable "$DISK" || fail "no quota"
+DATA=$DISK/data
+vs_mount segment=4M
+echo kept >"$MNT/file"
+vs_remount
+sleep 3 # for the writes of the start
+vs_expect 0 healthy vs_admin health
+{ btrfs -q filesystem sync "$DISK" && btrfs qgroup limit 1m "$DISK"; } || fail "no limit"
+cl_await_health "$DATA" 'space'
+btrfs qgroup limit none "$DISK" || fail "the limit stays"
+cl_await_health "$DATA" healthy
+vs_unmount
+umount -l "$DISK"
