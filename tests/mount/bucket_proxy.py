@@ -7,6 +7,7 @@ contains TEXT.  Actions:
   stall    send no reply for as long as the rule is there
   hold     the same, but forward the request first
   drop     close the connection
+  expire   add the header of a lifecycle rule to the reply
   NUMBER   answer with that status
   CODE     answer 403 with that error code, such as AccessDenied
 """
@@ -51,7 +52,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         elif action.isdigit():
             self.reply(int(action), [], b"")
-        elif action not in ("", "hold"):
+        elif action not in ("", "hold", "expire"):
             self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
@@ -60,10 +61,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
             response = server.getresponse()
             while self.action(body) == "hold":
                 time.sleep(0.1)
-            self.reply(response.status, response.getheaders(), response.read())
+            expiry = [("x-amz-expiration", 'expiry-date="Fri, 01 Jan 2100 00:00:00 GMT", rule-id="r"')]
+            self.reply(response.status, response.getheaders() + expiry * (action == "expire"), response.read())
             server.close()
 
-    do_GET = do_PUT = do_DELETE = forward
+    do_GET = do_HEAD = do_PUT = do_DELETE = forward
 
 
 http.server.ThreadingHTTPServer.request_queue_size = 64

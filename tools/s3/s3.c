@@ -72,7 +72,7 @@ struct request {
 	uint64_t patience_ms, heard_ms, longest_silence_ms;
 	curl_off_t up, down; /* bytes so far */
 	uint32_t segments;   /* of TCP */
-	char content_range[64];
+	char content_range[64], expiration[16];
 	char etag[2 * MD5_LEN + 4], version[8], region[64], date[64], location[S3_HOST_MAX];
 	struct s3_reply reply;
 };
@@ -330,6 +330,7 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
+	curl_easy_setopt(c, CURLOPT_NOBODY, (long)!strcmp(r->method, "HEAD"));
 	curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, (long)r->s3->timeout_ms);
 	curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, r->body.len ? 0L : 256L);
 	curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, ((long)r->s3->timeout_ms + 999) / 1000);
@@ -429,6 +430,7 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 		get_header(r, "x-amz-version-id", r->version, sizeof r->version);
 		get_header(r, "x-amz-bucket-region", r->region, sizeof r->region);
 		get_header(r, "Content-Range", r->content_range, sizeof r->content_range);
+		get_header(r, "x-amz-expiration", r->expiration, sizeof r->expiration);
 		get_header(r, "Date", r->date, sizeof r->date);
 		get_header(r, "Location", r->location, sizeof r->location);
 	}
@@ -626,6 +628,33 @@ static bool listing_lacks(struct objstore *o, const char *name, int64_t len)
 	char why[OBJSTORE_WHY_MAX];
 
 	return !o->list(o, &listing, why) && l.size < len && !*listing.token;
+}
+
+static void note_first(void *arg, const char *name, uint64_t len)
+{
+	char *first = arg;
+
+	(void)len;
+	if (!*first)
+		snprintf(first, OBJSTORE_URL_MAX, "%s", name);
+}
+
+enum vs_err s3_find_expiry(struct objstore *o, const char *prefix, bool *expires)
+{
+	char name[OBJSTORE_URL_MAX] = "", why[OBJSTORE_WHY_MAX];
+	struct objstore_listing listing = {.prefix = prefix, .each = note_first, .arg = name};
+	enum vs_err err = o->list(o, &listing, why);
+	struct request r;
+
+	*expires = false;
+	if (err || !*name)
+		return err;
+	request_init(&r, o, "HEAD", name);
+	err = perform(&r, why);
+	free(r.text);
+	/* Amazon S3 on Outposts sends the value "NotImplemented". */
+	*expires = !err && *r.expiration && strcmp(r.expiration, "NotImplemented") != 0;
+	return err;
 }
 
 static bool is_other_range(const struct request *r, uint32_t off)

@@ -34,6 +34,8 @@ enum s3_upload {
 };
 /* Try an upload under an unused name. */
 enum s3_upload s3_try_upload(struct objstore *o, const char *name);
+/* Whether a lifecycle rule will delete the first object with that prefix. */
+enum vs_err VS_MUST_USE s3_find_expiry(struct objstore *o, const char *prefix, bool *expires);
 
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;

@@ -546,6 +546,9 @@ void health_assess(const struct health_facts *f, struct health *out)
 	if (f->uploads_denied)
 		health_report(out, TIER_UNAVAILABLE, 0,
 			      "the tier's bucket denies this node's uploads");
+	if (f->packs_expire)
+		health_report(out, TIER_EXPIRES, 0,
+			      "a lifecycle rule of the tier's bucket will delete its packs");
 	if (f->locked_out)
 		health_report(
 			out, LOCKED_OUT, 0,

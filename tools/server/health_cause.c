@@ -156,6 +156,9 @@ static const struct {
 		{"tier-damaged", HEALTH_DEGRADED,
 		 "run 'veristore-admin scrub', which repairs packs from local copies and "
 		 "names the files to restore from a backup; old versions do not expire meanwhile"},
+	[TIER_EXPIRES] = {"tier-expires", HEALTH_DEGRADED,
+			  "remove the rule that expires current objects; this is checked once a "
+			  "minute"},
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},

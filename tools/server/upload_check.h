@@ -1,8 +1,9 @@
 /*
- * upload_check: whether this node may write to the tier's bucket.  An idle node and a follower only
- * read it, so they would learn that after a restart or an election.
+ * upload_check: whether this node may write to the tier's bucket, and whether the bucket will keep
+ * the packs.  An idle node and a follower only read it, so they would learn the first after a
+ * restart or an election.
  *
- * Thread rule: one thread calls the step; any may read `denied`.
+ * Thread rule: one thread calls the step; any may read `denied` and `expires`.
  */
 #ifndef VS_TOOLS_UPLOAD_CHECK_H
 #define VS_TOOLS_UPLOAD_CHECK_H
@@ -12,7 +13,8 @@
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, due_ns;
-	atomic_bool denied;
+	bool keeps_probes; /* so no more are sent with these credentials */
+	atomic_bool denied, expires;
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */
