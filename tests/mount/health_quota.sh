@@ -14,8 +14,7 @@ btrfs quota enable "$DISK" || fail "no quota"
 DATA=$DISK/data
 vs_mount segment=4M
 echo kept >"$MNT/file"
-vs_remount
-sleep 3 # for the writes of the start
+sleep 30 # until the store has nothing more to write
 vs_expect 0 healthy vs_admin health
 { btrfs -q filesystem sync "$DISK" && btrfs qgroup limit 1m "$DISK"; } || fail "no limit"
 cl_await_health "$DATA" 'space'
