@@ -136,6 +136,7 @@ bool cluster_trusts(struct cluster *c, struct bytes pem);
 bool cluster_probe(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
 /* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
+bool cluster_has_other_history(struct cluster *c, uint32_t peer);
 
 /* node_member_remove, and retire the id for good.  Also the errors of store_propose. */
 enum vs_err VS_MUST_USE cluster_remove_member(struct cluster *c, uint32_t id);

@@ -510,6 +510,11 @@ bool cluster_trusts(struct cluster *c, struct bytes pem)
 	return c->transport && transport_trusts(c->transport, pem);
 }
 
+bool cluster_has_other_history(struct cluster *c, uint32_t peer)
+{
+	return c->transport && transport_has_other_history(c->transport, peer);
+}
+
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX])
 {
 	return c->transport && transport_tls_failure(c->transport, peer, why);

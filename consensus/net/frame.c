@@ -222,6 +222,9 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_MUST_JOIN] =
 			"belongs to another cluster; a new member needs join=, not cluster=",
 		[FRAME_REVOKED] = "has a revoked certificate",
+		[FRAME_OTHER_HISTORY] =
+			("has another history, because data directories were put back; "
+			 "remove the nodes of one history, and join them anew"),
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

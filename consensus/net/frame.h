@@ -13,8 +13,8 @@
  *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 flags
  *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
- *    body: the address it listens at.  The answer to a hello with flag 1 may add a zero byte and a
- *          position: u64 term, u64 nonce, u64 index.  Other flags are ignored.
+ *    body: the address it listens at.  One for a node that has sent flag 1 may add a zero byte and
+ *          a position: u64 term, u64 nonce, u64 index.  Other flags are ignored.
  * Request:
  *     0 u32 magic "VSRQ"   4 u8 protocol     5 u8 zero    6 u16 kind
  *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
@@ -71,8 +71,8 @@ enum frame_verdict {
 	FRAME_OTHER_ORIGIN,  /* a founder that began with other files */
 	FRAME_NOT_YET,       /* dial again */
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
-	FRAME_REVOKED, /* its key is; only from feature level 3, as older nodes cannot decode this
-			*/
+	FRAME_REVOKED,       /* its key is; only from feature level 3, as older nodes lack this */
+	FRAME_OTHER_HISTORY, /* only for a hello with a position */
 	FRAME_VERDICTS,
 };
 
@@ -110,7 +110,7 @@ struct frame_hello {
 	bool dialed;           /* set for admit(): it answered at the address known for its id */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/identity.h */
 	bool takes_position;
-	struct frame_position position; /* only in the answer to a node that takes it */
+	struct frame_position position; /* only for a node that takes it */
 	enum frame_lane lane;
 	enum frame_verdict verdict;
 	char addr[FRAME_ADDR_MAX]; /* where it listens */

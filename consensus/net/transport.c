@@ -101,6 +101,16 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 	return h;
 }
 
+struct frame_position transport_position(const struct transport *t)
+{
+	return t->config.position ? t->config.position(t->config.arg) : (struct frame_position){0};
+}
+
+bool transport_excludes(const struct transport *t, const struct frame_hello *h)
+{
+	return t->config.excludes && t->config.excludes(t->config.arg, h->position);
+}
+
 enum vs_err transport_read_hello(struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
 				 struct frame_hello *out)
 {
@@ -337,6 +347,17 @@ bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_
 	return why[0];
 }
 
+bool transport_has_other_history(struct transport *t, uint32_t peer)
+{
+	bool has = false;
+
+	mutex_lock(&t->mutex);
+	for (const struct peer *p = t->peers; p < t->peers + t->peer_count; p++)
+		has |= p->used && p->id == peer && p->has_other_history;
+	mutex_unlock(&t->mutex);
+	return has;
+}
+
 void transport_set_cluster(struct transport *t, uint64_t cluster)
 {
 	atomic_store(&t->cluster, cluster);
@@ -397,6 +418,7 @@ static struct peer *peer_set(struct transport *t, uint32_t id, const char *addr)
 		p->id = id;
 		p->generation++;
 		p->tls_failure[0] = 0;
+		p->has_other_history = false;
 		p->said.count = 0;
 		snprintf(p->addr, sizeof p->addr, "%s", addr ? addr : "");
 	}

@@ -88,10 +88,9 @@ struct transport_config {
 	 */
 	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
 	/*
-	 * This node's position for the answer to a hello, and whether that of an answer is of
-	 * another history.  Raft takes two logs for equal where their terms are, but histories
-	 * repeat terms. A node sends only where it has dialed, so the one with the later term keeps
-	 * them apart. Both may be NULL.
+	 * This node's position for a hello, and whether that of a peer is of another history.  Raft
+	 * takes two logs for equal where their terms are, but histories repeat terms.  Only the
+	 * node with the later term can tell.  Both may be NULL.
 	 */
 	struct frame_position (*position)(void *arg);
 	bool (*excludes)(void *arg, struct frame_position p);
@@ -151,6 +150,8 @@ bool transport_trusts(struct transport *t, struct bytes pem);
 bool transport_is_named(struct transport *t);
 /* Whether the last attempt to dial this peer failed in TLS or over a certificate, and why. */
 bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_MAX]);
+/* Whether that attempt showed that the peer has another history. */
+bool transport_has_other_history(struct transport *t, uint32_t peer);
 
 /* A node that joined has learned its cluster. */
 void transport_set_cluster(struct transport *t, uint64_t cluster);

@@ -341,11 +341,13 @@ static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAM
 		host_of(t, s, h, host);
 		answer.verdict = transport_judge(t, h, s->tls, 0, host);
 	}
+	if ((!answer.verdict || answer.verdict == FRAME_ROLLED_BACK) && h->takes_position) {
+		answer.position = transport_position(t);
+		if (transport_excludes(t, h))
+			answer.verdict = FRAME_OTHER_HISTORY;
+	}
 	if (!answer.verdict)
 		answer.verdict = enter(g, h);
-	if ((!answer.verdict || answer.verdict == FRAME_ROLLED_BACK) && h->takes_position &&
-	    t->config.position)
-		answer.position = t->config.position(t->config.arg);
 	if (!stream_write_all(s, buf, frame_hello_encode(&answer, buf)))
 		return "hung up";
 	if (h->from && h->to == h->from)

@@ -47,6 +47,7 @@ struct line {
 	int wake;      /* eventfd: something to do for the thread */
 	pthread_t thread;
 	_Atomic bool stop;
+	bool takes_position; /* the peer, by its last answer; used by the thread only */
 
 	struct mutex mutex;
 	struct stream stream GUARDED_BY(mutex);       /* fd -1: none; changed by the thread only */
@@ -72,6 +73,7 @@ struct peer {
 	char addr[FRAME_ADDR_MAX];
 	struct notices said;           /* since it was last connected or lost */
 	char tls_failure[TLS_WHY_MAX]; /* of the last attempt to dial it; "": none */
+	bool has_other_history;        /* likewise */
 };
 
 /* Whom a line is to reach, as of a moment. */
@@ -118,6 +120,9 @@ struct transport {
 
 /* transport.c */
 struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane);
+struct frame_position transport_position(const struct transport *t);
+/* Whether the sender of h has another history than this node. */
+bool transport_excludes(const struct transport *t, const struct frame_hello *h);
 /* tls may be NULL. */
 bool transport_is_revoked(const struct transport *t, const struct tls_session *tls);
 /*

@@ -208,9 +208,12 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	struct frame_hello h =
 		transport_hello(l->t, l->is_probe ? l->t->config.id : to->id, l->lane);
 	uint8_t buf[FRAME_HELLO_MAX];
+	const bool sends_position = l->takes_position;
 	enum frame_verdict v;
 	enum vs_err err;
 
+	if (sends_position)
+		h.position = transport_position(l->t);
 	socket_timeout(s->fd, INTRODUCTION_MS);
 	err = l->t->tls ? tls_handshake(l->t->tls, s->fd, false, &s->tls, text) : VS_OK;
 	*in_tls = err == VS_ERR_ACCES || err == VS_ERR_IO_READ;
@@ -224,6 +227,7 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	if (stream_write_all(s, buf, frame_hello_encode(&h, buf)) &&
 	    stream_read_all(s, buf, FRAME_HEADER_LEN))
 		err = transport_read_hello(s, buf, &h);
+	l->takes_position = !err && h.takes_position;
 	*in_tls = err == VS_ERR_IO_READ && s->tls && tls_rejected(s->tls, text);
 	if (*in_tls)
 		return text;
@@ -238,10 +242,11 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 			v = FRAME_OTHER_NODE;
 		return v ? frame_verdict_text(v) : NULL;
 	}
-	/* Before the verdict, which would have this node catch up from that history. */
-	if (l->t->config.excludes && l->t->config.excludes(l->t->config.arg, h.position))
-		return "has another history, because data directories were put back; remove the "
-		       "nodes of one history, and join them anew";
+	/* Before the verdict, which could have this node catch up from that history. */
+	if (h.verdict == FRAME_OTHER_HISTORY || transport_excludes(l->t, &h))
+		return frame_verdict_text(FRAME_OTHER_HISTORY);
+	if (h.verdict == FRAME_ROLLED_BACK && l->takes_position && !sends_position)
+		return "remembers a later start of this node; comparing histories";
 	if (h.verdict) {
 		/* A refusal can stop this node, so it must come from the node that was dialed. */
 		if (l->t->config.refused && (!to->id || h.from == to->id) &&
@@ -258,11 +263,18 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	return v ? frame_verdict_text(v) : NULL;
 }
 
-static void set_tls_failure(struct line *l, const char *why)
+/* Keep what health needs to know about an attempt to dial. */
+static void note_outcome(struct line *l, uint32_t id, const char *why, bool in_tls)
 {
+	const bool has_other_history = why && !strcmp(why, frame_verdict_text(FRAME_OTHER_HISTORY));
+
 	mutex_lock(&l->t->mutex);
-	snprintf(l->peer->tls_failure, sizeof l->peer->tls_failure, "%s", why);
+	snprintf(l->peer->tls_failure, sizeof l->peer->tls_failure, "%s", why && in_tls ? why : "");
+	l->peer->has_other_history = has_other_history;
 	mutex_unlock(&l->t->mutex);
+	/* The peer then dials again with its position, and so learns it too. */
+	if (has_other_history && id)
+		guests_cut(l->t, id);
 }
 
 /* Connect *s and greet the peer.  The result is that of greet; the caller hangs up. */
@@ -315,7 +327,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 	const char *why = call(l, to, s, text, &in_tls);
 
 	if (l->lane == FRAME_CONTROL)
-		set_tls_failure(l, why && in_tls ? why : "");
+		note_outcome(l, to->id, why, in_tls);
 	if (!why) {
 		stream_sender(s);
 		mutex_lock(&l->mutex);

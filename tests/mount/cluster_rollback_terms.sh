@@ -66,10 +66,6 @@ done
 for n in 1 2; do echo new >"$T/m$n/new$n" || fail "the copies cannot write"; done
 crash 1 2
 for n in 3 1 2; do cl_start $n; done
-cl_logged 3 'has another history'
-crash 1 2 3
-for n in 1 2; do
-	vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
-	cl_start $n
-done
+for n in 1 2 3; do cl_await_health "$T/d$n" 'has another history'; done
 cl_holds 1 new2 new
+echo later >"$T/m2/later" || fail "the copies have stopped"

@@ -324,6 +324,11 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	}
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
+	for (uint32_t i = 0; i < s->count; i++)
+		if (f->has_other_history[i])
+			health_report(h, OTHER_HISTORY, s->peer[i].id,
+				      "node %u (%s) has another history than this node",
+				      s->peer[i].id, s->peer[i].addr);
 	check_majority(s, check_tls(f, h), h);
 	if (full && is_held_up_by_starved(s))
 		h->state = h->state > HEALTH_READ_ONLY ? h->state : HEALTH_READ_ONLY;
@@ -331,7 +336,7 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 		health_report(h, NO_SPACE, full, "no space left: the disk of node %u is full",
 			      full);
 	for (uint32_t i = 0; i < s->count; i++)
-		if (!is_kept_out_by_tls(f, i))
+		if (!is_kept_out_by_tls(f, i) && !f->has_other_history[i])
 			check_member(f, &s->peer[i],
 				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
 	if (skew_in_dispute(&s->dispute, f->serves_s3, skew))

@@ -56,6 +56,7 @@ struct health_facts {
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
 	const char *missing_service;  /* see restart_missing_service */
 	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
+	bool has_other_history[MEMBERS_MAX]; /* each of cluster->peer */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
 	bool revoked[MEMBERS_MAX];         /* whether the key of each of them is */

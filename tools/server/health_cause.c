@@ -71,6 +71,9 @@ static const struct {
 		 "start the missing nodes or repair the network; only if they are lost for good "
 		 "or exit because their stores are damaged, stop a surviving node and run "
 		 "'veristore-admin force-new-cluster DATA_DIR'"},
+	[OTHER_HISTORY] = {"other-history", HEALTH_DEGRADED,
+			   "data directories were put back; stop the nodes of the history that you "
+			   "give up, remove them, and join them anew with empty directories"},
 	[UNCONFIRMED_COPY] = {"unconfirmed-copy", HEALTH_UNAVAILABLE,
 			      "start all voting nodes; or, if the copy is known to be current, "
 			      "stop that node and run 'veristore-admin confirm-move DATA_DIR'"},

@@ -138,6 +138,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		facts->old_clock_ahead_s[i] =
 			cluster_old_clock_ahead_s(cluster, &s->cluster.peer[i]);
 		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
+		facts->has_other_history[i] =
+			cluster_has_other_history(cluster, s->cluster.peer[i].id);
 		if (cluster_tls_failure(cluster, s->cluster.peer[i].id, s->tls_failure[i]))
 			facts->tls_failure[i] = s->tls_failure[i];
 	}
