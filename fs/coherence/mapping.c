@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define READ_ONLY_MS 50u
+#define OTHER_VIEW_TRIES 10u
 #define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
@@ -256,8 +257,8 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	return fragmented;
 }
 
-/* The claim is released meanwhile.  False: not done. */
-static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
+/* The claim is released meanwhile.  soon: as for notify_pages.  False: not done. */
+static bool try_drop(struct fs *fs, struct inode *i, struct mappable *m, bool soon)
 {
 	struct pages_clock began = m->pages.now;
 	uint64_t overtaken = m->overtaken;
@@ -265,7 +266,7 @@ static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 
 	m->handles++; /* keeps m */
 	inode_unclaim(&fs->table, i);
-	dropped = notify_pages(fs, i->id, m->view, 0, 0, false);
+	dropped = notify_pages(fs, i->id, m->view, 0, 0, soon);
 	inode_claim(&fs->table, i);
 	note_foreign_changes(fs, i);
 	if (dropped)
@@ -276,6 +277,11 @@ static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 	if (!--m->handles)
 		stop_tracking(i, m);
 	return dropped;
+}
+
+static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
+{
+	return try_drop(fs, i, m, false);
 }
 
 void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
@@ -431,6 +437,21 @@ void mapping_drop_all(struct fs *fs)
 }
 
 /* --- writes --- */
+
+/* The wait is bounded: a change in the other view may be waiting for a page of this one. */
+void mapping_prepare_change(struct fs *fs, struct inode *i, uint32_t view)
+{
+	for (struct mappable *m = i->mappable, *next; m; m = next) {
+		m->handles++; /* keeps its place in the list */
+		for (uint32_t n = 0; n < OTHER_VIEW_TRIES; n++)
+			if (m->view == view || !pages_are_cached(&m->pages) ||
+			    try_drop(fs, i, m, true))
+				break;
+		next = m->next;
+		if (!--m->handles)
+			stop_tracking(i, m);
+	}
+}
 
 void mapping_changing(struct inode *i, uint32_t view)
 {

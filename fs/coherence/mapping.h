@@ -82,6 +82,11 @@ void mapping_note_closed(const struct vfs_handle *h);
 /* Find out from the record whether they have missed a change. */
 void mapping_compare(struct fs *fs, struct inode *i);
 
+/*
+ * The data is about to change through this view: have the others write back and drop their pages.
+ * The claim is released meanwhile.
+ */
+void mapping_prepare_change(struct fs *fs, struct inode *i, uint32_t view);
 /* The data changes through this view: the pages of the others miss that. */
 void mapping_changing(struct inode *i, uint32_t view);
 /*

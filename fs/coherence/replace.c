@@ -2,6 +2,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
@@ -83,8 +84,9 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 	return VS_OK;
 }
 
-enum vs_err replace_prepare_change(struct fs *fs, struct inode *i)
+enum vs_err replace_prepare_change(struct fs *fs, struct inode *i, uint32_t view)
 {
+	mapping_prepare_change(fs, i, view);
 	return inode_draft(i) || name_is_pending(i) ? VS_OK : handover_await_answer(fs, i);
 }
 

@@ -17,9 +17,13 @@ enum vs_err VS_MUST_USE replace_created(struct fs *fs, struct inode *i, struct v
 enum vs_err VS_MUST_USE replace_with_empty(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* O_TRUNC: become an owner, with an empty draft. */
 enum vs_err VS_MUST_USE replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c);
-/* Call first in a write or a resize, to wait for a silent owner with the claim released. */
-enum vs_err VS_MUST_USE replace_prepare_change(struct fs *fs, struct inode *i);
-/* The same in a close or an fsync.  If the owner stays silent, a truncation is given up. */
+/*
+ * Call first in a write or a resize through that view.  It releases the claim to wait for a silent
+ * owner, and for the stores of mappings in other views.
+ */
+enum vs_err VS_MUST_USE replace_prepare_change(struct fs *fs, struct inode *i, uint32_t view);
+/* Wait for the owner in a close or an fsync.  If the owner stays silent, a truncation is given up.
+ */
 void replace_prepare_commit(struct fs *fs, struct inode *i);
 /* Call before a change of the data, which may end the draft.  from_start: it writes byte 0. */
 enum vs_err VS_MUST_USE replace_before_change(struct fs *fs, struct inode *i, bool from_start);

@@ -255,7 +255,8 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 					uint64_t size)
 {
 	struct truncation to = {fs, c, i, size};
-	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : replace_prepare_change(fs, i);
+	enum vs_err err =
+		size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : replace_prepare_change(fs, i, c->view);
 
 	if (!err)
 		err = attr_before_extend(fs, i, c, OBJECT_PROTECTED,

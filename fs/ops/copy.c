@@ -272,7 +272,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	k.to_off = to_off;
 	k.len = len;
 	inode_claim(&fs->table, b);
-	err = replace_prepare_change(fs, b);
+	err = replace_prepare_change(fs, b, to->view_number);
 	inode_unclaim(&fs->table, b);
 	if (err)
 		return err;

@@ -139,7 +139,7 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
-	err = waits ? replace_prepare_change(fs, h->inode) : VS_OK;
+	err = waits ? replace_prepare_change(fs, h->inode, h->view_number) : VS_OK;
 	if (!err)
 		err = replace_catch_up(fs, h->inode, waits);
 	inode_unclaim(&fs->table, h->inode);
@@ -307,7 +307,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	inode_claim(&fs->table, i);
-	err = replace_prepare_change(fs, i);
+	err = replace_prepare_change(fs, i, c->view);
 	if (!err && (mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE))
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
 	else if (!err)

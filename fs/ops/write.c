@@ -303,7 +303,7 @@ enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 /* None of these failures concerns the draft, which may hold later writes of others. */
 static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 {
-	const enum vs_err err = replace_prepare_change(fs, h->inode);
+	const enum vs_err err = replace_prepare_change(fs, h->inode, h->view_number);
 
 	if (h->loss == LOSS_NONE)
 		return unreported_blocks(fs, h) ? VS_ERR_LOST : err;

@@ -462,6 +462,21 @@ def a_renamed_file_works_through_o_path_and_truncate(a, b):
     assert get(b + "2") == bytes([1, 0])
 
 
+def an_older_writer_spares_a_mapping(a, b):
+    for change, result in (lambda fd: os.pwrite(fd, b"W", 3), b"SS-W--"), (lambda fd: os.ftruncate(fd, 4), b"SS--"):
+        put(a := a + "x", b"old" * 9999)
+        reader, writer = os.open(a, os.O_RDONLY), os.open(a, os.O_WRONLY)
+        os.read(reader, 1)
+        put(b := b + "x", b"------")
+        pages = mmap.mmap(os.open(a, os.O_RDWR), 0)  # in another kernel inode, because the reader is part-way
+        pages[:2] = b"SS"
+        change(writer)
+        os.fsync(writer)
+        assert pages[:len(result)] == result
+        pages.flush()
+        assert get(b) == result, get(b)
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -490,6 +505,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
     a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
-    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version]
+    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version, an_older_writer_spares_a_mapping]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
