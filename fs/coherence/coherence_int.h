@@ -15,6 +15,7 @@
 #define CONTESTS 1021u
 #define LOCKERS 251u
 #define TURNS 61u
+#define AWAY_MAPPERS 31u
 
 /* A file that another node is waiting to change; id 0: none (turn.c). */
 struct turn {
@@ -32,7 +33,8 @@ struct coherence {
 	struct references references;
 	struct turn turn[TURNS];
 	struct turn contest[CONTESTS];
-	struct turn silent[CONTESTS]; /* by id of a session that has not answered (contest.c) */
+	struct turn silent[CONTESTS];   /* by id of a session that has not answered (contest.c) */
+	struct turn away[AWAY_MAPPERS]; /* likewise (handover.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic uint64_t lock_grants;

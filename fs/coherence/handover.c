@@ -1,5 +1,6 @@
 #include "fs/coherence/handover.h"
 #include "engine/base/run_clock.h"
+#include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view.h"
@@ -126,12 +127,38 @@ uint64_t handover_find_mapper(struct fs *fs, uint64_t id)
 	return l.session == fs->session ? 0 : l.session;
 }
 
-/* session 0: nobody is asked. */
-static void ask(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
+/* session 0: nobody is asked.  False: it has not served the question. */
+static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
 {
-	if (session)
-		(void)!request(fs, session, (struct question){.kind = what, .id = id},
-			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+	return !session || !request(fs, session, (struct question){.kind = what, .id = id},
+				    &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+}
+
+/* All requests together give a silent mount the time of one failover. */
+static bool may_be_failing_over(struct fs *fs, struct turn *away, uint64_t session)
+{
+	const uint64_t now_ms = fs_now_ms(fs);
+
+	if (away->id != session || now_ms > away->until_ms + TIMEOUT_CALL_MS) {
+		away->until_ms = now_ms + TIMEOUT_FAILOVER_MS;
+		away->id = session;
+	}
+	return now_ms < away->until_ms;
+}
+
+/* Have the mount that maps the file commit what its kernel has written back. */
+static void collect_stores(struct fs *fs, uint64_t id)
+{
+	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
+		struct turn *away = &fs->coherence->away[mapper % AWAY_MAPPERS];
+
+		if (ask(fs, mapper, QUESTION_SAVE, id)) {
+			(void)atomic_compare_exchange_strong(&away->id, &mapper, 0);
+			return;
+		}
+		if (!may_be_failing_over(fs, away, mapper))
+			return;
+	}
 }
 
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
@@ -140,18 +167,18 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 
 	if (!replica_clustered(fs->replica))
 		return;
-	/* What a creator has written in place must not land in the version that replaces it. */
 	if (open_flags & VFS_OPEN_TRUNC) {
+		/* What a creator has written in place must not land in its replacement. */
 		if (!find_rival(fs, id, &other))
-			ask(fs, other, QUESTION_SETTLE, id);
-		return;
-	}
-	other = handover_find_mapper(fs, id);
-	if (other) /* so that fstat reaches handover_collect_stores */
+			(void)ask(fs, other, QUESTION_SETTLE, id);
+	} else if (handover_find_mapper(fs, id)) {
+		/* So that fstat reaches handover_collect_stores. */
 		notify_view(fs, &(struct view_update){.id = id});
-	/* What a program copies before it truncates a log must include the latest lines. */
-	if (other || ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)))
-		ask(fs, other, QUESTION_SAVE, id);
+		collect_stores(fs, id);
+	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
+		/* What a program copies before it truncates a log must include the latest lines. */
+		(void)ask(fs, other, QUESTION_SAVE, id);
+	}
 }
 
 void handover_collect_stores(struct fs *fs, uint64_t id)
@@ -161,7 +188,7 @@ void handover_collect_stores(struct fs *fs, uint64_t id)
 	if (!i)
 		return;
 	inode_put(&fs->table, i);
-	ask(fs, handover_find_mapper(fs, id), QUESTION_SAVE, id);
+	collect_stores(fs, id);
 }
 
 bool handover_is_mapped(struct fs *fs, uint64_t id)
@@ -172,12 +199,12 @@ bool handover_is_mapped(struct fs *fs, uint64_t id)
 
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
-	ask(fs, handover_find_mapper(fs, id), what, id);
+	(void)ask(fs, handover_find_mapper(fs, id), what, id);
 }
 
 void handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
-	ask(fs, session, QUESTION_FLUSH, id);
+	(void)ask(fs, session, QUESTION_FLUSH, id);
 }
 
 /* --- answering --- */

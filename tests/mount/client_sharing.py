@@ -1,4 +1,4 @@
-"""Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID]."""
+"""Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID CASE]."""
 import ctypes
 import errno
 import fcntl
@@ -490,7 +490,22 @@ def mapped_stores_outlast_the_member(a, b):
     assert get(b)[:6] == b"stored"
 
 
-CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
+def unmapped_stores_show_during_a_failover(a, b):
+    size = ctypes.c_size_t(4096)
+    put(a, bytes(4096))
+    fd = os.open(a, os.O_RDWR)
+    pages = ctypes.c_void_p(libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
+    os.close(fd)
+    ctypes.memset(pages, 1, 1)
+    os.kill(int(sys.argv[3]), signal.SIGSTOP)
+    try:
+        libc.munmap(pages, size)
+        assert get(b)[0] == 1
+    finally:
+        os.kill(int(sys.argv[3]), signal.SIGCONT)
+
+
+CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
     read_ahead_fails_no_buffered_write, a_reader_that_calls_fstat_finishes_its_version,

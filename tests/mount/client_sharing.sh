@@ -8,7 +8,7 @@
 
 unshare --pid --fork true 2>/dev/null || skip "needs root, for a PID namespace"
 
-share() # MOUNT MOUNT [PID]
+share() # MOUNT MOUNT [PID CASE]
 {
 	mkdir -p "$T/$1/$1" || fail "cannot write"
 	python3 "$SRC/tests/mount/client_sharing.py" "$T/$1/$1" "$T/$2/$1" "${@:3}" || fail "on $1 and $2"
@@ -70,4 +70,8 @@ for expected, (mount, fd) in enumerate(workers * 3):
         pathlib.Path(mount, "counter").write_text(str(expected + 1))
 END
 
-share seen1 seen2 "$(cat "$T/d$(client_field seen1 member)/veristore.pid")"
+for case in unmapped_stores_show_during_a_failover mapped_stores_outlast_the_member; do
+	member=$(client_field seen1 member)
+	vs_expect 0 '' cl_admin "$member" transfer-leader "$(client_field seen2 member)"
+	share seen1 seen2 "$(cl_pid "$member")" $case
+done
