@@ -21,6 +21,7 @@ survives() # MOUNT LOG FILE BAD_FILE
 	vs_wait 60 grep -q 'VS101[34]' "$2" || fail "$4: no message"
 	if [ "$1" = m1 ]; then
 		vs_expect 3 'waits for usable keys' veristore-admin -s d1 health
+		vs_expect 3 'waits for usable keys' veristore-admin -s d1 restart --timeout 1
 	else
 		vs_expect 2 waits veristore-admin -s "$1" health
 	fi

@@ -125,19 +125,29 @@ static enum admin_exit call(struct admin_client *c, const char *command, struct 
 	return admin_call(c, &r, out);
 }
 
+/* The reply is empty while there is no worker. */
+static bool is_starting(const struct admin_frame *status)
+{
+	struct admin_field cause;
+
+	return !admin_number(status, "supervisor_pid") &&
+	       (!status->len || !strcmp(admin_text(status, "cause", &cause), "starting"));
+}
+
 /* Ask until a worker serves.  One that names an obstacle gets only the time for a reply. */
-static enum admin_exit await_worker(struct admin_client *c, struct admin_frame *status)
+static enum admin_exit await_worker(struct admin_client *c, uint32_t limit_ms, const char *failure,
+				    struct admin_frame *status)
 {
 	struct admin_field reason;
 
 	for (uint32_t waited_ms = 0;; waited_ms += START_POLL_MS) {
 		const enum admin_exit rc = call(c, "status", status);
-		const bool is_blocked = !rc && admin_number(status, "awaits_keys");
 
-		if (rc || admin_number(status, "supervisor_pid"))
+		if (rc || !is_starting(status))
 			return rc;
-		if (status->len && waited_ms >= (is_blocked ? c->timeout_ms : c->restart_ms)) {
-			admin_say("the restart of %s has not finished: %s", c->path,
+		if (status->len &&
+		    waited_ms >= (admin_number(status, "awaits_keys") ? c->timeout_ms : limit_ms)) {
+			admin_say("the restart of %s %s: %s", c->path, failure,
 				  admin_text(status, "reason", &reason));
 			return ADMIN_FAILED;
 		}
@@ -156,7 +166,7 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 
 	if (admin_usage(c, &argc, &argv, options, 0, 0, "restart [--force]", &rc))
 		return rc;
-	rc = call(c, "status", &before);
+	rc = await_worker(c, c->timeout_ms, "cannot begin", &before);
 	if (rc)
 		return rc;
 	if (!admin_number(&before, "supervisor_pid")) {
@@ -172,7 +182,7 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 		admin_put_number(&request.w, "force", 1);
 	rc = admin_call(c, &request, &after);
 	if (!rc)
-		rc = await_worker(c, &after);
+		rc = await_worker(c, c->restart_ms, "has not finished", &after);
 	if (c->supervisor_fd >= 0)
 		close(c->supervisor_fd);
 	if (rc)
