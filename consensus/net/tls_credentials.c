@@ -475,7 +475,6 @@ static uint64_t hash_of_names(X509 *cert)
 		    : 0);
 }
 
-/* Verify our own certificate as a peer with the same CA file would. */
 /*
  * A member learns from a client's chain when that client's copy of the root expires.  OpenSSL adds
  * the root by itself only to a lone certificate.
@@ -491,6 +490,7 @@ static void send_root(const struct tls_credentials *c, const STACK_OF(X509) * ve
 		(void)SSL_CTX_add1_chain_cert(c->ctx, root);
 }
 
+/* Verify our own certificate as a peer with the same CA file would. */
 static int verify_chain(struct tls_credentials *c, int purpose)
 {
 	X509_STORE_CTX *verify = X509_STORE_CTX_new();
