@@ -53,11 +53,23 @@ bool rig_command(struct rig *r, const char *const *argv)
 	return !status;
 }
 
-/* Status rightly fails for a clock that the test has set wrong. */
-static bool reports_only_skew(const struct rig *r)
+static bool has_problem(const struct rig *r, uint32_t settings, const char *text)
 {
-	return (r->settings & SET_CLOCKS) && strstr(r->output, "\"cause\": \"clock-skew\"") &&
-	       strstr(r->output, "\"problems\": 1,");
+	return (r->settings & settings) && strstr(r->output, text);
+}
+
+/*
+ * Status rightly fails for a clock that the test has set wrong, and until a client has noticed that
+ * the only member in its address is back.
+ */
+static bool reports_only_injected(const struct rig *r)
+{
+	const uint64_t injected =
+		(uint64_t)has_problem(r, SET_CLOCKS, "\"clock-skew\"") +
+		has_problem(r, SET_KILL | SET_RESTART | SET_PAUSE | SET_PARTITION | SET_OUTAGE,
+			    "no member is at the addresses");
+
+	return injected && injected == testfs_number(r->output, "problems");
 }
 
 bool rig_admin(struct rig *r, int daemon, const char *command, const char *verb, const char *name)
@@ -69,7 +81,7 @@ bool rig_admin(struct rig *r, int daemon, const char *command, const char *verb,
 	return rig_command(r, (const char *[]){program, "--json", "-s",
 					       daemon < CLIENTS ? r->mount[daemon] : data, command,
 					       verb, name, NULL}) ||
-	       reports_only_skew(r);
+	       reports_only_injected(r);
 }
 
 void rig_text(const struct rig *r, const char *key, char out[128])
