@@ -28,6 +28,14 @@ static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
 	return &fs->coherence->page_version[(id + (id >> 16) * 40503u) % PAGE_VERSIONS];
 }
 
+static bool is_mapped(const struct inode *i, const struct view *v)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->view == v && h->usage == USAGE_MAP)
+			return true;
+	return false;
+}
+
 /* Drop the pages of view a->view, which shows *a.  The claim is released meanwhile. */
 static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
 {
@@ -42,7 +50,7 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	 * overtaken (fuse_change_attributes).  But the byte could replace a mapping's store.
 	 */
 	if ((v->readers || in_reply || a->size > v->size || !v->version) && a->size &&
-	    !handles_use(i, USAGE_MAP) &&
+	    !is_mapped(i, v) &&
 	    !(draft ? record_get(fs, i->id, &raw, &o)
 		    : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
 	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
@@ -386,16 +394,16 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	/* The kernel notices another node's change only by the size or the mtime. */
 	if (v->foreign_changes != i->foreign_changes && (!v->change || v->change != a->change) &&
 	    a->size == v->size && a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR &&
-	    !view_shows_older(v, a) && !handles_use(i, USAGE_MAP))
+	    !view_shows_older(v, a) && !is_mapped(i, v))
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
-	 * take the rest of the last page for zeros.  While the file is mapped, only local writes
+	 * take the rest of the last page for zeros.  While the view is mapped, only local writes
 	 * change it, and they drop the pages themselves.
 	 */
-	if (a->size > v->size && request < VIEW_SETATTR && !handles_use(i, USAGE_MAP) &&
+	if (a->size > v->size && request < VIEW_SETATTR && !is_mapped(i, v) &&
 	    (v->readers || (v->cached_writers && v->foreign_changes != i->foreign_changes)))
 		*drop = true;
 	else

@@ -477,6 +477,17 @@ def an_older_writer_spares_a_mapping(a, b):
         assert get(b) == result, get(b)
 
 
+def a_lock_gives_the_size_beside_another_inode(a, b):
+    put(a, b"old")
+    older, _ = os.open(a, os.O_RDWR), os.open(a, os.O_RDONLY)
+    put(b, b"n" * 65536)
+    pages = mmap.mmap(os.open(a, os.O_RDWR), 0)  # in another kernel inode, because of the reader
+    assert pages[0] == ord("n")
+    fcntl.lockf(older, fcntl.LOCK_EX)
+    address = libc.mmap(None, ctypes.c_size_t(65536), mmap.PROT_READ, mmap.MAP_SHARED, older, ctypes.c_long(0))
+    assert ctypes.string_at(address + 65535, 1) == b"n"
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -520,6 +531,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
     a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
-    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version, an_older_writer_spares_a_mapping]
+    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version, an_older_writer_spares_a_mapping,
+    a_lock_gives_the_size_beside_another_inode]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
