@@ -142,11 +142,12 @@ class Client:
         return path + "?" + query_text({"AWSAccessKeyId": self.key["access_key"], "Expires": end,
                                         "Signature": base64.b64encode(mac).decode()})
 
-    def sign_form(self, conditions, expires_s=600):
+    def sign_form(self, conditions, expires_s=600, zone_h=0):
         """The fields that authorize a form."""
         signer = Signer(self.key)
         fields = {"x-amz-algorithm": ALGORITHM, "x-amz-credential": signer.credential, "x-amz-date": signer.date}
-        end = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + expires_s))
+        end = time.strftime("%Y-%m-%dT%H:%M:%S.000", time.gmtime(time.time() + expires_s + 3600 * zone_h))
+        end += f"{zone_h:+03}:00" if zone_h else "Z"
         conditions = conditions + [{name: value} for name, value in fields.items()]
         policy = base64.b64encode(json.dumps({"expiration": end, "conditions": conditions}).encode())
         return {**fields, "policy": policy.decode(), "x-amz-signature": hmac.digest(signer.key, policy, "sha256").hex()}

@@ -216,6 +216,9 @@ def forms():
     s3.post_form("/forms", {"key": "named", "x-amz-meta-name": "${filename}", **signed}, b"").expect(204)
     assert s3("HEAD", "/forms/named").headers["x-amz-meta-name"] == "a;b.txt"
     s3("PUT", "/forms/named", headers={"x-amz-tagging-count": "1"}).expect(200)  # s3cmd modify sends it back
+    for zone_h, expires_s, status in (2, -60, 403), (-2, 60, 204):
+        signed = s3.sign_form([{"bucket": "forms"}, {"key": "named"}], expires_s, zone_h)
+        s3.post_form("/forms", {"key": "named", **signed}, b"").expect(status)
     s3("DELETE", "/forms/named").expect(204)
     s3.post_form("/forms", {"key": "a.svg", **s3.sign_form([{"bucket": "forms"}, {"key": "a.svg"}])}, b"").expect(204)
     assert s3("HEAD", "/forms/a.svg").headers["content-type"] == "image/svg+xml"
@@ -254,7 +257,7 @@ def policies():
         assert (s3.send("GET", f"/grants/pub/k?response-{name}={value}").expect(200).headers[name] == value) == is_safe
     s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
     s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
-    for acl, status in (PRIVATE, 409), (PUBLIC, 200):
+    for acl, status in (PRIVATE, 501), (PUBLIC, 200):
         s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(status)
         s3.send("GET", "/grants/pub/k").expect(200)
     put(policy("grants", Action="s3:ListBucket", Condition={"StringLike": {"s3:prefix": "pub/*"}})).expect(204)
@@ -333,14 +336,14 @@ def private_objects():
     expect("plain", True)
     s3("PUT", "/shown/by-umask", b"secret").expect(200)
     expect("by-umask", False)
-    for client in app, s3:
+    for client, keys in (app, ("put", "folder/")), (s3, ("put",)):
         for acl in PRIVATE, PUBLIC, PRIVATE:
-            for key in "put", "folder/":
-                client("PUT", "/shown/" + key, headers=acl).expect(200)
+            for key in keys:
+                client("PUT", "/shown/" + key, b"data", headers=acl).expect(200)
             in_parts(client, "parts", acl)
             fields = {"key": "form", "acl": acl["x-amz-acl"]}
             client.post_form("/shown", {**fields, **client.sign_form([{"bucket": "shown"}, fields])}, b"").expect(204)
-            for key in "put", "folder/", "parts", "form":
+            for key in *keys, "parts", "form":
                 expect(key, acl is PUBLIC)
     app("PUT", "/shown/joined").expect(200)
     in_parts(app, "joined", {}, "hidden")
@@ -368,10 +371,19 @@ def private_objects():
     for path, mode in ("shown", 0o775), ("shown/hidden", 0o660), ("shown/folder", 0o770):
         os.chmod(path, mode)
     set_acl(colleague, "hidden", PUBLIC).expect(403)
-    colleague("PUT", "/shown/folder/", headers=PUBLIC).expect(403)
+    colleague("PUT", "/shown/folder/", b"data", headers=PUBLIC).expect(403)
     colleague("PUT", "/shown/hidden", headers={"x-amz-copy-source": "shown/hidden", **PUBLIC,
                                                "x-amz-metadata-directive": "REPLACE"}).expect(403)
     expect("hidden", False)
+
+    # The ACL of an empty folder object does not decide who lists its directory.
+    for mode, acl in (0o755, PRIVATE), (0o700, PUBLIC):
+        app("PUT", "/shown/marked/").expect(200)
+        os.chmod("shown/marked", mode)
+        app("PUT", "/shown/marked/", headers=acl).expect(200)
+        set_acl(app, "marked/", acl).expect(200)
+        assert os.stat("shown/marked").st_mode & 0o777 == mode
+    os.rmdir("shown/marked")
 
     # A POSIX ACL follows the mode, whether it is inherited, passed on or kept.
     stranger = new_client("5003:5003")
@@ -386,6 +398,7 @@ def private_objects():
     root = new_client("0")
     os.mkdir("shown/roots", 0o700)
     root("PUT", "/shown/roots/k").expect(200)
+    set_acl(root, "", PUBLIC).expect(200)  # the grant stays the owner's
     app.send("GET", "/shown/roots/k").expect(403)
     assert "READ" not in root("GET", "/shown/roots/k", query={"acl": ""}).expect(200).all("Permission")
     root("DELETE", "/shown/roots/k").expect(204)
@@ -425,14 +438,14 @@ def private_objects():
         app("PUT", "/shown/plain", headers=PRIVATE).expect(200)
         assert os.stat("shown/plain").st_mode & 0o777 == 0o644
         app.send("GET", "/shown/hidden").expect(200 if document else 403)
-    set_acl(app, "plain", PRIVATE).expect(409)
+    set_acl(app, "plain", PRIVATE).expect(501)
     app("DELETE", "/shown", query={"policy": ""}).expect(204)
 
     # s3cmd writes the source's ACL to each copy.
     replayed = app("GET", "/shown/plain", query={"acl": ""}).expect(200).body
     for document in policy("shown/*"), None:
         app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        app("PUT", "/shown/plain", replayed, query={"acl": ""}).expect(200)
+        app("PUT", "/shown/plain", replayed, query={"acl": ""}).expect(501 if document else 200)
         assert os.stat("shown/plain").st_mode & 0o777 == 0o644
 
     # What is made private around the closing of a bucket stays so when it is opened again.

@@ -334,6 +334,7 @@ enum fault api_get_object_acl(struct api_call *c)
 	return err && err != VS_ERR_ACCES ? api_fault(c, err) : put_acl(c, attr->uid, !err);
 }
 
+/* s3cmd repeats the ACL of a source for its copy, and goes on only after the status 501. */
 static enum fault check_can_hide(struct api_call *c)
 {
 	struct vfs_attr hidden = c->source.version.attr;
@@ -352,8 +353,6 @@ enum fault api_put_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
 	const char *canned = request_header(&c->request, API_ACL_HEADER);
-	/* A document may be another object's, which s3cmd repeats for each copy. */
-	const bool must_hide = canned && *canned && !api_asks_public(c);
 	struct vfs_mode_change change;
 	bool is_public;
 	enum fault fault = api_open_object(c);
@@ -361,13 +360,15 @@ enum fault api_put_object_acl(struct api_call *c)
 	if (!fault && api_check_owner(c, attr))
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
 	if (fault || (fault = read_acl(c, attr->uid, &is_public)) ||
-	    (is_public && (fault = check_can_publish(c, attr))) ||
-	    (must_hide && (fault = check_can_hide(c))) ||
+	    !change_has_acl(S_ISDIR(attr->mode), attr->size) ||
+	    (fault = is_public ? check_can_publish(c, attr) : check_can_hide(c)) ||
 	    (fault = api_acl_mode(c, is_public ? BUCKET_PUBLIC_READ : "private", 0, &change)))
 		return fault;
-	/* Unlike an upload's header, which tools send by default, this prepares for a later grant.
+	/*
+	 * This prepares for a later grant.  An upload's header does not, because tools send it by
+	 * default; nor does a document, which s3cmd repeats for each copy.
 	 */
-	if (must_hide)
+	if (canned && *canned && !is_public)
 		change.clear = S_IROTH;
 	if (vfs_changed_mode(attr->mode, change) == attr->mode)
 		return FAULT_NONE;

@@ -98,7 +98,7 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				  .keeps_file = true,
 				  .condition = {.check = check_same_bucket, .arg = &bucket}};
 	struct bucket_grant grant = {.author = a->call};
-	enum vs_err err = which == BUCKET_POLICY && !a->call.uid
+	enum vs_err err = buckets_is_grant(which) && !a->call.uid
 				  ? buckets_get(a->fs, bucket, which, &record, &grant)
 				  : VS_OK;
 

@@ -58,7 +58,7 @@ enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_
 /*
  * An empty document removes the setting.  Removing the policy also removes the ACL, because
  * MinIO's tools know no other grant, and report the bucket as private afterwards.
- * Root keeps the author of a policy that it replaces: tools write back what they do not edit.
+ * Root keeps the author of a grant that it replaces: tools write back what they do not edit.
  * VS_ERR_CHANGED: the bucket has lost that name.
  */
 enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char *name,

@@ -539,6 +539,8 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	if (c->digest)
 		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
+	if (!change_has_acl(path_names_dir(c->key), content->size))
+		p.mode_change = (struct vfs_mode_change){0};
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs, c->headers);
 	else if (meta_describes_content(c->headers))

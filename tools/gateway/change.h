@@ -57,4 +57,10 @@ enum vs_err VS_MUST_USE change_delete_many(struct actor *a, const struct change 
 enum vs_err VS_MUST_USE change_prune_bucket(struct actor *a, const char *name,
 					    const struct vfs_attr *dir);
 
+/* An empty folder object has nothing to show or hide, and its mode governs the keys below it. */
+static inline bool change_has_acl(bool is_folder, uint64_t size)
+{
+	return !is_folder || size;
+}
+
 #endif

@@ -82,7 +82,7 @@
 	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
 	X(OBJECT_ACL, 501, "NotImplemented", "An object ACL cannot make an object public. The policy or ACL of the bucket must cover it.") \
 	X(HIDDEN_FROM_GRANT, 403, "AccessDenied", "The object would not be public: the user who made the bucket public could not read it. Check the umask of the key and the permissions of the directories.") \
-	X(PUBLIC_BY_POLICY, 409, "InvalidBucketState", "The policy of the bucket makes the object public, whatever its ACL. Change the policy, or move the object.") \
+	X(PUBLIC_BY_POLICY, 501, "NotImplemented", "The policy of the bucket makes the object public, whatever its ACL. Change the policy, or move the object.") \
 	X(CORS, 400, "InvalidRequest", "Each of up to 100 CORS rules needs origins with at most one '*', and methods among GET, HEAD, PUT, POST and DELETE.") \
 	X(TAG, 400, "InvalidTag", "An object may have 10 tags of 4 KiB in all, and a bucket 50. Keys are distinct and have 1 to 128 characters, values up to 256.") \
 	X(NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket policy does not exist.") \

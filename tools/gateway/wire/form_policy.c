@@ -40,8 +40,11 @@ static bool parse_expiration(const char *s, int64_t *time_s)
 
 	if (end && *end == '.')
 		end += 1 + strspn(end + 1, "0123456789");
-	*time_s = timegm(&tm);
-	return end && request_word_in("Z +00:00 ", end);
+	if (end)
+		end = strptime(end, "%z", &tm);
+	*time_s = -tm.tm_gmtoff; /* timegm resets it */
+	*time_s += timegm(&tm);
+	return end && !*end;
 }
 
 /* A browser takes the last of several types, so each must have the prefix. */
