@@ -278,7 +278,7 @@ static const char *sentence(enum vs_err err)
 	case VS_ERR_NOENT:
 		return "there is no VeriStore store in the data directory";
 	case VS_ERR_NOSPC:
-		return "the file system of the data directory is full";
+		return "the file system of the data directory is full, or a quota is reached";
 	default:
 		return vs_err_text(err);
 	}
