@@ -1,5 +1,5 @@
 #!/bin/bash
-# Health reports a lifecycle rule that will delete packs, until it is removed.
+# Health reports a lifecycle rule that will delete packs or backups, until it is removed.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
@@ -21,7 +21,14 @@ export AWS_SHARED_CREDENTIALS_FILE=$T/credentials
 vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K"
 head -c 100K /dev/urandom >"$MNT/file"
 vs_expect 0 '' vs_admin tier backup
-bucket_rules 9001 '* /packs/ expire'
+for folder in backups metadata packs; do
+	bucket_rules 9001 "HEAD /$folder/ expire"
+	vs_unmount
+	vs_mount ro
+	cl_await_health "$DATA" 'lifecycle rule'
+done
+vs_unmount
+vs_mount
 cl_await_health "$DATA" 'lifecycle rule'
 bucket_rules 9001
 set_credentials "${second[@]}"

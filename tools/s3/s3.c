@@ -630,30 +630,40 @@ static bool listing_lacks(struct objstore *o, const char *name, int64_t len)
 	return !o->list(o, &listing, why) && l.size < len && !*listing.token;
 }
 
-static void note_first(void *arg, const char *name, uint64_t len)
-{
-	char *first = arg;
+/* The smallest and the largest object of a listing. */
+struct extremes {
+	char name[2][OBJSTORE_URL_MAX];
+	uint64_t len[2];
+};
 
-	(void)len;
-	if (!*first)
-		snprintf(first, OBJSTORE_URL_MAX, "%s", name);
+static void note_extremes(void *arg, const char *name, uint64_t len)
+{
+	struct extremes *e = arg;
+
+	for (uint32_t n = 0; n < 2; n++) {
+		if (*e->name[n] && (n ? len <= e->len[n] : len >= e->len[n]))
+			continue;
+		snprintf(e->name[n], sizeof e->name[n], "%s", name);
+		e->len[n] = len;
+	}
 }
 
 enum vs_err s3_find_expiry(struct objstore *o, const char *prefix, bool *expires)
 {
-	char name[OBJSTORE_URL_MAX] = "", why[OBJSTORE_WHY_MAX];
-	struct objstore_listing listing = {.prefix = prefix, .each = note_first, .arg = name};
+	struct extremes e = {.len = {0, 0}};
+	struct objstore_listing listing = {.prefix = prefix, .each = note_extremes, .arg = &e};
+	char why[OBJSTORE_WHY_MAX];
 	enum vs_err err = o->list(o, &listing, why);
 	struct request r;
 
 	*expires = false;
-	if (err || !*name)
-		return err;
-	request_init(&r, o, "HEAD", name);
-	err = perform(&r, why);
-	free(r.text);
-	/* Amazon S3 on Outposts sends the value "NotImplemented". */
-	*expires = !err && *r.expiration && strcmp(r.expiration, "NotImplemented") != 0;
+	for (uint32_t n = 0; n < 2 && *e.name[n] && !err && !*expires; n++) {
+		request_init(&r, o, "HEAD", e.name[n]);
+		err = perform(&r, why);
+		free(r.text);
+		/* Amazon S3 on Outposts sends the value "NotImplemented". */
+		*expires = !err && *r.expiration && strcmp(r.expiration, "NotImplemented") != 0;
+	}
 	return err;
 }
 

@@ -34,7 +34,10 @@ enum s3_upload {
 };
 /* Try an upload under an unused name. */
 enum s3_upload s3_try_upload(struct objstore *o, const char *name);
-/* Whether a lifecycle rule will delete the first object with that prefix. */
+/*
+ * Whether a lifecycle rule will delete objects with that prefix.  Few keys may read the rules, and
+ * those can depend on sizes, so it asks about the smallest and the largest object of one listing.
+ */
 enum vs_err VS_MUST_USE s3_find_expiry(struct objstore *o, const char *prefix, bool *expires);
 
 /* arg is unused.  VS_ERR_NOMEM. */

@@ -553,7 +553,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 			      "the tier's bucket denies this node's uploads");
 	if (f->packs_expire)
 		health_report(out, TIER_EXPIRES, 0,
-			      "a lifecycle rule of the tier's bucket will delete its packs");
+			      "a lifecycle rule of the tier's bucket will delete packs or backups");
 	if (f->locked_out)
 		health_report(
 			out, LOCKED_OUT, 0,

@@ -477,8 +477,7 @@ static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
-	       restart_loses_vote(c) || c->uploads.denied || c->uploads.expires ||
-	       c->failing_steps > LASTING_STEPS ||
+	       restart_loses_vote(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }
@@ -499,10 +498,7 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 					   tier_is_unproven(replica_tier(c->replica)))
 				   ? c->failing_steps + 1
 				   : 0;
-	if (c->read_only)
-		c->uploads.denied = c->uploads.expires = false;
-	else
-		upload_check_step(&c->uploads, c->store, &tier);
+	upload_check_step(&c->uploads, c->store, &tier, !c->read_only);
 	if (node && (c->had_obstacle || is_thorough))
 		c->had_obstacle = restart_obstacle(c, &tier.state, text) != NULL;
 	if (node)

@@ -12,12 +12,12 @@
 
 /* Begins as zeros. */
 struct upload_check {
-	uint64_t credentials, due_ns;
-	bool keeps_probes; /* so no more are sent with these credentials */
+	uint64_t credentials, upload_due_ns, expiry_due_ns;
 	atomic_bool denied, expires;
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */
-void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier);
+void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier,
+		       bool may_upload);
 
 #endif
