@@ -28,6 +28,7 @@ fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
 group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick sim/test_node_space
 	sim/test_fs_group'
 client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
+tier='unit/test_tier_refusal unit/test_tier unit/test_tier_backup'
 pages='crash/test_mount_pages crash/test_mount_coherence'
 retry='crash/test_shortage'
 posix='unit/test_env_posix crash/test_mount_power_loss'
@@ -105,7 +106,7 @@ build()
 	mutate || return 1
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
-		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $posix $pages $retry} |
+		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $tier $posix $pages $retry} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -144,6 +145,7 @@ while read -r name file; do
 	n=$((n + 1))
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
+	engine/tier/*:group-*) tests="$tier $group" ;;
 	*:group-* | *:lease-* | *:rename-*) tests=$group ;;
 	*:client-*) tests=$client ;;
 	*:pages-*) tests=$pages ;;
