@@ -59,7 +59,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 {
 	mapping_note_closed(h); /* the ledger does not say */
 	if (was->stored)
-		mapping_note_stored(h);
+		mapping_note_stored(h, was->usage == USAGE_MAP);
 	if (was->mapped) {
 		const bool is_known =
 			!(was->bypassed && was->interrupted) && is_unchanged(fs, h->inode, was);

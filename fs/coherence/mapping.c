@@ -438,8 +438,8 @@ void mapping_drop_all(struct fs *fs)
 
 /* --- writes --- */
 
-/* The wait is bounded: a change in the other view may be waiting for a page of this one. */
-void mapping_prepare_change(struct fs *fs, struct inode *i, uint32_t view)
+/* The wait is bounded: a request in the other view may be waiting for a page of this one. */
+void mapping_drop_others(struct fs *fs, struct inode *i, uint32_t view)
 {
 	for (struct mappable *m = i->mappable, *next; m; m = next) {
 		m->handles++; /* keeps its place in the list */
@@ -498,12 +498,14 @@ bool mapping_has_stored(const struct vfs_handle *h)
 	return m && m->written_back;
 }
 
-void mapping_note_stored(const struct vfs_handle *h)
+void mapping_note_stored(const struct vfs_handle *h, bool is_mapped)
 {
 	struct mappable *m = last_known(h);
 
-	if (m)
-		m->written_back = m->storing = true;
+	if (!m)
+		return;
+	m->written_back = true;
+	m->storing |= is_mapped;
 }
 
 void mapping_compare(struct fs *fs, struct inode *i)

@@ -75,7 +75,7 @@ bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
 uint64_t mapping_known_change(const struct vfs_handle *h);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
-void mapping_note_stored(const struct vfs_handle *h);
+void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);
 /* Whether a mapping in h's view may have outlived its descriptor. */
 bool mapping_is_closed(const struct vfs_handle *h);
 void mapping_note_closed(const struct vfs_handle *h);
@@ -83,10 +83,10 @@ void mapping_note_closed(const struct vfs_handle *h);
 void mapping_compare(struct fs *fs, struct inode *i);
 
 /*
- * The data is about to change through this view: have the others write back and drop their pages.
- * The claim is released meanwhile.
+ * The data is about to be read or changed through this view: have the others write back and drop
+ * their pages.  The claim is released meanwhile.
  */
-void mapping_prepare_change(struct fs *fs, struct inode *i, uint32_t view);
+void mapping_drop_others(struct fs *fs, struct inode *i, uint32_t view);
 /* The data changes through this view: the pages of the others miss that. */
 void mapping_changing(struct inode *i, uint32_t view);
 /*

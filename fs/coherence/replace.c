@@ -86,7 +86,7 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 
 enum vs_err replace_prepare_change(struct fs *fs, struct inode *i, uint32_t view)
 {
-	mapping_prepare_change(fs, i, view);
+	mapping_drop_others(fs, i, view);
 	return inode_draft(i) || name_is_pending(i) ? VS_OK : handover_await_answer(fs, i);
 }
 

@@ -112,6 +112,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		return VS_OK;
 	h->lock_grants = fs->coherence->lock_grants;
 	inode_claim(&fs->table, i);
+	mapping_drop_others(fs, i, number);
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
@@ -300,6 +301,16 @@ bool view_hides_draft(struct fs *fs, const struct vfs_handle *h)
 
 	return h->view && handle_reads_pages(h) && !draft_stat(fs, h->inode, &a) &&
 	       view_shows_older(h->view, &a);
+}
+
+void view_collect_stores(struct fs *fs, const struct vfs_handle *h)
+{
+	if (!h->view || !h->inode->mappable || !replica_has_leader(fs->replica))
+		return;
+	inode_claim(&fs->table, h->inode);
+	if (!view_hides_draft(fs, h))
+		mapping_drop_others(fs, h->inode, h->view->number);
+	inode_unclaim(&fs->table, h->inode);
 }
 
 void view_unbind(struct vfs_handle *h)

@@ -488,6 +488,18 @@ def a_lock_gives_the_size_beside_another_inode(a, b):
     assert ctypes.string_at(address + 65535, 1) == b"n"
 
 
+def a_reader_sees_stores_in_another_inode(a, b):
+    put(a, b"old")
+    _, mapped = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
+    put(b, b"-" * 8192)
+    later = os.open(a, os.O_RDONLY)  # in another kernel inode, because of the first reader
+    fcntl.lockf(mapped, fcntl.LOCK_EX)
+    pages = mmap.mmap(mapped, 0)
+    for byte, read in (b"1", lambda: get(a)[:1]), (b"2", lambda: os.pread(later, 1, 0)), (b"3", lambda: os.pread(later, 1, 0)):
+        pages[:1] = byte
+        assert read() == byte, byte
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -532,6 +544,6 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
     a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version, an_older_writer_spares_a_mapping,
-    a_lock_gives_the_size_beside_another_inode]
+    a_lock_gives_the_size_beside_another_inode, a_reader_sees_stores_in_another_inode]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

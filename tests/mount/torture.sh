@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Fixed seeds of the torture test (docs/torture.md).  They cover only the combinations below.
 # Left to `make torture`: the settings outage and crash, signals during a member's failure,
-# and the operations advise and deadlock.  Each fault that a line names occurs within its steps.
+# and the operation deadlock.  Each fault that a line names occurs within its steps.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 need ip curl
@@ -14,5 +14,6 @@ torture() # SEED STEPS SETTINGS OPS
 torture 1 300 noptrace,signals create,replace,append,resize,lock,map,opath
 torture 9 200 pidns,clocks,tier,evict name,cwd,race,s3,snapshot
 torture 5006 300 supervise create,append,lock,map,opath,cwd
+torture 17986307467 370 pidns,supervise replace,append,resize,lock,map,advise
 torture 46 350 kill,restart,pause,partition append,resize,lock
 torture 17985939648 240 clocks,kill,restart,pause create,lock,cwd,s3,snapshot
