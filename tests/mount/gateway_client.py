@@ -152,10 +152,10 @@ class Client:
         policy = base64.b64encode(json.dumps({"expiration": end, "conditions": conditions}).encode())
         return {**fields, "policy": policy.decode(), "x-amz-signature": hmac.digest(signer.key, policy, "sha256").hex()}
 
-    def post_form(self, bucket, fields, data, end=b"\r\n--limit--\r\n"):
+    def post_form(self, bucket, fields, data, end=b"\r\n--limit--\r\n", naming='filename="dir/a;b.txt"'):
         part = "--limit\r\nContent-Disposition: form-data; name="
         head = "".join(f'{part}"{name}"\r\n\r\n{value}\r\n' for name, value in fields.items())
-        body = f'{head}{part}"file"; filename="dir/a;b.txt"\r\n\r\n'.encode() + data + end
+        body = f'{head}{part}"file"; {naming}\r\n\r\n'.encode() + data + end
         return self.send("POST", bucket, body, {"content-type": "multipart/form-data; boundary=limit"})
 
     def keys(self, bucket, **query):

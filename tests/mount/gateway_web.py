@@ -212,6 +212,12 @@ def forms():
     assert s3.post_form("/forms", fields, data).expect(201).all("Key") == ["up/a;b.txt"]
     reply = s3("GET", "/forms/up/a;b.txt")
     assert reply.body == data and reply.headers["content-type"] == "image/png"
+    for naming, name in ((r'filename="12\" \"x\"; y"', '12" "x"; y'), (r'filename="C:\dir\\b"', "b"),
+                         ("filename=\"=?utf-8?B?w7w=?=\"; filename*=UTF-8''%C3%BC", "ü")):
+        assert s3.post_form("/forms", fields, b"data", naming=naming).expect(201).all("Key") == ["up/" + name]
+        s3("DELETE", "/forms/up/" + name).expect(204)
+    for naming in 'filename=""', r'filename="a\"', "filename*=utf-8''a%00":
+        s3.post_form("/forms", fields, b"data", naming=naming).expect(400, "MalformedPOSTRequest")
     signed = s3.sign_form([{"bucket": "forms"}, {"key": "named"}, {"x-amz-meta-name": "a;b.txt"}])
     s3.post_form("/forms", {"key": "named", "x-amz-meta-name": "${filename}", **signed}, b"").expect(204)
     assert s3("HEAD", "/forms/named").headers["x-amz-meta-name"] == "a;b.txt"

@@ -62,7 +62,7 @@
 	X(NO_VERSION, 404, "NoSuchVersion", "The only version of an object is 'null'.") \
 	X(COLLISION, 409, "KeyConflict", "The key names a directory or a special file, or leads through a file.") \
 	X(PRECONDITION, 412, "PreconditionFailed", "At least one of the conditions does not hold.") \
-	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags and ACL. Copy the object onto itself with the new ones.") \
+	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags and ACL. Copy the object onto itself with the new ones and x-amz-metadata-directive: REPLACE.") \
 	X(BEING_WRITTEN, 409, "ConditionalRequestConflict", "Another writer is changing the object, or has its file open. Try again.") \
 	X(RANGE, 416, "InvalidRange", "The range is not satisfiable.") \
 	X(RANGE_AND_PART, 400, "InvalidRequest", "A request cannot have both Range and partNumber.") \
@@ -98,7 +98,7 @@
 	X(NO_OWNERSHIP, 404, "OwnershipControlsNotFoundError", "The bucket has no ownership controls.") \
 	X(NO_CONFIGURATION, 404, "NoSuchConfiguration", "The configuration does not exist.") \
 	/* forms */ \
-	X(FORM, 400, "MalformedPOSTRequest", "The body is not multipart/form-data with up to 64 distinct fields in 32 KiB, followed by the field 'file'.") \
+	X(FORM, 400, "MalformedPOSTRequest", "The body is not multipart/form-data with up to 64 distinct fields in 32 KiB, followed by the field 'file', which needs a file name if the key has ${filename}.") \
 	X(FORM_FIELD, 400, "InvalidArgument", "The form lacks its key, policy or signature, or its credential is malformed.") \
 	X(FORM_POLICY, 400, "InvalidPolicyDocument", "The policy is not JSON in base64 with a valid expiration and conditions.") \
 	X(FORM_CONDITION, 403, "AccessDenied", "Invalid according to Policy: a field fails its condition, or has none.") \

@@ -6,9 +6,20 @@
 
 #define TYPE "multipart/form-data"
 #define DISPOSITION "\r\ncontent-disposition:"
+#define UTF8_PREFIX "utf-8'"
 #define FILENAME "${filename}"
 
-/* Find "; NAME=VALUE" in a header.  Browsers send a quote as %22, and a backslash as it is. */
+/* Browsers send a quote as %22 and a backslash as it is, but other clients escape both. */
+static size_t quoted_len(const char *s)
+{
+	size_t len = 0;
+
+	while (s[len] && s[len] != '"')
+		len += s[len] == '\\' && s[len + 1] && strchr(s + len + 2, '"') ? 2 : 1;
+	return len;
+}
+
+/* Find "; NAME=VALUE" in a header. */
 static bool find_parameter(const char *header, const char *name, size_t *off, size_t *len)
 {
 	for (const char *p = header; (p = strchr(p, ';')); p += *len) {
@@ -20,7 +31,7 @@ static bool find_parameter(const char *header, const char *name, size_t *off, si
 		quoted = *p == '"';
 		p += quoted;
 		*off = (size_t)(p - header);
-		*len = strcspn(p, quoted ? "\"" : "; \t");
+		*len = quoted ? quoted_len(p) : strcspn(p, "; \t");
 		if (name_len == strlen(name) && !strncasecmp(start, name, name_len))
 			return true;
 	}
@@ -85,21 +96,40 @@ static bool expand(struct text *to, const char *value, struct bytes filename)
 	return !to->bad && to->len < FORM_HEAD_MAX;
 }
 
-/* Only the last part of the file's path counts. */
-static struct bytes filename_of(const char *disposition)
+/* The parameter filename* is "CHARSET'LANGUAGE'ENCODED" (RFC 8187), and goes first. */
+static bool read_path(const char *disposition, struct text *path)
 {
-	size_t off, len, base;
+	size_t off, len;
 
+	if (find_parameter(disposition, "filename*", &off, &len) &&
+	    !strncasecmp(disposition + off, UTF8_PREFIX, strlen(UTF8_PREFIX))) {
+		const char *start = memrchr(disposition + off, '\'', len);
+
+		text_add(path, bytes_of(start + 1, (size_t)(disposition + off + len - start - 1)));
+		return !path->bad && (!path->len || text_unescape(path->p, false));
+	}
 	if (!find_parameter(disposition, "filename", &off, &len))
-		off = len = 0;
-	for (base = off + len; base > off && !strchr("/\\", disposition[base - 1]);)
+		return true;
+	for (const char *p = disposition + off, *end = p + len; p < end; p++)
+		if (*p != '\\' || p + 1 == end || p[1] != '"')
+			text_add(path, bytes_of(p, 1));
+	return !path->bad;
+}
+
+/* Only the last part of a path counts. */
+static struct bytes filename_of(const char *path)
+{
+	const char *base = path + strlen(path);
+
+	while (base > path && !strchr("/\\", base[-1]))
 		base--;
-	return bytes_of(disposition + base, off + len - base);
+	return bytes_text(base);
 }
 
 static bool expand_fields(struct form *f, struct bytes filename)
 {
-	bool fits = true;
+	/* Files without a name would replace each other under the key of their folder. */
+	bool fits = filename.len || !strstr(form_field(f, "key"), FILENAME);
 	size_t off = 0;
 
 	for (uint32_t n = 0; fits && n < f->count; n++) {
@@ -132,8 +162,13 @@ static bool take_headers(struct form *f, char *headers)
 	for (char *p = line + off; p < line + off + len; p++)
 		*p = (char)tolower((unsigned char)*p);
 	if (len == 4 && !memcmp(line + off, "file", 4)) {
+		struct text path = {0};
+		const bool ok =
+			read_path(line, &path) && expand_fields(f, filename_of(text_string(&path)));
+
+		text_fini(&path);
 		f->state = FORM_IN_FILE;
-		return expand_fields(f, filename_of(line));
+		return ok;
 	}
 	line[off + len] = 0;
 	f->name = line + off;
