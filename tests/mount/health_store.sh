@@ -43,6 +43,11 @@ for file in super lock; do
 	umount -l "$DATA/$file"
 done
 
+chattr +a "$DATA/super" || fail "cannot set a flag"
+vs_admin health >"$T/flagged"
+chattr -a "$DATA/super"
+vs_expect 0 'cannot be written' cat "$T/flagged"
+
 mv "$DATA/segments.0" away
 reports 'missing from the data directory'
 mv away "$DATA/segments.0"

@@ -165,7 +165,8 @@ const char *config_identity_obstacle(const struct config *running, const char *r
 	const struct member *self;
 
 	if (*copy.identity && load(&copy, config_is_client_source(running->source), &id))
-		return "the file of identity= is unreadable, or its first lines are wrong";
+		return "the file of identity= is unreadable, is another node's, or has wrong first "
+		       "lines";
 	self = membership_find(&id.members, id.node);
 	if (running->cluster.addr_from_identity &&
 	    (!self ||

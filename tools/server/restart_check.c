@@ -120,10 +120,15 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 static int access_error(const char *dir, const char *name)
 {
 	char path[PATH_MAX];
+	struct statx st;
 
 	if (snprintf(path, sizeof path, "%s/%s", dir, name) >= PATH_MAX)
 		return ENAMETOOLONG;
-	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) ? errno : 0;
+	if (faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS))
+		return errno;
+	/* open(2) refuses an append-only file too, and access(2) does not. */
+	return !statx(AT_FDCWD, path, 0, 0, &st) && st.stx_attributes & STATX_ATTR_APPEND ? EPERM
+											  : 0;
 }
 
 static bool is_missing(const char *dir, const char *name)
