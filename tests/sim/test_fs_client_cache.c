@@ -235,6 +235,82 @@ static void a_silent_client_delays_only_changes_of_what_it_has(void **state)
 	mesh_free(g.m);
 }
 
+/* B's change is acknowledged before the news of it can reach A. */
+static void expect_change_seen(struct group *g, uint64_t dir, uint32_t mode)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = mode};
+	struct vfs_attr a;
+
+	mesh_set_link(g->m, g->member, A, &(struct mesh_link){.delay_ms = 15});
+	OK(vfs_setattr(g->fs[B], &g->c, dir, &chmod, &a));
+	OK(cache_fresh(g->fs[A], dir, 0, NULL));
+	OK(vfs_getattr(g->fs[A], dir, &a));
+	assert_int_equal(a.mode & 0777, mode);
+}
+
+static void begin_on_one_member(struct group *g)
+{
+	begin(g);
+	mesh_stop(g->m, B);
+	mesh_prepare_client(g->m, B, g->member, false);
+	mesh_start(g->m, B);
+}
+
+/* Between the leases, another mount may have deferred a create there without a recall. */
+static void a_grant_ends_with_its_lease(void **state)
+{
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, B, "d");
+	cover(&g, A, dir);
+	pass_ms(12000); /* idle leases are returned */
+	cover(&g, A, OBJECT_ROOT);
+	assert_false(cache_is_current(g.fs[A], dir));
+	mesh_free(g.m);
+}
+
+struct watcher {
+	struct group *g;
+	uint64_t dir;
+	bool stop;
+};
+
+static void *stat_all_the_time(void *arg)
+{
+	const struct watcher *w = arg;
+	struct vfs_attr a;
+
+	for (; !w->stop; usleep(1000)) {
+		OK(cache_fresh(w->g->fs[A], w->dir, 0, NULL));
+		OK(vfs_getattr(w->g->fs[A], w->dir, &a));
+	}
+	return NULL;
+}
+
+/* A asks again between the recall and the commit. */
+static void what_another_client_of_the_member_is_changing_is_not_granted(void **state)
+{
+	struct group g;
+	struct watcher w = {&g, 0, false};
+	pthread_t thread;
+
+	(void)state;
+	begin_on_one_member(&g);
+	w.dir = make_dir(&g, B, "d");
+	mesh_set_link(g.m, g.member, mesh_leader(g.m), &(struct mesh_link){.delay_ms = 60});
+	assert_int_equal(pthread_create(&thread, NULL, stat_all_the_time, &w), 0);
+	for (uint32_t mode = 0700; mode < 0705; mode++) {
+		cover(&g, A, w.dir);
+		expect_change_seen(&g, w.dir, mode);
+	}
+	w.stop = true;
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+}
+
 static void damage_on_the_way_is_noticed(void **state)
 {
 	enum { LEN = 60000 };
@@ -271,10 +347,7 @@ static void every_mount_keeps_a_file_that_another_removes(void **state)
 	struct group g;
 
 	(void)state;
-	begin(&g);
-	mesh_stop(g.m, B);
-	mesh_prepare_client(g.m, B, g.member, false);
-	mesh_start(g.m, B);
+	begin_on_one_member(&g);
 	mounts[2] = g.member;
 	mounts[3] = g.other;
 	for (uint32_t n = 0; n < 16; n++) {
@@ -541,6 +614,8 @@ int main(void)
 		cmocka_unit_test(a_client_knows_the_end_of_the_log),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
+		cmocka_unit_test(a_grant_ends_with_its_lease),
+		cmocka_unit_test(what_another_client_of_the_member_is_changing_is_not_granted),
 		cmocka_unit_test(damage_on_the_way_is_noticed),
 		cmocka_unit_test(every_mount_keeps_a_file_that_another_removes),
 		cmocka_unit_test(a_distant_client_gets_its_turn_to_append),
