@@ -80,6 +80,8 @@ static void release(struct play *p, int n, bool lost)
 {
 	struct handle *h = handle_at(p, n);
 
+	for (int k = 0; h->file && k < HANDLES; k++)
+		handle_at(p, k)->disturbed |= handle_at(p, k)->file == h->file;
 	while (h->file) {
 		struct step s = step_for(h->mapped ? A_MUNMAP : C_CLOSE, n);
 
