@@ -249,7 +249,8 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->stored |= a == A_STORE;
 		h->misplaced |= a == C_WRITE && (h->flags & O_APPEND);
 		h->in_place = h->disturbed || !(h->flags & (O_TRUNC | O_EXCL));
-		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE))
+		/* The kernel syncs only the written range, and no other page of a mapping. */
+		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE) && !h->stored)
 			committed(h);
 	}
 	if (u->replaces || u->to)
