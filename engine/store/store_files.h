@@ -15,6 +15,9 @@
  */
 bool store_lacks_file(struct store *s, const char *dir,
 		      bool (*is_missing)(const char *dir, const char *name));
+/* Whether test(dir, NAME) holds for a spare or free segment, which a start opens if it is there. */
+bool store_any_unused_segment(struct store *s, const char *dir,
+			      bool (*test)(const char *dir, const char *name));
 /*
  * Whether what a start reads first is damaged or outdated: the superblock, the segment table, the
  * tree's root and bitmap, and the start of the log's last segment.

@@ -495,9 +495,9 @@ def a_reader_sees_stores_in_another_inode(a, b):
     later = os.open(a, os.O_RDONLY)  # in another kernel inode, because of the first reader
     fcntl.lockf(mapped, fcntl.LOCK_EX)
     pages = mmap.mmap(mapped, 0)
-    for byte, read in (b"1", lambda: get(a)[:1]), (b"2", lambda: os.pread(later, 1, 0)), (b"3", lambda: os.pread(later, 1, 0)):
+    for byte in b"1", b"2", b"3":
         pages[:1] = byte
-        assert read() == byte, byte
+        assert (get(a)[:1] if byte == b"1" else os.pread(later, 1, 0)) == byte, byte
 
 
 def mapped_stores_outlast_the_member(a, b):
@@ -543,7 +543,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
     a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
-    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version, an_older_writer_spares_a_mapping,
-    a_lock_gives_the_size_beside_another_inode, a_reader_sees_stores_in_another_inode]
+    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version,
+    an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
+    a_reader_sees_stores_in_another_inode]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

@@ -16,6 +16,10 @@ vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
 vs_mount "identity=identity,segment=4M,cluster=1@$(cl_addr 1)"
 echo kept >"$MNT/file"
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
+stamp=$(echo "$DATA"/veristore.stamp?)
+{ mv "$stamp" stamp && mkdir "$stamp"; } || fail "cannot replace the stamp"
+reports 'cannot be read'
+{ rmdir "$stamp" && mv stamp "$stamp"; } || fail "cannot put the stamp back"
 cp node-1.identity new
 mv new node-1.identity
 reports 'was replaced or removed'
@@ -37,7 +41,7 @@ for pattern in super tree 'segments.?' "$(cd "$DATA" && grep -l kept log/*)"; do
 	vs_expect 0 healthy vs_admin health
 done
 
-for file in super lock; do
+for file in super lock "$(cd "$DATA" && printf '%s\n' log/* | tail -n1)"; do
 	mount -o bind,ro "$DATA/$file" "$DATA/$file"
 	reports 'cannot be written'
 	umount -l "$DATA/$file"

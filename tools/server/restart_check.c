@@ -4,7 +4,6 @@
 #include "consensus/identity.h"
 #include "consensus/net/channel_tcp.h"
 #include "consensus/service/session.h"
-#include "engine/base/env_posix.h"
 #include "engine/store/store_files.h"
 #include "engine/tier/tier_keys.h"
 #include "tools/common/config_identity.h"
@@ -14,6 +13,7 @@
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
 #include "tools/server/restart_program.h"
+#include "tools/server/restart_store.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>
@@ -116,59 +116,6 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	return false;
 }
 
-/* By path, as the next start will look for it. */
-static int access_error(const char *dir, const char *name)
-{
-	char path[PATH_MAX];
-	struct statx st;
-
-	if (snprintf(path, sizeof path, "%s/%s", dir, name) >= PATH_MAX)
-		return ENAMETOOLONG;
-	if (faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS))
-		return errno;
-	/* open(2) refuses an append-only file too, and access(2) does not. */
-	return !statx(AT_FDCWD, path, 0, 0, &st) && st.stx_attributes & STATX_ATTR_APPEND ? EPERM
-											  : 0;
-}
-
-static bool is_missing(const char *dir, const char *name)
-{
-	return access_error(dir, name) == ENOENT;
-}
-
-static bool is_protected(const char *dir, const char *name)
-{
-	const int error = access_error(dir, name);
-
-	return error == EACCES || error == EPERM || error == EROFS;
-}
-
-static bool is_unusable(const char *dir, const char *name)
-{
-	const int error = access_error(dir, name);
-
-	return error == ENOENT || error == EACCES || error == EPERM || error == EROFS;
-}
-
-static const char *check_store(const struct admin_commands *c)
-{
-	bool has_unusable;
-
-	/* A store that is opened for inspection may have files that are only in memory. */
-	if (!c->store || c->never_writable)
-		return NULL;
-	has_unusable = store_lacks_file(c->store, c->data_dir, is_unusable);
-	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
-	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
-		return "files of the store are missing from the data directory";
-	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
-	    is_protected(c->data_dir, "lock") || has_unusable)
-		return "the data directory or a file of the store cannot be written";
-	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
-		return "the data directory was replaced, or a link to it was changed";
-	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
-}
-
 /* A bind mount of a single file keeps it after the host has replaced it. */
 static bool is_unlinked(const char *path, const char *unused)
 {
@@ -222,7 +169,7 @@ static const char *check_identity(const struct admin_commands *c)
 
 static const char *check_files(const struct admin_commands *c, const struct tier_state *tier)
 {
-	const char *obstacle = check_store(c);
+	const char *obstacle = restart_check_store(c);
 
 	if (obstacle)
 		return obstacle;

@@ -33,6 +33,47 @@ bool store_lacks_file(struct store *s, const char *dir,
 	return lacks;
 }
 
+struct unused_search {
+	struct log_segment *used; /* by slot */
+	uint32_t count;
+	const char *dir;
+	bool (*test)(const char *dir, const char *name);
+};
+
+static int by_slot(const void *a, const void *b)
+{
+	const struct log_segment *x = a, *y = b;
+
+	return (x->slot > y->slot) - (x->slot < y->slot);
+}
+
+static enum vs_err test_if_unused(void *arg, const char *name)
+{
+	const struct unused_search *u = arg;
+	char *end, path[16];
+	const struct log_segment key = {.slot = (uint32_t)strtoul(name, &end, 16)};
+
+	if (*end || end - name != 8 || bsearch(&key, u->used, u->count, sizeof key, by_slot))
+		return VS_OK;
+	snprintf(path, sizeof path, "log/%08x", key.slot);
+	return u->test(u->dir, path) ? VS_ERR_EXIST : VS_OK;
+}
+
+bool store_any_unused_segment(struct store *s, const char *dir,
+			      bool (*test)(const char *dir, const char *name))
+{
+	struct unused_search u = {.dir = dir, .test = test};
+	bool found;
+
+	u.used = store_segments(s, &u.count);
+	if (!u.used)
+		return false;
+	qsort(u.used, u.count, sizeof *u.used, by_slot);
+	found = s->env->ops->list(s->env, "log", test_if_unused, &u) == VS_ERR_EXIST;
+	free(u.used);
+	return found;
+}
+
 /* By name, because another file may have taken the place of the open one.  Pads with zeros. */
 static enum vs_err read_file(struct env *env, const char *name, uint64_t off, uint8_t *buf,
 			     size_t len)

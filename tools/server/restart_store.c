@@ -1,0 +1,89 @@
+#include "tools/server/restart_store.h"
+
+#include "consensus/identity.h"
+#include "engine/base/env_posix.h"
+#include "engine/store/store_files.h"
+#include "tools/common/config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* By path, as the next start will look for it.  The errno of opening it with that access. */
+static int access_error(const char *dir, const char *name, int access)
+{
+	const bool is_directory = !strcmp(name, ".") || !strcmp(name, "log");
+	char path[PATH_MAX];
+	struct statx st;
+
+	if (snprintf(path, sizeof path, "%s/%s", dir, name) >= PATH_MAX)
+		return ENAMETOOLONG;
+	if (faccessat(AT_FDCWD, path, access, AT_EACCESS) ||
+	    statx(AT_FDCWD, path, 0, STATX_TYPE, &st))
+		return errno;
+	/* access(2) accepts these, and open(2) does not. */
+	if (((access & W_OK) && (st.stx_attributes & STATX_ATTR_APPEND)) ||
+	    S_ISDIR(st.stx_mode) != is_directory)
+		return EPERM;
+	return 0;
+}
+
+static bool is_missing(const char *dir, const char *name)
+{
+	return access_error(dir, name, R_OK | W_OK) == ENOENT;
+}
+
+static bool is_protected(const char *dir, const char *name)
+{
+	const int error = access_error(dir, name, R_OK | W_OK);
+
+	return error == EACCES || error == EPERM || error == EROFS;
+}
+
+static bool is_unusable(const char *dir, const char *name)
+{
+	const int error = access_error(dir, name, R_OK | W_OK);
+
+	return error == ENOENT || error == EACCES || error == EPERM || error == EROFS;
+}
+
+/* A start does without these if they are missing, but not if it cannot read them. */
+static bool has_unreadable_file(const char *dir)
+{
+	static const char *const names[] = {IDENTITY_FILE, "veristore.stamp0", "veristore.stamp1",
+					    "veristore.tier-stamp", "veristore.revoked"};
+
+	for (size_t n = 0; n < sizeof names / sizeof *names; n++) {
+		const int error = access_error(dir, names[n], R_OK);
+
+		if (error == EACCES || error == EPERM)
+			return true;
+	}
+	return false;
+}
+
+const char *restart_check_store(const struct admin_commands *c)
+{
+	bool has_unusable;
+
+	/* A store that is opened for inspection may have files that are only in memory. */
+	if (!c->store || c->never_writable)
+		return NULL;
+	has_unusable = store_lacks_file(c->store, c->data_dir, is_unusable);
+	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
+	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
+		return "files of the store are missing from the data directory";
+	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
+	    is_protected(c->data_dir, "lock") || has_unusable ||
+	    store_any_unused_segment(c->store, c->data_dir, is_protected))
+		return "the data directory or a file of the store cannot be written";
+	if (has_unreadable_file(c->data_dir))
+		return "a file veristore.* in the data directory cannot be read";
+	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
+		return "the data directory was replaced, or a link to it was changed";
+	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
+}
