@@ -1,6 +1,7 @@
 #include "fs/draft/step.h"
 
 #include "engine/object/object_reserve.h"
+#include "fs/draft/former_access.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/metadata.h"
 #include "fs/draft/stage.h"
@@ -293,7 +294,8 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	}
 	record_txn_put(t, s->i->id, &o, &raw);
 	s->change = o.change;
-	return metadata_txn_store(s->fs, t, s->i, &o);
+	err = s->final ? former_access_txn_end(s->fs, t, s->i->id, &o) : VS_OK;
+	return err ? err : metadata_txn_store(s->fs, t, s->i, &o);
 }
 
 /* Have the file looked at for fragmentation, every DEFRAG_EVERY updates. */

@@ -1,8 +1,10 @@
 /* attr: attributes of objects, and of the file system. */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
+#include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
@@ -149,10 +151,15 @@ static bool forbids(const struct object *o, const struct vfs_setattr *s)
 	return o->flags & (touch || !s->set ? OBJECT_IMMUTABLE : OBJECT_PROTECTED);
 }
 
+static bool sets_permissions(const struct vfs_setattr *s)
+{
+	return s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID);
+}
+
 /* Setting a time to the present needs only write permission. */
 static bool needs_owner(const struct vfs_setattr *s)
 {
-	return (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)) ||
+	return sets_permissions(s) ||
 	       (s->set & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)) == VFS_SET_ATIME ||
 	       (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) == VFS_SET_MTIME;
 }
@@ -169,7 +176,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 {
 	bool changes = !chowns(s) || !cache_is_current(fs, i->id);
 	struct object_raw raw;
-	struct object o;
+	struct object was, o;
 	int64_t mtime_ns;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
@@ -181,13 +188,15 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	if (!s->set && c->uid && c->uid != o.uid)
 		return VS_OK;
 	changes |= !keeps_owner(s, &o);
+	was = o;
 	set_owner(c, s, &o);
 	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
 		err = xattr_txn_drop_caps(fs, t, i->id);
 	if (!err && (s->set & VFS_SET_MODE) && (o.flags & OBJECT_HAS_ACL))
 		err = xattr_chmod(fs, t, i->id, &o);
-	if (!err && S_ISDIR(o.mode) && (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)))
-		err = xattr_txn_adopt_dir(fs, t, i->id, &o);
+	if (!err && sets_permissions(s))
+		err = S_ISDIR(o.mode) ? xattr_txn_adopt_dir(fs, t, i->id, &o)
+				      : former_access_txn_change(fs, t, i, &was, &o, false);
 	if (err)
 		return err;
 	/* cp -a and tar set the times of each directory, and then the owner that it has. */
@@ -266,6 +275,16 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 	return err ? err : merge_at_once(fs, i, c, resize, &to);
 }
 
+/* A failure is reported to the file's writers. */
+void attr_after_permissions(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	struct vfs_attr former;
+
+	if (d && !draft_replaces(d) && !former_access_load(fs, i->id, &former))
+		(void)!contest_flush(fs, i);
+}
+
 enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const struct vfs_setattr *s,
 			struct vfs_attr *out)
 {
@@ -295,6 +314,8 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		/* An explicit time wins over one noted by a read. */
 		if (!err && (rest & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)))
 			atime_drop(fs, i);
+		if (!err && sets_permissions(s))
+			attr_after_permissions(fs, i);
 	}
 	inode_give(&fs->table, i);
 	return err ? err : vfs_getattr(fs, id, out);

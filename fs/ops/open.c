@@ -8,6 +8,7 @@
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/view.h"
+#include "fs/draft/former_access.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
@@ -43,6 +44,25 @@ static enum vs_err VS_MUST_USE replace_abandoned(struct fs *fs, struct vfs_call 
 	return pending_settle(fs, c, i->id);
 }
 
+/* The kernel has checked only the present permissions.  A mount's own draft goes with those. */
+static enum vs_err VS_MUST_USE check_former_access(struct fs *fs, const struct vfs_call *c,
+						   const struct inode *i, const struct object *o,
+						   uint32_t open_flags)
+{
+	const bool reads = !(open_flags & VFS_OPEN_TRUNC) &&
+			   (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_MAP)) != VFS_OPEN_WRITE;
+	struct vfs_attr former;
+	enum vs_err err;
+
+	if (!reads || !c->of_program || !c->uid || !(o->flags & OBJECT_HAS_XATTR) ||
+	    (inode_draft(i) && inode_draft(i)->changed))
+		return VS_OK;
+	err = former_access_load(fs, i->id, &former);
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return vfs_access(fs, c, &former, VFS_MAY_READ);
+}
+
 enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t open_flags,
 		     struct vfs_handle **h)
 {
@@ -69,6 +89,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (!err && (open_flags & VFS_OPEN_WRITE) &&
 	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
 		err = VS_ERR_PERM;
+	if (!err)
+		err = check_former_access(fs, c, i, &o, open_flags);
 	if (!err && (open_flags & VFS_OPEN_WRITE))
 		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
 	if (!err && object_is_abandoned(&o))

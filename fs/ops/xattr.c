@@ -5,6 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
+#include "fs/draft/former_access.h"
 #include "fs/draft/metadata_stamp.h"
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
@@ -98,7 +99,7 @@ static bool is_unlisted(struct bytes name)
 {
 	return is(name, OBJECT_XATTR_LINKS) || is(name, VFS_XATTR_POLICY) ||
 	       is(name, VFS_XATTR_PUBLIC) || is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS) ||
-	       is(name, VFS_XATTR_EARLY);
+	       is(name, VFS_XATTR_EARLY) || is(name, VFS_XATTR_FORMER);
 }
 
 static bool list_one(void *arg, struct bytes key, struct bytes value)
@@ -347,7 +348,7 @@ static bool is_copyable(struct bytes name, const struct object *o)
 		return S_ISDIR(o->mode);
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
 	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS) &&
-	       !is(name, METADATA_XATTR_PARTS);
+	       !is(name, METADATA_XATTR_PARTS) && !is(name, VFS_XATTR_FORMER);
 }
 
 /* New metadata counts although an older release has written the file.  The rest stays outdated. */
@@ -378,6 +379,15 @@ static enum vs_err VS_MUST_USE read_short(struct fs *fs, uint64_t id, const char
 
 	*out = bytes_of(buf, err || len > cap ? 0 : len);
 	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+static bool has_acl(struct fs *fs, uint64_t id, struct bytes value)
+{
+	uint8_t buf[ACL_BYTES_MAX];
+	struct bytes stored;
+
+	return value.len && !read_short(fs, id, ACL_ACCESS, buf, sizeof buf, &stored) &&
+	       !bytes_cmp(stored, value);
 }
 
 /* A program changes an attribute of a directory.  What validates its body changes with that. */
@@ -446,7 +456,13 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	    (err = xattr_txn_adopt_dir(fs, t, i->id, &o)))
 		return err;
 	if (acl) {
+		const struct object was = o;
+
 		err = set_acl(fs, t, i->id, name, value, flags, &o);
+		if (!err)
+			err = former_access_txn_change(fs, t, i, &was, &o,
+						       ((was.flags | o.flags) & OBJECT_HAS_ACL) &&
+							       !has_acl(fs, i->id, value));
 	} else {
 		o.flags |= OBJECT_HAS_XATTR;
 		err = S_ISDIR(o.mode) && c->of_program
@@ -486,6 +502,8 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 	}
 	if (!err)
 		err = metadata_after_change(fs, c, i, name, value);
+	if (!err && is(name, ACL_ACCESS))
+		attr_after_permissions(fs, i);
 	inode_give(&fs->table, i);
 	return err;
 }

@@ -138,5 +138,6 @@ void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
 /* The S3 attributes of the committed content (fs/draft/metadata_early.h). */
 #define VFS_XATTR_EARLY "trusted.veristore.early"
+#define VFS_XATTR_FORMER "trusted.veristore.former"
 
 #endif

@@ -511,6 +511,27 @@ def copies_open_nothing():
         app("DELETE", bucket, query={"policy": ""}).expect(204)
 
 
+def replaced_secrets():
+    """New permissions do not open the content that is being replaced."""
+    app = new_client("5001:5001")
+    app("PUT", "/secrets").expect(200)
+    app("PUT", "/secrets", policy("secrets/*"), query={"policy": ""}).expect(204)
+    for n, command in enumerate(("chmod 644", "chown 5001", "setfacl -m u:5001:r")):
+        for mode in "wb", "r+b":
+            path = f"secrets/{n}{mode[0]}"
+            with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+                file.write(b"secret")
+            tool = subprocess.Popen(["sh", "-c", f"read go; {command} {path}"], stdin=subprocess.PIPE)
+            with open(path, mode, 0) as file:
+                file.write(b"public")
+                tool.communicate(b"\n")
+                assert tool.returncode == 0
+                for reply in app.send("GET", "/" + path), app("GET", "/" + path):
+                    assert reply.expect(403) if mode == "wb" else reply.expect(200).body == b"public"
+            assert app.send("GET", "/" + path).expect(200).body == b"public"
+    app("DELETE", "/secrets", query={"policy": ""}).expect(204)
+
+
 def public_or_refused():
     """A request for public-read succeeds only if the object is then public."""
     app, private = new_client("5001:5001"), new_client("5002:5002", "--umask", "077")

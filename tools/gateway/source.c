@@ -2,10 +2,24 @@
 
 #include "engine/base/assert.h"
 #include "fs/coherence/contest.h"
+#include "fs/draft/former_access.h"
 #include "tools/gateway/capture.h"
 #include "tools/gateway/path.h"
 
 #define OPEN_ATTEMPTS 100u
+
+static enum vs_err VS_MUST_USE check_former_access(const struct actor *a, uint64_t id)
+{
+	struct vfs_attr former;
+	const enum vs_err err = former_access_load(a->fs, id, &former);
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	/* The ACL public-read covers only what others may read. */
+	if (a->is_ordinary && !(former.mode & S_IROTH))
+		return VS_ERR_ACCES;
+	return actor_may(a, &former, VFS_MAY_READ);
+}
 
 enum vs_err source_open_found(struct actor *a, const struct vfs_attr *attr, struct source *out)
 {
@@ -26,6 +40,8 @@ enum vs_err source_open_found(struct actor *a, const struct vfs_attr *attr, stru
 		err = meta_version_load(a, &now, &out->version);
 	if (!err)
 		err = actor_may(a, &now, VFS_MAY_READ);
+	if (!err && out->file)
+		err = check_former_access(a, attr->id);
 	if (err)
 		source_close(out);
 	return err == VS_ERR_NOENT && S_ISREG(attr->mode) ? VS_ERR_STALE : err;

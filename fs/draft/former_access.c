@@ -1,0 +1,74 @@
+#include "fs/draft/former_access.h"
+
+#define VERSION 1u
+#define VALUE_LEN 13u
+
+enum vs_err former_access_load(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	uint8_t value[VALUE_LEN];
+	size_t len = 0;
+	const enum vs_err err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_FORMER), value,
+						 sizeof value, &len);
+
+	/* One of a later release admits only root. */
+	*out = (struct vfs_attr){.mode = S_IFREG};
+	if (err || len != sizeof value || *value != VERSION)
+		return err;
+	out->uid = get_le32(value + 1);
+	out->gid = get_le32(value + 5);
+	out->mode = get_le32(value + 9);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE find(struct fs *fs, uint64_t id, const struct object *o)
+{
+	struct vfs_attr unused;
+
+	return o->flags & OBJECT_HAS_XATTR ? former_access_load(fs, id, &unused) : VS_ERR_NODATA;
+}
+
+static enum vs_err VS_MUST_USE txn_set(struct fs *fs, struct txn *t, uint64_t id,
+				       struct bytes value)
+{
+	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_FORMER), value);
+}
+
+enum vs_err former_access_txn_end(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+{
+	const enum vs_err err = find(fs, id, o);
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return txn_set(fs, t, id, bytes_of(NULL, 0));
+}
+
+static bool may_admit_more(const struct object *was, const struct object *o, bool changes_acl)
+{
+	const uint32_t everyone = S_IRUSR | S_IRGRP | S_IROTH;
+
+	if (!(was->flags & OBJECT_HAS_ACL) && (was->mode & everyone) == everyone)
+		return false;
+	return changes_acl || o->uid != was->uid || o->gid != was->gid ||
+	       (o->mode & ~was->mode & everyone);
+}
+
+enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct inode *i,
+				     const struct object *was, struct object *o, bool changes_acl)
+{
+	const struct draft *d = inode_draft(i);
+	uint8_t value[VALUE_LEN] = {VERSION};
+	enum vs_err err;
+
+	if (!S_ISREG(was->mode) || !was->size || name_is_pending(i))
+		return VS_OK;
+	if (!d || !d->changed)
+		return former_access_txn_end(fs, t, i->id, was);
+	err = may_admit_more(was, o, changes_acl) ? find(fs, i->id, was) : VS_OK;
+	if (err != VS_ERR_NODATA)
+		return err;
+	put_le32(value + 1, was->uid);
+	put_le32(value + 5, was->gid);
+	put_le32(value + 9, was->flags & OBJECT_HAS_ACL ? was->mode & ~077u : was->mode);
+	o->flags |= OBJECT_HAS_XATTR;
+	return txn_set(fs, t, i->id, bytes_of(value, sizeof value));
+}
