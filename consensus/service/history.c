@@ -170,10 +170,10 @@ struct wire_position history_position(struct store *store)
 	struct history_term h;
 	struct replog_boot log;
 
-	if (get_latest(store_keyspace(store), &h) || replog_boot(store, &log) ||
-	    log.applied_term != h.term)
+	if (get_latest(store_keyspace(store), &h) || replog_boot(store, &log))
 		return (struct wire_position){0};
-	return (struct wire_position){h.term, h.nonce, log.applied_index};
+	return (struct wire_position){h.term, h.nonce,
+				      log.applied_term == h.term ? log.applied_index : 0};
 }
 
 bool history_excludes(struct store *store, const struct wire_position *seen)

@@ -46,7 +46,8 @@ enum vs_err VS_MUST_USE history_extend(struct store *store, struct env *env, boo
 				       struct history_term *out);
 /* Call after a barrier.  VS_ERR_CONFIG: the entry is of another history. */
 enum vs_err VS_MUST_USE history_verify(struct store *store, const struct wire_position *seen);
-/* The last applied entry; none if its term has no record yet, or that cannot be read. */
+/* The last applied entry, or until its term has a record, index 0 of the latest that has; or none.
+ */
 struct wire_position history_position(struct store *store);
 /* history_verify without a barrier.  False also if this store is too far behind to tell. */
 bool history_excludes(struct store *store, const struct wire_position *seen);
