@@ -1,5 +1,4 @@
 /* attr: attributes of objects, and of the file system. */
-#include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -275,14 +274,15 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 	return err ? err : merge_at_once(fs, i, c, resize, &to);
 }
 
-/* A failure is reported to the file's writers. */
+/* After a failure those readers wait for the next commit. */
 void attr_after_permissions(struct fs *fs, struct inode *i)
 {
 	const struct draft *d = inode_draft(i);
 	struct vfs_attr former;
 
-	if (d && !draft_replaces(d) && !former_access_load(fs, i->id, &former))
-		(void)!contest_flush(fs, i);
+	if (d && !draft_replaces(d) && !name_is_unlinked(i) && !merge_append_is_split(fs, i) &&
+	    !former_access_load(fs, i->id, &former))
+		(void)!commit_all(fs, i, NULL);
 }
 
 enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const struct vfs_setattr *s,
