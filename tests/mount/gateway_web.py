@@ -513,7 +513,7 @@ def copies_open_nothing():
 
 def replaced_secrets():
     """New permissions do not open the content that is being replaced."""
-    app = new_client("5001:5001")
+    app, root = new_client("5001:5001"), new_client("0")
     app("PUT", "/secrets").expect(200)
     app("PUT", "/secrets", policy("secrets/*"), query={"policy": ""}).expect(204)
     for n, command in enumerate(("chmod 644", "chown 5001", "setfacl -m u:5001:r")):
@@ -528,6 +528,8 @@ def replaced_secrets():
                 assert tool.returncode == 0
                 for reply in app.send("GET", "/" + path), app("GET", "/" + path):
                     assert reply.expect(403) if mode == "wb" else reply.expect(200).body == b"public"
+                root("PUT", f"/{path}.copy", headers={"x-amz-copy-source": path}).expect(200)
+                assert mode != "wb" or not os.stat(path + ".copy").st_mode & 0o077
             assert app.send("GET", "/" + path).expect(200).body == b"public"
     app("DELETE", "/secrets", query={"policy": ""}).expect(204)
 

@@ -8,16 +8,15 @@
 
 #define OPEN_ATTEMPTS 100u
 
-static enum vs_err VS_MUST_USE check_former_access(const struct actor *a, uint64_t id)
+/* The mode of the version also decides about public-read, and about the mode of a copy. */
+static enum vs_err VS_MUST_USE apply_former_access(const struct actor *a, struct vfs_attr *version)
 {
 	struct vfs_attr former;
-	const enum vs_err err = former_access_load(a->fs, id, &former);
+	const enum vs_err err = former_access_load(a->fs, version->id, &former);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	/* The ACL public-read covers only what others may read. */
-	if (a->is_ordinary && !(former.mode & S_IROTH))
-		return VS_ERR_ACCES;
+	version->mode &= former.mode | ~(uint32_t)(S_IRWXG | S_IRWXO);
 	return actor_may(a, &former, VFS_MAY_READ);
 }
 
@@ -41,7 +40,7 @@ enum vs_err source_open_found(struct actor *a, const struct vfs_attr *attr, stru
 	if (!err)
 		err = actor_may(a, &now, VFS_MAY_READ);
 	if (!err && out->file)
-		err = check_former_access(a, attr->id);
+		err = apply_former_access(a, &out->version.attr);
 	if (err)
 		source_close(out);
 	return err == VS_ERR_NOENT && S_ISREG(attr->mode) ? VS_ERR_STALE : err;
