@@ -532,6 +532,12 @@ def replaced_secrets():
                 assert mode != "wb" or not os.stat(path + ".copy").st_mode & 0o077
             assert app.send("GET", "/" + path).expect(200).body == b"public"
     app("DELETE", "/secrets", query={"policy": ""}).expect(204)
+    os.chmod("secrets/0w", 0o600)
+    with open("secrets/0w", "wb", 0) as file:
+        file.write(b"next")
+        os.fchmod(file.fileno(), 0o644)
+        root("PUT", "/secrets/0w", headers=PRIVATE, query={"acl": ""}).expect(200)
+    assert os.stat("secrets/0w").st_mode & 0o777 == 0o640
 
 
 def public_or_refused():

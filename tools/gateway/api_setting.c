@@ -370,7 +370,7 @@ enum fault api_put_object_acl(struct api_call *c)
 	 */
 	if (canned && *canned && !is_public)
 		change.clear = S_IROTH;
-	if (vfs_changed_mode(attr->mode, change) == attr->mode)
+	if (vfs_changed_mode(c->source.file_mode, change) == c->source.file_mode)
 		return FAULT_NONE;
 	if (S_ISREG(attr->mode) && attr->nlink > 1)
 		return FAULT_LINKED;

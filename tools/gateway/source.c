@@ -39,6 +39,7 @@ enum vs_err source_open_found(struct actor *a, const struct vfs_attr *attr, stru
 		err = meta_version_load(a, &now, &out->version);
 	if (!err)
 		err = actor_may(a, &now, VFS_MAY_READ);
+	out->file_mode = now.mode;
 	if (!err && out->file)
 		err = apply_former_access(a, &out->version.attr);
 	if (err)
