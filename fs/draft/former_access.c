@@ -3,12 +3,12 @@
 #define VERSION 1u
 #define VALUE_LEN 13u
 
-enum vs_err former_access_load(struct fs *fs, uint64_t id, struct vfs_attr *out)
+enum vs_err former_access_load(struct keyspace *keys, uint64_t id, struct vfs_attr *out)
 {
 	uint8_t value[VALUE_LEN];
 	size_t len = 0;
-	const enum vs_err err = object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_FORMER), value,
-						 sizeof value, &len);
+	const enum vs_err err =
+		object_xattr_get(keys, id, bytes_text(VFS_XATTR_FORMER), value, sizeof value, &len);
 
 	/* One of a later release admits only root. */
 	*out = (struct vfs_attr){.mode = S_IFREG};
@@ -24,7 +24,8 @@ static enum vs_err VS_MUST_USE find(struct fs *fs, uint64_t id, const struct obj
 {
 	struct vfs_attr unused;
 
-	return o->flags & OBJECT_HAS_XATTR ? former_access_load(fs, id, &unused) : VS_ERR_NODATA;
+	return o->flags & OBJECT_HAS_XATTR ? former_access_load(fs->keys, id, &unused)
+					   : VS_ERR_NODATA;
 }
 
 static enum vs_err VS_MUST_USE txn_set(struct fs *fs, struct txn *t, uint64_t id,

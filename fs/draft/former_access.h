@@ -24,7 +24,9 @@ enum vs_err VS_MUST_USE former_access_txn_change(struct fs *fs, struct txn *t,
 /* Add its removal to a transaction that stores the draft. */
 enum vs_err VS_MUST_USE former_access_txn_end(struct fs *fs, struct txn *t, uint64_t id,
 					      const struct object *o);
-/* Attributes for vfs_access.  VS_ERR_NODATA: the file's own decide alone. */
-enum vs_err VS_MUST_USE former_access_load(struct fs *fs, uint64_t id, struct vfs_attr *out);
+/* Attributes for vfs_access; keys may be a snapshot.  VS_ERR_NODATA: the file's own decide alone.
+ */
+enum vs_err VS_MUST_USE former_access_load(struct keyspace *keys, uint64_t id,
+					   struct vfs_attr *out);
 
 #endif

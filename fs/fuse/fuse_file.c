@@ -155,11 +155,10 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_NAME);
 }
 
-/* A file of a snapshot needs no handle. */
 static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct vfs_attr a;
-	enum vs_err err = snapdir_getattr(fuse_fs_of(req), ino, &a);
+	const struct vfs_call c = fuse_call_of(req);
+	enum vs_err err = snapdir_open(fuse_fs_of(req), &c, ino);
 
 	fi->keep_cache = fi->noflush = true;
 	if (err)

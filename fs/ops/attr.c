@@ -281,7 +281,7 @@ void attr_after_permissions(struct fs *fs, struct inode *i)
 	struct vfs_attr former;
 
 	if (d && !draft_replaces(d) && !name_is_unlinked(i) && !merge_append_is_split(fs, i) &&
-	    !former_access_load(fs, i->id, &former))
+	    !former_access_load(fs->keys, i->id, &former))
 		(void)!commit_all(fs, i, NULL);
 }
 

@@ -44,23 +44,25 @@ static enum vs_err VS_MUST_USE replace_abandoned(struct fs *fs, struct vfs_call 
 	return pending_settle(fs, c, i->id);
 }
 
-/* The kernel has checked only the present permissions.  A mount's own draft goes with those. */
-static enum vs_err VS_MUST_USE check_former_access(struct fs *fs, const struct vfs_call *c,
-						   const struct inode *i, const struct object *o,
-						   uint32_t open_flags)
+enum vs_err open_check_former_access(struct fs *fs, const struct vfs_call *c, struct keyspace *keys,
+				     uint64_t id, const struct object *o)
 {
-	const bool reads = !(open_flags & VFS_OPEN_TRUNC) &&
-			   (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_MAP)) != VFS_OPEN_WRITE;
 	struct vfs_attr former;
 	enum vs_err err;
 
-	if (!reads || !c->of_program || !c->uid || !(o->flags & OBJECT_HAS_XATTR) ||
-	    (inode_draft(i) && inode_draft(i)->changed))
+	if (!c->of_program || !c->uid || !(o->flags & OBJECT_HAS_XATTR))
 		return VS_OK;
-	err = former_access_load(fs, i->id, &former);
+	err = former_access_load(keys, id, &former);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
 	return vfs_access(fs, c, &former, VFS_MAY_READ);
+}
+
+static bool reads_committed_content(const struct inode *i, uint32_t open_flags)
+{
+	return !(open_flags & VFS_OPEN_TRUNC) &&
+	       (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_MAP)) != VFS_OPEN_WRITE &&
+	       !(inode_draft(i) && inode_draft(i)->changed);
 }
 
 enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t open_flags,
@@ -89,8 +91,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (!err && (open_flags & VFS_OPEN_WRITE) &&
 	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
 		err = VS_ERR_PERM;
-	if (!err)
-		err = check_former_access(fs, c, i, &o, open_flags);
+	if (!err && reads_committed_content(i, open_flags))
+		err = open_check_former_access(fs, c, fs->keys, id, &o);
 	if (!err && (open_flags & VFS_OPEN_WRITE))
 		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
 	if (!err && object_is_abandoned(&o))

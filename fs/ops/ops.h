@@ -72,8 +72,12 @@ void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bo
 /* Nothing uses the nameless object any more: release it, and return to NAME_LINKED. */
 void dir_delete(struct fs *fs, struct inode *i);
 
-/* --- data (file.c, write.c) --- */
+/* --- data (file.c, open.c, write.c) --- */
 
+/* For a reader of committed content.  The kernel has checked only the present permissions. */
+enum vs_err VS_MUST_USE open_check_former_access(struct fs *fs, const struct vfs_call *c,
+						 struct keyspace *keys, uint64_t id,
+						 const struct object *o);
 /* How many of len bytes at off lie before size. */
 static inline size_t clip(uint64_t size, uint64_t off, size_t len)
 {

@@ -236,6 +236,17 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+enum vs_err snapdir_open(struct fs *fs, const struct vfs_call *c, uint64_t ino)
+{
+	struct opened n;
+	enum vs_err err = open_dated(fs, ino, &n);
+
+	if (!err)
+		err = open_check_former_access(fs, c, n.view, n.file.id, &n.file.o);
+	replica_snapshot_close(fs->replica, n.view);
+	return err;
+}
+
 enum vs_err snapdir_readlink(struct fs *fs, uint64_t ino, char *buf)
 {
 	struct opened n;

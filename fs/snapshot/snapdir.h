@@ -27,6 +27,8 @@ bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name);
 enum vs_err VS_MUST_USE snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name,
 				       struct vfs_attr *out);
 enum vs_err VS_MUST_USE snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out);
+/* For reading.  A file of a snapshot needs no handle. */
+enum vs_err VS_MUST_USE snapdir_open(struct fs *fs, const struct vfs_call *c, uint64_t ino);
 /* Every entry but "." and ".." has attributes. */
 enum vs_err VS_MUST_USE snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
 					vfs_dirent_fn each, void *arg);

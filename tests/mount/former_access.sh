@@ -16,8 +16,13 @@ stays_closed()
 	vs_expect 0 644 stat -c %a "$MNT/file"
 	vs_expect 1 'Permission denied' as_user cat file
 	vs_expect 0 secret cat "$MNT/file"
+	vs_expect 0 '' vs_admin snapshot create closed
 	chmod 644 "$MNT/file"
 	vs_expect 0 secret as_user cat file
+	vs_expect 1 'Permission denied' as_user cat .snapshots/closed/file
+	vs_expect 0 secret cat "$MNT/.snapshots/closed/file"
+	vs_expect 0 '' vs_admin snapshot restore closed file
+	vs_expect 1 'Permission denied' as_user cat file
 	vs_unmount
 }
 

@@ -12,7 +12,7 @@
 static enum vs_err VS_MUST_USE apply_former_access(const struct actor *a, struct vfs_attr *version)
 {
 	struct vfs_attr former;
-	const enum vs_err err = former_access_load(a->fs, version->id, &former);
+	const enum vs_err err = former_access_load(a->fs->keys, version->id, &former);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
