@@ -9,7 +9,7 @@
 #define BLOCK 4096u
 #define FIRST_BYTES (64u << 10)
 
-static const char *file_name(uint64_t gen)
+const char *segtable_file_name(uint64_t gen)
 {
 	return gen % 2 ? "segments.1" : "segments.0";
 }
@@ -57,7 +57,7 @@ enum vs_err segtable_create(struct env *env)
 	for (uint64_t gen = 0; gen < 2 && !err; gen++) {
 		struct env_file *f;
 
-		err = env->ops->open(env, file_name(gen), ENV_WRITE | ENV_CREATE, &f);
+		err = env->ops->open(env, segtable_file_name(gen), ENV_WRITE | ENV_CREATE, &f);
 		if (err)
 			break;
 		err = env->ops->allocate(f, 0, FIRST_BYTES);
@@ -99,20 +99,21 @@ static enum vs_err write_changed(struct env *env, struct env_file *f, const uint
 static enum vs_err open_for_writing(struct env *env, uint64_t gen, struct segtable_blocks *written,
 				    struct env_file **out)
 {
-	enum vs_err err = env->ops->open(env, file_name(gen), ENV_WRITE, out);
+	enum vs_err err = env->ops->open(env, segtable_file_name(gen), ENV_WRITE, out);
 
 	if (err != VS_ERR_NOENT)
 		return err;
 	if (written)
 		written->count = 0;
-	err = env->ops->open(env, file_name(gen), ENV_WRITE | ENV_CREATE, out);
+	err = env->ops->open(env, segtable_file_name(gen), ENV_WRITE | ENV_CREATE, out);
 	if (err)
 		return err;
 	/* After a power loss the superblock must not refer to a file without a name. */
 	err = env->ops->dir_sync(env, "");
 	if (err) {
 		env->ops->close(*out);
-		(void)!env->ops->unlink(env, file_name(gen)); /* the next attempt starts over */
+		(void)!env->ops->unlink(env,
+					segtable_file_name(gen)); /* the next attempt starts over */
 	}
 	return err;
 }
@@ -175,7 +176,7 @@ enum vs_err segtable_read(struct env *env, uint64_t gen, struct segtable_ref ref
 
 	if (ref.count > LOG_SEGMENTS_MAX)
 		return VS_ERR_CORRUPT_SUPER;
-	err = env->ops->open(env, file_name(gen), ENV_READ, &f);
+	err = env->ops->open(env, segtable_file_name(gen), ENV_READ, &f);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_CORRUPT_SUPER : err;
 	buf = malloc(n);

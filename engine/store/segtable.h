@@ -26,6 +26,7 @@ struct segtable_ref {
 	uint64_t sum;
 };
 
+const char *segtable_file_name(uint64_t gen);
 /* Make both files of a new store; their names become durable with the directory.  VS_ERR_NOSPC,
  * _IO_*. */
 enum vs_err VS_MUST_USE segtable_create(struct env *env);

@@ -57,3 +57,5 @@ reports 'missing from the data directory'
 mv away "$DATA/segments.0"
 vs_expect 0 healthy vs_admin health
 vs_unmount
+rm "$DATA"/segments.?
+vs_expect 1 'the file segments.' veristore "$DATA" "$MNT"

@@ -9,6 +9,7 @@
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define GROW_PAGES 256u
@@ -141,6 +142,9 @@ static enum vs_err recover_once(struct store *s, const struct superblock *sb,
 	tc = tree_config_of(s);
 	memset(&report->log, 0, sizeof report->log);
 	err = segtable_read(s->env, sb->generation, sb->segments, &segs);
+	if (err == VS_ERR_CORRUPT_SUPER)
+		snprintf(report->log.text, sizeof report->log.text,
+			 "the file %s is missing or damaged", segtable_file_name(sb->generation));
 	if (!err)
 		err = tree_open(&tc, &sb->tree, &s->tree);
 	/* a superblock names a tree: without the file it is damage, not a directory to fill */
