@@ -13,6 +13,12 @@
 
 /* --- option lists --- */
 
+static bool may_mean_tier_key(const char *name)
+{
+	return !strcasestr(name, "tls") && !strcasestr(name, "ssl") && !strcasestr(name, "s3") &&
+	       (strcasestr(name, "crypt") || strcasestr(name, "key") || strcasestr(name, "secret"));
+}
+
 static enum vs_err unknown_option(const char *name, const struct config *c, char *why)
 {
 	struct suggestion s = {.typed = name};
@@ -27,6 +33,8 @@ static enum vs_err unknown_option(const char *name, const struct config *c, char
 		return config_error(why, "unknown option '%.96s': join= takes one address", name);
 	config_options_suggest(&s);
 	config_mount_suggest(&s);
+	if ((!s.best || s.distance > 1) && may_mean_tier_key(name))
+		s.best = "tier-key";
 	if (s.best)
 		return config_error(why, "unknown option '%s' (did you mean '%s'?)", name, s.best);
 	return config_error(why, "unknown option '%.96s'", name);
