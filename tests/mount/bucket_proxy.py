@@ -1,4 +1,6 @@
-"""bucket_proxy.py HOST PORT SERVER_PORT RULES: forwards S3 requests, and disturbs some of them.
+"""bucket_proxy.py HOST PORT SERVER_PORT RULES [PEM]: forwards S3 requests, and disturbs some of them.
+
+With PEM, a file that holds a key and its certificate chain, it accepts TLS.
 
 Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests with that method
 ("*": any; "NEW": any on a connection that was opened under such a rule) whose target or body
@@ -13,6 +15,7 @@ contains TEXT.  Actions:
 """
 import http.client
 import http.server
+import ssl
 import sys
 import time
 
@@ -69,4 +72,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 http.server.ThreadingHTTPServer.request_queue_size = 64
-http.server.ThreadingHTTPServer((HOST, PORT), Handler).serve_forever()
+proxy = http.server.ThreadingHTTPServer((HOST, PORT), Handler)
+if sys.argv[5:]:
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(sys.argv[5])
+    proxy.socket = tls.wrap_socket(proxy.socket, server_side=True)
+proxy.serve_forever()

@@ -6,17 +6,7 @@
 
 bucket_start
 bucket_proxy 9001
-# New credentials make the node ask at once.
-set_credentials()
-{
-	printf '[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n' "$1" "$2" >"$T/credentials.new"
-	mv "$T/credentials.new" "$T/credentials"
-}
-set_credentials "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY"
-eval "$(veristore-admin -s "$BUCKET" key create second --env 2>/dev/null)"
-second=("$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY")
-unset "${!AWS_@}"
-export AWS_SHARED_CREDENTIALS_FILE=$T/credentials
+bucket_credentials_file
 
 vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K"
 head -c 100K /dev/urandom >"$MNT/file"
@@ -31,5 +21,5 @@ vs_unmount
 vs_mount
 cl_await_health "$DATA" 'lifecycle rule'
 bucket_rules 9001
-set_credentials "${second[@]}"
+bucket_new_credentials
 cl_await_health "$DATA" healthy

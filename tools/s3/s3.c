@@ -46,6 +46,7 @@ struct s3 {
 	_Atomic enum md5_check md5_check;  /* what the server does with Content-MD5 */
 	uint32_t timeout_ms;
 	_Atomic uint64_t patience_ms[2]; /* without a body, and with one; 0: no reply yet */
+	_Atomic int64_t overdue_certificate_s;
 	const atomic_bool *stop;
 	struct mutex mutex;
 	struct s3_route route GUARDED_BY(mutex);
@@ -218,6 +219,16 @@ static int limit_unsent(void *arg, curl_socket_t fd, curlsocktype purpose)
 	return CURL_SOCKOPT_OK;
 }
 
+/* libcurl shows the TLS session only while a transfer runs. */
+static size_t see_header(const char *line, size_t size, size_t count, void *arg)
+{
+	const struct request *r = arg;
+
+	if (size * count > strlen("HTTP/") && !memcmp(line, "HTTP/", strlen("HTTP/")))
+		r->s3->overdue_certificate_s = s3_chain_overdue_s(r->curl);
+	return size * count;
+}
+
 /* --- one request --- */
 
 static CURL *take_idle_handle(struct s3 *s)
@@ -340,6 +351,8 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	curl_easy_setopt(c, CURLOPT_SOCKOPTFUNCTION, limit_unsent);
 	curl_easy_setopt(c, CURLOPT_SOCKOPTDATA, r);
 	curl_easy_setopt(c, CURLOPT_BUFFERSIZE, TRANSFER_BUFFER);
+	curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, see_header);
+	curl_easy_setopt(c, CURLOPT_HEADERDATA, r);
 	curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, receive);
 	curl_easy_setopt(c, CURLOPT_WRITEDATA, r);
 	if (r->body.len) {
@@ -665,6 +678,11 @@ enum vs_err s3_find_expiry(struct objstore *o, const char *prefix, bool *expires
 		*expires = !err && *r.expiration && strcmp(r.expiration, "NotImplemented") != 0;
 	}
 	return err;
+}
+
+int64_t s3_overdue_certificate_s(struct objstore *o)
+{
+	return ((struct s3 *)o)->overdue_certificate_s;
 }
 
 static bool is_other_range(const struct request *r, uint32_t off)

@@ -40,6 +40,12 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name);
  */
 enum vs_err VS_MUST_USE s3_find_expiry(struct objstore *o, const char *prefix, bool *expires);
 
+/*
+ * The expiry of a certificate in the chain that the last request verified, if it has under 30 days
+ * and under a tenth of its lifetime left; or 0.  Automatic renewals come earlier.
+ */
+int64_t s3_overdue_certificate_s(struct objstore *o);
+
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;
 

@@ -51,6 +51,9 @@ void s3_route_expire(struct s3_route *r, uint64_t now_ms);
 /* True if r has changed, so that the request is worth repeating. */
 bool s3_route_correct(struct s3_route *r, const struct s3_hints *h);
 
+/* As s3_overdue_certificate_s, for the connection of a libcurl handle during its transfer. */
+int64_t s3_chain_overdue_s(void *curl);
+
 struct s3_reply {
 	bool valid, is_error, is_listing, truncated;
 	char code[64], region[64], endpoint[S3_HOST_MAX];

@@ -446,6 +446,22 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		check_backups(tier, schedules_backups, h);
 }
 
+static void check_bucket(const struct health_facts *f, struct health *h)
+{
+	char date[TLS_DATE_MAX];
+
+	if (f->uploads_denied)
+		health_report(h, TIER_UNAVAILABLE, 0,
+			      "the tier's bucket denies this node's uploads");
+	if (f->packs_expire)
+		health_report(h, TIER_EXPIRES, 0,
+			      "a lifecycle rule of the tier's bucket will delete packs or backups");
+	if (f->bucket_certificate_s)
+		health_report(h, TIER_CERTIFICATE, 0,
+			      "the certificate of the tier's server, or of its CA, expires on %s",
+			      tls_date(f->bucket_certificate_s, date));
+}
+
 /* A store without a schedule works as configured, so this is no alarm. */
 static const char *backup_note(const struct health_facts *f)
 {
@@ -548,12 +564,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		health_report(out, LOOKS_COPIED, 0,
 			      "after a chmod, chown or touch, this node's data directory looks "
 			      "like a copy");
-	if (f->uploads_denied)
-		health_report(out, TIER_UNAVAILABLE, 0,
-			      "the tier's bucket denies this node's uploads");
-	if (f->packs_expire)
-		health_report(out, TIER_EXPIRES, 0,
-			      "a lifecycle rule of the tier's bucket will delete packs or backups");
+	check_bucket(f, out);
 	if (f->locked_out)
 		health_report(
 			out, LOCKED_OUT, 0,

@@ -47,6 +47,7 @@ struct health_facts {
 	bool awaits_tier;                  /* tier= has not taken effect yet */
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
 	bool uploads_denied, packs_expire; /* see upload_check.h */
+	int64_t bucket_certificate_s;      /* likewise */
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
 	bool serves_revoked_name; /* see cluster_serves_revoked_name */

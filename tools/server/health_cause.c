@@ -162,6 +162,10 @@ static const struct {
 	[TIER_EXPIRES] = {"tier-expires", HEALTH_DEGRADED,
 			  "remove the rule that expires current objects; this is checked once a "
 			  "minute"},
+	[TIER_CERTIFICATE] =
+		{"tier-certificate", HEALTH_DEGRADED,
+		 "renew it on that server, and put a new CA into AWS_CA_BUNDLE; this is "
+		 "checked once a minute"},
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},

@@ -118,6 +118,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->missing_service = restart_missing_service(c);
 	facts->looks_copied = restart_loses_vote(c);
 	facts->has_unloaded_key = restart_changes_key(c);
+	facts->bucket_certificate_s = c->uploads.certificate_expiry_s;
 	facts->packs_expire = c->uploads.expires;
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)

@@ -10,33 +10,52 @@
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
 
-static void try_upload(struct upload_check *u, struct store *s, struct objstore *bucket,
-		       uint64_t tier_id)
-{
-	char name[PACK_NAME_MAX];
-	enum s3_upload result;
+/* The prefixes of all names that the tier writes.  It overlooks objects with other endings. */
+enum folder { PACKS, PARTS, MANIFESTS, MARKERS, FOLDERS };
 
-	snprintf(name, sizeof name, "%016" PRIx64 "/probes/%" PRIu64, tier_id, store_now_ns(s));
-	result = s3_try_upload(bucket, name);
+static const char *prefix_of(enum folder folder, uint64_t tier_id, char out[PACK_NAME_MAX])
+{
+	static const char *const names[FOLDERS] = {
+		[PACKS] = "packs", [PARTS] = "metadata", [MARKERS] = "owners"};
+
+	if (folder == MANIFESTS)
+		snprintf(out, PACK_NAME_MAX, MANIFEST_FOLDER "%016" PRIx64, tier_id);
+	else
+		snprintf(out, PACK_NAME_MAX, "%016" PRIx64 "/%s/", tier_id, names[folder]);
+	return out;
+}
+
+/* A policy can treat each folder differently. */
+static void try_uploads(struct upload_check *u, struct store *s, struct objstore *bucket,
+			uint64_t tier_id)
+{
+	char prefix[PACK_NAME_MAX], name[2 * PACK_NAME_MAX];
+	enum s3_upload result = S3_UPLOAD_ALLOWED;
+
+	for (enum folder f = 0; f < FOLDERS && result != S3_UPLOAD_DENIED; f++) {
+		if (u->kept & 1u << f)
+			continue;
+		snprintf(name, sizeof name, "%sprobe-%" PRIu64, prefix_of(f, tier_id, prefix),
+			 store_now_ns(s));
+		result = s3_try_upload(bucket, name);
+		u->kept |= (uint32_t)(result == S3_UPLOAD_KEPT) << f;
+	}
 	u->denied = result == S3_UPLOAD_DENIED;
 	if (!u->denied)
-		u->upload_due_ns =
-			result == S3_UPLOAD_KEPT ? UINT64_MAX : store_mono_ns(s) + EVERY_NS;
+		u->upload_due_ns = store_mono_ns(s) + EVERY_NS;
 }
 
 /* An answer stands until another one is complete. */
 static void find_expiry(struct upload_check *u, struct objstore *bucket, uint64_t tier_id)
 {
-	char prefix[3][PACK_NAME_MAX];
+	char prefix[PACK_NAME_MAX];
 	bool expires = false;
 
-	snprintf(prefix[0], sizeof *prefix, "%016" PRIx64 "/packs/", tier_id);
-	snprintf(prefix[1], sizeof *prefix, "%016" PRIx64 "/metadata/", tier_id);
-	snprintf(prefix[2], sizeof *prefix, MANIFEST_FOLDER "%016" PRIx64, tier_id);
-	for (uint32_t n = 0; n < 3 && !expires; n++)
-		if (s3_find_expiry(bucket, prefix[n], &expires))
+	for (enum folder f = 0; f < MARKERS && !expires; f++)
+		if (s3_find_expiry(bucket, prefix_of(f, tier_id, prefix), &expires))
 			return;
 	u->expires = expires;
+	u->certificate_expiry_s = s3_overdue_certificate_s(bucket);
 }
 
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier,
@@ -49,14 +68,17 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 	/* Health reports these by itself. */
 	if (tier->state.mode != TIER_ACTIVE || *tier->error) {
 		u->denied = u->expires = false;
+		u->certificate_expiry_s = 0;
 		u->expiry_due_ns = 0;
 		return;
 	}
 	u->credentials = s3_credentials_hash();
-	if (!u->upload_due_ns)
+	if (!u->upload_due_ns) {
 		u->upload_due_ns = now_ns + FIRST_NS;
-	else if (u->credentials != before)
+	} else if (u->credentials != before) {
 		u->upload_due_ns = u->expiry_due_ns = now_ns;
+		u->kept = 0;
+	}
 	/* The bucket of a copy may be another store's (E45). */
 	may_upload &= !tier->copy;
 	if (!may_upload)
@@ -66,7 +88,7 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 	    s3_open(NULL, &tier->state.address, TIMEOUT_MS, &stop, &bucket))
 		return;
 	if (may_upload)
-		try_upload(u, s, bucket, tier->state.id);
+		try_uploads(u, s, bucket, tier->state.id);
 	if (now_ns >= u->expiry_due_ns) {
 		find_expiry(u, bucket, tier->state.id);
 		u->expiry_due_ns = now_ns + EVERY_NS;

@@ -1,0 +1,20 @@
+#!/bin/bash
+# An idle node finds that its key may not upload to one of the tier's folders.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_bucket.sh"
+
+bucket_start
+bucket_proxy 9001
+bucket_credentials_file
+vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K"
+head -c 100K /dev/urandom >"$MNT/file"
+vs_expect 0 '' vs_admin tier backup
+for folder in owners packs metadata backups; do
+	bucket_rules 9001 "PUT /$folder/ AccessDenied"
+	bucket_new_credentials
+	cl_await_health "$DATA" 'denies'
+	bucket_rules 9001
+	cl_await_health "$DATA" healthy
+done
+vs_expect 0 '' test -z "$(find "$BUCKET" -name '*probe*')"

@@ -1,0 +1,39 @@
+/* The dates of the server's certificate chain. */
+#include "tools/s3/s3_int.h"
+
+#include <curl/curl.h>
+#include <openssl/ssl.h>
+
+#define WARNING_S (INT64_C(30) * 86400)
+#define LIFETIME_DIVISOR 10
+
+static int64_t seconds_of(const ASN1_TIME *date)
+{
+	struct tm tm;
+
+	return ASN1_TIME_to_tm(date, &tm) ? (int64_t)timegm(&tm) : 0;
+}
+
+int64_t s3_chain_overdue_s(void *curl)
+{
+	const int64_t now_s = time(NULL);
+	const struct curl_tlssessioninfo *session = NULL;
+	const STACK_OF(X509) * chain;
+	int64_t earliest_s = 0;
+
+	if (curl_easy_getinfo(curl, CURLINFO_TLS_SSL_PTR, &session) ||
+	    session->backend != CURLSSLBACKEND_OPENSSL || !session->internals)
+		return 0;
+	chain = SSL_get0_verified_chain(session->internals);
+	for (int n = 0; n < sk_X509_num(chain); n++) {
+		const X509 *cert = sk_X509_value(chain, n);
+		const int64_t until_s = seconds_of(X509_get0_notAfter(cert));
+		const int64_t lifetime_s = until_s - seconds_of(X509_get0_notBefore(cert));
+
+		if (until_s - now_s < WARNING_S &&
+		    until_s - now_s < lifetime_s / LIFETIME_DIVISOR &&
+		    (!earliest_s || until_s < earliest_s))
+			earliest_s = until_s;
+	}
+	return earliest_s;
+}
