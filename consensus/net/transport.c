@@ -347,17 +347,6 @@ bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_
 	return why[0];
 }
 
-bool transport_has_other_history(struct transport *t, uint32_t peer)
-{
-	bool has = false;
-
-	mutex_lock(&t->mutex);
-	for (const struct peer *p = t->peers; p < t->peers + t->peer_count; p++)
-		has |= p->used && p->id == peer && p->has_other_history;
-	mutex_unlock(&t->mutex);
-	return has;
-}
-
 void transport_set_cluster(struct transport *t, uint64_t cluster)
 {
 	atomic_store(&t->cluster, cluster);
@@ -435,6 +424,18 @@ static bool peer_fits(struct transport *t, uint32_t id)
 	fits = peer_find(t, id, true) != NULL;
 	mutex_unlock(&t->mutex);
 	return fits;
+}
+
+bool transport_has_other_history(struct transport *t, uint32_t peer)
+{
+	const struct peer *p;
+	bool has;
+
+	mutex_lock(&t->mutex);
+	p = peer_find(t, peer, false);
+	has = p && p->has_other_history;
+	mutex_unlock(&t->mutex);
+	return has;
 }
 
 enum vs_err transport_peer(struct transport *t, uint32_t id, const char *addr)
