@@ -107,7 +107,10 @@ static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum qu
 	return handles_use(i, USAGE_MAP) ? commit_draft(fs, i, NULL) : VS_OK;
 }
 
-/* After a failure the data stays in the draft, and the other mount asks again. */
+/*
+ * After a failure the data stays in the draft, and the other mount asks again.  The claimant may be
+ * waiting for that mount, so a request that needs no work does not wait for the claim.
+ */
 static bool serve(struct fs *fs, const struct question *q)
 {
 	struct inode *i;
@@ -118,9 +121,9 @@ static bool serve(struct fs *fs, const struct question *q)
 	if (inode_try_claim(&fs->table, i)) {
 		(void)!hand_over(fs, i, q->kind);
 		inode_unclaim(&fs->table, i);
+	} else if (q->kind == QUESTION_YIELD || q->kind == QUESTION_SHARE) {
+		served = !handover_is_mapped(fs, q->id);
 	} else {
-		/* The claimant of a file that this mount does not own may be waiting for the asker.
-		 */
 		served = i->owner ? q->kind == QUESTION_SETTLE
 				  : q->kind == QUESTION_COMMIT && replica_knows_owners(fs->replica);
 	}

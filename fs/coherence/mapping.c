@@ -105,6 +105,12 @@ static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h
 	err = usage == USAGE_MAP ? replace_catch_up(fs, h->inode, false) : VS_OK;
 	if (!err)
 		err = usage_lock(fs, h->inode, usage);
+	/* A mount can become the owner until the lock is taken. */
+	if (!err && usage == USAGE_MAP && !handles_use(h->inode, usage) &&
+	    replace_awaits_owner(fs, h->inode)) {
+		usage_withdraw(fs, h->inode, usage);
+		err = VS_ERR_BUSY;
+	}
 	note_foreign_changes(fs, h->inode);
 	if (!err)
 		h->usage = usage;

@@ -3,6 +3,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/usage.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
@@ -61,6 +62,24 @@ enum vs_err replace_with_empty(struct fs *fs, struct inode *i, struct vfs_call *
 	return draft_replace(fs, i, c);
 }
 
+/* An owner beside another mount's mapping could not commit, and that mount would wait for it. */
+static enum vs_err VS_MUST_USE become_owner(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	uint64_t content = 0;
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, fs, c, i);
+	do {
+		err = usage_txn_unmapped(fs, &u.txn, i);
+		if (!err)
+			err = owner_txn_record(fs, &u.txn, i->id, &content);
+	} while (update_again(&u, &err));
+	if (!err)
+		i->owned_content = content;
+	return err;
+}
+
 enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 {
 	const struct question q = {.kind = QUESTION_WHOLE, .id = i->id};
@@ -70,7 +89,7 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 
 	if (!replica_knows_owners(fs->replica) || name_is_unlinked(i))
 		return replace_with_empty(fs, i, c);
-	err = owner_record(fs, i, c);
+	err = become_owner(fs, i, c);
 	if (!err)
 		err = inspect(fs, i, &rival, &(bool){false});
 	if (!err)
@@ -162,6 +181,13 @@ enum vs_err replace_catch_up(struct fs *fs, struct inode *i, bool waits)
 	if (err || draft_replaces(inode_draft(i)))
 		return err;
 	return (waits ? handover_await : handover_try)(fs, i->id);
+}
+
+bool replace_awaits_owner(struct fs *fs, const struct inode *i)
+{
+	uint64_t rival = 0;
+
+	return !draft_replaces(inode_draft(i)) && !inspect(fs, i, &rival, &(bool){false}) && rival;
 }
 
 enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struct object *o)

@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
+#include "fs/coherence/lock_cache.h"
 
 #define ASK_MS (20 * USAGE_POLL_MS) /* read-ahead that is under way does not yield */
 
@@ -20,9 +21,15 @@ enum vs_err usage_lock(struct fs *fs, struct inode *i, enum object_usage usage)
 	return i->locked && handles_use(i, usage) ? VS_OK : lock_change(fs, NULL, i, &want, false);
 }
 
+void usage_withdraw(struct fs *fs, struct inode *i, enum object_usage usage)
+{
+	struct object_lock held = lock_of(usage);
+
+	(void)!lock_cache_change(fs, i, &held, true); /* or lock_sweep does it */
+}
+
 void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h)
 {
-
 	enum object_usage usage = h->usage;
 	struct object_lock held = lock_of(usage);
 

@@ -17,6 +17,8 @@
 
 /* Take the lock for a use that no handle has yet.  VS_ERR_BUSY: another node excludes it. */
 enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_usage usage);
+/* Give it back before any use, and so without a commit. */
+void usage_withdraw(struct fs *fs, struct inode *i, enum object_usage usage);
 /* h is about to be released: end its use. */
 void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /* Fail if another node has one of these uses (a bit for each): VS_ERR_TXTBSY, VS_ERR_BUSY. */

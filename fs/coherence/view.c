@@ -237,9 +237,15 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 
 void view_locked(struct fs *fs, struct vfs_handle *h)
 {
+	struct vfs_attr a;
+
 	if (!h->view || h->view->programs)
 		return;
 	inode_claim(&fs->table, h->inode);
+	/* drop_pages cannot raise the size of a mapped view, and read-ahead may count as a mapping.
+	 */
+	if (is_mapped(h->inode, h->view) && !draft_stat(fs, h->inode, &a) && a.size > h->view->size)
+		mapping_yield(fs, h->inode, false);
 	view_refresh(fs, h->inode, h->view);
 	inode_unclaim(&fs->table, h->inode);
 }

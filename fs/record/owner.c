@@ -16,8 +16,7 @@ bool owner_overtake(struct inode *i)
 	return was >= OWNER_WHOLE;
 }
 
-static enum vs_err VS_MUST_USE txn_record(struct fs *fs, struct txn *t, uint64_t id,
-					  uint64_t *content)
+enum vs_err owner_txn_record(struct fs *fs, struct txn *t, uint64_t id, uint64_t *content)
 {
 	struct object_raw raw;
 	struct object o;
@@ -35,21 +34,6 @@ static enum vs_err VS_MUST_USE txn_record(struct fs *fs, struct txn *t, uint64_t
 	record_txn_put(t, id, &o, &raw);
 	*content = o.content;
 	return VS_OK;
-}
-
-enum vs_err owner_record(struct fs *fs, struct inode *i, struct vfs_call *c)
-{
-	uint64_t content = 0;
-	struct update u;
-	enum vs_err err;
-
-	update_begin(&u, fs, c, i);
-	do
-		err = txn_record(fs, &u.txn, i->id, &content);
-	while (update_again(&u, &err));
-	if (!err)
-		i->owned_content = content;
-	return err;
 }
 
 enum vs_err owner_sweep(struct fs *fs, const struct inode *i)

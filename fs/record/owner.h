@@ -36,8 +36,9 @@ static const uint8_t owner_transitions[OWNER_STATES] = {
 void owner_move(struct inode *i, enum owner_state to);
 /* A rival opens the file.  Needs no claim.  True: this mount has written it from its start. */
 bool owner_overtake(struct inode *i);
-/* Store this session's owner record, and set i->owned_content. */
-enum vs_err VS_MUST_USE owner_record(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* Add this session's owner record to t.  *content: for i->owned_content, once t has committed. */
+enum vs_err VS_MUST_USE owner_txn_record(struct fs *fs, struct txn *t, uint64_t id,
+					 uint64_t *content);
 /* Remove the owner record of a committed file in OWNER_NONE, if there is one. */
 enum vs_err VS_MUST_USE owner_sweep(struct fs *fs, const struct inode *i);
 /* *rival = another session that is replacing file id, whose record is o; 0: there is none. */

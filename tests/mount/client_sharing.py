@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import sys
+import threading
 import time
 import traceback
 
@@ -131,6 +132,35 @@ def read_ahead_fails_no_buffered_write(a, b):
     assert os.lseek(writer, 0, os.SEEK_HOLE) == 65536  # stores the write
     os.close(writer)
     assert get(a)[:2] == b"yx"
+
+
+def read_ahead_holds_up_no_owner(a, b):
+    for n in range(60):
+        put(a, b"x" * 65536)
+        log, reader = os.open(a, os.O_WRONLY | os.O_APPEND), os.open(a, os.O_RDWR)
+        advice = threading.Timer(n / 40000, os.posix_fadvise, (reader, 0, 0, os.POSIX_FADV_WILLNEED))
+        advice.start()
+        owner = os.open(b, os.O_RDWR | os.O_TRUNC | os.O_APPEND)
+        advice.join()
+        os.write(log, b"one ")
+        os.close(log)
+        os.write(owner, b"two")
+        os.close(owner)
+        os.close(reader)
+        assert get(b) == b"one two", get(b)[:9]
+
+
+def read_ahead_keeps_no_old_size(a, b):
+    put(a, b"-" * 4096)
+    fd = os.open(a, os.O_RDWR)
+    os.truncate(b, 9000)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_WILLNEED)
+    time.sleep(0.5)
+    fcntl.lockf(fd, fcntl.LOCK_EX)
+    pages = libc.mmap(None, ctypes.c_size_t(9000), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    ctypes.memset(pages, 1, 9000)
+    os.fsync(fd)
+    assert get(b) == bytes([1]) * 9000
 
 
 def read_ahead_does_not_inherit_a_mapping(a, b):
@@ -545,6 +575,6 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
     a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version,
     an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
-    a_reader_sees_stores_in_another_inode]
+    a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
