@@ -394,6 +394,13 @@ void restart_replaced(struct fs *fs, struct inode *i)
 	struct pinned p;
 
 	find_pinned(fs, i, &p);
-	if (p.count)
-		watch(fs, i, &p, 1, true);
+	for (uint32_t n = p.count; n--;) {
+		const struct view *v = view_find(i, p.number[n]);
+
+		/* The drop could overtake the reply to a writer's SEEK_END, and so void its size.
+		 */
+		if (v->writers && p.now.size < view_pinned_size(fs, i, v))
+			p.number[n] = p.number[--p.count];
+	}
+	watch(fs, i, &p, 1, true);
 }

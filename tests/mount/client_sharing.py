@@ -399,6 +399,18 @@ def a_mapping_under_a_lock_has_the_present_size(a, b):
     assert get(b) == bytes([1]) * 100
 
 
+def a_writer_beside_a_reader_finds_the_new_end(a, b):
+    for n in range(150):
+        put(a, b"x" * 65536)
+        reader = os.open(a, os.O_RDONLY)
+        os.read(reader, 4096)
+        writer = os.open(a, os.O_WRONLY)
+        os.truncate(b, 0)
+        assert os.lseek(writer, 0, os.SEEK_END) == 0, n
+        os.close(reader)
+        os.close(writer)
+
+
 def a_renamed_directory_can_be_entered(a, b):
     os.mkdir(f"{a}0")
     for n in range(1, 30):
@@ -575,6 +587,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
     a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version,
     an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
-    a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size]
+    a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
+    a_writer_beside_a_reader_finds_the_new_end]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
