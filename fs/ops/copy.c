@@ -163,7 +163,7 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
  */
 static bool is_left_to_kernel(const struct copying *k)
 {
-	if (!k->c->caller) /* no kernel has sent it */
+	if (!k->c->of_program) /* no kernel has sent it */
 		return false;
 	return space_check(k->fs, OBJECT_BLOCK) ||
 	       (!space_is_ample(k->fs) &&

@@ -1172,7 +1172,7 @@ def stand_ins():
     assert len(shown) == 5
     for key in "cafe", "caf\ufffds":
         s3("PUT", "/odd/" + key).expect(200)
-    for key in shown:
+    for key in [*shown, "caf\u201bE9", "\u201bE9t\u201bE9", "d\u201bFCr/k", "\u201bE9" * 100]:  # rclone's too
         for method in "GET", "DELETE":
             s3(method, "/odd/" + key).expect(400)
         body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
@@ -1500,6 +1500,12 @@ def full_disk():
     while (reply := s3("PUT", f"/full/d/{count}", data)).status == 200:
         count += 1
     reply.expect(507, "InsufficientStorage")
+    for size in MIB, 1 << 16, 3000:
+        while s3("PUT", f"/full/d/{count}", data[:size]).status == 200:
+            count += 1
+    reply = s3("PUT", "/full/copy", headers={"x-amz-copy-source": "full/d/0"})
+    assert reply.status in (200, 507), reply.status
+    s3("DELETE", "/full/copy").expect(204)
     assert len(s3.keys("/full")) == count and s3("GET", "/full/d/0").body == data
     for key in s3.keys("/full"):
         s3("DELETE", "/full/" + key).expect(204)

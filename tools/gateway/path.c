@@ -2,7 +2,19 @@
 
 #include "tools/gateway/wire/text.h"
 
+/* What clients put in place of a byte that is not UTF-8. */
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
+#define ESCAPE "\xe2\x80\x9b"      /* U+201B, which rclone follows with two hexadecimal digits */
+#define ESCAPE_DIGITS 2u
+
+/* The first of those; or NULL. */
+static const char *find_mark(struct bytes text)
+{
+	const char *replacement = memmem(text.p, text.len, REPLACEMENT, strlen(REPLACEMENT));
+	const char *escape = memmem(text.p, text.len, ESCAPE, strlen(ESCAPE));
+
+	return escape && (!replacement || escape < replacement) ? escape : replacement;
+}
 
 static bool is_dots(struct bytes name)
 {
@@ -32,8 +44,7 @@ enum vs_err path_check_key(struct bytes key)
 
 bool path_is_overgrown(struct bytes key)
 {
-	return path_check_key(key) == VS_ERR_NAMETOOLONG &&
-	       memmem(key.p, key.len, REPLACEMENT, strlen(REPLACEMENT));
+	return path_check_key(key) == VS_ERR_NAMETOOLONG && find_mark(key);
 }
 
 static struct bytes without_final_slashes(struct bytes names)
@@ -56,12 +67,20 @@ static bool is_plain(char c)
 	return c >= ' ' && c <= '~';
 }
 
+/* Of the escape at the start of text; else 1. */
+static size_t mark_len(struct bytes text)
+{
+	const size_t len = strlen(ESCAPE) + ESCAPE_DIGITS;
+
+	return text.len >= len && bytes_starts(text, bytes_text(ESCAPE)) ? len : 1;
+}
+
 /* Clients differ in how many bytes they replace by one U+FFFD, so only ASCII is compared. */
 static bool may_stand_for(struct bytes shown, const char *name)
 {
 	for (const char *p = shown.p, *end = p + shown.len;; p++, name++) {
 		while (p < end && !is_plain(*p))
-			p++;
+			p += mark_len(bytes_of(p, (size_t)(end - p)));
 		while (*name && !is_plain(*name))
 			name++;
 		if (p == end || *p != *name)
@@ -76,7 +95,7 @@ static bool may_stand_for(struct bytes shown, const char *name)
 static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
 					    struct bytes name)
 {
-	const char *mark = memmem(name.p, name.len, REPLACEMENT, strlen(REPLACEMENT));
+	const char *mark = find_mark(name);
 	char text[KEY_NAME_MAX + 1];
 	struct bytes head, from;
 	struct vfs_name next;

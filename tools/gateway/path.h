@@ -40,7 +40,8 @@ struct bytes path_parent(struct bytes key);
  */
 enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes names,
 				     struct path *out);
-/* Whether the key is too long, but may be what a listing has made of a shorter one with U+FFFD. */
+/* Whether the key is too long, but may be a client's spelling of a shorter one that is not UTF-8.
+ */
 bool path_is_overgrown(struct bytes key);
 
 #endif
