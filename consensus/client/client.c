@@ -384,7 +384,7 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 		else
 			(void)cond_wait_ms(&c->changed, &c->mutex, OPEN_POLL_MS);
 		if (*c->stats.problem)
-			memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
+			memcpy(why, *c->refused ? c->refused : c->stats.problem, CHANNEL_WHY_MAX);
 	}
 	if (err == VS_ERR_TIMEOUT && c->attachment.wire && !*why)
 		snprintf(why, CHANNEL_WHY_MAX,

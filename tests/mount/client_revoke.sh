@@ -96,6 +96,8 @@ for id in 1 2 3; do
 	vs_expect 1 "certificate is revoked" \
 		veristore "veristore://$(cl_addr $id)" "$T/again" -o "$(tls client-laptop)"
 done
+vs_expect 1 "certificate is revoked" \
+	veristore "veristore://$(cl_addr 1)+$(cl_addr 9)" "$T/again" -o "$(tls client-laptop),timeout=3"
 echo later >"$T/007/later" || fail "another client cannot write"
 cp -a "$T/pki" "$T/revoked-pki"
 cert --client laptop --new-key
