@@ -161,7 +161,7 @@ static void add_suspect(void *patrol, const char *name)
 	if (p->folder == FOLDER_MANIFESTS)
 		p->metadata |= manifest_name_parse(name, &backup) && backup.tier == p->tier;
 	else if (p->folder == FOLDER_PARTS)
-		p->metadata = true;
+		p->metadata |= manifest_part_name_parse(p->tier, name, &(uint64_t){0});
 	else if (p->count == PATROL_SUSPECTS)
 		p->incomplete = true;
 	else if (pack_name_parse(p->tier, name, &id))

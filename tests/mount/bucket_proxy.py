@@ -3,8 +3,8 @@
 With PEM, a file that holds a key and its certificate chain, it accepts TLS.
 
 Each line of the file RULES is "METHOD TEXT ACTION".  It applies to the requests with that method
-("*": any; "NEW": any on a connection that was opened under such a rule) whose target or body
-contains TEXT.  Actions:
+("*": any; "NEW": any on a connection that was opened under such a rule) whose target, body
+or Content-MD5 contains TEXT.  Actions:
 
   stall    send no reply for as long as the rule is there
   hold     the same, but forward the request first
@@ -32,9 +32,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.wildcards = ("*", "NEW") if "NEW" in rules.read().split() else ("*",)
 
     def action(self, body: bytes) -> str:
+        head = f"{self.path} {self.headers.get('Content-MD5', '')}"
         with open(RULES, encoding="ascii") as rules:
             for method, text, action in map(str.split, rules):
-                if method in (*self.wildcards, self.command) and (text in self.path or text.encode() in body):
+                if method in (*self.wildcards, self.command) and (text in head or text.encode() in body):
                     return action
         return ""
 

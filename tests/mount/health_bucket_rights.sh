@@ -1,5 +1,5 @@
 #!/bin/bash
-# An idle node finds that its key may not upload to one of the tier's folders.
+# An idle node finds that it cannot upload to one of the tier's folders.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
@@ -12,6 +12,14 @@ head -c 100K /dev/urandom >"$MNT/file"
 vs_expect 0 '' vs_admin tier backup
 for folder in owners packs metadata backups; do
 	bucket_rules 9001 "PUT /$folder/ AccessDenied"
+	bucket_new_credentials
+	cl_await_health "$DATA" 'denies'
+	bucket_rules 9001
+	cl_await_health "$DATA" healthy
+done
+# The last rule spares the uploads with a wrong checksum, as a server with a full disk does.
+for rule in "/backups/ 400" "/packs/ 500" "aLMp2piT40CZx9itXLnJQA== 507"; do
+	bucket_rules 9001 "PUT $rule"
 	bucket_new_credentials
 	cl_await_health "$DATA" 'denies'
 	bucket_rules 9001

@@ -1,4 +1,5 @@
 /* The S3 client against replies that a real server rarely gives, from a server on loopback. */
+#include "engine/bucket/bucket_reply.h"
 #include "tools/s3/s3_int.h"
 
 #include <arpa/inet.h>
@@ -579,12 +580,14 @@ static void a_local_shortage_is_not_blamed_on_the_server(void **state)
 	assert_non_null(strstr(why, "too many open files"));
 }
 
-static void a_full_bucket_is_no_denial_of_uploads(void **state)
+static void a_test_upload_finds_a_full_bucket(void **state)
 {
+	const char *cause = NULL;
+
 	(void)state;
 	connect_to(is_full, "127.0.0.1", "");
-	assert_int_equal(s3_try_upload(client, "probe"), S3_UPLOAD_ALLOWED);
-	assert_int_not_equal(requests, 0);
+	assert_int_equal(s3_try_upload(client, "probe", false, &cause), S3_UPLOAD_REFUSED);
+	assert_string_equal(cause, BUCKET_FULL);
 }
 
 int main(void)
@@ -605,7 +608,7 @@ int main(void)
 		cmocka_unit_test(a_versioned_bucket_is_noticed),
 		cmocka_unit_test(the_signature_is_that_of_the_reference),
 		cmocka_unit_test(a_local_shortage_is_not_blamed_on_the_server),
-		cmocka_unit_test(a_full_bucket_is_no_denial_of_uploads),
+		cmocka_unit_test(a_test_upload_finds_a_full_bucket),
 		cmocka_unit_test(
 			the_config_file_gives_the_region_and_credentials), /* last: it changes the
 									      environment */

@@ -523,17 +523,25 @@ static enum vs_err perform(struct request *r, char *why)
 
 /* --- the interface --- */
 
-/* A small upload whose Content-MD5 is wrong.  Most servers authorize it, and store nothing. */
-static enum vs_err put_garbled(struct request *r, struct objstore *o, const char *name, char *why)
+#define RIGHT_MD5 "aLMp2piT40CZx9itXLnJQA==" /* of put_byte's body */
+#define WRONG_MD5 "AAAAAAAAAAAAAAAAAAAAAA==" /* most servers authorize it, and store nothing */
+
+static enum vs_err put_byte(struct request *r, struct objstore *o, const char *name,
+			    const char *md5, char *why)
 {
 	enum vs_err err;
 
 	request_init(r, o, "PUT", name);
-	snprintf(r->md5, sizeof r->md5, "AAAAAAAAAAAAAAAAAAAAAA==");
+	snprintf(r->md5, sizeof r->md5, "%s", md5);
 	r->body = bytes_of("\n", 1);
 	err = perform(r, why);
 	free(r->text);
 	return err;
+}
+
+static bool blames_md5(const struct request *r)
+{
+	return !strcmp(r->reply.code, "BadDigest") || !strcmp(r->reply.code, "InvalidDigest");
 }
 
 /* Find out once. */
@@ -546,29 +554,34 @@ static bool checks_md5(struct objstore *o, const char *beside)
 	if (s->md5_check != MD5_UNKNOWN)
 		return s->md5_check == MD5_CHECKED;
 	snprintf(name, sizeof name, "%s.check", beside);
-	if (!put_garbled(&r, o, name, why)) {
+	if (!put_byte(&r, o, name, WRONG_MD5, why)) {
 		s->md5_check = MD5_IGNORED;
 		(void)!o->remove(o, name, why);
-	} else if (!strcmp(r.reply.code, "BadDigest") || !strcmp(r.reply.code, "InvalidDigest")) {
+	} else if (blames_md5(&r)) {
 		s->md5_check = MD5_CHECKED;
 	}
 	return s->md5_check == MD5_CHECKED;
 }
 
-enum s3_upload s3_try_upload(struct objstore *o, const char *name)
+enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, const char **cause)
 {
 	char why[OBJSTORE_WHY_MAX];
 	struct request r;
+	enum vs_err err = put_byte(&r, o, name, stores ? RIGHT_MD5 : WRONG_MD5, why);
 
-	if (!put_garbled(&r, o, name, why))
+	if (!stores && blames_md5(&r))
+		return S3_UPLOAD_WORKS;
+	/* Some servers report the checksum in other words. */
+	if (err && !stores && r.status)
+		err = put_byte(&r, o, name, RIGHT_MD5, why);
+	if (!err)
 		return o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0)
 			       ? S3_UPLOAD_KEPT
-			       : S3_UPLOAD_ALLOWED;
-	if (!strcmp(r.reply.code, "AuthorizationHeaderMalformed") ||
-	    (r.status == 403 &&
-	     strcmp(bucket_reply_find(403, r.reply.code)->text, BUCKET_FULL) != 0))
-		return S3_UPLOAD_DENIED;
-	return S3_UPLOAD_ALLOWED;
+			       : S3_UPLOAD_WORKS;
+	if (r.status < 300)
+		return S3_UPLOAD_WORKS;
+	*cause = bucket_reply_find((uint32_t)r.status, r.reply.code)->text;
+	return err == VS_ERR_TIER_DOWN ? S3_UPLOAD_FAILED : S3_UPLOAD_REFUSED;
 }
 
 /* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */

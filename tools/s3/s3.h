@@ -28,12 +28,16 @@ const char *s3_obstacle(const char *endpoint);
 uint64_t s3_credentials_hash(void);
 
 enum s3_upload {
-	S3_UPLOAD_ALLOWED, /* or the answer does not tell, as from a full or slow bucket */
-	S3_UPLOAD_KEPT,    /* allowed, and the server keeps the object or a version of it */
-	S3_UPLOAD_DENIED,
+	S3_UPLOAD_WORKS,  /* or there was no answer, which other checks report */
+	S3_UPLOAD_KEPT,   /* it works, and the server keeps the object or a version of it */
+	S3_UPLOAD_FAILED, /* that may pass by itself */
+	S3_UPLOAD_REFUSED,
 };
-/* Try an upload under an unused name. */
-enum s3_upload s3_try_upload(struct objstore *o, const char *name);
+/*
+ * Upload a byte under an unused name, and delete it.  Without `stores`, first try a wrong checksum,
+ * which tests only the right to upload.  *cause: a static text for a failure.
+ */
+enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, const char **cause);
 /*
  * Whether a lifecycle rule will delete objects with that prefix.  Few keys may read the rules, and
  * those can depend on sizes, so it asks about the smallest and the largest object of one listing.

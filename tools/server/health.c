@@ -450,9 +450,11 @@ static void check_bucket(const struct health_facts *f, struct health *h)
 {
 	char date[TLS_DATE_MAX];
 
-	if (f->uploads_denied)
-		health_report(h, TIER_UNAVAILABLE, 0,
-			      "the tier's bucket denies this node's uploads");
+	if (f->upload_problem)
+		health_report(h,
+			      strcmp(f->upload_problem, BUCKET_FULL) ? TIER_UNAVAILABLE : TIER_FULL,
+			      0, "the tier's bucket denies this node's uploads: %s",
+			      f->upload_problem);
 	if (f->packs_expire)
 		health_report(h, TIER_EXPIRES, 0,
 			      "a lifecycle rule of the tier's bucket will delete packs or backups");

@@ -46,7 +46,8 @@ struct health_facts {
 	bool looks_copied;                 /* its data directory would, at the next start */
 	bool awaits_tier;                  /* tier= has not taken effect yet */
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
-	bool uploads_denied, packs_expire; /* see upload_check.h */
+	const char *upload_problem;        /* see upload_check.h */
+	bool packs_expire;                 /* likewise */
 	int64_t bucket_certificate_s;      /* likewise */
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool refuses_all_clients;

@@ -164,7 +164,7 @@ static const struct {
 			  "minute"},
 	[TIER_CERTIFICATE] =
 		{"tier-certificate", HEALTH_DEGRADED,
-		 "renew it on that server, and put a new CA into AWS_CA_BUNDLE; this is "
+		 "renew it on that server, and replace an old CA in AWS_CA_BUNDLE; this is "
 		 "checked once a minute"},
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "

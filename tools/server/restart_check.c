@@ -429,7 +429,7 @@ static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
-	       restart_loses_vote(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
+	       restart_loses_vote(c) || c->uploads.problem || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }

@@ -68,15 +68,15 @@ static bool awaits_report(const struct node_status *st)
 	return false;
 }
 
-/* A sole member elects itself just after its start. */
+/* A sole member elects itself just after its start, and any other soon hears from a leader. */
 static bool awaits_election(struct replica *r, const struct node_status *st)
 {
 	struct store_stats stats;
 
-	if (st->count != 1 || st->leader)
+	if (!st->count || st->leader)
 		return false;
 	store_stats(replica_store(r), &stats);
-	return stats.uptime_ns / 1000000 < REPORTS_MS;
+	return stats.uptime_ns / 1000000 < (st->count == 1 ? REPORTS_MS : REPORTS_MS / 2);
 }
 
 void serve_await_reports(struct replica *r)

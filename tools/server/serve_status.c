@@ -78,10 +78,11 @@ static bool stays_unproven(const struct admin_commands *c)
 static void collect(const struct admin_commands *c, struct statistics *s,
 		    struct health_facts *facts)
 {
-	/* First, because it may wait for the answer that the tier's status then shows. */
-	const bool is_unproven = stays_unproven(c);
+	bool is_unproven;
 
+	/* First, because these wait for the answers that the status then shows. */
 	serve_await_reports(c->replica);
+	is_unproven = stays_unproven(c);
 	memset(s, 0, sizeof *s);
 	store_stop_if_overwritten(c->store);
 	store_stats(c->store, &s->store);
@@ -120,7 +121,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->bucket_certificate_s = c->uploads.certificate_expiry_s;
 	facts->packs_expire = c->uploads.expires;
-	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
+	facts->upload_problem = *s->tier.error ? NULL : c->uploads.problem;
 	if (s->clustered)
 		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
 	facts->serves_revoked_name =

@@ -9,9 +9,11 @@
 #define FIRST_NS UINT64_C(20000000000)
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
+#define FAILING_AFTER 3u /* transient failures in a row */
 
 /* The prefixes of all names that the tier writes.  It overlooks objects with other endings. */
 enum folder { PACKS, PARTS, MANIFESTS, MARKERS, FOLDERS };
+_Static_assert(FOLDERS == UPLOAD_CHECK_FOLDERS, "one count for each");
 
 static const char *prefix_of(enum folder folder, uint64_t tier_id, char out[PACK_NAME_MAX])
 {
@@ -25,23 +27,38 @@ static const char *prefix_of(enum folder folder, uint64_t tier_id, char out[PACK
 	return out;
 }
 
-/* A policy can treat each folder differently. */
+/*
+ * A policy can treat each folder differently.  Only a marker's folder gets a real upload, and only
+ * until the server keeps one.  A folder that keeps even the other kind gets no more.
+ */
+static enum s3_upload try_folder(struct upload_check *u, struct objstore *bucket, enum folder f,
+				 const char *name, const char **cause)
+{
+	const uint32_t stored = f == MARKERS;
+	enum s3_upload result = S3_UPLOAD_WORKS;
+
+	if (u->kept[f] <= stored)
+		result = s3_try_upload(bucket, name, u->kept[f] < stored, cause);
+	u->kept[f] += result == S3_UPLOAD_KEPT;
+	return result;
+}
+
 static void try_uploads(struct upload_check *u, struct store *s, struct objstore *bucket,
 			uint64_t tier_id)
 {
 	char prefix[PACK_NAME_MAX], name[2 * PACK_NAME_MAX];
-	enum s3_upload result = S3_UPLOAD_ALLOWED;
+	enum s3_upload result = S3_UPLOAD_WORKS;
+	const char *cause = NULL;
 
-	for (enum folder f = 0; f < FOLDERS && result != S3_UPLOAD_DENIED; f++) {
-		if (u->kept & 1u << f)
-			continue;
+	for (enum folder f = 0; f < FOLDERS && !cause; f++) {
 		snprintf(name, sizeof name, "%sprobe-%" PRIu64, prefix_of(f, tier_id, prefix),
 			 store_now_ns(s));
-		result = s3_try_upload(bucket, name);
-		u->kept |= (uint32_t)(result == S3_UPLOAD_KEPT) << f;
+		result = try_folder(u, bucket, f, name, &cause);
 	}
-	u->denied = result == S3_UPLOAD_DENIED;
-	if (!u->denied)
+	u->failures = cause ? u->failures + 1 : 0;
+	if (result != S3_UPLOAD_FAILED || u->failures >= FAILING_AFTER)
+		u->problem = cause;
+	if (!cause)
 		u->upload_due_ns = store_mono_ns(s) + EVERY_NS;
 }
 
@@ -67,7 +84,8 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 
 	/* Health reports these by itself. */
 	if (tier->state.mode != TIER_ACTIVE || *tier->error) {
-		u->denied = u->expires = false;
+		u->problem = NULL;
+		u->expires = false;
 		u->certificate_expiry_s = 0;
 		u->expiry_due_ns = 0;
 		return;
@@ -77,12 +95,12 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->upload_due_ns = now_ns + FIRST_NS;
 	} else if (u->credentials != before) {
 		u->upload_due_ns = u->expiry_due_ns = now_ns;
-		u->kept = 0;
+		memset(u->kept, 0, sizeof u->kept);
 	}
 	/* The bucket of a copy may be another store's (E45). */
 	may_upload &= !tier->copy;
 	if (!may_upload)
-		u->denied = false;
+		u->problem = NULL;
 	may_upload &= now_ns >= u->upload_due_ns;
 	if ((!may_upload && now_ns < u->expiry_due_ns) ||
 	    s3_open(NULL, &tier->state.address, TIMEOUT_MS, &stop, &bucket))

@@ -1,5 +1,5 @@
 /*
- * upload_check: whether this node may write to the tier's bucket, and whether the bucket will keep
+ * upload_check: whether this node can write to the tier's bucket, and whether the bucket will keep
  * the packs and stay reachable.  An idle node and a follower only read it, so they would learn the
  * first after a restart or an election.
  *
@@ -10,11 +10,15 @@
 
 #include "engine/tier/tier.h"
 
+#define UPLOAD_CHECK_FOLDERS 4u
+
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, upload_due_ns, expiry_due_ns;
-	uint32_t kept; /* a bit for each folder that keeps a probe, and so gets no other */
-	atomic_bool denied, expires;
+	uint32_t failures;                  /* of the uploads, in a row */
+	uint8_t kept[UPLOAD_CHECK_FOLDERS]; /* the test objects that each has kept */
+	_Atomic(const char *) problem;      /* why uploads fail, as a static text; or NULL */
+	atomic_bool expires;
 	_Atomic int64_t certificate_expiry_s; /* see s3_overdue_certificate_s */
 };
 
