@@ -33,7 +33,11 @@ static inline bool object_is_abandoned(const struct object *o)
  * changed it, so no write to it may succeed any more.
  */
 #define OBJECT_SUPERSEDED (1u << 13)
-/* A file has lost one of several names on that condition so many times, modulo 256. */
+/*
+ * Counts, modulo 256, the removals of a name that fail only the file's present writers: of one of
+ * several names on that condition, or of the last one while a mount was silent.  A file without a
+ * name fails only the writes from before.
+ */
 #define OBJECT_LINK_EPOCH (0xffu << 16)
 #define OBJECT_LINK_EPOCH_ONE (1u << 16)
 /* The mtime of a regular file does not tell since when its name has had this content. */

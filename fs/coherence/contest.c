@@ -157,6 +157,13 @@ struct survey {
 	uint32_t count;
 };
 
+/* A write-back does not tell whether its stores are from before the change. */
+static void note_silent(struct fs *fs, uint64_t session, struct contest_file *file)
+{
+	file->is_unheard = true;
+	file->is_written |= handover_find_mapper(fs, file->id) == session;
+}
+
 /* An answer is one byte, so the range halves while it has a writer, and doubles while it has none.
  */
 static enum vs_err survey_session(void *arg, uint64_t session)
@@ -171,7 +178,8 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 
 		if (!(answer & CONTEST_DRAFT)) {
 			for (const uint32_t end = at + n; at < end; at++)
-				s->files[at]->is_unheard |= answer == CONTEST_SILENT;
+				if (answer == CONTEST_SILENT)
+					note_silent(s->fs, session, s->files[at]);
 			width = 2 * n;
 		} else if (n > 1) {
 			width = n / 2;

@@ -43,7 +43,7 @@ enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
 struct contest_file {
 	uint64_t id;
-	bool is_written; /* out: a mount that answers has writes to it that are not committed */
+	bool is_written; /* out: a mount has uncommitted writes to it, or a silent one maps it */
 	bool is_unheard; /* set if a mount does not answer */
 };
 

@@ -50,7 +50,7 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_LOST;
 	if (o.flags & forbidden)
 		return VS_ERR_PERM;
-	if (!handles_write(u->inode) && (!d || !d->changed))
+	if ((!handles_write(u->inode) || !o.nlink) && (!d || !d->changed))
 		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 	if (u->inode->link_epoch != (o.flags & OBJECT_LINK_EPOCH))
 		return VS_ERR_LOST;

@@ -14,9 +14,9 @@ void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object 
 {
 	if (!S_ISREG(o->mode) || !contest_marks_record(fs))
 		return;
-	if (o->nlink == 1 && (condition.on_content || (condition.ends_writes && !o->session)))
+	if (o->nlink == 1 && condition.on_content)
 		o->flags |= OBJECT_SUPERSEDED;
-	else if (condition.on_content) /* other names stay writable, so only present writers fail */
+	else if (condition.on_content || (o->nlink == 1 && condition.ends_writes && !o->session))
 		o->flags = (o->flags & ~OBJECT_LINK_EPOCH) |
 			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }

@@ -163,10 +163,11 @@ def open_writers():
 
 
 def silent_writer():
-    """A mount that does not answer stops no DELETE, but its program is told of the loss."""
+    """A mount that does not answer stops no DELETE, but its program is told of the loss, and no other."""
     node, path = 1 + LEADER % 3, "/bucket/unheard"
     with open(f"{TOP}/m{LEADER}{path}", "wb") as f:
         f.write(b"head")
+    bystander = os.open(f"{TOP}/m{LEADER}{path}", os.O_RDWR | os.O_APPEND)
     try:
         with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
             f.write(b"rows")
@@ -179,6 +180,10 @@ def silent_writer():
         assert e.errno == errno.EIO, e
     else:
         raise AssertionError("the write has vanished")
+    os.write(bystander, b"tail")
+    os.fsync(bystander)
+    assert os.pread(bystander, 99, 0) == b"headtail"
+    os.close(bystander)
 
 
 def moved_directory():
