@@ -55,6 +55,14 @@ static bool is_unchanged(struct fs *fs, const struct inode *i, const struct ledg
 	       (!record_get(fs, i->id, &raw, &o) && o.change == was->change);
 }
 
+static void note_filled(struct fs *fs, struct vfs_handle *h, uint64_t start, uint64_t len)
+{
+	inode_claim(&fs->table, h->inode);
+	if (len)
+		(void)mapping_fill(fs, h, 0, start, len);
+	inode_unclaim(&fs->table, h->inode);
+}
+
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
 {
 	mapping_note_closed(h); /* the ledger does not say */
@@ -64,12 +72,12 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 		const bool is_known =
 			!(was->bypassed && was->interrupted) && is_unchanged(fs, h->inode, was);
 
-		(void)mapping_fill(fs, h, 0, OBJECT_SIZE_MAX, 1);
+		note_filled(fs, h, OBJECT_SIZE_MAX, 1);
 		if (was->outdated || !is_known)
 			mapping_changing(h->inode, UINT32_MAX); /* V12 */
 		if (is_known && was->current_end)
-			(void)mapping_fill(fs, h, 0, was->current_start,
-					   was->current_end - was->current_start);
+			note_filled(fs, h, was->current_start,
+				    was->current_end - was->current_start);
 	}
 	if (!h->view)
 		return;
@@ -89,7 +97,7 @@ void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)
 	const struct ledger_entry *e = ledger_find(p->file);
 
 	if (e && e->file.sealed && is_unchanged(fs, e->handle->inode, &e->file))
-		(void)mapping_fill(fs, e->handle, 0, p->start, p->end - p->start);
+		note_filled(fs, e->handle, p->start, p->end - p->start);
 }
 
 struct adoption {

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 #define READ_ONLY_MS 50u
-#define OTHER_VIEW_TRIES 10u
+#define OTHER_VIEW_DROPS 1000u /* a busy mapping fetches a page again during a drop */
+#define OTHER_VIEW_FAILURES 10u
 #define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
@@ -249,18 +250,11 @@ static void note_fill(struct mappable *m, uint32_t thread, uint64_t start, uint6
 
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
 {
-	struct mappable *m;
-	bool fragmented;
+	struct mappable *m = mappable_of(fs, h);
 
-	if (!h->inode->mappable || !len)
-		return false;
-	inode_claim(&fs->table, h->inode);
-	m = mappable_of(fs, h);
 	if (m)
 		note_fill(m, thread, off, off + len);
-	fragmented = m && pages_are_fragmented(&m->pages);
-	inode_unclaim(&fs->table, h->inode);
-	return fragmented;
+	return m && pages_are_fragmented(&m->pages);
 }
 
 /* The claim is released meanwhile.  soon: as for notify_pages.  False: not done. */
@@ -449,10 +443,11 @@ void mapping_drop_others(struct fs *fs, struct inode *i, uint32_t view)
 {
 	for (struct mappable *m = i->mappable, *next; m; m = next) {
 		m->handles++; /* keeps its place in the list */
-		for (uint32_t n = 0; n < OTHER_VIEW_TRIES; n++)
-			if (m->view == view || !pages_are_cached(&m->pages) ||
-			    try_drop(fs, i, m, true))
-				break;
+		for (uint32_t n = 0, failures = 0;
+		     m->view != view && pages_are_cached(&m->pages) && n < OTHER_VIEW_DROPS &&
+		     failures < OTHER_VIEW_FAILURES;
+		     n++)
+			failures += !try_drop(fs, i, m, true);
 		next = m->next;
 		if (!--m->handles)
 			stop_tracking(i, m);

@@ -43,7 +43,7 @@ bool mapping_is_possible(struct fs *fs, struct vfs_handle *h);
 /* The kernel opens h in this view (view.h).  May clear *keep_pages.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view,
 				     bool *keep_pages);
-/* The kernel is about to read pages through h.  True: call mapping_drop_file afterwards. */
+/* The kernel reads pages through h, of a claimed inode.  True: call mapping_drop_file later. */
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
 
 /*

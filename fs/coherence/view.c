@@ -37,7 +37,8 @@ static bool is_mapped(const struct inode *i, const struct view *v)
 }
 
 /* Drop the pages of view a->view, which shows *a.  The claim is released meanwhile. */
-static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
+static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply,
+			  bool raises_size)
 {
 	struct view_update u = {.id = a->id, .view = a->view, .pages = true, .in_reply = in_reply};
 	struct view *v = view_find(i, a->view);
@@ -45,12 +46,7 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	struct object_raw raw;
 	struct object o;
 
-	/*
-	 * mmap does not ask for the size, and SEEK_END ignores a reply that any notification has
-	 * overtaken (fuse_change_attributes).  But the byte could replace a mapping's store.
-	 */
-	if ((v->readers || in_reply || a->size > v->size || !v->version) && a->size &&
-	    !is_mapped(i, v) &&
+	if (raises_size && a->size &&
 	    !(draft ? record_get(fs, i->id, &raw, &o)
 		    : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
 	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
@@ -61,6 +57,24 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	v = view_find(i, a->view);
 	if (v)
 		v->size = a->size;
+}
+
+/*
+ * mmap does not ask for the size, and SEEK_END ignores a reply that any notification has overtaken
+ * (fuse_change_attributes).  But the byte that raises the size could replace a mapping's store.
+ */
+static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
+{
+	const struct view *v = view_find(i, a->view);
+
+	update_kernel(fs, i, a, in_reply,
+		      (v->readers || in_reply || a->size > v->size || !v->version) &&
+			      !is_mapped(i, v));
+}
+
+void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+{
+	update_kernel(fs, i, a, false, true);
 }
 
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
@@ -307,16 +321,6 @@ bool view_hides_draft(struct fs *fs, const struct vfs_handle *h)
 
 	return h->view && handle_reads_pages(h) && !draft_stat(fs, h->inode, &a) &&
 	       view_shows_older(h->view, &a);
-}
-
-void view_collect_stores(struct fs *fs, const struct vfs_handle *h)
-{
-	if (!h->view || !h->inode->mappable || !replica_has_leader(fs->replica))
-		return;
-	inode_claim(&fs->table, h->inode);
-	if (!view_hides_draft(fs, h))
-		mapping_drop_others(fs, h->inode, h->view->number);
-	inode_unclaim(&fs->table, h->inode);
 }
 
 void view_unbind(struct vfs_handle *h)

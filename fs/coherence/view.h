@@ -88,8 +88,6 @@ void view_close(struct inode *i, struct vfs_handle *h);
 bool view_content(const struct vfs_handle *h, uint64_t *content);
 /* Whether h, of a claimed inode with a draft, reads an older version than that. */
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
-/* h is about to read: get what mappings have stored in other views of its version. */
-void view_collect_stores(struct fs *fs, const struct vfs_handle *h);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);
 /* This node begins to replace the file: views that are not pinned follow, as on one machine. */

@@ -1,4 +1,4 @@
-/* view_int: the state of a view, for view.c and restart.c.  The inode is claimed. */
+/* view_int: the state of a view, for view.c, restart.c and sibling.c.  The inode is claimed. */
 #ifndef VS_FS_VIEW_INT_H
 #define VS_FS_VIEW_INT_H
 
@@ -45,6 +45,8 @@ static inline struct view *view_find(const struct inode *i, uint32_t number)
 
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
+/* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
+void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
 

@@ -5,6 +5,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/restart.h"
+#include "fs/coherence/sibling.h"
 #include "fs/draft/draft.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
@@ -246,7 +247,7 @@ static bool try_read(const struct standby_request *r)
 	struct fs *fs = fuse_fs_of(r->req);
 	const uint64_t id = r->handle ? vfs_handle_id(r->handle) : r->inode;
 	const uint32_t caller = fuse_ops_request()->caller;
-	const bool fragmented = r->fills && mapping_fill(fs, r->handle, caller, r->off, r->size);
+	const bool fragmented = r->fills && sibling_fill(fs, r->handle, caller, r->off, r->size);
 	const bool loses_stores = r->fills && contest_would_lose_stores(fs, r->handle);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(r->size, &own);
@@ -255,6 +256,8 @@ static bool try_read(const struct standby_request *r)
 
 	if (r->fills)
 		view_fill(fs, r->handle);
+	else if (r->handle)
+		sibling_collect_stores(fs, r->handle);
 	if (loses_stores && !proc_maps_read_only(caller, id))
 		err = VS_ERR_LOST;
 	else if (buf)

@@ -3,6 +3,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/sibling.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
@@ -271,7 +272,11 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 					 keeps_content(fs, i, size) ? size : UINT64_MAX);
 	if (!err)
 		err = replace_before_change(fs, i, false);
-	return err ? err : merge_at_once(fs, i, c, resize, &to);
+	if (!err)
+		err = merge_at_once(fs, i, c, resize, &to);
+	if (!err)
+		sibling_changed(fs, i, c->view);
+	return err;
 }
 
 /* After a failure those readers wait for the next commit. */

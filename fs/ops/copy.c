@@ -5,6 +5,7 @@
  */
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
 #include "fs/ops/ops.h"
@@ -271,6 +272,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	k.from_off = k.start = from_off;
 	k.to_off = to_off;
 	k.len = len;
+	sibling_collect_stores(fs, from);
 	inode_claim(&fs->table, b);
 	err = replace_prepare_change(fs, b, to->view_number);
 	inode_unclaim(&fs->table, b);
@@ -293,8 +295,10 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		to->closed = false;
 		version_note_read(fs, from, from_off, k.copied);
 	}
-	inode_unclaim(&fs->table, a);
 	if (a != b)
-		inode_unclaim(&fs->table, b);
+		inode_unclaim(&fs->table, a);
+	if (!err)
+		sibling_changed(fs, b, to->view_number);
+	inode_unclaim(&fs->table, b);
 	return err;
 }

@@ -7,6 +7,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/reserve.h"
@@ -137,7 +138,7 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 	    unreported_blocks(fs, h))
 		return VS_ERR_LOST;
 	if (!(h->flags & VFS_OPEN_WRITE))
-		view_collect_stores(fs, h);
+		sibling_collect_stores(fs, h);
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
@@ -322,6 +323,8 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		err = commit_all(fs, i, c);
 	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
 		mapping_zeroed(fs, h, off, len);
+	if (!err)
+		sibling_changed(fs, i, c->view);
 	inode_unclaim(&fs->table, i);
 	return err;
 }

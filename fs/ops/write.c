@@ -5,6 +5,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/sibling.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
@@ -362,6 +363,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		loss_move(h, LOSS_NONE);
 	} else if (err == VS_ERR_LOST) {
 		loss_move(h, LOSS_REFUSED); /* the kernel tells only the next close */
+	} else if (!err && !(flags & VFS_WRITE_BACK)) {
+		sibling_changed(fs, i, h->view_number);
 	}
 	inode_unclaim(&fs->table, i);
 	*written = err ? 0 : w.data.len;

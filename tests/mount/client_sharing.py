@@ -542,6 +542,63 @@ def a_reader_sees_stores_in_another_inode(a, b):
         assert (get(a)[:1] if byte == b"1" else os.pread(later, 1, 0)) == byte, byte
 
 
+def in_two_inodes(a, b, older_flags=os.O_RDWR):
+    """Two descriptors for the current version, of which a reader has kept the first in another kernel inode."""
+    put(a, b"old" * 2000)
+    older, _ = os.open(a, older_flags), os.open(a, os.O_RDONLY)
+    put(b, bytes(8192))
+    later = os.open(a, os.O_RDWR)
+    fcntl.flock(older, fcntl.LOCK_SH)
+    return older, later
+
+
+def map_without_fstat(fd, size):
+    prot = mmap.PROT_READ | (mmap.PROT_WRITE if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_RDWR else 0)
+    return (ctypes.c_ubyte * size).from_address(
+        libc.mmap(None, ctypes.c_size_t(size), prot, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
+
+
+def mappings_in_two_inodes_take_turns(a, b):
+    fds = in_two_inodes(a, b)
+    for n, pages in enumerate([map_without_fstat(fd, 8192) for fd in fds] * 3, 1):
+        pages[0] += 1
+        assert pages[0] == n and (n < 4 or os.pread(fds[n % 2], 1, 0)[0] == n), n
+    for fd in fds:
+        os.fsync(fd)
+    assert get(b)[0] == 6
+
+
+def a_read_only_mapping_follows_another_inode(a, b):
+    older, later = in_two_inodes(a, b, os.O_RDONLY)
+    seen, stored = map_without_fstat(older, 8192), map_without_fstat(later, 8192)
+    for n in range(1, 7):
+        if n % 3:
+            stored[0] = n
+        else:
+            os.pwrite(later, bytes([n]), 0)
+        assert seen[0] == n, n
+
+
+def a_mapping_gets_the_size_from_another_inode(a, b):
+    older, later = in_two_inodes(a, b)
+    pages = map_without_fstat(later, 65536)
+    for n, extend in enumerate([os.ftruncate, lambda fd, size: os.pwrite(fd, b"x", size - 1),
+                                lambda fd, size: os.posix_fallocate(fd, 0, size),
+                                lambda fd, size: os.copy_file_range(fd, fd, 4096, 0, size - 4096)], 3):
+        extend(older, n * 4096)
+        pages[n * 4096 - 1] = n
+    os.fsync(later)
+    assert get(b)[4095::4096] == bytes([0, 0, 3, 4, 5, 6])
+
+
+def a_truncation_follows_stores_in_another_inode(a, b):
+    older, _ = in_two_inodes(a, b)
+    map_without_fstat(older, 8192)[0] = 1
+    put(a, b"new")
+    os.fsync(older)
+    assert get(b) == b"new"
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -588,6 +645,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version,
     an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
     a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
-    a_writer_beside_a_reader_finds_the_new_end]
+    a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
+    a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
+    a_truncation_follows_stores_in_another_inode]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
