@@ -255,19 +255,20 @@ void rig_end_daemon(struct rig *r, int daemon, int signal)
 	r->pid[daemon] = 0;
 }
 
+static bool answers(struct rig *r, int daemon)
+{
+	return rig_admin(r, daemon, "status", NULL, NULL);
+}
+
+/* Until the daemon runs, the list would come from its directory. */
 static bool has_majority(struct rig *r, int daemon)
 {
-	return rig_admin(r, daemon, "key", "list", NULL);
+	return answers(r, daemon) && rig_admin(r, daemon, "key", "list", NULL);
 }
 
 void rig_await_member(struct rig *r, int daemon)
 {
 	await(r, daemon, has_majority);
-}
-
-static bool answers(struct rig *r, int daemon)
-{
-	return rig_admin(r, daemon, "status", NULL, NULL);
 }
 
 void rig_await_client(struct rig *r, int daemon)

@@ -12,7 +12,7 @@ struct use {
 	ino_t file;
 	int mount;
 	bool reads, replaces, range_lock, maps_writable;
-	bool like_fault; /* difference D7 */
+	bool like_fault, beside_store; /* difference D7 */
 	bool locked_writer;
 	int64_t from, to; /* covers its changes; to is 0 without any */
 };
@@ -95,6 +95,14 @@ static void release(struct play *p, int n, bool lost)
 	}
 }
 
+static bool maps_writable(const struct play *p, int process, ino_t file)
+{
+	for (const struct handle *h = p->handle[process]; h < p->handle[process] + SLOTS; h++)
+		if (h->file == file && h->mapped_writable)
+			return true;
+	return false;
+}
+
 static struct use use_of(const struct play *p, const struct step *s, const struct handle *h)
 {
 	struct use u = {.file = step_on_slot(s) ? h->file : file_named(p, s),
@@ -105,7 +113,9 @@ static struct use use_of(const struct play *p, const struct step *s, const struc
 	u.range_lock = a == C_OFD_LOCK || a == A_POSIX_LOCK;
 	u.maps_writable = (a == A_LOAD || a == A_STORE) && h->mapped_writable;
 	u.like_fault = a == A_READAHEAD && (h->flags & O_RDWR) &&
-		       (p->rig->settings & (SET_PIDNS | SET_NOPTRACE));
+		       ((p->rig->settings & (SET_PIDNS | SET_NOPTRACE)) ||
+			maps_writable(p, s->process, h->file));
+	u.beside_store = u.like_fault && h->beside_store;
 	u.locked_writer = step_on_slot(s) && h->locked && !h->overtaken && (h->flags & O_ACCMODE);
 	/* A store writes back a whole page, so it reads the rest of it. */
 	u.reads = a == C_PREAD || a == C_READ || a == C_LSEEK || a == C_FSTAT || a == C_STAT ||
@@ -124,7 +134,7 @@ static struct use use_of(const struct play *p, const struct step *s, const struc
 /* Difference D1: whether the uncommitted state of h, on another mount, leaves two right answers. */
 static bool must_commit(const struct handle *h, const struct use *u)
 {
-	if (u->replaces)
+	if (u->replaces || (u->beside_store && h->to))
 		return true;
 	if (u->reads)
 		return h->to || !u->locked_writer;
