@@ -54,5 +54,8 @@ vs_expect 0 healthy cl_admin 1 health
 vs_expect 0 '' cl_admin 1 snapshot create files
 vs_expect 0 '' cl_admin 1 backup --snapshot files files.vsb
 vs_expect 0 '' veristore-admin restore files.vsb d2
+cl_launch 2 ro
+vs_expect 0 '"fingerprint"' cl_admin 2 revoke list --json
+cl_stop 2
 cl_launch 2 "tls-cert=node-1.crt,tls-key=node-1.key,tls-ca=ca.crt,node=1,cluster=1@$(cl_addr 2)"
 vs_expect 1 'certificate is revoked' veristore "veristore://$(cl_addr 2)" "$MNT" -o identity=present

@@ -26,13 +26,6 @@ static struct cluster *cluster_of(const struct admin_commands *c, char *why)
 	return cluster;
 }
 
-static enum vs_err begin_list(const struct admin_commands *c, struct admin_stream *s, char *why)
-{
-	struct cluster *cluster = cluster_of(c, why);
-
-	return cluster ? admin_stream_begin(s, 0) : VS_ERR_NOTSUP;
-}
-
 /* --- clients --- */
 
 static bool parse_session(const char *text, uint64_t *id)
@@ -91,7 +84,7 @@ enum vs_err serve_client_list(void *arg, struct bytes request, struct admin_stre
 {
 	const struct admin_commands *c = arg;
 	struct listing l = {.stream = s};
-	enum vs_err err = begin_list(c, s, why);
+	enum vs_err err = cluster_of(c, why) ? admin_stream_begin(s, 0) : VS_ERR_NOTSUP;
 
 	(void)request;
 	(void)w;
@@ -185,10 +178,11 @@ enum vs_err serve_revoke_list(void *arg, struct bytes request, struct admin_stre
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	enum vs_err err = begin_list(c, s, why);
+	enum vs_err err = admin_stream_begin(s, 0);
 
 	(void)request;
 	(void)w;
+	(void)why;
 	return err ? err : revocation_each(store_keyspace(c->store), send_revocation, s);
 }
 
