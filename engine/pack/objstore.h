@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 
 #define OBJSTORE_WHY_MAX 200u
+#define OBJSTORE_FAILING_AFTER 3u /* transient failures in a row */
 #define OBJSTORE_URL_MAX 512u
 #define OBJSTORE_TOKEN_MAX 2048u
 #define OBJSTORE_BULK_BYTES 1024u /* smaller transfers are markers and probes */

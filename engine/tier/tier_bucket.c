@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #define ATTEMPTS 5u
-#define FAILING_AFTER 3u /* transient failures in a row */
 #define SLOW_MS                                                                              \
 	2000u /* with half the timeout: failed requests that took so long get fewer attempts \
 	       */
@@ -119,8 +118,8 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	mutex_lock(&t->bucket->mutex);
 	if (!err || err == VS_ERR_NOENT)
 		f->count = 0;
-	else if (f->count < FAILING_AFTER)
-		f->count = err == VS_ERR_TIER_DOWN ? f->count + 1 : FAILING_AFTER;
+	else if (f->count < OBJSTORE_FAILING_AFTER)
+		f->count = err == VS_ERR_TIER_DOWN ? f->count + 1 : OBJSTORE_FAILING_AFTER;
 	if (f->count)
 		snprintf(f->why, sizeof f->why, "%s", *why ? why : vs_err_text(err));
 	mutex_unlock(&t->bucket->mutex);
@@ -195,7 +194,8 @@ bool bucket_fails_check(struct tier *t, char *why)
 
 bool bucket_failing(struct tier *t, char *why)
 {
-	return find_failure(t->bucket, t->bucket->failure, TIER_ACTIVITIES, FAILING_AFTER, why);
+	return find_failure(t->bucket, t->bucket->failure, TIER_ACTIVITIES, OBJSTORE_FAILING_AFTER,
+			    why);
 }
 
 bool bucket_is_wrong(struct tier *t)
@@ -292,7 +292,7 @@ bool bucket_is_down(struct tier *t)
 	bool down;
 
 	mutex_lock(&t->bucket->mutex);
-	down = t->bucket->failure[TIER_READING].count >= FAILING_AFTER ||
+	down = t->bucket->failure[TIER_READING].count >= OBJSTORE_FAILING_AFTER ||
 	       t->bucket->failure[TIER_IDENTIFYING].count;
 	mutex_unlock(&t->bucket->mutex);
 	return down;

@@ -10,15 +10,9 @@ bucket_credentials_file
 vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K"
 head -c 100K /dev/urandom >"$MNT/file"
 vs_expect 0 '' vs_admin tier backup
-for folder in owners packs metadata backups; do
-	bucket_rules 9001 "PUT /$folder/ AccessDenied"
-	bucket_new_credentials
-	cl_await_health "$DATA" 'denies'
-	bucket_rules 9001
-	cl_await_health "$DATA" healthy
-done
 # The last rule spares the uploads with a wrong checksum, as a server with a full disk does.
-for rule in "/backups/ 400" "/packs/ 500" "aLMp2piT40CZx9itXLnJQA== 507"; do
+for rule in /{owners,packs,metadata,backups}"/ AccessDenied" \
+	"/backups/ 400" "/packs/ 500" "aLMp2piT40CZx9itXLnJQA== 507"; do
 	bucket_rules 9001 "PUT $rule"
 	bucket_new_credentials
 	cl_await_health "$DATA" 'denies'

@@ -224,7 +224,7 @@ static size_t see_header(const char *line, size_t size, size_t count, void *arg)
 {
 	const struct request *r = arg;
 
-	if (size * count > strlen("HTTP/") && !memcmp(line, "HTTP/", strlen("HTTP/")))
+	if (r->listing && size * count > strlen("HTTP/") && !memcmp(line, "HTTP/", strlen("HTTP/")))
 		r->s3->overdue_certificate_s = s3_chain_overdue_s(r->curl);
 	return size * count;
 }

@@ -45,7 +45,7 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, 
 enum vs_err VS_MUST_USE s3_find_expiry(struct objstore *o, const char *prefix, bool *expires);
 
 /*
- * The expiry of a certificate in the chain that the last request verified, if it has under 30 days
+ * The expiry of a certificate in the chain that the last listing verified, if it has under 30 days
  * and under a tenth of its lifetime left; or 0.  Automatic renewals come earlier.
  */
 int64_t s3_overdue_certificate_s(struct objstore *o);

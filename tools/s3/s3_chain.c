@@ -1,10 +1,11 @@
 /* The dates of the server's certificate chain. */
 #include "tools/s3/s3_int.h"
 
+#include "consensus/net/tls.h"
+
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 
-#define WARNING_S (INT64_C(30) * 86400)
 #define LIFETIME_DIVISOR 10
 
 static int64_t seconds_of(const ASN1_TIME *date)
@@ -30,7 +31,7 @@ int64_t s3_chain_overdue_s(void *curl)
 		const int64_t until_s = seconds_of(X509_get0_notAfter(cert));
 		const int64_t lifetime_s = until_s - seconds_of(X509_get0_notBefore(cert));
 
-		if (until_s - now_s < WARNING_S &&
+		if (until_s - now_s < TLS_EXPIRY_WARNING_S &&
 		    until_s - now_s < lifetime_s / LIFETIME_DIVISOR &&
 		    (!earliest_s || until_s < earliest_s))
 			earliest_s = until_s;

@@ -9,11 +9,10 @@
 #define FIRST_NS UINT64_C(20000000000)
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
-#define FAILING_AFTER 3u /* transient failures in a row */
 
 /* The prefixes of all names that the tier writes.  It overlooks objects with other endings. */
 enum folder { PACKS, PARTS, MANIFESTS, MARKERS, FOLDERS };
-_Static_assert(FOLDERS == UPLOAD_CHECK_FOLDERS, "one count for each");
+_Static_assert(FOLDERS == UPLOAD_CHECK_FOLDERS, "one state for each");
 
 static const char *prefix_of(enum folder folder, uint64_t tier_id, char out[PACK_NAME_MAX])
 {
@@ -34,12 +33,13 @@ static const char *prefix_of(enum folder folder, uint64_t tier_id, char out[PACK
 static enum s3_upload try_folder(struct upload_check *u, struct objstore *bucket, enum folder f,
 				 const char *name, const char **cause)
 {
-	const uint32_t stored = f == MARKERS;
+	const bool stores = f == MARKERS && u->probe[f] == UPLOAD_PROBE_ANY;
 	enum s3_upload result = S3_UPLOAD_WORKS;
 
-	if (u->kept[f] <= stored)
-		result = s3_try_upload(bucket, name, u->kept[f] < stored, cause);
-	u->kept[f] += result == S3_UPLOAD_KEPT;
+	if (u->probe[f] != UPLOAD_PROBE_NONE)
+		result = s3_try_upload(bucket, name, stores, cause);
+	if (result == S3_UPLOAD_KEPT)
+		u->probe[f] = stores ? UPLOAD_PROBE_WRONG_CHECKSUM : UPLOAD_PROBE_NONE;
 	return result;
 }
 
@@ -56,7 +56,7 @@ static void try_uploads(struct upload_check *u, struct store *s, struct objstore
 		result = try_folder(u, bucket, f, name, &cause);
 	}
 	u->failures = cause ? u->failures + 1 : 0;
-	if (result != S3_UPLOAD_FAILED || u->failures >= FAILING_AFTER)
+	if (result != S3_UPLOAD_FAILED || u->failures >= OBJSTORE_FAILING_AFTER)
 		u->problem = cause;
 	if (!cause)
 		u->upload_due_ns = store_mono_ns(s) + EVERY_NS;
@@ -95,7 +95,7 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->upload_due_ns = now_ns + FIRST_NS;
 	} else if (u->credentials != before) {
 		u->upload_due_ns = u->expiry_due_ns = now_ns;
-		memset(u->kept, 0, sizeof u->kept);
+		memset(u->probe, 0, sizeof u->probe);
 	}
 	/* The bucket of a copy may be another store's (E45). */
 	may_upload &= !tier->copy;

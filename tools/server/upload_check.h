@@ -12,12 +12,15 @@
 
 #define UPLOAD_CHECK_FOLDERS 4u
 
+/* The test uploads that leave nothing behind in a folder, as far as is known. */
+enum upload_probe { UPLOAD_PROBE_ANY, UPLOAD_PROBE_WRONG_CHECKSUM, UPLOAD_PROBE_NONE };
+
 /* Begins as zeros. */
 struct upload_check {
 	uint64_t credentials, upload_due_ns, expiry_due_ns;
-	uint32_t failures;                  /* of the uploads, in a row */
-	uint8_t kept[UPLOAD_CHECK_FOLDERS]; /* the test objects that each has kept */
-	_Atomic(const char *) problem;      /* why uploads fail, as a static text; or NULL */
+	uint32_t failures; /* of the uploads, in a row */
+	enum upload_probe probe[UPLOAD_CHECK_FOLDERS];
+	_Atomic(const char *) problem; /* why uploads fail, as a static text; or NULL */
 	atomic_bool expires;
 	_Atomic int64_t certificate_expiry_s; /* see s3_overdue_certificate_s */
 };
