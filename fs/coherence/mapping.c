@@ -15,13 +15,20 @@
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
 
+/* What the file's record says about changes of the content. */
+struct content_mark {
+	uint64_t own_count;
+	uint64_t foreign_count; /* its changes by other mounts; UINT64_MAX: unknown */
+	int64_t date_ns;        /* 0: unknown */
+	bool is_date_stored;
+};
+
 /* The pages of one view, while a handle can map them for writing. */
 struct mappable {
 	struct mappable *next;
 	uint32_t view, handles;
 	uint32_t foreign_changes; /* the reports that `pages` knows of */
-	uint64_t foreign_count;   /* the record's changes by other mounts; UINT64_MAX: unknown */
-	int64_t content_ns;       /* the date of its content; 0: unknown */
+	struct content_mark mark;
 	/* The READs since the last cached write: their extent, and their thread unless several. */
 	struct span read;
 	uint32_t reader;
@@ -39,25 +46,45 @@ static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
 	return i->foreign_changes + fs->coherence->unobserved;
 }
 
-/* Read the record.  False: its content is certainly the one that m knew. */
-static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mappable *m)
+static struct content_mark read_mark(struct fs *fs, const struct inode *i)
 {
-	const uint64_t count = m->foreign_count;
-	const int64_t content_ns = m->content_ns;
+	struct content_mark mark = {.own_count = i->own_changes, .foreign_count = UINT64_MAX};
 	struct object_date date;
 	struct object_raw raw;
 	struct object o;
 
-	m->foreign_count = UINT64_MAX;
-	m->content_ns = 0;
 	if (!coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o))
-		return true;
-	m->foreign_count = o.change - i->own_changes;
+		return mark;
+	mark.foreign_count = o.change - mark.own_count;
 	date = object_date(&o);
+	mark.is_date_stored = date.is_stored;
 	if (!o.saver && replica_knows_owners(fs->replica))
-		m->content_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
-	return m->foreign_count != count &&
-	       (!date.is_stored || !content_ns || m->content_ns != content_ns);
+		mark.date_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
+	return mark;
+}
+
+/* Read the record.  False: its content is certainly the one that m knew. */
+static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mappable *m)
+{
+	const struct content_mark was = m->mark;
+
+	m->mark = read_mark(fs, i);
+	return m->mark.foreign_count == UINT64_MAX ||
+	       (m->mark.foreign_count != was.foreign_count &&
+		(!m->mark.is_date_stored || !was.date_ns || m->mark.date_ns != was.date_ns));
+}
+
+/* This mount's commits change the date too, which must not count against a later chmod. */
+static void note_own_changes(struct fs *fs, const struct inode *i, struct mappable *m)
+{
+	struct content_mark now;
+
+	if (m->mark.own_count == i->own_changes)
+		return;
+	now = read_mark(fs, i);
+	if (now.foreign_count == m->mark.foreign_count)
+		m->mark = now;
+	m->mark.own_count = now.own_count;
 }
 
 /*
@@ -69,6 +96,7 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	const uint32_t reports = foreign_changes(fs, i);
 
 	for (struct mappable *m = i->mappable; m; m = m->next) {
+		note_own_changes(fs, i, m);
 		if (m->foreign_changes == reports)
 			continue;
 		m->foreign_changes = reports;
@@ -220,7 +248,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 		m->view = view;
 		m->inherits = !coherence_is_shared(fs);
 		m->foreign_changes = foreign_changes(fs, i);
-		(void)has_foreign_change(fs, i, m);
+		m->mark = read_mark(fs, i);
 		m->next = i->mappable;
 		i->mappable = m;
 	}
@@ -488,8 +516,9 @@ uint64_t mapping_known_change(const struct vfs_handle *h)
 {
 	const struct mappable *m = last_known(h);
 
-	return m && m->foreign_count != UINT64_MAX ? m->foreign_count + h->inode->own_changes
-						   : UINT64_MAX;
+	return m && m->mark.foreign_count != UINT64_MAX
+		       ? m->mark.foreign_count + h->inode->own_changes
+		       : UINT64_MAX;
 }
 
 bool mapping_has_stored(const struct vfs_handle *h)

@@ -338,15 +338,17 @@ def a_lock_of_another_process_moves_a_new_reader(a, b):
 
 
 def an_attribute_spares_an_unnoticed_mapping(a, b):
-    put(b, b"o" * 4096)
-    reader, fd = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
-    pages = mmap.mmap(fd, 0)
-    os.read(reader, 9)  # so that the mapping sends no request
-    pages[:3] = b"new"
-    os.setxattr(b, "user.tag", b"set")
-    os.mkdir(a + ".after")
-    pages.flush()
-    assert get(b)[:3] == b"new"
+    for own_change in os.fstat, lambda fd: os.ftruncate(fd, 4000):
+        put(b := b + "x", b"o" * 4096)
+        reader, fd = os.open(a := a + "x", os.O_RDONLY), os.open(a, os.O_RDWR)
+        own_change(fd)
+        pages = mmap.mmap(fd, 0)
+        os.read(reader, 9)  # so that the mapping sends no request
+        pages[:3] = b"new"
+        os.setxattr(b, "user.tag", b"set")
+        os.mkdir(a + ".after")
+        pages.flush()
+        assert get(b)[:3] == b"new"
 
 
 def each_job_is_claimed_once(a, b):
