@@ -39,11 +39,14 @@ void merge_await_append(struct fs *fs, struct inode *i)
 enum vs_err merge_fix_appends(struct fs *fs, struct inode *i, uint64_t end)
 {
 	const struct draft *d = inode_draft(i);
-	enum vs_err err =
-		draft_merges(d) && d->appends && d->written.count && end > d->written.v->start
-			? commit_early(fs, i, NULL)
-			: VS_OK;
+	enum vs_err err;
 
+	if (!draft_merges(d) || !d->appends || !d->written.count || end <= d->written.v->start)
+		return VS_OK;
+	/* A commit without an answer would cost the writer its draft (V11). */
+	err = replica_barrier(fs->replica);
+	if (!err)
+		err = commit_early(fs, i, NULL);
 	return err == VS_ERR_NOSPC || err == VS_ERR_BUSY ? VS_OK : err; /* reads go on (P7) */
 }
 
