@@ -120,6 +120,7 @@ static void outage(struct play *p)
 	turns_close_mount(p, MEMBER_MOUNT, false);
 	if (*p->finding)
 		return;
+	testfs_sleep_ms(RELEASE_MS); /* read-ahead goes on after its call */
 	play_note(p, "  -- all members pause for longer than timeout=\n");
 	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
 		kill(p->rig->pid[n], SIGSTOP);

@@ -263,7 +263,8 @@ static bool answers(struct rig *r, int daemon)
 /* Until the daemon runs, the list would come from its directory. */
 static bool has_majority(struct rig *r, int daemon)
 {
-	return answers(r, daemon) && rig_admin(r, daemon, "key", "list", NULL);
+	return (answers(r, daemon) || strstr(r->output, "\"pid\"")) &&
+	       rig_admin(r, daemon, "key", "list", NULL);
 }
 
 void rig_await_member(struct rig *r, int daemon)
