@@ -93,7 +93,8 @@
 	X(TIER_DOWN, RETRY, EIO, "the object store is unreachable")                         \
 	X(TIER_REFUSED, RETRY, EIO, "the object store refuses access")                      \
 	X(NO_KEY, RETRY, ENOKEY, "the encryption key is missing or wrong")                  \
-	X(BEHIND, DAMAGE, EIO, "the node has not caught up; start it in its cluster")
+	X(BEHIND, DAMAGE, EIO, "the node has not caught up; start it in its cluster")       \
+	X(ILSEQ, USER, EILSEQ, "the name cannot be represented")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,

@@ -1166,18 +1166,26 @@ def stand_ins():
     """What a listing shows for a name that XML cannot hold is never reported as deleted or empty."""
     s3("PUT", "/odd").expect(200)
     os.mkdir(b"odd/d\xfcr")
-    for name in b"caf\xe9", b"\1", b"\xe9t\xe9", b"d\xfcr/k", b"\xe9" * 100:
+    for name in b"caf\xe9", b"\1", b"\xe9t\xe9", b"d\xfcr/k", b"\xe9" * 100, "\u201bE9q".encode() + b"\xe9":
         write(b"odd/" + name, b"")
     shown = s3.keys("/odd")
-    assert len(shown) == 5
+    assert len(shown) == 6
     for key in "cafe", "caf\ufffds":
         s3("PUT", "/odd/" + key).expect(200)
     for key in [*shown, "caf\u201bE9", "\u201bE9t\u201bE9", "d\u201bFCr/k", "\u201bE9" * 100]:  # rclone's too
         for method in "GET", "DELETE":
-            s3(method, "/odd/" + key).expect(400)
+            s3(method, "/odd/" + key).expect(409)
+        for query in {"marker": key}, {"list-type": "2", "start-after": key}, {"versions": "", "key-marker": key}:
+            s3("GET", "/odd", query=query).expect(409)
         body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
-        s3("POST", "/odd", body, query={"delete": ""}).expect(400)
-    s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(400)
+        s3("POST", "/odd", body, query={"delete": ""}).expect(409)
+    s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(409)
+    for agent, query, status in (("aws-cli/1.45", {}, 409), ("aws-cli/2.36 md/command#s3.sync", {}, 409),
+                                 ("aws-cli/1.45", {"delimiter": "/"}, 200), ("aws-cli/1.45", {"prefix": "\1"}, 200),
+                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 200)):
+        reply = s3("GET", "/odd", query={"list-type": "2", "encoding-type": "url", **query},
+                   headers={"user-agent": agent}).expect(status)
+        assert status == 200 or b"(caf%E9)" in reply.body
     for key in "caf\ufffds", "caf\ufffds", "caf\udce9", "caf\ufffd":
         s3("DELETE", "/odd/" + key).expect(204)
 

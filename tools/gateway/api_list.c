@@ -19,7 +19,7 @@ struct page {
 	const char *prefix, *delimiter, *after; /* "": none */
 	uint32_t max, count;
 	bool url_encoded, with_owner, with_metadata, as_versions, more;
-	enum vs_err err;      /* of reading metadata */
+	enum vs_err err;      /* of an item */
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
 	char decoded[3 * PATH_KEY_MAX + 1]; /* `after` may point here */
@@ -160,6 +160,19 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 	return VS_OK;
 }
 
+/*
+ * `aws s3 sync` merges two sorted listings.  It reads bytes that are not UTF-8 as U+FFFD, which
+ * sorts elsewhere, and then deletes files that both sides have.  Version 1 does not name its
+ * command.
+ */
+static bool may_be_aws_sync(const struct page *p)
+{
+	const char *agent = request_header(&p->call->request, "user-agent");
+
+	return !*p->delimiter && agent && strstr(agent, "aws-cli/") &&
+	       (strstr(agent, "s3.sync") || !strstr(agent, "command"));
+}
+
 static void put_item(void *arg, struct bytes key, const struct version *v)
 {
 	struct page *p = arg;
@@ -167,6 +180,11 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 
 	p->count++;
 	memcpy(p->last, key.p, key.len + 1);
+	if (!p->err && !text_is_utf8(p->last) && may_be_aws_sync(p)) {
+		p->err = VS_ERR_ILSEQ;
+		p->call->detail.len = 0;
+		text_put_url(&p->call->detail, p->last, "/");
+	}
 	if (!v) {
 		put_common_prefix(p, p->last);
 		return;

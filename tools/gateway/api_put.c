@@ -548,7 +548,7 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 	err = change_delete_many(&c->actor, changes, count, outcomes);
 	/* Some tools ignore the errors of single keys, and would take such a file for deleted. */
 	for (uint32_t n = 0; n < count && !err; n++) {
-		if (outcomes[n] == VS_ERR_INVAL ||
+		if (outcomes[n] == VS_ERR_ILSEQ ||
 		    (outcomes[n] == VS_ERR_BUSY && !changes[n].if_match)) {
 			text_put(&c->detail, changes[n].key.p);
 			err = outcomes[n];

@@ -715,7 +715,7 @@ static enum vs_err VS_MUST_USE delete_key(struct guard *g)
 	enum vs_err err = VS_ERR_CHANGED;
 
 	if (path_is_overgrown(c->key))
-		return VS_ERR_INVAL;
+		return VS_ERR_ILSEQ;
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
 	for (uint32_t n = 0; n < CHANGE_ATTEMPTS && err == VS_ERR_CHANGED; n++)

@@ -256,10 +256,11 @@ static enum fault check_key(struct exchange *x)
 {
 	const struct bytes key = bytes_text(x->call.request.key);
 	const enum vs_err err = path_check_key(key);
+	const bool may_be_absent = !changes(x) || x->route->run == api_delete_object;
 
-	if (path_is_overgrown(key))
-		return api_fault(&x->call, err);
-	if (err && key.len <= PATH_KEY_MAX && (!changes(x) || x->route->run == api_delete_object))
+	if (may_be_absent && path_is_overgrown(key))
+		return FAULT_SPELLING;
+	if (err && key.len <= PATH_KEY_MAX && may_be_absent)
 		return changes(x) ? FAULT_NONE : FAULT_NO_KEY;
 	return api_fault(&x->call, err);
 }

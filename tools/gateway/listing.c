@@ -367,8 +367,8 @@ static enum vs_err VS_MUST_USE start(struct listing *l)
 	struct path p;
 	enum vs_err err;
 
-	if (path_is_overgrown(dir))
-		return VS_ERR_INVAL;
+	if (path_is_overgrown(dir) || path_is_respelt(l->actor, q->bucket, q->after))
+		return VS_ERR_ILSEQ;
 	if (q->prefix.len > PATH_KEY_MAX || (dir.len && path_check_key(dir)))
 		return VS_ERR_END;
 	err = path_resolve(l->actor, q->bucket, dir, &p);

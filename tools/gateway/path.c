@@ -82,14 +82,14 @@ static bool may_stand_for(struct bytes shown, const char *name)
 		while (p < end && !is_plain(*p))
 			p += mark_len(bytes_of(p, (size_t)(end - p)));
 		while (*name && !is_plain(*name))
-			name++;
+			name += mark_len(bytes_text(name));
 		if (p == end || *p != *name)
 			return p == end && !*name;
 	}
 }
 
 /*
- * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_INVAL if a listing shows it in place of one
+ * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_ILSEQ if a listing shows it in place of one
  * that XML cannot hold.  To call that absent would fake a deletion or an empty directory.
  */
 static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
@@ -113,7 +113,7 @@ static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_at
 			text[head.len] = '~' + 1;
 			from.len = head.len + 1;
 		} else if (!text_fits_xml(text) && may_stand_for(name, text)) {
-			return VS_ERR_INVAL;
+			return VS_ERR_ILSEQ;
 		}
 	}
 	return err && err != VS_ERR_END ? err : VS_ERR_NOENT;
@@ -150,4 +150,12 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 		out->found = !err;
 	}
 	return VS_OK;
+}
+
+bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key)
+{
+	struct path p;
+
+	return key.len && find_mark(key) &&
+	       (path_is_overgrown(key) || path_resolve(a, top, key, &p) == VS_ERR_ILSEQ);
 }

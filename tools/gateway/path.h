@@ -36,6 +36,7 @@ struct bytes path_parent(struct bytes key);
 /*
  * Follow the names from directory `top` as far as they exist; extra slashes are ignored.
  * VS_ERR_NXIO: top is gone.  VS_ERR_NOTDIR: a name before the last is not a directory; see attr.
+ * VS_ERR_ILSEQ: a missing name may be how a client spells one that XML cannot hold.
  * VS_ERR_ACCES, _INVAL, _NAMETOOLONG.
  */
 enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes names,
@@ -43,5 +44,7 @@ enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes
 /* Whether the key is too long, but may be a client's spelling of a shorter one that is not UTF-8.
  */
 bool path_is_overgrown(struct bytes key);
+/* Whether the key, of any length, may be such a spelling, which sorts elsewhere than its file. */
+bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key);
 
 #endif

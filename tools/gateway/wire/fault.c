@@ -23,6 +23,7 @@ enum fault fault_of(enum vs_err err)
 		[VS_ERR_NOSPC] = FAULT_FULL,          [VS_ERR_DQUOT] = FAULT_FULL,
 		[VS_ERR_STALE] = FAULT_UNAVAILABLE,   [VS_ERR_STOPPED] = FAULT_UNAVAILABLE,
 		[VS_ERR_ROFS] = FAULT_READ_ONLY_NODE, [VS_ERR_NOTEMPTY] = FAULT_BUCKET_NOT_EMPTY,
+		[VS_ERR_ILSEQ] = FAULT_SPELLING,
 	};
 
 	if (!err || faults[err])
