@@ -441,9 +441,16 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 	struct store_space space;
 	enum vs_err err = group_space(r, &space);
 
-	if (!err)
-		*out = offer(r, &space);
-	return err;
+	if (err)
+		return err;
+	/*
+	 * Writers wait until a share of the total is free.  With a tier, this node may cache more
+	 * than a smaller member can ever free, so its data does not count.
+	 */
+	if (space.sure_bytes + space.segment_bytes < space.ready_bytes && local_has_tier(replica))
+		space.total_bytes = space.avail_bytes;
+	*out = offer(r, &space);
+	return VS_OK;
 }
 
 static enum vs_err local_majority_space(struct replica *replica, struct replica_space *out)

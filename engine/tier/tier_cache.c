@@ -570,6 +570,13 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	return err;
 }
 
+/* Their writers see only the space that is certain, and slow down below two segments. */
+static bool holds_up_members(const struct tier *t, const struct store_space *space)
+{
+	return t->group.members && space->sure_bytes < 3 * (uint64_t)space->segment_bytes &&
+	       space->sure_bytes < 2 * tier_free_target(space);
+}
+
 /* The bytes to evict.  Going a little beyond the target lets one checkpoint free several segments.
  */
 static uint64_t excess(struct tier *t, const struct tier_state *st, const struct store_space *space)
@@ -578,8 +585,9 @@ static uint64_t excess(struct tier *t, const struct tier_state *st, const struct
 
 	if (space->avail_bytes < target)
 		wanted = target - space->avail_bytes + target / 4;
-	else if (atomic_exchange(&t->cache->pressure, false) &&
-		 (space->avail_bytes < 2 * target || !space->ready_bytes))
+	else if ((atomic_exchange(&t->cache->pressure, false) &&
+		  (space->avail_bytes < 2 * target || !space->ready_bytes)) ||
+		 holds_up_members(t, space))
 		wanted = t->store->segment_bytes;
 	if (limit && space->live_bytes > limit + wanted) {
 		limit += tier_pending_bytes(t, st);
