@@ -135,8 +135,12 @@ static enum vs_err damaged(struct opening *o, uint64_t segment, uint32_t slot, u
 	r->damage_segment = segment;
 	r->damage_slot = slot;
 	r->damage_off = off;
-	snprintf(r->text, sizeof r->text, "%s: segment %llu, file %s, offset %u", what,
-		 (unsigned long long)segment, name, off);
+	if (slot == UINT32_MAX)
+		snprintf(r->text, sizeof r->text, "%s: segment %llu, in no file of log/", what,
+			 (unsigned long long)segment);
+	else
+		snprintf(r->text, sizeof r->text, "%s: segment %llu, file %s, offset %u", what,
+			 (unsigned long long)segment, name, off);
 	return err;
 }
 

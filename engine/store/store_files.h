@@ -20,7 +20,7 @@ bool store_any_unused_segment(struct store *s, const char *dir,
 			      bool (*test)(const char *dir, const char *name));
 /*
  * Whether what a start reads first is damaged or outdated: the superblock, the segment table, the
- * tree's root and bitmap, and the start of the log's last segment.
+ * tree's root and bitmap, and the start of each segment since the checkpoint.
  */
 bool store_start_is_damaged(struct store *s);
 /*

@@ -30,6 +30,7 @@ DATA=$T/single
 vs_mount segment=4M
 echo kept >"$MNT/file"
 vs_expect 0 '' vs_admin snapshot
+head -c 5M /dev/zero | tr '\0' x >"$MNT/tail" # a start reads two segments
 : >empty
 for pattern in super tree 'segments.?' "$(cd "$DATA" && grep -l kept log/*)"; do
 	mapfile -t files < <(compgen -G "$DATA/$pattern")

@@ -92,7 +92,7 @@ static enum vs_err check_page(struct env *env, struct env_file *tree, struct tre
 	return !err && tpage_sum(page) != ref.sum ? VS_ERR_CORRUPT_PAGE : err;
 }
 
-static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
+static enum vs_err check_checkpoint(struct env *env, uint64_t generation, uint64_t *tail_segment)
 {
 	struct log_segment *table = NULL;
 	struct superblock sb;
@@ -108,6 +108,7 @@ static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
 		return err;
 	if (err || sb.generation < generation)
 		return VS_ERR_CORRUPT_SUPER;
+	*tail_segment = sb.log.segment;
 	err = segtable_read(env, sb.generation, sb.segments, &table);
 	free(table);
 	if (!err)
@@ -122,7 +123,7 @@ static enum vs_err check_checkpoint(struct env *env, uint64_t generation)
 	return err;
 }
 
-static enum vs_err check_log_end(struct store *s)
+static enum vs_err check_log_tail(struct store *s, uint64_t tail_segment)
 {
 	uint8_t block[RECORD_BLOCK];
 	struct record_segment header;
@@ -134,7 +135,8 @@ static enum vs_err check_log_end(struct store *s)
 	for (uint32_t i = 0; i < count && !err; i++) {
 		char name[16];
 
-		if (all[i].kind != LOG_KIND_LOG || all[i].state != LOG_SEG_ACTIVE)
+		if (all[i].kind != LOG_KIND_LOG || all[i].id < tail_segment ||
+		    (all[i].state != LOG_SEG_ACTIVE && all[i].state != LOG_SEG_SEALED))
 			continue;
 		snprintf(name, sizeof name, "log/%08x", all[i].slot);
 		err = read_file(s->env, name, 0, block, sizeof block);
@@ -152,12 +154,13 @@ static enum vs_err check_log_end(struct store *s)
 bool store_start_is_damaged(struct store *s)
 {
 	struct store_stats before, after;
+	uint64_t tail_segment = 0;
 	enum vs_err err;
 
 	checkpoint_stats(s, &before);
-	err = check_checkpoint(s->env, before.generation);
+	err = check_checkpoint(s->env, before.generation, &tail_segment);
 	if (!err)
-		err = check_log_end(s);
+		err = check_log_tail(s, tail_segment);
 	/* A checkpoint frees what the previous one used. */
 	checkpoint_stats(s, &after);
 	return (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) &&
