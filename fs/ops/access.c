@@ -47,6 +47,8 @@ enum vs_err vfs_access_name(struct fs *fs, const struct vfs_call *c, const struc
 {
 	enum vs_err err = vfs_access(fs, c, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
 
+	if (!err && (dir->flags & OBJECT_IMMUTABLE))
+		return VS_ERR_PERM;
 	if (err || !entry || !(dir->mode & S_ISVTX))
 		return err;
 	return !c->uid || c->uid == dir->uid || c->uid == entry->uid ? VS_OK : VS_ERR_PERM;

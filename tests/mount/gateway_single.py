@@ -1368,6 +1368,8 @@ def permissions():
                     s3(method, f"/modes/{flag}/{key}").expect(403)
                 assert s3("GET", f"/modes/{flag}/{key}").expect(200).body == b"first"
             s3("DELETE", f"/modes/{flag}/plain/").expect(204)
+            # A tier tests its right to upload with a wrong checksum.
+            s3("PUT", f"/modes/{flag}/probe", b"x", headers={"content-md5": "A" * 22 + "=="}).expect(max(added, 400))
             for key in "new", "plain/":
                 s3("PUT", f"/modes/{flag}/{key}").expect(added)
             subprocess.check_call(["chattr", "-" + flag, f"modes/{flag}"])
