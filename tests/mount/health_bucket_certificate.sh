@@ -36,6 +36,19 @@ use of-old-ca 9002
 cl_await_health "$DATA" "certificate of the tier's server"
 vs_unmount
 
+# The other members report it too.
+cp "$T/bundle" "$T/old-bundle"
+vs_expect 0 '' openssl x509 -in "$T/old-ca.crt" -signkey "$T/old-ca.key" -days 3650 -out "$T/renewed.crt"
+cat "$T/renewed.crt" >>"$T/bundle"
+options=tier=s3://bucket/cluster,tier-endpoint=https://$CL_IP:9002,tier-backup=0
+cl_form 2 "$options"
+cl_await_health "$T/d1" healthy # although the bundle has the old root before the renewed one
+cl_stop 2
+AWS_CA_BUNDLE=$T/old-bundle cl_start 2 "$options"
+cl_await_health "$T/d2" "certificate of the tier's server"
+cl_await_health "$T/d1" 'node 2 need attention'
+cl_stop 1 2
+
 # The same check finds this rule, so its report shows that the check has run.
 use short-lived 9003
 head -c 100K /dev/urandom >"$MNT/file"

@@ -19,4 +19,11 @@ for rule in /{owners,packs,metadata,backups}"/ AccessDenied" \
 	bucket_rules 9001
 	cl_await_health "$DATA" healthy
 done
+# A restart does not make the node healthy for a while.
+bucket_rules 9001 "PUT /packs/ AccessDenied"
+vs_remount "$(bucket_tier 9001)"
+vs_expect 3 '' vs_admin health
+cl_await_health "$DATA" 'denies'
+bucket_rules 9001
+cl_await_health "$DATA" healthy
 vs_expect 0 '' test -z "$(find "$BUCKET" -name '*probe*')"

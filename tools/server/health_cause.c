@@ -20,7 +20,8 @@ static const struct {
 } causes[] = {
 	[NO_MEMBER] = {"no-member", HEALTH_UNAVAILABLE,
 		       "check the network and this client's certificate, and run 'veristore-admin "
-		       "health' on the members; the mount resumes by itself"},
+		       "health' on the members; the mount resumes by itself, but a revoked client "
+		       "needs 'cert --new-key'"},
 	[CLIENT_CERTIFICATE] =
 		{"client-certificate", HEALTH_DEGRADED,
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "

@@ -87,7 +87,7 @@ static struct dial_outcome dial_seeds(struct round *r, const struct config_clien
 		snprintf(
 			o.text, sizeof o.text,
 			"no member is at the addresses that this client mounts; start one, or list "
-			"the present members (%.63s: %.60s)",
+			"the present members (%.63s: %.90s)",
 			next->seed[i], r->why);
 	}
 	return o;

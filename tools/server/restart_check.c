@@ -27,7 +27,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LASTING_STEPS 5u /* a shorter failure of the bucket is not worth telling the others */
+#define LASTING_STEPS 5u   /* a shorter failure of the bucket is not worth telling the others */
+#define EARLY_STEP_MS 100u /* until the first check of uploads, for which health waits */
 #define KEYS_ON_CLIENT "a credentials, key or certificate file is on a client mount of this cluster"
 
 /* A pipe or terminal cannot be read again. */
@@ -429,32 +430,47 @@ static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
-	       restart_loses_vote(c) || c->uploads.problem || c->failing_steps > LASTING_STEPS ||
+	       restart_loses_vote(c) || c->uploads.problem || c->uploads.expires ||
+	       c->uploads.certificate_expiry_s || c->failing_steps > LASTING_STEPS ||
 	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
+}
+
+static bool is_tier_unproven(const struct admin_commands *c)
+{
+	return replica_tier(c->replica) && tier_is_unproven(replica_tier(c->replica));
+}
+
+static void check_setup(struct admin_commands *c, const struct tier_status *tier, bool timed_out)
+{
+	struct node *node = replica_node(c->replica);
+	const bool is_thorough = c->steps++ % (RESTART_LOOKUP_MS / RESTART_STEP_MS) == 0;
+	char text[RESTART_TEXT_MAX];
+
+	store_stop_if_overwritten(c->store);
+	if (c->dials_fail || is_thorough)
+		(void)restart_lookup_step(c, timed_out);
+	c->failing_steps = *tier->error || is_tier_unproven(c) ? c->failing_steps + 1 : 0;
+	if (node && (c->had_obstacle || is_thorough))
+		c->had_obstacle = restart_obstacle(c, &tier->state, text) != NULL;
+	if (node)
+		node_set_setup_problem(node, tier->lacks_data || has_setup_problem(c),
+				       dial_failure_get(&c->worker_dials).member);
 }
 
 uint32_t restart_check_step(void *commands, bool timed_out)
 {
 	struct admin_commands *c = commands;
-	struct node *node = replica_node(c->replica);
-	const bool is_thorough = c->steps++ % (RESTART_LOOKUP_MS / RESTART_STEP_MS) == 0;
-	char text[RESTART_TEXT_MAX];
 	struct tier_status tier;
+	bool is_early;
 
-	store_stop_if_overwritten(c->store);
-	if (c->dials_fail || is_thorough)
-		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
-	c->failing_steps = *tier.error || (replica_tier(c->replica) &&
-					   tier_is_unproven(replica_tier(c->replica)))
-				   ? c->failing_steps + 1
-				   : 0;
-	upload_check_step(&c->uploads, c->store, &tier, !c->read_only);
-	if (node && (c->had_obstacle || is_thorough))
-		c->had_obstacle = restart_obstacle(c, &tier.state, text) != NULL;
-	if (node)
-		node_set_setup_problem(node, tier.lacks_data || has_setup_problem(c),
-				       dial_failure_get(&c->worker_dials).member);
-	return RESTART_STEP_MS;
+	/* Until the tier has checked the bucket, that may be another store's. */
+	if (!is_tier_unproven(c))
+		upload_check_step(&c->uploads, c->store, &tier, !c->read_only);
+	is_early = !c->uploads.began_ns &&
+		   (tier.attaching || upload_check_is_pending(&c->uploads, &tier));
+	if (!is_early || c->early_steps++ % (RESTART_STEP_MS / EARLY_STEP_MS) == 0)
+		check_setup(c, &tier, timed_out);
+	return is_early ? EARLY_STEP_MS : RESTART_STEP_MS;
 }

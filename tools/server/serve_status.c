@@ -66,12 +66,20 @@ static bool stays_unproven(const struct admin_commands *c)
 {
 	struct tier *t = replica_tier(c->replica);
 	struct node_status cluster;
+	struct tier_status tier;
 
 	if (!t)
 		return false;
 	if (!replica_cluster_status(c->replica, &cluster) || cluster.leader)
 		tier_await_proof(t);
-	return tier_is_unproven(t);
+	if (tier_is_unproven(t))
+		return true;
+	if (!c->config)
+		return false;
+	replica_tier_status(c->replica, &tier);
+	if (upload_check_is_pending(&c->uploads, &tier))
+		upload_check_await(&c->uploads, c->store);
+	return upload_check_is_pending(&c->uploads, &tier);
 }
 
 /* Gather everything that statistics.h refers to, and the facts for the health check. */

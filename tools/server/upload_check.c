@@ -5,8 +5,10 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
-#define FIRST_NS UINT64_C(20000000000)
+#define FIRST_WAIT_NS UINT64_C(5000000000)
+#define POLL_US 5000u
 #define EVERY_NS UINT64_C(60000000000)
 #define TIMEOUT_MS 3000u
 
@@ -90,10 +92,10 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->expiry_due_ns = 0;
 		return;
 	}
+	if (!u->began_ns)
+		u->began_ns = now_ns;
 	u->credentials = s3_credentials_hash();
-	if (!u->upload_due_ns) {
-		u->upload_due_ns = now_ns + FIRST_NS;
-	} else if (u->credentials != before) {
+	if (u->credentials != before) {
 		u->upload_due_ns = u->expiry_due_ns = now_ns;
 		memset(u->probe, 0, sizeof u->probe);
 	}
@@ -112,4 +114,19 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->expiry_due_ns = now_ns + EVERY_NS;
 	}
 	bucket->close(bucket);
+	if (!may_upload || !u->failures || u->problem)
+		u->has_result = true;
+}
+
+bool upload_check_is_pending(const struct upload_check *u, const struct tier_status *tier)
+{
+	return !u->has_result && tier->state.mode == TIER_ACTIVE && !*tier->error;
+}
+
+void upload_check_await(const struct upload_check *u, struct store *s)
+{
+	const uint64_t end_ns = (u->began_ns ? u->began_ns : store_mono_ns(s)) + FIRST_WAIT_NS;
+
+	while (!u->has_result && store_mono_ns(s) < end_ns)
+		usleep(POLL_US);
 }

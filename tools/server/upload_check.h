@@ -21,12 +21,17 @@ struct upload_check {
 	uint32_t failures; /* of the uploads, in a row */
 	enum upload_probe probe[UPLOAD_CHECK_FOLDERS];
 	_Atomic(const char *) problem; /* why uploads fail, as a static text; or NULL */
-	atomic_bool expires;
+	atomic_bool expires, has_result;
+	_Atomic uint64_t began_ns;            /* the first check */
 	_Atomic int64_t certificate_expiry_s; /* see s3_overdue_certificate_s */
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier,
 		       bool may_upload);
+/* Whether the bucket is in use, but has not been checked since the start. */
+bool upload_check_is_pending(const struct upload_check *u, const struct tier_status *tier);
+/* Wait for that check, during its first seconds. */
+void upload_check_await(const struct upload_check *u, struct store *s);
 
 #endif
