@@ -248,7 +248,7 @@ stop()
 {
 	trap - EXIT INT TERM HUP
 	local p
-	for p in $(jobs -p); do
+	for p in $(jobs -pr) $(jobs -ps); do # the pid of a finished job may be another's by now
 		kill_tree "$p"
 	done
 	sweep "$run"

@@ -248,7 +248,7 @@ vs_cleanup()
 		"$T"/*) umount -l "$m" 2>/dev/null || fusermount3 -u -z "$m" 2>/dev/null ;;
 		esac
 	done
-	for pid in $(jobs -p); do
+	for pid in $(jobs -pr) $(jobs -ps); do
 		kill -KILL "$pid" 2>/dev/null
 	done
 	rm -rf --one-file-system "$T"
