@@ -373,7 +373,7 @@ struct cluster *cluster_new(const struct cluster_config *config, const struct cl
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
 	owner->env->ops->random(owner->env, &c->rebuild.token, sizeof c->rebuild.token);
 	calls_init(&c->calls);
-	questions_init(&c->questions, &c->calls, c->session, relay_question, c);
+	questions_init(&c->questions, &c->calls, c->owner.env, c->session, relay_question, c);
 	return c;
 }
 

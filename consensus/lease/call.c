@@ -64,6 +64,8 @@ void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes
 {
 	struct peer_call *call;
 
+	if (c->note_reply)
+		c->note_reply(c->arg, token);
 	mutex_lock(&c->mutex);
 	for (call = c->first; call && call->token != token;)
 		call = call->next;

@@ -16,6 +16,9 @@
 struct calls {
 	uint32_t id;
 	struct node_net net;
+	/* If set, told of every reply, also of one that comes too late.  Must not block. */
+	void (*note_reply)(void *arg, uint64_t token);
+	void *arg;
 	struct mutex mutex;
 	struct peer_call *first GUARDED_BY(mutex);
 	uint64_t token GUARDED_BY(mutex);

@@ -1,19 +1,76 @@
 #include "consensus/lease/question.h"
 
-#define ANSWER_MS 100u
+#include "engine/base/checksum.h"
 
-void questions_init(struct questions *q, struct calls *calls, uint64_t session,
+#define ANSWER_MS 100u /* beyond two round trips */
+#define ROUND_TRIP_MS_MAX 1000u
+
+static uint64_t now_ms(const struct questions *q)
+{
+	return q->env->ops->now_mono_ns(q->env) / 1000000;
+}
+
+static struct question_delay *delay_of(struct questions *q, uint64_t session) REQUIRES(q->timing)
+{
+	return &q->delay[checksum_xxh3(&session, sizeof session) % QUESTIONS_TIMED];
+}
+
+static void note_reply(void *arg, uint64_t token)
+{
+	struct questions *q = arg;
+	const uint64_t time_ms = now_ms(q);
+	struct question_sent sent;
+
+	mutex_lock(&q->timing);
+	sent = q->sent[token % QUESTIONS_TIMED];
+	if (sent.token == token) {
+		const uint64_t ms = time_ms - sent.time_ms;
+		struct question_delay *d = delay_of(q, sent.session);
+
+		/* A fast session must not take the slot of a slow one. */
+		if (d->session == sent.session || ms > ANSWER_MS / 2)
+			*d = (struct question_delay){sent.session, ms < ROUND_TRIP_MS_MAX
+									   ? (uint32_t)ms
+									   : ROUND_TRIP_MS_MAX};
+	}
+	mutex_unlock(&q->timing);
+}
+
+static uint32_t patience_ms(struct questions *q, uint64_t session)
+{
+	struct question_delay d;
+
+	mutex_lock(&q->timing);
+	d = *delay_of(q, session);
+	mutex_unlock(&q->timing);
+	return ANSWER_MS + (d.session == session ? 2 * d.round_trip_ms : 0);
+}
+
+static void note_silence(struct questions *q, uint64_t session, uint32_t waited_ms)
+{
+	struct question_delay *d;
+
+	mutex_lock(&q->timing);
+	d = delay_of(q, session);
+	if (d->session == session && waited_ms > 2 * d->round_trip_ms)
+		d->round_trip_ms = 0;
+	mutex_unlock(&q->timing);
+}
+
+void questions_init(struct questions *q, struct calls *calls, struct env *env, uint64_t session,
 		    question_relay_fn relay, void *arg)
 {
-	*q = (struct questions){.calls = calls,
-				.relay = relay,
-				.relay_arg = arg,
-				.session = session};
+	*q = (struct questions){
+		.calls = calls, .relay = relay, .relay_arg = arg, .session = session, .env = env};
 	mutex_init(&q->mutex);
+	mutex_init(&q->timing);
+	calls->note_reply = note_reply;
+	calls->arg = q;
 }
 
 void questions_fini(struct questions *q)
 {
+	mutex_fini(&q->timing);
 	mutex_fini(&q->mutex);
 }
 
@@ -54,7 +111,11 @@ struct asking {
 static void ask_self(void *arg, uint64_t token)
 {
 	const struct asking *a = arg;
+	const struct question_sent sent = {token, a->session, now_ms(a->q)};
 
+	mutex_lock(&a->q->timing);
+	a->q->sent[token % QUESTIONS_TIMED] = sent;
+	mutex_unlock(&a->q->timing);
 	deliver(a->q, a->session, a->q->calls->id, token, a->question);
 }
 
@@ -80,12 +141,15 @@ bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct
 				 .on_reply = on_answer,
 				 .ask_self = ask_self,
 				 .arg = &a};
+	const uint32_t wait_ms = patience_ms(q, session);
 	struct node_view view;
 
 	put_le64(head, session);
 	node_view(n, &view);
-	if (!calls_run(q->calls, &call, &view.members, ANSWER_MS))
+	if (!calls_run(q->calls, &call, &view.members, wait_ms)) {
+		note_silence(q, session, wait_ms);
 		return false;
+	}
 	*answer = a.answer;
 	return true;
 }

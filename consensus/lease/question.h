@@ -3,6 +3,9 @@
  *
  *   NODE_QUESTION  u64 session, then the question; only that session's node replies, with one byte
  *
+ * The wait for an answer follows the session's last round trip, which late replies show too.  So a
+ * mount on a slow link does not count as silent, and a dead one costs only one long wait.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_CONSENSUS_QUESTION_H
@@ -18,6 +21,17 @@ typedef uint8_t (*question_fn)(void *arg, struct bytes question);
 typedef void (*question_relay_fn)(void *arg, uint64_t session, uint32_t from, uint64_t token,
 				  struct bytes question);
 
+#define QUESTIONS_TIMED 1024u
+
+struct question_sent {
+	uint64_t token, session, time_ms;
+};
+
+struct question_delay {
+	uint64_t session;
+	uint32_t round_trip_ms;
+};
+
 struct questions {
 	struct calls *calls;
 	question_relay_fn relay;
@@ -26,9 +40,13 @@ struct questions {
 	struct mutex mutex; /* held during an answer */
 	question_fn answer GUARDED_BY(mutex);
 	void *arg GUARDED_BY(mutex);
+	struct env *env;
+	struct mutex timing;
+	struct question_sent sent[QUESTIONS_TIMED] GUARDED_BY(timing);   /* by token */
+	struct question_delay delay[QUESTIONS_TIMED] GUARDED_BY(timing); /* by session */
 };
 
-void questions_init(struct questions *q, struct calls *calls, uint64_t session,
+void questions_init(struct questions *q, struct calls *calls, struct env *env, uint64_t session,
 		    question_relay_fn relay, void *arg);
 void questions_fini(struct questions *q);
 /* After this returns, the previous function is not called any more.  NULL: do not answer. */

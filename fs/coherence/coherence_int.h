@@ -33,8 +33,8 @@ struct coherence {
 	struct references references;
 	struct turn turn[TURNS];
 	struct turn contest[CONTESTS];
-	struct turn silent[CONTESTS];   /* by id of a session that has not answered (contest.c) */
-	struct turn away[AWAY_MAPPERS]; /* likewise (handover.c) */
+	_Atomic uint64_t silent[CONTESTS];        /* sessions that have not answered (contest.c) */
+	struct turn away[AWAY_MAPPERS];           /* likewise (handover.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic uint64_t lock_grants;

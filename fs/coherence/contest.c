@@ -11,7 +11,6 @@
 
 #define OPEN_MS 30000u /* the change may wait for a new leader */
 #define ATTEMPTS 10u   /* for a mount that is busy; after that it gets one, until it answers */
-#define PASSED_MS 500u /* between those, so that a stopped node does not delay every change */
 
 struct inquiry {
 	struct fs *fs;
@@ -22,19 +21,16 @@ struct inquiry {
 
 static uint8_t ask(struct fs *fs, uint64_t session, const struct question *q)
 {
-	struct turn *silent = &fs->coherence->silent[session % CONTESTS];
+	_Atomic uint64_t *silent = &fs->coherence->silent[session % CONTESTS];
 	uint8_t answer = 0;
 
-	if (silent->id == session && fs_now_ms(fs) < silent->until_ms)
-		return CONTEST_SILENT;
-	for (uint32_t left = silent->id == session ? 1 : ATTEMPTS; left; left--) {
+	for (uint32_t left = *silent == session ? 1 : ATTEMPTS; left; left--) {
 		if (question_ask(fs, session, q, &answer)) {
-			atomic_compare_exchange_strong(&silent->id, &session, 0);
+			atomic_compare_exchange_strong(silent, &session, 0);
 			return answer;
 		}
 	}
-	silent->until_ms = fs_now_ms(fs) + PASSED_MS;
-	silent->id = session;
+	*silent = session;
 	return CONTEST_SILENT;
 }
 

@@ -186,6 +186,26 @@ def silent_writer():
     os.close(bystander)
 
 
+def slow_writer():
+    """A GET has the writes of a mount that answers late, and of one that has just come back."""
+    node, path = 1 + LEADER % 3, "/bucket/answers-late"
+    with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
+        os.fsync(f.fileno())
+        for pause_s in 0, 0.3:
+            signal_node(node, signal.SIGSTOP)
+            settled(lambda: s3[LEADER]("GET", path)).expect(200)
+            if pause_s:
+                time.sleep(1)  # its late replies then show a long round trip
+            signal_node(node, signal.SIGCONT)
+            os.utime(f"{TOP}/m{node}/bucket")
+            f.write(b"row")
+            signal_node(node, signal.SIGSTOP)
+            resume = threading.Timer(pause_s, signal_node, (node, signal.SIGCONT))
+            resume.start()
+            assert len(settled(lambda: s3[LEADER]("GET", path)).expect(200).body) == f.tell(), pause_s
+            resume.join()
+
+
 def moved_directory():
     """A PUT goes to what its key names when its body is complete, on any node."""
     for n, (node, mover) in enumerate([(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] * 2):

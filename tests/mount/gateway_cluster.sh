@@ -41,7 +41,7 @@ vs_wait 120 cl_admin "$leader" rebuild >"$T/out" 2>&1 || fail "no rebuild: $(cat
 cl_logged "$leader" 'rebuilding this node'
 cases rebuilt
 cl_voters "$leader" 3
-cases silent_writer lagging_node abandoned_requests slow_reply
+cases silent_writer slow_writer lagging_node abandoned_requests slow_reply
 cl_stop "$leader"
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=7"
 cases slow_failures
