@@ -1180,6 +1180,10 @@ def stand_ins():
         body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
         s3("POST", "/odd", body, query={"delete": ""}).expect(409)
     s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(409)
+    for agent in "rclone/v1.70", "s3fs/1.90":
+        s3("GET", "/odd", query={"prefix": ""}, headers={"user-agent": agent}).expect(409)
+    for query in {}, {"prefix": "", "max-keys": "2"}:
+        s3("GET", "/odd", query=query, headers={"user-agent": "s3fs/1.90"}).expect(200)
     for agent, query, status in (("aws-cli/1.45", {}, 409), ("aws-cli/2.36 md/command#s3.sync", {}, 409),
                                  ("aws-cli/1.45", {"delimiter": "/"}, 200), ("aws-cli/1.45", {"prefix": "\1"}, 200),
                                  ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 200)):
@@ -1362,6 +1366,8 @@ def permissions():
             for key in "file", "folder/":
                 s3("PUT", f"/modes/{flag}/{key}", b"first").expect(200)
             os.mkdir(f"modes/{flag}/plain")
+            for source, status in ("missing", 404), (flag + "/plain", 404), (flag + "/file", 409):
+                s3("PUT", f"/modes/{flag}", headers={"x-amz-copy-source": "modes/" + source}).expect(status)
             subprocess.check_call(["chattr", "+" + flag, f"modes/{flag}"])
             for key in "file", "folder/":
                 for method in "PUT", "DELETE":

@@ -161,16 +161,23 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 }
 
 /*
- * `aws s3 sync` merges two sorted listings.  It reads bytes that are not UTF-8 as U+FFFD, which
- * sorts elsewhere, and then deletes files that both sides have.  Version 1 does not name its
- * command.
+ * Whether a sync tool would read the key as another, and so delete or leave behind files.  The aws
+ * CLI does that even with encoding-type=url, and its version 1 does not name its command.
  */
-static bool may_be_aws_sync(const struct page *p)
+static bool misleads_sync(const struct page *p, const char *key)
 {
-	const char *agent = request_header(&p->call->request, "user-agent");
+	const char *agent =
+		text_fits_xml(key) ? NULL : request_header(&p->call->request, "user-agent");
 
-	return !*p->delimiter && agent && strstr(agent, "aws-cli/") &&
-	       (strstr(agent, "s3.sync") || !strstr(agent, "command"));
+	if (!agent)
+		return false;
+	if (strstr(agent, "aws-cli/"))
+		return !text_is_utf8(key) && !*p->delimiter &&
+		       (strstr(agent, "s3.sync") || !strstr(agent, "command"));
+	/* Its other listings only test for the bucket, or for a directory. */
+	if (strstr(agent, "s3fs/"))
+		return !p->url_encoded && p->max > 2 && request_param(&p->call->request, "prefix");
+	return !p->url_encoded && strstr(agent, "rclone/");
 }
 
 static void put_item(void *arg, struct bytes key, const struct version *v)
@@ -180,7 +187,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 
 	p->count++;
 	memcpy(p->last, key.p, key.len + 1);
-	if (!p->err && !text_is_utf8(p->last) && may_be_aws_sync(p)) {
+	if (!p->err && misleads_sync(p, p->last)) {
 		p->err = VS_ERR_ILSEQ;
 		p->call->detail.len = 0;
 		text_put_url(&p->call->detail, p->last, "/");

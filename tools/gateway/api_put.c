@@ -429,6 +429,16 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 	return api_xml_end(c, root);
 }
 
+/* fsspec also copies the names of directories, and ignores only NoSuchKey. */
+static bool lacks_source(struct api_call *c, const struct copy *k)
+{
+	const struct bytes key = bytes_text(k->key);
+	struct path p;
+
+	return !path_resolve(&c->actor, k->bucket.id, key, &p) &&
+	       (!p.found || S_ISDIR(p.attr.mode) != path_names_dir(key));
+}
+
 enum fault api_copy_object(struct api_call *c)
 {
 	const char *directive = request_header(&c->request, "x-amz-metadata-directive");
@@ -452,6 +462,8 @@ enum fault api_copy_object(struct api_call *c)
 	if (k.onto_itself && k.keeps_headers && !k.kind)
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
+	if (fault == FAULT_COLLISION && lacks_source(c, &k))
+		return FAULT_NO_KEY;
 	if (!fault)
 		fault = take_acl(c, &k.mode);
 	if (!fault)
