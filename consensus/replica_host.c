@@ -251,11 +251,14 @@ enum vs_err replica_back_up_access(struct replica *replica, const struct vs_prog
 void replica_tier_status(struct replica *replica, struct tier_status *out)
 {
 	struct local_replica *r = local_replica_of(replica);
+	struct store_space space;
 
 	if (r->tier)
 		tier_status(r->tier, out);
 	else
 		memset(out, 0, sizeof *out);
+	if (out->writable && !replica_group_space(r, &space))
+		out->writable = !tier_is_all_reserved(r->tier, &space);
 }
 
 struct store *replica_store(struct replica *replica)

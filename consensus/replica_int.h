@@ -54,6 +54,8 @@ static inline struct local_replica *local_replica_of(struct replica *replica)
 
 /* --- replica_local.c --- */
 
+/* The store's space, limited to that of the fullest member. */
+enum vs_err VS_MUST_USE replica_group_space(struct local_replica *r, struct store_space *out);
 extern const struct keyspace_ops replica_keyspace_ops;
 extern const struct replica_ops replica_local_ops;
 

@@ -409,7 +409,7 @@ static void local_lease_abandon(struct replica *replica)
 /* --- space --- */
 
 /* store_space, with no more available than the other nodes have. */
-static enum vs_err group_space(struct local_replica *r, struct store_space *out)
+enum vs_err replica_group_space(struct local_replica *r, struct store_space *out)
 {
 	uint64_t limit = r->cluster ? node_free_space(cluster_node(r->cluster)) : UINT64_MAX;
 	enum vs_err err = store_space(r->store, out);
@@ -439,7 +439,7 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 {
 	struct local_replica *r = local_replica_of(replica);
 	struct store_space space;
-	enum vs_err err = group_space(r, &space);
+	enum vs_err err = replica_group_space(r, &space);
 
 	if (err)
 		return err;
@@ -457,7 +457,7 @@ static enum vs_err local_majority_space(struct replica *replica, struct replica_
 {
 	struct local_replica *r = local_replica_of(replica);
 	struct store_space space;
-	enum vs_err err = group_space(r, &space);
+	enum vs_err err = replica_group_space(r, &space);
 	uint64_t bytes = r->cluster ? node_majority_space(cluster_node(r->cluster)) : 0;
 
 	if (err)
@@ -478,7 +478,7 @@ static enum vs_err local_capacity(struct replica *replica, uint64_t reserved_byt
 	struct local_replica *r = local_replica_of(replica);
 	struct store_space space;
 	struct store_stats stats;
-	enum vs_err err = group_space(r, &space);
+	enum vs_err err = replica_group_space(r, &space);
 
 	if (err)
 		return err;

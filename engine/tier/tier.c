@@ -518,7 +518,8 @@ static bool can_take_data(struct tier *t)
 {
 	struct store_space space;
 
-	return !tier_stalled(t) && !env_shortage(t->store->env) && !store_space(t->store, &space) &&
+	return !tier_stalled(t) && !bucket_fails_leader(t) && !env_shortage(t->store->env) &&
+	       !store_space(t->store, &space) &&
 	       space.avail_bytes + space.live_bytes > space.segment_bytes;
 }
 
@@ -643,7 +644,12 @@ void tier_space(struct tier *t, struct store_space *space)
 
 	space->used_bytes += remote;
 	space->total_bytes += remote;
-	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || tier_stalled(t))
+	if (tier_is_all_reserved(t, space)) {
+		space->avail_bytes = 0;
+		return;
+	}
+	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || bucket_fails_leader(t) ||
+	    tier_stalled(t))
 		return;
 	/* Data passes through the disk, so metadata cannot have the last segment. */
 	if (local <= t->store->segment_bytes)

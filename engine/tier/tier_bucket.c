@@ -21,6 +21,7 @@
 #define CHECK_RETRY_NS (5 * TIER_NS_PER_S)
 
 struct failure {
+	bool is_outage; /* the last one was no refusal */
 	uint32_t count; /* in a row */
 	char why[OBJSTORE_WHY_MAX];
 };
@@ -106,6 +107,14 @@ static void log_change(struct tier *t)
 		tier_log(t, TIER_EVENT_INFO, "the object store works again");
 }
 
+/* The other activities may wait for a majority before they try again. */
+static void end_outage(struct tier_bucket *b) REQUIRES(b->mutex)
+{
+	for (struct failure *f = b->failure; f < b->failure + TIER_ACTIVITIES; f++)
+		if (f->is_outage && f != &b->failure[TIER_IDENTIFYING])
+			f->count = 0;
+}
+
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why)
 {
@@ -116,10 +125,13 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	if (!err && activity == TIER_READING)
 		t->bucket->answered_ms = tier_now_ms();
 	mutex_lock(&t->bucket->mutex);
+	if (!err && activity == TIER_READING && f->count >= OBJSTORE_FAILING_AFTER && f->is_outage)
+		end_outage(t->bucket);
 	if (!err || err == VS_ERR_NOENT)
 		f->count = 0;
 	else if (f->count < OBJSTORE_FAILING_AFTER)
 		f->count = err == VS_ERR_TIER_DOWN ? f->count + 1 : OBJSTORE_FAILING_AFTER;
+	f->is_outage = err == VS_ERR_TIER_DOWN;
 	if (f->count)
 		snprintf(f->why, sizeof f->why, "%s", *why ? why : vs_err_text(err));
 	mutex_unlock(&t->bucket->mutex);
@@ -435,6 +447,11 @@ enum vs_err bucket_announce_failure(struct tier *t, const struct tier_state *st)
 	value = leader_failure(t);
 	err = tier_number_or_zero(t->store, TIER_FAILING, 0, &announced);
 	return err || value == announced ? err : tier_commit_number(t, st, TIER_FAILING, 0, value);
+}
+
+bool bucket_fails_leader(struct tier *t)
+{
+	return t->store->follows && leader_failure(t);
 }
 
 bool bucket_is_full(struct tier *t)

@@ -120,5 +120,7 @@ enum vs_err VS_MUST_USE bucket_announce_failure(struct tier *t, const struct tie
 bool bucket_is_full(struct tier *t);
 /* For a command that has seen no progress of the leader since then. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms);
+/* Whether this node follows a leader that cannot upload. */
+bool bucket_fails_leader(struct tier *t);
 
 #endif

@@ -7,6 +7,8 @@
  */
 #include "engine/tier/tier_deferred_int.h"
 
+#include "engine/object/object_reserve.h"
+
 #include <stdlib.h>
 
 #define FUTILE_MS 200u
@@ -80,6 +82,34 @@ uint64_t tier_cache_capacity(struct tier *t)
 		return 0;
 	fits = space.avail_bytes + space.live_bytes - tier_free_target(&space) * 5 / 4;
 	return t->config.cache_bytes && t->config.cache_bytes < fits ? t->config.cache_bytes : fits;
+}
+
+/* What writers leave free for fallocate, with the margins of space_left and of a cluster. */
+static uint64_t reserved_bytes(struct tier *t)
+{
+	uint64_t bytes = 0;
+
+	if (object_reserve_sum(store_keyspace(t->store), &bytes) || !bytes)
+		return 0;
+	return bytes + bytes / 16 + (t->group.members ? 2 * (uint64_t)t->store->segment_bytes : 0);
+}
+
+static void deduct_reserved(struct tier *t, struct store_space *space)
+{
+	const uint64_t reserved = reserved_bytes(t);
+
+	if (reserved)
+		space->avail_bytes = space->sure_bytes =
+			space->sure_bytes > reserved ? space->sure_bytes - reserved : 0;
+}
+
+bool tier_is_all_reserved(struct tier *t, const struct store_space *space)
+{
+	const uint64_t reserved = reserved_bytes(t);
+	struct tier_state st;
+
+	return reserved && space->sure_bytes < reserved + 2 * (uint64_t)t->store->chunk_bytes &&
+	       !tier_state_get(t->store, NULL, &st) && !tier_pending_bytes(t, &st);
 }
 
 bool tier_stalled(struct tier *t)
@@ -616,6 +646,7 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	err = store_space(t->store, &space);
 	if (err)
 		return err;
+	deduct_reserved(t, &space);
 	wanted = excess(t, st, &space);
 	if (wanted)
 		err = evict(t, st, &space, wanted, &evicted);

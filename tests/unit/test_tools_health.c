@@ -56,6 +56,8 @@ static const struct row {
 	 .node2.faults = NODE_FAULT_STARVED | NODE_FAULT_TLS_FILES},
 	{"degraded", "disk-full", "node 2", "free space", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND},
+	{"read-only", "no-space", "node 2", "start it first", .leader = 1,
+	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND, .node3.faults = DOWN},
 	{"degraded", "out-of-resources", "memory", "limits", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_STARVED},
 	{"degraded", "out-of-resources", "lacks threads", "limits", true, .lacks = LACK_THREADS},

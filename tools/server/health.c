@@ -200,6 +200,23 @@ static bool is_held_up_by_starved(const struct node_status *s)
 	return starved && able <= voters / 2;
 }
 
+/* With a tier, a full disk usually only delays writers, but not one that has stopped its node. */
+static bool majority_awaits_space(const struct node_status *s)
+{
+	uint32_t voters = 0, reachable = 0, stopped = 0;
+
+	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++) {
+		voters += p->member == MEMBER_VOTER;
+		if (p->member != MEMBER_VOTER || has(p, NODE_FAULT_UNREACHABLE))
+			continue;
+		reachable++;
+		stopped += has(p, NODE_FAULT_DISK_FULL) &&
+			   has(p, NODE_FAULT_STALLED | NODE_FAULT_BEHIND) &&
+			   !has(p, NODE_FAULT_STARVED);
+	}
+	return reachable > voters / 2 && reachable - stopped <= voters / 2;
+}
+
 static uint64_t damage_of(const struct health_facts *f, const struct node_peer *p)
 {
 	return p->id == f->cluster->id ? f->damaged : p->health.damaged;
@@ -310,7 +327,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 static void check_cluster(const struct health_facts *f, struct health *h)
 {
 	const struct node_status *s = f->cluster;
-	uint32_t full = f->full ? fullest_node(s) : 0;
+	uint32_t full = f->full || majority_awaits_space(s) ? fullest_node(s) : 0;
 	char skew[SKEW_TEXT_MAX];
 
 	if (!s->count) {

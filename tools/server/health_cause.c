@@ -87,7 +87,7 @@ static const struct {
 		       "and check the network and the disks; a new cluster may need all its nodes"},
 	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
 		      "delete files or snapshots, or free space on the disk that holds the data "
-		      "directory"},
+		      "directory; if a member is down, start it first"},
 	[NO_SPACE_TO_DELETE] = {"no-space", HEALTH_READ_ONLY,
 				"free space on the disk that holds the data directory, or enlarge "
 				"it; the daemon continues by itself"},
