@@ -160,6 +160,28 @@ void serve_request(struct connection *c, const struct wire_message *request)
 
 /* --- questions to the client, and its notices --- */
 
+/* It holds the asker and the low bits of its call, so any number of questions can be under way. */
+static uint32_t question_token(struct connection *c, uint32_t from, uint64_t call)
+{
+	uint32_t n = 0;
+
+	while (n < ASKERS && c->asker[n].id != from)
+		n++;
+	if (n == ASKERS)
+		n = c->asker_count++ % ASKERS;
+	c->asker[n].id = from;
+	c->asker[n].call = call;
+	return (uint32_t)call * ASKERS + n;
+}
+
+/* The call with those bits that is nearest to the asker's latest. */
+static uint64_t call_of(uint32_t token, uint64_t latest)
+{
+	const int32_t ahead = (int32_t)(token - token % ASKERS - (uint32_t)latest * ASKERS);
+
+	return latest + (uint64_t)(ahead / (int64_t)ASKERS);
+}
+
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
 		 struct bytes question)
 {
@@ -172,13 +194,9 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 		c = c->next;
 	if (c) {
 		struct wire_message *m = wire_message_new(WIRE_QUESTION, question.len);
-		const uint32_t n = ++c->question_token % QUESTIONS_MAX;
 
-		c->question[n].from = from;
-		c->question[n].token = c->question_token;
-		c->question[n].call = token;
 		if (m) {
-			m->token = c->question_token;
+			m->token = question_token(c, from, token);
 			writer_bytes(&m->body, question.p, question.len);
 		}
 		wire_queue(c->wire, m);
@@ -189,14 +207,14 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 
 static void pass_answer_on(struct connection *c, const struct wire_message *m)
 {
-	const uint32_t n = m->token % QUESTIONS_MAX;
+	const uint32_t n = m->token % ASKERS;
 	struct service *s = c->service;
 	uint32_t from;
 	uint64_t call;
 
 	mutex_lock(&s->mutex);
-	from = c->question[n].token == m->token ? c->question[n].from : 0;
-	call = c->question[n].call;
+	from = c->asker[n].id;
+	call = call_of(m->token, c->asker[n].call);
 	mutex_unlock(&s->mutex);
 	if (from)
 		calls_reply(s->cfg.questions->calls, from, call, bytes_of(m->body.p, 1));

@@ -32,7 +32,8 @@
 #define SERVICE_TICK_MS TIMEOUT_PULSE_MS
 #define SERVICE_BUFFER_BYTES (256u << 20) /* the default of service_config.buffer_bytes */
 #define MALFORMED "it sent a malformed request"
-#define QUESTIONS_MAX 8u
+#define ASKERS 16u /* a power of two */
+_Static_assert(ASKERS >= MEMBERS_MAX, "each member can ask a client");
 #define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
 
 enum watch_flags {
@@ -116,12 +117,12 @@ struct connection {
 	uint64_t told_index;     /* of the position that it was sent last */
 	struct recall *recalls;
 	uint32_t recall_count, recall_token;
-	/* request.c: the latest questions to the client, by token */
+	/* request.c: the members that have asked the client, and the latest call of each */
 	struct {
-		uint32_t from, token;
+		uint32_t id;
 		uint64_t call;
-	} question[QUESTIONS_MAX];
-	uint32_t question_token;
+	} asker[ASKERS];
+	uint32_t asker_count;
 };
 
 struct service {
