@@ -40,8 +40,8 @@ static enum vs_err visit_session(void *arg, uint64_t session)
 	const uint8_t answer = ask(q->fs, session, &q->question);
 
 	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_MAPPING)) &&
-	    !(answer & CONTEST_REPLACEMENT))
-		handover_flush(q->fs, session, q->question.id);
+	    !(answer & CONTEST_REPLACEMENT) && handover_flush(q->fs, session, q->question.id))
+		q->found |= CONTEST_OVERDUE;
 	q->found |= answer;
 	return VS_OK;
 }
@@ -118,15 +118,16 @@ bool contest_may_be_mapped(struct fs *fs, uint64_t id)
 	return is_mappable || handover_is_mapped(fs, id);
 }
 
-void contest_collect_writes(struct fs *fs, uint64_t id)
+enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
 {
+	const struct question q = {.kind = QUESTION_WRITERS, .id = id};
 	struct inode *i;
 
 	if (contest_own_writers(fs, id) && !inode_take(&fs->table, id, &i)) {
 		(void)!contest_flush(fs, i); /* reads go on (P7) */
 		inode_give(&fs->table, i);
 	}
-	(void)ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, true);
+	return ask_all(fs, q, true) & CONTEST_OVERDUE ? VS_ERR_TIMEOUT : VS_OK;
 }
 
 struct id_range {
@@ -224,6 +225,20 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
 		fs_sleep(ms);
 		survey_mounts(&s);
 	}
+}
+
+enum vs_err contest_collect_many(struct fs *fs, struct contest_file **files, uint32_t count)
+{
+	struct survey s = {fs, files, count};
+	enum vs_err err = VS_OK;
+
+	if (!count)
+		return VS_OK;
+	qsort(files, count, sizeof(struct contest_file *), by_id);
+	survey_mounts(&s);
+	for (uint32_t n = 0; n < s.count && !err; n++)
+		err = contest_collect_writes(fs, files[n]->id);
+	return err || !s.count ? err : VS_ERR_CHANGED;
 }
 
 static void open_contest(struct fs *fs, uint64_t id)

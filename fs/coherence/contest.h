@@ -18,12 +18,13 @@
 
 #include "fs/record/record.h"
 
-/* What mounts do with a file.  All but the last are bits of an answer. */
+/* What mounts do with a file.  All but the last two are bits of an answer. */
 enum contest_finding {
 	CONTEST_DRAFT = 1,
 	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
 	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
 	CONTEST_MAPPING = 8,     /* mapping_may_have_stores */
+	CONTEST_OVERDUE = 64,    /* it answers, but has not committed in time */
 	CONTEST_SILENT = 128,
 };
 
@@ -31,8 +32,8 @@ enum contest_finding {
 uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 /* Those of all mounts.  Call this and the next without a claim. */
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
-/* Each mount that has a draft or a mapping calls contest_flush. */
-void contest_collect_writes(struct fs *fs, uint64_t id);
+/* Each mount that has a draft or a mapping calls contest_flush.  VS_ERR_TIMEOUT. */
+enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
 /* Whether a mapping may have stores that nothing else shows yet.  Asks no other mount. */
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*
@@ -52,6 +53,9 @@ struct contest_file {
  * question.  This overwrites the array of pointers.
  */
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
+/* Ask likewise, and contest_collect_writes for those that are written.  VS_ERR_CHANGED: any was. */
+enum vs_err VS_MUST_USE contest_collect_many(struct fs *fs, struct contest_file **files,
+					     uint32_t count);
 /* Whether this mount has a draft of a file with an id from first to last.  Does not block. */
 bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last);
 

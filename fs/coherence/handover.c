@@ -202,9 +202,20 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 	(void)ask(fs, handover_find_mapper(fs, id), what, id);
 }
 
-void handover_flush(struct fs *fs, uint64_t session, uint64_t id)
+enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
-	(void)ask(fs, session, QUESTION_FLUSH, id);
+	const struct question flush = {.kind = QUESTION_FLUSH, .id = id},
+			      ping = {.kind = QUESTION_BUSY, .id = id};
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+
+	/* A mount that answers, but does not take the request, has a full queue. */
+	while (request(fs, session, flush, &waited) &&
+	       question_ask(fs, session, &ping, &(uint8_t){0})) {
+		if (is_overdue(fs, &waited))
+			return VS_ERR_TIMEOUT;
+		fs_sleep(RETRY_MS);
+	}
+	return VS_OK;
 }
 
 /* --- answering --- */

@@ -186,6 +186,31 @@ def silent_writer():
     os.close(bystander)
 
 
+def many_writers():
+    """Each of many GETs at once has the writes of a client whose answers all come together."""
+    paths = [f"/bucket/many{n}" for n in range(48)]
+    with contextlib.ExitStack() as files, concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
+        for path in paths:
+            f = files.enter_context(open(f"{TOP}/m4{path}", "ab", buffering=0))
+            os.fsync(f.fileno())
+            f.write(b"row")
+        with open(f"{TOP}/m4.pid") as f:
+            client = int(f.read())
+        os.kill(client, signal.SIGSTOP)
+        threading.Timer(0.3, os.kill, (client, signal.SIGCONT)).start()
+        bodies = list(pool.map(lambda path: settled(lambda: s3[LEADER]("GET", path)).expect(200).body, paths))
+        assert bodies == [b"row"] * len(paths), bodies
+
+
+def listed_writers():
+    """A listing shows the size that a GET then sends."""
+    for node in *NODES, 4:
+        with open(f"{TOP}/m{node}/bucket/listed{node}", "ab", buffering=0) as f:
+            os.fsync(f.fileno())
+            f.write(b"row")
+            assert s3[LEADER]("GET", "/bucket", query={"prefix": f"listed{node}"}).expect(200).all("Size") == ["3"]
+
+
 def slow_writer():
     """A GET has the writes of a mount that answers late, and of one that has just come back."""
     node, path = 1 + LEADER % 3, "/bucket/answers-late"

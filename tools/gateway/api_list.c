@@ -1,6 +1,7 @@
 /* The listings of a bucket: objects in both versions of the API, object versions, and uploads. */
 #include "tools/gateway/api.h"
 
+#include "fs/coherence/contest.h"
 #include "tools/gateway/listing.h"
 
 #include <ctype.h>
@@ -14,7 +15,14 @@
 #define ATTEMPTS 20u
 #define ELEMENT_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-._"
 
+/* The files of a page that a mount has written, and so may still be writing. */
+struct written {
+	uint32_t count;
+	struct contest_file file[API_PAGE_MAX], *order[API_PAGE_MAX];
+};
+
 struct page {
+	struct written *written; /* NULL: the mounts are not to be asked */
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
 	uint32_t max, count;
@@ -196,6 +204,8 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		put_common_prefix(p, p->last);
 		return;
 	}
+	if (p->written && !v->has_digest && S_ISREG(v->attr.mode))
+		p->written->file[p->written->count++] = (struct contest_file){.id = v->attr.id};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
 	put_key(p, t, "Key", p->last);
 	if (p->as_versions)
@@ -209,6 +219,19 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		p->err = put_metadata(p->call, p->last, v);
 	text_put(t, "<StorageClass>STANDARD</StorageClass>");
 	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
+}
+
+/* A GET would commit their writes, and mc copies only as many bytes as the listing has shown. */
+static enum vs_err VS_MUST_USE collect_writes(struct page *p)
+{
+	struct written *w = p->written;
+
+	if (!w)
+		return VS_OK;
+	p->written = NULL;
+	for (uint32_t n = 0; n < w->count; n++)
+		w->order[n] = &w->file[n];
+	return contest_collect_many(p->call->actor.fs, w->order, w->count);
 }
 
 /* After a failure the page is as it was. */
@@ -227,7 +250,9 @@ static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 	const size_t len = c->reply.body.len;
 	enum vs_err err = listing_run(&c->actor, &q, &p->more);
 
-	if (err || (err = p->err)) {
+	if (err || (err = p->err) || (err = collect_writes(p))) {
+		if (p->written)
+			p->written->count = 0;
 		text_fini(&p->prefixes);
 		c->reply.body.len = len;
 		p->count = 0;
@@ -239,12 +264,16 @@ static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 static enum fault put_objects(struct page *p)
 {
 	struct api_call *c = p->call;
-	enum vs_err err = VS_ERR_CHANGED;
+	struct written *written = calloc(1, sizeof *written);
+	enum vs_err err = written ? VS_ERR_CHANGED : VS_ERR_NOMEM;
 
+	p->written = *c->credential.id ? written : NULL;
 	text_xml(&c->reply.body, "Name", c->request.bucket);
 	text_xml_number(&c->reply.body, "MaxKeys", p->max);
 	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
 		err = try_objects(p, n < STRICT_ATTEMPTS);
+	p->written = NULL;
+	free(written);
 	p->more &= p->max > 0;
 	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 }

@@ -242,8 +242,9 @@ enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes k
 	/* The first write ends the digest, but a store does not. */
 	if (collects &&
 	    (!out->version.has_digest || contest_may_be_mapped(a->fs, out->version.attr.id))) {
-		contest_collect_writes(a->fs, out->version.attr.id);
-		err = reopen(out, bucket, key);
+		err = contest_collect_writes(a->fs, out->version.attr.id);
+		if (!err)
+			err = reopen(out, bucket, key);
 	}
 	if (!err)
 		err = await_content(out, bucket, key);
