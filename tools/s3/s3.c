@@ -572,7 +572,7 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, 
 	if (!stores && blames_md5(&r))
 		return S3_UPLOAD_WORKS;
 	/* Some servers report the checksum in other words. */
-	if (err && !stores && r.status)
+	if (err && !stores && r.status >= 300)
 		err = put_byte(&r, o, name, RIGHT_MD5, why);
 	if (!err)
 		return o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0)
