@@ -645,7 +645,7 @@ void tier_space(struct tier *t, struct store_space *space)
 	space->used_bytes += remote;
 	space->total_bytes += remote;
 	if (tier_is_all_reserved(t, space)) {
-		space->avail_bytes = 0;
+		tier_deduct_reserved(t, space);
 		return;
 	}
 	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || bucket_fails_leader(t) ||

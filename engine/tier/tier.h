@@ -158,7 +158,7 @@ uint32_t tier_unusable_kinds(struct tier *t);
 const char *tier_mode_name(enum tier_mode mode);
 /* Turn the figures of the local disk into those of the file system. */
 void tier_space(struct tier *t, struct store_space *space);
-/* Whether fallocate has taken that space, and no upload is left that would free more. */
+/* Whether fallocate leaves too little of it for data to pass through, and no upload frees more. */
 bool tier_is_all_reserved(struct tier *t, const struct store_space *space);
 
 /* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _NO_KEY, _INTR --- */

@@ -94,7 +94,7 @@ static uint64_t reserved_bytes(struct tier *t)
 	return bytes + bytes / 16 + (t->group.members ? 2 * (uint64_t)t->store->segment_bytes : 0);
 }
 
-static void deduct_reserved(struct tier *t, struct store_space *space)
+void tier_deduct_reserved(struct tier *t, struct store_space *space)
 {
 	const uint64_t reserved = reserved_bytes(t);
 
@@ -108,7 +108,7 @@ bool tier_is_all_reserved(struct tier *t, const struct store_space *space)
 	const uint64_t reserved = reserved_bytes(t);
 	struct tier_state st;
 
-	return reserved && space->sure_bytes < reserved + 2 * (uint64_t)t->store->chunk_bytes &&
+	return reserved && space->sure_bytes < reserved + 2 * (uint64_t)space->segment_bytes &&
 	       !tier_state_get(t->store, NULL, &st) && !tier_pending_bytes(t, &st);
 }
 
@@ -615,7 +615,7 @@ static uint64_t excess(struct tier *t, const struct tier_state *st, const struct
 
 	if (space->avail_bytes < target)
 		wanted = target - space->avail_bytes + target / 4;
-	else if ((atomic_exchange(&t->cache->pressure, false) &&
+	else if (((atomic_exchange(&t->cache->pressure, false) || is_recent(t->cache->demand_ms)) &&
 		  (space->avail_bytes < 2 * target || !space->ready_bytes)) ||
 		 holds_up_members(t, space))
 		wanted = t->store->segment_bytes;
@@ -646,7 +646,7 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	err = store_space(t->store, &space);
 	if (err)
 		return err;
-	deduct_reserved(t, &space);
+	tier_deduct_reserved(t, &space);
 	wanted = excess(t, st, &space);
 	if (wanted)
 		err = evict(t, st, &space, wanted, &evicted);

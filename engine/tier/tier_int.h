@@ -210,7 +210,8 @@ void tier_cache_free(struct tier_cache *c);
 void tier_cache_touch(void *tier, uint64_t segment);
 bool tier_wait_for_space(void *tier, bool for_data);
 bool tier_stalled(struct tier *t);
-bool tier_has_waiting_writers(const struct tier *t); /* on this node, lately */
+void tier_deduct_reserved(struct tier *t, struct store_space *space); /* for fallocate */
+bool tier_has_waiting_writers(const struct tier *t);                  /* on this node, lately */
 /* A backup holds space but frees none, so its time since then is only left out of their wait. */
 void tier_cache_excuse(struct tier *t, uint64_t began_ms);
 void tier_cache_note_pack(struct tier *t, bool has_ended); /* before and after its upload */

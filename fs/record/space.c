@@ -65,6 +65,15 @@ bool space_evicts(struct fs *fs, uint64_t len)
 	       is_short(&space, left.likely, len);
 }
 
+/* The total is small too if this node has evicted all, and another one is full. */
+static bool may_come_to_fit(struct fs *fs, uint64_t len)
+{
+	struct replica_space space;
+
+	return len <= BUDGET_MAX ||
+	       (!replica_majority_space(fs->replica, &space) && len < space.total_bytes);
+}
+
 /* space_left, after deleting recovered files to make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
 {
@@ -76,9 +85,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 			err = space_left(fs, &space, left);
 		if (err || !is_short(&space, left->likely, len))
 			return err;
-		/* The total is small too if this node has evicted all, and another one is full. */
-		if (len && (len <= BUDGET_MAX || len < space.total_bytes) &&
-		    replica_wait_for_space(fs->replica))
+		if (len && may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica))
 			continue;
 		if (!space_evicts(fs, len) || !recovered_evict(fs))
 			return VS_OK;

@@ -25,8 +25,8 @@ for n in $(seq 8); do
 	vs_expect 0 '' cp "$T/source" "$T/m1/cached$n"
 done
 vs_expect 0 '' cl_admin 1 tier flush
-for n in $(seq 8); do
-	vs_expect 0 '' fallocate -l 5M "$T/m1/reserved$n"
+for size in 36M 2M 3M; do
+	vs_expect 0 '' fallocate -l $size "$T/m1/reserved$size"
 done
 vs_expect 0 '' cp "$T/source" "$T/m1/beside"
 
