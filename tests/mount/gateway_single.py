@@ -1186,7 +1186,8 @@ def stand_ins():
         s3("GET", "/odd", query=query, headers={"user-agent": "s3fs/1.90"}).expect(200)
     for agent, query, status in (("aws-cli/1.45", {}, 409), ("aws-cli/2.36 md/command#s3.sync", {}, 409),
                                  ("aws-cli/1.45", {"delimiter": "/"}, 200), ("aws-cli/1.45", {"prefix": "\1"}, 200),
-                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 200)):
+                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 409),
+                                 ("rclone/v1.70", {"prefix": "\1"}, 200), ("MinIO minio-go/v7", {}, 200)):
         reply = s3("GET", "/odd", query={"list-type": "2", "encoding-type": "url", **query},
                    headers={"user-agent": agent}).expect(status)
         assert status == 200 or b"(caf%E9)" in reply.body
@@ -1239,6 +1240,13 @@ def signatures():
     s3("GET", "/signed/k", age_s=3600).expect(403, "RequestTimeTooSkewed")
     uri, headers, _ = s3.prepare("PUT", "/signed/other")
     s3.send("PUT", uri, b"", {**headers, "x-amz-copy-source": "/signed/k"}).expect(403, "AccessDenied")
+    item = {"x-amz-meta-a": "b"}
+    s3.send("PUT", s3.presign("PUT", "/signed/item", 600, headers=item)).expect(403)
+    url = s3.presign("PUT", "/signed/item", 600, query=item, headers=item)
+    s3.send("PUT", url, headers={"x-amz-meta-a": "other"}).expect(403)
+    s3.send("PUT", url).expect(200)
+    assert s3("HEAD", "/signed/item").headers["x-amz-meta-a"] == "b"
+    s3("DELETE", "/signed/item").expect(204)
     url = s3.presign("GET", "/signed/k", 3600)
     assert s3.send("GET", url).expect(200).body == b"data"
     s3.send("DELETE", url).expect(403, "SignatureDoesNotMatch")

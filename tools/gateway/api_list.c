@@ -170,7 +170,8 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 
 /*
  * Whether a sync tool would read the key as another, and so delete or leave behind files.  The aws
- * CLI does that even with encoding-type=url, and its version 1 does not name its command.
+ * CLI and rclone do that even with encoding-type=url.  Version 1 of the CLI does not name its
+ * command.
  */
 static bool misleads_sync(const struct page *p, const char *key)
 {
@@ -185,7 +186,7 @@ static bool misleads_sync(const struct page *p, const char *key)
 	/* Its other listings only test for the bucket, or for a directory. */
 	if (strstr(agent, "s3fs/"))
 		return !p->url_encoded && p->max > 2 && request_param(&p->call->request, "prefix");
-	return !p->url_encoded && strstr(agent, "rclone/");
+	return strstr(agent, "rclone/") && !(p->url_encoded && text_is_utf8(key));
 }
 
 static void put_item(void *arg, struct bytes key, const struct version *v)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#define HEADER_NAME_MAX 256u
 #define DAY_LEN 8u /* of a date */
 
 /* Take the text up to the separator off *list. */
@@ -292,6 +293,19 @@ static void put_value(struct text *t, const char *value)
 	}
 }
 
+/* The JavaScript SDK 2 signs headers whose values it puts only into the URL.  NULL: missing. */
+static const char *signed_value(const struct request *r, struct bytes name)
+{
+	char text[HEADER_NAME_MAX];
+
+	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++)
+		if (!bytes_cmp(bytes_text(h->name), name))
+			return h->value;
+	return copy_item(name, text, sizeof text) && request_is_hoisted(text)
+		       ? request_url_header(r, text)
+		       : NULL;
+}
+
 /* False: they are not in ascending order, or one is missing. */
 static bool put_headers(struct text *t, const struct auth *a, const struct request *r,
 			uint32_t *count)
@@ -300,16 +314,14 @@ static bool put_headers(struct text *t, const struct auth *a, const struct reque
 
 	for (*count = 0; list.len; ++*count) {
 		const struct bytes name = next_item(&list, ';');
-		const struct s3_header *h = r->header, *end = h + r->header_count;
+		const char *value = signed_value(r, name);
 
-		while (h < end && bytes_cmp(bytes_text(h->name), name))
-			h++;
-		if (h == end || bytes_cmp(name, last) <= 0)
+		if (!value || bytes_cmp(name, last) <= 0)
 			return false;
 		last = name;
 		text_add(t, name);
 		end_string(t);
-		put_value(t, h->value);
+		put_value(t, value);
 		end_string(t);
 	}
 	return true;
