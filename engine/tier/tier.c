@@ -518,8 +518,8 @@ static bool can_take_data(struct tier *t)
 {
 	struct store_space space;
 
-	return !tier_stalled(t) && !bucket_fails_leader(t) && !env_shortage(t->store->env) &&
-	       !store_space(t->store, &space) &&
+	return !tier_stalled(t) && !bucket_is_silent(t) && !bucket_fails_leader(t) &&
+	       !env_shortage(t->store->env) && !store_space(t->store, &space) &&
 	       space.avail_bytes + space.live_bytes > space.segment_bytes;
 }
 
@@ -641,6 +641,7 @@ const char *tier_mode_name(enum tier_mode mode)
 void tier_space(struct tier *t, struct store_space *space)
 {
 	uint64_t remote = tier_remote_bytes(t), local = space->avail_bytes + space->live_bytes;
+	uint64_t more;
 
 	space->used_bytes += remote;
 	space->total_bytes += remote;
@@ -648,12 +649,13 @@ void tier_space(struct tier *t, struct store_space *space)
 		tier_deduct_reserved(t, space);
 		return;
 	}
-	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || bucket_fails_leader(t) ||
-	    tier_stalled(t))
+	if (!t->attached || bucket_is_silent(t) || !active(t, NULL) || bucket_failing(t, NULL) ||
+	    bucket_fails_leader(t) || tier_stalled(t))
 		return;
 	/* Data passes through the disk, so metadata cannot have the last segment. */
 	if (local <= t->store->segment_bytes)
 		return;
-	space->avail_bytes += (local - t->store->segment_bytes) * DATA_PER_METADATA;
-	space->total_bytes = space->used_bytes + space->avail_bytes;
+	more = (local - t->store->segment_bytes) * DATA_PER_METADATA;
+	space->avail_bytes += more;
+	space->total_bytes += more;
 }
