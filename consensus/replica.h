@@ -193,7 +193,10 @@ struct replica_space {
 	uint64_t sure_bytes; /* the part that is certain to be there for file data */
 };
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
-/* The same for the fullest majority: the voter with the most space in it counts. */
+/*
+ * The same for the fullest majority: the voter with the most space in it counts.  When that is
+ * short, the space of removed files counts as available.
+ */
 enum vs_err VS_MUST_USE replica_majority_space(struct replica *r, struct replica_space *out);
 /* As object_frees_space.  False if a client's member cannot tell. */
 bool replica_frees_space(struct replica *r, uint64_t id);

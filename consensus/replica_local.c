@@ -453,6 +453,29 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 	return VS_OK;
 }
 
+#define REMOVED_MAX 64u
+#define SHORT_BYTES (UINT64_C(1) << 30) /* with more, writes delete nothing */
+
+/* Of files without a name, which a cluster frees after the grace period.  Many count as `most`. */
+static uint64_t removed_bytes(struct keyspace *ks, uint64_t most)
+{
+	uint64_t bytes = 0;
+	uint32_t count = 0;
+	struct key prefix;
+
+	key_kind(&prefix, KEY_UNLINKED);
+	for (struct key k = prefix; !object_first_key(ks, &prefix, &k); key_advance(&k)) {
+		struct object_raw raw;
+		struct object o;
+
+		if (!object_get(ks, get_be64(k.b + 9), &raw, &o))
+			bytes += o.alloc_bytes;
+		if (++count > REMOVED_MAX || bytes >= most)
+			return most;
+	}
+	return bytes;
+}
+
 static enum vs_err local_majority_space(struct replica *replica, struct replica_space *out)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -468,6 +491,9 @@ static enum vs_err local_majority_space(struct replica *replica, struct replica_
 	}
 	if (bytes > space.sure_bytes)
 		space.sure_bytes = bytes;
+	/* This figure decides whether recovered files are deleted, so that space counts as free. */
+	if (r->cluster && space.avail_bytes && space.avail_bytes < SHORT_BYTES)
+		space.avail_bytes += removed_bytes(store_keyspace(r->store), space.used_bytes);
 	*out = offer(r, &space);
 	return VS_OK;
 }

@@ -15,6 +15,19 @@ recover() # MOUNT NAME: move the work to /.recovered, by restoring an empty dire
 	vs_expect 0 restored vs_admin snapshot restore empty "$2"
 }
 
+has_free() # MOUNT MIB
+{
+	[ "$(df -m --output=avail "$1" | tail -n1)" -gt "$2" ]
+}
+
+fill() # MOUNT
+{
+	while head -c 1M /dev/zero 2>/dev/null >>"$1/filler"; do
+		# Members report their space with a delay.
+		has_free "$1" 10 || sleep 0.3
+	done
+}
+
 check() # MOUNT
 {
 	mkdir "$1"/{in-snapshot,copied,small,alone}
@@ -24,10 +37,7 @@ check() # MOUNT
 	cp "$1"/.recovered/*/copied/work "$1/copy" || fail "cannot copy"
 	recover "$1" small
 	recover "$1" alone
-	while head -c 1M /dev/zero 2>/dev/null >>"$1/filler"; do
-		# Members report their space with a delay.
-		[ "$(df -m --output=avail "$1" | tail -n1)" -gt 10 ] || sleep 0.3
-	done
+	fill "$1"
 	! compgen -G "$1/.recovered/*/alone/work" >/dev/null || fail "nothing was deleted for space"
 	cmp "$T/work" "$1"/.recovered/*/in-snapshot/work || fail "a file that a snapshot keeps is gone"
 	cmp "$T/work" "$1"/.recovered/*/copied/work || fail "a file that shares its data is gone"
@@ -47,5 +57,16 @@ CL_NO_MOUNT=1 cl_form 1 segment=1M,chunk=64K
 cl_pid 1 >"$T/node1.pid" # the clean-up does not search its disk
 client_start c 1
 check "$T/c"
+
+# Nor for space that a removed file still has.  The descriptor stands in for the grace period.
+rm "$T/c/filler"
+vs_wait 120 has_free "$T/c" 35 || fail "no space after a delete: $(df -m "$T/c")"
+recover "$T/c" alone
+head -c 16M /dev/zero >"$T/c/removed" || fail "cannot write"
+exec 3<"$T/c/removed"
+rm "$T/c/removed"
+fill "$T/c"
+exec 3<&-
+cmp "$T/work" "$T"/c/.recovered/*/alone/work || fail "a file went for the space of a removed one"
 client_stop c
 cl_stop 1
