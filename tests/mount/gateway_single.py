@@ -1180,14 +1180,13 @@ def stand_ins():
         body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
         s3("POST", "/odd", body, query={"delete": ""}).expect(409)
     s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(409)
-    for agent in "rclone/v1.70", "s3fs/1.90":
-        s3("GET", "/odd", query={"prefix": ""}, headers={"user-agent": agent}).expect(409)
+    for agent, status in ("rclone/v1.70", 200), ("s3fs/1.90", 409):
+        s3("GET", "/odd", query={"prefix": ""}, headers={"user-agent": agent}).expect(status)
     for query in {}, {"prefix": "", "max-keys": "2"}:
         s3("GET", "/odd", query=query, headers={"user-agent": "s3fs/1.90"}).expect(200)
     for agent, query, status in (("aws-cli/1.45", {}, 409), ("aws-cli/2.36 md/command#s3.sync", {}, 409),
                                  ("aws-cli/1.45", {"delimiter": "/"}, 200), ("aws-cli/1.45", {"prefix": "\1"}, 200),
-                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 409),
-                                 ("rclone/v1.70", {"prefix": "\1"}, 200), ("MinIO minio-go/v7", {}, 200)):
+                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 200)):
         reply = s3("GET", "/odd", query={"list-type": "2", "encoding-type": "url", **query},
                    headers={"user-agent": agent}).expect(status)
         assert status == 200 or b"(caf%E9)" in reply.body

@@ -170,8 +170,8 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 
 /*
  * Whether a sync tool would read the key as another, and so delete or leave behind files.  The aws
- * CLI and rclone do that even with encoding-type=url.  Version 1 of the CLI does not name its
- * command.
+ * CLI does that even with encoding-type=url, and its version 1 does not name its command.  rclone
+ * is misled too, but takes a target that it cannot list for empty, and overwrites newer files.
  */
 static bool misleads_sync(const struct page *p, const char *key)
 {
@@ -183,10 +183,9 @@ static bool misleads_sync(const struct page *p, const char *key)
 	if (strstr(agent, "aws-cli/"))
 		return !text_is_utf8(key) && !*p->delimiter &&
 		       (strstr(agent, "s3.sync") || !strstr(agent, "command"));
-	/* Its other listings only test for the bucket, or for a directory. */
-	if (strstr(agent, "s3fs/"))
-		return !p->url_encoded && p->max > 2 && request_param(&p->call->request, "prefix");
-	return strstr(agent, "rclone/") && !(p->url_encoded && text_is_utf8(key));
+	/* The other listings of s3fs only test for the bucket, or for a directory. */
+	return strstr(agent, "s3fs/") && !p->url_encoded && p->max > 2 &&
+	       request_param(&p->call->request, "prefix");
 }
 
 static void put_item(void *arg, struct bytes key, const struct version *v)
