@@ -194,8 +194,8 @@ struct replica_space {
 };
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
 /*
- * The same for the fullest majority: the voter with the most space in it counts.  When that is
- * short, the space of removed files counts as available.
+ * The same for the fullest majority: the voter with the most space in it counts.  The
+ * space of removed files counts as available.
  */
 enum vs_err VS_MUST_USE replica_majority_space(struct replica *r, struct replica_space *out);
 /* As object_frees_space.  False if a client's member cannot tell. */

@@ -454,7 +454,6 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 }
 
 #define REMOVED_MAX 64u
-#define SHORT_BYTES (UINT64_C(1) << 30) /* with more, writes delete nothing */
 
 /* Of files without a name, which a cluster frees after the grace period.  Many count as `most`. */
 static uint64_t removed_bytes(struct keyspace *ks, uint64_t most)
@@ -492,8 +491,11 @@ static enum vs_err local_majority_space(struct replica *replica, struct replica_
 	if (bytes > space.sure_bytes)
 		space.sure_bytes = bytes;
 	/* This figure decides whether recovered files are deleted, so that space counts as free. */
-	if (r->cluster && space.avail_bytes && space.avail_bytes < SHORT_BYTES)
-		space.avail_bytes += removed_bytes(store_keyspace(r->store), space.used_bytes);
+	if (r->cluster && space.avail_bytes) {
+		bytes = removed_bytes(store_keyspace(r->store), space.used_bytes);
+		space.avail_bytes += bytes;
+		space.sure_bytes += bytes;
+	}
 	*out = offer(r, &space);
 	return VS_OK;
 }

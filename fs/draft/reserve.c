@@ -31,7 +31,7 @@ static enum vs_err VS_MUST_USE build(struct fs *fs, struct inode *i, struct txn 
 		reserve_cut(&now, from, to);
 	err = reserve_count_held(fs->keys, &now, draft_content(d, &o));
 	if (!err && now.held > old.held)
-		err = space_check(fs, now.held - old.held);
+		err = space_check_whole(fs, now.held - old.held);
 	if (!err && keep && !(o.flags & OBJECT_RESERVED)) {
 		o.flags |= OBJECT_RESERVED;
 		record_txn_put(t, i->id, &o, &raw);

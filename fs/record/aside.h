@@ -32,5 +32,7 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 void recovered_expire(struct fs *fs);
 /* Space is short: delete the oldest recovered file or kept version.  False: there is none. */
 bool recovered_evict(struct fs *fs);
+/* Whether the files that it would delete have that much space. */
+bool recovered_can_free(struct fs *fs, int64_t bytes);
 
 #endif

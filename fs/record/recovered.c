@@ -8,6 +8,7 @@
 
 #define EXPIRE_MAX 256u /* objects deleted by one call */
 #define LOOK_AHEAD 64u  /* objects of an entry that show whether deleting it frees space */
+#define DEPTH_MAX 64u   /* of the directories whose space is counted */
 #define NS INT64_C(1000000000)
 #define IN_USE_S 60 /* when space is short, a file that was written so recently stays */
 
@@ -204,6 +205,39 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 	    atomic_exchange(&fs->records->expiring, p->top.e.object) != p->top.e.object)
 		fs->config.expiring(name_of(&p->top), p->for_space);
 	return err;
+}
+
+/* Subtract what deleting p->last would free.  False: a file holds up the rest of its entry. */
+static bool count_gain(struct fs *fs, struct pass *p, uint32_t depth, int64_t *missing)
+{
+	const uint64_t id = p->last.e.object;
+	struct key from = {.len = 0};
+
+	if (depth > DEPTH_MAX || must_stay(fs, p))
+		return false;
+	if (!S_ISDIR(p->last.o.mode)) {
+		*missing -= (int64_t)p->last.o.alloc_bytes;
+		return true;
+	}
+	while (*missing > 0 && !first_entry(fs, id, &from, &p->last)) {
+		from = p->last.key;
+		key_advance(&from);
+		if (!count_gain(fs, p, depth + 1, missing))
+			return false;
+	}
+	return true;
+}
+
+bool recovered_can_free(struct fs *fs, int64_t bytes)
+{
+	struct pass p = {.for_space = true};
+
+	while (bytes > 0 && !find_top(fs, &p)) {
+		(void)count_gain(fs, &p, 0, &bytes);
+		p.from = p.top.key;
+		key_advance(&p.from);
+	}
+	return bytes <= 0;
 }
 
 void recovered_expire(struct fs *fs)

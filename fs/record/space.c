@@ -128,6 +128,19 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 	return !err && fit == SPACE_NONE ? VS_ERR_NOSPC : err;
 }
 
+enum vs_err space_check_whole(struct fs *fs, uint64_t len)
+{
+	struct replica_space space;
+	struct left left;
+
+	if (space_evicts(fs, len) && !replica_space(fs->replica, &space) &&
+	    !space_left(fs, &space, &left) && !recovered_can_free(fs, (int64_t)len - left.likely)) {
+		replica_kick(fs->replica);
+		return VS_ERR_NOSPC;
+	}
+	return space_check(fs, len);
+}
+
 enum vs_err space_check_spare(struct fs *fs, uint64_t len)
 {
 	struct replica_space space;

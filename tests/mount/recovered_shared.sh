@@ -37,6 +37,8 @@ check() # MOUNT
 	cp "$1"/.recovered/*/copied/work "$1/copy" || fail "cannot copy"
 	recover "$1" small
 	recover "$1" alone
+	vs_expect 1 'No space' fallocate -l "$(($(df -m --output=avail "$1" | tail -n1) + 3))M" "$1/filler"
+	cmp "$T/work" "$1"/.recovered/*/alone/work || fail "a file went for a reservation that failed"
 	fill "$1"
 	! compgen -G "$1/.recovered/*/alone/work" >/dev/null || fail "nothing was deleted for space"
 	cmp "$T/work" "$1"/.recovered/*/in-snapshot/work || fail "a file that a snapshot keeps is gone"
@@ -65,6 +67,7 @@ recover "$T/c" alone
 head -c 16M /dev/zero >"$T/c/removed" || fail "cannot write"
 exec 3<"$T/c/removed"
 rm "$T/c/removed"
+fallocate -l 1M "$T/c/reserved" || fail "cannot reserve" # then only the certain space counts
 fill "$T/c"
 exec 3<&-
 cmp "$T/work" "$T"/c/.recovered/*/alone/work || fail "a file went for the space of a removed one"
