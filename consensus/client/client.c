@@ -159,7 +159,8 @@ static void lease_detach(struct replica *r)
 	lease_attach(r, 0, NULL, NULL);
 }
 
-static bool ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer)
+static bool ask(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
+		uint8_t *answer)
 {
 	uint8_t head[8];
 	struct call call = {.kind = WIRE_ASK,
@@ -167,6 +168,7 @@ static bool ask(struct replica *r, uint64_t session, struct bytes question, uint
 			    .once = true};
 	bool answered;
 
+	(void)alive_ms;
 	put_le64(head, session);
 	answered = !client_call(client_of(r), &call) && call.reply->body.len == 1;
 	if (answered)

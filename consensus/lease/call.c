@@ -20,11 +20,23 @@ void calls_fini(struct calls *c)
 	mutex_fini(&c->mutex);
 }
 
+static bool send_request(struct calls *c, const struct peer_call *call, const struct membership *to)
+{
+	bool sent = call->ask_self;
+
+	if (call->ask_self)
+		call->ask_self(call->arg, call->token);
+	for (uint32_t i = 0; i < to->count; i++)
+		if (to->m[i].id != c->id)
+			sent |= c->net.request(c->net.arg, to->m[i].id, (uint16_t)call->kind,
+					       call->token, call->body, call->body_count);
+	return sent;
+}
+
 bool calls_run(struct calls *c, struct peer_call *call, const struct membership *to,
 	       uint32_t timeout_ms)
 {
 	struct peer_call **at;
-	bool sent = call->ask_self;
 
 	cond_init(&call->replied);
 	call->done = false;
@@ -32,16 +44,15 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	call->token = ++c->token;
 	call->next = c->first;
 	c->first = call;
-	mutex_unlock(&c->mutex);
-	if (call->ask_self)
-		call->ask_self(call->arg, call->token);
-	for (uint32_t i = 0; i < to->count; i++)
-		if (to->m[i].id != c->id)
-			sent |= c->net.request(c->net.arg, to->m[i].id, (uint16_t)call->kind,
-					       call->token, call->body, call->body_count);
-	mutex_lock(&c->mutex);
-	while (sent && !call->done && cond_wait_ms(&call->replied, &c->mutex, timeout_ms))
-		;
+	do {
+		bool sent;
+
+		mutex_unlock(&c->mutex);
+		sent = send_request(c, call, to);
+		mutex_lock(&c->mutex);
+		while (sent && !call->done && cond_wait_ms(&call->replied, &c->mutex, timeout_ms))
+			;
+	} while (!call->done && call->repeat_ms && (timeout_ms = call->repeat_ms(call->arg)));
 	for (at = &c->first; *at != call;)
 		at = &(*at)->next;
 	*at = call->next;
@@ -65,7 +76,7 @@ void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes
 	struct peer_call *call;
 
 	if (c->note_reply)
-		c->note_reply(c->arg, token);
+		c->note_reply(c->arg, token, reply);
 	mutex_lock(&c->mutex);
 	for (call = c->first; call && call->token != token;)
 		call = call->next;

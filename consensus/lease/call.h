@@ -1,7 +1,8 @@
 /*
  * call: a request to all other members at once, and the wait for enough of their replies.
  *
- * Nothing is sent twice.  A reply is NODE_CALL_REPLY with the token of the request.
+ * A request is sent again only if the caller asks.  A reply is NODE_CALL_REPLY with the token of
+ * the request.
  *
  * Thread rule: thread-safe.
  */
@@ -17,7 +18,7 @@ struct calls {
 	uint32_t id;
 	struct node_net net;
 	/* If set, told of every reply, also of one that comes too late.  Must not block. */
-	void (*note_reply)(void *arg, uint64_t token);
+	void (*note_reply)(void *arg, uint64_t token, struct bytes reply);
 	void *arg;
 	struct mutex mutex;
 	struct peer_call *first GUARDED_BY(mutex);
@@ -32,6 +33,8 @@ struct peer_call {
 	bool (*on_reply)(void *arg, uint32_t from, struct bytes reply);
 	/* If set, this node gets the request too, through this function. */
 	void (*ask_self)(void *arg, uint64_t token);
+	/* If set, called like on_reply at a timeout.  Unless 0: send again, and wait so long. */
+	uint32_t (*repeat_ms)(void *arg);
 	void *arg;
 
 	/* Private. */

@@ -4,6 +4,7 @@
 
 #define ANSWER_MS 100u /* beyond two round trips */
 #define ROUND_TRIP_MS_MAX 1000u
+#define REPEAT_MS 300u /* while a member vouches for its client */
 
 static uint64_t now_ms(const struct questions *q)
 {
@@ -15,7 +16,7 @@ static struct question_delay *delay_of(struct questions *q, uint64_t session) RE
 	return &q->delay[checksum_xxh3(&session, sizeof session) % QUESTIONS_TIMED];
 }
 
-static void note_reply(void *arg, uint64_t token)
+static void note_reply(void *arg, uint64_t token, struct bytes reply)
 {
 	struct questions *q = arg;
 	const uint64_t time_ms = now_ms(q);
@@ -23,7 +24,7 @@ static void note_reply(void *arg, uint64_t token)
 
 	mutex_lock(&q->timing);
 	sent = q->sent[token % QUESTIONS_TIMED];
-	if (sent.token == token) {
+	if (sent.token == token && reply.len) {
 		const uint64_t ms = time_ms - sent.time_ms;
 		struct question_delay *d = delay_of(q, sent.session);
 
@@ -105,6 +106,8 @@ struct asking {
 	struct questions *q;
 	uint64_t session;
 	struct bytes question;
+	uint64_t end_ms;
+	bool is_alive; /* its member has said so since the question was last sent */
 	uint8_t answer;
 };
 
@@ -124,22 +127,34 @@ static bool on_answer(void *arg, uint32_t from, struct bytes reply)
 	struct asking *a = arg;
 
 	(void)from;
+	a->is_alive |= !reply.len;
 	if (reply.len == 1)
 		a->answer = *(const uint8_t *)reply.p;
 	return reply.len == 1;
 }
 
+static uint32_t repeat_ms(void *arg)
+{
+	struct asking *a = arg;
+
+	if (!a->is_alive || now_ms(a->q) >= a->end_ms)
+		return 0;
+	a->is_alive = false;
+	return REPEAT_MS;
+}
+
 bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct bytes question,
-		   uint8_t *answer)
+		   uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t head[8];
 	struct iovec body[] = {{head, sizeof head}, {(void *)(uintptr_t)question.p, question.len}};
-	struct asking a = {q, session, question, 0};
+	struct asking a = {q, session, question, .end_ms = now_ms(q) + alive_ms};
 	struct peer_call call = {.kind = NODE_QUESTION,
 				 .body = body,
 				 .body_count = 2,
 				 .on_reply = on_answer,
 				 .ask_self = ask_self,
+				 .repeat_ms = repeat_ms,
 				 .arg = &a};
 	const uint32_t wait_ms = patience_ms(q, session);
 	struct node_view view;

@@ -3,6 +3,8 @@
  *
  *   NODE_QUESTION  u64 session, then the question; only that session's node replies, with one byte
  *
+ * A member that passes it on to a client from which it hears first sends an empty reply.
+ *
  * The wait for an answer follows the session's last round trip, which late replies show too.  So a
  * mount on a slow link does not count as silent, and a dead one costs only one long wait.
  *
@@ -52,9 +54,9 @@ void questions_fini(struct questions *q);
 /* After this returns, the previous function is not called any more.  NULL: do not answer. */
 void questions_set_answer(struct questions *q, question_fn answer, void *arg);
 
-/* False: no answer came soon. */
+/* As replica_ask. */
 bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct bytes question,
-		   uint8_t *answer);
+		   uint32_t alive_ms, uint8_t *answer);
 /* Handle NODE_QUESTION. */
 void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body);
 

@@ -44,7 +44,7 @@ static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writ
 
 	if (r->bad || question.len > WIRE_QUESTION_MAX)
 		return VS_ERR_BAD_FRAME;
-	if (!questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question,
+	if (!questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question, 0,
 			   &answer))
 		return VS_ERR_TIMEOUT;
 	writer_u8(w, answer);
@@ -186,6 +186,7 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 		 struct bytes question)
 {
 	struct connection *c;
+	bool is_alive;
 
 	if (!s->count || question.len > WIRE_QUESTION_MAX)
 		return;
@@ -202,7 +203,10 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 		wire_queue(c->wire, m);
 		wire_flush_soon(c->wire);
 	}
+	is_alive = c && !c->is_silent;
 	mutex_unlock(&s->mutex);
+	if (is_alive)
+		calls_reply(s->cfg.questions->calls, from, token, bytes_of(NULL, 0));
 }
 
 static void pass_answer_on(struct connection *c, const struct wire_message *m)

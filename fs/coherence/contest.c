@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #define OPEN_MS 30000u /* the change may wait for a new leader */
-#define ATTEMPTS 10u   /* for a mount that is busy; after that it gets one, until it answers */
 
 struct inquiry {
 	struct fs *fs;
@@ -21,17 +20,10 @@ struct inquiry {
 
 static uint8_t ask(struct fs *fs, uint64_t session, const struct question *q)
 {
-	_Atomic uint64_t *silent = &fs->coherence->silent[session % CONTESTS];
 	uint8_t answer = 0;
+	const enum vs_err err = question_insist(fs, session, q, &answer);
 
-	for (uint32_t left = *silent == session ? 1 : ATTEMPTS; left; left--) {
-		if (question_ask(fs, session, q, &answer)) {
-			atomic_compare_exchange_strong(silent, &session, 0);
-			return answer;
-		}
-	}
-	*silent = session;
-	return CONTEST_SILENT;
+	return !err ? answer : err == VS_ERR_TIMEOUT ? CONTEST_OVERDUE : CONTEST_SILENT;
 }
 
 static enum vs_err visit_session(void *arg, uint64_t session)
@@ -173,6 +165,8 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 					   s->files[at + n - 1]->id};
 		const uint8_t answer = ask(s->fs, session, &q);
 
+		if (answer == CONTEST_OVERDUE)
+			return VS_ERR_TIMEOUT;
 		if (!(answer & CONTEST_DRAFT)) {
 			for (const uint32_t end = at + n; at < end; at++)
 				if (answer == CONTEST_SILENT)
@@ -187,8 +181,8 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 	return VS_OK;
 }
 
-/* Only the files that are written remain in the survey. */
-static void survey_mounts(struct survey *s)
+/* Only the files that are written remain in the survey: after a failure, all. */
+static enum vs_err VS_MUST_USE survey_mounts(struct survey *s)
 {
 	uint32_t kept = 0;
 	enum vs_err err;
@@ -203,6 +197,7 @@ static void survey_mounts(struct survey *s)
 			s->files[kept++] = s->files[n];
 	}
 	s->count = kept;
+	return err;
 }
 
 static int by_id(const void *a, const void *b)
@@ -218,24 +213,26 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
 	uint64_t end_ms;
 
 	qsort(files, count, sizeof(struct contest_file *), by_id);
-	survey_mounts(&s);
+	if (survey_mounts(&s))
+		return;
 	/* A draft may last until the release, which the kernel sends after close has returned. */
 	end_ms = fs_now_ms(fs) + LOCK_LATE_MS;
 	for (uint32_t ms = 1; s.count && ms < LOCK_LATE_MS && fs_now_ms(fs) < end_ms; ms *= 2) {
 		fs_sleep(ms);
-		survey_mounts(&s);
+		if (survey_mounts(&s))
+			return;
 	}
 }
 
 enum vs_err contest_collect_many(struct fs *fs, struct contest_file **files, uint32_t count)
 {
 	struct survey s = {fs, files, count};
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	if (!count)
 		return VS_OK;
 	qsort(files, count, sizeof(struct contest_file *), by_id);
-	survey_mounts(&s);
+	err = survey_mounts(&s);
 	for (uint32_t n = 0; n < s.count && !err; n++)
 		err = contest_collect_writes(fs, files[n]->id);
 	return err || !s.count ? err : VS_ERR_CHANGED;
@@ -274,7 +271,7 @@ void contest_prepare(struct fs *fs, uint64_t id)
 enum vs_err contest_announce(struct fs *fs, const struct inode *i, const struct object *o)
 {
 	const struct question q = {.kind = QUESTION_CONTEST, .id = i->id};
-	uint8_t refusals = CONTEST_DRAFT | CONTEST_MAPPING;
+	uint8_t refusals = CONTEST_DRAFT | CONTEST_MAPPING | CONTEST_OVERDUE;
 
 	if (mapping_may_have_stores(fs, i))
 		return VS_ERR_BUSY;

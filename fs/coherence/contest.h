@@ -24,7 +24,7 @@ enum contest_finding {
 	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
 	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
 	CONTEST_MAPPING = 8,     /* mapping_may_have_stores */
-	CONTEST_OVERDUE = 64,    /* it answers, but has not committed in time */
+	CONTEST_OVERDUE = 64,    /* it is alive, but has not answered or committed in time */
 	CONTEST_SILENT = 128,
 };
 

@@ -8,8 +8,7 @@
 
 #define POLL_MS 2u
 #define RETRY_MS 20u
-#define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
-#define TIMEOUT_MS 10000u
+#define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
 #define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
 
 /* --- asking --- */
@@ -25,8 +24,7 @@ static enum vs_err VS_MUST_USE find_rival(struct fs *fs, uint64_t id, uint64_t *
 
 static bool is_overdue(struct fs *fs, struct run_clock *waited)
 {
-	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >=
-	       (fs->config.timeout_ms ? fs->config.timeout_ms : TIMEOUT_MS);
+	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >= question_timeout_ms(fs);
 }
 
 /* Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY. */
@@ -204,18 +202,19 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 
 enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
-	const struct question flush = {.kind = QUESTION_FLUSH, .id = id},
-			      ping = {.kind = QUESTION_BUSY, .id = id};
-	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	struct question q = {.kind = QUESTION_FLUSH, .id = id};
+	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs);
+	uint8_t busy = false;
 
-	/* A mount that answers, but does not take the request, has a full queue. */
-	while (request(fs, session, flush, &waited) &&
-	       question_ask(fs, session, &ping, &(uint8_t){0})) {
-		if (is_overdue(fs, &waited))
-			return VS_ERR_TIMEOUT;
-		fs_sleep(RETRY_MS);
+	/* It is known to have writes, so its silence is a failure too. */
+	while (fs_now_ms(fs) < end_ms && !question_insist(fs, session, &q, &busy)) {
+		if (!busy && q.kind == QUESTION_BUSY)
+			return replica_barrier(fs->replica) ? VS_ERR_TIMEOUT : VS_OK;
+		if (busy) /* otherwise its queue is full */
+			q.kind = QUESTION_BUSY;
+		fs_sleep(busy ? POLL_MS : RETRY_MS);
 	}
-	return VS_OK;
+	return VS_ERR_TIMEOUT;
 }
 
 /* --- answering --- */

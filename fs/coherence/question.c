@@ -1,16 +1,49 @@
 #include "fs/coherence/question.h"
 
-#include "fs/record/record.h"
+#include "fs/coherence/coherence_int.h"
 
 #define QUESTION_LEN 17u
+#define TIMEOUT_MS 10000u
+#define ATTEMPTS 10u /* for a mount that is busy; after that it gets one, until it answers */
 
-bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer)
+uint32_t question_timeout_ms(const struct fs *fs)
+{
+	return fs->config.timeout_ms ? fs->config.timeout_ms : TIMEOUT_MS;
+}
+
+static bool ask(struct fs *fs, uint64_t session, const struct question *q, uint32_t alive_ms,
+		uint8_t *answer)
 {
 	uint8_t b[QUESTION_LEN] = {(uint8_t)q->kind};
 
 	put_le64(b + 1, q->id);
 	put_le64(b + 9, q->owner);
-	return replica_ask(fs->replica, session, bytes_of(b, sizeof b), answer);
+	return replica_ask(fs->replica, session, bytes_of(b, sizeof b), alive_ms, answer);
+}
+
+bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer)
+{
+	return ask(fs, session, q, 0, answer);
+}
+
+enum vs_err question_insist(struct fs *fs, uint64_t session, const struct question *q,
+			    uint8_t *answer)
+{
+	_Atomic uint64_t *silent = &fs->coherence->silent[session % CONTESTS];
+	const uint32_t alive_ms = question_timeout_ms(fs);
+
+	for (uint32_t left = *silent == session ? 1 : ATTEMPTS; left; left--) {
+		const uint64_t end_ms = fs_now_ms(fs) + alive_ms;
+
+		if (ask(fs, session, q, alive_ms, answer)) {
+			atomic_compare_exchange_strong(silent, &session, 0);
+			return VS_OK;
+		}
+		if (fs_now_ms(fs) >= end_ms)
+			return VS_ERR_TIMEOUT;
+	}
+	*silent = session;
+	return VS_ERR_NOENT;
 }
 
 bool question_decode(struct bytes b, struct question *out)
