@@ -1194,6 +1194,31 @@ def stand_ins():
         s3("DELETE", "/odd/" + key).expect(204)
 
 
+def escaped_names():
+    """rclone lists and uses a name that is not UTF-8 in its own spelling."""
+    def rclone(method, key, body=b"", headers=None, **options):
+        return s3(method, "/latin" + key, body, headers={"user-agent": "rclone/v1.70", **(headers or {})}, **options)
+
+    s3("PUT", "/latin").expect(200)
+    os.mkdir(b"latin/d\xfcr")
+    names = {b"caf\xe9": "caf\u201bE9", b"d\xfcr/\xe9": "d\u201bFCr/\u201bE9", b"\xe9" * 250: "\u201bE9" * 250}
+    for name in names:
+        write(b"latin/" + name, name)
+    assert rclone("GET", "").expect(200).all("Key") == list(names.values())
+    assert rclone("GET", "", query={"prefix": "d\u201bFCr/"}).expect(200).all("Key") == ["d\u201bFCr/\u201bE9"]
+    for name, key in names.items():
+        assert rclone("GET", "/" + key).expect(200).body == name
+        rclone("PUT", "/" + key, b"new").expect(200)
+        assert read(b"latin/" + name) == b"new"
+    rclone("PUT", "/d\u201bFCr/copy", headers={"x-amz-copy-source": "/latin/caf%E2%80%9BE9"}).expect(200)
+    assert read(b"latin/d\xfcr/copy") == b"new"
+    rclone("GET", "/d\u201bFCr\u201b2Fcopy").expect(404)
+    for key in names.values():
+        rclone("DELETE", "/" + key).expect(204)
+    rclone("PUT", "/caf\u201bE9").expect(200)  # a new key is stored as it is given
+    assert sorted(os.listdir("latin")) == ["caf\u201bE9", "d\udcfcr"] and os.listdir(b"latin/d\xfcr") == [b"copy"]
+
+
 def bodies():
     """Each form of a body is accepted, and none that is damaged leaves anything."""
     s3("PUT", "/bodies").expect(200)

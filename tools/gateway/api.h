@@ -59,6 +59,7 @@ struct api_call {
 	struct credential credential; /* its id is empty for an anonymous reader */
 	struct upload upload;
 	struct meta_headers headers;
+	char stored_key[PATH_KEY_MAX + 1]; /* see api_unescape_key */
 };
 
 typedef enum fault api_fn(struct api_call *c);
@@ -130,6 +131,10 @@ enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Find a bucket that the access key may use. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out);
+bool api_is_rclone(const struct api_call *c);
+/* If *key has names of files in rclone's spelling, point it to their stored form in buf. */
+enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **key,
+			    char buf[PATH_KEY_MAX + 1]);
 /* Whether that header names a user who does not own the bucket. */
 bool api_expects_other_owner(const struct api_call *c, const char *header,
 			     const struct vfs_attr *bucket);

@@ -212,7 +212,7 @@ const char *api_md5_header(const struct api_call *c)
 	    !request_header(&c->request, "x-amz-user-agent") && !strcasestr(agent, "aws-") &&
 	    !strcasestr(agent, "boto"))
 		return META_RCLONE_MD5;
-	return strstr(agent, "rclone/") ? META_RCLONE_MD5 : NULL;
+	return api_is_rclone(c) ? META_RCLONE_MD5 : NULL;
 }
 
 static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLACE_XATTR_MAX + 1])

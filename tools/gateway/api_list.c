@@ -3,6 +3,7 @@
 
 #include "fs/coherence/contest.h"
 #include "tools/gateway/listing.h"
+#include "tools/gateway/spelling.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -26,7 +27,7 @@ struct page {
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
 	uint32_t max, count;
-	bool url_encoded, with_owner, with_metadata, as_versions, more;
+	bool url_encoded, escapes, with_owner, with_metadata, as_versions, more;
 	enum vs_err err;      /* of an item */
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
@@ -42,13 +43,20 @@ static const char *param(const struct api_call *c, const char *name)
 
 static void put_key(const struct page *p, struct text *t, const char *element, const char *key)
 {
-	if (!p->url_encoded) {
+	struct text escaped = {0};
+
+	if (p->url_encoded) {
+		text_printf(t, "<%s>", element);
+		text_put_url(t, key, "/");
+		text_printf(t, "</%s>", element);
+	} else if (p->escapes && !text_fits_xml(key)) {
+		spelling_escape(&escaped, key);
+		text_xml(t, element, text_string(&escaped));
+		t->bad |= escaped.bad;
+		text_fini(&escaped);
+	} else {
 		text_xml(t, element, key);
-		return;
 	}
-	text_printf(t, "<%s>", element);
-	text_put_url(t, key, "/");
-	text_printf(t, "</%s>", element);
 }
 
 /* The next page must begin exactly behind the key, also if the client cannot read that. */
@@ -84,11 +92,14 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 			   .prefix = param(c, "prefix"),
 			   .delimiter = param(c, "delimiter"),
 			   .after = "",
-			   .url_encoded = *encoding};
+			   .url_encoded = *encoding,
+			   .escapes = api_is_rclone(c)};
 	(void)api_xml_begin(c, root);
 	if (*encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
-	fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+	fault = api_unescape_key(c, c->bucket.id, &p->prefix, c->stored_key);
+	if (!fault)
+		fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
 	p->with_metadata = *c->credential.id && !strcmp(param(c, "metadata"), "true");
 	if (p->with_metadata && p->max > METADATA_PAGE_MAX)
 		p->max = METADATA_PAGE_MAX;
@@ -170,8 +181,7 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 
 /*
  * Whether a sync tool would read the key as another, and so delete or leave behind files.  The aws
- * CLI does that even with encoding-type=url, and its version 1 does not name its command.  rclone
- * is misled too, but takes a target that it cannot list for empty, and overwrites newer files.
+ * CLI does that even with encoding-type=url, and its version 1 does not name its command.
  */
 static bool misleads_sync(const struct page *p, const char *key)
 {
@@ -270,8 +280,12 @@ static enum fault put_objects(struct page *p)
 	p->written = *c->credential.id ? written : NULL;
 	text_xml(&c->reply.body, "Name", c->request.bucket);
 	text_xml_number(&c->reply.body, "MaxKeys", p->max);
-	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
+	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED;) {
+		const struct written *unasked = p->written;
+
 		err = try_objects(p, n < STRICT_ATTEMPTS);
+		n += p->written == unasked; /* the mounts' commits are no race */
+	}
 	p->written = NULL;
 	free(written);
 	p->more &= p->max > 0;

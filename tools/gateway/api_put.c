@@ -24,8 +24,8 @@ static enum fault check_put(struct api_call *c)
 {
 	const struct change change = api_change(c);
 	uint64_t dir = 0;
-	enum vs_err err = text_is_utf8(c->request.key) ? change_check_put(&c->actor, &change, &dir)
-						       : VS_ERR_INVAL;
+	const bool came_as_utf8 = c->request.key == c->stored_key || text_is_utf8(c->request.key);
+	enum vs_err err = came_as_utf8 ? change_check_put(&c->actor, &change, &dir) : VS_ERR_INVAL;
 
 	sink_init(&c->sink, &c->actor, dir);
 	return err ? api_fault(c, err) : api_check_new_acl(c);
@@ -220,6 +220,7 @@ enum fault api_put_part(struct api_call *c)
 struct copy {
 	struct vfs_attr bucket;
 	const char *bucket_name, *key;
+	char stored_key[PATH_KEY_MAX + 1];
 	bool onto_itself, keeps_file;
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
@@ -236,6 +237,8 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
 	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
+	if (!fault)
+		fault = api_unescape_key(c, k->bucket.id, &k->key, k->stored_key);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
 	if (!fault && api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &k->bucket))
 		return FAULT_OTHER_OWNER;

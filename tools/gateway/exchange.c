@@ -282,9 +282,10 @@ static enum fault authorize(struct exchange *x)
 		return FAULT_ANONYMOUS;
 	if (!fault && api_expects_other_owner(c, "x-amz-expected-bucket-owner", &c->bucket))
 		return FAULT_OTHER_OWNER;
-	if (!fault && x->route->scope == ROUTE_OBJECT)
-		fault = check_key(x);
-	return fault;
+	if (fault || x->route->scope != ROUTE_OBJECT)
+		return fault;
+	fault = api_unescape_key(c, c->bucket.id, &c->request.key, c->stored_key);
+	return fault ? fault : check_key(x);
 }
 
 static enum fault expect_body(struct exchange *x)

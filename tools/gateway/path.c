@@ -1,20 +1,6 @@
 #include "tools/gateway/path.h"
 
-#include "tools/gateway/wire/text.h"
-
-/* What clients put in place of a byte that is not UTF-8. */
-#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
-#define ESCAPE "\xe2\x80\x9b"      /* U+201B, which rclone follows with two hexadecimal digits */
-#define ESCAPE_DIGITS 2u
-
-/* The first of those; or NULL. */
-static const char *find_mark(struct bytes text)
-{
-	const char *replacement = memmem(text.p, text.len, REPLACEMENT, strlen(REPLACEMENT));
-	const char *escape = memmem(text.p, text.len, ESCAPE, strlen(ESCAPE));
-
-	return escape && (!replacement || escape < replacement) ? escape : replacement;
-}
+#include "tools/gateway/spelling.h"
 
 static bool is_dots(struct bytes name)
 {
@@ -44,7 +30,7 @@ enum vs_err path_check_key(struct bytes key)
 
 bool path_is_overgrown(struct bytes key)
 {
-	return path_check_key(key) == VS_ERR_NAMETOOLONG && find_mark(key);
+	return path_check_key(key) == VS_ERR_NAMETOOLONG && spelling_find_mark(key);
 }
 
 static struct bytes without_final_slashes(struct bytes names)
@@ -60,63 +46,6 @@ struct bytes path_parent(struct bytes key)
 	while (key.len && !path_names_dir(key))
 		key.len--;
 	return key;
-}
-
-static bool is_plain(char c)
-{
-	return c >= ' ' && c <= '~';
-}
-
-/* Of the escape at the start of text; else 1. */
-static size_t mark_len(struct bytes text)
-{
-	const size_t len = strlen(ESCAPE) + ESCAPE_DIGITS;
-
-	return text.len >= len && bytes_starts(text, bytes_text(ESCAPE)) ? len : 1;
-}
-
-/* Clients differ in how many bytes they replace by one U+FFFD, so only ASCII is compared. */
-static bool may_stand_for(struct bytes shown, const char *name)
-{
-	for (const char *p = shown.p, *end = p + shown.len;; p++, name++) {
-		while (p < end && !is_plain(*p))
-			p += mark_len(bytes_of(p, (size_t)(end - p)));
-		while (*name && !is_plain(*name))
-			name += mark_len(bytes_text(name));
-		if (p == end || *p != *name)
-			return p == end && !*name;
-	}
-}
-
-/*
- * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_ILSEQ if a listing shows it in place of one
- * that XML cannot hold.  To call that absent would fake a deletion or an empty directory.
- */
-static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
-					    struct bytes name)
-{
-	const char *mark = find_mark(name);
-	char text[KEY_NAME_MAX + 1];
-	struct bytes head, from;
-	struct vfs_name next;
-	enum vs_err err;
-
-	if (!mark || actor_may(a, dir, VFS_MAY_READ))
-		return VS_ERR_NOENT;
-	from = head = bytes_of(name.p, (size_t)(mark - (const char *)name.p));
-	while (!(err = vfs_next_name(a->fs, dir->id, from, &next)) &&
-	       bytes_starts(bytes_of(next.text, next.len), head)) {
-		memcpy(text, next.text, next.len);
-		text[next.len] = 0;
-		from = bytes_of(text, next.len + 1u);
-		if (is_plain(text[head.len])) { /* skip all of those */
-			text[head.len] = '~' + 1;
-			from.len = head.len + 1;
-		} else if (!text_fits_xml(text) && may_stand_for(name, text)) {
-			return VS_ERR_ILSEQ;
-		}
-	}
-	return err && err != VS_ERR_END ? err : VS_ERR_NOENT;
 }
 
 enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, struct path *out)
@@ -144,7 +73,7 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 		if (!err)
 			err = vfs_find(a->fs, out->dir.id, name, &out->attr);
 		if (err == VS_ERR_NOENT)
-			err = check_absent(a, &out->dir, name);
+			err = spelling_check_absent(a, &out->dir, name);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 		out->found = !err;
@@ -156,6 +85,6 @@ bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key)
 {
 	struct path p;
 
-	return key.len && find_mark(key) &&
+	return key.len && spelling_find_mark(key) &&
 	       (path_is_overgrown(key) || path_resolve(a, top, key, &p) == VS_ERR_ILSEQ);
 }

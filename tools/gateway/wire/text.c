@@ -108,16 +108,21 @@ static unsigned character_len(const unsigned char *p, size_t left)
 	return *p < 128 ? 1 : words_utf8(p, left);
 }
 
-bool text_fits_xml(const char *s)
+size_t text_xml_span(const char *s)
 {
 	const unsigned char *p = (const unsigned char *)s, *end = p + strlen(s);
 
 	for (unsigned len; p < end; p += len) {
 		len = character_len(p, (size_t)(end - p));
 		if (is_beyond_xml(p, len))
-			return false;
+			break;
 	}
-	return true;
+	return (size_t)(p - (const unsigned char *)s);
+}
+
+bool text_fits_xml(const char *s)
+{
+	return !s[text_xml_span(s)];
 }
 
 static void put_tag(struct text *t, const char *open, const char *name)

@@ -53,7 +53,8 @@ bool text_is_header_value(const char *value);
 /* In the pattern, '*' stands for any characters and '?' for one. */
 bool text_matches(const char *pattern, const char *s);
 bool text_is_utf8(const char *s);
-bool text_fits_xml(const char *s); /* text_xml loses nothing of it */
+bool text_fits_xml(const char *s);   /* text_xml loses nothing of it */
+size_t text_xml_span(const char *s); /* the length of its longest start that fits */
 /* Decimal digits only, up to max.  *s moves past them. */
 bool text_take_number(const char **s, uint64_t max, uint64_t *out);
 /* The same for a whole string. */
