@@ -334,8 +334,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 		struct object_entry e = entry_of(m);
 
 		err = make_build(fs, c, m, &u.txn, &m->record);
-		/* a crash takes such a file back anyhow: it reaches the log with its commit */
-		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len;
+		/* A crash takes such a file back anyhow, unless its creator outlives the worker. */
+		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len && !ledger_is_open();
 		if (!err && epoch && c->of_program)
 			err = lock_require(fs, &u.txn, 0);
 		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn)) {

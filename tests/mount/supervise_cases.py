@@ -39,8 +39,8 @@ def status():
     return json.loads(helpers.apply(admin, ("status", "--json")).stdout or "{}")
 
 
-def crash():
-    pid = status()["pid"]
+def crash(pid=None):
+    pid = pid or status()["pid"]
     os.kill(pid, signal.SIGKILL)
     until(lambda: status().get("pid", pid) != pid)
     os.statvfs(MOUNT)
@@ -416,6 +416,18 @@ def new_files_without_unsaved_data_stay():
     assert get(other("linked")) == BIG + b"more" and get(other("exclusive")) == b"more"
 
 
+def a_fresh_lock_file_stays():
+    for n, flags in enumerate([os.O_EXCL, 0] * 2):
+        pid, name = status()["pid"], f"lock{n}"
+        fd = os.open(name, os.O_WRONLY | os.O_CREAT | flags)
+        if not flags:
+            fcntl.flock(fd, fcntl.LOCK_EX)
+        crash(pid)
+        fails(os.open, other(name), os.O_WRONLY | os.O_CREAT | os.O_EXCL, code=errno.EEXIST)
+        assert flags or not is_free(name)
+        os.close(fd)
+
+
 def idle_database_stays():
     db = sqlite3.connect("db", isolation_level=None)
     db.executescript("pragma journal_mode=wal; pragma synchronous=full; create table t(k)")
@@ -685,7 +697,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
-         restarts_under_load)
+         restarts_under_load, a_fresh_lock_file_stays)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
