@@ -699,13 +699,16 @@ static enum vs_err get_once(struct tier *t, struct objstore *o, struct refusal *
 	return counted(t, o->get(o, r->name, r->off, buf, r->len, r->why));
 }
 
-/* A read that still fails after the server has answered a listing is no outage, but a refusal. */
+/*
+ * A read that still fails after the server has answered a listing is no outage, but a refusal.
+ * The listing does not name the object, whose fault could make it fail too.
+ */
 static enum vs_err get_after_listing(struct tier *t, struct objstore *o, struct refusal *r,
 				     void *buf, bool slow)
 {
 	char why[OBJSTORE_WHY_MAX] = "";
 	enum vs_err err =
-		counted(t, o->list(o, &(struct objstore_listing){.prefix = r->name}, why));
+		counted(t, o->list(o, &(struct objstore_listing){.prefix = MANIFEST_FOLDER}, why));
 
 	if (err)
 		return VS_ERR_TIER_DOWN;

@@ -10,6 +10,7 @@ or Content-MD5 contains TEXT.  Actions:
   hold     the same, but forward the request first
   drop     close the connection
   expire   add the header of a lifecycle rule to the reply
+  large    answer 500 if the reply has more than one byte
   NUMBER   answer with that status
   CODE     answer 403 with that error code, such as AccessDenied
 """
@@ -56,7 +57,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         elif action.isdigit():
             self.reply(int(action), [], b"")
-        elif action not in ("", "hold", "expire"):
+        elif action not in ("", "hold", "expire", "large"):
             self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
@@ -66,7 +67,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
             while self.action(body) == "hold":
                 time.sleep(0.1)
             expiry = [("x-amz-expiration", 'expiry-date="Fri, 01 Jan 2100 00:00:00 GMT", rule-id="r"')]
-            self.reply(response.status, response.getheaders() + expiry * (action == "expire"), response.read())
+            data = response.read()
+            if action == "large" and len(data) > 1:
+                self.reply(500, [], b"")
+            else:
+                self.reply(response.status, response.getheaders() + expiry * (action == "expire"), data)
             server.close()
 
     do_GET = do_HEAD = do_PUT = do_DELETE = forward
