@@ -455,8 +455,8 @@ static enum vs_err local_space(struct replica *replica, struct replica_space *ou
 
 #define REMOVED_MAX 64u
 
-/* Of files without a name, which a cluster frees after the grace period.  Many count as `most`. */
-static uint64_t removed_bytes(struct keyspace *ks, uint64_t most)
+/* Of files without a name, which a cluster frees after the grace period.  UINT64_MAX for many. */
+static uint64_t removed_bytes(struct keyspace *ks)
 {
 	uint64_t bytes = 0;
 	uint32_t count = 0;
@@ -469,32 +469,39 @@ static uint64_t removed_bytes(struct keyspace *ks, uint64_t most)
 
 		if (!object_get(ks, get_be64(k.b + 9), &raw, &o))
 			bytes += o.alloc_bytes;
-		if (++count > REMOVED_MAX || bytes >= most)
-			return most;
+		if (++count > REMOVED_MAX)
+			return UINT64_MAX;
 	}
 	return bytes;
+}
+
+/* Other nodes free space, and report it, after this one.  So only a lasting difference counts. */
+static uint64_t at_majority(struct node *n, uint64_t own_bytes)
+{
+	const uint64_t reported = node_majority_space(n), surplus = node_surplus_space(n);
+
+	return reported && own_bytes > reported + surplus ? own_bytes - surplus : reported;
 }
 
 static enum vs_err local_majority_space(struct replica *replica, struct replica_space *out)
 {
 	struct local_replica *r = local_replica_of(replica);
+	/* First, so that a file that is freed meanwhile counts twice rather than not at all. */
+	uint64_t removed = r->cluster ? removed_bytes(store_keyspace(r->store)) : 0;
 	struct store_space space;
-	enum vs_err err = replica_group_space(r, &space);
-	uint64_t bytes = r->cluster ? node_majority_space(cluster_node(r->cluster)) : 0;
+	const enum vs_err err = store_space(r->store, &space);
 
 	if (err)
 		return err;
-	if (bytes > space.avail_bytes) {
-		space.total_bytes += bytes - space.avail_bytes;
-		space.avail_bytes = bytes;
+	if (r->cluster) {
+		space.avail_bytes = at_majority(cluster_node(r->cluster), space.avail_bytes);
+		space.sure_bytes = at_majority(cluster_node(r->cluster), space.sure_bytes);
+		space.total_bytes = space.used_bytes + space.avail_bytes;
 	}
-	if (bytes > space.sure_bytes)
-		space.sure_bytes = bytes;
-	/* This figure decides whether recovered files are deleted, so that space counts as free. */
-	if (r->cluster && space.avail_bytes) {
-		bytes = removed_bytes(store_keyspace(r->store), space.used_bytes);
-		space.avail_bytes += bytes;
-		space.sure_bytes += bytes;
+	if (space.avail_bytes) {
+		removed = removed < space.used_bytes ? removed : space.used_bytes;
+		space.avail_bytes += removed;
+		space.sure_bytes += removed;
 	}
 	*out = offer(r, &space);
 	return VS_OK;

@@ -190,6 +190,8 @@ void node_update_free_space(struct node *n);
 uint64_t node_free_space(struct node *n);
 /* A majority of the voters has no more than this.  Silent ones count as having plenty. */
 uint64_t node_majority_space(struct node *n);
+/* How much more than that this node has had for at least half a minute, or since its start. */
+uint64_t node_surplus_space(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */
 

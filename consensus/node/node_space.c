@@ -14,6 +14,7 @@
 #define NO_BYTES (64u << 10) /* a disk that was filled to the end has less left */
 #define SQUEEZED_MS 2000u    /* longer than a segment that is being created looks foreign */
 #define OVERFULL_MS 5000u    /* for applying and cleaning to free space */
+#define SURPLUS_MS 30000u    /* for other nodes to free what this one has freed */
 #define REPORTED_MS (3 * NODE_REPORT_MS) /* for the leader to act on a report */
 
 struct node_space {
@@ -22,6 +23,7 @@ struct node_space {
 	uint32_t full;     /* a node whose disk is full; 0: none */
 	uint64_t share;    /* the store's files plus the free space, when it last had enough */
 	uint64_t squeezed; /* that sum when another program had filled the disk */
+	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
 	bool caught_up;
 	/* Since when, or when last; 0: not. */
 	uint64_t blocked_ms, squeezed_ms, failed_transfer_ms;
@@ -224,13 +226,12 @@ static int ascending(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-uint64_t node_majority_space(struct node *n)
+static uint64_t majority_bytes(const struct node *n) REQUIRES(n->mutex)
 {
 	uint64_t bytes[MEMBERS_MAX + 1];
 	const struct node_report *reports;
 	uint32_t count = 0, majority;
 
-	mutex_lock(&n->mutex);
 	majority = membership_voters(raft_members(n->raft)) / 2 + 1; /* one that joins knows none */
 	if (membership_is_voter(raft_members(n->raft), n->cfg.id))
 		bytes[count++] = n->space->own.bytes;
@@ -238,9 +239,47 @@ uint64_t node_majority_space(struct node *n)
 	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++)
 		if (node_reports_is_live_voter(n, r))
 			bytes[count++] = r->capacity.bytes;
-	mutex_unlock(&n->mutex);
 	qsort(bytes, count, sizeof *bytes, ascending);
 	return count < majority ? UNLIMITED : bytes[majority - 1];
+}
+
+uint64_t node_majority_space(struct node *n)
+{
+	uint64_t bytes;
+
+	mutex_lock(&n->mutex);
+	bytes = majority_bytes(n);
+	mutex_unlock(&n->mutex);
+	return bytes;
+}
+
+static void watch_surplus(struct node *n) REQUIRES(n->mutex)
+{
+	struct node_space *s = n->space;
+	const uint64_t majority = majority_bytes(n);
+	const uint64_t surplus = s->own.bytes > majority ? s->own.bytes - majority : 0;
+
+	if (majority == UNLIMITED)
+		return;
+	if (!s->surplus_ms || has_lasted(n, s->surplus_ms, SURPLUS_MS)) {
+		s->surplus[1] = s->surplus_ms ? s->surplus[0] : surplus;
+		s->surplus[0] = surplus;
+		s->surplus_ms = node_now(n);
+	} else if (surplus < s->surplus[0]) {
+		s->surplus[0] = surplus;
+	}
+}
+
+uint64_t node_surplus_space(struct node *n)
+{
+	const uint64_t *surplus;
+	uint64_t bytes;
+
+	mutex_lock(&n->mutex);
+	surplus = n->space->surplus;
+	bytes = surplus[0] < surplus[1] ? surplus[0] : surplus[1];
+	mutex_unlock(&n->mutex);
+	return bytes;
 }
 
 static bool differ(uint64_t a, uint64_t b)
@@ -322,6 +361,7 @@ void node_update_free_space(struct node *n)
 		n->space->failed_transfer_ms = 0;
 	}
 	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes, written});
+	watch_surplus(n);
 	mutex_unlock(&n->mutex);
 	store_set_group_full(n->store, full);
 }

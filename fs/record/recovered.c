@@ -281,12 +281,8 @@ static bool delete_for_space(struct fs *fs)
 
 bool recovered_evict(struct fs *fs)
 {
-	uint64_t contents = 0;
-	bool more = true;
-
 	if (replica_is_read_only(fs->replica) || (!delete_for_space(fs) && drop_kept_version(fs)))
 		return false;
-	while (more && !object_gc_step(fs->keys, &more, &contents))
-		;
+	space_collect(fs);
 	return true;
 }

@@ -8,6 +8,7 @@
 #define BUDGET_MAX (16u << 20)    /* written between two looks at the free space */
 #define BUDGET_MS 100u            /* and the time, because others may fill the disk */
 #define EVICT_AHEAD_MAX (256u << 20)
+#define USED_SHARE 8
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
 struct left {
@@ -65,6 +66,24 @@ bool space_evicts(struct fs *fs, uint64_t len)
 	       is_short(&space, left.likely, len);
 }
 
+void space_collect(struct fs *fs)
+{
+	uint64_t contents = 0;
+	bool more = true;
+
+	while (more && !object_gc_step(fs->keys, &more, &contents))
+		;
+}
+
+/* Deleted data goes before any recovered file. */
+static bool must_evict(struct fs *fs, uint64_t len)
+{
+	if (!space_evicts(fs, len))
+		return false;
+	space_collect(fs);
+	return space_evicts(fs, len);
+}
+
 /* The total is small too if this node has evicted all, and another one is full. */
 static bool may_come_to_fit(struct fs *fs, uint64_t len)
 {
@@ -83,11 +102,17 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 
 		if (!err)
 			err = space_left(fs, &space, left);
-		if (err || !is_short(&space, left->likely, len))
+		if (err || !is_short(&space, left->likely, len)) {
+			fs->records->short_bytes = INT64_MIN;
 			return err;
+		}
+		if (fs->records->short_bytes < 0)
+			fs->records->short_bytes = (int64_t)len;
 		if (len && may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica))
 			continue;
-		if (!space_evicts(fs, len) || !recovered_evict(fs))
+		/* Until writes use up the rest, it may be another program's passing shortage. */
+		if (fs->records->short_bytes < left->likely / USED_SHARE || !must_evict(fs, len) ||
+		    !recovered_evict(fs))
 			return VS_OK;
 	}
 }
@@ -100,6 +125,7 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	enum vs_err err;
 
 	*out = SPACE_CERTAIN;
+	atomic_fetch_add_explicit(&r->short_bytes, (int64_t)len, memory_order_relaxed);
 	if (atomic_fetch_sub_explicit(&r->space_budget, (int64_t)len, memory_order_relaxed) >=
 		    (int64_t)len &&
 	    fs_now_ms(fs) < r->space_budget_end_ms)
@@ -133,7 +159,7 @@ enum vs_err space_check_whole(struct fs *fs, uint64_t len)
 	struct replica_space space;
 	struct left left;
 
-	if (space_evicts(fs, len) && !replica_space(fs->replica, &space) &&
+	if (must_evict(fs, len) && !replica_space(fs->replica, &space) &&
 	    !space_left(fs, &space, &left) && !recovered_can_free(fs, (int64_t)len - left.likely)) {
 		replica_kick(fs->replica);
 		return VS_ERR_NOSPC;

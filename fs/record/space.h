@@ -30,6 +30,8 @@ bool space_is_full(struct fs *fs);
 enum vs_err VS_MUST_USE space_check_spare(struct fs *fs, uint64_t len);
 /* Whether a write of len bytes would delete recovered files. */
 bool space_evicts(struct fs *fs, uint64_t len);
+/* Free the data of deleted files now, instead of in the background. */
+void space_collect(struct fs *fs);
 
 /* A content of this many bytes was dropped: have it collected soon, so that df is right. */
 static inline void space_freed(struct fs *fs, uint64_t bytes)
