@@ -118,7 +118,7 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 
 /*
  * Ask the file system that has this session.  False: no answer came soon.  A member waits up to
- * alive_ms for a client that is alive but slow, and repeats the question meanwhile.
+ * alive_ms for a client that is attached but slow, and repeats the question meanwhile.
  */
 bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
 		 uint8_t *answer);

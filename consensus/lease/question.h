@@ -3,7 +3,7 @@
  *
  *   NODE_QUESTION  u64 session, then the question; only that session's node replies, with one byte
  *
- * A member that passes it on to a client from which it hears first sends an empty reply.
+ * A member that passes it on to an attached client sends an empty reply at once.
  *
  * The wait for an answer follows the session's last round trip, which late replies show too.  So a
  * mount on a slow link does not count as silent, and a dead one costs only one long wait.

@@ -185,8 +185,8 @@ static uint64_t call_of(uint32_t token, uint64_t latest)
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
 		 struct bytes question)
 {
+	bool is_attached = false;
 	struct connection *c;
-	bool is_alive;
 
 	if (!s->count || question.len > WIRE_QUESTION_MAX)
 		return;
@@ -202,10 +202,10 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 		}
 		wire_queue(c->wire, m);
 		wire_flush_soon(c->wire);
+		is_attached = true;
 	}
-	is_alive = c && !c->is_silent;
 	mutex_unlock(&s->mutex);
-	if (is_alive)
+	if (is_attached)
 		calls_reply(s->cfg.questions->calls, from, token, bytes_of(NULL, 0));
 }
 

@@ -114,8 +114,8 @@ static void tick(struct service *s) REQUIRES(s->mutex)
 			tend(c, &status, run_ms, now);
 		if (is_starved)
 			stand_in(c, run_ms);
-		c->is_silent = run_ms > c->heard_ms + 2 * (uint64_t)status.heartbeat_ms;
-		has_silent |= c->attached && !c->closed && c->is_silent;
+		has_silent |= c->attached && !c->closed &&
+			      run_ms > c->heard_ms + 2 * (uint64_t)status.heartbeat_ms;
 	}
 	s->has_silent = has_silent;
 	while ((c = take_finished(s, now))) {

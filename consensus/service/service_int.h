@@ -107,7 +107,6 @@ struct connection {
 	uint64_t progress, heard_ms, status_ms;
 	uint64_t sent, taken_ms; /* when it last took what was waiting for it */
 	uint8_t status_flags;    /* as last sent */
-	bool is_silent;          /* it has missed heartbeats */
 	/* watch.c */
 	struct watch *watches;
 	uint32_t watch_count;

@@ -34,7 +34,7 @@ struct question {
 /* False: the session did not answer soon.  Nodes of release 0.2.0 never do. */
 bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer);
 /*
- * Wait for a mount that is alive, however slow its link is.  VS_ERR_TIMEOUT: that took
+ * Wait for a client that is attached, however slow it is.  VS_ERR_TIMEOUT: that took
  * question_timeout_ms.  VS_ERR_NOENT: it is stopped or unreachable.
  */
 enum vs_err VS_MUST_USE question_insist(struct fs *fs, uint64_t session, const struct question *q,

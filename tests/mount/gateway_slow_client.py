@@ -17,7 +17,7 @@ def forward(source, target, is_uplink):
         while is_uplink and data and BUSY.exists():
             target.sendall(data[:1])
             data = data[1:]
-            time.sleep(0.3)
+            time.sleep(3.1)
         target.sendall(data)
     target.shutdown(socket.SHUT_WR)
 
