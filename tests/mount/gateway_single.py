@@ -1217,6 +1217,12 @@ def escaped_names():
         rclone("DELETE", "/" + key).expect(204)
     rclone("PUT", "/caf\u201bE9").expect(200)  # a new key is stored as it is given
     assert sorted(os.listdir("latin")) == ["caf\u201bE9", "d\udcfcr"] and os.listdir(b"latin/d\xfcr") == [b"copy"]
+    write(b"latin/caf\xe9", b"twin")
+    twins = rclone("GET", "", query={"prefix": "c"}).all("Key")
+    assert {key: rclone("GET", "/" + key).body for key in twins} == {"caf\u201b\u201bE9": b"", "caf\u201bE9": b"twin"}
+    for key in "caf\u201bE8", "caf\u201b\u201bE8":
+        rclone("PUT", "/" + key, key.encode()).expect(200)
+        assert read("latin/" + key) == key.encode()
 
 
 def bodies():

@@ -43,20 +43,26 @@ static const char *param(const struct api_call *c, const char *name)
 
 static void put_key(const struct page *p, struct text *t, const char *element, const char *key)
 {
-	struct text escaped = {0};
-
-	if (p->url_encoded) {
-		text_printf(t, "<%s>", element);
-		text_put_url(t, key, "/");
-		text_printf(t, "</%s>", element);
-	} else if (p->escapes && !text_fits_xml(key)) {
-		spelling_escape(&escaped, key);
-		text_xml(t, element, text_string(&escaped));
-		t->bad |= escaped.bad;
-		text_fini(&escaped);
-	} else {
+	if (!p->url_encoded) {
 		text_xml(t, element, key);
+		return;
 	}
+	text_printf(t, "<%s>", element);
+	text_put_url(t, key, "/");
+	text_printf(t, "</%s>", element);
+}
+
+/* For a key that the client will ask for. */
+static void put_listed_key(struct page *p, struct text *t, const char *element, const char *key)
+{
+	struct text shown = {0};
+
+	if (p->escapes && !p->err && (!text_fits_xml(key) || strstr(key, SPELLING_ESCAPE))) {
+		p->err = spelling_show(&p->call->actor, p->call->bucket.id, key, &shown);
+		key = text_string(&shown);
+	}
+	put_key(p, t, element, key);
+	text_fini(&shown);
 }
 
 /* The next page must begin exactly behind the key, also if the client cannot read that. */
@@ -115,7 +121,7 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 static void put_common_prefix(struct page *p, const char *key)
 {
 	text_put(&p->prefixes, "<CommonPrefixes>");
-	put_key(p, &p->prefixes, "Prefix", key);
+	put_listed_key(p, &p->prefixes, "Prefix", key);
 	text_put(&p->prefixes, "</CommonPrefixes>");
 }
 
@@ -217,7 +223,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	if (p->written && !v->has_digest && S_ISREG(v->attr.mode))
 		p->written->file[p->written->count++] = (struct contest_file){.id = v->attr.id};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
-	put_key(p, t, "Key", p->last);
+	put_listed_key(p, t, "Key", p->last);
 	if (p->as_versions)
 		text_put(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
 	text_xml_time(t, "LastModified", v->modified_ns);
@@ -416,7 +422,7 @@ static void put_upload(struct page *p, const struct upload *u)
 		return;
 	}
 	text_put(t, "<Upload>");
-	put_key(p, t, "Key", u->key);
+	put_listed_key(p, t, "Key", u->key);
 	text_xml(t, "UploadId", u->id);
 	api_xml_user(p->call, "Initiator", u->dir.uid);
 	api_xml_user(p->call, "Owner", u->dir.uid);
@@ -444,7 +450,7 @@ static enum vs_err VS_MUST_USE put_uploads(struct page *p, const char *after_id)
 		text_xml(&c->reply.body, "NextUploadIdMarker", s->item[s->order[p->max - 1]].id);
 	}
 	free(s);
-	return err;
+	return err ? err : p->err;
 }
 
 enum fault api_list_uploads(struct api_call *c)

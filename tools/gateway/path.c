@@ -30,7 +30,7 @@ enum vs_err path_check_key(struct bytes key)
 
 bool path_is_overgrown(struct bytes key)
 {
-	return path_check_key(key) == VS_ERR_NAMETOOLONG && spelling_find_mark(key);
+	return path_check_key(key) == VS_ERR_NAMETOOLONG && spelling_has_mark(key);
 }
 
 static struct bytes without_final_slashes(struct bytes names)
@@ -85,6 +85,6 @@ bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key)
 {
 	struct path p;
 
-	return key.len && spelling_find_mark(key) &&
+	return key.len && spelling_has_mark(key) &&
 	       (path_is_overgrown(key) || path_resolve(a, top, key, &p) == VS_ERR_ILSEQ);
 }

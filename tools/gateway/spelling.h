@@ -14,8 +14,8 @@
 
 #define SPELLING_ESCAPE "\xe2\x80\x9b" /* U+201B */
 
-/* The first U+FFFD or SPELLING_ESCAPE; or NULL. */
-const char *spelling_find_mark(struct bytes text);
+/* Whether it has U+FFFD or SPELLING_ESCAPE. */
+bool spelling_has_mark(struct bytes text);
 /*
  * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_ILSEQ if a listing shows it in place of one
  * that XML cannot hold.  To call that absent would fake a deletion or an empty directory.
@@ -23,10 +23,14 @@ const char *spelling_find_mark(struct bytes text);
 enum vs_err VS_MUST_USE spelling_check_absent(struct actor *a, const struct vfs_attr *dir,
 					      struct bytes name);
 
-/* Append the key as rclone reads it. */
-void spelling_escape(struct text *t, const char *key);
 /*
- * Undo the escapes in each name of the key that exists only without them, below directory `top`.
+ * Append the key for rclone, such that spelling_resolve gives it back.  A name is escaped if XML
+ * cannot hold it, or if it reads as the escaped name of another entry.
+ */
+enum vs_err VS_MUST_USE spelling_show(struct actor *a, uint64_t top, const char *key,
+				      struct text *out);
+/*
+ * Undo the escapes of spelling_show in the names of the key that exist below directory `top`.
  * VS_ERR_NAMETOOLONG: the result does not fit.
  */
 enum vs_err VS_MUST_USE spelling_resolve(struct actor *a, uint64_t top, const char *key,
