@@ -260,7 +260,7 @@ static void note_end(struct supervisor *s, int status)
 	s->shared->crashes++;
 	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
 		s->failures = 0;
-	if (++s->failures == FAILURES_MAX) {
+	else if (++s->failures == FAILURES_MAX) {
 		snprintf(text, sizeof text,
 			 "%s; after %u failures in a row the mount ends: remove the cause and "
 			 "mount again",
@@ -270,7 +270,7 @@ static void note_end(struct supervisor *s, int status)
 	}
 	snprintf(text, sizeof text, "%s; starting another", how);
 	say(s, LOG_ID_WORKER_ENDED, text);
-	usleep((s->failures - 1) * BACKOFF_US);
+	usleep(s->failures ? (s->failures - 1) * BACKOFF_US : 0);
 }
 
 static bool prepare(struct supervisor *s)
