@@ -21,10 +21,12 @@
 #define BUCKETS 1021u
 #define REPEATS_MAX 3u /* the request may be what crashes the workers */
 #define PAGE_BYTES 4096u
+#define SMALL_BYTES 65536u /* of a body, which most requests do not exceed */
 #define POLL_US 1000u
 #define OPCODE_STATX 52u
 #define INTERRUPT_BIT 1u /* FUSE_INT_REQ_BIT in fs/fuse/dev.c */
 #define REQUEST_MAX (RAWREQ_MAX_WRITE + 4096)
+_Static_assert(JOURNAL_BODY_BYTES == RAWREQ_MAX_WRITE, "any write can be repeated");
 
 /* The first argument of a RELEASE is its handle, and that of an OPEN its flags. */
 struct request {
@@ -47,7 +49,7 @@ static int device;
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of what follows */
 static uint32_t free_slots, to_repeat, to_fail, unanswered[BUCKETS];
 static uint32_t changes; /* unanswered requests for which is_change holds */
-static bool body_is_used[JOURNAL_BODIES];
+static bool body_is_used[JOURNAL_BODIES], body_is_touched[JOURNAL_BODIES];
 static LIST_HEAD(receiver_list, receiver) readers;
 static bool paused;
 
@@ -62,6 +64,11 @@ static struct request request_of(const struct journal_slot *s)
 static bool is_release(const struct request *r)
 {
 	return r->head.opcode == FUSE_RELEASE || r->head.opcode == FUSE_RELEASEDIR;
+}
+
+static bool is_write_back(const struct request *r)
+{
+	return r->head.opcode == FUSE_WRITE && (r->write.write_flags & FUSE_WRITE_CACHE);
 }
 
 /* A FLUSH or FSYNC is none: it fails by itself if the data that it was to commit is gone. */
@@ -108,8 +115,7 @@ static size_t capacity(const struct journal_slot *s)
 static bool can_repeat(const struct journal_slot *s)
 {
 	const struct request r = request_of(s);
-	const bool rewrites = r.head.opcode == FUSE_WRITE &&
-			      (!journal->shared || (r.write.write_flags & FUSE_WRITE_CACHE));
+	const bool rewrites = journal->shared ? is_write_back(&r) : r.head.opcode == FUSE_WRITE;
 
 	return r.head.len <= capacity(s) && !s->doomed_ns &&
 	       (!s->begun || !is_change(s) || rewrites);
@@ -138,7 +144,18 @@ static struct journal_slot *pop(uint32_t *list)
 	return s;
 }
 
-/* A killed thread cannot fault pages in for the request that it takes, so touch them all. */
+/* A killed thread cannot fault pages in for the request that it takes, so touch them first. */
+static void touch_body(uint32_t n)
+{
+	/* They may be swapped out, but to touch all each time would slow every request. */
+	const uint32_t end = body_is_touched[n] ? SMALL_BYTES : JOURNAL_BODY_BYTES;
+
+	for (uint32_t off = 0; off < end; off += PAGE_BYTES)
+		journal->body[n][off] = 0;
+	journal->body[n][end - 1] = 0;
+	body_is_touched[n] = true;
+}
+
 static void prepare_slot(struct journal_slot *s)
 {
 	const bool *unused = memchr(body_is_used, 0, sizeof body_is_used);
@@ -149,9 +166,7 @@ static void prepare_slot(struct journal_slot *s)
 		return;
 	s->body = (uint16_t)(unused - body_is_used + 1);
 	body_is_used[s->body - 1] = true;
-	for (size_t off = 0; off < JOURNAL_BODY_BYTES; off += PAGE_BYTES)
-		journal->body[s->body - 1][off] = 0;
-	journal->body[s->body - 1][JOURNAL_BODY_BYTES - 1] = 0;
+	touch_body(s->body - 1u);
 }
 
 static void free_body(struct journal_slot *s)

@@ -16,10 +16,10 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define JOURNAL_VERSION 3u
+#define JOURNAL_VERSION 4u
 #define JOURNAL_SLOTS 65536u
 #define JOURNAL_BODIES 128u
-#define JOURNAL_BODY_BYTES 65536u
+#define JOURNAL_BODY_BYTES (1u << 20) /* the kernel chooses the size of a write-back */
 
 struct journal_slot {
 	uint64_t request[62]; /* it begins with zeros if the slot is free */

@@ -333,6 +333,17 @@ def count_in_mapping(path):
     assert get(path)[:8] == count.to_bytes(8, sys.byteorder)
 
 
+def count_in_many_pages(path):
+    os.truncate(path, 4 << 20)
+    with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        count = 0
+        while not os.path.exists(path + ".end"):
+            count += 1
+            pages[:] = b"%8d" % count * (len(pages) // 8)
+            pages.flush()
+    assert get(other(path)) == b"%8d" % count * (4 << 17)
+
+
 def count_in_log(path):
     with open(path, "ab", 0) as f:
         count = 0
@@ -356,6 +367,10 @@ def busy_writer_goes_on(count):
 
 def busy_mapping_goes_on():
     busy_writer_goes_on(count_in_mapping)
+
+
+def large_write_backs_go_on():
+    busy_writer_goes_on(count_in_many_pages)
 
 
 def busy_log_goes_on():
@@ -697,7 +712,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
-         restarts_under_load, a_fresh_lock_file_stays)
+         restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
