@@ -1,6 +1,6 @@
 #include "tools/gateway/api.h"
 
-#include "tools/gateway/spelling.h"
+#include "tools/gateway/wire/spelling.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -63,7 +63,7 @@ enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **ke
 	if (*key == buf || !strstr(*key, SPELLING_ESCAPE) || !api_is_rclone(c) ||
 	    !text_is_utf8(*key))
 		return FAULT_NONE;
-	err = spelling_resolve(&c->actor, bucket, *key, buf);
+	err = path_unescape(&c->actor, bucket, *key, buf);
 	if (!err)
 		*key = buf;
 	return err == VS_ERR_NAMETOOLONG ? FAULT_NONE : api_fault(c, err);

@@ -3,7 +3,7 @@
 
 #include "fs/coherence/contest.h"
 #include "tools/gateway/listing.h"
-#include "tools/gateway/spelling.h"
+#include "tools/gateway/wire/spelling.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -58,7 +58,7 @@ static void put_listed_key(struct page *p, struct text *t, const char *element, 
 	struct text shown = {0};
 
 	if (p->escapes && !p->err && (!text_fits_xml(key) || strstr(key, SPELLING_ESCAPE))) {
-		p->err = spelling_show(&p->call->actor, p->call->bucket.id, key, &shown);
+		p->err = path_escape(&p->call->actor, p->call->bucket.id, key, &shown);
 		key = text_string(&shown);
 	}
 	put_key(p, t, element, key);

@@ -10,6 +10,7 @@
 #define VS_TOOLS_PATH_H
 
 #include "tools/gateway/actor.h"
+#include "tools/gateway/wire/text.h"
 
 #define PATH_KEY_MAX 1024u /* bytes */
 
@@ -46,5 +47,18 @@ enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes
 bool path_is_overgrown(struct bytes key);
 /* Whether the key, of any length, may be such a spelling, which sorts elsewhere than its file. */
 bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key);
+
+/*
+ * Append the key for rclone, such that path_unescape gives it back.  A name is escaped if XML
+ * cannot hold it, or if it reads as the escaped name of another entry.
+ */
+enum vs_err VS_MUST_USE path_escape(struct actor *a, uint64_t top, const char *key,
+				    struct text *out);
+/*
+ * Undo the escapes of path_escape in the names of the key that exist below directory `top`.
+ * VS_ERR_NAMETOOLONG: the result does not fit.
+ */
+enum vs_err VS_MUST_USE path_unescape(struct actor *a, uint64_t top, const char *key,
+				      char out[PATH_KEY_MAX + 1]);
 
 #endif
