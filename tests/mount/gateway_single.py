@@ -1219,7 +1219,13 @@ def escaped_names():
     assert sorted(os.listdir("latin")) == ["caf\u201bE9", "d\udcfcr"] and os.listdir(b"latin/d\xfcr") == [b"copy"]
     write(b"latin/caf\xe9", b"twin")
     twins = rclone("GET", "", query={"prefix": "c"}).all("Key")
-    assert {key: rclone("GET", "/" + key).body for key in twins} == {"caf\u201b\u201bE9": b"", "caf\u201bE9": b"twin"}
+    assert twins == ["caf\u201b\u201bE9", "caf\u201bE9"]
+    for key in twins:
+        for method in "GET", "PUT", "DELETE":
+            rclone(method, "/" + key).expect(409)
+    os.mkdir("latin/d\u201bFCr")
+    rclone("GET", "", query={"prefix": "d\u201bFCr/"}).expect(409)
+    s3("DELETE", "/latin/caf\u201bEF\u201bBF\u201bBD").expect(409)
     for key in "caf\u201bE8", "caf\u201b\u201bE8":
         rclone("PUT", "/" + key, key.encode()).expect(200)
         assert read("latin/" + key) == key.encode()

@@ -75,9 +75,8 @@ static enum vs_err VS_MUST_USE find_unescaped(struct actor *a, struct vfs_attr *
 static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
 					    struct bytes name)
 {
-	const char *mark =
-		memmem(name.p, name.len, SPELLING_REPLACEMENT, strlen(SPELLING_REPLACEMENT));
-	char text[KEY_NAME_MAX + 1];
+	const char *mark;
+	char text[KEY_NAME_MAX + 1], shown[KEY_NAME_MAX + 1];
 	struct bytes head, from;
 	struct vfs_attr other = *dir;
 	struct vfs_name next;
@@ -86,6 +85,11 @@ static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_at
 	if (!spelling_has_mark(name) || actor_may(a, dir, VFS_MAY_READ))
 		return VS_ERR_NOENT;
 	err = find_unescaped(a, &other, name, text);
+	/* rclone escapes U+FFFD too. */
+	if (!memmem(name.p, name.len, SPELLING_REPLACEMENT, strlen(SPELLING_REPLACEMENT)) &&
+	    spelling_unescape(name, shown))
+		name = bytes_text(shown);
+	mark = memmem(name.p, name.len, SPELLING_REPLACEMENT, strlen(SPELLING_REPLACEMENT));
 	if (err != VS_ERR_NOENT || !mark)
 		return err ? err : VS_ERR_ILSEQ;
 	from = head = bytes_of(name.p, (size_t)(mark - (const char *)name.p));
@@ -182,11 +186,17 @@ static enum vs_err VS_MUST_USE find_entry(struct actor *a, struct vfs_attr *at, 
 {
 	const uint64_t dir = at->id;
 	const enum vs_err err = find_unescaped(a, at, *name, buf);
+	struct vfs_attr twin;
+	enum vs_err exact;
 
-	if (!err)
-		*name = bytes_text(buf);
-	return err == VS_ERR_NOENT && name->len <= KEY_NAME_MAX ? vfs_find(a->fs, dir, *name, at)
-								: err;
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	exact = name->len > KEY_NAME_MAX ? VS_ERR_NOENT
+					 : vfs_find(a->fs, dir, *name, err ? at : &twin);
+	if (err || (exact && exact != VS_ERR_NOENT))
+		return exact;
+	*name = bytes_text(buf);
+	return !exact || text_fits_xml(buf) ? VS_ERR_ILSEQ : VS_OK;
 }
 
 enum vs_err path_unescape(struct actor *a, uint64_t top, const char *key,
@@ -209,5 +219,5 @@ enum vs_err path_unescape(struct actor *a, uint64_t top, const char *key,
 		len += name.len;
 		out[len++] = *key;
 	} while (*key++);
-	return unless_refused(err);
+	return err == VS_ERR_ILSEQ ? err : unless_refused(err);
 }

@@ -49,14 +49,14 @@ bool path_is_overgrown(struct bytes key);
 bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key);
 
 /*
- * Append the key for rclone, such that path_unescape gives it back.  A name is escaped if XML
- * cannot hold it, or if it reads as the escaped name of another entry.
+ * Append the key for rclone.  A name is escaped if XML cannot hold it.  So is its twin, which has
+ * the escaped form as its own name, or rclone would ignore one of them as a duplicate.
  */
 enum vs_err VS_MUST_USE path_escape(struct actor *a, uint64_t top, const char *key,
 				    struct text *out);
 /*
  * Undo the escapes of path_escape in the names of the key that exist below directory `top`.
- * VS_ERR_NAMETOOLONG: the result does not fit.
+ * VS_ERR_NAMETOOLONG: the result does not fit.  VS_ERR_ILSEQ: the key could mean either of twins.
  */
 enum vs_err VS_MUST_USE path_unescape(struct actor *a, uint64_t top, const char *key,
 				      char out[PATH_KEY_MAX + 1]);
