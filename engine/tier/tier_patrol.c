@@ -142,6 +142,10 @@ static enum vs_err verify_part_in_turn(struct tier *t, const struct tier_state *
 	/* One mismatch may be a fault of the network. */
 	if (err == VS_ERR_BAD_SNAPSHOT)
 		err = tier_part_verify(t, st->id, part);
+	if (err == VS_ERR_NOENT) {
+		t->backups.missed_part = part->nonce;
+		t->backups.doubted = true;
+	}
 	p->next_part -= err == VS_ERR_TIER_DOWN;
 	if (err != VS_ERR_BAD_SNAPSHOT)
 		return end_check(t, BUCKET_CHECK_PART, err, &p->part_ns);

@@ -12,7 +12,7 @@ or Content-MD5 contains TEXT.  Actions:
   expire   add the header of a lifecycle rule to the reply
   large    answer 500 if the reply has more than one byte
   NUMBER   answer with that status
-  CODE     answer 403 with that error code, such as AccessDenied
+  CODE     answer 403 with that error code, such as AccessDenied; 404 with NoSuchKey
 """
 import http.client
 import http.server
@@ -58,7 +58,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif action.isdigit():
             self.reply(int(action), [], b"")
         elif action not in ("", "hold", "expire", "large"):
-            self.reply(403, [], f"<Error><Code>{action}</Code></Error>".encode())
+            self.reply(404 if action == "NoSuchKey" else 403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
             headers = {k: v for k, v in self.headers.items() if k.lower() != "expect"}
