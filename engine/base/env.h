@@ -103,6 +103,8 @@ struct env_ops {
 	enum vs_err (*size)(struct env_file *f, uint64_t *bytes);
 	/* A value that no copy of the file has and that is stable while the file is untouched. */
 	enum vs_err (*change_id)(struct env_file *f, uint64_t *out);
+	/* Whether a snapshot or reflink copy is known to keep the block at off.  May be NULL. */
+	bool (*is_shared)(struct env_file *f, uint64_t off);
 
 	/* Names.  dir is "" for the top or a directory name. */
 	enum vs_err (*unlink)(struct env *e, const char *name);

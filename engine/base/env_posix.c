@@ -9,6 +9,8 @@
 #include <limits.h>
 #include <linux/btrfs.h>
 #include <linux/btrfs_tree.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -394,6 +396,19 @@ static enum vs_err posix_change_id(struct env_file *f, uint64_t *out)
 	return VS_OK;
 }
 
+static bool posix_is_shared(struct env_file *f, uint64_t off)
+{
+	union {
+		uint8_t room[sizeof(struct fiemap) + sizeof(struct fiemap_extent)];
+		struct fiemap map;
+	} u = {{0}};
+
+	u.map.fm_start = off;
+	u.map.fm_length = u.map.fm_extent_count = 1;
+	return !ioctl(f->fd, FS_IOC_FIEMAP, &u.map) && u.map.fm_mapped_extents &&
+	       (u.map.fm_extents[0].fe_flags & FIEMAP_EXTENT_SHARED);
+}
+
 static enum vs_err posix_unlink(struct env *e, const char *name)
 {
 	return unlinkat(self(e)->dir_fd, name, 0) < 0 ? env_posix_error(errno, VS_ERR_IO_DIR)
@@ -608,6 +623,7 @@ static const struct env_ops posix_ops = {
 	.truncate = posix_truncate,
 	.size = posix_size,
 	.change_id = posix_change_id,
+	.is_shared = posix_is_shared,
 	.unlink = posix_unlink,
 	.rename = posix_rename,
 	.mkdir = posix_mkdir,

@@ -420,6 +420,11 @@ static enum vs_err retry_change_id(struct env_file *f, uint64_t *out)
 	return ops_below(f)->change_id(f->below, out);
 }
 
+static bool retry_is_shared(struct env_file *f, uint64_t off)
+{
+	return ops_below(f)->is_shared && ops_below(f)->is_shared(f->below, off);
+}
+
 static enum vs_err retry_unlink(struct env *e, const char *name)
 {
 	return self(e)->below->ops->unlink(self(e)->below, name);
@@ -474,6 +479,7 @@ static const struct env_ops retry_ops = {
 	.truncate = retry_truncate,
 	.size = retry_size,
 	.change_id = retry_change_id,
+	.is_shared = retry_is_shared,
 	.unlink = retry_unlink,
 	.rename = retry_rename,
 	.mkdir = retry_mkdir,

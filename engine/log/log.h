@@ -216,11 +216,10 @@ enum vs_err VS_MUST_USE log_walk(struct log *l, uint64_t segment, log_replay_fn 
 /* The same, and in the log's active segment as far as it is written. */
 enum vs_err VS_MUST_USE log_walk_any(struct log *l, uint64_t id, log_replay_fn each, void *arg);
 
-/*
- * Make the next reads of a segment go to the device, and verify its header.  VS_ERR_STALE: no
- * such segment; _CORRUPT_SEGMENT, _IO_*.
- */
+/* Drop a segment from the cache, and verify its header.  VS_ERR_STALE, _CORRUPT_SEGMENT, _IO_*. */
 enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
+/* As env_ops.is_shared, for the data at that place. */
+bool log_is_shared(struct log *l, struct log_place place);
 
 /* --- segments ------------------------------------------------------------- */
 

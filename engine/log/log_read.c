@@ -168,3 +168,24 @@ enum vs_err log_reread(struct log *l, uint64_t segment)
 	mutex_unlock(&l->mutex);
 	return err;
 }
+
+bool log_is_shared(struct log *l, struct log_place place)
+{
+	struct segment *s;
+	enum vs_err err;
+	bool is_shared;
+
+	if (!l->env->ops->is_shared)
+		return false;
+	mutex_lock(&l->mutex);
+	s = segment_find(l, place.segment);
+	err = s ? segment_pin(l, s) : VS_ERR_STALE;
+	mutex_unlock(&l->mutex);
+	if (err)
+		return false;
+	is_shared = l->env->ops->is_shared(s->file, place.off);
+	mutex_lock(&l->mutex);
+	segment_unpin(l, s);
+	mutex_unlock(&l->mutex);
+	return is_shared;
+}

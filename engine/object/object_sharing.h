@@ -10,7 +10,7 @@
 
 /*
  * Whether deleting the object is sure to free at least half of its space now.  A snapshot, a copy
- * or a running backup may keep it.  False after an error, too.
+ * or a running backup may keep it, also one of the disk below.  False after an error, too.
  */
 bool object_frees_space(struct store *s, uint64_t id);
 

@@ -79,6 +79,9 @@ enum vs_err VS_MUST_USE snapshot_usage(struct store *s, const struct snapshot_ca
 				       struct snapshot_usage *out);
 /* Whether a pin keeps the data that is deleted now. */
 bool store_data_is_pinned(struct store *s);
+struct log_place;
+/* Whether a snapshot or reflink copy of the data directory keeps the data at that place. */
+bool store_data_is_shared(struct store *s, const struct log_place *place);
 /* Whether some member's disk is full.  Deletes that add versions are then limited. */
 void store_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */
