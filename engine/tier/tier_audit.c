@@ -26,7 +26,7 @@ static enum vs_err verify_part(struct verification *v, const struct manifest_par
 	enum vs_err err;
 
 	if (listed && (listed->used || (!v->progress && !listed->written &&
-					part->nonce != v->t->backups.missed_part &&
+					part->nonce != v->t->watch.missed_part &&
 					listed->object_len == part->object_len)))
 		return VS_OK;
 	if (v->progress && !v->progress->step(v->progress->arg, 0, 0))

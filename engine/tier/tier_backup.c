@@ -286,6 +286,38 @@ static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct c
 	return VS_OK;
 }
 
+static bool is_running(void *tier, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return !((const struct tier *)tier)->stop;
+}
+
+/*
+ * Read the newest backup back before others expire, if it would be the only one or may be
+ * unreadable.  If that fails, they stay until it has been replaced.
+ */
+static enum vs_err check_successor(struct tier *t, const struct tier_state *st,
+				   const struct catalog *c, const struct catalog *planned)
+{
+	const uint32_t left = catalog_count(planned, BACKUP_COMPLETE);
+	struct catalog found = {.count = 1};
+	enum vs_err err;
+
+	if (st->mode != TIER_ACTIVE || !left || left == catalog_count(c, BACKUP_COMPLETE) ||
+	    (left > 1 && !bucket_refuses_reads(t)))
+		return VS_OK;
+	*found.entry = *catalog_newest(planned, BACKUP_COMPLETE);
+	err = tier_backup_verify(t, st, &(struct vs_progress){is_running, t}, &found,
+				 &(bool){false});
+	if (err == VS_ERR_TIER_REFUSED)
+		(void)!tier_backups_renew(t); /* or the next attempt does */
+	if (err || found.entry->state == BACKUP_COMPLETE)
+		return err;
+	err = tier_backups_condemn(t, &found);
+	return err ? err : VS_ERR_COND;
+}
+
 static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct catalog *c)
 {
 	struct catalog planned;
@@ -295,6 +327,8 @@ static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct cat
 	    (t->backups.swept && !catalog_count(&planned, BACKUP_EXPIRED)))
 		return err;
 	err = check_owner(t, st);
+	if (!err)
+		err = check_successor(t, st, c, &planned);
 	if (!err)
 		err = tier_backup_sweep(t, st, c, &planned);
 	t->backups.swept = !err;

@@ -64,11 +64,10 @@ struct tier_collector {
 };
 
 struct tier_backups {
-	uint64_t opened_ns;           /* monotonic, as the times below */
-	_Atomic uint32_t pins;        /* that the backup step holds */
-	atomic_bool doubted;          /* an object of the newest is missing, so verify them now */
-	_Atomic uint64_t missed_part; /* its nonce: a read failed, so a listing proves nothing */
-	atomic_bool superseded;       /* the bucket has a newer manifest than the catalog */
+	uint64_t opened_ns;     /* monotonic, as the times below */
+	_Atomic uint32_t pins;  /* that the backup step holds */
+	atomic_bool doubted;    /* an object of the newest is missing, so verify them now */
+	atomic_bool superseded; /* the bucket has a newer manifest than the catalog */
 	/* A ring of the nonces of those that this node has found damaged. */
 	_Atomic uint64_t damaged[CATALOG_ENTRIES_MAX], damaged_count;
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */

@@ -143,7 +143,7 @@ static enum vs_err verify_part_in_turn(struct tier *t, const struct tier_state *
 	if (err == VS_ERR_BAD_SNAPSHOT)
 		err = tier_part_verify(t, st->id, part);
 	if (err == VS_ERR_NOENT) {
-		t->backups.missed_part = part->nonce;
+		w->missed_part = part->nonce;
 		t->backups.doubted = true;
 	}
 	p->next_part -= err == VS_ERR_TIER_DOWN;

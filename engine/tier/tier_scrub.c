@@ -312,7 +312,7 @@ static enum vs_err sample_metadata(struct tier *t, uint64_t tier, const struct c
 		manifest_part_name(tier, part->nonce, name);
 		err = bucket_get_object(t, name, part->object_len - 1, &byte, 1);
 		if (err == VS_ERR_NOENT)
-			t->backups.missed_part = part->nonce;
+			w->missed_part = part->nonce;
 	}
 	if (!tier_manifest_is_unusable(err))
 		return err == VS_ERR_TIER_REFUSED ? VS_OK : err;

@@ -28,7 +28,6 @@ done
 
 # The server lists a part of the backup, but does not find it.
 bucket_rules 9001 "GET $object NoSuchKey"
-vs_remount
 vs_wait 90 grep -q 'objects of metadata backup .* are missing' "$DATA/veristore.log" || fail "the listing is trusted"
 vs_wait 60 vs_admin health >"$T/out" 2>&1 || fail "no new backup: $(cat "$T/out")"
 vs_expect 0 '' vs_admin scrub
