@@ -534,6 +534,7 @@ def slow_reply():
         for response in responses:
             assert response.status == 200 and response.readline().startswith(b"<?xml")
             assert response.read(1) == b" ", response.read()
+            assert response.length, "a proxy that does not chunk would hide the break"
     finally:
         for node in others:
             signal_node(node, signal.SIGCONT)

@@ -216,12 +216,9 @@ static ssize_t on_read(void *arg, uint64_t at, char *buf, size_t max)
 
 static ssize_t on_slow_read(void *arg, uint64_t at, char *buf, size_t max)
 {
-	const ssize_t len = slow_read(arg, buf, max);
+	const size_t len = slow_read(arg, at, buf, max);
 
-	(void)at;
-	return len > 0 ? len
-	       : len   ? MHD_CONTENT_READER_END_WITH_ERROR
-		       : MHD_CONTENT_READER_END_OF_STREAM;
+	return len ? (ssize_t)len : MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
 static bool add_headers(struct MHD_Response *response, const struct text *headers)
@@ -251,7 +248,7 @@ static struct MHD_Response *response_of(struct exchange *x)
 }
 
 /*
- * After status 200, no way to tell a failure reaches all clients through all proxies.  So an outage
+ * After status 200, a failure can only break the connection, which hides its cause.  So an outage
  * gets its real status first, and HTTP/1.0 always does.
  */
 static uint32_t patience_ms(const struct exchange *x, const char *version)
@@ -272,8 +269,8 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 	const bool finished = slow_finish(x, patience_ms(x, version));
 	struct MHD_Response *response =
 		finished ? response_of(x)
-			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
-							     on_slow_read, x, NULL);
+			 : MHD_create_response_from_callback(slow_len(x), SLOW_BYTES, on_slow_read,
+							     x, NULL);
 	const int64_t now_ns = x->date_offset_ns + (int64_t)opstats_now_ns();
 	enum MHD_Result result = MHD_NO;
 	char date[TEXT_TIME_MAX];

@@ -7,12 +7,15 @@
 #include <unistd.h>
 
 #define SPACE_EVERY_MS 1000
+#define SPACES_MAX 16384u   /* last over four hours */
+#define RESULT_BYTES 16384u /* hold a key and its URL */
+#define RESULT_GROWTH 10u   /* at most, from a key to delete to its outcome */
 
 struct slow {
 	pthread_t thread;
 	int done; /* an eventfd */
 	bool joined;
-	size_t sent; /* of the reply's body, which begins with the XML declaration */
+	uint64_t len;
 };
 
 static void *finish(void *arg)
@@ -40,6 +43,9 @@ bool slow_finish(struct exchange *x, uint32_t patience_ms)
 
 	if (s) {
 		x->slow = s;
+		s->len = SPACES_MAX + RESULT_BYTES;
+		if (x->route->run == api_delete_objects)
+			s->len += RESULT_GROWTH * (uint64_t)x->call.document.len;
 		s->done = eventfd(0, EFD_CLOEXEC);
 		if (s->done >= 0 && !pthread_create(&s->thread, NULL, finish, x))
 			return await(s, (int)patience_ms);
@@ -49,26 +55,39 @@ bool slow_finish(struct exchange *x, uint32_t patience_ms)
 	return true;
 }
 
-ssize_t slow_read(struct exchange *x, char *buf, size_t max)
+uint64_t slow_len(const struct exchange *x)
 {
-	struct bytes body = bytes_text(TEXT_XML_DECLARATION);
-	struct slow *s = x->slow;
-	size_t len;
+	return x->slow->len;
+}
 
-	if (s->sent >= body.len) {
-		if (!await(s, SPACE_EVERY_MS)) {
-			*buf = ' ';
+static size_t take_end(struct bytes text, uint64_t left, char *buf, size_t max)
+{
+	const size_t len = left < max ? (size_t)left : max;
+
+	memcpy(buf, (const char *)text.p + text.len - left, len);
+	return len;
+}
+
+size_t slow_read(struct exchange *x, uint64_t at, char *buf, size_t max)
+{
+	const struct bytes declaration = bytes_text(TEXT_XML_DECLARATION);
+	const struct text *body = &x->call.reply.body;
+	struct slow *s = x->slow;
+	uint64_t start;
+
+	if (at < declaration.len)
+		return take_end(declaration, declaration.len - at, buf, max);
+	memset(buf, ' ', max);
+	while (!await(s, SPACE_EVERY_MS))
+		if (at < SPACES_MAX)
 			return 1;
-		}
-		/* mc, minio-py and s3fs would take an error in the body for a success. */
-		if (x->call.reply.body.bad || x->fault)
-			return -1;
-		body = text_bytes(&x->call.reply.body);
-	}
-	len = body.len - s->sent < max ? body.len - s->sent : max;
-	memcpy(buf, (const char *)body.p + s->sent, len);
-	s->sent += len;
-	return (ssize_t)len;
+	/* mc, minio-py and s3fs would take an error in the body for a success. */
+	if (body->bad || x->fault || body->len > s->len - SPACES_MAX)
+		return 0;
+	start = s->len - (body->len - declaration.len);
+	if (at < start)
+		return start - at < max ? (size_t)(start - at) : max;
+	return take_end(text_bytes(body), s->len - at, buf, max);
 }
 
 void slow_end(struct exchange *x)

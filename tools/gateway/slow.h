@@ -3,7 +3,7 @@
  *
  * The operation runs in a thread of its own.  If it takes long, the reply begins with status 200
  * and goes on with spaces, and the result follows in the body, as on S3.  A failure breaks the
- * connection.
+ * connection.  A proxy may hide that unless the length is known, so spaces fill a fixed one.
  *
  * Thread rule: the thread of the connection.
  */
@@ -16,8 +16,9 @@
 
 /* exchange_finish, but wait patience_ms at most.  False: it goes on, and slow_read has the body. */
 bool slow_finish(struct exchange *x, uint32_t patience_ms);
-/* The next bytes of the body, within a second.  0: the end.  -1: break off the connection. */
-ssize_t slow_read(struct exchange *x, char *buf, size_t max);
+uint64_t slow_len(const struct exchange *x);
+/* The bytes of the body from `at` on, within a second.  0: break off the connection. */
+size_t slow_read(struct exchange *x, uint64_t at, char *buf, size_t max);
 /* Wait for the operation, if there is one.  Call it before exchange_free. */
 void slow_end(struct exchange *x);
 
