@@ -320,8 +320,13 @@ static void note_update(const struct step *s)
 /* Tell the redo log which change of the record may store some of its writes. */
 static void note_proposal(const struct step *s, uint64_t change)
 {
-	if (s->i->redo && draft_merges(s->d))
-		s->i->redo->redo.proposed = change;
+	struct ledger_redo *r = s->i->redo && draft_merges(s->d) ? &s->i->redo->redo : NULL;
+
+	if (!r)
+		return;
+	r->from = s->count ? s->run->off : 0;
+	r->to = s->count ? s->run[s->count - 1].off + s->run[s->count - 1].len : UINT64_MAX;
+	r->proposed = change;
 }
 
 static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)

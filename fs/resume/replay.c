@@ -1,5 +1,9 @@
 #include "fs/resume/replay.h"
 
+#include "fs/coherence/handover.h"
+
+#include <stdlib.h>
+
 _Static_assert(LEDGER_BLOCK_BYTES == WBUF_BLOCK, "a step stores all of a logged block or none");
 
 static enum vs_err VS_MUST_USE write_blocks(struct fs *fs, struct inode *i,
@@ -22,22 +26,21 @@ static enum vs_err VS_MUST_USE write_blocks(struct fs *fs, struct inode *i,
 	return err;
 }
 
-/* Drop b if record o has its block of the file as the draft has it. */
-static enum vs_err VS_MUST_USE drop_if_stored(struct fs *fs, struct inode *i,
-					      const struct object *o, struct ledger_block *b)
+/* Take the blocks of a range, which is buffered, off `written` if record o has them already. */
+static enum vs_err VS_MUST_USE drop_if_stored(struct fs *fs, struct draft *d,
+					      const struct object *o, uint64_t off, size_t len)
 {
-	const uint64_t off = block_of(b->off), left = inode_draft(i)->size - off;
-	const size_t len = left < WBUF_BLOCK ? (size_t)left : WBUF_BLOCK;
-	uint8_t stored[WBUF_BLOCK], wanted[WBUF_BLOCK];
-	enum vs_err err;
+	uint8_t *stored = malloc(len), wanted[WBUF_BLOCK];
+	enum vs_err err = stored ? draft_read(fs, NULL, o, off, stored, len) : VS_ERR_NOMEM;
 
-	if (off + len > o->size)
-		return VS_OK;
-	err = draft_read(fs, NULL, o, off, stored, len);
-	if (!err)
-		err = draft_read(fs, i, o, off, wanted, len);
-	if (!err && !memcmp(stored, wanted, len))
-		b->len = 0;
+	for (size_t at = 0, n; !err && at < len; at += n) {
+		n = len - at < WBUF_BLOCK ? len - at : WBUF_BLOCK;
+		memcpy(wanted, stored + at, n);
+		wbuf_read(&d->buf, off + at, wanted, n);
+		if (off + at + n <= o->size && !memcmp(stored + at, wanted, n))
+			err = spans_set(&d->written, off + at, off + at + n, false);
+	}
+	free(stored);
 	return err;
 }
 
@@ -45,18 +48,30 @@ static enum vs_err VS_MUST_USE drop_if_stored(struct fs *fs, struct inode *i,
  * The worker died during a step.  Other mounts may have seen its bytes, and storing them again
  * could undo their answer.  After a further change of the record, the file no longer shows them.
  */
-static enum vs_err VS_MUST_USE drop_stored(struct fs *fs, struct inode *i,
-					   const struct ledger_entry *log)
+static enum vs_err VS_MUST_USE drop_stored(struct fs *fs, struct inode *i, struct ledger_entry *log)
 {
+	/* Nobody else writes a file that this mount maps. */
+	const bool is_exclusive = handover_is_mapped(fs, i->id) && !handover_find_mapper(fs, i->id);
+	struct draft *d = inode_draft(i);
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
-	for (struct ledger_block *b = NULL; !err && (b = redo_next(log, b));)
-		err = b->len ? drop_if_stored(fs, i, &o, b) : VS_OK;
+	/* On a client each read is a round trip, so only what the step may have stored is read. */
+	for (uint32_t n = 0;
+	     !err && !is_exclusive && o.change == log->redo.proposed && n < d->buf.count; n++) {
+		const struct wbuf_piece *p = &d->buf.v[n];
+		const uint64_t end = p->off + p->len < d->size ? p->off + p->len : d->size;
+
+		if (p->off < end && p->off < log->redo.to && end > log->redo.from)
+			err = drop_if_stored(fs, d, &o, p->off, (size_t)(end - p->off));
+	}
 	if (!err)
 		err = record_get(fs, i->id, &raw, &o);
-	return !err && o.change > log->redo.proposed ? VS_ERR_LOST : err;
+	if (err || o.change > log->redo.proposed)
+		return err ? err : VS_ERR_LOST;
+	redo_keep(log, &d->written);
+	return VS_OK;
 }
 
 enum vs_err replay_log(struct fs *fs, struct inode *i, struct ledger_entry *log)

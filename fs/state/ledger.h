@@ -17,7 +17,7 @@
 #include "consensus/replica.h"
 #include "engine/object/object.h"
 
-#define LEDGER_VERSION 6u
+#define LEDGER_VERSION 7u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -103,6 +103,7 @@ struct ledger_redo {
 	uint64_t id;
 	_Atomic uint64_t
 		proposed;       /* the record's change count if the step under way succeeds; or 0 */
+	uint64_t from, to;      /* that step stores no bytes outside this range */
 	_Atomic uint32_t first; /* block */
 	uint32_t last, count;
 	bool replaces; /* the writes began on an empty version */
