@@ -301,6 +301,12 @@ void journal_open(struct journal *memory, int fd)
 			ledger_remove(e);
 }
 
+void journal_reset_repeats(struct journal *memory)
+{
+	for (uint32_t n = 0; n < memory->used; n++)
+		memory->slot[n].repeats = 0;
+}
+
 static void fail_first(uint32_t *list)
 {
 	struct journal_slot *s = &journal->slot[*list - 1];
@@ -514,9 +520,8 @@ bool journal_pause(uint32_t wait_ms)
 		for (const struct receiver *r = LIST_FIRST(&readers); r; r = LIST_NEXT(r, link))
 			pthread_kill(r->thread, SIGUSR2);
 		quiet = LIST_EMPTY(&readers) && !changes && !to_repeat;
-		/* This end is not their fault. */
-		for (uint32_t n = 0; quiet && n < journal->used; n++)
-			journal->slot[n].repeats = 0;
+		if (quiet)
+			journal_reset_repeats(journal);
 		mutex_unlock(&mutex);
 		usleep(POLL_US);
 	}

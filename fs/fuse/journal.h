@@ -43,6 +43,8 @@ struct journal {
 
 /* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
 void journal_open(struct journal *memory, int fd);
+/* The worker's end is not the fault of its requests.  Call while no worker reads any. */
+void journal_reset_repeats(struct journal *memory);
 /* Fail the inherited requests that cannot be repeated, each wait_ms after its crash. */
 void journal_fail_inherited(uint32_t wait_ms);
 /* While nobody serves: wait so long for a request, and fail all but those that release a handle. */

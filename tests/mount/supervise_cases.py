@@ -377,6 +377,29 @@ def busy_log_goes_on():
     busy_writer_goes_on(count_in_log)
 
 
+def store_until(path, byte, end):
+    with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        pages[byte] = 1
+        pages.flush()
+        until(lambda: os.path.exists(end))
+
+
+def a_waiting_fault_outlasts_many_kills():
+    put("file", bytes(2))
+    first, second = (multiprocessing.get_context("fork").Process(target=store_until, args=(path, n, other("end")))
+                     for n, path in enumerate([other("file"), "file"]))
+    first.start()
+    until(lambda: get(other("file"))[0])
+    second.start()
+    for _ in range(16):
+        crash()
+    put("end", b"")
+    for writer in first, second:
+        writer.join(120)
+        assert writer.exitcode == 0, writer.exitcode
+    assert get("file") == b"\1\1"
+
+
 def crash_fails_readers_of_unsaved():
     old = bytes(len(BIG))
     for name in "replaced", "removed":

@@ -258,6 +258,8 @@ static void note_end(struct supervisor *s, int status)
 		finish(s, EXIT_GAVE_UP);
 	}
 	s->shared->crashes++;
+	if (!exited && code == SIGKILL)
+		journal_reset_repeats(&s->shared->journal);
 	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
 		s->failures = 0;
 	else if (++s->failures == FAILURES_MAX) {
