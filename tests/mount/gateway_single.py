@@ -1220,6 +1220,7 @@ def escaped_names():
     write(b"latin/caf\xe9", b"twin")
     twins = rclone("GET", "", query={"prefix": "c"}).all("Key")
     assert twins == ["caf\u201b\u201bE9", "caf\u201bE9"]
+    assert [rclone("HEAD", "/" + key).expect(200).headers["content-length"] for key in twins] == ["0", "4"]
     for key in twins:
         for method in "GET", "PUT", "DELETE":
             rclone(method, "/" + key).expect(409)

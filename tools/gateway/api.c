@@ -64,6 +64,9 @@ enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **ke
 	    !text_is_utf8(*key))
 		return FAULT_NONE;
 	err = path_unescape(&c->actor, bucket, *key, buf);
+	/* rclone ignores a failed HEAD, and would take the file for newer than its own. */
+	if (err == VS_ERR_ILSEQ && !strcmp(c->request.method, "HEAD"))
+		err = VS_OK;
 	if (!err)
 		*key = buf;
 	return err == VS_ERR_NAMETOOLONG ? FAULT_NONE : api_fault(c, err);

@@ -235,6 +235,19 @@ enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5
 	return md5_cache_get(c->md5s, &c->source, part_size, may_store, md5);
 }
 
+/*
+ * Whether the request is answered although err keeps it from the content.  rclone ignores a failed
+ * HEAD and takes the present time for the file's, so move --update would delete a newer source.
+ */
+static bool goes_without_content(const struct api_call *c, enum vs_err err)
+{
+	const char *name = err ? api_md5_header(c) : NULL;
+
+	return name && !strcmp(name, META_RCLONE_MD5) && !strcmp(c->request.method, "HEAD") &&
+	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ||
+		err == VS_ERR_CORRUPT_CHUNK);
+}
+
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
 static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta_proof *proof)
 {
@@ -246,7 +259,10 @@ static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta
 	else if (!err)
 		c->source.version.refuted =
 			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
-	return err;
+	if (!goes_without_content(c, err))
+		return err;
+	c->source.version.refuted = proof->otherwise;
+	return VS_OK;
 }
 
 enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
@@ -263,7 +279,11 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (err)
 		return err;
 	meta_follow_mtime(v, &stamp, out);
-	return inspect_headers(&c->source, key, out);
+	err = inspect_headers(&c->source, key, out);
+	if (!goes_without_content(c, err))
+		return err;
+	meta_headers_remove(out, "content-encoding");
+	return VS_OK;
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
@@ -280,9 +300,16 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 	meta_headers_remove(&c->headers, name);
 }
 
+/* rclone ignores a value that is not 16 bytes long.  This one matches no other file's. */
+static void mark_unreadable(const struct version *v, uint8_t md5[META_MD5_LEN])
+{
+	put_be64(md5, 0);
+	put_be64(md5 + 8, checksum_xxh3(v->etag, strlen(v->etag)));
+}
+
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  So it gets the MD5 or an error.  Other clients are spared the
+ * of one size for equal.  So it gets the MD5, that mark or an error.  Others are spared the
  * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
@@ -303,7 +330,9 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
 	err = api_md5(c, 0, md5);
-	if (err)
+	if (goes_without_content(c, err))
+		mark_unreadable(v, md5);
+	else if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, META_S3CMD_ATTRS))
 		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),

@@ -205,19 +205,23 @@ enum vs_err path_unescape(struct actor *a, uint64_t top, const char *key,
 	char buf[KEY_NAME_MAX + 1];
 	struct vfs_attr at;
 	enum vs_err err = vfs_stat_committed(a->fs, top, &at);
+	bool is_ambiguous = false;
 	size_t len = 0;
 
 	do {
 		struct bytes name = bytes_of(key, strcspn(key, "/"));
 
 		key += name.len;
-		if (!err)
-			err = find_entry(a, &at, &name, buf);
+		if (!err && (err = find_entry(a, &at, &name, buf)) == VS_ERR_ILSEQ) {
+			is_ambiguous = true;
+			err = VS_OK;
+		}
 		if (len + name.len > PATH_KEY_MAX)
 			return VS_ERR_NAMETOOLONG;
 		memcpy(out + len, name.p, name.len);
 		len += name.len;
 		out[len++] = *key;
 	} while (*key++);
-	return err == VS_ERR_ILSEQ ? err : unless_refused(err);
+	err = unless_refused(err);
+	return !err && is_ambiguous ? VS_ERR_ILSEQ : err;
 }

@@ -56,7 +56,8 @@ enum vs_err VS_MUST_USE path_escape(struct actor *a, uint64_t top, const char *k
 				    struct text *out);
 /*
  * Undo the escapes of path_escape in the names of the key that exist below directory `top`.
- * VS_ERR_NAMETOOLONG: the result does not fit.  VS_ERR_ILSEQ: the key could mean either of twins.
+ * VS_ERR_NAMETOOLONG: the result does not fit.  VS_ERR_ILSEQ: the key could mean either of twins;
+ * out is the one that is listed under it.
  */
 enum vs_err VS_MUST_USE path_unescape(struct actor *a, uint64_t top, const char *key,
 				      char out[PATH_KEY_MAX + 1]);

@@ -56,7 +56,7 @@
 	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, special files, or directories that the user may not remove.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
-	X(SPELLING, 409, "KeyConflict", "A file's name is not UTF-8 or has control characters, and this client changes such names. Rename it on a mount.") \
+	X(SPELLING, 409, "KeyConflict", "A file's name is not UTF-8 or has control characters, and this client changes such names or confuses it with another. Rename it on a mount.") \
 	X(KEY_TOO_LONG, 400, "KeyTooLongError", "A key may have 1024 bytes, and 255 between two slashes.") \
 	X(TOO_MUCH, 400, "InvalidRequest", "The new directories and the metadata do not fit one transaction.") \
 	X(NO_KEY, 404, "NoSuchKey", "The key does not exist.") \
