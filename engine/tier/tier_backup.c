@@ -471,6 +471,8 @@ const char *tier_backup_error_text(enum vs_err err)
 		return "the cluster must reach feature level 3 first; upgrade every node";
 	if (err == VS_ERR_TIER_REFUSED)
 		return "the bucket was full or refused access";
+	if (err == VS_ERR_BAD_SNAPSHOT)
+		return "the bucket returns other data than it was sent";
 	return vs_err_text(err);
 }
 

@@ -107,6 +107,9 @@ static enum vs_err add_part(struct backup *b, struct bytes content)
 	part.object_len = (uint32_t)object.len;
 	err = bucket_put(b->t, name, bytes_of(object.p, object.len));
 	free(object.p);
+	/* Older backups expire in favour of this one, so the server's receipt is not enough. */
+	if (!err)
+		err = tier_part_verify(b->t, b->id.tier, &part);
 	return err ? err : manifest_add(&b->manifest, &part);
 }
 

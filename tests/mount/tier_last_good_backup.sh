@@ -23,3 +23,8 @@ bucket_rules 9001 "GET $part AccessDenied"
 vs_remount "$(bucket_tier 9001),tier-backup-keep=1"
 vs_wait 120 is_decided || fail "nothing happens"
 vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$CL_IP:9001" s3://bucket/files "$T/restored"
+
+# A backup that the server accepts, but does not return, is none.
+bucket_rules 9001 "GET /metadata/ large"
+echo more >>"$MNT/note"
+! vs_admin tier backup >"$T/out" 2>&1 || fail "an unreadable backup counts as made"
