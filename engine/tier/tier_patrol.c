@@ -130,7 +130,9 @@ static enum vs_err verify_part_in_turn(struct tier *t, const struct tier_state *
 	struct tier_watch *w = &t->watch;
 	struct tier_patrol *p = &w->patrol;
 	const struct catalog found = {.count = 1,
-				      .entry = {{.nonce = w->backup, .state = BACKUP_DAMAGED}}};
+				      .entry = {{.nonce = w->backup,
+						 .number = w->backup_number,
+						 .state = BACKUP_DAMAGED}}};
 	const struct manifest_part *part = &w->manifest.part[p->next_part++ % w->manifest.count];
 	enum vs_err err = VS_OK;
 

@@ -291,6 +291,7 @@ static enum vs_err load_manifest(struct tier *t, uint64_t tier, const struct cat
 	if (err == VS_ERR_NO_KEY || err == VS_ERR_NEWER_FORMAT)
 		err = VS_OK;
 	w->backup = err ? 0 : e->nonce;
+	w->backup_number = e->number;
 	return err;
 }
 

@@ -37,9 +37,10 @@ struct tier_watch {
 	uint64_t next_part;
 	_Atomic uint64_t missed_part; /* the nonce of the last that a read did not find */
 	uint64_t backup;              /* the nonce of the newest one, once its manifest was read */
-	struct manifest manifest;     /* empty if this node cannot open it */
-	struct key next_fault;        /* empty: a pass over the list begins */
-	uint64_t mend_ns;             /* no failed repair is repeated before */
+	uint64_t backup_number;
+	struct manifest manifest; /* empty if this node cannot open it */
+	struct key next_fault;    /* empty: a pass over the list begins */
+	uint64_t mend_ns;         /* no failed repair is repeated before */
 	uint32_t mend_passes;
 	bool mending, tried; /* this pass repeats them; it has tried a repair */
 	struct tier_patrol patrol;
