@@ -531,7 +531,10 @@ static enum vs_err local_capacity(struct replica *replica, uint64_t reserved_byt
 
 static bool local_frees_space(struct replica *replica, uint64_t id)
 {
-	return object_frees_space(local_replica_of(replica)->store, id);
+	struct local_replica *r = local_replica_of(replica);
+
+	return !(r->cluster && node_others_share_data(cluster_node(r->cluster))) &&
+	       object_frees_space(r->store, id);
 }
 
 static bool local_wait_for_space(struct replica *replica)

@@ -32,6 +32,7 @@ enum node_fault {
 	NODE_FAULT_STARVED = 1 << 15,      /* it lacks memory, threads or descriptors */
 	NODE_FAULT_BLOCKED = 1 << 16,      /* with DISK_FULL: not even deletions fit */
 	NODE_FAULT_SHRUNK = 1 << 17, /* not a fault: it is SQUEEZED, or will be if that lasts */
+	NODE_FAULT_SHARED = 1 << 18, /* not a fault: see store_has_shared_data */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 24,
 	NODE_FAULT_BEHIND = 1 << 25,   /* it has not applied what was committed seconds ago */
@@ -66,5 +67,8 @@ bool node_note_rebuild_need(struct node *n, bool needed);
 
 /* How many terms with a leader this node has seen since it started. */
 uint64_t node_elections(struct node *n);
+
+/* Whether another running voter reports NODE_FAULT_SHARED.  Takes the mutex. */
+bool node_others_share_data(struct node *n);
 
 #endif

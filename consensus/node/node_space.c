@@ -24,7 +24,8 @@ struct node_space {
 	uint64_t share;    /* the store's files plus the free space, when it last had enough */
 	uint64_t squeezed; /* that sum when another program had filled the disk */
 	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
-	bool caught_up;
+	uint64_t shared_ms;              /* when to look at is_shared again */
+	bool is_shared, caught_up;
 	/* Since when, or when last; 0: not. */
 	uint64_t blocked_ms, squeezed_ms, failed_transfer_ms;
 };
@@ -166,6 +167,24 @@ bool node_space_is_squeezed(const struct node *n)
 bool node_space_has_shrunk(const struct node *n)
 {
 	return n->space->squeezed_ms != 0;
+}
+
+bool node_space_is_shared(const struct node *n)
+{
+	return n->space->is_shared;
+}
+
+bool node_others_share_data(struct node *n)
+{
+	const struct node_report *reports;
+	bool any = false;
+
+	mutex_lock(&n->mutex);
+	reports = node_reports_all(n);
+	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++)
+		any |= node_reports_is_live_voter(n, r) && (r->health.faults & NODE_FAULT_SHARED);
+	mutex_unlock(&n->mutex);
+	return any;
 }
 
 bool node_space_awaits_transfer(const struct node *n)
@@ -346,15 +365,21 @@ void node_update_free_space(struct node *n)
 {
 	struct store_space disk;
 	uint64_t written;
-	bool full;
+	bool full, looks, is_shared;
 
 	/* Read first, so that an entry written meanwhile counts twice rather than not at all. */
 	mutex_lock(&n->mutex);
 	written = node_log_written(n);
+	looks = n->now_ms >= n->space->shared_ms;
 	mutex_unlock(&n->mutex);
 	if (store_space(n->store, &disk))
 		return;
+	is_shared = looks && store_has_shared_data(n->store);
 	mutex_lock(&n->mutex);
+	if (looks) {
+		n->space->is_shared = is_shared;
+		n->space->shared_ms = n->now_ms + NODE_REPORT_MS;
+	}
 	watch_share(n, &disk);
 	if (n->st.leader && written >= node_reports_highest_commit(n)) {
 		n->space->caught_up = true;

@@ -39,6 +39,7 @@ bool node_space_is_full(const struct node *n) REQUIRES(n->mutex);
 bool node_space_is_squeezed(const struct node *n) REQUIRES(n->mutex);
 /* The same without waiting for it to last, so a segment that is being created may cause it. */
 bool node_space_has_shrunk(const struct node *n) REQUIRES(n->mutex);
+bool node_space_is_shared(const struct node *n) REQUIRES(n->mutex); /* see store_has_shared_data */
 
 /* The writer waits for space, or no longer does. */
 void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);

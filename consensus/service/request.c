@@ -94,7 +94,7 @@ static enum vs_err serve_frees_space(struct service *s, struct reader *r, struct
 
 	if (!reader_done(r))
 		return VS_ERR_BAD_FRAME;
-	writer_u8(w, object_frees_space(s->cfg.store, id));
+	writer_u8(w, !node_others_share_data(s->cfg.node) && object_frees_space(s->cfg.store, id));
 	return VS_OK;
 }
 

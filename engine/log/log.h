@@ -218,7 +218,7 @@ enum vs_err VS_MUST_USE log_walk_any(struct log *l, uint64_t id, log_replay_fn e
 
 /* Drop a segment from the cache, and verify its header.  VS_ERR_STALE, _CORRUPT_SEGMENT, _IO_*. */
 enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
-/* As env_ops.is_shared, for the data at that place. */
+/* As env_ops.is_shared, for that place.  Segment 0 is the oldest with live data. */
 bool log_is_shared(struct log *l, struct log_place place);
 
 /* --- segments ------------------------------------------------------------- */

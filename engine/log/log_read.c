@@ -169,16 +169,24 @@ enum vs_err log_reread(struct log *l, uint64_t segment)
 	return err;
 }
 
+static struct segment *oldest_live(struct log *l) REQUIRES(l->mutex)
+{
+	for (uint32_t i = 0; i < l->table_count; i++)
+		if (l->table[i]->info.live_bytes)
+			return l->table[i];
+	return NULL;
+}
+
 bool log_is_shared(struct log *l, struct log_place place)
 {
 	struct segment *s;
 	enum vs_err err;
 	bool is_shared;
 
-	if (!l->env->ops->is_shared)
+	if (!l->env->copies_on_write || !l->env->ops->is_shared)
 		return false;
 	mutex_lock(&l->mutex);
-	s = segment_find(l, place.segment);
+	s = place.segment ? segment_find(l, place.segment) : oldest_live(l);
 	err = s ? segment_pin(l, s) : VS_ERR_STALE;
 	mutex_unlock(&l->mutex);
 	if (err)

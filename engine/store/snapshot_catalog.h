@@ -82,6 +82,8 @@ bool store_data_is_pinned(struct store *s);
 struct log_place;
 /* Whether a snapshot or reflink copy of the data directory keeps the data at that place. */
 bool store_data_is_shared(struct store *s, const struct log_place *place);
+/* Whether one keeps the oldest data, as any does that keeps some. */
+bool store_has_shared_data(struct store *s);
 /* Whether some member's disk is full.  Deletes that add versions are then limited. */
 void store_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */

@@ -2,6 +2,7 @@
 # A file in /.recovered is not deleted for space that a copy of the data directory keeps.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
 need mkfs.btrfs
 [ "$(id -u)" = 0 ] || skip "mounting a disk needs root"
 
@@ -28,4 +29,31 @@ vs_expect 0 '' fallocate -l "$(($(df -m --output=avail "$MNT" | tail -n1) - 20))
 ! compgen -G "$MNT/.recovered/*/alone/work" >/dev/null || fail "nothing was deleted for space"
 cmp "$T/work" "$MNT"/.recovered/*/shared/work || fail "a file went although the copy keeps its space"
 vs_unmount
+
+# The same if only another member has the copy.
+rm -r "$DATA" "$T/disk/copy"
+sync -f "$T/disk"
+mkdir "$T/disk/d2" "$T"/d{1,3}
+ln -s "$T/disk/d2" "$T/d2"
+for id in 1 3; do
+	mount -t tmpfs -o size=100M small "$T/d$id" || fail "no small disk"
+done
+cl_form 3 segment=4M
+for id in 1 2 3; do
+	cl_pid $id >"$T/node$id.pid" # the clean-up does not search its disk
+done
+mkdir "$T/m1/shared"
+vs_wait 60 cl_admin 1 snapshot create empty >"$T/out" 2>&1 || fail "no snapshot: $(cat "$T/out")"
+vs_expect 0 '' cp "$T/work" "$T/m1/shared/"
+sleep 1
+vs_expect 0 restored cl_admin 1 snapshot restore empty shared
+vs_expect 0 '' cl_admin 1 snapshot delete empty
+cl_stop 2
+vs_expect 0 '' cp -a --reflink "$T/disk/d2" "$T/disk/copy"
+cl_start 2 segment=4M
+cl_pid 2 >"$T/node2.pid"
+vs_wait 60 cl_admin 1 health >"$T/out" || fail "$(cat "$T/out")"
+vs_expect 0 '' fallocate -l "$(($(df -m --output=avail "$T/m1" | tail -n1) - 5))M" "$T/m1/filler"
+cmp "$T/work" "$T"/m1/.recovered/*/shared/work || fail "a file went although another member's copy keeps its space"
+cl_stop 1 2 3
 umount -l "$T/disk"

@@ -90,6 +90,11 @@ bool store_data_is_shared(struct store *s, const struct log_place *place)
 	return log_is_shared(s->log, *place);
 }
 
+bool store_has_shared_data(struct store *s)
+{
+	return log_is_shared(s->log, (struct log_place){0});
+}
+
 bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g)
 {
 	for (uint32_t i = 0; i < pins->count; i++)
