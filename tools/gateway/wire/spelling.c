@@ -27,7 +27,7 @@ bool spelling_unescape(struct bytes name, char out[KEY_NAME_MAX + 1])
 				       !memcmp(p, escape.p, escape.len);
 		const char *rest = is_escape ? p + escape.len : p;
 
-		/* Only bytes above 127 are escaped, so no '/' or NUL can result. */
+		/* rclone sends ASCII as it is, so no escape needs to give '/' or NUL. */
 		if (is_escape && rest[0] >= '8' && isxdigit((unsigned char)rest[0]) &&
 		    isxdigit((unsigned char)rest[1])) {
 			out[len] = (char)strtoul((char[]){rest[0], rest[1], 0}, NULL, 16);
