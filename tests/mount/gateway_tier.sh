@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
 # It keeps its version although the file is overwritten and its packs become garbage.
-# rclone's HEAD gets the true time, and the true MD5 or a mark that matches nothing.
+# rclone's HEAD gets the true time, and the true MD5 or none.
 # The tier is the S3 endpoint of another store.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
@@ -197,18 +197,14 @@ done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"
 vs_expect 0 'md5:' signed_head large -A '' # s3cmd
 
-# What only the content can tell is withheld.
+# What only the content can tell is never invented.
 for name in unhashed appended unproved encoded; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A ''
 	! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 	vs_expect 0 'HTTP/1.1 200' signed_head "$name" -A rclone/v1.60.1
 	has_only_time "$name" "$T/out"
+	! grep -qi md5chksum "$T/out" || fail "$name has an invented MD5: $(cat "$T/out")"
 done
-for name in unhashed appended unproved; do
-	rclone_md5 "$name"
-	echo
-done >"$T/marks"
-[ "$(sort -u "$T/marks" | grep -c '^0\{16\}')" = 3 ] || fail "rclone --checksum could find them equal: $(cat "$T/marks")"
 for name in unproved encoded; do
 	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 done

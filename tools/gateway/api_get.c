@@ -238,6 +238,7 @@ enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5
 /*
  * Whether the request is answered although err keeps it from the content.  rclone ignores a failed
  * HEAD and takes the present time for the file's, so move --update would delete a newer source.
+ * It gets no placeholder for the MD5: it would store that, and delete copies that fail its check.
  */
 static bool goes_without_content(const struct api_call *c, enum vs_err err)
 {
@@ -300,16 +301,9 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 	meta_headers_remove(&c->headers, name);
 }
 
-/* rclone ignores a value that is not 16 bytes long.  This one matches no other file's. */
-static void mark_unreadable(const struct version *v, uint8_t md5[META_MD5_LEN])
-{
-	put_be64(md5, 0);
-	put_be64(md5 + 8, checksum_xxh3(v->etag, strlen(v->etag)));
-}
-
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  So it gets the MD5, that mark or an error.  Others are spared the
+ * of one size for equal.  So it gets the MD5 if that can be had.  Others are spared the
  * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
@@ -331,8 +325,8 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 		return FAULT_NONE;
 	err = api_md5(c, 0, md5);
 	if (goes_without_content(c, err))
-		mark_unreadable(v, md5);
-	else if (err)
+		return FAULT_NONE;
+	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, META_S3CMD_ATTRS))
 		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),
