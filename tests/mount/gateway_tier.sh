@@ -201,10 +201,14 @@ vs_expect 0 'md5:' signed_head large -A '' # s3cmd
 for name in unhashed appended unproved encoded; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A ''
 	! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
-	vs_expect 0 'HTTP/1.1 200' signed_head "$name" -A rclone/v1.60.1
-	has_only_time "$name" "$T/out"
+done
+for name in unhashed appended unproved; do
+	vs_expect 0 "x-amz-meta-mtime: $(stat -c %Y "$MNT/files/$name")" signed_head "$name" -A rclone/v1.60.1
 	! grep -qi md5chksum "$T/out" || fail "$name has an invented MD5: $(cat "$T/out")"
 done
+# rclone move -M keeps only what it is shown.
+vs_expect 0 'x-amz-meta-sha: 5' signed_head unproved -A rclone/v1.60.1
+vs_expect 0 'content-encoding: gzip' signed_head encoded -A rclone/v1.60.1
 for name in unproved encoded; do
 	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 done

@@ -255,15 +255,15 @@ static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta
 	uint8_t md5[META_MD5_LEN];
 	const enum vs_err err = proof->exists ? api_md5(c, proof->part_size, md5) : VS_OK;
 
-	if (!proof->exists) /* an application may need its own items to decrypt the content */
+	/* An application may need its own items to decrypt the content. */
+	if (!proof->exists || goes_without_content(c, err)) {
 		c->source.version.refuted = META_REFUTED_VALIDATORS;
-	else if (!err)
+		return VS_OK;
+	}
+	if (!err)
 		c->source.version.refuted =
 			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
-	if (!goes_without_content(c, err))
-		return err;
-	c->source.version.refuted = proof->otherwise;
-	return VS_OK;
+	return err;
 }
 
 enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
@@ -281,10 +281,7 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 		return err;
 	meta_follow_mtime(v, &stamp, out);
 	err = inspect_headers(&c->source, key, out);
-	if (!goes_without_content(c, err))
-		return err;
-	meta_headers_remove(out, "content-encoding");
-	return VS_OK;
+	return goes_without_content(c, err) ? VS_OK : err;
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
