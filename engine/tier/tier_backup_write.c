@@ -87,6 +87,20 @@ static const struct manifest_part *find_in_base(const struct backup *b,
 	return check_shared(b, old, listed->written) ? NULL : old;
 }
 
+/* Older backups expire in favour of this one, so the server's receipt is not enough. */
+static enum vs_err put_and_compare(struct tier *t, const char *name, struct blob object)
+{
+	uint8_t *copy = malloc(object.len);
+	enum vs_err err = copy ? bucket_put(t, name, bytes_of(object.p, object.len)) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = bucket_get_object(t, name, 0, copy, (uint32_t)object.len);
+	if (!err && memcmp(copy, object.p, object.len) != 0)
+		err = VS_ERR_BAD_SNAPSHOT;
+	free(copy);
+	return err;
+}
+
 static enum vs_err add_part(struct backup *b, struct bytes content)
 {
 	struct manifest_part part = {.nonce = tier_random(b->t)};
@@ -105,11 +119,8 @@ static enum vs_err add_part(struct backup *b, struct bytes content)
 	if (err)
 		return err;
 	part.object_len = (uint32_t)object.len;
-	err = bucket_put(b->t, name, bytes_of(object.p, object.len));
+	err = put_and_compare(b->t, name, object);
 	free(object.p);
-	/* Older backups expire in favour of this one, so the server's receipt is not enough. */
-	if (!err)
-		err = tier_part_verify(b->t, b->id.tier, &part);
 	return err ? err : manifest_add(&b->manifest, &part);
 }
 
@@ -223,7 +234,7 @@ static enum vs_err upload_manifest(struct backup *b)
 	err = manifest_seal(&b->manifest, b->t->config.keys, name, &object);
 	if (err)
 		return err;
-	err = bucket_put(b->t, name, bytes_of(object.p, object.len));
+	err = put_and_compare(b->t, name, object);
 	free(object.p);
 	return err;
 }

@@ -25,6 +25,9 @@ vs_wait 120 is_decided || fail "nothing happens"
 vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$CL_IP:9001" s3://bucket/files "$T/restored"
 
 # A backup that the server accepts, but does not return, is none.
-bucket_rules 9001 "GET /metadata/ large"
-echo more >>"$MNT/note"
-! vs_admin tier backup >"$T/out" 2>&1 || fail "an unreadable backup counts as made"
+next=$(find "$BUCKET/files/backups" -type f -printf '%f\n' | sort | tail -n1)
+for text in "${next%%-*}-$(printf %08d $((10#$(cut -d- -f2 <<<"$next") + 1)))" /metadata/; do
+	bucket_rules 9001 "GET $text large"
+	echo more >>"$MNT/note"
+	! vs_admin tier backup >"$T/out" 2>&1 || fail "$text: an unreadable backup counts as made"
+done
