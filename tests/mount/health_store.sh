@@ -20,6 +20,10 @@ stamp=$(echo "$DATA"/veristore.stamp?)
 { mv "$stamp" stamp && mkdir "$stamp"; } || fail "cannot replace the stamp"
 reports 'cannot be read'
 { rmdir "$stamp" && mv stamp "$stamp"; } || fail "cannot put the stamp back"
+mv node-1.identity old
+reports 'was replaced or removed'
+mv old node-1.identity
+! vs_admin status | grep 'was replaced or removed' || fail "it stays reported"
 cp node-1.identity new
 mv new node-1.identity
 reports 'was replaced or removed'

@@ -41,7 +41,7 @@ enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 
 	vs_assert(line && out);
 	out->minor = 0;
-	for (int i = 0; i < 4; i++) {
+	for (int i = 0; i < 3; i++) {
 		const char *colon;
 
 		if (!word(&p, skip, sizeof skip))
@@ -50,7 +50,7 @@ enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 		if (i == 2 && colon)
 			out->minor = (unsigned)strtoul(colon + 1, NULL, 10);
 	}
-	if (!word(&p, out->point, sizeof out->point))
+	if (!word(&p, out->root, sizeof out->root) || !word(&p, out->point, sizeof out->point))
 		return VS_ERR_CORRUPT_VALUE;
 	do {
 		if (!word(&p, skip, sizeof skip))

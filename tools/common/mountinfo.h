@@ -20,6 +20,7 @@
 
 struct mountinfo {
 	char point[MOUNTINFO_PATH_MAX];
+	char root[MOUNTINFO_PATH_MAX]; /* the present path of what it shows, in its file system */
 	char source[MOUNTINFO_PATH_MAX];
 	char type[MOUNTINFO_TYPE_MAX];
 	unsigned minor; /* of the device; for FUSE, the number of the connection */

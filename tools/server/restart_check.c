@@ -4,6 +4,7 @@
 #include "consensus/identity.h"
 #include "consensus/net/channel_tcp.h"
 #include "consensus/service/session.h"
+#include "engine/base/checksum.h"
 #include "engine/store/store_files.h"
 #include "engine/tier/tier_keys.h"
 #include "tools/common/config_identity.h"
@@ -117,14 +118,47 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	return false;
 }
 
-/* A bind mount of a single file keeps it after the host has replaced it. */
-static bool is_unlinked(const char *path, const char *unused)
+#define KEY_MOUNTS 16u
+
+/* Whether what is mounted at or above the path had another name at the first call. */
+static bool is_renamed(const char *real)
+{
+	static struct {
+		dev_t device;
+		ino_t inode; /* 0: unused */
+		uint64_t name_hash;
+	} seen[KEY_MOUNTS];
+	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+	struct mountinfo m;
+	struct stat st;
+	uint64_t hash;
+	uint32_t n = 0;
+
+	if (mountinfo_find(real, &m) || stat(m.point, &st))
+		return false;
+	hash = checksum_xxh3(m.root, strlen(m.root));
+	mutex_lock(&mutex);
+	while (n < KEY_MOUNTS && seen[n].inode &&
+	       (seen[n].inode != st.st_ino || seen[n].device != st.st_dev))
+		n++;
+	if (n < KEY_MOUNTS && !seen[n].inode) {
+		seen[n].device = st.st_dev;
+		seen[n].inode = st.st_ino;
+		seen[n].name_hash = hash;
+	}
+	mutex_unlock(&mutex);
+	return n < KEY_MOUNTS && seen[n].name_hash != hash;
+}
+
+/* A bind mount keeps its file after the host has replaced it. */
+static bool is_displaced(const char *path, const char *unused)
 {
 	char real[PATH_MAX];
 	struct stat st;
 
 	(void)unused;
-	return realpath(path, real) && !stat(real, &st) && S_ISREG(st.st_mode) && !st.st_nlink;
+	return realpath(path, real) && !stat(real, &st) && S_ISREG(st.st_mode) &&
+	       (!st.st_nlink || is_renamed(real));
 }
 
 static bool can_write_file(const char *path)
@@ -248,7 +282,7 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!c->config)
 		return NULL;
 	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
-	if (!obstacle && any_key_file(c->config, is_unlinked, NULL))
+	if (!obstacle && any_key_file(c->config, is_displaced, NULL))
 		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
 			   "removed, and the new one cannot be checked";
 	if (!obstacle)
