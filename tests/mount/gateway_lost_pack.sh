@@ -1,5 +1,5 @@
 #!/bin/bash
-# A copy of an object whose pack is known to be missing fails, and does not replace its target.
+# A copy of an object whose pack is missing fails, and does not replace its target.
 # So does a copy on the mount.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
@@ -19,10 +19,13 @@ eval "$(vs_admin key create owner --env 2>/dev/null)"
 mkdir "$MNT/files"
 head -c 3M /dev/urandom >"$MNT/files/lost"
 vs_expect 0 evicted vs_admin tier evict /
-rm "$BUCKET"/files/*/packs/*
+packs=("$BUCKET"/files/*/packs/*)
+head -c 3M /dev/urandom | tee "$T/good" >"$MNT/files/good"
+rm "${packs[@]}"
+vs_expect 0 '<Error>' copy lost good # nobody has noticed the loss yet
 vs_expect 3 '' vs_admin scrub
 
-head -c 3M /dev/urandom | tee "$T/good" >"$MNT/files/good"
+vs_expect 0 '<Error>' copy lost new
 vs_expect 0 '<Error>' copy lost good
 cmp "$T/good" "$MNT/files/good" || fail "the target was replaced"
 vs_expect 0 CopyObjectResult copy good other

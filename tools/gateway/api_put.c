@@ -1,6 +1,7 @@
 /* The operations that store content, as an object or as a part, and those that delete objects. */
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/capture.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
 #include "tools/gateway/wire/media_type.h"
@@ -348,6 +349,18 @@ static enum fault find_crc(struct api_call *c)
 	return FAULT_NONE;
 }
 
+/* The bucket may have lost evicted data unnoticed, which must not take an intact object's place. */
+static enum vs_err VS_MUST_USE verify_if_replacing(struct api_call *c, uint64_t off, uint64_t len)
+{
+	struct path target;
+
+	if (!capture_needs_tier(&c->actor, &c->source.version.attr) ||
+	    path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &target) ||
+	    !target.found)
+		return VS_OK;
+	return inspect_digest(&c->source, SUM_NONE, off, len, &(struct digest){.parts = 0});
+}
+
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
 static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_digest, bool *has_digest)
 {
@@ -390,6 +403,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		return fault;
 	if (!err && !k->onto_itself)
 		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key);
+	if (!err && !k->onto_itself)
+		err = verify_if_replacing(c, off, len);
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && *has_digest && meta_parts_vary(&c->digest))
