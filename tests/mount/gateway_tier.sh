@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
 # It keeps its version although the file is overwritten and its packs become garbage.
-# rclone's HEAD gets the true time, and the true MD5 or none.
+# rclone's HEAD gets the true MD5, none, or 503.
 # The tier is the S3 endpoint of another store.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
@@ -202,14 +202,12 @@ for name in unhashed appended unproved encoded; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A ''
 	! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 done
-for name in unhashed appended unproved; do
+for name in unhashed appended; do
 	vs_expect 0 "x-amz-meta-mtime: $(stat -c %Y "$MNT/files/$name")" signed_head "$name" -A rclone/v1.60.1
 	! grep -qi md5chksum "$T/out" || fail "$name has an invented MD5: $(cat "$T/out")"
 done
-# rclone move -M keeps only what it is shown.
-vs_expect 0 'x-amz-meta-sha: 5' signed_head unproved -A rclone/v1.60.1
-vs_expect 0 'content-encoding: gzip' signed_head encoded -A rclone/v1.60.1
 for name in unproved encoded; do
+	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A rclone/v1.60.1
 	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 done
 vs_expect 0 'HTTP/1.1 304' signed_head unproved -H 'If-None-Match: *'

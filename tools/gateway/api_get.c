@@ -235,32 +235,15 @@ enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5
 	return md5_cache_get(c->md5s, &c->source, part_size, may_store, md5);
 }
 
-/*
- * Whether the request is answered although err keeps it from the content.  rclone ignores a failed
- * HEAD and takes the present time for the file's, so move --update would delete a newer source.
- * It gets no placeholder for the MD5: it would store that, and delete copies that fail its check.
- */
-static bool goes_without_content(const struct api_call *c, enum vs_err err)
-{
-	const char *name = err ? api_md5_header(c) : NULL;
-
-	return name && !strcmp(name, META_RCLONE_MD5) && !strcmp(c->request.method, "HEAD") &&
-	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ||
-		err == VS_ERR_CORRUPT_CHUNK);
-}
-
 /* A copy that was edited on another file system may come back with its size, mtime and stamp. */
 static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta_proof *proof)
 {
 	uint8_t md5[META_MD5_LEN];
 	const enum vs_err err = proof->exists ? api_md5(c, proof->part_size, md5) : VS_OK;
 
-	/* An application may need its own items to decrypt the content. */
-	if (!proof->exists || goes_without_content(c, err)) {
+	if (!proof->exists) /* an application may need its own items to decrypt the content */
 		c->source.version.refuted = META_REFUTED_VALIDATORS;
-		return VS_OK;
-	}
-	if (!err)
+	else if (!err)
 		c->source.version.refuted =
 			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
 	return err;
@@ -280,8 +263,7 @@ enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta
 	if (err)
 		return err;
 	meta_follow_mtime(v, &stamp, out);
-	err = inspect_headers(&c->source, key, out);
-	return goes_without_content(c, err) ? VS_OK : err;
+	return inspect_headers(&c->source, key, out);
 }
 
 /* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
@@ -296,6 +278,18 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 	}
 	api_header(c, name, md5);
 	meta_headers_remove(&c->headers, name);
+}
+
+/*
+ * rclone ignores a failed HEAD and takes the present time for the file's, so move --update would
+ * delete a newer source.  It gets no placeholder either: it would store that, and delete copies
+ * that fail its check.
+ */
+static bool goes_without_md5(const char *header, enum vs_err err)
+{
+	return !strcmp(header, META_RCLONE_MD5) &&
+	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ||
+		err == VS_ERR_CORRUPT_CHUNK);
 }
 
 /*
@@ -321,7 +315,7 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
 	err = api_md5(c, 0, md5);
-	if (goes_without_content(c, err))
+	if (!is_withheld && goes_without_md5(name, err))
 		return FAULT_NONE;
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
