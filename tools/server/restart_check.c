@@ -161,6 +161,11 @@ static bool is_displaced(const char *path, const char *unused)
 	       (!st.st_nlink || is_renamed(real));
 }
 
+void restart_note_key_files(const struct config *c)
+{
+	(void)any_key_file(c, is_displaced, NULL);
+}
+
 static bool can_write_file(const char *path)
 {
 	char copy[PATH_MAX];
