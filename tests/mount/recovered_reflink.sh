@@ -53,6 +53,7 @@ vs_expect 0 '' cp -a --reflink "$T/disk/d2" "$T/disk/copy"
 cl_start 2 segment=4M
 cl_pid 2 >"$T/node2.pid"
 vs_wait 60 cl_admin 1 health >"$T/out" || fail "$(cat "$T/out")"
+sleep 3 # a member looks for copies, and reports them, once a second
 vs_expect 1 'No space' fallocate -l "$(($(df -m --output=avail "$T/m1" | tail -n1) + 8))M" "$T/m1/filler"
 cmp "$T/work" "$T"/m1/.recovered/*/shared/work || fail "a file went although another member's copy keeps its space"
 cl_stop 1 2 3
