@@ -370,16 +370,16 @@ int __wrap_pthread_create(pthread_t *out, const pthread_attr_t *attr, void *(*en
 	f->ended = false;
 	f->used = true;
 	wake(f);
-	*out = (pthread_t)i;
+	*out = (pthread_t)i + 1;
 	coop_pass();
 	return 0;
 }
 
 int __wrap_pthread_join(pthread_t t, void **result)
 {
-	struct fiber *f = &fiber[t];
+	struct fiber *f = &fiber[t - 1];
 
-	vs_assert(t && t < fibers && f->used && f != self);
+	vs_assert(t > 1 && t <= fibers && f->used && f != self);
 	while (!f->ended)
 		(void)wait_for(f, NEVER);
 	if (result)
@@ -388,9 +388,10 @@ int __wrap_pthread_join(pthread_t t, void **result)
 	return 0;
 }
 
+/* As with real threads, no id is 0. */
 pthread_t __wrap_pthread_self(void)
 {
-	return (pthread_t)(self - fiber);
+	return (pthread_t)(self - fiber) + 1;
 }
 
 /* --- locks --- */
