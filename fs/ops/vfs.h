@@ -203,7 +203,7 @@ enum vs_err VS_MUST_USE vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t o
 				 uint64_t *out);
 /*
  * *copied may be less than len.  Data with known damage is read instead of shared, which may fail.
- * VS_ERR_INVAL: ranges of one file overlap.
+ * VS_ERR_INVAL: ranges of one file overlap.  VS_ERR_NOTSUP: the kernel has to read and write.
  */
 enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 				 uint64_t from_off, struct vfs_handle *to, uint64_t to_off,

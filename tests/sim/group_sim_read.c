@@ -153,6 +153,21 @@ static enum vs_err VS_MUST_USE read_parts(struct call *u, struct vfs_handle *h, 
 	return err;
 }
 
+/* As the kernel does, which reads and writes if the daemon refuses. */
+static enum vs_err VS_MUST_USE copy_range(struct call *u, struct vfs_handle *from,
+					  struct vfs_handle *to, uint64_t off, uint64_t *copied)
+{
+	uint8_t buf[OBJECT_BLOCK];
+	size_t got = 0;
+	enum vs_err err = vfs_copy(u->fs, &u->c, from, off, to, off, 1 << 17, copied);
+
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	err = vfs_read(u->fs, from, off, buf, sizeof buf, &got);
+	*copied = got;
+	return err ? err : vfs_write(u->fs, &u->c, to, off, buf, got, false);
+}
+
 /* As cp does, into a file without a name. */
 static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, uint8_t *buf,
 					 size_t *got)
@@ -165,7 +180,7 @@ static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, u
 	if (err)
 		return err;
 	for (; !err && n; at += n) {
-		err = vfs_copy(u->fs, &u->c, h, at, to, at, 1 << 17, &n);
+		err = copy_range(u, h, to, at, &n);
 		group_dawdle(u);
 	}
 	if (!err)
