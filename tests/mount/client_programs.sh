@@ -173,7 +173,8 @@ holder_saved w2 w1
 [ "$(psql -Atc 'select count(*) from t')" = $(($(steps db) * 500)) ] || fail "rows are missing"
 vs_expect 0 '' unprivileged pg_ctl -D "$T/db/pg" -t 120 stop
 trap vs_cleanup EXIT
-! grep -E 'WARNING|ERROR|PANIC|FATAL' "$T/postgres.err" | grep -v 'is starting up' || fail "PostgreSQL saw an error"
+! grep -E 'WARNING|ERROR|PANIC|FATAL' "$T/postgres.err" | grep -Ev 'is starting up|autovacuum process due to administrator command' ||
+	fail "PostgreSQL saw an error"
 vs_expect 0 'Bad checksums:  0' pg_checksums -D "$T/git/pg"
 vs_expect 0 '' git -C "$T/db/repo" fsck --strict
 [ "$(git -C "$T/db/repo" rev-list --count HEAD)" = "$(steps git)" ] || fail "commits are missing"
