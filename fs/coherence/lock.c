@@ -39,7 +39,7 @@ static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct vfs_call *c, s
 	enum vs_err err;
 
 	deferred_store(fs, i->id);
-	err = guard_outcome(fs, i, record_get(fs, i->id, &raw, &o));
+	err = guard_unproposed(fs, i, NULL, record_get(fs, i->id, &raw, &o));
 	if (err || !o.session || want->usage)
 		return err;
 	if (object_is_abandoned(&o))

@@ -38,7 +38,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		if (!err && !unlock && !want->usage && !txn_is_empty(&u.txn))
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 		if (!err)
-			err = guard_outcome(fs, i, guard_txn_locks(fs, &u.txn, i));
+			err = guard_unproposed(fs, i, NULL, guard_txn_locks(fs, &u.txn, i));
 	} while (update_again(&u, &err));
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))

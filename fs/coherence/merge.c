@@ -91,7 +91,7 @@ enum vs_err merge_check(struct fs *fs, struct inode *i)
 	if (!err)
 		err = guard_txn_draft(fs, &unused, i, &o);
 	txn_fini(&unused);
-	return guard_outcome(fs, i, err);
+	return guard_unproposed(fs, i, NULL, err);
 }
 
 enum vs_err merge_source_error(const struct fs *fs, enum vs_err err)

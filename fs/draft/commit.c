@@ -133,7 +133,7 @@ static enum vs_err VS_MUST_USE choose_before(struct step *s, struct choice *c, e
 			break;
 		err = run_of(s, p, c, r);
 		if (err)
-			return guard_outcome(s->fs, s->i, err);
+			return err;
 		bytes += r->index ? 0 : block_up(r->len);
 		if (bytes > STEP_BYTES)
 			break;
@@ -213,7 +213,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 
 	choice.max = STEP_RUNS;
 	choice.len_max = STEP_BYTES;
-	while (!(err = choose(&s, &choice, reach))) {
+	while (!(err = guard_unproposed(fs, i, c, choose(&s, &choice, reach)))) {
 		s.final = final && choice.pieces == d->buf.count;
 		if (!s.count && !s.final)
 			break;
@@ -227,7 +227,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		if (err == VS_ERR_CHANGED && i->owner) /* see owner_check */
 			data_discard(fs, i);
 		if (err == VS_ERR_CHANGED)
-			return guard_outcome(fs, i, draft_rebase(fs, i));
+			return guard_unproposed(fs, i, c, draft_rebase(fs, i));
 		if (!less_may_fit(&s, err) || !step_less(&s, &choice))
 			break;
 	}

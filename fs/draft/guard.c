@@ -82,7 +82,7 @@ void guard_check_session(struct fs *fs, struct inode *i)
 	err = guard_txn_locks(fs, &unused, i);
 	/* Without unsaved changes, the other handles have nothing to report. */
 	if (inode_draft(i) || i->name == NAME_PENDING || i->name == NAME_TEMPORARY)
-		(void)!guard_outcome(fs, i, err ? err : require_session(fs, &unused, i));
+		(void)!guard_unproposed(fs, i, NULL, err ? err : require_session(fs, &unused, i));
 	txn_fini(&unused);
 }
 
@@ -122,6 +122,12 @@ enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
 	if (guard_ends_draft(err))
 		guard_give_up(fs, i, err); /* V11 */
 	return err;
+}
+
+enum vs_err guard_unproposed(struct fs *fs, struct inode *i, const struct vfs_call *c,
+			     enum vs_err err)
+{
+	return err == VS_ERR_NO_QUORUM && !c ? err : guard_outcome(fs, i, err);
 }
 
 bool guard_is_new_version(const struct inode *i)

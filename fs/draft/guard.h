@@ -27,6 +27,12 @@ enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct ino
 /* Such a transaction ended with err: give the draft up if need be.  Returns what to report. */
 enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
 /*
+ * The same for an error before anything was proposed.  A timeout then keeps the draft, unless it
+ * fails call c, whose change must not be committed later.  c may be NULL.
+ */
+enum vs_err VS_MUST_USE guard_unproposed(struct fs *fs, struct inode *i, const struct vfs_call *c,
+					 enum vs_err err);
+/*
  * Enter DATA_LOST, and have all handles report err.  Those of a new or replaced file write no
  * more, because the rest of it is of no use (P2).  Others that had written report it at their next
  * write too, which would otherwise follow the lost bytes as if there were none.

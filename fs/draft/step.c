@@ -334,6 +334,7 @@ static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 	struct draft *d = s->d;
 	struct update u;
 	enum vs_err err;
+	bool is_built;
 
 	update_begin(&u, s->fs, c, s->i);
 	do {
@@ -341,12 +342,14 @@ static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 		err = u.rounds ? check_clones(s) : VS_OK;
 		if (!err)
 			err = step_build(s, &u.txn);
-		note_proposal(s, err ? 0 : s->change);
+		is_built = !err;
+		note_proposal(s, is_built ? s->change : 0);
 	} while (update_again(&u, &err));
 	free(s->data);
 	s->data = NULL;
 	if (err)
-		return guard_outcome(s->fs, s->i, err);
+		return is_built ? guard_outcome(s->fs, s->i, err)
+				: guard_unproposed(s->fs, s->i, c, err);
 	if (s->final) {
 		d->content = d->alloc_bytes = 0; /* the record has it now */
 	} else if (draft_is_separate(d)) {

@@ -43,6 +43,12 @@ static bool is_owned_elsewhere(struct fs *fs, const struct inode *i)
 	       handover_try(fs, i->id) == VS_ERR_BUSY;
 }
 
+/* The draft is then intact, or guard_give_up has reported its loss. */
+static bool is_timeout(enum vs_err err)
+{
+	return err == VS_ERR_NO_QUORUM;
+}
+
 enum vs_err writeback_run(struct fs *fs, bool all)
 {
 	struct inode *v[ATIME_BATCH];
@@ -62,7 +68,7 @@ enum vs_err writeback_run(struct fs *fs, bool all)
 		if (due(i, inode_draft(i), all || (fs->ending && name_is_pending(i))) &&
 		    !merge_append_is_split(fs, i) && (all || !is_owned_elsewhere(fs, i)))
 			err = commit_all(fs, i, NULL);
-		if (err)
+		if (err && (fs->ending || !is_timeout(err)))
 			record_note_error(fs, i, err);
 		if (err && !first)
 			first = err;
@@ -123,7 +129,7 @@ void writeback_relieve(struct fs *fs, uint64_t limit_bytes)
 		    !is_owned_elsewhere(fs, i))
 			err = commit_early(fs, i, NULL);
 		/* The bytes stay where they are; the owner's next commit tries again. */
-		if (err && vs_err_class(err) != VS_CLASS_SPACE)
+		if (err && vs_err_class(err) != VS_CLASS_SPACE && !is_timeout(err))
 			record_note_error(fs, i, err);
 		inode_give(&fs->table, i);
 	}

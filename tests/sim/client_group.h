@@ -31,6 +31,7 @@ struct group {
 	struct vfs_call c;
 	uint32_t commit_ms;     /* of the mounts that start from now on */
 	uint32_t dirty_bytes;   /* likewise */
+	uint32_t recovered_s;   /* likewise */
 	uint32_t member, other; /* of client A at first, and of client B; neither leads */
 };
 
@@ -40,6 +41,7 @@ static inline void up(void *arg, uint32_t id)
 	struct fs_config fc = {.replica = mesh_replica(g->m, id),
 			       .dirty_bytes = g->dirty_bytes,
 			       .commit_ms = g->commit_ms,
+			       .recovered_s = g->recovered_s,
 			       .lease_ms = LEASE_MS,
 			       .grace_ms = GRACE_MS};
 

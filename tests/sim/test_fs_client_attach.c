@@ -2,8 +2,10 @@
 #include "consensus/service/history.h"
 #include "consensus/wire/wire.h"
 #include "engine/tier/tier.h"
+#include "fs/background/background.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view.h"
+#include "fs/ops/writeback.h"
 #include "fs/record/deferred.h"
 #include "tests/fixtures/records.h"
 #include "tests/lib/alloc_fail.h"
@@ -438,6 +440,70 @@ static void a_background_commit_times_out_only_for_a_call_that_waits(void **stat
 	}
 }
 
+enum in_outage { STORES, AWAITS_WINDOW, LOCKS, IN_OUTAGE_KINDS };
+
+/* This thread times out, as the committer does while a call waits for it. */
+static void meet_outage(struct group *g, struct vfs_handle *h, enum in_outage what)
+{
+	static const uint8_t zeros[1 << 20];
+	const uint32_t window = replica_chunk_bytes(g->fs[A]->replica);
+	struct object_lock want = {.flock = true, .write = true, .owner = 1, .end = UINT64_MAX};
+
+	assert_true(window <= sizeof zeros);
+	if (what == AWAITS_WINDOW) { /* the next write needs no reply */
+		(void)write_file(g, A, OBJECT_ROOT, "other", 1);
+		OK(vfs_write(g->fs[A], &g->c, h, window - 1, zeros, 1, false));
+	} else { /* the record is no longer cached */
+		OK(vfs_setattr(g->fs[B], &g->c, vfs_handle_id(h),
+			       &(struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0600},
+			       &(struct vfs_attr){0}));
+	}
+	pass_ms(100); /* the member must not be paused within a channel's mutex */
+	coop_pause(1, 100000 * MS);
+	if (what == AWAITS_WINDOW)
+		OK(vfs_write(g->fs[A], &g->c, h, window, zeros, window, false));
+	if (what == LOCKS)
+		assert_int_equal(lock_take_with(g->fs[A], &g->c, h, &want), VS_ERR_NO_QUORUM);
+	else if (h->flags & VFS_OPEN_TRUNC)
+		save_run(g->fs[A]);
+	else
+		assert_int_equal(writeback_run(g->fs[A], false), VS_ERR_NO_QUORUM);
+	assert_false(replica_has_leader(g->fs[A]->replica));
+	pass_ms(100000);
+}
+
+static void keep_draft_in_outage(uint32_t open_flags, enum in_outage what)
+{
+	struct vfs_handle *h;
+	struct group g;
+	uint64_t file;
+
+	begin_sized(&g, (struct mesh_config){.count = 1}, false, 64 << 20);
+	mesh_stop(g.m, A);
+	g.recovered_s = 3600;
+	mesh_start(g.m, A);
+	file = write_file(&g, B, OBJECT_ROOT, "f", 10000);
+	h = open_file(&g, A, file, open_flags);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+	meet_outage(&g, h, what);
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	h = open_file(&g, B, file, 0);
+	expect_byte(&g, B, h, 0, 'x');
+	vfs_release(g.fs[B], h);
+	mesh_free(g.m);
+}
+
+/* V11 concerns only the transactions of the draft. */
+static void a_draft_outlasts_timeouts_before_its_commit(void **state)
+{
+	(void)state;
+	for (enum in_outage what = 0; what < IN_OUTAGE_KINDS; what++) {
+		keep_draft_in_outage(VFS_OPEN_WRITE, what);
+		keep_draft_in_outage(VFS_OPEN_WRITE | VFS_OPEN_TRUNC, what);
+	}
+}
+
 /* A child process that exits closes its copy of the descriptor, and nobody sees that result. */
 static void no_close_hides_lost_writes(void **state)
 {
@@ -615,6 +681,7 @@ int main(void)
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
 		cmocka_unit_test(a_move_drops_only_the_pages_of_changed_files),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(a_draft_outlasts_timeouts_before_its_commit),
 		cmocka_unit_test(no_close_hides_lost_writes),
 		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
