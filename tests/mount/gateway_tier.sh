@@ -56,6 +56,12 @@ has_md5() # KEY
 	[ "$(rclone_md5 "$1")  -" = "$(cat "$T/$1.md5")" ] || fail "$1 lacks its MD5: $(cat "$T/head")"
 }
 
+write_encoded() # KEY ENCODING
+{
+	{ gzip -c "$T/large" >"$MNT/files/$1" && setfattr -n user.s3.content-encoding -v "$2" "$MNT/files/$1"; } ||
+		fail "cannot write $1"
+}
+
 evicted_bytes()
 {
 	vs_admin tier status --json | sed -n 's/.*"tier_remote_bytes": *\([0-9]*\).*/\1/p'
@@ -131,8 +137,10 @@ for name in mtime sha; do
 	cp -a --attributes-only "$MNT/files/upload" "$MNT/files/edited.$name"
 	cp -a "$MNT/files/upload" "$MNT/files/unedited.$name"
 done
-gzip -c "$T/large" >"$MNT/files/encoded" && setfattr -n user.s3.content-encoding -v gzip "$MNT/files/encoded" ||
-	fail "cannot write"
+for name in encoded encoded.longer decoded; do
+	write_encoded "$name" gzip
+done
+cat "$T/large" >"$MNT/files/decoded"
 cp "$T/large" "$MNT/files/appended"
 for name in large edited.mtime edited.sha unedited.mtime unedited.sha; do
 	note_md5 "$name"
@@ -148,6 +156,8 @@ done
 cp -a --reflink=never "$MNT/files/upload" "$MNT/files/unproved"
 cp -a --reflink=never "$MNT/files/upload" "$MNT/files/proved"
 note_md5 public
+write_encoded uninspected gzip
+write_encoded brotli br
 vs_expect 0 evicted vs_admin tier evict /
 cp "$T/large" "$MNT/files/earlier"
 note_md5 earlier
@@ -196,9 +206,16 @@ for name in mtime sha; do
 done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"
 vs_expect 0 'md5:' signed_head large -A '' # s3cmd
+echo more | gzip >>"$MNT/files/encoded.longer"
+for name in encoded encoded.longer; do
+	vs_expect 0 'content-encoding: gzip' signed_head "$name" -A rclone/v1.60.1
+done
+vs_expect 0 'content-encoding: br' signed_head brotli -A rclone/v1.60.1
+vs_expect 0 'HTTP/1.1 200' signed_head decoded -A rclone/v1.60.1
+has_only_time decoded "$T/out"
 
 # What only the content can tell is never invented.
-for name in unhashed appended unproved encoded; do
+for name in unhashed appended unproved uninspected; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A ''
 	! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
 done
@@ -206,7 +223,7 @@ for name in unhashed appended; do
 	vs_expect 0 "x-amz-meta-mtime: $(stat -c %Y "$MNT/files/$name")" signed_head "$name" -A rclone/v1.60.1
 	! grep -qi md5chksum "$T/out" || fail "$name has an invented MD5: $(cat "$T/out")"
 done
-for name in unproved encoded; do
+for name in unproved uninspected; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A rclone/v1.60.1
 	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 done

@@ -108,6 +108,9 @@ static enum vs_err VS_MUST_USE hash_file(struct pass *p, uint64_t id)
 	if (err || (err = meta_version_load(&p->actor, &file, &s.version)))
 		return err;
 	began_ns = opstats_now_ns();
+	err = inspect_store_format(p->hasher->md5s, &s);
+	if (err && err != VS_ERR_NODATA)
+		return err;
 	/* A copy on a mount gets no digest, and defragmentation gives a file other chunks. */
 	if (find_md5(&s, md5))
 		err = md5_cache_keep(p->hasher->md5s, &s, md5);

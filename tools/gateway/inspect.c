@@ -1,5 +1,6 @@
 #include "tools/gateway/inspect.h"
 
+#include "fs/draft/metadata.h"
 #include "tools/gateway/capture.h"
 #include "tools/gateway/wire/media_type.h"
 
@@ -11,6 +12,7 @@
 
 #define PIECE_BYTES (1u << 20)
 #define MAGIC_LEN 4u
+#define AS_FORMAT (META_WHOLE_CRC - 1) /* as a part size */
 #define STEP_BYTES (8u << 20)
 #define KEPT_MIN (1u << 20) /* reading a smaller local file costs less than a log entry */
 #define POLL_US 10000u
@@ -120,7 +122,9 @@ static enum vs_err VS_MUST_USE layout_key(const struct source *s, uint64_t part_
 {
 	struct actor *a = s->actor;
 	struct version now = s->version;
-	struct layout l = {.size = now.attr.size, .hash = now.attr.size};
+	const uint64_t size =
+		part_size == AS_FORMAT && now.attr.size > MAGIC_LEN ? MAGIC_LEN : now.attr.size;
+	struct layout l = {.size = size, .hash = size};
 	char name[NAME_TEXT_MAX];
 	struct vfs_attr file;
 	enum vs_err err = vfs_stat_committed(a->fs, now.attr.id, &file);
@@ -439,18 +443,64 @@ enum vs_err md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part
 
 /* --- headers --- */
 
-/* By RFC 1952 and RFC 8878, whose first frame may be skippable.  Other encodings have no magic. */
-static bool contradicts(const char *encoding, uint32_t magic)
+/* The name of the encoding, by RFC 1952 and RFC 8878, whose first frame may be skippable; or "". */
+static void format_of(const uint8_t first[MAGIC_LEN], char out[META_MD5_LEN])
 {
-	if (!strcasecmp(encoding, "gzip"))
-		return (magic & 0xffffu) != 0x8b1fu;
-	return !strcasecmp(encoding, "zstd") && magic != 0xfd2fb528u &&
-	       (magic & ~0xfu) != 0x184d2a50u;
+	const uint32_t magic = get_le32(first);
+
+	memset(out, 0, META_MD5_LEN);
+	if ((magic & 0xffffu) == 0x8b1fu)
+		snprintf(out, META_MD5_LEN, "gzip");
+	else if (magic == 0xfd2fb528u || (magic & ~0xfu) == 0x184d2a50u)
+		snprintf(out, META_MD5_LEN, "zstd");
+}
+
+enum vs_err inspect_store_format(struct md5_cache *m, const struct source *unopened)
+{
+	const struct vfs_attr *file = &unopened->version.attr;
+	struct actor *a = unopened->actor;
+	uint8_t magic[MAGIC_LEN] = {0};
+	char format[META_MD5_LEN];
+	struct source s;
+	struct key k;
+	size_t len;
+	enum vs_err err =
+		meta_get(a, file->id, METADATA_XATTR_ENCODING, format, sizeof format, &len);
+
+	if (err == VS_ERR_RANGE || (!err && !metadata_encoding_has_magic(bytes_of(format, len))))
+		return VS_ERR_NODATA;
+	if (err || (err = layout_key(unopened, AS_FORMAT, &k)))
+		return err;
+	if (get(a, &k, "", (uint8_t *)format) || capture_needs_tier(a, file))
+		return VS_ERR_NODATA;
+	err = source_open_found(a, file, &s);
+	if (!err)
+		err = source_read(&s, 0, magic, file->size < MAGIC_LEN ? file->size : MAGIC_LEN);
+	format_of(magic, format);
+	if (!err) /* the file may have changed before it was opened */
+		err = layout_key(&s, AS_FORMAT, &k);
+	if (!err)
+		err = propose(m, &s, NULL, &k, (const uint8_t *)format);
+	source_close(&s);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE find_format(const struct source *s, char out[META_MD5_LEN])
+{
+	uint8_t magic[MAGIC_LEN] = {0};
+	enum vs_err err;
+
+	if (replica_has_tier(actor_replica(s->actor)) &&
+	    md5_cache_find(s, AS_FORMAT, (uint8_t *)out))
+		return VS_OK;
+	err = vfs_read(s->actor->fs, s->file, 0, magic, sizeof magic, &(size_t){0});
+	format_of(magic, out);
+	return err;
 }
 
 enum vs_err inspect_headers(struct source *s, const char *key, struct meta_headers *out)
 {
-	uint8_t magic[MAGIC_LEN] = {0};
+	char format[META_MD5_LEN];
 	size_t len = 0;
 	const char *encoding = meta_header(out, "content-encoding");
 	const char *type = meta_header(out, "content-type") ? NULL : media_type_of(key);
@@ -465,10 +515,10 @@ enum vs_err inspect_headers(struct source *s, const char *key, struct meta_heade
 		return err;
 	if (type && !len)
 		(void)meta_headers_add(out, "content-type", bytes_text(type));
-	if (!encoding)
+	if (!encoding || !metadata_encoding_has_magic(bytes_text(encoding)))
 		return VS_OK;
-	err = vfs_read(s->actor->fs, s->file, 0, magic, sizeof magic, &len);
-	if (!err && contradicts(encoding, get_le32(magic)))
+	err = find_format(s, format);
+	if (!err && strncasecmp(encoding, format, sizeof format) != 0)
 		meta_headers_remove(out, "content-encoding");
 	return err;
 }

@@ -11,7 +11,8 @@
  *   ['S' "chunk-md5/" hash of size and extents "/" log index "/" offset of the newest chunk "/"
  *        part size] -> u8 version (1) | 16 bytes MD5
  *
- * The numbers are decimal.
+ * The numbers are decimal.  With the part size 2^64 - 2, the second kind covers only the first four
+ * bytes, and holds the encoding whose magic number they are, padded with zeros.
  *
  * Thread rule: that of the actor.
  */
@@ -71,5 +72,10 @@ enum vs_err VS_MUST_USE md5_cache_keep(struct md5_cache *m, const struct source 
 /* Compute and store it, for as long as p allows.  Errors are also those of a proposal. */
 enum vs_err VS_MUST_USE md5_cache_store(struct md5_cache *m, struct source *s, uint64_t part_size,
 					const struct vs_progress *p);
+/*
+ * Store what inspect_headers would read, while the file is local.  The source has only its actor
+ * and version.  VS_ERR_NODATA: there is no need, or it is too late.
+ */
+enum vs_err VS_MUST_USE inspect_store_format(struct md5_cache *m, const struct source *unopened);
 
 #endif
