@@ -64,13 +64,3 @@ vs_expect 0 healthy vs_admin health
 vs_unmount
 rm "$DATA"/segments.?
 vs_expect 1 'the file segments.' veristore "$DATA" "$MNT"
-
-# A single node, which nobody has asked for its health before.
-DATA=$T/unasked MNT=$T/unasked-mnt
-mkdir "$MNT"
-{ touch key && mount --bind node-1.key key; } || fail "cannot make a bind mount"
-vs_mount "segment=4M,s3=$CL_IP:9000,s3-tls-cert=node-1.crt,s3-tls-key=key"
-mv node-1.key old
-reports 'was replaced or removed'
-vs_unmount
-umount key

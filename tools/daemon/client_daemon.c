@@ -213,7 +213,6 @@ static bool start_admin(struct client_daemon *d)
 					      .config = &p->config,
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};
-	restart_note_key_files(d->commands.config);
 	http_attach(d->http, &d->commands);
 	if (worker_start(&d->resolver, restart_lookup_step, &d->commands))
 		return cannot_mount(&p->config, VS_ERR_NOMEM, "");

@@ -324,7 +324,6 @@ static enum vs_err start_admin(struct daemon *d)
 					.first_key_id = keyring_id(d->keys, 0),
 					.read_only = read_only,
 					.never_writable = d->overlay != NULL};
-	restart_note_key_files(d->config);
 	http_attach(d->http, &d->commands);
 	if (replica_node(d->replica) || tiering_is_used(d->config, d->store))
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);

@@ -12,6 +12,7 @@
 #include "tools/daemon/remount.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
+#include "tools/server/restart_check.h"
 #include "tools/server/restart_program.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
@@ -63,6 +64,7 @@ static bool become_daemon(struct config *c, char **argv)
 	if (c->supervise && getenv(SUPERVISION_VARIABLE))
 		return supervised_succeed(c);
 	restart_note_program();
+	restart_note_mounts(c);
 	/* a node may have to wait for the others before its mount answers */
 	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
 	if (c->supervise && !c->no_mount) {

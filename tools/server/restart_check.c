@@ -4,12 +4,13 @@
 #include "consensus/identity.h"
 #include "consensus/net/channel_tcp.h"
 #include "consensus/service/session.h"
-#include "engine/base/checksum.h"
 #include "engine/store/store_files.h"
 #include "engine/tier/tier_keys.h"
+#include "tools/common/bind_mount.h"
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/path_walk.h"
 #include "tools/gateway/wire/handshake.h"
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
@@ -55,21 +56,23 @@ static const char *check_key_file(const char *path, const struct tier_state *tie
 	return err ? "the file of tier-key= lacks a key that the tier is encrypted with" : NULL;
 }
 
-static bool is_inside(const char *path, const char *mountpoint)
+static bool is_on_mount(const char *place, const char *mountpoint)
 {
 	struct mountinfo holder, own;
-	char real[PATH_MAX];
 
-	if (!realpath(path, real))
-		return false;
 	/* A bind mount has the same device. */
-	return mountinfo_below(real, mountpoint) ||
-	       (!mountinfo_find(real, &holder) && !strcmp(holder.type, "fuse.veristore") &&
+	return mountinfo_below(place, mountpoint) ||
+	       (!mountinfo_find(place, &holder) && !strcmp(holder.type, "fuse.veristore") &&
 		mountinfo_veristore(mountpoint, &own) && holder.minor == own.minor);
 }
 
-static bool any_key_file(const struct config *c, bool (*test)(const char *path, const char *arg),
-			 const char *arg)
+/* Whether the file exists, and it or a link on the way to it is on that mount. */
+static bool is_inside(const char *path, const char *mountpoint)
+{
+	return path_walk_any(path, is_on_mount, mountpoint) && !access(path, F_OK);
+}
+
+static bool any_key_file(const struct config *c, path_test_fn *test, const char *arg)
 {
 	const char *const files[] = {c->tier_key,    c->cluster.identity, c->cluster.cert,
 				     c->cluster.key, c->cluster.ca,       c->s3.cert,
@@ -118,52 +121,51 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	return false;
 }
 
-#define KEY_MOUNTS 16u
-
-/* Whether what is mounted at or above the path had another name at the first call. */
-static bool is_renamed(const char *real)
-{
-	static struct {
-		dev_t device;
-		ino_t inode; /* 0: unused */
-		uint64_t name_hash;
-	} seen[KEY_MOUNTS];
-	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
-	struct mountinfo m;
-	struct stat st;
-	uint64_t hash;
-	uint32_t n = 0;
-
-	if (mountinfo_find(real, &m) || stat(m.point, &st))
-		return false;
-	hash = checksum_xxh3(m.root, strlen(m.root));
-	mutex_lock(&mutex);
-	while (n < KEY_MOUNTS && seen[n].inode &&
-	       (seen[n].inode != st.st_ino || seen[n].device != st.st_dev))
-		n++;
-	if (n < KEY_MOUNTS && !seen[n].inode) {
-		seen[n].device = st.st_dev;
-		seen[n].inode = st.st_ino;
-		seen[n].name_hash = hash;
-	}
-	mutex_unlock(&mutex);
-	return n < KEY_MOUNTS && seen[n].name_hash != hash;
-}
-
-/* A bind mount keeps its file after the host has replaced it. */
 static bool is_displaced(const char *path, const char *unused)
 {
-	char real[PATH_MAX];
 	struct stat st;
 
 	(void)unused;
-	return realpath(path, real) && !stat(real, &st) && S_ISREG(st.st_mode) &&
-	       (!st.st_nlink || is_renamed(real));
+	return !stat(path, &st) && S_ISREG(st.st_mode) && bind_mount_has_moved(path);
 }
 
-void restart_note_key_files(const struct config *c)
+static bool remember_mounts(const char *path, const char *unused)
 {
-	(void)any_key_file(c, is_displaced, NULL);
+	(void)unused;
+	bind_mount_remember(path);
+	return false;
+}
+
+static const char *parent_of(const char *path, char copy[PATH_MAX])
+{
+	snprintf(copy, PATH_MAX, "%s", path);
+	return *path ? dirname(copy) : "";
+}
+
+void restart_note_mounts(const struct config *c)
+{
+	char copy[PATH_MAX];
+
+	(void)any_key_file(c, remember_mounts, NULL);
+	if (!c->client.seed_count)
+		bind_mount_remember(c->source);
+	bind_mount_remember(parent_of(c->mountpoint, copy));
+	bind_mount_remember(parent_of(c->log_file, copy));
+}
+
+static const char *check_bind_mounts(const struct admin_commands *c)
+{
+	char copy[PATH_MAX];
+
+	if (any_key_file(c->config, is_displaced, NULL))
+		return "a bind-mounted credentials, key or certificate file was replaced or "
+		       "removed, and the new one cannot be checked";
+	if (!c->client && bind_mount_has_moved(c->given->data_dir))
+		return "the source of the bind mount with the data directory was renamed";
+	if (bind_mount_has_moved(parent_of(c->given->mountpoint, copy)) ||
+	    bind_mount_has_moved(parent_of(c->given->log_file, copy)))
+		return "the source of the bind mount with the mount point or the log was renamed";
+	return NULL;
 }
 
 static bool can_write_file(const char *path)
@@ -173,10 +175,7 @@ static bool can_write_file(const char *path)
 
 	if (!stat(path, &st))
 		return !S_ISDIR(st.st_mode) && !access(path, W_OK);
-	if (errno != ENOENT)
-		return false;
-	snprintf(copy, sizeof copy, "%s", path);
-	return !access(dirname(copy), W_OK);
+	return errno == ENOENT && !access(parent_of(path, copy), W_OK);
 }
 
 static const char *check_identity(const struct admin_commands *c)
@@ -218,6 +217,9 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		return "the file " IDENTITY_FILE " in the data directory is damaged";
 	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
+	if (*c->mountpoint && ((!c->client && is_inside(c->given->data_dir, c->mountpoint)) ||
+			       is_inside(restart_program_path(), c->mountpoint)))
+		return "the path of the data directory or the program leads through this mount";
 	if (*c->given->log_file && !can_write_file(c->given->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
 	if (c->has_lost_address)
@@ -287,9 +289,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!c->config)
 		return NULL;
 	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
-	if (!obstacle && any_key_file(c->config, is_displaced, NULL))
-		obstacle = "a bind-mounted credentials, key or certificate file was replaced or "
-			   "removed, and the new one cannot be checked";
+	if (!obstacle)
+		obstacle = check_bind_mounts(c);
 	if (!obstacle)
 		obstacle = restart_check_program();
 	if (!obstacle && supervised_program_has_failed())

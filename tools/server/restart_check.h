@@ -11,8 +11,8 @@
 
 #define RESTART_TEXT_MAX 256u
 
-/* Call at the start, so that a later rename of a bind-mounted key file shows. */
-void restart_note_key_files(const struct config *c);
+/* Call before any thread or worker starts, so that a later rename of a mount's source shows. */
+void restart_note_mounts(const struct config *c);
 
 /* Why the next start would fail, as a static text or in `text`; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier,

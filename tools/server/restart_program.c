@@ -39,12 +39,11 @@ void restart_note_program(void)
 		*started_as = 0;
 }
 
-/* NULL: unknown. */
-static const char *installed_program(void)
+const char *restart_program_path(void)
 {
-	if (supervised_program())
-		return supervised_program();
-	return *started_as ? started_as : NULL;
+	const char *supervised = supervised_program();
+
+	return supervised ? supervised : started_as;
 }
 
 /* A script passes.  The section headers end an ELF file. */
@@ -59,12 +58,12 @@ static bool is_cut_short(int fd, uint64_t size)
 
 const char *restart_check_program(void)
 {
-	const char *path = installed_program();
+	const char *path = restart_program_path();
 	struct stat st;
 	bool is_whole;
 	int fd;
 
-	if (!path)
+	if (!*path)
 		return NULL;
 	is_whole = !stat(path, &st) && S_ISREG(st.st_mode) && st.st_size && !access(path, X_OK);
 	fd = is_whole ? open(path, O_RDONLY | O_CLOEXEC) : -1;
@@ -122,12 +121,12 @@ bool restart_program_is_older(void)
 	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of the next two */
 	static struct stat asked;
 	static bool was_older;
-	const char *path = installed_program();
+	const char *path = restart_program_path();
 	char text[64], version[32];
 	struct stat installed, own;
 	bool is_older;
 
-	if (!path || stat(path, &installed) || stat(OWN_PROGRAM, &own) ||
+	if (!*path || stat(path, &installed) || stat(OWN_PROGRAM, &own) ||
 	    is_same_file(&installed, &own) || !is_elf(path))
 		return false;
 	mutex_lock(&mutex);

@@ -10,6 +10,8 @@
 
 /* Remember the path that was executed.  Call first, before the directory changes. */
 void restart_note_program(void);
+/* Empty if it is unknown. */
+const char *restart_program_path(void);
 /* Why it could not be executed, as a static text; or NULL. */
 const char *restart_check_program(void);
 /* Runs each newly installed file once with --version, for up to two seconds. */
