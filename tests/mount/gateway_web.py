@@ -144,6 +144,40 @@ def keys():
     connection.close()
 
 
+def shared_uploads():
+    """Another user's upload is listed and aborted as its object would be, and is never left out."""
+    def listing(client, **query):
+        return client("GET", "/common", query={"uploads": "", **query})
+
+    first, second = (new_client(f"{uid}:6000", "--umask", "007") for uid in (5003, 5004))
+    private, stranger = new_client("5005:6000", "--umask", "077"), new_client("5006:5006")
+    first("PUT", "/common").expect(200)
+    os.chmod("common", 0o2775)
+    for key, visible in ("k", 200), ("new/dirs/k", 403):
+        path = "/common/" + key
+        upload = {"uploadId": second.begin_upload(path)}
+        assert listing(first).expect(200).all("Key") == [key]
+        first("GET", path, query=upload).expect(200)
+        first.put_part(path, upload["uploadId"], 1, b"x").expect(403)
+        first.complete(path, upload["uploadId"], [b"x"]).expect(403)
+        listing(stranger).expect(visible)
+        stranger("GET", path, query=upload).expect(visible)
+        stranger("DELETE", path, query=upload).expect(403)
+        first("DELETE", path, query=upload).expect(204)
+        assert listing(second).expect(200).all("Key") == []
+
+    upload = {"uploadId": private.begin_upload("/common/own/secret")}
+    for _ in "before its directory exists", "after":
+        assert b"secret" not in listing(first).expect(403).body
+        assert "own/" in listing(first, delimiter="/").expect(200).all("Prefix")
+        assert listing(first, prefix="other/").expect(200).all("Key") == []
+        first("DELETE", "/common/own/secret", query=upload).expect(403)
+        private("PUT", "/common/own/k").expect(200)
+
+    os.chmod("common", 0o1777)
+    second("DELETE", "/common/k", query={"uploadId": stranger.begin_upload("/common/k")}).expect(403)
+
+
 def urls():
     """Presigned URLs as the SDKs make them."""
     def put(query, headers=None):

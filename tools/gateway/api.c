@@ -83,11 +83,13 @@ bool api_expects_other_owner(const struct api_call *c, const char *header,
 	       uid != bucket->uid;
 }
 
-enum fault api_find_upload(struct api_call *c)
+enum fault api_find_upload(struct api_call *c, upload_may_fn *may)
 {
 	enum vs_err err = upload_open(&c->actor, c->bucket.id,
 				      request_param(&c->request, "uploadId"), &c->upload);
 
+	if (!err)
+		err = may(&c->actor, &c->upload);
 	if (err == VS_ERR_NOENT || (!err && strcmp(c->upload.key, c->request.key) != 0))
 		return FAULT_NO_UPLOAD;
 	return api_fault(c, err);

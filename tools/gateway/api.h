@@ -139,7 +139,7 @@ enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **ke
 bool api_expects_other_owner(const struct api_call *c, const char *header,
 			     const struct vfs_attr *bucket);
 /* Set c->upload to that of the parameter uploadId. */
-enum fault api_find_upload(struct api_call *c);
+enum fault api_find_upload(struct api_call *c, upload_may_fn *may);
 /* value is that of the header or parameter `name`.  If it is NULL, *out stays as it is. */
 enum fault api_number(struct api_call *c, const char *name, const char *value, uint64_t *out);
 /* The same for the size of a page, which is at most API_PAGE_MAX, and is that by default. */

@@ -442,15 +442,19 @@ static enum vs_err VS_MUST_USE put_uploads(struct page *p, const char *after_id)
 	s->page = p;
 	s->after_id = after_id;
 	err = upload_each(&c->actor, c->bucket.id, select_upload, s);
-	for (uint32_t n = 0; !err && n < s->count && n < p->max; n++)
-		put_upload(p, &s->item[s->order[n]]);
+	for (uint32_t n = 0; !err && n < s->count && n < p->max; n++) {
+		const struct upload *u = &s->item[s->order[n]];
+
+		err = upload_may_list(&c->actor, u, p->prefix);
+		put_upload(p, u);
+	}
 	p->more = p->max && s->count > p->max;
 	if (p->more) {
 		put_marker(p, "NextKeyMarker", s->item[s->order[p->max - 1]].key);
 		text_xml(&c->reply.body, "NextUploadIdMarker", s->item[s->order[p->max - 1]].id);
 	}
 	free(s);
-	return err ? err : p->err;
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err ? err : p->err;
 }
 
 enum fault api_list_uploads(struct api_call *c)

@@ -182,7 +182,7 @@ enum fault api_begin_part(struct api_call *c)
 	enum fault fault = part_number(c, &(uint32_t){0});
 
 	if (!fault)
-		fault = api_find_upload(c);
+		fault = api_find_upload(c, upload_may_continue);
 	if (fault)
 		return fault;
 	if (c->growing_upload)

@@ -91,7 +91,7 @@ enum fault api_create_upload(struct api_call *c)
 
 enum fault api_abort_upload(struct api_call *c)
 {
-	enum fault fault = api_find_upload(c);
+	enum fault fault = api_find_upload(c, upload_may_abort);
 	enum vs_err err = fault ? VS_OK : upload_end(&c->actor, &c->upload);
 
 	c->reply.status = 204;
@@ -125,7 +125,7 @@ enum fault api_list_parts(struct api_call *c)
 	if (!fault)
 		fault = api_number(c, "part-number-marker", request_param(r, "part-number-marker"),
 				   &after);
-	if (fault || (fault = api_find_upload(c)))
+	if (fault || (fault = api_find_upload(c, upload_may_list_parts)))
 		return fault;
 	last = number = after < UPLOAD_PARTS_MAX ? (uint32_t)after : UPLOAD_PARTS_MAX;
 	while (!(err = upload_next_part(&c->actor, &c->upload, &number, &v)) && count++ < max)
@@ -359,7 +359,7 @@ static bool is_complete(struct api_call *c, struct version *out)
 static enum fault complete(struct api_call *c, const struct document_parts *parts,
 			   struct version *out)
 {
-	enum fault fault = api_find_upload(c);
+	enum fault fault = api_find_upload(c, upload_may_continue);
 
 	if (!fault)
 		fault = put_object(c, parts, out);
@@ -367,7 +367,7 @@ static enum fault complete(struct api_call *c, const struct document_parts *part
 	if (!fault)
 		return fault;
 	/* An abort or another attempt may have overtaken this one, and have deleted the parts. */
-	if (fault != FAULT_NO_UPLOAD && api_find_upload(c) != FAULT_NO_UPLOAD)
+	if (fault != FAULT_NO_UPLOAD && api_find_upload(c, upload_may_continue) != FAULT_NO_UPLOAD)
 		return fault;
 	if (fault_text(fault)->status >= 500 && c->cause != VS_ERR_NODATA &&
 	    c->cause != VS_ERR_STALE)

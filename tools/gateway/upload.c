@@ -79,13 +79,11 @@ static enum vs_err VS_MUST_USE load(struct actor *a, const char *name, struct up
 	return VS_OK;
 }
 
-static enum vs_err VS_MUST_USE load_own(struct actor *a, const char *name, struct upload *out)
+static enum vs_err VS_MUST_USE load_running(struct actor *a, const char *name, struct upload *out)
 {
-	enum vs_err err = load(a, name, out);
+	const enum vs_err err = load(a, name, out);
 
-	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
-	return actor_may(a, &out->dir, VFS_MAY_READ | VFS_MAY_WRITE);
+	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
 }
 
 enum vs_err upload_open(struct actor *a, uint64_t bucket, const char *id, struct upload *out)
@@ -95,7 +93,7 @@ enum vs_err upload_open(struct actor *a, uint64_t bucket, const char *id, struct
 	if (strlen(id) != UPLOAD_ID_LEN)
 		return VS_ERR_NOENT;
 	(void)dir_name(bucket, id, name);
-	return load_own(a, name, out);
+	return load_running(a, name, out);
 }
 
 /* Change name, which may be a prefix of one, to that of the next upload.  VS_ERR_END. */
@@ -122,13 +120,70 @@ enum vs_err upload_each(struct actor *a, uint64_t bucket,
 
 	(void)dir_name(bucket, "", name);
 	while (!(err = next_name(a, name)) && bytes_starts(bytes_text(name), prefix)) {
-		err = load_own(a, name, &u);
+		err = load_running(a, name, &u);
 		if (!err)
 			each(arg, &u);
-		else if (err != VS_ERR_NOENT && err != VS_ERR_ACCES)
+		else if (err != VS_ERR_NOENT)
 			return err;
 	}
 	return err == VS_ERR_END ? VS_OK : err;
+}
+
+/* The directory that holds key, or the one that a completion would make for it. */
+static enum vs_err VS_MUST_USE find_parent(struct actor *a, const struct upload *u,
+					   struct bytes key, struct vfs_attr *out)
+{
+	char umask[8] = "022";
+	struct path p;
+	enum vs_err err = path_resolve(a, u->bucket, key, &p);
+
+	if (err && err != VS_ERR_NOTDIR && err != VS_ERR_ILSEQ)
+		return err;
+	*out = p.has_parent ? p.dir : u->dir;
+	if (p.has_parent)
+		return VS_OK;
+	err = vfs_getxattr(a->fs, u->dir.id, bytes_text(META_HEADER_PREFIX UPLOAD_UMASK_HEADER),
+			   umask, sizeof umask - 1, &(size_t){0});
+	out->mode = S_IFDIR | (0777 & ~(uint32_t)strtoul(umask, NULL, 8));
+	if (p.dir.mode & S_ISGID)
+		out->gid = p.dir.gid;
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+enum vs_err upload_may_continue(struct actor *a, const struct upload *u)
+{
+	return actor_may(a, &u->dir, VFS_MAY_READ | VFS_MAY_WRITE);
+}
+
+enum vs_err upload_may_list(struct actor *a, const struct upload *u, const char *prefix)
+{
+	const char *slash = strrchr(prefix, '/');
+	const size_t known = slash ? (size_t)(slash + 1 - prefix) : 0;
+	enum vs_err err = VS_OK;
+	struct vfs_attr dir;
+
+	if (!upload_may_continue(a, u))
+		return VS_OK;
+	for (struct bytes key = bytes_text(u->key); !err && key.len > known; key = path_parent(key))
+		if (!(err = find_parent(a, u, key, &dir)))
+			err = actor_may(a, &dir, VFS_MAY_READ);
+	return err;
+}
+
+enum vs_err upload_may_list_parts(struct actor *a, const struct upload *u)
+{
+	return upload_may_list(a, u, u->key);
+}
+
+enum vs_err upload_may_abort(struct actor *a, const struct upload *u)
+{
+	struct vfs_attr dir;
+	enum vs_err err;
+
+	if (!upload_may_continue(a, u))
+		return VS_OK;
+	err = find_parent(a, u, bytes_text(u->key), &dir);
+	return err ? err : actor_may_rename(a, &dir, &u->dir);
 }
 
 void upload_keep_alive(struct actor *a, uint64_t dir)

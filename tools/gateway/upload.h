@@ -35,12 +35,24 @@ struct upload {
 /* Set all but u->dir, which this fills in. */
 enum vs_err VS_MUST_USE upload_create(struct actor *a, struct upload *u,
 				      const struct meta_headers *headers);
-/* id is untrusted.  VS_ERR_NOENT; VS_ERR_ACCES: it is another user's. */
+/* id is untrusted.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE upload_open(struct actor *a, uint64_t bucket, const char *id,
 				    struct upload *out);
-/* Call each for the user's uploads to the bucket, in the order of their ids. */
+/* Call each for all uploads to the bucket, in the order of their ids. */
 enum vs_err VS_MUST_USE upload_each(struct actor *a, uint64_t bucket,
 				    void (*each)(void *arg, const struct upload *u), void *arg);
+
+/*
+ * Only its user and root may continue an upload.  They may list and abort it, and so may whoever
+ * could list or delete the completed object.  VS_ERR_ACCES, _PERM; VS_ERR_NOENT: it has ended.
+ */
+typedef enum vs_err upload_may_fn(struct actor *a, const struct upload *u);
+enum vs_err VS_MUST_USE upload_may_continue(struct actor *a, const struct upload *u);
+enum vs_err VS_MUST_USE upload_may_list(struct actor *a, const struct upload *u,
+					const char *prefix);
+enum vs_err VS_MUST_USE upload_may_list_parts(struct actor *a, const struct upload *u);
+enum vs_err VS_MUST_USE upload_may_abort(struct actor *a, const struct upload *u);
+
 /* Restart the expiry of the upload with this directory.  A failure only leaves it as it was. */
 void upload_keep_alive(struct actor *a, uint64_t dir);
 /* For the put that ends it instead.  That fails with VS_ERR_NODATA if it has ended already. */
