@@ -59,6 +59,8 @@ cl_await_health d1 healthy
 
 cp clientAuth.crt bundle
 cl_await_health d1 'cannot be verified'
+echo text >bundle
+cl_await_health d1 'holds no certificate'
 
 cp clientAuth.crt serverAuth.crt
 cp clientAuth.key serverAuth.key

@@ -450,7 +450,11 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 	if (r->curl)
 		give_handle(r->s3, r->curl);
 	curl_slist_free_all(headers);
-	if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+	if (code == CURLE_SSL_CACERT_BADFILE)
+		return fail(VS_ERR_TIER_REFUSED, why,
+			    "the TLS certificate of the server cannot be verified: the CA file "
+			    "(AWS_CA_BUNDLE or ca_bundle) is unreadable or holds no certificate");
+	if (code == CURLE_PEER_FAILED_VERIFICATION)
 		return fail(VS_ERR_TIER_REFUSED, why,
 			    "the TLS certificate of the server cannot be verified%s",
 			    certificate_advice(r->verify_result));
