@@ -539,6 +539,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->backups.outdated = out->state.mode != TIER_NONE && tier_backup_is_outdated(t);
 	out->copy = out->state.mode != TIER_NONE && tier_is_copy(t);
 	if (out->detached) {
+		out->rotating = out->backups.old_key_count != 0; /* none is renewed */
 		if (*t->config.attachment == TIER_ATTACHMENT_IGNORED && *t->config.address.url)
 			snprintf(out->error, sizeof out->error,
 				 "tier= has no effect after a detach; start without it, or again "

@@ -389,7 +389,8 @@ enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t numbe
 static void key_status(struct tier *t, const struct tier_state *st, const struct catalog *c,
 		       struct tier_backup_status *out)
 {
-	const uint64_t first = first_with_sole_key(t, st);
+	const bool is_own = st->key[0].id == keyring_id(t->config.keys, 0);
+	const uint64_t first = is_own ? first_with_sole_key(t, st) : UINT64_MAX;
 	uint64_t recorded;
 
 	for (uint32_t i = 0; i < c->count; i++)

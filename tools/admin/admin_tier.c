@@ -41,12 +41,16 @@ static void print_backups(const struct admin_frame *f)
 
 static void print_old_keys(const struct admin_frame *f)
 {
-	struct admin_field backups;
+	struct admin_field backups, state;
 
 	/* A daemon of an earlier release does not know. */
 	if (admin_find(bytes_of(f->buf, f->len), "tier_stale_backups", ADMIN_NUMBER, &backups))
 		return;
-	if (admin_number(f, "tier_other_key_node"))
+	if (admin_number(f, "tier_rotating") &&
+	    !strcmp(admin_text(f, "tier_state", &state), "detached"))
+		puts("  older keys   needed for the metadata backups, until they expire or are "
+		     "dropped");
+	else if (admin_number(f, "tier_other_key_node"))
 		printf("  older keys   needed: node %" PRIu64 " has another first key\n",
 		       admin_number(f, "tier_other_key_node"));
 	else if (admin_number(f, "tier_appended_key"))

@@ -440,11 +440,11 @@ void restart_tier_status(const struct admin_commands *c, struct tier_status *out
 	struct objstore_address *address = &out->state.address;
 
 	replica_tier_status(c->replica, out);
-	if (!c->config || out->state.mode != TIER_ACTIVE)
+	if (!c->config || out->state.mode == TIER_NONE || (out->detached && !out->backups.count))
 		return;
 	out->rotating |=
 		out->other_key_node || restart_has_appended_key(c) || restart_changes_key(c);
-	if (strcmp(c->config->tier.url, address->url) != 0)
+	if (out->state.mode != TIER_ACTIVE || strcmp(c->config->tier.url, address->url) != 0)
 		return;
 	*address = c->config->tier;
 	if (!*address->region)
