@@ -281,6 +281,24 @@ static const char *check_addresses(const struct admin_commands *c, char text[RES
 	return c->client ? explain(restart_check_seeds(c), text) : NULL;
 }
 
+/* A new worker ignores the options of a former tier, but a new mount does not. */
+static const char *check_former_tier(const struct admin_commands *c, const struct tier_state *tier)
+{
+	const struct config *given = c->config;
+
+	if (tier->mode == TIER_NONE && *given->tier_key && !*given->tier.url &&
+	    !given->cluster.node)
+		return "the tier is gone, so the next start must omit tier-key=";
+	if (tier->mode != TIER_ACTIVE && c->uploads.refuses_start)
+		return "the detached tier's bucket refuses access, so the next start must omit the "
+		       "tier options";
+	/* Another member may have attached a new one since. */
+	if (tier->mode != TIER_NONE && *given->tier.url &&
+	    strcmp(given->tier.url, tier->address.url) != 0)
+		return "tier= names another bucket than the one that the store uses";
+	return NULL;
+}
+
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier,
 			     char text[RESTART_TEXT_MAX])
 {
@@ -291,6 +309,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
 	if (!obstacle)
 		obstacle = check_bind_mounts(c);
+	if (!obstacle && tier)
+		obstacle = check_former_tier(c, tier);
 	if (!obstacle)
 		obstacle = restart_check_program();
 	if (!obstacle && supervised_program_has_failed())
@@ -490,6 +510,8 @@ static void check_setup(struct admin_commands *c, const struct tier_status *tier
 	store_stop_if_overwritten(c->store);
 	if (c->dials_fail || is_thorough)
 		(void)restart_lookup_step(c, timed_out);
+	if (is_thorough && tier->detached && *c->config->tier.url)
+		upload_check_detached(&c->uploads, c->store, &c->config->tier);
 	c->failing_steps = *tier->error || is_tier_unproven(c) ? c->failing_steps + 1 : 0;
 	if (node && (c->had_obstacle || is_thorough))
 		c->had_obstacle = restart_obstacle(c, &tier->state, text) != NULL;

@@ -118,6 +118,18 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->has_result = true;
 }
 
+void upload_check_detached(struct upload_check *u, struct store *s,
+			   const struct objstore_address *given)
+{
+	struct tier_config config = {.address = *given, .timeout_ms = TIMEOUT_MS, .open = s3_open};
+	char why[OBJSTORE_WHY_MAX];
+	const atomic_bool stop = false;
+
+	if (!*config.address.region)
+		s3_default_region(config.address.region, sizeof config.address.region);
+	u->refuses_start = tier_check_bucket(s, &config, &stop, why) == VS_ERR_TIER_REFUSED;
+}
+
 bool upload_check_is_pending(const struct upload_check *u, const struct tier_status *tier)
 {
 	return !u->has_result && tier->state.mode == TIER_ACTIVE && !*tier->error;

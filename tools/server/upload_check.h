@@ -22,6 +22,7 @@ struct upload_check {
 	enum upload_probe probe[UPLOAD_CHECK_FOLDERS];
 	_Atomic(const char *) problem; /* why uploads fail, as a static text; or NULL */
 	atomic_bool expires, has_result;
+	atomic_bool refuses_start;            /* see upload_check_detached */
 	_Atomic uint64_t began_ns;            /* the first check */
 	_Atomic int64_t certificate_expiry_s; /* see s3_overdue_certificate_s */
 };
@@ -29,6 +30,9 @@ struct upload_check {
 /* Ask the bucket if that is due, which may block for seconds. */
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier,
 		       bool may_upload);
+/* A start checks the bucket of tier= even after a detach.  Do as it does, which may block. */
+void upload_check_detached(struct upload_check *u, struct store *s,
+			   const struct objstore_address *given);
 /* Whether the bucket is in use, but has not been checked since the start. */
 bool upload_check_is_pending(const struct upload_check *u, const struct tier_status *tier);
 /* Wait for that check, during its first seconds. */
