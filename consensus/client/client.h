@@ -41,6 +41,7 @@ struct client_memory {
 	_Atomic uint32_t seen_copy, members_copy;
 	struct wire_position seen[2];
 	struct membership members[2];
+	uint32_t position; /* of the address that was dialed last; only a hint */
 };
 
 struct client_config {

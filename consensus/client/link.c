@@ -331,7 +331,7 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 static void *receiver_main(void *arg)
 {
 	struct client *c = arg;
-	struct search search = {0};
+	struct search search = {.position = c->cfg.memory ? c->cfg.memory->position : 0};
 
 	mutex_lock(&c->mutex);
 	while (!c->stop) {
@@ -340,6 +340,8 @@ static void *receiver_main(void *arg)
 		enum vs_err err;
 
 		search.position %= list_addresses(c, list);
+		if (c->cfg.memory)
+			c->cfg.memory->position = search.position;
 		snprintf(address, sizeof address, "%s", list[search.position]);
 		mutex_unlock(&c->mutex);
 		err = use_member(c, address, why);
