@@ -28,6 +28,7 @@ struct node_space {
 	bool is_shared, caught_up;
 	/* Since when, or when last; 0: not. */
 	uint64_t blocked_ms, squeezed_ms, failed_transfer_ms;
+	uint32_t doubt_ms; /* after squeezed_ms, in which the store itself may be the cause */
 };
 
 struct node_space *node_space_new(void)
@@ -161,7 +162,7 @@ static bool has_lasted(const struct node *n, uint64_t since_ms, uint64_t ms) REQ
 
 bool node_space_is_squeezed(const struct node *n)
 {
-	return has_lasted(n, n->space->squeezed_ms, SQUEEZED_MS);
+	return has_lasted(n, n->space->squeezed_ms, n->space->doubt_ms);
 }
 
 bool node_space_has_shrunk(const struct node *n)
@@ -348,6 +349,8 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 
 	if (share >= s->squeezed + disk->segment_bytes / 2)
 		s->squeezed_ms = 0;
+	if (!s->squeezed_ms) /* the first measurement is compared with none of this run */
+		s->doubt_ms = s->share ? SQUEEZED_MS : 0;
 	if (!s->share && disk->disk_free_bytes < NO_BYTES)
 		s->share = disk->disk_bytes;
 	else if (!s->share || (!full && has_room && !s->squeezed_ms))

@@ -694,6 +694,23 @@ static void free_disk(uint32_t id)
 	OK(env->ops->unlink(env, "other"));
 }
 
+static void F56_the_restart_of_a_filled_node_fails_no_write(void **state)
+{
+	(void)state;
+	begin(1, 600000);
+	env_mem_set_capacity(mesh_disk(g.m, 2), 48 * MIB);
+	put_many(3, 20);
+	run(2);
+	mesh_stop(g.m, 2);
+	fill_disk(2, 0);
+	mesh_start(g.m, 2);
+	for (uint32_t second = 0; second < 5; second++) {
+		run(1);
+		put_many(3, 1);
+	}
+	mesh_free(g.m);
+}
+
 /* On the leader and on a follower; to the last byte, nearly so, and while the node is stopped. */
 static void F56_foreign_fill_leaves_the_node_out(void **state)
 {
@@ -830,6 +847,7 @@ int main(void)
 		cmocka_unit_test(stalled_transfer_makes_way_for_another),
 		cmocka_unit_test(caught_up_node_still_votes_after_a_crash),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
+		cmocka_unit_test(F56_the_restart_of_a_filled_node_fails_no_write),
 		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),
