@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
 # It keeps its version although the file is overwritten and its packs become garbage.
-# rclone's HEAD gets the true MD5, none, or 503.
+# rclone's HEAD gets the true MD5 or 503.
 # The tier is the S3 endpoint of another store.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
@@ -207,10 +207,9 @@ done
 vs_expect 0 meta-sha curl -sSI --noproxy '*' "http://$IP:9001/files/proved"
 vs_expect 0 'md5:' signed_head large -A '' # s3cmd
 echo more | gzip >>"$MNT/files/encoded.longer"
-for name in encoded encoded.longer; do
-	vs_expect 0 'content-encoding: gzip' signed_head "$name" -A rclone/v1.60.1
-done
-vs_expect 0 'content-encoding: br' signed_head brotli -A rclone/v1.60.1
+vs_expect 0 'content-encoding: gzip' signed_head encoded -A rclone/v1.60.1
+vs_expect 0 'content-encoding: gzip' signed_head encoded.longer
+vs_expect 0 'content-encoding: br' signed_head brotli
 vs_expect 0 'HTTP/1.1 200' signed_head decoded -A rclone/v1.60.1
 has_only_time decoded "$T/out"
 
@@ -218,13 +217,9 @@ has_only_time decoded "$T/out"
 for name in unhashed appended unproved uninspected; do
 	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A ''
 	! grep -qi x-amz-meta "$T/out" || fail "$name has metadata without a proof: $(cat "$T/out")"
-done
-for name in unhashed appended; do
-	vs_expect 0 "x-amz-meta-mtime: $(stat -c %Y "$MNT/files/$name")" signed_head "$name" -A rclone/v1.60.1
-	! grep -qi md5chksum "$T/out" || fail "$name has an invented MD5: $(cat "$T/out")"
+	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A rclone/v1.60.1
 done
 for name in unproved uninspected; do
-	vs_expect 0 'HTTP/1.1 503' signed_head "$name" -A rclone/v1.60.1
 	vs_expect 0 'HTTP/1.1 503' curl -sSI --noproxy '*' "http://$IP:9001/files/$name"
 done
 vs_expect 0 'HTTP/1.1 304' signed_head unproved -H 'If-None-Match: *'

@@ -281,20 +281,8 @@ static void put_md5(struct api_call *c, const char *name, const char *md5)
 }
 
 /*
- * rclone ignores a failed HEAD and takes the present time for the file's, so move --update would
- * delete a newer source.  It gets no placeholder either: it would store that, and delete copies
- * that fail its check.
- */
-static bool goes_without_md5(const char *header, enum vs_err err)
-{
-	return !strcmp(header, META_RCLONE_MD5) &&
-	       (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED ||
-		err == VS_ERR_CORRUPT_CHUNK);
-}
-
-/*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  So it gets the MD5 if that can be had.  Others are spared the
+ * of one size for equal.  So it gets the MD5 or an error.  Others are spared the
  * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
  */
 enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
@@ -315,8 +303,6 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
 		return FAULT_NONE;
 	err = api_md5(c, 0, md5);
-	if (!is_withheld && goes_without_md5(name, err))
-		return FAULT_NONE;
 	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, META_S3CMD_ATTRS))
