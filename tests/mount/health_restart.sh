@@ -162,6 +162,7 @@ await_health
 # Its metadata backup keeps the detached tier, so the option has no effect.
 vs_expect 0 detached vs_admin tier detach
 await_health
+vs_expect 0 'neither renewed nor checked' vs_admin health --json
 vs_unmount
 vs_mount "identity=identity,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key"
 vs_expect 3 'tier= has no effect' vs_admin health

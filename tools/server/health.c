@@ -484,6 +484,10 @@ static void check_bucket(const struct health_facts *f, struct health *h)
 /* A store without a schedule works as configured, so this is no alarm. */
 static const char *backup_note(const struct health_facts *f)
 {
+	if (f->tier && f->tier->state.mode == TIER_DETACHED)
+		return "the tier is detached: what remains in the bucket is neither renewed nor "
+		       "checked, "
+		       "also by scrub and fsck; make ordinary backups";
 	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups ||
 	    !answers_for_backups(f->tier))
 		return NULL;
