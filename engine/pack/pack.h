@@ -13,6 +13,7 @@
  *                           Bits 30 and 31 of the pack length are its form.  With frames, their
  *                           table and any cipher header precede the chunks.
  *   'Y' 'k' node64          u64 id of the first key that this node has
+ *   'Y' 'K' node64          u64 the same, recorded ahead of a change
  *   'Y' 'd' pack id         u64 time at which the pack became garbage
  *   'Y' 'm' nonce64         u64 epoch: this store may have written that owner marker
  *   'Y' 'a' node64          u64 time of the detach for which this node has all data
@@ -69,6 +70,7 @@ enum tier_record {
 	TIER_FAILING = 'F',
 	TIER_GRANT = 'G',
 	TIER_INTERVAL = 'J',
+	TIER_NEXT_KEY = 'K',
 	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',

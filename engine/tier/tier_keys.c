@@ -133,17 +133,20 @@ static enum vs_err announce(struct tier *t, const struct tier_state *st)
 {
 	const uint64_t own = keyring_id(t->config.keys, 0);
 	uint64_t recorded = 0;
-	struct txn txn;
 	enum vs_err err = tier_number_or_zero(t->store, TIER_KEY, t->group.self, &recorded);
 
 	if (err || recorded == own || !t->group.members)
 		return err;
-	txn_init(&txn);
-	tier_number_put(&txn, TIER_KEY, t->group.self, own);
-	err = tier_commit(t, &txn, st, NULL);
-	/* A start reads the record before it applies the log. */
-	return err || !st->key[0].id || own == st->key[0].id ? err
-							     : store_checkpoint(t->store, NULL);
+	/*
+	 * The others may retire the old key as soon as they see TIER_KEY.  A start after a crash
+	 * checks the keys before it applies the log, so a checkpoint must name the new one by then.
+	 */
+	if (st->key[0].id && (recorded || own != st->key[0].id)) {
+		err = tier_commit_number(t, NULL, TIER_NEXT_KEY, t->group.self, own);
+		if (!err)
+			err = store_checkpoint(t->store, NULL);
+	}
+	return err ? err : tier_commit_number(t, NULL, TIER_KEY, t->group.self, own);
 }
 
 bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring *keys)
@@ -151,8 +154,10 @@ bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring 
 	struct tier_state st;
 	uint64_t announced;
 
-	return !tier_state_get(s, NULL, &st) && st.key[0].id &&
-	       !tier_number_get(s, TIER_KEY, node, &announced) && announced &&
+	if (tier_number_get(s, TIER_NEXT_KEY, node, &announced) &&
+	    tier_number_get(s, TIER_KEY, node, &announced))
+		return false;
+	return !tier_state_get(s, NULL, &st) && st.key[0].id && announced &&
 	       announced != st.key[0].id && keyring_has(keys, announced);
 }
 

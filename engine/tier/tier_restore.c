@@ -329,8 +329,8 @@ static enum vs_err drop_key(void *txn, struct bytes key, struct bytes value)
 /* The nodes of the original are gone, and their ids may be used again. */
 static enum vs_err forget_nodes(struct store *s, struct txn *txn)
 {
-	static const enum tier_record records[] = {TIER_ACK, TIER_HANDOVER, TIER_KEY,
-						   TIER_RETENTION, TIER_STAMP};
+	static const enum tier_record records[] = {TIER_ACK,      TIER_HANDOVER,  TIER_KEY,
+						   TIER_NEXT_KEY, TIER_RETENTION, TIER_STAMP};
 	enum vs_err err = VS_OK;
 
 	for (size_t i = 0; !err && i < sizeof records / sizeof *records; i++) {

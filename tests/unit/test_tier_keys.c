@@ -333,6 +333,28 @@ static void a_rotation_begins_when_the_last_member_agrees(void **state)
 	assert_false(status(&a).rotating);
 }
 
+static void a_member_that_crashes_while_it_agrees_starts_with_the_new_key(void **state)
+{
+	(void)state;
+	upgraded = true;
+	use_keys(key_a, &pair);
+	rounds(&a, 1);
+	other_member_has(key_a);
+	rounds(&a, 2);
+	use_keys(b_then_a, &pair);
+	rounds(&a, 2);
+	/* Its checkpoint is from before the announcement. */
+	ok(tier_commit_number(a.tier, NULL, TIER_KEY, 1, keyring_id(key_a, 0)));
+	assert_true(tier_may_have_rotated(a.store, 1, key_b));
+
+	rounds(&a, 1);
+	use_keys(key_a, &pair);
+	rounds(&a, 1);
+	assert_false(tier_may_have_rotated(a.store, 1, key_b));
+	put_record(FIXTURE_BYTES(NEXT_KEY_1_KEY), FIXTURE_BYTES(NEXT_KEY_1_VALUE));
+	assert_true(tier_may_have_rotated(a.store, 1, key_b));
+}
+
 static void only_a_key_added_after_the_rotation_counts_as_appended(void **state)
 {
 	(void)state;
@@ -462,6 +484,7 @@ int main(void)
 		KEY_TEST(spare_keys_and_absent_members_are_not_reported),
 		KEY_TEST(small_packs_are_merged_and_a_detach_decrypts),
 		KEY_TEST(a_rotation_begins_when_the_last_member_agrees),
+		KEY_TEST(a_member_that_crashes_while_it_agrees_starts_with_the_new_key),
 		KEY_TEST(no_pack_is_written_that_a_member_cannot_read),
 		cmocka_unit_test(every_part_of_a_mixed_pack_reads_back),
 	};
