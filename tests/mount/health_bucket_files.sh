@@ -40,7 +40,9 @@ back_up
 chmod -R g+r d1
 back_up
 cl_stop 1
+echo role_arn=other >>credentials
 cl_launch 1 "$tier"
+cl_logged 1 'role_arn in the AWS profile'
 back_up
 
 for file in credentials bundle; do

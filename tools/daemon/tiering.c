@@ -104,10 +104,14 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 	char reason[OBJSTORE_WHY_MAX] = "";
 	struct tier_config config;
 	struct tier_state st;
+	const char *ignored = tiering_is_used(c, s) ? s3_ignored_setting() : NULL;
 	enum vs_err err;
 
 	if (tiering_check_keys(c, keys, s, why))
 		return false;
+	if (ignored)
+		logfile(LOG_ID_TIER,
+			"%s in the AWS profile is not supported; only its keys are used", ignored);
 	/* A mount that is in use goes on: its tier may have changed, and a refusal is an outage. */
 	if (!*c->tier.url || supervised_resumes())
 		return true;

@@ -23,6 +23,8 @@ bool s3_any_file(bool (*test)(const char *path, const char *arg), const char *ar
 
 /* What this machine lacks for a request to the endpoint, as a static text; or NULL. */
 const char *s3_obstacle(const char *endpoint);
+/* The name of a setting for credentials that the profile has in vain; or NULL. */
+const char *s3_ignored_setting(void);
 
 /* Changes when the credentials do. */
 uint64_t s3_credentials_hash(void);

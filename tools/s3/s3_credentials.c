@@ -154,12 +154,15 @@ bool s3_ca_file(char *out, size_t cap)
 	return true;
 }
 
-static const char *unsupported_setting(void)
+const char *s3_ignored_setting(void)
 {
 	static const char *const names[] = {"role_arn", "credential_process", "sso_session",
 					    "sso_start_url"};
 	char value[64];
 
+	s3_read_environment();
+	if (variable("AWS_ACCESS_KEY_ID", NULL) || variable("AWS_SECRET_ACCESS_KEY", NULL))
+		return NULL;
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
 		if (read_setting(names[i], value, sizeof value))
 			return names[i];
@@ -201,7 +204,7 @@ enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 	copy_variable("AWS_ACCESS_KEY_ID", out->key, sizeof out->key);
 	copy_variable("AWS_SECRET_ACCESS_KEY", out->secret, sizeof out->secret);
 	copy_variable("AWS_SESSION_TOKEN", out->token, sizeof out->token);
-	out->ignored = *out->key || *out->secret ? NULL : unsupported_setting();
+	out->ignored = s3_ignored_setting();
 	for (uint32_t config = 0; config < 2 && !*out->key && !*out->secret; config++) {
 		const char *cause;
 
