@@ -110,6 +110,7 @@ enum vs_err VS_MUST_USE tier_step_watch(struct tier *t, bool *more);
 struct tier_backup_status {
 	uint64_t count;     /* of complete metadata backups */
 	uint64_t damaged;   /* further ones, whose objects are missing or altered */
+	uint64_t replaced;  /* the same, but a later one is complete */
 	uint64_t undeleted; /* further ones, which have expired or failed */
 	uint64_t time_s;    /* of the newest; 0: there is none */
 	uint64_t age_s;     /* of the newest, or else of the tier */

@@ -419,6 +419,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count_unreplaced(&c) + newest_needs_faulty_garbage(t, &c);
+	out->replaced = catalog_count(&c, BACKUP_DAMAGED) - catalog_count_unreplaced(&c);
 	out->lacks_data = tier_backup_lacks_data(t, &c);
 	out->undeleted = catalog_count(&c, BACKUP_EXPIRED);
 	out->read_only = t->read_only;

@@ -70,11 +70,13 @@ DATA=$T/tiered
 vs_mount tier-backup=0
 vs_expect 0 detached vs_admin tier detach
 vs_expect 0 healthy vs_admin health
+vs_expect 0 'were not checked' vs_admin scrub
 vs_expect 0 'after a detach, tier drop-backups' vs_admin key delete another
 vs_expect 3 drop-backups vs_admin health
 
 # That also holds once the store looks like a copy.
 vs_unmount
+vs_expect 0 'were not checked' veristore-admin fsck "$DATA"
 chmod -R go-rwx "$DATA"
 vs_mount tier-backup=0,tier-grace=1
 vs_wait 60 sh -c "veristore-admin -s '$DATA' health --json | grep -q tier-shared" ||

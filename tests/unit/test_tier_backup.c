@@ -149,6 +149,7 @@ static void a_scrub_has_damaged_backups_replaced(void **state)
 		restore_whole(0);
 		discard(&b);
 		assert_int_equal(scrub_errors(), 0);
+		assert_int_equal(status(&a).backups.replaced, manifests() - 1);
 		a.tier->config.backup_keep_s = KEEP_S;
 		live(&a, KEEP_S + GRACE_S);
 		assert_int_equal(manifests(), 1);

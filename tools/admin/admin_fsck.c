@@ -200,6 +200,7 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 	const struct vs_progress p = {step, w};
 	struct store_scrub_result r = {.errors = 0};
 	char why[ADMIN_WHY_MAX] = "";
+	const char *gap;
 	enum vs_err err;
 
 	bar_init(&w->bar, "fsck");
@@ -210,6 +211,9 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 		say(w, r.first_error);
 	if (*why)
 		say(w, why);
+	gap = serve_tier_scrub_gap(tier);
+	if (gap)
+		admin_say("note: %s", gap);
 	w->unreachable_tier = *why != 0;
 	return *why ? VS_OK : err;
 }

@@ -67,7 +67,7 @@ static const char *verdict_of_others(const struct admin_frame *f)
 
 enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 {
-	struct admin_field first;
+	struct admin_field first, note;
 	struct admin_frame f;
 	char t[HUMAN_MAX];
 	enum admin_exit rc = admin_plain(c, argc, argv, &f);
@@ -89,6 +89,8 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 			words_line(stdout, "the first: %s", first.text);
 		admin_damaged_print(&f, "damaged file: ");
 		errors += others(&f, "scrub_errors", true);
+		if (*admin_text(&f, "scrub_note", &note))
+			admin_say("note: %s", note.text);
 	}
 	return errors ? ADMIN_FAILED : ADMIN_OK;
 }

@@ -35,6 +35,9 @@ static void print_backups(const struct admin_frame *f)
 		puts("  metadata     only dropped or failed backups, which are not deleted yet");
 	else
 		puts("  metadata     no backup in the bucket");
+	if (admin_number(f, "tier_replaced_backups"))
+		printf("  damaged      %" PRIu64 " of the earlier backups; not counted above\n",
+		       admin_number(f, "tier_replaced_backups"));
 	if (*admin_text(f, "tier_backup_error", &error))
 		words_line(stdout, "  backup error %s", error.text);
 }

@@ -40,6 +40,7 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 	admin_put_number(w, "tier_rotating", tier->rotating);
 	admin_put_number(w, "tier_other_key_node", tier->other_key_node);
 	admin_put_number(w, "tier_backup_time", tier->backups.time_s);
+	admin_put_number(w, "tier_replaced_backups", tier->backups.replaced);
 	admin_put_number(w, "tier_undeleted_backups", tier->backups.undeleted);
 	if (tier->backups.error)
 		admin_put_text(w, "tier_backup_error", tier_backup_error_text(tier->backups.error));
@@ -330,10 +331,30 @@ enum vs_err serve_tier_scrub(const struct admin_commands *c, const struct vs_pro
 			     struct store_scrub_result *result, struct writer *w, char *why)
 {
 	struct tier *t = replica_tier(c->replica);
+	const char *gap;
+	enum vs_err err;
 
-	return t ? serve_tier_explain(t,
-				      tier_scrub(t, progress, result, put_damaged,
-						 &(struct names){w, 0}),
-				      why)
-		 : VS_OK;
+	if (!t)
+		return VS_OK;
+	err = tier_scrub(t, progress, result, put_damaged, &(struct names){w, 0});
+	gap = serve_tier_scrub_gap(t);
+	if (gap)
+		admin_put_text(w, "scrub_note", gap);
+	return serve_tier_explain(t, err, why);
+}
+
+const char *serve_tier_scrub_gap(struct tier *t)
+{
+	struct tier_status s;
+
+	tier_status(t, &s);
+	if (s.state.mode == TIER_DETACHED)
+		return "the tier is detached, so its packs and metadata backups were not checked";
+	if (s.backups.count && (s.copy || s.state.rival))
+		return "the tier is shared, so its metadata backups were not checked";
+	if (s.backups.replaced)
+		return "earlier metadata backups are damaged; a later one has replaced them";
+	return s.backups.old_key_count ? "earlier metadata backups were checked only if their key "
+					 "is in the key file"
+				       : NULL;
 }

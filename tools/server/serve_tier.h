@@ -25,6 +25,8 @@ enum vs_err VS_MUST_USE serve_tier_scrub(const struct admin_commands *c,
 					 const struct vs_progress *progress,
 					 struct store_scrub_result *result, struct writer *w,
 					 char *why);
+/* What a clean tier_scrub does not vouch for, as a static text; or NULL. */
+const char *serve_tier_scrub_gap(struct tier *t);
 
 /* If err came from the object store, put its cause into why (ADMIN_WHY_MAX).  Returns err. */
 enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
