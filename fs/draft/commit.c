@@ -392,6 +392,18 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 	return guard_outcome(fs, i, err);
 }
 
+/* Until the ledger shows the commit, a crash without the redo log would count as a loss. */
+static void end_committed(struct fs *fs, struct inode *i)
+{
+	struct ledger_entry *log = i->redo;
+
+	i->redo = NULL;
+	data_end(fs, i);
+	if (log && i->handles)
+		fs->table.check(i);
+	redo_end(&log);
+}
+
 static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs_call *c,
 				      enum reach reach)
 {
@@ -418,7 +430,7 @@ static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs
 		name_settle(&fs->table, i);
 		i->aside = false;
 	}
-	data_end(fs, i);
+	end_committed(fs, i);
 	return VS_OK;
 }
 

@@ -36,7 +36,8 @@ struct file {
 	struct ledger_entry **v;
 	size_t count;
 	struct inode *i;
-	struct ledger_entry *redo; /* or NULL */
+	struct ledger_entry *redo;         /* or NULL */
+	const struct ledger_draft *logged; /* the rest of the draft that redo describes */
 	bool exists, unsaved, visible, empty, sealed;
 	bool is_new; /* see find_if_new */
 	struct object_raw raw;
@@ -66,7 +67,10 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	file->i->err = VS_ERR_LOST;
 	if (f->truncates)
 		file->i->truncator = h;
-	if (!f->logged)
+	/* The worker may have died after it had noted a change for only some of the handles. */
+	if (f->logged)
+		file->logged = &f->draft;
+	else if (f->unsaved && !f->empty)
 		redo_end(&file->redo);
 	file->unsaved |= f->unsaved;
 	file->visible |= f->visible;
@@ -170,7 +174,7 @@ static bool is_blank(const struct file *f)
 /* Build the draft again from its redo log.  False: its changes are lost. */
 static bool repeat_writes(struct fs *fs, struct file *f)
 {
-	struct ledger_draft was = f->v[0]->file.draft;
+	struct ledger_draft was = *f->logged;
 	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_LOST;
 
 	was.content = was.size = was.alloc_bytes = 0;
@@ -247,6 +251,8 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		err = VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = open_handle(fs, f, f->v[n]);
+	if (!f->logged)
+		redo_end(&f->redo);
 	if (!err && f->exists)
 		f->i->link_epoch = f->o.flags & OBJECT_LINK_EPOCH;
 	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(f)))) {

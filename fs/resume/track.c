@@ -75,8 +75,10 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->truncates = i->truncator == h;
 	if (empty || i->redo)
 		f->draft = describe(i, d);
-	f->empty = empty;
+	if (!is_unsaved(i)) /* before the log ceases to count */
+		f->unsaved = false;
 	f->logged = i->redo;
+	f->empty = empty;
 	f->visible = is_visible(i, d);
 	f->unsaved = is_unsaved(i);
 }

@@ -721,6 +721,32 @@ def removed_directory_stays():
     os.close(fd)
 
 
+def commit_until(name, end):
+    """The other descriptors widen the moment in which only some know of a change."""
+    fds = [os.open(name, os.O_RDWR) for _ in range(400)]
+    with mmap.mmap(fds[0], 0) as pages:
+        while not os.path.exists(end):
+            pages[:8] = stored = os.urandom(8)
+            pages.flush()
+    for fd in fds:
+        os.close(fd)
+    return stored
+
+
+def a_crash_around_a_commit_is_no_loss():
+    names = [os.path.abspath(str(n)) for n in range(3)]
+    for name in names:
+        put(name, bytes(4096))
+    writers = [helpers.apply_async(commit_until, (name, os.path.abspath("end"))) for name in names]
+    until(lambda: all(any(get(name)) for name in names))
+    for _ in range(10 * ROUNDS):
+        crash()
+        assert not status()["worker_lost_files"]
+    put("end", b"")
+    for name, writer in zip(names, writers):
+        assert writer.get(120) == get(other(name))[:8]
+
+
 def crashes_under_load():
     under_load(crash)
 
@@ -735,7 +761,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
-         restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on)
+         restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
