@@ -224,6 +224,8 @@ def harmless():
         assert s3.complete(path, upload, [b"x"]).all("Location") == [f"http://{ADDRESS}{path}"]
     token, = s3("GET", "/asked", query={"list-type": 2, "max-keys": 1}).all("NextContinuationToken")
     assert not token.isdigit() and s3.keys("/asked", **{"continuation-token": token}) == ["2"]
+    assert s3.keys("/asked", **{"continuation-token": "1"}) == ["2"]  # from release 0.3.0
+    s3("GET", "/asked", query={"list-type": 2, "continuation-token": "MVttaW5pb10="}).expect(400, "InvalidArgument")
 
 
 def forms():
@@ -635,6 +637,12 @@ def minio():
         os.setxattr("extended/k", "user.s3.x-amz-tagging", stored)
         reply = s3("HEAD", "/extended/k", headers={"x-amz-tagging-directive": "ACCESS"}).expect(200)
         assert (listed(s3)[1], reply.headers["x-amz-tagging"]) == (in_listing, in_header), stored
+    extract = {"x-minio-extract": "true"}
+    s3("GET", "/extended/k", headers=extract).expect(200)
+    s3("GET", "/extended/a.zip/k", headers=extract).expect(501)
+    s3("GET", "/extended", headers=extract, query={"list-type": 2, "prefix": "a.zip/"}).expect(501)
+    s3("GET", "/extended/k", query={"lambdaArn": "redact"}).expect(501)
+    s3("PUT", "/extended/k", headers={"x-minio-source-mtime": "2020-01-01T00:00:00Z"}).expect(501)
     for name in "live", "ready", "cluster":
         assert s3.send("GET", "/minio/health/" + name, b"ignored").expect(200).body == b""
     s3.send("GET", "/minio/health/other").expect(403)

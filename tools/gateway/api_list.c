@@ -315,6 +315,23 @@ enum fault api_list_objects(struct api_call *c)
 }
 
 /*
+ * Whether release 0.3.0, whose tokens are bare keys, can have ended a page there.  The token of
+ * another server must not pass for a key, or the listing would skip some.
+ */
+static bool may_be_old_token(const struct page *p)
+{
+	struct api_call *c = p->call;
+	const struct bytes key = bytes_text(p->after), prefix = bytes_text(p->prefix);
+	struct path path;
+
+	if (!meta_trusts_dates(&c->actor))
+		return true;
+	return bytes_starts(key, prefix) &&
+	       (listing_common_prefix(key, prefix, bytes_text(p->delimiter)) == key.len ||
+		(!path_resolve(&c->actor, c->bucket.id, key, &path) && path.found));
+}
+
+/*
  * A continuation token is the last key, percent-encoded.  Its first byte is always escaped, so that
  * no client takes it for a number or a boolean.
  */
@@ -328,7 +345,8 @@ enum fault api_list_objects_v2(struct api_call *c)
 
 	if (strcmp(param(c, "list-type"), "2") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "list-type");
-	if (!decode_after(&p, token ? token : ""))
+	if (!decode_after(&p, token ? token : "") ||
+	    (token && *token && *token != '%' && !may_be_old_token(&p)))
 		return api_refuse(c, FAULT_ARGUMENT, "continuation-token");
 	if (!*p.after && start)
 		p.after = start;

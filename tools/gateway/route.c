@@ -83,12 +83,26 @@ static const struct s3_header restricted_headers[] = {
 	{"checksum-type", "COMPOSITE FULL_OBJECT "},
 };
 
-static bool is_supported(const struct route *route, const struct s3_header *h)
+/* Without "x-minio-".  These read inside an archive, or set an object's date and ETag. */
+static bool asks_for_minio_feature(const struct request *r, const char *name, const char *value)
+{
+	const char *prefix = request_param(r, "prefix");
+
+	if (!strcmp(name, "extract"))
+		return !strcmp(value, "true") &&
+		       strstr(*r->key || !prefix ? r->key : prefix, ".zip/");
+	return *value && request_word_in("source-mtime source-etag ", name);
+}
+
+static bool is_supported(const struct route *route, const struct request *r,
+			 const struct s3_header *h)
 {
 	const char *name = h->name;
 
 	if (request_word_in("if-modified-since if-unmodified-since ", name))
 		return request_word_in("GET HEAD ", route->method);
+	if (!strncmp(name, "x-minio-", 8))
+		return !asks_for_minio_feature(r, name + 8, h->value);
 	if (strncmp(name, "x-amz-", 6) != 0)
 		return strcmp(name, "content-range") != 0;
 	name += 6;
@@ -137,9 +151,9 @@ static bool takes(const struct route *route, const struct request *r, const stru
 {
 	const char *absent = api_absent_feature(r);
 
-	/* Pages add any parameter to a link.  These two select operations that have no route. */
+	/* Pages add any parameter to a link.  These select operations that have no route. */
 	if (route->run == api_get_object)
-		return !request_word_in("annotation torrent ", p->name);
+		return !request_word_in("annotation lambdaArn torrent ", p->name);
 	if (absent && !strcmp(p->name, absent))
 		return route->flags & ROUTE_ABSENT;
 	if (request_word_in(route->params, p->name) ||
@@ -166,7 +180,7 @@ enum fault route_find(const struct request *r, const struct route **out, const c
 	}
 	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++) {
 		*culprit = h->name;
-		if (!is_supported(route, h))
+		if (!is_supported(route, r, h))
 			return FAULT_NOT_IMPLEMENTED;
 	}
 	*culprit = NULL;
