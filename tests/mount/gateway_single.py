@@ -1548,6 +1548,9 @@ def upload_ends():
     live = status("live_bytes")
     for _ in range(2):
         s3.complete("/uploads/d/big", upload, PARTS, headers={"if-none-match": "*"}).expect(200)
+    for others in PARTS[:2], PARTS[::-1]:
+        s3.complete("/uploads/d/big", upload, others).expect(404, "NoSuchUpload")
+    s3.complete("/uploads/d/big", upload, PARTS, headers={"x-amz-mp-object-size": 1}).expect(400)
     s3("PUT", "/uploads/copy", headers={"x-amz-copy-source": "uploads/d/big"}).expect(200)
     assert status("live_bytes") - live < 2 * MIB
     assert read("uploads/d/big") == read("uploads/copy") == b"".join(PARTS)

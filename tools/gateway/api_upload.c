@@ -262,17 +262,17 @@ static enum fault combine_crcs(struct api_call *c, const struct document_parts *
 }
 
 /* What the headers say about the whole object.  A composite checksum may lack its suffix. */
-static enum fault check_whole(struct api_call *c)
+static enum fault check_whole(struct api_call *c, const struct digest *d, uint64_t real_size)
 {
 	const struct request *r = &c->request;
 	const char *type = request_header(r, "x-amz-checksum-type");
-	const struct sum *sum = &c->digest.sum;
+	const struct sum *sum = &d->sum;
 	char text[TEXT_BASE64_MAX], bare[TEXT_BASE64_MAX];
-	uint64_t size = c->sink.size;
+	uint64_t size = real_size;
 
 	if (api_number(c, "x-amz-mp-object-size", request_header(r, "x-amz-mp-object-size"),
 		       &size) ||
-	    size != c->sink.size)
+	    size != real_size)
 		return FAULT_OBJECT_SIZE;
 	if (type && sum->kind && strcmp(type, sum_type(sum)) != 0)
 		return FAULT_SUM_KIND;
@@ -281,7 +281,7 @@ static enum fault check_whole(struct api_call *c)
 
 		if (value && kind != sum->kind)
 			return FAULT_SUM_KIND;
-		if (value && strcmp(value, sum_text(sum, c->digest.parts, text)) != 0 &&
+		if (value && strcmp(value, sum_text(sum, d->parts, text)) != 0 &&
 		    strcmp(value, text_base64(sum->value, meta_sum_len(kind), bare)) != 0)
 			return FAULT_DIGEST;
 	}
@@ -335,7 +335,7 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 		fault = assemble(c, &a, parts);
 	}
 	if (!fault)
-		fault = check_whole(c);
+		fault = check_whole(c, &c->digest, c->sink.size);
 	if (!fault && meta_parts_vary(&c->digest) && meta_describes_content(&c->headers))
 		fault = combine_crcs(c, parts);
 	if (!fault)
@@ -344,7 +344,27 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	return fault;
 }
 
-/* Whether the object is what an earlier attempt at this request has made. */
+/* An earlier completion answers this one only if it has made the object that this one asks for. */
+static enum fault check_repeated(struct api_call *c, const struct document_parts *parts,
+				 const struct version *v)
+{
+	struct digest asked = {.parts = 0};
+	struct summer md5s;
+	bool is_summed;
+
+	summer_init(&md5s, SUM_NONE, true);
+	for (uint32_t n = 0; n < parts->count; n++)
+		summer_add(&md5s, bytes_of(parts->part[n].md5, sizeof parts->part[n].md5));
+	is_summed = summer_take(&md5s, &asked);
+	summer_fini(&md5s);
+	if (!is_summed)
+		return api_fault(c, VS_ERR_NOMEM);
+	if (memcmp(asked.md5, v->digest.md5, sizeof asked.md5) != 0)
+		return FAULT_NO_UPLOAD;
+	return check_whole(c, &v->digest, v->attr.size);
+}
+
+/* Whether the object was made from this upload. */
 static bool is_complete(struct api_call *c, struct version *out)
 {
 	uint8_t id[META_UPLOAD_LEN];
@@ -372,7 +392,7 @@ static enum fault complete(struct api_call *c, const struct document_parts *part
 	if (fault_text(fault)->status >= 500 && c->cause != VS_ERR_NODATA &&
 	    c->cause != VS_ERR_STALE)
 		return fault;
-	return is_complete(c, out) ? FAULT_NONE : FAULT_NO_UPLOAD;
+	return is_complete(c, out) ? check_repeated(c, parts, out) : FAULT_NO_UPLOAD;
 }
 
 enum fault api_complete_upload(struct api_call *c)
