@@ -637,6 +637,9 @@ def minio():
         os.setxattr("extended/k", "user.s3.x-amz-tagging", stored)
         reply = s3("HEAD", "/extended/k", headers={"x-amz-tagging-directive": "ACCESS"}).expect(200)
         assert (listed(s3)[1], reply.headers["x-amz-tagging"]) == (in_listing, in_header), stored
+    for etag, status in (etag_of(b""), 200), (etag_of(b"other"), 412):
+        s3("GET", "/extended/k", query={"attributes": ""},
+           headers={"x-amz-object-attributes": "ETag", "if-match": etag}).expect(status)
     extract = {"x-minio-extract": "true"}
     s3("GET", "/extended/k", headers=extract).expect(200)
     s3("GET", "/extended/a.zip/k", headers=extract).expect(501)

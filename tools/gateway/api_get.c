@@ -453,6 +453,8 @@ enum fault api_get_attributes(struct api_call *c)
 
 	if (!wanted || fault)
 		return fault;
+	if (api_preconditions(c, "", v) == API_FAILED)
+		return FAULT_PRECONDITION;
 	put_modified(c);
 	t = api_xml_begin(c, "GetObjectAttributesResponse");
 	if (strstr(wanted, "ETag"))
