@@ -441,15 +441,22 @@ enum vs_err session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out)
 }
 
 struct key_use {
-	const uint8_t *key;
+	const struct session *next;
 	uint32_t sessions;
+	bool has_predecessor;
 };
 
+/* A mount that returns after a crash needs a session to end its last one. */
 static enum vs_err count_use(void *arg, const struct session *s)
 {
 	struct key_use *use = arg;
 
-	use->sessions += !memcmp(s->peer.certificate, use->key, CHANNEL_CERTIFICATE_LEN);
+	if (memcmp(s->peer.certificate, use->next->peer.certificate, CHANNEL_CERTIFICATE_LEN) != 0)
+		return VS_OK;
+	if (!use->has_predecessor && *s->label && !strcmp(s->label, use->next->label))
+		use->has_predecessor = true;
+	else
+		use->sessions++;
 	return use->sessions < SESSIONS_PER_KEY ? VS_OK : VS_ERR_MLINK;
 }
 
@@ -457,10 +464,11 @@ static enum vs_err count_use(void *arg, const struct session *s)
 static enum vs_err VS_MUST_USE check_limit(struct keyspace *ks, const struct session *s)
 {
 	static const uint8_t no_tls[CHANNEL_CERTIFICATE_LEN];
-	struct key_use use = {.key = s->peer.certificate};
+	struct key_use use = {.next = s};
 
-	return memcmp(use.key, no_tls, sizeof no_tls) != 0 ? session_each(ks, count_use, &use)
-							   : VS_OK;
+	return memcmp(s->peer.certificate, no_tls, sizeof no_tls) != 0
+		       ? session_each(ks, count_use, &use)
+		       : VS_OK;
 }
 
 static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint64_t era)

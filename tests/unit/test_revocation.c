@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -171,7 +172,12 @@ static void a_key_has_a_limited_number_of_sessions(void **state)
 	first.generation++;
 	OK(session_attach(ks, &first, 1, slots));
 	OK(session_end(ks, &first, SESSION_EVICTED));
+	snprintf(s.label, sizeof s.label, "host:/mnt");
 	OK(session_attach(ks, &s, 1, slots));
+	s.id++; /* that mount returns after a crash */
+	OK(session_attach(ks, &s, 1, slots));
+	s.id++;
+	assert_int_equal(session_attach(ks, &s, 1, slots), VS_ERR_MLINK);
 	OK(store_close(store));
 	env_mem_free(disk);
 }
