@@ -12,6 +12,7 @@
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,11 +41,12 @@ struct env_posix {
 	int lock_fd; /* -1: not locked */
 	uid_t owner; /* of new files, if root has locked another user's store; else 0 */
 	gid_t group;
+	atomic_bool synced_deleted;
 };
 
 struct env_file {
 	int fd;
-	int dir_fd;  /* the env's */
+	struct env_posix *env;
 	char name[]; /* with which it was opened */
 };
 
@@ -140,7 +142,7 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 		return err;
 	}
 	f->fd = fd;
-	f->dir_fd = self(e)->dir_fd;
+	f->env = self(e);
 	memcpy(f->name, name, strlen(name) + 1);
 	*out = f;
 	return VS_OK;
@@ -269,14 +271,18 @@ static enum vs_err posix_pwritev(struct env_file *f, const struct iovec *iov, in
 
 /*
  * Whether the next start would open another file, which lacks what was written to this one.  A
- * missing name does not count: it can come back, and a backup must stay possible.
+ * missing name does not count: it can come back, and a backup must stay possible.  A deleted
+ * file is noted, because only an older copy of it can come back.
  */
 static bool is_replaced(const struct env_file *f)
 {
 	struct statx named, opened;
 
-	return !statx(f->dir_fd, f->name, AT_STATX_DONT_SYNC, STATX_INO, &named) &&
-	       !statx(f->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &opened) &&
+	if (statx(f->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO | STATX_NLINK, &opened))
+		return false;
+	if (!opened.stx_nlink)
+		f->env->synced_deleted = true;
+	return !statx(f->env->dir_fd, f->name, AT_STATX_DONT_SYNC, STATX_INO, &named) &&
 	       named.stx_ino != opened.stx_ino;
 }
 
@@ -705,7 +711,8 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 				fd,
 				-1,
 				0,
-				0};
+				0,
+				false};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
 		env_posix_close(&p->env);
@@ -720,6 +727,11 @@ bool env_posix_is_at(struct env *e, const char *path)
 
 	return !fstat(self(e)->dir_fd, &own) && !stat(path, &named) && own.st_dev == named.st_dev &&
 	       own.st_ino == named.st_ino;
+}
+
+bool env_posix_has_synced_deleted(struct env *e)
+{
+	return self(e)->synced_deleted;
 }
 
 void env_posix_close(struct env *e)

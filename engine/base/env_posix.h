@@ -19,6 +19,8 @@ enum vs_err VS_MUST_USE env_posix_open(const char *path, bool create, struct env
 void env_posix_close(struct env *e);
 /* Whether path leads to the directory of e. */
 bool env_posix_is_at(struct env *e, const char *path);
+/* Whether a sync has succeeded on a file that another program had deleted. */
+bool env_posix_has_synced_deleted(struct env *e);
 
 /* The code for errno eno; `site` for what has no code of its own. */
 enum vs_err env_posix_error(int eno, enum vs_err site);

@@ -77,6 +77,9 @@ const char *restart_check_store(const struct admin_commands *c)
 	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
 	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
 		return "files of the store are missing from the data directory";
+	if (c->disk && env_posix_has_synced_deleted(c->disk))
+		return "a file of the store was written after it was deleted, so no copy of it is "
+		       "whole";
 	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
 	    is_protected(c->data_dir, "lock") || has_unusable ||
 	    store_any_unused_segment(c->store, c->data_dir, is_protected))
