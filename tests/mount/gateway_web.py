@@ -503,6 +503,44 @@ def private_objects():
     set_acl(app, "", PRIVATE).expect(200)
 
 
+def private_before_the_grant():
+    """Such an upload keeps its mode, but a later public-read covers neither it nor its copies."""
+    def copy(key, query=None, **headers):
+        app("PUT", "/early/" + key, query=query or {}, headers={"x-amz-copy-source": "early/put", **headers}).expect(200)
+
+    app, replace = new_client("5001:5001"), {"x-amz-metadata-directive": "REPLACE"}
+    app("PUT", "/early").expect(200)
+    for key, acl in ("plain", {}), ("put", PRIVATE), ("edited", PRIVATE), ("folder/", PRIVATE):
+        app("PUT", "/early/" + key, b"data", headers=acl).expect(200)
+    assert os.stat("early/put").st_mode & 0o777 == 0o644 and os.getxattr("early/put", "user.s3.private") == b"1"
+    pathlib.Path("early/edited").write_bytes(b"other")
+    copy("copy")
+    for key in "replaced", "put":
+        copy(key, **replace)
+    upload = app.begin_upload("/early/joined")
+    copy("joined", {"uploadId": upload, "partNumber": 1})
+    app.complete("/early/joined", upload, [b"data"]).expect(200)
+    upload, = app("POST", "/early/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")
+    app.put_part("/early/parts", upload, 1, b"data").expect(200)
+
+    app("PUT", "/early", headers=PUBLIC, query={"acl": ""}).expect(200)
+    app.complete("/early/parts", upload, [b"data"]).expect(200)
+    copy("later")
+    copy("published", **PUBLIC)
+    for key in "plain", "published":
+        app.send("GET", "/early/" + key).expect(200)
+    for key in "edited", "folder/", "copy", "replaced", "joined", "parts", "later", "put":
+        path = "/early/" + key
+        app.send("GET", path).expect(403)
+        assert "READ" not in app("GET", path, query={"acl": ""}).expect(200).all("Permission")
+        if key == "put":
+            copy(key, **PUBLIC, **replace)
+        else:
+            app("PUT", path, headers=PUBLIC, query={"acl": ""}).expect(200)
+        app.send("GET", path).expect(200)
+    app("DELETE", "/early", query={"policy": ""}).expect(204)
+
+
 def copies_open_nothing():
     """Without an ACL of its own, a copy is open to nobody who could not read its source."""
     def copy(client, source, path, headers=None):

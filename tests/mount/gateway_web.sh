@@ -19,7 +19,7 @@ vs_expect 1 'invalid secret' vs_admin key import minio <<<short
 vs_expect 0 'readable by all users' vs_admin key import app minio <<<'an old/secret'
 vs_expect 3 'key app already exists' vs_admin key import minio <<<'another secret'
 cases callers keys shared_uploads urls harmless forms policies copied_grants private_objects
-cases copies_open_nothing replaced_secrets public_or_refused tags minio slashes mirrors types browser
+cases private_before_the_grant copies_open_nothing replaced_secrets public_or_refused tags minio slashes mirrors types browser
 vs_expect 0 '(umask 077)' vs_admin key list
 vs_admin status >"$T/status"
 grep -q '^  public  *site$' "$T/status" || fail "the public buckets are wrong: $(cat "$T/status")"

@@ -81,6 +81,12 @@ api_fn api_check_new_acl;
  */
 enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
 			struct vfs_mode_change *out);
+/* Keep in c->headers what a private ACL asks for, unless that change of the mode does. */
+enum fault api_mark_private(struct api_call *c, const char *acl, struct vfs_mode_change change);
+enum vs_err VS_MUST_USE api_find_private_mark(struct actor *a, uint64_t id, bool *found);
+/* VS_ERR_ACCES: the file's mode or that mark hides it from the grant.  Its id may be 0. */
+enum vs_err VS_MUST_USE api_check_covered(struct actor *a, const struct bucket_grant *grant,
+					  const struct vfs_attr *file);
 /* Close the copy of c->source, which has that key, to those whom more than its mode keeps out. */
 enum vs_err VS_MUST_USE api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name,
 					const char *key);

@@ -370,11 +370,13 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 {
 	enum fault fault = open_content(c);
 	enum api_verdict verdict;
+	enum vs_err err;
 
 	if (fault)
 		return fault;
-	if (!buckets_covers_mode(&c->grant, c->source.version.attr.mode))
-		return FAULT_ANONYMOUS;
+	err = api_check_covered(&c->actor, &c->grant, &c->source.version.attr);
+	if (err)
+		return err == VS_ERR_ACCES ? FAULT_ANONYMOUS : api_fault(c, err);
 	verdict = api_preconditions(c, "", &c->source.version);
 	if (verdict == API_FAILED)
 		return FAULT_PRECONDITION;

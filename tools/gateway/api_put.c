@@ -43,7 +43,10 @@ enum fault api_begin_put(struct api_call *c)
 
 static enum fault take_acl(struct api_call *c, struct vfs_mode_change *out)
 {
-	return api_acl_mode(c, request_header(&c->request, API_ACL_HEADER), c->sink.denied, out);
+	const char *acl = request_header(&c->request, API_ACL_HEADER);
+	const enum fault fault = api_acl_mode(c, acl, c->sink.denied, out);
+
+	return fault ? fault : api_mark_private(c, acl, *out);
 }
 
 static enum fault store_object(struct api_call *c, struct version *out)
@@ -223,6 +226,7 @@ struct copy {
 	const char *bucket_name, *key;
 	char stored_key[PATH_KEY_MAX + 1];
 	bool onto_itself, keeps_file;
+	bool is_marked;                       /* the source has META_PRIVATE */
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
 	api_fn *take_tags; /* or NULL */
@@ -254,8 +258,8 @@ static bool has_all_of(const struct meta_headers *m, const struct meta_headers *
 
 		if (!value && !strcmp(name, "content-type"))
 			value = API_DEFAULT_TYPE;
-		if (!request_word_in(API_TAGS_HEADER " " META_FILE_TIME " " META_USER_TIME
-						     " x-amz-meta-md5chksum ",
+		if (!request_word_in(API_TAGS_HEADER " " META_FILE_TIME " " META_PRIVATE
+						     " " META_USER_TIME " x-amz-meta-md5chksum ",
 				     name) &&
 		    (!value || strcmp(value, wanted->xattr[n].value.p) != 0))
 			return false;
@@ -272,8 +276,8 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 	const enum vs_err err = api_inspect_headers(c, k->key, &now);
 
 	*suits = !err && !k->keeps_headers && k->take_tags == api_copy_tags &&
-		 vfs_changed_mode(mode, k->mode) == mode && has_all_of(&now, &c->headers) &&
-		 has_all_of(&c->headers, &now);
+		 vfs_changed_mode(mode, k->mode) == mode && !(k->is_marked && k->mode.set) &&
+		 has_all_of(&now, &c->headers) && has_all_of(&c->headers, &now);
 	return err;
 }
 
@@ -372,6 +376,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
 					      &c->source);
 
+	if (!err)
+		err = api_find_private_mark(&c->actor, v->attr.id, &k->is_marked);
 	if (!err && k->keeps_file && v->attr.nlink > 1 &&
 	    (err = suits_other_links(c, k, &k->keeps_file)) == VS_ERR_BUSY)
 		return FAULT_HASHING;
@@ -483,11 +489,13 @@ enum fault api_copy_object(struct api_call *c)
 	if (fault == FAULT_COLLISION && lacks_source(c, &k))
 		return FAULT_NO_KEY;
 	if (!fault)
-		fault = take_acl(c, &k.mode);
+		fault = api_acl_mode(c, request_header(&c->request, API_ACL_HEADER), 0, &k.mode);
 	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
 	if (!fault) /* now with what the source denies */
 		fault = take_acl(c, &change.mode);
+	if (!fault && k.is_marked)
+		fault = api_mark_private(c, "private", change.mode);
 	if (!fault && k.keeps_file && !k.keeps_headers)
 		renew_file_time(c);
 	change.digest = has_digest ? &c->digest : NULL;
@@ -511,6 +519,8 @@ enum fault api_copy_part(struct api_call *c)
 	fault = copy_content(c, &k, true, &(bool){false});
 	if (!fault && c->sink.size > API_CONTENT_MAX)
 		fault = FAULT_TOO_LARGE;
+	if (!fault && k.is_marked)
+		fault = api_fault(c, upload_mark_private(&c->actor, &c->upload));
 	if (!k.kind)
 		c->digest.sum.kind = SUM_NONE;
 	if (fault || (fault = store_part(c, &k.origin, &v)))

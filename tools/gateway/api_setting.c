@@ -220,11 +220,35 @@ static enum vs_err VS_MUST_USE visit_own_key(const struct api_call *c, struct vi
 	return visit_key(c, c->bucket.id, c->request.bucket, c->request.key, v);
 }
 
-static enum vs_err VS_MUST_USE visit_file(const struct visit *v, const struct vfs_attr *file)
+enum vs_err api_find_private_mark(struct actor *a, uint64_t id, bool *found)
 {
-	return buckets_covers_mode(&v->grant, file->mode)
-		       ? actor_may(&v->reader, file, VFS_MAY_READ)
-		       : VS_ERR_ACCES;
+	const enum vs_err err =
+		meta_get(a, id, META_HEADER_PREFIX META_PRIVATE, NULL, 0, &(size_t){0});
+
+	*found = !err || err == VS_ERR_RANGE;
+	if (*found || err == VS_ERR_NODATA)
+		return VS_OK;
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+}
+
+enum vs_err api_check_covered(struct actor *a, const struct bucket_grant *grant,
+			      const struct vfs_attr *file)
+{
+	bool is_private = !(file->mode & S_IROTH);
+	enum vs_err err = VS_OK;
+
+	if (!grant->heeds_modes)
+		return VS_OK;
+	if (!is_private && file->id)
+		err = api_find_private_mark(a, file->id, &is_private);
+	return !err && is_private ? VS_ERR_ACCES : err;
+}
+
+static enum vs_err VS_MUST_USE visit_file(struct visit *v, const struct vfs_attr *file)
+{
+	const enum vs_err err = api_check_covered(&v->reader, &v->grant, file);
+
+	return err ? err : actor_may(&v->reader, file, VFS_MAY_READ);
 }
 
 /* What the user would make in dir, apart from a default ACL. */
@@ -275,6 +299,19 @@ enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
 	if (hides)
 		out->clear = S_IROTH;
 	return api_fault(c, err);
+}
+
+/* Tools send `private` by default, so without a grant it leaves the mode to other users. */
+enum fault api_mark_private(struct api_call *c, const char *acl, struct vfs_mode_change change)
+{
+	const bool is_asked = (acl && *acl) || meta_header(&c->headers, META_PRIVATE);
+
+	meta_headers_remove(&c->headers, META_PRIVATE);
+	if (!is_asked || change.set || change.clear ||
+	    !change_has_acl(path_names_dir(bytes_text(c->request.key)), c->sink.size))
+		return FAULT_NONE;
+	return meta_headers_add(&c->headers, META_PRIVATE, bytes_text("1")) ? FAULT_NONE
+									    : FAULT_METADATA;
 }
 
 /* Whether the source's group is kept out by its POSIX ACL, and the copy inherits none. */
@@ -349,6 +386,26 @@ static enum fault check_can_hide(struct api_call *c)
 	return err == VS_ERR_ACCES ? FAULT_NONE : api_fault(c, err);
 }
 
+static enum fault change_acl(struct api_call *c, struct vfs_mode_change change)
+{
+	const struct vfs_attr *attr = &c->source.version.attr;
+	const bool changes_mode =
+		vfs_changed_mode(c->source.file_mode, change) != c->source.file_mode;
+	bool unmarks = false;
+	enum vs_err err = change.set ? api_find_private_mark(&c->actor, attr->id, &unmarks) : VS_OK;
+
+	if (err || (!changes_mode && !unmarks))
+		return api_fault(c, err);
+	if (S_ISREG(attr->mode) && attr->nlink > 1)
+		return FAULT_LINKED;
+	/* First, because it also checks the owner. */
+	err = actor_change_mode(&c->actor, attr->id, c->request.bucket, c->request.key, change);
+	if (!err && unmarks)
+		err = actor_set_xattr(&c->actor, attr->id, c->request.bucket, c->request.key,
+				      META_HEADER_PREFIX META_PRIVATE, bytes_text(""));
+	return api_fault_or_repeat(c, err);
+}
+
 enum fault api_put_object_acl(struct api_call *c)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
@@ -370,10 +427,5 @@ enum fault api_put_object_acl(struct api_call *c)
 	 */
 	if (canned && *canned && !is_public)
 		change.clear = S_IROTH;
-	if (vfs_changed_mode(c->source.file_mode, change) == c->source.file_mode)
-		return FAULT_NONE;
-	if (S_ISREG(attr->mode) && attr->nlink > 1)
-		return FAULT_LINKED;
-	return api_fault_or_repeat(c, actor_change_mode(&c->actor, attr->id, c->request.bucket,
-							c->request.key, change));
+	return change_acl(c, change);
 }

@@ -35,7 +35,7 @@ static enum fault keep_acl(struct api_call *c)
 	const enum fault fault = api_acl_mode(c, acl, 0, &change);
 
 	if (fault || !(change.set | change.clear))
-		return fault;
+		return fault ? fault : api_mark_private(c, acl, change);
 	return meta_headers_add(&c->headers, API_ACL_HEADER, bytes_text(acl)) ? FAULT_NONE
 									      : FAULT_METADATA;
 }
@@ -308,6 +308,8 @@ static enum fault store(struct api_call *c, const struct assembly *a, struct ver
 	if (acl && strcmp(acl, BUCKET_PUBLIC_READ) != 0)
 		change.mode.clear = S_IROTH;
 	meta_headers_remove(&c->headers, API_ACL_HEADER);
+	if (change.mode.set | change.mode.clear)
+		meta_headers_remove(&c->headers, META_PRIVATE);
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
 	change.source_etag = *a->source_etag ? a->source_etag : NULL;

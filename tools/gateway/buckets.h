@@ -41,11 +41,6 @@ static inline void buckets_act_as_author(struct actor *a, const struct bucket_gr
 	a->is_ordinary = grant->heeds_modes;
 }
 
-static inline bool buckets_covers_mode(const struct bucket_grant *grant, uint32_t mode)
-{
-	return !grant->heeds_modes || (mode & S_IROTH);
-}
-
 /* Change name, at first "", to that of the next bucket with the prefix.  VS_ERR_END. */
 enum vs_err VS_MUST_USE buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
 				     struct vfs_attr *attr);

@@ -9,7 +9,8 @@
  *                             then " @FILE_ID" if that file is older than these;
  *                             then " ~FIRST_MTIME" if MTIME has followed a touch
  *   user.s3.mtime             of a copy: the META_FILE_TIME of its source, or when it was replaced
- *   trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
+ *   user.s3.private           "1": the upload asked for that ACL while no grant made it change the
+ * mode trusted.veristore.digest  version 1 (fs/record/stored_digest.h), with the mtime as its time;
  *                             or u8 version (2) | i64 time of a copy onto itself | a version 1
  *                             with the date of the content as its mtime, or one zero byte
  *   trusted.veristore.early   stands in for user.s3* while it exists (fs/draft/metadata_early.h)
@@ -38,6 +39,7 @@
 #define META_HEADER_PREFIX "user.s3."
 /* Among the headers, but not served as one: the file's time, if Last-Modified does not tell it. */
 #define META_FILE_TIME "mtime"
+#define META_PRIVATE "private" /* likewise not served; it hides the object from public-read */
 #define META_USER_TIME "x-amz-meta-mtime"
 #define META_RCLONE_MD5 "x-amz-meta-md5chksum"
 #define META_S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"

@@ -186,6 +186,12 @@ enum vs_err upload_may_abort(struct actor *a, const struct upload *u)
 	return err ? err : actor_may_rename(a, &dir, &u->dir);
 }
 
+enum vs_err upload_mark_private(struct actor *a, const struct upload *u)
+{
+	return vfs_setxattr(a->fs, &a->call, u->dir.id, bytes_text(META_HEADER_PREFIX META_PRIVATE),
+			    bytes_text("1"), 0);
+}
+
 void upload_keep_alive(struct actor *a, uint64_t dir)
 {
 	const struct vfs_setattr touch = {.set = VFS_SET_MTIME, .mtime_ns = actor_now_ns(a)};

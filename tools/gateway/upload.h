@@ -53,6 +53,8 @@ enum vs_err VS_MUST_USE upload_may_list(struct actor *a, const struct upload *u,
 enum vs_err VS_MUST_USE upload_may_list_parts(struct actor *a, const struct upload *u);
 enum vs_err VS_MUST_USE upload_may_abort(struct actor *a, const struct upload *u);
 
+/* Add META_PRIVATE to its headers. */
+enum vs_err VS_MUST_USE upload_mark_private(struct actor *a, const struct upload *u);
 /* Restart the expiry of the upload with this directory.  A failure only leaves it as it was. */
 void upload_keep_alive(struct actor *a, uint64_t dir);
 /* For the put that ends it instead.  That fails with VS_ERR_NODATA if it has ended already. */
