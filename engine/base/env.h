@@ -109,6 +109,8 @@ struct env_ops {
 	/* Names.  dir is "" for the top or a directory name. */
 	enum vs_err (*unlink)(struct env *e, const char *name);
 	enum vs_err (*rename)(struct env *e, const char *from, const char *to);
+	/* Whether the name is known not to exist.  Never waits for a shortage; may be NULL. */
+	bool (*is_missing)(struct env *e, const char *name);
 	enum vs_err (*mkdir)(struct env *e, const char *name); /* present is fine */
 	enum vs_err (*dir_sync)(struct env *e, const char *dir);
 	/*
@@ -150,6 +152,11 @@ struct env {
 static inline enum env_shortage env_shortage(struct env *e)
 {
 	return e->ops->shortage ? e->ops->shortage(e) : ENV_NO_SHORTAGE;
+}
+
+static inline bool env_is_missing(struct env *e, const char *name)
+{
+	return e->ops->is_missing && e->ops->is_missing(e, name);
 }
 
 /* Whether a call is waiting for space, a descriptor or memory. */

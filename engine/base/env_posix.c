@@ -428,6 +428,11 @@ static enum vs_err posix_rename(struct env *e, const char *from, const char *to)
 	return renameat(fd, from, fd, to) < 0 ? env_posix_error(errno, VS_ERR_IO_DIR) : VS_OK;
 }
 
+static bool posix_is_missing(struct env *e, const char *name)
+{
+	return faccessat(self(e)->dir_fd, name, F_OK, 0) && errno == ENOENT;
+}
+
 static enum vs_err posix_mkdir(struct env *e, const char *name)
 {
 	struct stat st;
@@ -632,6 +637,7 @@ static const struct env_ops posix_ops = {
 	.is_shared = posix_is_shared,
 	.unlink = posix_unlink,
 	.rename = posix_rename,
+	.is_missing = posix_is_missing,
 	.mkdir = posix_mkdir,
 	.dir_sync = posix_dir_sync,
 	.list = posix_list,

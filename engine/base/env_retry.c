@@ -425,6 +425,11 @@ static bool retry_is_shared(struct env_file *f, uint64_t off)
 	return ops_below(f)->is_shared && ops_below(f)->is_shared(f->below, off);
 }
 
+static bool retry_is_missing(struct env *e, const char *name)
+{
+	return env_is_missing(self(e)->below, name);
+}
+
 static enum vs_err retry_unlink(struct env *e, const char *name)
 {
 	return self(e)->below->ops->unlink(self(e)->below, name);
@@ -482,6 +487,7 @@ static const struct env_ops retry_ops = {
 	.is_shared = retry_is_shared,
 	.unlink = retry_unlink,
 	.rename = retry_rename,
+	.is_missing = retry_is_missing,
 	.mkdir = retry_mkdir,
 	.dir_sync = retry_dir_sync,
 	.list = retry_list,

@@ -223,6 +223,10 @@ void segment_opened(struct log *l, struct segment *s) REQUIRES(l->mutex);
 void segment_name(uint32_t slot, char name[16]);
 /* Close and free the object; the log is going away or the file is gone. */
 void segment_release(struct log *l, struct segment *s) REQUIRES(l->mutex);
+/* Whether another program has removed an unused file.  No start would find what it then takes. */
+bool segment_is_missing(struct log *l, const struct segment *s) REQUIRES(l->mutex);
+/* Until segment_spare gives none of those. */
+void segment_drop_missing_spares(struct log *l, bool highest) REQUIRES(l->mutex);
 
 /* --- log_prepare.c */
 

@@ -124,7 +124,8 @@ enum vs_err prepare_spare(struct log *l)
 	err = segment_reserve(l);
 	if (err)
 		return err;
-	s = segment_take_free(l, false);
+	while ((s = segment_take_free(l, false)) && segment_is_missing(l, s))
+		segment_release(l, s);
 	fresh = !s;
 	if (fresh) {
 		s = calloc(1, sizeof *s);
@@ -171,6 +172,8 @@ static enum vs_err trim_to(struct log *l, uint32_t keep) REQUIRES(l->mutex)
 		segment_release(l, s);
 		mutex_unlock(&l->mutex);
 		err = l->env->ops->unlink(l->env, name);
+		if (err == VS_ERR_NOENT)
+			err = VS_OK;
 		mutex_lock(&l->mutex);
 	}
 	return err;

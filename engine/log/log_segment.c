@@ -196,6 +196,24 @@ void segment_release(struct log *l, struct segment *s)
 	free(s);
 }
 
+bool segment_is_missing(struct log *l, const struct segment *s)
+{
+	char name[16];
+
+	segment_name(s->info.slot, name);
+	return !s->pins && env_is_missing(l->env, name);
+}
+
+void segment_drop_missing_spares(struct log *l, bool highest)
+{
+	struct segment *s;
+
+	while ((s = segment_spare(l, highest)) && segment_is_missing(l, s)) {
+		segment_remove(l, s);
+		segment_release(l, s);
+	}
+}
+
 /* --- dirty segments */
 
 void segment_dirty(struct log *l, struct segment_list *list, struct segment *s)

@@ -28,6 +28,7 @@ static enum vs_err value_roll(struct log *l) REQUIRES(l->mutex)
 		l->value->info.state = LOG_SEG_SEALED;
 		l->value = NULL;
 	}
+	segment_drop_missing_spares(l, true);
 	/* the last one is the log's: without it nothing could be deleted any more (F84) */
 	if (l->spare_count < 2)
 		return VS_ERR_NOSPC;

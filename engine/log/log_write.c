@@ -75,6 +75,8 @@ enum vs_err log_room(struct log *l, size_t meta_len, size_t data_len, bool use_r
 	if (len > l->config.segment_bytes - 2 * RECORD_BLOCK)
 		return VS_ERR_TOOBIG;
 	mutex_lock(&l->mutex);
+	if (!fits(l, len))
+		segment_drop_missing_spares(l, false);
 	keep = use_reserve ? 0 : l->config.reserve_segments;
 	/*
 	 * A segment that deletes took from the reserve is theirs: filled with new

@@ -194,6 +194,7 @@ enum vs_err install_begin(struct env *top, struct env **out)
 	p->top = top;
 	p->env = *top;
 	p->ops = *top->ops;
+	p->ops.is_missing = NULL;
 	/* A store that is being built can be given up. */
 	p->ops.shortage = NULL;
 	p->ops.is_waiting = NULL;

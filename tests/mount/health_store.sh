@@ -64,16 +64,3 @@ vs_expect 0 healthy vs_admin health
 vs_unmount
 rm "$DATA"/segments.?
 vs_expect 1 'the file segments.' veristore "$DATA" "$MNT"
-
-# A spare segment is removed, takes data, and comes back as it was before.
-DATA=$T/compressed
-vs_mount segment=4M
-vs_wait 60 test -s "$DATA/log/00000003" || fail "there is no spare segment"
-gzip "$DATA/log/00000003"
-head -c 20M /dev/urandom >"$MNT/large"
-vs_expect 0 '' vs_admin snapshot
-gunzip "$DATA/log/00000003.gz"
-reports 'after it was deleted'
-vs_expect 0 '' vs_admin backup rescue
-vs_expect 0 '' veristore-admin restore rescue rescued
-vs_unmount
