@@ -234,7 +234,7 @@ const struct config_option config_options[] = {
 	 FIELD(CUSTOM, s3.domain), .parse = config_parse_s3_domain, .default_text = "`localhost`"},
 	{SECTION_S3, "s3-connections", "N", "most open S3 connections (default 256)",
 	 "The most open connections. A further one replaces the one that has been idle longest, or "
-	 "is closed if all are in use.",
+	 "is closed if all are in use. A new one counts as in use for two seconds.",
 	 FIELD(CUSTOM, s3.connections), .parse = config_parse_s3_connections, .default_text = "256",
 	 .range_text = "1 to 4096"},
 	{SECTION_S3, "s3-memory", "SIZE", "memory for the buffers of S3 requests",
