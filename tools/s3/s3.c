@@ -46,7 +46,7 @@ struct s3 {
 	_Atomic enum md5_check md5_check;  /* what the server does with Content-MD5 */
 	uint32_t timeout_ms;
 	_Atomic uint64_t patience_ms[2]; /* without a body, and with one; 0: no reply yet */
-	_Atomic int64_t overdue_certificate_s;
+	_Atomic int64_t overdue_certificate_s, clock_ahead_s;
 	const atomic_bool *stop;
 	struct mutex mutex;
 	struct s3_route route GUARDED_BY(mutex);
@@ -489,6 +489,8 @@ static bool correct(const struct request *r, struct s3_route *route)
 				       .skewed = !strcmp(r->reply.code, "RequestTimeTooSkewed"),
 				       .server_time = curl_getdate(r->date, NULL)};
 
+	if (hints.server_time > 0)
+		r->s3->clock_ahead_s = time(NULL) - hints.server_time;
 	return r->status >= 300 && s3_route_correct(route, &hints);
 }
 
@@ -700,6 +702,11 @@ enum vs_err s3_find_expiry(struct objstore *o, const char *prefix, bool *expires
 int64_t s3_overdue_certificate_s(struct objstore *o)
 {
 	return ((struct s3 *)o)->overdue_certificate_s;
+}
+
+int64_t s3_clock_ahead_s(struct objstore *o)
+{
+	return ((struct s3 *)o)->clock_ahead_s;
 }
 
 static bool is_other_range(const struct request *r, uint32_t off)

@@ -51,6 +51,8 @@ enum vs_err VS_MUST_USE s3_find_expiry(struct objstore *o, const char *prefix, b
  * and under a tenth of its lifetime left; or 0.  Automatic renewals come earlier.
  */
 int64_t s3_overdue_certificate_s(struct objstore *o);
+/* This machine's time at the end of the last reply, less that reply's date; or 0. */
+int64_t s3_clock_ahead_s(struct objstore *o);
 
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;

@@ -465,8 +465,10 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 
 static void check_bucket(const struct health_facts *f, struct health *h)
 {
-	char date[TLS_DATE_MAX];
+	char date[TLS_DATE_MAX], skew[SKEW_TEXT_MAX];
 
+	if (f->serves_s3 && skew_from_bucket(f->ahead_of_bucket_s, skew))
+		health_report(h, CLOCK_SKEW, 0, "%s", skew);
 	if (f->upload_problem)
 		health_report(h,
 			      strcmp(f->upload_problem, BUCKET_FULL) ? TIER_UNAVAILABLE : TIER_FULL,

@@ -48,8 +48,8 @@ struct health_facts {
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
 	const char *upload_problem;        /* see upload_check.h */
 	bool packs_expire;                 /* likewise */
-	int64_t bucket_certificate_s;      /* likewise */
-	uint32_t locked_out;               /* see cluster_locked_out_clients */
+	int64_t bucket_certificate_s, ahead_of_bucket_s; /* likewise */
+	uint32_t locked_out;                             /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
 	bool serves_revoked_name; /* see cluster_serves_revoked_name */
 	bool schedules_backups;   /* of metadata, and the cluster supports them */

@@ -128,6 +128,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->looks_copied = restart_loses_vote(c);
 	facts->has_unloaded_key = restart_changes_key(c);
 	facts->bucket_certificate_s = c->uploads.certificate_expiry_s;
+	facts->ahead_of_bucket_s = c->uploads.clock_ahead_s;
 	facts->packs_expire = c->uploads.expires;
 	facts->upload_problem = *s->tier.error ? NULL : c->uploads.problem;
 	if (s->clustered)

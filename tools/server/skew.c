@@ -6,7 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define S3_SKEW_S 2 /* sync tools notice far less than schedules do */
+#define S3_SKEW_S 2      /* sync tools notice far less than schedules do */
+#define BUCKET_SKEW_S 60 /* more than a slow reply explains */
 
 bool skew_from_cluster(int64_t ahead_s, char text[SKEW_TEXT_MAX])
 {
@@ -30,6 +31,19 @@ bool skew_of_old_member(uint32_t id, int64_t ahead_s, char text[SKEW_TEXT_MAX])
 		 "the clock of node %u is %s ahead, and its older release expires .recovered and "
 		 "uploads by it",
 		 id, human_seconds((uint64_t)ahead_s, skew));
+	return true;
+}
+
+bool skew_from_bucket(int64_t ahead_s, char text[SKEW_TEXT_MAX])
+{
+	char skew[HUMAN_MAX];
+
+	if (imaxabs(ahead_s) < BUCKET_SKEW_S)
+		return false;
+	snprintf(text, SKEW_TEXT_MAX,
+		 "the clock of this S3 endpoint is %s %s that of the tier's server",
+		 human_seconds((uint64_t)imaxabs(ahead_s), skew),
+		 ahead_s > 0 ? "ahead of" : "behind");
 	return true;
 }
 

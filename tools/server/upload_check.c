@@ -75,6 +75,7 @@ static void find_expiry(struct upload_check *u, struct objstore *bucket, uint64_
 			return;
 	u->expires = expires;
 	u->certificate_expiry_s = s3_overdue_certificate_s(bucket);
+	u->clock_ahead_s = s3_clock_ahead_s(bucket);
 }
 
 void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier,
@@ -89,6 +90,7 @@ void upload_check_step(struct upload_check *u, struct store *s, const struct tie
 		u->problem = NULL;
 		u->expires = false;
 		u->certificate_expiry_s = 0;
+		u->clock_ahead_s = 0;
 		u->expiry_due_ns = 0;
 		return;
 	}

@@ -25,6 +25,7 @@ struct upload_check {
 	atomic_bool refuses_start;            /* see upload_check_detached */
 	_Atomic uint64_t began_ns;            /* the first check */
 	_Atomic int64_t certificate_expiry_s; /* see s3_overdue_certificate_s */
+	_Atomic int64_t clock_ahead_s;        /* see s3_clock_ahead_s */
 };
 
 /* Ask the bucket if that is due, which may block for seconds. */
