@@ -330,9 +330,13 @@ enum vs_err attr_txn_change_mode(struct update *u, uint64_t id, struct object *o
 				 struct vfs_mode_change change)
 {
 	const uint32_t mode = vfs_changed_mode(o->mode, change);
+	const uint32_t changes = u->txn.changes;
+	/* This opens the committed content, so the permissions that it had before must not hide it.
+	 */
+	const enum vs_err err = change.set ? former_access_txn_end(u->fs, &u->txn, id, o) : VS_OK;
 
-	if (mode == o->mode)
-		return VS_OK;
+	if (err || (mode == o->mode && u->txn.changes == changes))
+		return err;
 	if ((o->flags & OBJECT_PROTECTED) || (u->call->uid && u->call->uid != o->uid))
 		return VS_ERR_PERM;
 	o->mode = mode;

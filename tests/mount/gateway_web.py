@@ -613,6 +613,17 @@ def replaced_secrets():
         root("PUT", "/secrets/0w", headers=PRIVATE, query={"acl": ""}).expect(200)
     assert os.stat("secrets/0w").st_mode & 0o777 == 0o640
 
+    # But an ACL is meant for that content.
+    app("PUT", "/secrets", headers=PUBLIC, query={"acl": ""}).expect(200)
+    app("PUT", "/secrets/k", b"old", headers=PRIVATE).expect(200)
+    with open("secrets/k", "wb", 0) as file:
+        file.write(b"next")
+        os.fchmod(file.fileno(), 0o644)
+        app.send("GET", "/secrets/k").expect(403)
+        app("PUT", "/secrets/k", headers=PUBLIC, query={"acl": ""}).expect(200)
+        assert app.send("GET", "/secrets/k").expect(200).body == b"old"
+    app("DELETE", "/secrets", query={"policy": ""}).expect(204)
+
 
 def public_or_refused():
     """A request for public-read succeeds only if the object is then public."""

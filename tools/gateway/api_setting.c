@@ -390,7 +390,8 @@ static enum fault change_acl(struct api_call *c, struct vfs_mode_change change)
 {
 	const struct vfs_attr *attr = &c->source.version.attr;
 	const bool changes_mode =
-		vfs_changed_mode(c->source.file_mode, change) != c->source.file_mode;
+		vfs_changed_mode(c->source.file_mode, change) != c->source.file_mode ||
+		(change.set & ~attr->mode);
 	bool unmarks = false;
 	enum vs_err err = change.set ? api_find_private_mark(&c->actor, attr->id, &unmarks) : VS_OK;
 
@@ -398,7 +399,8 @@ static enum fault change_acl(struct api_call *c, struct vfs_mode_change change)
 		return api_fault(c, err);
 	if (S_ISREG(attr->mode) && attr->nlink > 1)
 		return FAULT_LINKED;
-	/* First, because it also checks the owner. */
+	if (api_check_owner(c, attr))
+		return FAULT_DENIED;
 	err = actor_change_mode(&c->actor, attr->id, c->request.bucket, c->request.key, change);
 	if (!err && unmarks)
 		err = actor_set_xattr(&c->actor, attr->id, c->request.bucket, c->request.key,
