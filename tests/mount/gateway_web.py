@@ -642,6 +642,16 @@ def public_or_refused():
             if status == 200:
                 app.send("GET", f"/{bucket}/{key}").expect(200)
         private("PUT", f"/{bucket}/closed/old", headers=PUBLIC, query={"acl": ""}).expect(403)
+        # The granting user is in the group that the replaced file, or the source, keeps out.
+        colleague, source = new_client("5002:5001"), {"x-amz-copy-source": bucket + "/shut"}
+        colleague("PUT", f"/{bucket}/shut", b"x").expect(200)
+        os.chmod(bucket + "/shut", 0o600)
+        colleague("PUT", f"/{bucket}/shut", headers=PUBLIC).expect(403)
+        path = f"/{bucket}/copy"
+        colleague("PUT", path, headers={**PUBLIC, **source}).expect(403)
+        upload, = colleague("POST", path, headers=PUBLIC, query={"uploads": ""}).expect(200).all("UploadId")
+        colleague("PUT", path, headers=source, query={"uploadId": upload, "partNumber": 1}).expect(200)
+        colleague.complete(path, upload, [b"x"]).expect(403)
         private("PUT", f"/{bucket}/later").expect(200)
         app.send("GET", f"/{bucket}/later").expect(403)
         private("PUT", f"/{bucket}/later", headers=PUBLIC, query={"acl": ""}).expect(200)

@@ -74,7 +74,7 @@ api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_poli
 	api_delete_policy, api_get_policy_status, api_get_bucket_acl, api_put_bucket_acl,
 	api_get_object_acl, api_put_object_acl;
 /* Refuse x-amz-acl: public-read for a key that it would not make public. */
-api_fn api_check_new_acl;
+enum fault api_check_new_acl(struct api_call *c, const char *acl);
 /*
  * What that value of x-amz-acl, which may be NULL, does to an object's mode in c->bucket.  Without
  * one, an object is private if `denied` (see struct sink) excludes others.

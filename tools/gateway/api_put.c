@@ -29,7 +29,8 @@ static enum fault check_put(struct api_call *c)
 	enum vs_err err = came_as_utf8 ? change_check_put(&c->actor, &change, &dir) : VS_ERR_INVAL;
 
 	sink_init(&c->sink, &c->actor, dir);
-	return err ? api_fault(c, err) : api_check_new_acl(c);
+	return err ? api_fault(c, err)
+		   : api_check_new_acl(c, request_header(&c->request, API_ACL_HEADER));
 }
 
 enum fault api_begin_put(struct api_call *c)
@@ -44,8 +45,10 @@ enum fault api_begin_put(struct api_call *c)
 static enum fault take_acl(struct api_call *c, struct vfs_mode_change *out)
 {
 	const char *acl = request_header(&c->request, API_ACL_HEADER);
-	const enum fault fault = api_acl_mode(c, acl, c->sink.denied, out);
+	enum fault fault = api_check_new_acl(c, acl);
 
+	if (!fault)
+		fault = api_acl_mode(c, acl, c->sink.denied, out);
 	return fault ? fault : api_mark_private(c, acl, *out);
 }
 

@@ -260,29 +260,37 @@ static struct vfs_attr new_attr(const struct vfs_call *user, const struct vfs_at
 				 .mode = mode & ~user->umask};
 }
 
+static enum vs_err VS_MUST_USE visit_published(struct visit *v, struct vfs_attr file)
+{
+	file.mode |= S_IROTH;
+	file.id = 0; /* the stored ACL does not have that bit yet */
+	return visit_file(v, &file);
+}
+
 /* Refuse public-read unless it makes the key public.  file is NULL for an upload. */
 static enum fault check_can_publish(struct api_call *c, const struct vfs_attr *file)
 {
 	struct visit v;
 	enum vs_err err = visit_own_key(c, &v);
 	const struct vfs_attr dir = new_attr(&c->actor.call, &v.path.dir, S_IFDIR | 0777);
-	struct vfs_attr published =
-		file ? *file : new_attr(&c->actor.call, &v.path.dir, S_IFREG | 0666);
+	const uint32_t mode = S_IFREG | (0666 & ~c->sink.denied);
 
-	published.mode |= S_IROTH;
-	published.id = 0; /* the stored ACL does not have that bit yet */
 	if (!err && !v.path.has_parent)
 		err = actor_may(&v.reader, &dir, VFS_MAY_SEARCH);
 	if (!err)
-		err = visit_file(&v, &published);
+		err = visit_published(&v,
+				      file ? *file : new_attr(&c->actor.call, &v.path.dir, mode));
+	/* An upload may keep the permissions of the file that it replaces. */
+	if (!err && !file && v.path.found)
+		err = visit_published(&v, v.path.attr);
 	if (err != VS_ERR_ACCES)
 		return api_fault(c, err);
 	return v.is_granted ? FAULT_HIDDEN_FROM_GRANT : FAULT_OBJECT_ACL;
 }
 
-enum fault api_check_new_acl(struct api_call *c)
+enum fault api_check_new_acl(struct api_call *c, const char *acl)
 {
-	return api_asks_public(c) ? check_can_publish(c, NULL) : FAULT_NONE;
+	return acl && !strcmp(acl, BUCKET_PUBLIC_READ) ? check_can_publish(c, NULL) : FAULT_NONE;
 }
 
 enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,

@@ -298,10 +298,10 @@ static enum fault store(struct api_call *c, const struct assembly *a, struct ver
 	enum vs_err err =
 		a->differs ? VS_OK : path_resolve(&c->actor, c->bucket.id, change.key, &p);
 	const bool keeps_file = !err && p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size;
-	const enum fault fault =
-		err ? api_fault(c, err)
-		    : api_acl_mode(c, acl, keeps_file ? 0 : c->sink.denied, &change.mode);
+	enum fault fault = err ? api_fault(c, err) : api_check_new_acl(c, acl);
 
+	if (!fault)
+		fault = api_acl_mode(c, acl, keeps_file ? 0 : c->sink.denied, &change.mode);
 	if (fault)
 		return fault;
 	/* It was kept because it counted, and the bucket may have been closed only for now. */
