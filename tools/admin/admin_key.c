@@ -134,6 +134,10 @@ static void print_reach(const struct key_options *o)
 	if (o->read_only)
 		return;
 	print_buckets("can write in", "writes");
+	if (uid)
+		fputs("  that goes by each bucket's top directory; those below it may allow more "
+		      "or less\n",
+		      stderr);
 	fprintf(stderr, "  its new objects are readable by %s (--umask %03" PRIo64 ")\n",
 		!(mask & 04)    ? "all users and their keys"
 		: !(mask & 040) ? "its group"
