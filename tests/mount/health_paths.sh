@@ -40,7 +40,8 @@ done
 mv logs/file logs/file.1
 vs_expect 0 healthy vs_admin health
 
-for link in links/cert store program; do
+ln -s file.1 logs/file
+for link in links/cert store program logs/file; do
 	target=$(realpath "$link")
 	ln -sfn "$target" "$MNT/link"
 	ln -sfn "$MNT/link" "$link"
@@ -49,6 +50,14 @@ for link in links/cert store program; do
 	vs_expect 0 healthy vs_admin health
 done
 
+mkdir "$MNT/layer" empty merged
+cp node-1.crt "$MNT/layer"
+mount -t overlay -o "lowerdir=$T/empty:$MNT/layer" overlay merged || fail "cannot mount an overlay"
+ln -sf "$T/merged/node-1.crt" links/cert
+reports 'inside this mount'
+ln -sf "$T/node-1.crt" links/cert
+umount merged
+
 # A second name does not hide that the source was replaced.
 ln host/key host/spare
 cp host/key host/new
@@ -56,3 +65,11 @@ mv host/new host/key
 reports 'was replaced or removed'
 vs_unmount
 umount "${sources[@]}"
+
+cl_form 2
+cl_stop 2
+cl_start 2 "s3=$CL_IP:9000,s3-tls-cert=node-1.crt,s3-tls-key=host/key"
+cl_await_health d2 healthy
+cp host/key m1/key
+ln -sf "$T/m1/key" host/key
+cl_await_health d2 'mount of another member'

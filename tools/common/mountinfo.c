@@ -62,6 +62,8 @@ enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 		*out->source = 0; /* some file systems have none */
 	owner = strstr(p, "user_id=");
 	out->owner = owner ? (unsigned)strtoul(strchr(owner, '=') + 1, NULL, 10) : 0;
+	if (!word(&p, out->options, sizeof out->options))
+		*out->options = 0;
 	return VS_OK;
 }
 
@@ -72,6 +74,18 @@ bool mountinfo_below(const char *path, const char *dir)
 	if (n == 1)
 		return true; /* the root */
 	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/');
+}
+
+bool mountinfo_has_layer_below(const struct mountinfo *m, const char *dir)
+{
+	const size_t len = strlen(dir);
+
+	if (strcmp(m->type, "overlay") != 0)
+		return false;
+	for (const char *p = m->options; (p = strpbrk(p, "=:")); p++)
+		if (!strncmp(p + 1, dir, len) && strchr("/:,", p[1 + len]))
+			return true;
+	return false;
 }
 
 enum vs_err mountinfo_find(const char *path, struct mountinfo *out)

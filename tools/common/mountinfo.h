@@ -22,6 +22,7 @@ struct mountinfo {
 	char point[MOUNTINFO_PATH_MAX];
 	char root[MOUNTINFO_PATH_MAX]; /* the present path of what it shows, in its file system */
 	char source[MOUNTINFO_PATH_MAX];
+	char options[MOUNTINFO_PATH_MAX]; /* of the file system; empty if they do not fit */
 	char type[MOUNTINFO_TYPE_MAX];
 	unsigned minor; /* of the device; for FUSE, the number of the connection */
 	unsigned owner; /* for FUSE, the user who mounted it; else 0 */
@@ -43,6 +44,9 @@ bool mountinfo_veristore(const char *path, struct mountinfo *out);
 /* The kernel's read-ahead for the VeriStore mount on path; 0 without that mount, or without /sys.
  */
 uint64_t mountinfo_read_ahead_bytes(const char *path);
+
+/* Whether m is an overlay that was given a layer at or below dir. */
+bool mountinfo_has_layer_below(const struct mountinfo *m, const char *dir);
 
 /* Whether path is dir or below it; both absolute and without . and .. */
 bool mountinfo_below(const char *path, const char *dir);

@@ -31,7 +31,7 @@
 
 #define LASTING_STEPS 5u   /* a shorter failure of the bucket is not worth telling the others */
 #define EARLY_STEP_MS 100u /* until the first check of uploads, for which health waits */
-#define KEYS_ON_CLIENT "a credentials, key or certificate file is on a client mount of this cluster"
+#define KEYS_ON_CLIENT "a key or another file that it needs is on a client mount of this cluster"
 
 /* A pipe or terminal cannot be read again. */
 static bool is_read_once(const char *path)
@@ -60,10 +60,14 @@ static bool is_on_mount(const char *place, const char *mountpoint)
 {
 	struct mountinfo holder, own;
 
+	if (mountinfo_below(place, mountpoint))
+		return true;
+	if (mountinfo_find(place, &holder))
+		return false;
 	/* A bind mount has the same device. */
-	return mountinfo_below(place, mountpoint) ||
-	       (!mountinfo_find(place, &holder) && !strcmp(holder.type, "fuse.veristore") &&
-		mountinfo_veristore(mountpoint, &own) && holder.minor == own.minor);
+	return mountinfo_has_layer_below(&holder, mountpoint) ||
+	       (!strcmp(holder.type, "fuse.veristore") && mountinfo_veristore(mountpoint, &own) &&
+		holder.minor == own.minor);
 }
 
 /* Whether the file exists, and it or a link on the way to it is on that mount. */
@@ -82,6 +86,17 @@ static bool any_key_file(const struct config *c, path_test_fn *test, const char 
 		if (test(files[i], arg))
 			return true;
 	return *c->tier.url && s3_any_file(test, arg);
+}
+
+static bool any_other_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
+{
+	return (!c->client && test(c->given->data_dir, arg)) || test(c->given->log_file, arg) ||
+	       test(restart_program_path(), arg);
+}
+
+static bool any_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
+{
+	return any_key_file(c->config, test, arg) || any_other_path(c, test, arg);
 }
 
 struct local_client {
@@ -115,7 +130,7 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	while (session_each(store_keyspace(c->store), stop_at_next_local, &l) == VS_ERR_EXIST) {
 		const char *point = l.session.label + strlen(l.prefix);
 
-		if (any_key_file(c->config, is_inside, point) && mountinfo_veristore(point, &m))
+		if (any_path(c, is_inside, point) && mountinfo_veristore(point, &m))
 			return true;
 	}
 	return false;
@@ -217,9 +232,9 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 		return "the file " IDENTITY_FILE " in the data directory is damaged";
 	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
-	if (*c->mountpoint && ((!c->client && is_inside(c->given->data_dir, c->mountpoint)) ||
-			       is_inside(restart_program_path(), c->mountpoint)))
-		return "the path of the data directory or the program leads through this mount";
+	if (*c->mountpoint && any_other_path(c, is_inside, c->mountpoint))
+		return "the path of the data directory, the log or the program leads through this "
+		       "mount";
 	if (*c->given->log_file && !can_write_file(c->given->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
 	if (c->has_lost_address)
@@ -307,6 +322,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!c->config)
 		return NULL;
 	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
+	if (!obstacle && c->config->cluster.node && any_path(c, restart_is_on_member, c->data_dir))
+		obstacle = "a key or another file that it needs is on the mount of another member";
 	if (!obstacle)
 		obstacle = check_bind_mounts(c);
 	if (!obstacle && tier)

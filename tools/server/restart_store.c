@@ -4,6 +4,8 @@
 #include "engine/base/env_posix.h"
 #include "engine/store/store_files.h"
 #include "tools/common/config.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/path_walk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,4 +91,34 @@ const char *restart_check_store(const struct admin_commands *c)
 	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
 		return "the data directory was replaced, or a link to it was changed";
 	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
+}
+
+/* 0: none, or unknown. */
+static uint64_t cluster_of(const char *data_dir)
+{
+	struct identity id;
+	struct env *env;
+	enum vs_err err = env_posix_open(data_dir, false, &env);
+
+	if (err)
+		return 0;
+	err = identity_read(env, &id);
+	env_posix_close(env);
+	return err ? 0 : id.cluster;
+}
+
+static bool is_place_on_member(const char *place, const char *data_dir)
+{
+	struct mountinfo holder;
+	uint64_t cluster;
+
+	if (mountinfo_find(place, &holder) || strcmp(holder.type, "fuse.veristore") != 0)
+		return false;
+	cluster = cluster_of(holder.source);
+	return cluster && cluster == cluster_of(data_dir);
+}
+
+bool restart_is_on_member(const char *path, const char *data_dir)
+{
+	return path_walk_any(path, is_place_on_member, data_dir) && !access(path, F_OK);
 }
