@@ -227,30 +227,47 @@ enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
 	return err;
 }
 
-/* 0: never, or at a date in the future, which no renewal could follow. */
-static int64_t past_revocation_s(struct cluster *c, struct key_holder h)
-{
-	struct keyspace *ks = store_keyspace(c->store);
-	const int64_t time_s = key_holder_revoked_at(ks, h);
-
-	return (uint64_t)time_s > keyspace_agreed_ns(ks) / 1000000000 ? 0 : time_s;
-}
-
 static enum vs_err stop_at_revoked_name(void *cluster, const struct session *s)
 {
 	struct cluster *c = cluster;
-	const int64_t time_s = past_revocation_s(c, (struct key_holder){.client = s->peer.name});
+	const int64_t time_s = key_holder_revoked_at(store_keyspace(c->store),
+						     (struct key_holder){.client = s->peer.name});
 
 	return time_s && service_was_issued_by(c->service, s, time_s) ? VS_ERR_EXIST : VS_OK;
 }
 
 static bool has_escaped_revocation(struct cluster *c)
 {
-	const int64_t time_s = past_revocation_s(c, (struct key_holder){.node = c->cfg.id});
+	const int64_t time_s = key_holder_revoked_at(store_keyspace(c->store),
+						     (struct key_holder){.node = c->cfg.id});
 	struct tls_status own;
 
 	cluster_tls_status(c, &own);
 	return time_s && own.issued_by <= time_s && !cluster_is_revoked(c, own.fingerprint);
+}
+
+struct escape {
+	struct cluster *cluster;
+	char fingerprint[TLS_FINGERPRINT_TEXT_MAX];
+};
+
+static enum vs_err stop_at_unrevoked(void *arg, const uint8_t *fingerprint)
+{
+	struct escape *e = arg;
+
+	if (cluster_is_revoked(e->cluster, fingerprint))
+		return VS_OK;
+	tls_fingerprint_text(fingerprint, e->fingerprint);
+	return VS_ERR_EXIST;
+}
+
+void cluster_find_escaped_key(struct cluster *c, char out[TLS_FINGERPRINT_TEXT_MAX])
+{
+	struct escape e = {.cluster = c};
+
+	if (c->revoked) /* health reports a damaged store by itself */
+		(void)!key_holder_each_escaped(store_keyspace(c->store), stop_at_unrevoked, &e);
+	memcpy(out, e.fingerprint, sizeof e.fingerprint);
 }
 
 bool cluster_serves_revoked_name(struct cluster *c)

@@ -51,5 +51,7 @@ enum vs_err VS_MUST_USE cluster_revoke_holder(struct cluster *c, struct key_hold
  * refused.
  */
 bool cluster_serves_revoked_name(struct cluster *c);
+/* Such a key that any member has seen, and that is neither revoked nor renewed since; or "". */
+void cluster_find_escaped_key(struct cluster *c, char out[TLS_FINGERPRINT_TEXT_MAX]);
 
 #endif

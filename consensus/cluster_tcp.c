@@ -201,7 +201,8 @@ void cluster_revocation_tend(struct cluster *c)
 		return;
 	cluster_tls_status(c, &own);
 	(void)!revocation_record_member_key(ks, c->cfg.id, own.fingerprint);
-	(void)!key_holder_add(ks, (struct key_holder){.node = c->cfg.id}, own.fingerprint);
+	(void)!key_holder_note_use(ks, (struct key_holder){.node = c->cfg.id}, own.fingerprint,
+				   own.issued_by);
 	/* The revoking node may have failed, or a lagging one may have admitted the client. */
 	if (node_leads(cluster_node(c)))
 		(void)!revocation_set_evict(c->revoked, ks);

@@ -82,8 +82,9 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	if (!err)
 		err = check_history(s, session->id, &known);
 	if (!err)
-		err = key_holder_add(s->keys, (struct key_holder){.client = session->peer.name},
-				     session->peer.certificate);
+		err = key_holder_note_use(s->keys,
+					  (struct key_holder){.client = session->peer.name},
+					  session->peer.certificate, session->peer.issued_by);
 	if (!err)
 		err = session_attach(s->keys, session, era, slots);
 	if (err)

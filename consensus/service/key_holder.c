@@ -4,6 +4,7 @@
 
 #define KEYS "holder/"
 #define MARKS "holder-revoked/"
+#define ESCAPED "holder-escaped/"
 #define MARK_VERSION 1u
 #define MARK_LEN 9u
 
@@ -77,10 +78,52 @@ enum vs_err key_holder_mark_revoked(struct keyspace *ks, struct key_holder h)
 int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h)
 {
 	struct key_pair pair;
+	uint64_t time_s;
 	struct key k;
 
 	make_key(&k, MARKS, h, "");
 	if (keyspace_find(ks, &k, &pair) || pair.len != MARK_LEN || pair.value[0] != MARK_VERSION)
 		return 0;
-	return (int64_t)get_le64(pair.value + 1);
+	time_s = get_le64(pair.value + 1);
+	return time_s > keyspace_agreed_ns(ks) / 1000000000 ? 0 : (int64_t)time_s;
+}
+
+static bool says_escaped(struct bytes value)
+{
+	return !bytes_cmp(value, bytes_of((const uint8_t[]){MARK_VERSION, 1}, 2));
+}
+
+enum vs_err key_holder_note_use(struct keyspace *ks, struct key_holder h,
+				const uint8_t *fingerprint, int64_t issued_by)
+{
+	const int64_t revoked_s = key_holder_revoked_at(ks, h);
+	const uint8_t value[] = {MARK_VERSION, issued_by <= revoked_s};
+	char name[sizeof ESCAPED + TLS_FINGERPRINT_TEXT_MAX] = ESCAPED;
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err = key_holder_add(ks, h, fingerprint);
+
+	if (err || !revoked_s || !issued_by)
+		return err;
+	tls_fingerprint_text(fingerprint, name + strlen(ESCAPED));
+	key_text(&k, KEY_SYSTEM, bytes_text(name));
+	err = keyspace_find(ks, &k, &pair);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if ((!err && says_escaped(bytes_of(pair.value, pair.len))) == value[1])
+		return VS_OK;
+	return keyspace_put_from_reserve(ks, &k, bytes_of(value, sizeof value));
+}
+
+static enum vs_err visit_escaped(void *arg, struct bytes key, struct bytes value)
+{
+	return says_escaped(value) ? visit(arg, key, value) : VS_OK;
+}
+
+enum vs_err key_holder_each_escaped(struct keyspace *ks, key_holder_fn each, void *arg)
+{
+	struct walk w = {.each = each, .arg = arg};
+
+	key_text(&w.prefix, KEY_SYSTEM, bytes_text(ESCAPED));
+	return keyspace_walk(ks, &w.prefix, &w.prefix, visit_escaped, &w);
 }

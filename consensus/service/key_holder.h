@@ -5,6 +5,8 @@
  *   'S' "holder/" HOLDER "/" HEX   empty; HOLDER is "client-NAME" or "node-ID"
  *   'S' "holder-revoked/" HOLDER   u8 version (1), little-endian u64: when it was last revoked
  *                                  by name, in Unix seconds.  Only health reads this.
+ *   'S' "holder-escaped/" HEX      u8 version (1), u8 1 if the key was last used under a revoked
+ *                                  name, with a certificate from before that.  Likewise.
  *
  * Thread rule: thread-safe.
  */
@@ -28,7 +30,14 @@ enum vs_err VS_MUST_USE key_holder_each(struct keyspace *ks, struct key_holder h
 					key_holder_fn each, void *arg);
 
 enum vs_err VS_MUST_USE key_holder_mark_revoked(struct keyspace *ks, struct key_holder h);
-/* Unix seconds; 0: never. */
+/* Unix seconds; 0: never, or at a date in the future, which no renewal could follow. */
 int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h);
+
+/* key_holder_add for a key in use.  issued_by is that of its certificate (tls_identity). */
+enum vs_err VS_MUST_USE key_holder_note_use(struct keyspace *ks, struct key_holder h,
+					    const uint8_t *fingerprint, int64_t issued_by);
+/* As key_holder_each, for the keys that a revocation by name has missed.  Some are revoked by now.
+ */
+enum vs_err VS_MUST_USE key_holder_each_escaped(struct keyspace *ks, key_holder_fn each, void *arg);
 
 #endif

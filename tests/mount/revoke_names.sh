@@ -43,6 +43,11 @@ done
 
 mount_with unseen
 vs_expect 3 revocation-incomplete cl_admin 1 health --json
+fusermount3 -u unseen.mount
+cl_await_health d1 'which still works'
+cl_stop 1
+cl_launch 1 identity=node-1.identity
+cl_await_health d1 'which still works'
 vs_expect 0 'not covered: keys that the cluster has never seen' cl_admin 1 revoke client a
 
 new_key readmitted

@@ -217,6 +217,18 @@ static void holders_keep_their_format_and_stay_apart(void **state)
 	assert_int_equal(count, 1);
 	assert_int_equal(key_holder_revoked_at(ks, a), 258);
 	assert_int_equal(key_holder_revoked_at(ks, longer), 0);
+
+	key_set(&k, bytes_text("Sholder-escaped/ab000000000000000000000000000000"
+			       "00000000000000000000000000000000"));
+	OK(keyspace_put_from_reserve(ks, &k, bytes_text("\1\1")));
+	OK(key_holder_each_escaped(ks, count_key, &count));
+	assert_int_equal(count, 2);
+	for (int64_t issued_by = 259; issued_by >= 258; issued_by--) {
+		count = 0;
+		OK(key_holder_note_use(ks, a, (uint8_t[TLS_FINGERPRINT_LEN]){0xab}, issued_by));
+		OK(key_holder_each_escaped(ks, count_key, &count));
+		assert_int_equal(count, issued_by == 258);
+	}
 	OK(store_close(store));
 	env_mem_free(disk);
 }

@@ -600,6 +600,10 @@ void health_assess(const struct health_facts *f, struct health *out)
 			out, REVOKED_NAME, 0,
 			"this node or a client was revoked by name, but uses another key, whose "
 			"certificate is dated before the revocation");
+	else if (*f->escaped_key)
+		health_report(out, REVOKED_NAME, 0,
+			      "a revoked name has returned with key %s, which still works",
+			      f->escaped_key);
 	if (f->refuses_all_clients)
 		health_report(out, LOCKED_OUT, 0,
 			      "TLS has failed with every client since this node started");

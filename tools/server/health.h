@@ -51,8 +51,9 @@ struct health_facts {
 	int64_t bucket_certificate_s, ahead_of_bucket_s; /* likewise */
 	uint32_t locked_out;                             /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
-	bool serves_revoked_name; /* see cluster_serves_revoked_name */
-	bool schedules_backups;   /* of metadata, and the cluster supports them */
+	bool serves_revoked_name;                   /* see cluster_serves_revoked_name */
+	char escaped_key[TLS_FINGERPRINT_TEXT_MAX]; /* see cluster_find_escaped_key */
+	bool schedules_backups;                     /* of metadata, and the cluster supports them */
 	bool serves_s3;
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */

@@ -208,7 +208,7 @@ static const struct {
 	[REVOKED_NAME] =
 		{"revocation-incomplete", HEALTH_DEGRADED,
 		 "compare 'veristore-admin client list' with 'revoke list', and revoke that "
-		 "name again; if it may stay, renew its certificate"},
+		 "name again, or the key's fingerprint; if it may stay, renew its certificate"},
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
 			    "put a valid certificate and its key into the files of s3-tls-cert= "
 			    "and s3-tls-key="},

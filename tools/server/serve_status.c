@@ -131,8 +131,10 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->ahead_of_bucket_s = c->uploads.clock_ahead_s;
 	facts->packs_expire = c->uploads.expires;
 	facts->upload_problem = *s->tier.error ? NULL : c->uploads.problem;
-	if (s->clustered)
+	if (s->clustered) {
 		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
+		cluster_find_escaped_key(replica_cluster(c->replica), facts->escaped_key);
+	}
 	facts->serves_revoked_name =
 		s->clustered && cluster_serves_revoked_name(replica_cluster(c->replica));
 	/* With several members the callers may be nodes, which have their own cause. */
