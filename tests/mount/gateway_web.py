@@ -652,6 +652,13 @@ def public_or_refused():
         upload, = colleague("POST", path, headers=PUBLIC, query={"uploads": ""}).expect(200).all("UploadId")
         colleague("PUT", path, headers=source, query={"uploadId": upload, "partNumber": 1}).expect(200)
         colleague.complete(path, upload, [b"x"]).expect(403)
+        colleague("PUT", f"/{bucket}/listed/k").expect(200)
+        for rights, status in ("-", 403), ("r", 200):
+            subprocess.check_call(f"setfacl -m u:5001:{rights} k && setfacl -d -m u:5001:{rights} .",
+                                  shell=True, cwd=bucket + "/listed")
+            for key, query in ("k", {"acl": ""}), ("new", {}):
+                colleague("PUT", f"/{bucket}/listed/{key}", headers=PUBLIC, query=query).expect(status)
+                assert (app.send("GET", f"/{bucket}/listed/{key}").status == 200) == (status == 200)
         private("PUT", f"/{bucket}/later").expect(200)
         app.send("GET", f"/{bucket}/later").expect(403)
         private("PUT", f"/{bucket}/later", headers=PUBLIC, query={"acl": ""}).expect(200)

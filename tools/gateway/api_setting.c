@@ -260,11 +260,34 @@ static struct vfs_attr new_attr(const struct vfs_call *user, const struct vfs_at
 				 .mode = mode & ~user->umask};
 }
 
+static bool is_group_of(const void *user, uint32_t gid)
+{
+	return ((const struct vfs_call *)user)->gid == gid;
+}
+
+/* Visit the file as if it had the bit for others.  One without an id is yet to be made. */
 static enum vs_err VS_MUST_USE visit_published(struct visit *v, struct vfs_attr file)
 {
+	const struct vfs_call *user = &v->reader.call;
+	uint8_t value[ACL_BYTES_MAX];
+	struct acl acl;
+	size_t len = 0;
+	enum vs_err err = vfs_getxattr(v->reader.fs, file.id ? file.id : v->path.dir.id,
+				       bytes_text(file.id ? ACL_ACCESS : ACL_DEFAULT), value,
+				       sizeof value, &len);
+
 	file.mode |= S_IROTH;
-	file.id = 0; /* the stored ACL does not have that bit yet */
-	return visit_file(v, &file);
+	file.id = 0;
+	/* As for vfs_access, the mode alone decides in these cases. */
+	if (err == VS_ERR_NODATA || !user->uid || user->uid == file.uid || !(file.mode & S_IRWXG))
+		return visit_file(v, &file);
+	if (err || (err = acl_decode(bytes_of(value, len), &acl)))
+		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+	acl_chmod(&acl, (acl_mode(&acl, &(bool){false}) & file.mode) | S_IROTH);
+	return acl_permits(&acl, &(struct acl_user){user->uid, is_group_of, user}, file.gid,
+			   VFS_MAY_READ)
+		       ? VS_OK
+		       : VS_ERR_ACCES;
 }
 
 /* Refuse public-read unless it makes the key public.  file is NULL for an upload. */
