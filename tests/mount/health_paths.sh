@@ -52,11 +52,15 @@ done
 
 mkdir "$MNT/layer" empty merged
 cp node-1.crt "$MNT/layer"
-mount -t overlay -o "lowerdir=$T/empty:$MNT/layer" overlay merged || fail "cannot mount an overlay"
-ln -sf "$T/merged/node-1.crt" links/cert
-reports 'inside this mount'
-ln -sf "$T/node-1.crt" links/cert
-umount merged
+vs_expect 0 '' mkfs.ext4 -d "$MNT/layer" "$MNT/image" 2M
+for how in "-t overlay -o lowerdir=$T/empty:$MNT/layer overlay" "-o loop,ro $MNT/image"; do
+	# shellcheck disable=SC2086
+	mount $how merged || fail "cannot mount $how"
+	ln -sf "$T/merged/node-1.crt" links/cert
+	reports 'inside this mount'
+	ln -sf "$T/node-1.crt" links/cert
+	umount merged
+done
 
 # A second name does not hide that the source was replaced.
 ln host/key host/spare

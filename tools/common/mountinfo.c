@@ -76,10 +76,27 @@ bool mountinfo_below(const char *path, const char *dir)
 	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/');
 }
 
+static bool has_image_below(const char *loop_device, const char *dir)
+{
+	char name[128], image[MOUNTINFO_PATH_MAX];
+	bool has;
+	FILE *f;
+
+	snprintf(name, sizeof name, "/sys/block/%.32s/loop/backing_file", loop_device);
+	f = fopen(name, "re");
+	if (!f)
+		return false;
+	has = fgets(image, sizeof image, f) && mountinfo_below(image, dir);
+	fclose(f);
+	return has;
+}
+
 bool mountinfo_has_layer_below(const struct mountinfo *m, const char *dir)
 {
 	const size_t len = strlen(dir);
 
+	if (!strncmp(m->source, "/dev/loop", strlen("/dev/loop")))
+		return has_image_below(m->source + strlen("/dev/"), dir);
 	if (strcmp(m->type, "overlay") != 0)
 		return false;
 	for (const char *p = m->options; (p = strpbrk(p, "=:")); p++)

@@ -45,7 +45,7 @@ bool mountinfo_veristore(const char *path, struct mountinfo *out);
  */
 uint64_t mountinfo_read_ahead_bytes(const char *path);
 
-/* Whether m is an overlay that was given a layer at or below dir. */
+/* Whether m is an overlay with a layer, or a loop device with its image, at or below dir. */
 bool mountinfo_has_layer_below(const struct mountinfo *m, const char *dir);
 
 /* Whether path is dir or below it; both absolute and without . and .. */
