@@ -22,10 +22,11 @@ for name in "${sources[@]}"; do
 	mount --bind "host/$name" "$name" || fail "cannot make a bind mount"
 done
 ln -s volume store
+ln -s logs logging
 ln -s "$(command -v veristore)" program
 DATA=$T/volume/data MNT=$T/points/mnt
 vs_expect 0 '' ./program store/data "$MNT" \
-	-o "supervise,segment=4M,log=$T/logs/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=key"
+	-o "supervise,segment=4M,log=$T/logging/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=key"
 
 # The first rename comes before any health request.
 for name in "${sources[@]}"; do
@@ -40,7 +41,13 @@ done
 mv logs/file logs/file.1
 vs_expect 0 healthy vs_admin health
 
-ln -s file.1 logs/file
+ln -sfn "$MNT" logging
+reports 'this mount'
+ln -sfn logs logging
+
+ln -s missing/file logs/file
+reports 'cannot be written'
+ln -sf file.1 logs/file
 for link in links/cert store program logs/file; do
 	target=$(realpath "$link")
 	ln -sfn "$target" "$MNT/link"

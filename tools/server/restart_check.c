@@ -88,10 +88,19 @@ static bool any_key_file(const struct config *c, path_test_fn *test, const char 
 	return *c->tier.url && s3_any_file(test, arg);
 }
 
+static const char *parent_of(const char *path, char copy[PATH_MAX])
+{
+	snprintf(copy, PATH_MAX, "%s", path);
+	return *path ? dirname(copy) : "";
+}
+
+/* The log need not exist, but its directory must. */
 static bool any_other_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
 {
+	char copy[PATH_MAX];
+
 	return (!c->client && test(c->given->data_dir, arg)) || test(c->given->log_file, arg) ||
-	       test(restart_program_path(), arg);
+	       test(parent_of(c->given->log_file, copy), arg) || test(restart_program_path(), arg);
 }
 
 static bool any_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
@@ -151,12 +160,6 @@ static bool remember_mounts(const char *path, const char *unused)
 	return false;
 }
 
-static const char *parent_of(const char *path, char copy[PATH_MAX])
-{
-	snprintf(copy, PATH_MAX, "%s", path);
-	return *path ? dirname(copy) : "";
-}
-
 void restart_note_mounts(const struct config *c)
 {
 	char copy[PATH_MAX];
@@ -183,14 +186,22 @@ static const char *check_bind_mounts(const struct admin_commands *c)
 	return NULL;
 }
 
-static bool can_write_file(const char *path)
+static bool cannot_create(const char *place, const char *unused)
 {
 	char copy[PATH_MAX];
 	struct stat st;
 
+	(void)unused;
+	return lstat(place, &st) && access(parent_of(place, copy), W_OK);
+}
+
+static bool can_write_file(const char *path)
+{
+	struct stat st;
+
 	if (!stat(path, &st))
 		return !S_ISDIR(st.st_mode) && !access(path, W_OK);
-	return errno == ENOENT && !access(parent_of(path, copy), W_OK);
+	return errno == ENOENT && !path_walk_any(path, cannot_create, NULL);
 }
 
 static const char *check_identity(const struct admin_commands *c)
