@@ -506,7 +506,8 @@ def private_objects():
 def private_before_the_grant():
     """Such an upload keeps its mode, but a later public-read covers neither it nor its copies."""
     def copy(key, query=None, **headers):
-        app("PUT", "/early/" + key, query=query or {}, headers={"x-amz-copy-source": "early/put", **headers}).expect(200)
+        app("PUT", "/early/" + key, query=query or {},
+            headers={"x-amz-copy-source": "early/put", **headers}).expect(200)
 
     app, replace = new_client("5001:5001"), {"x-amz-metadata-directive": "REPLACE"}
     app("PUT", "/early").expect(200)

@@ -762,33 +762,6 @@ static void a_rotation_ends_with_a_backup_for_the_new_key(void **state)
 	keyring_free(fresh);
 }
 
-static void the_backups_of_a_detached_tier_keep_their_key(void **state)
-{
-	char reason[KEYRING_WHY_MAX];
-	struct keyring *old, *both;
-
-	(void)state;
-	ok(keyring_parse(bytes_text(OLD_KEY), &old, reason));
-	ok(keyring_parse(bytes_text(NEW_KEY OLD_KEY), &both, reason));
-	keys = old;
-	open_tier(&a, PATIENT_MS, NULL);
-	upload_and_evict(&a);
-	ok(back_up(&a));
-	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
-	assert_false(status(&a).rotating || status(&a).backups.old_key_count);
-	keys = both;
-	open_tier(&a, PATIENT_MS, NULL);
-	live(&a, 2 * GRACE_S);
-	assert_true(status(&a).rotating && status(&a).backups.old_key_count == 1);
-	ok(tier_drop_backups(a.tier));
-	live(&a, 2 * GRACE_S);
-	assert_false(status(&a).rotating || status(&a).backups.old_key_count);
-	discard(&a);
-	keys = NULL;
-	keyring_free(old);
-	keyring_free(both);
-}
-
 static void a_full_catalog_is_thinned_out(void **state)
 {
 	uint8_t buf[CATALOG_BYTES_MAX];
@@ -904,7 +877,6 @@ int main(void)
 		TEST(missing_packs_are_counted),
 		TEST(a_key_hides_and_authenticates_the_metadata),
 		TEST(a_rotation_ends_with_a_backup_for_the_new_key),
-		TEST(the_backups_of_a_detached_tier_keep_their_key),
 		TEST(a_backup_is_imported_into_a_tier),
 		cmocka_unit_test(a_full_catalog_is_thinned_out),
 	};

@@ -2,7 +2,7 @@
 #include "engine/pack/pack_trailer.h"
 #include "engine/tier/tier_keys.h"
 #include "tests/fixtures/records.h"
-#include "tests/unit/test_tier_util.h"
+#include "tests/unit/test_tier_backup_util.h"
 
 #define KEY_A "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
 #define KEY_B "f0e1d2c3b4a5968778695a4b3c2d1e0ff0e1d2c3b4a5968778695a4b3c2d1e0f\n"
@@ -355,6 +355,22 @@ static void a_member_that_crashes_while_it_agrees_starts_with_the_new_key(void *
 	assert_true(tier_may_have_rotated(a.store, 1, key_b));
 }
 
+static void the_backups_of_a_detached_tier_keep_their_key(void **state)
+{
+	(void)state;
+	use_keys(key_a, NULL);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
+	assert_false(status(&a).rotating || status(&a).backups.old_key_count);
+	use_keys(b_then_a, NULL);
+	live(&a, 2 * GRACE_S);
+	assert_true(status(&a).rotating && status(&a).backups.old_key_count == 1);
+	ok(tier_drop_backups(a.tier));
+	live(&a, 2 * GRACE_S);
+	assert_false(status(&a).rotating || status(&a).backups.old_key_count);
+}
+
 static void only_a_key_added_after_the_rotation_counts_as_appended(void **state)
 {
 	(void)state;
@@ -484,16 +500,17 @@ int main(void)
 		KEY_TEST(spare_keys_and_absent_members_are_not_reported),
 		KEY_TEST(small_packs_are_merged_and_a_detach_decrypts),
 		KEY_TEST(a_rotation_begins_when_the_last_member_agrees),
+		KEY_TEST(the_backups_of_a_detached_tier_keep_their_key),
 		KEY_TEST(a_member_that_crashes_while_it_agrees_starts_with_the_new_key),
 		KEY_TEST(no_pack_is_written_that_a_member_cannot_read),
 		cmocka_unit_test(every_part_of_a_mixed_pack_reads_back),
 	};
-	char why[KEYRING_WHY_MAX];
+	char reason[KEYRING_WHY_MAX];
 	int failed;
 
-	if (keyring_parse(bytes_text(KEY_A), &key_a, why) ||
-	    keyring_parse(bytes_text(KEY_B), &key_b, why) ||
-	    keyring_parse(bytes_text(KEY_B KEY_A), &b_then_a, why))
+	if (keyring_parse(bytes_text(KEY_A), &key_a, reason) ||
+	    keyring_parse(bytes_text(KEY_B), &key_b, reason) ||
+	    keyring_parse(bytes_text(KEY_B KEY_A), &b_then_a, reason))
 		return 1;
 	failed = cmocka_run_group_tests(tests, NULL, NULL);
 	keyring_free(key_a);
