@@ -64,3 +64,12 @@ vs_expect 0 healthy vs_admin health
 vs_unmount
 rm "$DATA"/segments.?
 vs_expect 1 'the file segments.' veristore "$DATA" "$MNT"
+
+mkdir d1
+mount -t tmpfs -o size=128M,nr_inodes=100 none d1 || fail "cannot mount a small disk"
+cl_form 1 segment=4M
+cl_await_health d1 healthy
+vs_expect 1 'No space left' touch d1/filler{1..100}
+cl_await_health d1 'run out of inodes'
+rm d1/filler*
+cl_await_health d1 healthy

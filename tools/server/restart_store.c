@@ -13,7 +13,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
+
+#define START_INODES 8u /* for the files that a member creates or replaces when it starts */
 
 /* By path, as the next start will look for it.  The errno of opening it with that access. */
 static int access_error(const char *dir, const char *name, int access)
@@ -68,6 +71,14 @@ static bool has_unreadable_file(const char *dir)
 	return false;
 }
 
+/* A file system without a fixed number of them reports none. */
+static bool lacks_inodes(const char *dir)
+{
+	struct statvfs disk;
+
+	return !statvfs(dir, &disk) && disk.f_files && disk.f_favail < START_INODES;
+}
+
 const char *restart_check_store(const struct admin_commands *c)
 {
 	bool has_unusable;
@@ -86,6 +97,8 @@ const char *restart_check_store(const struct admin_commands *c)
 	    is_protected(c->data_dir, "lock") || has_unusable ||
 	    store_any_unused_segment(c->store, c->data_dir, is_protected))
 		return "the data directory or a file of the store cannot be written";
+	if (c->config->cluster.node && lacks_inodes(c->data_dir))
+		return "the disk of the data directory has run out of inodes";
 	if (has_unreadable_file(c->data_dir))
 		return "a file veristore.* in the data directory cannot be read";
 	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
