@@ -517,6 +517,7 @@ bool restart_loses_vote(const struct admin_commands *c)
 static bool has_setup_problem(const struct admin_commands *c)
 {
 	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
+	       handshake_misses_domain(c->config->s3.cert, c->config->s3.domain) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
 	       restart_loses_vote(c) || c->uploads.problem || c->uploads.expires ||
 	       c->uploads.certificate_expiry_s || c->failing_steps > LASTING_STEPS ||

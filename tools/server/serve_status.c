@@ -143,6 +143,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->serves_s3 = c->config && *c->config->s3.address;
 	if (facts->serves_s3 && *c->config->s3.cert)
 		facts->s3 = handshake_status(c->config->s3.cert, c->config->s3.key);
+	if (facts->serves_s3 && !facts->s3.problem &&
+	    handshake_misses_domain(c->config->s3.cert, c->config->s3.domain))
+		facts->s3.problem = "the certificate has no name at or below s3-domain=";
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 

@@ -7,13 +7,16 @@
 #include <fcntl.h>
 #include <microhttpd.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #define PEM_MAX ((size_t)64 << 10)
+#define HOST_TEXT_MAX 258u
 #define TURNS_MAX 64u
 #define SECURITY_LEVEL 2
 #define SECURITY_BITS 112 /* of that level */
@@ -165,4 +168,27 @@ struct tls_server_status handshake_status(const char *cert_path, const char *key
 	free(cert);
 	free(key);
 	return status;
+}
+
+bool handshake_misses_domain(const char *cert_path, const char *domain)
+{
+	STACK_OF(X509) *chain = NULL;
+	char below[HOST_TEXT_MAX];
+	bool misses;
+	X509 *leaf;
+	BIO *pem;
+
+	if (!*cert_path || !*domain || !strcmp(domain, "localhost") || tls_is_pipe(cert_path))
+		return false;
+	pem = tls_buffer_new();
+	if (pem && !tls_read_file(cert_path, pem))
+		chain = tls_read_certificates(pem);
+	leaf = sk_X509_value(chain, 0);
+	snprintf(below, sizeof below, ".%s", domain); /* stands for any subdomain */
+	misses = leaf && !X509_check_host(leaf, domain, 0, 0, NULL) &&
+		 !X509_check_host(leaf, below, 0, 0, NULL);
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
+	ERR_clear_error();
+	return misses;
 }

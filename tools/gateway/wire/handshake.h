@@ -2,7 +2,7 @@
  * handshake: whether S3 clients could connect to an endpoint with a certificate and key.
  *
  * The HTTP library loads files with which every handshake fails, so this tries one: the library
- * against OpenSSL at the security level of current clients.  Host names and dates are not checked.
+ * against OpenSSL at the security level of current clients.  That checks no host name or date.
  *
  * Thread rule: thread-safe.
  */
@@ -21,5 +21,8 @@ const char *handshake_problem(const char *cert, const char *key);
 
 /* tls_server_status of two files, with the result of a handshake.  Blocks. */
 struct tls_server_status handshake_status(const char *cert_path, const char *key_path);
+/* Whether the certificate is for neither that domain nor a name below it.  The default needs none.
+ */
+bool handshake_misses_domain(const char *cert_path, const char *domain);
 
 #endif
