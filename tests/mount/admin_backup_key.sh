@@ -30,6 +30,12 @@ vs_mount segment=4M
 head -c 300K /dev/urandom >"$MNT/secret-name"
 vs_expect 3 'is a key file' vs_admin backup --key both.key old.key
 cmp old.key old.copy || fail "the key file was changed"
+vs_expect 0 '' veristore-admin cert --dir certs --cluster 1@localhost:7000
+cp -a certs certs.copy
+for file in ca.key node-1.identity; do
+	vs_expect 3 'is a key file' vs_admin backup "certs/$file"
+done
+diff -r certs certs.copy || fail "a private key was changed"
 vs_expect 0 '' vs_admin backup plain
 vs_expect 0 '' vs_admin backup --key old.key full
 seq 50000 >"$MNT/later"

@@ -28,6 +28,7 @@
 	"  backup --key KEY_FILE ...   encrypt the backup, and decrypt those that are read"
 
 #define LOST_MAX 4096u /* chunks whose keys fit a request */
+#define PEM_HEAD_MAX 65536u
 
 /* The backup that an incremental one builds on. */
 struct base {
@@ -209,17 +210,33 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 	return ADMIN_FAILED;
 }
 
-/* Whether of --key or of a daemon: replacing it would lose all that it encrypts. */
+/* A backup may contain such a key, but has a zero byte before it. */
+static bool has_private_key(const char *name)
+{
+	FILE *f = fopen(name, "re");
+	char text[PEM_HEAD_MAX + 1];
+	bool found;
+
+	if (!f)
+		return false;
+	text[fread(text, 1, PEM_HEAD_MAX, f)] = 0;
+	found = strstr(text, "PRIVATE KEY-----");
+	explicit_bzero(text, sizeof text);
+	fclose(f);
+	return found;
+}
+
+/* For encryption or for TLS.  No backup brings such a key back. */
 static bool is_key_file(const char *name)
 {
 	struct keyring *keys = NULL;
 	struct stat st;
 	char why[1];
-	bool loaded = !stat(name, &st) && S_ISREG(st.st_mode) &&
-		      key_file_load(name, &keys, why, sizeof why);
+	bool found = !stat(name, &st) && S_ISREG(st.st_mode) &&
+		     (has_private_key(name) || key_file_load(name, &keys, why, sizeof why));
 
 	keyring_free(keys);
-	return loaded;
+	return found;
 }
 
 static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
