@@ -627,6 +627,18 @@ static void note_defective_authority(struct tls_credentials *c)
 	ERR_clear_error();
 }
 
+/* As when a renewed file was appended to the old one.  pem has been read up to the first key. */
+static bool has_other_key(const SSL_CTX *ctx, BIO *pem)
+{
+	const char *unused;
+	bool differs = false;
+
+	for (EVP_PKEY *key; !differs && (key = tls_read_key(pem, &unused)); EVP_PKEY_free(key))
+		differs = EVP_PKEY_eq(key, SSL_CTX_get0_privatekey(ctx)) != 1;
+	ERR_clear_error();
+	return differs;
+}
+
 static SSL_CTX *new_context(void)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -671,6 +683,8 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 	}
 	/* Release 0.3.0 runs with such files, so they are only reported. */
 	note_defective_authority(&c);
+	if (has_other_key(c.ctx, f->content[TLS_FILE_KEY]))
+		beside_key = "it has a second key; keep only the one to use";
 	if (beside_key)
 		snprintf(c.ineffective, sizeof c.ineffective, "part of tls-key is ignored: %s",
 			 beside_key);

@@ -25,7 +25,10 @@ cp ca.crt cas
 start
 cl_logged 1 'part of tls-key is ignored: revocation lists'
 cl_await_health d1 'certificate files'
-cp node-1.key key
+cat node-1.key client-a.key >key
+cl_logged 1 'part of tls-key is ignored: it has a second key'
+cl_await_health d1 'certificate files'
+cat node-1.key node-1.key >key
 add_ca -newkey ed25519
 cl_await_health d1 healthy
 
