@@ -1,5 +1,6 @@
 #include "consensus/cluster_int.h"
 
+#include "consensus/disk_share.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -308,6 +309,7 @@ static enum vs_err make_node(struct cluster *c)
 	nc.restored = c->identity.flags & IDENTITY_RESTORED;
 	nc.confirmed = c->identity.flags & IDENTITY_CONFIRMED;
 	mutex_unlock(&c->identity_mutex);
+	nc.disk_share = c->saved_share = disk_share_read(c->owner.env);
 	err = node_new(&nc, &lc.node);
 	if (!err) {
 		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));

@@ -90,6 +90,7 @@ struct cluster {
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	bool must_join;
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
+	uint64_t saved_share;            /* in DISK_SHARE_FILE */
 	struct stall stall[MEMBERS_MAX]; /* used by cluster_tend only */
 
 	/* Guards these once the transport runs; held while the file is written. */

@@ -98,11 +98,13 @@ enum vs_err node_new(const struct node_config *config, struct node **out)
 	mutex_lock(&n->mutex);
 	err = load(n);
 	mutex_unlock(&n->mutex);
-	if (err)
+	if (err) {
 		node_free(n);
-	else
-		*out = n;
-	return err;
+		return err;
+	}
+	node_space_begin(n);
+	*out = n;
+	return VS_OK;
 }
 
 void node_free(struct node *n)

@@ -69,6 +69,7 @@ struct node_config {
 	struct node_net net;
 	uint32_t timeout_ms;   /* 0: 30 s */
 	uint64_t window_bytes; /* of written entries kept in memory; 0, and at most: 64 MiB */
+	uint64_t disk_share;   /* node_disk_share of the last run; 0: unknown */
 	uint32_t absent_ms;    /* the log is kept so long for a silent node; 0: 10 minutes */
 	uint32_t mark_ms;      /* states are compared so often; 0: 10 s */
 	const char *version;   /* of the program, for status; static */
@@ -192,6 +193,9 @@ uint64_t node_free_space(struct node *n);
 uint64_t node_majority_space(struct node *n);
 /* How much more than that this node has had for at least half a minute, or since its start. */
 uint64_t node_surplus_space(struct node *n);
+/* A lower bound, which rarely changes, of the store's files plus the free space before any
+ * shortage. */
+uint64_t node_disk_share(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */
 

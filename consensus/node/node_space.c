@@ -19,10 +19,11 @@
 
 struct node_space {
 	struct node_capacity own, published;
-	uint64_t reserved; /* by this node's proposals in flight */
-	uint32_t full;     /* a node whose disk is full; 0: none */
-	uint64_t share;    /* the store's files plus the free space, when it last had enough */
-	uint64_t squeezed; /* that sum when another program had filled the disk */
+	uint64_t reserved;  /* by this node's proposals in flight */
+	uint32_t full;      /* a node whose disk is full; 0: none */
+	uint64_t share;     /* the store's files plus the free space, when it last had enough */
+	uint64_t share_min; /* see node_disk_share; 0: as in the last run */
+	uint64_t squeezed;  /* that sum when another program had filled the disk */
 	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
 	uint64_t shared_ms;              /* when to look at is_shared again */
 	bool is_shared, caught_up;
@@ -338,6 +339,24 @@ static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n-
 	return full != 0;
 }
 
+uint64_t node_disk_share(struct node *n)
+{
+	uint64_t bytes;
+
+	mutex_lock(&n->mutex);
+	bytes = n->space->share_min ? n->space->share_min : n->cfg.disk_share;
+	mutex_unlock(&n->mutex);
+	return bytes;
+}
+
+/* The bound includes at least half of the free space, so a program that takes it all crosses it. */
+static void set_share(struct node_space *s, uint64_t share, uint64_t free_bytes)
+{
+	s->share = share;
+	if (s->share_min > share || s->share_min < share - free_bytes / 2)
+		s->share_min = share - free_bytes / 4;
+}
+
 /* The store's own writes leave its share of the disk unchanged; those of other programs do not. */
 static void watch_share(struct node *n, const struct store_space *disk) REQUIRES(n->mutex)
 {
@@ -351,10 +370,12 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 		s->squeezed_ms = 0;
 	if (!s->squeezed_ms) /* the first measurement is compared with none of this run */
 		s->doubt_ms = s->share ? SQUEEZED_MS : 0;
-	if (!s->share && disk->disk_free_bytes < NO_BYTES)
-		s->share = disk->disk_bytes;
-	else if (!s->share || (!full && has_room && !s->squeezed_ms))
-		s->share = share;
+	if (!full && has_room && !s->squeezed_ms)
+		set_share(s, share, disk->disk_free_bytes);
+	else if (!s->share && n->cfg.disk_share)
+		s->share = share > n->cfg.disk_share ? share : n->cfg.disk_share;
+	else if (!s->share)
+		s->share = disk->disk_free_bytes < NO_BYTES ? disk->disk_bytes : share;
 	has_shrunk = share + disk->segment_bytes / 2 <= s->share;
 	/* Space that the store gives back afterwards does not make it a small disk. */
 	if (has_shrunk && (full || !has_room)) {
@@ -362,6 +383,17 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 		if (!s->squeezed_ms)
 			s->squeezed_ms = node_now(n);
 	}
+}
+
+void node_space_begin(struct node *n)
+{
+	struct store_space disk;
+
+	if (store_space(n->store, &disk))
+		return;
+	mutex_lock(&n->mutex);
+	watch_share(n, &disk);
+	mutex_unlock(&n->mutex);
 }
 
 void node_update_free_space(struct node *n)

@@ -22,6 +22,8 @@
 
 /* NULL: no memory.  Release it with free. */
 struct node_space *node_space_new(void);
+/* Look at the disk before catching up can fill it.  Takes the mutex. */
+void node_space_begin(struct node *n);
 
 /*
  * Reserve cost bytes (node_log_cost) for a proposal.  Waits some seconds, at most until until_ms,

@@ -694,20 +694,44 @@ static void free_disk(uint32_t id)
 	OK(env->ops->unlink(env, "other"));
 }
 
+/* To the last byte, or with some space left, as when a node releases its reserve on btrfs. */
 static void F56_the_restart_of_a_filled_node_fails_no_write(void **state)
 {
 	(void)state;
-	begin(1, 600000);
-	env_mem_set_capacity(mesh_disk(g.m, 2), 48 * MIB);
-	put_many(3, 20);
-	run(2);
-	mesh_stop(g.m, 2);
-	fill_disk(2, 0);
-	mesh_start(g.m, 2);
-	for (uint32_t second = 0; second < 5; second++) {
-		run(1);
-		put_many(3, 1);
+	for (uint32_t how = 0; how < 3; how++) {
+		begin(1, 600000);
+		env_mem_set_capacity(mesh_disk(g.m, 2), 48 * MIB);
+		put_many(3, 20);
+		run(2);
+		mesh_stop(g.m, 2);
+		fill_disk(2, how * MIB);
+		for (uint32_t starts = 0; starts < 2; starts++) {
+			mesh_start(g.m, 2);
+			for (uint32_t second = 0; second < 5; second++) {
+				run(1);
+				put_many(3, 1);
+			}
+			mesh_stop(g.m, 2);
+		}
+		mesh_free(g.m);
 	}
+}
+
+static void F56_a_small_disk_still_counts_after_a_restart(void **state)
+{
+	(void)state;
+	begin(1, 600000);
+	env_mem_set_capacity(mesh_disk(g.m, 2), 96 * MIB);
+	run(2);
+	fill_disk(2, 32 * MIB);
+	run(2);
+	while (!put(3))
+		;
+	mesh_stop(g.m, 2);
+	mesh_start(g.m, 2);
+	run(5);
+	assert_false(status_of(3).peer[1].health.faults & NODE_FAULT_SHRUNK);
+	assert_true(node_free_space(replica_node(mesh_replica(g.m, 3))) < 8 * MIB);
 	mesh_free(g.m);
 }
 
@@ -848,6 +872,7 @@ int main(void)
 		cmocka_unit_test(caught_up_node_still_votes_after_a_crash),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_the_restart_of_a_filled_node_fails_no_write),
+		cmocka_unit_test(F56_a_small_disk_still_counts_after_a_restart),
 		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),

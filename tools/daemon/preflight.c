@@ -53,6 +53,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.node*",
 					       "/veristore.quota*",
 					       "/veristore.revoked*",
+					       "/veristore.share*",
 					       "/veristore.stamp[01]",
 					       "/veristore.tier*"};
 
