@@ -67,5 +67,6 @@ for n in 1 2; do echo new >"$T/m$n/new$n" || fail "the copies cannot write"; don
 crash 1 2
 for n in 3 1 2; do cl_start $n; done
 for n in 1 2 3; do cl_await_health "$T/d$n" 'has another history'; done
+vs_expect 3 '"other-history"' cl_admin 1 status --json
 cl_holds 1 new2 new
 echo later >"$T/m2/later" || fail "the copies have stopped"

@@ -31,6 +31,7 @@ export AWS_CA_BUNDLE=$T/bundle
 
 use old 9001
 cl_await_health "$DATA" "certificate of the tier's server"
+vs_expect 3 '"tier-certificate"' vs_admin health --json
 vs_unmount
 use of-old-ca 9002
 cl_await_health "$DATA" "certificate of the tier's server"

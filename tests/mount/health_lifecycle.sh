@@ -16,6 +16,7 @@ for folder in backups metadata packs; do
 	vs_unmount
 	vs_mount ro
 	cl_await_health "$DATA" 'lifecycle rule'
+	vs_expect 3 '"tier-expires"' vs_admin health --json
 done
 vs_unmount
 vs_mount

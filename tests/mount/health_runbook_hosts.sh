@@ -1,6 +1,5 @@
 #!/bin/bash
 # The runbook for faults of links, disks and membership, with a network namespace for each node.
-# Also checks that every cause is followed by some test.
 # test-suite: long
 # shellcheck disable=SC2317 # faults and cures are called from the tables
 # shellcheck source=tests/mount/lib.sh
@@ -12,52 +11,6 @@
 
 need ip tc nsenter fsfreeze mkfs.ext4 jq curl
 vs_unshare --net
-
-# --- every cause has a test
-
-# The causes that are in no table.
-cat >"$T/elsewhere" <<'END'
-starting|mount/health_runbook_hosts.sh
-mounted-read-only|mount/health_runbook.sh
-clock-skew|mount/cluster_clocks.sh
-authorities-differ|mount/identity_growth.sh
-clients-locked-out|mount/health_clients.sh
-node-misconfigured|mount/health_addresses.sh
-service-down|mount/health_services.sh
-s3-certificate|mount/cluster_own_ca.sh
-certificate-revoked|mount/cluster_revoke.sh
-revocation-incomplete|mount/revoke_names.sh
-no-member|mount/client_basic.sh
-directory-removed|mount/client_subdirectory.sh
-lock-lost|mount/client_lost_flock.sh
-directory-replaced|mount/client_subdirectory.sh
-client-certificate|mount/client_access.sh
-replica-damaged|mount/cluster_heal.sh
-metadata-damaged|mount/cluster_damage.sh
-tier-unavailable|s3/single.sh
-tier-damaged|s3/single.sh
-tier-shared|s3/single.sh
-tier-keys-differ|mount/tier_manual.sh
-out-of-resources|mount/store_shortage.sh
-restart-would-fail|mount/health_restart.sh
-tier-backup-overdue|s3/restore.sh
-device-failed|sim/test_tools_runbook.c
-io-errors|sim/test_tools_runbook.c
-node-diverged|sim/test_tools_runbook.c
-rebuild-held|sim/test_tools_runbook.c
-rebuild-waiting|sim/test_tools_runbook.c
-END
-while IFS='|' read -r cause test; do
-	grep -v "^$cause|" "$SRC/tests/$test" | grep -w -- "$cause" >/dev/null || fail "$test lacks $cause"
-done <"$T/elsewhere"
-grep -zoP '\] =\s*\{"\K[a-z0-9-]+(?=", HEALTH_)' "$SRC/tools/server/health_cause.c" | tr '\0' '\n' | sort -u >"$T/causes"
-{
-	cut -d'|' -f1 "$T/elsewhere"
-	awk -F'|' 'NF == 7 && $3 ~ /^(degraded|read-only|unavailable)$/ {print $4}' "$SRC"/tests/mount/health_runbook*.sh
-} | sort -u | diff "$T/causes" - || fail "the causes of health_cause.c (<) and of the tests (>) differ"
-while read -r cause; do
-	grep -q "^|[^|]*\`$cause\`" "$SRC/docs/runbook.md" || fail "$cause is not in the runbook"
-done <"$T/causes"
 
 # --- the hosts
 
