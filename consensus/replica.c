@@ -156,8 +156,8 @@ enum vs_err replica_each_session(struct replica *r, replica_session_fn each, voi
 	return r->ops->each_session ? r->ops->each_session(r, each, arg) : VS_OK;
 }
 
-bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
-		 uint8_t *answer)
+enum vs_err replica_ask(struct replica *r, uint64_t session, struct bytes question,
+			uint32_t alive_ms, uint8_t *answer)
 {
 	return r->ops->ask(r, session, question, alive_ms, answer);
 }

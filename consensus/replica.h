@@ -117,11 +117,11 @@ typedef void (*replica_observer_fn)(void *arg, const struct txn_effect *effect);
 void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg);
 
 /*
- * Ask the file system that has this session.  False: no answer came soon.  A member waits up to
- * alive_ms for a client that is attached but slow, and repeats the question meanwhile.
+ * Ask the file system that has this session.  VS_ERR_NOENT: no answer came soon.  A member repeats
+ * the question for alive_ms to a client that is attached but slow, and then gives VS_ERR_TIMEOUT.
  */
-bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
-		 uint8_t *answer);
+enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
+				    uint32_t alive_ms, uint8_t *answer);
 /* Call each for the sessions of all other mounts, until it fails.  Nothing on a client. */
 typedef enum vs_err (*replica_session_fn)(void *arg, uint64_t session);
 enum vs_err VS_MUST_USE replica_each_session(struct replica *r, replica_session_fn each, void *arg);

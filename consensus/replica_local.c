@@ -316,13 +316,14 @@ static void local_set_observer(struct replica *replica, replica_observer_fn obse
 		node_set_observer(cluster_node(r->cluster), on_applied, r);
 }
 
-static bool local_ask(struct replica *replica, uint64_t session, struct bytes question,
-		      uint32_t alive_ms, uint8_t *answer)
+static enum vs_err local_ask(struct replica *replica, uint64_t session, struct bytes question,
+			     uint32_t alive_ms, uint8_t *answer)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	return r->cluster && questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster),
-					   session, question, alive_ms, answer);
+	return r->cluster ? questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster),
+					  session, question, alive_ms, answer)
+			  : VS_ERR_NOENT;
 }
 
 static enum vs_err local_each_session(struct replica *replica, replica_session_fn each, void *arg)

@@ -22,8 +22,8 @@ struct replica_ops {
 	enum vs_err (*clip_to_intact)(struct replica *r, uint64_t content, uint64_t off,
 				      uint64_t *len); /* or NULL */
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
-	bool (*ask)(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
-		    uint8_t *answer);
+	enum vs_err (*ask)(struct replica *r, uint64_t session, struct bytes question,
+			   uint32_t alive_ms, uint8_t *answer);
 	enum vs_err (*each_session)(struct replica *r, replica_session_fn each,
 				    void *arg); /* or NULL */
 	void (*set_answer)(struct replica *r, replica_answer_fn answer, void *arg);

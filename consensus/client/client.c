@@ -159,8 +159,8 @@ static void lease_detach(struct replica *r)
 	lease_attach(r, 0, NULL, NULL);
 }
 
-static bool ask(struct replica *r, uint64_t session, struct bytes question, uint32_t alive_ms,
-		uint8_t *answer)
+static enum vs_err ask(struct replica *r, uint64_t session, struct bytes question,
+		       uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t head[8];
 	struct call call = {.kind = WIRE_ASK,
@@ -174,7 +174,7 @@ static bool ask(struct replica *r, uint64_t session, struct bytes question, uint
 	if (answered)
 		*answer = *call.reply->body.p;
 	free(call.reply);
-	return answered;
+	return answered ? VS_OK : VS_ERR_NOENT;
 }
 
 /* --- space --- */

@@ -106,8 +106,8 @@ struct asking {
 	struct questions *q;
 	uint64_t session;
 	struct bytes question;
-	uint64_t end_ms;
-	bool is_alive; /* its member has said so since the question was last sent */
+	int64_t left_ms; /* counted in waits, so that a suspension of this node takes none */
+	bool is_alive;   /* its member has said so since the question was last sent */
 	uint8_t answer;
 };
 
@@ -137,18 +137,19 @@ static uint32_t repeat_ms(void *arg)
 {
 	struct asking *a = arg;
 
-	if (!a->is_alive || now_ms(a->q) >= a->end_ms)
+	if (!a->is_alive || a->left_ms <= 0)
 		return 0;
+	a->left_ms -= REPEAT_MS;
 	a->is_alive = false;
 	return REPEAT_MS;
 }
 
-bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct bytes question,
-		   uint32_t alive_ms, uint8_t *answer)
+enum vs_err questions_ask(struct questions *q, struct node *n, uint64_t session,
+			  struct bytes question, uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t head[8];
 	struct iovec body[] = {{head, sizeof head}, {(void *)(uintptr_t)question.p, question.len}};
-	struct asking a = {q, session, question, .end_ms = now_ms(q) + alive_ms};
+	struct asking a = {q, session, question, .left_ms = alive_ms};
 	struct peer_call call = {.kind = NODE_QUESTION,
 				 .body = body,
 				 .body_count = 2,
@@ -163,10 +164,10 @@ bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct
 	node_view(n, &view);
 	if (!calls_run(q->calls, &call, &view.members, wait_ms)) {
 		note_silence(q, session, wait_ms);
-		return false;
+		return a.is_alive ? VS_ERR_TIMEOUT : VS_ERR_NOENT;
 	}
 	*answer = a.answer;
-	return true;
+	return VS_OK;
 }
 
 void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body)

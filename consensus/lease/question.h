@@ -55,8 +55,8 @@ void questions_fini(struct questions *q);
 void questions_set_answer(struct questions *q, question_fn answer, void *arg);
 
 /* As replica_ask. */
-bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct bytes question,
-		   uint32_t alive_ms, uint8_t *answer);
+enum vs_err VS_MUST_USE questions_ask(struct questions *q, struct node *n, uint64_t session,
+				      struct bytes question, uint32_t alive_ms, uint8_t *answer);
 /* Handle NODE_QUESTION. */
 void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body);
 

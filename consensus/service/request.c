@@ -44,8 +44,8 @@ static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writ
 
 	if (r->bad || question.len > WIRE_QUESTION_MAX)
 		return VS_ERR_BAD_FRAME;
-	if (!questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question, 0,
-			   &answer))
+	if (questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question, 0,
+			  &answer))
 		return VS_ERR_TIMEOUT;
 	writer_u8(w, answer);
 	return VS_OK;

@@ -1,18 +1,22 @@
 #include "fs/coherence/question.h"
 
+#include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 
 #define QUESTION_LEN 17u
 #define TIMEOUT_MS 10000u
 #define ATTEMPTS 10u /* for a mount that is busy; after that it gets one, until it answers */
 
+_Static_assert(TIMEOUT_CLOSE_HEARTBEATS *TIMEOUT_HEARTBEAT_MS < TIMEOUT_FAILOVER_MS,
+	       "a paused client must be disconnected before a question to it times out");
+
 uint32_t question_timeout_ms(const struct fs *fs)
 {
 	return fs->config.timeout_ms ? fs->config.timeout_ms : TIMEOUT_MS;
 }
 
-static bool ask(struct fs *fs, uint64_t session, const struct question *q, uint32_t alive_ms,
-		uint8_t *answer)
+static enum vs_err VS_MUST_USE ask(struct fs *fs, uint64_t session, const struct question *q,
+				   uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t b[QUESTION_LEN] = {(uint8_t)q->kind};
 
@@ -23,24 +27,24 @@ static bool ask(struct fs *fs, uint64_t session, const struct question *q, uint3
 
 bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer)
 {
-	return ask(fs, session, q, 0, answer);
+	return !ask(fs, session, q, 0, answer);
 }
 
 enum vs_err question_insist(struct fs *fs, uint64_t session, const struct question *q,
 			    uint8_t *answer)
 {
 	_Atomic uint64_t *silent = &fs->coherence->silent[session % CONTESTS];
-	const uint32_t alive_ms = question_timeout_ms(fs);
+	const uint32_t timeout_ms = question_timeout_ms(fs);
+	const uint32_t alive_ms =
+		timeout_ms > TIMEOUT_FAILOVER_MS ? timeout_ms : TIMEOUT_FAILOVER_MS;
 
 	for (uint32_t left = *silent == session ? 1 : ATTEMPTS; left; left--) {
-		const uint64_t end_ms = fs_now_ms(fs) + alive_ms;
+		const enum vs_err err = ask(fs, session, q, alive_ms, answer);
 
-		if (ask(fs, session, q, alive_ms, answer)) {
+		if (!err)
 			atomic_compare_exchange_strong(silent, &session, 0);
-			return VS_OK;
-		}
-		if (fs_now_ms(fs) >= end_ms)
-			return VS_ERR_TIMEOUT;
+		if (err != VS_ERR_NOENT)
+			return err;
 	}
 	*silent = session;
 	return VS_ERR_NOENT;
