@@ -6,15 +6,15 @@
 #
 # Builds a copy of the sources in build/mutants with all mutations; VS_MUTANT enables one.
 # Prints for each its name, the test that failed, the seed and the time.  The exit status is 1
-# if a mutation survives or does not apply.
+# if a mutation survives or does not apply, or a test fails without one.
 #
-# Environment: MUTANT_SECONDS (300) for one test, after which it counts as failed; SEEDS (60) for
-# the simulated node; TESTS, to run instead of those of the mutation's layer.
+# Environment: MUTANT_SECONDS (60), which with five times a test's usual time is its limit; SEEDS
+# (60) for the simulated node; TESTS, to run instead of those of the mutation's layer.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 list=$PWD/tests/mutants.txt
 dir=$PWD/build/mutants
-limit=${MUTANT_SECONDS:-300}
+margin=${MUTANT_SECONDS:-60}
 seeds=${SEEDS:-60}
 
 engine='sim/test_fs_sim unit/test_store unit/test_log unit/test_record unit/test_superblock
@@ -111,23 +111,44 @@ build()
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
 
-# The first of the tests $2... that fails with mutation number $1.
+run_test() # TEST MUTATION SECONDS
+{
+	unset VS_SEEDS
+	[ "$1" != sim/test_fs_sim ] || export VS_SEEDS=$seeds
+	# a simulator does not make a failing run short then
+	[[ $1 == sim/* ]] && export VS_KEEP=1 || unset VS_KEEP
+	CMOCKA_TEST_ABORT=1 VS_MUTANT=$2 TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$3" \
+		"$dir/src/build/release/tests/$1" </dev/null
+} >"$dir/test.log" 2>&1
+
+declare -A limit
+
+# A test that fails or times out without a mutation would seem to notice every one.
+calibrate() # TEST
+{
+	local began=$SECONDS
+	run_test "$1" 0 3600 || [ $? = 77 ] || {
+		tail -n 20 "$dir/test.log"
+		echo "$1 fails without a mutation"
+		exit 1
+	}
+	limit[$1]=$((5 * (SECONDS - began) + margin))
+}
+
+# Set `by` to the first of the tests $2... that fails with mutation number $1.
 notice()
 {
-	local t n=$1
-	shift
-	for t; do
-		unset VS_SEEDS
-		[ "$t" != sim/test_fs_sim ] || export VS_SEEDS=$seeds
-		# a simulator does not make a failing run short then
-		[[ $t == sim/* ]] && export VS_KEEP=1 || unset VS_KEEP
-		VS_MUTANT=$n TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$limit" \
-			"$dir/src/build/release/tests/$t" >"$dir/test.log" 2>&1 </dev/null
+	local t
+	by=
+	for t in "${@:2}"; do
+		[ -n "${limit[$t]:-}" ] || calibrate "$t"
+		run_test "$t" "$1" "${limit[$t]}"
 		case $? in
-		0 | 77) ;;
-		124 | 137) echo "$t (does not end)"; return ;;
-		*) echo "$t$(grep -m1 -aoE 'seed [0-9]+' "$dir/test.log" | sed 's/^/, /;q')"; return ;;
+		0 | 77) continue ;;
+		124 | 137) by="$t (does not end)" ;;
+		*) by=$t$(grep -m1 -aoE 'seed [0-9]+' "$dir/test.log" | sed 's/^/, /;q') ;;
 		esac
+		return
 	done
 }
 
@@ -140,6 +161,7 @@ for name; do
 done
 build || exit 1
 mkdir -p "$dir/tmp"
+ulimit -c 0
 n=0 done=0 survived=0
 while read -r name file; do
 	n=$((n + 1))
@@ -158,7 +180,7 @@ while read -r name file; do
 	esac
 	began=$SECONDS
 	# shellcheck disable=SC2086
-	by=$(notice "$n" ${TESTS:-$tests})
+	notice "$n" ${TESTS:-$tests}
 	printf '%-22s %-40s %4d s\n' "$name" "${by:-NOBODY NOTICES}" $((SECONDS - began))
 	done=$((done + 1))
 	[ -n "$by" ] || survived=$((survived + 1))
