@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (221 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (229 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -30,6 +30,7 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 				    .mark_index = get_le64(mark),
 				    .mark_hash = get_le64(mark + 8),
 				    .free_bytes = space.free_bytes,
+				    .live_bytes = st.live_bytes,
 				    .damage = store_damage(n->store),
 				    .health.damaged = st.known_damage,
 				    .sync_p50_us = st.log.sync_us_p50,
@@ -147,6 +148,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le64(&w, own->agreed_ns ? own->agreed_ns + store_mono_ns(n->store) : 0);
 	write_echoes(n, &w);
 	writer_le32(&w, own->health.undialable);
+	writer_le64(&w, own->live_bytes);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -246,5 +248,8 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	if (time_ns)
 		read_clocks(n, &r, time_ns, &report);
 	report.health.undialable = reader_le32(&r);
+	report.live_bytes = reader_le64(&r);
+	if (r.bad)
+		report.live_bytes = UINT64_MAX;
 	store_report(n, &report);
 }

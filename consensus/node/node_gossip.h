@@ -19,6 +19,8 @@
  *   u64 the time on which a majority agrees, in nanoseconds; 0: none does
  *   u64 monotonic time, u8 count, and for each member its u32 id and the u64 monotonic time that
  *       it has certainly reached
+ *   u32 a member that it cannot dial, or 0
+ *   u64 bytes of file data in its state
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

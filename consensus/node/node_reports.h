@@ -49,6 +49,7 @@ struct node_report {
 	uint32_t id;
 	enum raft_role role;
 	uint64_t applied, free_bytes;
+	uint64_t live_bytes; /* of file data in its state; UINT64_MAX: not reported */
 	struct node_capacity capacity;
 	enum node_disk disk;
 	uint64_t mark_index, mark_hash; /* of its state at the last mark */

@@ -11,6 +11,7 @@
 #define FULL_BYTES (1u << 20) /* with less, no file is written any more */
 #define CLEAN_MS 10000u       /* for the nodes to clean, and to report it */
 #define POLL_MS 10u
+#define SPARE_SEGMENTS 5u    /* the reserve of a store, and one to write to */
 #define NO_BYTES (64u << 10) /* a disk that was filled to the end has less left */
 #define SQUEEZED_MS 2000u    /* longer than a segment that is being created looks foreign */
 #define OVERFULL_MS 5000u    /* for applying and cleaning to free space */
@@ -24,6 +25,7 @@ struct node_space {
 	uint64_t share;     /* the store's files plus the free space, when it last had enough */
 	uint64_t share_min; /* see node_disk_share; 0: as in the last run */
 	uint64_t squeezed;  /* that sum when another program had filled the disk */
+	uint64_t data_max;  /* the file data that would fit the present share */
 	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
 	uint64_t shared_ms;              /* when to look at is_shared again */
 	bool is_shared, caught_up;
@@ -194,11 +196,21 @@ bool node_space_awaits_transfer(const struct node *n)
 	return n->space->failed_transfer_ms != 0;
 }
 
+/* A transfer costs this node its store, so only deletes justify one beside another program. */
+static bool would_gain_by_transfer(const struct node *n) REQUIRES(n->mutex)
+{
+	const struct node_report *own = node_reports_find(n, n->cfg.id);
+	const struct node_report *leader = n->st.leader ? node_reports_find(n, n->st.leader) : NULL;
+
+	return !n->space->squeezed_ms || (own && leader && leader->live_bytes < own->live_bytes &&
+					  leader->live_bytes < n->space->data_max);
+}
+
 enum node_disk node_space_disk(const struct node *n)
 {
 	const struct node_space *s = n->space;
 
-	if ((has_lasted(n, s->blocked_ms, OVERFULL_MS) && !s->squeezed_ms) ||
+	if ((has_lasted(n, s->blocked_ms, OVERFULL_MS) && would_gain_by_transfer(n)) ||
 	    (s->failed_transfer_ms && !has_lasted(n, s->failed_transfer_ms, REPORTED_MS)))
 		return NODE_DISK_OVERFULL;
 	if (s->blocked_ms ||
@@ -210,7 +222,7 @@ enum node_disk node_space_disk(const struct node *n)
 bool node_space_wait_is_futile(const struct node *n)
 {
 	return has_lasted(n, n->space->blocked_ms, OVERFULL_MS + REPORTED_MS) &&
-	       !n->space->squeezed_ms;
+	       would_gain_by_transfer(n);
 }
 
 struct node_space_report node_space_publish(struct node *n)
@@ -364,8 +376,10 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 	const bool full = disk->sure_bytes < FULL_BYTES;
 	const bool has_room = disk->disk_free_bytes >= disk->segment_bytes;
 	struct node_space *s = n->space;
+	const uint64_t spare = SPARE_SEGMENTS * (uint64_t)disk->segment_bytes;
 	bool has_shrunk;
 
+	s->data_max = share > spare ? share - spare : 0;
 	if (share >= s->squeezed + disk->segment_bytes / 2)
 		s->squeezed_ms = 0;
 	if (!s->squeezed_ms) /* the first measurement is compared with none of this run */

@@ -11,7 +11,8 @@
  *
  * A node whose own store has filled the disk while it was behind is overfull: the entries that free
  * space come after some that it cannot store.  The leader stops keeping the log for it, so that it
- * gets the present state instead (P7).
+ * gets the present state instead (P7).  So does a node that another program has filled, once
+ * deletes have made that state fit.
  *
  * Thread rule: the node's mutex; node_space_reserve releases it while it waits.
  */

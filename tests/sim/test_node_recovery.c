@@ -826,6 +826,24 @@ static void F56_a_crowded_majority_has_the_space_that_deletes_free(void **state)
 	end_healthy();
 }
 
+/* Its log has the delete behind entries that do not fit.  Overhead on btrfs looks like this too. */
+static void F56_a_filled_node_returns_once_the_state_fits(void **state)
+{
+	(void)state;
+	begin(1, 600000);
+	env_mem_set_capacity(mesh_disk(g.m, 3), 48 * MIB);
+	put_many(1, 24 * MIB / CHUNK);
+	run(2);
+	fill_disk(3, 0);
+	run(10);
+	put_many(1, 8 * MIB / CHUNK);
+	run(30);
+	assert_int_equal(g.rebuilds[3], 0);
+	delete_from(1, 40);
+	run(60);
+	end_healthy();
+}
+
 /* The data is far or just too large, and is deleted after or before the node returns. */
 static void F56_overfull_node_returns_after_a_delete(void **state)
 {
@@ -876,6 +894,7 @@ int main(void)
 		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),
+		cmocka_unit_test(F56_a_filled_node_returns_once_the_state_fits),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
 	};
 
