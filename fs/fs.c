@@ -127,17 +127,20 @@ static uint32_t committer_step(void *arg, bool timed_out)
 
 static uint32_t handover_step(void *arg, bool timed_out)
 {
-	enum { RETRY_MS = 1 };
+	enum { CLAIMED_MS = 1, OUTAGE_MS = 20 };
 	struct fs *fs = arg;
-	bool left = false;
+	uint32_t wait_ms = OUTAGE_MS;
 
 	(void)timed_out;
 	fs->table.background[THREAD_HANDOVER] = pthread_self();
 	if (fs_enter(fs)) {
-		left = committer_hand_over(fs);
+		if (!committer_hand_over(fs))
+			wait_ms = WORKER_IDLE;
+		else if (replica_has_leader(fs->replica))
+			wait_ms = CLAIMED_MS;
 		fs_leave(fs);
 	}
-	return left ? RETRY_MS : WORKER_IDLE;
+	return wait_ms;
 }
 
 void fs_step(struct fs *fs)

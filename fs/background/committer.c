@@ -116,10 +116,13 @@ static bool serve(struct fs *fs, const struct question *q)
 	struct inode *i;
 	bool served = true;
 
-	if (!replica_has_leader(fs->replica) || inode_get(&fs->table, q->id, &i))
+	/* The other mount takes a request that has left the queue for done. */
+	if (!replica_has_leader(fs->replica))
+		return false;
+	if (inode_get(&fs->table, q->id, &i))
 		return true;
 	if (inode_try_claim(&fs->table, i)) {
-		(void)!hand_over(fs, i, q->kind);
+		served = hand_over(fs, i, q->kind) != VS_ERR_TIMEOUT;
 		inode_unclaim(&fs->table, i);
 	} else if (q->kind == QUESTION_YIELD || q->kind == QUESTION_SHARE) {
 		served = !handover_is_mapped(fs, q->id);

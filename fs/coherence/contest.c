@@ -86,9 +86,10 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 
 	mapping_drop_stored(fs, i);
 	d = inode_draft(i);
-	if (!d || !d->changed || draft_replaces(d) || i->name != NAME_LINKED ||
-	    merge_append_is_split(fs, i) || !replica_has_leader(fs->replica))
+	if (!d || !d->changed || draft_replaces(d) || i->name != NAME_LINKED)
 		return VS_OK;
+	if (merge_append_is_split(fs, i) || !replica_has_leader(fs->replica))
+		return VS_ERR_TIMEOUT;
 	err = record_get(fs, i->id, &raw, &o);
 	if (!err)
 		err = owner_find_rival(fs, i->id, &o, &rival);
@@ -116,8 +117,12 @@ enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
 	struct inode *i;
 
 	if (contest_own_writers(fs, id) && !inode_take(&fs->table, id, &i)) {
-		(void)!contest_flush(fs, i); /* reads go on (P7) */
+		const enum vs_err err = contest_flush(fs, i);
+
 		inode_give(&fs->table, i);
+		/* After any other error, reads go on (P7). */
+		if (err == VS_ERR_TIMEOUT && handover_flush(fs, fs->session, id))
+			return err;
 	}
 	return ask_all(fs, q, true) & CONTEST_OVERDUE ? VS_ERR_TIMEOUT : VS_OK;
 }

@@ -38,7 +38,7 @@ enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*
  * Commit the stores and the writes in place to the claimed file, unless they have to wait for its
- * owner.  The claim may be released meanwhile.
+ * owner.  The claim may be released meanwhile.  VS_ERR_TIMEOUT: not yet, so call it again.
  */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 

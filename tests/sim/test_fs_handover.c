@@ -1,0 +1,92 @@
+/* test_fs_handover: a mount that is asked to commit does so before it says that it has. */
+#include "fs/coherence/contest.h"
+#include "tests/sim/client_group.h"
+
+#include <pthread.h>
+
+static void cut_from_leader(struct group *g, bool cut)
+{
+	const uint32_t leader = 6 - g->member - g->other;
+
+	mesh_set_link(g->m, leader, g->member, &(struct mesh_link){.cut = cut});
+	mesh_set_link(g->m, g->member, leader, &(struct mesh_link){.cut = cut});
+}
+
+static void *reconnect_later(void *g)
+{
+	pass_ms(1000);
+	cut_from_leader(g, false);
+	return NULL;
+}
+
+/* g->member writes three bytes to a file of one, and then has no leader for a second. */
+static uint64_t write_and_lose_leader(struct group *g, uint32_t flags, pthread_t *thread)
+{
+	uint64_t file;
+
+	begin(g);
+	file = write_file(g, g->member, OBJECT_ROOT, "f", 1);
+	OK(vfs_write(g->fs[g->member], &g->c, open_file(g, g->member, file, flags), 0, "new", 3,
+		     false));
+	cut_from_leader(g, true);
+	while (replica_has_leader(g->fs[g->member]->replica))
+		pass_ms(100);
+	assert_int_equal(pthread_create(thread, NULL, reconnect_later, g), 0);
+	return file;
+}
+
+static void end_with_the_write_visible(struct group *g, uint64_t file, pthread_t thread)
+{
+	struct vfs_attr a;
+
+	OK(vfs_fresh(g->fs[g->other]));
+	OK(vfs_getattr(g->fs[g->other], file, &a));
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g->m);
+	assert_int_equal(a.size, 3);
+}
+
+static void collect(bool at_writer)
+{
+	pthread_t thread;
+	struct group g;
+	const uint64_t file = write_and_lose_leader(&g, VFS_OPEN_WRITE, &thread);
+
+	OK(contest_collect_writes(g.fs[at_writer ? g.member : g.other], file));
+	end_with_the_write_visible(&g, file, thread);
+}
+
+static void a_get_waits_for_a_writer_without_a_leader(void **state)
+{
+	(void)state;
+	collect(false);
+}
+
+static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
+{
+	(void)state;
+	collect(true);
+}
+
+/* As by logrotate's copytruncate, which would lose the lines that it does not see. */
+static void an_open_waits_for_an_owner_without_a_leader(void **state)
+{
+	pthread_t thread;
+	struct group g;
+	const uint64_t file = write_and_lose_leader(&g, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &thread);
+
+	(void)state;
+	(void)open_file(&g, g.other, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	end_with_the_write_visible(&g, file, thread);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
+		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
+		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
