@@ -206,12 +206,12 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 }
 
 /*
- * The error of a request within a path lookup.  If another node has removed the object, ESTALE
+ * The error of a request within a path lookup.  If the object has been removed meanwhile, ESTALE
  * makes the kernel look the name up again; ENOENT would fail even an open(O_CREAT).
  */
 static void answer_walk_error(fuse_req_t req, enum vs_err err)
 {
-	fuse_reply_vs(req, err == VS_ERR_NOENT && vfs_shared(fuse_fs_of(req)) ? VS_ERR_STALE : err);
+	fuse_reply_vs(req, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 }
 
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
