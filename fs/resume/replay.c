@@ -15,9 +15,6 @@ static enum vs_err VS_MUST_USE write_blocks(struct fs *fs, struct inode *i,
 	for (const struct ledger_block *b = NULL; !err && (b = redo_next(log, b));) {
 		if (!b->len)
 			continue;
-		/* Equal bytes at the end of the file may be those of another mount. */
-		if (b->appends && log->redo.proposed)
-			return VS_ERR_LOST;
 		d->appends = b->appends;
 		err = draft_write(fs, i, d, NULL, b->appends ? d->size : b->off, b->bytes, b->len);
 		if (!err && b->last)
@@ -74,10 +71,46 @@ static enum vs_err VS_MUST_USE drop_stored(struct fs *fs, struct inode *i, struc
 	return VS_OK;
 }
 
+/*
+ * The worker died during a step with appends.  If the record is unchanged, the step has not
+ * happened, and changing the record makes sure that it never will.  Otherwise, equal bytes at the
+ * end of the file may be those of another mount.
+ */
+static enum vs_err VS_MUST_USE cancel_step(struct fs *fs, struct inode *i, struct ledger_entry *log)
+{
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		err = record_get(fs, i->id, &raw, &o);
+		if (!err && o.change >= log->redo.proposed)
+			err = VS_ERR_LOST;
+		if (!err)
+			record_txn_put(&u.txn, i->id, &o, &raw);
+	} while (update_again(&u, &err));
+	if (!err)
+		log->redo.proposed = 0;
+	return err;
+}
+
+static bool has_appends(const struct ledger_entry *log)
+{
+	for (const struct ledger_block *b = NULL; (b = redo_next(log, b));)
+		if (b->len && b->appends)
+			return true;
+	return false;
+}
+
 enum vs_err replay_log(struct fs *fs, struct inode *i, struct ledger_entry *log)
 {
-	enum vs_err err = write_blocks(fs, i, log);
+	enum vs_err err = log->redo.proposed && has_appends(log) ? cancel_step(fs, i, log) : VS_OK;
 
+	if (!err)
+		err = write_blocks(fs, i, log);
 	if (err || !log->redo.proposed)
 		return err;
 	err = drop_stored(fs, i, log);

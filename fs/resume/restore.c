@@ -171,6 +171,20 @@ static bool is_blank(const struct file *f)
 	return !f->o.size && (f->is_new || !f->o.nlink) && !object_is_abandoned(&f->o);
 }
 
+/*
+ * Whether an empty version can be restored.  After a commit, another mount may have written to the
+ * file.  After a failed write, the empty version must not replace the old one (P2).
+ */
+static bool may_truncate(struct fs *fs, const struct file *f)
+{
+	for (size_t n = 0; n < f->count; n++)
+		if (f->v[n]->file.interrupted)
+			return false;
+	return !object_is_abandoned(&f->o) &&
+	       (!replica_clustered(fs->replica) ||
+		!hold_find(fs, &(struct key){0}, KEY_LOCK_HOLDER, f->i->id | OBJECT_OWNER_BIT));
+}
+
 /* Build the draft again from its redo log.  False: its changes are lost. */
 static bool repeat_writes(struct fs *fs, struct file *f)
 {
@@ -255,7 +269,8 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		redo_end(&f->redo);
 	if (!err && f->exists)
 		f->i->link_epoch = f->o.flags & OBJECT_LINK_EPOCH;
-	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(f)))) {
+	if (!err && f->exists && f->unsaved &&
+	    (f->sealed || (f->empty && (is_blank(f) || may_truncate(fs, f))))) {
 		err = restore_draft(fs, f->i, &f->v[0]->file.draft);
 		f->unsaved = err != VS_OK;
 	}

@@ -199,6 +199,33 @@ def crash_fails_unsaved():
     os.unlink("exclusive")
 
 
+def crash_keeps_a_truncation():
+    """A shell does not report the close of `: >file`."""
+    for data in b"", b"new":
+        put("file", BIG)
+        fd = os.open("file", os.O_WRONLY | os.O_TRUNC)
+        crash()
+        crash()
+        assert OTHER == MOUNT or get(other("file")) == BIG
+        os.write(fd, data)
+        os.close(fd)
+        assert get("file") == get(other("file")) == data
+
+
+def a_lost_file_can_be_created_again():
+    """Its name goes with the release, which the kernel sends after close has returned."""
+    for turn in range(ROUNDS):
+        names = [f"{turn}.{n}" for n in range(30)]
+        fds = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in names]
+        for fd in fds:
+            os.write(fd, b"lost")
+        crash()
+        for name, fd in zip(names, fds):
+            fails(os.close, fd)
+            os.close(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
+        assert all(get(other(name)) == b"" for name in names)
+
+
 def crash_keeps_writes_in_place():
     """The writes to the last file exceed the parent's memory."""
     flags = {"updated": os.O_RDWR, "redirected": os.O_WRONLY | os.O_TRUNC, "created": os.O_RDWR | os.O_CREAT,
@@ -761,7 +788,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
-         restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss)
+         restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
+         crash_keeps_a_truncation, a_lost_file_can_be_created_again)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:

@@ -35,6 +35,29 @@ vs_wait 60 umount "$T/volume" || fail "the volume stays busy"
 client_field c supervisor_pid >"$T/c.pid"
 client_stop c
 
+# The worker dies while the commit of an append is on its way, and the member never gets it.
+client_start c 1 supervise,timeout=120
+worker=$(client_field c pid)
+echo one >"$T/c/log"
+python3 - "$T/c/log" "$(cat "$T/d1/veristore.pid")" "$T/written" <<'END' &
+import os, signal, sys
+fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND)
+os.write(fd, b"two\n")
+os.kill(int(sys.argv[2]), signal.SIGSTOP)
+open(sys.argv[3], "w").close()
+os.close(fd)
+END
+writer=$!
+vs_wait 60 test -e "$T/written" || fail "the append does not return"
+sleep 0.2
+kill -KILL "$worker"
+cl_kill 1
+cl_start 1
+wait $writer || fail "the append fails"
+[ "$(xargs <"$T/m1/log")" = "one two" ] || fail "the log has: $(cat "$T/m1/log")"
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
+
 mkdir "$T/m1/dir"
 echo text >"$T/m1/dir/file"
 client_start c 1/dir supervise,timeout=2
