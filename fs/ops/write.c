@@ -77,13 +77,16 @@ static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struc
 }
 
 /*
- * Whether the write goes to the redo log.  Of new files, only those that may be a database or a log
- * do.  A repeated append may land elsewhere, so it must not have passed the kernel's pages.
+ * Whether the write goes to the redo log.  Of new files, only those that may be a database, a log
+ * or a temporary file do.  A repeated append may land elsewhere, so it must not have passed the
+ * kernel's pages.
  */
 static bool is_repeatable(const struct vfs_handle *h, const struct draft *d, uint32_t flags)
 {
 	return h->entry && !(((h->flags | flags) & VFS_OPEN_APPEND) && h->maps) &&
-	       (h->inode->name == NAME_PENDING ? h->maps : !draft_replaces(d));
+	       (h->inode->name == NAME_PENDING
+			? h->maps
+			: !draft_replaces(d) || (h->maps && name_is_unlinked(h->inode)));
 }
 
 /* stepped: a part of it may be stored already.  False: the log has to end. */

@@ -212,6 +212,15 @@ def crash_keeps_a_truncation():
         assert get("file") == get(other("file")) == data
 
 
+def crash_keeps_a_temporary_file():
+    fd = os.open("file", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+    os.unlink("file")
+    os.write(fd, b"text")
+    crash()
+    assert os.pread(fd, 9, 0) == b"text"
+    os.close(fd)
+
+
 def a_lost_file_can_be_created_again():
     """Its name goes with the release, which the kernel sends after close has returned."""
     for turn in range(ROUNDS):
@@ -789,7 +798,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
-         crash_keeps_a_truncation, a_lost_file_can_be_created_again)
+         crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
