@@ -119,6 +119,7 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 /*
  * Ask the file system that has this session.  VS_ERR_NOENT: no answer came soon.  A member repeats
  * the question for alive_ms to a client that is attached but slow, and then gives VS_ERR_TIMEOUT.
+ * It gives VS_ERR_BUSY for a client that may be moving to another member.
  */
 enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
 				    uint32_t alive_ms, uint8_t *answer);

@@ -320,10 +320,16 @@ static enum vs_err local_ask(struct replica *replica, uint64_t session, struct b
 			     uint32_t alive_ms, uint8_t *answer)
 {
 	struct local_replica *r = local_replica_of(replica);
+	enum vs_err err;
 
-	return r->cluster ? questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster),
-					  session, question, alive_ms, answer)
-			  : VS_ERR_NOENT;
+	if (!r->cluster)
+		return VS_ERR_NOENT;
+	err = questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster), session,
+			    question, alive_ms, answer);
+	return err == VS_ERR_NOENT &&
+			       !session_get(store_keyspace(r->store), session, &(struct session){0})
+		       ? VS_ERR_BUSY
+		       : err;
 }
 
 static enum vs_err local_each_session(struct replica *replica, replica_session_fn each, void *arg)

@@ -1,13 +1,15 @@
 #include "fs/coherence/question.h"
 
+#include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 
 #define QUESTION_LEN 17u
 #define TIMEOUT_MS 10000u
 #define ATTEMPTS 10u /* for a mount that is busy; after that it gets one, until it answers */
+#define SILENT_MS ((uint64_t)TIMEOUT_CLOSE_HEARTBEATS * TIMEOUT_HEARTBEAT_MS)
 
-_Static_assert(TIMEOUT_CLOSE_HEARTBEATS *TIMEOUT_HEARTBEAT_MS < TIMEOUT_FAILOVER_MS,
+_Static_assert(SILENT_MS < TIMEOUT_FAILOVER_MS,
 	       "a paused client must be disconnected before a question to it times out");
 
 uint32_t question_timeout_ms(const struct fs *fs)
@@ -37,14 +39,20 @@ enum vs_err question_insist(struct fs *fs, uint64_t session, const struct questi
 	const uint32_t timeout_ms = question_timeout_ms(fs);
 	const uint32_t alive_ms =
 		timeout_ms > TIMEOUT_FAILOVER_MS ? timeout_ms : TIMEOUT_FAILOVER_MS;
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	bool goes_on = true;
 
-	for (uint32_t left = *silent == session ? 1 : ATTEMPTS; left; left--) {
+	for (uint32_t attempt = 1; goes_on; attempt++) {
 		const enum vs_err err = ask(fs, session, q, alive_ms, answer);
+		const uint64_t waited_ms = run_clock_read(&waited, fs_now_ms(fs), SILENT_MS);
 
 		if (!err)
 			atomic_compare_exchange_strong(silent, &session, 0);
-		if (err != VS_ERR_NOENT)
+		if (!err || err == VS_ERR_TIMEOUT)
 			return err;
+		goes_on = *silent != session &&
+			  (attempt < ATTEMPTS ||
+			   (err == VS_ERR_BUSY && waited_ms < TIMEOUT_FAILOVER_MS));
 	}
 	*silent = session;
 	return VS_ERR_NOENT;

@@ -35,7 +35,8 @@ struct question {
 bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer);
 /*
  * Wait for a client that is attached, however slow it is.  VS_ERR_TIMEOUT: that took
- * question_timeout_ms, and longer than a failover.  VS_ERR_NOENT: it is stopped or unreachable.
+ * question_timeout_ms, and longer than a failover.  VS_ERR_NOENT: it is stopped or unreachable,
+ * and if it is a client, has had the time of a failover.
  */
 enum vs_err VS_MUST_USE question_insist(struct fs *fs, uint64_t session, const struct question *q,
 					uint8_t *answer);

@@ -68,6 +68,40 @@ static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
 	collect(true);
 }
 
+static void *admit_client_later(void *arg)
+{
+	const struct group *g = arg;
+
+	pass_ms(3000);
+	mesh_cut(g->m, A, false);
+	mesh_cut(g->m, g->member, true);
+	return NULL;
+}
+
+static void a_get_waits_for_a_client_that_moves(void **state)
+{
+	pthread_t thread;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 1);
+	OK(vfs_write(g.fs[A], &g.c, open_file(&g, A, file, VFS_OPEN_WRITE), 0, "new", 3, false));
+	mesh_cut(g.m, A, true);
+	assert_int_equal(pthread_create(&thread, NULL, admit_client_later, &g), 0);
+	mesh_cut(g.m, g.member, true);
+	OK(contest_collect_writes(g.fs[g.other], file));
+	OK(vfs_getattr(g.fs[g.other], file, &a));
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	/* One that does not come back fails no request (P6). */
+	mesh_cut(g.m, A, true);
+	OK(contest_collect_writes(g.fs[g.other], file));
+	mesh_free(g.m);
+	assert_int_equal(a.size, 3);
+}
+
 /* As by logrotate's copytruncate, which would lose the lines that it does not see. */
 static void an_open_waits_for_an_owner_without_a_leader(void **state)
 {
@@ -85,6 +119,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
+		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
 	};
 
