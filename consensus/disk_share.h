@@ -1,5 +1,5 @@
 /*
- * disk_share: the file in which a member remembers how much of its disk it could use (node.h).
+ * disk_share: the file in which a member remembers how much of its disk it could use.
  * With it, a member that starts on a full disk knows whether another program has filled it.
  *
  * Format (little-endian): u32 version (1), u64 bytes, u32 CRC32C of both.

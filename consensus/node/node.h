@@ -193,9 +193,6 @@ uint64_t node_free_space(struct node *n);
 uint64_t node_majority_space(struct node *n);
 /* How much more than that this node has had for at least half a minute, or since its start. */
 uint64_t node_surplus_space(struct node *n);
-/* A lower bound, which rarely changes, of the store's files plus the free space before any
- * shortage. */
-uint64_t node_disk_share(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */
 
@@ -252,7 +249,6 @@ struct node_view {
 	bool committed, restored;
 };
 void node_view(struct node *n, struct node_view *out);
-
 bool node_leads(struct node *n);
 /*
  * For how long the leader has had no sign of life from a member; 0 on other nodes.  A barrier that

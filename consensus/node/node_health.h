@@ -70,5 +70,7 @@ uint64_t node_elections(struct node *n);
 
 /* Whether another running voter reports NODE_FAULT_SHARED.  Takes the mutex. */
 bool node_others_share_data(struct node *n);
+/* The store's files plus the free space before any shortage: a lower bound that rarely changes. */
+uint64_t node_disk_share(struct node *n);
 
 #endif

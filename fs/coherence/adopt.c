@@ -5,6 +5,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 #include "fs/record/aside.h"
+#include "fs/record/hold.h"
 
 void adopt_note_view(const struct vfs_handle *h, volatile struct ledger_file *f)
 {
@@ -165,6 +166,12 @@ bool adopt_reference(struct fs *fs, struct inode *i)
 		return false;
 	name_move(&fs->table, i, NAME_KEPT);
 	return true;
+}
+
+bool adopt_is_owner(struct fs *fs, uint64_t id)
+{
+	return !coherence_is_shared(fs) ||
+	       !hold_find(fs, &(struct key){0}, KEY_LOCK_HOLDER, id | OBJECT_OWNER_BIT);
 }
 
 void adopt_finish(struct fs *fs)

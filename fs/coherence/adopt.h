@@ -21,6 +21,8 @@ void adopt_current_pages(struct fs *fs, const struct ledger_pages *p);
 enum vs_err VS_MUST_USE adopt_holder(struct fs *fs, struct ledger_entry *e);
 /* True: a single node keeps this claimed file without a name until the kernel forgets it. */
 bool adopt_reference(struct fs *fs, struct inode *i);
+/* Whether this mount still owns the file (owner.h), or is the only one. */
+bool adopt_is_owner(struct fs *fs, uint64_t id);
 /* Have the sweeper look for what other nodes have changed meanwhile. */
 void adopt_finish(struct fs *fs);
 

@@ -180,9 +180,7 @@ static bool may_truncate(struct fs *fs, const struct file *f)
 	for (size_t n = 0; n < f->count; n++)
 		if (f->v[n]->file.interrupted)
 			return false;
-	return !object_is_abandoned(&f->o) &&
-	       (!replica_clustered(fs->replica) ||
-		!hold_find(fs, &(struct key){0}, KEY_LOCK_HOLDER, f->i->id | OBJECT_OWNER_BIT));
+	return !object_is_abandoned(&f->o) && adopt_is_owner(fs, f->i->id);
 }
 
 /* Build the draft again from its redo log.  False: its changes are lost. */
