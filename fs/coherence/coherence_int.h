@@ -12,6 +12,7 @@
 #define UNSEEN_DIRS 31u
 #define LOCK_CACHES 31u
 #define HANDOVERS_MAX 32u
+#define FLUSHES 251u
 #define CONTESTS 1021u
 #define LOCKERS 251u
 #define TURNS 61u
@@ -37,7 +38,7 @@ struct coherence {
 	struct turn away[AWAY_MAPPERS];           /* likewise (handover.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
-	_Atomic uint64_t lock_grants;
+	_Atomic uint64_t lock_grants, flushes;
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */
 	struct ledger_lookup *found; /* LEDGER_LOOKUPS of them; in the ledger, if there is one */
@@ -47,6 +48,7 @@ struct coherence {
 		uint64_t grant;
 	} locker[LOCKERS];                       /* restart_note_lock */
 	struct orphan *orphans;                  /* holds to add (orphan.c) */
+	uint64_t flushed[FLUSHES];               /* numbers of QUESTION_FLUSH that are done */
 	struct question handover[HANDOVERS_MAX]; /* handover.c */
 	uint32_t handover_count;
 };

@@ -240,7 +240,19 @@ enum vs_err contest_collect_many(struct fs *fs, struct contest_file **files, uin
 	err = survey_mounts(&s);
 	for (uint32_t n = 0; n < s.count && !err; n++)
 		err = contest_collect_writes(fs, files[n]->id);
-	return err || !s.count ? err : VS_ERR_CHANGED;
+	/* A mount that has no writes may have committed them just before it was asked. */
+	if (!err)
+		err = replica_barrier(fs->replica);
+	if (err || s.count)
+		return err ? err : VS_ERR_CHANGED;
+	for (uint32_t n = 0; n < count; n++) {
+		struct object_raw raw;
+		struct object o;
+
+		if (record_get(fs, files[n]->id, &raw, &o) || o.change != files[n]->change)
+			return VS_ERR_CHANGED;
+	}
+	return VS_OK;
 }
 
 static void open_contest(struct fs *fs, uint64_t id)

@@ -44,6 +44,7 @@ enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
 
 struct contest_file {
 	uint64_t id;
+	uint64_t change; /* of the record that the caller of contest_collect_many has read */
 	bool is_written; /* out: a mount has uncommitted writes to it, or a silent one maps it */
 	bool is_unheard; /* set if a mount does not answer */
 };
@@ -53,7 +54,10 @@ struct contest_file {
  * question.  This overwrites the array of pointers.
  */
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
-/* Ask likewise, and contest_collect_writes for those that are written.  VS_ERR_CHANGED: any was. */
+/*
+ * Ask likewise, and contest_collect_writes for those that are written.  VS_ERR_CHANGED: read the
+ * files again.
+ */
 enum vs_err VS_MUST_USE contest_collect_many(struct fs *fs, struct contest_file **files,
 					     uint32_t count);
 /* Whether this mount has a draft of a file with an id from first to last.  Does not block. */

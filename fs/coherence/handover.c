@@ -202,17 +202,19 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 
 enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
-	struct question q = {.kind = QUESTION_FLUSH, .id = id};
-	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs);
-	uint8_t busy = false;
+	const uint64_t unique[] = {fs->session, fs_now_ms(fs), ++fs->coherence->flushes};
+	const struct question q = {QUESTION_FLUSH, id, checksum_xxh3(unique, sizeof unique) | 1};
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	enum vs_err err = VS_OK;
 
-	/* It is known to have writes, so its silence is a failure too. */
-	while (fs_now_ms(fs) < end_ms && !question_insist(fs, session, &q, &busy)) {
-		if (!busy && q.kind == QUESTION_BUSY)
+	/* It is known to have writes, so it is not passed over when it is silent. */
+	while (err != VS_ERR_TIMEOUT && !is_overdue(fs, &waited)) {
+		uint8_t busy = true;
+
+		err = question_insist(fs, session, &q, &busy);
+		if (!err && !busy)
 			return replica_barrier(fs->replica) ? VS_ERR_TIMEOUT : VS_OK;
-		if (busy) /* otherwise its queue is full */
-			q.kind = QUESTION_BUSY;
-		fs_sleep(busy ? POLL_MS : RETRY_MS);
+		fs_sleep(POLL_MS);
 	}
 	return VS_ERR_TIMEOUT;
 }
@@ -229,6 +231,32 @@ static bool overtake(struct fs *fs, uint64_t id)
 	return whole;
 }
 
+/* This and the next need the mutex.  False: the queue is full. */
+static bool enqueue(struct fs *fs, const struct question *q)
+{
+	struct coherence *co = fs->coherence;
+
+	if (co->handover_count == HANDOVERS_MAX)
+		return false;
+	co->handover[co->handover_count++] = *q;
+	worker_wake(&fs->handover);
+	return true;
+}
+
+/* A flush is done only if its number is on record, so a new worker begins it again. */
+static bool is_flushing(struct fs *fs, const struct question *q)
+{
+	const struct coherence *co = fs->coherence;
+
+	if (co->flushed[q->owner % FLUSHES] == q->owner)
+		return false;
+	for (uint32_t n = 0; n < co->handover_count; n++)
+		if (co->handover[n].owner == q->owner)
+			return true;
+	(void)enqueue(fs, q);
+	return true;
+}
+
 bool handover_answer(struct fs *fs, const struct question *q)
 {
 	struct coherence *co = fs->coherence;
@@ -240,10 +268,8 @@ bool handover_answer(struct fs *fs, const struct question *q)
 	if (q->kind == QUESTION_BUSY) {
 		for (uint32_t n = 0; n < co->handover_count; n++)
 			busy |= co->handover[n].id == q->id;
-	} else if (co->handover_count < HANDOVERS_MAX) {
-		co->handover[co->handover_count++] = *q;
-		busy = true;
-		worker_wake(&fs->handover);
+	} else {
+		busy = q->kind == QUESTION_FLUSH ? is_flushing(fs, q) : enqueue(fs, q);
 	}
 	mutex_unlock(&co->mutex);
 	return busy;
@@ -263,6 +289,8 @@ bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct que
 		mutex_unlock(&co->mutex);
 		served = serve(fs, &q);
 		mutex_lock(&co->mutex);
+		if (served && q.kind == QUESTION_FLUSH)
+			co->flushed[q.owner % FLUSHES] = q.owner;
 		if (served)
 			memmove(co->handover + n, co->handover + n + 1,
 				(--co->handover_count - n) * sizeof q);

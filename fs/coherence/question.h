@@ -22,7 +22,7 @@ enum question_kind {
 	QUESTION_CONTEST, /* has it a draft of the file? (contest.h) */
 	QUESTION_SETTLE,  /* QUESTION_COMMIT, unless the file is being replaced */
 	QUESTION_WRITERS, /* does it write the file? (contest.h) */
-	QUESTION_FLUSH,   /* begin contest_flush */
+	QUESTION_FLUSH,   /* is the contest_flush with number `owner` still to be done? */
 	QUESTION_RANGE,   /* contest_writes_any, for the files from `id` to `owner` */
 };
 

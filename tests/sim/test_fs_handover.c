@@ -1,4 +1,5 @@
 /* test_fs_handover: a mount that is asked to commit does so before it says that it has. */
+#include "fs/coherence/coherence_int.h"
 #include "fs/coherence/contest.h"
 #include "tests/sim/client_group.h"
 
@@ -102,6 +103,61 @@ static void a_get_waits_for_a_client_that_moves(void **state)
 	assert_int_equal(a.size, 3);
 }
 
+static void *interrupt_writer(void *arg)
+{
+	const struct group *g = arg;
+
+	pass_ms(300);
+	mesh_cut(g->m, g->member, true);
+	g->fs[g->member]->coherence->handover_count = 0;
+	pass_ms(800);
+	mesh_cut(g->m, g->member, true); /* after reconnect_later */
+	pass_ms(2000);
+	mesh_cut(g->m, g->member, false);
+	return NULL;
+}
+
+/* A new worker is silent for a while, and has the writes but not the request. */
+static void a_get_outlasts_a_restart_of_the_writer(void **state)
+{
+	pthread_t thread, interrupter;
+	struct group g;
+	const uint64_t file = write_and_lose_leader(&g, VFS_OPEN_WRITE, &thread);
+	enum vs_err err;
+
+	(void)state;
+	assert_int_equal(pthread_create(&interrupter, NULL, interrupt_writer, &g), 0);
+	err = contest_collect_writes(g.fs[g.other], file);
+	assert_int_equal(pthread_join(interrupter, NULL), 0);
+	end_with_the_write_visible(&g, file, thread);
+	OK(err);
+}
+
+static enum vs_err check_listed(struct group *g, const struct vfs_attr *listed)
+{
+	struct contest_file file = {.id = listed->id, .change = listed->change};
+
+	return contest_collect_many(g->fs[g->other], &(struct contest_file *){&file}, 1);
+}
+
+static void a_listing_notices_a_commit_before_its_question(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr listed;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	(void)write_file(&g, A, OBJECT_ROOT, "f", 1);
+	OK(look_up(&g, g.other, OBJECT_ROOT, "f", &listed));
+	OK(check_listed(&g, &listed));
+	h = open_file(&g, A, listed.id, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "new", 3, false));
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	assert_int_equal(check_listed(&g, &listed), VS_ERR_CHANGED);
+	mesh_free(g.m);
+}
+
 /* As by logrotate's copytruncate, which would lose the lines that it does not see. */
 static void an_open_waits_for_an_owner_without_a_leader(void **state)
 {
@@ -121,6 +177,8 @@ int main(void)
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
+		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
+		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

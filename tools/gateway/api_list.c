@@ -221,7 +221,8 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		return;
 	}
 	if (p->written && !v->has_digest && S_ISREG(v->attr.mode))
-		p->written->file[p->written->count++] = (struct contest_file){.id = v->attr.id};
+		p->written->file[p->written->count++] =
+			(struct contest_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
 	put_listed_key(p, t, "Key", p->last);
 	if (p->as_versions)
