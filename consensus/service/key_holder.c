@@ -90,7 +90,7 @@ int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h)
 
 static bool says_escaped(struct bytes value)
 {
-	return !bytes_cmp(value, bytes_of((const uint8_t[]){MARK_VERSION, 1}, 2));
+	return value.len == 2 && !memcmp(value.p, (const uint8_t[]){MARK_VERSION, 1}, 2);
 }
 
 enum vs_err key_holder_note_use(struct keyspace *ks, struct key_holder h,
