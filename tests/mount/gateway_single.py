@@ -1078,6 +1078,9 @@ def early_metadata():
                 assert shown("stripped") == [b"old"] + ["old"] * 4
     assert shown("stripped") == [b"new"] + [None] * 4
 
+    if os.getuid() != 0:
+        print("not checked: the metadata that a crash leaves, which only root can set")
+        return
     # A crash leaves such a copy on the old content, as in version 1 of its format.
     os.setxattr("early/put", "trusted.veristore.early", b"\1\x14user.s3.x-amz-meta-b\3\0old")
     assert shown("put") == [b"nnnn", None, None, None, "old"]
