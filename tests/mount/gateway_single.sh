@@ -128,6 +128,20 @@ vs_mount "s3=$S3"
 cases released
 vs_unmount
 
+# Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
+DATA=$T/hashed
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"
+vs_mount "s3=$S3"
+eval "$(vs_admin key create main --user 0 --env)"
+request 200 -X PUT -H 'x-amz-copy-source: /old/kept' "http://$S3/old/copy"
+grep -q "$(head -c 2M /dev/zero | md5sum | cut -c-32)" "$T/out" || fail "the MD5 is gone: $(cat "$T/out")"
+vs_unmount
+
+if [ "$(id -u)" != 0 ]; then
+	echo "not checked: two fixtures whose directories only root can write to"
+	exit 0
+fi
+
 DATA=$T/copied-over
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/8.backup" "$DATA"
 vs_mount "s3=$S3"
@@ -140,11 +154,3 @@ vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/7.backup" "$
 vs_mount "s3=$S3,s3-upload-expiry=3650d"
 cases stored_sums
 vs_unmount
-
-# Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
-DATA=$T/hashed
-vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"
-vs_mount "s3=$S3"
-eval "$(vs_admin key create main --user 0 --env)"
-request 200 -X PUT -H 'x-amz-copy-source: /old/kept' "http://$S3/old/copy"
-grep -q "$(head -c 2M /dev/zero | md5sum | cut -c-32)" "$T/out" || fail "the MD5 is gone: $(cat "$T/out")"
