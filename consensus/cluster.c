@@ -100,7 +100,7 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 	else if (kind == NODE_COLLECT)
 		witness_on_collect(c->witness, from, token, body);
 	else
-		questions_on_request(&c->questions, from, token, body);
+		questions_on_request(&c->questions, cluster_node(c), from, token, body);
 }
 
 /* --- reservations --- */

@@ -61,6 +61,16 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	return call->done;
 }
 
+uint64_t calls_new_token(struct calls *c)
+{
+	uint64_t token;
+
+	mutex_lock(&c->mutex);
+	token = ++c->token;
+	mutex_unlock(&c->mutex);
+	return token;
+}
+
 void calls_reply(struct calls *c, uint32_t to, uint64_t token, struct bytes reply)
 {
 	struct iovec body = {(void *)(uintptr_t)reply.p, reply.len};

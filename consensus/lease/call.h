@@ -52,6 +52,8 @@ void calls_fini(struct calls *c);
 /* False: the replies were not enough after timeout_ms. */
 bool calls_run(struct calls *c, struct peer_call *call, const struct membership *to,
 	       uint32_t timeout_ms);
+/* For a request whose replies only note_reply sees. */
+uint64_t calls_new_token(struct calls *c);
 void calls_reply(struct calls *c, uint32_t to, uint64_t token, struct bytes reply);
 /* Handle NODE_CALL_REPLY.  One that no call expects is ignored. */
 void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes reply);

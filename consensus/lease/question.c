@@ -2,6 +2,8 @@
 
 #include "engine/base/checksum.h"
 
+#include <stdatomic.h>
+
 #define ANSWER_MS 100u /* beyond two round trips */
 #define ROUND_TRIP_MS_MAX 1000u
 #define REPEAT_MS 300u /* while a member vouches for its client */
@@ -14,6 +16,27 @@ static uint64_t now_ms(const struct questions *q)
 static struct question_delay *delay_of(struct questions *q, uint64_t session) REQUIRES(q->timing)
 {
 	return &q->delay[checksum_xxh3(&session, sizeof session) % QUESTIONS_TIMED];
+}
+
+static _Atomic uint64_t *unheard_of(struct questions *q, uint64_t session)
+{
+	return &q->unheard[session % QUESTIONS_TIMED];
+}
+
+static void note_sent(struct questions *q, struct question_sent sent)
+{
+	sent.time_ms = now_ms(q);
+	mutex_lock(&q->timing);
+	q->sent[sent.token % QUESTIONS_TIMED] = sent;
+	mutex_unlock(&q->timing);
+}
+
+static void pass_back(struct questions *q, const struct question_sent *sent, struct bytes reply)
+{
+	const uint8_t answer[2] = {reply.len ? *(const uint8_t *)reply.p : 0};
+
+	calls_reply(q->calls, sent->origin, sent->origin_token,
+		    bytes_of(answer, reply.len ? sizeof answer : 0));
 }
 
 static void note_reply(void *arg, uint64_t token, struct bytes reply)
@@ -35,6 +58,8 @@ static void note_reply(void *arg, uint64_t token, struct bytes reply)
 									   : ROUND_TRIP_MS_MAX};
 	}
 	mutex_unlock(&q->timing);
+	if (sent.token == token && sent.origin)
+		pass_back(q, &sent, reply);
 }
 
 static uint32_t patience_ms(struct questions *q, uint64_t session)
@@ -51,6 +76,7 @@ static void note_silence(struct questions *q, uint64_t session, uint32_t waited_
 {
 	struct question_delay *d;
 
+	*unheard_of(q, session) = session;
 	mutex_lock(&q->timing);
 	d = delay_of(q, session);
 	if (d->session == session && waited_ms > 2 * d->round_trip_ms)
@@ -102,10 +128,22 @@ static void deliver(struct questions *q, uint64_t session, uint32_t from, uint64
 		calls_reply(q->calls, from, token, bytes_of(&answer, sizeof answer));
 }
 
+static void send_to_others(struct questions *q, const struct membership *members, uint64_t token,
+			   const struct iovec *body, int count)
+{
+	const struct node_net *net = &q->calls->net;
+
+	for (uint32_t i = 0; i < members->count; i++)
+		if (members->m[i].id != q->calls->id)
+			(void)net->request(net->arg, members->m[i].id, NODE_QUESTION, token, body,
+					   count);
+}
+
 struct asking {
 	struct questions *q;
 	uint64_t session;
 	struct bytes question;
+	const struct membership *via; /* the members that are to ask too; or NULL */
 	int64_t left_ms; /* counted in waits, so that a suspension of this node takes none */
 	bool is_alive;   /* its member has said so since the question was last sent */
 	uint8_t answer;
@@ -114,11 +152,14 @@ struct asking {
 static void ask_self(void *arg, uint64_t token)
 {
 	const struct asking *a = arg;
-	const struct question_sent sent = {token, a->session, now_ms(a->q)};
+	uint8_t head[16] = {0};
+	const struct iovec body[] = {{head, sizeof head},
+				     {(void *)(uintptr_t)a->question.p, a->question.len}};
 
-	mutex_lock(&a->q->timing);
-	a->q->sent[token % QUESTIONS_TIMED] = sent;
-	mutex_unlock(&a->q->timing);
+	note_sent(a->q, (struct question_sent){.token = token, .session = a->session});
+	put_le64(head + 8, a->session);
+	if (a->via)
+		send_to_others(a->q, a->via, token, body, 2);
 	deliver(a->q, a->session, a->q->calls->id, token, a->question);
 }
 
@@ -129,8 +170,11 @@ static bool on_answer(void *arg, uint32_t from, struct bytes reply)
 	(void)from;
 	a->is_alive |= !reply.len;
 	if (reply.len == 1)
+		atomic_compare_exchange_strong(unheard_of(a->q, a->session),
+					       &(uint64_t){a->session}, 0);
+	if (reply.len)
 		a->answer = *(const uint8_t *)reply.p;
-	return reply.len == 1;
+	return reply.len;
 }
 
 static uint32_t repeat_ms(void *arg)
@@ -162,6 +206,8 @@ enum vs_err questions_ask(struct questions *q, struct node *n, uint64_t session,
 
 	put_le64(head, session);
 	node_view(n, &view);
+	if (alive_ms && *unheard_of(q, session) == session)
+		a.via = &view.members;
 	if (!calls_run(q->calls, &call, &view.members, wait_ms)) {
 		note_silence(q, session, wait_ms);
 		return a.is_alive ? VS_ERR_TIMEOUT : VS_ERR_NOENT;
@@ -170,9 +216,34 @@ enum vs_err questions_ask(struct questions *q, struct node *n, uint64_t session,
 	return VS_OK;
 }
 
-void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body)
+/* request: a session and a question. */
+static void ask_for(struct questions *q, struct node *n, uint32_t origin, uint64_t origin_token,
+		    struct bytes request)
 {
-	if (body.len >= 8)
-		deliver(q, get_le64(body.p), from, token,
-			bytes_of((const uint8_t *)body.p + 8, body.len - 8));
+	const struct question_sent sent = {.token = calls_new_token(q->calls),
+					   .session = get_le64(request.p),
+					   .origin_token = origin_token,
+					   .origin = origin};
+	struct node_view view;
+
+	if (!sent.session)
+		return;
+	note_sent(q, sent);
+	node_view(n, &view);
+	send_to_others(q, &view.members, sent.token,
+		       &(struct iovec){(void *)(uintptr_t)request.p, request.len}, 1);
+}
+
+void questions_on_request(struct questions *q, struct node *n, uint32_t from, uint64_t token,
+			  struct bytes body)
+{
+	struct bytes rest;
+
+	if (body.len < 8)
+		return;
+	rest = bytes_of((const uint8_t *)body.p + 8, body.len - 8);
+	if (get_le64(body.p))
+		deliver(q, get_le64(body.p), from, token, rest);
+	else if (rest.len >= 8)
+		ask_for(q, n, from, token, rest);
 }

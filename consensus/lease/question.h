@@ -5,6 +5,10 @@
  *
  * A member that passes it on to an attached client sends an empty reply at once.
  *
+ * A link between two members can fail while both reach the leader.  So after a silence, a question
+ * that may be repeated also goes out behind the session 0, which older releases ignore.  Each
+ * member then asks the others, and passes their replies back, an answer with a second byte.
+ *
  * The wait for an answer follows the session's last round trip, which late replies show too.  So a
  * mount on a slow link does not count as silent, and a dead one costs only one long wait.
  *
@@ -27,6 +31,8 @@ typedef void (*question_relay_fn)(void *arg, uint64_t session, uint32_t from, ui
 
 struct question_sent {
 	uint64_t token, session, time_ms;
+	uint64_t origin_token;
+	uint32_t origin; /* the member for which it was asked; 0: this one */
 };
 
 struct question_delay {
@@ -46,6 +52,7 @@ struct questions {
 	struct mutex timing;
 	struct question_sent sent[QUESTIONS_TIMED] GUARDED_BY(timing);   /* by token */
 	struct question_delay delay[QUESTIONS_TIMED] GUARDED_BY(timing); /* by session */
+	_Atomic uint64_t unheard[QUESTIONS_TIMED]; /* sessions that have not answered directly */
 };
 
 void questions_init(struct questions *q, struct calls *calls, struct env *env, uint64_t session,
@@ -58,6 +65,7 @@ void questions_set_answer(struct questions *q, question_fn answer, void *arg);
 enum vs_err VS_MUST_USE questions_ask(struct questions *q, struct node *n, uint64_t session,
 				      struct bytes question, uint32_t alive_ms, uint8_t *answer);
 /* Handle NODE_QUESTION. */
-void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body);
+void questions_on_request(struct questions *q, struct node *n, uint32_t from, uint64_t token,
+			  struct bytes body);
 
 #endif

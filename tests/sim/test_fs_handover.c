@@ -69,6 +69,30 @@ static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
 	collect(true);
 }
 
+static void a_get_reaches_a_writer_around_a_broken_link(void **state)
+{
+	struct vfs_attr a[2];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	mesh_set_link(g.m, g.other, g.member, &(struct mesh_link){.cut = true});
+	mesh_set_link(g.m, g.member, g.other, &(struct mesh_link){.cut = true});
+	for (uint32_t n = 0; n < 2; n++) {
+		const uint32_t writer = n ? A : g.member;
+		const uint64_t file = write_file(&g, writer, OBJECT_ROOT, n ? "a" : "m", 1);
+
+		OK(vfs_write(g.fs[writer], &g.c, open_file(&g, writer, file, VFS_OPEN_WRITE), 0,
+			     "new", 3, false));
+		OK(contest_collect_writes(g.fs[g.other], file));
+		OK(vfs_fresh(g.fs[g.other]));
+		OK(vfs_getattr(g.fs[g.other], file, &a[n]));
+	}
+	mesh_free(g.m);
+	assert_int_equal(a[0].size, 3);
+	assert_int_equal(a[1].size, 3);
+}
+
 static void *admit_client_later(void *arg)
 {
 	const struct group *g = arg;
@@ -175,6 +199,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
+		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
