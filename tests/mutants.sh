@@ -115,9 +115,9 @@ run_test() # TEST MUTATION SECONDS
 {
 	unset VS_SEEDS
 	[ "$1" != sim/test_fs_sim ] || export VS_SEEDS=$seeds
-	# a simulator does not make a failing run short then
-	[[ $1 == sim/* ]] && export VS_KEEP=1 || unset VS_KEEP
-	CMOCKA_TEST_ABORT=1 VS_MUTANT=$2 TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$3" \
+	# A simulator stops at the first failure and does not shrink it.  Other tests have daemons to stop.
+	[[ $1 == sim/* ]] && export VS_KEEP=1 CMOCKA_TEST_ABORT=1 || unset VS_KEEP CMOCKA_TEST_ABORT
+	VS_MUTANT=$2 TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$3" \
 		"$dir/src/build/release/tests/$1" </dev/null
 } >"$dir/test.log" 2>&1
 
