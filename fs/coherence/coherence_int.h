@@ -16,7 +16,7 @@
 #define CONTESTS 1021u
 #define LOCKERS 251u
 #define TURNS 61u
-#define AWAY_MAPPERS 31u
+#define AWAY_MOUNTS 31u
 
 /* A file that another node is waiting to change; id 0: none (turn.c). */
 struct turn {
@@ -35,7 +35,7 @@ struct coherence {
 	struct turn turn[TURNS];
 	struct turn contest[CONTESTS];
 	_Atomic uint64_t silent[CONTESTS];        /* sessions that have not answered (contest.c) */
-	struct turn away[AWAY_MAPPERS];           /* likewise (handover.c) */
+	struct turn away[AWAY_MOUNTS];            /* likewise (handover.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic uint64_t lock_grants, flushes;

@@ -11,6 +11,9 @@
 #define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
 #define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
 
+/* Answers.  Older releases know only the first two, and take the third for the second. */
+enum { IDLE, BUSY, BUSY_WITHOUT_LEADER };
+
 /* --- asking --- */
 
 static enum vs_err VS_MUST_USE find_rival(struct fs *fs, uint64_t id, uint64_t *rival)
@@ -27,6 +30,35 @@ static bool is_overdue(struct fs *fs, struct run_clock *waited)
 	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >= question_timeout_ms(fs);
 }
 
+/* All requests together give a mount the time of one failover. */
+static bool may_be_failing_over(struct fs *fs, uint64_t session)
+{
+	struct turn *away = &fs->coherence->away[session % AWAY_MOUNTS];
+	const uint64_t now_ms = fs_now_ms(fs);
+
+	if (away->id != session || now_ms > away->until_ms + TIMEOUT_CALL_MS) {
+		away->until_ms = now_ms + TIMEOUT_FAILOVER_MS;
+		away->id = session;
+	}
+	return now_ms < away->until_ms;
+}
+
+static void forget_absence(struct fs *fs, uint64_t session)
+{
+	struct turn *away = &fs->coherence->away[session % AWAY_MOUNTS];
+
+	(void)atomic_compare_exchange_strong(&away->id, &session, 0);
+}
+
+/* The mount has no leader.  True: the majority has one, and goes on without it (P6). */
+static bool is_cut_off(struct fs *fs, uint64_t session)
+{
+	if (replica_has_leader(fs->replica))
+		return !may_be_failing_over(fs, session);
+	forget_absence(fs, session);
+	return false;
+}
+
 /* Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY. */
 static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct question q,
 				       struct run_clock *waited)
@@ -35,8 +67,12 @@ static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct q
 		uint8_t busy = false;
 		const bool answered = question_ask(fs, session, &q, &busy);
 
-		if (answered && !busy && q.kind == QUESTION_BUSY)
+		if (answered && !busy && q.kind == QUESTION_BUSY) {
+			forget_absence(fs, session);
 			return replica_barrier(fs->replica) ? VS_ERR_BUSY : VS_OK;
+		}
+		if (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session))
+			break;
 		/* An older release, or one whose queue is full, answers but does nothing. */
 		unanswered = busy ? 0 : unanswered + 1;
 		if (busy)
@@ -132,31 +168,12 @@ static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64
 				    &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
-/* All requests together give a silent mount the time of one failover. */
-static bool may_be_failing_over(struct fs *fs, struct turn *away, uint64_t session)
-{
-	const uint64_t now_ms = fs_now_ms(fs);
-
-	if (away->id != session || now_ms > away->until_ms + TIMEOUT_CALL_MS) {
-		away->until_ms = now_ms + TIMEOUT_FAILOVER_MS;
-		away->id = session;
-	}
-	return now_ms < away->until_ms;
-}
-
 /* Have the mount that maps the file commit what its kernel has written back. */
 static void collect_stores(struct fs *fs, uint64_t id)
 {
-	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
-		struct turn *away = &fs->coherence->away[mapper % AWAY_MAPPERS];
-
-		if (ask(fs, mapper, QUESTION_SAVE, id)) {
-			(void)atomic_compare_exchange_strong(&away->id, &mapper, 0);
+	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS))
+		if (ask(fs, mapper, QUESTION_SAVE, id) || !may_be_failing_over(fs, mapper))
 			return;
-		}
-		if (!may_be_failing_over(fs, away, mapper))
-			return;
-	}
 }
 
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
@@ -209,10 +226,12 @@ enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 
 	/* It is known to have writes, so it is not passed over when it is silent. */
 	while (err != VS_ERR_TIMEOUT && !is_overdue(fs, &waited)) {
-		uint8_t busy = true;
+		uint8_t busy = BUSY;
 
 		err = question_insist(fs, session, &q, &busy);
-		if (!err && !busy)
+		if (!busy)
+			forget_absence(fs, session);
+		if (!busy || (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session)))
 			return replica_barrier(fs->replica) ? VS_ERR_TIMEOUT : VS_OK;
 		fs_sleep(POLL_MS);
 	}
@@ -257,7 +276,7 @@ static bool is_flushing(struct fs *fs, const struct question *q)
 	return true;
 }
 
-bool handover_answer(struct fs *fs, const struct question *q)
+uint8_t handover_answer(struct fs *fs, const struct question *q)
 {
 	struct coherence *co = fs->coherence;
 	bool busy = false;
@@ -272,7 +291,9 @@ bool handover_answer(struct fs *fs, const struct question *q)
 		busy = q->kind == QUESTION_FLUSH ? is_flushing(fs, q) : enqueue(fs, q);
 	}
 	mutex_unlock(&co->mutex);
-	return busy;
+	if (!busy)
+		return IDLE;
+	return replica_has_leader(fs->replica) ? BUSY : BUSY_WITHOUT_LEADER;
 }
 
 bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct question *q))

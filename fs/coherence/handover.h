@@ -41,11 +41,11 @@ uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
 bool handover_is_mapped(struct fs *fs, uint64_t id);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
-/* Have that mount call contest_flush.  VS_ERR_TIMEOUT. */
+/* Have that mount call contest_flush, unless it is cut off from the majority.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE handover_flush(struct fs *fs, uint64_t session, uint64_t id);
 
 /* Answer another mount's question; does not block. */
-bool handover_answer(struct fs *fs, const struct question *q);
+uint8_t handover_answer(struct fs *fs, const struct question *q);
 /* Offer each request to `serve`, which returns false to put it off.  True: some are left. */
 bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct question *q));
 

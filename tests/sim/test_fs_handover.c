@@ -69,6 +69,24 @@ static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
 	collect(true);
 }
 
+static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
+{
+	struct group g;
+	uint64_t file;
+	enum vs_err err;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	OK(vfs_write(g.fs[g.member], &g.c, open_file(&g, g.member, file, VFS_OPEN_WRITE), 0, "new",
+		     3, false));
+	cut_from_leader(&g, true);
+	err = contest_collect_writes(g.fs[g.other], file);
+	cut_from_leader(&g, false);
+	mesh_free(g.m);
+	OK(err);
+}
+
 static void a_get_reaches_a_writer_around_a_broken_link(void **state)
 {
 	struct vfs_attr a[2];
@@ -199,6 +217,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
+		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
