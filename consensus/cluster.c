@@ -219,8 +219,8 @@ enum vs_err cluster_each_session(struct cluster *c, struct keyspace *ks,
 	node_view(cluster_node(c), &view);
 	for (uint32_t i = 0; i < view.members.count && !err; i++)
 		if (!cluster_record(c, view.members.m[i].id, &r) && r.session &&
-		    r.session != c->session && !cluster_has_ended(c, r.session))
-			err = each(arg, r.session);
+		    r.session != c->session)
+			err = each(arg, cluster_has_ended(c, r.session) ? 0 : r.session);
 	return err ? err : session_each(ks, visit_client, &(struct session_walk){each, arg});
 }
 

@@ -123,7 +123,10 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
  */
 enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
 				    uint32_t alive_ms, uint8_t *answer);
-/* Call each for the sessions of all other mounts, until it fails.  Nothing on a client. */
+/*
+ * Call each for the sessions of all other mounts, until it fails.  It gets 0 for a member whose
+ * session has expired, which may still return with unsaved writes.  Nothing on a client.
+ */
 typedef enum vs_err (*replica_session_fn)(void *arg, uint64_t session);
 enum vs_err VS_MUST_USE replica_each_session(struct replica *r, replica_session_fn each, void *arg);
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */

@@ -29,7 +29,7 @@ static uint8_t ask(struct fs *fs, uint64_t session, const struct question *q)
 static enum vs_err visit_session(void *arg, uint64_t session)
 {
 	struct inquiry *q = arg;
-	const uint8_t answer = ask(q->fs, session, &q->question);
+	const uint8_t answer = session ? ask(q->fs, session, &q->question) : 0;
 
 	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_MAPPING)) &&
 	    !(answer & CONTEST_REPLACEMENT) && handover_flush(q->fs, session, q->question.id))
@@ -155,7 +155,7 @@ struct survey {
 static void note_silent(struct fs *fs, uint64_t session, struct contest_file *file)
 {
 	file->is_unheard = true;
-	file->is_written |= handover_find_mapper(fs, file->id) == session;
+	file->is_written |= session && handover_find_mapper(fs, file->id) == session;
 }
 
 /* An answer is one byte, so the range halves while it has a writer, and doubles while it has none.
@@ -168,7 +168,7 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 		const uint32_t n = width < s->count - at ? width : s->count - at;
 		const struct question q = {QUESTION_RANGE, s->files[at]->id,
 					   s->files[at + n - 1]->id};
-		const uint8_t answer = ask(s->fs, session, &q);
+		const uint8_t answer = session ? ask(s->fs, session, &q) : CONTEST_SILENT;
 
 		if (answer == CONTEST_OVERDUE)
 			return VS_ERR_TIMEOUT;

@@ -87,6 +87,22 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 	OK(err);
 }
 
+/* Unlike a client, it keeps its unsaved writes, so a DELETE has to make them fail. */
+static void a_member_without_a_session_counts_as_silent(void **state)
+{
+	struct contest_file file = {0};
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	file.id = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	mesh_cut(g.m, g.member, true);
+	pass_ms(2 * SESSION_MS);
+	contest_find_written(g.fs[g.other], &(struct contest_file *){&file}, 1);
+	mesh_free(g.m);
+	assert_true(file.is_unheard && !file.is_written);
+}
+
 static void a_get_reaches_a_writer_around_a_broken_link(void **state)
 {
 	struct vfs_attr a[2];
@@ -218,6 +234,7 @@ int main(void)
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
 		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
+		cmocka_unit_test(a_member_without_a_session_counts_as_silent),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
