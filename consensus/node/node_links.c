@@ -14,6 +14,8 @@ struct link {
 	uint32_t id;
 	uint64_t large_ms; /* when its last large message arrived */
 	uint64_t lossy_ms; /* since when it looks lossy; 0: it does not */
+	uint32_t missed;   /* a third member that reports here, and whose messages it lacks; or 0 */
+	uint64_t missed_ms; /* since when */
 };
 
 struct node_links {
@@ -132,6 +134,20 @@ static bool any_could_lead(const struct node *n) REQUIRES(n->mutex)
 	return false;
 }
 
+static void review_missed(const struct node *n, struct link *l) REQUIRES(n->mutex)
+{
+	const struct membership *m = raft_members(n->raft);
+	uint32_t missed = 0;
+
+	for (const struct member *other = m->m; other < m->m + m->count; other++)
+		if (other->id != n->cfg.id && fresh_report(n, other->id) &&
+		    misses(n, l->id, other->id))
+			missed = other->id;
+	if (missed != l->missed)
+		l->missed_ms = n->now_ms;
+	l->missed = missed;
+}
+
 void node_links_review(struct node *n)
 {
 	const struct membership *m = raft_members(n->raft);
@@ -150,6 +166,7 @@ void node_links_review(struct node *n)
 			l->lossy_ms = 0;
 		else if (!l->lossy_ms)
 			l->lossy_ms = n->now_ms;
+		review_missed(n, l);
 	}
 }
 
@@ -161,4 +178,14 @@ bool node_links_is_lossy(const struct node *n, uint32_t id)
 		if (l->id == id)
 			return l->lossy_ms && n->now_ms - l->lossy_ms >= FRESH_MS;
 	return false;
+}
+
+uint32_t node_links_missed_by(const struct node *n, uint32_t id)
+{
+	const struct link *all = n->links->link;
+
+	for (const struct link *l = all; l < all + MEMBERS_MAX; l++)
+		if (l->id == id && n->now_ms - l->missed_ms >= MISSED_MS)
+			return l->missed;
+	return 0;
 }

@@ -144,6 +144,8 @@ static void add_observed_faults(const struct node *n, const struct node_report *
 			p->health.faults |= NODE_FAULT_ISOLATED;
 		if (node_links_is_lossy(n, p->id))
 			p->health.faults |= NODE_FAULT_LOSSY;
+		if (!p->health.undialable)
+			p->health.undialable = node_links_missed_by(n, p->id);
 	}
 }
 

@@ -93,6 +93,31 @@ static void follower_cut_off_from_the_leader(void **state)
 	mesh_free(g.mesh);
 }
 
+static void await_broken_link(const struct group *g, uint32_t to)
+{
+	struct node_status status;
+	unsigned steps = 0;
+
+	do {
+		assert_true(steps++ < STEPS);
+		usleep(STEP_US);
+		assert_true(replica_cluster_status(mesh_replica(g->mesh, g->leader), &status));
+	} while (status.peer[g->victim - 1].health.undialable != to);
+}
+
+/* They could not elect its successor. */
+static void the_leader_sees_a_broken_link_between_followers(void **state)
+{
+	struct group g = start();
+
+	(void)state;
+	mesh_set_link(g.mesh, g.witness, g.victim, &(struct mesh_link){.cut = true});
+	await_broken_link(&g, g.witness);
+	mesh_set_link(g.mesh, g.witness, g.victim, &(struct mesh_link){.cut = false});
+	await_broken_link(&g, 0);
+	mesh_free(g.mesh);
+}
+
 static void wait_while_set(void *flag, const char *name)
 {
 	(void)name;
@@ -121,6 +146,7 @@ int main(void)
 		cmocka_unit_test(no_alarm_when_idle_or_busy),
 		cmocka_unit_test(follower_cut_off_from_the_leader),
 		cmocka_unit_test(follower_with_a_hung_disk),
+		cmocka_unit_test(the_leader_sees_a_broken_link_between_followers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

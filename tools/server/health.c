@@ -548,8 +548,9 @@ static void check_peer_setup(const struct node_status *s, struct health *h)
 	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
 		if (p->id != s->id && p->health.undialable)
 			health_report(h, PEER_SETUP, p->id,
-				      "node %u cannot open a new connection to node %u", p->id,
-				      p->health.undialable);
+				      "node %u cannot open a new connection to node %u, or misses "
+				      "its messages",
+				      p->id, p->health.undialable);
 		else if (p->id != s->id && has(p, NODE_FAULT_SETUP))
 			health_report(h, PEER_SETUP, p->id,
 				      "the files or connections of node %u need attention", p->id);
