@@ -30,10 +30,16 @@ static enum vs_err visit_session(void *arg, uint64_t session)
 {
 	struct inquiry *q = arg;
 	const uint8_t answer = session ? ask(q->fs, session, &q->question) : 0;
+	enum vs_err err = VS_OK;
 
 	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_MAPPING)) &&
-	    !(answer & CONTEST_REPLACEMENT) && handover_flush(q->fs, session, q->question.id))
-		q->found |= CONTEST_OVERDUE;
+	    !(answer & CONTEST_REPLACEMENT))
+		err = handover_flush(q->fs, session, q->question.id);
+	else if (q->flushes && answer == CONTEST_SILENT &&
+		 handover_find_mapper(q->fs, q->question.id) == session)
+		err = VS_ERR_NOENT;
+	if (err)
+		q->found |= err == VS_ERR_NOENT ? CONTEST_UNFLUSHED : CONTEST_OVERDUE;
 	q->found |= answer;
 	return VS_OK;
 }
@@ -111,7 +117,7 @@ bool contest_may_be_mapped(struct fs *fs, uint64_t id)
 	return is_mappable || handover_is_mapped(fs, id);
 }
 
-enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
+static uint8_t flush_all(struct fs *fs, uint64_t id)
 {
 	const struct question q = {.kind = QUESTION_WRITERS, .id = id};
 	struct inode *i;
@@ -122,9 +128,19 @@ enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
 		inode_give(&fs->table, i);
 		/* After any other error, reads go on (P7). */
 		if (err == VS_ERR_TIMEOUT && handover_flush(fs, fs->session, id))
-			return err;
+			return CONTEST_OVERDUE;
 	}
-	return ask_all(fs, q, true) & CONTEST_OVERDUE ? VS_ERR_TIMEOUT : VS_OK;
+	return ask_all(fs, q, true);
+}
+
+enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
+{
+	return flush_all(fs, id) & CONTEST_OVERDUE ? VS_ERR_TIMEOUT : VS_OK;
+}
+
+bool contest_collect_stores(struct fs *fs, uint64_t id)
+{
+	return !(flush_all(fs, id) & (CONTEST_OVERDUE | CONTEST_UNFLUSHED));
 }
 
 struct id_range {

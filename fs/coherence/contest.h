@@ -18,12 +18,13 @@
 
 #include "fs/record/record.h"
 
-/* What mounts do with a file.  All but the last two are bits of an answer. */
+/* What mounts do with a file.  All but the last three are bits of an answer. */
 enum contest_finding {
 	CONTEST_DRAFT = 1,
 	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
 	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
 	CONTEST_MAPPING = 8,     /* mapping_may_have_stores */
+	CONTEST_UNFLUSHED = 32,  /* it was passed over, and may have stores */
 	CONTEST_OVERDUE = 64,    /* it is alive, but has not answered or committed in time */
 	CONTEST_SILENT = 128,
 };
@@ -34,6 +35,8 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
 /* Each mount that has a draft or a mapping calls contest_flush.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
+/* The same before a removal.  False also if a mount that maps the file was passed over. */
+bool contest_collect_stores(struct fs *fs, uint64_t id);
 /* Whether a mapping may have stores that nothing else shows yet.  Asks no other mount. */
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*

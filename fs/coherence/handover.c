@@ -229,10 +229,12 @@ enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 		uint8_t busy = BUSY;
 
 		err = question_insist(fs, session, &q, &busy);
-		if (!busy)
+		if (!busy) {
 			forget_absence(fs, session);
-		if (!busy || (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session)))
 			return replica_barrier(fs->replica) ? VS_ERR_TIMEOUT : VS_OK;
+		}
+		if (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session))
+			return VS_ERR_NOENT;
 		fs_sleep(POLL_MS);
 	}
 	return VS_ERR_TIMEOUT;

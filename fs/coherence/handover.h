@@ -41,7 +41,7 @@ uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
 bool handover_is_mapped(struct fs *fs, uint64_t id);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
-/* Have that mount call contest_flush, unless it is cut off from the majority.  VS_ERR_TIMEOUT. */
+/* Have that mount call contest_flush.  VS_ERR_NOENT: it has lost the majority.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE handover_flush(struct fs *fs, uint64_t session, uint64_t id);
 
 /* Answer another mount's question; does not block. */

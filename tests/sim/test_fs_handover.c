@@ -82,6 +82,7 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 		     3, false));
 	cut_from_leader(&g, true);
 	err = contest_collect_writes(g.fs[g.other], file);
+	assert_false(contest_collect_stores(g.fs[g.other], file)); /* but it stops a DELETE */
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
 	OK(err);

@@ -669,7 +669,7 @@ static bool prepare_question(struct guard *g)
 		return false;
 	/* The first write ends the digest, but a store shows only when it is written back. */
 	if (contest_may_be_mapped(g->actor->fs, file->id))
-		is_overdue = contest_collect_writes(g->actor->fs, file->id) != VS_OK;
+		is_overdue = !contest_collect_stores(g->actor->fs, file->id);
 	else if (!meta_version_load(g->actor, file, &v) && v.has_digest)
 		return false;
 	g->asked = (struct contest_file){.id = file->id, .is_written = is_overdue};
