@@ -11,8 +11,13 @@
 #define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
 #define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
 
-/* Answers.  Older releases know only the first two, and take the third for the second. */
-enum { IDLE, BUSY, BUSY_WITHOUT_LEADER };
+/* Answers.  Older releases know only the first two, and take the others for the second. */
+enum {
+	IDLE,
+	BUSY,
+	BUSY_WITHOUT_LEADER,
+	BUSY_ANEW, /* it has served all earlier requests, so any earlier absence is over */
+};
 
 /* --- asking --- */
 
@@ -50,12 +55,13 @@ static void forget_absence(struct fs *fs, uint64_t session)
 	(void)atomic_compare_exchange_strong(&away->id, &session, 0);
 }
 
-/* The mount has no leader.  True: the majority has one, and goes on without it (P6). */
-static bool is_cut_off(struct fs *fs, uint64_t session)
+/* Whether the mount that gave this answer has lost a majority that goes on without it (P6). */
+static bool is_cut_off(struct fs *fs, uint64_t session, uint8_t answer)
 {
-	if (replica_has_leader(fs->replica))
+	if (answer == BUSY_WITHOUT_LEADER && replica_has_leader(fs->replica))
 		return !may_be_failing_over(fs, session);
-	forget_absence(fs, session);
+	if (answer == BUSY_WITHOUT_LEADER || answer == BUSY_ANEW)
+		forget_absence(fs, session);
 	return false;
 }
 
@@ -71,7 +77,7 @@ static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct q
 			forget_absence(fs, session);
 			return replica_barrier(fs->replica) ? VS_ERR_BUSY : VS_OK;
 		}
-		if (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session))
+		if (is_cut_off(fs, session, busy))
 			break;
 		/* An older release, or one whose queue is full, answers but does nothing. */
 		unanswered = busy ? 0 : unanswered + 1;
@@ -171,8 +177,12 @@ static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64
 /* Have the mount that maps the file commit what its kernel has written back. */
 static void collect_stores(struct fs *fs, uint64_t id)
 {
+	/* If this node has no majority, every request fails although that mount is not absent. */
+	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
+
 	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS))
-		if (ask(fs, mapper, QUESTION_SAVE, id) || !may_be_failing_over(fs, mapper))
+		if (ask(fs, mapper, QUESTION_SAVE, id) || !may_be_failing_over(fs, mapper) ||
+		    fs_now_ms(fs) >= end_ms)
 			return;
 }
 
@@ -233,7 +243,7 @@ enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 			forget_absence(fs, session);
 			return replica_barrier(fs->replica) ? VS_ERR_TIMEOUT : VS_OK;
 		}
-		if (busy == BUSY_WITHOUT_LEADER && is_cut_off(fs, session))
+		if (is_cut_off(fs, session, busy))
 			return VS_ERR_NOENT;
 		fs_sleep(POLL_MS);
 	}
@@ -281,11 +291,12 @@ static bool is_flushing(struct fs *fs, const struct question *q)
 uint8_t handover_answer(struct fs *fs, const struct question *q)
 {
 	struct coherence *co = fs->coherence;
-	bool busy = false;
+	bool busy = false, was_idle;
 
 	if (q->kind == QUESTION_WHOLE)
 		return overtake(fs, q->id);
 	mutex_lock(&co->mutex);
+	was_idle = !co->handover_count;
 	if (q->kind == QUESTION_BUSY) {
 		for (uint32_t n = 0; n < co->handover_count; n++)
 			busy |= co->handover[n].id == q->id;
@@ -295,6 +306,8 @@ uint8_t handover_answer(struct fs *fs, const struct question *q)
 	mutex_unlock(&co->mutex);
 	if (!busy)
 		return IDLE;
+	if (was_idle)
+		return BUSY_ANEW;
 	return replica_has_leader(fs->replica) ? BUSY : BUSY_WITHOUT_LEADER;
 }
 

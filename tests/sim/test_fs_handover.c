@@ -20,6 +20,14 @@ static void *reconnect_later(void *g)
 	return NULL;
 }
 
+static void lose_leader(struct group *g, pthread_t *thread)
+{
+	cut_from_leader(g, true);
+	while (replica_has_leader(g->fs[g->member]->replica))
+		pass_ms(100);
+	assert_int_equal(pthread_create(thread, NULL, reconnect_later, g), 0);
+}
+
 /* g->member writes three bytes to a file of one, and then has no leader for a second. */
 static uint64_t write_and_lose_leader(struct group *g, uint32_t flags, pthread_t *thread)
 {
@@ -29,10 +37,7 @@ static uint64_t write_and_lose_leader(struct group *g, uint32_t flags, pthread_t
 	file = write_file(g, g->member, OBJECT_ROOT, "f", 1);
 	OK(vfs_write(g->fs[g->member], &g->c, open_file(g, g->member, file, flags), 0, "new", 3,
 		     false));
-	cut_from_leader(g, true);
-	while (replica_has_leader(g->fs[g->member]->replica))
-		pass_ms(100);
-	assert_int_equal(pthread_create(thread, NULL, reconnect_later, g), 0);
+	lose_leader(g, thread);
 	return file;
 }
 
@@ -86,6 +91,28 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
 	OK(err);
+}
+
+static void a_writer_that_has_recovered_is_waited_for_again(void **state)
+{
+	struct vfs_handle *h;
+	pthread_t thread;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "n", 1, false));
+	cut_from_leader(&g, true);
+	OK(contest_collect_writes(g.fs[g.other], file));
+	cut_from_leader(&g, false);
+	pass_ms(3000);
+	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
+	lose_leader(&g, &thread);
+	OK(contest_collect_writes(g.fs[g.other], file));
+	end_with_the_write_visible(&g, file, thread);
 }
 
 /* Unlike a client, it keeps its unsaved writes, so a DELETE has to make them fail. */
@@ -235,6 +262,7 @@ int main(void)
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
 		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
+		cmocka_unit_test(a_writer_that_has_recovered_is_waited_for_again),
 		cmocka_unit_test(a_member_without_a_session_counts_as_silent),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
