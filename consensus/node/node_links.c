@@ -12,9 +12,9 @@
 
 struct link {
 	uint32_t id;
-	uint64_t large_ms; /* when its last large message arrived */
-	uint64_t lossy_ms; /* since when it looks lossy; 0: it does not */
-	uint32_t missed;   /* a third member that reports here, and whose messages it lacks; or 0 */
+	uint64_t large_ms;  /* when its last large message arrived */
+	uint64_t lossy_ms;  /* since when it looks lossy; 0: it does not */
+	uint32_t missed;    /* a member that reports here, and whose messages it lacks; or 0 */
 	uint64_t missed_ms; /* since when */
 };
 
@@ -140,8 +140,7 @@ static void review_missed(const struct node *n, struct link *l) REQUIRES(n->mute
 	uint32_t missed = 0;
 
 	for (const struct member *other = m->m; other < m->m + m->count; other++)
-		if (other->id != n->cfg.id && fresh_report(n, other->id) &&
-		    misses(n, l->id, other->id))
+		if (fresh_report(n, other->id) && misses(n, l->id, other->id))
 			missed = other->id;
 	if (missed != l->missed)
 		l->missed_ms = n->now_ms;

@@ -32,7 +32,7 @@ void node_links_missed(struct node *n, bool deaf, struct node_missed *out) REQUI
 void node_links_review(struct node *n) REQUIRES(n->mutex);
 /* Whether the member has been lossy for longer than reports can be out of date. */
 bool node_links_is_lossy(const struct node *n, uint32_t id) REQUIRES(n->mutex);
-/* A third member that is running, and whose large messages that one has long missed; or 0. */
+/* A member that is running, and whose large messages that one has long missed; or 0. */
 uint32_t node_links_missed_by(const struct node *n, uint32_t id) REQUIRES(n->mutex);
 
 #endif

@@ -93,7 +93,7 @@ static void follower_cut_off_from_the_leader(void **state)
 	mesh_free(g.mesh);
 }
 
-static void await_broken_link(const struct group *g, uint32_t to)
+static void await_broken_link(const struct group *g, uint32_t observer, uint32_t to)
 {
 	struct node_status status;
 	unsigned steps = 0;
@@ -101,7 +101,7 @@ static void await_broken_link(const struct group *g, uint32_t to)
 	do {
 		assert_true(steps++ < STEPS);
 		usleep(STEP_US);
-		assert_true(replica_cluster_status(mesh_replica(g->mesh, g->leader), &status));
+		assert_true(replica_cluster_status(mesh_replica(g->mesh, observer), &status));
 	} while (status.peer[g->victim - 1].health.undialable != to);
 }
 
@@ -112,9 +112,10 @@ static void the_leader_sees_a_broken_link_between_followers(void **state)
 
 	(void)state;
 	mesh_set_link(g.mesh, g.witness, g.victim, &(struct mesh_link){.cut = true});
-	await_broken_link(&g, g.witness);
+	await_broken_link(&g, g.leader, g.witness);
+	await_broken_link(&g, g.witness, g.witness);
 	mesh_set_link(g.mesh, g.witness, g.victim, &(struct mesh_link){.cut = false});
-	await_broken_link(&g, 0);
+	await_broken_link(&g, g.leader, 0);
 	mesh_free(g.mesh);
 }
 
