@@ -229,7 +229,7 @@ static enum vs_err check_listed(struct group *g, const struct vfs_attr *listed)
 static void a_listing_notices_a_commit_before_its_question(void **state)
 {
 	struct vfs_handle *h;
-	struct vfs_attr listed;
+	struct vfs_attr listed = {0};
 	struct group g;
 
 	(void)state;
