@@ -76,6 +76,7 @@ static const struct row {
 	 .node2.faults = NODE_FAULT_DISK_SLOW | NODE_FAULT_BEHIND},
 	{"degraded", "link-lossy", "node 3", "MTU", .leader = 1,
 	 .node3.faults = NODE_FAULT_LOSSY | NODE_FAULT_BEHIND},
+	{"degraded", "node-misconfigured", "node 3", "running", .leader = 2, .node1.undialable = 3},
 	{"degraded", "node-behind", "node 3", "restart", .leader = 2,
 	 .node3.faults = NODE_FAULT_BEHIND},
 	{"degraded", "node-isolated", "node 3", "network", .leader = 2,

@@ -546,7 +546,7 @@ static void check_peer_setup(const struct node_status *s, struct health *h)
 	if (!s || h->count)
 		return;
 	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
-		if (p->id != s->id && p->health.undialable)
+		if (p->health.undialable)
 			health_report(h, PEER_SETUP, p->id,
 				      "node %u cannot open a new connection to node %u, or misses "
 				      "its messages",
