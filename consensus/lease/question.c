@@ -166,12 +166,12 @@ static void ask_self(void *arg, uint64_t token)
 static bool on_answer(void *arg, uint32_t from, struct bytes reply)
 {
 	struct asking *a = arg;
+	uint64_t session = a->session;
 
 	(void)from;
 	a->is_alive |= !reply.len;
 	if (reply.len == 1)
-		atomic_compare_exchange_strong(unheard_of(a->q, a->session),
-					       &(uint64_t){a->session}, 0);
+		atomic_compare_exchange_strong(unheard_of(a->q, a->session), &session, 0);
 	if (reply.len)
 		a->answer = *(const uint8_t *)reply.p;
 	return reply.len;
