@@ -94,7 +94,9 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 	d = inode_draft(i);
 	if (!d || !d->changed || draft_replaces(d) || i->name != NAME_LINKED)
 		return VS_OK;
-	if (merge_append_is_split(fs, i) || !replica_has_leader(fs->replica))
+	/* A commit without an answer would cost the writer its draft (V11). */
+	if (merge_append_is_split(fs, i) || !replica_has_leader(fs->replica) ||
+	    replica_barrier(fs->replica))
 		return VS_ERR_TIMEOUT;
 	err = record_get(fs, i->id, &raw, &o);
 	if (!err)

@@ -93,6 +93,29 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 	OK(err);
 }
 
+/* The writer has not noticed the cut yet, and it lasts longer than a commit would wait. */
+static void a_get_costs_a_writer_without_a_majority_nothing(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+	uint64_t file;
+	enum vs_err err;
+
+	(void)state;
+	begin_from(&g, (struct mesh_config){.count = 3, .absent_ms = 600000}, false);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
+	cut_from_leader(&g, true);
+	OK(contest_collect_writes(g.fs[g.other], file));
+	pass_ms(30000);
+	cut_from_leader(&g, false);
+	pass_ms(3000);
+	err = vfs_flush(g.fs[g.member], &g.c, h);
+	mesh_free(g.m);
+	OK(err);
+}
+
 static void a_writer_that_has_recovered_is_waited_for_again(void **state)
 {
 	struct vfs_handle *h;
@@ -263,6 +286,7 @@ int main(void)
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
 		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
 		cmocka_unit_test(a_writer_that_has_recovered_is_waited_for_again),
+		cmocka_unit_test(a_get_costs_a_writer_without_a_majority_nothing),
 		cmocka_unit_test(a_member_without_a_session_counts_as_silent),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
