@@ -301,8 +301,10 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 {
 	uint8_t head[WBUF_BLOCK], tail[WBUF_BLOCK];
 	uint64_t end = off + len, first = block_of(off), last = block_of(end - 1);
-	bool need_head = off % WBUF_BLOCK || (first == last && end % WBUF_BLOCK);
-	bool need_tail = first != last && end % WBUF_BLOCK;
+	/* Only zeros follow the end of the file, so a write-back never has to read. */
+	const bool keeps_rest = end % WBUF_BLOCK && end < d->size;
+	const bool need_head = off % WBUF_BLOCK || (first == last && keeps_rest);
+	const bool need_tail = first != last && keeps_rest;
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
@@ -321,7 +323,8 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 	if (!err && draft_merges(d))
 		err = spans_reserve(&d->written, d->written.count + 1);
 	if (!err)
-		err = wbuf_write(&d->buf, off, buf, len, head, tail);
+		err = wbuf_write(&d->buf, off, buf, len, need_head ? head : zeros,
+				 need_tail ? tail : zeros);
 	if (!err && draft_merges(d))
 		err = spans_set(&d->written, off, end, true);
 	/* what came in before memory ran out must not show when the file grows (V6) */

@@ -266,10 +266,25 @@ static void only_a_split_block_sets_the_feature_bits(void **state)
 	end();
 }
 
+/* The kernel writes back a mapping so, and discards its stores if that fails. */
+static void writing_whole_pages_needs_no_bucket(void **state)
+{
+	(void)state;
+	for (uint64_t off = 0; off <= 8192; off += 4096) {
+		begin(1, 8192 + 100);
+		bucket.fault = OBJSTORE_ABSENT;
+		write_at(off, size - off);
+		OK(vfs_fsync(w.fs, &w.c, file));
+		bucket.fault = OBJSTORE_WORKS;
+		end();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(appending_and_truncating_need_no_bucket),
+		cmocka_unit_test(writing_whole_pages_needs_no_bucket),
 		cmocka_unit_test(the_command_keeps_a_chunk_whose_pack_is_lost),
 		cmocka_unit_test(only_a_split_block_sets_the_feature_bits),
 	};
