@@ -167,6 +167,7 @@ struct survey {
 	struct fs *fs;
 	struct contest_file **files; /* by ascending id */
 	uint32_t count;
+	bool counts_mappings;
 };
 
 /* A write-back does not tell whether its stores are from before the change. */
@@ -212,7 +213,8 @@ static enum vs_err VS_MUST_USE survey_mounts(struct survey *s)
 
 	for (uint32_t n = 0; n < s->count; n++)
 		s->files[n]->is_written =
-			contest_writes_any(s->fs, s->files[n]->id, s->files[n]->id);
+			contest_writes_any(s->fs, s->files[n]->id, s->files[n]->id) ||
+			(s->counts_mappings && contest_may_be_mapped(s->fs, s->files[n]->id));
 	err = replica_each_session(s->fs->replica, survey_session, s);
 	for (uint32_t n = 0; n < s->count; n++) {
 		s->files[n]->is_written |= err != VS_OK;
@@ -232,7 +234,7 @@ static int by_id(const void *a, const void *b)
 
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count)
 {
-	struct survey s = {fs, files, count};
+	struct survey s = {fs, files, count, false};
 	uint64_t end_ms;
 
 	qsort(files, count, sizeof(struct contest_file *), by_id);
@@ -249,7 +251,7 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
 
 enum vs_err contest_collect_many(struct fs *fs, struct contest_file **files, uint32_t count)
 {
-	struct survey s = {fs, files, count};
+	struct survey s = {fs, files, count, true};
 	enum vs_err err;
 
 	if (!count)

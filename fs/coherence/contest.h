@@ -58,8 +58,8 @@ struct contest_file {
  */
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
 /*
- * Ask likewise, and contest_collect_writes for those that are written.  VS_ERR_CHANGED: read the
- * files again.
+ * Ask likewise, and contest_collect_writes for those that are written or mapped.  VS_ERR_CHANGED:
+ * read the files again.
  */
 enum vs_err VS_MUST_USE contest_collect_many(struct fs *fs, struct contest_file **files,
 					     uint32_t count);

@@ -132,18 +132,26 @@ def run(s3, key, path, single):
 
 
 def moves(s3, key, path):
-    """A read has all earlier writes and stores.  A range does not, and then the DELETE is refused."""
+    """A read has all earlier writes and stores.  Without one, the DELETE is refused."""
     def copied():
         s3("PUT", key + ".copy", headers={"x-amz-copy-source": key}).expect(200)
         return s3("GET", key + ".copy").body
 
     def in_ranges():
         s3("HEAD", key).expect(200)
-        return s3("GET", key, headers={"range": "bytes=0-"}).body
+        return ranged(f"0-{len(OLD)}")
+
+    def after_listing():
+        s3("GET", os.path.dirname(key), query={"prefix": os.path.basename(key)}).expect(200)
+        return ranged(f"0-{len(OLD)}")
+
+    def ranged(text):
+        return s3("GET", key, headers={"range": "bytes=" + text}).body
 
     program = Program(s3, key, path)
     for change in program.write, program.store:
-        for read in lambda: s3("GET", key).body, copied, in_ranges, None:
+        for read in (lambda: s3("GET", key).body, copied, in_ranges, after_listing, lambda: ranged("0-"),
+                     lambda: ranged(f"-{len(OLD)}"), None):
             s3("PUT", key, OLD).expect(200)
             program.open()
             program.map()
@@ -152,3 +160,11 @@ def moves(s3, key, path):
             s3("DELETE", key).expect(204 if read else 409)
             program.unmap()
             program.close()
+        s3("PUT", key, OLD).expect(200)
+        program.open()
+        program.map()
+        for method, status in ("GET", 200), ("GET", 200), ("DELETE", 409):
+            change()
+            s3(method, key).expect(status)
+        program.unmap()
+        program.close()

@@ -355,11 +355,18 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }
 
-/* A range or a condition continues an earlier request, whose version a commit would end. */
+/* Whether it may be one piece of a download, whose version a commit would end. */
+static bool may_continue_read(const struct request *r)
+{
+	const char *range = request_header(r, "range");
+
+	return request_header(r, "if-match") ||
+	       (range && strcmp(range, "bytes=0-") != 0 && strncmp(range, "bytes=-", 7) != 0);
+}
+
 static enum fault open_content(struct api_call *c)
 {
-	const bool collects = *c->credential.id && !request_header(&c->request, "range") &&
-			      !request_header(&c->request, "if-match");
+	const bool collects = *c->credential.id && !may_continue_read(&c->request);
 
 	source_close(&c->source);
 	return api_fault(c, source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),

@@ -220,7 +220,8 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		put_common_prefix(p, p->last);
 		return;
 	}
-	if (p->written && !v->has_digest && S_ISREG(v->attr.mode))
+	if (p->written && S_ISREG(v->attr.mode) &&
+	    (!v->has_digest || contest_may_be_mapped(p->call->actor.fs, v->attr.id)))
 		p->written->file[p->written->count++] =
 			(struct contest_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
