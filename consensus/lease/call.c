@@ -20,17 +20,23 @@ void calls_fini(struct calls *c)
 	mutex_fini(&c->mutex);
 }
 
-static bool send_request(struct calls *c, const struct peer_call *call, const struct membership *to)
+bool calls_send(struct calls *c, const struct membership *to, uint16_t kind, uint64_t token,
+		const struct iovec *body, int count)
 {
-	bool sent = call->ask_self;
+	bool sent = false;
 
-	if (call->ask_self)
-		call->ask_self(call->arg, call->token);
 	for (uint32_t i = 0; i < to->count; i++)
 		if (to->m[i].id != c->id)
-			sent |= c->net.request(c->net.arg, to->m[i].id, (uint16_t)call->kind,
-					       call->token, call->body, call->body_count);
+			sent |= c->net.request(c->net.arg, to->m[i].id, kind, token, body, count);
 	return sent;
+}
+
+static bool send_request(struct calls *c, const struct peer_call *call, const struct membership *to)
+{
+	if (call->ask_self)
+		call->ask_self(call->arg, call->token);
+	return calls_send(c, to, (uint16_t)call->kind, call->token, call->body, call->body_count) ||
+	       call->ask_self;
 }
 
 bool calls_run(struct calls *c, struct peer_call *call, const struct membership *to,

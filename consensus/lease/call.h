@@ -54,6 +54,9 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	       uint32_t timeout_ms);
 /* For a request whose replies only note_reply sees. */
 uint64_t calls_new_token(struct calls *c);
+/* Send a request to the other members, and await no reply.  False: it was sent to none. */
+bool calls_send(struct calls *c, const struct membership *to, uint16_t kind, uint64_t token,
+		const struct iovec *body, int count);
 void calls_reply(struct calls *c, uint32_t to, uint64_t token, struct bytes reply);
 /* Handle NODE_CALL_REPLY.  One that no call expects is ignored. */
 void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes reply);

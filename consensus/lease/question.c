@@ -128,17 +128,6 @@ static void deliver(struct questions *q, uint64_t session, uint32_t from, uint64
 		calls_reply(q->calls, from, token, bytes_of(&answer, sizeof answer));
 }
 
-static void send_to_others(struct questions *q, const struct membership *members, uint64_t token,
-			   const struct iovec *body, int count)
-{
-	const struct node_net *net = &q->calls->net;
-
-	for (uint32_t i = 0; i < members->count; i++)
-		if (members->m[i].id != q->calls->id)
-			(void)net->request(net->arg, members->m[i].id, NODE_QUESTION, token, body,
-					   count);
-}
-
 struct asking {
 	struct questions *q;
 	uint64_t session;
@@ -159,7 +148,7 @@ static void ask_self(void *arg, uint64_t token)
 	note_sent(a->q, (struct question_sent){.token = token, .session = a->session});
 	put_le64(head + 8, a->session);
 	if (a->via)
-		send_to_others(a->q, a->via, token, body, 2);
+		(void)calls_send(a->q->calls, a->via, NODE_QUESTION, token, body, 2);
 	deliver(a->q, a->session, a->q->calls->id, token, a->question);
 }
 
@@ -230,8 +219,8 @@ static void ask_for(struct questions *q, struct node *n, uint32_t origin, uint64
 		return;
 	note_sent(q, sent);
 	node_view(n, &view);
-	send_to_others(q, &view.members, sent.token,
-		       &(struct iovec){(void *)(uintptr_t)request.p, request.len}, 1);
+	(void)calls_send(q->calls, &view.members, NODE_QUESTION, sent.token,
+			 &(struct iovec){(void *)(uintptr_t)request.p, request.len}, 1);
 }
 
 void questions_on_request(struct questions *q, struct node *n, uint32_t from, uint64_t token,
