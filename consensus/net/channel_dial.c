@@ -96,12 +96,14 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 	if (err)
 		return err;
 	frame_preface_encode(frame);
-	if (!stream_write_all(s, frame, sizeof frame) || !stream_read_all(s, frame, sizeof frame)) {
+	if (!stream_write_padded(s, frame, sizeof frame) ||
+	    !stream_read_all(s, frame, sizeof frame)) {
 		if (s->tls && tls_rejected(s->tls, why))
 			return VS_ERR_ACCES;
 		return fail(
 			VS_ERR_IO_READ,
-			s->tls ? "it closed the connection or did not answer; its log may say why"
+			s->tls ? "it closed the connection or did not answer; see its log, and "
+				 "check the MTU"
 			       : "it closed the connection or did not answer; does it require TLS, "
 				 "or lack resources?",
 			why);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define BACKLOG 4096 /* all clients of a failed member arrive at once */
+#define JUMBO_BYTES 9216
 #define DEAD_MS 5000 /* sent bytes that nobody acknowledged for so long: the peer is gone */
 
 enum vs_err socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port)
@@ -362,6 +363,20 @@ bool stream_write_all(struct stream *s, const void *buf, size_t len)
 		len -= (size_t)n;
 	}
 	return true;
+}
+
+bool stream_write_padded(struct stream *s, const void *buf, size_t len)
+{
+	int segment = 0;
+	socklen_t size = sizeof segment;
+	bool written;
+
+	if (!s->tls || getsockopt(s->fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size))
+		return stream_write_all(s, buf, len);
+	tls_pad(s->tls, (size_t)(segment < JUMBO_BYTES ? segment : JUMBO_BYTES));
+	written = stream_write_all(s, buf, len);
+	tls_pad(s->tls, 0);
+	return written;
 }
 
 void stream_sender(struct stream *s)

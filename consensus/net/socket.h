@@ -89,6 +89,8 @@ int stream_peek(const struct stream *s);
 /* Whether something more has arrived; a hint. */
 bool stream_waiting(const struct stream *s);
 bool stream_write_all(struct stream *s, const void *buf, size_t len);
+/* The same, but TLS pads it to a full packet, so it arrives only over a link that carries those. */
+bool stream_write_padded(struct stream *s, const void *buf, size_t len);
 
 /* From now on the stream is only written to, without blocking. */
 void stream_sender(struct stream *s);

@@ -616,6 +616,12 @@ long tls_write(struct tls_session *s, const void *buf, size_t len)
 	return n > 0 ? n : outcome(s, n);
 }
 
+void tls_pad(struct tls_session *s, size_t len)
+{
+	vs_assert(len <= SSL3_RT_MAX_PLAIN_LENGTH);
+	(void)SSL_set_block_padding(s->ssl, len);
+}
+
 bool tls_detach(struct tls_session *s)
 {
 	const size_t size = TLS_BATCH_BYTES + 1024; /* with the headers and tags of its records */

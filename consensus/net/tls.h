@@ -160,6 +160,8 @@ bool tls_names(struct tls_session *s, uint32_t id, const char *host);
 #define TLS_AGAIN (-2)
 long tls_read(struct tls_session *s, void *buf, size_t len);
 long tls_write(struct tls_session *s, const void *buf, size_t len);
+/* Pad the following records to a multiple of len, which is at most 16 KiB.  0: no more. */
+void tls_pad(struct tls_session *s, size_t len);
 
 /*
  * From now on the session uses two buffers instead of its socket, and never blocks.  The caller

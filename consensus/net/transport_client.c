@@ -17,7 +17,7 @@ bool client_answer(const struct transport *t, struct stream *s, enum frame_clien
 	uint8_t frame[FRAME_HEADER_LEN];
 
 	frame_client_answer_encode(&answer, frame);
-	return stream_write_all(s, frame, sizeof frame);
+	return stream_write_padded(s, frame, sizeof frame);
 }
 
 const char *client_introduce(struct transport *t, struct stream *s, const uint8_t *preface,

@@ -19,7 +19,8 @@
 #define OBJSTORE_FAILING_AFTER 3u /* transient failures in a row */
 #define OBJSTORE_URL_MAX 512u
 #define OBJSTORE_TOKEN_MAX 2048u
-#define OBJSTORE_BULK_BYTES 1024u /* smaller transfers are markers and probes */
+#define OBJSTORE_BULK_BYTES 1024u   /* smaller transfers are markers and probes */
+#define OBJSTORE_PACKET_BYTES 9216u /* a transfer of this size fills a packet of any network */
 
 /* Strings; without credentials, since this is replicated. */
 struct objstore_address {

@@ -756,13 +756,20 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 	return bucket_get_object(t, name, off, buf, len);
 }
 
+enum vs_err bucket_check_pack_end(struct tier *t, const struct pack_id *id, uint32_t len)
+{
+	uint8_t buf[OBJSTORE_PACKET_BYTES];
+	uint32_t last;
+	const enum vs_err err = last_byte(t, id, &last);
+
+	vs_assert(len && len <= sizeof buf);
+	len = len <= last ? len : last + 1;
+	return err ? err : bucket_get(t, id, last + 1 - len, buf, len);
+}
+
 enum vs_err bucket_check_pack(struct tier *t, const struct pack_id *id)
 {
-	uint32_t off;
-	uint8_t byte;
-	enum vs_err err = last_byte(t, id, &off);
-
-	return err ? err : bucket_get(t, id, off, &byte, 1);
+	return bucket_check_pack_end(t, id, 1);
 }
 
 enum vs_err bucket_find(struct tier *t, const char *name)

@@ -86,6 +86,9 @@ enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint
 					  uint32_t len);
 /* Read the last byte of a pack's data.  VS_ERR_NOENT: it is missing or truncated. */
 enum vs_err VS_MUST_USE bucket_check_pack(struct tier *t, const struct pack_id *id);
+/* The same for its last len bytes, up to OBJSTORE_PACKET_BYTES. */
+enum vs_err VS_MUST_USE bucket_check_pack_end(struct tier *t, const struct pack_id *id,
+					      uint32_t len);
 /* Ask for an object that a listing has omitted.  A failure does not affect health. */
 enum vs_err VS_MUST_USE bucket_find(struct tier *t, const char *name);
 enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);

@@ -258,7 +258,8 @@ static enum vs_err recheck(struct tier *t)
 	return bucket_is_down(t) ? VS_OK : tier_mend_step(t);
 }
 
-static enum vs_err sample_next(struct tier *t, const struct tier_state *st, struct pack *p)
+static enum vs_err sample_next(struct tier *t, const struct tier_state *st, struct pack *p,
+			       uint32_t len)
 {
 	enum vs_err err = pack_from(t->store, t->watch.next, p);
 
@@ -267,7 +268,7 @@ static enum vs_err sample_next(struct tier *t, const struct tier_state *st, stru
 	if (err)
 		return err;
 	t->watch.next = pack_end(p);
-	err = bucket_check_pack(t, &p->id);
+	err = bucket_check_pack_end(t, &p->id, len);
 	if (err != VS_ERR_NOENT)
 		return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 	/* These have no effect if the pack was retired meanwhile. */
@@ -389,8 +390,13 @@ static enum vs_err sample(struct tier *t, const struct tier_state *st)
 	/* Or a node that restarts often would never reach the later packs. */
 	if (!t->watch.sample_ns)
 		t->watch.next.index = tier_random(t) % (st->next.index + 1);
-	for (uint32_t i = 0; !err && i < SAMPLE_PACKS && i < st->packs && !t->stop; i++)
-		err = sample_next(t, st, p);
+	for (uint32_t i = 0, len = OBJSTORE_PACKET_BYTES;
+	     !err && i < SAMPLE_PACKS && i < st->packs && !t->stop; i++) {
+		err = sample_next(t, st, p, len);
+		/* One large read shows that the link carries full packets. */
+		if (!err && p->bytes >= len)
+			len = 1;
+	}
 	free(p);
 	t->watch.sample_ns = store_mono_ns(t->store) + PROBE_NS;
 	return bucket_note_check(t, BUCKET_CHECK_SAMPLES, err == VS_ERR_NOENT ? VS_OK : err,

@@ -11,6 +11,7 @@ or Content-MD5 contains TEXT.  Actions:
   drop     close the connection
   expire   add the header of a lifecycle rule to the reply
   large    answer 500 if the reply has more than one byte
+  lossy    close the connection if the request or the reply has a body above 4 KiB
   NUMBER   answer with that status
   CODE     answer 403 with that error code, such as AccessDenied; 404 with NoSuchKey
 """
@@ -53,11 +54,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         while (action := self.action(body)) == "stall":
             time.sleep(0.1)
-        if action == "drop":
+        if action == "drop" or (action == "lossy" and len(body) > 4096):
             self.close_connection = True
         elif action.isdigit():
             self.reply(int(action), [], b"")
-        elif action not in ("", "hold", "expire", "large"):
+        elif action not in ("", "hold", "expire", "large", "lossy"):
             self.reply(404 if action == "NoSuchKey" else 403, [], f"<Error><Code>{action}</Code></Error>".encode())
         else:
             server = http.client.HTTPConnection(HOST, SERVER_PORT)
@@ -70,6 +71,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             data = response.read()
             if action == "large" and len(data) > 1:
                 self.reply(500, [], b"")
+            elif action == "lossy" and len(data) > 4096:
+                self.close_connection = True
             else:
                 self.reply(response.status, response.getheaders() + expiry * (action == "expire"), data)
             server.close()

@@ -12,7 +12,7 @@ head -c 100K /dev/urandom >"$MNT/file"
 vs_expect 0 '' vs_admin tier backup
 # The last rule spares the uploads with a wrong checksum, as a server with a full disk does.
 for rule in /{owners,packs,metadata,backups}"/ AccessDenied" \
-	"/backups/ 400" "/packs/ 500" "aLMp2piT40CZx9itXLnJQA== 507"; do
+	"/backups/ 400" "/packs/ 500" "E6lYkLXwlH1vBYypwwo+AQ== 507"; do
 	bucket_rules 9001 "PUT $rule"
 	bucket_new_credentials
 	cl_await_health "$DATA" 'denies'

@@ -529,17 +529,18 @@ static enum vs_err perform(struct request *r, char *why)
 
 /* --- the interface --- */
 
-#define RIGHT_MD5 "aLMp2piT40CZx9itXLnJQA==" /* of put_byte's body */
+#define RIGHT_MD5 "E6lYkLXwlH1vBYypwwo+AQ==" /* of OBJSTORE_PACKET_BYTES zeros */
 #define WRONG_MD5 "AAAAAAAAAAAAAAAAAAAAAA==" /* most servers authorize it, and store nothing */
 
-static enum vs_err put_byte(struct request *r, struct objstore *o, const char *name,
-			    const char *md5, char *why)
+static enum vs_err put_zeros(struct request *r, struct objstore *o, const char *name, size_t len,
+			     const char *md5, char *why)
 {
+	static const uint8_t zeros[OBJSTORE_PACKET_BYTES] = {0};
 	enum vs_err err;
 
 	request_init(r, o, "PUT", name);
 	snprintf(r->md5, sizeof r->md5, "%s", md5);
-	r->body = bytes_of("\n", 1);
+	r->body = bytes_of(zeros, len);
 	err = perform(r, why);
 	free(r->text);
 	return err;
@@ -560,7 +561,7 @@ static bool checks_md5(struct objstore *o, const char *beside)
 	if (s->md5_check != MD5_UNKNOWN)
 		return s->md5_check == MD5_CHECKED;
 	snprintf(name, sizeof name, "%s.check", beside);
-	if (!put_byte(&r, o, name, WRONG_MD5, why)) {
+	if (!put_zeros(&r, o, name, 1, WRONG_MD5, why)) {
 		s->md5_check = MD5_IGNORED;
 		(void)!o->remove(o, name, why);
 	} else if (blames_md5(&r)) {
@@ -569,23 +570,37 @@ static bool checks_md5(struct objstore *o, const char *beside)
 	return s->md5_check == MD5_CHECKED;
 }
 
+/* A larger one got no answer.  If this gets none either, the server is slow or down. */
+static enum s3_upload try_small_upload(struct objstore *o, const char *name, const char **cause)
+{
+	char why[OBJSTORE_WHY_MAX];
+	struct request r;
+
+	if (put_zeros(&r, o, name, 1, WRONG_MD5, why) && r.status < 300)
+		return S3_UPLOAD_WORKS;
+	(void)!o->remove(o, name, why);
+	*cause = "only very small ones get an answer; check the MTU";
+	return S3_UPLOAD_FAILED;
+}
+
 enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, const char **cause)
 {
 	char why[OBJSTORE_WHY_MAX];
 	struct request r;
-	enum vs_err err = put_byte(&r, o, name, stores ? RIGHT_MD5 : WRONG_MD5, why);
+	enum vs_err err =
+		put_zeros(&r, o, name, OBJSTORE_PACKET_BYTES, stores ? RIGHT_MD5 : WRONG_MD5, why);
 
 	if (!stores && blames_md5(&r))
 		return S3_UPLOAD_WORKS;
 	/* Some servers report the checksum in other words. */
 	if (err && !stores && r.status >= 300)
-		err = put_byte(&r, o, name, RIGHT_MD5, why);
+		err = put_zeros(&r, o, name, OBJSTORE_PACKET_BYTES, RIGHT_MD5, why);
 	if (!err)
 		return o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0)
 			       ? S3_UPLOAD_KEPT
 			       : S3_UPLOAD_WORKS;
 	if (r.status < 300)
-		return S3_UPLOAD_WORKS;
+		return try_small_upload(o, name, cause);
 	*cause = bucket_reply_find((uint32_t)r.status, r.reply.code)->text;
 	return err == VS_ERR_TIER_DOWN ? S3_UPLOAD_FAILED : S3_UPLOAD_REFUSED;
 }

@@ -36,7 +36,7 @@ enum s3_upload {
 	S3_UPLOAD_REFUSED,
 };
 /*
- * Upload a byte under an unused name, and delete it.  Without `stores`, first try a wrong checksum,
+ * Upload 9 KiB under an unused name, and delete it.  Without `stores`, first try a wrong checksum,
  * which tests only the right to upload.  *cause: a static text for a failure.
  */
 enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, const char **cause);

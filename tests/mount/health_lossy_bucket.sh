@@ -1,0 +1,22 @@
+#!/bin/bash
+# An idle node finds that only small transfers to or from the bucket succeed.
+# test-schedule: slow
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_bucket.sh
+. "$SRC/tests/mount/lib_bucket.sh"
+
+bucket_start
+bucket_proxy 9001
+vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K,timeout=2"
+head -c 100K /dev/urandom >"$MNT/file"
+vs_expect 0 '' vs_admin tier backup
+for fault in 'PUT only very small ones' 'GET cannot read'; do
+	bucket_rules 9001 "${fault%% *} /packs/ lossy"
+	vs_remount timeout=2 # so that the checks are due
+	cl_await_health "$DATA" "${fault#* }"
+	bucket_rules 9001
+	cl_await_health "$DATA" healthy
+done
