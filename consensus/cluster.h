@@ -203,8 +203,6 @@ void cluster_tend(struct cluster *c);
  * this too, but may first wait for a majority; this never does.
  */
 void cluster_identity_save(struct cluster *c);
-/* Whether the next start would refuse that file's contents.  Reads it. */
-bool cluster_identity_is_damaged(struct cluster *c);
 /* Whether the next start would take the data directory for a copy, unlike this one. */
 bool cluster_identity_looks_copied(struct cluster *c);
 

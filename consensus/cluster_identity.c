@@ -14,8 +14,8 @@ enum vs_err cluster_identity_load(struct cluster *c)
 	enum vs_err err = identity_read(c->owner.env, id);
 
 	if (err == VS_ERR_CORRUPT_VALUE)
-		return cluster_refuse(c,
-				      "the file " IDENTITY_FILE " is damaged; " CLUSTER_JOIN_ANEW);
+		return cluster_refuse(c, "the file " IDENTITY_FILE " is damaged; " CLUSTER_JOIN_ANEW
+					 "; if it is the only member, use veristore-admin repair");
 	if (err)
 		return err;
 	if (id->node != c->cfg.id) {
@@ -250,14 +250,6 @@ void cluster_identity_save(struct cluster *c)
 	if (c->identity_dirty && !identity_write(c->owner.env, id))
 		c->identity_dirty = false;
 	mutex_unlock(&c->identity_mutex);
-}
-
-bool cluster_identity_is_damaged(struct cluster *c)
-{
-	struct identity stored;
-	const enum vs_err err = identity_read(c->owner.env, &stored);
-
-	return err == VS_ERR_CORRUPT_VALUE || (!err && stored.node != c->cfg.id);
 }
 
 bool cluster_identity_looks_copied(struct cluster *c)

@@ -42,6 +42,7 @@ struct env_posix {
 	uid_t owner; /* of new files, if root has locked another user's store; else 0 */
 	gid_t group;
 	atomic_bool synced_deleted;
+	bool bypasses_cache;
 };
 
 struct env_file {
@@ -157,38 +158,55 @@ static void posix_close(struct env_file *f)
 	free(f);
 }
 
-/* O_DIRECT is a flag of the open file, so this opens it again. */
-static bool posix_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+/*
+ * Returns the bytes read, or -errno.  O_DIRECT is a flag of the open file, so this opens it again.
+ */
+static ssize_t read_device(const struct env_file *f, void *buf, size_t len, uint64_t off)
 {
 	const size_t skip = off % DIRECT_ALIGN;
 	const size_t span = (skip + len + DIRECT_ALIGN - 1) / DIRECT_ALIGN * DIRECT_ALIGN;
 	uint8_t *blocks;
 	char path[32];
-	bool whole;
+	ssize_t n;
 	int fd;
 
 	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
 	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
 	if (fd < 0)
-		return false;
+		return -errno;
 	blocks = aligned_alloc(DIRECT_ALIGN, span);
 	/* btrfs goes through the page cache if the buffer has no pages yet (btrfs_direct_read). */
 	for (size_t at = 0; blocks && at < span; at += DIRECT_ALIGN)
 		blocks[at] = 0;
-	whole = blocks && pread(fd, blocks, span, (off_t)(off - skip)) >= (ssize_t)(skip + len);
-	if (whole)
-		memcpy(buf, blocks + skip, len);
+	n = blocks ? pread(fd, blocks, span, (off_t)(off - skip)) : -1;
+	if (n < 0) {
+		n = -errno;
+	} else {
+		n = (size_t)n > skip ? n - (ssize_t)skip : 0;
+		n = (size_t)n < len ? n : (ssize_t)len;
+		memcpy(buf, blocks + skip, (size_t)n);
+	}
 	free(blocks);
 	close(fd);
-	return whole;
+	return n;
+}
+
+static bool posix_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	return read_device(f, buf, len, off) == (ssize_t)len;
 }
 
 static enum vs_err posix_pread(struct env_file *f, void *buf, size_t len, uint64_t off, size_t *got)
 {
-	size_t done = 0;
+	size_t done;
 	ssize_t n;
 
 	vs_assert(off <= INT64_MAX && len <= INT64_MAX - off);
+	n = f->env->bypasses_cache ? read_device(f, buf, len, off) : -EINVAL;
+	if (n == -EIO || n == -ENODATA) /* the second is a medium error */
+		return VS_ERR_IO_READ;
+	/* A short read may have ended before the file does. */
+	done = n > 0 ? (size_t)n : 0;
 	while (done < len) {
 		size_t want = len - done < IO_PIECE_BYTES ? len - done : IO_PIECE_BYTES;
 
@@ -718,6 +736,7 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 				-1,
 				0,
 				0,
+				false,
 				false};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
@@ -725,6 +744,22 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 	else
 		*out = &p->env;
 	return err;
+}
+
+void env_posix_bypass_cache(struct env *e)
+{
+	self(e)->bypasses_cache = true;
+}
+
+enum vs_err env_posix_test_write(struct env *e)
+{
+	const int fd = self(e)->lock_fd;
+
+	if (fd < 0)
+		return VS_ERR_NOENT;
+	if (pwrite(fd, "\n", 1, 0) < 0 || fdatasync(fd))
+		return errno == EINTR ? VS_ERR_INTR : io_err_of(errno, VS_ERR_IO_WRITE);
+	return VS_OK;
 }
 
 bool env_posix_is_at(struct env *e, const char *path)

@@ -17,6 +17,10 @@
  */
 enum vs_err VS_MUST_USE env_posix_open(const char *path, bool create, struct env **out);
 void env_posix_close(struct env *e);
+/* From now on, read from the device, if the file system can.  Call it before e is shared. */
+void env_posix_bypass_cache(struct env *e);
+/* Write and sync a byte of the file that e has locked.  Only VS_ERR_IO_WRITE blames the disk. */
+enum vs_err VS_MUST_USE env_posix_test_write(struct env *e);
 /* Whether path leads to the directory of e. */
 bool env_posix_is_at(struct env *e, const char *path);
 /* Whether a sync has succeeded on a file that another program had deleted. */

@@ -246,13 +246,17 @@ static enum vs_err zero_ahead(struct log *l, struct segment *s, uint32_t end) RE
 }
 
 /* Whether no trace is left of a record in s, which is pinned.  Damage is found by other means. */
-static bool has_vanished(const struct log *l, const struct segment *s, struct record_trace r)
+static bool has_vanished(const struct log *l, const struct segment *s, struct record_trace r,
+			 enum log_layer layer)
 {
+	const struct env_ops *ops = l->env->ops;
 	uint8_t header[LOG_RECORD_HEADER] = {0};
 	size_t got;
 
 	return r.segment && l->env->is_exposed &&
-	       !l->env->ops->pread(s->file, header, sizeof header, r.off, &got) &&
+	       (layer == LOG_ON_DEVICE
+			? ops->read_direct(s->file, header, sizeof header, r.off)
+			: !ops->pread(s->file, header, sizeof header, r.off, &got)) &&
 	       !record_resembles(header, r.prev_crc, r.header_crc);
 }
 
@@ -262,7 +266,7 @@ static struct record_trace last_written(const struct segment *s)
 	return s->last.segment == s->info.id ? s->last : (struct record_trace){0};
 }
 
-bool log_is_overwritten(struct log *l, uint64_t first_segment)
+bool log_is_overwritten(struct log *l, uint64_t first_segment, enum log_layer layer)
 {
 	bool overwritten = false;
 
@@ -275,7 +279,7 @@ bool log_is_overwritten(struct log *l, uint64_t first_segment)
 			continue;
 		last = last_written(s);
 		mutex_unlock(&l->mutex);
-		overwritten = has_vanished(l, s, last);
+		overwritten = has_vanished(l, s, last, layer);
 		mutex_lock(&l->mutex);
 		segment_unpin(l, s);
 	}
@@ -293,7 +297,7 @@ static enum vs_err write_run(struct log *l, struct queue *q, const struct run *r
 	mutex_unlock(&l->mutex);
 	err = write_all(l, r->seg, q->iov + r->iov_first, r->iov_count, r->off);
 	/* No start would reach records behind a gap.  A check before the write could miss one. */
-	if (!err && has_vanished(l, r->seg, previous))
+	if (!err && has_vanished(l, r->seg, previous, LOG_IN_CACHE))
 		err = VS_ERR_IO_SYNC;
 	mutex_lock(&l->mutex);
 	r->seg->last = r->last;

@@ -20,9 +20,15 @@ bool store_any_unused_segment(struct store *s, const char *dir,
 			      bool (*test)(const char *dir, const char *name));
 /*
  * Whether what a start reads first is damaged or outdated: the superblock, the segment table, the
- * tree's root and bitmap, and the start of each segment since the checkpoint.
+ * tree's root and bitmap, and the start of each segment since the checkpoint.  It reads through
+ * `env`, which is one of the store's directory.
  */
-bool store_start_is_damaged(struct store *s);
+bool store_start_is_damaged(struct store *s, struct env *env);
+/*
+ * If the device has lost the last records of the log, record damage and request a checkpoint.  A
+ * start would take them for a torn tail, and drop their commits in silence.
+ */
+void store_check_log_end(struct store *s);
 /*
  * Stop the store with VS_ERR_IO_SYNC if an older copy was written over its files: no later write
  * would survive a restart.  Checkpoints do this too, and each write checks its segment of the log.

@@ -286,13 +286,13 @@ static void test_unreadable_segment_header_loses_nothing(void **state)
 	assert_int_equal(store_close(s), VS_OK);
 	assert_true(work_open(w, true, &err));
 	assert_int_equal(err, VS_OK);
-	assert_false(store_start_is_damaged(w->s));
+	assert_false(store_start_is_damaged(w->s, env_mem_env(w->m)));
 	for (uint32_t i = 0; i < files.count; i++)
 		if (!strncmp(files.name[i], "log/", 4)) {
 			env_mem_break_block(w->m, files.name[i], 0);
 			env_mem_poke(w->m, files.name[i], (char[8]){0}, 8, ENV_MEM_BLOCK);
 		}
-	assert_true(store_start_is_damaged(w->s));
+	assert_true(store_start_is_damaged(w->s, env_mem_env(w->m)));
 	model_fini(&want);
 	env_mem_free(to);
 	work_free(w);

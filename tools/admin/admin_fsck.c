@@ -275,6 +275,15 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 	return ADMIN_FAILED;
 }
 
+static void check_identity(struct work *w, struct env *env)
+{
+	struct identity id;
+	const enum vs_err err = identity_read(env, &id);
+
+	if (err == VS_ERR_CORRUPT_VALUE || err == VS_ERR_IO_READ)
+		say(w, "the file " IDENTITY_FILE " is damaged, so this member cannot start");
+}
+
 static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 {
 	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
@@ -292,6 +301,7 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 	if (report.log.torn_tail)
 		printf("the end of the log was not written whole: normal after a power "
 		       "loss\n");
+	check_identity(w, env);
 	err = check_data(w, s);
 	if (!err)
 		err = check(w, s, mend, &r);

@@ -21,6 +21,7 @@
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/restart_check.h"
+#include "tools/server/restart_store.h"
 #include "tools/supervise/continuity.h"
 #include "tools/supervise/supervised.h"
 
@@ -61,7 +62,7 @@ struct daemon {
 	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
 	struct keeper *keeper;
 	struct history_mark *mark; /* or NULL; see continuity.h */
-	struct worker restart_check, pid_retry;
+	struct worker restart_check, disk_probe, pid_retry;
 	bool has_pid_file;
 	struct shutdown_guard guard;
 };
@@ -329,6 +330,8 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
 	else if (*d->config->http || *d->config->s3.address)
 		err = worker_start(&d->restart_check, restart_lookup_step, &d->commands);
+	if (!err && !d->overlay)
+		err = worker_start(&d->disk_probe, restart_probe_step, &d->commands);
 	if (!err && *d->config->s3.address && !d->s3.gateway)
 		err = worker_start(&d->s3_retry, retry_endpoint, d);
 	if (!err && !d->has_pid_file)
@@ -342,6 +345,7 @@ static void stop_admin(struct daemon *d)
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
 	(void)worker_stop(&d->restart_check);
+	(void)worker_stop(&d->disk_probe);
 	(void)worker_stop(&d->pid_retry);
 	(void)worker_stop(&d->s3_retry);
 	keeper_stop(d->keeper);
@@ -672,6 +676,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	d.pause_fd = -1;
 	mutex_init(&d.fs_mutex);
 	worker_init(&d.restart_check);
+	worker_init(&d.disk_probe);
 	worker_init(&d.s3_retry);
 	worker_init(&d.pid_retry);
 	process_init(&d.process, config);

@@ -43,10 +43,12 @@ struct admin_commands {
 	atomic_bool has_lost_address;
 	/* The new connections that a worker needs; on a client also a new mount, and a failover. */
 	struct dial_failure worker_dials, mount_dials, failover_dials;
-	bool dials_fail;             /* at the last attempt */
-	atomic_bool rebuilds;        /* the command has given up this store */
-	uint32_t steps, early_steps; /* of restart_check_step */
-	bool had_obstacle;           /* when that step last looked, for the other members */
+	bool dials_fail;                  /* at the last attempt */
+	atomic_bool rebuilds;             /* the command has given up this store */
+	uint32_t steps, early_steps;      /* of restart_check_step */
+	bool had_obstacle;                /* when that step last looked, for the other members */
+	_Atomic uint64_t probe_began_ns;  /* of a restart_probe_step that is under way; else 0 */
+	_Atomic(const char *) disk_fault; /* that the last one has found, or NULL */
 	struct upload_check uploads;
 	uint32_t failing_steps; /* of restart_check_step in a row, with an error of the tier */
 	atomic_bool read_only;  /* a remount changes it */

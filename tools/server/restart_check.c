@@ -1,7 +1,6 @@
 #include "tools/server/restart_check.h"
 
 #include "consensus/cluster_revocation.h"
-#include "consensus/identity.h"
 #include "consensus/net/channel_tcp.h"
 #include "consensus/service/session.h"
 #include "engine/store/store_files.h"
@@ -238,9 +237,6 @@ static const char *check_files(const struct admin_commands *c, const struct tier
 
 	if (obstacle)
 		return obstacle;
-	if (c->replica && replica_cluster(c->replica) &&
-	    cluster_identity_is_damaged(replica_cluster(c->replica)))
-		return "the file " IDENTITY_FILE " in the data directory is damaged";
 	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
 	if (*c->mountpoint && any_other_path(c, is_inside, c->mountpoint))

@@ -17,6 +17,8 @@
 #include <unistd.h>
 
 #define START_INODES 8u /* for the files that a member creates or replaces when it starts */
+#define PROBE_MS 10000u
+#define PROBE_AGAIN_MS 500u
 
 /* By path, as the next start will look for it.  The errno of opening it with that access. */
 static int access_error(const char *dir, const char *name, int access)
@@ -79,8 +81,65 @@ static bool lacks_inodes(const char *dir)
 	return !statvfs(dir, &disk) && disk.f_files && disk.f_favail < START_INODES;
 }
 
+static const char *find_damage(const struct admin_commands *c, struct env *env)
+{
+	struct identity stored;
+	enum vs_err err;
+
+	if (store_start_is_damaged(c->store, env))
+		return "files of the store are damaged";
+	if (!c->config->cluster.node)
+		return NULL;
+	err = identity_read(env, &stored);
+	if (err == VS_ERR_CORRUPT_VALUE || err == VS_ERR_IO_READ ||
+	    (!err && stored.node != c->config->cluster.node))
+		return "the file " IDENTITY_FILE " in the data directory is damaged";
+	return NULL;
+}
+
+/* A shortage is reported as such. */
+static const char *probe_disk(const struct admin_commands *c)
+{
+	const char *damage;
+	struct env *device;
+
+	if (env_posix_test_write(c->disk) == VS_ERR_IO_WRITE)
+		return "the disk of the data directory refuses writes";
+	if (env_posix_open(c->data_dir, false, &device))
+		return NULL;
+	env_posix_bypass_cache(device);
+	damage = find_damage(c, device);
+	env_posix_close(device);
+	/* What the page cache shows too is checked at each request, and so ends with its repair. */
+	return damage && !find_damage(c, c->disk) ? damage : NULL;
+}
+
+uint32_t restart_probe_step(void *commands, bool timed_out)
+{
+	struct admin_commands *c = commands;
+
+	/* The start has just used the disk. */
+	if (!timed_out)
+		return PROBE_MS;
+	c->probe_began_ns = store_mono_ns(c->store);
+	c->disk_fault = probe_disk(c);
+	c->probe_began_ns = 0;
+	store_check_log_end(c->store);
+	return c->disk_fault ? PROBE_AGAIN_MS : PROBE_MS;
+}
+
+static const char *last_probe(const struct admin_commands *c)
+{
+	const uint64_t began_ns = c->probe_began_ns;
+
+	if (began_ns && store_mono_ns(c->store) - began_ns > PROBE_MS * UINT64_C(1000000))
+		return "the disk of the data directory does not respond";
+	return c->disk_fault;
+}
+
 const char *restart_check_store(const struct admin_commands *c)
 {
+	const char *damage;
 	bool has_unusable;
 
 	/* A store that is opened for inspection may have files that are only in memory. */
@@ -90,7 +149,7 @@ const char *restart_check_store(const struct admin_commands *c)
 	if ((c->config->cluster.node && is_missing(c->data_dir, IDENTITY_FILE)) ||
 	    (has_unusable && store_lacks_file(c->store, c->data_dir, is_missing)))
 		return "files of the store are missing from the data directory";
-	if (c->disk && env_posix_has_synced_deleted(c->disk))
+	if (env_posix_has_synced_deleted(c->disk))
 		return "a file of the store was written after it was deleted, so no copy of it is "
 		       "whole";
 	if (is_protected(c->data_dir, ".") || is_protected(c->data_dir, "log") ||
@@ -101,9 +160,10 @@ const char *restart_check_store(const struct admin_commands *c)
 		return "the disk of the data directory has run out of inodes";
 	if (has_unreadable_file(c->data_dir))
 		return "a file veristore.* in the data directory cannot be read";
-	if (c->disk && !env_posix_is_at(c->disk, c->given->data_dir))
+	if (!env_posix_is_at(c->disk, c->given->data_dir))
 		return "the data directory was replaced, or a link to it was changed";
-	return store_start_is_damaged(c->store) ? "files of the store are damaged" : NULL;
+	damage = find_damage(c, c->disk);
+	return damage ? damage : last_probe(c);
 }
 
 /* 0: none, or unknown. */

@@ -12,5 +12,10 @@
 const char *restart_check_store(const struct admin_commands *c);
 /* Whether the way to an existing file leads through a member's mount of data_dir's cluster. */
 bool restart_is_on_member(const char *path, const char *data_dir);
+/*
+ * A worker_fn for admin_commands: write to the disk, and read it past the page cache, for
+ * restart_check_store.  It needs a thread of its own, because the disk may hang.
+ */
+uint32_t restart_probe_step(void *commands, bool timed_out);
 
 #endif

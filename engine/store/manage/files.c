@@ -123,7 +123,7 @@ static enum vs_err check_checkpoint(struct env *env, uint64_t generation, uint64
 	return err;
 }
 
-static enum vs_err check_log_tail(struct store *s, uint64_t tail_segment)
+static enum vs_err check_log_tail(struct store *s, struct env *env, uint64_t tail_segment)
 {
 	uint8_t block[RECORD_BLOCK];
 	struct record_segment header;
@@ -139,11 +139,11 @@ static enum vs_err check_log_tail(struct store *s, uint64_t tail_segment)
 		    (all[i].state != LOG_SEG_ACTIVE && all[i].state != LOG_SEG_SEALED))
 			continue;
 		snprintf(name, sizeof name, "log/%08x", all[i].slot);
-		err = read_file(s->env, name, 0, block, sizeof block);
+		err = read_file(env, name, 0, block, sizeof block);
 		if (!err)
 			err = record_segment_decode(block, &header);
 		/* A start then goes by the first record. */
-		if (err && !read_file(s->env, name, RECORD_BLOCK, block, LOG_RECORD_HEADER) &&
+		if (err && !read_file(env, name, RECORD_BLOCK, block, LOG_RECORD_HEADER) &&
 		    record_decode(block, &first))
 			err = VS_OK;
 	}
@@ -151,16 +151,16 @@ static enum vs_err check_log_tail(struct store *s, uint64_t tail_segment)
 	return err;
 }
 
-bool store_start_is_damaged(struct store *s)
+bool store_start_is_damaged(struct store *s, struct env *env)
 {
 	struct store_stats before, after;
 	uint64_t tail_segment = 0;
 	enum vs_err err;
 
 	checkpoint_stats(s, &before);
-	err = check_checkpoint(s->env, before.generation, &tail_segment);
+	err = check_checkpoint(env, before.generation, &tail_segment);
 	if (!err)
-		err = check_log_tail(s, tail_segment);
+		err = check_log_tail(s, env, tail_segment);
 	/* A checkpoint frees what the previous one used. */
 	checkpoint_stats(s, &after);
 	return (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) &&

@@ -163,7 +163,7 @@ static void check_files(struct store *s)
 
 	if (!s->env->is_exposed || s->building || !c->last.generation || atomic_load(&s->stopped))
 		return;
-	if (log_is_overwritten(s->log, c->last.log.segment))
+	if (log_is_overwritten(s->log, c->last.log.segment, LOG_IN_CACHE))
 		(void)store_stop(s, VS_ERR_IO_SYNC);
 	if (!c->last.tree.height ||
 	    tree_page_read(s->tree, c->last.tree.root, page) != VS_ERR_CORRUPT_PAGE)
@@ -175,7 +175,7 @@ static void check_files(struct store *s)
 		integrity_count(s, INTEGRITY_CORRUPT_PAGE);
 }
 
-void store_stop_if_overwritten(struct store *s)
+static bool try_acquire(struct store *s)
 {
 	struct checkpointer *c = s->checkpointer;
 	bool was_busy;
@@ -184,10 +184,34 @@ void store_stop_if_overwritten(struct store *s)
 	was_busy = c->busy;
 	c->busy = true;
 	mutex_unlock(&c->mutex);
-	if (was_busy)
+	return !was_busy;
+}
+
+void store_stop_if_overwritten(struct store *s)
+{
+	if (!try_acquire(s))
 		return;
 	check_files(s);
 	checkpoint_release(s);
+}
+
+void store_check_log_end(struct store *s)
+{
+	bool has_tail, is_lost;
+
+	if (!try_acquire(s))
+		return;
+	check_files(s);
+	rwlock_rdlock(&s->lock);
+	has_tail = state_applied(s) > s->checkpointer->last.applied_index;
+	rwlock_unlock(&s->lock);
+	is_lost = has_tail && !atomic_load(&s->stopped) &&
+		  log_is_overwritten(s->log, s->checkpointer->last.log.segment, LOG_ON_DEVICE);
+	checkpoint_release(s);
+	if (!is_lost)
+		return;
+	checkpoint_request(s);
+	integrity_flag(s, DAMAGE_OTHER);
 }
 
 struct frozen {
