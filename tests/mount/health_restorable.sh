@@ -21,6 +21,7 @@ vs_expect 0 '' vs_admin tier backup
 vs_unmount
 (umask 077 && openssl rand -hex 32 >"$T/key")
 KEY=tier-key=$T/key
+rm "$DATA/lock" # health does not miss it, so no start may
 bucket_rules 9001 'PUT /packs/ stall'
 vs_mount "$KEY,timeout=600"
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"

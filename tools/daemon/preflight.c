@@ -144,12 +144,18 @@ static enum vs_err check_ports(const struct config *c, char *why)
 	return err;
 }
 
+static bool has_file(const char *data_dir, const char *name)
+{
+	char path[CONFIG_PATH_MAX + sizeof "/super"];
+
+	snprintf(path, sizeof path, "%s/%s", data_dir, name);
+	return !access(path, F_OK);
+}
+
+/* One that is being created has only its lock, and somebody may remove that as stale. */
 static bool store_exists(const char *data_dir)
 {
-	char path[CONFIG_PATH_MAX + sizeof "/lock"];
-
-	snprintf(path, sizeof path, "%s/lock", data_dir);
-	return !access(path, F_OK);
+	return has_file(data_dir, "lock") || has_file(data_dir, "super");
 }
 
 enum vs_err preflight_check(const struct config *c, const struct mountpoint *place, char *why)
