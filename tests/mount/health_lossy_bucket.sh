@@ -13,10 +13,10 @@ bucket_proxy 9001
 vs_mount "$(bucket_tier 9001),segment=1M,chunk=64K,timeout=2"
 head -c 100K /dev/urandom >"$MNT/file"
 vs_expect 0 '' vs_admin tier backup
-for fault in 'PUT only very small ones' 'GET cannot read'; do
-	bucket_rules 9001 "${fault%% *} /packs/ lossy"
+for fault in 'PUT /packs/:only very small ones' 'GET /packs/:cannot read' 'GET /owners/:cannot be read back'; do
+	bucket_rules 9001 "${fault%:*} lossy"
 	vs_remount timeout=2 # so that the checks are due
-	cl_await_health "$DATA" "${fault#* }"
+	cl_await_health "$DATA" "${fault#*:}"
 	bucket_rules 9001
 	cl_await_health "$DATA" healthy
 done

@@ -583,6 +583,22 @@ static enum s3_upload try_small_upload(struct objstore *o, const char *name, con
 	return S3_UPLOAD_FAILED;
 }
 
+/* The tier reads back what it uploads, so this does too. */
+static enum s3_upload end_test_upload(struct objstore *o, const char *name, bool is_versioned,
+				      const char **cause)
+{
+	uint8_t body[OBJSTORE_PACKET_BYTES];
+	char why[OBJSTORE_WHY_MAX];
+	const enum vs_err err = o->get(o, name, 0, body, sizeof body, why);
+
+	if (o->remove(o, name, why) || is_versioned)
+		return S3_UPLOAD_KEPT;
+	if (err != VS_ERR_TIER_DOWN)
+		return S3_UPLOAD_WORKS;
+	*cause = "they cannot be read back; check the MTU";
+	return S3_UPLOAD_FAILED;
+}
+
 enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, const char **cause)
 {
 	char why[OBJSTORE_WHY_MAX];
@@ -596,9 +612,8 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, 
 	if (err && !stores && r.status >= 300)
 		err = put_zeros(&r, o, name, OBJSTORE_PACKET_BYTES, RIGHT_MD5, why);
 	if (!err)
-		return o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0)
-			       ? S3_UPLOAD_KEPT
-			       : S3_UPLOAD_WORKS;
+		return end_test_upload(o, name, *r.version && strcmp(r.version, "null") != 0,
+				       cause);
 	if (r.status < 300)
 		return try_small_upload(o, name, cause);
 	*cause = bucket_reply_find((uint32_t)r.status, r.reply.code)->text;
