@@ -119,7 +119,7 @@ static uint8_t answer(void *arg, struct bytes question)
 	if (q.kind == QUESTION_WRITERS)
 		return contest_own_writers(arg, q.id);
 	if (q.kind == QUESTION_RANGE)
-		return contest_writes_any(arg, q.id, q.owner) ? CONTEST_DRAFT : 0;
+		return contest_own_range(arg, q.id, q.owner);
 	return handover_answer(arg, &q);
 }
 

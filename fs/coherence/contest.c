@@ -140,34 +140,35 @@ enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
 	return flush_all(fs, id) & CONTEST_OVERDUE ? VS_ERR_TIMEOUT : VS_OK;
 }
 
-bool contest_collect_stores(struct fs *fs, uint64_t id)
-{
-	return !(flush_all(fs, id) & (CONTEST_OVERDUE | CONTEST_UNFLUSHED));
-}
-
 struct id_range {
 	uint64_t first, last;
+	uint8_t found;
 };
 
-static enum vs_err refuse_written(void *arg, struct inode *i)
+static enum vs_err note_writers(void *arg, struct inode *i)
 {
-	const struct id_range *r = arg;
+	struct id_range *r = arg;
 
-	return i->id >= r->first && i->id <= r->last && inode_draft(i) ? VS_ERR_BUSY : VS_OK;
+	if (i->id >= r->first && i->id <= r->last)
+		r->found |= (uint8_t)((inode_draft(i) ? CONTEST_DRAFT : 0) |
+				      (i->mappable ? CONTEST_MAPPING : 0));
+	return VS_OK;
 }
 
-bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last)
+uint8_t contest_own_range(struct fs *fs, uint64_t first, uint64_t last)
 {
+	struct id_range r = {first, last, 0};
+
 	if (first == last)
-		return contest_own_writers(fs, first) & CONTEST_DRAFT;
-	return inode_for_each(&fs->table, refuse_written, &(struct id_range){first, last}) != VS_OK;
+		return contest_own_writers(fs, first);
+	return inode_for_each(&fs->table, note_writers, &r) ? CONTEST_DRAFT : r.found;
 }
 
 struct survey {
 	struct fs *fs;
 	struct contest_file **files; /* by ascending id */
 	uint32_t count;
-	bool counts_mappings;
+	uint8_t sought; /* CONTEST_DRAFT, and perhaps CONTEST_MAPPING */
 };
 
 /* A write-back does not tell whether its stores are from before the change. */
@@ -191,7 +192,7 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 
 		if (answer == CONTEST_OVERDUE)
 			return VS_ERR_TIMEOUT;
-		if (!(answer & CONTEST_DRAFT)) {
+		if (!(answer & s->sought)) {
 			for (const uint32_t end = at + n; at < end; at++)
 				if (answer == CONTEST_SILENT)
 					note_silent(s->fs, session, s->files[at]);
@@ -199,6 +200,7 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 		} else if (n > 1) {
 			width = n / 2;
 		} else {
+			s->files[at]->is_mapped |= (answer & CONTEST_MAPPING) != 0;
 			s->files[at++]->is_written = true;
 		}
 	}
@@ -211,10 +213,12 @@ static enum vs_err VS_MUST_USE survey_mounts(struct survey *s)
 	uint32_t kept = 0;
 	enum vs_err err;
 
-	for (uint32_t n = 0; n < s->count; n++)
-		s->files[n]->is_written =
-			contest_writes_any(s->fs, s->files[n]->id, s->files[n]->id) ||
-			(s->counts_mappings && contest_may_be_mapped(s->fs, s->files[n]->id));
+	for (uint32_t n = 0; n < s->count; n++) {
+		struct contest_file *f = s->files[n];
+
+		f->is_mapped = (s->sought & CONTEST_MAPPING) && contest_may_be_mapped(s->fs, f->id);
+		f->is_written = f->is_mapped || (contest_own_writers(s->fs, f->id) & CONTEST_DRAFT);
+	}
 	err = replica_each_session(s->fs->replica, survey_session, s);
 	for (uint32_t n = 0; n < s->count; n++) {
 		s->files[n]->is_written |= err != VS_OK;
@@ -232,14 +236,28 @@ static int by_id(const void *a, const void *b)
 	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
 }
 
+/* A store shows only when it is written back.  A file for which that fails stays written. */
+static void flush_mappings(struct survey *s)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; n < s->count; n++)
+		if (!s->files[n]->is_mapped ||
+		    !(flush_all(s->fs, s->files[n]->id) & (CONTEST_OVERDUE | CONTEST_UNFLUSHED)))
+			s->files[kept++] = s->files[n];
+	s->count = kept;
+	s->sought = CONTEST_DRAFT;
+}
+
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count)
 {
-	struct survey s = {fs, files, count, false};
+	struct survey s = {fs, files, count, CONTEST_DRAFT | CONTEST_MAPPING};
 	uint64_t end_ms;
 
 	qsort(files, count, sizeof(struct contest_file *), by_id);
 	if (survey_mounts(&s))
 		return;
+	flush_mappings(&s);
 	/* A draft may last until the release, which the kernel sends after close has returned. */
 	end_ms = fs_now_ms(fs) + LOCK_LATE_MS;
 	for (uint32_t ms = 1; s.count && ms < LOCK_LATE_MS && fs_now_ms(fs) < end_ms; ms *= 2) {
@@ -251,7 +269,7 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
 
 enum vs_err contest_collect_many(struct fs *fs, struct contest_file **files, uint32_t count)
 {
-	struct survey s = {fs, files, count, true};
+	struct survey s = {fs, files, count, CONTEST_DRAFT | CONTEST_MAPPING};
 	enum vs_err err;
 
 	if (!count)

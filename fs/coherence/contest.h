@@ -35,9 +35,7 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
 /* Each mount that has a draft or a mapping calls contest_flush.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
-/* The same before a removal.  False also if a mount that maps the file was passed over. */
-bool contest_collect_stores(struct fs *fs, uint64_t id);
-/* Whether a mapping may have stores that nothing else shows yet.  Asks no other mount. */
+/* Whether this mount can map the file, or the record shows a mapping.  Asks no other mount. */
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*
  * Commit the stores and the writes in place to the claimed file, unless they have to wait for its
@@ -49,12 +47,13 @@ struct contest_file {
 	uint64_t id;
 	uint64_t change; /* of the record that the caller of contest_collect_many has read */
 	bool is_written; /* out: a mount has uncommitted writes to it, or a silent one maps it */
+	bool is_mapped;  /* out: a mapping may have stores */
 	bool is_unheard; /* set if a mount does not answer */
 };
 
 /*
- * Ask all mounts, without a claim.  One that writes no file in the range of the ids gets a single
- * question.  This overwrites the array of pointers.
+ * Ask all mounts, without a claim, and have them commit the stores to mappings.  One that writes no
+ * file in the range of the ids gets a single question.  This overwrites the array of pointers.
  */
 void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t count);
 /*
@@ -63,8 +62,8 @@ void contest_find_written(struct fs *fs, struct contest_file **files, uint32_t c
  */
 enum vs_err VS_MUST_USE contest_collect_many(struct fs *fs, struct contest_file **files,
 					     uint32_t count);
-/* Whether this mount has a draft of a file with an id from first to last.  Does not block. */
-bool contest_writes_any(struct fs *fs, uint64_t first, uint64_t last);
+/* The drafts and mappings here of the files with ids from first to last.  Does not block. */
+uint8_t contest_own_range(struct fs *fs, uint64_t first, uint64_t last);
 
 /* Call before a conditional change, without a claim: a single node writes its mappings back. */
 void contest_prepare(struct fs *fs, uint64_t id);

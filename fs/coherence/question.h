@@ -23,7 +23,7 @@ enum question_kind {
 	QUESTION_SETTLE,  /* QUESTION_COMMIT, unless the file is being replaced */
 	QUESTION_WRITERS, /* does it write the file? (contest.h) */
 	QUESTION_FLUSH,   /* is the contest_flush with number `owner` still to be done? */
-	QUESTION_RANGE,   /* contest_writes_any, for the files from `id` to `owner` */
+	QUESTION_RANGE,   /* contest_own_range, for the files from `id` to `owner` */
 };
 
 struct question {

@@ -54,6 +54,13 @@ class Program:
     def map(self):
         self.pages = libc.mmap(None, len(OLD), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, self.fd, 0)
 
+    def map_unnoticed(self):
+        """The only fault is that of a read-only mapping."""
+        self.pages = libc.mmap(None, len(OLD), mmap.PROT_READ, mmap.MAP_SHARED, self.fd, 0)
+        assert ctypes.string_at(self.pages, len(OLD)) == OLD
+        self.unmap()
+        self.map()
+
     def store(self):
         ctypes.memmove(self.pages, b"new", 3)
 
@@ -166,5 +173,13 @@ def moves(s3, key, path):
         for method, status in ("GET", 200), ("GET", 200), ("DELETE", 409):
             change()
             s3(method, key).expect(status)
+        program.unmap()
+        program.close()
+    for read in copied, None:
+        s3("PUT", key, OLD).expect(200)
+        for step in program.open, program.map_unnoticed, program.store:
+            step()
+        assert not read or read() == b"new" + OLD[3:]
+        s3("DELETE", key).expect(204 if read else 409)
         program.unmap()
         program.close()

@@ -74,6 +74,14 @@ static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
 	collect(true);
 }
 
+static bool stops_delete(struct fs *fs, uint64_t id)
+{
+	struct contest_file file = {.id = id}, *files = &file;
+
+	contest_find_written(fs, &files, 1);
+	return file.is_written;
+}
+
 static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 {
 	struct group g;
@@ -87,7 +95,7 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 		     3, false));
 	cut_from_leader(&g, true);
 	err = contest_collect_writes(g.fs[g.other], file);
-	assert_false(contest_collect_stores(g.fs[g.other], file)); /* but it stops a DELETE */
+	assert_true(stops_delete(g.fs[g.other], file));
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
 	OK(err);

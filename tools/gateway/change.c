@@ -662,19 +662,12 @@ static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
 static bool prepare_question(struct guard *g)
 {
 	const struct vfs_attr *file = &g->path.attr;
-	bool is_overdue = false;
-	struct version v;
 
 	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
 		return false;
-	/* The first write ends the digest, but a store shows only when it is written back. */
-	if (contest_may_be_mapped(g->actor->fs, file->id))
-		is_overdue = !contest_collect_stores(g->actor->fs, file->id);
-	else if (!meta_version_load(g->actor, file, &v) && v.has_digest)
-		return false;
-	g->asked = (struct contest_file){.id = file->id, .is_written = is_overdue};
+	g->asked = (struct contest_file){.id = file->id};
 	g->asked_date_ns = file->date.time_ns;
-	return !is_overdue;
+	return true;
 }
 
 /* A silent mount stops no delete (P6), but its writer gets an error. */
