@@ -51,7 +51,9 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_LOST;
 	if (o.flags & forbidden)
 		return VS_ERR_PERM;
-	if ((!handles_write(u->inode) || !o.nlink) && (!d || !d->changed))
+	/* A write-back does not tell whether its stores are from before the removal. */
+	if ((!handles_write(u->inode) || !o.nlink) && (!d || !d->changed) &&
+	    !mapping_may_have_stores(u->fs, u->inode))
 		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 	if (u->inode->link_epoch != (o.flags & OBJECT_LINK_EPOCH))
 		return VS_ERR_LOST;

@@ -87,7 +87,6 @@ static void restore_fields(struct inode *i, const struct ledger_draft *from)
 	d->atime_ns = from->atime_ns;
 	d->mtime_ns = from->mtime_ns;
 	d->ctime_ns = from->ctime_ns;
-	i->link_epoch = from->link_epoch;
 	i->old_metadata = from->old_metadata;
 }
 
@@ -266,7 +265,7 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 	if (!f->logged)
 		redo_end(&f->redo);
 	if (!err && f->exists)
-		f->i->link_epoch = f->o.flags & OBJECT_LINK_EPOCH;
+		f->i->link_epoch = f->v[0]->file.draft.link_epoch;
 	if (!err && f->exists && f->unsaved &&
 	    (f->sealed || (f->empty && (is_blank(f) || may_truncate(fs, f))))) {
 		err = restore_draft(fs, f->i, &f->v[0]->file.draft);

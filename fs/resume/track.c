@@ -75,7 +75,8 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->truncates = i->truncator == h;
 	if (empty || i->redo)
 		f->draft = describe(i, d);
-	if (!is_unsaved(i)) /* before the log ceases to count */
+	f->draft.link_epoch = i->link_epoch; /* a mapping needs it without a draft */
+	if (!is_unsaved(i))                  /* before the log ceases to count */
 		f->unsaved = false;
 	f->logged = i->redo;
 	f->empty = empty;

@@ -186,6 +186,27 @@ def silent_writer():
     os.close(bystander)
 
 
+def silent_mapper():
+    """So is one whose mapping has not shown, also by a new worker."""
+    key = "/bucket/unnoticed"
+    program = gateway_mappings.Program(None, key, f"{TOP}/m4{key}")
+    with open(f"{TOP}/m4.pid") as f:
+        worker = int(f.read())
+
+    def delete():
+        os.kill(worker, signal.SIGSTOP)
+        try:
+            settled(lambda: s3[LEADER]("DELETE", key)).expect(204)
+        finally:
+            os.kill(worker, then)
+        assert not os.path.exists(program.path)
+
+    program.delete = delete
+    for then in signal.SIGCONT, signal.SIGKILL:
+        settled(lambda: s3[LEADER]("PUT", key, gateway_mappings.OLD)).expect(200)
+        assert gateway_mappings.is_told(program, "open map_unnoticed store delete sync"), then
+
+
 def many_writers():
     """Each of many GETs at once has the writes of a client whose answers all come together."""
     paths = [f"/bucket/many{n}" for n in range(48)]
