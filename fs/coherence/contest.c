@@ -109,7 +109,7 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 	return err;
 }
 
-bool contest_may_be_mapped(struct fs *fs, uint64_t id)
+static bool is_known_mapped(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	const bool is_mappable = i && i->mappable;
@@ -117,6 +117,16 @@ bool contest_may_be_mapped(struct fs *fs, uint64_t id)
 	if (i)
 		inode_put(&fs->table, i);
 	return is_mappable || handover_is_mapped(fs, id);
+}
+
+bool contest_may_be_mapped(struct fs *fs, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return is_known_mapped(fs, id) ||
+	       (coherence_is_shared(fs) &&
+		(record_get(fs, id, &raw, &o) || (o.flags & OBJECT_MAPPABLE)));
 }
 
 static uint8_t flush_all(struct fs *fs, uint64_t id)
@@ -216,7 +226,7 @@ static enum vs_err VS_MUST_USE survey_mounts(struct survey *s)
 	for (uint32_t n = 0; n < s->count; n++) {
 		struct contest_file *f = s->files[n];
 
-		f->is_mapped = (s->sought & CONTEST_MAPPING) && contest_may_be_mapped(s->fs, f->id);
+		f->is_mapped = (s->sought & CONTEST_MAPPING) && is_known_mapped(s->fs, f->id);
 		f->is_written = f->is_mapped || (contest_own_writers(s->fs, f->id) & CONTEST_DRAFT);
 	}
 	err = replica_each_session(s->fs->replica, survey_session, s);
@@ -314,6 +324,34 @@ static bool is_unwritten(struct fs *fs, uint64_t id)
 	return !object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_DIGEST), &(uint8_t){0}, 0,
 				 &len) &&
 	       len;
+}
+
+enum vs_err contest_note_mappable(struct fs *fs, struct inode *i, const struct object *opened)
+{
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	enum vs_err err;
+
+	if (!coherence_is_shared(fs) || (opened->flags & OBJECT_MAPPABLE) ||
+	    !(opened->flags & OBJECT_HAS_XATTR) || !is_unwritten(fs, i->id))
+		return VS_OK;
+	update_begin(&u, fs, NULL, i);
+	do {
+		u.txn.use_reserve = true;
+		err = record_get(fs, i->id, &raw, &o);
+		if (!err) {
+			o.flags |= OBJECT_MAPPABLE;
+			record_txn_put(&u.txn, i->id, &o, &raw);
+		}
+	} while (update_again(&u, &err));
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+}
+
+void contest_before_digest(struct fs *fs, uint64_t id, struct object *o)
+{
+	if (coherence_is_shared(fs) && S_ISREG(o->mode) && !is_unwritten(fs, id))
+		o->flags |= OBJECT_MAPPABLE;
 }
 
 /* It keeps the pages at an open, so a mapping shows only once they have been dropped. */

@@ -18,6 +18,12 @@
 
 #include "fs/record/record.h"
 
+/*
+ * One more of enum object_flags: the file may have been mapped since it got its digest.  A mapping
+ * of cached pages causes no request, so the open sets it.  It is never cleared.
+ */
+#define OBJECT_MAPPABLE (1u << 14)
+
 /* What mounts do with a file.  All but the last three are bits of an answer. */
 enum contest_finding {
 	CONTEST_DRAFT = 1,
@@ -35,7 +41,12 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
 /* Each mount that has a draft or a mapping calls contest_flush.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
-/* Whether this mount can map the file, or the record shows a mapping.  Asks no other mount. */
+/* Call before the claimed file is opened so that it can be mapped. */
+enum vs_err VS_MUST_USE contest_note_mappable(struct fs *fs, struct inode *i,
+					      const struct object *opened);
+/* A file that may be open already is about to get a digest; o is its next record. */
+void contest_before_digest(struct fs *fs, uint64_t id, struct object *o);
+/* Whether a mapping may have stores that the file's digest does not show.  Asks no other mount. */
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*
  * Commit the stores and the writes in place to the claimed file, unless they have to wait for its

@@ -101,6 +101,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = replace_abandoned(fs, c, i, open_flags);
 	else if (!err)
 		err = follow_record(fs, c, i, &o, open_flags & VFS_OPEN_WRITE);
+	if (!err && (open_flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC)) == VFS_OPEN_MAP)
+		err = contest_note_mappable(fs, i, &o);
 	if (!err) {
 		guard_check_session(fs, i);
 		if (!handles_write(i) && !(inode_draft(i) && inode_draft(i)->changed))

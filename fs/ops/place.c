@@ -4,6 +4,7 @@
  * A small content is part of the transaction that names it.  A larger one is written to a file
  * without a name first.  Either way a reader finds the old file or the new one, whole.
  */
+#include "fs/coherence/contest.h"
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
 #include "fs/record/hold.h"
@@ -65,6 +66,7 @@ static enum vs_err VS_MUST_USE txn_update(struct place *p)
 	enum vs_err err = p->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 	struct key prefix;
 
+	contest_before_digest(p->fs, p->e.object, &p->o);
 	key_u64_name(&prefix, KEY_XATTR, p->e.object, p->what->obsolete);
 	if (!err && p->what->obsolete.len)
 		err = keyspace_walk(p->fs->keys, &prefix, &prefix, drop_obsolete, p);

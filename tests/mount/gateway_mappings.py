@@ -175,7 +175,7 @@ def moves(s3, key, path):
             s3(method, key).expect(status)
         program.unmap()
         program.close()
-    for read in copied, None:
+    for read in lambda: s3("GET", key).body, copied, in_ranges, after_listing, None:
         s3("PUT", key, OLD).expect(200)
         for step in program.open, program.map_unnoticed, program.store:
             step()
@@ -183,3 +183,11 @@ def moves(s3, key, path):
         s3("DELETE", key).expect(204 if read else 409)
         program.unmap()
         program.close()
+    # A copy onto itself makes an upload of a file that is open already.
+    with open(path, "wb") as f:
+        f.write(OLD)
+    for step in program.open, program.describe, program.map_unnoticed, program.store:
+        step()
+    assert s3("GET", key).body == b"new" + OLD[3:]
+    program.unmap()
+    program.close()

@@ -369,10 +369,8 @@ static enum fault open_content(struct api_call *c)
 	const bool collects = *c->credential.id && !may_continue_read(&c->request);
 
 	source_close(&c->source);
-	return api_fault(c,
-			 source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),
-					     collects ? SOURCE_COLLECT_KNOWN : SOURCE_COLLECT_NONE,
-					     &c->source));
+	return api_fault(c, source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),
+						collects, &c->source));
 }
 
 static enum fault get_once(struct api_call *c, bool is_changing)

@@ -376,9 +376,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	uint64_t off = 0, len;
 	enum range_result result;
 	enum fault fault;
-	enum vs_err err =
-		source_open_content(&c->actor, k->bucket.id, bytes_text(k->key),
-				    range ? SOURCE_COLLECT_NONE : SOURCE_COLLECT_ALL, &c->source);
+	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
+					      &c->source);
 
 	if (!err)
 		err = api_find_private_mark(&c->actor, v->attr.id, &k->is_marked);

@@ -662,8 +662,13 @@ static enum vs_err VS_MUST_USE delete_dir_key(struct guard *g)
 static bool prepare_question(struct guard *g)
 {
 	const struct vfs_attr *file = &g->path.attr;
+	struct version v;
 
 	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
+		return false;
+	/* The first write ends the digest, but a store does not. */
+	if (!meta_version_load(g->actor, file, &v) && v.has_digest &&
+	    !contest_may_be_mapped(g->actor->fs, file->id))
 		return false;
 	g->asked = (struct contest_file){.id = file->id};
 	g->asked_date_ns = file->date.time_ns;

@@ -232,17 +232,16 @@ static enum vs_err VS_MUST_USE await_content(struct source *s, uint64_t bucket, 
 	return err;
 }
 
-enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes key,
-				enum source_collect collect, struct source *out)
+enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes key, bool collects,
+				struct source *out)
 {
 	enum vs_err err = source_open(a, bucket, key, out);
 
 	if (err)
 		return err;
 	/* The first write ends the digest, but a store does not. */
-	if (collect != SOURCE_COLLECT_NONE &&
-	    (collect == SOURCE_COLLECT_ALL || !out->version.has_digest ||
-	     contest_may_be_mapped(a->fs, out->version.attr.id))) {
+	if (collects &&
+	    (!out->version.has_digest || contest_may_be_mapped(a->fs, out->version.attr.id))) {
 		err = contest_collect_writes(a->fs, out->version.attr.id);
 		if (!err)
 			err = reopen(out, bucket, key);

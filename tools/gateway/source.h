@@ -23,17 +23,12 @@ struct source {
 /* VS_ERR_NOENT: there is no such object.  VS_ERR_ACCES; VS_ERR_NXIO: the bucket is gone. */
 enum vs_err VS_MUST_USE source_open(struct actor *a, uint64_t bucket, struct bytes key,
 				    struct source *out);
-
-/* Which uncommitted changes the mounts commit before a read, which may be half of a move. */
-enum source_collect {
-	SOURCE_COLLECT_NONE,
-	SOURCE_COLLECT_KNOWN, /* ask no mount about an upload whose record shows no use by one */
-	SOURCE_COLLECT_ALL,   /* also the stores to a mapping that has not shown (mapping.h) */
-};
-
-/* As source_open, but it waits briefly for the content of a file that was just truncated. */
+/*
+ * The same, but it waits briefly for the content of a file that was just truncated.  A read may be
+ * half of a move, so with `collects` the mounts first commit their writes in place.
+ */
 enum vs_err VS_MUST_USE source_open_content(struct actor *a, uint64_t bucket, struct bytes key,
-					    enum source_collect collect, struct source *out);
+					    bool collects, struct source *out);
 /* The same for an object that was just found.  VS_ERR_STALE: it is gone. */
 enum vs_err VS_MUST_USE source_open_found(struct actor *a, const struct vfs_attr *attr,
 					  struct source *out);
