@@ -64,7 +64,7 @@
 	X(COLLISION, 409, "KeyConflict", "The key names a directory or a special file, or leads through a file.") \
 	X(PRECONDITION, 412, "PreconditionFailed", "At least one of the conditions does not hold.") \
 	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags and ACL. Copy the object onto itself with the new ones and x-amz-metadata-directive: REPLACE.") \
-	X(BEING_WRITTEN, 409, "ConditionalRequestConflict", "Another writer is changing the object, or has its file open. Try again.") \
+	X(BEING_WRITTEN, 409, "ConditionalRequestConflict", "Another writer is changing the object, or has its file open. Read it again before you retry.") \
 	X(RANGE, 416, "InvalidRange", "The range is not satisfiable.") \
 	X(RANGE_AND_PART, 400, "InvalidRequest", "A request cannot have both Range and partNumber.") \
 	X(COPY_TO_SELF, 400, "InvalidRequest", "A copy of an object to itself must replace its metadata.") \
