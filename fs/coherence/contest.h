@@ -18,12 +18,6 @@
 
 #include "fs/record/record.h"
 
-/*
- * One more of enum object_flags: the file may have been mapped since it got its digest.  A mapping
- * of cached pages causes no request, so the open sets it.  It is never cleared.
- */
-#define OBJECT_MAPPABLE (1u << 14)
-
 /* What mounts do with a file.  All but the last three are bits of an answer. */
 enum contest_finding {
 	CONTEST_DRAFT = 1,
