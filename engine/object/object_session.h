@@ -42,11 +42,6 @@ static inline bool object_is_abandoned(const struct object *o)
 #define OBJECT_LINK_EPOCH_ONE (1u << 16)
 /* The mtime of a regular file does not tell since when its name has had this content. */
 #define OBJECT_MOVED (1u << 15)
-/*
- * The file may have been mapped since an S3 request stored its digest.  A mapping of cached pages
- * causes no request, so the open sets this.  It is never cleared.
- */
-#define OBJECT_MAPPABLE (1u << 14)
 
 /* Whether k is the 'P' key of an abandoned file. */
 bool object_key_is_abandoned(struct keyspace *ks, const struct key *k);

@@ -148,7 +148,8 @@ static bool hash_pair(void *arg, struct bytes key, struct bytes value)
 	const uint64_t parts[3] = {*hash, checksum_xxh3(key_name(key).p, key_name(key).len),
 				   checksum_xxh3(value.p, value.len)};
 
-	if (bytes_cmp(key_name(key), bytes_text(OBJECT_XATTR_LINKS)))
+	if (bytes_cmp(key_name(key), bytes_text(OBJECT_XATTR_LINKS)) &&
+	    bytes_cmp(key_name(key), bytes_text(OBJECT_XATTR_MAPPABLE)))
 		*hash = checksum_xxh3(parts, sizeof parts);
 	return true;
 }

@@ -119,14 +119,16 @@ static bool is_known_mapped(struct fs *fs, uint64_t id)
 	return is_mappable || handover_is_mapped(fs, id);
 }
 
+static enum vs_err VS_MUST_USE find_mark(struct fs *fs, uint64_t id)
+{
+	return object_xattr_get(fs->keys, id, bytes_text(OBJECT_XATTR_MAPPABLE), &(uint8_t){0}, 0,
+				&(size_t){0});
+}
+
 bool contest_may_be_mapped(struct fs *fs, uint64_t id)
 {
-	struct object_raw raw;
-	struct object o;
-
 	return is_known_mapped(fs, id) ||
-	       (coherence_is_shared(fs) &&
-		(record_get(fs, id, &raw, &o) || (o.flags & OBJECT_MAPPABLE)));
+	       (coherence_is_shared(fs) && find_mark(fs, id) != VS_ERR_NODATA);
 }
 
 static uint8_t flush_all(struct fs *fs, uint64_t id)
@@ -326,32 +328,41 @@ static bool is_unwritten(struct fs *fs, uint64_t id)
 	       len;
 }
 
+static enum vs_err VS_MUST_USE txn_mark(struct fs *fs, struct txn *t, uint64_t id)
+{
+	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_MAPPABLE),
+				bytes_text("1"));
+}
+
+/* The record stays as it is, because release 0.3.0 takes any change of it for one of the pages. */
 enum vs_err contest_note_mappable(struct fs *fs, struct inode *i, const struct object *opened)
 {
 	struct object_raw raw;
 	struct object o;
 	struct update u;
+	struct key k;
 	enum vs_err err;
 
-	if (!coherence_is_shared(fs) || (opened->flags & OBJECT_MAPPABLE) ||
-	    !(opened->flags & OBJECT_HAS_XATTR) || !is_unwritten(fs, i->id))
+	if (!coherence_is_shared(fs) || !(opened->flags & OBJECT_HAS_XATTR) ||
+	    !is_unwritten(fs, i->id) || !find_mark(fs, i->id))
 		return VS_OK;
+	key_u64(&k, KEY_OBJECT, i->id);
 	update_begin(&u, fs, NULL, i);
 	do {
 		u.txn.use_reserve = true;
 		err = record_get(fs, i->id, &raw, &o);
-		if (!err) {
-			o.flags |= OBJECT_MAPPABLE;
-			record_txn_put(&u.txn, i->id, &o, &raw);
+		/* The deletion of a file without a name may have listed its attributes already. */
+		if (!err && o.nlink) {
+			txn_if_value(&u.txn, &k, bytes_of(raw.b, raw.len));
+			err = txn_mark(fs, &u.txn, i->id);
 		}
 	} while (update_again(&u, &err));
 	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
 
-void contest_before_digest(struct fs *fs, uint64_t id, struct object *o)
+enum vs_err contest_txn_new_digest(struct fs *fs, struct txn *t, uint64_t id)
 {
-	if (coherence_is_shared(fs) && S_ISREG(o->mode) && !is_unwritten(fs, id))
-		o->flags |= OBJECT_MAPPABLE;
+	return coherence_is_shared(fs) && !is_unwritten(fs, id) ? txn_mark(fs, t, id) : VS_OK;
 }
 
 /* It keeps the pages at an open, so a mapping shows only once they have been dropped. */

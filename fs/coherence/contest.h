@@ -35,11 +35,14 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 uint8_t contest_find_writers(struct fs *fs, uint64_t id);
 /* Each mount that has a draft or a mapping calls contest_flush.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE contest_collect_writes(struct fs *fs, uint64_t id);
-/* Call before the claimed file is opened so that it can be mapped. */
+/*
+ * Call before the claimed file is opened so that it can be mapped.  A mapping of cached pages
+ * causes no request and ends no digest, so a file with a digest gets a permanent mark.
+ */
 enum vs_err VS_MUST_USE contest_note_mappable(struct fs *fs, struct inode *i,
 					      const struct object *opened);
-/* A file that may be open already is about to get a digest; o is its next record. */
-void contest_before_digest(struct fs *fs, uint64_t id, struct object *o);
+/* A file that may be open already is about to get a digest. */
+enum vs_err VS_MUST_USE contest_txn_new_digest(struct fs *fs, struct txn *t, uint64_t id);
 /* Whether a mapping may have stores that the file's digest does not show.  Asks no other mount. */
 bool contest_may_be_mapped(struct fs *fs, uint64_t id);
 /*

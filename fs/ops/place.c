@@ -66,7 +66,10 @@ static enum vs_err VS_MUST_USE txn_update(struct place *p)
 	enum vs_err err = p->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 	struct key prefix;
 
-	contest_before_digest(p->fs, p->e.object, &p->o);
+	if (!err && S_ISREG(p->o.mode)) {
+		p->o.flags |= OBJECT_HAS_XATTR;
+		err = contest_txn_new_digest(p->fs, &p->u.txn, p->e.object);
+	}
 	key_u64_name(&prefix, KEY_XATTR, p->e.object, p->what->obsolete);
 	if (!err && p->what->obsolete.len)
 		err = keyspace_walk(p->fs->keys, &prefix, &prefix, drop_obsolete, p);

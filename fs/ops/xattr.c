@@ -99,7 +99,8 @@ static bool is_unlisted(struct bytes name)
 {
 	return is(name, OBJECT_XATTR_LINKS) || is(name, VFS_XATTR_POLICY) ||
 	       is(name, VFS_XATTR_PUBLIC) || is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS) ||
-	       is(name, VFS_XATTR_EARLY) || is(name, VFS_XATTR_FORMER);
+	       is(name, VFS_XATTR_EARLY) || is(name, VFS_XATTR_FORMER) ||
+	       is(name, OBJECT_XATTR_MAPPABLE);
 }
 
 static bool list_one(void *arg, struct bytes key, struct bytes value)

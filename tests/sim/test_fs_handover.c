@@ -1,6 +1,7 @@
 /* test_fs_handover: a mount that is asked to commit does so before it says that it has. */
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/contest.h"
+#include "fs/ops/whole.h"
 #include "tests/sim/client_group.h"
 
 #include <pthread.h>
@@ -287,6 +288,29 @@ static void an_open_waits_for_an_owner_without_a_leader(void **state)
 	end_with_the_write_visible(&g, file, thread);
 }
 
+/* A mount of release 0.3.0 would discard the stores to its mapping. */
+static void marking_an_upload_leaves_its_record(void **state)
+{
+	struct vfs_attr before, after;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	OK(vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text(VFS_XATTR_DIGEST),
+			bytes_text("digest"), 0));
+	OK(vfs_fresh(g.fs[g.other]));
+	assert_false(contest_may_be_mapped(g.fs[g.other], file));
+	OK(vfs_stat_committed(g.fs[g.other], file, &before));
+	(void)open_file(&g, g.member, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	OK(vfs_fresh(g.fs[g.other]));
+	assert_true(contest_may_be_mapped(g.fs[g.other], file));
+	OK(vfs_stat_committed(g.fs[g.other], file, &after));
+	mesh_free(g.m);
+	assert_int_equal(after.change, before.change);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -301,6 +325,7 @@ int main(void)
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
 		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
+		cmocka_unit_test(marking_an_upload_leaves_its_record),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
