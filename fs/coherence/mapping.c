@@ -20,7 +20,7 @@ struct content_mark {
 	uint64_t own_count;
 	uint64_t foreign_count; /* its changes by other mounts; UINT64_MAX: unknown */
 	int64_t date_ns;        /* 0: unknown */
-	bool is_date_stored;
+	bool is_date_stored, is_removed;
 };
 
 /* The pages of one view, while a handle can map them for writing. */
@@ -29,6 +29,7 @@ struct mappable {
 	uint32_t view, handles;
 	uint32_t foreign_changes; /* the reports that `pages` knows of */
 	struct content_mark mark;
+	uint64_t incarnation; /* of the session in which this state began */
 	/* The READs since the last cached write: their extent, and their thread unless several. */
 	struct span read;
 	uint32_t reader;
@@ -57,6 +58,7 @@ static struct content_mark read_mark(struct fs *fs, const struct inode *i)
 		return mark;
 	mark.foreign_count = o.change - mark.own_count;
 	date = object_date(&o);
+	mark.is_removed = !o.nlink;
 	mark.is_date_stored = date.is_stored;
 	if (!o.saver && replica_knows_owners(fs->replica))
 		mark.date_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
@@ -69,6 +71,10 @@ static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mapp
 	const struct content_mark was = m->mark;
 
 	m->mark = read_mark(fs, i);
+	/* An S3 DELETE cannot ask a client whose session has expired (contest.h). */
+	if (m->mark.is_removed && !was.is_removed &&
+	    m->incarnation != replica_incarnation(fs->replica))
+		m->mark.is_date_stored = false;
 	return m->mark.foreign_count == UINT64_MAX ||
 	       (m->mark.foreign_count != was.foreign_count &&
 		(!m->mark.is_date_stored || !was.date_ns || m->mark.date_ns != was.date_ns));
@@ -246,6 +252,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	m = mappable_of(fs, h);
 	if (!m && (m = calloc(1, sizeof *m))) {
 		m->view = view;
+		m->incarnation = replica_incarnation(fs->replica);
 		m->inherits = !coherence_is_shared(fs);
 		m->foreign_changes = foreign_changes(fs, i);
 		m->mark = read_mark(fs, i);

@@ -187,24 +187,27 @@ def silent_writer():
 
 
 def silent_mapper():
-    """So is one whose mapping has not shown, also by a new worker."""
+    """So is one whose mapping has not shown, also after its session and by a new worker."""
     key = "/bucket/unnoticed"
     program = gateway_mappings.Program(None, key, f"{TOP}/m4{key}")
     with open(f"{TOP}/m4.pid") as f:
         worker = int(f.read())
+    session = json.loads(subprocess.check_output(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"]))["session"]
 
     def delete():
         os.kill(worker, signal.SIGSTOP)
         try:
+            if evicts:
+                subprocess.run(["veristore-admin", "-s", f"{TOP}/d1", "client", "evict", str(session)], check=True)
             settled(lambda: s3[LEADER]("DELETE", key)).expect(204)
         finally:
             os.kill(worker, then)
         assert not os.path.exists(program.path)
 
     program.delete = delete
-    for then in signal.SIGCONT, signal.SIGKILL:
+    for evicts, then in (False, signal.SIGCONT), (True, signal.SIGCONT), (False, signal.SIGKILL):
         settled(lambda: s3[LEADER]("PUT", key, gateway_mappings.OLD)).expect(200)
-        assert gateway_mappings.is_told(program, "open map_unnoticed store delete sync"), then
+        assert gateway_mappings.is_told(program, "open map_unnoticed close store delete sync"), (evicts, then)
 
 
 def many_writers():
