@@ -349,7 +349,6 @@ enum vs_err contest_note_mappable(struct fs *fs, struct inode *i, const struct o
 	key_u64(&k, KEY_OBJECT, i->id);
 	update_begin(&u, fs, NULL, i);
 	do {
-		u.txn.use_reserve = true;
 		err = record_get(fs, i->id, &raw, &o);
 		/* The deletion of a file without a name may have listed its attributes already. */
 		if (!err && o.nlink) {

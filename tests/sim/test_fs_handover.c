@@ -311,6 +311,34 @@ static void marking_an_upload_leaves_its_record(void **state)
 	assert_int_equal(after.change, before.change);
 }
 
+/* Or many opens would use up the space that deletes need (P7). */
+static void a_full_disk_refuses_the_mark(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+	uint64_t file;
+	enum vs_err err;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	OK(vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text(VFS_XATTR_DIGEST),
+			bytes_text("digest"), 0));
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 1);
+	pass_ms(5000);
+	for (uint32_t n = 0;
+	     n < 100000 && !vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text("user.fill"),
+					 bytes_of(&n, sizeof n), 0);
+	     n++)
+		;
+	err = vfs_open(g.fs[g.member], &g.c, file, VFS_OPEN_WRITE | VFS_OPEN_MAP, &h);
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 0);
+	mesh_free(g.m);
+	assert_int_equal(err, VS_ERR_NOSPC);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -326,6 +354,7 @@ int main(void)
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
 		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
 		cmocka_unit_test(marking_an_upload_leaves_its_record),
+		cmocka_unit_test(a_full_disk_refuses_the_mark),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
