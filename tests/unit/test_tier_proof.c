@@ -219,6 +219,8 @@ static void the_proof_after_a_start_reads_one_pack(void **state)
 	(void)state;
 	upload_and_evict(&a);
 	open_tier(&a, PATIENT_MS, NULL);
+	/* Sampling has its own thread, which may run meanwhile and delays nothing. */
+	a.tier->watch.sample_ns = UINT64_MAX;
 	bucket.hook = count_unproven_reads;
 	bucket.hook_arg = &reads;
 	ok(tier_start(a.tier));
