@@ -87,6 +87,14 @@ static enum vs_err explain_verdict(enum frame_client_verdict verdict, char why[C
 	}
 }
 
+static bool echo(struct stream *s)
+{
+	uint8_t packet[SOCKET_PACKET_BYTES] = {0};
+
+	return stream_write_all(s, packet, sizeof packet) &&
+	       stream_read_all(s, packet, sizeof packet);
+}
+
 static enum vs_err greet(const struct dialer *d, const char *host, struct stream *s,
 			 struct frame_client_answer *answer, char why[CHANNEL_WHY_MAX])
 {
@@ -95,7 +103,7 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 
 	if (err)
 		return err;
-	frame_preface_encode(frame);
+	frame_preface_encode(frame, !s->tls);
 	if (!stream_write_padded(s, frame, sizeof frame) ||
 	    !stream_read_all(s, frame, sizeof frame)) {
 		if (s->tls && tls_rejected(s->tls, why))
@@ -110,6 +118,8 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 	}
 	if (frame_client_answer_decode(frame, answer))
 		return fail(VS_ERR_CONFIG, "it is not a VeriStore member", why);
+	if (answer->echoes && !echo(s))
+		return fail(VS_ERR_IO_READ, "it did not answer a large packet; check the MTU", why);
 	return s->tls ? check_member(s->tls, answer->member, host, why) : VS_OK;
 }
 

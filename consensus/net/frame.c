@@ -12,8 +12,15 @@
 #define MAGIC_ANSWER 0x43525356u  /* "VSRC" */
 
 #define HELLO_TAKES_POSITION 1u
+#define CLIENT_ECHO 1u
 
-enum { PROTOCOL_MIN_OFF = 4, VERDICT_OFF = 6, CLUSTER_OFF = 8, FROM_OFF = 16 };
+enum {
+	PROTOCOL_MIN_OFF = 4,
+	CLIENT_FLAGS_OFF = 5,
+	VERDICT_OFF = 6,
+	CLUSTER_OFF = 8,
+	FROM_OFF = 16
+};
 enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 
 static bool header_ok(const uint8_t *h)
@@ -230,13 +237,14 @@ const char *frame_verdict_text(enum frame_verdict v)
 	return v < FRAME_VERDICTS ? text[v] : "?";
 }
 
-void frame_preface_encode(void *header)
+void frame_preface_encode(void *header, bool wants_echo)
 {
 	uint8_t *h = header;
 
 	memset(h, 0, FRAME_HEADER_LEN);
 	put_le32(h, MAGIC_HELLO);
 	h[PROTOCOL_MIN_OFF] = h[PROTOCOL_MAX_OFF] = FRAME_CLIENT_PROTOCOL;
+	h[CLIENT_FLAGS_OFF] = wants_echo ? CLIENT_ECHO : 0;
 	header_seal(h, 0, checksum_crc32c(NULL, 0));
 }
 
@@ -253,6 +261,11 @@ bool frame_preface_is_supported(const void *header)
 	return ((const uint8_t *)header)[PROTOCOL_MIN_OFF] == FRAME_CLIENT_PROTOCOL;
 }
 
+bool frame_preface_wants_echo(const void *header)
+{
+	return ((const uint8_t *)header)[CLIENT_FLAGS_OFF] & CLIENT_ECHO;
+}
+
 void frame_client_answer_encode(const struct frame_client_answer *a, void *header)
 {
 	uint8_t *h = header;
@@ -261,6 +274,7 @@ void frame_client_answer_encode(const struct frame_client_answer *a, void *heade
 	memset(h, 0, FRAME_HEADER_LEN);
 	put_le32(h, MAGIC_ANSWER);
 	h[PROTOCOL_MIN_OFF] = FRAME_CLIENT_PROTOCOL;
+	h[CLIENT_FLAGS_OFF] = a->echoes ? CLIENT_ECHO : 0;
 	put_le16(h + VERDICT_OFF, (uint16_t)a->verdict);
 	put_le64(h + CLUSTER_OFF, a->cluster);
 	put_le32(h + FROM_OFF, a->member);
@@ -280,7 +294,9 @@ enum vs_err frame_client_answer_decode(const void *header, struct frame_client_a
 		verdict = FRAME_CLIENT_OTHER_VERSION;
 	*out = (struct frame_client_answer){.verdict = verdict,
 					    .member = get_le32(h + FROM_OFF),
-					    .cluster = get_le64(h + CLUSTER_OFF)};
+					    .cluster = get_le64(h + CLUSTER_OFF),
+					    .echoes = verdict == FRAME_CLIENT_WELCOME &&
+						      (h[CLIENT_FLAGS_OFF] & CLIENT_ECHO)};
 	return VS_OK;
 }
 

@@ -23,8 +23,10 @@
  * A client (channel_tcp.h) sends a preface and gets an answer, each a header without a body.  The
  * preface is a hello that is zero but for protocols from 128 up.  So a member that knows no clients
  * answers it too, with a hello that refuses the protocol.  Otherwise the answer is:
- *     0 u32 magic "VSRC"   4 u8 protocol     5 u8 zero    6 u16 verdict
+ *     0 u32 magic "VSRC"   4 u8 protocol     5 u8 flags   6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 zero ...  80 to 95 as above
+ * If byte 5 of both has flag 1, the client then sends SOCKET_PACKET_BYTES zeros, and gets as many.
+ * That tests a link with full packets where TLS cannot pad them.  Other flags are ignored.
  *
  * A probe is a hello whose `to` is its `from`.  Every release refuses it before it has any effect,
  * and answers with its own hello.
@@ -90,6 +92,7 @@ struct frame_client_answer {
 	enum frame_client_verdict verdict;
 	uint32_t member;
 	uint64_t cluster; /* 0: the member is joining, or runs release 0.3.0 */
+	bool echoes;
 };
 
 /* A committed entry of one history (consensus/service/history.h).  Term 0: none. */
@@ -144,9 +147,10 @@ enum vs_err VS_MUST_USE frame_request_decode(struct bytes b, struct frame_reques
 const char *frame_verdict_text(enum frame_verdict v);
 
 /* Each of these takes or fills FRAME_HEADER_LEN bytes. */
-void frame_preface_encode(void *header);
+void frame_preface_encode(void *header, bool wants_echo);
 bool frame_is_preface(const void *header);
 bool frame_preface_is_supported(const void *header);
+bool frame_preface_wants_echo(const void *header);
 void frame_client_answer_encode(const struct frame_client_answer *a, void *header);
 /* VS_ERR_BAD_FRAME. */
 enum vs_err VS_MUST_USE frame_client_answer_decode(const void *header,

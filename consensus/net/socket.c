@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #define BACKLOG 4096 /* all clients of a failed member arrive at once */
-#define JUMBO_BYTES 9216
 #define DEAD_MS 5000 /* sent bytes that nobody acknowledged for so long: the peer is gone */
 
 enum vs_err socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port)
@@ -373,7 +372,7 @@ bool stream_write_padded(struct stream *s, const void *buf, size_t len)
 
 	if (!s->tls || getsockopt(s->fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size))
 		return stream_write_all(s, buf, len);
-	tls_pad(s->tls, (size_t)(segment < JUMBO_BYTES ? segment : JUMBO_BYTES));
+	tls_pad(s->tls, (size_t)(segment < SOCKET_PACKET_BYTES ? segment : SOCKET_PACKET_BYTES));
 	written = stream_write_all(s, buf, len);
 	tls_pad(s->tls, 0);
 	return written;

@@ -9,15 +9,25 @@
 _Static_assert(CHANNEL_CERTIFICATE_LEN == TLS_FINGERPRINT_LEN, "the fingerprint identifies it");
 _Static_assert(CHANNEL_TEXT_MAX == TLS_NAME_MAX, "any name fits");
 
-bool client_answer(const struct transport *t, struct stream *s, enum frame_client_verdict verdict)
+static bool send_answer(const struct transport *t, struct stream *s,
+			enum frame_client_verdict verdict, bool echoes)
 {
 	const struct frame_client_answer answer = {.verdict = verdict,
 						   .member = t->config.id,
-						   .cluster = atomic_load(&t->cluster)};
-	uint8_t frame[FRAME_HEADER_LEN];
+						   .cluster = atomic_load(&t->cluster),
+						   .echoes = echoes};
+	uint8_t frame[FRAME_HEADER_LEN], packet[SOCKET_PACKET_BYTES];
 
 	frame_client_answer_encode(&answer, frame);
-	return stream_write_padded(s, frame, sizeof frame);
+	if (!stream_write_padded(s, frame, sizeof frame))
+		return false;
+	return !echoes || (stream_read_all(s, packet, sizeof packet) &&
+			   stream_write_all(s, packet, sizeof packet));
+}
+
+bool client_answer(const struct transport *t, struct stream *s, enum frame_client_verdict verdict)
+{
+	return send_answer(t, s, verdict, false);
 }
 
 const char *client_introduce(struct transport *t, struct stream *s, const uint8_t *preface,
@@ -41,7 +51,7 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 		verdict = FRAME_CLIENT_REVOKED;
 	else if (t->config.client && frame_preface_is_supported(preface))
 		verdict = t->config.admit_client(t->config.arg, peer);
-	if (!client_answer(t, s, verdict))
+	if (!send_answer(t, s, verdict, !verdict && frame_preface_wants_echo(preface)))
 		return "hung up";
 	return verdict ? frame_client_verdict_text(verdict) : NULL;
 }

@@ -1,5 +1,6 @@
 #!/bin/bash
-# An idle client finds that the link to a member loses full packets, in either direction.
+# An idle client finds that the link to a member loses full packets, in either direction,
+# with TLS and without.
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -21,13 +22,17 @@ for port in 7001 7002; do
 	vs_mount_client veristore:// "$T/client$port" identity=$port/client-a.identity
 	cl_await_health client$port healthy
 done
-for match in 'dport 7001' 'sport 7002'; do
+for port in 7003 7004; do
+	CL_NO_MOUNT=1 cl_launch $port node=1,cluster=1@127.0.0.1:$port
+	mkdir client$port
+	vs_mount_client veristore://127.0.0.1:$port "$T/client$port" rw
+	cl_await_health client$port healthy
+done
+for match in 'dport 7001' 'sport 7002' 'dport 7003' 'sport 7004'; do
 	# shellcheck disable=SC2086
 	vs_expect 0 '' tc filter add dev lo parent 1: protocol ip u32 \
 		match ip $match 0xffff match u16 0x1000 0x1000 at 2 flowid 1:2
 done
-cl_await_health client7001 'check the MTU'
-cl_await_health client7002 'check the MTU'
+for port in 7001 7002 7003 7004; do cl_await_health client$port 'check the MTU'; done
 vs_expect 0 '' tc qdisc delete dev lo root
-cl_await_health client7001 healthy
-cl_await_health client7002 healthy
+for port in 7001 7002 7003 7004; do cl_await_health client$port healthy; done

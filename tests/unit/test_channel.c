@@ -209,7 +209,7 @@ static void a_member_of_an_older_release(void **state)
 	uint8_t buf[FRAME_HELLO_MAX];
 
 	(void)state;
-	frame_preface_encode(buf);
+	frame_preface_encode(buf, true);
 	assert_int_equal(frame_hello_decode(bytes_of(buf, FRAME_HEADER_LEN), &hello),
 			 VS_ERR_NEWER_FORMAT);
 	frame_hello_encode(&hello, buf);
