@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
-need openssl
+need openssl faketime
 
 new() # NAME [OPTION...]
 {
@@ -116,6 +116,11 @@ done
 vs_mount_client veristore:// "$MNT" identity=client-app.identity
 vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
 cl_stop 5
+
+# With another key identifier, an extended intermediate is a new CA to the other machines.
+new ca -CA division.crt -CAkey division.key -addext subjectKeyIdentifier=01:02:03
+vs_expect 0 'Replace the CA' veristore-admin cert 1 --client app
+vs_expect 3 'ask its issuer' faketime '+100 years' veristore-admin cert 1
 
 # The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
 enter weak

@@ -315,7 +315,10 @@ static bool load_ca(struct issuer *is)
 	if (!X509_check_ca(is->ca))
 		return fail(is, CA_CERT, "not the certificate of an authority");
 	if (!is->renew_ca && expiry(is->ca) <= time(NULL))
-		return fail(is, CA_CERT, "the certificate has expired; add --renew-ca");
+		return fail(is, CA_CERT,
+			    X509_self_signed(is->ca, 1) == 1
+				    ? "the certificate has expired; add --renew-ca"
+				    : "the certificate has expired; ask its issuer to renew it");
 	if (drop_possible_issuers(is))
 		admin_say("warning: " CA_CERT
 			  " has other CAs beside its intermediate one, so as tls-ca= it admits all "
@@ -417,15 +420,22 @@ static bool holds_key(const struct issuer *is, const char *name)
 	return found;
 }
 
-/* False: the certificate is missing or damaged. */
-static bool identify(const struct issuer *is, const char *name, struct tls_identity *out)
+/* NULL: the file is missing or damaged. */
+static STACK_OF(X509) * read_chain(const struct issuer *is, const char *name)
 {
 	BIO *pem = exists(is, name) ? open_pem(is, name) : NULL;
 	STACK_OF(X509) *chain = pem ? tls_read_certificates(pem) : NULL;
+
+	BIO_free(pem);
+	return chain;
+}
+
+static bool identify(const struct issuer *is, const char *name, struct tls_identity *out)
+{
+	STACK_OF(X509) *chain = read_chain(is, name);
 	bool ok = chain && tls_identify(sk_X509_value(chain, 0), out);
 
 	sk_X509_pop_free(chain, X509_free);
-	BIO_free(pem);
 	return ok;
 }
 
@@ -529,19 +539,38 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	return write_pem(is, name, (struct contents){text, key, cert, is->bundle, NULL});
 }
 
-static bool is_trusted(const struct issuer *is, const char *name, X509 *cert)
+static bool has_issuer(const struct issuer *is, X509 *cert)
 {
 	for (int i = 0; i < sk_X509_num(is->bundle); i++) {
 		X509 *ca = sk_X509_value(is->bundle, i);
 
 		if (X509_check_issued(ca, cert) == X509_V_OK &&
-		    X509_verify(cert, X509_get0_pubkey(ca)) == 1) {
-			if (expiry(cert) <= time(NULL))
-				admin_say("warning: %s has expired; renew it too", name);
+		    X509_verify(cert, X509_get0_pubkey(ca)) == 1)
 			return true;
-		}
 	}
-	return fail(is, name, "no authority in " CA_CERT " has signed it; renew or delete it");
+	return false;
+}
+
+static bool is_trusted(const struct issuer *is, const char *name, X509 *cert)
+{
+	if (!has_issuer(is, cert))
+		return fail(is, name,
+			    "no authority in " CA_CERT " has signed it; renew or delete it");
+	if (expiry(cert) <= time(NULL))
+		admin_say("warning: %s has expired; renew it too", name);
+	return true;
+}
+
+static void warn_of_other_ca(const struct issuer *is, const char *name)
+{
+	STACK_OF(X509) *chain = read_chain(is, name);
+
+	if (chain && !has_issuer(is, sk_X509_value(chain, 0)))
+		admin_say(
+			"warning: %s was signed by a CA with another name, key or key identifier, "
+			"so old and new files refuse each other; see 'Replace the CA' in tls.md",
+			name);
+	sk_X509_pop_free(chain, X509_free);
 }
 
 /* If name is an identity file, give it the present authorities and addresses. */
@@ -605,6 +634,7 @@ static bool issue(struct issuer *is, const struct holder *h)
 	holder_file(h, "crt", name);
 	holder_file(h, "key", key_name);
 	renewal = find_part(is, h, "crt", old_cert);
+	warn_of_other_ca(is, old_cert);
 	new_key = is->new_key || !find_part(is, h, "key", old_key);
 	retires_key = new_key && identify(is, old_cert, &old);
 	key = new_key ? EVP_EC_gen("P-256") : read_key(is, old_key);
