@@ -220,8 +220,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		put_common_prefix(p, p->last);
 		return;
 	}
-	if (p->written && S_ISREG(v->attr.mode) &&
-	    (!v->has_digest || contest_may_be_mapped(p->call->actor.fs, v->attr.id)))
+	if (p->written && meta_may_have_writers(&p->call->actor, v))
 		p->written->file[p->written->count++] =
 			(struct contest_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");

@@ -666,9 +666,7 @@ static bool prepare_question(struct guard *g)
 
 	if (!g->path.found || !S_ISREG(file->mode) || file->id == g->asked.id)
 		return false;
-	/* The first write ends the digest, but a store does not. */
-	if (!meta_version_load(g->actor, file, &v) && v.has_digest &&
-	    !contest_may_be_mapped(g->actor->fs, file->id))
+	if (!meta_version_load(g->actor, file, &v) && !meta_may_have_writers(g->actor, &v))
 		return false;
 	g->asked = (struct contest_file){.id = file->id};
 	g->asked_date_ns = file->date.time_ns;

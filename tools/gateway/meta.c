@@ -1,5 +1,6 @@
 #include "tools/gateway/meta.h"
 
+#include "fs/coherence/contest.h"
 #include "fs/draft/metadata_early.h"
 #include "fs/record/date.h"
 #include "fs/record/stored_digest.h"
@@ -202,6 +203,12 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 		return err;
 	meta_version_for(a, *attr, bytes_of(value, err ? 0 : len), out);
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
+}
+
+bool meta_may_have_writers(const struct actor *a, const struct version *v)
+{
+	return S_ISREG(v->attr.mode) &&
+	       (!v->has_digest || contest_may_be_mapped(a->fs, v->attr.id));
 }
 
 enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,

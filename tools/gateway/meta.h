@@ -117,6 +117,8 @@ void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes 
 /* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
 enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
 					  struct version *out);
+/* Whether a mount may have uncommitted changes.  The first write ends the digest, a store not. */
+bool meta_may_have_writers(const struct actor *a, const struct version *v);
 /* Date it as that entry.  A directory on its way was renamed at moved_ns, which may be 0. */
 enum vs_err VS_MUST_USE meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
 					   struct bytes name, int64_t moved_ns);

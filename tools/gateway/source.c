@@ -239,9 +239,7 @@ enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes k
 
 	if (err)
 		return err;
-	/* The first write ends the digest, but a store does not. */
-	if (collects &&
-	    (!out->version.has_digest || contest_may_be_mapped(a->fs, out->version.attr.id))) {
+	if (collects && meta_may_have_writers(a, &out->version)) {
 		err = contest_collect_writes(a->fs, out->version.attr.id);
 		if (!err)
 			err = reopen(out, bucket, key);
