@@ -1,10 +1,10 @@
 /*
  * date: since when a name has had its content, by the cluster's time (object_date.h).
  *
- * A new name of a file with several must leave the date of the others.  The latest ones are in
- * OBJECT_XATTR_LINKS, newest first; one that drops out of the list dates all names.
+ * The record's date identifies the content, so a new name leaves it alone.  The dates of names are
+ * in OBJECT_XATTR_LINKS, newest first; an only name, or one that drops out, dates all names.
  *
- *   i64 time of the last that dropped out | up to DATE_LINKS x { u32 hash of the name | i64 time }
+ *   i64 time of all names | up to DATE_LINKS x { u32 hash of the name | i64 time }
  *
  * Thread rule: thread-safe.
  */
@@ -26,7 +26,7 @@ void date_content(struct fs *fs, struct object *o);
 /* The same if it gives this name to object id, which was read as raw.  o->nlink counts the name. */
 enum vs_err VS_MUST_USE date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,
 				      uint64_t id, const struct object_raw *raw, struct object *o);
-/* Raise *time_ns to when the file got this name, if it has had others beside it. */
+/* Raise *time_ns to when the file got this name. */
 enum vs_err VS_MUST_USE date_of_link(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,
 				     int64_t *time_ns);
 

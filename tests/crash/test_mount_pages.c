@@ -360,6 +360,27 @@ static void other_changes_refuse_nothing(void)
 	assert_file("C/g", "NEw");
 }
 
+/* The page is read before it becomes writable, so the daemon knows of no mapping. */
+static void renames_keep_unnoticed_stores(void)
+{
+	int fd;
+	char *p;
+
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, PAGE, PROT_READ);
+	assert_int_equal(p[0], 'o');
+	assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+	assert_ok(close(fd));
+	p[0] = 'O';
+	assert_ok(rename("B/f", "B/g"));
+	assert_ok(chmod("B/g", 0600));
+	assert_ok(rename("C/g", "C/h"));
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(munmap(p, PAGE));
+	assert_file("C/h", "Old");
+}
+
 /* Node 2 has buffered an append when node 1 maps the file.  Its own read would store it. */
 static void buffered_write_waits_for_mapping(void)
 {
@@ -517,6 +538,7 @@ int main(void)
 		MOUNTCASE(refusal_is_left_to_close, 3, "commit=3600"),
 		MOUNTCASE(refusal_spares_other_writers, 3, "commit=3600"),
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
+		MOUNTCASE(renames_keep_unnoticed_stores, 3, "commit=3600"),
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
