@@ -300,19 +300,20 @@ static enum vs_err sample_metadata(struct tier *t, uint64_t tier, const struct c
 {
 	struct tier_watch *w = &t->watch;
 	char name[MANIFEST_NAME_MAX];
-	uint8_t byte;
+	uint8_t buf[OBJSTORE_PACKET_BYTES];
 	enum vs_err err;
 
 	tier_manifest_name(tier, e, name);
-	err = bucket_get_object(t, name, 0, &byte, 1);
+	err = bucket_get_object(t, name, 0, buf, 1);
 	if (!err && w->backup != e->nonce)
 		err = load_manifest(t, tier, e);
 	for (size_t i = 0; !err && i < SAMPLE_OTHERS && i < w->manifest.count; i++) {
 		const struct manifest_part *part =
 			&w->manifest.part[w->next_part++ % w->manifest.count];
+		const uint32_t len = part->object_len < sizeof buf ? part->object_len : sizeof buf;
 
 		manifest_part_name(tier, part->nonce, name);
-		err = bucket_get_object(t, name, part->object_len - 1, &byte, 1);
+		err = bucket_get_object(t, name, part->object_len - len, buf, len);
 		if (err == VS_ERR_NOENT)
 			w->missed_part = part->nonce;
 	}
