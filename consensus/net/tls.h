@@ -55,7 +55,7 @@ struct tls_status {
 	char problem[TLS_WHY_MAX]; /* why the files on disk are unusable; "" if they are fine */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN]; /* of the key in use */
 	int64_t issued_by;                        /* as in tls_identity */
-	uint64_t trusted;     /* a hash of the keys of the trusted CAs; members compare it */
+	uint64_t trusted;     /* a hash of the trusted CAs; members compare it */
 	uint64_t authorities; /* the same with its own CA and names: what peers check */
 };
 

@@ -432,34 +432,43 @@ static void narrow_to_sent_chain(struct tls_credentials *c, const STACK_OF(X509)
 	}
 }
 
-static uint64_t key_hash(const X509 *cert)
+static uint64_t hash_of_string(const ASN1_STRING *s)
 {
-	uint8_t digest[EVP_MAX_MD_SIZE] = {0};
-
-	(void)X509_pubkey_digest(cert, EVP_sha256(), digest, NULL);
-	return get_le64(digest);
+	return checksum_xxh3(ASN1_STRING_get0_data(s), (size_t)ASN1_STRING_length(s));
 }
 
-static bool has_same_key(const X509 *a, const X509 *b)
+/* All that decides which certificates a CA admits, dates aside.  They may name its serial number.
+ */
+static uint64_t hash_of_ca(X509 *ca)
 {
-	return !ASN1_STRING_cmp(X509_get0_pubkey_bitstr(a), X509_get0_pubkey_bitstr(b));
+	uint64_t sum = hash_of_string(X509_get0_pubkey_bitstr(ca)) +
+		       hash_of_string(X509_get0_serialNumber(ca)) + X509_subject_name_hash(ca) +
+		       X509_issuer_name_hash(ca);
+
+	for (int i = 0; i < X509_get_ext_count(ca); i++)
+		sum += hash_of_string(X509_EXTENSION_get_data(X509_get_ext(ca, i)));
+	return sum;
 }
 
-/* Neither their order nor a renewal changes it. */
+static bool is_same_ca(X509 *a, X509 *b)
+{
+	return !X509_subject_name_cmp(a, b) && hash_of_ca(a) == hash_of_ca(b);
+}
+
+/* Neither their order nor new dates change it. */
 static uint64_t hash_of_trusted(SSL_CTX *ctx)
 {
 	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
 	uint64_t sum = 0;
 
 	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
-		const X509 *cert = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+		X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
 		bool is_repeated = false;
 
 		for (int k = 0; k < i && !is_repeated; k++)
 			is_repeated =
-				has_same_key(cert,
-					     X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, k)));
-		sum += is_repeated ? 0 : key_hash(cert);
+				is_same_ca(ca, X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, k)));
+		sum += is_repeated ? 0 : hash_of_ca(ca);
 	}
 	return sum;
 }
@@ -468,11 +477,9 @@ static uint64_t hash_of_names(X509 *cert)
 {
 	X509_EXTENSION *names =
 		X509_get_ext(cert, X509_get_ext_by_NID(cert, NID_subject_alt_name, -1));
-	const ASN1_OCTET_STRING *der = names ? X509_EXTENSION_get_data(names) : NULL;
 
 	return X509_subject_name_hash(cert) +
-	       (der ? checksum_xxh3(ASN1_STRING_get0_data(der), (size_t)ASN1_STRING_length(der))
-		    : 0);
+	       (names ? hash_of_string(X509_EXTENSION_get_data(names)) : 0);
 }
 
 /*
@@ -511,7 +518,7 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 		c->authorities = c->trusted + hash_of_names(SSL_CTX_get0_certificate(c->ctx));
 		for (int i = 1; i < sk_X509_num(chain); i++) {
 			narrow_validity(c, sk_X509_value(chain, i), true);
-			c->authorities += key_hash(sk_X509_value(chain, i));
+			c->authorities += hash_of_ca(sk_X509_value(chain, i));
 		}
 		if (error == X509_V_OK && c->identity.role != TLS_MEMBER)
 			send_root(c, chain);

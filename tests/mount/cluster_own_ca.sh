@@ -113,13 +113,17 @@ for issuer in company division; do
 	leaf printer $issuer
 	vs_expect 1 'unknown CA' veristore "veristore://$(cl_addr 5)" "$MNT" -o "$(tls printer)"
 done
-vs_mount_client veristore:// "$MNT" identity=client-app.identity
-vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
-cl_stop 5
+cp client-app.identity installed
+vs_mount_client veristore:// "$MNT" identity=installed
 
 # With another key identifier, an extended intermediate is a new CA to the other machines.
 new ca -CA division.crt -CAkey division.key -addext subjectKeyIdentifier=01:02:03
 vs_expect 0 'Replace the CA' veristore-admin cert 1 --client app
+cl_await_health "$T/d5" 'have not returned'
+cp client-app.identity installed
+cl_await_health "$T/d5" healthy
+vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
+cl_stop 5
 vs_expect 3 'ask its issuer' faketime '+100 years' veristore-admin cert 1
 
 # The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
