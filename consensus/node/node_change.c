@@ -23,6 +23,17 @@ static enum vs_err encode_change(bool remove, const struct member *m, uint8_t bu
 	return VS_OK;
 }
 
+static bool is_in_effect(const struct node *n, bool remove, const struct member *want)
+	REQUIRES(n->mutex)
+{
+	const struct member *have = membership_find(raft_members(n->raft), want->id);
+
+	if (remove)
+		return !have;
+	return have && (have->role == want->role || want->promote) &&
+	       !strcmp(have->addr, want->addr);
+}
+
 /* --- on the leader --- */
 
 static enum vs_err verdict_err(enum raft_verdict v)
@@ -54,6 +65,9 @@ static enum vs_err perform(struct node *n, enum node_request_kind kind, struct b
 	if (r.bad || membership_decode(&m, bytes_of(r.p + r.off, r.len - r.off)) || m.count != 1)
 		return VS_ERR_INVAL;
 	ev.u.change.node = m.m[0];
+	/* A request is repeated until its sender has seen the commit. */
+	if (is_in_effect(n, ev.u.change.remove, &m.m[0]))
+		return VS_OK;
 	return verdict_err(node_step(n, &ev, NULL));
 }
 
@@ -155,14 +169,7 @@ static enum vs_err await_retry(struct node *n, uint64_t until_ms) REQUIRES(n->mu
 static bool is_committed(const struct node *n, bool remove, const struct member *want)
 	REQUIRES(n->mutex)
 {
-	const struct member *have = membership_find(raft_members(n->raft), want->id);
-
-	if (n->st.config_pending)
-		return false;
-	if (remove)
-		return !have;
-	return have && (have->role == want->role || want->promote) &&
-	       !strcmp(have->addr, want->addr);
+	return !n->st.config_pending && is_in_effect(n, remove, want);
 }
 
 /* An answer or a leader may get lost, and asking twice does no harm. */

@@ -240,6 +240,20 @@ static void F42_change_that_is_taken_back(void **state)
 	end();
 }
 
+/* Node 3 gets answers but no entries, so it asks again for a change that has been made. */
+static void repeated_change_is_not_refused(void **state)
+{
+	const struct member learner = {.id = 4, .role = MEMBER_LEARNER, .addr = "4"};
+
+	(void)state;
+	begin();
+	mesh_set_link(m, 1, 3, &(struct mesh_link){.mtu = CHUNK / 2});
+	mesh_fill(m, 1, CHUNK);
+	assert_int_equal(node_member_set(node(3), &learner), VS_ERR_TIMEOUT);
+	assert_true(node_knows(node(1), 4));
+	end();
+}
+
 /* --- peers that are wrong --- */
 
 static void F14_a_second_leader_ends_the_node(void **state)
@@ -824,6 +838,7 @@ int main(void)
 		cmocka_unit_test(a_read_waits_behind_those_of_others),
 		cmocka_unit_test(F72_log_is_not_kept_at_any_price),
 		cmocka_unit_test(F42_change_that_is_taken_back),
+		cmocka_unit_test(repeated_change_is_not_refused),
 		cmocka_unit_test(F14_a_second_leader_ends_the_node),
 		cmocka_unit_test(F75_suspect_serves_nothing),
 		cmocka_unit_test(chunks_that_nobody_asked_for),
