@@ -20,6 +20,8 @@
 enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 /* The same, but VS_ERR_BUSY as soon as an owner is silent or has failed to commit. */
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
+/* A new name would publish a pending file as empty, so its creator commits, unless it is silent. */
+void handover_before_naming(struct fs *fs, uint64_t id);
 /* As handover_await, if this mount shows an owner's saved version. */
 enum vs_err VS_MUST_USE handover_await_saved(struct fs *fs, uint64_t id);
 /*
