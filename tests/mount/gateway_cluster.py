@@ -235,6 +235,20 @@ def listed_writers():
             assert s3[LEADER]("GET", "/bucket", query={"prefix": f"listed{node}"}).expect(200).all("Size") == ["3"]
 
 
+def shared_new_files():
+    """Another mount's open makes a new file an object, which then has its creator's writes."""
+    for node in *NODES, 4:
+        for mode in "wb", "xb", "ab":
+            path = f"/bucket/shared{node}{mode}"
+            with open(f"{TOP}/m{node}{path}", mode, buffering=0) as f:
+                f.write(b"row")
+                s3[LEADER]("GET", path).expect(404)
+                with open(os.open(f"{TOP}/m{1 + node % 3}{path}", os.O_WRONLY), "wb"):
+                    assert s3[LEADER]("GET", path).expect(200).body == b"row", path
+                f.write(b"2")
+            assert read(LEADER, path) == b"row2", path
+
+
 def slow_writer():
     """A GET has the writes of a mount that answers late, and of one that has just come back."""
     node, path = 1 + LEADER % 3, "/bucket/answers-late"
