@@ -244,7 +244,9 @@ def shared_new_files():
                 f.write(b"row")
                 s3[LEADER]("GET", path).expect(404)
                 with open(os.open(f"{TOP}/m{1 + node % 3}{path}", os.O_WRONLY), "wb"):
-                    assert s3[LEADER]("GET", path).expect(200).body == b"row", path
+                    # Like an unsigned request, this one collects no writes to a file with content.
+                    headers = {"if-match": "*"} if node % 2 else {}
+                    assert s3[LEADER]("GET", path, headers=headers).expect(200).body == b"row", path
                 f.write(b"2")
             assert read(LEADER, path) == b"row2", path
 
