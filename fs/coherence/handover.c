@@ -128,20 +128,6 @@ void handover_before_naming(struct fs *fs, uint64_t id)
 		(void)!recall(fs, id, false);
 }
 
-enum vs_err handover_await_saved(struct fs *fs, uint64_t id)
-{
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err;
-
-	if (!coherence_is_shared(fs))
-		return VS_OK;
-	err = record_get(fs, id, &raw, &o);
-	if (!err && o.saver > OBJECT_UNSAVED)
-		err = recall(fs, id, true);
-	return err == VS_ERR_NOENT ? VS_OK : err;
-}
-
 enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
 {
 	const struct question q = {.kind = QUESTION_BUSY, .id = i->id};

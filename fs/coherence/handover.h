@@ -22,8 +22,6 @@ enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
 /* A new name would publish a pending file as empty, so its creator commits, unless it is silent. */
 void handover_before_naming(struct fs *fs, uint64_t id);
-/* As handover_await, if this mount shows an owner's saved version. */
-enum vs_err VS_MUST_USE handover_await_saved(struct fs *fs, uint64_t id);
 /*
  * Wait until another owner of the claimed file answers, or there is none.  The claim is released
  * meanwhile, so that lookups and reads go on.  VS_ERR_BUSY as above.

@@ -220,9 +220,11 @@ enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
 	enum vs_err err = commit_handle(fs, c, h, true);
 
-	/* It may have read another mount's uncommitted version (P1). */
-	if (!err && !h->written && !(h->flags & VFS_OPEN_TRUNC))
-		err = handover_await_saved(fs, h->inode->id);
+	/* As on one machine, it covers a version that another program is writing (P1). */
+	if (!err && !h->written && !(h->flags & VFS_OPEN_TRUNC)) {
+		err = handover_await(fs, h->inode->id);
+		err = err == VS_ERR_NOENT ? VS_OK : err;
+	}
 	/* What was done to the object before it was opened counts as well. */
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	if (!c->index)

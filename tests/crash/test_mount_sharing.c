@@ -370,6 +370,17 @@ static void new_name_commits_another_mounts_file(void)
 	assert_file("C/f", "three");
 }
 
+static void fsync_commits_the_owner(void)
+{
+	file_put("A/old", "yesterday");
+	file_write(file_open("A/old", O_WRONLY | O_TRUNC), "one");
+	file_write(file_open("A/new", NEW), "two");
+	assert_ok(fsync(file_open("B/old", O_RDONLY)));
+	assert_ok(fsync(file_open("B/new", O_WRONLY)));
+	assert_file("C/old", "one");
+	assert_file("C/new", "two");
+}
+
 /* P1: an append to another node's unfinished version is either refused or kept. */
 static void append_to_live_log(void)
 {
@@ -405,6 +416,7 @@ int main(void)
 		MOUNTCASE(copy_live_log, 3, "commit=1"),
 		MOUNTCASE(rotate_live_logs, 3, "commit=1"),
 		MOUNTCASE(new_name_commits_another_mounts_file, 3, "commit=3600"),
+		MOUNTCASE(fsync_commits_the_owner, 3, "commit=3600"),
 		MOUNTCASE(append_to_live_log, 3, "commit=1"),
 	};
 
