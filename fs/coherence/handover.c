@@ -118,16 +118,6 @@ enum vs_err handover_try(struct fs *fs, uint64_t id)
 	return coherence_is_shared(fs) ? recall(fs, id, false) : VS_OK;
 }
 
-void handover_before_naming(struct fs *fs, uint64_t id)
-{
-	struct object_raw raw;
-	struct object o;
-
-	if (coherence_is_shared(fs) && !record_get(fs, id, &raw, &o) && o.session &&
-	    o.session != fs->session && !object_is_abandoned(&o))
-		(void)!recall(fs, id, false);
-}
-
 enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
 {
 	const struct question q = {.kind = QUESTION_BUSY, .id = i->id};

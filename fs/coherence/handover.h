@@ -20,8 +20,6 @@
 enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 /* The same, but VS_ERR_BUSY as soon as an owner is silent or has failed to commit. */
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
-/* A new name would publish a pending file as empty, so its creator commits, unless it is silent. */
-void handover_before_naming(struct fs *fs, uint64_t id);
 /*
  * Wait until another owner of the claimed file answers, or there is none.  The claim is released
  * meanwhile, so that lookups and reads go on.  VS_ERR_BUSY as above.

@@ -5,7 +5,6 @@
  * create; everything else acts at once.
  */
 #include "fs/coherence/contest.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
@@ -479,10 +478,8 @@ enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t di
 
 	if (!err)
 		err = keyspace_new_ids(fs->keys, 1, &e.cookie);
-	if (err)
-		return err;
-	handover_before_naming(fs, id);
-	err = inode_take(&fs->table, id, &i);
+	if (!err)
+		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
 	if (handles_are_incomplete(i))

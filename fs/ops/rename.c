@@ -7,7 +7,6 @@
  * was before the ancestors were looked at, and changes it (V8).
  */
 #include "fs/coherence/alias.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -323,10 +322,6 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		return VS_ERR_NOENT;
 	if (to->there && to->e.object == from->e.object)
 		return between_links(r);
-	if (!is_dir(from))
-		handover_before_naming(r->fs, from->e.object);
-	if (exchange && to->there && !is_dir(to))
-		handover_before_naming(r->fs, to->e.object);
 	err = begin_dirs(r, t);
 	if (!err)
 		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),

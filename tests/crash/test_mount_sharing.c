@@ -357,19 +357,6 @@ static void rotate_live_logs(void)
 	assert_output("cd C; stat -c '%n %a %s' *", "new.1 600 6\nold.1 644 6");
 }
 
-static void new_name_commits_another_mounts_file(void)
-{
-	file_write(file_open("A/moved", NEW), "one");
-	file_write(file_open("A/linked", NEW), "two");
-	file_write(file_open("A/exchanged", NEW), "three");
-	assert_ok(rename("B/moved", "B/f"));
-	assert_file("C/f", "one");
-	assert_ok(link("B/linked", "B/g"));
-	assert_file("C/g", "two");
-	assert_ok(renameat2(AT_FDCWD, "B/f", AT_FDCWD, "B/exchanged", RENAME_EXCHANGE));
-	assert_file("C/f", "three");
-}
-
 static void fsync_commits_the_owner(void)
 {
 	file_put("A/old", "yesterday");
@@ -415,7 +402,6 @@ int main(void)
 		MOUNTCASE(live_logs, 3, "commit=1"),
 		MOUNTCASE(copy_live_log, 3, "commit=1"),
 		MOUNTCASE(rotate_live_logs, 3, "commit=1"),
-		MOUNTCASE(new_name_commits_another_mounts_file, 3, "commit=3600"),
 		MOUNTCASE(fsync_commits_the_owner, 3, "commit=3600"),
 		MOUNTCASE(append_to_live_log, 3, "commit=1"),
 	};

@@ -236,7 +236,7 @@ def listed_writers():
 
 
 def shared_new_files():
-    """Another mount's open makes a new file an object, which then has its creator's writes."""
+    """Another mount's open, rename or link makes a new file an object, which then has its creator's writes."""
     for node in *NODES, 4:
         for mode in "wb", "xb", "ab":
             path = f"/bucket/shared{node}{mode}"
@@ -249,6 +249,12 @@ def shared_new_files():
                     assert s3[LEADER]("GET", path, headers=headers).expect(200).body == b"row", path
                 f.write(b"2")
             assert read(LEADER, path) == b"row2", path
+        for name in os.rename, os.link:
+            path, other = f"/bucket/shared{node}{name.__name__}", f"{TOP}/m{1 + node % 3}"
+            with open(f"{TOP}/m{node}{path}.tmp", "wb", buffering=0) as f:
+                f.write(b"row")
+                name(f"{other}{path}.tmp", other + path)
+                assert s3[LEADER]("GET", path).expect(200).body == b"row", path
 
 
 def slow_writer():
