@@ -355,7 +355,8 @@ static bool can_store(const struct node_peer *p)
  * Whether a majority remains when that node gains or loses its vote.  A change takes effect before
  * it commits, so one that leaves none cannot be undone.
  */
-static enum vs_err check_majority(struct replica *r, uint32_t id, bool will_vote, char *why)
+static enum vs_err check_majority(struct replica *r, uint32_t id, const char *action,
+				  bool will_vote, char *why)
 {
 	const struct node_peer *missing = NULL;
 	uint32_t voters = 0, able = 0;
@@ -381,7 +382,7 @@ static enum vs_err check_majority(struct replica *r, uint32_t id, bool will_vote
 		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
 		 "%s node %u would leave no majority, because node %u %s or remove that node first",
-		 will_vote ? "promoting" : "removing", id, missing->id,
+		 action, id, missing->id,
 		 missing->health.faults & NODE_FAULT_UNREACHABLE ? "is unreachable; start"
 								 : "cannot write to its disk; fix");
 	return VS_ERR_BUSY;
@@ -407,14 +408,14 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 				 struct writer *out, char *why)
 {
 	struct node_status st;
-	enum vs_err err = check_majority(r, id, false, why);
+	enum vs_err err = check_majority(r, id, "removing", false, why);
 	const bool is_checked = can_supply_data(replica_node(r), id);
 
 	admin_put_number(out, "unchecked", !is_checked);
 	if (!err && is_checked)
 		err = verify_other_copy(r, id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
-		err = check_majority(r, id, false, why);
+		err = check_majority(r, id, "removing", false, why);
 	if (err)
 		return err;
 	err = cluster_remove_member(replica_cluster(r), id);
@@ -428,8 +429,13 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 
 static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
 {
+	char unused[ADMIN_WHY_MAX];
+	struct member have;
 	enum vs_err err = replica_barrier(r);
 
+	/* With another address, a member is a learner until it has caught up there. */
+	if (!err && find(replica_node(r), m->id, &have, unused) && strcmp(have.addr, m->addr) != 0)
+		err = check_majority(r, m->id, "moving", false, why);
 	if (err || !cluster_was_removed(replica_cluster(r), m->id))
 		return err ? err : node_member_set(replica_node(r), m);
 	snprintf(why, ADMIN_WHY_MAX,
@@ -456,8 +462,9 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 					      : VS_ERR_NOENT;
 	}
 	if (!strcmp(op.text, "promote")) {
-		const enum vs_err err =
-			find(n, m.id, &m, why) ? check_majority(r, m.id, true, why) : VS_ERR_NOENT;
+		const enum vs_err err = find(n, m.id, &m, why)
+						? check_majority(r, m.id, "promoting", true, why)
+						: VS_ERR_NOENT;
 
 		m.role = MEMBER_VOTER;
 		return err ? err : node_member_set(n, &m);
