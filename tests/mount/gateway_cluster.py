@@ -333,7 +333,8 @@ def rotated_attributes():
             s3[node]("DELETE", path, query=query).expect(204)
 
     def tags(n):
-        return [s3[LEADER]("GET", f"/tagged{n}{k}", query=query).all("Value") for k in ("", "/k")]
+        replies = [s3[LEADER]("GET", f"/tagged{n}{k}", query=query) for k in ("", "/k")]
+        return [(r.expect(404, "NoSuchTagSet") if r.status != 200 else r).all("Value") for r in replies]
 
     done, top, query, archived = threading.Event(), f"{TOP}/m{LEADER}/tagged", {"tagging": ""}, {}
     for n in "", *range(100):
@@ -351,7 +352,8 @@ def rotated_attributes():
     for job in jobs:
         job.result()
     assert any(any(found) for found in archived.values())
-    assert [n for n, found in archived.items() if tags(n) != found] == []
+    for n, found in archived.items():
+        assert tags(n) == found, (n, found, tags(n))
 
 
 def moved_empty_tree():
