@@ -64,8 +64,10 @@ static enum vs_err drop_obsolete(void *arg, struct bytes key, struct bytes value
 static enum vs_err VS_MUST_USE txn_update(struct place *p)
 {
 	enum vs_err err = p->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
+	struct bytes path = p->what->path;
 	struct key prefix;
 
+	object_txn_if_entry(&p->u.txn, p->dir, object_path_next(&path), &p->e);
 	if (!err && S_ISREG(p->o.mode)) {
 		p->o.flags |= OBJECT_HAS_XATTR;
 		err = contest_txn_new_digest(p->fs, &p->u.txn, p->e.object);

@@ -5,6 +5,7 @@
  */
 #include "engine/object/object_api.h"
 #include "fs/ops/whole.h"
+#include "fs/record/record.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BIG (CHUNK * 2 + 777)
@@ -189,13 +190,48 @@ static void a_conflict_is_repeated_only_for_a_caller_that_waits(void **state)
 	world_free(&w);
 }
 
+/* The state after a rename between the reads of the entry and of the record. */
+static enum vs_err move_entry(void *arg, const struct vfs_target *target)
+{
+	struct world *w = arg;
+	struct object_entry e;
+	struct txn t;
+
+	if (!target)
+		return VS_OK;
+	OK(object_lookup(w->fs->keys, OBJECT_ROOT, nm("f"), &e));
+	txn_init(&t);
+	object_txn_unlink(&t, OBJECT_ROOT, nm("f"), &e, 1);
+	OK(keyspace_new_ids(w->fs->keys, 1, &e.cookie));
+	object_txn_link(&t, OBJECT_ROOT, nm("g"), &e, 1);
+	OK(record_propose(w->fs, &t, NULL, NULL));
+	txn_fini(&t);
+	return VS_OK;
+}
+
+static void an_update_follows_no_rename(void **state)
+{
+	struct world w;
+	struct vfs_placement p = {.dir = OBJECT_ROOT,
+				  .path = nm("f"),
+				  .mode = S_IFREG,
+				  .keeps_file = true,
+				  .condition = {.check = move_entry, .arg = &w}};
+
+	(void)state;
+	world_new(&w, 1);
+	place(&w, "f", 1);
+	assert_int_equal(vfs_place(w.fs, &w.c, &p), VS_ERR_NOENT);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(placed_as_a_whole),
 		cmocka_unit_test(place_keeps_the_rules),
 		cmocka_unit_test(a_conflict_is_repeated_only_for_a_caller_that_waits),
-
+		cmocka_unit_test(an_update_follows_no_rename),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
