@@ -51,7 +51,8 @@ struct fuse_glue {
 	bool idmap;               /* the ids in /proc may not be those of the files */
 	bool direct_mmap;         /* in a cluster: a handle with direct I/O can be mapped (6.6) */
 	_Atomic bool stale_pages; /* the kernel may still have data that a crash has lost */
-	uint32_t page_drops_max;  /* they wait for other requests, so threads must stay free */
+	_Atomic uint32_t
+		page_drops_max;        /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
 	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
@@ -61,8 +62,10 @@ extern const struct fuse_lowlevel_ops fuse_ops;
 
 /* fuse_request.c */
 
-/* A buffer for answers.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE fuse_ops_thread_begin(void);
+/* Room for any request or answer, from malloc; or NULL.  A thread takes one over for its answers.
+ */
+void *fuse_ops_new_buffer(void);
+void fuse_ops_thread_begin(void *buffer);
 void fuse_ops_thread_end(void);
 /* Around each request of this thread: its flags; its time, unless the answer is still to come. */
 void fuse_ops_begin(const struct rawreq *raw, uint64_t since_ns);

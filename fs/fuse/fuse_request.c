@@ -17,10 +17,14 @@ static _Thread_local void *answer;
 static _Thread_local struct rawreq raw;
 static _Thread_local struct opstats_op op = {.kind = OPSTATS_KINDS};
 
-enum vs_err fuse_ops_thread_begin(void)
+void *fuse_ops_new_buffer(void)
 {
-	answer = malloc(ANSWER_BYTES);
-	return answer ? VS_OK : VS_ERR_NOMEM;
+	return malloc(ANSWER_BYTES);
+}
+
+void fuse_ops_thread_begin(void *buffer)
+{
+	answer = buffer;
 }
 
 void fuse_ops_thread_end(void)

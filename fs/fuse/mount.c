@@ -49,6 +49,13 @@ enum {
 	PAUSE_MS = 50, /* the first wait for the changes under way; it doubles */
 };
 
+struct server {
+	struct mount *mount;
+	pthread_t thread;
+	void *answer;
+	void *spare; /* keeps room for the buffer that libfuse allocates at the first read */
+};
+
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
@@ -62,7 +69,7 @@ struct mount {
 	void (*ready)(void *arg);
 	void (*ending)(void *arg);
 	void *arg;
-	pthread_t worker[THREADS_MAX];
+	struct server server[THREADS_MAX];
 	atomic_bool force; /* leave the loop whatever the kernel thinks */
 	atomic_bool device_failed;
 	struct mutex lock;
@@ -318,7 +325,7 @@ static enum vs_err VS_MUST_USE answer_init(struct mount *m)
 	do
 		n = fuse_session_receive_buf(m->se, &b);
 	while (n == -EINTR && !atomic_load(&m->force));
-	err = n > 0 ? take_init(m, &b, true) : VS_ERR_IO_READ;
+	err = n > 0 ? take_init(m, &b, true) : n == -ENOMEM ? VS_ERR_NOMEM : VS_ERR_IO_READ;
 	if (!err && m->journal)
 		err = begin_journal(m, &b);
 	free(b.mem);
@@ -422,7 +429,8 @@ static void serve(struct mount *m)
 
 static void *worker(void *arg)
 {
-	struct mount *m = arg;
+	const struct server *s = arg;
+	struct mount *m = s->mount;
 	sigset_t set;
 
 	sigemptyset(&set);
@@ -430,10 +438,10 @@ static void *worker(void *arg)
 	pthread_sigmask(SIG_UNBLOCK, &set, NULL);
 	mutex_lock(&m->lock); /* wait for start_threads */
 	mutex_unlock(&m->lock);
-	if (!fuse_ops_thread_begin()) {
-		serve(m);
-		fuse_ops_thread_end();
-	}
+	fuse_ops_thread_begin(s->answer);
+	free(s->spare);
+	serve(m);
+	fuse_ops_thread_end();
 	mutex_lock(&m->lock);
 	m->serving--;
 	cond_broadcast(&m->changed);
@@ -502,6 +510,18 @@ static uint32_t clean_up(void *arg, bool timed_out)
 	return WORKER_IDLE;
 }
 
+static bool start_thread(struct mount *m, struct server *s)
+{
+	*s = (struct server){.mount = m,
+			     .answer = fuse_ops_new_buffer(),
+			     .spare = fuse_ops_new_buffer()};
+	if (s->answer && s->spare && !pthread_create(&s->thread, NULL, worker, s))
+		return true;
+	free(s->answer);
+	free(s->spare);
+	return false;
+}
+
 /*
  * Returns how many run.  A worker that resumes reports before it answers any request, because its
  * supervisor takes an earlier end for a failed start.
@@ -511,9 +531,10 @@ static uint32_t start_threads(struct mount *m, bool resumes)
 	uint32_t started = 0;
 
 	mutex_lock(&m->lock);
-	while (started < m->threads && !pthread_create(&m->worker[started], NULL, worker, m))
+	while (started < m->threads && start_thread(m, &m->server[started]))
 		started++;
 	m->serving = started;
+	m->glue.page_drops_max = started / 2;
 	if (started && resumes && m->ready)
 		m->ready(m->arg);
 	mutex_unlock(&m->lock);
@@ -558,13 +579,13 @@ enum vs_err mount_run(struct mount *m)
 			gate_close(m->gate);
 		if (atomic_load(&m->force))
 			for (uint32_t i = 0; i < started; i++)
-				pthread_kill(m->worker[i], SIGUSR2);
+				pthread_kill(m->server[i].thread, SIGUSR2);
 		cond_wait_ms(&m->changed, &m->lock, watch(m));
 	}
 	mutex_unlock(&m->lock);
 	kernel_detach(&m->glue);
 	for (uint32_t i = 0; i < started; i++)
-		pthread_join(m->worker[i], NULL);
+		pthread_join(m->server[i].thread, NULL);
 	(void)worker_stop(&m->cleaner);
 	if (m->gate)
 		gate_stop(m->gate);
