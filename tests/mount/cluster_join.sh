@@ -17,11 +17,12 @@ cl_form 3
 mkdir "$T/m1/dir" && cp -r "$SRC"/tests/mount/. "$T/m1/dir/" || fail "cannot write"
 
 # --- the disk of node 3 is gone
+kill -STOP "$(cl_pid 3)"
+vs_expect 3 'moving node 2 would leave no majority' cl_admin 1 member add "2@$(cl_addr 8)"
 cl_kill 3
 rm -rf "$T/d3"
 cl_refused 3 "node=3,cluster=$CL_MEMBERS" 'belonged to another data directory'
 vs_expect 3 'node 3 is unreachable' cl_admin 1 member remove 2
-vs_expect 3 'moving node 2 would leave no majority' cl_admin 1 member add "2@$(cl_addr 8)"
 vs_expect 0 '' cl_admin 1 member add "8@$(cl_addr 8)"
 vs_expect 3 'promoting node 8 would leave no majority' cl_admin 1 member promote 8
 vs_expect 0 '' cl_admin 1 member remove 8

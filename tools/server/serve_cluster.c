@@ -351,6 +351,26 @@ static bool can_store(const struct node_peer *p)
 		 faults & (NODE_FAULT_SQUEEZED | NODE_FAULT_SHRUNK));
 }
 
+/* What arrives at first may have been on its way. */
+static bool awaits_contact(const struct node_status *st, uint32_t waited_ms)
+{
+	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
+		if (p->id != st->id && p->member == MEMBER_VOTER && can_store(p) &&
+		    p->contact_ms + LOOK_MS >= waited_ms)
+			return true;
+	return false;
+}
+
+/* A voter that has just failed still counts as reachable, so each must be heard from anew. */
+static void fresh_status(struct node *n, struct node_status *st)
+{
+	node_status(n, st);
+	for (uint32_t ms = 0; ms <= REPORTS_MS && awaits_contact(st, ms); ms += FIRST_LOOK_MS) {
+		node_sleep(n, FIRST_LOOK_MS);
+		node_status(n, st);
+	}
+}
+
 /*
  * Whether a majority remains when that node gains or loses its vote.  A change takes effect before
  * it commits, so one that leaves none cannot be undone.
@@ -369,7 +389,7 @@ static enum vs_err check_majority(struct replica *r, uint32_t id, const char *ac
 	if (err)
 		return err;
 	serve_await_reports(r);
-	node_status(replica_node(r), &st);
+	fresh_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
 		const bool votes = p->id == id ? will_vote : p->member == MEMBER_VOTER;
 
