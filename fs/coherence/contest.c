@@ -5,7 +5,6 @@
 #include "fs/coherence/lock.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
-#include "fs/coherence/replace.h"
 #include "fs/record/owner.h"
 
 #include <stdlib.h>
@@ -72,7 +71,6 @@ uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 		replaces = draft_replaces(inode_draft(i));
 		inode_unclaim(&fs->table, i);
 	}
-	replaces &= !name_is_pending(i);
 	inode_put(&fs->table, i);
 	return (uint8_t)((is_dirty ? CONTEST_DRAFT : 0) | (has_writer ? CONTEST_WRITER : 0) |
 			 (replaces ? CONTEST_REPLACEMENT : 0) | (maps ? CONTEST_MAPPING : 0));
@@ -94,8 +92,8 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 
 	mapping_drop_stored(fs, i);
 	d = inode_draft(i);
-	if (!d || !d->changed ||
-	    (!name_is_pending(i) && (draft_replaces(d) || i->name != NAME_LINKED)))
+	if (!d || !d->changed || draft_replaces(d) ||
+	    (i->name != NAME_LINKED && i->name != NAME_APPENDING))
 		return VS_OK;
 	/* A commit without an answer would cost the writer its draft (V11). */
 	if (merge_append_is_split(fs, i) || !replica_has_leader(fs->replica) ||
@@ -104,10 +102,9 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 	err = record_get(fs, i->id, &raw, &o);
 	if (!err)
 		err = owner_find_rival(fs, i->id, &o, &rival);
-	if (err || rival || o.session)
+	if (err || rival)
 		return err;
-	/* Another mount has published the name of a new file, which has no old content to show. */
-	err = name_is_pending(i) ? replace_end(fs, i) : commit_all(fs, i, NULL);
+	err = commit_all(fs, i, NULL);
 	if (err)
 		record_note_error(fs, i, err);
 	return err;

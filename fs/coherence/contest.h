@@ -22,7 +22,7 @@
 enum contest_finding {
 	CONTEST_DRAFT = 1,
 	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
-	CONTEST_REPLACEMENT = 4, /* the draft replaces a committed version */
+	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
 	CONTEST_MAPPING = 8,     /* mapping_may_have_stores */
 	CONTEST_UNFLUSHED = 32,  /* it was passed over, and may have stores */
 	CONTEST_OVERDUE = 64,    /* it is alive, but has not answered or committed in time */

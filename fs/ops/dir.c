@@ -14,6 +14,7 @@
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
+#include "fs/record/unfilled.h"
 #include "fs/state/ledger.h"
 
 static uint8_t type_of(uint32_t mode)
@@ -130,10 +131,12 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	if (!o->nlink)
 		return VS_ERR_COND;
 	err = owner_find_rival(fs, i->id, o, &rival);
+	if (!err)
+		err = unfilled_check(fs->keys, i->id, o, &target.pending);
 	if (err)
 		return err;
 	record_attr(o, i->id, &target.attr);
-	target.pending = o->session;
+	target.pending |= o->session != 0;
 	target.abandoned = object_is_abandoned(o);
 	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);

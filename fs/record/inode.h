@@ -36,7 +36,7 @@ struct inode {
 	pthread_t claimant; /* [stripe] */
 	struct dirty_link dirty;
 
-	_Atomic uint8_t name;          /* [claim] for changes; enum name_state */
+	uint8_t name;                  /* [claim] enum name_state */
 	_Atomic(struct draft *) draft; /* [claim] to change or follow; NULL: DATA_CLEAN */
 	_Atomic bool rebasing;         /* [claim] to change; a failed read would end the draft */
 	_Atomic uint32_t opens;        /* [claim] to change; the number of handles */

@@ -1,6 +1,7 @@
 #include "fs/record/owner.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
+#include "fs/record/unfilled.h"
 
 void owner_move(struct inode *i, enum owner_state to)
 {
@@ -20,10 +21,15 @@ enum vs_err owner_txn_record(struct fs *fs, struct txn *t, uint64_t id, uint64_t
 {
 	struct object_raw raw;
 	struct object o;
-	const enum vs_err err = record_get(fs, id, &raw, &o);
+	bool is_unfilled = false;
+	enum vs_err err = record_get(fs, id, &raw, &o);
 
+	if (!err)
+		err = unfilled_check(fs->keys, id, &o, &is_unfilled);
 	if (err)
 		return err;
+	if (!is_unfilled)
+		o.flags &= ~OBJECT_UNFILLED;
 	t->use_reserve = true; /* a truncation frees space (P7) */
 	if (o.session != fs->session) {
 		record_txn_settle(fs, t, id, &o);
@@ -96,6 +102,7 @@ enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i
 
 void owner_txn_settle(struct fs *fs, struct txn *t, const struct inode *i, struct object *o)
 {
+	o->flags &= ~OBJECT_UNFILLED;
 	if (o->session)
 		o->saver = 0;
 	else if (o->saver && replica_knows_owners(fs->replica))

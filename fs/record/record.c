@@ -6,6 +6,7 @@
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
+#include "fs/record/unfilled.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -105,8 +106,10 @@ void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object 
 
 	if (!o->session)
 		return;
-	if (o->saver && o->session != fs->session && replica_knows_owners(fs->replica))
+	if (o->saver && o->session != fs->session && replica_knows_owners(fs->replica)) {
 		object_txn_owner(t, id, o->session, true);
+		o->flags |= OBJECT_UNFILLED;
+	}
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
 	date_content(fs, o);

@@ -236,25 +236,41 @@ def listed_writers():
 
 
 def shared_new_files():
-    """Another mount's open, rename or link makes a new file an object, which then has its creator's writes."""
+    """Another mount's open, rename or link makes no object of a new file, and no read commits it."""
+    def assert_hidden():
+        s3[LEADER]("GET", path).expect(404)
+        assert not s3[LEADER]("GET", "/bucket", query={"prefix": os.path.basename(path)}).expect(200).all("Key")
+        s3[LEADER]("PUT", path, headers={"if-none-match": "*"}).expect(409)
+        s3[LEADER]("DELETE", path).expect(204)
+
+    def content():
+        return s3[LEADER]("GET", path).expect(200).body
+
     for node in *NODES, 4:
-        for mode in "wb", "xb", "ab":
-            path = f"/bucket/shared{node}{mode}"
-            with open(f"{TOP}/m{node}{path}", mode, buffering=0) as f:
-                f.write(b"row")
-                s3[LEADER]("GET", path).expect(404)
-                with open(os.open(f"{TOP}/m{1 + node % 3}{path}", os.O_WRONLY), "wb"):
-                    # Like an unsigned request, this one collects no writes to a file with content.
-                    headers = {"if-match": "*"} if node % 2 else {}
-                    assert s3[LEADER]("GET", path, headers=headers).expect(200).body == b"row", path
-                f.write(b"2")
-            assert read(LEADER, path) == b"row2", path
+        own, other = f"{TOP}/m{node}", f"{TOP}/m{1 + node % 3}"
+        for mode, data in ("wb", b"row"), ("xb", b"row"), ("wb", b""), ("xb", b""), ("ab", b"row"):
+            path = f"/bucket/shared{node}{mode}{len(data)}"
+            with open(own + path, mode, buffering=0) as f:
+                f.write(data)
+                os.close(os.open(other + path, os.O_WRONLY))
+                if mode == "ab":
+                    assert content() == data, path
+                else:
+                    assert_hidden()
+            assert content() == data, path
+            with open(other + path, "wb"):
+                assert s3[LEADER]("GET", "/bucket", query={"prefix": os.path.basename(path)}).all("Key"), path
         for name in os.rename, os.link:
-            path, other = f"/bucket/shared{node}{name.__name__}", f"{TOP}/m{1 + node % 3}"
-            with open(f"{TOP}/m{node}{path}.tmp", "wb", buffering=0) as f:
-                f.write(b"row")
+            path = f"/bucket/shared{node}{name.__name__}"
+            with open(f"{own}{path}.tmp", "wb", buffering=0) as f:
+                f.write(b"first")
                 name(f"{other}{path}.tmp", other + path)
-                assert s3[LEADER]("GET", path).expect(200).body == b"row", path
+                assert_hidden()
+                with open(other + path, "wb") as second:
+                    second.write(b"2")
+                assert content() == b"2", path
+                f.write(b" ends")
+            assert content() == b"first ends", path
 
 
 def slow_writer():

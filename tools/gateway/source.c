@@ -239,8 +239,7 @@ enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes k
 
 	if (err)
 		return err;
-	/* An empty file may be a new one, of which only the name is committed. */
-	if ((collects || !out->version.attr.size) && meta_may_have_writers(a, &out->version)) {
+	if (collects && meta_may_have_writers(a, &out->version)) {
 		err = contest_collect_writes(a->fs, out->version.attr.id);
 		if (!err)
 			err = reopen(out, bucket, key);
