@@ -2,7 +2,7 @@
  * unfilled: a new file whose name another mount has committed, by a rename, link, lock or open,
  * while its creator still owns the content (owner.h).
  *
- * It is empty, but no program has made it so.  Like a pending file, it is no object yet.
+ * Its record has no content, or the steps stored so far.  Like a pending file, it is no object yet.
  *
  * Thread rule: thread-safe.
  */
@@ -19,7 +19,7 @@ static inline enum vs_err VS_MUST_USE unfilled_check(struct keyspace *ks, uint64
 						     const struct object *o, bool *is_unfilled)
 {
 	uint64_t owner = 0;
-	const enum vs_err err = (o->flags & OBJECT_UNFILLED) && o->saver && !o->size
+	const enum vs_err err = (o->flags & OBJECT_UNFILLED) && o->saver
 					? object_find_owner(ks, id, 0, &owner)
 					: VS_OK;
 

@@ -6,6 +6,7 @@ import email.utils
 import errno
 import http.client
 import json
+import itertools
 import os
 import signal
 import socket
@@ -246,14 +247,16 @@ def shared_new_files():
     def content():
         return s3[LEADER]("GET", path).expect(200).body
 
+    large = os.urandom(20 << 20)  # stored in steps before its commit
+    cases = *itertools.product((0, os.O_TRUNC, os.O_EXCL), (b"row", b"")), (os.O_APPEND, b"row"), (0, large)
     for node in *NODES, 4:
         own, other = f"{TOP}/m{node}", f"{TOP}/m{1 + node % 3}"
-        for mode, data in ("wb", b"row"), ("xb", b"row"), ("wb", b""), ("xb", b""), ("ab", b"row"):
-            path = f"/bucket/shared{node}{mode}{len(data)}"
-            with open(own + path, mode, buffering=0) as f:
+        for flags, data in cases:
+            path = f"/bucket/shared{node}-{flags}-{len(data)}"
+            with open(os.open(own + path, os.O_WRONLY | os.O_CREAT | flags), "wb", buffering=0) as f:
                 f.write(data)
                 os.close(os.open(other + path, os.O_WRONLY))
-                if mode == "ab":
+                if flags == os.O_APPEND:
                     assert content() == data, path
                 else:
                     assert_hidden()
