@@ -379,8 +379,9 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 	do {
 		u.txn.use_reserve = true; /* its writes were accepted */
 		err = record_get(fs, i->id, &raw, &o);
-		if (!err && object_is_abandoned(&o))
-			err = VS_ERR_LOST;
+		if (!err)
+			err = object_is_abandoned(&o) ? VS_ERR_LOST
+						      : guard_txn_creator(fs, &u.txn, i, &o);
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
 		if (!err && (o.session || o.saver || i->aside)) {

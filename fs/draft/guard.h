@@ -24,6 +24,12 @@ enum vs_err VS_MUST_USE guard_txn_locks(struct fs *fs, struct txn *t, struct ino
 /* And the conditions of the draft, with o as the record.  VS_ERR_CHANGED: rebase it. */
 enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i,
 					const struct object *o);
+/*
+ * One of those, which a commit without a draft needs too: the creator of an unfilled file still
+ * owns it (unfilled.h).  VS_ERR_LOST: others may have taken the file for complete.
+ */
+enum vs_err VS_MUST_USE guard_txn_creator(struct fs *fs, struct txn *t, const struct inode *i,
+					  const struct object *o);
 /* Such a transaction ended with err: give the draft up if need be.  Returns what to report. */
 enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
 /*

@@ -9,7 +9,6 @@
 #include "fs/record/date.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
-#include "fs/record/unfilled.h"
 
 #include <stdlib.h>
 
@@ -242,10 +241,8 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 		o->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;
-	if (s->final && s->settle) {
+	if (s->final && s->settle)
 		record_txn_settle(s->fs, t, s->i->id, o);
-		o->flags &= ~OBJECT_UNFILLED;
-	}
 	if (s->final && s->settle && s->i->aside)
 		object_txn_aside(t, s->fs->session, s->i->id, NULL);
 }

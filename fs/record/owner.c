@@ -96,6 +96,7 @@ enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i
 		err = object_find_owner(fs->keys, i->id, fs->session, &rival);
 	if (i->owner && !o->session)
 		object_txn_owner(t, i->id, fs->session, false);
+	o->flags &= ~OBJECT_UNFILLED;
 	o->saver = rival ? OBJECT_UNSAVED : 0;
 	return err;
 }
