@@ -523,6 +523,14 @@ def private_before_the_grant():
     app.complete("/early/joined", upload, [b"data"]).expect(200)
     upload, = app("POST", "/early/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")
     app.put_part("/early/parts", upload, 1, b"data").expect(200)
+    # These keep the mode of the file that they replace, but their source was closed to others.
+    for key in "closed", "over", "joined_over":
+        app("PUT", "/early/" + key, b"data").expect(200)
+    os.chmod("early/closed", 0o640)
+    closed, over = {"x-amz-copy-source": "early/closed"}, app.begin_upload("/early/joined_over")
+    copy("over", **closed)
+    copy("joined_over", {"uploadId": over, "partNumber": 1}, **closed)
+    app.complete("/early/joined_over", over, [b"data"]).expect(200)
 
     app("PUT", "/early", headers=PUBLIC, query={"acl": ""}).expect(200)
     app.complete("/early/parts", upload, [b"data"]).expect(200)
@@ -530,7 +538,7 @@ def private_before_the_grant():
     copy("published", **PUBLIC)
     for key in "plain", "published":
         app.send("GET", "/early/" + key).expect(200)
-    for key in "edited", "folder/", "copy", "replaced", "joined", "parts", "later", "put":
+    for key in "edited", "folder/", "copy", "replaced", "joined", "parts", "later", "over", "joined_over", "put":
         path = "/early/" + key
         app.send("GET", path).expect(403)
         assert "READ" not in app("GET", path, query={"acl": ""}).expect(200).all("Permission")
@@ -735,6 +743,28 @@ def slashes():
     s3.send("GET", "/slashed//b").expect(403)
     upload = s3.begin_upload("/slashed//big")
     assert s3("GET", "/slashed", query={"uploads": "", "prefix": "/big"}).all("UploadId") == [upload]
+    # A listing shows the keys as its prefix spells them.  As on S3, no key begins with the prefix "/".
+    s3("PUT", "/slashed/pub/d/e", b"data").expect(200)
+    assert s3.keys("/slashed", prefix="//pub/") == ["//pub/a", "//pub/d/e"]
+    assert s3.keys("/slashed", prefix="/pub/", **{"start-after": "/pub/a"}) == ["/pub/d/e"]
+    assert s3.keys("/slashed", prefix="/") == []
+    query = {"prefix": "/pub/", "delimiter": "/", "max-keys": 1}
+    page = s3("GET", "/slashed", query=query).expect(200)
+    assert page.all("Key") == ["/pub/a"] and page.all("Prefix") == ["/pub/"]
+    for marker in "/pub/a", *page.all("NextMarker"):
+        page = s3("GET", "/slashed", query={**query, "marker": marker}).expect(200)
+        assert not page.all("Key") and page.all("CommonPrefixes/{*}Prefix") == ["/pub/d/"]
+    s3("DELETE", "/slashed/pub/d/e").expect(204)
+    # A move between two spellings of a key would delete the only copy.
+    upload = s3.begin_upload("/slashed/b")
+    for target, source, status in ("/b", "b", 400), ("b", "/b", 400), ("/b", "//b", 400), ("/b", "/b", 200):
+        headers = {"x-amz-copy-source": "/slashed/" + source}
+        s3("PUT", "/slashed/" + target, headers=headers, query={"uploadId": upload, "partNumber": 1}).expect(status)
+        s3("PUT", "/slashed/" + target, headers={**headers, "x-amz-metadata-directive": "REPLACE"}).expect(status)
+    listable = {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::slashed",
+                "Condition": {"StringLike": {"s3:prefix": "/*"}}}
+    s3("PUT", "/slashed", json.dumps({"Statement": [listable]}).encode(), query={"policy": ""}).expect(204)
+    s3.send("GET", "/slashed?prefix=/pub/").expect(403)
     s3("DELETE", "/slashed//b").expect(204)
     reply = s3("POST", "/slashed", b"<Delete><Object><Key>pub//a</Key></Object></Delete>", query={"delete": ""})
     assert reply.expect(200).all("Error/{*}Key") == ["pub//a"]

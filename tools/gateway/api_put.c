@@ -229,7 +229,7 @@ struct copy {
 	const char *bucket_name, *key;
 	char stored_key[PATH_KEY_MAX + 1];
 	bool onto_itself, keeps_file;
-	bool is_marked;                       /* the source has META_PRIVATE */
+	bool is_marked;                       /* the copy is to have META_PRIVATE */
 	bool keeps_headers, replaces_headers; /* a part does neither */
 	struct upload_origin origin;
 	api_fn *take_tags; /* or NULL */
@@ -240,14 +240,21 @@ struct copy {
 
 static enum fault find_source(struct api_call *c, struct copy *k)
 {
-	enum fault fault = request_copy_source(&c->request, &k->bucket_name, &k->key);
+	const char *given;
+	size_t slashes;
+	enum fault fault = request_copy_source(&c->request, &k->bucket_name, &given);
 
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
+	k->key = request_trim_key(given);
+	slashes = (size_t)(k->key - given);
 	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
 	if (!fault)
 		fault = api_unescape_key(c, k->bucket.id, &k->key, k->stored_key);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
+	/* A client that takes them for two objects may be moving one, and would delete it next. */
+	if (k->onto_itself && slashes != c->request.key_slashes)
+		return FAULT_COPY_TO_ALIAS;
 	if (!fault && api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &k->bucket))
 		return FAULT_OTHER_OWNER;
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
@@ -438,6 +445,8 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 		sink_fini(&c->sink);
 		fault = copy_once(c, k, needs_digest, has_digest);
 	}
+	/* The copy of a closed file may keep the open mode of the file that it replaces. */
+	k->is_marked |= !k->onto_itself && (c->sink.denied & S_IROTH);
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
 	source_close(&c->source);

@@ -145,7 +145,8 @@ static bool describe_public(const struct request *r, struct policy_query *q)
 	if (route->flags & ROUTE_PUBLIC_GET)
 		*q = (struct policy_query){r->bucket, POLICY_GET, r->key};
 	else if (route->flags & ROUTE_PUBLIC_LIST)
-		*q = (struct policy_query){r->bucket, POLICY_LIST, prefix ? prefix : ""};
+		*q = (struct policy_query){r->bucket, POLICY_LIST,
+					   request_trim_key(prefix ? prefix : "")};
 	else
 		*q = (struct policy_query){r->bucket, POLICY_LOCATE, ""};
 	return route->flags & (ROUTE_PUBLIC_GET | ROUTE_PUBLIC_LIST | ROUTE_PUBLIC_LOCATE);

@@ -50,7 +50,7 @@ void request_init(struct request *r, const char *uri)
 	r->fault = FAULT_NONE;
 	r->method = r->path = r->bucket = r->key = "";
 	r->header_count = r->param_count = 0;
-	r->len = 0;
+	r->len = r->key_slashes = 0;
 	r->is_form = false;
 	*r->raw_path = 0;
 	query = keep(r, uri, strlen(uri));
@@ -132,6 +132,7 @@ void request_locate(struct request *r, const char *method, const char *domain)
 		return;
 	r->bucket = bucket;
 	r->key = request_trim_key(key);
+	r->key_slashes = (size_t)(r->key - key);
 }
 
 void request_set_header(struct request *r, const char *name, const char *value)
@@ -228,7 +229,7 @@ enum fault request_copy_source(struct request *r, const char **bucket, const cha
 		return FAULT_ARGUMENT;
 	path += *path == '/';
 	*bucket = strsep(&path, "/");
-	*key = path ? request_trim_key(path) : NULL;
+	*key = path;
 	return path && *path ? FAULT_NONE : FAULT_ARGUMENT;
 }
 

@@ -18,6 +18,7 @@ struct request {
 	enum fault fault; /* the first; the rest is incomplete then */
 	const char *method, *path;
 	const char *bucket, *key; /* "": none */
+	size_t key_slashes;       /* that were dropped from the key's beginning */
 	bool bucket_in_host;
 	bool is_form; /* the key and the headers have come from a form */
 	uint32_t header_count, param_count;
@@ -45,7 +46,7 @@ const char *request_header(const struct request *r, const char *name);
 const char *request_param(const struct request *r, const char *name);
 /* The value that request_hoist will give to the header, or NULL. */
 const char *request_url_header(const struct request *r, const char *name);
-/* Split x-amz-copy-source, which must be present. */
+/* Split x-amz-copy-source, which must be present.  *key keeps its leading slashes. */
 enum fault request_copy_source(struct request *r, const char **bucket, const char **key);
 
 /* Whether the word is in a list with one space after each word. */
