@@ -33,7 +33,7 @@ echo -n second >"$T/seen1/source"
 for call in write copy fallocate; do
 	echo old >"$T/seen1/owned"
 	python3 - "$T" "$(client_field seen1 pid)" $call <<'END' || fail "$call beside a silent owner"
-import os, signal, sys, threading, time
+import os, pathlib, signal, sys, threading, time
 owner = os.open(f"{sys.argv[1]}/seen1/owned", os.O_WRONLY | os.O_TRUNC)
 os.write(owner, b"first ")
 path = f"{sys.argv[1]}/seen2/owned"
@@ -45,6 +45,9 @@ change, added = {"write": (lambda: os.write(fd, b"second"), "second"),
 writer = threading.Thread(target=change)
 os.kill(int(sys.argv[2]), signal.SIGSTOP)
 try:
+    # The other threads go on answering until one has taken the signal.
+    while "State:\tT" not in pathlib.Path(f"/proc/{sys.argv[2]}/status").read_text():
+        time.sleep(0.01)
     writer.start()
     time.sleep(0.5)
     reader = os.open(path, os.O_RDONLY)
