@@ -3,6 +3,8 @@
 VARIANT ?= release
 SEEDS ?= 1000
 FUZZ_SECONDS ?= 600
+# The states that clang's analyser explores for each function.  This is its own default.
+LINT_STATES ?= 225000
 
 ifeq ($(origin CC),default)
 CC = gcc
@@ -20,6 +22,7 @@ show = $(if $(filter 1,$(V)),,@echo '  $(1) $(2)';)
 
 B := build/$(VARIANT)
 OBJ := $(B)/obj
+LINT := build/lint/$(LINT_STATES)
 
 # build/deps.mk installs what is missing and says which libraries there are.
 ifneq ($(filter-out clean help stop uninstall format,$(or $(MAKECMDGOALS),all)),)
@@ -169,7 +172,7 @@ $(FUZZERS): $(B)/%: $(OBJ)/%.o $(OBJ)/tests/lib/fuzz_main.o $(TEST) $(B)/libtool
 endif
 	$(link) $(TOOL_LIBS) $(LIBS)
 
--include $(wildcard $(foreach d,$(OBJ) build/lint,$(d)/*/*.d $(d)/*/*/*.d $(d)/*/*/*/*.d))
+-include $(wildcard $(foreach d,$(OBJ) $(LINT),$(d)/*/*.d $(d)/*/*/*.d $(d)/*/*/*/*.d))
 
 # --- using
 
@@ -255,20 +258,21 @@ FILES := $(filter $(shell git diff --name-only $(SINCE) -- && git ls-files -o --
 endif
 CPPCHECK := cppcheck -q -j$$(nproc) --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
 	--inline-suppr --library=posix --suppress=missingIncludeSystem --suppress=readdirCalled \
-	--suppress=ctunullpointer --cppcheck-build-dir=build/lint -D_GNU_SOURCE -D__GNUC__ -I.
-lint: $(FILES:%=build/lint/%.ok) ## formatter and static analysers; FILES="path..." or SINCE=commit selects
+	--suppress=ctunullpointer --cppcheck-build-dir=$(LINT) -D_GNU_SOURCE -D__GNUC__ -I.
+lint: $(FILES:%=$(LINT)/%.ok) ## formatter and static analysers; FILES="path..." or SINCE=commit selects
 	$(if $(filter %.c,$(FILES)),$(call show,LINT,cppcheck)$(CPPCHECK) $(filter %.c,$(FILES)))
-build/lint/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
+$(LINT)/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@mkdir -p $(@D)
 	$(call show,LINT,$<)clang-format --dry-run -Werror $<
 	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
-	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) -fno-caret-diagnostics)
+	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) -fno-caret-diagnostics \
+		-Xclang -analyzer-config -Xclang max-nodes=$(LINT_STATES))
 	@touch $@
-build/lint/%.h.ok: %.h .clang-format
+$(LINT)/%.h.ok: %.h .clang-format
 	@clang-format --dry-run -Werror $< && mkdir -p $(@D) && touch $@
-build/lint/%.py.ok: %.py
+$(LINT)/%.py.ok: %.py
 	$(call show,LINT,$<)/usr/bin/flake8 --max-line-length=120 $< && mkdir -p $(@D) && touch $@
-build/lint/%.ok: % .shellcheckrc $(wildcard tests/mount/lib*.sh)
+$(LINT)/%.ok: % .shellcheckrc $(wildcard tests/mount/lib*.sh)
 	$(call show,LINT,$<)shellcheck -x $< && mkdir -p $(@D) && touch $@
 
 soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processors; power loss for n seconds
