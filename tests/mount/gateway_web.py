@@ -531,14 +531,22 @@ def private_before_the_grant():
     copy("over", **closed)
     copy("joined_over", {"uploadId": over, "partNumber": 1}, **closed)
     app.complete("/early/joined_over", over, [b"data"]).expect(200)
+    # The grant will cover the first source only.
+    root = new_client("0:0")
+    os.mkdir("early/hidden", 0o700)
+    os.mkdir("elsewhere")
+    for key, source in ("open", "early/plain"), ("unreachable", "early/hidden/file"), ("foreign", "elsewhere/file"):
+        pathlib.Path(source).touch()
+        root("PUT", "/early/" + key, headers={"x-amz-copy-source": source}).expect(200)
+        os.chown("early/" + key, 5001, 5001)
 
     app("PUT", "/early", headers=PUBLIC, query={"acl": ""}).expect(200)
     app.complete("/early/parts", upload, [b"data"]).expect(200)
     copy("later")
     copy("published", **PUBLIC)
-    for key in "plain", "published":
+    for key in "plain", "open", "published":
         app.send("GET", "/early/" + key).expect(200)
-    for key in "edited", "folder/", "copy", "replaced", "joined", "parts", "later", "over", "joined_over", "put":
+    for key in "edited folder/ copy replaced joined parts later over joined_over unreachable foreign put".split():
         path = "/early/" + key
         app.send("GET", path).expect(403)
         assert "READ" not in app("GET", path, query={"acl": ""}).expect(200).all("Permission")

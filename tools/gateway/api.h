@@ -87,9 +87,12 @@ enum vs_err VS_MUST_USE api_find_private_mark(struct actor *a, uint64_t id, bool
 /* VS_ERR_ACCES: the file's mode or that mark hides it from the grant.  Its id may be 0. */
 enum vs_err VS_MUST_USE api_check_covered(struct actor *a, const struct bucket_grant *grant,
 					  const struct vfs_attr *file);
-/* Close the copy of c->source, which has that key, to those whom more than its mode keeps out. */
+/*
+ * Close the copy of c->source, which has that key, to those whom more than its mode keeps out.
+ * Sets *is_private if a public-read of c->bucket, now or later, must not cover the copy.
+ */
 enum vs_err VS_MUST_USE api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name,
-					const char *key);
+					const char *key, bool *is_private);
 bool api_asks_public(const struct api_call *c);
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */

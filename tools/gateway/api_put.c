@@ -418,7 +418,7 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	     (fault = check_tool_md5(c, k, META_S3CMD_ATTRS))))
 		return fault;
 	if (!err && !k->onto_itself)
-		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key);
+		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key, &k->is_marked);
 	if (!err && !k->onto_itself)
 		err = verify_if_replacing(c, off, len);
 	if (!err && !k->keeps_file)

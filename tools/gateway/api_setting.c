@@ -199,7 +199,18 @@ struct visit {
 	bool is_granted;
 };
 
-/* VS_ERR_ACCES: no grant covers the key, or its author cannot search the way. */
+/* VS_ERR_ACCES: the author of v->grant cannot search the way. */
+static enum vs_err VS_MUST_USE visit_path(uint64_t bucket, const char *name, const char *key,
+					  struct visit *v)
+{
+	enum vs_err err;
+
+	buckets_act_as_author(&v->reader, &v->grant);
+	err = path_resolve(&v->reader, OBJECT_ROOT, bytes_text(name), &v->path);
+	return err ? err : path_resolve(&v->reader, bucket, bytes_text(key), &v->path);
+}
+
+/* VS_ERR_ACCES also if no grant covers the key. */
 static enum vs_err VS_MUST_USE visit_key(const struct api_call *c, uint64_t bucket,
 					 const char *name, const char *key, struct visit *v)
 {
@@ -209,10 +220,7 @@ static enum vs_err VS_MUST_USE visit_key(const struct api_call *c, uint64_t buck
 	*v = (struct visit){.reader = c->actor};
 	err = buckets_find_grant(c->actor.fs, bucket, &q, &v->grant);
 	v->is_granted = !err;
-	buckets_act_as_author(&v->reader, &v->grant);
-	if (!err)
-		err = path_resolve(&v->reader, OBJECT_ROOT, bytes_text(name), &v->path);
-	return err ? err : path_resolve(&v->reader, bucket, bytes_text(key), &v->path);
+	return err ? err : visit_path(bucket, name, key, v);
 }
 
 static enum vs_err VS_MUST_USE visit_own_key(const struct api_call *c, struct visit *v)
@@ -366,24 +374,29 @@ static enum vs_err VS_MUST_USE would_open_to_group(struct api_call *c, bool *out
 	return *out ? VS_OK : err;
 }
 
-enum vs_err api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name, const char *key)
+enum vs_err api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name, const char *key,
+			    bool *is_private)
 {
 	bool opens_to_group, heeds_modes = false;
-	struct visit v;
+	struct visit v = {.reader = c->actor,
+			  .grant = {{.uid = c->bucket.uid, .gid = c->bucket.gid}, true}};
 	enum vs_err err = would_open_to_group(c, &opens_to_group);
 
 	if (opens_to_group)
 		c->sink.denied |= S_IRWXG;
 	if (!err)
 		err = buckets_has_public_acl(c->actor.fs, c->bucket.id, &heeds_modes);
-	if (err || !heeds_modes)
+	if (err)
 		return err;
-	err = visit_key(c, bucket, name, key, &v);
+	/* The owner's later public-read would cover a source in the same bucket too. */
+	err = !heeds_modes && bucket == c->bucket.id ? visit_path(bucket, name, key, &v)
+						     : visit_key(c, bucket, name, key, &v);
 	if (!err)
 		err = visit_file(&v, &c->source.version.attr);
 	if (err != VS_ERR_ACCES)
 		return err;
-	c->sink.denied |= S_IRWXO;
+	c->sink.denied |= heeds_modes ? S_IRWXO : 0;
+	*is_private = true;
 	return VS_OK;
 }
 
