@@ -40,10 +40,12 @@ client_start c 1 supervise,timeout=120
 worker=$(client_field c pid)
 echo one >"$T/c/log"
 python3 - "$T/c/log" "$(cat "$T/d1/veristore.pid")" "$T/written" <<'END' &
-import os, signal, sys
+import os, pathlib, signal, sys, time
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND)
 os.write(fd, b"two\n")
 os.kill(int(sys.argv[2]), signal.SIGSTOP)
+while "State:\tT" not in pathlib.Path(f"/proc/{sys.argv[2]}/status").read_text():
+    time.sleep(0.01)
 open(sys.argv[3], "w").close()
 os.close(fd)
 END
