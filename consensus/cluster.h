@@ -158,6 +158,8 @@ bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t 
 uint64_t cluster_session(const struct cluster *c);
 /* Whether that session is in the record of this node. */
 bool cluster_has_entered(const struct cluster *c);
+/* As replica_expiries. */
+uint64_t cluster_expiries(struct cluster *c);
 
 /* node_barrier; waits for the group to be formed and this node to be entered, too. */
 enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);

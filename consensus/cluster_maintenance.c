@@ -383,6 +383,14 @@ bool cluster_in_session(struct cluster *c)
 	return atomic_load(&c->entered) && !cluster_has_ended(c, c->session);
 }
 
+/* enter_again counts before it removes the mark, so one of the two always shows. */
+uint64_t cluster_expiries(struct cluster *c)
+{
+	const bool has_ended = cluster_has_ended(c, c->session);
+
+	return atomic_load(&c->returns) + has_ended;
+}
+
 bool cluster_sessions_keep_up(struct cluster *c)
 {
 	struct node_status st;
@@ -405,6 +413,7 @@ static enum vs_err enter_again(struct cluster *c)
 	struct txn t;
 	enum vs_err err;
 
+	atomic_fetch_add(&c->returns, 1);
 	ended_key(&k, c->session);
 	txn_init(&t);
 	txn_del(&t, &k);

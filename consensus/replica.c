@@ -12,6 +12,11 @@ uint64_t replica_incarnation(struct replica *r)
 	return atomic_load(&r->sessions_lost) + 1;
 }
 
+uint64_t replica_expiries(struct replica *r)
+{
+	return r->ops->expiries ? r->ops->expiries(r) : atomic_load(&r->sessions_lost);
+}
+
 bool replica_clustered(const struct replica *r)
 {
 	return r->clustered;

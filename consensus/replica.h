@@ -32,6 +32,8 @@ uint64_t replica_session(struct replica *r);
  * txn.incarnation then fails with VS_ERR_LOST.  Always 1 with a store.
  */
 uint64_t replica_incarnation(struct replica *r);
+/* How often the session has ended while the mount ran.  On a member it may rise by more. */
+uint64_t replica_expiries(struct replica *r);
 bool replica_clustered(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);

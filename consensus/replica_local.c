@@ -118,6 +118,13 @@ static bool knows_split_blocks(struct replica *replica)
 	return !r->cluster || cluster_feature_level(r->store) >= CLUSTER_FEATURE_SPLIT_BLOCKS;
 }
 
+static uint64_t local_expiries(struct replica *replica)
+{
+	const struct local_replica *r = local_replica_of(replica);
+
+	return r->cluster ? cluster_expiries(r->cluster) : 0;
+}
+
 static bool knows_owners(struct replica *replica)
 {
 	const struct local_replica *r = local_replica_of(replica);
@@ -575,6 +582,7 @@ const struct replica_ops replica_local_ops = {
 	.clip_to_intact = local_clip_to_intact,
 	.set_observer = local_set_observer,
 	.ask = local_ask,
+	.expiries = local_expiries,
 	.each_session = local_each_session,
 	.set_answer = local_set_answer,
 	.lease_attach = local_lease_attach,

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 struct replica_ops {
+	uint64_t (*expiries)(struct replica *r); /* NULL: sessions_lost */
 	bool (*has_leader)(struct replica *r);
 	uint64_t (*mono_ns)(struct replica *r);
 	int64_t (*grace_ns)(struct replica *r);

@@ -9,15 +9,31 @@
  * could still commit.  Its value is the session whose saved version readers see
  * (object_recover.h), or OBJECT_UNSAVED.
  *
+ * An *unfilled* file is a new one whose name another mount has committed, by a rename, link, lock
+ * or open, before its creator has committed the content.  Its record has no content, or the steps
+ * stored so far.  Like a pending file it is no S3 object, and its creator cannot commit it once its
+ * session has ended.  But it stays then, unfilled until somebody else commits it.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_ENGINE_OBJECT_OWNER_H
 #define VS_ENGINE_OBJECT_OWNER_H
 
+#include "engine/object/object.h"
 #include "engine/object/object_lock.h"
 
 #define OBJECT_OWNER_BIT (UINT64_C(1) << 62)
 #define OBJECT_UNSAVED 1u
+#define OBJECT_UNFILLED (1u << 14) /* one more of enum object_flags */
+
+/*
+ * A change in place may leave the flag, but clears `saver`.  An older release can set that again,
+ * when it saves a replacement.  So a file with content is unfilled only while nothing is saved.
+ */
+static inline bool object_is_unfilled(const struct object *o)
+{
+	return (o->flags & OBJECT_UNFILLED) && o->saver && (o->saver == OBJECT_UNSAVED || !o->size);
+}
 
 /* Add the put or the removal of an owner record.  A put must go with a change of the file's record.
  */

@@ -486,7 +486,7 @@ enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t sess
 		if (!owner)
 			err = object_find_owner(ks, r->aside.file, 0, &owner);
 		if (r->file.saver == session)
-			r->file.saver = owner ? OBJECT_UNSAVED : 0;
+			r->file.saver = owner || object_is_unfilled(&r->file) ? OBJECT_UNSAVED : 0;
 		object_count_change(&r->file, &r->file_raw);
 		object_txn_put(t, r->aside.file, &r->file, &r->file_raw);
 	}

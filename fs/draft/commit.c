@@ -380,8 +380,7 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 		u.txn.use_reserve = true; /* its writes were accepted */
 		err = record_get(fs, i->id, &raw, &o);
 		if (!err)
-			err = object_is_abandoned(&o) ? VS_ERR_LOST
-						      : guard_txn_creator(fs, &u.txn, i, &o);
+			err = guard_check_creator(fs, i, &o);
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
 		if (!err && (o.session || o.saver || i->aside)) {

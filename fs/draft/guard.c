@@ -3,7 +3,6 @@
 #include "engine/object/object_lock.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
-#include "fs/record/unfilled.h"
 #include "fs/record/unreported.h"
 
 static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
@@ -65,12 +64,14 @@ static enum vs_err VS_MUST_USE require_session(struct fs *fs, struct txn *t, str
 	return VS_ERR_LOST;
 }
 
-enum vs_err guard_txn_creator(struct fs *fs, struct txn *t, const struct inode *i,
-			      const struct object *o)
+/* While the record is pending, the end of the session removes or abandons it. */
+enum vs_err guard_check_creator(struct fs *fs, const struct inode *i, const struct object *o)
 {
-	return name_is_pending(i) && unfilled_is_marked(o)
-		       ? require(fs, t, KEY_LOCK_HOLDER, i->id | OBJECT_OWNER_BIT)
-		       : VS_OK;
+	const bool has_expired = i->name == NAME_PENDING && !o->session &&
+				 replica_knows_owners(fs->replica) &&
+				 i->expiries != replica_expiries(fs->replica);
+
+	return has_expired || object_is_abandoned(o) ? VS_ERR_LOST : VS_OK;
 }
 
 void guard_check_locks(struct fs *fs, struct inode *i)
@@ -92,7 +93,7 @@ void guard_check_session(struct fs *fs, struct inode *i)
 	txn_init(&unused);
 	err = guard_txn_locks(fs, &unused, i);
 	if (!err && i->name == NAME_PENDING && !record_get(fs, i->id, &raw, &o))
-		err = guard_txn_creator(fs, &unused, i, &o);
+		err = guard_check_creator(fs, i, &o);
 	/* Without unsaved changes, the other handles have nothing to report. */
 	if (inode_draft(i) || i->name == NAME_PENDING || i->name == NAME_TEMPORARY)
 		(void)!guard_unproposed(fs, i, NULL, err ? err : require_session(fs, &unused, i));
@@ -106,11 +107,9 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	struct key k;
 
 	if (!err)
-		err = object_is_abandoned(o) || (o->flags & OBJECT_SUPERSEDED)
-			      ? VS_ERR_LOST
-			      : require_session(fs, t, i);
+		err = guard_check_creator(fs, i, o);
 	if (!err)
-		err = guard_txn_creator(fs, t, i, o);
+		err = o->flags & OBJECT_SUPERSEDED ? VS_ERR_LOST : require_session(fs, t, i);
 	if (!err && d->changed && (o->flags & OBJECT_LINK_EPOCH) != i->link_epoch)
 		return VS_ERR_LOST;
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */

@@ -25,11 +25,11 @@ enum vs_err VS_MUST_USE guard_txn_locks(struct fs *fs, struct txn *t, struct ino
 enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i,
 					const struct object *o);
 /*
- * One of those, which a commit without a draft needs too: the creator of an unfilled file still
- * owns it (unfilled.h).  VS_ERR_LOST: others may have taken the file for complete.
+ * One of those, which a commit without a draft needs too.  VS_ERR_LOST: the file is new and its
+ * creator's session has ended, so others may have changed it without a recall (V16).
  */
-enum vs_err VS_MUST_USE guard_txn_creator(struct fs *fs, struct txn *t, const struct inode *i,
-					  const struct object *o);
+enum vs_err VS_MUST_USE guard_check_creator(struct fs *fs, const struct inode *i,
+					    const struct object *o);
 /* Such a transaction ended with err: give the draft up if need be.  Returns what to report. */
 enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
 /*

@@ -1,20 +1,13 @@
 /* committed: names and attributes as the records have them, in the order of names. */
 #include "fs/ops/ops.h"
-#include "fs/record/unfilled.h"
 
 enum vs_err vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct object_raw raw;
 	struct object o;
-	bool is_unfilled = false;
-	enum vs_err err = object_get(fs->keys, id, &raw, &o);
+	const enum vs_err err = object_get(fs->keys, id, &raw, &o);
 
-	if (!err)
-		err = unfilled_check(fs->keys, id, &o, &is_unfilled);
-	/* Its owner may have committed between the two reads. */
-	if (!err && !is_unfilled && (o.flags & OBJECT_UNFILLED))
-		err = object_get(fs->keys, id, &raw, &o);
-	if (err || o.session || is_unfilled)
+	if (err || o.session || object_is_unfilled(&o))
 		return err ? err : VS_ERR_NOENT;
 	record_attr(&o, id, out);
 	return VS_OK;

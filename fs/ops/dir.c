@@ -14,7 +14,6 @@
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
-#include "fs/record/unfilled.h"
 #include "fs/state/ledger.h"
 
 static uint8_t type_of(uint32_t mode)
@@ -131,13 +130,12 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	if (!o->nlink)
 		return VS_ERR_COND;
 	err = owner_find_rival(fs, i->id, o, &rival);
-	if (!err)
-		err = unfilled_check(fs->keys, i->id, o, &target.pending);
 	if (err)
 		return err;
 	record_attr(o, i->id, &target.attr);
-	target.pending |= o->session != 0;
-	target.abandoned = object_is_abandoned(o);
+	target.pending = o->session || object_is_unfilled(o);
+	target.abandoned = object_is_abandoned(o) ||
+			   (object_is_unfilled(o) && !rival && !i->owner && !name_is_pending(i));
 	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);
 	if (!err && condition.on_content && S_ISREG(o->mode))
@@ -390,6 +388,7 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 	}
 	aside_note_dir(fs, i->id, m->dir);
 	i->saved_ms = fs_now_ms(fs);
+	i->expiries = replica_expiries(fs->replica);
 	if (m->nameless)
 		name_move(&fs->table, i, NAME_TEMPORARY);
 	else

@@ -28,8 +28,10 @@ static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct vfs_call *c, 
 	/* What this node writes must not vanish with the session of the file's creator. */
 	if (o->session != fs->session)
 		return pending_settle(fs, c, i->id);
-	if (i->name == NAME_LINKED)
+	if (i->name == NAME_LINKED) {
+		i->expiries = replica_expiries(fs->replica);
 		name_move(&fs->table, i, NAME_PENDING);
+	}
 	return VS_OK;
 }
 

@@ -58,6 +58,7 @@ struct inode {
 	uint64_t lock_epoch; /* [claim] in which the last of them was stored */
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
+	uint64_t expiries;   /* [claim] replica_expiries when the file became pending */
 
 	bool abandoned; /* [claim] a new file has lost data in a crash; its last release removes it
 			 */

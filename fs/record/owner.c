@@ -1,7 +1,6 @@
 #include "fs/record/owner.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
-#include "fs/record/unfilled.h"
 
 void owner_move(struct inode *i, enum owner_state to)
 {
@@ -21,14 +20,11 @@ enum vs_err owner_txn_record(struct fs *fs, struct txn *t, uint64_t id, uint64_t
 {
 	struct object_raw raw;
 	struct object o;
-	bool is_unfilled = false;
 	enum vs_err err = record_get(fs, id, &raw, &o);
 
-	if (!err)
-		err = unfilled_check(fs->keys, id, &o, &is_unfilled);
 	if (err)
 		return err;
-	if (!is_unfilled)
+	if (!object_is_unfilled(&o))
 		o.flags &= ~OBJECT_UNFILLED;
 	t->use_reserve = true; /* a truncation frees space (P7) */
 	if (o.session != fs->session) {

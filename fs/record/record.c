@@ -6,7 +6,6 @@
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
-#include "fs/record/unfilled.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import email.utils
 import errno
+import glob
 import http.client
 import json
 import itertools
@@ -196,7 +197,7 @@ def silent_mapper():
     session = json.loads(subprocess.check_output(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"]))["session"]
 
     def delete():
-        os.kill(worker, signal.SIGSTOP)
+        stop(worker)
         try:
             if evicts:
                 subprocess.run(["veristore-admin", "-s", f"{TOP}/d1", "client", "evict", str(session)], check=True)
@@ -221,7 +222,7 @@ def many_writers():
             f.write(b"row")
         with open(f"{TOP}/m4.pid") as f:
             client = int(f.read())
-        os.kill(client, signal.SIGSTOP)
+        stop(client)
         threading.Timer(0.3, os.kill, (client, signal.SIGCONT)).start()
         bodies = list(pool.map(lambda path: settled(lambda: s3[LEADER]("GET", path)).expect(200).body, paths))
         assert bodies == [b"row"] * len(paths), bodies
@@ -410,6 +411,36 @@ def abandoned_file():
         os.close(fd)
 
 
+def abandoned_shared_files():
+    """A new file that another mount has renamed becomes no object when its writer's session ends."""
+    status = subprocess.run(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"], capture_output=True)
+    evict = subprocess.Popen(["xargs", "veristore-admin", "-s", f"{TOP}/d1", "client", "evict"], stdin=subprocess.PIPE)
+    files = {}
+    for flags in os.O_TRUNC, os.O_EXCL, 0:
+        path = f"/bucket/half{flags}"
+        files[path] = os.open(f"{TOP}/m4{path}.tmp", os.O_WRONLY | os.O_CREAT | flags)
+        os.write(files[path], b"half")
+        os.close(os.open(f"{TOP}/m2{path}.tmp", os.O_RDWR))  # has a replacement saved
+        os.rename(f"{TOP}/m2{path}.tmp", f"{TOP}/m2{path}")
+    evict.communicate(str(json.loads(status.stdout)["session"]).encode())
+    assert evict.returncode == 0
+    until("a saved version is recovered", lambda: glob.glob(f"{TOP}/m1/.recovered/*/bucket/half{os.O_EXCL}"))
+    for path, fd in files.items():
+        with contextlib.suppress(OSError):
+            os.close(fd)
+            raise AssertionError(f"the writer of {path} gets no error")
+        s3[1]("GET", path).expect(404)
+    assert s3[1].keys("/bucket", prefix="half") == []
+    appended, removed, replaced = files
+    with open(f"{TOP}/m2{appended}", "ab") as f:
+        f.write(b"row")
+    assert s3[1]("GET", appended).expect(200).body == b"row"
+    s3[1]("DELETE", removed).expect(204)
+    assert not os.path.lexists(f"{TOP}/m1{removed}")
+    s3[1]("PUT", replaced, b"new").expect(200)
+    assert s3[1].keys("/bucket", prefix="half") == sorted(os.path.basename(path) for path in (appended, replaced))
+
+
 def mappings():
     def request(*args, **options):
         return settled(lambda: s3[2](*args, **options))
@@ -514,12 +545,18 @@ def is_stopped(pid):
         return "State:\tT" in f.read()
 
 
+def stop(pid):
+    os.kill(pid, signal.SIGSTOP)
+    until("it has stopped", lambda: is_stopped(pid))  # the other threads go on until one has taken the signal
+
+
 def signal_node(node, number):
     with open(f"{TOP}/d{node}/veristore.pid") as f:
         pid = int(f.readline())
-    os.kill(pid, number)
-    if number == signal.SIGSTOP:  # the other threads go on until one has taken the signal
-        until("it has stopped", lambda: is_stopped(pid))
+    if number == signal.SIGSTOP:
+        stop(pid)
+    else:
+        os.kill(pid, number)
 
 
 def lagging_node():

@@ -30,6 +30,7 @@ done
 leader=$(cl_leader)
 vs_wait 120 cl_admin "$leader" key create level4 --umask 077 >"$T/out" 2>&1 || fail "the level does not rise"
 cases appends moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
+cases abandoned_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h,supervise
 cases silent_mapper
