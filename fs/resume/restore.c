@@ -182,6 +182,17 @@ static bool may_truncate(struct fs *fs, const struct file *f)
 	return !object_is_abandoned(&f->o) && adopt_is_owner(fs, f->i->id);
 }
 
+/* Whether the log has writes to a new file whose owner record has gone without a commit. */
+static bool has_lost_ownership(struct fs *fs, const struct file *f)
+{
+	const struct ledger_block *b = redo_next(f->redo, NULL);
+
+	while (b && !b->len)
+		b = redo_next(f->redo, b);
+	return b && !f->redo->redo.proposed && f->v[0]->file.name == NAME_PENDING && !f->is_new &&
+	       f->o.nlink && replica_knows_owners(fs->replica);
+}
+
 /* Build the draft again from its redo log.  False: its changes are lost. */
 static bool repeat_writes(struct fs *fs, struct file *f)
 {
@@ -191,8 +202,9 @@ static bool repeat_writes(struct fs *fs, struct file *f)
 	was.content = was.size = was.alloc_bytes = 0;
 	if (!err && f->redo->redo.replaces)
 		err = is_blank(f) ? restore_draft(fs, f->i, &was) : VS_ERR_LOST;
-	else if (f->is_new && !f->o.session && f->o.content != was.owned_content)
-		err = VS_ERR_LOST; /* as for owner_creation_is_replaced */
+	else if ((f->is_new && !f->o.session && f->o.content != was.owned_content) ||
+		 has_lost_ownership(fs, f))
+		err = VS_ERR_LOST; /* as for owner_creation_is_replaced and guard_check_creator */
 	if (!err)
 		err = replay_log(fs, f->i, f->redo);
 	if (err) {

@@ -51,8 +51,10 @@ def no_worker():
     before = status()
     os.kill(before["supervisor_pid"], signal.SIGSTOP)
     os.kill(before["pid"], signal.SIGKILL)
-    yield before["session"]
-    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    try:
+        yield before.get("session")  # of a client
+    finally:
+        os.kill(before["supervisor_pid"], signal.SIGCONT)
     os.statvfs(MOUNT)
 
 
@@ -652,6 +654,24 @@ def a_rename_has_one_winner():
     put("end", b"")
     for ours, theirs in zip(won.values(), rivals.get(120)):
         assert ours and not ours & theirs, ours & theirs
+
+
+def an_expired_creator_repeats_nothing():
+    fd = os.open("new", os.O_RDWR | os.O_CREAT)
+    os.write(fd, b"old")
+    path = other("new")
+    log = os.open(path, os.O_WRONLY | os.O_APPEND)
+
+    def appends():
+        with contextlib.suppress(OSError):  # each waits for the owner until timeout=
+            return os.write(log, b"synced")
+
+    with no_worker():
+        until(appends)
+        os.fsync(log)
+    os.close(log)
+    fails(os.close, fd)
+    assert get(path) == b"synced"
 
 
 def lost_lock_stops_changes():

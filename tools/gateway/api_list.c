@@ -26,7 +26,6 @@ struct page {
 	struct written *written; /* NULL: the mounts are not to be asked */
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
-	const char *given_prefix;               /* the same with its leading slashes */
 	uint32_t max, count;
 	bool url_encoded, escapes, with_owner, with_metadata, as_versions, more;
 	enum vs_err err;      /* of an item */
@@ -53,25 +52,17 @@ static void put_key(const struct page *p, struct text *t, const char *element, c
 	text_printf(t, "</%s>", element);
 }
 
-/* For a key that the client will ask for.  It begins with the prefix as that was given. */
+/* For a key that the client will ask for. */
 static void put_listed_key(struct page *p, struct text *t, const char *element, const char *key)
 {
 	struct text shown = {0};
 
-	text_add(&shown, bytes_of(p->given_prefix, (size_t)(p->prefix - p->given_prefix)));
-	if (p->escapes && !p->err && (!text_fits_xml(key) || strstr(key, SPELLING_ESCAPE)))
+	if (p->escapes && !p->err && (!text_fits_xml(key) || strstr(key, SPELLING_ESCAPE))) {
 		p->err = path_escape(&p->call->actor, p->call->bucket.id, key, &shown);
-	else if (shown.len || shown.bad)
-		text_put(&shown, key);
-	put_key(p, t, element, shown.len ? text_string(&shown) : key);
-	t->bad |= shown.bad;
+		key = text_string(&shown);
+	}
+	put_key(p, t, element, key);
 	text_fini(&shown);
-}
-
-/* A client may begin the next page behind a key as it was shown. */
-static const char *start_of(const struct page *p)
-{
-	return p->prefix == p->given_prefix ? p->after : request_trim_key(p->after);
 }
 
 /* The next page must begin exactly behind the key, also if the client cannot read that. */
@@ -113,8 +104,6 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 	if (*encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
 	fault = api_unescape_key(c, c->bucket.id, &p->prefix, c->stored_key);
-	p->given_prefix = p->prefix;
-	p->prefix = request_trim_key(p->prefix);
 	if (!fault)
 		fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
 	p->with_metadata = *c->credential.id && !strcmp(param(c, "metadata"), "true");
@@ -269,7 +258,7 @@ static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 	const struct listing_query q = {c->bucket.id,
 					bytes_text(p->prefix),
 					bytes_text(p->delimiter),
-					bytes_text(start_of(p)),
+					bytes_text(p->after),
 					p->max,
 					put_item,
 					p,
@@ -319,7 +308,7 @@ enum fault api_list_objects(struct api_call *c)
 	p.with_owner = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
-	text_xml(t, "Prefix", p.given_prefix); /* this version of the API does not encode it */
+	text_xml(t, "Prefix", p.prefix); /* this version of the API does not encode it */
 	put_marker(&p, "Marker", p.after);
 	if (p.more)
 		put_marker(&p, "NextMarker", p.last);
@@ -365,7 +354,7 @@ enum fault api_list_objects_v2(struct api_call *c)
 	p.with_owner = !strcmp(param(c, "fetch-owner"), "true");
 	if (fault || (fault = put_objects(&p)))
 		return fault;
-	put_key(&p, t, "Prefix", p.given_prefix);
+	put_key(&p, t, "Prefix", p.prefix);
 	text_xml_number(t, "KeyCount", p.count);
 	if (start)
 		put_key(&p, t, "StartAfter", start);
@@ -388,7 +377,7 @@ enum fault api_list_versions(struct api_call *c)
 	p.with_owner = p.as_versions = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
-	put_key(&p, t, "Prefix", p.given_prefix);
+	put_key(&p, t, "Prefix", p.prefix);
 	put_marker(&p, "KeyMarker", p.after);
 	text_xml(t, "VersionIdMarker", param(c, "version-id-marker"));
 	if (p.more) {
@@ -430,8 +419,7 @@ static void select_upload(void *arg, const struct upload *found)
 				       bytes_text(p->delimiter));
 	if (common)
 		u.key[common] = *u.id = 0;
-	if (*s->after_id ? compare(&u, start_of(p), s->after_id) <= 0
-			 : strcmp(u.key, start_of(p)) <= 0)
+	if (*s->after_id ? compare(&u, p->after, s->after_id) <= 0 : strcmp(u.key, p->after) <= 0)
 		return;
 	while (at && (order = compare(&s->item[s->order[at - 1]], u.key, u.id)) > 0)
 		at--;
@@ -495,12 +483,13 @@ enum fault api_list_uploads(struct api_call *c)
 	enum fault fault =
 		page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads", "key-marker");
 
+	p.prefix = request_trim_key(p.prefix); /* clients find an upload by its key */
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_READ));
 	if (fault || (fault = api_fault(c, put_uploads(&p, param(c, "upload-id-marker")))))
 		return fault;
 	text_xml(t, "Bucket", c->request.bucket);
-	put_key(&p, t, "Prefix", p.given_prefix);
+	put_key(&p, t, "Prefix", p.prefix);
 	put_marker(&p, "KeyMarker", p.after);
 	text_xml(t, "UploadIdMarker", param(c, "upload-id-marker"));
 	text_xml_number(t, "MaxUploads", p.max);
