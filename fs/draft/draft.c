@@ -186,7 +186,8 @@ enum vs_err draft_read(struct fs *fs, struct inode *i, const struct object *o, u
 	}
 	if (!err && d)
 		wbuf_read(&d->buf, off, buf, len);
-	return err;
+	/* Only the end of the session takes chunks from a separate content. */
+	return err == VS_ERR_STALE && draft_is_separate(d) ? VS_ERR_LOST : err;
 }
 
 /* Another node came between: the draft is made anew before it is read or stored (V10). */

@@ -262,11 +262,25 @@ static void found_before(void **state)
 	}
 }
 
+/* A client writes to the rest of a stored block after its session has taken the chunk. */
+static void write_after_lost_content(void **state)
+{
+	struct group_sim_options o = {.seed = 910122,
+				      .ops = 600,
+				      .nodes = 3,
+				      .faults = WEATHER_FAULTS,
+				      .with = GROUP_DEFAULT};
+
+	(void)state;
+	assert_true(group_sim_apart(&o, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_faults),
 		cmocka_unit_test(found_before),
+		cmocka_unit_test(write_after_lost_content),
 		cmocka_unit_test(F29_F37_F63_F64_F94_F95_F96_F97_weather),
 		cmocka_unit_test(F97_made_without_answer),
 		cmocka_unit_test(F85_two_collectors),
