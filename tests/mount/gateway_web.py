@@ -751,18 +751,11 @@ def slashes():
     s3.send("GET", "/slashed//b").expect(403)
     upload = s3.begin_upload("/slashed//big")
     assert s3("GET", "/slashed", query={"uploads": "", "prefix": "/big"}).all("UploadId") == [upload]
-    # A listing shows the keys as its prefix spells them.  As on S3, no key begins with the prefix "/".
-    s3("PUT", "/slashed/pub/d/e", b"data").expect(200)
-    assert s3.keys("/slashed", prefix="//pub/") == ["//pub/a", "//pub/d/e"]
-    assert s3.keys("/slashed", prefix="/pub/", **{"start-after": "/pub/a"}) == ["/pub/d/e"]
-    assert s3.keys("/slashed", prefix="/") == []
-    query = {"prefix": "/pub/", "delimiter": "/", "max-keys": 1}
-    page = s3("GET", "/slashed", query=query).expect(200)
-    assert page.all("Key") == ["/pub/a"] and page.all("Prefix") == ["/pub/"]
-    for marker in "/pub/a", *page.all("NextMarker"):
-        page = s3("GET", "/slashed", query={**query, "marker": marker}).expect(200)
-        assert not page.all("Key") and page.all("CommonPrefixes/{*}Prefix") == ["/pub/d/"]
-    s3("DELETE", "/slashed/pub/d/e").expect(204)
+    # Such a listing can neither show nor omit the keys.  As on S3, none begins with the prefix "/".
+    for query in {"list-type": 2}, {"delimiter": "/"}, {"versions": ""}:
+        for prefix in "/pub", "//pub/":
+            s3("GET", "/slashed", query={**query, "prefix": prefix}).expect(400, "InvalidArgument")
+    assert s3.keys("/slashed", prefix="/") == s3.keys("/slashed", prefix="/other") == []
     # A move between two spellings of a key would delete the only copy.
     upload = s3.begin_upload("/slashed/b")
     for target, source, status in ("/b", "b", 400), ("b", "/b", 400), ("/b", "//b", 400), ("/b", "/b", 200):

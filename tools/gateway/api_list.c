@@ -256,7 +256,7 @@ static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 {
 	struct api_call *c = p->call;
 	const struct listing_query q = {c->bucket.id,
-					bytes_text(p->prefix),
+					bytes_text(request_trim_key(p->prefix)),
 					bytes_text(p->delimiter),
 					bytes_text(p->after),
 					p->max,
@@ -296,6 +296,11 @@ static enum fault put_objects(struct page *p)
 	p->written = NULL;
 	free(written);
 	p->more &= p->max > 0;
+	/* Either answer would mislead a tool: that they are missing, or that it may delete them. */
+	if (!err && p->count && request_trim_key(p->prefix) != p->prefix) {
+		text_fini(&p->prefixes);
+		return FAULT_SLASH_PREFIX;
+	}
 	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 }
 

@@ -69,6 +69,7 @@
 	X(RANGE_AND_PART, 400, "InvalidRequest", "A request cannot have both Range and partNumber.") \
 	X(COPY_TO_SELF, 400, "InvalidRequest", "A copy of an object to itself must replace its metadata.") \
 	X(COPY_TO_ALIAS, 400, "InvalidRequest", "The two keys name the same object, because leading slashes are dropped.") \
+	X(SLASH_PREFIX, 400, "InvalidArgument", "Leading slashes are dropped from keys. List the prefix without them.") \
 	/* multipart uploads */ \
 	X(NO_UPLOAD, 404, "NoSuchUpload", "The upload does not exist. It may have been completed or aborted, or have expired.") \
 	X(PART, 400, "InvalidPart", "A part does not exist, or has another ETag or checksum.") \
