@@ -64,14 +64,26 @@ static enum vs_err VS_MUST_USE require_session(struct fs *fs, struct txn *t, str
 	return VS_ERR_LOST;
 }
 
+/* The usual open of a log makes no owner, and its appends merge at any time. */
+static bool creates_as_owner(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h && i->name == NAME_APPENDING; h = h->next)
+		if ((h->flags & VFS_OPEN_CREATED) && (h->flags & (VFS_OPEN_TRUNC | VFS_OPEN_EXCL)))
+			return true;
+	return i->name == NAME_PENDING;
+}
+
+static bool creator_has_expired(struct fs *fs, const struct inode *i)
+{
+	return creates_as_owner(i) && replica_knows_owners(fs->replica) &&
+	       i->expiries != replica_expiries(fs->replica);
+}
+
 /* While the record is pending, the end of the session removes or abandons it. */
 enum vs_err guard_check_creator(struct fs *fs, const struct inode *i, const struct object *o)
 {
-	const bool has_expired = i->name == NAME_PENDING && !o->session &&
-				 replica_knows_owners(fs->replica) &&
-				 i->expiries != replica_expiries(fs->replica);
-
-	return has_expired || object_is_abandoned(o) ? VS_ERR_LOST : VS_OK;
+	return object_is_abandoned(o) || (!o->session && creator_has_expired(fs, i)) ? VS_ERR_LOST
+										     : VS_OK;
 }
 
 void guard_check_locks(struct fs *fs, struct inode *i)
@@ -92,10 +104,10 @@ void guard_check_session(struct fs *fs, struct inode *i)
 
 	txn_init(&unused);
 	err = guard_txn_locks(fs, &unused, i);
-	if (!err && i->name == NAME_PENDING && !record_get(fs, i->id, &raw, &o))
+	if (!err && creates_as_owner(i) && !record_get(fs, i->id, &raw, &o))
 		err = guard_check_creator(fs, i, &o);
 	/* Without unsaved changes, the other handles have nothing to report. */
-	if (inode_draft(i) || i->name == NAME_PENDING || i->name == NAME_TEMPORARY)
+	if (inode_draft(i) || creates_as_owner(i) || i->name == NAME_TEMPORARY)
 		(void)!guard_unproposed(fs, i, NULL, err ? err : require_session(fs, &unused, i));
 	txn_fini(&unused);
 }
@@ -155,7 +167,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 	const struct draft *d = inode_draft(i);
 
 	/* The sweep removes what is stored of it. */
-	if (guard_is_new_version(i)) {
+	if (guard_is_new_version(i) || creator_has_expired(fs, i)) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			loss_move(h, LOSS_INCOMPLETE);
 		name_settle(&fs->table, i);

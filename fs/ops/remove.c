@@ -62,6 +62,9 @@ static void discard(struct fs *fs, struct inode *i, uint64_t stored_bytes)
 
 void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep)
 {
+	/* Under its other name, it still waits for the creator's commit. */
+	if (o->nlink && object_is_unfilled(o))
+		return;
 	/* Only a damaged link count lets a file lose its last name twice. */
 	if (o->nlink || i->name == NAME_UNLINKED || i->name == NAME_KEPT)
 		name_settle(&fs->table, i);

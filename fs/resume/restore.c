@@ -149,6 +149,11 @@ static bool is_pinned(const struct file *f, const struct ledger_file *reader)
 	return true;
 }
 
+static bool was_pending(const struct file *f)
+{
+	return f->v[0]->file.name == NAME_PENDING || f->v[0]->file.name == NAME_APPENDING;
+}
+
 /*
  * Whether this mount has created the file and not committed it.  Another mount's open makes the
  * name permanent, but leaves this one the owner (V16).
@@ -158,7 +163,7 @@ static enum vs_err VS_MUST_USE find_if_new(struct fs *fs, struct file *f)
 	const struct ledger_file *was = &f->v[0]->file;
 	enum vs_err err = f->o.session == fs->session ? VS_OK : VS_ERR_NOENT;
 
-	if (err && was->name == NAME_PENDING)
+	if (err && was_pending(f))
 		err = hold_find(fs, &(struct key){0}, KEY_LOCK_HOLDER, was->id | OBJECT_OWNER_BIT);
 	f->is_new = !err;
 	return err == VS_ERR_NOENT ? VS_OK : err;
@@ -274,6 +279,12 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		err = VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = open_handle(fs, f, f->v[n]);
+	/* The file still waits for its creator's commit, which the end of the session forbids. */
+	if (f->exists && !f->is_new && was_pending(f) && object_is_unfilled(&f->o)) {
+		f->unsaved = true;
+		f->sealed = f->empty = false;
+		f->logged = NULL;
+	}
 	if (!f->logged)
 		redo_end(&f->redo);
 	if (!err && f->exists)

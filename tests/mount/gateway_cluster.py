@@ -411,6 +411,32 @@ def abandoned_file():
         os.close(fd)
 
 
+def closed_shared_files():
+    """Whatever precedes it, a close that succeeds makes such a file an object."""
+    def restart():
+        command = ["veristore-admin", "-s", f"{TOP}/m4", "restart"]
+        assert helper.submit(subprocess.call, command).result() == 0
+
+    # A child of this process would close the files.
+    with concurrent.futures.ProcessPoolExecutor(1) as helper:
+        helper.submit(int).result()
+        for event in "unlink", "restart":
+            files = {}
+            for flags in 0, os.O_EXCL, os.O_EXCL | os.O_APPEND, os.O_TRUNC | os.O_APPEND:
+                for data in b"", b"row":
+                    path = f"/bucket/closed-{event}{flags}-{len(data)}"
+                    files[path] = os.open(f"{TOP}/m4{path}.tmp", os.O_WRONLY | os.O_CREAT | flags), data
+                    os.write(*files[path])
+                    os.link(f"{TOP}/m2{path}.tmp", f"{TOP}/m2{path}")
+                    if event == "unlink":
+                        os.unlink(f"{TOP}/m4{path}.tmp")
+            if event == "restart":
+                restart()
+            for path, (fd, data) in files.items():
+                os.close(fd)
+                assert s3[1]("GET", path).body == data, path
+
+
 def abandoned_shared_files():
     """A new file that another mount has renamed becomes no object when its writer's session ends."""
     status = subprocess.run(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"], capture_output=True)

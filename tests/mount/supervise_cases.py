@@ -657,8 +657,9 @@ def a_rename_has_one_winner():
 
 
 def an_expired_creator_repeats_nothing():
-    fd = os.open("new", os.O_RDWR | os.O_CREAT)
+    fd, idle = (os.open(name, os.O_RDWR | os.O_CREAT) for name in ("new", "idle"))
     os.write(fd, b"old")
+    os.rename(other("idle"), other("moved"))
     path = other("new")
     log = os.open(path, os.O_WRONLY | os.O_APPEND)
 
@@ -671,6 +672,7 @@ def an_expired_creator_repeats_nothing():
         os.fsync(log)
     os.close(log)
     fails(os.close, fd)
+    fails(os.close, idle)
     assert get(path) == b"synced"
 
 

@@ -211,7 +211,8 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 {
 	uint32_t flags = (mode != 'r' ? VFS_OPEN_WRITE : 0) | (mode == 'w' ? VFS_OPEN_TRUNC : 0) |
 			 (mode == 'a' ? VFS_OPEN_APPEND : 0) | (mode == 'x' ? VFS_OPEN_EXCL : 0) |
-			 (mode == 'd' ? VFS_OPEN_MAP : 0);
+			 (mode == 'd' ? VFS_OPEN_MAP : 0) |
+			 (mode == 'l' ? VFS_OPEN_APPEND | VFS_OPEN_EXCL : 0);
 	struct vfs_attr a;
 	bool keep_pages;
 	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
