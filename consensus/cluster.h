@@ -92,6 +92,7 @@ struct cluster_owner {
 	void (*kick)(void *arg); /* cluster_tend has something to do */
 	struct service_space space;
 	struct history_mark *mark; /* may be NULL */
+	_Atomic uint64_t *returns; /* counts the attempts to go on with an ended session */
 	/* See node_config. */
 	bool rebuilds;
 	void (*renew)(void *arg);

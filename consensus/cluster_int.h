@@ -85,10 +85,9 @@ struct cluster {
 	struct witness *witness;
 	struct service *service;
 	uint64_t session;
-	uint64_t declared_ns;     /* see cluster_feature_begin; 0: not yet */
-	_Atomic uint64_t returns; /* attempts to go on with a session that the others had ended */
-	atomic_bool entered;      /* this life is in the node's record */
-	atomic_bool expelled;     /* a peer refused this node for good; the reason is logged */
+	uint64_t declared_ns; /* see cluster_feature_begin; 0: not yet */
+	atomic_bool entered;  /* this life is in the node's record */
+	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	bool must_join;
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	uint64_t saved_share;            /* in DISK_SHARE_FILE */

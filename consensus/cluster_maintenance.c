@@ -388,7 +388,7 @@ uint64_t cluster_expiries(struct cluster *c)
 {
 	const bool has_ended = cluster_has_ended(c, c->session);
 
-	return atomic_load(&c->returns) + has_ended;
+	return atomic_load(c->owner.returns) + has_ended;
 }
 
 bool cluster_sessions_keep_up(struct cluster *c)
@@ -413,7 +413,7 @@ static enum vs_err enter_again(struct cluster *c)
 	struct txn t;
 	enum vs_err err;
 
-	atomic_fetch_add(&c->returns, 1);
+	atomic_fetch_add(c->owner.returns, 1);
 	ended_key(&k, c->session);
 	txn_init(&t);
 	txn_del(&t, &k);

@@ -30,6 +30,8 @@ struct local_replica {
 	struct cluster *cluster; /* NULL: a group of one */
 	struct tier *tier;
 
+	_Atomic uint64_t returns; /* for cluster_owner; it outlasts a new store */
+
 	replica_observer_fn observe;
 	void *observe_arg;
 	replica_recall_fn recall;

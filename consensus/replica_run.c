@@ -183,6 +183,7 @@ static enum vs_err begin_cluster(struct local_replica *r)
 				      .kick = kick,
 				      .space = {measure_space, measure_capacity, kick, r},
 				      .mark = r->config.mark,
+				      .returns = &r->returns,
 				      .renew = renew,
 				      .secure = secure_tier,
 				      .drain = r->config.users.drain ? drain : NULL,
