@@ -6,12 +6,14 @@
 #include <stdlib.h>
 
 #define DEFER_MS 100u
+#define STALL_MS 1000u /* far less than a session lasts without its mount */
 #define CREATES_MAX REPLICA_RESERVATIONS
 #define CHANGES_MAX 18u /* of one create: it fits the smallest tree cache */
 
 struct create {
 	struct create *next;
-	uint64_t dir, due_ms;
+	uint64_t dir, added_ms, due_ms;
+	uint64_t expiries; /* replica_expiries when it was added */
 
 	struct object_entry entry;
 	bool busy; /* being proposed: it does not change */
@@ -214,6 +216,21 @@ static bool is_stored(struct fs *fs, uint64_t id)
 	return !object_get(fs->keys, id, &raw, &o);
 }
 
+/*
+ * Another node may have stored the create from its reservation, and the file may have lost its name
+ * since.  Its record then stays for as long as this session.  VS_ERR_LOST: that has ended.
+ */
+static enum vs_err txn_if_unstored(struct fs *fs, const struct create *c, struct txn *t)
+{
+	const enum vs_err err =
+		fs_now_ms(fs) - c->added_ms > STALL_MS ? replica_barrier(fs->replica) : VS_OK;
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, c->entry.object);
+	txn_if_absent(t, &k);
+	return !err && c->expiries != replica_expiries(fs->replica) ? VS_ERR_LOST : err;
+}
+
 /* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
 static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
@@ -230,6 +247,8 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	txn_init(&t);
 	t.visible = true;
 	t.use_reserve = !with || with->use_reserve;
+	if (!err && c->reserved)
+		err = txn_if_unstored(fs, c, &t);
 	append(&t, &c->txn, c->entry.object, &record);
 	if (with) {
 		t.data = with->data;
@@ -334,7 +353,9 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 	c->entry = *e;
 	c->name_len = name.len;
 	memcpy(c->name, name.p, name.len);
-	c->due_ms = fs_now_ms(fs) + DEFER_MS * 3 / 4;
+	c->added_ms = fs_now_ms(fs);
+	c->due_ms = c->added_ms + DEFER_MS * 3 / 4;
+	c->expiries = replica_expiries(fs->replica);
 	txn_init(&c->txn);
 	append(&c->txn, t, e->object, &c->record);
 	added = !c->txn.bad && !object_decode(bytes_of(c->record.b, c->record.len), &o);
