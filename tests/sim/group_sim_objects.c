@@ -34,7 +34,10 @@ static uint32_t words_of(uint32_t content)
 
 static struct actor actor_of(const struct call *u)
 {
-	return (struct actor){.fs = u->fs, .call = u->c, .privileged = true};
+	struct actor a = {.fs = u->fs, .call = u->c, .privileged = true};
+
+	a.call.of_program = false; /* no kernel would take over a copy that is refused */
+	return a;
 }
 
 enum vs_err group_objects_begin(struct call *u)
