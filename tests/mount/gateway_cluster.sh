@@ -33,7 +33,7 @@ cases appends moves open_writers many_writers listed_writers shared_new_files ma
 cases abandoned_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h,supervise
-cases closed_shared_files silent_mapper
+cases silent_mapper closed_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"
 cases races buffered_writes linked_writers described_drafts growing_file leader_dies
 cl_kill "$leader"
