@@ -96,13 +96,17 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 {
 	struct object_raw raw;
 	struct object o;
+	enum vs_err err = VS_OK;
 
-	/* The creation of an object is not announced, so a missing one proves nothing. */
-	if (!replica_clustered(fs->replica) ||
-	    (id && cache_is_current(fs, id) && !record_get(fs, id, &raw, &o) &&
-	     !(o.flags & OBJECT_IN_RECOVERED)))
+	if (!replica_clustered(fs->replica))
 		return VS_OK;
-	return replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
+	/* The creation of an object is not announced, so a missing one proves nothing. */
+	if (!id || !cache_is_current(fs, id) || record_get(fs, id, &raw, &o) ||
+	    (o.flags & OBJECT_IN_RECOVERED))
+		err = replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
+	if (!err)
+		deferred_store_overdue(fs, id);
+	return err;
 }
 
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)

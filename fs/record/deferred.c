@@ -1,5 +1,7 @@
 #include "fs/record/deferred.h"
 
+#include "engine/object/object_owner.h"
+#include "engine/object/object_session.h"
 #include "fs/record/date.h"
 #include "fs/record/record_int.h"
 
@@ -139,16 +141,30 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
-/* The record as it was created, apart from its count of changes and its date. */
-static bool is_untouched(const struct create *c, struct object stored)
+/* Give *to what renames, links, locks and opens of other nodes change in a record. */
+static void copy_naming(struct object *to, const struct object *from)
 {
+	const uint32_t flags = OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_UNFILLED | OBJECT_MOVED;
+
+	to->flags = (to->flags & ~flags) | (from->flags & (flags | OBJECT_HAS_XATTR));
+	to->nlink = from->nlink;
+	to->session = from->session;
+	to->parent = from->parent;
+	to->ctime_ns = to->ctime_ns > from->ctime_ns ? to->ctime_ns : from->ctime_ns;
+}
+
+/* The record as it was created, apart from that, its count of changes and its date. */
+static bool is_untouched(const struct create *c, const struct object *stored)
+{
+	struct object expected = c->created;
 	struct object_raw a, b;
 
-	stored.change = c->created.change;
-	if (S_ISREG(stored.mode))
-		stored.entries = c->created.entries;
-	a.len = object_encode(&c->created, a.b);
-	b.len = object_encode(&stored, b.b);
+	copy_naming(&expected, stored);
+	expected.ctime_ns = stored->ctime_ns;
+	expected.change = stored->change;
+	expected.entries = stored->entries;
+	a.len = object_encode(&expected, a.b);
+	b.len = object_encode(stored, b.b);
 	return !bytes_cmp(bytes_of(a.b, a.len), bytes_of(b.b, b.len));
 }
 
@@ -164,7 +180,7 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 		err = object_get(fs->keys, c->entry.object, &raw, &stored);
 	if (err || own.change == c->created.change)
 		return err;
-	if (!is_untouched(c, stored))
+	if (!is_untouched(c, &stored))
 		return VS_ERR_LOST;
 	for (uint32_t n = 0; n < c->txn.effect_count; n++) {
 		const struct txn_effect *e = &c->txn.effects[n];
@@ -177,6 +193,7 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 		else
 			txn_del(t, &k);
 	}
+	copy_naming(&own, &stored);
 	own.change += stored.change;
 	date_content(fs, &own);
 	record_txn_put(t, c->entry.object, &own, &raw);
@@ -315,6 +332,36 @@ void deferred_store(struct fs *fs, uint64_t id)
 	mutex_lock(&d->mutex);
 	while ((c = find_idle(d, id, true)))
 		(void)propose(fs, d, c, NULL, &result);
+	mutex_unlock(&d->mutex);
+}
+
+static struct create *find_overdue(struct fs *fs, struct deferred *d, uint64_t id)
+	REQUIRES(d->mutex)
+{
+	const uint64_t now_ms = fs_now_ms(fs);
+	struct create *c = d->first;
+
+	while (c &&
+	       (now_ms <= c->added_ms + DEFER_MS || (id && c->dir != id && c->entry.object != id)))
+		c = c->next;
+	return c;
+}
+
+void deferred_store_overdue(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->records->deferred;
+	struct txn_result result;
+	struct create *c;
+
+	if (deferred_is_empty(fs))
+		return;
+	mutex_lock(&d->mutex);
+	while ((c = find_overdue(fs, d, id))) {
+		if (c->busy)
+			inode_wait_for(d->table, c->proposer, &d->done, &d->mutex);
+		else
+			(void)propose(fs, d, c, NULL, &result);
+	}
 	mutex_unlock(&d->mutex);
 }
 

@@ -57,7 +57,12 @@ enum vs_err VS_MUST_USE deferred_propose(struct fs *fs, const struct txn *t,
 					 struct txn_result *out);
 /* Store the create of file id, or those in directory id.  A failure shows at the file's commit. */
 void deferred_store(struct fs *fs, uint64_t id);
-/* Have the thread do that.  True: there is none. */
+/*
+ * The same, or with id 0 for all, but only if they are overdue.  After a stall, other nodes may
+ * have stored and changed such a file, so memory must not answer for it.
+ */
+void deferred_store_overdue(struct fs *fs, uint64_t id);
+/* Have the thread call deferred_store.  True: there is none. */
 bool deferred_store_soon(struct fs *fs, uint64_t id);
 
 #endif
