@@ -1,6 +1,5 @@
 #include "fs/record/deferred.h"
 
-#include "engine/object/object_owner.h"
 #include "engine/object/object_session.h"
 #include "fs/record/date.h"
 #include "fs/record/record_int.h"
@@ -141,62 +140,86 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
-/* Give *to what renames, links, locks and opens of other nodes change in a record. */
-static void copy_naming(struct object *to, const struct object *from)
+static bool has_content_of(const struct object *a, const struct object *b)
 {
-	const uint32_t flags = OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_UNFILLED | OBJECT_MOVED;
-
-	to->flags = (to->flags & ~flags) | (from->flags & (flags | OBJECT_HAS_XATTR));
-	to->nlink = from->nlink;
-	to->session = from->session;
-	to->parent = from->parent;
-	to->ctime_ns = to->ctime_ns > from->ctime_ns ? to->ctime_ns : from->ctime_ns;
+	return a->size == b->size && a->content == b->content && a->alloc_bytes == b->alloc_bytes &&
+	       !bytes_cmp(a->tail, b->tail);
 }
 
-/* The record as it was created, apart from that, its count of changes and its date. */
-static bool is_untouched(const struct create *c, const struct object *stored)
+/* Another node's change of a field is the later one, and stays. */
+static void merge_field(uint32_t *stored, uint32_t created, uint32_t own, bool *conflicts)
 {
-	struct object expected = c->created;
-	struct object_raw a, b;
-
-	copy_naming(&expected, stored);
-	expected.ctime_ns = stored->ctime_ns;
-	expected.change = stored->change;
-	expected.entries = stored->entries;
-	a.len = object_encode(&expected, a.b);
-	b.len = object_encode(stored, b.b);
-	return !bytes_cmp(bytes_of(a.b, a.len), bytes_of(b.b, b.len));
+	if (*stored == created)
+		*stored = own;
+	else if (own != created && own != *stored)
+		*conflicts = true;
 }
 
-/* Build the changes that followed a create which another node has stored from its reservation. */
-static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, struct txn *t)
+/* Add to the stored record *o what memory has changed since the create.  True: not all of it. */
+static bool merge_record(struct object *o, const struct object *created, const struct object *own)
 {
-	struct object stored, own;
+	const uint32_t changed = (own->flags ^ created->flags) & ~(uint32_t)OBJECT_INLINE;
+	bool conflicts = false;
+
+	merge_field(&o->mode, created->mode, own->mode, &conflicts);
+	merge_field(&o->uid, created->uid, own->uid, &conflicts);
+	merge_field(&o->gid, created->gid, own->gid, &conflicts);
+	o->flags = (o->flags & ~changed) | (own->flags & changed);
+	o->atime_ns = o->atime_ns == created->atime_ns ? own->atime_ns : o->atime_ns;
+	o->mtime_ns = o->mtime_ns == created->mtime_ns ? own->mtime_ns : o->mtime_ns;
+	o->ctime_ns = o->ctime_ns > own->ctime_ns ? o->ctime_ns : own->ctime_ns;
+	/* A draft that is based on the record in memory must not take this one for it (V10). */
+	o->change += own->change;
+	if (has_content_of(own, created) || !has_content_of(o, created))
+		return conflicts || !has_content_of(own, created);
+	o->flags = (o->flags & ~(uint32_t)OBJECT_INLINE) | (own->flags & OBJECT_INLINE);
+	o->size = own->size;
+	o->content = own->content;
+	o->alloc_bytes = own->alloc_bytes;
+	o->tail = own->tail;
+	return conflicts;
+}
+
+/*
+ * Build the changes that followed a create which another node has stored from its reservation.
+ * *conflicts: some are left out, because another node has changed the same.
+ */
+static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, struct txn *t,
+				     bool *conflicts)
+{
+	struct object o, own;
 	struct object_raw raw;
 	struct key k;
+	bool keeps_acl;
 	enum vs_err err = object_decode(bytes_of(c->record.b, c->record.len), &own);
 
 	if (!err)
-		err = object_get(fs->keys, c->entry.object, &raw, &stored);
+		err = object_get(fs->keys, c->entry.object, &raw, &o);
 	if (err || own.change == c->created.change)
 		return err;
-	if (!is_untouched(c, &stored))
+	if (o.flags & (OBJECT_ABANDONED | OBJECT_SUPERSEDED))
 		return VS_ERR_LOST;
+	/* The ACL and the mode belong together. */
+	keeps_acl = o.mode != c->created.mode;
+	if (keeps_acl)
+		own.flags = (own.flags & ~(uint32_t)OBJECT_HAS_ACL) |
+			    (c->created.flags & OBJECT_HAS_ACL);
+	*conflicts = merge_record(&o, &c->created, &own);
 	for (uint32_t n = 0; n < c->txn.effect_count; n++) {
 		const struct txn_effect *e = &c->txn.effects[n];
 
 		if (e->kind != TXN_XATTR_CHANGED && e->kind != TXN_ACL_CHANGED)
 			continue;
 		key_u64_name(&k, KEY_XATTR, e->object, e->name);
-		if (e->value.p)
+		if (e->kind == TXN_ACL_CHANGED && keeps_acl)
+			*conflicts = true;
+		else if (e->value.p)
 			txn_put(t, &k, e->value);
 		else
 			txn_del(t, &k);
 	}
-	copy_naming(&own, &stored);
-	own.change += stored.change;
-	date_content(fs, &own);
-	record_txn_put(t, c->entry.object, &own, &raw);
+	date_content(fs, &o);
+	record_txn_put(t, c->entry.object, &o, &raw);
 	return VS_OK;
 }
 
@@ -205,6 +228,7 @@ static void store_later_changes(struct fs *fs, const struct create *c)
 {
 	struct txn_result result;
 	uint32_t rounds = 0;
+	bool conflicts = false;
 	struct inode *i;
 	enum vs_err err;
 
@@ -213,11 +237,13 @@ static void store_later_changes(struct fs *fs, const struct create *c)
 
 		txn_init(&t);
 		t.visible = t.use_reserve = true;
-		err = txn_later_changes(fs, c, &t);
+		err = txn_later_changes(fs, c, &t, &conflicts);
 		if (!err && !txn_is_empty(&t))
 			err = replica_propose(fs->replica, &t, &result);
 		txn_fini(&t);
 	} while (record_retry(&err, &rounds));
+	if (!err && conflicts)
+		err = VS_ERR_LOST;
 	i = err && err != VS_ERR_NOENT ? inode_find(&fs->table, c->entry.object) : NULL;
 	if (i) {
 		record_note_error(fs, i, err);
