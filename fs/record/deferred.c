@@ -3,6 +3,7 @@
 #include "engine/object/object_session.h"
 #include "fs/record/date.h"
 #include "fs/record/record_int.h"
+#include "fs/state/ledger.h"
 
 #include <stdlib.h>
 
@@ -334,7 +335,9 @@ enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_resu
 	if (id) {
 		mutex_lock(&d->mutex);
 		c = find_idle(d, id, false);
-		if (c && attributes && c->txn.changes + t->changes <= CHANGES_MAX) {
+		/* Only the create is reserved, and a supervised program outlives this memory. */
+		if (c && attributes && !ledger_is_open() &&
+		    c->txn.changes + t->changes <= CHANGES_MAX) {
 			append(&c->txn, t, id, &c->record);
 			err = c->txn.bad;
 		} else if (c) {

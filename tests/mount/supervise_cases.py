@@ -492,6 +492,20 @@ def new_files_without_unsaved_data_stay():
     assert get(other("linked")) == BIG + b"more" and get(other("exclusive")) == b"more"
 
 
+def a_fresh_file_keeps_its_attributes():
+    for n in range(ROUNDS):
+        pid = status()["pid"]
+        put(f"before{n}", b"")  # so that the next create can wait in memory
+        fd = os.open(str(n), os.O_WRONLY | os.O_CREAT, 0o644)
+        os.fchown(fd, 4001, 4001)
+        os.fchmod(fd, 0o600)
+        crash(pid)
+        os.write(fd, b"secret")
+        os.close(fd)
+        stored = os.stat(other(str(n)))
+        assert (stored.st_uid, stored.st_mode & 0o777) == (4001, 0o600), stored
+
+
 def a_fresh_lock_file_stays():
     for n, flags in enumerate([os.O_EXCL, 0] * 2):
         pid, name = status()["pid"], f"lock{n}"
