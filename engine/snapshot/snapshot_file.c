@@ -1,5 +1,6 @@
 #include "engine/snapshot/snapshot_file.h"
 
+#include "engine/object/object_owner.h"
 #include "engine/store/snapshot_catalog.h"
 
 #include <sys/stat.h>
@@ -46,7 +47,9 @@ enum vs_err snapshot_file_get(struct keyspace *view, uint64_t id, struct snapsho
 		return err ? err : VS_ERR_NOENT;
 	if (out->o.tail.len > OBJECT_TARGET_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	if (!S_ISCHR(out->o.mode) && !S_ISBLK(out->o.mode))
+	if (S_ISREG(out->o.mode) && object_is_unfilled(&out->o))
+		out->o.saver = OBJECT_UNSAVED; /* so that a restored copy is no object either */
+	else if (!S_ISCHR(out->o.mode) && !S_ISBLK(out->o.mode))
 		out->o.rdev = 0;
 	out->id = id;
 	return VS_OK;

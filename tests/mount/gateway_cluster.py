@@ -458,6 +458,9 @@ def abandoned_shared_files():
         s3[1]("GET", path).expect(404)
     assert s3[1].keys("/bucket", prefix="half") == []
     appended, removed, replaced = files
+    for command in ("create", "half"), ("restore", "half", removed), ("delete", "half"):
+        subprocess.run(["veristore-admin", "-s", f"{TOP}/d1", "snapshot", *command], check=True)
+    s3[1]("GET", removed).expect(404)
     with open(f"{TOP}/m2{appended}", "ab") as f:
         f.write(b"row")
     assert s3[1]("GET", appended).expect(200).body == b"row"
