@@ -224,13 +224,27 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 	return VS_OK;
 }
 
-/* If the changes cannot be stored, the file's next close or fsync reports it. */
+/* The file's next close or fsync reports that its changes in memory were not stored. */
+static void report_changes(struct fs *fs, const struct create *c, enum vs_err err)
+{
+	struct object own;
+	struct inode *i;
+
+	if (!object_decode(bytes_of(c->record.b, c->record.len), &own) &&
+	    own.change == c->created.change)
+		return;
+	i = inode_find(&fs->table, c->entry.object);
+	if (i) {
+		record_note_error(fs, i, err);
+		inode_put(&fs->table, i);
+	}
+}
+
 static void store_later_changes(struct fs *fs, const struct create *c)
 {
 	struct txn_result result;
 	uint32_t rounds = 0;
 	bool conflicts = false;
-	struct inode *i;
 	enum vs_err err;
 
 	do {
@@ -245,11 +259,8 @@ static void store_later_changes(struct fs *fs, const struct create *c)
 	} while (record_retry(&err, &rounds));
 	if (!err && conflicts)
 		err = VS_ERR_LOST;
-	i = err && err != VS_ERR_NOENT ? inode_find(&fs->table, c->entry.object) : NULL;
-	if (i) {
-		record_note_error(fs, i, err);
-		inode_put(&fs->table, i);
-	}
+	if (err && err != VS_ERR_NOENT)
+		report_changes(fs, c, err);
 }
 
 static bool is_stored(struct fs *fs, uint64_t id)
@@ -305,6 +316,8 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	txn_fini(&t);
 	if (err == VS_ERR_COND && !with && c->reserved)
 		store_later_changes(fs, c);
+	else if (err && !with && c->reserved)
+		report_changes(fs, c, VS_ERR_LOST); /* the reservation may still store the create */
 	/* It is tried again only when it is certain not to have happened (V11). */
 	ends = !with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
 			 err != VS_ERR_NOMEM);
