@@ -316,11 +316,11 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	txn_fini(&t);
 	if (err == VS_ERR_COND && !with && c->reserved)
 		store_later_changes(fs, c);
-	else if (err && !with && c->reserved)
-		report_changes(fs, c, VS_ERR_LOST); /* the reservation may still store the create */
 	/* It is tried again only when it is certain not to have happened (V11). */
 	ends = !with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
 			 err != VS_ERR_NOMEM);
+	if (err && err != VS_ERR_COND && ends && c->reserved)
+		report_changes(fs, c, VS_ERR_LOST); /* the reservation may still store the create */
 	/* A revocation could otherwise store it long after the name was seen to be free. */
 	abandons =
 		err && err != VS_ERR_COND && ends && c->reserved && !is_stored(fs, c->entry.object);
