@@ -111,16 +111,11 @@ static bool has_reservations(struct cluster *c)
 	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_RESERVATIONS;
 }
 
-bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
+bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
 		     const struct txn *t)
 {
-	struct roster r;
-	const struct roster_holder *h = has_reservations(c) && !roster_load(c->store, &r)
-						? roster_find(&r, c->cfg.id)
-						: NULL;
-
-	return h && h->joined <= epoch &&
-	       witness_reserve(c->witness, LEASE_SELF, h->joined, slot, object, t);
+	return has_reservations(c) &&
+	       witness_reserve(c->witness, LEASE_SELF, lease, slot, object, t);
 }
 
 static bool has_create(void *arg, const struct roster *r, uint64_t party, uint64_t dir)

@@ -154,7 +154,7 @@ enum vs_err VS_MUST_USE cluster_each_session(struct cluster *c, struct keyspace 
 /* NULL while the node is joining. */
 struct service *cluster_service(struct cluster *c);
 /* witness_reserve, if this node still has the lease that it had in that epoch. */
-bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
+bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
 		     const struct txn *t);
 uint64_t cluster_session(const struct cluster *c);
 /* Whether that session is in the record of this node. */

@@ -197,10 +197,10 @@ enum vs_err replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epo
 	return r->ops->lease_announce(r, id, epoch);
 }
 
-bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+bool replica_lease_reserve(struct replica *r, const struct replica_reservation *what,
 			   const struct txn *t)
 {
-	return r->ops->lease_reserve(r, epoch, slot, object, t);
+	return r->ops->lease_reserve(r, what, t);
 }
 
 void replica_lease_abandon(struct replica *r)

@@ -168,6 +168,8 @@ struct replica_cover {
 	bool names;        /* they see at least every loss of one of its names */
 	uint64_t until_ms; /* until then (replica_mono_ns), a recall precedes any further change */
 	uint64_t epoch;
+	/* While it stays the same, nobody else has stored a reservation in this directory; or 0. */
+	uint64_t lease;
 };
 /* Does not block; counts as a use of the lease. */
 struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
@@ -180,13 +182,19 @@ enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, uint64_t id,
 /* Recall an object from the other nodes ahead of a change.  It stays so during *epoch. */
 enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
 
-/*
- * Have a majority keep t, which creates the object, in memory.  If the lease that this node had in
- * that epoch is revoked, another node proposes t before any other change.  A slot can be used again
- * when the outcome is known.  False: propose t instead.
- */
 #define REPLICA_RESERVATIONS 128u
-bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+struct replica_reservation {
+	uint64_t lease; /* replica_cover.lease of the directory */
+	uint64_t object;
+	uint32_t slot; /* another object can have it when the outcome is known */
+	bool replaces; /* an earlier reservation of the object, in the same slot */
+};
+/*
+ * Have a majority keep t, which creates the object, in memory.  If that lease is revoked, another
+ * node proposes t before any other change.  False: propose t instead; some may keep it all the
+ * same.
+ */
+bool replica_lease_reserve(struct replica *r, const struct replica_reservation *what,
 			   const struct txn *t);
 /*
  * A reserved transaction was given up.  Whether it takes effect is settled before the next

@@ -386,7 +386,7 @@ static struct replica_cover local_lease_covers(struct replica *replica, uint64_t
 	struct local_replica *r = local_replica_of(replica);
 	struct lease_cover c = lease_covers(cluster_lease(r->cluster), LEASE_SELF, id);
 
-	return (struct replica_cover){c.object, c.names, c.until_ms, c.epoch};
+	return (struct replica_cover){c.object, c.names, c.until_ms, c.epoch, c.joined};
 }
 
 static enum vs_err local_lease_barrier(struct replica *replica, uint64_t id,
@@ -405,12 +405,12 @@ static enum vs_err local_lease_announce(struct replica *replica, uint64_t id, ui
 	return lease_announce(cluster_lease(r->cluster), LEASE_SELF, id, epoch);
 }
 
-static bool local_lease_reserve(struct replica *replica, uint64_t epoch, uint32_t slot,
-				uint64_t object, const struct txn *t)
+static bool local_lease_reserve(struct replica *replica, const struct replica_reservation *what,
+				const struct txn *t)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	return cluster_reserve(r->cluster, epoch, slot, object, t);
+	return cluster_reserve(r->cluster, what->lease, what->slot, what->object, t);
 }
 
 static void local_lease_abandon(struct replica *replica)

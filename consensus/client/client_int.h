@@ -191,7 +191,7 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id);
 enum vs_err VS_MUST_USE sublease_barrier(struct replica *r, uint64_t id,
 					 const struct vs_cancel *cancel);
 enum vs_err VS_MUST_USE sublease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
-bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+bool sublease_reserve(struct replica *r, const struct replica_reservation *what,
 		      const struct txn *t);
 void sublease_abandon(struct replica *r);
 /* Recall the changes from this mount, and leave them uncovered until sublease_end_change. */

@@ -75,6 +75,7 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 			cover.object = g->cover & WIRE_COVER_OBJECT;
 			cover.names = g->cover & WIRE_COVER_NAMES;
 			cover.epoch = g->epoch;
+			cover.lease = cover.object ? g->epoch : 0;
 		}
 		if (!cover.object)
 			want(c, id);
@@ -282,7 +283,7 @@ static uint64_t directory_of(const struct txn *t)
 }
 
 /* The member chooses the slot. */
-bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+bool sublease_reserve(struct replica *r, const struct replica_reservation *what,
 		      const struct txn *t)
 {
 	struct client *c = client_of(r);
@@ -293,16 +294,17 @@ bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t
 			    .once = true};
 	enum vs_err err;
 
-	(void)slot;
 	mutex_lock(&c->mutex);
 	/* A member cannot count itself, so it needs two others. */
-	if (!t->bad && membership_voters(&c->status.members) > 2 && find_unbroken(c, dir, epoch))
+	if (!t->bad && membership_voters(&c->status.members) > 2 &&
+	    find_unbroken(c, dir, what->lease) &&
+	    (!what->replaces || c->attachment.version > WIRE_VERSION_OLDEST))
 		call.lease = c->lease.id;
 	mutex_unlock(&c->mutex);
 	if (!call.lease)
 		return false;
 	put_le64(head, dir);
-	put_le64(head + 8, object);
+	put_le64(head + 8, what->object);
 	err = client_call(c, &call);
 	free(call.reply);
 	return !err;

@@ -63,7 +63,10 @@ void lease_free(struct lease *l);
 
 /* --- writers --- */
 
-/* node_propose, after announcing what t changes. */
+/*
+ * node_propose, after announcing what t changes.  VS_ERR_LOST: t->lease has ended, and this node
+ * has applied what became of its reservations.
+ */
 enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 				      struct txn_result *out);
 /* Announce an object ahead of a change.  *epoch: the one in which it is announced. */

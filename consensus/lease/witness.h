@@ -49,7 +49,8 @@ void witness_free(struct witness *w);
 
 /*
  * Reserve t, which creates the object, under this node's lease `joined`.  It replaces the earlier
- * reservation in that slot, whose outcome must be known.  False: no majority keeps it.
+ * reservation in that slot, which is of the same object or has a known outcome.
+ * False: no majority keeps it.
  */
 bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_t slot,
 		     uint64_t object, const struct txn *t);

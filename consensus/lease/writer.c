@@ -331,6 +331,20 @@ static void ask_for_time(struct lease *l, const struct roster *r, uint64_t took_
 						 0, &(struct iovec){body, sizeof body}, 1);
 }
 
+/* VS_ERR_LOST: this node's lease `joined` has ended, and its reservations are settled. */
+static enum vs_err require_lease(struct lease *l, const struct roster *r, uint64_t joined)
+{
+	const struct roster_holder *h = roster_find(r, l->cfg.id);
+	enum vs_err err;
+
+	if (!h || h->joined != joined)
+		return VS_ERR_LOST;
+	if (!h->revoked)
+		return VS_OK;
+	err = lease_remove_revoked(l);
+	return err ? err : VS_ERR_CHANGED;
+}
+
 /* One attempt.  VS_ERR_CHANGED: the epoch of *r has ended. */
 static enum vs_err announce_and_propose(struct lease *l, const struct lease_changes *c,
 					const struct txn *t, const uint8_t *table, struct roster *r,
@@ -339,6 +353,8 @@ static enum vs_err announce_and_propose(struct lease *l, const struct lease_chan
 	const uint64_t began_ms = lease_now(l);
 	enum vs_err err = announce(l, c->v, c->count, r);
 
+	if (!err && t->lease)
+		err = require_lease(l, r, t->lease);
 	if (!err)
 		err = recall_locally(l, t->party, t->visible, c->v, c->count, r->epoch);
 	if (!err)

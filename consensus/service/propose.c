@@ -1,4 +1,4 @@
-/* propose: a client's transactions, and its reservations of exclusive creates (witness.h). */
+/* propose: a client's transactions, and its reservations of creates (witness.h). */
 #include "consensus/service/permit.h"
 #include "consensus/service/service_int.h"
 #include "engine/store/chunk_record.h"
@@ -149,18 +149,23 @@ static bool find_free_slot(const struct service *s, uint32_t *slot)
 
 /*
  * List r if the client has had the directory to itself all along, and the object has not been
- * created since `mark`.  Returns the lease that it is under, or 0.
+ * created since `mark`.  It takes the place of an earlier one.  Returns its lease, or 0.
  */
 static uint64_t list(struct connection *c, struct reservation *r, uint64_t lease, uint64_t mark)
 {
 	struct service *s = c->service;
 	const struct lease_cover cover = lease_covers(s->cfg.lease, c->party, r->dir);
 	const uint8_t *flags = watch_find(c, r->dir);
+	struct reservation *earlier = find(s, c, r->object);
 
 	if (c->closed || !flags || !(*flags & WATCH_OBJECT) || !cover.object ||
 	    cover.joined != lease || watch_changed_since(s, r->object, mark) ||
-	    !find_free_slot(s, &r->slot))
+	    (earlier ? earlier->connection != c : !find_free_slot(s, &r->slot)))
 		return 0;
+	if (earlier) {
+		r->slot = earlier->slot;
+		unlist(s, earlier);
+	}
 	r->next = s->reservations;
 	s->reservations = r;
 	return lease;
@@ -175,7 +180,7 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 	struct key k;
 	uint32_t slot;
 	uint64_t mark;
-	bool is_new;
+	bool is_new, replaces;
 
 	if (!r)
 		return VS_ERR_NOMEM;
@@ -189,6 +194,7 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 	key_u64(&k, KEY_OBJECT, object);
 	is_new = keyspace_find(s->keys, &k, &pair) == VS_ERR_NOENT;
 	mutex_lock(&s->mutex);
+	replaces = find(s, c, object);
 	lease = is_new ? list(c, r, lease, mark) : 0;
 	slot = r->slot;
 	mutex_unlock(&s->mutex);
@@ -199,7 +205,7 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 	if (witness_reserve(s->cfg.witness, c->party, lease, WITNESS_OWN_SLOTS + slot, object, t))
 		return VS_OK;
 	mutex_lock(&s->mutex);
-	r = find(s, c, object);
+	r = replaces ? NULL : find(s, c, object); /* the create itself was acknowledged */
 	if (r)
 		unlist(s, r);
 	mutex_unlock(&s->mutex);

@@ -14,7 +14,10 @@
 #include "engine/store/keys.h"
 
 #define WIRE_VERSION 2u
-/* It lacks positions, WIRE_PULSE, haste, and the requests from WIRE_NAMESAKES on. */
+/*
+ * It lacks positions, WIRE_PULSE, haste, the requests from WIRE_NAMESAKES on, and a second
+ * WIRE_RESERVE of one object, which replaces the first.
+ */
 #define WIRE_VERSION_OLDEST 1u
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */

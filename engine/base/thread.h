@@ -25,6 +25,8 @@
 #define REQUIRES(m) TSA(requires_capability(m))
 #define REQUIRES_RD(m) TSA(requires_shared_capability(m))
 #define EXCLUDES(m) TSA(locks_excluded(m))
+#define ACQUIRES_LOCK(m) TSA(acquire_capability(m))
+#define RELEASES_LOCK(m) TSA(release_capability(m))
 #define NO_TSA TSA(no_thread_safety_analysis)
 
 struct TSA(capability("mutex")) mutex {

@@ -108,7 +108,7 @@ void txn_reset(struct txn *t)
 	t->bad = VS_OK;
 	t->data = bytes_of(NULL, 0);
 	t->table = NULL;
-	t->party = t->incarnation = 0;
+	t->party = t->incarnation = t->lease = 0;
 	t->use_reserve = false;
 	t->lazy = false;
 	t->visible = false;

@@ -108,6 +108,7 @@ struct txn {
 	const uint8_t *table; /* the checksums of data, if the proposer has them; borrowed */
 	uint64_t party;       /* on whose behalf a member proposes it (lease.h); 0: its own */
 	uint64_t incarnation; /* it is valid only in that one (replica.h); 0: in any */
+	uint64_t lease;       /* likewise, on a member, for its read lease (lease.h) */
 	bool use_reserve;     /* it frees space, or stores accepted writes: may use the reserve */
 	bool lazy;            /* promises nothing yet: need not be in the kernel when answered */
 	bool visible;         /* readers on the proposing node already see its effects */

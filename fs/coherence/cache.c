@@ -105,7 +105,7 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	    (o.flags & OBJECT_IN_RECOVERED))
 		err = replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
 	if (!err)
-		deferred_store_overdue(fs, id);
+		deferred_store_outdated(fs, id);
 	return err;
 }
 

@@ -90,8 +90,7 @@ enum vs_err pending_remove(struct fs *fs, uint64_t id)
 	size_t len = 0;
 	enum vs_err err;
 
-	if (deferred_cancel(fs, id))
-		return VS_OK;
+	deferred_store(fs, id); /* only that ends its reservation */
 	key_u64_u64(&k, KEY_PENDING, fs->session, id);
 	update_begin(&u, fs, NULL, NULL);
 	do {

@@ -9,6 +9,7 @@
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
+#include "fs/record/deferred.h"
 #include "fs/state/ledger.h"
 
 enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
@@ -173,13 +174,21 @@ static bool keeps_owner(const struct vfs_setattr *s, const struct object *o)
 	       (!(s->set & VFS_SET_GID) || s->gid == o->gid);
 }
 
+/* Whether the draft's commit will store all that differs between the two records. */
+static bool changes_only_draft(const struct inode *i, const struct object *was,
+			       const struct object *o)
+{
+	const struct draft *d = inode_draft(i);
+
+	return d && d->changed && o->mode == was->mode && o->uid == was->uid && o->gid == was->gid;
+}
+
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					 const struct vfs_setattr *s, struct txn *t)
 {
 	bool changes = !chowns(s) || !cache_is_current(fs, i->id);
 	struct object_raw raw;
 	struct object was, o;
-	int64_t mtime_ns;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
 	if (err)
@@ -206,9 +215,11 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		return VS_OK;
 	if (S_ISDIR(o.mode))
 		cache_note_setattr(fs, i->id);
-	mtime_ns = o.mtime_ns;
 	set_times(fs, inode_draft(i), s, &o);
-	err = metadata_txn_touch(fs, t, i, &o, mtime_ns);
+	if (txn_is_empty(t) && changes_only_draft(i, &was, &o) && !lock_require(fs, NULL, i->id) &&
+	    deferred_set_times(fs, i->id, &o))
+		return VS_OK;
+	err = metadata_txn_touch(fs, t, i, &o, was.mtime_ns);
 	record_txn_put(t, i->id, &o, &raw);
 	return err;
 }

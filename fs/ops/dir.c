@@ -339,8 +339,7 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len && !ledger_is_open();
 		if (!err && epoch && c->of_program)
 			err = lock_require(fs, &u.txn, 0);
-		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn)) {
-			err = deferred_reserve(fs, epoch, e.object, &u.txn);
+		if (!err && deferred_create(fs, epoch, m->dir, m->name, &e, &u.txn, &err)) {
 			txn_reset(&u.txn);
 			epoch = 0;
 		}

@@ -1,28 +1,24 @@
 #include "fs/record/deferred.h"
 
-#include "engine/object/object_session.h"
-#include "fs/record/date.h"
 #include "fs/record/record_int.h"
 #include "fs/state/ledger.h"
 
 #include <stdlib.h>
 
 #define DEFER_MS 100u
-#define STALL_MS 1000u /* far less than a session lasts without its mount */
 #define CREATES_MAX REPLICA_RESERVATIONS
 #define CHANGES_MAX 18u /* of one create: it fits the smallest tree cache */
 
 struct create {
 	struct create *next;
-	uint64_t dir, added_ms, due_ms;
-	uint64_t expiries; /* replica_expiries when it was added */
-
+	uint64_t dir, due_ms;
+	int64_t created_ns;
+	uint64_t incarnation, expiries; /* of the session, when it was added */
 	struct object_entry entry;
-	bool busy; /* being proposed: it does not change */
+	bool busy; /* being reserved or proposed: it does not change */
 	pthread_t proposer;
-	bool reserved;
-	uint32_t slot;         /* of the reservation */
-	struct object created; /* the first record */
+	struct replica_reservation reservation;
+	uint64_t reserved_change; /* of the latest record that a majority has */
 	struct object_raw record;
 	struct txn txn; /* everything but the record */
 	size_t name_len;
@@ -141,149 +137,97 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
-static bool has_content_of(const struct object *a, const struct object *b)
+/* The record comes from object_encode, and so is well-formed. */
+static struct object decode(struct bytes record)
 {
-	return a->size == b->size && a->content == b->content && a->alloc_bytes == b->alloc_bytes &&
-	       !bytes_cmp(a->tail, b->tail);
-}
-
-/* Another node's change of a field is the later one, and stays. */
-static void merge_field(uint32_t *stored, uint32_t created, uint32_t own, bool *conflicts)
-{
-	if (*stored == created)
-		*stored = own;
-	else if (own != created && own != *stored)
-		*conflicts = true;
-}
-
-/* Add to the stored record *o what memory has changed since the create.  True: not all of it. */
-static bool merge_record(struct object *o, const struct object *created, const struct object *own)
-{
-	const uint32_t changed = (own->flags ^ created->flags) & ~(uint32_t)OBJECT_INLINE;
-	bool conflicts = false;
-
-	merge_field(&o->mode, created->mode, own->mode, &conflicts);
-	merge_field(&o->uid, created->uid, own->uid, &conflicts);
-	merge_field(&o->gid, created->gid, own->gid, &conflicts);
-	o->flags = (o->flags & ~changed) | (own->flags & changed);
-	o->atime_ns = o->atime_ns == created->atime_ns ? own->atime_ns : o->atime_ns;
-	o->mtime_ns = o->mtime_ns == created->mtime_ns ? own->mtime_ns : o->mtime_ns;
-	o->ctime_ns = o->ctime_ns > own->ctime_ns ? o->ctime_ns : own->ctime_ns;
-	/* A draft that is based on the record in memory must not take this one for it (V10). */
-	o->change += own->change;
-	if (has_content_of(own, created) || !has_content_of(o, created))
-		return conflicts || !has_content_of(own, created);
-	o->flags = (o->flags & ~(uint32_t)OBJECT_INLINE) | (own->flags & OBJECT_INLINE);
-	o->size = own->size;
-	o->content = own->content;
-	o->alloc_bytes = own->alloc_bytes;
-	o->tail = own->tail;
-	return conflicts;
-}
-
-/*
- * Build the changes that followed a create which another node has stored from its reservation.
- * *conflicts: some are left out, because another node has changed the same.
- */
-static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, struct txn *t,
-				     bool *conflicts)
-{
-	struct object o, own;
-	struct object_raw raw;
-	struct key k;
-	bool keeps_acl;
-	enum vs_err err = object_decode(bytes_of(c->record.b, c->record.len), &own);
-
-	if (!err)
-		err = object_get(fs->keys, c->entry.object, &raw, &o);
-	if (err || own.change == c->created.change)
-		return err;
-	if (o.flags & (OBJECT_ABANDONED | OBJECT_SUPERSEDED))
-		return VS_ERR_LOST;
-	/* The ACL and the mode belong together. */
-	keeps_acl = o.mode != c->created.mode;
-	if (keeps_acl)
-		own.flags = (own.flags & ~(uint32_t)OBJECT_HAS_ACL) |
-			    (c->created.flags & OBJECT_HAS_ACL);
-	*conflicts = merge_record(&o, &c->created, &own);
-	for (uint32_t n = 0; n < c->txn.effect_count; n++) {
-		const struct txn_effect *e = &c->txn.effects[n];
-
-		if (e->kind != TXN_XATTR_CHANGED && e->kind != TXN_ACL_CHANGED)
-			continue;
-		key_u64_name(&k, KEY_XATTR, e->object, e->name);
-		if (e->kind == TXN_ACL_CHANGED && keeps_acl)
-			*conflicts = true;
-		else if (e->value.p)
-			txn_put(t, &k, e->value);
-		else
-			txn_del(t, &k);
-	}
-	date_content(fs, &o);
-	record_txn_put(t, c->entry.object, &o, &raw);
-	return VS_OK;
-}
-
-/* The file's next close or fsync reports that its changes in memory were not stored. */
-static void report_changes(struct fs *fs, const struct create *c, enum vs_err err)
-{
-	struct object own;
-	struct inode *i;
-
-	if (!object_decode(bytes_of(c->record.b, c->record.len), &own) &&
-	    own.change == c->created.change)
-		return;
-	i = inode_find(&fs->table, c->entry.object);
-	if (i) {
-		record_note_error(fs, i, err);
-		inode_put(&fs->table, i);
-	}
-}
-
-static void store_later_changes(struct fs *fs, const struct create *c)
-{
-	struct txn_result result;
-	uint32_t rounds = 0;
-	bool conflicts = false;
-	enum vs_err err;
-
-	do {
-		struct txn t;
-
-		txn_init(&t);
-		t.visible = t.use_reserve = true;
-		err = txn_later_changes(fs, c, &t, &conflicts);
-		if (!err && !txn_is_empty(&t))
-			err = replica_propose(fs->replica, &t, &result);
-		txn_fini(&t);
-	} while (record_retry(&err, &rounds));
-	if (!err && conflicts)
-		err = VS_ERR_LOST;
-	if (err && err != VS_ERR_NOENT)
-		report_changes(fs, c, err);
-}
-
-static bool is_stored(struct fs *fs, uint64_t id)
-{
-	struct object_raw raw;
 	struct object o;
+	const enum vs_err err = object_decode(record, &o);
 
-	return !object_get(fs->keys, id, &raw, &o);
+	vs_assert(!err);
+	return o;
 }
 
-/*
- * Another node may have stored the create from its reservation, and the file may have lost its name
- * since.  Its record then stays for as long as this session.  VS_ERR_LOST: that has ended.
- */
-static enum vs_err txn_if_unstored(struct fs *fs, const struct create *c, struct txn *t)
+static struct object record_of(const struct create *c)
 {
-	const enum vs_err err =
-		fs_now_ms(fs) - c->added_ms > STALL_MS ? replica_barrier(fs->replica) : VS_OK;
+	return decode(bytes_of(c->record.b, c->record.len));
+}
+
+/* Build the create with that record, followed by `with` unless that is NULL. */
+static void build(struct txn *t, const struct create *c, struct object_raw *record,
+		  const struct txn *with)
+{
 	struct key k;
 
 	key_u64(&k, KEY_OBJECT, c->entry.object);
+	txn_init(t);
 	txn_if_absent(t, &k);
-	return !err && c->expiries != replica_expiries(fs->replica) ? VS_ERR_LOST : err;
+	txn_append(t, &c->txn, NULL);
+	if (with) {
+		t->data = with->data;
+		append(t, with, c->entry.object, record);
+	}
+	txn_put(t, &k, bytes_of(record->b, record->len));
+	if (c->txn.bad)
+		t->bad = c->txn.bad;
+}
+
+static void begin_work(struct deferred *d, struct create *c) RELEASES_LOCK(d->mutex)
+{
+	vs_assert(!c->busy);
+	c->busy = true;
+	c->proposer = pthread_self();
+	mutex_unlock(&d->mutex);
+}
+
+static void end_work(struct deferred *d, struct create *c) ACQUIRES_LOCK(d->mutex)
+{
+	mutex_lock(&d->mutex);
+	c->busy = false;
+	cond_broadcast(&d->done);
+}
+
+/* --- storing --- */
+
+/*
+ * Another node stores the create when its lease ends, and may then remove the file.  The record
+ * stays for as long as this session, so its absence proves nothing after that: VS_ERR_LOST.
+ */
+static enum vs_err VS_MUST_USE propose_once(struct fs *fs, const struct create *c, struct txn *t,
+					    struct txn_result *out)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	t->lease = c->reservation.lease;
+	t->incarnation = c->incarnation;
+	err = replica_propose(fs->replica, t, out);
+	if (err != VS_ERR_LOST)
+		return err;
+	err = object_get(fs->keys, c->entry.object, &raw, &o);
+	if (c->expiries != replica_expiries(fs->replica))
+		return VS_ERR_LOST;
+	if (err != VS_ERR_NOENT)
+		return err ? err : VS_ERR_COND;
+	t->lease = 0; /* it has ended without storing the create */
+	return replica_propose(fs->replica, t, out);
+}
+
+/* Whether the create is stored.  Restarts may have left only an earlier reservation of it. */
+static bool check_stored(struct fs *fs, const struct create *c)
+{
+	struct object_raw raw;
+	struct object o;
+	struct inode *i;
+
+	if (object_get(fs->keys, c->entry.object, &raw, &o))
+		return false;
+	i = o.change < c->reserved_change ? inode_find(&fs->table, c->entry.object) : NULL;
+	if (i) {
+		record_note_error(fs, i, VS_ERR_LOST);
+		inode_put(&fs->table, i);
+	}
+	return true;
 }
 
 /* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
@@ -291,76 +235,29 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
 {
 	struct object_raw record = c->record;
-	enum vs_err err = c->txn.bad;
 	bool ends, abandons;
-	struct key k;
 	struct txn t;
+	enum vs_err err;
 
-	c->busy = true;
-	c->proposer = pthread_self();
-	mutex_unlock(&d->mutex);
-	txn_init(&t);
+	begin_work(d, c);
+	build(&t, c, &record, with);
 	t.visible = true;
 	t.use_reserve = !with || with->use_reserve;
-	if (!err && c->reserved)
-		err = txn_if_unstored(fs, c, &t);
-	append(&t, &c->txn, c->entry.object, &record);
-	if (with) {
-		t.data = with->data;
-		append(&t, with, c->entry.object, &record);
-	}
-	key_u64(&k, KEY_OBJECT, c->entry.object);
-	txn_put(&t, &k, bytes_of(record.b, record.len));
-	if (!err)
-		err = replica_propose(fs->replica, &t, out);
+	err = propose_once(fs, c, &t, out);
 	txn_fini(&t);
-	if (err == VS_ERR_COND && !with && c->reserved)
-		store_later_changes(fs, c);
 	/* It is tried again only when it is certain not to have happened (V11). */
 	ends = !with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
 			 err != VS_ERR_NOMEM);
-	if (err && err != VS_ERR_COND && ends && c->reserved)
-		report_changes(fs, c, VS_ERR_LOST); /* the reservation may still store the create */
 	/* A revocation could otherwise store it long after the name was seen to be free. */
-	abandons =
-		err && err != VS_ERR_COND && ends && c->reserved && !is_stored(fs, c->entry.object);
+	abandons = err && ends && !check_stored(fs, c) && err != VS_ERR_COND;
 	if (abandons)
 		replica_lease_abandon(fs->replica);
 	d->stored(fs, c->dir);
-	mutex_lock(&d->mutex);
-	c->busy = false;
+	end_work(d, c);
 	d->unanswered += abandons || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
 	if (ends)
 		forget(d, c);
-	cond_broadcast(&d->done);
 	return err;
-}
-
-/* The proposer has claimed the file, so t was built on the present record. */
-enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_result *out)
-{
-	struct deferred *d = fs->records->deferred;
-	bool attributes = false;
-	uint64_t id = deferred_is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
-	enum vs_err err = VS_ERR_COND;
-	struct create *c;
-
-	if (id) {
-		mutex_lock(&d->mutex);
-		c = find_idle(d, id, false);
-		/* Only the create is reserved, and a supervised program outlives this memory. */
-		if (c && attributes && !ledger_is_open() &&
-		    c->txn.changes + t->changes <= CHANGES_MAX) {
-			append(&c->txn, t, id, &c->record);
-			err = c->txn.bad;
-		} else if (c) {
-			err = propose(fs, d, c, t, out);
-		}
-		mutex_unlock(&d->mutex);
-	}
-	/* The recall of what t changes stores the create first. */
-	return err == VS_ERR_COND || err == VS_ERR_TOOBIG ? replica_propose(fs->replica, t, out)
-							  : err;
 }
 
 void deferred_store(struct fs *fs, uint64_t id)
@@ -377,19 +274,25 @@ void deferred_store(struct fs *fs, uint64_t id)
 	mutex_unlock(&d->mutex);
 }
 
-static struct create *find_overdue(struct fs *fs, struct deferred *d, uint64_t id)
+/* A create that concerns id, and that another node may have stored or changed. */
+static struct create *find_outdated(struct fs *fs, struct deferred *d, uint64_t id)
 	REQUIRES(d->mutex)
 {
-	const uint64_t now_ms = fs_now_ms(fs);
-	struct create *c = d->first;
+	uint64_t dir = 0, lease = 0;
 
-	while (c &&
-	       (now_ms <= c->added_ms + DEFER_MS || (id && c->dir != id && c->entry.object != id)))
-		c = c->next;
-	return c;
+	for (struct create *c = d->first; c; c = c->next) {
+		if (id && c->dir != id && c->entry.object != id)
+			continue;
+		if (c->dir != dir)
+			lease = replica_lease_covers(fs->replica, c->dir).lease;
+		dir = c->dir;
+		if (c->reservation.lease != lease || (c->busy && c->entry.object == id))
+			return c;
+	}
+	return NULL;
 }
 
-void deferred_store_overdue(struct fs *fs, uint64_t id)
+void deferred_store_outdated(struct fs *fs, uint64_t id)
 {
 	struct deferred *d = fs->records->deferred;
 	struct txn_result result;
@@ -398,7 +301,7 @@ void deferred_store_overdue(struct fs *fs, uint64_t id)
 	if (deferred_is_empty(fs))
 		return;
 	mutex_lock(&d->mutex);
-	while ((c = find_overdue(fs, d, id))) {
+	while ((c = find_outdated(fs, d, id))) {
 		if (c->busy)
 			inode_wait_for(d->table, c->proposer, &d->done, &d->mutex);
 		else
@@ -424,51 +327,51 @@ bool deferred_store_soon(struct fs *fs, uint64_t id)
 	return none;
 }
 
-/* --- creating --- */
+/* --- reserving --- */
 
-bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
-		  const struct object_entry *e, const struct txn *t)
+/*
+ * If a reservation fails, another node may store it or the one before it.  An alternating bit tells
+ * which.  It is in the number of holds, where 0 and 1 mean the same (object_txn_let_go).
+ */
+static uint64_t alternating_bit(const struct object *o)
 {
-	struct deferred *d = fs->records->deferred;
-	struct create *c = epoch && !t->bad && !t->data.len ? calloc(1, sizeof *c) : NULL;
-	struct object_entry there;
-	struct replica_cover cover;
-	struct object o = {0};
-	bool added;
+	return o->change & 1;
+}
 
-	if (!c)
-		return false;
-	c->dir = dir;
-	c->entry = *e;
-	c->name_len = name.len;
-	memcpy(c->name, name.p, name.len);
-	c->added_ms = fs_now_ms(fs);
-	c->due_ms = c->added_ms + DEFER_MS * 3 / 4;
-	c->expiries = replica_expiries(fs->replica);
-	txn_init(&c->txn);
-	append(&c->txn, t, e->object, &c->record);
-	added = !c->txn.bad && !object_decode(bytes_of(c->record.b, c->record.len), &o);
-	c->created = o;
-	c->created.tail = bytes_of(NULL, 0);
-	mutex_lock(&d->mutex);
-	added = added && d->count < CREATES_MAX && !find_name(d, dir, name);
-	c->next = d->first;
-	d->first = c;
-	d->count++;
-	/* Checked after the insertion, so a recall either finds the create or prevents it. */
-	cover = replica_lease_covers(fs->replica, dir);
-	added = added && cover.object && cover.epoch == epoch;
-	if (!added)
-		forget(d, c);
-	else if (!d->ticking)
-		worker_wake(&d->worker);
+/*
+ * Have a majority keep the create as it is now, or else store it (V22).  c may be gone afterwards.
+ * VS_ERR_COND: its latest change has not happened, and will not.
+ */
+static enum vs_err VS_MUST_USE reserve(struct fs *fs, struct deferred *d, struct create *c)
+	RELEASES_LOCK(d->mutex)
+{
+	const struct replica_reservation reservation = c->reservation;
+	struct object o = record_of(c), stored;
+	struct txn_result result;
+	struct object_raw raw;
+	struct txn t;
+	enum vs_err err = VS_OK;
+	bool is_kept;
+
+	begin_work(d, c);
+	o.parent = alternating_bit(&o);
+	raw.len = object_encode(&o, raw.b);
+	build(&t, c, &raw, NULL);
+	is_kept = replica_lease_reserve(fs->replica, &reservation, &t);
+	txn_fini(&t);
+	end_work(d, c);
+	c->reservation.replaces = true;
+	if (is_kept)
+		c->reserved_change = o.change;
+	else
+		err = propose(fs, d, c, NULL, &result);
 	mutex_unlock(&d->mutex);
-	/* An admin command of this node takes no directory lock in the kernel. */
-	if (added && !object_lookup(fs->keys, dir, name, &there) && there.object != e->object) {
-		(void)deferred_cancel(fs, e->object);
-		return false;
-	}
-	return added;
+	if (err != VS_ERR_COND)
+		return err ? VS_ERR_NO_QUORUM : VS_OK; /* the reservation may still store it */
+	err = object_get(fs->keys, reservation.object, &raw, &stored);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	return reservation.replaces && stored.parent != o.parent ? VS_ERR_COND : VS_OK;
 }
 
 static uint32_t free_slot(const struct deferred *d) REQUIRES(d->mutex)
@@ -476,57 +379,130 @@ static uint32_t free_slot(const struct deferred *d) REQUIRES(d->mutex)
 	bool used[CREATES_MAX] = {0};
 	uint32_t slot = 0;
 
+	vs_assert(d->count < CREATES_MAX);
 	for (const struct create *c = d->first; c; c = c->next)
-		used[c->slot] |= c->reserved;
+		used[c->reservation.slot] = true;
 	while (used[slot])
 		slot++;
 	return slot;
 }
 
-enum vs_err deferred_reserve(struct fs *fs, uint64_t epoch, uint64_t id, const struct txn *t)
+/* List c, if this node has its name to itself.  False: c is freed. */
+static bool add(struct fs *fs, struct deferred *d, struct create *c, uint64_t epoch)
+	REQUIRES(d->mutex)
 {
-	struct deferred *d = fs->records->deferred;
-	const uint64_t unanswered = d->unanswered;
-	struct object_raw raw;
-	struct object o;
-	struct create *c;
-	uint32_t slot = 0;
-	enum vs_err err;
+	const struct bytes name = bytes_of(c->name, c->name_len);
+	bool is_free = !c->txn.bad && d->count < CREATES_MAX && !find_name(d, c->dir, name);
+	struct object_entry there;
+	struct replica_cover cover;
 
-	mutex_lock(&d->mutex);
-	c = find_idle(d, id, false);
-	if (c) {
-		slot = c->slot = free_slot(d);
-		c->reserved = true;
+	c->reservation.slot = is_free ? free_slot(d) : 0;
+	c->next = d->first;
+	d->first = c;
+	d->count++;
+	/* Checked after the insertion, so a recall either finds the create or prevents it. */
+	cover = replica_lease_covers(fs->replica, c->dir);
+	c->reservation.lease = cover.lease;
+	is_free = is_free && cover.object && cover.epoch == epoch;
+	if (is_free) {
+		/* An admin command of this node takes no directory lock in the kernel. */
+		begin_work(d, c);
+		is_free = object_lookup(fs->keys, c->dir, name, &there) == VS_ERR_NOENT;
+		end_work(d, c);
 	}
-	mutex_unlock(&d->mutex);
-	if (c && replica_lease_reserve(fs->replica, epoch, slot, id, t))
-		return VS_OK;
-	deferred_store(fs, id);
-	err = object_get(fs->keys, id, &raw, &o);
-	if (err != VS_ERR_NOENT)
-		return err;
-	return d->unanswered == unanswered ? VS_ERR_COND : VS_ERR_NO_QUORUM; /* V11 */
+	if (!is_free)
+		forget(d, c);
+	else if (!d->ticking)
+		worker_wake(&d->worker);
+	return is_free;
 }
 
-bool deferred_cancel(struct fs *fs, uint64_t id)
+bool deferred_create(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
+		     const struct object_entry *e, const struct txn *t, enum vs_err *err)
 {
 	struct deferred *d = fs->records->deferred;
-	struct txn_result result;
-	struct create *c;
-	bool cancelled;
+	struct create *c = epoch && !t->bad && !t->data.len ? calloc(1, sizeof *c) : NULL;
 
-	if (deferred_is_empty(fs))
+	if (!c)
+		return false;
+	c->dir = dir;
+	c->entry = *e;
+	c->reservation.object = e->object;
+	c->name_len = name.len;
+	memcpy(c->name, name.p, name.len);
+	c->due_ms = fs_now_ms(fs) + DEFER_MS * 3 / 4;
+	c->incarnation = replica_incarnation(fs->replica);
+	c->expiries = replica_expiries(fs->replica);
+	txn_init(&c->txn);
+	append(&c->txn, t, e->object, &c->record);
+	c->created_ns = record_of(c).btime_ns;
+	mutex_lock(&d->mutex);
+	if (!add(fs, d, c, epoch)) {
+		mutex_unlock(&d->mutex);
+		return false;
+	}
+	*err = reserve(fs, d, c);
+	return true;
+}
+
+/* --- changing --- */
+
+/* Whether t, which changes only the record and its xattrs, can wait with the create. */
+static bool can_wait(const struct create *c, const struct txn *t)
+{
+	const struct object was = record_of(c);
+	struct object o = was;
+
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++)
+		if (e->kind == TXN_RECORD_WRITTEN)
+			o = decode(e->value);
+	/* A supervised program outlives this node's own copy of the reservation. */
+	return !ledger_is_open() && c->txn.changes + t->changes <= CHANGES_MAX &&
+	       o.change == was.change + 1 && o.size == was.size && o.content == was.content &&
+	       !bytes_cmp(o.tail, was.tail);
+}
+
+/* The proposer has claimed the file, so t was built on the present record. */
+enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_result *out)
+{
+	struct deferred *d = fs->records->deferred;
+	bool attributes = false;
+	const uint64_t id = deferred_is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
+	enum vs_err err = VS_ERR_COND;
+	struct create *c;
+
+	if (id) {
+		mutex_lock(&d->mutex);
+		c = find_idle(d, id, false);
+		if (c && attributes && can_wait(c, t)) {
+			append(&c->txn, t, id, &c->record);
+			return reserve(fs, d, c);
+		}
+		if (c)
+			err = propose(fs, d, c, t, out);
+		mutex_unlock(&d->mutex);
+	}
+	/* The recall of what t changes stores the create first. */
+	return err == VS_ERR_COND || err == VS_ERR_TOOBIG ? replica_propose(fs->replica, t, out)
+							  : err;
+}
+
+bool deferred_set_times(struct fs *fs, uint64_t id, const struct object *times)
+{
+	struct deferred *d = fs->records->deferred;
+	struct create *c;
+
+	if (deferred_is_empty(fs) || ledger_is_open())
 		return false;
 	mutex_lock(&d->mutex);
 	c = find_idle(d, id, false);
-	cancelled = c && !c->reserved; /* only storing it ends a reservation */
-	if (cancelled)
-		forget(d, c);
-	else if (c)
-		(void)propose(fs, d, c, NULL, &result);
+	if (c) {
+		put_le64(c->record.b + OBJECT_OFF_ATIME, (uint64_t)times->atime_ns);
+		put_le64(c->record.b + OBJECT_OFF_MTIME, (uint64_t)times->mtime_ns);
+		put_le64(c->record.b + OBJECT_OFF_CTIME, (uint64_t)times->ctime_ns);
+	}
 	mutex_unlock(&d->mutex);
-	return cancelled;
+	return c;
 }
 
 /* --- reading --- */
@@ -541,6 +517,7 @@ bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
 	mutex_lock(&d->mutex);
 	c = find(d, id, false);
 	if (c) {
+		vs_assert(c->busy || record_of(c).change == c->reserved_change); /* V22 */
 		raw->len = c->record.len;
 		memcpy(raw->b, c->record.b, raw->len);
 	}
@@ -596,8 +573,8 @@ int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
 		return latest;
 	mutex_lock(&d->mutex);
 	for (const struct create *c = d->first; c; c = c->next)
-		if (c->dir == dir && c->created.btime_ns > latest)
-			latest = c->created.btime_ns;
+		if (c->dir == dir && c->created_ns > latest)
+			latest = c->created_ns;
 	mutex_unlock(&d->mutex);
 	return latest;
 }

@@ -6,8 +6,9 @@
  * attributes and xattrs, and send it with the file's commit.
  *
  * The create is stored by itself, as an ordinary pending file, before any other change of the
- * directory or the file, before a listing, and after 100 ms at the latest.  It is reserved, so that
- * a node which revokes the lease stores it instead, and other nodes know to ask for it.
+ * directory or the file, before a listing, and after 100 ms at the latest.  It is reserved, and
+ * again with each change, so that a node which ends the lease stores all that was acknowledged.
+ * Memory answers for it only while that lease lasts.
  *
  * Thread rule: thread-safe, but for start and stop.  No claim is taken, so callers may hold any.
  */
@@ -26,15 +27,15 @@ bool deferred_is_empty(const struct fs *fs);
 
 /*
  * Keep t, which creates a pending file under the name.  epoch: the one in which dir was announced,
- * or 0.  False: propose t instead.
+ * or 0.  False: propose t instead.  Else *err is as for a proposal.
  */
-bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
-		  const struct object_entry *e, const struct txn *t);
-/* Keep other nodes from taking the name of create t, just added.  VS_ERR_COND: it is gone. */
-enum vs_err VS_MUST_USE deferred_reserve(struct fs *fs, uint64_t epoch, uint64_t id,
-					 const struct txn *t);
-/* Forget the create of file id.  False: it is not deferred, or had to be stored. */
-bool deferred_cancel(struct fs *fs, uint64_t id);
+bool deferred_create(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
+		     const struct object_entry *e, const struct txn *t, enum vs_err *err);
+/*
+ * Set the times of file id without a reservation, because its draft commits them in any case.
+ * False: propose the change instead.
+ */
+bool deferred_set_times(struct fs *fs, uint64_t id, const struct object *times);
 
 /* These return false when the answer is in the store. */
 bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw);
@@ -57,11 +58,8 @@ enum vs_err VS_MUST_USE deferred_propose(struct fs *fs, const struct txn *t,
 					 struct txn_result *out);
 /* Store the create of file id, or those in directory id.  A failure shows at the file's commit. */
 void deferred_store(struct fs *fs, uint64_t id);
-/*
- * The same, or with id 0 for all, but only if they are overdue.  After a stall, other nodes may
- * have stored and changed such a file, so memory must not answer for it.
- */
-void deferred_store_overdue(struct fs *fs, uint64_t id);
+/* The same, or with id 0 for all, but only if memory may no longer answer for them. */
+void deferred_store_outdated(struct fs *fs, uint64_t id);
 /* Have the thread call deferred_store.  True: there is none. */
 bool deferred_store_soon(struct fs *fs, uint64_t id);
 

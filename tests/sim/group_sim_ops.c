@@ -165,6 +165,17 @@ static void postpone_create(struct call *u, uint32_t at, bool closed)
 	}
 }
 
+/* Returns the entry of the history. */
+static uint32_t change_mode(struct call *u, const struct gm_op *op)
+{
+	const struct vfs_setattr a = {.set = VFS_SET_MODE, .mode = op->mode};
+	const uint32_t at = group_begin(u, op);
+	struct vfs_attr out;
+
+	(void)group_end(u, at, vfs_setattr(u->fs, &u->c, group_id_of(u, op->tag), &a, &out));
+	return at;
+}
+
 static void op_create(struct call *u)
 {
 	struct gm_op op = {.kind = GM_CREATE, .tag = u->number, .type = GM_FILE, .mode = 0644};
@@ -172,7 +183,7 @@ static void op_create(struct call *u)
 	struct vfs_attr a;
 	enum vs_err err;
 	uint64_t lease = lease_of(u);
-	uint32_t at, created;
+	uint32_t at, created, changed = 0;
 	const bool exclusive = u->number % 2;
 	const uint64_t crashes = u->s->weather.crashes, began_ns = coop_now_ns();
 	const uint64_t evictions = u->s->weather.evictions;
@@ -198,6 +209,13 @@ static void op_create(struct call *u)
 	if (!err) {
 		group_learn(u->s, &a);
 		u->begin = ++u->s->moment;
+		if (u->number % 3 == 0) {
+			changed = change_mode(u, &(struct gm_op){.kind = GM_CHMOD,
+								 .tag = op.tag,
+								 .mode = 0640});
+			km_changed(u->kc.k, a.id);
+			u->begin = ++u->s->moment;
+		}
 		at = group_begin(u, &(struct gm_op){.kind = GM_COMMIT,
 						    .tag = op.tag,
 						    .value = op.tag});
@@ -216,8 +234,11 @@ static void op_create(struct call *u)
 	if (lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
 		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
-	    (!known || !lease || lease != lease_of(u)))
+	    (!known || !lease || lease != lease_of(u))) {
 		postpone_create(u, created, known);
+		if (changed && u->s->history[changed].op.known)
+			postpone_create(u, changed, known);
+	}
 	if (!known)
 		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }
@@ -309,15 +330,10 @@ static void op_link(struct call *u)
 static void op_chmod(struct call *u)
 {
 	struct gm_op op = {.kind = GM_CHMOD, .mode = 0700 + (uint16_t)rnd_below(&u->rnd, 64)};
-	struct vfs_setattr a = {.set = VFS_SET_MODE, .mode = op.mode};
-	struct vfs_attr out;
-	uint32_t at;
 
 	op.tag = group_pick(u, 1u << GM_FILE | 1u << GM_DIR);
-	if (!op.tag || !group_prepare(u, &op))
-		return;
-	at = group_begin(u, &op);
-	(void)group_end(u, at, vfs_setattr(u->fs, &u->c, group_id_of(u, op.tag), &a, &out));
+	if (op.tag && group_prepare(u, &op))
+		(void)change_mode(u, &op);
 }
 
 static void op_setxattr(struct call *u)

@@ -130,10 +130,13 @@ static void an_exclusive_create_has_one_winner(void **state)
 	(void)state;
 	for (enum mishap what = 0; what < MISHAPS; what++) {
 		const uint32_t flags = VFS_OPEN_WRITE | VFS_OPEN_EXCL;
+		const struct bytes name = bytes_text("user.by");
 		struct vfs_handle *h, *second;
 		struct vfs_attr a, b;
 		struct group g;
 		uint64_t dir;
+		size_t len;
+		char by;
 
 		begin(&g);
 		dir = make_dir(&g, A, "d");
@@ -141,7 +144,10 @@ static void an_exclusive_create_has_one_winner(void **state)
 		cover(&g, A, dir);
 		g.c.index = 0;
 		OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, flags, &h, &a));
-		assert_int_equal(g.c.index, 0); /* it is deferred */
+		OK(vfs_setattr(g.fs[A], &g.c, a.id,
+			       &(struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0600}, &a));
+		OK(vfs_setxattr(g.fs[A], &g.c, a.id, name, bytes_text("A"), VFS_XATTR_CREATE));
+		assert_int_equal(g.c.index, 0); /* all of it is deferred */
 		coop_pause(A, 2500 * MS);
 		mesh_cut(g.m, A, true);
 		if (what != CLIENT_STALLS)
@@ -152,6 +158,9 @@ static void an_exclusive_create_has_one_winner(void **state)
 		assert_int_equal(vfs_create(g.fs[B], &g.c, dir, bytes_text("f"), 0644, flags,
 					    &second, &b),
 				 VS_ERR_EXIST);
+		OK(look_up(&g, B, dir, "f", &b));
+		assert_int_equal(b.mode, S_IFREG | 0600);
+		OK(vfs_setxattr(g.fs[B], &g.c, a.id, name, bytes_text("B"), VFS_XATTR_REPLACE));
 		mesh_cut(g.m, A, false);
 		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
 		OK(vfs_flush(g.fs[A], &g.c, h));
@@ -159,6 +168,8 @@ static void an_exclusive_create_has_one_winner(void **state)
 		OK(look_up(&g, B, dir, "f", &b));
 		assert_int_equal(b.id, a.id);
 		assert_int_equal(b.size, 1);
+		OK(vfs_getxattr(g.fs[B], a.id, name, &by, 1, &len));
+		assert_int_equal(by, 'B');
 		mesh_free(g.m);
 	}
 }
