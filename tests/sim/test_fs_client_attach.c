@@ -561,6 +561,35 @@ static void a_deferred_create_times_out_only_for_a_call_that_waits(void **state)
 	}
 }
 
+/* The record of a term can commit in the next one, and a member can stop just before it. */
+static void a_late_record_is_no_other_history(void **state)
+{
+	struct history_term latest;
+	struct replog_boot log;
+	struct wire_position late;
+	struct store *store;
+	struct mesh *m;
+	uint32_t leader;
+
+	(void)state;
+	coop_begin(1, 30);
+	mesh_new_with(&(struct mesh_config){.count = 3, .timeout_ms = 30000, .seed = 1}, &m);
+	OK(mesh_add(m, 1, "n", 1));
+	leader = mesh_leader(m);
+	mesh_stop(m, leader);
+	OK(mesh_add(m, leader % 3 + 1, "n", 1));
+	store = replica_store(mesh_replica(m, leader % 3 + 1));
+	OK(replog_boot(store, &log));
+	assert_true(log.applied_term > 1 && !history_position(store).term);
+	late = (struct wire_position){.term = log.applied_term - 1, .nonce = 7};
+	assert_false(history_excludes(store, &late));
+	/* A peer that applied the record within its term does have another history. */
+	assert_true(history_excludes(store, &(struct wire_position){late.term, late.nonce, 2}));
+	OK(history_extend(store, env_mem_env(mesh_disk(m, leader % 3 + 1)), true, &latest));
+	assert_true(history_excludes(store, &late));
+	mesh_free(m);
+}
+
 static bool says(void *is_dead, uint64_t session)
 {
 	(void)session;
@@ -684,6 +713,7 @@ int main(void)
 		cmocka_unit_test(a_draft_outlasts_timeouts_before_its_commit),
 		cmocka_unit_test(no_close_hides_lost_writes),
 		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(a_late_record_is_no_other_history),
 		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
 	};
 
