@@ -740,6 +740,17 @@ def copied_over():
         assert told == etag_of(b"BBBB\n").strip('"'), (key, found)
 
 
+def unfilled():
+    """Another mount has renamed a new file that its creator never committed."""
+    root = new_client("--user", "0")
+    assert os.listdir("inbox") == ["unfilled"]
+    root("HEAD", "/inbox/unfilled").expect(404)
+    assert b"unfinished files" in root("DELETE", "/inbox").expect(409, "BucketNotEmpty").body
+    with open("inbox/unfilled", "ab") as file:
+        file.write(b"filled")
+    assert root("GET", "/inbox/unfilled").expect(200).body == b"filled"
+
+
 def released():
     """Release 4635dde has stored these.  They keep what it showed, unless its mount has edited them."""
     def shown(client, key):
@@ -1559,6 +1570,9 @@ def upload_ends():
     assert read("uploads/d/big") == read("uploads/copy") == b"".join(PARTS)
     assert s3("GET", "/uploads/d/big", query={"partNumber": 3}).expect(206).body == PARTS[2]
     assert s3("GET", "/uploads/copy", headers={"range": "bytes=-5"}).expect(206).body == b"\2tail"
+    s3("PUT", "/uploads/plain", b"plain").expect(200)
+    assert s3("GET", "/uploads/plain", query={"partNumber": 1}).expect(206).headers["content-range"] == "bytes 0-4/5"
+    s3("DELETE", "/uploads/plain").expect(204)
 
 
 def full_disk():

@@ -138,9 +138,15 @@ grep -q "$(head -c 2M /dev/zero | md5sum | cut -c-32)" "$T/out" || fail "the MD5
 vs_unmount
 
 if [ "$(id -u)" != 0 ]; then
-	echo "not checked: two fixtures whose directories only root can write to"
+	echo "not checked: three fixtures that need root"
 	exit 0
 fi
+
+DATA=$T/unfilled
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/9.backup" "$DATA"
+vs_mount "s3=$S3"
+cases unfilled
+vs_unmount
 
 DATA=$T/copied-over
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/8.backup" "$DATA"

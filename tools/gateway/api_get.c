@@ -45,6 +45,7 @@ static enum fault select_part(struct api_call *c, const char *value, struct meta
 
 	if (!text_number(value, UPLOAD_PARTS_MAX, &number) || !number)
 		return api_refuse(c, FAULT_ARGUMENT, "partNumber");
+	c->reply.status = part->size ? 206 : 200;
 	if (!v->digest.parts)
 		return number == 1 ? FAULT_NONE : FAULT_PART;
 	fault = load_parts(c, &table);

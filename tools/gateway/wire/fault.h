@@ -53,7 +53,7 @@
 	X(NO_BUCKET, 404, "NoSuchBucket", "The bucket does not exist.") \
 	X(BUCKET_EXISTS, 409, "BucketAlreadyExists", "The name is taken.") \
 	X(BUCKET_OWNED, 409, "BucketAlreadyOwnedByYou", "The bucket exists with another ACL; use PutBucketAcl to change that.") \
-	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, special files, or directories that the user may not remove.") \
+	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, directories that the user may not remove, or special or unfinished files, which only a mount shows.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
 	X(SPELLING, 409, "KeyConflict", "A file's name is not UTF-8 or has control characters, and this client changes such names or confuses it with another. Rename it on a mount.") \
