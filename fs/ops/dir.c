@@ -462,7 +462,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 	e->type = type_of(o.mode);
 	record_txn_settle(fs, t, e->object, &o); /* its create may have got no answer */
 	o.nlink++;
-	err = date_txn_name(fs, t, dir, name, e->object, &raw, &o);
+	err = date_txn_name(fs, t, dir, name, e->object, &o);
 	o.ctime_ns = now;
 	object_txn_link(t, dir, name, e, now);
 	record_txn_put(t, e->object, &o, &raw);

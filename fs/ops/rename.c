@@ -180,7 +180,7 @@ static enum vs_err VS_MUST_USE put_moved(const struct renaming *r, struct txn *t
 	s->o.ctime_ns = r->now;
 	if (is_dir(s))
 		s->o.parent = to->dir;
-	err = date_txn_name(r->fs, t, to->dir, to->name, s->e.object, s->raw, &s->o);
+	err = date_txn_name(r->fs, t, to->dir, to->name, s->e.object, &s->o);
 	record_txn_put(t, s->e.object, &s->o, s->raw);
 	return err;
 }

@@ -2,11 +2,8 @@
 
 #include "engine/object/object_session.h"
 
-#include <stdlib.h>
-
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define NEW_NS INT64_C(1000000000)
-#define JUST_WRITTEN_NS INT64_C(20000000) /* dates are less exact than this */
 #define HEAD_LEN 8u
 #define LINK_LEN 12u
 #define LINKS_LEN (HEAD_LEN + DATE_LINKS * LINK_LEN)
@@ -70,18 +67,11 @@ static enum vs_err VS_MUST_USE txn_link(struct fs *fs, struct txn *t, uint64_t i
 	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS), bytes_of(b, len));
 }
 
-/* A file that is published by rename, as rsync does, can do with the date of its content. */
-static enum vs_err VS_MUST_USE txn_only_name(struct fs *fs, struct txn *t, uint64_t id,
-					     const struct object_raw *raw, struct object *o)
+static enum vs_err VS_MUST_USE txn_only_name(struct fs *fs, struct txn *t, uint64_t id)
 {
-	const int64_t now_ns = (int64_t)keyspace_date_ns(fs->keys);
-	const struct object_date content = object_date_since(o, raw);
 	uint8_t head[HEAD_LEN];
 
-	if (content.is_stored && llabs(now_ns - content.time_ns) < JUST_WRITTEN_NS)
-		return VS_OK;
-	o->flags |= OBJECT_HAS_XATTR;
-	put_le64(head, (uint64_t)now_ns);
+	put_le64(head, keyspace_date_ns(fs->keys));
 	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS),
 				bytes_of(head, sizeof head));
 }
@@ -97,18 +87,15 @@ static void txn_count_move(struct fs *fs, struct txn *t, uint64_t dir, const str
 }
 
 enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,
-			  uint64_t id, const struct object_raw *raw, struct object *o)
+			  uint64_t id, struct object *o)
 {
 	txn_count_move(fs, t, dir, o);
 	if (S_ISDIR(o->mode))
 		o->rdev = keyspace_date_ns(fs->keys);
 	if (!S_ISREG(o->mode))
 		return VS_OK;
-	o->flags |= OBJECT_MOVED;
-	if (o->nlink <= 1)
-		return txn_only_name(fs, t, id, raw, o);
-	o->flags |= OBJECT_HAS_XATTR;
-	return txn_link(fs, t, id, hash_name(dir, name));
+	o->flags |= OBJECT_MOVED | OBJECT_HAS_XATTR;
+	return o->nlink <= 1 ? txn_only_name(fs, t, id) : txn_link(fs, t, id, hash_name(dir, name));
 }
 
 enum vs_err date_of_link(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,

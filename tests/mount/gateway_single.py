@@ -677,6 +677,20 @@ def touched_copies():
         assert version("/touched", "copy") == before, (before, version("/touched", "copy"))
 
 
+def renamed_at_once():
+    """However new the file, its key is not older than the object that it has replaced."""
+    def date():
+        return s3("GET", "/published").all("LastModified")[0]
+
+    s3("PUT", "/published").expect(200)
+    for _ in range(50):
+        write("unpublished", b"new")
+        s3("PUT", "/published/k", b"old").expect(200)
+        before = date()
+        os.rename("unpublished", "published/k")
+        assert date() >= before, (date(), before)
+
+
 def versions():
     """The ETag and the date change with the content, and only then."""
     def after(command, key):

@@ -54,7 +54,7 @@ for n in $(seq 20); do
 done
 [ "$(vs_admin key list --json | jq '.keys | length')" = 21 ] || fail "the list of keys is incomplete"
 cases files mappings markers readers self_copies bodies signatures confinement permissions adopted
-cases versions kept_files linked_keys open_files copied_parts stand_ins escaped_names empty_trees rclone_times private_keys private_copies
+cases renamed_at_once versions kept_files linked_keys open_files copied_parts stand_ins escaped_names empty_trees rclone_times private_keys private_copies
 cases outdated_md5s unfinished_files refusals any_md5 proved_copies late_bodies as_minio foreign_stamps private_folders touched_copies
 cases restored_folders folder_snapshots early_metadata
 cases metadata leftover_metadata kept_metadata returned_copies encodings s3cmd_sync rclone_sync dates prefixes completions upload_begins
