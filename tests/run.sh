@@ -2,7 +2,7 @@
 # Run the built tests and count them.
 #
 #   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount), a program
-#                       (test_base, unit/test_base), a glob of them, or a suite (short long)
+#                       (test_base, unit/test_base), a glob of them, or a suite (short long ci)
 #
 # Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (see default_jobs).
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
@@ -15,6 +15,7 @@
 # Every test is in the short suite and runs once, beside others, unless a comment in its source
 # says otherwise:
 #   test-suite: long        it belongs to `make test-long`, not to `make test`
+#   test-suite: long, ci    the same, but .ci/run runs it too
 #   test-schedule: slow     start it early, so that the run does not end waiting for it
 #   test-schedule: alone    run it at the end, with no other test running
 set -u
@@ -124,6 +125,7 @@ in_suite() # TEST NAME
 {
 	case $2 in
 	long) grep -q 'test-suite: long' "$(source_of "$1")" ;;
+	ci) grep -q 'test-suite: long, ci' "$(source_of "$1")" ;;
 	short) ! in_suite "$1" long ;;
 	*) false ;;
 	esac

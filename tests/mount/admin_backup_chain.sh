@@ -1,5 +1,6 @@
 #!/bin/bash
 # A backup that reports success can be restored: long chains, other members, other histories.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Commands wait for a node that is being rebuilt, or fail; none answers from its empty store.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # What an operator sees of clients, and evicting and revoking them.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

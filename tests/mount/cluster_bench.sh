@@ -1,5 +1,6 @@
 # veristore-bench cluster measures every row, a killed leader included, and
 # leaves nothing behind.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 
 mkdir "$T/work"

@@ -1,5 +1,6 @@
 # A node whose disk is lost: refused under its old number, taken in under a new
 # one; and a backup of a cluster becomes another cluster, node by node.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

@@ -1,5 +1,6 @@
 # Locks hold across nodes: flock and fcntl, waiting for them, who holds them,
 # a counter that all nodes count up, and a node that dies with a lock.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Authorities made with openssl: what is accepted works, and the rest is refused with its cause.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

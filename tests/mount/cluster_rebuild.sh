@@ -1,5 +1,6 @@
 #!/bin/bash
 # The rebuild command gives up a store only after another node has proved that its copy is good.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # F41: an old copy of a data directory loses no write, and directories can still be moved.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A node of an abandoned history does not splice its log into the one that copies have begun, even
 # if kill -9 has left no checkpoint that shows the difference.
+# test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Without a majority, a signal or an unmount ends the daemon long before timeout= is over.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

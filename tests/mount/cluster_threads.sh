@@ -1,6 +1,7 @@
 #!/bin/bash
 # A leader that cannot start threads accepts no connections.  It hands over, so that a member that
 # restarts can take part, and its clients move to other members.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # TLS on real daemons: IPv6-only host names, start-up errors, who may join, and
 # replacing certificates and the authority while the nodes run.
+# test-suite: long, ci
 # test-schedule: slow
 if [ -z "${VS_UNSHARED:-}" ] && unshare -mn true 2>/dev/null; then
 	VS_UNSHARED=1 exec unshare -mn --propagation private bash "$0"

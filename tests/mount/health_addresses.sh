@@ -1,5 +1,6 @@
 #!/bin/bash
 # Health judges the addresses that the next start would use, on a member and on a client.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

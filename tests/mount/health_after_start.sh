@@ -1,5 +1,6 @@
 #!/bin/bash
 # Health takes no member for running before its first report, and warns of a start without a vote.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

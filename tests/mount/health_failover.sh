@@ -1,5 +1,6 @@
 #!/bin/bash
 # Members and clients try new connections, and say with whom they fail.  There is no TLS to help.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

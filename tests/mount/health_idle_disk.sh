@@ -1,5 +1,6 @@
 #!/bin/bash
 # Health finds faults of an idle disk, which the page cache hides.  Each fault has its own daemon.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A restore takes the bucket's newest backup, whoever has made it.  So health is good only if that
 # is the store's own, also where the store can record nothing.
+# test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # With unusable keys a restart is refused, and the worker that follows a crash waits for good ones.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"

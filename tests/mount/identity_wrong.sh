@@ -1,6 +1,7 @@
 #!/bin/bash
 # A client keeps its identity, session and locks when its file is replaced by one of another name or
 # another cluster.  Once the members refuse its own, it takes any.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

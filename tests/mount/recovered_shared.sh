@@ -1,5 +1,6 @@
 #!/bin/bash
 # A file in /.recovered is deleted for space only if that frees its space.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # An entry of .recovered does not age while the bucket does not return it, even if nobody asks for it.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
