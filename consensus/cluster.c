@@ -311,7 +311,8 @@ static enum vs_err make_node(struct cluster *c)
 		err = lease_new(&lc, &c->lease);
 	}
 	if (!err) {
-		c->witness = witness_new(c->store, lc.node, &c->calls, c->lease, c->session);
+		c->witness = witness_new(c->owner.env, c->store, lc.node, &c->calls, c->lease,
+					 c->session);
 		err = c->witness ? VS_OK : VS_ERR_NOMEM;
 	}
 	if (!err)

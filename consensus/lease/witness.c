@@ -1,5 +1,6 @@
 #include "consensus/lease/witness.h"
 #include "consensus/lease/lease_int.h"
+#include "consensus/lease/witness_file.h"
 
 #include <stdlib.h>
 
@@ -10,10 +11,12 @@
 #define RESERVE_MS 100u      /* then the create is proposed instead */
 #define COLLECT_FIRST_MS 10u /* doubles with each try, because a late reply does not count */
 #define COLLECT_TRIES 10u
+#define CELLS (MEMBERS_MAX * WITNESS_SLOTS)
 
 struct reservation {
 	struct reservation *next;
 	uint32_t holder, slot;
+	uint32_t cell; /* of its copy in the file; CELLS: it has none */
 	uint64_t joined, sequence, object, session;
 	uint64_t dir, party; /* of one that was accepted; a collected one has no dir */
 	uint64_t index;      /* the holder had applied this entry, so the create comes later */
@@ -29,6 +32,8 @@ struct witness {
 	uint64_t session;
 	uint64_t first_index; /* earlier entries were applied without this witness */
 	_Atomic uint64_t sequence;
+	struct mutex file_mutex; /* comes first; a cell is not given out while it is written */
+	struct witness_file file;
 	struct mutex mutex;
 	struct reservation *first GUARDED_BY(mutex); /* at most one for each holder and slot */
 	uint64_t collected_epoch GUARDED_BY(mutex);  /* an older roster may lack a revocation */
@@ -36,22 +41,7 @@ struct witness {
 	uint64_t written[WRITTEN_SLOTS] GUARDED_BY(mutex);
 };
 
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls,
-			    struct lease *lease, uint64_t session)
-{
-	struct witness *w = calloc(1, sizeof *w);
-
-	if (!w)
-		return NULL;
-	w->store = s;
-	w->node = n;
-	w->calls = calls;
-	w->lease = lease;
-	w->session = session;
-	w->first_index = store_last_index(s);
-	mutex_init(&w->mutex);
-	return w;
-}
+/* --- keeping reservations --- */
 
 static void drop(struct reservation **at)
 {
@@ -60,20 +50,6 @@ static void drop(struct reservation **at)
 	*at = r->next;
 	free(r);
 }
-
-void witness_free(struct witness *w)
-{
-	if (!w)
-		return;
-	mutex_lock(&w->mutex);
-	while (w->first)
-		drop(&w->first);
-	mutex_unlock(&w->mutex);
-	mutex_fini(&w->mutex);
-	free(w);
-}
-
-/* --- keeping reservations --- */
 
 /* Take one off the front of *b.  NULL: it is malformed, or memory is short. */
 static struct reservation *decode(uint32_t holder, struct bytes *b)
@@ -88,6 +64,7 @@ static struct reservation *decode(uint32_t holder, struct bytes *b)
 	if (!r)
 		return NULL;
 	*r = (struct reservation){.holder = holder,
+				  .cell = CELLS,
 				  .joined = get_le64(p),
 				  .sequence = get_le64(p + 8),
 				  .index = get_le64(p + 16),
@@ -149,33 +126,56 @@ static void note_dir(void *dir, const struct txn_effect *e)
 		*(uint64_t *)dir = e->object;
 }
 
+static void set_dir(struct reservation *r, uint64_t party)
+{
+	txn_decode_effects(bytes_of(r->encoded + HEADER_LEN, r->len - HEADER_LEN), note_dir,
+			   &r->dir);
+	r->party = party;
+}
+
+static uint32_t free_cell(const struct witness *w) REQUIRES(w->mutex)
+{
+	bool used[CELLS + 1] = {0};
+	uint32_t cell = 0;
+
+	for (const struct reservation *r = w->first; r; r = r->next)
+		used[r->cell] = true;
+	while (cell < CELLS && used[cell])
+		cell++;
+	return cell;
+}
+
 /* A reservation that arrives after its create could bring back a file that was removed since. */
 static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
 	EXCLUDES(w->mutex)
 {
-	struct reservation *r = decode(holder, &encoded);
+	struct reservation *r = decode(holder, &(struct bytes){encoded.p, encoded.len});
 	struct roster roster;
 	const struct roster_holder *h =
 		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, holder);
 	bool kept = h && h->joined == r->joined && !h->revoked && r->index >= w->first_index;
+	uint32_t cell = CELLS;
 	uint64_t dir = 0;
 
 	if (kept) {
-		txn_decode_effects(bytes_of(r->encoded + HEADER_LEN, r->len - HEADER_LEN), note_dir,
-				   &dir);
-		r->dir = dir;
-		r->party = party;
+		set_dir(r, party);
+		dir = r->dir;
+		encoded.len = r->len;
 	}
+	mutex_lock(&w->file_mutex);
 	mutex_lock(&w->mutex);
 	kept = kept && roster.epoch >= w->collected_epoch &&
 	       r->index >= w->written[r->object % WRITTEN_SLOTS];
 	if (kept) {
 		drop_ended(w, &roster);
+		cell = r->cell = free_cell(w);
 		keep(w, r);
 	} else {
 		free(r);
 	}
 	mutex_unlock(&w->mutex);
+	kept = cell < CELLS && !witness_file_write(&w->file, cell, holder, encoded);
+	mutex_unlock(&w->file_mutex);
 	return kept && lease_try_recall(w->lease, party, dir);
 }
 
@@ -205,6 +205,71 @@ static void on_effect(void *arg, const struct txn_effect *e)
 void witness_applied(struct witness *w, const struct log_record *rec)
 {
 	txn_decode_effects(rec->meta, on_effect, &(struct applied){w, rec->index});
+}
+
+/* --- start and stop --- */
+
+/* As in accept, it counts only if this process will see its create being applied. */
+static void load(void *arg, uint32_t cell, uint32_t holder, struct bytes encoded)
+{
+	struct witness *w = arg;
+	struct reservation *r = decode(holder, &encoded);
+
+	if (!r || r->index < w->first_index) {
+		free(r);
+		return;
+	}
+	r->cell = cell;
+	set_dir(r, LEASE_ELSEWHERE);
+	mutex_lock(&w->mutex);
+	keep(w, r);
+	mutex_unlock(&w->mutex);
+}
+
+struct witness *witness_new(struct env *env, struct store *s, struct node *n, struct calls *calls,
+			    struct lease *lease, uint64_t session)
+{
+	struct witness *w = calloc(1, sizeof *w);
+
+	if (!w)
+		return NULL;
+	w->store = s;
+	w->node = n;
+	w->calls = calls;
+	w->lease = lease;
+	w->session = session;
+	w->first_index = store_last_index(s);
+	mutex_init(&w->file_mutex);
+	mutex_init(&w->mutex);
+	witness_file_open(&w->file, env, CELLS, load, w);
+	return w;
+}
+
+/* Record that its create is not in the checkpoint of a stop.  A failure acts as a power loss. */
+static void save_again(struct witness *w, struct reservation *r)
+{
+	const uint64_t applied = store_last_index(w->store);
+
+	if (r->cell == CELLS || r->index >= applied)
+		return;
+	put_le64(r->encoded + 16, applied);
+	(void)!witness_file_write(&w->file, r->cell, r->holder, bytes_of(r->encoded, r->len));
+}
+
+void witness_free(struct witness *w)
+{
+	if (!w)
+		return;
+	mutex_lock(&w->mutex);
+	while (w->first) {
+		save_again(w, w->first);
+		drop(&w->first);
+	}
+	mutex_unlock(&w->mutex);
+	witness_file_close(&w->file);
+	mutex_fini(&w->mutex);
+	mutex_fini(&w->file_mutex);
+	free(w);
 }
 
 /* --- majorities --- */

@@ -17,8 +17,9 @@
  * A lookup anywhere has to find the name (P4).  So a lease does not cover a directory in which
  * another party has a reservation, and step 2 also waits until every lease holder has recalled it.
  *
- * A restart loses a member's reservations.  One is lost only if its holder stalls while the other
- * members of its majority restart.
+ * A member also writes each to a file, without a sync (witness_file.h).  So it forgets one only at
+ * a power loss, or at a crash that follows a later checkpoint.  A reservation is lost only if all
+ * of the majority in step 3 lack it.
  *
  * A client outlives its member, so for its reservations the member does not count in the majority.
  *
@@ -42,8 +43,8 @@
 
 struct witness;
 
-/* NULL: out of memory. */
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls,
+/* Call before the node applies anything, and free it after the node.  NULL: out of memory. */
+struct witness *witness_new(struct env *env, struct store *s, struct node *n, struct calls *calls,
 			    struct lease *lease, uint64_t session);
 void witness_free(struct witness *w);
 

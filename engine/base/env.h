@@ -147,6 +147,7 @@ struct env {
 	uint32_t files_max;     /* idle files that a store may keep open; 0: no limit */
 	uint64_t subvolume;     /* its id on btrfs, which differs in a snapshot; else 0 */
 	bool is_exposed;        /* other programs can write to its files */
+	struct env *direct; /* the same files without the waits of env_retry.h; NULL: this one */
 };
 
 static inline enum env_shortage env_shortage(struct env *e)

@@ -731,7 +731,7 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 	}
 	*p = (struct env_posix){{&posix_ops, copies_on_write(type_of(fd)),
 				 type_of(fd) == BTRFS_SUPER_MAGIC, descriptors_per_store(),
-				 subvolume_of(fd), true},
+				 subvolume_of(fd), true, NULL},
 				fd,
 				-1,
 				0,

@@ -510,6 +510,7 @@ enum vs_err env_retry_open(const struct env_retry_config *config, struct env **o
 		return VS_ERR_NOMEM;
 	r->env = *config->below;
 	r->env.ops = &retry_ops;
+	r->env.direct = config->below;
 	r->config = *config;
 	r->below = config->below;
 	r->quota.env = r->below;

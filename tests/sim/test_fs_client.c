@@ -123,7 +123,19 @@ static void a_file_stays_open_while_the_session_lasts(void **state)
 	mesh_free(g.m);
 }
 
-enum mishap { CLIENT_STALLS, MEMBER_DIES, MEMBER_RESTARTS, MISHAPS };
+enum mishap { CLIENT_STALLS, MEMBER_DIES, MEMBER_RESTARTS, ALL_CRASH, ALL_STOP, MISHAPS };
+
+static void restart_all(struct group *g, void (*end)(struct mesh *m, uint32_t id))
+{
+	for (uint32_t id = 1; id <= 3; id++)
+		mesh_cut(g->m, id, true);
+	for (uint32_t id = 1; id <= 3; id++)
+		end(g->m, id);
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_cut(g->m, id, false);
+		mesh_start(g->m, id);
+	}
+}
 
 static void an_exclusive_create_has_one_winner(void **state)
 {
@@ -150,8 +162,13 @@ static void an_exclusive_create_has_one_winner(void **state)
 		assert_int_equal(g.c.index, 0); /* all of it is deferred */
 		coop_pause(A, 2500 * MS);
 		mesh_cut(g.m, A, true);
-		if (what != CLIENT_STALLS)
+		if (what >= ALL_CRASH) {
+			OK(mesh_add(g.m, g.other, "later", 1));
+			pass_ms(100);
+			restart_all(&g, what == ALL_CRASH ? mesh_kill_process : mesh_stop);
+		} else if (what != CLIENT_STALLS) {
 			mesh_kill_process(g.m, g.member);
+		}
 		if (what == MEMBER_RESTARTS)
 			mesh_start(g.m, g.member);
 		OK(vfs_fresh(g.fs[B]));
@@ -172,6 +189,32 @@ static void an_exclusive_create_has_one_winner(void **state)
 		assert_int_equal(by, 'B');
 		mesh_free(g.m);
 	}
+}
+
+/* The members' files still have the reservation, and their checkpoints no longer the record. */
+static void a_restart_does_not_bring_back_a_removed_file(void **state)
+{
+	struct vfs_attr a;
+	struct group g;
+	uint64_t dir, file;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	cover(&g, A, dir);
+	file = write_file(&g, A, dir, "f", 1);
+	OK(vfs_unlink(g.fs[A], &g.c, dir, bytes_text("f")));
+	for (uint32_t ms = 0; ms < 2 * GRACE_MS; ms += 1000) {
+		cover(&g, A, dir); /* keeps the lease */
+		pass_ms(1000);
+	}
+	assert_int_equal(vfs_getattr(g.fs[g.other], file, &a), VS_ERR_NOENT);
+	for (uint32_t id = 1; id <= 3; id++)
+		OK(store_checkpoint(replica_store(mesh_replica(g.m, id)), NULL));
+	restart_all(&g, mesh_kill_process);
+	(void)write_file(&g, B, dir, "g", 1);
+	assert_int_equal(look_up(&g, B, dir, "f", &a), VS_ERR_NOENT);
+	mesh_free(g.m);
 }
 
 /* The member still has the reservation when it returns, and has not seen the create. */
@@ -746,6 +789,7 @@ int main(void)
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
+		cmocka_unit_test(a_restart_does_not_bring_back_a_removed_file),
 		cmocka_unit_test(a_late_member_does_not_bring_back_a_removed_file),
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),

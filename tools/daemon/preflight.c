@@ -52,6 +52,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.damage*",
 					       "/veristore.node*",
 					       "/veristore.quota*",
+					       "/veristore.reserved",
 					       "/veristore.revoked*",
 					       "/veristore.share*",
 					       "/veristore.stamp[01]",
