@@ -52,6 +52,7 @@ void data_end(struct fs *fs, struct inode *i)
 		spans_clear(&d->written);
 		free(d);
 	}
+	i->drops_set_id = i->drops_caps = false;
 	atime_unlist(fs, i);
 }
 
@@ -132,6 +133,13 @@ void data_touch(struct fs *fs, struct draft *d)
 		d->lock_epoch = fs->lock_epoch;
 	d->changed = true;
 	d->mtime_ns = d->ctime_ns = fs_now(fs);
+}
+
+/* A time that a program has chosen differs from the ctime, and stays. */
+bool data_is_overtaken(struct fs *fs, const struct draft *d, const struct object *o)
+{
+	return d->changed && d->mtime_ns == d->ctime_ns && d->mtime_ns < o->mtime_ns &&
+	       o->mtime_ns <= fs_now(fs);
 }
 
 void data_check(const struct inode *i)

@@ -126,7 +126,8 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 	d->lock_epoch = old.lock_epoch;
 	d->conflicts = old.conflicts;
 	d->atime_ns = old.atime_ns;
-	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
+	if (!data_is_overtaken(fs, &old, &o))
+		d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
 	data_free_old(fs, i, &old);
 	if (err)
 		guard_give_up(fs, i, err);

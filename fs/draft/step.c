@@ -235,6 +235,8 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 	o->tail = bytes_of(NULL, 0);
 	if (!s->i->only_reserved)
 		date_content(s->fs, o);
+	if (data_is_overtaken(s->fs, d, o))
+		s->d->mtime_ns = s->d->ctime_ns = fs_now(s->fs);
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		o->mtime_ns = d->mtime_ns;
 	if (time_supersedes(s->fs, d->ctime_ns, o->ctime_ns))
@@ -245,6 +247,22 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 		record_txn_settle(s->fs, t, s->i->id, o);
 	if (s->final && s->settle && s->i->aside)
 		object_txn_aside(t, s->fs->session, s->i->id, NULL);
+}
+
+/* A write removes the privileges that it finds.  Another mount may have given some unseen. */
+static enum vs_err VS_MUST_USE step_privileges(const struct step *s, struct txn *t,
+					       struct object *o)
+{
+	const struct bytes name = bytes_text(XATTR_CAPS);
+	enum vs_err err = VS_ERR_NODATA;
+
+	if (s->i->drops_set_id)
+		o->mode &= ~(uint32_t)(S_ISUID | (o->mode & S_IXGRP ? S_ISGID : 0));
+	if (s->i->drops_caps && (o->flags & OBJECT_HAS_XATTR))
+		err = object_xattr_get(s->fs->keys, s->i->id, name, &(uint8_t){0}, 0, &(size_t){0});
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return object_txn_xattr(s->fs->keys, t, s->i->id, name, bytes_of(NULL, 0));
 }
 
 static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
@@ -292,9 +310,11 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 		o.flags |= OBJECT_INLINE;
 		o.tail = bytes_of(small, s->d->size);
 	}
+	err = step_privileges(s, t, &o);
 	record_txn_put(t, s->i->id, &o, &raw);
 	s->change = o.change;
-	err = s->final ? former_access_txn_end(s->fs, t, s->i->id, &o) : VS_OK;
+	if (!err && s->final)
+		err = former_access_txn_end(s->fs, t, s->i->id, &o);
 	return err ? err : metadata_txn_store(s->fs, t, s->i, &o);
 }
 

@@ -98,6 +98,10 @@ enum vs_err attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *
 		err = txn_drop_privileges(&u, forbidden, end, &killed);
 	while (update_again(&u, &err));
 	c->killed |= !err && killed;
+	if (!err && replica_clustered(fs->replica)) {
+		i->drops_set_id |= c->kill_priv;
+		i->drops_caps = true;
+	}
 	return err;
 }
 
@@ -332,6 +336,8 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		/* An explicit time wins over one noted by a read. */
 		if (!err && (rest & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)))
 			atime_drop(fs, i);
+		if (!err && (rest & VFS_SET_MODE))
+			i->drops_set_id = false;
 		if (!err && sets_permissions(s))
 			attr_after_permissions(fs, i);
 	}

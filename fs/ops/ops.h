@@ -88,8 +88,6 @@ static inline size_t clip(uint64_t size, uint64_t off, size_t len)
 
 /* --- attributes (attr.c, xattr.c) --- */
 
-#define XATTR_CAPS "security.capability"
-
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*

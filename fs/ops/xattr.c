@@ -501,6 +501,8 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			err = dir_txn_require_path(fs, &u.txn, path, id, err);
 		} while (update_again(&u, &err));
 	}
+	if (!err && is(name, XATTR_CAPS))
+		i->drops_caps = false;
 	if (!err)
 		err = metadata_after_change(fs, c, i, name, value);
 	if (!err && is(name, ACL_ACCESS))

@@ -62,8 +62,10 @@ struct inode {
 
 	bool abandoned; /* [claim] a new file has lost data in a crash; its last release removes it
 			 */
-	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
-	bool only_reserved;  /* [claim] the draft has not changed the content */
+	bool old_metadata;  /* [claim] storing the draft ends the metadata (draft/metadata.h) */
+	bool only_reserved; /* [claim] the draft has not changed the content */
+	bool drops_set_id,
+		drops_caps;  /* [claim] storing the draft ends those privileges (step.c) */
 	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when its writers came */
 
 	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */

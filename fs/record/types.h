@@ -140,4 +140,6 @@ void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 #define VFS_XATTR_EARLY "trusted.veristore.early"
 #define VFS_XATTR_FORMER "trusted.veristore.former"
 
+#define XATTR_CAPS "security.capability"
+
 #endif
