@@ -98,7 +98,7 @@ enum vs_err attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *
 		err = txn_drop_privileges(&u, forbidden, end, &killed);
 	while (update_again(&u, &err));
 	c->killed |= !err && killed;
-	if (!err && replica_clustered(fs->replica)) {
+	if (!err) {
 		i->drops_set_id |= c->kill_priv;
 		i->drops_caps = true;
 	}
