@@ -1,11 +1,13 @@
 #include "consensus/lease/witness.h"
 #include "consensus/lease/lease_int.h"
 #include "consensus/lease/witness_file.h"
+#include "engine/store/replog.h"
 
 #include <stdlib.h>
 
 #define TXN_LEN_MAX 2048u
 #define HEADER_LEN 44u
+#define INDEX_OFF 16u
 #define COLLECT_LEN 20u
 #define WRITTEN_SLOTS 4093u
 #define RESERVE_MS 100u      /* then the create is proposed instead */
@@ -19,7 +21,7 @@ struct reservation {
 	uint32_t cell; /* of its copy in the file; CELLS: it has none */
 	uint64_t joined, sequence, object, session;
 	uint64_t dir, party; /* of one that was accepted; a collected one has no dir */
-	uint64_t index;      /* the holder had applied this entry, so the create comes later */
+	uint64_t index;      /* the create comes after this entry */
 	size_t len;
 	uint8_t encoded[]; /* with the header */
 };
@@ -67,7 +69,7 @@ static struct reservation *decode(uint32_t holder, struct bytes *b)
 				  .cell = CELLS,
 				  .joined = get_le64(p),
 				  .sequence = get_le64(p + 8),
-				  .index = get_le64(p + 16),
+				  .index = get_le64(p + INDEX_OFF),
 				  .object = get_le64(p + 24),
 				  .slot = get_le16(p + 32),
 				  .session = get_le64(p + 36),
@@ -77,8 +79,8 @@ static struct reservation *decode(uint32_t holder, struct bytes *b)
 	return r;
 }
 
-/* Takes r.  Of two in one slot the later stays. */
-static void keep(struct witness *w, struct reservation *r) REQUIRES(w->mutex)
+/* Takes r.  Of two in one slot the later stays.  False: that is not r. */
+static bool keep(struct witness *w, struct reservation *r) REQUIRES(w->mutex)
 {
 	struct reservation **at = &w->first;
 
@@ -87,12 +89,13 @@ static void keep(struct witness *w, struct reservation *r) REQUIRES(w->mutex)
 	if (*at && ((*at)->joined == r->joined ? (*at)->sequence >= r->sequence
 					       : (*at)->joined > r->joined)) {
 		free(r);
-		return;
+		return false;
 	}
 	if (*at)
 		drop(at);
 	r->next = w->first;
 	w->first = r;
+	return true;
 }
 
 static void drop_ended(struct witness *w, const struct roster *roster) REQUIRES(w->mutex)
@@ -145,36 +148,60 @@ static uint32_t free_cell(const struct witness *w) REQUIRES(w->mutex)
 	return cell;
 }
 
+/* The last entry for which witness_applied has certainly returned. */
+static uint64_t seen_index(struct witness *w)
+{
+	const uint64_t applied = store_last_index(w->store);
+
+	return applied ? applied - 1 : 0;
+}
+
+/* Write r to its cell, as not created by entry `seen`.  Releases the mutex meanwhile. */
+static bool save(struct witness *w, struct reservation *r, uint64_t seen) REQUIRES(w->mutex)
+{
+	uint8_t copy[HEADER_LEN + TXN_LEN_MAX];
+	const uint32_t cell = r->cell, holder = r->holder;
+	const size_t len = r->len;
+	bool is_saved;
+
+	if (r->index < seen)
+		r->index = seen;
+	memcpy(copy, r->encoded, len);
+	put_le64(copy + INDEX_OFF, r->index);
+	mutex_unlock(&w->mutex);
+	is_saved = cell < CELLS && !witness_file_write(&w->file, cell, holder, bytes_of(copy, len));
+	mutex_lock(&w->mutex);
+	return is_saved;
+}
+
 /* A reservation that arrives after its create could bring back a file that was removed since. */
 static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
 	EXCLUDES(w->mutex)
 {
-	struct reservation *r = decode(holder, &(struct bytes){encoded.p, encoded.len});
+	struct reservation *r = decode(holder, &encoded);
 	struct roster roster;
 	const struct roster_holder *h =
 		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, holder);
 	bool kept = h && h->joined == r->joined && !h->revoked && r->index >= w->first_index;
-	uint32_t cell = CELLS;
-	uint64_t dir = 0;
+	uint64_t dir = 0, seen;
 
 	if (kept) {
 		set_dir(r, party);
 		dir = r->dir;
-		encoded.len = r->len;
 	}
 	mutex_lock(&w->file_mutex);
+	seen = seen_index(w);
 	mutex_lock(&w->mutex);
 	kept = kept && roster.epoch >= w->collected_epoch &&
 	       r->index >= w->written[r->object % WRITTEN_SLOTS];
 	if (kept) {
 		drop_ended(w, &roster);
-		cell = r->cell = free_cell(w);
-		keep(w, r);
+		r->cell = free_cell(w);
+		kept = !keep(w, r) || save(w, r, seen);
 	} else {
 		free(r);
 	}
 	mutex_unlock(&w->mutex);
-	kept = cell < CELLS && !witness_file_write(&w->file, cell, holder, encoded);
 	mutex_unlock(&w->file_mutex);
 	return kept && lease_try_recall(w->lease, party, dir);
 }
@@ -209,20 +236,51 @@ void witness_applied(struct witness *w, const struct log_record *rec)
 
 /* --- start and stop --- */
 
-/* As in accept, it counts only if this process will see its create being applied. */
+/* Whether the create is certainly not in the checkpoint.  One entry cannot also remove the file. */
+static bool follows_checkpoint(struct witness *w, const struct reservation *r)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, r->object);
+	return r->index + 1 >= w->first_index &&
+	       store_get(w->store, &k, &(uint8_t){0}, 0, &(size_t){0}) == VS_ERR_NOENT;
+}
+
+/* Keep that true for a checkpoint of the present state.  A failure acts as a power loss. */
+static void save_all(void *arg)
+{
+	struct witness *w = arg;
+	struct reservation *r;
+	uint64_t seen;
+
+	mutex_lock(&w->file_mutex);
+	seen = seen_index(w);
+	mutex_lock(&w->mutex);
+	for (r = w->first; r;) {
+		if (r->index < seen) {
+			(void)save(w, r, seen);
+			r = w->first;
+		} else {
+			r = r->next;
+		}
+	}
+	mutex_unlock(&w->mutex);
+	mutex_unlock(&w->file_mutex);
+}
+
 static void load(void *arg, uint32_t cell, uint32_t holder, struct bytes encoded)
 {
 	struct witness *w = arg;
 	struct reservation *r = decode(holder, &encoded);
 
-	if (!r || r->index < w->first_index) {
+	if (!r || !follows_checkpoint(w, r)) {
 		free(r);
 		return;
 	}
 	r->cell = cell;
 	set_dir(r, LEASE_ELSEWHERE);
 	mutex_lock(&w->mutex);
-	keep(w, r);
+	(void)keep(w, r);
 	mutex_unlock(&w->mutex);
 }
 
@@ -242,29 +300,19 @@ struct witness *witness_new(struct env *env, struct store *s, struct node *n, st
 	mutex_init(&w->file_mutex);
 	mutex_init(&w->mutex);
 	witness_file_open(&w->file, env, CELLS, load, w);
+	store_observe_checkpoints(s, save_all, w);
 	return w;
-}
-
-/* Record that its create is not in the checkpoint of a stop.  A failure acts as a power loss. */
-static void save_again(struct witness *w, struct reservation *r)
-{
-	const uint64_t applied = store_last_index(w->store);
-
-	if (r->cell == CELLS || r->index >= applied)
-		return;
-	put_le64(r->encoded + 16, applied);
-	(void)!witness_file_write(&w->file, r->cell, r->holder, bytes_of(r->encoded, r->len));
 }
 
 void witness_free(struct witness *w)
 {
 	if (!w)
 		return;
+	save_all(w); /* closing the store takes a checkpoint */
+	store_observe_checkpoints(w->store, NULL, NULL);
 	mutex_lock(&w->mutex);
-	while (w->first) {
-		save_again(w, w->first);
+	while (w->first)
 		drop(&w->first);
-	}
 	mutex_unlock(&w->mutex);
 	witness_file_close(&w->file);
 	mutex_fini(&w->mutex);
@@ -340,7 +388,7 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 		return false;
 	put_le64(encoded, joined);
 	put_le64(encoded + 8, ++w->sequence);
-	put_le64(encoded + 16, store_last_index(w->store));
+	put_le64(encoded + INDEX_OFF, store_last_index(w->store));
 	put_le64(encoded + 24, object);
 	put_le16(encoded + 32, (uint16_t)slot);
 	put_le16(encoded + 34, (uint16_t)t->len);
@@ -410,7 +458,7 @@ static bool on_collected(void *arg, uint32_t from, struct bytes reply)
 
 	mutex_lock(&v->w->mutex);
 	while (reply.len && (r = decode(v->holder, &reply)))
-		keep(v->w, r);
+		(void)keep(v->w, r);
 	mutex_unlock(&v->w->mutex);
 	return !reply.len && vote(v, from);
 }

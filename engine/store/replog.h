@@ -185,6 +185,10 @@ uint32_t replog_mark(struct store *s, uint8_t meta[REPLOG_MARK_LEN]);
 
 /* --- the log's beginning -------------------------------------------------------- */
 
+/* Call fn, unless it is NULL, when a checkpoint has chosen its index but not taken effect. */
+typedef void (*store_checkpoint_fn)(void *arg);
+void store_observe_checkpoints(struct store *s, store_checkpoint_fn fn, void *arg);
+
 /* Peers need the entries above index: checkpoints keep them.  Default: none are kept. */
 void replog_keep(struct store *s, uint64_t index);
 /* Entries start behind it now. */

@@ -123,7 +123,21 @@ static void a_file_stays_open_while_the_session_lasts(void **state)
 	mesh_free(g.m);
 }
 
-enum mishap { CLIENT_STALLS, MEMBER_DIES, MEMBER_RESTARTS, ALL_CRASH, ALL_STOP, MISHAPS };
+enum mishap {
+	CLIENT_STALLS,
+	MEMBER_DIES,
+	MEMBER_RESTARTS,
+	ALL_CRASH,
+	ALL_CHECKPOINT_AND_CRASH,
+	ALL_STOP,
+	MISHAPS
+};
+
+static void checkpoint_all(struct group *g)
+{
+	for (uint32_t id = 1; id <= 3; id++)
+		OK(store_checkpoint(replica_store(mesh_replica(g->m, id)), NULL));
+}
 
 static void restart_all(struct group *g, void (*end)(struct mesh *m, uint32_t id))
 {
@@ -163,9 +177,12 @@ static void an_exclusive_create_has_one_winner(void **state)
 		coop_pause(A, 2500 * MS);
 		mesh_cut(g.m, A, true);
 		if (what >= ALL_CRASH) {
-			OK(mesh_add(g.m, g.other, "later", 1));
+			for (uint32_t n = 0; n < 3; n++)
+				OK(mesh_add(g.m, g.other, "later", 1));
 			pass_ms(100);
-			restart_all(&g, what == ALL_CRASH ? mesh_kill_process : mesh_stop);
+			if (what == ALL_CHECKPOINT_AND_CRASH)
+				checkpoint_all(&g);
+			restart_all(&g, what == ALL_STOP ? mesh_stop : mesh_kill_process);
 		} else if (what != CLIENT_STALLS) {
 			mesh_kill_process(g.m, g.member);
 		}
@@ -209,8 +226,7 @@ static void a_restart_does_not_bring_back_a_removed_file(void **state)
 		pass_ms(1000);
 	}
 	assert_int_equal(vfs_getattr(g.fs[g.other], file, &a), VS_ERR_NOENT);
-	for (uint32_t id = 1; id <= 3; id++)
-		OK(store_checkpoint(replica_store(mesh_replica(g.m, id)), NULL));
+	checkpoint_all(&g);
 	restart_all(&g, mesh_kill_process);
 	(void)write_file(&g, B, dir, "g", 1);
 	assert_int_equal(look_up(&g, B, dir, "f", &a), VS_ERR_NOENT);

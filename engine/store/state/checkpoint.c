@@ -15,6 +15,7 @@
 #include "engine/store/state/checkpoint.h"
 
 #include "engine/log/log_check.h"
+#include "engine/store/replog.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/pin.h"
 #include "engine/store/state/replog_table.h"
@@ -39,6 +40,8 @@ struct checkpointer {
 	struct env_file *file;
 	struct superblock last;
 	struct segtable_blocks segtable[2];
+	store_checkpoint_fn observer;
+	void *observer_arg;
 
 	uint64_t keep_values; /* see checkpoint_keep_values; guarded by the store's lock */
 	_Atomic bool is_requested;
@@ -142,6 +145,14 @@ void checkpoint_release(struct store *s)
 	c->busy = false;
 	cond_broadcast(&c->idle);
 	mutex_unlock(&c->mutex);
+}
+
+void store_observe_checkpoints(struct store *s, store_checkpoint_fn fn, void *arg)
+{
+	checkpoint_acquire(s);
+	s->checkpointer->observer = fn;
+	s->checkpointer->observer_arg = arg;
+	checkpoint_release(s);
 }
 
 /* The segment from which on the log is kept by a checkpoint. */
@@ -316,6 +327,8 @@ static enum vs_err make_durable(struct store *s, struct frozen *f, uint64_t *byt
 	struct env_wait wait = {0};
 	struct log_position now;
 
+	if (!err && s->checkpointer->observer)
+		s->checkpointer->observer(s->checkpointer->observer_arg);
 	/* from here on what is behind the checkpoint cannot be missing unnoticed (F52, F60) */
 	log_position_now(s->log, &now);
 	f->sb.log.synced = now.synced;
