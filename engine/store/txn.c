@@ -157,8 +157,10 @@ static bool grow_buffer(struct txn *t, size_t need)
 
 static bool grow_effects(struct txn *t)
 {
-	struct txn_effect *p = malloc(4 * (size_t)t->effect_cap * sizeof *p);
+	struct txn_effect *p;
 
+	vs_assert(t->effect_cap);
+	p = malloc(4 * (size_t)t->effect_cap * sizeof *p);
 	if (!p)
 		return false;
 	memcpy(p, t->effects, t->effect_count * sizeof *p);
