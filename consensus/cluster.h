@@ -39,7 +39,6 @@ enum cluster_feature {
 	CLUSTER_FEATURE_CLIENTS = 3,      /* service/session.h */
 	CLUSTER_FEATURE_OWNERS = 4,       /* owner records of files, and expired locks */
 	CLUSTER_FEATURE_S3_KEYS = 4,      /* version 2 of access keys */
-	CLUSTER_FEATURE_S3_ACLS = 4,      /* the ACL public-read of a bucket */
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_OWNERS,
 };
 

@@ -55,6 +55,8 @@ static enum vs_err drop_obsolete(void *arg, struct bytes key, struct bytes value
 	const struct vfs_xattr x = {.name = key_name(key)};
 
 	(void)value;
+	if (!bytes_cmp(x.name, p->what->restriction.name))
+		return VS_OK;
 	for (uint32_t n = 0; n < p->what->xattr_count; n++)
 		if (!bytes_cmp(x.name, p->what->xattrs[n].name))
 			return VS_OK;
@@ -192,6 +194,18 @@ static bool suits_umask(const struct place *p)
 	       (!(p->o.mode & S_IRGRP) || (p->o.gid == gid && !(p->o.flags & OBJECT_HAS_ACL)));
 }
 
+static enum vs_err VS_MUST_USE txn_keep_restriction(struct place *p, uint64_t id, struct object *o)
+{
+	const struct vfs_xattr *x = &p->what->restriction;
+	const enum vs_err err =
+		x->name.len ? vfs_getxattr(p->fs, p->e.object, x->name, NULL, 0, &(size_t){0})
+			    : VS_ERR_NODATA;
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	return txn_xattr(p, id, o, x);
+}
+
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */
 static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, struct object *o)
 {
@@ -208,6 +222,8 @@ static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, str
 		o->flags |= p->o.flags & (OBJECT_HAS_ACL | OBJECT_NODUMP | OBJECT_NOATIME);
 		if (o->flags & OBJECT_HAS_ACL)
 			err = xattr_txn_copy_acl(p->fs, &p->u.txn, p->e.object, id, o->mode);
+		if (!err)
+			err = txn_keep_restriction(p, id, o);
 	} else {
 		err = txn_inherit(p, id, change.set, o);
 	}

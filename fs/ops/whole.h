@@ -112,6 +112,7 @@ struct vfs_placement {
 	bool has_user_data;        /* in the xattrs of a directory: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_mode_change mode_change; /* it overrides the umask, and a mode that is kept */
+	struct vfs_xattr restriction;       /* if it has a name: it is passed on like the ACL */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
 	struct vfs_attr attr;   /* out: of what has the name now */

@@ -22,14 +22,14 @@ mkdir "$T/m4"
 # shellcheck disable=SC2016
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h env FAKETIME=-1h DONT_FAKE_MONOTONIC=1 \
 	FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 LD_PRELOAD="$(vs_libfaketime)"
-cases visible moved_directory rotated_directory rotated_attributes moved_empty_tree appends
+cases visible moved_directory rotated_directory moved_empty_tree appends
 cl_stop 1 2 3
 for id in 1 2 3; do
 	cl_start $id "s3=$CL_IP:900$id,commit=1h"
 done
 leader=$(cl_leader)
 vs_wait 120 cl_admin "$leader" key create level4 --umask 077 >"$T/out" 2>&1 || fail "the level does not rise"
-cases appends moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
+cases rotated_attributes appends moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
 cases abandoned_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h,supervise

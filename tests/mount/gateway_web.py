@@ -549,6 +549,8 @@ def private_before_the_grant():
     for key in "edited folder/ copy replaced joined parts later over joined_over unreachable foreign put".split():
         path = "/early/" + key
         app.send("GET", path).expect(403)
+        app("PUT", path, b"data").expect(200)
+        app.send("GET", path).expect(403)
         assert "READ" not in app("GET", path, query={"acl": ""}).expect(200).all("Permission")
         if key == "put":
             copy(key, **PUBLIC, **replace)

@@ -330,7 +330,7 @@ static bool may_be_old_token(const struct page *p)
 	const struct bytes key = bytes_text(p->after), prefix = bytes_text(p->prefix);
 	struct path path;
 
-	if (!meta_trusts_dates(&c->actor))
+	if (!meta_all_upgraded(&c->actor))
 		return true;
 	return bytes_starts(key, prefix) &&
 	       (listing_common_prefix(key, prefix, bytes_text(p->delimiter)) == key.len ||

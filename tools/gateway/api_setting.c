@@ -1,7 +1,6 @@
 /* The operations on CORS rules, policies and ACLs. */
 #include "tools/gateway/api.h"
 
-#include "consensus/cluster.h"
 #include "consensus/replica_host.h"
 #include "fs/state/acl.h"
 #include "tools/gateway/document.h"
@@ -52,13 +51,6 @@ static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, stru
 	return err;
 }
 
-/* An endpoint of release 0.3.0 accepts private objects without changing their modes. */
-static bool all_heed_object_acls(struct replica *r)
-{
-	return !replica_clustered(r) ||
-	       cluster_feature_level(replica_store(r)) >= CLUSTER_FEATURE_S3_ACLS;
-}
-
 enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
 	if (api_check_owner(c, &c->bucket))
@@ -67,7 +59,8 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
-	if (document.len && which == BUCKET_ACL && !all_heed_object_acls(actor_replica(&c->actor)))
+	/* An endpoint of release 0.3.0 accepts private objects without changing their modes. */
+	if (document.len && which == BUCKET_ACL && !meta_all_upgraded(&c->actor))
 		return FAULT_ACL_NEEDS_UPGRADE;
 	return api_fault_or_repeat(c, buckets_is_grant(which)
 					      ? set_grant(c, which, document)

@@ -536,6 +536,9 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	struct bytes digest = {"", 1}; /* unknown */
 	enum vs_err err = sink_content(content, &p);
 
+	if (!c->mode.set && !c->mode.clear)
+		p.restriction = (struct vfs_xattr){bytes_text(META_HEADER_PREFIX META_PRIVATE),
+						   bytes_text("1")};
 	if (c->digest)
 		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
@@ -588,7 +591,7 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 	if (err || !g.path.found)
 		return err ? err : VS_ERR_BUSY;
 	/* Mappings take a new date for new content.  Older members accept only the file's mtime. */
-	if (meta_trusts_dates(a)) {
+	if (meta_all_upgraded(a)) {
 		digest = meta_digest_redated(c->digest, file, actor_change_ns(a), buf);
 	} else {
 		p.mtime_ns = actor_change_ns(a);

@@ -178,7 +178,7 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 		 get_be64(hash), get_be64(hash + 8), parts ? "-" : "", parts);
 }
 
-bool meta_trusts_dates(const struct actor *a)
+bool meta_all_upgraded(const struct actor *a)
 {
 	return !replica_clustered(actor_replica(a)) || replica_knows_owners(actor_replica(a));
 }
@@ -186,7 +186,7 @@ bool meta_trusts_dates(const struct actor *a)
 void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
 		      struct version *out)
 {
-	attr.date.is_stored &= meta_trusts_dates(a);
+	attr.date.is_stored &= meta_all_upgraded(a);
 	meta_version_of(&attr, digest, out);
 }
 

@@ -109,8 +109,8 @@ struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *
 				 int64_t now_ns, uint8_t buf[META_DIGEST_MAX]);
 /* Describe attr with that value, which is untrusted and may be empty. */
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
-/* False as long as older releases may be members. */
-bool meta_trusts_dates(const struct actor *a);
+/* False below feature level 4, where older releases may be members. */
+bool meta_all_upgraded(const struct actor *a);
 /* As meta_version_of, but with the ETag of those releases during that time. */
 void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
 		      struct version *out);

@@ -78,6 +78,7 @@
 	X(OBJECT_SIZE, 400, "InvalidRequest", "The parts do not add up to x-amz-mp-object-size.") \
 	/* settings */ \
 	X(NOT_OWNER, 403, "AccessDenied", "Only the owner may change this setting.") \
+	X(TAGS_NEED_UPGRADE, 501, "NotImplemented", "Object tags need feature level 4. Upgrade every node.") \
 	X(ACL_NEEDS_UPGRADE, 403, "AccessDenied", "The ACL public-read needs feature level 4. Upgrade every node, or use a policy.") \
 	X(PUBLIC_IS_OFF, 403, "AccessDenied", "Public reading needs the daemon's option s3-public.") \
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
