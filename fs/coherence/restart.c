@@ -85,30 +85,56 @@ static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h)
 	return false;
 }
 
-void restart_note_lock(struct fs *fs, uint32_t thread)
+/* A pinned view in which that thread has opened the file, or NULL. */
+static struct view *find_opened_by(struct fs *fs, struct inode *i, uint32_t thread,
+				   struct vfs_attr *a)
+{
+	if (!i->views || !i->views->next || draft_stat(fs, i, a))
+		return NULL;
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->view && h->opener == thread && can_follow(h->view, a))
+			return h->view;
+	return NULL;
+}
+
+void restart_note_lock(struct fs *fs, struct inode *i, uint32_t thread)
 {
 	struct coherence *co = fs->coherence;
+	struct vfs_attr a;
+	struct view *v;
 
 	mutex_lock(&co->mutex);
 	co->locker[thread % LOCKERS] = (struct locker){thread, ++co->lock_grants};
 	mutex_unlock(&co->mutex);
+	inode_claim(&fs->table, i);
+	for (uint32_t n = i->opens; n && (v = find_opened_by(fs, i, thread, &a)); n--) {
+		follow(fs, i, v, &a);
+		view_refresh(fs, i, v);
+	}
+	inode_unclaim(&fs->table, i);
+}
+
+/* The number of the latest grant to that thread, if that is known and came after h's open; or 0. */
+static uint64_t own_grant(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
+{
+	struct locker l;
+
+	mutex_lock(&co->mutex);
+	l = co->locker[thread % LOCKERS];
+	mutex_unlock(&co->mutex);
+	return thread && l.thread == thread && l.grant > h->lock_grants ? l.grant : 0;
 }
 
 /* Any process can act for a lock's holder.  But another reader of the view may be part-way. */
 static bool has_locked_since_open(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
 {
-	struct locker l;
-
-	if (h->view->readers == 1)
-		return co->lock_grants > h->lock_grants;
-	mutex_lock(&co->mutex);
-	l = co->locker[thread % LOCKERS];
-	mutex_unlock(&co->mutex);
-	return thread && l.thread == thread && l.grant > h->lock_grants;
+	return h->view->readers == 1 ? co->lock_grants > h->lock_grants
+				     : own_grant(co, h, thread) != 0;
 }
 
 /* Also notes the read. */
-static bool starts_again(struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
+static bool starts_again(struct coherence *co, struct vfs_handle *h, uint32_t thread, uint64_t off,
+			 uint64_t len)
 {
 	const struct span last = h->pinned_read;
 	const bool asked = thread && h->view->stat_thread == thread;
@@ -116,7 +142,8 @@ static bool starts_again(struct vfs_handle *h, uint32_t thread, uint64_t off, ui
 	h->pinned_read = (struct span){off, len && len < UINT64_MAX - off ? off + len : UINT64_MAX};
 	if (asked)
 		h->view->stat_thread = 0;
-	return !off || (asked && last.end && (off <= last.start || off > last.end));
+	return !off || (asked && last.end && (off <= last.start || off > last.end)) ||
+	       (off != last.end && own_grant(co, h, thread) > h->inode->lock_grants);
 }
 
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
@@ -127,7 +154,7 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	bool starts, follows;
 
 	inode_claim(&fs->table, h->inode);
-	starts = starts_again(h, thread, off, len);
+	starts = starts_again(fs->coherence, h, thread, off, len);
 	h->starts += starts;
 	if (!starts && off < view_pinned_size(fs, h->inode, v))
 		h->empty_reads = 0;

@@ -6,8 +6,9 @@
  * learn its offset.  sendfile and splice send no GETATTR since Linux 6.5; dropping pages makes them
  * send a READ.
  *
- * A reader starts again when it reads from offset 0, or when it has asked for the size by name and
- * then jumps, as a web server with cached descriptors does for a range.
+ * A reader starts again when it reads from offset 0, when it has taken a lock since the
+ * replacement, or when it has asked for the size by name and then jumps, as a web server with
+ * cached descriptors does for a range.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
@@ -20,8 +21,11 @@
 bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
 /* Whether h reads a version that another node has replaced, and could follow the file. */
 bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
-/* A lock can protect any file, so readers now start with the current version of each. */
-void restart_note_lock(struct fs *fs, uint32_t thread);
+/*
+ * A thread has locked file i, which is not claimed, so its other descriptors of it follow.  A lock
+ * can protect any file, so readers now start with the current version of each.
+ */
+void restart_note_lock(struct fs *fs, struct inode *i, uint32_t thread);
 /* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
 /* Else, if no GETATTR has preceded that read: let the view follow if its readers wait at the end.

@@ -73,7 +73,7 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, 
 	if (!err) {
 		(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 		view_locked(g->fs, h);
-		restart_note_lock(g->fs, (uint32_t)fuse_req_ctx(req)->pid);
+		restart_note_lock(g->fs, h->inode, (uint32_t)fuse_req_ctx(req)->pid);
 	}
 	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 }

@@ -80,6 +80,7 @@ struct inode {
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
 	struct lock_cache *lock_cache;       /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;    /* of its record, by other nodes */
+	_Atomic uint64_t lock_grants;        /* of the mount, at the last of those */
 	_Atomic uint32_t extending;          /* direct writes whose size the kernel is being told */
 	_Atomic uint64_t append_until_ms;    /* the rest of an append may follow; or 0 */
 	_Atomic uint32_t append_thread;

@@ -337,6 +337,27 @@ def a_lock_of_another_process_moves_a_new_reader(a, b):
     assert get(a) == b"12", get(a)
 
 
+def a_lock_through_another_descriptor_moves_a_reader(a, b):
+    put(b, b"count 0")
+    readers = [(path, os.open(path, os.O_RDONLY)) for path in (a, b)]
+    for expected, (path, fd) in enumerate(readers * 4):
+        with open(path) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            assert int(os.pread(fd, 9, 6)) == expected, expected
+            put(path, b"count %d" % (expected + 1))
+
+
+def a_lock_before_the_overwrite_spares_a_reader(a, b):
+    put(b, b"o" * 100000)
+    fd = os.open(a, os.O_RDONLY)
+    assert os.read(fd, 10000) == b"o" * 10000
+    with open(a + ".lock", "a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    put(b, b"n" * 100000)
+    assert get(a) == b"n" * 100000
+    assert os.read(fd, 100000) == b"o" * 90000
+
+
 def an_attribute_spares_an_unnoticed_mapping(a, b):
     for own_change in os.fstat, lambda fd: os.ftruncate(fd, 4000):
         put(b := b + "x", b"o" * 4096)
@@ -649,6 +670,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
-    a_truncation_follows_stores_in_another_inode]
+    a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
+    a_lock_before_the_overwrite_spares_a_reader]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

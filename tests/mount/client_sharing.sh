@@ -64,13 +64,16 @@ done
 
 python3 - "$T"/seen{1,1,2,2} <<'END' || fail "a reader under a lock file gets an old version"
 import fcntl, os, pathlib, sys
-pathlib.Path(sys.argv[1], "counter").write_text("0")
-workers = [(mount, os.open(f"{mount}/counter", os.O_RDONLY)) for mount in sys.argv[1:]]
-for expected, (mount, fd) in enumerate(workers * 3):
-    with open(f"{mount}/counter.lock", "a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        assert int(os.pread(fd, 99, 0)) == expected, expected
-        pathlib.Path(mount, "counter").write_text(str(expected + 1))
+for header in "", "count ":
+    pathlib.Path(sys.argv[1], "counter").write_text(header + "0")
+    workers = [(mount, os.open(f"{mount}/counter", os.O_RDONLY)) for mount in sys.argv[1:]]
+    for expected, (mount, fd) in enumerate(workers * 3):
+        with open(f"{mount}/counter.lock", "a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            assert int(os.pread(fd, 99, len(header))) == expected, (header, expected)
+            pathlib.Path(mount, "counter").write_text(f"{header}{expected + 1}")
+    for _, fd in workers:
+        os.close(fd)
 END
 
 for case in unmapped_stores_show_during_a_failover mapped_stores_outlast_the_member; do
