@@ -11,6 +11,7 @@
 #define COLLECT_LEN 20u
 #define WRITTEN_SLOTS 4093u
 #define RESERVE_MS 100u      /* then the create is proposed instead */
+#define BACKOFF_MS 1000u     /* and so are the next ones, for so long */
 #define COLLECT_FIRST_MS 10u /* doubles with each try, because a late reply does not count */
 #define COLLECT_TRIES 10u
 #define CELLS (MEMBERS_MAX * WITNESS_SLOTS)
@@ -34,6 +35,7 @@ struct witness {
 	uint64_t session;
 	uint64_t first_index; /* earlier entries were applied without this witness */
 	_Atomic uint64_t sequence;
+	_Atomic uint64_t own_retry_ms, client_retry_ms; /* clients need one more member */
 	struct mutex file_mutex; /* comes first; a cell is not given out while it is written */
 	struct witness_file file;
 	struct mutex mutex;
@@ -196,8 +198,9 @@ static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct by
 	       r->index >= w->written[r->object % WRITTEN_SLOTS];
 	if (kept) {
 		drop_ended(w, &roster);
-		r->cell = free_cell(w);
-		kept = !keep(w, r) || save(w, r, seen);
+		/* The holder's own copy is needed only while its process lives. */
+		r->cell = party == LEASE_ELSEWHERE ? free_cell(w) : CELLS;
+		kept = !keep(w, r) || party != LEASE_ELSEWHERE || save(w, r, seen);
 	} else {
 		free(r);
 	}
@@ -344,7 +347,8 @@ static bool vote(struct vote *v, uint32_t id)
 struct reserving {
 	struct vote vote;
 	struct roster roster;
-	uint32_t awaited; /* a bit for each holder of the roster */
+	uint32_t awaited;  /* a bit for each holder of the roster */
+	uint32_t refusals; /* by voters; a client's own member counts as one */
 	bool has_majority;
 };
 
@@ -364,8 +368,11 @@ static bool on_kept(void *arg, uint32_t from, struct bytes reply)
 {
 	struct reserving *r = arg;
 
-	if (reply.len != 1 || !*(const uint8_t *)reply.p)
-		return r->awaited & holder_bit(&r->roster, from);
+	if (reply.len != 1 || !*(const uint8_t *)reply.p) {
+		r->refusals += membership_is_voter(&r->vote.view.members, from);
+		return (r->awaited & holder_bit(&r->roster, from)) ||
+		       2 * r->refusals >= membership_voters(&r->vote.view.members);
+	}
 	r->awaited &= ~holder_bit(&r->roster, from);
 	r->has_majority = vote(&r->vote, from);
 	return is_reserved(r);
@@ -377,6 +384,7 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 	uint8_t encoded[HEADER_LEN + TXN_LEN_MAX];
 	struct iovec body = {encoded, HEADER_LEN + t->len};
 	struct reserving r = {.vote.w = w};
+	_Atomic uint64_t *retry_ms = party == LEASE_SELF ? &w->own_retry_ms : &w->client_retry_ms;
 	struct peer_call call = {.kind = NODE_RESERVE,
 				 .body = &body,
 				 .body_count = 1,
@@ -384,7 +392,7 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 				 .arg = &r};
 
 	vs_assert(slot < WITNESS_SLOTS && !t->data.len);
-	if (t->bad || t->len > TXN_LEN_MAX)
+	if (t->bad || t->len > TXN_LEN_MAX || lease_now(w->lease) < *retry_ms)
 		return false;
 	put_le64(encoded, joined);
 	put_le64(encoded + 8, ++w->sequence);
@@ -400,9 +408,10 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 	    !accept(w, w->calls->id, party, bytes_of(encoded, body.iov_len)))
 		return false;
 	r.awaited = ((1u << r.roster.count) - 1) & ~holder_bit(&r.roster, w->calls->id);
+	r.refusals = party != LEASE_SELF && membership_is_voter(&r.vote.view.members, w->calls->id);
 	r.has_majority = party == LEASE_SELF && vote(&r.vote, w->calls->id);
-	if (!is_reserved(&r))
-		(void)calls_run(w->calls, &call, &r.vote.view.members, RESERVE_MS);
+	if (!is_reserved(&r) && !calls_run(w->calls, &call, &r.vote.view.members, RESERVE_MS))
+		*retry_ms = lease_now(w->lease) + BACKOFF_MS;
 	return is_reserved(&r);
 }
 

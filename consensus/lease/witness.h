@@ -17,7 +17,7 @@
  * A lookup anywhere has to find the name (P4).  So a lease does not cover a directory in which
  * another party has a reservation, and step 2 also waits until every lease holder has recalled it.
  *
- * A member also writes each to a file, without a sync (witness_file.h).  So one is lost only if
+ * The others also write each to a file, without a sync (witness_file.h).  So one is lost only if
  * its holder stalls while the other members of its majority lose power.
  *
  * A client outlives its member, so for its reservations the member does not count in the majority.

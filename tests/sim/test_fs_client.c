@@ -208,6 +208,25 @@ static void an_exclusive_create_has_one_winner(void **state)
 	}
 }
 
+/* Its reservations need both other members.  The time is simulated. */
+static void creates_do_not_each_wait_for_a_missing_member(void **state)
+{
+	struct group g;
+	uint64_t dir, began_ns;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	mesh_kill_process(g.m, g.other);
+	pass_ms(3000);
+	cover(&g, A, dir);
+	began_ns = coop_now_ns();
+	for (char name[] = "a"; *name <= 'z'; ++*name)
+		(void)write_file(&g, A, dir, name, 1);
+	assert_in_range((coop_now_ns() - began_ns) / MS, 0, 1000);
+	mesh_free(g.m);
+}
+
 /* The members' files still have the reservation, and their checkpoints no longer the record. */
 static void a_restart_does_not_bring_back_a_removed_file(void **state)
 {
@@ -806,6 +825,7 @@ int main(void)
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
 		cmocka_unit_test(a_restart_does_not_bring_back_a_removed_file),
+		cmocka_unit_test(creates_do_not_each_wait_for_a_missing_member),
 		cmocka_unit_test(a_late_member_does_not_bring_back_a_removed_file),
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
