@@ -24,7 +24,7 @@ static enum vs_err VS_MUST_USE txn_publish(struct fs *fs, struct txn *t, struct 
 	if (d) {
 		a.content = d->content;
 		a.size = d->size;
-		a.mtime_ns = d->mtime_ns;
+		a.mtime_ns = d->mtime_ns == DRAFT_NO_TIME ? o.mtime_ns : d->mtime_ns;
 		o.saver = fs->session;
 		err = guard_txn_draft(fs, t, i, &o);
 	}

@@ -37,6 +37,8 @@ enum vs_err replace_created(struct fs *fs, struct inode *i, struct vfs_call *c, 
 	const enum vs_err err = creates_whole(fs, open_flags) ? draft_replace(fs, i, c) : VS_OK;
 
 	i->owned_content = o->content;
+	if (inode_draft(i))
+		inode_draft(i)->mtime_ns = DRAFT_NO_TIME; /* nothing is written yet */
 	if (!err && o->saver && creates_whole(fs, open_flags))
 		owner_move(i, OWNER_PARTIAL);
 	return err;

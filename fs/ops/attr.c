@@ -8,6 +8,7 @@
 #include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
+#include "fs/record/aside.h"
 #include "fs/record/atime.h"
 #include "fs/record/deferred.h"
 #include "fs/state/ledger.h"
@@ -107,23 +108,30 @@ enum vs_err attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *
 
 /* --- setting */
 
-/* Times go to the draft of a replacement: nothing of the old file changes before the commit. */
-static void set_times(struct fs *fs, struct draft *d, const struct vfs_setattr *s, struct object *o)
+/*
+ * The old content keeps its times until a replacement commits, but a new file has none.  A draft
+ * commits times only with bytes, so that it otherwise undoes no later change by another mount.
+ */
+static void set_times(struct fs *fs, const struct inode *i, const struct vfs_setattr *s,
+		      struct object *o)
 {
+	struct draft *d = inode_draft(i);
+	const bool in_record = !draft_replaces(d) || (name_is_pending(i) && !o->size);
+	const bool in_draft = d && (d->size || !in_record);
 	int64_t now = fs_now(fs);
 	int64_t atime = s->set & VFS_SET_ATIME_NOW ? now : s->atime_ns;
 	int64_t mtime = s->set & VFS_SET_MTIME_NOW ? now : s->mtime_ns;
 
 	if (s->set & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)) {
 		if (d)
-			d->atime_ns = atime;
-		if (!draft_replaces(d))
+			d->atime_ns = in_draft ? atime : DRAFT_NO_TIME;
+		if (in_record)
 			o->atime_ns = atime;
 	}
 	if (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) {
 		if (d)
-			d->mtime_ns = mtime;
-		if (!draft_replaces(d))
+			d->mtime_ns = in_draft ? mtime : DRAFT_NO_TIME;
+		if (in_record)
 			o->mtime_ns = mtime;
 	}
 	if (d)
@@ -184,7 +192,8 @@ static bool changes_only_draft(const struct inode *i, const struct object *was,
 {
 	const struct draft *d = inode_draft(i);
 
-	return d && d->changed && o->mode == was->mode && o->uid == was->uid && o->gid == was->gid;
+	return d && d->changed && d->size && o->mode == was->mode && o->uid == was->uid &&
+	       o->gid == was->gid;
 }
 
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -219,11 +228,13 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		return VS_OK;
 	if (S_ISDIR(o.mode))
 		cache_note_setattr(fs, i->id);
-	set_times(fs, inode_draft(i), s, &o);
+	set_times(fs, i, s, &o);
 	if (txn_is_empty(t) && changes_only_draft(i, &was, &o) && !lock_require(fs, NULL, i->id) &&
 	    deferred_set_times(fs, i->id, &o))
 		return VS_OK;
 	err = metadata_txn_touch(fs, t, i, &o, was.mtime_ns);
+	if (!err && o.mtime_ns != was.mtime_ns && o.saver == fs->session)
+		err = aside_txn_touch(fs, t, i, o.mtime_ns);
 	record_txn_put(t, i->id, &o, &raw);
 	return err;
 }
@@ -319,7 +330,7 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		return err;
 	if (i->ghost) {
 		set_owner(c, s, &i->ghost->ghost.attributes);
-		set_times(fs, NULL, s, &i->ghost->ghost.attributes);
+		set_times(fs, i, s, &i->ghost->ghost.attributes);
 		rest = 0;
 	} else if (s->handle && handle_is_lost(s->handle)) {
 		err = VS_ERR_LOST;
@@ -406,7 +417,7 @@ static enum vs_err VS_MUST_USE txn_flags(struct fs *fs, struct txn *t, struct vf
 	if ((o.flags & OBJECT_IN_RECOVERED) || cache_check_owner(fs, c, &o))
 		return VS_ERR_PERM;
 	o.flags = (o.flags & ~(uint32_t)OBJECT_USER_FLAGS) | flags;
-	set_times(fs, inode_draft(i), &(struct vfs_setattr){0}, &o);
+	set_times(fs, i, &(struct vfs_setattr){0}, &o);
 	t->use_reserve = true; /* a protected file must be removable from a full disk (P7) */
 	record_txn_put(t, i->id, &o, &raw);
 	return VS_OK;

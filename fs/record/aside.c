@@ -37,6 +37,19 @@ enum vs_err aside_end(struct fs *fs, struct inode *i, bool recover)
 	return VS_OK;
 }
 
+enum vs_err aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i, int64_t mtime_ns)
+{
+	struct object_aside a;
+	const enum vs_err err =
+		i->aside ? object_aside_get(fs->keys, fs->session, i->id, &a) : VS_ERR_NOENT;
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	a.mtime_ns = mtime_ns;
+	object_txn_aside(t, fs->session, i->id, &a);
+	return VS_OK;
+}
+
 bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
 {
 	struct object_aside a = aside_of(fs, ASIDE_PREVIOUS, i->id);

@@ -34,5 +34,9 @@ void recovered_expire(struct fs *fs);
 bool recovered_evict(struct fs *fs);
 /* Whether the files that it would delete have that much space. */
 bool recovered_can_free(struct fs *fs, int64_t bytes);
+/* Give the saved version this mtime.  t must require the record that names this session as its
+ * saver. */
+enum vs_err VS_MUST_USE aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
+					int64_t mtime_ns);
 
 #endif

@@ -84,11 +84,53 @@ static void only_an_explicit_time_sets_the_mtime_back(void **state)
 	mesh_free(g.m);
 }
 
+static int64_t mtime_on(struct group *g, uint32_t id)
+{
+	struct vfs_attr a;
+
+	OK(look_up(g, id, OBJECT_ROOT, "lock", &a));
+	return a.mtime_ns;
+}
+
+/* As the heartbeat of a lock file, before and after its first save. */
+static void the_times_of_a_new_file_are_shared(void **state)
+{
+	(void)state;
+	for (size_t len = 0; len < 2; len++) {
+		struct vfs_setattr touch = {.set = VFS_SET_MTIME};
+		struct vfs_handle *h;
+		struct vfs_attr a;
+		struct group g;
+
+		begin(&g);
+		g.commit_ms = 1000;
+		g.recovered_s = 60;
+		mesh_stop(g.m, A);
+		mesh_start(g.m, A);
+		cover(&g, A, OBJECT_ROOT);
+		OK(vfs_create(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("lock"), 0644,
+			      VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_EXCL, &h, &a));
+		if (len)
+			OK(vfs_write(g.fs[A], &g.c, h, 0, "1", len, false));
+		for (touch.mtime_ns = 1; touch.mtime_ns < 6; touch.mtime_ns++) {
+			(void)set(&g, A, a.id, touch);
+			assert_int_equal(mtime_on(&g, B), touch.mtime_ns);
+			pass_ms(700);
+		}
+		assert_true(h->inode->aside);
+		(void)set(&g, len ? A : B, a.id, touch);
+		assert_int_equal(mtime_on(&g, A), touch.mtime_ns);
+		assert_int_equal(end_write(&g, h).mtime_ns, touch.mtime_ns);
+		mesh_free(g.m);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(privileges_cover_only_the_content_that_their_mount_saw),
 		cmocka_unit_test(only_an_explicit_time_sets_the_mtime_back),
+		cmocka_unit_test(the_times_of_a_new_file_are_shared),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
