@@ -178,6 +178,8 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 			if (d->changed && h->written && !h->closed)
 				loss_move(h, LOSS_DROPPED);
 		if (d->changed) {
+			if (fs->config.discarding)
+				fs->config.discarding(i->id, err);
 			unreported_add(fs, i);
 			fs->rules->dropped(fs, i->id);
 		}

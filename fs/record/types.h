@@ -52,6 +52,8 @@ struct fs_config {
 	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
 	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
 	void (*expiring)(struct bytes name, bool for_space);
+	/* Writes to file id that had returned are given up.  May be NULL. */
+	void (*discarding)(uint64_t id, enum vs_err why);
 	bool leaves_expiry; /* the age of entries of /.recovered is for other mounts to judge */
 	bool resumes;       /* start no thread before fs_resume (fs/resume/resume.h) */
 	bool stepped;       /* start no thread: the owner calls fs_step */

@@ -30,6 +30,7 @@ vs_wait 30 client_is a sessions_lost 1 || fail "the client does not notice its e
 vs_expect 1 'Input/output error' size
 kill $writer
 ! wait $writer || fail "the close has succeeded"
+vs_wait 30 grep -q "VS2012 .* inode $(stat -c %i "$T/a/log") " "$T/a.err" || fail "the loss is not logged"
 vs_expect 0 '' sync "$T/a/told"
 vs_expect 0 restarted client_admin a restart
 vs_expect 1 'Input/output error' size

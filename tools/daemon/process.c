@@ -13,6 +13,7 @@
 #include "tools/server/serve_remount.h"
 #include "tools/supervise/supervised.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -113,6 +114,13 @@ bool process_cannot_start(const char *format, ...)
 	return false;
 }
 
+/* Shells ignore the error of close, so this may be the only trace. */
+static void log_lost_writes(uint64_t id, enum vs_err why)
+{
+	logfile(LOG_ID_WRITES_LOST, "uncommitted writes to inode %" PRIu64 " were given up: %s", id,
+		vs_err_text(why));
+}
+
 struct fs_config process_fs_config(const struct process *p)
 {
 	const struct config *c = &p->config;
@@ -128,6 +136,7 @@ struct fs_config process_fs_config(const struct process *p)
 				  .attr_timeout_ms = c->attr_timeout_ms,
 				  .entry_timeout_ms = c->entry_timeout_ms,
 				  .negative_timeout_ms = c->negative_timeout_ms,
+				  .discarding = log_lost_writes,
 				  .resumes = supervised_resumes(),
 				  .dirty_bytes = c->dirty_bytes};
 }
