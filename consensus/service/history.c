@@ -183,8 +183,7 @@ bool history_excludes(struct store *store, const struct wire_position *seen)
 
 	if (!seen->term || replog_boot(store, &log))
 		return false;
-	/* Without an index, the record may have committed in any later term, though before any
-	 * later record. */
+	/* Without an index, it may have committed in any later term, but records stay in order. */
 	if (seen->index ? log.applied_term > seen->term : history_position(store).term > seen->term)
 		return history_verify(store, seen) == VS_ERR_CONFIG;
 	return !get(store_keyspace(store), seen->term, &h) && h.nonce != seen->nonce;

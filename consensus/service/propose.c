@@ -151,9 +151,10 @@ static bool find_free_slot(const struct service *s, uint32_t *slot)
  * List r if the client has had the directory to itself all along, and the object has not been
  * created since `mark`.  It takes the place of an earlier one.  Returns its lease, or 0.
  */
-static uint64_t list(struct connection *c, struct reservation *r, uint64_t lease, uint64_t mark)
+static uint64_t list(struct service *s, struct reservation *r, uint64_t lease, uint64_t mark)
+	REQUIRES(s->mutex)
 {
-	struct service *s = c->service;
+	struct connection *c = r->connection;
 	const struct lease_cover cover = lease_covers(s->cfg.lease, c->party, r->dir);
 	const uint8_t *flags = watch_find(c, r->dir);
 	struct reservation *earlier = find(s, c, r->object);
@@ -195,7 +196,7 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 	is_new = keyspace_find(s->keys, &k, &pair) == VS_ERR_NOENT;
 	mutex_lock(&s->mutex);
 	replaces = find(s, c, object);
-	lease = is_new ? list(c, r, lease, mark) : 0;
+	lease = is_new ? list(s, r, lease, mark) : 0;
 	slot = r->slot;
 	mutex_unlock(&s->mutex);
 	if (!lease) {

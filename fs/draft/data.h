@@ -120,8 +120,7 @@ bool data_note_end(const struct fs *fs, struct draft *d);
 void data_trim_ends(struct draft *d);
 /* The content has changed now. */
 void data_touch(struct fs *fs, struct draft *d);
-/* Whether another mount has given o an mtime since d's last write, which must then be dated anew.
- */
+/* Whether another mount has set the mtime of o since d's last write. */
 bool data_is_overtaken(struct fs *fs, const struct draft *d, const struct object *o);
 /* Assert the invariants of the state machines; see inode_table_init. */
 void data_check(const struct inode *i);

@@ -20,6 +20,9 @@ void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
 struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file);
 /* The saved version is obsolete.  With `recover` it moves to /.recovered. */
 enum vs_err VS_MUST_USE aside_end(struct fs *fs, struct inode *i, bool recover);
+/* Give the saved version this mtime.  t must require that this session is its saver. */
+enum vs_err VS_MUST_USE aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
+					int64_t mtime_ns);
 
 /* t replaces version o.  True: the truncating handle keeps it, and t notes that. */
 bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o);
@@ -34,9 +37,5 @@ void recovered_expire(struct fs *fs);
 bool recovered_evict(struct fs *fs);
 /* Whether the files that it would delete have that much space. */
 bool recovered_can_free(struct fs *fs, int64_t bytes);
-/* Give the saved version this mtime.  t must require the record that names this session as its
- * saver. */
-enum vs_err VS_MUST_USE aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
-					int64_t mtime_ns);
 
 #endif

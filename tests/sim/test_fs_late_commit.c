@@ -86,7 +86,7 @@ static void only_an_explicit_time_sets_the_mtime_back(void **state)
 
 static int64_t mtime_on(struct group *g, uint32_t id)
 {
-	struct vfs_attr a;
+	struct vfs_attr a = {0};
 
 	OK(look_up(g, id, OBJECT_ROOT, "lock", &a));
 	return a.mtime_ns;
