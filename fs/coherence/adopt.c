@@ -80,6 +80,11 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 			note_filled(fs, h, was->current_start,
 				    was->current_end - was->current_start);
 	}
+	/* A READ that an earlier worker has answered may have overtaken the next write. */
+	if (h->flags & VFS_OPEN_WRITE) {
+		notify_note_drop(fs, h->inode);
+		h->inode->refills.is_anywhere = true;
+	}
 	if (!h->view)
 		return;
 	/* The kernel's pages are of unknown age. */

@@ -29,10 +29,8 @@ struct mappable {
 	uint32_t view, handles;
 	uint32_t foreign_changes; /* the reports that `pages` knows of */
 	struct content_mark mark;
-	uint64_t incarnation; /* of the session in which this state began */
-	/* The READs since the last cached write: their extent, and their thread unless several. */
-	struct span read;
-	uint32_t reader;
+	uint64_t incarnation;         /* of the session in which this state began */
+	struct refills refills;       /* in a cluster; see refills_of */
 	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
 	bool closed;   /* a descriptor has been; the kernel does not say whether it was the last */
 	bool inherits; /* the kernel may have pages from before this state began */
@@ -188,6 +186,7 @@ static void stop_tracking(struct inode *i, struct mappable *m)
 	else
 		before->next = m->next;
 	pages_fini(&m->pages);
+	refills_clear(&m->refills);
 	free(m);
 }
 
@@ -246,6 +245,8 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	struct mappable *m;
 
 	h->view_number = view;
+	if (!*keep_pages)
+		notify_note_drop(fs, i);
 	if (!(h->flags & VFS_OPEN_MAP))
 		return VS_OK;
 	inode_claim(&fs->table, i);
@@ -273,22 +274,23 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	return VS_OK;
 }
 
-static void note_fill(struct mappable *m, uint32_t thread, uint64_t start, uint64_t end)
+/* On a single node, handles that cannot be mapped also write through the pages.  Or NULL. */
+static struct refills *refills_of(const struct fs *fs, struct inode *i, struct mappable *m)
 {
-	pages_fill(&m->pages, start, end);
-	m->reader = !m->read.end || m->reader == thread ? thread : 0;
-	if (!m->read.end || start < m->read.start)
-		m->read.start = start;
-	if (end > m->read.end)
-		m->read.end = end;
+	if (coherence_is_shared(fs))
+		return m ? &m->refills : NULL;
+	return i->drops_pages && handles_write(i) ? &i->refills : NULL;
 }
 
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
 {
 	struct mappable *m = mappable_of(fs, h);
+	struct refills *refills = refills_of(fs, h->inode, m);
 
 	if (m)
-		note_fill(m, thread, off, off + len);
+		pages_fill(&m->pages, off, off + len);
+	if (refills)
+		refills_add(refills, thread, off, off + len);
 	return m && pages_are_fragmented(&m->pages);
 }
 
@@ -620,7 +622,7 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 			done = raise_size(fs, h, start, end,
 					  ((const uint8_t *)data.p)[data.len - 1]);
 	}
-	if (done && (mapped || handles_read_only(i)))
+	if (done && (mapped || handles_read_only(i) || (h->flags & VFS_OPEN_APART)))
 		done = drop_written(fs, h, start, off == at ? data.len : 0);
 	if (!done)
 		drop_later(fs, h, start);
@@ -628,9 +630,8 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 }
 
 /*
- * The kernel copies a write into its page and unlocks that before it sends the request.  In a
- * cluster the page is often dropped meanwhile, and another thread's READ can overtake the write.
- * The claim is released meanwhile.
+ * A READ may have overtaken this write (refills.h).  The write itself may keep a page locked, which
+ * then needs no repair.  m may be NULL on a single node.  The claim is released meanwhile.
  */
 static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
 			     uint64_t off, struct bytes data)
@@ -638,15 +639,18 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 	struct inode *i = h->inode;
 	bool dropped;
 
-	/* For read(2) it is enough to drop the pages with the next attributes. */
-	m->overtaken++;
-	if (!handles_use(i, USAGE_MAP))
-		return;
-	pages_bypass(&m->pages, off, off + data.len, false);
+	/* In a cluster, read(2) asks for the attributes first, which drops the pages. */
+	if (m && coherence_is_shared(fs)) {
+		m->overtaken++;
+		if (!handles_use(i, USAGE_MAP))
+			return;
+	}
+	if (m)
+		pages_bypass(&m->pages, off, off + data.len, false);
 	inode_unclaim(&fs->table, i);
 	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
 	inode_claim(&fs->table, i);
-	if (!dropped)
+	if (!dropped && m && (m = last_known(h)))
 		pages_doubt(&m->pages, off, data);
 }
 
@@ -654,18 +658,14 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 			     uint64_t off, uint64_t at, struct bytes data)
 {
 	struct mappable *m = mappable_of(fs, h);
-	bool overtaken;
+	struct refills *refills = refills_of(fs, h->inode, m);
 
-	if (!m)
-		return;
-	overtaken = coherence_is_shared(fs) && h->maps && off < m->read.end &&
-		    m->read.start < off + data.len && (!m->reader || m->reader != c->thread);
-	m->read.end = 0;
-	pages_fill(&m->pages, off, off + data.len);
+	if (m)
+		pages_fill(&m->pages, off, off + data.len);
 	/* Another node has appended, so the pages have these bytes in the wrong place. */
-	if (at != off)
+	if (m && at != off)
 		pages_outdate(&m->pages, off < at ? off : at);
-	if (overtaken)
+	if (refills && refills_end(refills, c->thread, off, off + data.len))
 		repair_overtaken(fs, h, m, off, data);
 }
 

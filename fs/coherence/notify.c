@@ -106,6 +106,36 @@ void notify_entry(struct fs *fs, uint64_t dir, struct bytes name)
 	push(fs, dir, name);
 }
 
+void notify_note_drop(const struct fs *fs, struct inode *i)
+{
+	i->drops_pages = !coherence_is_shared(fs);
+}
+
+/* The reference keeps the note for a writer that opens the file during the drop.  Or NULL. */
+static struct inode *begin_drop(struct fs *fs, uint64_t id)
+{
+	struct inode *i;
+
+	if (coherence_is_shared(fs) || inode_get(&fs->table, id, &i))
+		return NULL;
+	notify_note_drop(fs, i);
+	return i;
+}
+
+static void end_drop(struct fs *fs, struct inode *i)
+{
+	if (i)
+		inode_put(&fs->table, i);
+}
+
+static void drop_inode(struct fs *fs, const struct vfs_notify *to, uint64_t id)
+{
+	struct inode *i = begin_drop(fs, id);
+
+	to->inode(to->arg, id);
+	end_drop(fs, i);
+}
+
 void notify_run(struct fs *fs)
 {
 	struct notifier *n = fs->coherence->notifier;
@@ -121,7 +151,7 @@ void notify_run(struct fs *fs)
 		if (w->name_len)
 			to.entry(to.arg, w->id, bytes_of(w->name, w->name_len));
 		else
-			to.inode(to.arg, w->id);
+			drop_inode(fs, &to, w->id);
 		free(w);
 		mutex_lock(&n->mutex);
 		n->invalidating = 0;
@@ -201,8 +231,10 @@ bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
 {
 	struct vfs_notify to = begin_call(fs);
+	struct inode *i = begin_drop(fs, id);
 	bool dropped = !to.pages || to.pages(to.arg, id, view, off, len, soon);
 
+	end_drop(fs, i);
 	end_call(fs);
 	return dropped;
 }
@@ -217,7 +249,7 @@ void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 	if (to.inode)
 		to.inode(to.arg, dir);
 	if (to.inode && id)
-		to.inode(to.arg, id);
+		drop_inode(fs, &to, id);
 	end_call(fs);
 }
 

@@ -8,6 +8,7 @@
 
 #include "fs/record/types.h"
 
+struct inode;
 struct notifier;
 struct view_update;
 
@@ -52,6 +53,11 @@ void notifier_free(struct notifier *n);
 void notify_inode(struct fs *fs, uint64_t id);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 void notify_run(struct fs *fs);
+/*
+ * The kernel is going to drop pages of i.  A single node rarely asks for that, so it tracks the
+ * file's READs (refills.h) only from then on.  The notifications call this by themselves.
+ */
+void notify_note_drop(const struct fs *fs, struct inode *i);
 /* Whether a notify_inode of id has yet to reach the kernel. */
 bool notify_is_pending(struct fs *fs, uint64_t id);
 /* Whether the kernel has inode id, and will therefore send a FORGET for it.  Does not block. */

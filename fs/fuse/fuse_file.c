@@ -64,15 +64,6 @@ static uint32_t open_flags(fuse_req_t req, int flags)
 	       (writes_directly(fuse_glue_of(req), flags) ? VFS_OPEN_DIRECT : 0);
 }
 
-static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h)
-{
-	/* A single node has one set of pages for a file, and the kernel reads them without asking.
-	 */
-	if (!vfs_shared(g->fs) && h->inode->crashed_readers)
-		return true;
-	return vfs_handle_flags(h) & VFS_OPEN_DIRECT;
-}
-
 /* Fill in the reply for a new handle, which is released on failure. */
 static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h, uint32_t view,
 					   bool by_name, struct fuse_file_info *fi)
@@ -87,11 +78,15 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		err = resume_admit(g->fs, h);
 	if (!err)
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
+	keep_pages &= !g->stale_pages;
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
 	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
 	if (g->direct_mmap && (view_has_writer(h) || restart_needs_offsets(g->fs, h)))
 		h->flags |= VFS_OPEN_DIRECT;
+	/* A single node has one set of pages for a file, which the kernel reads without asking. */
+	if (!vfs_shared(g->fs) && h->inode->crashed_readers)
+		h->flags |= VFS_OPEN_APART;
 	fi->fh = (uintptr_t)h;
 	if (!err && ledger_is_open())
 		err = resume_track(g->fs, h, fuse_ops_request()->unique, &fi->fh);
@@ -99,8 +94,8 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		vfs_release(g->fs, h);
 		return err;
 	}
-	fi->keep_cache = keep_pages && !g->stale_pages;
-	fi->direct_io = uses_direct_io(g, h);
+	fi->keep_cache = keep_pages;
+	fi->direct_io = (vfs_handle_flags(h) & (VFS_OPEN_DIRECT | VFS_OPEN_APART)) != 0;
 	/* Such a close has nothing to commit; but it may give up locks, or report a crash. */
 	fi->noflush = !vfs_shared(g->fs) && !(ledger_is_open() && inode_draft(h->inode)) &&
 		      !(vfs_handle_flags(h) & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));

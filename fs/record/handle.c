@@ -66,7 +66,8 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 		i->handles = h->next;
 	if (h->next)
 		h->next->prev = h->prev;
-	i->opens--;
+	if (!--i->opens)
+		refills_clear(&i->refills);
 	i->crashed_readers -= is_crashed_reader(h);
 	handle_end_writing(h);
 	atomic_fetch_sub(&t->handles, 1);

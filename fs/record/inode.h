@@ -17,7 +17,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/record/types.h"
-#include "fs/state/spans.h"
+#include "fs/state/refills.h"
 
 #include <stdatomic.h>
 
@@ -62,10 +62,10 @@ struct inode {
 
 	bool abandoned; /* [claim] a new file has lost data in a crash; its last release removes it
 			 */
-	bool old_metadata;  /* [claim] storing the draft ends the metadata (draft/metadata.h) */
-	bool only_reserved; /* [claim] the draft has not changed the content */
-	bool drops_set_id,
-		drops_caps;  /* [claim] storing the draft ends those privileges (step.c) */
+	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
+	bool only_reserved;  /* [claim] the draft has not changed the content */
+	bool drops_set_id;   /* [claim] storing the draft removes set-id bits (step.c) */
+	bool drops_caps;     /* [claim] and capabilities */
 	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when its writers came */
 
 	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */
@@ -78,6 +78,8 @@ struct inode {
 	struct view *views;                  /* [claim] */
 	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
+	_Atomic bool drops_pages;            /* notify_note_drop */
+	struct refills refills;              /* [claim] since then; cleared with the last handle */
 	struct lock_cache *lock_cache;       /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;    /* of its record, by other nodes */
 	_Atomic uint64_t lock_grants;        /* of the mount, at the last of those */

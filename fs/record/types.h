@@ -116,6 +116,7 @@ enum vfs_open_flags {
 	VFS_OPEN_DIRECT = 1024,    /* it bypasses the page cache */
 	VFS_OPEN_EXCL = 2048,      /* vfs_create: with O_EXCL */
 	VFS_OPEN_COMMITTED = 4096, /* it reads and copies the record's version, never a draft */
+	VFS_OPEN_APART = 8192,     /* it stays clear of the pages that crashed readers could see */
 };
 
 /* Whether a handle with these flags reads, writes and maps through the kernel's page cache. */

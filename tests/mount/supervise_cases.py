@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import json
 import mmap
 import multiprocessing
@@ -745,9 +746,63 @@ def under_load(event):
     readers.get(120)
     results = writers.get(120)
     records = get("log").split()
-    assert len(set(records)) == len(records) and {len(r) for r in records} == {17}
+    malformed = [r for r in records if len(r) != 17]
+    assert not malformed, malformed
+    assert len(set(records)) == len(records), "a record is there twice"
     assert all(set(done) <= set(records) for done, _ in results)
     return sum(errors for _, errors in results)
+
+
+def a_read_overtakes_a_write():
+    """The kernel copies the first page of a write, and waits for the second, which maps a file of the paused OTHER."""
+    page, source = mmap.PAGESIZE, os.path.join(OTHER, "source")
+    paused = json.loads(subprocess.check_output(["veristore-admin", "-s", OTHER, "status", "--json"]))["pid"]
+    for flags, afterwards in itertools.product((os.O_RDWR, os.O_WRONLY | os.O_APPEND), (status, restart, crash)):
+        put(source, b"2" * page)
+        put("file", b"0" * 100)
+        old = get("file")
+        fd, slow = os.open("file", flags), os.open(source, os.O_RDONLY)
+        os.lseek(fd, 0, os.SEEK_END)
+        os.posix_fadvise(slow, 0, 0, os.POSIX_FADV_DONTNEED)
+        with mmap.mmap(slow, page, prot=mmap.PROT_READ) as second, open("file", "rb") as reader, \
+                mmap.mmap(reader.fileno(), 0, access=mmap.ACCESS_COPY) as first, \
+                concurrent.futures.ThreadPoolExecutor() as pool:
+            behind_end = ctypes.addressof(ctypes.c_char.from_buffer(first)) + len(old)
+            os.kill(paused, signal.SIGSTOP)
+            try:
+                until(lambda: all(b"\nState:\tT" in get(f"/proc/{paused}/task/{t}/status")
+                                  for t in os.listdir(f"/proc/{paused}/task")))
+                write = pool.submit(os.writev, fd, [b"1" * (page - len(old)), second])
+                until(lambda at=behind_end: ctypes.string_at(at, 1) == b"1")
+                crash()
+                until(lambda at=behind_end: ctypes.string_at(at, 1) == b"\0")
+                afterwards()
+            finally:
+                os.kill(paused, signal.SIGCONT)
+            assert write.result(120) == 2 * page - len(old)
+            assert reader.read() == old.ljust(page, b"1") + b"2" * page
+        os.close(fd)
+        os.close(slow)
+
+
+def a_writer_from_after_a_loss_is_seen():
+    """It bypasses the pages, which Linux 6.1 does not drop by itself."""
+    put("file", b"old")
+    lost = [os.open("file", flags) for flags in (os.O_WRONLY | os.O_TRUNC, os.O_RDONLY)]
+    os.write(lost[0], b"lost")
+    crash()
+    writer = os.open("file", os.O_WRONLY)
+    for fd in lost:
+        fails(os.close, fd)
+    content = b"old"
+    for new in b"one", b"two", b"end":
+        until(lambda: status()["open_files"] == 1)
+        assert get("file") == content
+        until(lambda: status()["open_files"] == 1)
+        os.pwrite(writer, new, 0)
+        content = new
+        restart()
+    os.close(writer)
 
 
 def removed_file_keeps_closed_writes():
