@@ -152,7 +152,7 @@ enum vs_err VS_MUST_USE cluster_each_session(struct cluster *c, struct keyspace 
 					     void *arg);
 /* NULL while the node is joining. */
 struct service *cluster_service(struct cluster *c);
-/* witness_reserve, if this node still has the lease that it had in that epoch. */
+/* witness_reserve, if this node still has that lease. */
 bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
 		     const struct txn *t);
 uint64_t cluster_session(const struct cluster *c);

@@ -176,8 +176,11 @@ static bool save(struct witness *w, struct reservation *r, uint64_t seen) REQUIR
 	return is_saved;
 }
 
-/* A reservation that arrives after its create could bring back a file that was removed since. */
-static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
+/*
+ * Returns its directory, or 0 if it is not kept.  A reservation that arrives after its create could
+ * bring back a file that was removed since.  One from elsewhere needs the file's mutex.
+ */
+static uint64_t accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
 	EXCLUDES(w->mutex)
 {
 	struct reservation *r = decode(holder, &encoded);
@@ -191,7 +194,6 @@ static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct by
 		set_dir(r, party);
 		dir = r->dir;
 	}
-	mutex_lock(&w->file_mutex);
 	seen = seen_index(w);
 	mutex_lock(&w->mutex);
 	kept = kept && roster.epoch >= w->collected_epoch &&
@@ -200,13 +202,12 @@ static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct by
 		drop_ended(w, &roster);
 		/* The holder's own copy is needed only while its process lives. */
 		r->cell = party == LEASE_ELSEWHERE ? free_cell(w) : CELLS;
-		kept = !keep(w, r) || party != LEASE_ELSEWHERE || save(w, r, seen);
+		kept = keep(w, r) && (party != LEASE_ELSEWHERE || save(w, r, seen));
 	} else {
 		free(r);
 	}
 	mutex_unlock(&w->mutex);
-	mutex_unlock(&w->file_mutex);
-	return kept && lease_try_recall(w->lease, party, dir);
+	return kept ? dir : 0;
 }
 
 struct applied {
@@ -390,6 +391,7 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 				 .body_count = 1,
 				 .on_reply = on_kept,
 				 .arg = &r};
+	uint64_t dir;
 
 	vs_assert(slot < WITNESS_SLOTS && !t->data.len);
 	if (t->bad || t->len > TXN_LEN_MAX || lease_now(w->lease) < *retry_ms)
@@ -405,7 +407,8 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 	node_view(w->node, &r.vote.view);
 	/* The majorities of two configurations overlap only if the earlier one is committed. */
 	if (!r.vote.view.committed || roster_load(w->store, &r.roster) ||
-	    !accept(w, w->calls->id, party, bytes_of(encoded, body.iov_len)))
+	    !(dir = accept(w, w->calls->id, party, bytes_of(encoded, body.iov_len))) ||
+	    !lease_try_recall(w->lease, party, dir))
 		return false;
 	r.awaited = ((1u << r.roster.count) - 1) & ~holder_bit(&r.roster, w->calls->id);
 	r.refusals = party != LEASE_SELF && membership_is_voter(&r.vote.view.members, w->calls->id);
@@ -417,8 +420,13 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 
 void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
 {
-	uint8_t kept = accept(w, from, LEASE_ELSEWHERE, body);
+	uint64_t dir;
+	uint8_t kept;
 
+	mutex_lock(&w->file_mutex);
+	dir = accept(w, from, LEASE_ELSEWHERE, body);
+	mutex_unlock(&w->file_mutex);
+	kept = dir && lease_try_recall(w->lease, LEASE_ELSEWHERE, dir);
 	calls_reply(w->calls, from, token, bytes_of(&kept, sizeof kept));
 }
 
