@@ -229,7 +229,7 @@ struct replica_capacity {
 enum vs_err VS_MUST_USE replica_capacity(struct replica *r, uint64_t reserved_bytes,
 					 struct replica_capacity *out);
 
-/* Space is short.  True after a brief wait if moving data to the tier may still free some. */
+/* Space is short.  True after a brief wait if the tier, or leaving a node out, may end that. */
 bool replica_wait_for_space(struct replica *r);
 /* Collect garbage soon. */
 void replica_kick(struct replica *r);

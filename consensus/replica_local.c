@@ -555,7 +555,8 @@ static bool local_wait_for_space(struct replica *replica)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	return store_tier_wait(r->store, true);
+	return r->cluster ? node_wait_for_space(cluster_node(r->cluster))
+			  : store_tier_wait(r->store, true);
 }
 
 static void local_kick(struct replica *replica)

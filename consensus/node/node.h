@@ -189,6 +189,8 @@ void node_maintain(struct node *n);
  */
 void node_update_free_space(struct node *n);
 uint64_t node_free_space(struct node *n);
+/* See replica_wait_for_space. */
+bool node_wait_for_space(struct node *n);
 /* A majority of the voters has no more than this.  Silent ones count as having plenty. */
 uint64_t node_majority_space(struct node *n);
 /* How much more than that this node has had for at least half a minute, or since its start. */

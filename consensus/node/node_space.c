@@ -4,6 +4,7 @@
 #include "consensus/raft/quorum.h"
 #include "engine/base/assert.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/store_tier.h"
 
 #include <stdlib.h>
 
@@ -50,9 +51,11 @@ static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIR
 	return c.end > position ? c.end - position : 0;
 }
 
-/* The least capacity of the nodes that count.  False: because of full disks they are no majority.
+/*
+ * The least capacity of the nodes that count, without those that have one of these faults.
+ * False: because of full disks they are no majority.
  */
-static bool find_least(const struct node *n, bool with_squeezed, struct node_capacity *least,
+static bool find_least(const struct node *n, uint32_t faults, struct node_capacity *least,
 		       uint32_t *fullest) REQUIRES(n->mutex)
 {
 	const struct membership *m = raft_members(n->raft);
@@ -64,8 +67,7 @@ static bool find_least(const struct node *n, bool with_squeezed, struct node_cap
 	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
 		if (!node_reports_is_live_voter(n, r))
 			continue;
-		if (r->disk != NODE_DISK_COUNTS ||
-		    (!with_squeezed && r->health.faults & NODE_FAULT_SQUEEZED)) {
+		if (r->disk != NODE_DISK_COUNTS || (r->health.faults & faults)) {
 			blocked = r->id;
 			continue;
 		}
@@ -89,9 +91,32 @@ static struct node_capacity least_capacity(const struct node *n, uint32_t *fulle
 {
 	struct node_capacity least;
 
-	if (find_least(n, false, &least, fullest) || find_least(n, true, &least, fullest))
+	if (find_least(n, NODE_FAULT_SQUEEZED, &least, fullest) ||
+	    find_least(n, 0, &least, fullest))
 		return least;
 	return (struct node_capacity){0, 0};
+}
+
+/* Whether the fullest node is going to be left out, or to find that its space has not shrunk. */
+static bool is_undecided(const struct node *n) REQUIRES(n->mutex)
+{
+	struct node_capacity rest;
+	uint32_t fullest;
+
+	return find_least(n, NODE_FAULT_SQUEEZED | NODE_FAULT_SHRUNK, &rest, &fullest) &&
+	       rest.bytes > least_capacity(n, &fullest).bytes;
+}
+
+bool node_wait_for_space(struct node *n)
+{
+	bool waits;
+
+	mutex_lock(&n->mutex);
+	waits = !node_has_ended(n) && is_undecided(n);
+	if (waits)
+		(void)node_pause(n, &n->cond.reply, node_now(n) + POLL_MS);
+	mutex_unlock(&n->mutex);
+	return waits || store_tier_wait(n->store, true);
 }
 
 bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
@@ -106,7 +131,7 @@ bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 		if (cost + n->space->reserved * raft_members(n->raft)->count <=
 		    ready_bytes(n, least))
 			break;
-		if (cost > least.bytes || node_now(n) >= until_ms)
+		if ((cost > least.bytes && !is_undecided(n)) || node_now(n) >= until_ms)
 			return false;
 		(void)node_pause(n, &n->cond.reply, n->now_ms + POLL_MS);
 	}

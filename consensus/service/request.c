@@ -63,7 +63,7 @@ static enum vs_err serve_space(struct service *s, struct reader *r, struct write
 		return VS_ERR_NO_QUORUM;
 	if (action == WIRE_SPACE_COLLECT)
 		s->cfg.space.collect(s->cfg.space.arg);
-	if (action == WIRE_SPACE_WAIT && !store_tier_wait(s->cfg.store, true))
+	if (action == WIRE_SPACE_WAIT && !node_wait_for_space(s->cfg.node))
 		return VS_ERR_NOSPC;
 	err = s->cfg.space.measure(s->cfg.space.arg, &space);
 	if (!err)

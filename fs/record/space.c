@@ -120,6 +120,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 {
 	struct records *r = fs->records;
+	struct replica_space space;
 	struct left left;
 	int64_t budget;
 	enum vs_err err;
@@ -131,6 +132,9 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
 	err = make_room(fs, len, &left);
+	/* It also stops waiting if the shortage has ended just after its measurement. */
+	if (!err && left.likely < (int64_t)len && !(err = replica_space(fs->replica, &space)))
+		err = space_left(fs, &space, &left);
 	if (err)
 		return err;
 	r->space_is_ample = left.likely > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
