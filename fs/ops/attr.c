@@ -186,14 +186,14 @@ static bool keeps_owner(const struct vfs_setattr *s, const struct object *o)
 	       (!(s->set & VFS_SET_GID) || s->gid == o->gid);
 }
 
-/* Whether the draft's commit will store all that differs between the two records. */
-static bool changes_only_draft(const struct inode *i, const struct object *was,
+/* Whether only the ctime differs, of a file whose unsaved writes change that in any case. */
+static bool changes_only_ctime(const struct inode *i, const struct object *was,
 			       const struct object *o)
 {
 	const struct draft *d = inode_draft(i);
 
 	return d && d->changed && d->size && o->mode == was->mode && o->uid == was->uid &&
-	       o->gid == was->gid;
+	       o->gid == was->gid && o->atime_ns == was->atime_ns && o->mtime_ns == was->mtime_ns;
 }
 
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -229,8 +229,8 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	if (S_ISDIR(o.mode))
 		cache_note_setattr(fs, i->id);
 	set_times(fs, i, s, &o);
-	if (txn_is_empty(t) && changes_only_draft(i, &was, &o) && !lock_require(fs, NULL, i->id) &&
-	    deferred_set_times(fs, i->id, &o))
+	if (txn_is_empty(t) && changes_only_ctime(i, &was, &o) && !lock_require(fs, NULL, i->id) &&
+	    deferred_record(fs, i->id, &(struct object_raw){0}))
 		return VS_OK;
 	err = metadata_txn_touch(fs, t, i, &o, was.mtime_ns);
 	if (!err && o.mtime_ns != was.mtime_ns && o.saver == fs->session)

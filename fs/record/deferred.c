@@ -45,21 +45,20 @@ bool deferred_is_empty(const struct fs *fs)
 	return !fs->records->deferred || !fs->records->deferred->count;
 }
 
-/* The create of file id, or with `or_dir` one in directory id. */
-static struct create *find(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+static struct create *find(struct deferred *d, uint64_t id) REQUIRES(d->mutex)
 {
 	struct create *c = d->first;
 
-	while (c && c->entry.object != id && !(or_dir && c->dir == id))
+	while (c && c->entry.object != id)
 		c = c->next;
 	return c;
 }
 
-static struct create *find_idle(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+static struct create *find_idle(struct deferred *d, uint64_t id) REQUIRES(d->mutex)
 {
 	struct create *c;
 
-	while ((c = find(d, id, or_dir)) && c->busy)
+	while ((c = find(d, id)) && c->busy)
 		inode_wait_for(d->table, c->proposer, &d->done, &d->mutex);
 	return c;
 }
@@ -260,29 +259,20 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	return err;
 }
 
-void deferred_store(struct fs *fs, uint64_t id)
-{
-	struct deferred *d = fs->records->deferred;
-	struct txn_result result;
-	struct create *c;
-
-	if (deferred_is_empty(fs))
-		return;
-	mutex_lock(&d->mutex);
-	while ((c = find_idle(d, id, true)))
-		(void)propose(fs, d, c, NULL, &result);
-	mutex_unlock(&d->mutex);
-}
-
-/* A create that concerns id, and that another node may have stored or changed. */
-static struct create *find_outdated(struct fs *fs, struct deferred *d, uint64_t id)
-	REQUIRES(d->mutex)
+/*
+ * A create that concerns id, or with 0 any.  only_outdated: one that another node may have stored
+ * or changed.
+ */
+static struct create *find_to_store(struct fs *fs, struct deferred *d, uint64_t id,
+				    bool only_outdated) REQUIRES(d->mutex)
 {
 	uint64_t dir = 0, lease = 0;
 
 	for (struct create *c = d->first; c; c = c->next) {
 		if (id && c->dir != id && c->entry.object != id)
 			continue;
+		if (!only_outdated)
+			return c;
 		if (c->dir != dir)
 			lease = replica_lease_covers(fs->replica, c->dir).lease;
 		dir = c->dir;
@@ -292,7 +282,7 @@ static struct create *find_outdated(struct fs *fs, struct deferred *d, uint64_t 
 	return NULL;
 }
 
-void deferred_store_outdated(struct fs *fs, uint64_t id)
+static void store(struct fs *fs, uint64_t id, bool only_outdated)
 {
 	struct deferred *d = fs->records->deferred;
 	struct txn_result result;
@@ -301,13 +291,23 @@ void deferred_store_outdated(struct fs *fs, uint64_t id)
 	if (deferred_is_empty(fs))
 		return;
 	mutex_lock(&d->mutex);
-	while ((c = find_outdated(fs, d, id))) {
+	while ((c = find_to_store(fs, d, id, only_outdated))) {
 		if (c->busy)
 			inode_wait_for(d->table, c->proposer, &d->done, &d->mutex);
 		else
 			(void)propose(fs, d, c, NULL, &result);
 	}
 	mutex_unlock(&d->mutex);
+}
+
+void deferred_store(struct fs *fs, uint64_t id)
+{
+	store(fs, id, false);
+}
+
+void deferred_store_outdated(struct fs *fs, uint64_t id)
+{
+	store(fs, id, true);
 }
 
 bool deferred_store_soon(struct fs *fs, uint64_t id)
@@ -473,7 +473,7 @@ enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_resu
 
 	if (id) {
 		mutex_lock(&d->mutex);
-		c = find_idle(d, id, false);
+		c = find_idle(d, id);
 		if (c && attributes && can_wait(c, t)) {
 			append(&c->txn, t, id, &c->record);
 			return reserve(fs, d, c);
@@ -487,24 +487,6 @@ enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_resu
 							  : err;
 }
 
-bool deferred_set_times(struct fs *fs, uint64_t id, const struct object *times)
-{
-	struct deferred *d = fs->records->deferred;
-	struct create *c;
-
-	if (deferred_is_empty(fs) || ledger_is_open())
-		return false;
-	mutex_lock(&d->mutex);
-	c = find_idle(d, id, false);
-	if (c) {
-		put_le64(c->record.b + OBJECT_OFF_ATIME, (uint64_t)times->atime_ns);
-		put_le64(c->record.b + OBJECT_OFF_MTIME, (uint64_t)times->mtime_ns);
-		put_le64(c->record.b + OBJECT_OFF_CTIME, (uint64_t)times->ctime_ns);
-	}
-	mutex_unlock(&d->mutex);
-	return c;
-}
-
 /* --- reading --- */
 
 bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
@@ -515,7 +497,7 @@ bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
 	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
-	c = find(d, id, false);
+	c = find(d, id);
 	if (c) {
 		vs_assert(c->busy || record_of(c).change == c->reserved_change); /* V22 */
 		raw->len = c->record.len;
@@ -551,7 +533,7 @@ bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, si
 	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
-	c = find(d, id, false);
+	c = find(d, id);
 	for (uint32_t n = 0; c && n < c->txn.effect_count; n++) {
 		const struct txn_effect *e = &c->txn.effects[n];
 

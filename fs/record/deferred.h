@@ -31,11 +31,6 @@ bool deferred_is_empty(const struct fs *fs);
  */
 bool deferred_create(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
 		     const struct object_entry *e, const struct txn *t, enum vs_err *err);
-/*
- * Set the times of file id without a reservation, because its draft commits them in any case.
- * False: propose the change instead.
- */
-bool deferred_set_times(struct fs *fs, uint64_t id, const struct object *times);
 
 /* These return false when the answer is in the store. */
 bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw);

@@ -130,7 +130,9 @@ enum vs_err scene_stat(struct scene *s)
 	if (err || !strcmp(s->word[0], "lookup"))
 		return err;
 	err = km_getattr(&c, a.id, &a);
-	if (!err)
+	if (!err && !strcmp(s->word[0], "mtime"))
+		snprintf(s->result, sizeof s->result, "%lld", (long long)a.mtime_ns);
+	else if (!err)
 		snprintf(s->result, sizeof s->result, "%o %llu", a.mode & 07777,
 			 (unsigned long long)a.size);
 	return err;
