@@ -2,6 +2,7 @@
 #include "consensus/replica_int.h"
 
 #include "consensus/lease/witness.h"
+#include "consensus/node/node_free_space.h"
 #include "consensus/service/history.h"
 #include "consensus/service/session.h"
 #include "engine/object/object_sharing.h"

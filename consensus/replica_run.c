@@ -9,6 +9,7 @@
  */
 #include "consensus/replica_int.h"
 
+#include "consensus/node/node_free_space.h"
 #include "consensus/service/history.h"
 #include "engine/base/assert.h"
 #include "engine/base/timeouts.h"

@@ -182,20 +182,6 @@ uint64_t node_first_session(const struct node *n);
  */
 void node_maintain(struct node *n);
 
-/*
- * Measure this node's free space; call ten times a second.  node_free_space returns the bytes that
- * fit the disks of all nodes that keep up.  A proposal that needs more fails before it is sent, so
- * that every node has space left for those that free some (F56).
- */
-void node_update_free_space(struct node *n);
-uint64_t node_free_space(struct node *n);
-/* See replica_wait_for_space. */
-bool node_wait_for_space(struct node *n);
-/* A majority of the voters has no more than this.  Silent ones count as having plenty. */
-uint64_t node_majority_space(struct node *n);
-/* How much more than that this node has had for at least half a minute, or since its start. */
-uint64_t node_surplus_space(struct node *n);
-
 /* --- the group ------------------------------------------------------------------ */
 
 /* Any node: it asks the leader.  VS_ERR_INVAL, _BUSY, _NOENT, _TIMEOUT, _STOPPED. */

@@ -19,6 +19,7 @@
 #ifndef VS_CONSENSUS_NODE_SPACE_H
 #define VS_CONSENSUS_NODE_SPACE_H
 
+#include "consensus/node/node_free_space.h"
 #include "consensus/node/node_reports.h"
 
 /* NULL: no memory.  Release it with free. */

@@ -1,4 +1,5 @@
 /* propose: a client's transactions, and its reservations of creates (witness.h). */
+#include "consensus/node/node_free_space.h"
 #include "consensus/service/permit.h"
 #include "consensus/service/service_int.h"
 #include "engine/store/chunk_record.h"

@@ -2,6 +2,7 @@
 #include "consensus/service/service_int.h"
 #include "engine/object/object_sharing.h"
 
+#include "consensus/node/node_free_space.h"
 #include "engine/store/store_tier.h"
 
 #include <stdlib.h>

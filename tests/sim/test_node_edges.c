@@ -4,6 +4,7 @@
  */
 #include "consensus/identity.h"
 #include "consensus/node/node_apply.h"
+#include "consensus/node/node_free_space.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_queue.h"
 #include "consensus/node/node_repair.h"

@@ -1,4 +1,5 @@
 /* test_node_filled: members whose disks another program fills, or that fill up while behind. */
+#include "consensus/node/node_free_space.h"
 #include "tests/sim/chunk_group.h"
 
 static uint64_t free_bytes(uint32_t id)
