@@ -206,6 +206,28 @@ enum vs_err scene_mkdir(struct scene *s)
 	return err ? err : vfs_make(s->fs[s->id], &s->c, dir, name, S_IFDIR | 0755, 0, &a);
 }
 
+enum vs_err scene_lease(struct scene *s)
+{
+	s->lease = replica_lease_covers(s->fs[s->id]->replica, OBJECT_ROOT).lease;
+	return s->lease ? VS_OK : VS_ERR_NOENT;
+}
+
+enum vs_err scene_leased(struct scene *s)
+{
+	struct txn_result result;
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	key_u64(&k, KEY_OBJECT, OBJECT_ROOT);
+	txn_max(&t, &k, OBJECT_OFF_MTIME, fs_now(s->fs[s->id]));
+	t.lease = s->lease;
+	err = replica_propose(s->fs[s->id]->replica, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
 enum vs_err scene_chmod(struct scene *s)
 {
 	struct vfs_setattr to = {.set = VFS_SET_MODE,

@@ -31,6 +31,7 @@ struct scene {
 	uint32_t id;
 	struct file *f;
 	char result[LINE_MAX_LEN];
+	uint64_t lease; /* noted by scene_lease */
 };
 
 /* For mesh_config. */
@@ -52,6 +53,8 @@ enum vs_err scene_xattr(struct scene *s);
 enum vs_err scene_cached(struct scene *s);
 enum vs_err scene_pause(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
+enum vs_err scene_lease(struct scene *s);
+enum vs_err scene_leased(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
 enum vs_err scene_chown(struct scene *s);
 enum vs_err scene_remove(struct scene *s);

@@ -447,7 +447,8 @@ static const struct {
 	{"barriers", do_barriers},   {"mv", scene_remove},      {"xattr", scene_xattr},
 	{"cached", scene_cached},    {"pause", scene_pause},    {"flock", scene_flock},
 	{"exit", scene_exit},        {"lag", do_lag},           {"within", do_within},
-	{"appends", do_appends},     {"mtime", scene_stat},
+	{"appends", do_appends},     {"mtime", scene_stat},     {"lease", scene_lease},
+	{"leased", scene_leased},
 };
 
 /* Carry out the command in line; its result is in s->result. */
