@@ -81,8 +81,10 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 				    was->current_end - was->current_start);
 	}
 	/* A READ that an earlier worker has answered may have overtaken the next write. */
-	if (h->flags & VFS_OPEN_WRITE) {
-		notify_note_drop(fs, h->inode);
+	if ((h->flags & VFS_OPEN_WRITE) && !coherence_is_shared(fs)) {
+		if (!was->sealed && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_APART)))
+			h->inode->may_miss_write = true;
+		h->inode->drops_pages = true;
 		h->inode->refills.is_anywhere = true;
 	}
 	if (!h->view)

@@ -1,6 +1,5 @@
-#include "fs/coherence/mapping.h"
+#include "fs/coherence/mapping_int.h"
 
-#include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
@@ -14,31 +13,6 @@
 #define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
-
-/* What the file's record says about changes of the content. */
-struct content_mark {
-	uint64_t own_count;
-	uint64_t foreign_count; /* its changes by other mounts; UINT64_MAX: unknown */
-	int64_t date_ns;        /* 0: unknown */
-	bool is_date_stored, is_removed;
-};
-
-/* The pages of one view, while a handle can map them for writing. */
-struct mappable {
-	struct mappable *next;
-	uint32_t view, handles;
-	uint32_t foreign_changes; /* the reports that `pages` knows of */
-	struct content_mark mark;
-	uint64_t incarnation;         /* of the session in which this state began */
-	struct refills refills;       /* in a cluster; see refills_of */
-	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
-	bool closed;   /* a descriptor has been; the kernel does not say whether it was the last */
-	bool inherits; /* the kernel may have pages from before this state began */
-	bool written_back;
-	bool storing; /* written back since a mapping last ended; the kernel does not say by which
-		       */
-	struct pages pages;
-};
 
 static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
 {
@@ -109,7 +83,7 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	}
 }
 
-static struct mappable *last_known(const struct vfs_handle *h)
+struct mappable *mappable_find(const struct vfs_handle *h)
 {
 	struct mappable *m = h->inode->mappable;
 
@@ -118,11 +92,10 @@ static struct mappable *last_known(const struct vfs_handle *h)
 	return m;
 }
 
-/* The pages of h's view, of a claimed inode; NULL: they cannot be written back. */
-static struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
+struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
 {
 	note_foreign_changes(fs, h->inode);
-	return last_known(h);
+	return mappable_find(h);
 }
 
 /* --- exclusion --- */
@@ -165,12 +138,12 @@ enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage
 void mapping_note_closed(const struct vfs_handle *h)
 {
 	if (h->maps)
-		last_known(h)->closed = true;
+		mappable_find(h)->closed = true;
 }
 
 bool mapping_is_closed(const struct vfs_handle *h)
 {
-	const struct mappable *m = last_known(h);
+	const struct mappable *m = mappable_find(h);
 
 	return m && m->closed;
 }
@@ -246,7 +219,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 
 	h->view_number = view;
 	if (!*keep_pages)
-		notify_note_drop(fs, i);
+		i->open_drops_pages = true;
 	if (!(h->flags & VFS_OPEN_MAP))
 		return VS_OK;
 	inode_claim(&fs->table, i);
@@ -272,14 +245,6 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	if (coherence_is_shared(fs) && is_watched(h))
 		notify_view(fs, &(struct view_update){.id = i->id, .view = view});
 	return VS_OK;
-}
-
-/* On a single node, handles that cannot be mapped also write through the pages.  Or NULL. */
-static struct refills *refills_of(const struct fs *fs, struct inode *i, struct mappable *m)
-{
-	if (coherence_is_shared(fs))
-		return m ? &m->refills : NULL;
-	return i->drops_pages && handles_write(i) ? &i->refills : NULL;
 }
 
 bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
@@ -423,7 +388,7 @@ void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 	}
 }
 
-static void drop_fragmented(struct fs *fs, struct inode *i)
+void mappable_drop_fragmented(struct fs *fs, struct inode *i)
 {
 	struct mappable *m = i->mappable;
 
@@ -449,7 +414,7 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 	if (always)
 		(void)drop_each_view(fs, i, LOCK_LATE_MS);
 	else
-		drop_fragmented(fs, i);
+		mappable_drop_fragmented(fs, i);
 	inode_give(&fs->table, i);
 }
 
@@ -499,23 +464,23 @@ void mapping_changing(struct inode *i, uint32_t view)
 }
 
 /* The kernel writes a range back before it changes it directly, so a busy mapping has shown. */
-static bool may_be_mapped(const struct inode *i, const struct mappable *m)
+bool mappable_may_be_mapped(const struct inode *i, const struct mappable *m)
 {
 	return m && (m->pages.now.fills || m->written_back || handles_use(i, USAGE_MAP));
 }
 
 const struct pages *mapping_pages_of(const struct vfs_handle *h)
 {
-	const struct mappable *m = last_known(h);
+	const struct mappable *m = mappable_find(h);
 
-	return may_be_mapped(h->inode, m) ? &m->pages : NULL;
+	return mappable_may_be_mapped(h->inode, m) ? &m->pages : NULL;
 }
 
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 {
 	for (const struct mappable *m = i->mappable; m; m = m->next)
 		if (coherence_is_shared(fs)
-			    ? may_be_mapped(i, m)
+			    ? mappable_may_be_mapped(i, m)
 			    : m->closed && (m->inherits || pages_are_cached(&m->pages)))
 			return true;
 	return false;
@@ -523,7 +488,7 @@ bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 
 uint64_t mapping_known_change(const struct vfs_handle *h)
 {
-	const struct mappable *m = last_known(h);
+	const struct mappable *m = mappable_find(h);
 
 	return m && m->mark.foreign_count != UINT64_MAX
 		       ? m->mark.foreign_count + h->inode->own_changes
@@ -532,14 +497,14 @@ uint64_t mapping_known_change(const struct vfs_handle *h)
 
 bool mapping_has_stored(const struct vfs_handle *h)
 {
-	const struct mappable *m = last_known(h);
+	const struct mappable *m = mappable_find(h);
 
 	return m && m->written_back;
 }
 
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped)
 {
-	struct mappable *m = last_known(h);
+	struct mappable *m = mappable_find(h);
 
 	if (!m)
 		return;
@@ -558,136 +523,9 @@ bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
 	bool mapped;
 
 	inode_claim(&fs->table, h->inode);
-	mapped = may_be_mapped(h->inode, mappable_of(fs, h));
+	mapped = mappable_may_be_mapped(h->inode, mappable_of(fs, h));
 	inode_unclaim(&fs->table, h->inode);
 	return mapped;
-}
-
-/* Until the queued notification arrives, a store to an old page is refused, not left out. */
-static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start)
-{
-	struct mappable *m = mappable_of(fs, h);
-
-	if (m)
-		pages_outdate(&m->pages, start);
-	notify_inode(fs, h->inode->id);
-}
-
-/* The claim is released meanwhile.  False: not done. */
-static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t len)
-{
-	bool dropped;
-
-	inode_unclaim(&fs->table, h->inode);
-	dropped = notify_pages(fs, h->inode->id, h->view_number, start, len, false);
-	inode_claim(&fs->table, h->inode);
-	return dropped;
-}
-
-/* The same.  The pages go first, or a reader would take the rest of the last one for data. */
-static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
-		       uint8_t last_byte)
-{
-	struct inode *i = h->inode;
-	struct mappable *m;
-	bool raised;
-
-	i->extending++;
-	inode_unclaim(&fs->table, i);
-	raised = notify_pages(fs, i->id, h->view_number, start, 0, false) &&
-		 notify_size(fs, i->id, h->view_number, size, last_byte);
-	inode_claim(&fs->table, i);
-	i->extending--;
-	m = mappable_of(fs, h);
-	if (m)
-		pages_resized(&m->pages);
-	return raised;
-}
-
-/* The claim is released meanwhile. */
-static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t at,
-			     struct bytes data)
-{
-	struct inode *i = h->inode;
-	struct mappable *m = mappable_of(fs, h);
-	uint64_t start = off < at ? off : at, end = at + data.len;
-	bool mapped = may_be_mapped(i, m), done = true;
-	struct vfs_attr a;
-
-	if (mapped) {
-		bool extends = draft_stat(fs, i, &a) || a.size <= end;
-
-		pages_bypass(&m->pages, at, end, extends);
-		if (extends)
-			done = raise_size(fs, h, start, end,
-					  ((const uint8_t *)data.p)[data.len - 1]);
-	}
-	if (done && (mapped || handles_read_only(i) || (h->flags & VFS_OPEN_APART)))
-		done = drop_written(fs, h, start, off == at ? data.len : 0);
-	if (!done)
-		drop_later(fs, h, start);
-	drop_fragmented(fs, i);
-}
-
-/*
- * A READ may have overtaken this write (refills.h).  The write itself may keep a page locked, which
- * then needs no repair.  m may be NULL on a single node.  The claim is released meanwhile.
- */
-static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
-			     uint64_t off, struct bytes data)
-{
-	struct inode *i = h->inode;
-	bool dropped;
-
-	/* In a cluster, read(2) asks for the attributes first, which drops the pages. */
-	if (m && coherence_is_shared(fs)) {
-		m->overtaken++;
-		if (!handles_use(i, USAGE_MAP))
-			return;
-	}
-	if (m)
-		pages_bypass(&m->pages, off, off + data.len, false);
-	inode_unclaim(&fs->table, i);
-	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
-	inode_claim(&fs->table, i);
-	if (!dropped && m && (m = last_known(h)))
-		pages_doubt(&m->pages, off, data);
-}
-
-static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
-			     uint64_t off, uint64_t at, struct bytes data)
-{
-	struct mappable *m = mappable_of(fs, h);
-	struct refills *refills = refills_of(fs, h->inode, m);
-
-	if (m)
-		pages_fill(&m->pages, off, off + data.len);
-	/* Another node has appended, so the pages have these bytes in the wrong place. */
-	if (m && at != off)
-		pages_outdate(&m->pages, off < at ? off : at);
-	if (refills && refills_end(refills, c->thread, off, off + data.len))
-		repair_overtaken(fs, h, m, off, data);
-}
-
-void mapping_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
-		     uint64_t at, struct bytes data, bool cached)
-{
-	if (cached)
-		written_to_cache(fs, c, h, off, at, data);
-	else
-		written_directly(fs, h, off, at, data);
-}
-
-void mapping_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
-{
-	struct mappable *m = mappable_of(fs, h);
-
-	if (!may_be_mapped(h->inode, m))
-		return;
-	pages_bypass(&m->pages, off, off + len, false);
-	if (!drop_written(fs, h, off, len))
-		drop_later(fs, h, off);
-	drop_fragmented(fs, h->inode);
 }
 
 static bool is_overtaken(const struct inode *i, uint32_t view, struct mappable **out)
@@ -712,6 +550,9 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 				watches_reads(i);
 		inode_unclaim(&fs->table, i);
 	}
+	/* With a larger size, the rest of an old last page would read as zeros. */
+	if (may_wait && i->may_miss_write && notify_pages(fs, i->id, a->view, 0, 0, true))
+		i->may_miss_write = false;
 	/*
 	 * Make the kernel ignore the size of an unfinished write.  After a change of size it zeroes
 	 * the rest of the last page, possibly when that already holds the next write.
@@ -739,6 +580,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 	if (!m)
 		return VS_ERR_INVAL;
 	m->written_back = m->storing = true;
+	pages_examine(&m->pages, off, data);
 	if (!err && pages_may_write_back(&m->pages, off, data)) { /* V12 */
 		*out = &m->pages;
 		return VS_OK;

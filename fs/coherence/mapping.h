@@ -89,14 +89,6 @@ void mapping_compare(struct fs *fs, struct inode *i);
 void mapping_drop_others(struct fs *fs, struct inode *i, uint32_t view);
 /* The data changes through this view: the pages of the others miss that. */
 void mapping_changing(struct inode *i, uint32_t view);
-/*
- * data was written at `at` through h, of a claimed inode; the claim may be released meanwhile.
- * The kernel takes it to be at off.  cached: it went through the kernel's pages.
- */
-void mapping_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
-		     uint64_t at, struct bytes data, bool cached);
-/* The same for a range that fallocate has zeroed. */
-void mapping_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
 /* *a is about to be sent; i is not claimed.  may_wait: pages may be written back meanwhile. */
 void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait);
 /*

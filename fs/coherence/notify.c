@@ -106,9 +106,15 @@ void notify_entry(struct fs *fs, uint64_t dir, struct bytes name)
 	push(fs, dir, name);
 }
 
-void notify_note_drop(const struct fs *fs, struct inode *i)
+bool notify_is_busy(struct fs *fs)
 {
-	i->drops_pages = !coherence_is_shared(fs);
+	struct notifier *n = fs->coherence->notifier;
+	bool busy;
+
+	mutex_lock(&n->mutex);
+	busy = n->calls || (n->to.is_busy && n->to.is_busy(n->to.arg));
+	mutex_unlock(&n->mutex);
+	return busy;
 }
 
 /* The reference keeps the note for a writer that opens the file during the drop.  Or NULL. */
@@ -118,7 +124,7 @@ static struct inode *begin_drop(struct fs *fs, uint64_t id)
 
 	if (coherence_is_shared(fs) || inode_get(&fs->table, id, &i))
 		return NULL;
-	notify_note_drop(fs, i);
+	i->drops_pages = true;
 	return i;
 }
 

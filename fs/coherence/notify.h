@@ -8,7 +8,6 @@
 
 #include "fs/record/types.h"
 
-struct inode;
 struct notifier;
 struct view_update;
 
@@ -35,6 +34,8 @@ struct vfs_notify {
 	bool (*knows)(void *arg, uint64_t id); /* whether it has that inode; may be NULL */
 	/* As `entry`, but waits only briefly.  False: try again later.  May be NULL. */
 	bool (*prune)(void *arg, uint64_t dir, struct bytes name);
+	/* Whether a call that has waited only briefly still goes on.  May be NULL. */
+	bool (*is_busy)(void *arg);
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
 
@@ -53,11 +54,8 @@ void notifier_free(struct notifier *n);
 void notify_inode(struct fs *fs, uint64_t id);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 void notify_run(struct fs *fs);
-/*
- * The kernel is going to drop pages of i.  A single node rarely asks for that, so it tracks the
- * file's READs (refills.h) only from then on.  The notifications call this by themselves.
- */
-void notify_note_drop(const struct fs *fs, struct inode *i);
+/* Whether any notification is under way. */
+bool notify_is_busy(struct fs *fs);
 /* Whether a notify_inode of id has yet to reach the kernel. */
 bool notify_is_pending(struct fs *fs, uint64_t id);
 /* Whether the kernel has inode id, and will therefore send a FORGET for it.  Does not block. */

@@ -67,7 +67,7 @@ bool sibling_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	struct inode *i = h->inode;
 	bool fragmented;
 
-	if (!(i->mappable || i->drops_pages) || !len)
+	if ((!i->mappable && (h->view || !handles_write(i))) || !len)
 		return false;
 	inode_claim(&fs->table, i);
 	if (needs_stores(fs, h)) {

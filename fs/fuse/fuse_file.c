@@ -6,6 +6,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/coherence/restart.h"
 #include "fs/coherence/sibling.h"
+#include "fs/coherence/written.h"
 #include "fs/draft/draft.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
@@ -237,6 +238,21 @@ static enum vs_err VS_MUST_USE read_live(struct fs *fs, const struct standby_req
 	return failure && err == VS_ERR_INTR ? failure : err;
 }
 
+/* read_live, which shows a direct write only where a mapping can store to its bytes (written.h). */
+static enum vs_err VS_MUST_USE read_ordered(struct fs *fs, const struct standby_request *r,
+					    void *buf, size_t *got)
+{
+	const enum vs_err err = read_live(fs, r, buf, got);
+
+	if (!r->fills)
+		written_await(fs, r->handle, r->off, *got);
+	if (err || !r->fills || !written_is_unfinished(fs, r->handle, r->off, r->size))
+		return err;
+	/* That write waits for these pages, so they certainly get its bytes now. */
+	(void)sibling_fill(fs, r->handle, fuse_ops_request()->caller, r->off, r->size);
+	return read_live(fs, r, buf, got);
+}
+
 static bool try_read(const struct standby_request *r)
 {
 	struct fs *fs = fuse_fs_of(r->req);
@@ -256,7 +272,7 @@ static bool try_read(const struct standby_request *r)
 	if (loses_stores && !proc_maps_read_only(caller, id))
 		err = VS_ERR_LOST;
 	else if (buf)
-		err = r->handle ? read_live(fs, r, buf, &got)
+		err = r->handle ? read_ordered(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
 	if (!err && r->fills && got < r->size &&
 	    !view_fills_short(fs, r->handle, r->off, got, r->size <= (size_t)getpagesize()))

@@ -84,17 +84,6 @@ static bool begin_wait(struct fuse_glue *g)
 	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
 }
 
-static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
-{
-	struct fuse_glue *g = arg;
-	bool allowed = begin_wait(g);
-
-	if (allowed)
-		store_last_byte(g, fuse_node_of(g, id, view), size, last_byte);
-	atomic_fetch_sub(&g->page_drops, 1);
-	return allowed;
-}
-
 /* Raise the size unless that is 0; else drop a range of pages. */
 struct page_errand {
 	struct fuse_glue *glue;
@@ -140,6 +129,26 @@ void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span rea
 	if (size)
 		(void)change_pages_soon(
 			&(struct page_errand){g, node, .size = size, .last_byte = last_byte});
+}
+
+static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
+{
+	struct fuse_glue *g = arg;
+	const fuse_ino_t node = fuse_node_of(g, id, view);
+	const bool allowed = begin_wait(g);
+
+	if (allowed)
+		store_last_byte(g, node, size, last_byte);
+	atomic_fetch_sub(&g->page_drops, 1);
+	return allowed || change_pages_soon(&(struct page_errand){g, node, .size = size,
+								  .last_byte = last_byte});
+}
+
+static bool is_busy(void *arg)
+{
+	const struct fuse_glue *g = arg;
+
+	return g->drop_threads != 0;
 }
 
 static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
@@ -203,6 +212,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .pages = drop_pages,
 						   .moved = follow,
 						   .prune = prune,
+						   .is_busy = is_busy,
 						   .knows = drop_attributes,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});

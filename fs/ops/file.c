@@ -10,6 +10,7 @@
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/written.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
@@ -324,7 +325,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
-		mapping_zeroed(fs, h, off, len);
+		written_zeros(fs, h, off, len);
 	if (!err)
 		sibling_changed(fs, i, c->view);
 	inode_unclaim(&fs->table, i);

@@ -7,6 +7,7 @@
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/written.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
@@ -355,7 +356,9 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		err = write_claimed(fs, c, h, &w, flags);
 		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
 		if (!err)
-			mapping_written(fs, c, h, off, w.off, w.data, flags & VFS_WRITE_CACHED);
+			written_data(fs, c, h,
+				     &(struct written){w.data, w.off, off, w.old_size,
+						       flags & VFS_WRITE_CACHED});
 	}
 	/* A draft that began after a loss was noticed is tied to no lock epoch. */
 	if (!err && c->of_program)

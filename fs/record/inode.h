@@ -78,13 +78,15 @@ struct inode {
 	struct view *views;                  /* [claim] */
 	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
-	_Atomic bool drops_pages;            /* notify_note_drop */
-	struct refills refills;              /* [claim] since then; cleared with the last handle */
-	struct lock_cache *lock_cache;       /* [claim] freed with the last handle */
-	_Atomic uint32_t foreign_changes;    /* of its record, by other nodes */
-	_Atomic uint64_t lock_grants;        /* of the mount, at the last of those */
-	_Atomic uint32_t extending;          /* direct writes whose size the kernel is being told */
-	_Atomic uint64_t append_until_ms;    /* the rest of an append may follow; or 0 */
+	struct refills refills;        /* [claim] on a single node; cleared with the last handle */
+	_Atomic bool drops_pages;      /* there, a notification may have since the last write */
+	_Atomic bool open_drops_pages; /* an open does so at an unknown time */
+	_Atomic bool may_miss_write;   /* a crash may have prevented the drop after a direct one */
+	struct lock_cache *lock_cache; /* [claim] freed with the last handle */
+	_Atomic uint32_t foreign_changes; /* of its record, by other nodes */
+	_Atomic uint64_t lock_grants;     /* of the mount, at the last of those */
+	_Atomic uint32_t extending;       /* direct writes whose size no reply may show yet */
+	_Atomic uint64_t append_until_ms; /* the rest of an append may follow; or 0 */
 	_Atomic uint32_t append_thread;
 };
 

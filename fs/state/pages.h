@@ -32,7 +32,9 @@ struct pages {
 	struct spans current;  /* with outdated */
 	struct spans bypassed; /* by direct writes */
 	struct span unsized;   /* of those, the bytes that may lie behind the kernel's file size */
-	struct span doubtful;  /* of those, a write that returned before its page was dropped */
+	struct spans refilled; /* of those, the ones that were filled meanwhile */
+	struct span added;     /* behind the old size, without the byte that raises it */
+	struct span doubtful;  /* a bypassing write that returned before its page was dropped */
 	uint64_t doubtful_hash;
 	struct pages_clock now;
 	uint64_t dropped_fills; /* now.fills when the last complete drop began */
@@ -44,13 +46,16 @@ void pages_fini(struct pages *p);
 void pages_fill(struct pages *p, uint64_t start, uint64_t end);
 /* The pages from this offset on have missed a change. */
 void pages_outdate(struct pages *p, uint64_t start);
+/* This range was written past the cache.  The caller has the kernel drop it. */
+void pages_bypass(struct pages *p, uint64_t start, uint64_t end);
 /*
- * This range was written past the cache.  The caller has the kernel drop it.  If it extends the
- * file, the caller first raises the kernel's size and calls pages_resized: until then the kernel
- * may zero these bytes, also in a page that it has just filled.
+ * It ends the file, so the caller first raises the kernel's size and calls pages_resized.  Until
+ * then the kernel may zero all added bytes, also in a page that it has just filled.
  */
-void pages_bypass(struct pages *p, uint64_t start, uint64_t end, bool extends);
+void pages_extend(struct pages *p, uint64_t start, uint64_t end, uint64_t old_size);
 void pages_resized(struct pages *p);
+/* Call for each write-back, which shows whether that has happened. */
+void pages_examine(struct pages *p, uint64_t start, struct bytes data);
 /*
  * This bypassing write returns although its page is not dropped yet.  If the page has other bytes
  * there, they are old or a later store, so its write-back is refused.

@@ -21,11 +21,17 @@ void refills_add(struct refills *r, uint32_t thread, uint64_t start, uint64_t en
 	}
 }
 
-bool refills_end(struct refills *r, uint32_t thread, uint64_t start, uint64_t end)
+bool refills_overlap(const struct refills *r, uint64_t start, uint64_t end)
 {
 	const struct span *next = spans_from(&r->read, start);
+
+	return r->is_anywhere || (next && next->start < end);
+}
+
+bool refills_end(struct refills *r, uint32_t thread, uint64_t start, uint64_t end)
+{
 	const bool is_overtaken =
-		(r->is_anywhere || (next && next->start < end)) && (!thread || r->thread != thread);
+		refills_overlap(r, start, end) && (!thread || r->thread != thread);
 
 	refills_clear(r);
 	return is_overtaken;

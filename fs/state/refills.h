@@ -25,6 +25,7 @@ struct refills {
 void refills_clear(struct refills *r);
 /* Call before reading the bytes.  thread: 0 if it is unknown. */
 void refills_add(struct refills *r, uint32_t thread, uint64_t start, uint64_t end);
+bool refills_overlap(const struct refills *r, uint64_t start, uint64_t end);
 /* That write has taken effect, which clears r.  True: a page may have missed it. */
 bool refills_end(struct refills *r, uint32_t thread, uint64_t start, uint64_t end);
 

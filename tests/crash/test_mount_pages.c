@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 
-enum { PAGE = 4096, TURNS = 10, WRITES = 150, RECORD = 1500, RECORDS = 40 };
+enum { PAGE = 4096, TURNS = 10, WRITES = 150, RECORD = 1500, RECORDS = 40, SMALL_RECORD = 300 };
 
 static void set_lock(int fd, short type)
 {
@@ -138,6 +138,62 @@ static void writes_during_stores(void)
 	write_during_stores(O_WRONLY, false, put_by_hole);
 	file_put("A/x", "x");
 	write_during_stores(O_WRONLY, false, put_by_copy);
+}
+
+static void write_records(const char *path)
+{
+	const int fd = file_open(path, O_WRONLY);
+	char record[SMALL_RECORD];
+
+	memset(record, 'x', sizeof record);
+	for (int n = 0; n < WRITES; n++) {
+		assert_int_equal(write(fd, record, sizeof record), sizeof record);
+		usleep(1000);
+	}
+	assert_ok(close(fd));
+}
+
+/* Clears the first byte of each record as soon as it can be read. */
+static void mark_records(int reader_flags, bool grows)
+{
+	char record[SMALL_RECORD], expected[SMALL_RECORD];
+	int reader, fd;
+	volatile char *p;
+	pid_t pid;
+
+	file_put("A/f", "");
+	assert_ok(truncate("A/f", grows ? 0 : WRITES * SMALL_RECORD));
+	reader = file_open("A/f", reader_flags);
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, WRITES * sizeof record, PROT_READ | PROT_WRITE);
+	pid = spawn(write_records, "A/f");
+	memset(expected, 'x', sizeof expected);
+	for (off_t off = 0; off < (off_t)WRITES * SMALL_RECORD; off += SMALL_RECORD) {
+		while (pread(reader, record, sizeof record, off) != sizeof record ||
+		       memcmp(record, expected, sizeof record) != 0)
+			usleep(10);
+		p[off] = 0;
+	}
+	assert_int_equal(join(pid), 0);
+	assert_ok(fsync(fd));
+	assert_ok(munmap((void *)(uintptr_t)p, WRITES * sizeof record));
+	assert_ok(close(fd));
+	assert_ok(posix_fadvise(reader, 0, 0, POSIX_FADV_DONTNEED));
+	expected[0] = 0;
+	for (int n = 0; n < WRITES; n++) {
+		assert_int_equal(read(reader, record, sizeof record), sizeof record);
+		assert_memory_equal(record, expected, sizeof record);
+	}
+	assert_ok(close(reader));
+	assert_ok(unlink("A/f"));
+}
+
+static void stores_follow_an_unfinished_write(void)
+{
+	for (int grows = 0; grows < 2; grows++) {
+		mark_records(O_RDONLY, grows);
+		mark_records(O_RDWR, grows);
+	}
 }
 
 static void write_and_read_back(const char *index)
@@ -522,6 +578,8 @@ int main(void)
 		MOUNTCASE(write_reaches_mappings, 1, ""),
 		MOUNTCASE(append_beside_mapping, 1, ""),
 		MOUNTCASE(writes_during_stores, 1, ""),
+		MOUNTCASE(stores_follow_an_unfinished_write, 1, "supervise"),
+		MOUNTCASE(stores_follow_an_unfinished_write, 3, "supervise"),
 		MOUNTCASE(lmdb_keeps_every_commit, 1, ""),
 		MOUNTCASE(stop_keeps_stores, 1, ""),
 		MOUNTCASE(write_reaches_mappings, 3, "commit=3600"),

@@ -16,6 +16,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import threading
 import time
 
 MOUNT, OTHER = sys.argv[1:3]
@@ -753,36 +754,76 @@ def under_load(event):
     return sum(errors for _, errors in results)
 
 
+@contextlib.contextmanager
+def other_paused():
+    pid = json.loads(helpers.apply(subprocess.check_output, (["veristore-admin", "-s", OTHER, "status", "--json"],)))["pid"]
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        until(lambda: all(b"\nState:\tT" in get(f"/proc/{pid}/task/{t}/status") for t in os.listdir(f"/proc/{pid}/task")))
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def uncached_page():
+    """A page of twos.  While OTHER is paused, the kernel has to wait for it in the middle of a write."""
+    put(os.path.join(OTHER, "source"), b"2" * mmap.PAGESIZE)
+    with open(os.path.join(OTHER, "source"), "rb") as f:
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)
+
+
+def follow(path):
+    with open(path, "rb", 0) as f:
+        f.read()
+        put(path + ".read", b"")
+        while not (data := f.read(100)):
+            pass
+        return data
+
+
+def a_read_overtakes_a_direct_write():
+    """The reader either waits at the end, or has gone when the write arrives."""
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(threading.get_native_id).result()
+        for n in range(10 * ROUNDS):
+            path = os.path.abspath(str(n))
+            with open(path, "wb", 0) as f, uncached_page() as page:
+                f.write(b"1")
+                with other_paused():
+                    write = pool.submit(f.write, page)
+                    until(lambda: b"\nState:\tD" in get(f"/proc/self/task/{writer}/status"))
+                    if n % 4:
+                        follower = helpers.apply_async(follow, (path,))
+                        until(lambda path=path: os.path.exists(path + ".read"))
+                    else:
+                        assert get(path) == b"1"
+                        until(lambda: status()["open_files"] == 1)
+                assert write.result(120) == len(page)
+                assert not n % 4 or follower.get(120) == b"2" * 100
+                assert get(path) == b"1" + page[:]
+
+
 def a_read_overtakes_a_write():
-    """The kernel copies the first page of a write, and waits for the second, which maps a file of the paused OTHER."""
-    page, source = mmap.PAGESIZE, os.path.join(OTHER, "source")
-    paused = json.loads(subprocess.check_output(["veristore-admin", "-s", OTHER, "status", "--json"]))["pid"]
+    """The kernel has copied the first page of the write."""
+    page = mmap.PAGESIZE
     for flags, afterwards in itertools.product((os.O_RDWR, os.O_WRONLY | os.O_APPEND), (status, restart, crash)):
-        put(source, b"2" * page)
         put("file", b"0" * 100)
-        old = get("file")
-        fd, slow = os.open("file", flags), os.open(source, os.O_RDONLY)
+        old, fd = get("file"), os.open("file", flags)
         os.lseek(fd, 0, os.SEEK_END)
-        os.posix_fadvise(slow, 0, 0, os.POSIX_FADV_DONTNEED)
-        with mmap.mmap(slow, page, prot=mmap.PROT_READ) as second, open("file", "rb") as reader, \
+        with uncached_page() as second, open("file", "rb") as reader, \
                 mmap.mmap(reader.fileno(), 0, access=mmap.ACCESS_COPY) as first, \
                 concurrent.futures.ThreadPoolExecutor() as pool:
             behind_end = ctypes.addressof(ctypes.c_char.from_buffer(first)) + len(old)
-            os.kill(paused, signal.SIGSTOP)
-            try:
-                until(lambda: all(b"\nState:\tT" in get(f"/proc/{paused}/task/{t}/status")
-                                  for t in os.listdir(f"/proc/{paused}/task")))
+            with other_paused():
                 write = pool.submit(os.writev, fd, [b"1" * (page - len(old)), second])
                 until(lambda at=behind_end: ctypes.string_at(at, 1) == b"1")
                 crash()
                 until(lambda at=behind_end: ctypes.string_at(at, 1) == b"\0")
                 afterwards()
-            finally:
-                os.kill(paused, signal.SIGCONT)
             assert write.result(120) == 2 * page - len(old)
             assert reader.read() == old.ljust(page, b"1") + b"2" * page
         os.close(fd)
-        os.close(slow)
 
 
 def a_writer_from_after_a_loss_is_seen():

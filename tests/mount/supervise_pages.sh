@@ -1,5 +1,5 @@
 #!/bin/bash
-# After a worker's crash on a single node, the kernel's pages show every write that has returned.
+# On a single node, the kernel's pages miss no write, also after a worker's crash.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need python3
@@ -7,5 +7,6 @@ need python3
 mkdir "$T/source"
 DATA=$T/source.data MNT=$T/source vs_mount
 vs_mount supervise,commit=1h
-python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtakes_a_write || fail "a page has missed a write"
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtakes_a_write a_read_overtakes_a_direct_write ||
+	fail "a page has missed a write"
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen || fail "a page has missed a write"

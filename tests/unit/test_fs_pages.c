@@ -57,7 +57,7 @@ static void against_a_cache(void **state)
 		if (what < 8) {
 			fill(&m, page);
 		} else if (what < 11) {
-			pages_bypass(&m.pages, start, end, false);
+			pages_bypass(&m.pages, start, end);
 			while (start < end)
 				m.file[start++] = step;
 		} else if (what == 11) {
@@ -90,7 +90,7 @@ static void drop_frees_the_ranges(void **state)
 	/* A page that is filled during the drop can miss a write during it. */
 	began = p.now;
 	pages_fill(&p, 0, 1);
-	pages_bypass(&p, 0, 1, false);
+	pages_bypass(&p, 0, 1);
 	pages_dropped(&p, began);
 	assert_true(pages_are_cached(&p));
 	assert_int_equal(pages_next_part(&p, 0, 1).start, 1);
@@ -104,11 +104,30 @@ static void bytes_behind_the_size(void **state)
 	struct pages p = {0};
 
 	(void)state;
-	pages_bypass(&p, 2, 3, true);
+	pages_bypass(&p, 2, 3);
+	pages_extend(&p, 2, 3, 2);
 	pages_fill(&p, 0, PAGE);
 	pages_resized(&p);
 	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 2);
 	pages_fill(&p, 0, PAGE);
+	assert_int_equal(pages_next_part(&p, 0, PAGE).end, PAGE);
+	pages_fini(&p);
+}
+
+static void added_bytes_count_unless_they_were_zeroed(void **state)
+{
+	struct pages p = {0};
+
+	(void)state;
+	pages_bypass(&p, 1, PAGE);
+	pages_extend(&p, 1, PAGE, 2);
+	pages_examine(&p, 0, bytes_of("page", PAGE)); /* from before the write */
+	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
+	pages_fill(&p, 0, PAGE);
+	pages_resized(&p);
+	pages_examine(&p, 0, bytes_of("pA\0E", PAGE));
+	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
+	pages_examine(&p, 0, bytes_of("pAGE", PAGE));
 	assert_int_equal(pages_next_part(&p, 0, PAGE).end, PAGE);
 	pages_fini(&p);
 }
@@ -118,23 +137,23 @@ static void write_before_the_drop(void **state)
 	struct pages p = {0};
 
 	(void)state;
-	pages_bypass(&p, 1, 3, false);
+	pages_bypass(&p, 1, 3);
 	pages_doubt(&p, 1, bytes_of("AG", 2));
 	assert_true(pages_may_write_back(&p, 0, bytes_of("pAGe", PAGE)));
 	assert_false(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
 	assert_true(pages_may_write_back(&p, PAGE, bytes_of("next", PAGE)));
 	pages_fill(&p, 0, PAGE);
-	pages_bypass(&p, 1, 3, false);
+	pages_bypass(&p, 1, 3);
 	assert_true(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
 	pages_fini(&p);
 }
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(against_a_cache),
-					   cmocka_unit_test(bytes_behind_the_size),
-					   cmocka_unit_test(write_before_the_drop),
-					   cmocka_unit_test(drop_frees_the_ranges)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(against_a_cache), cmocka_unit_test(bytes_behind_the_size),
+		cmocka_unit_test(added_bytes_count_unless_they_were_zeroed),
+		cmocka_unit_test(write_before_the_drop), cmocka_unit_test(drop_frees_the_ranges)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,196 @@
+#include "fs/coherence/written.h"
+
+#include "fs/coherence/mapping_int.h"
+#include "fs/coherence/notify.h"
+
+#define AWAIT_MS 1000u
+
+/* Until the queued notification arrives, a store to an old page is refused, not left out. */
+static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start)
+{
+	struct mappable *m = mappable_of(fs, h);
+
+	if (m)
+		pages_outdate(&m->pages, start);
+	notify_inode(fs, h->inode->id);
+}
+
+/* The claim is released meanwhile.  False: not done. */
+static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t len)
+{
+	bool dropped;
+
+	inode_unclaim(&fs->table, h->inode);
+	dropped = notify_pages(fs, h->inode->id, h->view_number, start, len, false) ||
+		  notify_pages(fs, h->inode->id, h->view_number, start, len, true);
+	inode_claim(&fs->table, h->inode);
+	return dropped;
+}
+
+/* The same.  The pages go first, or a reader would take the rest of the last one for data. */
+static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
+		       uint8_t last_byte)
+{
+	struct inode *i = h->inode;
+	struct mappable *m;
+	bool raised;
+
+	raised = drop_written(fs, h, start, 0);
+	inode_unclaim(&fs->table, i);
+	raised = raised && notify_size(fs, i->id, h->view_number, size, last_byte);
+	inode_claim(&fs->table, i);
+	m = mappable_of(fs, h);
+	if (m)
+		pages_resized(&m->pages);
+	return raised;
+}
+
+static void begin_bypass(struct mappable *m, uint64_t start, uint64_t end)
+{
+	pages_bypass(&m->pages, start, end);
+	m->unfinished = (struct span){start, end};
+}
+
+static void end_bypass(struct fs *fs, const struct vfs_handle *h)
+{
+	struct mappable *m = mappable_find(h);
+
+	if (m)
+		m->unfinished = (struct span){0};
+	mappable_drop_fragmented(fs, h->inode);
+}
+
+/* Without a mapping.  From Linux 6.6 on the kernel has dropped them, but a READ may have followed.
+ */
+static bool may_have_pages(const struct vfs_handle *h, uint64_t start, uint64_t end)
+{
+	return handles_read_only(h->inode) || (h->flags & VFS_OPEN_APART) ||
+	       refills_overlap(&h->inode->refills, start, end);
+}
+
+static void written_directly(struct fs *fs, const struct vfs_handle *h, const struct written *w)
+{
+	struct inode *i = h->inode;
+	struct mappable *m = mappable_of(fs, h);
+	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
+	const uint64_t end = w->off + w->data.len;
+	const bool mapped = mappable_may_be_mapped(i, m);
+	struct vfs_attr a;
+	bool extends, done = true;
+
+	if (!mapped && !may_have_pages(h, start, end))
+		return;
+	/* In a cluster, a view that is not mapped drops its pages before it gets a larger size. */
+	extends = (mapped || !h->view) && (draft_stat(fs, i, &a) || a.size <= end);
+	i->extending += extends;
+	if (mapped)
+		begin_bypass(m, w->off, end);
+	if (mapped && extends) {
+		pages_extend(&m->pages, w->off, end, w->old_size);
+		done = raise_size(fs, h, start, end, ((const uint8_t *)w->data.p)[w->data.len - 1]);
+	}
+	if (!done || !drop_written(fs, h, start, w->kernel_off == w->off ? w->data.len : 0))
+		drop_later(fs, h, start);
+	i->extending -= extends;
+	end_bypass(fs, h);
+}
+
+/*
+ * A READ may have overtaken this write (refills.h).  The write itself may keep a page locked, which
+ * then needs no repair.  m may be NULL on a single node.  The claim is released meanwhile.
+ */
+static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
+			     uint64_t off, struct bytes data)
+{
+	struct inode *i = h->inode;
+	bool dropped;
+
+	/* In a cluster, read(2) asks for the attributes first, which drops the pages. */
+	if (m && coherence_is_shared(fs)) {
+		m->overtaken++;
+		if (!handles_use(i, USAGE_MAP))
+			return;
+	}
+	if (m)
+		pages_bypass(&m->pages, off, off + data.len);
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
+	inode_claim(&fs->table, i);
+	if (!dropped && m && (m = mappable_find(h)))
+		pages_doubt(&m->pages, off, data);
+}
+
+static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
+			     const struct written *w)
+{
+	struct inode *i = h->inode;
+	struct mappable *m = mappable_of(fs, h);
+	struct refills *refills = refills_of(fs, i, m);
+	const uint64_t off = w->kernel_off;
+
+	if (m)
+		pages_fill(&m->pages, off, off + w->data.len);
+	/* Another node has appended, so the pages have these bytes in the wrong place. */
+	if (m && w->off != off)
+		pages_outdate(&m->pages, off < w->off ? off : w->off);
+	/* On a single node, the kernel drops a page that is in use only when it is told to. */
+	if (refills && refills_end(refills, c->thread, off, off + w->data.len) &&
+	    (coherence_is_shared(fs) || i->drops_pages || i->open_drops_pages))
+		repair_overtaken(fs, h, m, off, w->data);
+}
+
+void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
+		  const struct written *w)
+{
+	if (w->is_cached)
+		written_to_cache(fs, c, h, w);
+	else
+		written_directly(fs, h, w);
+	/* The next write begins after the reply, so only a drop that is still under way concerns
+	 * it. */
+	if (atomic_exchange(&h->inode->drops_pages, false) && notify_is_busy(fs))
+		h->inode->drops_pages = true;
+}
+
+void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	struct mappable *m = mappable_of(fs, h);
+
+	if (!mappable_may_be_mapped(h->inode, m))
+		return;
+	begin_bypass(m, off, off + len);
+	if (!drop_written(fs, h, off, len))
+		drop_later(fs, h, off);
+	end_bypass(fs, h);
+}
+
+/* The number of that write in its view, or 0. */
+static uint64_t find_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off,
+				uint64_t len)
+{
+	const struct mappable *m;
+	uint64_t number = 0;
+
+	if (!h->inode->mappable || !len)
+		return 0;
+	inode_claim(&fs->table, h->inode);
+	m = mappable_find(h);
+	if (m && m->unfinished.start < off + len && off < m->unfinished.end)
+		number = m->pages.now.misses;
+	inode_unclaim(&fs->table, h->inode);
+	return number;
+}
+
+bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	return find_unfinished(fs, h, off, len) != 0;
+}
+
+void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	const uint64_t number = find_unfinished(fs, h, off, len);
+
+	for (uint32_t ms = 0; number && ms < AWAIT_MS && find_unfinished(fs, h, off, len) == number;
+	     ms++)
+		fs_sleep(1);
+}

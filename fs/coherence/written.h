@@ -1,0 +1,33 @@
+/*
+ * written: brings the kernel's pages up to date before a write returns.
+ *
+ * A direct write passes the pages by, and a READ can overtake a cached one (refills.h).  Until such
+ * pages are dropped, a write-back leaves the written bytes out (pages.h).  So no program may learn
+ * of the write earlier, or it could read the old page, or store to those bytes in vain.
+ *
+ * Thread rule: thread-safe.  The inode is claimed, and may be released meanwhile, unless noted.
+ */
+#ifndef VS_FS_WRITTEN_H
+#define VS_FS_WRITTEN_H
+
+#include "fs/record/types.h"
+
+struct written {
+	struct bytes data;
+	uint64_t off;        /* where the data is */
+	uint64_t kernel_off; /* and where the kernel takes it to be */
+	uint64_t old_size;
+	bool is_cached; /* it went through the kernel's pages */
+};
+
+void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
+		  const struct written *w);
+/* A range that fallocate has zeroed. */
+void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+
+/* Whether these bytes belong to a write whose pages are still being dropped.  Takes the claim. */
+bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+/* Wait for that write, but briefly, because it may need this thread.  Takes the claim. */
+void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+
+#endif
