@@ -362,7 +362,7 @@ static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n-
 	if (differ(space->own.bytes, space->published.bytes) ||
 	    differ(ready_bytes(n, space->own), ready_bytes(n, space->published)))
 		node_reports_send_soon(n);
-	if (least_capacity(n, &full).bytes >= FULL_BYTES)
+	if (least_capacity(n, &full).bytes >= FULL_BYTES || (!space->full && is_undecided(n)))
 		full = 0;
 	if (full && !space->full && is_starved(n, full))
 		node_notify(n, NODE_NEWS_DISK,

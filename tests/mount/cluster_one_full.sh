@@ -41,3 +41,4 @@ touch "$T/end"
 for writer in "${writers[@]}"; do
 	wait "$writer" || fail "a write has failed"
 done
+vs_expect 1 '' grep 'only deleting works' "$T/d1/veristore.log"
