@@ -1,5 +1,6 @@
 #include "fs/coherence/adopt.h"
 
+#include "fs/coherence/local_pages.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
@@ -80,13 +81,8 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 			note_filled(fs, h, was->current_start,
 				    was->current_end - was->current_start);
 	}
-	/* A READ that an earlier worker has answered may have overtaken the next write. */
-	if ((h->flags & VFS_OPEN_WRITE) && !coherence_is_shared(fs)) {
-		if (!was->sealed && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_APART)))
-			h->inode->may_miss_write = true;
-		h->inode->drops_pages = true;
-		h->inode->refills.is_anywhere = true;
-	}
+	if (!coherence_is_shared(fs))
+		local_pages_resume(h, !was->sealed);
 	if (!h->view)
 		return;
 	/* The kernel's pages are of unknown age. */

@@ -219,7 +219,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 
 	h->view_number = view;
 	if (!*keep_pages)
-		i->open_drops_pages = true;
+		i->pages.open_drops = true;
 	if (!(h->flags & VFS_OPEN_MAP))
 		return VS_OK;
 	inode_claim(&fs->table, i);
@@ -550,9 +550,6 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 				watches_reads(i);
 		inode_unclaim(&fs->table, i);
 	}
-	/* With a larger size, the rest of an old last page would read as zeros. */
-	if (may_wait && i->may_miss_write && notify_pages(fs, i->id, a->view, 0, 0, true))
-		i->may_miss_write = false;
 	/*
 	 * Make the kernel ignore the size of an unfinished write.  After a change of size it zeroes
 	 * the rest of the last page, possibly when that already holds the next write.

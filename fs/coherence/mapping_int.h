@@ -45,7 +45,7 @@ static inline struct refills *refills_of(const struct fs *fs, struct inode *i, s
 {
 	if (coherence_is_shared(fs))
 		return m ? &m->refills : NULL;
-	return handles_write(i) ? &i->refills : NULL;
+	return handles_write(i) ? &i->pages.refills : NULL;
 }
 
 #endif

@@ -124,7 +124,7 @@ static struct inode *begin_drop(struct fs *fs, uint64_t id)
 
 	if (coherence_is_shared(fs) || inode_get(&fs->table, id, &i))
 		return NULL;
-	i->drops_pages = true;
+	i->pages.were_dropped = true;
 	return i;
 }
 

@@ -1,6 +1,7 @@
 #include "fs/coherence/view_int.h"
 
 #include "fs/coherence/alias.h"
+#include "fs/coherence/local_pages.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/hold.h"
@@ -487,6 +488,7 @@ enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr 
 
 	if (i) {
 		mapping_attr(fs, i, a, request < VIEW_SETATTR);
+		local_pages_attr(fs, i, a, request < VIEW_SETATTR);
 		inode_put(&fs->table, i);
 	}
 	return err;

@@ -35,10 +35,12 @@ static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start
 	struct mappable *m;
 	bool raised;
 
+	i->extending++;
 	raised = drop_written(fs, h, start, 0);
 	inode_unclaim(&fs->table, i);
 	raised = raised && notify_size(fs, i->id, h->view_number, size, last_byte);
 	inode_claim(&fs->table, i);
+	i->extending--;
 	m = mappable_of(fs, h);
 	if (m)
 		pages_resized(&m->pages);
@@ -60,39 +62,47 @@ static void end_bypass(struct fs *fs, const struct vfs_handle *h)
 	mappable_drop_fragmented(fs, h->inode);
 }
 
-/* Without a mapping.  From Linux 6.6 on the kernel has dropped them, but a READ may have followed.
- */
-static bool may_have_pages(const struct vfs_handle *h, uint64_t start, uint64_t end)
+/* Drop the pages of a direct write, and all that follow if the kernel has misplaced it. */
+static void drop_bypassed(struct fs *fs, const struct vfs_handle *h, const struct written *w,
+			  bool raises_size)
 {
-	return handles_read_only(h->inode) || (h->flags & VFS_OPEN_APART) ||
-	       refills_overlap(&h->inode->refills, start, end);
+	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
+	const uint8_t last_byte = ((const uint8_t *)w->data.p)[w->data.len - 1];
+
+	if ((raises_size && !raise_size(fs, h, start, w->off + w->data.len, last_byte)) ||
+	    !drop_written(fs, h, start, w->kernel_off == w->off ? w->data.len : 0))
+		drop_later(fs, h, start);
 }
 
-static void written_directly(struct fs *fs, const struct vfs_handle *h, const struct written *w)
+static void written_past_mapping(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
+				 const struct written *w)
+{
+	const uint64_t end = w->off + w->data.len;
+	struct vfs_attr a;
+	const bool extends = draft_stat(fs, h->inode, &a) || a.size <= end;
+
+	begin_bypass(m, w->off, end);
+	if (extends)
+		pages_extend(&m->pages, w->off, end, w->old_size);
+	drop_bypassed(fs, h, w, extends);
+	end_bypass(fs, h);
+}
+
+/* From Linux 6.6 on the kernel drops the pages beforehand, but a READ can follow that. */
+static void written_past_readers(struct fs *fs, const struct vfs_handle *h, const struct written *w)
 {
 	struct inode *i = h->inode;
-	struct mappable *m = mappable_of(fs, h);
-	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
-	const uint64_t end = w->off + w->data.len;
-	const bool mapped = mappable_may_be_mapped(i, m);
-	struct vfs_attr a;
-	bool extends, done = true;
 
-	if (!mapped && !may_have_pages(h, start, end))
+	if (!handles_read_only(i) && !(h->flags & VFS_OPEN_APART) &&
+	    !refills_overlap(&i->pages.refills, w->off, w->off + w->data.len))
 		return;
-	/* In a cluster, a view that is not mapped drops its pages before it gets a larger size. */
-	extends = (mapped || !h->view) && (draft_stat(fs, i, &a) || a.size <= end);
-	i->extending += extends;
-	if (mapped)
-		begin_bypass(m, w->off, end);
-	if (mapped && extends) {
-		pages_extend(&m->pages, w->off, end, w->old_size);
-		done = raise_size(fs, h, start, end, ((const uint8_t *)w->data.p)[w->data.len - 1]);
+	/* An old last page ends in zeros.  A view drops it by itself before it gets a size. */
+	if (!h->view && w->off + w->data.len > w->old_size) {
+		i->pages.hides_growth = true;
+		i->pages.shown_size = w->old_size;
 	}
-	if (!done || !drop_written(fs, h, start, w->kernel_off == w->off ? w->data.len : 0))
-		drop_later(fs, h, start);
-	i->extending -= extends;
-	end_bypass(fs, h);
+	drop_bypassed(fs, h, w, false);
+	i->pages.hides_growth = false;
 }
 
 /*
@@ -121,10 +131,9 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 }
 
 static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
-			     const struct written *w)
+			     struct mappable *m, const struct written *w)
 {
 	struct inode *i = h->inode;
-	struct mappable *m = mappable_of(fs, h);
 	struct refills *refills = refills_of(fs, i, m);
 	const uint64_t off = w->kernel_off;
 
@@ -135,21 +144,25 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 		pages_outdate(&m->pages, off < w->off ? off : w->off);
 	/* On a single node, the kernel drops a page that is in use only when it is told to. */
 	if (refills && refills_end(refills, c->thread, off, off + w->data.len) &&
-	    (coherence_is_shared(fs) || i->drops_pages || i->open_drops_pages))
+	    (coherence_is_shared(fs) || i->pages.were_dropped || i->pages.open_drops))
 		repair_overtaken(fs, h, m, off, w->data);
 }
 
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
 		  const struct written *w)
 {
+	struct mappable *m = mappable_of(fs, h);
+
+	vs_assert(w->data.len);
 	if (w->is_cached)
-		written_to_cache(fs, c, h, w);
+		written_to_cache(fs, c, h, m, w);
+	else if (mappable_may_be_mapped(h->inode, m))
+		written_past_mapping(fs, h, m, w);
 	else
-		written_directly(fs, h, w);
-	/* The next write begins after the reply, so only a drop that is still under way concerns
-	 * it. */
-	if (atomic_exchange(&h->inode->drops_pages, false) && notify_is_busy(fs))
-		h->inode->drops_pages = true;
+		written_past_readers(fs, h, w);
+	/* Only a drop that is still under way can meet the next write. */
+	if (atomic_exchange(&h->inode->pages.were_dropped, false) && notify_is_busy(fs))
+		h->inode->pages.were_dropped = true;
 }
 
 void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len)

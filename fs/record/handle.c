@@ -67,7 +67,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 	if (h->next)
 		h->next->prev = h->prev;
 	if (!--i->opens)
-		refills_clear(&i->refills);
+		refills_clear(&i->pages.refills);
 	i->crashed_readers -= is_crashed_reader(h);
 	handle_end_writing(h);
 	atomic_fetch_sub(&t->handles, 1);

@@ -28,6 +28,16 @@ struct dirty_link {
 	uint64_t seq;                   /* of inodes: ascending in the list */
 };
 
+/* The kernel's pages of a file on a single node (fs/coherence/local_pages.h). */
+struct local_pages {
+	struct refills refills; /* [claim] cleared with the last handle */
+	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
+	uint64_t shown_size;       /* [claim] */
+	_Atomic bool were_dropped; /* by a notification, since the last write */
+	_Atomic bool open_drops; /* an open was told to drop them, and does so at an unknown time */
+	_Atomic bool may_miss_write; /* a crash may have prevented the drop after a direct write */
+};
+
 struct inode {
 	uint64_t id;
 	struct inode *next; /* [stripe] */
@@ -78,14 +88,11 @@ struct inode {
 	struct view *views;                  /* [claim] */
 	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
-	struct refills refills;        /* [claim] on a single node; cleared with the last handle */
-	_Atomic bool drops_pages;      /* there, a notification may have since the last write */
-	_Atomic bool open_drops_pages; /* an open does so at an unknown time */
-	_Atomic bool may_miss_write;   /* a crash may have prevented the drop after a direct one */
-	struct lock_cache *lock_cache; /* [claim] freed with the last handle */
+	struct local_pages pages;
+	struct lock_cache *lock_cache;    /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes; /* of its record, by other nodes */
 	_Atomic uint64_t lock_grants;     /* of the mount, at the last of those */
-	_Atomic uint32_t extending;       /* direct writes whose size no reply may show yet */
+	_Atomic uint32_t extending;       /* direct writes whose size the kernel is being told */
 	_Atomic uint64_t append_until_ms; /* the rest of an append may follow; or 0 */
 	_Atomic uint32_t append_thread;
 };

@@ -775,11 +775,11 @@ def uncached_page():
 
 def follow(path):
     with open(path, "rb", 0) as f:
-        f.read()
+        size = len(f.read())
         put(path + ".read", b"")
-        while not (data := f.read(100)):
+        while os.fstat(f.fileno()).st_size == size:
             pass
-        return data
+        return f.read(100)
 
 
 def a_read_overtakes_a_direct_write():
