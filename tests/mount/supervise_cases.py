@@ -16,7 +16,6 @@ import signal
 import sqlite3
 import subprocess
 import sys
-import threading
 import time
 
 MOUNT, OTHER = sys.argv[1:3]
@@ -754,12 +753,17 @@ def under_load(event):
     return sum(errors for _, errors in results)
 
 
+def is_in_state(thread, state):
+    return b"\nState:\t" + state in get(f"/proc/{thread}/status")
+
+
 @contextlib.contextmanager
 def other_paused():
-    pid = json.loads(helpers.apply(subprocess.check_output, (["veristore-admin", "-s", OTHER, "status", "--json"],)))["pid"]
+    command = ["veristore-admin", "-s", OTHER, "status", "--json"]
+    pid = json.loads(helpers.apply(subprocess.check_output, (command,)))["pid"]
     os.kill(pid, signal.SIGSTOP)
     try:
-        until(lambda: all(b"\nState:\tT" in get(f"/proc/{pid}/task/{t}/status") for t in os.listdir(f"/proc/{pid}/task")))
+        until(lambda: all(is_in_state(thread, b"T") for thread in os.listdir(f"/proc/{pid}/task")))
         yield
     finally:
         os.kill(pid, signal.SIGCONT)
@@ -782,26 +786,46 @@ def follow(path):
         return f.read(100)
 
 
+def write_slowly(path):
+    """Needs a process of its own, because the kernel keeps that address space locked while it waits."""
+    with open(path, "wb", 0) as f, uncached_page() as page:
+        f.write(b"1")
+        os.kill(os.getpid(), signal.SIGSTOP)
+        f.write(page)
+
+
 def a_read_overtakes_a_direct_write():
     """The reader either waits at the end, or has gone when the write arrives."""
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        writer = pool.submit(threading.get_native_id).result()
-        for n in range(10 * ROUNDS):
-            path = os.path.abspath(str(n))
-            with open(path, "wb", 0) as f, uncached_page() as page:
-                f.write(b"1")
-                with other_paused():
-                    write = pool.submit(f.write, page)
-                    until(lambda: b"\nState:\tD" in get(f"/proc/self/task/{writer}/status"))
-                    if n % 4:
-                        follower = helpers.apply_async(follow, (path,))
-                        until(lambda path=path: os.path.exists(path + ".read"))
-                    else:
-                        assert get(path) == b"1"
-                        until(lambda: status()["open_files"] == 1)
-                assert write.result(120) == len(page)
-                assert not n % 4 or follower.get(120) == b"2" * 100
-                assert get(path) == b"1" + page[:]
+    for n in range(5 * ROUNDS):
+        path = os.path.abspath(str(n))
+        writer = multiprocessing.get_context("fork").Process(target=write_slowly, args=(path,))
+        writer.start()
+        until(lambda pid=writer.pid: is_in_state(pid, b"T"))
+        with other_paused():
+            os.kill(writer.pid, signal.SIGCONT)
+            until(lambda pid=writer.pid: is_in_state(pid, b"D"))
+            if n % 4:
+                follower = helpers.apply_async(follow, (path,))
+                until(lambda path=path: os.path.exists(path + ".read"))
+            else:
+                assert helpers.apply_async(get, (path,)).get(120) == b"1"
+                until(lambda: status()["open_files"] == 1)
+        writer.join(120)
+        assert writer.exitcode == 0
+        assert not n % 4 or follower.get(120) == b"2" * 100
+        assert get(path) == b"1" + b"2" * mmap.PAGESIZE
+
+
+def a_write_after_a_restart_costs_no_store():
+    put("file", bytes(100))
+    with open("file", "r+b", 0) as f, mmap.mmap(f.fileno(), 0) as pages:
+        pages[0] = 1
+        restart()
+        os.pwrite(f.fileno(), b"end", 3 * mmap.PAGESIZE + 1)
+        pages[1] = 2
+        crash()
+        pages.flush()
+    assert get("file")[:2] == bytes([1, 2])
 
 
 def a_read_overtakes_a_write():

@@ -9,4 +9,5 @@ DATA=$T/source.data MNT=$T/source vs_mount
 vs_mount supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtakes_a_write a_read_overtakes_a_direct_write ||
 	fail "a page has missed a write"
-python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen || fail "a page has missed a write"
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen \
+	a_write_after_a_restart_costs_no_store || fail "a page has missed a write or a store"
