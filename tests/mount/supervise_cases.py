@@ -787,9 +787,9 @@ def follow(path):
 
 
 def write_slowly(path):
-    """Needs a process of its own, because the kernel keeps that address space locked while it waits."""
     with open(path, "wb", 0) as f, uncached_page() as page:
         f.write(b"1")
+        os.fsync(f)  # or a reader's close flushes, which on Linux 6.1 and 6.12 waits for the next write
         os.kill(os.getpid(), signal.SIGSTOP)
         f.write(page)
 
