@@ -786,10 +786,11 @@ def follow(path):
         return f.read(100)
 
 
-def write_slowly(path):
+def write_slowly(path, commits):
     with open(path, "wb", 0) as f, uncached_page() as page:
         f.write(b"1")
-        os.fsync(f)  # or a reader's close flushes, which on Linux 6.1 and 6.12 waits for the next write
+        if commits:
+            os.fsync(f)  # or a reader's close flushes, which on Linux 6.1 and 6.12 waits for the next write
         os.kill(os.getpid(), signal.SIGSTOP)
         f.write(page)
 
@@ -798,7 +799,7 @@ def a_read_overtakes_a_direct_write():
     """The reader either waits at the end, or has gone when the write arrives."""
     for n in range(5 * ROUNDS):
         path = os.path.abspath(str(n))
-        writer = multiprocessing.get_context("fork").Process(target=write_slowly, args=(path,))
+        writer = multiprocessing.get_context("fork").Process(target=write_slowly, args=(path, not n % 4))
         writer.start()
         until(lambda pid=writer.pid: is_in_state(pid, b"T"))
         with other_paused():
