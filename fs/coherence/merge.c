@@ -50,18 +50,45 @@ enum vs_err merge_fix_appends(struct fs *fs, struct inode *i, uint64_t end)
 	return err == VS_ERR_NOSPC || err == VS_ERR_BUSY ? VS_OK : err; /* reads go on (P7) */
 }
 
+/* Whether the next worker has to find all changes of the file: in its redo log, or committed. */
+static bool outlives_worker(const struct inode *i)
+{
+	if (draft_replaces(inode_draft(i)) || (i->name == NAME_PENDING && !i->mappable))
+		return false;
+	return handles_are_tracked(i);
+}
+
+/* On a full disk the draft waits, as it does without a supervisor (P7). */
+static enum vs_err VS_MUST_USE commit_for_next_worker(struct fs *fs, struct inode *i,
+						      struct vfs_call *c)
+{
+	const enum vs_err err = outlives_worker(i) ? commit_draft(fs, i, c) : VS_OK;
+
+	return vs_err_class(err) == VS_CLASS_SPACE ? VS_OK : err;
+}
+
+/* Nobody else changes the draft's content.  A redo log describes only writes. */
+static enum vs_err VS_MUST_USE change_alone(struct fs *fs, struct inode *i, struct vfs_call *c,
+					    enum vs_err (*change)(void *arg), void *arg)
+{
+	enum vs_err err = commit_for_next_worker(fs, i, c);
+
+	if (err)
+		return err;
+	redo_end(&i->redo);
+	while ((err = change(arg)) == VS_ERR_CHANGED)
+		;
+	return err ? err : commit_for_next_worker(fs, i, c);
+}
+
 enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,
 			  enum vs_err (*change)(void *arg), void *arg)
 {
 	struct draft *d = inode_draft(i);
 	enum vs_err err;
 
-	if (!coherence_is_shared(fs) || draft_is_separate(d)) {
-		redo_end(&i->redo); /* it describes only writes */
-		while ((err = change(arg)) == VS_ERR_CHANGED)
-			;
-		return err;
-	}
+	if (!coherence_is_shared(fs) || draft_is_separate(d))
+		return change_alone(fs, i, c, change, arg);
 	err = commit_draft(fs, i, c);
 	while (!err && !(err = draft_open(fs, i, &d))) {
 		data_move(d, DATA_ONE_SHOT);

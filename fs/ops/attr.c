@@ -243,6 +243,7 @@ struct truncation {
 	struct fs *fs;
 	struct vfs_call *c;
 	struct inode *i;
+	struct vfs_handle *handle; /* or NULL */
 	uint64_t size;
 };
 
@@ -263,6 +264,8 @@ static enum vs_err resize(void *arg)
 
 	if (err)
 		return err;
+	if (!size && to->handle && !to->handle->previous && !i->truncator)
+		i->truncator = to->handle;
 	alone = !d->changed && !name_is_unlinked(i);
 	if (name_is_pending(i) || draft_replaces(d))
 		return draft_resize(fs, i, d, c, size);
@@ -289,9 +292,9 @@ static bool keeps_content(struct fs *fs, const struct inode *i, uint64_t size)
 }
 
 static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,
-					uint64_t size)
+					struct vfs_handle *handle, uint64_t size)
 {
-	struct truncation to = {fs, c, i, size};
+	struct truncation to = {fs, c, i, handle, size};
 	enum vs_err err =
 		size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : replace_prepare_change(fs, i, c->view);
 
@@ -335,9 +338,7 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 	} else if (s->handle && handle_is_lost(s->handle)) {
 		err = VS_ERR_LOST;
 	} else if (s->set & VFS_SET_SIZE) {
-		if (!s->size && s->handle && !s->handle->previous && !i->truncator)
-			i->truncator = s->handle;
-		err = set_size(fs, c, i, s->size);
+		err = set_size(fs, c, i, s->handle, s->size);
 	}
 	if (!err && (rest || !s->set) && !i->ghost) {
 		update_begin(&u, fs, c, i);

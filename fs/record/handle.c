@@ -117,6 +117,14 @@ bool handles_read_only(const struct inode *i)
 	return i->opens > i->writers;
 }
 
+bool handles_are_tracked(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->entry)
+			return true;
+	return false;
+}
+
 void handles_unbind(struct inode *i)
 {
 	for (struct vfs_handle *h = i->handles; h; h = h->next)

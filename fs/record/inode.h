@@ -242,6 +242,8 @@ void handle_end_writing(struct vfs_handle *h);
 bool handles_write(const struct inode *i);
 /* Whether one is open only for reading. */
 bool handles_read_only(const struct inode *i);
+/* Whether the ledger has one. */
+bool handles_are_tracked(const struct inode *i);
 /* From now on all handles read the present version. */
 void handles_unbind(struct inode *i);
 /* Whether a version that was given up is nameless or still open for writing. */

@@ -129,14 +129,6 @@ enum vs_err resume_admit(struct fs *fs, const struct vfs_handle *h)
 
 /* --- suspending --- */
 
-static bool is_tracked(const struct inode *i)
-{
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->entry)
-			return true;
-	return false;
-}
-
 static enum vs_err VS_MUST_USE store(struct fs *fs, struct inode *i)
 {
 	enum vs_err err;
@@ -226,7 +218,7 @@ enum vs_err resume_suspend(struct fs *fs)
 		struct inode *i = all.v[claimed++];
 
 		inode_claim(&fs->table, i);
-		if (is_tracked(i) && !(err = store(fs, i)))
+		if (handles_are_tracked(i) && !(err = store(fs, i)))
 			seal(fs, i);
 	}
 	if (!err)
