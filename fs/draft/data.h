@@ -49,10 +49,11 @@ static const uint8_t data_transitions[DATA_STATES] = {
 
 struct draft {
 	enum data_state state;
-	bool changed;    /* a commit has something to do */
-	bool tail_clean; /* the content is known to have no extents past the end */
-	bool stalled;    /* the buffer could not be stored, so it must not grow */
-	bool tentative;  /* the buffer has a write that fails unless it is stored now */
+	bool changed;     /* a commit has something to do */
+	bool tail_clean;  /* the content is known to have no extents past the end */
+	bool stalled;     /* the buffer could not be stored, so it must not grow */
+	bool tentative;   /* the buffer has a write that fails unless it is stored now */
+	bool has_evicted; /* with a redo log: blocks were filled with bytes from the tier */
 	struct wbuf buf;
 	uint64_t counted; /* memory that is counted in fs->dirty_bytes */
 	uint64_t size;

@@ -197,8 +197,37 @@ static enum vs_err VS_MUST_USE unless_overtaken(const struct draft *d, enum vs_e
 	return draft_merges(d) && (err == VS_ERR_CHANGED || err == VS_ERR_STALE) ? VS_OK : err;
 }
 
+/* Whether any stored byte of the block around off is evicted.  False after an error. */
+static bool is_evicted(struct fs *fs, const struct draft *d, const struct object *o, uint64_t off)
+{
+	const uint64_t end = block_up(off + 1);
+	struct object_extent e;
+	uint32_t count;
+	bool more;
+
+	if (draft_unstored(d, o))
+		return false;
+	for (uint64_t at = block_of(off); at < end; at = e.end) {
+		if (object_extents(fs->keys, draft_content(d, o), at, end, &e, 1, &count, &more) ||
+		    !count)
+			return false;
+		if (replica_chunk_is_evicted(fs->replica, e.index, e.data_off))
+			return true;
+	}
+	return false;
+}
+
+/* Read bytes of one block, to complete it in the buffer. */
+static enum vs_err VS_MUST_USE read_rest(struct fs *fs, struct inode *i, struct draft *d,
+					 const struct object *o, uint64_t off, uint8_t *buf,
+					 size_t len)
+{
+	d->has_evicted |= i->redo && replica_has_tier(fs->replica) && is_evicted(fs, d, o, off);
+	return unless_overtaken(d, draft_read(fs, i, o, off, buf, len));
+}
+
 /* The bytes of the block at off as the draft has them, zeros behind the end. */
-static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, const struct draft *d,
+static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, struct draft *d,
 				     const struct object *o, uint64_t off, uint8_t *block)
 {
 	size_t n = 0;
@@ -206,7 +235,7 @@ static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, const struc
 	if (off < d->size)
 		n = d->size - off < WBUF_BLOCK ? (size_t)(d->size - off) : WBUF_BLOCK;
 	memset(block + n, 0, WBUF_BLOCK - n);
-	return n ? unless_overtaken(d, draft_read(fs, i, o, off, block, n)) : VS_OK;
+	return n ? read_rest(fs, i, d, o, off, block, n) : VS_OK;
 }
 
 /* Whether stored bytes stand in the block at off. */
@@ -227,22 +256,9 @@ static enum vs_err VS_MUST_USE stored_at(struct fs *fs, const struct draft *d,
 /* Whether off is inside a clean block whose earlier bytes are to stay where they are stored. */
 static bool splits_block(struct fs *fs, const struct draft *d, const struct object *o, uint64_t off)
 {
-	const uint64_t end = block_up(off);
-	struct object_extent e;
-	uint32_t count;
-	bool more;
-
-	if (wbuf_has(&d->buf, block_of(off)) || draft_unstored(d, o))
-		return false;
 	/* After an error the block is read, which reports it. */
-	for (uint64_t at = block_of(off); at < end; at = e.end) {
-		if (object_extents(fs->keys, draft_content(d, o), at, end, &e, 1, &count, &more) ||
-		    !count)
-			return false;
-		if (replica_chunk_is_evicted(fs->replica, e.index, e.data_off))
-			return !replica_allow_split_blocks(fs->replica);
-	}
-	return false;
+	return off % WBUF_BLOCK && !wbuf_has(&d->buf, block_of(off)) && is_evicted(fs, d, o, off) &&
+	       !replica_allow_split_blocks(fs->replica);
 }
 
 /* If a write ends at off, among bytes that the buffer leaves out, read the rest of them. */
@@ -255,7 +271,7 @@ static enum vs_err VS_MUST_USE fetch_skipped(struct fs *fs, struct inode *i, str
 
 	if (!len)
 		return VS_OK;
-	err = unless_overtaken(d, draft_read(fs, i, o, off, rest, len));
+	err = read_rest(fs, i, d, o, off, rest, len);
 	return err ? err : wbuf_write(&d->buf, off, rest, len, NULL, NULL);
 }
 

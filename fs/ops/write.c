@@ -104,6 +104,12 @@ static bool log_write(struct inode *i, uint64_t off, struct bytes data, bool ste
 	return true;
 }
 
+/* A commit without an answer would cost the writer its draft (V11). */
+static bool can_commit(struct fs *fs, const struct draft *d)
+{
+	return !draft_replaces(d) && replica_has_leader(fs->replica);
+}
+
 /* place_bytes, and keep the file's redo log complete or end it. */
 static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, struct vfs_call *c,
 					     struct write *w, bool repeatable)
@@ -117,10 +123,11 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 	err = place_bytes(fs, i, d, c, w);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
-	if (!err && i->redo && log_write(i, w->off, w->data, d->base != base))
+	/* The tier may be down when the next worker repeats the write. */
+	if (!err && i->redo && !(d->has_evicted && can_commit(fs, d)) &&
+	    log_write(i, w->off, w->data, d->base != base))
 		return VS_OK;
-	/* A commit without an answer would cost the writer its draft (V11). */
-	if (!err && repeatable && !draft_replaces(d) && replica_has_leader(fs->replica))
+	if (!err && repeatable && can_commit(fs, d))
 		err = commit_draft(fs, i, c);
 	redo_end(&i->redo);
 	return err;
