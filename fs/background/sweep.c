@@ -11,6 +11,7 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/reference.h"
+#include "fs/draft/receipt.h"
 #include "fs/record/aside.h"
 #include "fs/record/owner.h"
 
@@ -76,7 +77,8 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	bool prunes;
 
 	/* The lock epoch lasts as long as the session, and an abandoned file as the mount. */
-	if (!id || object_key_is_abandoned(fs->keys, k))
+	if (!id || object_key_is_abandoned(fs->keys, k) ||
+	    (k->b[0] == KEY_PENDING_CONTENT && receipt_is_in_use(id)))
 		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)
 		return sweep_aside(fs, k);

@@ -4,6 +4,7 @@
 #include "fs/draft/former_access.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/metadata.h"
+#include "fs/draft/receipt.h"
 #include "fs/draft/stage.h"
 #include "fs/record/aside.h"
 #include "fs/record/date.h"
@@ -313,6 +314,8 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	err = step_privileges(s, t, &o);
 	record_txn_put(t, s->i->id, &o, &raw);
 	s->change = o.change;
+	if (s->receipt)
+		receipt_txn_put(s->fs, t, s->receipt, s->i->id, o.change);
 	if (!err && s->final)
 		err = former_access_txn_end(s->fs, t, s->i->id, &o);
 	return err ? err : metadata_txn_store(s->fs, t, s->i, &o);
@@ -337,15 +340,37 @@ static void note_update(const struct step *s)
 	}
 }
 
+/* Whether the step may store writes of a redo log, which must not be repeated then. */
+static bool is_logged(const struct step *s)
+{
+	return s->i->redo && draft_merges(s->d);
+}
+
+/* The offsets of the writes that it stores; all, if it leaves none. */
+static struct span stored_range(const struct step *s)
+{
+	const struct spans *written = &s->d->written;
+	struct span runs = {0};
+
+	if (s->count)
+		runs = (struct span){s->run->off,
+				     s->run[s->count - 1].off + s->run[s->count - 1].len};
+	if (s->final || !written->count ||
+	    (runs.start <= written->v->start && !spans_from(written, runs.end)))
+		return (struct span){0, UINT64_MAX};
+	return runs;
+}
+
 /* Tell the redo log which change of the record may store some of its writes. */
 static void note_proposal(const struct step *s, uint64_t change)
 {
-	struct ledger_redo *r = s->i->redo && draft_merges(s->d) ? &s->i->redo->redo : NULL;
+	volatile struct ledger_redo *r = is_logged(s) ? &s->i->redo->redo : NULL;
 
 	if (!r)
 		return;
-	r->from = s->count ? s->run->off : 0;
-	r->to = s->count ? s->run[s->count - 1].off + s->run[s->count - 1].len : UINT64_MAX;
+	r->proposed = 0;
+	r->receipt = s->receipt;
+	r->stores = stored_range(s);
 	r->proposed = change;
 }
 
@@ -388,9 +413,10 @@ static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 
 enum vs_err step_run(struct step *s, struct vfs_call *c)
 {
-	static const struct spans none;
-	enum vs_err err = propose(s, c);
+	enum vs_err err;
 
+	s->receipt = is_logged(s) ? receipt_take(s->fs) : 0;
+	err = propose(s, c);
 	if (err == VS_ERR_NOSPC)
 		space_forget(s->fs);
 	/* Many writers ignore the result of close. */
@@ -399,14 +425,16 @@ enum vs_err step_run(struct step *s, struct vfs_call *c)
 		err = propose(s, c);
 		s->overdraws = false;
 	}
-	if (!err && s->i->redo && draft_merges(s->d)) {
+	if (!err && is_logged(s)) {
 		/* The offsets of appends may have changed since they were logged. */
 		if (s->d->appends && s->d->written.count)
 			redo_end(&s->i->redo);
 		else
-			redo_keep(s->i->redo, s->final ? &none : &s->d->written);
+			redo_drop(s->i->redo, s->i->redo->redo.stores);
 	}
 	note_proposal(s, 0);
+	if (s->receipt)
+		receipt_give(s->receipt, guard_ends_draft(err));
 	return err;
 }
 

@@ -45,6 +45,7 @@ struct step {
 	uint64_t fresh;         /* a new content id; 0: none was needed */
 	uint64_t dropped_bytes; /* of the content that it replaces */
 	uint64_t change;        /* the record's, after the step */
+	uint64_t receipt;       /* receipt.h; 0: it has none */
 	int64_t delta;          /* of the allocated bytes */
 	uint8_t *data;          /* a copy of the runs, if they are not adjacent */
 };

@@ -10,7 +10,8 @@
  * later.  Without other nodes the grace period is 0, and a hold ends as soon as it is released.
  *
  * The value of a 'U' key: u64 file, i64 end of the grace period (replica_grace_ns).  Of an 'N' key:
- * u64 file, u64 count of changes to the content.  Older single nodes left both empty.
+ * u64 file, u64 count of changes to the content, or see fs/draft/receipt.h.  Older single nodes
+ * left both empty.
  *
  * Thread rule: thread-safe.
  */

@@ -1,8 +1,8 @@
 /*
  * restore: builds inodes and handles from the ledger.
  *
- * Nobody else runs yet, so states are set without claims.  The entries of files change only in the
- * last step, and the changes to the store can be repeated.
+ * Nobody else runs yet, so states are set without claims.  The states in the entries of files
+ * change only in the last step, and the changes to the store can be repeated.
  */
 #include "fs/coherence/adopt.h"
 #include "fs/coherence/lock.h"
@@ -194,15 +194,27 @@ static bool has_lost_ownership(struct fs *fs, const struct file *f)
 
 	while (b && !b->len)
 		b = redo_next(f->redo, b);
-	return b && !f->redo->redo.proposed && f->v[0]->file.name == NAME_PENDING && !f->is_new &&
-	       f->o.nlink && replica_knows_owners(fs->replica);
+	return b && f->v[0]->file.name == NAME_PENDING && !f->is_new && f->o.nlink &&
+	       replica_knows_owners(fs->replica);
+}
+
+/* The kernel's pages have missed nothing through a step of this mount. */
+static enum vs_err VS_MUST_USE settle_step(struct fs *fs, const struct file *f)
+{
+	uint64_t change = 0;
+	const enum vs_err err = replay_settle(fs, f->redo, &change);
+
+	for (size_t n = 0; !err && change && n < f->count; n++)
+		if (f->v[n]->file.change == change - 1)
+			f->v[n]->file.change = change;
+	return err;
 }
 
 /* Build the draft again from its redo log.  False: its changes are lost. */
 static bool repeat_writes(struct fs *fs, struct file *f)
 {
 	struct ledger_draft was = *f->logged;
-	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_LOST;
+	enum vs_err err = replica_incarnation(fs->replica) == 1 ? settle_step(fs, f) : VS_ERR_LOST;
 
 	was.content = was.size = was.alloc_bytes = 0;
 	if (!err && f->redo->redo.replaces)

@@ -16,8 +16,9 @@
 
 #include "consensus/replica.h"
 #include "engine/object/object.h"
+#include "fs/state/spans.h"
 
-#define LEDGER_VERSION 7u
+#define LEDGER_VERSION 8u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -103,7 +104,8 @@ struct ledger_redo {
 	uint64_t id;
 	_Atomic uint64_t
 		proposed;       /* the record's change count if the step under way succeeds; or 0 */
-	uint64_t from, to;      /* that step stores no bytes outside this range */
+	uint64_t receipt;       /* of that step (fs/draft/receipt.h), or 0 */
+	struct span stores;     /* all offsets if it leaves no write unstored */
 	_Atomic uint32_t first; /* block */
 	uint32_t last, count;
 	bool replaces; /* the writes began on an empty version */

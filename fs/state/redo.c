@@ -88,6 +88,13 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool ap
 	return true;
 }
 
+void redo_drop(struct ledger_entry *log, struct span stored)
+{
+	for (uint32_t n = log->redo.first; n; n = blocks[n].next)
+		if (blocks[n].off >= stored.start && blocks[n].off < stored.end)
+			blocks[n].len = 0;
+}
+
 void redo_keep(struct ledger_entry *log, const struct spans *unstored)
 {
 	for (uint32_t n = log->redo.first; n; n = blocks[n].next) {

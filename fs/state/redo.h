@@ -19,6 +19,8 @@
 struct ledger_entry *redo_begin(uint64_t id, bool replaces);
 /* Add a write as a whole.  False: there is no room, and the log has to end. */
 bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool appends);
+/* A step has stored the blocks of the file in this range. */
+void redo_drop(struct ledger_entry *log, struct span stored);
 /* A step has stored all blocks of the file that have none of these bytes. */
 void redo_keep(struct ledger_entry *log, const struct spans *unstored);
 /* *log may be NULL, and becomes so. */
