@@ -71,15 +71,18 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	if (was->stored)
 		mapping_note_stored(h, was->usage == USAGE_MAP);
 	if (was->mapped) {
-		const bool is_known =
-			!(was->bypassed && was->interrupted) && is_unchanged(fs, h->inode, was);
+		const bool is_known = is_unchanged(fs, h->inode, was);
 
 		note_filled(fs, h, OBJECT_SIZE_MAX, 1);
 		if (was->outdated || !is_known)
 			mapping_changing(h->inode, UINT32_MAX); /* V12 */
-		if (is_known && was->current_end)
-			note_filled(fs, h, was->current_start,
-				    was->current_end - was->current_start);
+		if (is_known && was->current.end)
+			note_filled(fs, h, was->current.start,
+				    was->current.end - was->current.start);
+		/* A write-back may undo a write that fails, but must leave out none of the stores.
+		 */
+		if (was->missed.end && !was->interrupted)
+			mapping_note_missed_write(h, was->missed);
 	}
 	if (!coherence_is_shared(fs))
 		local_pages_resume(h, !was->sealed);

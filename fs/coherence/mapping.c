@@ -495,6 +495,25 @@ uint64_t mapping_known_change(const struct vfs_handle *h)
 		       : UINT64_MAX;
 }
 
+struct span mapping_missed_write(const struct vfs_handle *h)
+{
+	const struct mappable *m = mappable_find(h);
+
+	if (!m)
+		return (struct span){0};
+	return m->is_unfinished ? m->direct : pages_first_bypassed(&m->pages, m->direct);
+}
+
+void mapping_note_missed_write(const struct vfs_handle *h, struct span range)
+{
+	struct mappable *m = mappable_find(h);
+
+	if (!m)
+		return;
+	pages_bypass(&m->pages, range.start, range.end);
+	m->direct = range;
+}
+
 bool mapping_has_stored(const struct vfs_handle *h)
 {
 	const struct mappable *m = mappable_find(h);

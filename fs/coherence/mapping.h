@@ -73,6 +73,9 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h);
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);
+/* The bytes of the latest direct write that a write-back may still lack. */
+struct span mapping_missed_write(const struct vfs_handle *h);
+void mapping_note_missed_write(const struct vfs_handle *h, struct span range);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);

@@ -27,7 +27,8 @@ struct mappable {
 	bool written_back;
 	bool storing; /* written back since a mapping last ended; the kernel does not say by which
 		       */
-	struct span unfinished; /* a direct write whose pages are being dropped */
+	struct span direct; /* the latest direct write */
+	bool is_unfinished; /* its pages are being dropped */
 	struct pages pages;
 };
 

@@ -2,6 +2,7 @@
 
 #include "fs/coherence/mapping_int.h"
 #include "fs/coherence/notify.h"
+#include "fs/state/ledger.h"
 
 #define AWAIT_MS 1000u
 
@@ -50,7 +51,8 @@ static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start
 static void begin_bypass(struct mappable *m, uint64_t start, uint64_t end)
 {
 	pages_bypass(&m->pages, start, end);
-	m->unfinished = (struct span){start, end};
+	m->direct = (struct span){start, end};
+	m->is_unfinished = true;
 }
 
 static void end_bypass(struct fs *fs, const struct vfs_handle *h)
@@ -58,7 +60,7 @@ static void end_bypass(struct fs *fs, const struct vfs_handle *h)
 	struct mappable *m = mappable_find(h);
 
 	if (m)
-		m->unfinished = (struct span){0};
+		m->is_unfinished = false;
 	mappable_drop_fragmented(fs, h->inode);
 }
 
@@ -69,6 +71,11 @@ static void drop_bypassed(struct fs *fs, const struct vfs_handle *h, const struc
 	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
 	const uint8_t last_byte = ((const uint8_t *)w->data.p)[w->data.len - 1];
 
+	/* The drop takes long, and the next worker can repeat it. */
+	if (w->progress) {
+		fs->table.check(h->inode);
+		*w->progress = LEDGER_WRITTEN;
+	}
 	if ((raises_size && !raise_size(fs, h, start, w->off + w->data.len, last_byte)) ||
 	    !drop_written(fs, h, start, w->kernel_off == w->off ? w->data.len : 0))
 		drop_later(fs, h, start);
@@ -79,7 +86,7 @@ static void written_past_mapping(struct fs *fs, const struct vfs_handle *h, stru
 {
 	const uint64_t end = w->off + w->data.len;
 	struct vfs_attr a;
-	const bool extends = draft_stat(fs, h->inode, &a) || a.size <= end;
+	const bool extends = draft_stat(fs, h->inode, &a) || a.size == end;
 
 	begin_bypass(m, w->off, end);
 	if (extends)
@@ -190,7 +197,7 @@ static uint64_t find_unfinished(struct fs *fs, const struct vfs_handle *h, uint6
 		return 0;
 	inode_claim(&fs->table, h->inode);
 	m = mappable_find(h);
-	if (m && m->unfinished.start < off + len && off < m->unfinished.end)
+	if (m && m->is_unfinished && m->direct.start < off + len && off < m->direct.end)
 		number = m->pages.now.misses;
 	inode_unclaim(&fs->table, h->inode);
 	return number;

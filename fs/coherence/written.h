@@ -17,7 +17,8 @@ struct written {
 	uint64_t off;        /* where the data is */
 	uint64_t kernel_off; /* and where the kernel takes it to be */
 	uint64_t old_size;
-	bool is_cached; /* it went through the kernel's pages */
+	bool is_cached;            /* it went through the kernel's pages */
+	_Atomic uint8_t *progress; /* as in vfs_call; NULL for a short write */
 };
 
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,

@@ -10,6 +10,7 @@
 #include "fs/draft/draft.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/standby.h"
 #include "fs/record/unreported.h"
@@ -404,6 +405,7 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 		flags |= VFS_WRITE_PART;
 	if ((flags & VFS_OPEN_APPEND) && h->written && !h->ended_call)
 		l.handle = h;
+	c.progress = journal_progress(fuse_ops_request()->unique);
 	err = vfs_write_with(fs, &c, h, (uint64_t)off, bytes_of(buf, size), flags, &written);
 	if (!err)
 		l.count = written;

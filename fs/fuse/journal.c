@@ -112,13 +112,23 @@ static size_t capacity(const struct journal_slot *s)
  * On a single node the kernel places each write, and orders those that overlap.  In a cluster only
  * a write-back is checked against the changes of other mounts (V12).
  */
+static bool is_idempotent_write(const struct request *r)
+{
+	return journal->shared ? is_write_back(r) : r->head.opcode == FUSE_WRITE;
+}
+
+/* Whether the file system notes the progress of r.  Others have begun when they are read. */
+static bool notes_progress(const struct request *r)
+{
+	return r->head.opcode == FUSE_WRITE && !is_idempotent_write(r);
+}
+
 static bool can_repeat(const struct journal_slot *s)
 {
 	const struct request r = request_of(s);
-	const bool rewrites = journal->shared ? is_write_back(&r) : r.head.opcode == FUSE_WRITE;
 
 	return r.head.len <= capacity(s) && !s->doomed_ns &&
-	       (!s->begun || !is_change(s) || rewrites);
+	       (s->progress != LEDGER_BEGUN || !is_change(s) || is_idempotent_write(&r));
 }
 
 static bool needs_reply(const struct request *r)
@@ -161,7 +171,7 @@ static void prepare_slot(struct journal_slot *s)
 	const bool *unused = memchr(body_is_used, 0, sizeof body_is_used);
 
 	s->request[0] = 0;
-	s->begun = false;
+	s->progress = LEDGER_NOT_BEGUN;
 	if (!unused)
 		return;
 	s->body = (uint16_t)(unused - body_is_used + 1);
@@ -258,7 +268,7 @@ static void doom(struct journal_slot *s)
 	if (!s->doomed_ns)
 		s->doomed_ns = opstats_now_ns();
 	note_failed_write(s);
-	if (s->begun) {
+	if (s->progress != LEDGER_NOT_BEGUN) {
 		fence_appender(&r);
 		note_interruption(&r);
 	}
@@ -437,9 +447,12 @@ ssize_t journal_read(int fd, void *buf, size_t len, void *unused)
 		got = receive(buf, len, &s);
 	}
 	if (s) {
-		insert(&unanswered[request_of(s).head.unique % BUCKETS], s);
+		const struct request r = request_of(s);
+
+		insert(&unanswered[r.head.unique % BUCKETS], s);
 		changes += is_change(s);
-		s->begun = true;
+		if (!notes_progress(&r))
+			s->progress = LEDGER_BEGUN;
 	}
 	mutex_unlock(&mutex);
 	if (got == -EAGAIN)
@@ -448,6 +461,23 @@ ssize_t journal_read(int fd, void *buf, size_t len, void *unused)
 		return got;
 	errno = (int)-got;
 	return -1;
+}
+
+_Atomic uint8_t *journal_progress(uint64_t unique)
+{
+	struct journal_slot *s;
+	const uint32_t *place;
+	struct request r;
+
+	if (!journal || !journal->shared)
+		return NULL;
+	mutex_lock(&mutex);
+	place = place_of(&unanswered[unique % BUCKETS], unique);
+	vs_assert(is_at(place, unique));
+	s = &journal->slot[*place - 1];
+	r = request_of(s);
+	mutex_unlock(&mutex);
+	return notes_progress(&r) ? &s->progress : NULL;
 }
 
 /* --- writing --- */

@@ -5,7 +5,8 @@
  * start of each request straight into a slot, and more into a body.  The reply frees both.
  *
  *   V20  The next worker serves a request again only if that cannot apply a change twice: no worker
- *        has begun it, or it is idempotent.  It fails the others with EIO.
+ *        has begun it, it is idempotent, or it is a write that the ledger shows as a whole.  It
+ *        fails the others with EIO.
  *
  * Thread rule: one journal for each process; thread-safe after journal_open.
  */
@@ -16,7 +17,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define JOURNAL_VERSION 4u
+#define JOURNAL_VERSION 5u
 #define JOURNAL_SLOTS 65536u
 #define JOURNAL_BODIES 128u
 #define JOURNAL_BODY_BYTES (1u << 20) /* the kernel chooses the size of a write-back */
@@ -27,7 +28,8 @@ struct journal_slot {
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
 	uint16_t body;        /* its index + 1, or 0 */
 	uint8_t repeats;
-	_Atomic bool begun; /* a killed thread can still take a request, but never sees it */
+	/* enum ledger_progress.  A killed thread can still take a request, but never begins it. */
+	_Atomic uint8_t progress;
 };
 
 /* All zeros: nothing is mounted yet. */
@@ -53,6 +55,9 @@ void journal_refuse(uint32_t wait_ms);
 /* For struct fuse_custom_io.  The requests to repeat are read first. */
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
+
+/* For vfs_call.progress, until that request is answered.  NULL: it is repeated in any case. */
+_Atomic uint8_t *journal_progress(uint64_t unique);
 
 /*
  * Read no more requests, and wait until no change is unanswered.  False: that

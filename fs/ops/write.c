@@ -25,6 +25,22 @@ struct write {
 	size_t placed;  /* so many bytes are in the draft, buffered or stored */
 };
 
+static void note_progress(const struct vfs_call *c, enum ledger_progress progress)
+{
+	if (c->progress)
+		*c->progress = progress;
+}
+
+/* draft_write, which may wait for the rest of a block.  Only memory changes until it returns. */
+static enum vs_err VS_MUST_USE buffer_bytes(struct fs *fs, struct inode *i, struct vfs_call *c,
+					    uint64_t off, const void *buf, size_t len)
+{
+	const enum vs_err err = draft_write(fs, i, inode_draft(i), c, off, buf, len);
+
+	note_progress(c, LEDGER_BEGUN);
+	return err;
+}
+
 /* Put the bytes where they belong: whole windows into the store at once, the rest into memory. */
 static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struct draft *d,
 					   struct vfs_call *c, struct write *w)
@@ -37,7 +53,7 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 
 	/* not by windows: another node's append would come between the parts of this one */
 	if (d->appends && draft_merges(d)) {
-		err = draft_write(fs, i, d, c, off, buf, len);
+		err = buffer_bytes(fs, i, c, off, buf, len);
 		w->placed = err ? 0 : len;
 		return err ? err : commit_append(fs, i, d, c);
 	}
@@ -48,11 +64,12 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 
 		/* A gap before off is dealt with by draft_write: it knows how to grow. */
 		if (n == window && off <= d->size && d->size % WBUF_BLOCK == 0) {
+			note_progress(c, LEDGER_BEGUN);
 			err = commit_window(fs, i, d, c, off, buf, &buffered);
 		} else {
 			const struct wbuf_piece *full;
 
-			err = draft_write(fs, i, d, c, off, buf, n);
+			err = buffer_bytes(fs, i, c, off, buf, n);
 			buffered = !err;
 			full = err ? NULL : wbuf_full(&d->buf, off);
 			if (full && off + n == full->off + window)
@@ -143,7 +160,7 @@ static enum vs_err VS_MUST_USE write_through(struct fs *fs, struct inode *i, str
 					     struct write *w)
 {
 	struct draft *d = inode_draft(i);
-	enum vs_err err = draft_write(fs, i, d, c, w->off, w->data.p, w->data.len);
+	enum vs_err err = buffer_bytes(fs, i, c, w->off, w->data.p, w->data.len);
 
 	if (err)
 		return err;
@@ -258,7 +275,7 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		redo_end(&i->redo);
 	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
 	if (flags & VFS_WRITE_PART)
-		return draft_write(fs, i, d, c, off, w->data.p, len);
+		return buffer_bytes(fs, i, c, off, w->data.p, len);
 	err = w->through ? write_through(fs, i, c, w)
 			 : place_and_log(fs, i, c, w, is_repeatable(h, d, flags));
 	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
@@ -324,8 +341,26 @@ static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 	return handle_is_lost(h) ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
 }
 
-enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
-			   struct bytes data, uint32_t flags, size_t *written)
+/* The file has these bytes, unless it has been lost since an earlier worker put them there. */
+static enum vs_err VS_MUST_USE finish_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+					    uint64_t off, struct bytes data, uint32_t flags)
+{
+	const struct written w = {data, off, off, off + data.len, flags & VFS_WRITE_CACHED, NULL};
+	struct inode *i = h->inode;
+	enum vs_err err;
+
+	guard_check_locks(fs, i);
+	inode_claim(&fs->table, i);
+	written_data(fs, c, h, &w);
+	sibling_changed(fs, i, h->view_number);
+	err = h->loss ? VS_ERR_LOST : lock_check_lost(fs, i->id);
+	inode_unclaim(&fs->table, i);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+					  uint64_t off, struct bytes data, uint32_t flags,
+					  size_t *written)
 {
 	size_t len = data.len;
 	struct inode *i = h->inode;
@@ -334,11 +369,6 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	enum space_fit fit;
 	enum vs_err err, refusal;
 
-	*written = 0;
-	if (!len)
-		return VS_OK;
-	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
-		return VS_ERR_FBIG;
 	err = space_admit(fs, len, &fit);
 	if (err)
 		return err;
@@ -365,7 +395,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		if (!err)
 			written_data(fs, c, h,
 				     &(struct written){w.data, w.off, off, w.old_size,
-						       flags & VFS_WRITE_CACHED});
+						       flags & VFS_WRITE_CACHED,
+						       w.data.len == len ? c->progress : NULL});
 	}
 	/* A draft that began after a loss was noticed is tied to no lock epoch. */
 	if (!err && c->of_program)
@@ -381,9 +412,27 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	}
 	inode_unclaim(&fs->table, i);
 	*written = err ? 0 : w.data.len;
+	note_progress(c, *written == len ? LEDGER_WRITTEN : LEDGER_BEGUN);
 	if (*written < len)
 		return refuse_write(fs, i, flags, err);
 	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
 		writeback_relieve(fs, fs->config.dirty_bytes);
 	return VS_OK;
+}
+
+enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+			   struct bytes data, uint32_t flags, size_t *written)
+{
+	enum vs_err err;
+
+	*written = 0;
+	if (!data.len)
+		return VS_OK;
+	if (off > OBJECT_SIZE_MAX || data.len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	if (!c->progress || *c->progress != LEDGER_WRITTEN)
+		return write_anew(fs, c, h, off, data, flags, written);
+	err = finish_write(fs, c, h, off, data, flags);
+	*written = err ? 0 : data.len;
+	return err;
 }

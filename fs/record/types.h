@@ -78,6 +78,8 @@ struct vfs_call {
 	 * NULL. */
 	bool (*has_given_up)(void *caller);
 	void *caller;
+	/* Of a write that a later worker may inherit: its enum ledger_progress.  Or NULL. */
+	_Atomic uint8_t *progress;
 };
 
 struct vfs_attr {

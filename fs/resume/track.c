@@ -36,6 +36,15 @@ static struct ledger_draft describe(const struct inode *i, const struct draft *d
 				     .old_metadata = i->old_metadata};
 }
 
+/* After a crash between two stores, *to is empty or has its old or new value. */
+static void note_span(volatile struct span *to, struct span s)
+{
+	if (to->start != s.start)
+		to->end = 0;
+	to->start = s.start;
+	to->end = s.end;
+}
+
 /* A loss is noted before the draft's end, and the end of a seal before a change. */
 static void note_handle(const struct vfs_handle *h, volatile struct ledger_file *f)
 {
@@ -58,12 +67,9 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->flags = h->flags;
 	f->name = i->name;
 	f->mapped = pages;
-	if (f->current_start != current.start)
-		f->current_end = 0;
-	f->current_start = current.start;
-	f->current_end = current.end;
+	note_span(&f->current, current);
+	note_span(&f->missed, mapping_missed_write(h));
 	f->outdated = pages && (pages->outdated || pages->doubtful.end);
-	f->bypassed = pages && pages->bypassed.count;
 	f->change = mapping_known_change(h);
 	f->stored = mapping_has_stored(h);
 	f->usage = h->usage;

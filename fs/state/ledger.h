@@ -36,6 +36,13 @@ enum ledger_kind {
 	LEDGER_GHOST,
 };
 
+/* How far a request that changes something has come, and so what the next worker does with it. */
+enum ledger_progress {
+	LEDGER_NOT_BEGUN, /* it has had no effect: serve it */
+	LEDGER_BEGUN,     /* it may have had some: fail it, unless it is idempotent */
+	LEDGER_WRITTEN,   /* the ledger shows all of this write: finish it (vfs_write_with) */
+};
+
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
 struct ledger_draft {
 	uint64_t content, size, alloc_bytes, owned_content, lock_epoch;
@@ -51,13 +58,12 @@ struct ledger_file {
 	_Atomic uint64_t max_off;
 	uint64_t content, size; /* of its view */
 	uint64_t change;        /* of the record, when `outdated` was known to be right */
-	uint64_t current_start,
-		current_end; /* with `outdated`: the first range that misses nothing */
+	struct span current;    /* with `outdated`: the first range that misses nothing */
+	struct span missed;     /* mapping_missed_write */
 	uint32_t flags, view;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
-	bool bypassed;         /* some may miss a direct write, until that is answered */
 	bool written, closed, lost_writes, locks, reads, truncates;
 	bool stored;      /* mapping_has_stored */
 	bool failed;      /* it has yet to report an error */

@@ -144,6 +144,13 @@ bool pages_may_write_back(const struct pages *p, uint64_t start, struct bytes da
 	       !is_doubtful(p, start, data);
 }
 
+struct span pages_first_bypassed(const struct pages *p, struct span range)
+{
+	const struct span *s = spans_from(&p->bypassed, range.start);
+
+	return s && s->start < range.end ? overlap(*s, range.start, range.end) : (struct span){0};
+}
+
 struct span pages_next_part(const struct pages *p, uint64_t start, uint64_t end)
 {
 	const struct span *skip = spans_from(&p->bypassed, start);

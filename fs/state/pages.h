@@ -69,6 +69,8 @@ bool pages_are_cached(const struct pages *p);
 /* Whether the ranges use so much memory that the pages should be dropped (P8). */
 bool pages_are_fragmented(const struct pages *p);
 bool pages_may_write_back(const struct pages *p, uint64_t start, struct bytes data);
+/* The first part of a range that a write-back leaves out.  All zeros when there is none. */
+struct span pages_first_bypassed(const struct pages *p, struct span range);
 /* The first part of a write-back that is to be stored.  Empty when there is none. */
 struct span pages_next_part(const struct pages *p, uint64_t start, uint64_t end);
 
