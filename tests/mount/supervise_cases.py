@@ -16,6 +16,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import threading
 import time
 
 MOUNT, OTHER = sys.argv[1:3]
@@ -392,8 +393,29 @@ def count_in_log(path):
     assert get(path)[4096:] == b"".join(b"%9d" % n for n in range(1, count + 1))
 
 
-def busy_writer_goes_on(count):
-    put("file", bytes(4096))
+def write_beside_mapping(path, flags):
+    """Stores and writes share a page.  A write may fail at a crash, but nothing that has returned is lost."""
+    with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        fd, count, written = os.open(path, flags), 0, {}
+        while not os.path.exists(path + ".end"):
+            count += 1
+            pages[:8] = b"%8d" % count
+            at = os.stat(path).st_size if flags & os.O_APPEND else 8 + count % 100 * 8
+            written.pop(at, None)
+            try:
+                os.pwrite(fd, b"%8d" % count, at)
+                written[at] = b"%8d" % count
+            except OSError as e:
+                assert e.errno == errno.EIO, e
+            assert pages[:8] == b"%8d" % count
+    os.close(fd)
+    content = get(other(path))
+    assert content[:8] == b"%8d" % count
+    assert written and all(content[at:at + 8] == value for at, value in written.items())
+
+
+def busy_writer_goes_on(count, size=4096):
+    put("file", bytes(size))
     writer = multiprocessing.get_context("fork").Process(target=count, args=("file",))
     writer.start()
     for _ in range(ROUNDS):
@@ -414,6 +436,85 @@ def large_write_backs_go_on():
 
 def busy_log_goes_on():
     busy_writer_goes_on(count_in_log)
+
+
+def writes_beside_a_mapping_go_on():
+    for flags in os.O_RDWR, os.O_WRONLY, os.O_WRONLY | os.O_APPEND:
+        busy_writer_goes_on(lambda path, flags=flags: write_beside_mapping(os.path.abspath(path), flags), 1000)
+        os.unlink("file.end")
+
+
+def a_write_that_has_not_begun_is_repeated():
+    """On a client, it waits for the rest of its block."""
+    put(other("file"), BIG)
+    fds = [os.open("file", flags) for flags in (os.O_WRONLY, os.O_RDWR)]
+    for n, fd in enumerate(fds, 1):
+        pid = status()["pid"]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            thread = pool.submit(threading.get_native_id).result()
+            with other_paused():
+                write = pool.submit(os.pwrite, fd, b"new", n * 1_000_000)
+                until(lambda thread=thread: get(f"/proc/{thread}/wchan") == b"request_wait_answer")
+                time.sleep(0.1)  # the worker reads the request
+                os.kill(pid, signal.SIGKILL)
+            assert write.result(120) == 3
+    for fd in fds:
+        os.close(fd)
+    assert get(other("file")) == BIG[:1_000_000] + b"new" + BIG[1_000_003:2_000_000] + b"new" + BIG[2_000_003:]
+
+
+def crash_keeps_changes_that_are_no_writes():
+    put("source", BIG)
+    source = os.open("source", os.O_RDONLY)
+    punch_hole = 3
+    changes = {
+        "allocated": (lambda fd: os.posix_fallocate(fd, 0, 20_000), BIG[:10_000] + bytes(10_000)),
+        "punched": (lambda fd: ctypes.CDLL(None).fallocate(fd, punch_hole, ctypes.c_int64(10), ctypes.c_int64(9000)),
+                    BIG[:10] + bytes(9000) + BIG[9010:10_000]),
+        "copied": (lambda fd: os.copy_file_range(source, fd, 8192, 0, 8192), BIG[:8192] * 2),
+        "resized": (lambda fd: os.ftruncate(fd, 5000), BIG[:5000]),
+    }
+    fds = {}
+    for name, (change, _) in changes.items():
+        put(name, b"old")
+        fds[name] = [os.open(name, os.O_RDWR)]
+        if OTHER == MOUNT:  # in a cluster, a new file is a replacement
+            fds[name].append(os.open(name + ".new", os.O_RDWR | os.O_CREAT))
+        for fd in fds[name]:
+            os.write(fd, BIG[:10_000])
+            change(fd)
+    crash()
+    for name, (_, content) in changes.items():
+        for fd in fds[name]:
+            assert os.pread(fd, len(BIG), 0) == content, name
+            os.close(fd)
+    os.close(source)
+
+
+@contextlib.contextmanager
+def bucket_down():
+    put(os.environ["VS_BUCKET_RULES"], b"* / drop\n")
+    try:
+        yield
+    finally:
+        put(os.environ["VS_BUCKET_RULES"], b"")
+
+
+def evicted_files_keep_their_writes():
+    offsets = {"updated": 5000, "extended": len(BIG) + 5000, "appended": len(BIG)}
+    for event in crash, restart:
+        for name in offsets:
+            put(name, BIG)
+        until(lambda: helpers.apply(admin, ("tier", "evict", "/")).returncode == 0)
+        fds = {name: os.open(name, os.O_WRONLY) for name in offsets}
+        for name, fd in fds.items():
+            os.pwrite(fd, b"new", offsets[name])
+        with bucket_down():
+            event()
+            for fd in fds.values():
+                os.close(fd)
+        for name, at in offsets.items():
+            assert get(name) == BIG.ljust(at, b"\0")[:at] + b"new" + BIG[at + 3:], name
 
 
 def store_until(path, byte, end):
@@ -940,6 +1041,37 @@ def a_crash_around_a_commit_is_no_loss():
         assert writer.get(120) == get(other(name))[:8]
 
 
+def append_equal_lines(path):
+    """Returns the numbers of writes that have succeeded and failed.  A shell would not report a failed close."""
+    done = failed = 0
+    while not os.path.exists(path + ".end"):
+        fd = os.open(path, os.O_WRONLY | os.O_APPEND)
+        try:
+            done += os.write(fd, b"line\n") == 5
+        except OSError as e:
+            assert e.errno == errno.EIO, e
+            failed += 1
+            with contextlib.suppress(OSError):
+                os.close(fd)
+        else:
+            os.close(fd)
+    return done, failed
+
+
+def a_commit_under_way_happens_once():
+    """The file does not show whether it has happened, because another mount appends the same bytes."""
+    put("log", b"")
+    path = os.path.abspath("log")
+    writers = helpers.map_async(append_equal_lines, [path, other(path)], 1)
+    for _ in range(3 * ROUNDS):
+        size = os.stat("log").st_size
+        until(lambda size=size: writers.ready() or os.stat("log").st_size > size + 100)
+        crash()
+    put("log.end", b"")
+    done, failed = map(sum, zip(*writers.get(120)))
+    assert done <= get(path).count(b"line\n") <= done + failed, (done, failed, len(get(path)) / 5)
+
+
 def crashes_under_load():
     under_load(crash)
 
@@ -955,7 +1087,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
-         crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again)
+         crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
+         writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
