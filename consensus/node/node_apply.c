@@ -12,7 +12,7 @@
 struct node_apply {
 	uint64_t commit, applied;
 	uint64_t awaited; /* the highest index that a barrier has waited for */
-	bool claimed, stuck;
+	bool claimed, stuck, lacks_space;
 	bool halted;  /* for good, by a damaged page */
 	bool at_mark; /* the entry being applied is a mark; owned by the thread with the claim */
 	struct mutex observer_mutex; /* guards the two below, and is held during the call */
@@ -92,6 +92,11 @@ bool node_apply_is_stuck(const struct node *n)
 	return n->apply->stuck;
 }
 
+bool node_apply_lacks_space(const struct node *n)
+{
+	return n->apply->lacks_space;
+}
+
 bool node_apply_is_halted(const struct node *n)
 {
 	return n->apply->halted;
@@ -136,7 +141,8 @@ static enum node_apply_result apply_entry(struct node *n) REQUIRES(n->mutex)
 	mutex_unlock(&n->mutex);
 	err = replog_apply(n->store, index, on_record, n, &o);
 	mutex_lock(&n->mutex);
-	if (err == VS_ERR_NOSPC) {
+	a->lacks_space = err == VS_ERR_NOSPC;
+	if (a->lacks_space) {
 		if (!a->stuck)
 			node_notify(n, NODE_NEWS_DISK, "the disk is full: this node falls behind");
 		a->stuck = true;

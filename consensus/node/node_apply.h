@@ -36,6 +36,7 @@ bool node_apply_is_awaited(const struct node *n) REQUIRES(n->mutex);
 bool node_apply_is_claimed(const struct node *n) REQUIRES(n->mutex);
 /* The last attempt ended with NODE_APPLY_NO_SPACE or NODE_APPLY_DAMAGED. */
 bool node_apply_is_stuck(const struct node *n) REQUIRES(n->mutex);
+bool node_apply_lacks_space(const struct node *n) REQUIRES(n->mutex);
 /* A damaged page has ended applying; only a rebuild helps. */
 bool node_apply_is_halted(const struct node *n) REQUIRES(n->mutex);
 

@@ -3,6 +3,7 @@
  * of their own, and write or apply entries themselves when no other thread does.
  */
 #include "consensus/node/node_apply.h"
+#include "consensus/node/node_health_int.h"
 #include "consensus/node/node_reads.h"
 #include "consensus/node/node_slots.h"
 #include "consensus/node/node_space.h"
@@ -15,6 +16,8 @@
 /* The error of a call that cannot wait any longer. */
 static enum vs_err give_up(struct node *n) REQUIRES(n->mutex)
 {
+	const char *stall = node_health_stall_cause(n);
+
 	if (n->suspect)
 		return VS_ERR_DIVERGED;
 	/* The store must not mistake an orderly end for a failure of the device. */
@@ -22,8 +25,15 @@ static enum vs_err give_up(struct node *n) REQUIRES(n->mutex)
 		return VS_ERR_NO_QUORUM;
 	if (n->failed)
 		return VS_ERR_STOPPED;
-	node_notify(n, NODE_NEWS_TIMEOUT, "a call gave up after %u ms: %s", n->cfg.timeout_ms,
-		    n->st.leader ? "no majority of the nodes acknowledged it" : "no node leads");
+	if (stall && n->st.leader)
+		node_notify(n, NODE_NEWS_TIMEOUT,
+			    "a call gave up after %u ms: this node is behind, because %s",
+			    n->cfg.timeout_ms, stall);
+	else
+		node_notify(n, NODE_NEWS_TIMEOUT, "a call gave up after %u ms: %s",
+			    n->cfg.timeout_ms,
+			    n->st.leader ? "no majority of the nodes acknowledged it"
+					 : "no node leads");
 	return VS_ERR_NO_QUORUM;
 }
 

@@ -28,10 +28,20 @@ struct node_health_state *node_health_new(void)
 	return calloc(1, sizeof(struct node_health_state));
 }
 
-bool node_health_is_stalled(const struct node *n)
+static bool is_starved(struct env *env)
 {
-	return node_apply_is_stuck(n) || node_space_is_blocked(n) ||
-	       node_space_awaits_transfer(n) || node_log_has_hole(n);
+	return env_shortage(env) != ENV_SPACE_OUT && env_is_waiting(env);
+}
+
+const char *node_health_stall_cause(const struct node *n)
+{
+	if (node_space_is_blocked(n) && is_starved(n->cfg.env))
+		return "it lacks memory or file descriptors";
+	if (node_space_is_blocked(n) || node_space_awaits_transfer(n) || node_apply_lacks_space(n))
+		return "its disk is full";
+	if (node_apply_is_stuck(n))
+		return "its store is damaged";
+	return node_log_has_hole(n) ? "it waits for data from the other nodes" : NULL;
 }
 
 static bool has_other_voter(const struct node *n, bool starved) REQUIRES(n->mutex)
@@ -63,7 +73,7 @@ void node_health_tick(struct node *n)
 		s->starved_ms = 0;
 	else if (!s->starved_ms)
 		s->starved_ms = n->now_ms;
-	if (!node_health_is_stalled(n))
+	if (!node_health_stall_cause(n))
 		s->stalled_ms = 0;
 	else if (!s->stalled_ms)
 		s->stalled_ms = n->now_ms;
@@ -89,11 +99,6 @@ bool node_health_disk_is_slow(const struct node *n)
 		faster += r->write_ms <= pace.write_ms / SLOW_FACTOR;
 	}
 	return 2 * faster > others;
-}
-
-static bool is_starved(struct env *env)
-{
-	return env_shortage(env) != ENV_SPACE_OUT && env_is_waiting(env);
 }
 
 void node_health_fill(const struct node *n, struct node_health *h)
@@ -183,6 +188,16 @@ bool node_note_rebuild_need(struct node *n, bool needed)
 	wanted = needed && !n->health->read_only;
 	mutex_unlock(&n->mutex);
 	return wanted;
+}
+
+const char *node_stall_cause(struct node *n)
+{
+	const char *cause;
+
+	mutex_lock(&n->mutex);
+	cause = node_health_stall_cause(n);
+	mutex_unlock(&n->mutex);
+	return cause;
 }
 
 uint64_t node_elections(struct node *n)

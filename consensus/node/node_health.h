@@ -65,6 +65,9 @@ void node_set_client_away(struct node *n, bool away);
 /* Record whether the store needs a rebuild.  Returns whether to start one: never if read-only. */
 bool node_note_rebuild_need(struct node *n, bool needed);
 
+/* Why this node cannot store or apply entries now, as a static clause; NULL: it can. */
+const char *node_stall_cause(struct node *n);
+
 /* How many terms with a leader this node has seen since it started. */
 uint64_t node_elections(struct node *n);
 

@@ -16,8 +16,8 @@ void node_health_tick(struct node *n) REQUIRES(n->mutex);
 bool node_health_disk_is_slow(const struct node *n) REQUIRES(n->mutex);
 /* It has lacked resources for seconds, and another voter has them. */
 bool node_health_is_worse_off(const struct node *n) REQUIRES(n->mutex);
-/* Whether it cannot store or apply entries now. */
-bool node_health_is_stalled(const struct node *n) REQUIRES(n->mutex);
+/* See node_stall_cause. */
+const char *node_health_stall_cause(const struct node *n) REQUIRES(n->mutex);
 /* Set everything in *h but the damage, which comes from the store. */
 void node_health_fill(const struct node *n, struct node_health *h) REQUIRES(n->mutex);
 

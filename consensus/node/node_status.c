@@ -60,7 +60,7 @@ bool node_keeps_up(struct node *n)
 	bool keeps_up;
 
 	mutex_lock(&n->mutex);
-	keeps_up = n->st.leader && !node_has_ended(n) && !node_health_is_stalled(n);
+	keeps_up = n->st.leader && !node_has_ended(n) && !node_health_stall_cause(n);
 	mutex_unlock(&n->mutex);
 	return keeps_up;
 }

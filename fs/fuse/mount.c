@@ -680,17 +680,23 @@ const struct resume_report *mount_resumed(const struct mount *m)
 }
 
 /* A change under way may be waiting for a request that is not read during the pause. */
-enum vs_err mount_suspend(struct mount *m)
+enum vs_err mount_suspend(struct mount *m, const struct vs_cancel *cancel)
 {
 	enum vs_err err = VS_ERR_CHANGED;
+	uint64_t left_ms = m->glue.timeout_ms, pause_ms = PAUSE_MS;
 
 	if (!fs_enter(m->glue.fs))
 		return VS_ERR_BUSY;
-	for (uint64_t ms = PAUSE_MS; err == VS_ERR_CHANGED && ms < m->glue.timeout_ms; ms *= 2) {
-		if (!fs_has_leader(m->glue.fs))
-			fs_sleep((uint32_t)ms);
-		else if (journal_pause((uint32_t)ms))
-			err = resume_suspend(m->glue.fs);
+	while (err == VS_ERR_CHANGED && pause_ms < left_ms) {
+		if (cancel->wanted(cancel->arg)) {
+			err = VS_ERR_INTR;
+		} else if (!fs_has_leader(m->glue.fs)) {
+			left_ms -= PAUSE_MS;
+		} else {
+			if (journal_pause((uint32_t)pause_ms))
+				err = resume_suspend(m->glue.fs);
+			pause_ms *= 2;
+		}
 		if (err) {
 			journal_continue();
 			fs_sleep(PAUSE_MS);

@@ -83,9 +83,9 @@ int mount_device(const struct mount *m);
 const struct resume_report *mount_resumed(const struct mount *m);
 /*
  * Prepare for the next worker, from any thread.  On VS_OK the process has to exit; else the mount
- * goes on.  VS_ERR_TIMEOUT, and the errors of a commit.
+ * goes on.  VS_ERR_TIMEOUT, _INTR, and the errors of a commit.
  */
-enum vs_err VS_MUST_USE mount_suspend(struct mount *m);
+enum vs_err VS_MUST_USE mount_suspend(struct mount *m, const struct vs_cancel *cancel);
 
 /* Unmount if that did not happen yet and free.  mount_run has returned. */
 void mount_free(struct mount *m);

@@ -75,6 +75,21 @@ static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_pro
 	return fs_sync(c->fs);
 }
 
+struct stall {
+	struct node *node; /* NULL: the mount is not a member's */
+	const char *cause;
+};
+
+/* Waiting helps during an election, but a stall can last until the operator acts. */
+static bool is_stalled(void *arg)
+{
+	struct stall *s = arg;
+
+	if (s->node && !s->cause)
+		s->cause = node_stall_cause(s->node);
+	return s->cause != NULL;
+}
+
 /* On success the connection ends with the process. */
 static enum vs_err restart(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why)
@@ -82,6 +97,7 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 	const struct admin_commands *c = arg;
 	struct node *node = c->replica ? replica_node(c->replica) : NULL;
 	struct client_status client = {.connected = true};
+	struct stall stall = {.node = node};
 	char text[RESTART_TEXT_MAX];
 	struct admin_field force;
 	const char *obstacle;
@@ -103,19 +119,25 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 	}
 	if (!supervised_begin_restart())
 		return VS_ERR_BUSY;
-	if (node && node_leads(node))
+	if (node && node_leads(node) && !is_stalled(&stall))
 		(void)!node_transfer_leadership(node, 0); /* else there is an election */
-	err = mount_suspend(c->mount);
+	err = mount_suspend(c->mount, &(struct vs_cancel){is_stalled, &stall});
 	if (!err) {
 		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);
 		supervised_restart();
+	}
+	supervised_cancel_restart();
+	if (is_stalled(&stall)) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "cannot restart while this node is behind: %s; the mount goes on",
+			 stall.cause);
+		return VS_ERR_BUSY;
 	}
 	if (c->client)
 		client_status(c->client, &client);
 	snprintf(why, ADMIN_WHY_MAX,
 		 "cannot save the open files for a restart: %.190s; the mount goes on",
 		 client.connected || !*client.problem ? vs_err_text(err) : client.problem);
-	supervised_cancel_restart();
 	return err;
 }
 
