@@ -345,6 +345,8 @@ static enum vs_err set_up(struct cluster *c)
 	err = node_start(atomic_load(&c->node));
 	if (!err)
 		err = lease_start(c->lease);
+	if (!err)
+		err = witness_start_thread(c->witness);
 	return err ? err : cluster_accept(c);
 }
 
@@ -397,6 +399,7 @@ void cluster_close(struct cluster *c)
 
 	if (n)
 		node_stop(n);
+	witness_stop_thread(c->witness);
 	lease_stop(c->lease);
 	service_stop(c->service);
 	cluster_disconnect(c);

@@ -27,7 +27,7 @@ fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
 	unit/test_fs_shared sim/test_fs_sim unit/test_fs_mount'
 group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick sim/test_node_space
 	sim/test_fs_group'
-client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
+client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_witness sim/test_fs_group'
 tier='unit/test_tier_refusal unit/test_tier unit/test_tier_backup'
 pages='crash/test_mount_pages crash/test_mount_coherence'
 retry='crash/test_shortage'

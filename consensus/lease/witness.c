@@ -14,6 +14,7 @@
 #define BACKOFF_MS 1000u     /* and so are the next ones, for so long */
 #define COLLECT_FIRST_MS 10u /* doubles with each try, because a late reply does not count */
 #define COLLECT_TRIES 10u
+#define QUEUE_MAX WITNESS_SLOTS /* a request beyond that is refused */
 #define CELLS (MEMBERS_MAX * WITNESS_SLOTS)
 
 struct reservation {
@@ -23,6 +24,7 @@ struct reservation {
 	uint64_t joined, sequence, object, session;
 	uint64_t dir, party; /* of one that was accepted; a collected one has no dir */
 	uint64_t index;      /* the create comes after this entry */
+	uint64_t token;      /* of the request, while it is queued */
 	size_t len;
 	uint8_t encoded[]; /* with the header */
 };
@@ -43,6 +45,14 @@ struct witness {
 	uint64_t collected_epoch GUARDED_BY(mutex);  /* an older roster may lack a revocation */
 	/* By object: the last entry that wrote its record, or that of another one in the slot. */
 	uint64_t written[WRITTEN_SLOTS] GUARDED_BY(mutex);
+
+	/* The other members' requests, which wait for the thread. */
+	struct reservation *queue GUARDED_BY(mutex), **queue_end GUARDED_BY(mutex);
+	uint32_t queue_count GUARDED_BY(mutex);
+	bool stop GUARDED_BY(mutex);
+	struct cond wake;
+	bool running;
+	pthread_t thread;
 };
 
 /* --- keeping reservations --- */
@@ -177,16 +187,15 @@ static bool save(struct witness *w, struct reservation *r, uint64_t seen) REQUIR
 }
 
 /*
- * Returns its directory, or 0 if it is not kept.  A reservation that arrives after its create could
- * bring back a file that was removed since.  One from elsewhere needs the file's mutex.
+ * Takes r, which may be NULL.  Returns its directory, or 0 if it is not kept.  A reservation that
+ * arrives after its create could bring back a file that was removed since.  One from elsewhere
+ * needs the file's mutex.
  */
-static uint64_t accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
-	EXCLUDES(w->mutex)
+static uint64_t accept(struct witness *w, uint64_t party, struct reservation *r) EXCLUDES(w->mutex)
 {
-	struct reservation *r = decode(holder, &encoded);
 	struct roster roster;
 	const struct roster_holder *h =
-		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, holder);
+		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, r->holder);
 	bool kept = h && h->joined == r->joined && !h->revoked && r->index >= w->first_index;
 	uint64_t dir = 0, seen;
 
@@ -236,6 +245,72 @@ static void on_effect(void *arg, const struct txn_effect *e)
 void witness_applied(struct witness *w, const struct log_record *rec)
 {
 	txn_decode_effects(rec->meta, on_effect, &(struct applied){w, rec->index});
+}
+
+/* --- the other members' requests --- */
+
+static void reply_kept(struct witness *w, uint32_t to, uint64_t token, uint8_t kept)
+{
+	calls_reply(w->calls, to, token, bytes_of(&kept, sizeof kept));
+}
+
+void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
+{
+	struct reservation *r = decode(from, &body);
+	bool is_queued;
+
+	mutex_lock(&w->mutex);
+	is_queued = r && w->queue_count < QUEUE_MAX;
+	if (is_queued) {
+		r->token = token;
+		*w->queue_end = r;
+		w->queue_end = &r->next;
+		w->queue_count++;
+	}
+	mutex_unlock(&w->mutex);
+	if (is_queued) {
+		cond_signal(&w->wake);
+	} else {
+		free(r);
+		reply_kept(w, from, token, false);
+	}
+}
+
+/* Wait for the oldest request.  NULL: the thread is to stop. */
+static struct reservation *dequeue(struct witness *w) EXCLUDES(w->mutex)
+{
+	struct reservation *r;
+
+	mutex_lock(&w->mutex);
+	while (!w->queue && !w->stop)
+		cond_wait(&w->wake, &w->mutex);
+	r = w->stop ? NULL : w->queue;
+	if (r) {
+		w->queue = r->next;
+		if (!--w->queue_count)
+			w->queue_end = &w->queue;
+	}
+	mutex_unlock(&w->mutex);
+	return r;
+}
+
+/* A request that has waited is like one that the network has delayed: accept checks it now. */
+static void *witness_main(void *arg)
+{
+	struct witness *w = arg;
+	struct reservation *r;
+
+	while ((r = dequeue(w))) {
+		const uint32_t from = r->holder;
+		const uint64_t token = r->token;
+		uint64_t dir;
+
+		mutex_lock(&w->file_mutex);
+		dir = accept(w, LEASE_ELSEWHERE, r);
+		mutex_unlock(&w->file_mutex);
+		reply_kept(w, from, token, dir && lease_try_recall(w->lease, LEASE_ELSEWHERE, dir));
+	}
+	return NULL;
 }
 
 /* --- start and stop --- */
@@ -301,6 +376,8 @@ struct witness *witness_new(struct env *env, struct store *s, struct node *n, st
 	w->lease = lease;
 	w->session = session;
 	w->first_index = store_last_index(s);
+	w->queue_end = &w->queue;
+	cond_init(&w->wake);
 	mutex_init(&w->file_mutex);
 	mutex_init(&w->mutex);
 	witness_file_open(&w->file, env, CELLS, load, w);
@@ -308,17 +385,40 @@ struct witness *witness_new(struct env *env, struct store *s, struct node *n, st
 	return w;
 }
 
+enum vs_err witness_start_thread(struct witness *w)
+{
+	vs_assert(!w->running);
+	w->running = !pthread_create(&w->thread, NULL, witness_main, w);
+	return w->running ? VS_OK : VS_ERR_NOMEM;
+}
+
+void witness_stop_thread(struct witness *w)
+{
+	if (!w || !w->running)
+		return;
+	mutex_lock(&w->mutex);
+	w->stop = true;
+	mutex_unlock(&w->mutex);
+	cond_signal(&w->wake);
+	vs_assert(!pthread_join(w->thread, NULL));
+	w->running = false;
+}
+
 void witness_free(struct witness *w)
 {
 	if (!w)
 		return;
+	vs_assert(!w->running);
 	save_all(w); /* closing the store takes a checkpoint */
 	store_observe_checkpoints(w->store, NULL, NULL);
 	mutex_lock(&w->mutex);
 	while (w->first)
 		drop(&w->first);
+	while (w->queue)
+		drop(&w->queue);
 	mutex_unlock(&w->mutex);
 	witness_file_close(&w->file);
+	cond_fini(&w->wake);
 	mutex_fini(&w->mutex);
 	mutex_fini(&w->file_mutex);
 	free(w);
@@ -407,7 +507,8 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 	node_view(w->node, &r.vote.view);
 	/* The majorities of two configurations overlap only if the earlier one is committed. */
 	if (!r.vote.view.committed || roster_load(w->store, &r.roster) ||
-	    !(dir = accept(w, w->calls->id, party, bytes_of(encoded, body.iov_len))) ||
+	    !(dir = accept(w, party,
+			   decode(w->calls->id, &(struct bytes){encoded, body.iov_len}))) ||
 	    !lease_try_recall(w->lease, party, dir))
 		return false;
 	r.awaited = ((1u << r.roster.count) - 1) & ~holder_bit(&r.roster, w->calls->id);
@@ -416,18 +517,6 @@ bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_
 	if (!is_reserved(&r) && !calls_run(w->calls, &call, &r.vote.view.members, RESERVE_MS))
 		*retry_ms = lease_now(w->lease) + BACKOFF_MS;
 	return is_reserved(&r);
-}
-
-void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
-{
-	uint64_t dir;
-	uint8_t kept;
-
-	mutex_lock(&w->file_mutex);
-	dir = accept(w, from, LEASE_ELSEWHERE, body);
-	mutex_unlock(&w->file_mutex);
-	kept = dir && lease_try_recall(w->lease, LEASE_ELSEWHERE, dir);
-	calls_reply(w->calls, from, token, bytes_of(&kept, sizeof kept));
 }
 
 /* --- recovering --- */

@@ -18,7 +18,8 @@
  * another party has a reservation, and step 2 also waits until every lease holder has recalled it.
  *
  * The others also write each to a file, without a sync (witness_file.h).  So one is lost only if
- * its holder stalls while the other members of its majority lose power.
+ * its holder stalls while the other members of its majority lose power.  A thread of the witness
+ * writes and then replies, so a slow disk delays only those replies.
  *
  * A client outlives its member, so for its reservations the member does not count in the majority.
  *
@@ -27,7 +28,7 @@
  *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
  *                 u64 session, transaction
  *
- * Thread rule: thread-safe.
+ * Thread rule: thread-safe, but for new, start, stop and free.
  */
 #ifndef VS_CONSENSUS_WITNESS_H
 #define VS_CONSENSUS_WITNESS_H
@@ -45,6 +46,10 @@ struct witness;
 /* Call before the node applies anything, and free it after the node.  NULL: out of memory. */
 struct witness *witness_new(struct env *env, struct store *s, struct node *n, struct calls *calls,
 			    struct lease *lease, uint64_t session);
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE witness_start_thread(struct witness *w);
+/* Call while the lease and the network still exist.  w may be NULL. */
+void witness_stop_thread(struct witness *w);
 void witness_free(struct witness *w);
 
 /*

@@ -251,11 +251,21 @@ static enum vs_err write_locked(struct env_file *f, const uint8_t *buf, size_t l
 
 static enum vs_err write_one(struct env_file *f, const uint8_t *buf, size_t len, uint64_t off)
 {
-	enum vs_err err;
+	struct env_mem *m = f->m;
+	enum vs_err err = VS_OK;
 
-	mutex_lock(&f->m->lock);
-	err = write_locked(f, buf, len, off);
-	mutex_unlock(&f->m->lock);
+	mutex_lock(&m->lock);
+	if (m->write_hook) {
+		const env_mem_write_fn hook = m->write_hook;
+		void *arg = m->write_arg;
+
+		mutex_unlock(&m->lock);
+		err = hook(arg, f->name);
+		mutex_lock(&m->lock);
+	}
+	if (!err)
+		err = write_locked(f, buf, len, off);
+	mutex_unlock(&m->lock);
 	return err;
 }
 
@@ -803,6 +813,14 @@ void env_mem_set_sync_hook(struct env_mem *m, void (*hook)(void *arg, const char
 	mutex_lock(&m->lock);
 	m->sync_hook = hook;
 	m->sync_arg = arg;
+	mutex_unlock(&m->lock);
+}
+
+void env_mem_set_write_hook(struct env_mem *m, env_mem_write_fn hook, void *arg)
+{
+	mutex_lock(&m->lock);
+	m->write_hook = hook;
+	m->write_arg = arg;
 	mutex_unlock(&m->lock);
 }
 

@@ -144,6 +144,11 @@ void env_mem_share_blocks(struct env_mem *m);
 /* Called before each sync, with no lock held: may block (a hanging disk). */
 void env_mem_set_sync_hook(struct env_mem *m, void (*hook)(void *arg, const char *name), void *arg);
 
+/* The same before each write.  If it returns an error, the write fails with that and has no effect.
+ */
+typedef enum vs_err (*env_mem_write_fn)(void *arg, const char *name);
+void env_mem_set_write_hook(struct env_mem *m, env_mem_write_fn hook, void *arg);
+
 /* --- damage; false when there is no such name (or byte) */
 
 /* Damage at rest, in both images. */

@@ -27,6 +27,8 @@ struct env_mem {
 	struct env_mem_stats stats;
 	void (*sync_hook)(void *arg, const char *name);
 	void *sync_arg;
+	env_mem_write_fn write_hook;
+	void *write_arg;
 };
 
 #endif

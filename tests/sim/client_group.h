@@ -118,6 +118,18 @@ static inline struct service_stats service_of(struct group *g, uint32_t id)
 	return st;
 }
 
+static inline void restart_all(struct group *g, void (*end)(struct mesh *m, uint32_t id))
+{
+	for (uint32_t id = 1; id <= 3; id++)
+		mesh_cut(g->m, id, true);
+	for (uint32_t id = 1; id <= 3; id++)
+		end(g->m, id);
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_cut(g->m, id, false);
+		mesh_start(g->m, id);
+	}
+}
+
 /* --- as a kernel would call --- */
 
 static inline enum vs_err look_up(struct group *g, uint32_t id, uint64_t dir, const char *name,

@@ -139,18 +139,6 @@ static void checkpoint_all(struct group *g)
 		OK(store_checkpoint(replica_store(mesh_replica(g->m, id)), NULL));
 }
 
-static void restart_all(struct group *g, void (*end)(struct mesh *m, uint32_t id))
-{
-	for (uint32_t id = 1; id <= 3; id++)
-		mesh_cut(g->m, id, true);
-	for (uint32_t id = 1; id <= 3; id++)
-		end(g->m, id);
-	for (uint32_t id = 1; id <= 3; id++) {
-		mesh_cut(g->m, id, false);
-		mesh_start(g->m, id);
-	}
-}
-
 static void an_exclusive_create_has_one_winner(void **state)
 {
 	(void)state;
