@@ -3,7 +3,6 @@
 #include "engine/object/object_sharing.h"
 
 #include "consensus/node/node_free_space.h"
-#include "engine/store/store_tier.h"
 
 #include <stdlib.h>
 

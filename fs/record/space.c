@@ -93,23 +93,37 @@ static bool may_come_to_fit(struct fs *fs, uint64_t len)
 	       (!replica_majority_space(fs->replica, &space) && len < space.total_bytes);
 }
 
-/* space_left, after deleting recovered files to make room for len bytes. */
+/*
+ * space_left, after waiting for a shortage to end.  There is no wait either if it has just ended,
+ * so a measurement comes last.
+ */
+static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct replica_space *space,
+					  struct left *left)
+{
+	for (bool may_wait = len != 0;;) {
+		enum vs_err err = replica_space(fs->replica, space);
+
+		if (!err)
+			err = space_left(fs, space, left);
+		if (err || !may_wait || !is_short(space, left->likely, len))
+			return err;
+		may_wait = may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica);
+	}
+}
+
+/* The same, after deleting recovered files to make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
 {
 	for (;;) {
 		struct replica_space space;
-		enum vs_err err = replica_space(fs->replica, &space);
+		const enum vs_err err = await_room(fs, len, &space, left);
 
-		if (!err)
-			err = space_left(fs, &space, left);
 		if (err || !is_short(&space, left->likely, len)) {
 			fs->records->short_bytes = INT64_MIN;
 			return err;
 		}
 		if (fs->records->short_bytes < 0)
 			fs->records->short_bytes = (int64_t)len;
-		if (len && may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica))
-			continue;
 		/* Until writes use up the rest, it may be another program's passing shortage. */
 		if (fs->records->short_bytes < left->likely / USED_SHARE || !must_evict(fs, len) ||
 		    !recovered_evict(fs))
@@ -120,7 +134,6 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 {
 	struct records *r = fs->records;
-	struct replica_space space;
 	struct left left;
 	int64_t budget;
 	enum vs_err err;
@@ -132,9 +145,6 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
 	err = make_room(fs, len, &left);
-	/* It also stops waiting if the shortage has ended just after its measurement. */
-	if (!err && left.likely < (int64_t)len && !(err = replica_space(fs->replica, &space)))
-		err = space_left(fs, &space, &left);
 	if (err)
 		return err;
 	r->space_is_ample = left.likely > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
