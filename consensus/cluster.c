@@ -393,6 +393,14 @@ enum vs_err cluster_open(const struct cluster_config *config, const struct clust
 	return err;
 }
 
+void cluster_save_disk_share(struct cluster *c)
+{
+	const uint64_t share = node_disk_share(cluster_node(c));
+
+	if (share != c->saved_share && !disk_share_write(c->owner.env, share))
+		c->saved_share = share;
+}
+
 void cluster_close(struct cluster *c)
 {
 	struct node *n = atomic_load(&c->node);
@@ -405,6 +413,7 @@ void cluster_close(struct cluster *c)
 	cluster_disconnect(c);
 	if (n) {
 		cluster_identity_save(c);
+		cluster_save_disk_share(c);
 		store_set_order(c->store, NULL, NULL);
 		store_set_fetch(c->store, NULL, NULL);
 	}

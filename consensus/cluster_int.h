@@ -131,6 +131,8 @@ int64_t cluster_old_clock_of_lanes(struct cluster *c, uint64_t lanes); /* second
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
 /* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
 enum vs_err cluster_refuse(const struct cluster *c, const char *text);
+/* Write node_disk_share if it has changed.  After an error, the next call tries again. */
+void cluster_save_disk_share(struct cluster *c);
 /* A cluster without a network or a node, for cluster_close.  NULL: out of memory. */
 struct cluster *cluster_new(const struct cluster_config *config, const struct cluster_owner *owner);
 /*

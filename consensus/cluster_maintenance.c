@@ -4,7 +4,6 @@
  */
 #include "consensus/cluster_int.h"
 
-#include "consensus/disk_share.h"
 #include "consensus/revocation.h"
 #include "consensus/service/history.h"
 #include "consensus/service/session.h"
@@ -552,15 +551,6 @@ static void extend_history(struct cluster *c)
 		c->saved_term = term;
 }
 
-/* After an error, the next call tries again. */
-static void save_disk_share(struct cluster *c)
-{
-	const uint64_t share = node_disk_share(cluster_node(c));
-
-	if (share != c->saved_share && !disk_share_write(c->owner.env, share))
-		c->saved_share = share;
-}
-
 void cluster_tend(struct cluster *c)
 {
 	struct node *n = cluster_node(c);
@@ -581,7 +571,7 @@ void cluster_tend(struct cluster *c)
 	}
 	cluster_identity_save(c);
 	cluster_revocations_save(c);
-	save_disk_share(c);
+	cluster_save_disk_share(c);
 	cluster_lockout_tend(c);
 	store_set_leader(c->store, node_leads(n));
 	node_maintain(n);

@@ -23,10 +23,12 @@ struct node_space {
 	struct node_capacity own, published;
 	uint64_t reserved;  /* by this node's proposals in flight */
 	uint32_t full;      /* a node whose disk is full; 0: none */
-	uint64_t share;     /* the store's files plus the free space, when it last had enough */
+	uint64_t share;     /* the store's files plus the free space, before a shortage */
+	uint64_t used_min;  /* the least data that the store has had since then */
 	uint64_t share_min; /* see node_disk_share; 0: as in the last run */
 	uint64_t squeezed;  /* that sum when another program had filled the disk */
 	uint64_t data_max;  /* the file data that would fit the present share */
+	uint64_t recent_share, recent_free_bytes; /* when the disk was last not full */
 	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
 	uint64_t shared_ms;              /* when to look at is_shared again */
 	bool is_shared, caught_up;
@@ -277,6 +279,16 @@ uint64_t node_free_space(struct node *n)
 	return bytes;
 }
 
+bool node_disk_has_shrunk(struct node *n)
+{
+	bool has_shrunk;
+
+	mutex_lock(&n->mutex);
+	has_shrunk = node_space_has_shrunk(n);
+	mutex_unlock(&n->mutex);
+	return has_shrunk;
+}
+
 static int ascending(const void *a, const void *b)
 {
 	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
@@ -394,12 +406,36 @@ static void set_share(struct node_space *s, uint64_t share, uint64_t free_bytes)
 		s->share_min = share - free_bytes / 4;
 }
 
+/*
+ * A smaller share is accepted only once the data has grown by a segment.  So a shortage is put down
+ * to whoever has used up the space, however slowly.
+ */
+static void follow_share(struct node_space *s, const struct store_space *disk)
+{
+	if (s->used_min > disk->used_bytes)
+		s->used_min = disk->used_bytes;
+	if (!s->recent_share ||
+	    (s->recent_share < s->share && disk->used_bytes < s->used_min + disk->segment_bytes))
+		return;
+	set_share(s, s->recent_share, s->recent_free_bytes);
+	s->used_min = disk->used_bytes;
+}
+
+/* What the share was before this run.  Without a record, a disk with no byte left was filled. */
+static uint64_t earlier_share(const struct node *n, const struct store_space *disk, uint64_t share)
+{
+	if (n->cfg.disk_share)
+		return share > n->cfg.disk_share ? share : n->cfg.disk_share;
+	return disk->disk_free_bytes < NO_BYTES ? disk->disk_bytes : share;
+}
+
 /* The store's own writes leave its share of the disk unchanged; those of other programs do not. */
 static void watch_share(struct node *n, const struct store_space *disk) REQUIRES(n->mutex)
 {
 	const uint64_t share = disk->file_bytes + disk->disk_free_bytes;
 	const bool full = disk->sure_bytes < FULL_BYTES;
 	const bool has_room = disk->disk_free_bytes >= disk->segment_bytes;
+	const bool is_low = disk->sure_bytes < node_low_bytes(disk->segment_bytes) || !has_room;
 	struct node_space *s = n->space;
 	const uint64_t spare = SPARE_SEGMENTS * (uint64_t)disk->segment_bytes;
 	bool has_shrunk;
@@ -409,15 +445,19 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 		s->squeezed_ms = 0;
 	if (!s->squeezed_ms) /* the first measurement is compared with none of this run */
 		s->doubt_ms = s->share ? SQUEEZED_MS : 0;
-	if (!full && has_room && !s->squeezed_ms)
-		set_share(s, share, disk->disk_free_bytes);
-	else if (!s->share && n->cfg.disk_share)
-		s->share = share > n->cfg.disk_share ? share : n->cfg.disk_share;
-	else if (!s->share)
-		s->share = disk->disk_free_bytes < NO_BYTES ? disk->disk_bytes : share;
+	if (!full && has_room) {
+		s->recent_share = share;
+		s->recent_free_bytes = disk->disk_free_bytes;
+	}
+	if (!s->share) {
+		s->share = earlier_share(n, disk, share);
+		s->used_min = disk->used_bytes;
+	}
+	if (!s->squeezed_ms)
+		follow_share(s, disk);
 	has_shrunk = share + disk->segment_bytes / 2 <= s->share;
 	/* Space that the store gives back afterwards does not make it a small disk. */
-	if (has_shrunk && (full || !has_room)) {
+	if (has_shrunk && is_low) {
 		s->squeezed = share;
 		if (!s->squeezed_ms)
 			s->squeezed_ms = node_now(n);

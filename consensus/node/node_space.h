@@ -7,7 +7,8 @@
  *
  * The fullest disk decides.  As long as the others are a majority (P6), a node is left out if it
  * is silent or cannot write at all, if its disk is full and it is still catching up, or if another
- * program has filled its disk.  That takes two seconds to establish, for which proposals wait.
+ * program has filled its disk to within node_low_bytes.  That takes two seconds to establish, for
+ * which proposals wait.
  *
  * A node whose own store has filled the disk while it was behind is overfull: the entries that free
  * space come after some that it cannot store.  The leader stops keeping the log for it, so that it

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #define RESERVATION_LEN_MAX 2048u
-#define FULL_BYTES (UINT64_C(5) << 20) /* the largest chunk no longer fits */
 
 /* --- transactions --- */
 
@@ -15,14 +14,19 @@ bool service_is_alone_full(struct service *s)
 {
 	struct store_space space;
 	struct node_view view;
+	uint64_t needed;
 
+	if (store_space(s->cfg.store, &space))
+		return false;
+	/* The others leave such a disk out, so a client gains by moving before it is quite full. */
+	needed = node_disk_has_shrunk(s->cfg.node) ? node_low_bytes(space.segment_bytes)
+						   : NODE_CHUNK_COST;
 	/* A mount checks the first figure, and the admission of a proposal the second. */
-	if (store_space(s->cfg.store, &space) ||
-	    (space.avail_bytes >= FULL_BYTES && space.sure_bytes >= FULL_BYTES))
+	if (space.avail_bytes >= NODE_CHUNK_COST && space.sure_bytes >= needed)
 		return false;
 	node_view(s->cfg.node, &view);
 	return membership_voters(&view.members) > 2 &&
-	       node_majority_space(s->cfg.node) >= 4 * FULL_BYTES;
+	       node_majority_space(s->cfg.node) >= needed + 3 * NODE_CHUNK_COST;
 }
 
 /* Whether the transaction is certain not to have happened, and not for a fault of this member. */

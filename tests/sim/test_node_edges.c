@@ -478,7 +478,7 @@ static void F56_garbage_that_does_not_become_room(void **state)
 	OK(store_gc(node(1)->store, NULL, &(struct store_gc_result){0}));
 	coop_sleep(1);
 	OK(node(1)->cfg.env->ops->space(node(1)->cfg.env, &disk));
-	env_mem_set_capacity(mesh_disk(m, 1), disk.total_bytes - disk.free_bytes + 128 * CHUNK);
+	env_mem_set_capacity(mesh_disk(m, 1), disk.total_bytes - disk.free_bytes + 256 * CHUNK);
 	for (coop_sleep(1); node_free_space(node(1)); coop_sleep(1))
 		mesh_fill(m, 1, 4 * CHUNK);
 	coop_sleep(5);

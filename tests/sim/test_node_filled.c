@@ -18,9 +18,11 @@ static void fill_disk(uint32_t id, uint64_t left)
 	struct env *env = env_mem_env(mesh_disk(g.m, id));
 	struct iovec iov = {(void *)(uintptr_t)block, sizeof block};
 	struct env_file *f;
+	uint64_t off;
 
 	OK(env->ops->open(env, "other", ENV_WRITE | ENV_CREATE, &f));
-	for (uint64_t off = 0; free_bytes(id) >= left + sizeof block; off += sizeof block)
+	OK(env->ops->size(f, &off));
+	for (; free_bytes(id) >= left + sizeof block; off += sizeof block)
 		OK(env->ops->pwritev(f, &iov, 1, off));
 	env->ops->close(f);
 }
@@ -98,6 +100,37 @@ static void F56_foreign_fill_leaves_the_node_out(void **state)
 		free_disk(full);
 		run(10);
 		assert_int_equal(g.rebuilds[full], 0);
+		end_healthy();
+	}
+}
+
+/*
+ * Wherever the other program stops, the largest chunk fits beside the slack for reservations.  On
+ * the leader, and on a follower that restarts meanwhile.
+ */
+static void F56_a_slow_foreign_fill_fails_no_write(void **state)
+{
+	(void)state;
+	for (uint32_t full = 1; full <= 2; full++) {
+		begin(full, 600000);
+		env_mem_set_capacity(mesh_disk(g.m, full), 48 * MIB);
+		put_many(3, 20);
+		fill_disk(full, 16 * MIB);
+		for (uint32_t step = 0; free_bytes(full) >= MIB / 8; step++) {
+			fill_disk(full, free_bytes(full) - MIB / 8);
+			if (full == 2 && step % 8 == 0) {
+				mesh_stop(g.m, full);
+				mesh_start(g.m, full);
+			}
+			run(1);
+			while (node_wait_for_space(node_of(3)))
+				;
+			assert_in_range(node_free_space(node_of(3)), 6 * MIB, UINT64_MAX);
+			if (step % 16 == 0)
+				put_many(3, 1);
+		}
+		free_disk(full);
+		run(10);
 		end_healthy();
 	}
 }
@@ -214,6 +247,7 @@ int main(void)
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_the_restart_of_a_filled_node_fails_no_write),
 		cmocka_unit_test(F56_a_small_disk_still_counts_after_a_restart),
+		cmocka_unit_test(F56_a_slow_foreign_fill_fails_no_write),
 		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),
