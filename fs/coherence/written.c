@@ -95,6 +95,16 @@ static void written_past_mapping(struct fs *fs, const struct vfs_handle *h, stru
 	end_bypass(fs, h);
 }
 
+/* Nobody reads the file, but the pages that earlier READs have filled are unknown. */
+static void drop_unknown(struct fs *fs, const struct vfs_handle *h)
+{
+	struct refills *refills = &h->inode->pages.refills;
+
+	refills_clear(refills);
+	if (!drop_written(fs, h, 0, 0))
+		refills_add(refills, 0, 0, UINT64_MAX);
+}
+
 /* From Linux 6.6 on the kernel drops the pages beforehand, but a READ can follow that. */
 static void written_past_readers(struct fs *fs, const struct vfs_handle *h, const struct written *w)
 {
@@ -108,6 +118,8 @@ static void written_past_readers(struct fs *fs, const struct vfs_handle *h, cons
 		i->pages.hides_growth = true;
 		i->pages.shown_size = w->old_size;
 	}
+	if (i->pages.refills.is_anywhere && !handles_read_only(i))
+		drop_unknown(fs, h);
 	drop_bypassed(fs, h, w, false);
 	i->pages.hides_growth = false;
 }
