@@ -23,7 +23,7 @@ set -eu
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
-MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
+MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs strace
 	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2 procps'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'

@@ -83,6 +83,8 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 		 */
 		if (was->missed.end && !was->interrupted)
 			mapping_note_missed_write(h, was->missed);
+		if (was->doubt.range.end)
+			mapping_note_doubt(h, was->doubt);
 	}
 	if (!coherence_is_shared(fs))
 		local_pages_resume(h, !was->sealed);

@@ -514,6 +514,16 @@ void mapping_note_missed_write(const struct vfs_handle *h, struct span range)
 	m->direct = range;
 }
 
+void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt)
+{
+	struct mappable *m = mappable_find(h);
+
+	if (!m)
+		return;
+	pages_bypass(&m->pages, doubt.range.start, doubt.range.end);
+	m->pages.doubt = doubt;
+}
+
 bool mapping_has_stored(const struct vfs_handle *h)
 {
 	const struct mappable *m = mappable_find(h);

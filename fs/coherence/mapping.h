@@ -76,6 +76,7 @@ uint64_t mapping_known_change(const struct vfs_handle *h);
 /* The bytes of the latest direct write that a write-back may still lack. */
 struct span mapping_missed_write(const struct vfs_handle *h);
 void mapping_note_missed_write(const struct vfs_handle *h, struct span range);
+void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);

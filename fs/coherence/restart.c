@@ -5,7 +5,6 @@
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
 
-#define SMALLEST_PAGE_BYTES 4096u
 #define PAGE_BYTES 65536u /* the largest of Linux */
 #define WATCHED_MAX 8u    /* pinned views of one file */
 /* Of the first page.  One read(2) may have begun before the overwrite. */

@@ -129,7 +129,7 @@ static void written_past_readers(struct fs *fs, const struct vfs_handle *h, cons
  * then needs no repair.  m may be NULL on a single node.  The claim is released meanwhile.
  */
 static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
-			     uint64_t off, struct bytes data, bool was_read)
+			     uint64_t off, struct bytes data)
 {
 	struct inode *i = h->inode;
 	bool dropped;
@@ -145,8 +145,7 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 	inode_unclaim(&fs->table, i);
 	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
 	inode_claim(&fs->table, i);
-	/* A page that was not read is not up to date, so the drop waits for this very write. */
-	if (!dropped && was_read && m && (m = mappable_find(h)))
+	if (!dropped && m && (m = mappable_find(h)))
 		pages_doubt(&m->pages, off, data);
 }
 
@@ -156,7 +155,6 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 	struct inode *i = h->inode;
 	struct refills *refills = refills_of(fs, i, m);
 	const uint64_t off = w->kernel_off;
-	const bool knows_reads = !i->pages.refills.is_anywhere;
 
 	if (m)
 		pages_fill(&m->pages, off, off + w->data.len);
@@ -166,7 +164,7 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 	/* On a single node, the kernel drops a page that is in use only when it is told to. */
 	if (refills && refills_end(refills, c->thread, off, off + w->data.len) &&
 	    (coherence_is_shared(fs) || i->pages.were_dropped || i->pages.open_drops))
-		repair_overtaken(fs, h, m, off, w->data, knows_reads);
+		repair_overtaken(fs, h, m, off, w->data);
 }
 
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,

@@ -51,9 +51,9 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	const struct inode *i = h->inode;
 	const struct pages *pages = mapping_pages_of(h);
 	const struct draft *d = inode_draft(i);
-	const struct span current = pages && pages->current.count && !pages->doubtful.end
-					    ? pages->current.v[0]
-					    : (struct span){0};
+	const struct span current =
+		pages && pages->current.count ? pages->current.v[0] : (struct span){0};
+	const struct pages_doubt doubt = pages ? pages->doubt : (struct pages_doubt){0};
 	const bool empty = draft_replaces(d) && !d->size && !d->content;
 
 	if (f->sealed)
@@ -68,8 +68,10 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->name = i->name;
 	f->mapped = pages;
 	note_span(&f->current, current);
+	f->doubt.hash = doubt.hash;
+	note_span(&f->doubt.range, doubt.range);
 	note_span(&f->missed, mapping_missed_write(h));
-	f->outdated = pages && (pages->outdated || pages->doubtful.end);
+	f->outdated = pages && pages->outdated;
 	f->change = mapping_known_change(h);
 	f->stored = mapping_has_stored(h);
 	f->usage = h->usage;
@@ -150,8 +152,8 @@ static enum vs_err VS_MUST_USE store(struct fs *fs, struct inode *i)
 /* If the ledger is full, the write-back of the other pages will fail. */
 static void seal_pages(const struct vfs_handle *h, const struct pages *p)
 {
-	for (uint32_t n = 0; n < (p->outdated ? p->current.count : 1); n++) {
-		struct span rest = p->outdated ? p->current.v[n] : (struct span){0, UINT64_MAX};
+	for (uint32_t n = 0; n < p->current.count; n++) {
+		struct span rest = p->current.v[n];
 
 		while (rest.start < rest.end) {
 			const struct span part = pages_next_part(p, rest.start, rest.end);

@@ -16,7 +16,7 @@
 
 #include "consensus/replica.h"
 #include "engine/object/object.h"
-#include "fs/state/spans.h"
+#include "fs/state/pages.h"
 
 #define LEDGER_VERSION 8u
 #define LEDGER_ENTRIES (1u << 20)
@@ -59,7 +59,8 @@ struct ledger_file {
 	uint64_t content, size; /* of its view */
 	uint64_t change;        /* of the record, when `outdated` was known to be right */
 	struct span current;    /* with `outdated`: the first range that misses nothing */
-	struct span missed;     /* mapping_missed_write */
+	struct pages_doubt doubt;
+	struct span missed; /* mapping_missed_write */
 	uint32_t flags, view;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;

@@ -2,8 +2,6 @@
 
 #include "engine/base/checksum.h"
 
-#define SMALLEST_PAGE_BYTES 4096u
-
 void pages_fini(struct pages *p)
 {
 	spans_clear(&p->current);
@@ -30,8 +28,8 @@ void pages_fill(struct pages *p, uint64_t start, uint64_t end)
 	const struct span unsized = overlap(p->unsized, start, end);
 
 	p->now.fills++;
-	if (start < p->doubtful.end && p->doubtful.end <= end)
-		p->doubtful = (struct span){0, 0};
+	if (start < p->doubt.range.end && p->doubt.range.end <= end)
+		p->doubt = (struct pages_doubt){0};
 	if (spans_set(&p->bypassed, start, end, false) ||
 	    (unsized.start < unsized.end &&
 	     (spans_set(&p->bypassed, unsized.start, unsized.end, true) ||
@@ -97,8 +95,7 @@ void pages_doubt(struct pages *p, uint64_t start, struct bytes data)
 
 	if (!s || s->start >= start + data.len)
 		return; /* filled again already */
-	p->doubtful = (struct span){start, start + data.len};
-	p->doubtful_hash = checksum_xxh3(data.p, data.len);
+	p->doubt = (struct pages_doubt){{start, start + data.len}, checksum_xxh3(data.p, data.len)};
 }
 
 /* Unless memory is short the ranges stay, because an earlier write-back may still be queued. */
@@ -125,7 +122,7 @@ bool pages_are_fragmented(const struct pages *p)
 /* Whether bytes that would be left out may hold a later store. */
 static bool is_doubtful(const struct pages *p, uint64_t start, struct bytes data)
 {
-	struct span d = p->doubtful;
+	struct span d = p->doubt.range;
 	uint64_t end = start + data.len;
 	const struct span *s = spans_from(&p->bypassed, d.start > start ? d.start : start);
 
@@ -133,7 +130,7 @@ static bool is_doubtful(const struct pages *p, uint64_t start, struct bytes data
 		return false;
 	return d.start < start || d.end > end ||
 	       checksum_xxh3((const uint8_t *)data.p + (d.start - start), d.end - d.start) !=
-		       p->doubtful_hash;
+		       p->doubt.hash;
 }
 
 bool pages_may_write_back(const struct pages *p, uint64_t start, struct bytes data)

@@ -20,10 +20,17 @@
 #include "fs/state/spans.h"
 
 #define PAGES_SPANS_MAX 4096u
+#define SMALLEST_PAGE_BYTES 4096u
 
 /* Counts events, to find those that happen while the kernel drops the pages. */
 struct pages_clock {
 	uint64_t fills, misses;
+};
+
+/* A bypassing write that has returned before its page was dropped.  All zeros: there is none. */
+struct pages_doubt {
+	struct span range;
+	uint64_t hash; /* of its bytes */
 };
 
 /* All zeros: nothing is cached. */
@@ -34,8 +41,7 @@ struct pages {
 	struct span unsized;   /* of those, the bytes that may lie behind the kernel's file size */
 	struct spans refilled; /* of those, the ones that were filled meanwhile */
 	struct span added;     /* behind the old size, without the byte that raises it */
-	struct span doubtful;  /* a bypassing write that returned before its page was dropped */
-	uint64_t doubtful_hash;
+	struct pages_doubt doubt;
 	struct pages_clock now;
 	uint64_t dropped_fills; /* now.fills when the last complete drop began */
 };

@@ -847,6 +847,7 @@ def under_load(event):
     readers.get(120)
     results = writers.get(120)
     records = get("log").split()
+    assert records
     malformed = [r for r in records if len(r) != 17]
     assert not malformed, malformed
     assert len(set(records)) == len(records), "a record is there twice"
@@ -930,6 +931,44 @@ def a_write_after_a_restart_costs_no_store():
     assert get("file")[:2] == bytes([1, 2])
 
 
+@contextlib.contextmanager
+def slow_notifications():
+    """The worker sends each from a new thread, which first closes its descriptors."""
+    pid = status()["pid"]
+    with subprocess.Popen(["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", "trace=close_range",
+                           "-e", "inject=close_range:delay_enter=1s"]) as tracer:
+        try:
+            until(lambda: all(b"TracerPid:\t0" not in get(f"/proc/{thread}/status")
+                              for thread in os.listdir(f"/proc/{pid}/task")))
+            yield
+        finally:
+            tracer.terminate()
+
+
+def a_slow_drop_loses_no_store_silently():
+    """A new worker does not know whether a READ has overtaken the first write."""
+    put("file", bytes(100))
+    fd = os.open("file", os.O_RDWR)
+    pages = mmap.mmap(fd, 0)
+    assert pages[0] == 0
+    restart()
+    with slow_notifications():
+        os.pwrite(fd, b"w", 0)
+        pages[0] = ord("s")
+        try:
+            pages.flush()
+        except OSError as e:
+            assert e.errno == errno.EIO, e
+        else:
+            assert pages[0] == ord("s")
+            pages.madvise(mmap.MADV_DONTNEED)
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            assert os.pread(fd, 1, 0) == b"s"
+    for close in pages.close, lambda: os.close(fd):
+        with contextlib.suppress(OSError):
+            close()
+
+
 def a_read_overtakes_a_write():
     """The kernel has copied the first page of the write."""
     page = mmap.PAGESIZE
@@ -970,6 +1009,7 @@ def a_writer_from_after_a_loss_is_seen():
         content = new
         restart()
     os.close(writer)
+    assert get("file") == content
 
 
 def removed_file_keeps_closed_writes():
