@@ -118,7 +118,7 @@ static inline struct service_stats service_of(struct group *g, uint32_t id)
 	return st;
 }
 
-static inline void restart_all(struct group *g, void (*end)(struct mesh *m, uint32_t id))
+static inline void restart_members(struct group *g, void (*end)(struct mesh *m, uint32_t id))
 {
 	for (uint32_t id = 1; id <= 3; id++)
 		mesh_cut(g->m, id, true);

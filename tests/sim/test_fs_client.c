@@ -170,7 +170,7 @@ static void an_exclusive_create_has_one_winner(void **state)
 			pass_ms(100);
 			if (what == ALL_CHECKPOINT_AND_CRASH)
 				checkpoint_all(&g);
-			restart_all(&g, what == ALL_STOP ? mesh_stop : mesh_kill_process);
+			restart_members(&g, what == ALL_STOP ? mesh_stop : mesh_kill_process);
 		} else if (what != CLIENT_STALLS) {
 			mesh_kill_process(g.m, g.member);
 		}
@@ -234,7 +234,7 @@ static void a_restart_does_not_bring_back_a_removed_file(void **state)
 	}
 	assert_int_equal(vfs_getattr(g.fs[g.other], file, &a), VS_ERR_NOENT);
 	checkpoint_all(&g);
-	restart_all(&g, mesh_kill_process);
+	restart_members(&g, mesh_kill_process);
 	(void)write_file(&g, B, dir, "g", 1);
 	assert_int_equal(look_up(&g, B, dir, "f", &a), VS_ERR_NOENT);
 	mesh_free(g.m);

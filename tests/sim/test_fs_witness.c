@@ -42,7 +42,7 @@ static void a_witness_acknowledges_only_what_it_has_written(void **state)
 		coop_pause(A, 2500 * MS);
 		mesh_cut(g.m, A, true);
 		disk.is_frozen = false;
-		restart_all(&g, mesh_kill_process);
+		restart_members(&g, mesh_kill_process);
 		assert_true(disk.writes > 0);
 		OK(vfs_fresh(g.fs[B]));
 		assert_int_equal(vfs_create(g.fs[B], &g.c, dir, bytes_text("f"), 0644, flags,
