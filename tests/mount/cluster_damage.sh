@@ -94,13 +94,13 @@ vs_wait 120 eval "cl_admin 1 status | grep -q 'node 2 has damaged data'" || fail
 ! grep -q 'rebuilding this node' "$T"/d[23]/veristore.log || fail "a rebuild that cures nothing"
 
 # Each node has lost other names, and node 1 also places of data and an attribute.  The manual's
-# merge brings all of them back.
+# merge brings all of them back.  The nodes keep running: one that missed the last entries of a stop
+# might need a snapshot, which none of them could send.
 vs_wait 120 eval "! cl_admin 2 status | grep -qE 'rebuil|unreachable'" || fail "node 1 stays behind"
-stop_all
+cl_same 1 2 3
 for id in 1 2 3; do
 	damage "name-$((id * 125 + 100))-x" "$T/d$id/tree"
 done
-start_all
 vs_expect 3 DAMAGED cl_admin 1 scrub
 vs_wait 60 eval "cl_admin 1 health --json | grep -q metadata-damaged" || fail "$(cl_admin 1 health)"
 cl_stop 1 2 3
