@@ -120,12 +120,13 @@ static bool is_mapping(const struct object_lock *l)
 
 /*
  * The lock that excludes want, or NULL.  A session with an fcntl write lock maps first: it
- * would otherwise wait for a mapping whose owner waits for that lock.
+ * would otherwise wait for a mapping whose owner waits for that lock.  For the same reason, one
+ * with a read lock does not wait for ever.
  */
 static const struct object_lock *rival(const struct locks *all, const struct object_lock *want)
 {
 	const struct object_lock *writer = NULL;
-	bool writes = false;
+	bool passes = false;
 
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct object_lock *l = &all->v[i];
@@ -135,12 +136,12 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 			return l;
 		if (is_mapping(l) && l->session != want->session && class_of(want) == CLASS_FCNTL)
 			return l;
-		if (class_of(l) == CLASS_FCNTL && l->write) {
-			writer = l;
-			writes |= l->session == want->session;
-		}
+		if (class_of(l) != CLASS_FCNTL)
+			continue;
+		writer = l->write ? l : writer;
+		passes |= l->session == want->session && (l->write || want->is_overdue);
 	}
-	return is_mapping(want) && !writes ? writer : NULL;
+	return is_mapping(want) && !passes ? writer : NULL;
 }
 
 enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct object_lock *want,

@@ -39,8 +39,9 @@ enum object_usage {
 
 struct object_lock {
 	bool flock;
-	bool usage; /* the owner is an enum object_usage */
-	bool write; /* excludes everybody else; otherwise only writers */
+	bool usage;      /* the owner is an enum object_usage */
+	bool write;      /* excludes everybody else; otherwise only writers */
+	bool is_overdue; /* of a wanted mapping: writers may be waiting for its session's locks */
 	uint64_t session, owner;
 	uint64_t start, end; /* end: the last byte */
 	uint32_t pid;        /* for whoever asks who holds it */

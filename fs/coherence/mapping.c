@@ -101,7 +101,7 @@ struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
 /* --- exclusion --- */
 
 static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h,
-					     enum object_usage usage)
+					     enum object_usage usage, bool is_overdue)
 {
 	enum vs_err err;
 
@@ -110,7 +110,7 @@ static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h
 	/* An owner could not commit any more once the file is mapped here. */
 	err = usage == USAGE_MAP ? replace_catch_up(fs, h->inode, false) : VS_OK;
 	if (!err)
-		err = usage_lock(fs, h->inode, usage);
+		err = usage_lock(fs, h->inode, usage, is_overdue);
 	/* A mount can become the owner until the lock is taken. */
 	if (!err && usage == USAGE_MAP && !handles_use(h->inode, usage) &&
 	    replace_awaits_owner(fs, h->inode)) {
@@ -123,14 +123,15 @@ static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h
 	return err;
 }
 
-enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage)
+enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage,
+			  bool is_overdue)
 {
 	enum vs_err err;
 
 	if (!coherence_is_shared(fs) || h->usage)
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
-	err = begin_claimed(fs, h, usage);
+	err = begin_claimed(fs, h, usage, is_overdue);
 	inode_unclaim(&fs->table, h->inode);
 	return err;
 }
@@ -591,7 +592,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 			       const struct pages **out)
 {
 	struct inode *i = h->inode;
-	enum vs_err err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+	enum vs_err err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP, false);
 	struct mappable *m;
 
 	for (uint32_t ms = 0; err == VS_ERR_BUSY && ms < WRITE_BACK_LATE_MS; ms += USAGE_POLL_MS) {
@@ -600,7 +601,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 			handover_mapping(fs, i->id, QUESTION_SHARE);
 		fs_sleep(USAGE_POLL_MS);
 		inode_claim(&fs->table, i);
-		err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+		err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP, false);
 	}
 	m = mappable_of(fs, h);
 	if (!m)

@@ -14,8 +14,9 @@
 #include "fs/coherence/usage.h"
 #include "fs/state/pages.h"
 
-/* h is mapped, or executed.  VS_ERR_BUSY: another node's use or lock excludes that. */
-enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
+/* h is mapped, or executed.  Otherwise as usage_lock. */
+enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage,
+				      bool is_overdue);
 /* h is about to be released: end its use, and stop tracking its pages. */
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /*

@@ -14,10 +14,11 @@ static struct object_lock lock_of(enum object_usage usage)
 		.usage = true, .owner = usage, .write = !runs, .start = runs, .end = runs};
 }
 
-enum vs_err usage_lock(struct fs *fs, struct inode *i, enum object_usage usage)
+enum vs_err usage_lock(struct fs *fs, struct inode *i, enum object_usage usage, bool is_overdue)
 {
 	struct object_lock want = lock_of(usage);
 
+	want.is_overdue = is_overdue;
 	return i->locked && handles_use(i, usage) ? VS_OK : lock_change(fs, NULL, i, &want, false);
 }
 

@@ -15,8 +15,12 @@
 #define USAGE_POLL_MS 5u
 #define USAGE_ANY (1u << USAGE_MAP | 1u << USAGE_EXECUTE)
 
-/* Take the lock for a use that no handle has yet.  VS_ERR_BUSY: another node excludes it. */
-enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_usage usage);
+/*
+ * Take the lock for a use that no handle has yet.  is_overdue: as in struct object_lock.
+ * VS_ERR_BUSY: another node excludes it.
+ */
+enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_usage usage,
+				   bool is_overdue);
 /* Give it back before any use, and so without a commit. */
 void usage_withdraw(struct fs *fs, struct inode *i, enum object_usage usage);
 /* h is about to be released: end its use. */

@@ -72,7 +72,7 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 {
 	const struct fuse_glue *g = fuse_glue_of(req);
 	enum vs_err err =
-		fi->flags & OPEN_FOR_EXEC ? mapping_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
+		fi->flags & OPEN_FOR_EXEC ? mapping_begin(g->fs, h, USAGE_EXECUTE, false) : VS_OK;
 	bool keep_pages = false;
 
 	h->opener = fuse_ops_request()->caller;
@@ -308,7 +308,7 @@ static enum vs_err VS_MUST_USE begin_mapping(struct fs *fs, struct vfs_handle *h
 	if (!mapping_needs_lock(fs, h))
 		return VS_OK;
 	if (!proc_maps_read_only(fuse_ops_request()->caller, vfs_handle_id(h)))
-		return mapping_begin(fs, h, USAGE_MAP);
+		return mapping_begin(fs, h, USAGE_MAP, false);
 	mapping_note_read_only(fs, h);
 	return VS_OK;
 }

@@ -80,7 +80,7 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, 
 
 static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w, bool last)
 {
-	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP);
+	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP, w->asked_ms != 0);
 
 	if (err == VS_ERR_BUSY && !last)
 		return false;

@@ -174,6 +174,43 @@ static void page_fault_times_out(void)
 	assert_file("C/f", "1");
 }
 
+static int lock_byte(int fd, int command, short type, off_t at)
+{
+	return fcntl(fd, command, &(struct flock){.l_type = type, .l_start = at, .l_len = 1});
+}
+
+static void write_under_two_locks(const char *path)
+{
+	const int fd = file_open(path, O_RDWR);
+
+	assert_ok(lock_byte(fd, F_SETLK, F_WRLCK, 1));
+	file_put("locked", "");
+	assert_ok(lock_byte(fd, F_SETLKW, F_WRLCK, 0));
+	file_write(fd, "1");
+	assert_ok(close(fd));
+}
+
+/* As between a reader of SQLite and a writer that is about to commit. */
+static void fault_passes_a_writer_that_waits_for_it(void)
+{
+	pid_t writer;
+	char *p;
+	int fd;
+
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	assert_ok(lock_byte(fd, F_SETLK, F_RDLCK, 0));
+	writer = spawn(write_under_two_locks, "B/f");
+	wait_until(!access("locked", F_OK));
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	assert_ok(madvise(p, PAGE, MADV_POPULATE_READ));
+	assert_int_equal(p[0], '0');
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(fd));
+	assert_int_equal(join(writer), 0);
+	assert_file("C/f", "1");
+}
+
 /* Two writers insert 60 rows each.  Returns how many inserts succeeded; all must be stored. */
 static long insert_rows(const char *journal, const char *dirs)
 {
@@ -284,6 +321,7 @@ int main(void)
 		MOUNTCASE(mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(reading_excludes_nobody, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
+		MOUNTCASE(fault_passes_a_writer_that_waits_for_it, 3, "commit=3600,timeout=10"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),
 		MOUNTCASE(sqlite_journal_two_nodes, 3, "commit=3600"),
