@@ -519,10 +519,8 @@ void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt)
 {
 	struct mappable *m = mappable_find(h);
 
-	if (!m)
-		return;
-	pages_bypass(&m->pages, doubt.range.start, doubt.range.end);
-	m->pages.doubt = doubt;
+	if (m)
+		pages_resume_doubt(&m->pages, doubt);
 }
 
 bool mapping_has_stored(const struct vfs_handle *h)

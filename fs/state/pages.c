@@ -98,6 +98,15 @@ void pages_doubt(struct pages *p, uint64_t start, struct bytes data)
 	p->doubt = (struct pages_doubt){{start, start + data.len}, checksum_xxh3(data.p, data.len)};
 }
 
+void pages_resume_doubt(struct pages *p, struct pages_doubt doubt)
+{
+	const uint64_t last_page = (doubt.range.end - 1) & ~(uint64_t)(SMALLEST_PAGE_BYTES - 1);
+	const struct span unfilled = overlap(doubt.range, last_page, UINT64_MAX);
+
+	pages_bypass(p, unfilled.start, unfilled.end);
+	p->doubt = doubt;
+}
+
 /* Unless memory is short the ranges stay, because an earlier write-back may still be queued. */
 void pages_dropped(struct pages *p, struct pages_clock began)
 {

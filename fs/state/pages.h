@@ -67,6 +67,8 @@ void pages_examine(struct pages *p, uint64_t start, struct bytes data);
  * there, they are old or a later store, so its write-back is refused.
  */
 void pages_doubt(struct pages *p, uint64_t start, struct bytes data);
+/* Take over the doubt of an earlier worker.  Only its last page is known not to be filled since. */
+void pages_resume_doubt(struct pages *p, struct pages_doubt doubt);
 /* The kernel has dropped all pages that it had when p->now was `began`. */
 void pages_dropped(struct pages *p, struct pages_clock began);
 

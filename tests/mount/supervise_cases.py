@@ -931,6 +931,25 @@ def a_write_after_a_restart_costs_no_store():
     assert get("file")[:2] == bytes([1, 2])
 
 
+def a_page_that_was_read_again_keeps_its_stores():
+    """The write keeps its last page locked, so its drop ends late.  The first page is read before the next restart."""
+    page = mmap.PAGESIZE
+    put("file", bytes(2 * page))
+    with open("file", "r+b", 0) as f, mmap.mmap(f.fileno(), 0) as pages:
+        pages.madvise(mmap.MADV_RANDOM)
+        restart()
+        os.pwrite(f.fileno(), b"w" * (page + 1), 0)
+        assert pages[0] == ord("w")
+        restart()
+        assert pages[page] == ord("w")
+        pages[0] = ord("s")
+        pages.flush()
+    restart()
+    with open("file", "rb", 0) as f:
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        assert f.read(2) == b"sw"
+
+
 @contextlib.contextmanager
 def slow_notifications():
     """The worker sends each from a new thread, which first closes its descriptors."""

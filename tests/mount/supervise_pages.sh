@@ -10,4 +10,5 @@ vs_mount supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtakes_a_write a_read_overtakes_a_direct_write ||
 	fail "a page has missed a write"
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen \
-	a_write_after_a_restart_costs_no_store a_slow_drop_loses_no_store_silently || fail "a page has missed a write or a store"
+	a_write_after_a_restart_costs_no_store a_slow_drop_loses_no_store_silently \
+	a_page_that_was_read_again_keeps_its_stores || fail "a page has missed a write or a store"
