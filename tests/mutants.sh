@@ -29,7 +29,7 @@ group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick 
 	sim/test_fs_group'
 client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_witness sim/test_fs_group'
 tier='unit/test_tier_refusal unit/test_tier unit/test_tier_backup'
-pages='crash/test_mount_pages crash/test_mount_coherence'
+pages='crash/test_mount_pages crash/test_mount_coherence crash/test_mount_mapping'
 retry='crash/test_shortage'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 

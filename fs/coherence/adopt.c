@@ -32,6 +32,7 @@ static enum vs_err VS_MUST_USE adopt_usage(struct fs *fs, struct vfs_handle *h, 
 		h->inode->locked = true;
 	if (!err || usage == USAGE_EXECUTE)
 		h->usage = usage;
+	h->needs_refresh = h->usage == USAGE_MAP; /* the fault that began it may be repeated */
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 

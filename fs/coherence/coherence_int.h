@@ -38,6 +38,8 @@ struct coherence {
 	struct turn away[AWAY_MOUNTS];            /* likewise (handover.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
+	_Atomic uint64_t foreign_changes;   /* of all inodes */
+	_Atomic uint64_t refreshed_changes; /* the sum of those two when no file needed a refresh */
 	_Atomic uint64_t lock_grants, flushes;
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */
@@ -56,6 +58,12 @@ struct coherence {
 static inline bool coherence_is_shared(const struct fs *fs)
 {
 	return fs->coherence->shared;
+}
+
+/* This differs after another node may have changed the record. */
+static inline uint32_t coherence_foreign_changes(const struct fs *fs, const struct inode *i)
+{
+	return i->foreign_changes + fs->coherence->unobserved;
 }
 
 #endif

@@ -14,11 +14,6 @@
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
 
-static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
-{
-	return i->foreign_changes + fs->coherence->unobserved;
-}
-
 static struct content_mark read_mark(struct fs *fs, const struct inode *i)
 {
 	struct content_mark mark = {.own_count = i->own_changes, .foreign_count = UINT64_MAX};
@@ -71,7 +66,7 @@ static void note_own_changes(struct fs *fs, const struct inode *i, struct mappab
  */
 static void note_foreign_changes(struct fs *fs, struct inode *i)
 {
-	const uint32_t reports = foreign_changes(fs, i);
+	const uint32_t reports = coherence_foreign_changes(fs, i);
 
 	for (struct mappable *m = i->mappable; m; m = m->next) {
 		note_own_changes(fs, i, m);
@@ -83,13 +78,33 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	}
 }
 
-struct mappable *mappable_find(const struct vfs_handle *h)
+static struct mappable *find_in_view(const struct inode *i, uint32_t view)
 {
-	struct mappable *m = h->inode->mappable;
+	struct mappable *m = i->mappable;
 
-	while (m && m->view != h->view_number)
+	while (m && m->view != view)
 		m = m->next;
 	return m;
+}
+
+struct mappable *mappable_find(const struct vfs_handle *h)
+{
+	return find_in_view(h->inode, h->view_number);
+}
+
+bool mapping_can_store(const struct inode *i, uint32_t view)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->maps && h->view_number == view)
+			return true;
+	return false;
+}
+
+bool mapping_has_no_pages(const struct inode *i, uint32_t view)
+{
+	const struct mappable *m = find_in_view(i, view);
+
+	return m && !pages_are_cached(&m->pages);
 }
 
 struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
@@ -131,7 +146,11 @@ enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage
 	if (!coherence_is_shared(fs) || h->usage)
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
+	/* First, because another fault through h goes ahead as soon as it sees the use. */
+	h->needs_refresh = usage == USAGE_MAP;
 	err = begin_claimed(fs, h, usage, is_overdue);
+	if (err)
+		h->needs_refresh = false;
 	inode_unclaim(&fs->table, h->inode);
 	return err;
 }
@@ -229,7 +248,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 		m->view = view;
 		m->incarnation = replica_incarnation(fs->replica);
 		m->inherits = !coherence_is_shared(fs);
-		m->foreign_changes = foreign_changes(fs, i);
+		m->foreign_changes = coherence_foreign_changes(fs, i);
 		m->mark = read_mark(fs, i);
 		m->next = i->mappable;
 		i->mappable = m;
@@ -432,10 +451,16 @@ static void drop_views(struct fs *fs, uint64_t id)
 	inode_give(&fs->table, i);
 }
 
+static bool is_mappable(const void *unused, const struct inode *i)
+{
+	(void)unused;
+	return i->mappable;
+}
+
 void mapping_drop_all(struct fs *fs)
 {
 	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
-		for (uint64_t id = 0; (id = inode_next_mappable(&fs->table, stripe, id));)
+		for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
 			drop_views(fs, id);
 }
 
@@ -558,10 +583,8 @@ bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
 
 static bool is_overtaken(const struct inode *i, uint32_t view, struct mappable **out)
 {
-	for (*out = i->mappable; *out; *out = (*out)->next)
-		if ((*out)->view == view)
-			return (*out)->overtaken != (*out)->repaired;
-	return false;
+	*out = find_in_view(i, view);
+	return *out && (*out)->overtaken != (*out)->repaired;
 }
 
 void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait)

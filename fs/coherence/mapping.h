@@ -64,6 +64,10 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
 
 /* --- within the file system --- */
 
+/* Whether a handle in that view of a claimed inode can be mapped for writing. */
+bool mapping_can_store(const struct inode *i, uint32_t view);
+/* Whether the kernel is known to have no pages in that view. */
+bool mapping_has_no_pages(const struct inode *i, uint32_t view);
 /* The pages of h's view, of a claimed inode, if a mapping may have any; else NULL. */
 const struct pages *mapping_pages_of(const struct vfs_handle *h);
 /*

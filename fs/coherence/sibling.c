@@ -17,14 +17,6 @@ static struct view *next_sibling(struct fs *fs, struct inode *i, uint32_t own, u
 	return next;
 }
 
-static bool can_store(const struct inode *i, const struct view *v)
-{
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->view == v && h->maps)
-			return true;
-	return false;
-}
-
 /* mapping_drop_others does this for the views that can store. */
 static void drop_read_only(struct fs *fs, struct inode *i, uint32_t own)
 {
@@ -35,7 +27,7 @@ static void drop_read_only(struct fs *fs, struct inode *i, uint32_t own)
 		bool dropped;
 
 		number = v->number;
-		if (can_store(i, v) || !atomic_exchange(&v->has_pages, false))
+		if (mapping_can_store(i, number) || !atomic_exchange(&v->has_pages, false))
 			continue;
 		inode_unclaim(&fs->table, i);
 		dropped = notify_pages(fs, i->id, number, 0, 0, true);
@@ -71,7 +63,7 @@ bool sibling_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 		return false;
 	inode_claim(&fs->table, i);
 	if (needs_stores(fs, h)) {
-		if (can_store(i, h->view))
+		if (mapping_can_store(i, h->view->number))
 			drop_read_only(fs, i, h->view->number);
 		mapping_drop_others(fs, i, h->view->number);
 	}
@@ -92,7 +84,7 @@ void sibling_changed(struct fs *fs, struct inode *i, uint32_t view)
 		a.view = number = v->number;
 		v->version = 0;
 		/* A size that is too large does no harm: the next short READ lowers it. */
-		if (a.size > v->size && (v->readers || can_store(i, v)))
+		if (a.size > v->size && (v->readers || mapping_can_store(i, number)))
 			view_raise_size(fs, i, &a);
 	}
 }

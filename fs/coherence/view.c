@@ -16,8 +16,7 @@
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
 
-/* Identifies what the pages of a view hold. */
-static uint64_t version_of(const struct vfs_attr *a, uint32_t number)
+uint64_t view_version_of(const struct vfs_attr *a, uint32_t number)
 {
 	uint64_t fields[] = {a->id, number, a->content, a->change, a->size, (uint64_t)a->ctime_ns};
 
@@ -29,7 +28,7 @@ static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
 	return &fs->coherence->page_version[(id + (id >> 16) * 40503u) % PAGE_VERSIONS];
 }
 
-static bool is_mapped(const struct inode *i, const struct view *v)
+bool view_is_mapped(const struct inode *i, const struct view *v)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
 		if (h->view == v && h->usage == USAGE_MAP)
@@ -70,7 +69,7 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 
 	update_kernel(fs, i, a, in_reply,
 		      (v->readers || in_reply || a->size > v->size || !v->version) &&
-			      !is_mapped(i, v));
+			      !view_is_mapped(i, v));
 }
 
 void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a)
@@ -103,7 +102,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
 		v->change = a->change;
-		v->version = version_of(a, number);
+		v->version = view_version_of(a, number);
 		v->next = i->views;
 		i->views = v;
 	}
@@ -128,12 +127,17 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	h->lock_grants = fs->coherence->lock_grants;
 	inode_claim(&fs->table, i);
 	mapping_drop_others(fs, i, number);
+	if (!i->views)
+		i->refreshed_changes = coherence_foreign_changes(fs, i);
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
 	/* The kernel has the size of the lookup, so the first lock has to correct it. */
-	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a))
+	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a)) {
 		h->view->version = 0;
+		i->refreshed_changes--;
+		fs->coherence->foreign_changes++;
+	}
 	/* A lookup from just before the replacement may still open the old version. */
 	if (!err && !(view_shows_older(h->view, &a) && (by_name || h->view->programs) &&
 		      handle_reads_pages(h))) {
@@ -141,7 +145,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		bool rebinds = handle_reads_pages(h) && h->view->content != a.content;
 
 		view_bind(fs, h->view, &a);
-		h->version = version_of(&a, number);
+		h->version = view_version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		if (*keep_pages || !handle_reads_pages(h))
 			h->view->has_pages = true;
@@ -219,11 +223,8 @@ bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_
 	return !refuses;
 }
 
-/*
- * Let the drops for watching v pass, so that they overtake no later reply.  One that takes longer
- * is waiting for a page, and so has passed.  The claim is released meanwhile.
- */
-static void await_watches(struct fs *fs, struct inode *i, uint32_t number)
+/* A drop that takes longer is waiting for a page, and so has passed. */
+void view_await_watches(struct fs *fs, struct inode *i, uint32_t number)
 {
 	const struct view *v;
 
@@ -242,27 +243,34 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 		return;
 	a.view = v->number;
 	view_bind(fs, v, &a);
-	if (v->version != version_of(&a, a.view))
+	if (v->version != view_version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
-	await_watches(fs, i, a.view);
+	view_await_watches(fs, i, a.view);
 	v = view_find(i, a.view);
 	if (v)
-		v->version = version_of(&a, a.view);
+		v->version = view_version_of(&a, a.view);
+}
+
+/* drop_pages cannot raise the size of a mapped view, and read-ahead may count as a mapping. */
+void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
+			 const struct vfs_attr *a)
+{
+	if (view_is_mapped(i, v) && a->size > v->size)
+		mapping_yield(fs, i, false);
 }
 
 void view_locked(struct fs *fs, struct vfs_handle *h)
 {
+	struct inode *i = h->inode;
 	struct vfs_attr a;
 
 	if (!h->view || h->view->programs)
 		return;
-	inode_claim(&fs->table, h->inode);
-	/* drop_pages cannot raise the size of a mapped view, and read-ahead may count as a mapping.
-	 */
-	if (is_mapped(h->inode, h->view) && !draft_stat(fs, h->inode, &a) && a.size > h->view->size)
-		mapping_yield(fs, h->inode, false);
-	view_refresh(fs, h->inode, h->view);
-	inode_unclaim(&fs->table, h->inode);
+	inode_claim(&fs->table, i);
+	if (view_is_mapped(i, h->view) && !draft_stat(fs, i, &a))
+		view_prepare_growth(fs, i, h->view, &a);
+	view_refresh(fs, i, h->view);
+	inode_unclaim(&fs->table, i);
 }
 
 bool view_has_writer(const struct vfs_handle *h)
@@ -416,7 +424,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	/* The kernel notices another node's change only by the size or the mtime. */
 	if (v->foreign_changes != i->foreign_changes && (!v->change || v->change != a->change) &&
 	    a->size == v->size && a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR &&
-	    !view_shows_older(v, a) && !is_mapped(i, v))
+	    !view_shows_older(v, a) && !view_is_mapped(i, v))
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
@@ -425,7 +433,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	 * take the rest of the last page for zeros.  While the view is mapped, only local writes
 	 * change it, and they drop the pages themselves.
 	 */
-	if (a->size > v->size && request < VIEW_SETATTR && !is_mapped(i, v) &&
+	if (a->size > v->size && request < VIEW_SETATTR && !view_is_mapped(i, v) &&
 	    (v->readers || (v->cached_writers && v->foreign_changes != i->foreign_changes)))
 		*drop = true;
 	else

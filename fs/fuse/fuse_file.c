@@ -339,6 +339,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		fuse_locks_await_mapping(req, h, size, off);
 	else if (err)
 		fuse_reply_vs(req, err);
+	else if (fills && h->needs_refresh)
+		fuse_locks_answer_fault(req, h, size, off);
 	else
 		fuse_answer_read(req, h, size, off, fills);
 }

@@ -11,7 +11,9 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
+#include "fs/coherence/refresh.h"
 #include "fs/coherence/restart.h"
+#include "fs/fuse/errand.h"
 #include "fs/fuse/kernel.h"
 #include "fs/state/worker.h"
 
@@ -35,6 +37,7 @@ struct waiting_lock {
 	struct object_lock want;
 	struct run_clock waited;
 	uint64_t until_ms; /* on that clock; 0: it waits until it is interrupted */
+	bool is_granted;   /* only the refresh and the reply are left */
 	/* A flock that does not wait, and found a holder: the size of the file then. */
 	bool met_holder;
 	uint64_t file_size;
@@ -59,7 +62,57 @@ static uint64_t stored_size(struct fs *fs, uint64_t id)
 	return record_get(fs, id, &raw, &o) ? 0 : o.size;
 }
 
-static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, enum vs_err err)
+static void reply_granted(const struct waiting_lock *w)
+{
+	if (w->size) {
+		w->handle->needs_refresh = false;
+		fuse_answer_read(w->req, w->handle, w->size, w->off, true);
+	} else {
+		fuse_reply_err(w->req, 0);
+	}
+}
+
+struct refresh_errand {
+	struct waiting_lock granted;
+	struct rawreq raw;
+};
+
+static bool refresh_and_reply(const void *arg)
+{
+	const struct refresh_errand *e = arg;
+	struct fuse_glue *g = fuse_glue_of(e->granted.req);
+
+	fuse_ops_begin(&e->raw, opstats_now_ns());
+	refresh_files(g->fs, e->granted.size ? e->granted.handle->inode : NULL);
+	reply_granted(&e->granted);
+	fs_leave(g->fs);
+	g->refreshes--;
+	return true;
+}
+
+/* Reply once the mount's mappings show what the last holder wrote (V23).  False: try again. */
+static bool finish(struct fuse_glue *g, struct waiting_lock *w)
+{
+	struct refresh_errand e;
+
+	w->is_granted = true;
+	if (!refresh_is_due(g->fs)) {
+		reply_granted(w);
+		return true;
+	}
+	if (!fs_enter(g->fs))
+		return false;
+	g->refreshes++;
+	e = (struct refresh_errand){*w, *fuse_ops_request()};
+	if (errand_run(refresh_and_reply, &e, sizeof e, 0) != ERRAND_NOT_RUN)
+		return true;
+	g->refreshes--;
+	fs_leave(g->fs);
+	return false;
+}
+
+/* False: as for finish. */
+static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 {
 	struct vfs_handle *h = w->handle;
 
@@ -68,37 +121,40 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, 
 		lock_close(g->fs, w->ino, w->want.owner, true);
 		err = VS_ERR_BUSY;
 	}
-	if (!err && w->want.flock) /* a mapping excludes fcntl locks */
-		handover_collect_stores(g->fs, w->ino);
-	if (!err) {
-		(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
-		view_locked(g->fs, h);
-		restart_note_lock(g->fs, h->inode, (uint32_t)fuse_req_ctx(req)->pid);
+	if (err) {
+		fuse_reply_err(w->req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
+		return true;
 	}
-	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
+	if (w->want.flock) /* a mapping excludes fcntl locks */
+		handover_collect_stores(g->fs, w->ino);
+	(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
+	view_locked(g->fs, h);
+	restart_note_lock(g->fs, h->inode, (uint32_t)fuse_req_ctx(w->req)->pid);
+	return finish(g, w);
 }
 
-static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w, bool last)
+static bool try_fault(struct fuse_glue *g, struct waiting_lock *w, bool last)
 {
 	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP, w->asked_ms != 0);
 
 	if (err == VS_ERR_BUSY && !last)
 		return false;
-	if (err)
-		fuse_reply_err(w->req, EIO);
-	else
-		fuse_answer_read(w->req, w->handle, w->size, w->off, true);
+	if (!err)
+		return finish(g, w);
+	fuse_reply_err(w->req, EIO);
 	return true;
 }
 
-/* Try once.  False: somebody else has it. */
+/* Try once.  False: it has to wait. */
 static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
 	struct vfs_call c = {0};
 	enum vs_err err = VS_ERR_BUSY;
 	const uint64_t waited_ms = run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
-	bool last = w->until_ms && waited_ms >= w->until_ms;
+	bool last = w->until_ms && waited_ms >= w->until_ms, answered;
 
+	if (w->is_granted)
+		return finish(g, w);
 	if (!w->until_ms && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
 		return true;
@@ -106,8 +162,6 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	if (!fs_enter(g->fs))
 		return false;
 	if (w->size) {
-		bool answered;
-
 		if (last || waited_ms >= w->asked_ms + SHARE_MS) {
 			handover_mapping(g->fs, vfs_handle_id(w->handle), QUESTION_SHARE);
 			w->asked_ms = waited_ms;
@@ -122,15 +176,14 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	}
 	if (last || lock_looks_free(g->fs, w->ino, &w->want))
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
-	if (last || err != VS_ERR_BUSY)
-		answer(g, w->req, w, err);
+	answered = (last || err != VS_ERR_BUSY) && answer(g, w, err);
 	fs_leave(g->fs);
-	return last || err != VS_ERR_BUSY;
+	return answered;
 }
 
 static bool sleeps_in_fcntl(const struct waiting_lock *w)
 {
-	return !w->size && !w->until_ms && !w->want.flock;
+	return !w->size && !w->until_ms && !w->want.flock && !w->is_granted;
 }
 
 /* Whether w closes a cycle with the requests before it, which are still waiting. */
@@ -234,6 +287,8 @@ void fuse_locks_stop(struct fuse_glue *g)
 	stop(g->faults);
 	stop(g->locks);
 	g->locks = g->faults = NULL;
+	while (g->refreshes)
+		fs_sleep(1);
 }
 
 static void put_aside(fuse_req_t req, const struct waiting_lock *what)
@@ -264,12 +319,20 @@ void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size,
 					      .until_ms = fuse_glue_of(req)->timeout_ms});
 }
 
+void fuse_locks_answer_fault(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
+{
+	struct waiting_lock w = {.req = req, .handle = h, .size = size, .off = off};
+
+	if (!finish(fuse_glue_of(req), &w))
+		put_aside(req, &w);
+}
+
 static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct object_lock *want,
 		bool unlock, bool sleep)
 {
 	struct fuse_glue *g = fuse_glue_of(req);
 	struct vfs_call c = {0};
-	struct waiting_lock w = {.ino = ino, .handle = fuse_handle_of(fi)};
+	struct waiting_lock w = {.req = req, .ino = ino, .handle = fuse_handle_of(fi)};
 	enum vs_err err;
 
 	/* The files of a snapshot have no writers, so a read lock never conflicts. */
@@ -299,10 +362,8 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	w.want = *want;
 	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0))
 		w.until_ms = ASK_MS;
-	if (err == VS_ERR_BUSY && (sleep || w.until_ms))
+	if ((err == VS_ERR_BUSY && (sleep || w.until_ms)) || !answer(g, &w, err))
 		put_aside(req, &w);
-	else
-		answer(g, req, &w, err);
 }
 
 /* libfuse gives l_len 0 for "to the end". */

@@ -54,6 +54,7 @@ struct fuse_glue {
 	_Atomic uint32_t
 		page_drops_max;        /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
+	_Atomic uint32_t refreshes;    /* likewise, requests that wait in refresh_files */
 	_Atomic uint32_t page_drops;   /* notifications under way */
 	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
 };
@@ -211,6 +212,8 @@ enum vs_err VS_MUST_USE fuse_locks_start(struct fuse_glue *g);
 void fuse_locks_stop(struct fuse_glue *g);
 /* Answer a page fault when no other node maps the file any more, or with EIO after timeout_ms. */
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off);
+/* Answer a page fault through a handle that needs_refresh. */
+void fuse_locks_answer_fault(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off);
 void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);
 void fuse_op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
 		   int sleep);

@@ -319,14 +319,15 @@ struct inode *inode_next_dirty(struct inode_table *t, struct inode_walk *w)
 	return i;
 }
 
-uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id)
+uint64_t inode_next(struct inode_table *t, uint32_t stripe, uint64_t id,
+		    bool (*is)(const void *arg, const struct inode *i), const void *arg)
 {
 	uint64_t next = 0;
 
 	mutex_lock(&t->stripe[stripe].lock);
 	for (uint32_t b = 0; b < t->stripe[stripe].buckets; b++)
 		for (const struct inode *i = t->stripe[stripe].bucket[b]; i; i = i->next)
-			if (i->mappable && i->id > id && (!next || i->id < next))
+			if (i->id > id && (!next || i->id < next) && is(arg, i))
 				next = i->id;
 	mutex_unlock(&t->stripe[stripe].lock);
 	return next;

@@ -89,11 +89,13 @@ struct inode {
 	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
 	struct local_pages pages;
-	struct lock_cache *lock_cache;    /* [claim] freed with the last handle */
-	_Atomic uint32_t foreign_changes; /* of its record, by other nodes */
-	_Atomic uint64_t lock_grants;     /* of the mount, at the last of those */
-	_Atomic uint32_t extending;       /* direct writes whose size the kernel is being told */
-	_Atomic uint64_t append_until_ms; /* the rest of an append may follow; or 0 */
+	struct lock_cache *lock_cache;      /* [claim] freed with the last handle */
+	_Atomic uint32_t foreign_changes;   /* of its record, by other nodes */
+	_Atomic uint64_t lock_grants;       /* of the mount, at the last of those */
+	_Atomic uint32_t refreshed_changes; /* coherence_foreign_changes that its mappings show */
+	_Atomic uint32_t held_faults;       /* that wait in refresh_files */
+	_Atomic uint32_t extending;         /* direct writes whose size the kernel is being told */
+	_Atomic uint64_t append_until_ms;   /* the rest of an append may follow; or 0 */
 	_Atomic uint32_t append_thread;
 };
 
@@ -124,15 +126,16 @@ struct vfs_handle {
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
-	uint64_t may_have_read_ms; /* from then on it may have read cached pages; 0: it has not */
-	uint32_t starts;           /* [claim] how often it began again since its view was pinned */
-	uint32_t first_page_reads; /* [claim] since then, by a caller whose offset is unknown */
-	uint8_t first_page;        /* [claim] enum first_page (restart.c) */
-	struct span pinned_read;   /* [claim] its last read since then */
-	_Atomic uint64_t scan_end; /* view_scans */
-	_Atomic bool locks;        /* a lock was requested through it */
-	_Atomic bool reads;        /* read(2) fills pages through it */
-	bool maps;                 /* the kernel can write mapped pages back through it */
+	uint64_t may_have_read_ms;  /* from then on it may have read cached pages; 0: it has not */
+	uint32_t starts;            /* [claim] how often it began again since its view was pinned */
+	uint32_t first_page_reads;  /* [claim] since then, by a caller whose offset is unknown */
+	uint8_t first_page;         /* [claim] enum first_page (restart.c) */
+	struct span pinned_read;    /* [claim] its last read since then */
+	_Atomic uint64_t scan_end;  /* view_scans */
+	_Atomic bool locks;         /* a lock was requested through it */
+	_Atomic bool reads;         /* read(2) fills pages through it */
+	_Atomic bool needs_refresh; /* a fault that has begun its mapping has yet to return (V23) */
+	bool maps;                  /* the kernel can write mapped pages back through it */
 };
 
 #define INODE_STRIPES 64u
@@ -224,8 +227,9 @@ struct inode *inode_any_open(struct inode_table *t);
 enum vs_err VS_MUST_USE inode_for_each(struct inode_table *t,
 				       enum vs_err (*visit)(void *arg, struct inode *i), void *arg);
 
-/* The lowest id above `id` of an inode in that stripe whose pages can be mapped; 0: none. */
-uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id);
+/* The lowest id above `id` in that stripe for which `is` holds, which must not block; 0: none. */
+uint64_t inode_next(struct inode_table *t, uint32_t stripe, uint64_t id,
+		    bool (*is)(const void *arg, const struct inode *i), const void *arg);
 
 /* --- handles; the inode is claimed --- */
 

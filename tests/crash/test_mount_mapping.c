@@ -211,6 +211,115 @@ static void fault_passes_a_writer_that_waits_for_it(void)
 	assert_file("C/f", "1");
 }
 
+static void overwrite_and_extend(const char *path)
+{
+	const int fd = file_open(path, O_WRONLY);
+
+	assert_int_equal(pwrite(fd, "1", 1, 0), 1);
+	assert_int_equal(pwrite(fd, "2", 1, PAGE), 1);
+	assert_ok(close(fd));
+}
+
+static void assert_mapping_is_current(char *p)
+{
+	assert_int_equal(p[0], '1');
+	assert_ok(madvise(p + PAGE, PAGE, MADV_POPULATE_READ));
+	assert_int_equal(p[PAGE], '2');
+}
+
+/* A lock can protect any file (V23). */
+static void lock_refreshes_other_mappings(void)
+{
+	static const int flags[] = {O_RDONLY, O_RDWR};
+
+	for (int n = 0; n < 4; n++) {
+		const int lock = file_open("A/lock", O_RDWR | O_CREAT);
+		char *p;
+		int fd;
+
+		file_put("A/f", "0");
+		fd = file_open("A/f", flags[n % 2]);
+		p = file_map(fd, 2 * PAGE, PROT_READ);
+		assert_ok(close(fd));
+		assert_int_equal(p[0], '0');
+		overwrite_and_extend("B/f");
+		assert_ok(n < 2 ? flock(lock, LOCK_SH) : lock_byte(lock, F_SETLK, F_RDLCK, 0));
+		assert_mapping_is_current(p);
+		assert_ok(munmap(p, 2 * PAGE));
+		assert_ok(close(lock));
+	}
+}
+
+static void overwrite_under_lock(const char *path)
+{
+	assert_ok(flock(file_open("B/lock", O_RDONLY), LOCK_EX));
+	file_put("locked", "");
+	testfs_sleep_ms(300); /* so that the parent is likely to wait */
+	overwrite_and_extend(path);
+}
+
+static void awaited_lock_refreshes_other_mappings(void)
+{
+	pid_t writer;
+	char *p;
+
+	file_put("A/lock", "");
+	file_put("A/f", "0");
+	p = file_map(file_open("A/f", O_RDONLY), 2 * PAGE, PROT_READ);
+	assert_int_equal(p[0], '0');
+	writer = spawn(overwrite_under_lock, "B/f");
+	wait_until(!access("locked", F_OK));
+	assert_ok(flock(file_open("A/lock", O_RDONLY), LOCK_EX));
+	assert_mapping_is_current(p);
+	assert_int_equal(join(writer), 0);
+	assert_ok(munmap(p, 2 * PAGE));
+}
+
+/*
+ * As in LMDB, whose mutex is in a file that it maps and holds a read lock on.  The data is mapped
+ * for reading or for writing, and may be touched before the mutex.
+ */
+static void mapping_refreshes_other_mappings(void)
+{
+	for (int n = 0; n < 4; n++) {
+		char *mutex, *p;
+		int lock, fd;
+
+		assert_quiet("rm -f A/lock A/f; printf 0 >A/lock; printf 0 >A/f");
+		lock = file_open("A/lock", O_RDWR);
+		fd = file_open("A/f", O_RDWR);
+		assert_ok(lock_byte(lock, F_SETLK, F_RDLCK, 0));
+		mutex = file_map(lock, PAGE, PROT_READ | PROT_WRITE);
+		p = file_map(fd, 2 * PAGE, n % 2 ? PROT_READ | PROT_WRITE : PROT_READ);
+		assert_int_equal(mutex[0], '0');
+		assert_int_equal(p[0], '0');
+		increment("B/lock");
+		overwrite_and_extend("B/f");
+		if (n >= 2)
+			assert_in_range(*(volatile char *)p, '0', '1');
+		assert_int_equal(*(volatile char *)mutex, '1');
+		assert_mapping_is_current(p);
+		assert_ok(munmap(p, 2 * PAGE));
+		assert_ok(munmap(mutex, PAGE));
+		assert_ok(close(fd));
+		assert_ok(close(lock));
+	}
+}
+
+/* Overwriting is not a change in place: a mapping is part-way, and keeps its version. */
+static void lock_leaves_a_replaced_mapping(void)
+{
+	char *p;
+
+	file_put("A/f", "old");
+	p = file_map(file_open("A/f", O_RDONLY), PAGE, PROT_READ);
+	assert_string_equal(p, "old");
+	file_put("B/f", "new");
+	assert_ok(flock(file_open("A/lock", O_RDWR | O_CREAT), LOCK_EX));
+	assert_string_equal(p, "old");
+	assert_ok(munmap(p, PAGE));
+}
+
 /* Two writers insert 60 rows each.  Returns how many inserts succeeded; all must be stored. */
 static long insert_rows(const char *journal, const char *dirs)
 {
@@ -320,6 +429,10 @@ int main(void)
 		MOUNTCASE(mapping_after_seek, 3, "commit=3600"),
 		MOUNTCASE(mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(reading_excludes_nobody, 3, "commit=3600"),
+		MOUNTCASE(lock_refreshes_other_mappings, 3, "commit=3600"),
+		MOUNTCASE(awaited_lock_refreshes_other_mappings, 3, "commit=3600"),
+		MOUNTCASE(mapping_refreshes_other_mappings, 3, "commit=3600"),
+		MOUNTCASE(lock_leaves_a_replaced_mapping, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
 		MOUNTCASE(fault_passes_a_writer_that_waits_for_it, 3, "commit=3600,timeout=10"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),

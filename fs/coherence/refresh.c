@@ -1,0 +1,130 @@
+#include "fs/coherence/refresh.h"
+
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view_int.h"
+
+#define RETRY_MS 5u
+
+static bool has_changed(const void *fs, const struct inode *i)
+{
+	return i->opens && i->refreshed_changes != coherence_foreign_changes(fs, i);
+}
+
+bool refresh_is_due(struct fs *fs)
+{
+	struct coherence *co = fs->coherence;
+	const uint64_t changes = co->foreign_changes + co->unobserved;
+
+	if (co->refreshed_changes == changes)
+		return false;
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		if (inode_next(&fs->table, stripe, 0, has_changed, fs))
+			return true;
+	co->refreshed_changes = changes;
+	return false;
+}
+
+/* View a->view, if it could be mapped and may be behind the file, whose attributes go to *a. */
+static struct view *find_behind(struct fs *fs, struct inode *i, struct vfs_attr *a)
+{
+	const uint32_t number = a->view;
+	struct view *v = view_find(i, number);
+
+	if (!v || draft_stat(fs, i, a))
+		return NULL;
+	a->view = number;
+	if (v->programs || view_shows_older(v, a) || v->version == view_version_of(a, number))
+		return NULL;
+	return v->readers || mapping_can_store(i, number) ? v : NULL;
+}
+
+/* The claim is released meanwhile. */
+static void drop_pages(struct fs *fs, struct inode *i, uint32_t number)
+{
+	inode_unclaim(&fs->table, i);
+	while (!notify_pages(fs, i->id, number, 0, 0, false))
+		fs_sleep(RETRY_MS);
+	inode_claim(&fs->table, i);
+}
+
+/* The claim is released meanwhile. */
+static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
+{
+	struct vfs_attr a = {.view = number};
+	struct view *v = find_behind(fs, i, &a);
+
+	if (v) {
+		view_prepare_growth(fs, i, v, &a);
+		v = find_behind(fs, i, &a);
+	}
+	if (!v || view_is_mapped(i, v))
+		return;
+	v->watches++;
+	if (v->has_pages && !mapping_has_no_pages(i, number))
+		drop_pages(fs, i, number);
+	v = find_behind(fs, i, &a);
+	if (v && (a.size > v->size || !v->version) && !view_is_mapped(i, v))
+		view_raise_size(fs, i, &a);
+	v = view_find(i, number); /* it may have been closed, and opened again */
+	if (v && v->watches)
+		v->watches--;
+	view_await_watches(fs, i, number);
+}
+
+/* The lowest number of a view from `first` on, or UINT32_MAX. */
+static uint32_t next_view(const struct inode *i, uint32_t first)
+{
+	uint32_t next = UINT32_MAX;
+
+	for (const struct view *v = i->views; v; v = v->next)
+		if (v->number >= first && v->number < next)
+			next = v->number;
+	return next;
+}
+
+static void refresh_file(struct fs *fs, struct inode *i)
+{
+	struct vfs_attr a;
+	uint32_t changes;
+	enum vs_err err;
+	bool is_known;
+
+	inode_claim(&fs->table, i);
+	changes = coherence_foreign_changes(fs, i);
+	/* A client hears of the next change only if it has read the record. */
+	err = draft_stat(fs, i, &a);
+	is_known = !err || err == VS_ERR_NOENT;
+	for (uint32_t n = 0; (n = next_view(i, n)) != UINT32_MAX; n++)
+		(is_known ? refresh_view : drop_pages)(fs, i, n);
+	if (is_known)
+		i->refreshed_changes = changes; /* V23 */
+	inode_unclaim(&fs->table, i);
+}
+
+static void refresh_stripe(struct fs *fs, uint32_t stripe)
+{
+	for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, has_changed, fs));) {
+		struct inode *i = inode_find(&fs->table, id);
+
+		if (!i)
+			continue;
+		/* Two faults must not wait for each other's pages.  A later lock gets to this file.
+		 */
+		if (!i->held_faults)
+			refresh_file(fs, i);
+		inode_put(&fs->table, i);
+	}
+}
+
+void refresh_files(struct fs *fs, struct inode *faulting)
+{
+	if (faulting)
+		faulting->held_faults++;
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		refresh_stripe(fs, stripe);
+	if (faulting) {
+		vs_assert(faulting->held_faults);
+		faulting->held_faults--;
+	}
+}
