@@ -1,21 +1,43 @@
 #include "fs/draft/receipt.h"
 
+#include "fs/record/hold.h"
+
 #define RECEIPTS 128u /* more than the threads that store drafts at one time */
 #define TAKEN (UINT64_C(1) << 63)
 
 /* Content ids, or 0.  Like the ledger, they belong to the process. */
 static _Atomic uint64_t ids[RECEIPTS];
+static uint64_t expiries[RECEIPTS]; /* replica_expiries before each key was put; for its taker */
 
-uint64_t receipt_take(struct fs *fs)
+/* Give taken slot n a new key, which is the receipt of no step.  0: that has failed. */
+static uint64_t add_key(struct fs *fs, size_t n, uint64_t file)
 {
-	for (_Atomic uint64_t *at = ids; at < ids + RECEIPTS; at++) {
-		uint64_t id = atomic_fetch_or(at, TAKEN);
+	struct update u;
+	uint64_t id = 0;
+	enum vs_err err = keyspace_new_ids(fs->keys, 1, &id);
+
+	ids[n] = id | TAKEN; /* before the sweep can find it */
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		hold_txn_add(fs, &u.txn, KEY_PENDING_CONTENT, id, file, false);
+	} while (update_again(&u, &err));
+	return err ? 0 : id;
+}
+
+uint64_t receipt_take(struct fs *fs, uint64_t file)
+{
+	const uint64_t now = replica_expiries(fs->replica);
+
+	for (size_t n = 0; n < RECEIPTS; n++) {
+		uint64_t id = atomic_fetch_or(&ids[n], TAKEN);
 
 		if (id & TAKEN)
 			continue;
-		if (!id && keyspace_new_ids(fs->keys, 1, &id))
-			id = 0;
-		*at = id ? id | TAKEN : 0;
+		if (!id || expiries[n] != now)
+			id = add_key(fs, n, file);
+		expiries[n] = now;
+		ids[n] = id ? id | TAKEN : 0;
 		return id;
 	}
 	return 0;
@@ -53,7 +75,8 @@ void receipt_txn_put(struct fs *fs, struct txn *t, uint64_t id, uint64_t file, u
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
-enum vs_err receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change)
+enum vs_err receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
+			 bool *has_happened)
 {
 	uint8_t v[KEY_HOLD_LEN] = {0};
 	struct key k;
@@ -61,5 +84,6 @@ enum vs_err receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t cha
 
 	key_u64_u64(&k, KEY_PENDING_CONTENT, fs->session, id);
 	err = keyspace_get(fs->keys, &k, v, sizeof v, &(size_t){0});
-	return err || (get_le64(v) == file && get_le64(v + 8) == change) ? err : VS_ERR_NOENT;
+	*has_happened = !err && get_le64(v) == file && get_le64(v + 8) == change;
+	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
 }

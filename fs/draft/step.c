@@ -415,7 +415,7 @@ enum vs_err step_run(struct step *s, struct vfs_call *c)
 {
 	enum vs_err err;
 
-	s->receipt = is_logged(s) ? receipt_take(s->fs) : 0;
+	s->receipt = is_logged(s) ? receipt_take(s->fs, s->i->id) : 0;
 	err = propose(s, c);
 	if (err == VS_ERR_NOSPC)
 		space_forget(s->fs);

@@ -39,14 +39,12 @@ static bool has_appends(const struct ledger_entry *log)
 static enum vs_err VS_MUST_USE drop_if_stored(struct fs *fs, struct ledger_entry *log, bool *stored)
 {
 	const struct ledger_redo *r = &log->redo;
-	const enum vs_err err =
-		r->receipt ? receipt_find(fs, r->receipt, r->id, r->proposed) : VS_ERR_LOST;
+	const enum vs_err err = receipt_find(fs, r->receipt, r->id, r->proposed, stored);
 
-	*stored = !err;
-	if (err == VS_ERR_NOENT) /* the end of a session removes its receipts */
-		return replica_expiries(fs->replica) ? VS_ERR_LOST : VS_OK;
-	if (err || (r->stores.end != UINT64_MAX && has_appends(log)))
-		return err ? err : VS_ERR_LOST;
+	if (err || !*stored)
+		return err;
+	if (r->stores.end != UINT64_MAX && has_appends(log))
+		return VS_ERR_LOST;
 	redo_drop(log, r->stores);
 	return VS_OK;
 }

@@ -13,7 +13,9 @@
 #include "fs/coherence/pending.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/guard.h"
+#include "fs/draft/receipt.h"
 #include "fs/record/aside.h"
+#include "fs/resume/replay.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BYTES 24u
@@ -677,6 +679,24 @@ static void a_lock_tells_a_writer_the_size(void **state)
 	vfs_release(w.fs, h);
 }
 
+/* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
+static void a_step_without_its_receipt_is_not_repeated(void **state)
+{
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "log");
+	const uint64_t receipt = receipt_take(w.fs, id);
+	const struct ledger_entry under_way = {.redo = {id, attr_of(&w, id).change, receipt}};
+	struct ledger_entry log = under_way;
+	uint64_t own_change = UINT64_MAX;
+
+	(void)state;
+	OK(replay_settle(w.fs, &log, &own_change)); /* that change was another mount's */
+	assert_int_equal(own_change, 0);
+	end_session();
+	log = under_way;
+	assert_int_equal(replay_settle(w.fs, &log, &own_change), VS_ERR_LOST);
+	receipt_give(receipt, true);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -701,6 +721,7 @@ int main(void)
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
 		T(recovery_meets_late_write),
+		T(a_step_without_its_receipt_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
 #undef T
 
