@@ -51,7 +51,7 @@ static uint32_t free_slots, to_repeat, to_fail, unanswered[BUCKETS];
 static uint32_t changes; /* unanswered requests for which is_change holds */
 static bool body_is_used[JOURNAL_BODIES], body_is_touched[JOURNAL_BODIES];
 static LIST_HEAD(receiver_list, receiver) readers;
-static bool paused;
+static bool paused, keeps_inherited;
 
 static struct request request_of(const struct journal_slot *s)
 {
@@ -326,9 +326,8 @@ static void fail_first(uint32_t *list)
 	free_slot(s);
 }
 
-static void fail_all(uint32_t *list)
+static void fail_all(uint32_t *list) REQUIRES(mutex)
 {
-	mutex_lock(&mutex);
 	while (*list) {
 		struct journal_slot *s = &journal->slot[*list - 1];
 		const struct request r = request_of(s);
@@ -340,7 +339,6 @@ static void fail_all(uint32_t *list)
 		else
 			fail_first(list);
 	}
-	mutex_unlock(&mutex);
 }
 
 void journal_fail_inherited(uint32_t wait_ms)
@@ -420,13 +418,24 @@ void journal_refuse(uint32_t wait_ms)
 	(void)poll(&p, 1, (int)wait_ms);
 	(void)fcntl(device, F_SETFL, flags | O_NONBLOCK);
 	mutex_lock(&mutex);
-	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s)
-		insert(&to_repeat, s);
+	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s) {
+		const struct request r = request_of(s);
+
+		insert(is_release(&r) ? &to_repeat : &to_fail, s);
+	}
+	fail_all(&to_fail);
+	if (!keeps_inherited)
+		fail_all(&to_repeat);
 	mutex_unlock(&mutex);
 	(void)fcntl(device, F_SETFL, flags);
 	free(buf);
-	fail_all(&to_fail);
-	fail_all(&to_repeat);
+}
+
+void journal_keep_inherited(void)
+{
+	mutex_lock(&mutex);
+	keeps_inherited = true;
+	mutex_unlock(&mutex);
 }
 
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused)

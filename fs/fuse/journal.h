@@ -51,6 +51,8 @@ void journal_reset_repeats(struct journal *memory);
 void journal_fail_inherited(uint32_t wait_ms);
 /* While nobody serves: wait so long for a request, and fail all but those that release a handle. */
 void journal_refuse(uint32_t wait_ms);
+/* From now on that leaves the requests to repeat, because the resumed state counts on them. */
+void journal_keep_inherited(void);
 
 /* For struct fuse_custom_io.  The requests to repeat are read first. */
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);

@@ -231,6 +231,9 @@ static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
 	if (!err && !vfs_shared(m->glue.fs))
 		kernel_attach(&m->glue);
 	if (!err)
+		err = vfs_fresh(m->glue.fs);
+	journal_keep_inherited();
+	if (!err)
 		err = resume_restore(m->glue.fs, &m->resumed);
 	if (!err && vfs_shared(m->glue.fs))
 		kernel_attach(&m->glue);

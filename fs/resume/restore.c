@@ -518,9 +518,7 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	*out = (struct resume_report){0};
 	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
 		out->files++;
-	err = replica_barrier(fs->replica);
-	if (!err)
-		err = known_restore(reference_table(fs));
+	err = known_restore(reference_table(fs));
 	if (!err)
 		err = restore_files(fs, out->files);
 	if (!err)

@@ -51,9 +51,9 @@ struct resume_report {
 };
 
 /*
- * Open the ledger's files again, and recover what else the session holds.  The file system has not
- * started yet (fs_config.resumes), but a single node can notify the kernel.  After an error the
- * process has to exit, and the next one can try again.
+ * Open the ledger's files again, and recover what else the session holds.  Call after a barrier.
+ * The file system has not started yet (fs_config.resumes), but a single node can notify the kernel.
+ * After an error the process has to exit, and the next one can try again.
  */
 enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
 

@@ -517,6 +517,27 @@ def evicted_files_keep_their_writes():
             assert get(name) == BIG.ljust(at, b"\0")[:at] + b"new" + BIG[at + 3:], name
 
 
+def a_waiting_lock_outlasts_a_slow_resume():
+    """The bucket holds up the next worker for timeout=, after which new calls fail."""
+    for name in "evicted", "also evicted", "lock":
+        put(name, BIG)
+    holder, *writers = (os.open(name, os.O_WRONLY) for name in ("lock", "evicted", "also evicted"))
+    fcntl.flock(holder, fcntl.LOCK_EX)
+    for fd in writers:
+        os.pwrite(fd, b"new", 5000)
+    until(lambda: helpers.apply(admin, ("tier", "evict", "/")).returncode == 0)
+    waiter = helpers.apply_async(lock, (os.path.abspath("lock"), None, 0))
+    time.sleep(1)  # so that the request is likely to be read
+    with bucket_down():
+        pid = status()["pid"]
+        os.kill(pid, signal.SIGKILL)
+        until(lambda: status().get("pid", pid) != pid)
+    os.close(holder)
+    assert waiter.get(120)
+    for fd in writers:
+        fails(os.close, fd)
+
+
 def store_until(path, byte, end):
     with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
         pages[byte] = 1

@@ -20,3 +20,7 @@ for kind in single member; do
 		fail "$kind: a write is lost"
 	vs_unmount
 done
+vs_mount "$options,timeout=3"
+VS_BUCKET_RULES=$T/rules9001 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_waiting_lock_outlasts_a_slow_resume ||
+	fail "a call that was under way has failed"
+vs_unmount
