@@ -12,6 +12,7 @@ struct use {
 	ino_t file;
 	int mount;
 	bool reads, replaces, range_lock, maps_writable;
+	bool empties;                  /* by O_TRUNC or by a resize */
 	bool like_fault, beside_store; /* difference D7 */
 	bool locked_writer;
 	int64_t from, to; /* covers its changes; to is 0 without any */
@@ -110,6 +111,7 @@ static struct use use_of(const struct play *p, const struct step *s, const struc
 	int a = s->action;
 
 	u.replaces = (a == C_OPEN || a == A_WRITE_FILE) && (s->flags & O_TRUNC);
+	u.empties = u.replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off);
 	u.range_lock = a == C_OFD_LOCK || a == A_POSIX_LOCK;
 	u.maps_writable = (a == A_LOAD || a == A_STORE) && h->mapped_writable;
 	u.like_fault = a == A_READAHEAD && (h->flags & O_RDWR) &&
@@ -164,7 +166,8 @@ static void take_turn(struct play *p, const struct use *u)
 			continue;
 		h->overtaken |= u->replaces;
 		/* Differences D2 and D7. */
-		if ((h->mapped && changes) || (seems_mapped(p, n) && (changes || u->range_lock)) ||
+		if ((h->mapped && u->empties) ||
+		    (seems_mapped(p, n) && (changes || u->range_lock)) ||
 		    (h->stored && u->maps_writable) ||
 		    (u->like_fault && u->locked_writer && (h->mapped_writable || h->range_locked)))
 			release(p, n, false);
@@ -264,8 +267,7 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 			committed(h);
 	}
 	if (u->replaces || u->to)
-		outdate(p, u->file, u->mount,
-			u->replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off));
+		outdate(p, u->file, u->mount, u->empties);
 	for (int n = 0; n < HANDLES; n++) {
 		struct handle *writer = handle_at(p, n);
 
@@ -324,7 +326,16 @@ static bool ask_for_size(struct play *p, const struct step *s, const struct hand
 	return play_call(p, may_be_kept(p, &fstat_call, h) ? &seek_call : &fstat_call);
 }
 
-void turns_call(struct play *p, struct step s)
+/* In the mount's other process, because any process can act for the holder of a lock. */
+static bool lock_another_file(struct play *p, const struct step *s)
+{
+	const int locks[] = {C_FLOCK, C_OFD_LOCK, A_POSIX_LOCK};
+
+	return play_call(p, &(struct step){A_INCREMENT, (s->process + MOUNTS) % PROCESSES,
+					   .flags = locks[s->random % 3], .path = "/counter"});
+}
+
+static void call_in_turn(struct play *p, struct step s)
 {
 	struct handle *h = &p->handle[s.process][s.slot];
 	/* Not always, because stat refreshes what the kernel has cached. */
@@ -349,11 +360,24 @@ void turns_call(struct play *p, struct step s)
 
 	if (h->behind && h->open && close_to_open(&s, h))
 		h->behind = !ask_for_size(p, &s, h);
+	if (h->behind && s.action == A_LOAD && !h->mapped_writable) /* Difference D2. */
+		h->behind = !lock_another_file(p, &s);
 	if (h->misplaced && s.action == C_READ) /* Difference D6. */
 		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,
 							    .off = s.off});
 	if (timed ? call_with_mtime(p, &s) : play_call(p, &s))
 		record(p, &s, h, &u);
+}
+
+void turns_call(struct play *p, struct step s)
+{
+	const struct handle *h = &p->handle[s.process][s.slot];
+
+	/* Few random loads come between another mount's change and the end of the mapping. */
+	if ((s.action == C_OPEN || s.action == A_MUNMAP) && h->behind && !h->mapped_writable)
+		call_in_turn(p, (struct step){A_LOAD, s.process, s.slot, .len = FILE_MAX,
+					      .random = s.random});
+	call_in_turn(p, s);
 }
 
 void turns_commit_mount(struct play *p, int mount)
