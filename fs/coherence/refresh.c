@@ -4,11 +4,12 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 
-#define RETRY_MS 5u
+#define POLL_MS 1u
 
+/* Handles that only write cannot be mapped, and may hold the claim while they wait for an owner. */
 static bool has_changed(const void *fs, const struct inode *i)
 {
-	return i->opens && i->refreshed_changes != coherence_foreign_changes(fs, i);
+	return i->readable_handles && i->refreshed_changes != coherence_foreign_changes(fs, i);
 }
 
 bool refresh_is_due(struct fs *fs)
@@ -44,7 +45,7 @@ static void drop_pages(struct fs *fs, struct inode *i, uint32_t number)
 {
 	inode_unclaim(&fs->table, i);
 	while (!notify_pages(fs, i->id, number, 0, 0, false))
-		fs_sleep(RETRY_MS);
+		fs_sleep(POLL_MS);
 	inode_claim(&fs->table, i);
 }
 
@@ -60,16 +61,11 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 	}
 	if (!v || view_is_mapped(i, v))
 		return;
-	v->watches++;
 	if (v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
 	v = find_behind(fs, i, &a);
 	if (v && (a.size > v->size || !v->version) && !view_is_mapped(i, v))
 		view_raise_size(fs, i, &a);
-	v = view_find(i, number); /* it may have been closed, and opened again */
-	if (v && v->watches)
-		v->watches--;
-	view_await_watches(fs, i, number);
 }
 
 /* The lowest number of a view from `first` on, or UINT32_MAX. */
@@ -83,23 +79,30 @@ static uint32_t next_view(const struct inode *i, uint32_t first)
 	return next;
 }
 
+/* The claim is released meanwhile. */
 static void refresh_file(struct fs *fs, struct inode *i)
 {
-	struct vfs_attr a;
-	uint32_t changes;
-	enum vs_err err;
-	bool is_known;
-
-	inode_claim(&fs->table, i);
-	changes = coherence_foreign_changes(fs, i);
+	const uint32_t changes = coherence_foreign_changes(fs, i);
 	/* A client hears of the next change only if it has read the record. */
-	err = draft_stat(fs, i, &a);
-	is_known = !err || err == VS_ERR_NOENT;
+	const enum vs_err err = draft_stat(fs, i, &(struct vfs_attr){0});
+	const bool is_known = !err || err == VS_ERR_NOENT;
+
 	for (uint32_t n = 0; (n = next_view(i, n)) != UINT32_MAX; n++)
 		(is_known ? refresh_view : drop_pages)(fs, i, n);
 	if (is_known)
 		i->refreshed_changes = changes; /* V23 */
+}
+
+/* One at a time, because a late drop could overtake the replies to the next holder of a lock. */
+static void refresh_in_turn(struct fs *fs, struct inode *i)
+{
+	while (atomic_exchange(&i->is_refreshing, true))
+		fs_sleep(POLL_MS);
+	inode_claim(&fs->table, i);
+	if (has_changed(fs, i))
+		refresh_file(fs, i);
 	inode_unclaim(&fs->table, i);
+	i->is_refreshing = false;
 }
 
 static void refresh_stripe(struct fs *fs, uint32_t stripe)
@@ -109,10 +112,9 @@ static void refresh_stripe(struct fs *fs, uint32_t stripe)
 
 		if (!i)
 			continue;
-		/* Two faults must not wait for each other's pages.  A later lock gets to this file.
-		 */
+		/* Two faults must not wait for each other's pages.  That file stays due. */
 		if (!i->held_faults)
-			refresh_file(fs, i);
+			refresh_in_turn(fs, i);
 		inode_put(&fs->table, i);
 	}
 }

@@ -87,6 +87,11 @@ uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct vie
 
 /* --- handles --- */
 
+static bool is_readable(const struct vfs_handle *h)
+{
+	return handle_reads_pages(h) || (h->flags & VFS_OPEN_MAP);
+}
+
 static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uint32_t number,
 				      const struct vfs_attr *a)
 {
@@ -110,6 +115,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 	v->cached_writers += vfs_is_cached_writer(h->flags);
 	v->programs += h->usage == USAGE_EXECUTE;
 	v->readers += handle_reads_pages(h);
+	i->readable_handles += is_readable(h);
 	h->view = v;
 	return VS_OK;
 }
@@ -178,6 +184,7 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	if (!v)
 		return;
 	h->view = NULL;
+	i->readable_handles -= is_readable(h);
 	v->readers -= handle_reads_pages(h);
 	if (!v->readers)
 		v->content = 0;
@@ -223,8 +230,11 @@ bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_
 	return !refuses;
 }
 
-/* A drop that takes longer is waiting for a page, and so has passed. */
-void view_await_watches(struct fs *fs, struct inode *i, uint32_t number)
+/*
+ * Let the drops for watching v pass, so that they overtake no later reply.  One that takes longer
+ * is waiting for a page, and so has passed.  The claim is released meanwhile.
+ */
+static void await_watches(struct fs *fs, struct inode *i, uint32_t number)
 {
 	const struct view *v;
 
@@ -245,7 +255,7 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 	view_bind(fs, v, &a);
 	if (v->version != view_version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
-	view_await_watches(fs, i, a.view);
+	await_watches(fs, i, a.view);
 	v = view_find(i, a.view);
 	if (v)
 		v->version = view_version_of(&a, a.view);

@@ -22,7 +22,7 @@ struct view {
 	uint64_t checked_ms;      /* when a read last got the present size; 0: the next one must */
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
-	uint32_t watches;  /* drops under way that no reply waits for */
+	uint32_t watches;  /* such drops that are under way (restart.c) */
 	bool refused_fill; /* see view_fills_short */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
@@ -50,9 +50,6 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
-/* Let its `watches` pass, so that they overtake no later reply.  The claim is released meanwhile.
- */
-void view_await_watches(struct fs *fs, struct inode *i, uint32_t number);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
