@@ -12,7 +12,8 @@
 static void note(void *found, uint32_t cell, uint32_t holder, struct bytes reservation)
 {
 	assert_int_equal(holder, 2);
-	assert_int_equal(bytes_cmp(reservation, bytes_text("abc")), 0);
+	assert_int_equal(reservation.len, 3);
+	assert_memory_equal(reservation.p, "abc", 3);
 	*(uint32_t *)found |= 1u << cell;
 }
 
