@@ -318,8 +318,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 	uint64_t epoch = 0;
 	enum vs_err err = m->nameless ? VS_OK : dir_check_name(m->name);
 
-	/* The program behind a lock file outlives a worker, but a deferred create does not. */
-	if (!err && m->pending && !(ledger_is_open() && (m->open_flags & VFS_OPEN_EXCL)))
+	/* A supervised program outlives the worker, but a create in memory may not. */
+	if (!err && m->pending && !ledger_is_open())
 		err = cache_prepare_create(fs, m->dir, &epoch);
 	if (err)
 		return err;

@@ -1,7 +1,6 @@
 #include "fs/record/deferred.h"
 
 #include "fs/record/record_int.h"
-#include "fs/state/ledger.h"
 
 #include <stdlib.h>
 
@@ -456,10 +455,8 @@ static bool can_wait(const struct create *c, const struct txn *t)
 	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++)
 		if (e->kind == TXN_RECORD_WRITTEN)
 			o = decode(e->value);
-	/* A supervised program outlives this node's own copy of the reservation. */
-	return !ledger_is_open() && c->txn.changes + t->changes <= CHANGES_MAX &&
-	       o.change == was.change + 1 && o.size == was.size && o.content == was.content &&
-	       !bytes_cmp(o.tail, was.tail);
+	return c->txn.changes + t->changes <= CHANGES_MAX && o.change == was.change + 1 &&
+	       o.size == was.size && o.content == was.content && !bytes_cmp(o.tail, was.tail);
 }
 
 /* The proposer has claimed the file, so t was built on the present record. */

@@ -77,3 +77,28 @@ client_field c supervisor_pid >"$T/c.pid"
 client_stop c
 cl_stop 1
 vs_expect 0 "" veristore-admin fsck "$T/d1"
+
+# The worker dies just after it has created files, and the next one connects while the members stall.
+rm -r "$T/d1"
+cl_form 3
+client_start c 1 supervise
+for round in 1 2 3; do
+	mkdir "$T/c/$round"
+	python3 - "$T/c/$round" "$(client_field c pid)" "$T"/d?/veristore.pid <<'END' || fail "a new file is lost"
+import os, pathlib, signal, sys, time
+members = [int(pathlib.Path(path).read_text()) for path in sys.argv[3:]]
+fds = [os.open(f"{sys.argv[1]}/{n}", os.O_WRONLY | os.O_CREAT | os.O_APPEND) for n in range(40)]
+for pid in members:
+    os.kill(pid, signal.SIGSTOP)
+os.kill(int(sys.argv[2]), signal.SIGKILL)
+time.sleep(0.25)
+for pid in members:
+    os.kill(pid, signal.SIGCONT)
+for fd in fds:
+    os.write(fd, b"line\n")
+    os.close(fd)
+END
+	[ "$(cat "$T/m2/$round"/* | wc -l)" = 40 ] || fail "lines are missing"
+done
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
