@@ -156,6 +156,21 @@ enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	return err;
 }
 
+bool lock_holds_range(struct fs *fs, const struct vfs_handle *h, uint32_t *pid)
+{
+	struct lock_table *t = fs->coherence->locks;
+	const struct holder *o;
+
+	mutex_lock(&t->mutex);
+	o = *holder_bucket(t, h->inode->id);
+	while (o && (o->handle != h || o->flock || o->state != HOLDER_HELD))
+		o = o->next;
+	if (o)
+		*pid = o->pid;
+	mutex_unlock(&t->mutex);
+	return o;
+}
+
 void lock_release(struct fs *fs, const struct vfs_handle *h)
 {
 	struct lock_table *t = fs->coherence->locks;

@@ -155,6 +155,27 @@ enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage
 	return err;
 }
 
+void mapping_note_wait(struct fs *fs, const struct vfs_handle *h, struct span pages, bool waits)
+{
+	struct mappable *m;
+
+	inode_claim(&fs->table, h->inode);
+	m = mappable_find(h);
+	vs_assert(m && pages.start < pages.end);
+	if (spans_set(&m->awaited, pages.start, pages.end, waits))
+		spans_clear(&m->awaited); /* a refresh then waits for them */
+	h->inode->fault_waits += waits;
+	inode_unclaim(&fs->table, h->inode);
+}
+
+struct span mapping_next_awaited(const struct inode *i, uint32_t view, uint64_t off)
+{
+	const struct mappable *m = find_in_view(i, view);
+	const struct span *s = m ? spans_from(&m->awaited, off) : NULL;
+
+	return s ? *s : (struct span){0};
+}
+
 void mapping_note_closed(const struct vfs_handle *h)
 {
 	if (h->maps)
@@ -180,6 +201,7 @@ static void stop_tracking(struct inode *i, struct mappable *m)
 		before->next = m->next;
 	pages_fini(&m->pages);
 	refills_clear(&m->refills);
+	spans_clear(&m->awaited);
 	free(m);
 }
 
@@ -320,8 +342,26 @@ void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
 	inode_unclaim(&fs->table, i);
 }
 
-void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h)
+/* A handle that may map the pages of h, the last one with the lock; or NULL. */
+static struct vfs_handle *find_heir(struct fs *fs, const struct vfs_handle *h,
+				    bool (*maps_read_only)(uint32_t pid, uint64_t id))
 {
+	uint32_t pid = 0;
+
+	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o != h && o->usage == USAGE_MAP)
+			return NULL;
+	for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o != h && o->maps && !o->usage && lock_holds_range(fs, o, &pid) &&
+		    !maps_read_only(pid, h->inode->id))
+			return o;
+	return NULL;
+}
+
+void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h,
+			    bool (*maps_read_only)(uint32_t pid, uint64_t id))
+{
+	struct vfs_handle *heir = NULL;
 	struct mappable *m;
 
 	if (h->usage != USAGE_MAP)
@@ -330,6 +370,10 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h)
 	m = mappable_of(fs, h);
 	if (m->handles > 1)
 		drop_pages(fs, h->inode, m);
+	if (m->written_back && h->usage == USAGE_MAP)
+		heir = find_heir(fs, h, maps_read_only);
+	if (heir)
+		heir->usage = USAGE_MAP;
 	inode_unclaim(&fs->table, h->inode);
 }
 

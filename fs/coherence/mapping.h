@@ -17,6 +17,11 @@
 /* h is mapped, or executed.  Otherwise as usage_lock. */
 enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage,
 				      bool is_overdue);
+/* A READ of these pages begins or ceases to wait for that.  It reads their bytes only afterwards.
+ */
+void mapping_note_wait(struct fs *fs, const struct vfs_handle *h, struct span pages, bool waits);
+/* The first such pages of a view of a claimed inode that end behind off.  All zeros: none. */
+struct span mapping_next_awaited(const struct inode *i, uint32_t view, uint64_t off);
 /* h is about to be released: end its use, and stop tracking its pages. */
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /*
@@ -53,8 +58,13 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
  */
 /* If a mapping may have them: one that has not shown yet, or with `if_mapped` any. */
 void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
-/* Before h is released, if other mappings may rely on its lock. */
-void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
+/*
+ * Before h is released, if other mappings may rely on its lock.  One that a program uses as shared
+ * memory must not lose the lock even until its next fault, so the lock passes to a handle that
+ * holds a range, unless that process is known not to map the file for writing.
+ */
+void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h,
+			    bool (*maps_read_only)(uint32_t pid, uint64_t id));
 /* Those of all files; any that stay cannot be written back.  Needs no replica itself. */
 void mapping_drop_all(struct fs *fs);
 /* Those of a claimed file, if they may have stores.  The claim is released meanwhile. */

@@ -27,8 +27,9 @@ struct mappable {
 	bool written_back;
 	bool storing; /* written back since a mapping last ended; the kernel does not say by which
 		       */
-	struct span direct; /* the latest direct write */
-	bool is_unfinished; /* its pages are being dropped */
+	struct spans awaited; /* by READs that wait for the lock */
+	struct span direct;   /* the latest direct write */
+	bool is_unfinished;   /* its pages are being dropped */
 	struct pages pages;
 };
 

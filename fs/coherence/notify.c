@@ -234,6 +234,15 @@ bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8
 	return raised;
 }
 
+bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool done = !to.change || to.change(to.arg, c, cancel);
+
+	end_call(fs);
+	return done;
+}
+
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
 {
 	struct vfs_notify to = begin_call(fs);

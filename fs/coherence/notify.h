@@ -11,6 +11,14 @@
 struct notifier;
 struct view_update;
 
+/* Raise the kernel's size of a view to `size` and drop len bytes; or with both 0, all from off. */
+struct page_change {
+	uint64_t id;
+	uint32_t view;
+	uint64_t off, len, size;
+	uint8_t last_byte;
+};
+
 /*
  * Whom to tell that the kernel's cache of an object, or of a name, is wrong: what
  * could not be stored is not there any more.  Called from one thread of the fs,
@@ -27,6 +35,8 @@ struct vfs_notify {
 	 */
 	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
+	/* In any thread.  False: not begun, or cancelled, in which case it goes on by itself. */
+	bool (*change)(void *arg, const struct page_change *c, const struct vs_cancel *cancel);
 	/* Directory id may have this name in place of another (moved.h).  Must not block; may be
 	 * NULL. */
 	void (*moved)(void *arg, uint64_t id, uint64_t dir, struct bytes name);
@@ -66,6 +76,7 @@ void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
+bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
 
 #endif

@@ -40,13 +40,72 @@ static struct view *find_behind(struct fs *fs, struct inode *i, struct vfs_attr 
 	return v->readers || mapping_can_store(i, number) ? v : NULL;
 }
 
-/* The claim is released meanwhile. */
-static void drop_pages(struct fs *fs, struct inode *i, uint32_t number)
+struct attempt {
+	const struct inode *inode;
+	uint32_t fault_waits;
+};
+
+static bool meets_new_fault(void *arg)
 {
+	const struct attempt *a = arg;
+
+	return a->inode->fault_waits != a->fault_waits;
+}
+
+/*
+ * A fault that waits for another mount keeps its pages locked, and that mount may be waiting for
+ * the caller.  False: one has begun to wait, so try again.  The claim is released meanwhile.
+ */
+static bool try_change(struct fs *fs, struct inode *i, const struct page_change *c)
+{
+	struct attempt a = {i, i->fault_waits};
+	bool done;
+
 	inode_unclaim(&fs->table, i);
-	while (!notify_pages(fs, i->id, number, 0, 0, false))
+	done = notify_change(fs, c, &(struct vs_cancel){meets_new_fault, &a});
+	if (!done)
 		fs_sleep(POLL_MS);
 	inode_claim(&fs->table, i);
+	return done;
+}
+
+/* All but the pages of waiting faults, which will get the present bytes. */
+static void drop_pages(struct fs *fs, struct inode *i, uint32_t number)
+{
+	for (uint64_t off = 0;;) {
+		const struct span skip = mapping_next_awaited(i, number, off);
+		const struct page_change c = {.id = i->id,
+					      .view = number,
+					      .off = off,
+					      .len = skip.end ? skip.start - off : 0};
+
+		if ((skip.end && skip.start <= off) || try_change(fs, i, &c)) {
+			if (!skip.end)
+				return;
+			off = skip.end;
+		}
+	}
+}
+
+/* False: try again.  If a fault waits for the last page, the kernel's size reaches that page. */
+static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
+{
+	struct vfs_attr a = {.view = number};
+	struct view *v = find_behind(fs, i, &a);
+	struct page_change c = {
+		.id = i->id, .view = number, .off = a.size - 1, .len = 1, .size = a.size};
+	const struct span awaited = mapping_next_awaited(i, number, c.off);
+
+	if (!v || (a.size <= v->size && v->version) || view_is_mapped(i, v) ||
+	    (awaited.end && awaited.start <= c.off) ||
+	    !view_read_last_byte(fs, i, &a, &c.last_byte))
+		return true;
+	if (!try_change(fs, i, &c))
+		return false;
+	v = view_find(i, number);
+	if (v)
+		v->size = a.size;
+	return true;
 }
 
 /* The claim is released meanwhile. */
@@ -63,9 +122,8 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 		return;
 	if (v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
-	v = find_behind(fs, i, &a);
-	if (v && (a.size > v->size || !v->version) && !view_is_mapped(i, v))
-		view_raise_size(fs, i, &a);
+	while (!try_raise_size(fs, i, number))
+		;
 }
 
 /* The lowest number of a view from `first` on, or UINT32_MAX. */

@@ -36,20 +36,27 @@ bool view_is_mapped(const struct inode *i, const struct view *v)
 	return false;
 }
 
+bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
+{
+	const struct view *v = view_find(i, a->view);
+	const bool draft = inode_draft(i) && !view_shows_older(v, a);
+	struct object_raw raw;
+	struct object o;
+
+	return a->size &&
+	       !(draft ? record_get(fs, i->id, &raw, &o)
+		       : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
+	       !draft_read(fs, draft ? i : NULL, &o, a->size - 1, out, 1);
+}
+
 /* Drop the pages of view a->view, which shows *a.  The claim is released meanwhile. */
 static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply,
 			  bool raises_size)
 {
 	struct view_update u = {.id = a->id, .view = a->view, .pages = true, .in_reply = in_reply};
-	struct view *v = view_find(i, a->view);
-	bool draft = inode_draft(i) && !view_shows_older(v, a);
-	struct object_raw raw;
-	struct object o;
+	struct view *v;
 
-	if (raises_size && a->size &&
-	    !(draft ? record_get(fs, i->id, &raw, &o)
-		    : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
-	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
+	if (raises_size && view_read_last_byte(fs, i, a, &u.last_byte))
 		u.size = a->size;
 	inode_unclaim(&fs->table, i);
 	notify_view(fs, &u);
@@ -218,7 +225,7 @@ bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_
 	struct vfs_attr a;
 	bool refuses;
 
-	if (!v || (got && !v->writers))
+	if (!v || (got && off + got >= v->size))
 		return true;
 	inode_claim(&fs->table, h->inode);
 	refuses = !got && !(is_one_page && v->refused_fill) && !draft_stat(fs, h->inode, &a) &&

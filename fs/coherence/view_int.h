@@ -15,7 +15,7 @@ struct view {
 	uint64_t change;          /* of the record, when that count last differed; 0: unknown */
 	_Atomic uint32_t writers, programs;
 	_Atomic uint64_t content; /* 0: not bound */
-	uint64_t size;            /* no page was filled while the file was shorter */
+	_Atomic uint64_t size;    /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older, nor is the kernel's size; 0: unknown */
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
 	int64_t mtime_ns;         /* as last sent to the kernel */
@@ -52,6 +52,8 @@ void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
+/* The byte that raises the size of view a->view to that in *a.  False: there is none to read. */
+bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out);
 /* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
 void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */

@@ -41,6 +41,12 @@ static void *errand_main(void *arg)
 enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, size_t len,
 			      uint32_t wait_ms)
 {
+	return errand_run_until(run, arg, len, wait_ms, NULL);
+}
+
+enum errand_result errand_run_until(bool (*run)(const void *arg), const void *arg, size_t len,
+				    uint32_t wait_ms, const struct vs_cancel *cancel)
+{
 	struct errand *e = malloc(sizeof *e + len);
 	enum errand_result result;
 	pthread_t thread;
@@ -57,7 +63,8 @@ enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, siz
 	}
 	mutex_lock(&e->mutex);
 	while (e->result == ERRAND_RUNNING &&
-	       (cond_wait_ms(&e->done, &e->mutex, wait_ms) || wait_ms == ERRAND_FOREVER))
+	       (cond_wait_ms(&e->done, &e->mutex, wait_ms) || wait_ms == ERRAND_FOREVER ||
+		(cancel && !cancel->wanted(cancel->arg))))
 		;
 	result = e->result;
 	e->has_caller_left = result == ERRAND_RUNNING;

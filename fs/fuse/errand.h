@@ -6,6 +6,8 @@
 #ifndef VS_FS_ERRAND_H
 #define VS_FS_ERRAND_H
 
+#include "engine/base/callback.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,5 +19,8 @@ enum errand_result { ERRAND_FALSE, ERRAND_TRUE, ERRAND_RUNNING, ERRAND_NOT_RUN }
 /* Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result. */
 enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, size_t len,
 			      uint32_t wait_ms);
+/* The same, but wait again and again until `cancel` is wanted, unless that is NULL. */
+enum errand_result errand_run_until(bool (*run)(const void *arg), const void *arg, size_t len,
+				    uint32_t wait_ms, const struct vs_cancel *cancel);
 
 #endif

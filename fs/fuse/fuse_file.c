@@ -207,7 +207,7 @@ void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (fuse_handle_of(fi)->locks)
 		(void)!lock_reclaim(fuse_fs_of(req)); /* it may not know of a loss yet */
 	refuse_unlocked_stores(fuse_fs_of(req), fuse_handle_of(fi));
-	mapping_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi));
+	mapping_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi), proc_maps_read_only);
 	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
 	fuse_reply_err(req, 0);
 }

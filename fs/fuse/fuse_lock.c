@@ -133,12 +133,18 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 	return finish(g, w);
 }
 
+static struct span pages_of(const struct waiting_lock *w)
+{
+	return (struct span){(uint64_t)w->off, (uint64_t)w->off + w->size};
+}
+
 static bool try_fault(struct fuse_glue *g, struct waiting_lock *w, bool last)
 {
 	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP, w->asked_ms != 0);
 
 	if (err == VS_ERR_BUSY && !last)
 		return false;
+	mapping_note_wait(g->fs, w->handle, pages_of(w), false);
 	if (!err)
 		return finish(g, w);
 	fuse_reply_err(w->req, EIO);
@@ -297,6 +303,8 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 	struct waiting_lock *w = malloc(sizeof *w), **end;
 
 	if (!w) {
+		if (what->size)
+			mapping_note_wait(fuse_fs_of(req), what->handle, pages_of(what), false);
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
@@ -313,10 +321,14 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
 {
-	put_aside(req, &(struct waiting_lock){.handle = h,
-					      .size = size,
-					      .off = off,
-					      .until_ms = fuse_glue_of(req)->timeout_ms});
+	const struct fuse_glue *g = fuse_glue_of(req);
+	const struct waiting_lock w = {.handle = h,
+				       .size = size,
+				       .off = off,
+				       .until_ms = g->timeout_ms};
+
+	mapping_note_wait(g->fs, h, pages_of(&w), true);
+	put_aside(req, &w);
 }
 
 void fuse_locks_answer_fault(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
@@ -337,7 +349,10 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 
 	/* The files of a snapshot have no writers, so a read lock never conflicts. */
 	if (snapdir_owns(ino)) {
-		fuse_reply_err(req, want->write ? EROFS : 0);
+		if (want->write)
+			fuse_reply_err(req, EROFS);
+		else if (!finish(g, &w))
+			put_aside(req, &w);
 		return;
 	}
 	/*

@@ -84,7 +84,7 @@ static bool begin_wait(struct fuse_glue *g)
 	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
 }
 
-/* Raise the size unless that is 0; else drop a range of pages. */
+/* As struct page_change. */
 struct page_errand {
 	struct fuse_glue *glue;
 	fuse_ino_t node;
@@ -99,23 +99,36 @@ static bool change_pages(const void *arg)
 
 	if (e->size)
 		store_last_byte(e->glue, e->node, e->size, e->last_byte);
-	else
+	if (!e->size || e->len)
 		(void)fuse_lowlevel_notify_inval_inode(e->glue->se, e->node, e->off, e->len);
 	atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return true;
 }
 
-/* Wait only briefly, because the caller's own request may keep a page locked. */
-static bool change_pages_soon(const struct page_errand *e)
+static bool change_pages_until(const struct page_errand *e, const struct vs_cancel *cancel)
 {
 	const enum errand_result result =
 		atomic_fetch_add(&e->glue->drop_threads, 1) < DROP_THREADS_MAX
-			? errand_run(change_pages, e, sizeof *e, SOON_MS)
+			? errand_run_until(change_pages, e, sizeof *e, SOON_MS, cancel)
 			: ERRAND_NOT_RUN;
 
 	if (result == ERRAND_NOT_RUN)
 		atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return result == ERRAND_TRUE;
+}
+
+/* Wait only briefly, because the caller's own request may keep a page locked. */
+static bool change_pages_soon(const struct page_errand *e)
+{
+	return change_pages_until(e, NULL);
+}
+
+static bool change(void *arg, const struct page_change *c, const struct vs_cancel *cancel)
+{
+	return change_pages_until(&(struct page_errand){arg, fuse_node_of(arg, c->id, c->view),
+							(off_t)c->off, (off_t)c->len, c->size,
+							c->last_byte},
+				  cancel);
 }
 
 /* A store sets the size before it locks its page.  A short READ lowers the size by itself. */
@@ -210,6 +223,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .view = drop_view,
 						   .size = raise_size,
 						   .pages = drop_pages,
+						   .change = change,
 						   .moved = follow,
 						   .prune = prune,
 						   .is_busy = is_busy,

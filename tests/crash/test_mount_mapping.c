@@ -306,6 +306,96 @@ static void mapping_refreshes_other_mappings(void)
 	}
 }
 
+static void lock_and_unlock(const char *path)
+{
+	const int fd = file_open(path, O_RDONLY | O_CREAT);
+
+	assert_ok(flock(fd, LOCK_EX | LOCK_NB));
+	assert_ok(close(fd));
+}
+
+/* A short READ has lowered the kernel's size. */
+static void lock_shows_growth_after_a_cut(void)
+{
+	char *p;
+
+	file_put("A/f", "0");
+	assert_ok(truncate("A/f", 3 * PAGE));
+	p = file_map(file_open("A/f", O_RDONLY), 3 * PAGE, PROT_READ);
+	assert_int_equal(p[0], '0');
+	assert_ok(truncate("B/f", 1));
+	lock_and_unlock("A/lock");
+	assert_int_equal(*(volatile char *)p, '0');
+	overwrite_and_extend("B/f");
+	lock_and_unlock("A/lock");
+	assert_mapping_is_current(p);
+	assert_ok(munmap(p, 3 * PAGE));
+}
+
+enum { FAR = 32 << 20 }; /* beyond any read-ahead */
+
+static void store_after_reading(const char *path)
+{
+	char *p = file_map(file_open(path, O_RDWR), PAGE, PROT_READ | PROT_WRITE);
+	const volatile char *far = file_map(file_open(path, O_RDONLY), FAR, PROT_READ) + FAR - 1;
+
+	assert_int_equal(*far, 0);
+	file_put("cached", "");
+	wait_until(!access("mapped", F_OK));
+	p[0]++;
+	assert_int_equal(*far, '!');
+	assert_ok(msync(p, PAGE, MS_SYNC));
+}
+
+/* The other mount may be waiting for this lock's holder before it unmaps the file. */
+static void lock_passes_a_waiting_fault(void)
+{
+	pid_t waiter;
+	char *p;
+	int fd;
+
+	file_put("A/f", "0");
+	assert_ok(truncate("A/f", FAR));
+	waiter = spawn(store_after_reading, "B/f");
+	wait_until(!access("cached", F_OK));
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, FAR, PROT_READ | PROT_WRITE);
+	p[0]++;
+	file_put("mapped", "");
+	testfs_sleep_ms(500); /* so that the fault is likely to wait */
+	p[FAR - 1] = '!';
+	assert_ok(msync(p, FAR, MS_SYNC));
+	lock_and_unlock("B/lock");
+	assert_ok(munmap(p, FAR));
+	assert_ok(close(fd));
+	assert_int_equal(join(waiter), 0);
+	assert_int_equal(*file_text("C/f"), '2');
+}
+
+/* As a writer of LMDB, whose page a reader has brought in.  That reader ends first. */
+static void locked_mapping_outlives_another(void)
+{
+	int first, second;
+	char *p, *q;
+
+	file_put("A/f", "0");
+	first = file_open("A/f", O_RDWR);
+	second = file_open("A/f", O_RDWR);
+	assert_ok(lock_byte(second, F_OFD_SETLK, F_RDLCK, 0));
+	q = file_map(second, PAGE, PROT_READ | PROT_WRITE);
+	p = file_map(first, PAGE, PROT_READ | PROT_WRITE);
+	(*(volatile char *)p)++;
+	(*(volatile char *)q)++;
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(first));
+	wait_until(metric(0, mounts.clients ? "mount_open_files" : "open_files") == 1);
+	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(munmap(q, PAGE));
+	assert_ok(close(second));
+	wait_until(!truncate("B/f", 1));
+	assert_file("C/f", "2");
+}
+
 /* Overwriting is not a change in place: a mapping is part-way, and keeps its version. */
 static void lock_leaves_a_replaced_mapping(void)
 {
@@ -432,8 +522,11 @@ int main(void)
 		MOUNTCASE(lock_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(awaited_lock_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(mapping_refreshes_other_mappings, 3, "commit=3600"),
+		MOUNTCASE(lock_shows_growth_after_a_cut, 3, "commit=3600"),
+		MOUNTCASE(locked_mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(lock_leaves_a_replaced_mapping, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
+		MOUNTCASE(lock_passes_a_waiting_fault, 3, "commit=3600,timeout=10"),
 		MOUNTCASE(fault_passes_a_writer_that_waits_for_it, 3, "commit=3600,timeout=10"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),

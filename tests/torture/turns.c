@@ -226,6 +226,16 @@ static void outdate(struct play *p, ino_t file, int writer, bool replaces)
 	}
 }
 
+/* Difference D7: whether the daemon cannot tell that this descriptor is not mapped. */
+static bool may_inherit(struct play *p, int n)
+{
+	const struct handle *h = handle_at(p, n);
+
+	return h->range_locked && h->beside_store && (h->flags & O_RDWR) &&
+	       ((p->rig->settings & (SET_PIDNS | SET_NOPTRACE)) ||
+		maps_writable(p, n / SLOTS, h->file));
+}
+
 static void record(struct play *p, const struct step *s, struct handle *h, const struct use *u)
 {
 	int a = s->action;
@@ -273,6 +283,7 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 
 		if (h->file && writer->file == h->file && mount_of(n) == u->mount)
 			h->beside_store = writer->beside_store |= h->stored || h->beside_store;
+		writer->read_ahead |= may_inherit(p, n);
 		if (writer->replacing || writer->to)
 			outdate(p, writer->file, mount_of(n),
 				writer->replacing && (writer->flags & O_TRUNC));
