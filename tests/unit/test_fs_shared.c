@@ -684,7 +684,8 @@ static void a_step_without_its_receipt_is_not_repeated(void **state)
 {
 	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "log");
 	const uint64_t receipt = receipt_take(w.fs, id);
-	const struct ledger_entry under_way = {.redo = {id, attr_of(&w, id).change, receipt}};
+	const struct ledger_entry under_way = {
+		.redo = {.id = id, .proposed = attr_of(&w, id).change, .receipt = receipt}};
 	struct ledger_entry log = under_way;
 	uint64_t own_change = UINT64_MAX;
 
