@@ -397,6 +397,9 @@ static bool has_lock(struct fs *fs, const struct inode *i,
 /* Programs that use the file as shared memory, as SQLite and LMDB do, each hold a range of it. */
 static bool may_yield(struct fs *fs, const struct inode *i)
 {
+	/* Without the lock, a fault may be waiting for another mount, and a drop for its page. */
+	if (!handles_use(i, USAGE_MAP))
+		return false;
 	for (const struct mappable *m = i->mappable; m; m = m->next) {
 		vs_assert(!m->storing || m->written_back);
 		if (m->storing || (m->written_back && has_lock(fs, i, is_own_range)))

@@ -8,6 +8,7 @@
 #include "fs/coherence/alias.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
@@ -679,6 +680,36 @@ static void a_lock_tells_a_writer_the_size(void **state)
 	vfs_release(w.fs, h);
 }
 
+static bool count_drop(void *drops, uint64_t id, uint32_t view, uint64_t off, uint64_t len,
+		       bool soon)
+{
+	(void)id, (void)view, (void)off, (void)len, (void)soon;
+	++*(uint32_t *)drops;
+	return true;
+}
+
+/* A fault may be waiting for the next holder by then, and its page would hold up all requests. */
+static void a_late_request_to_give_way_drops_no_pages(void **state)
+{
+	struct vfs_handle *h =
+		open_id(&w, make_file(&w, OBJECT_ROOT, "f", "0"), VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	uint32_t drops = 0;
+
+	(void)state;
+	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	vfs_set_notify(w.fs, &(struct vfs_notify){.pages = count_drop, .arg = &drops});
+	for (int request = 0; request < 2; request++) {
+		inode_claim(&w.fs->table, h->inode);
+		mapping_yield(w.fs, h->inode, false);
+		inode_unclaim(&w.fs->table, h->inode);
+		assert_int_equal(h->usage, USAGE_NONE);
+		assert_int_equal(drops, 1);
+	}
+	vfs_set_notify(w.fs, NULL);
+	vfs_release(w.fs, h);
+}
+
 /* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
 static void a_step_without_its_receipt_is_not_repeated(void **state)
 {
@@ -721,6 +752,7 @@ int main(void)
 		T(a_reader_of_a_replaced_version_keeps_only_its_pages),
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
+		T(a_late_request_to_give_way_drops_no_pages),
 		T(recovery_meets_late_write),
 		T(a_step_without_its_receipt_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
