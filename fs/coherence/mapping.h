@@ -17,8 +17,7 @@
 /* h is mapped, or executed.  Otherwise as usage_lock. */
 enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage,
 				      bool is_overdue);
-/* A READ of these pages begins or ceases to wait for that.  It reads their bytes only afterwards.
- */
+/* A READ of these pages begins or ceases to wait for that, before it reads any byte. */
 void mapping_note_wait(struct fs *fs, const struct vfs_handle *h, struct span pages, bool waits);
 /* The first such pages of a view of a claimed inode that end behind off.  All zeros: none. */
 struct span mapping_next_awaited(const struct inode *i, uint32_t view, uint64_t off);
