@@ -517,6 +517,15 @@ def evicted_files_keep_their_writes():
             assert get(name) == BIG.ljust(at, b"\0")[:at] + b"new" + BIG[at + 3:], name
 
 
+def is_serving():
+    try:
+        os.statvfs(MOUNT)
+    except OSError as e:
+        assert e.errno == errno.EIO, e
+        return False
+    return True
+
+
 def a_waiting_lock_outlasts_a_slow_resume():
     """The bucket holds up the next worker for timeout=, after which new calls fail."""
     for name in "evicted", "also evicted", "lock":
@@ -531,7 +540,8 @@ def a_waiting_lock_outlasts_a_slow_resume():
     with bucket_down():
         pid = status()["pid"]
         os.kill(pid, signal.SIGKILL)
-        until(lambda: status().get("pid", pid) != pid)
+        until(lambda: status().get("pid", pid) != pid)  # a worker answers that while it resumes
+        until(is_serving)
     os.close(holder)
     assert waiter.get(120)
     for fd in writers:
