@@ -4,6 +4,7 @@
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/restart.h"
 #include "fs/coherence/view_int.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
@@ -100,6 +101,10 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;
+	/* The ledger does not say whether the locks that are held came after an overwrite. */
+	inode_claim(&fs->table, h->inode);
+	restart_note_pinned(fs, h->inode);
+	inode_unclaim(&fs->table, h->inode);
 }
 
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)
@@ -165,6 +170,7 @@ enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
 	if (a.holder->state == HOLDER_HELD) {
 		i->locked = true;
 		i->lock_epoch = a.epoch;
+		restart_note_lock(fs, a.holder->pid, a.holder->pid);
 	}
 	return VS_OK;
 }

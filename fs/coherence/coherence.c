@@ -93,7 +93,6 @@ static void observe(void *arg, const struct txn_effect *e)
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
 		i->foreign_changes++;
 		fs->coherence->foreign_changes++;
-		i->lock_grants = fs->coherence->lock_grants;
 		inode_put(&fs->table, i);
 	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
 		orphan_found(fs, e->object, e->file);

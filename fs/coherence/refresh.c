@@ -2,6 +2,7 @@
 
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/restart.h"
 #include "fs/coherence/view_int.h"
 
 #define POLL_MS 1u
@@ -145,6 +146,8 @@ static void refresh_file(struct fs *fs, struct inode *i)
 	const enum vs_err err = draft_stat(fs, i, &(struct vfs_attr){0});
 	const bool is_known = !err || err == VS_ERR_NOENT;
 
+	if (!err)
+		restart_note_pinned(fs, i);
 	for (uint32_t n = 0; (n = next_view(i, n)) != UINT32_MAX; n++)
 		(is_known ? refresh_view : drop_pages)(fs, i, n);
 	if (is_known)

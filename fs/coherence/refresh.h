@@ -7,7 +7,7 @@
  *   V23  Before a lock is granted, or a fault begins a mapping or takes it back from another mount,
  *        each open file that another mount has changed loses its pages and gets its new size.
  *
- * A pinned view keeps its version (view.h).  A mapping that shares its file (mapping_yield) takes
+ * A pinned view follows later (restart.h).  A mapping that shares its file (mapping_yield) takes
  * nothing back, so its faults refresh nothing.
  *
  * Thread rule: thread-safe; no claim is held.

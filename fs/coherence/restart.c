@@ -72,16 +72,67 @@ bool restart_is_possible(struct fs *fs, struct vfs_handle *h)
 	       !draft_stat_id(fs, h->inode->id, &a) && can_follow(h->view, &a);
 }
 
-/* A reader that makes no request is taken to have finished, unless its last READ ended early. */
-static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h)
+/* Whether the thread has got lock number `first` of this mount, or a later one.  0: none. */
+static bool has_locked(struct coherence *co, uint32_t thread, uint64_t first)
 {
-	const struct view *v = h->view;
-	const uint64_t size = view_pinned_size(fs, h->inode, v);
+	struct locker l;
 
-	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
-		if (o->view == v && !o->starts && o->next_off && o->next_off < size)
+	mutex_lock(&co->mutex);
+	l = co->locker[thread % LOCKERS];
+	mutex_unlock(&co->mutex);
+	return first && l.thread == thread && l.grant >= first;
+}
+
+/* A reader that makes no request is taken to have finished, unless its last READ ended early. */
+static bool has_more_to_fill(const struct vfs_handle *h, uint64_t size)
+{
+	return h->next_off && h->next_off < size;
+}
+
+/* Read-ahead reaches the end before its reader does.  One that locks moves at its next lock. */
+static bool goes_before_locker(struct coherence *co, const struct vfs_handle *h, uint64_t size)
+{
+	const uint64_t end = h->pinned_read.end;
+
+	if (h->opener && has_locked(co, h->opener, h->lock_grants + 1))
+		return false;
+	return end && end != UINT64_MAX ? end < size : h->was_part_way || has_more_to_fill(h, size);
+}
+
+static bool others_are_part_way(struct fs *fs, const struct inode *i, const struct view *v,
+				bool for_lock)
+{
+	const uint64_t size = view_pinned_size(fs, i, v);
+
+	for (const struct vfs_handle *o = i->handles; o; o = o->next)
+		if (o->view == v && !o->starts &&
+		    (for_lock ? goes_before_locker(fs->coherence, o, size)
+			      : has_more_to_fill(o, size)))
 			return true;
 	return false;
+}
+
+/*
+ * What the locks since the overwrite mean for a request of that thread (V24).  h: its handle, or
+ * NULL if that is unknown.  Any process can act for the holder of a lock, so at the start of the
+ * file the locks of others count too.
+ */
+static enum restart after_lock(struct fs *fs, struct inode *i, const struct view *v,
+			       struct vfs_handle *h, uint32_t thread, bool at_start)
+{
+	struct coherence *co = fs->coherence;
+	const bool is_own = has_locked(co, thread, v->first_grant) ||
+			    (h && at_start && has_locked(co, h->opener, v->first_grant));
+
+	if (!is_own &&
+	    !(at_start && v->readers == 1 && v->first_grant && co->lock_grants >= v->first_grant))
+		return RESTART_KEEP;
+	/* All unknown callers are thread 0, so theirs may have been another program's lock. */
+	if (h && is_own && thread)
+		h->starts++;
+	if (!others_are_part_way(fs, i, v, true))
+		return RESTART_FOLLOW;
+	return is_own && (h ? h->starts : thread) ? RESTART_REFUSE : RESTART_KEEP;
 }
 
 /* A pinned view in which that thread has opened the file, or NULL. */
@@ -96,15 +147,11 @@ static struct view *find_opened_by(struct fs *fs, struct inode *i, uint32_t thre
 	return NULL;
 }
 
-void restart_note_lock(struct fs *fs, struct inode *i, uint32_t thread)
+void restart_lock_file(struct fs *fs, struct inode *i, uint32_t thread)
 {
-	struct coherence *co = fs->coherence;
 	struct vfs_attr a;
 	struct view *v;
 
-	mutex_lock(&co->mutex);
-	co->locker[thread % LOCKERS] = (struct locker){thread, ++co->lock_grants};
-	mutex_unlock(&co->mutex);
 	inode_claim(&fs->table, i);
 	for (uint32_t n = i->opens; n && (v = find_opened_by(fs, i, thread, &a)); n--) {
 		follow(fs, i, v, &a);
@@ -113,22 +160,15 @@ void restart_note_lock(struct fs *fs, struct inode *i, uint32_t thread)
 	inode_unclaim(&fs->table, i);
 }
 
-/* The number of the latest grant to that thread, if that is known and came after h's open; or 0. */
-static uint64_t own_grant(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
+void restart_note_lock(struct fs *fs, uint32_t thread, uint32_t opener)
 {
-	struct locker l;
+	struct coherence *co = fs->coherence;
 
 	mutex_lock(&co->mutex);
-	l = co->locker[thread % LOCKERS];
+	co->lock_grants++;
+	co->locker[opener % LOCKERS] = (struct locker){opener, co->lock_grants};
+	co->locker[thread % LOCKERS] = (struct locker){thread, co->lock_grants};
 	mutex_unlock(&co->mutex);
-	return thread && l.thread == thread && l.grant > h->lock_grants ? l.grant : 0;
-}
-
-/* Any process can act for a lock's holder.  But another reader of the view may be part-way. */
-static bool has_locked_since_open(struct coherence *co, const struct vfs_handle *h, uint32_t thread)
-{
-	return h->view->readers == 1 ? co->lock_grants > h->lock_grants
-				     : own_grant(co, h, thread) != 0;
 }
 
 /* Also notes the read. */
@@ -142,34 +182,72 @@ static bool starts_again(struct coherence *co, struct vfs_handle *h, uint32_t th
 	if (asked)
 		h->view->stat_thread = 0;
 	return !off || (asked && last.end && (off <= last.start || off > last.end)) ||
-	       (off != last.end && own_grant(co, h, thread) > h->inode->lock_grants);
+	       (off != h->next_off && has_locked(co, thread, h->view->first_grant));
 }
 
-bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
+enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off,
+			  uint64_t len)
 {
 	const uint64_t now = fs_now_ms(fs);
+	enum restart result = RESTART_KEEP;
+	struct inode *i = h->inode;
 	struct view *v = h->view;
 	struct vfs_attr a;
 	bool starts, follows;
 
-	inode_claim(&fs->table, h->inode);
+	inode_claim(&fs->table, i);
 	starts = starts_again(fs->coherence, h, thread, off, len);
 	h->starts += starts;
-	if (!starts && off < view_pinned_size(fs, h->inode, v))
+	if (!starts && off < view_pinned_size(fs, i, v))
 		h->empty_reads = 0;
 	if (!v->busy_ms || !h->starts)
 		v->busy_ms = now;
 	/* A first read keeps its version, because the program may have asked for the size. */
 	follows = v->readers == 1 ? h->starts > 1 || h->next_off ||
 					    (h->may_have_read_ms && now >= h->may_have_read_ms)
-				  : h->starts > 1 && now - v->busy_ms >= VIEW_FOLLOW_MS;
-	follows = starts && (follows || has_locked_since_open(fs->coherence, h, thread)) &&
-		  !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
-		  (v->readers == 1 || !others_are_part_way(fs, h));
-	if (follows)
-		follow(fs, h->inode, v, &a);
+				  : h->starts > 1 && now - v->busy_ms >= VIEW_FOLLOW_MS &&
+					    !others_are_part_way(fs, i, v, false);
+	if (!draft_stat(fs, i, &a) && can_follow(v, &a))
+		result = starts && follows ? RESTART_FOLLOW : after_lock(fs, i, v, h, thread, !off);
+	if (result == RESTART_FOLLOW)
+		follow(fs, i, v, &a);
+	inode_unclaim(&fs->table, i);
+	return result;
+}
+
+enum restart restart_first_fault(struct fs *fs, struct vfs_handle *h, uint32_t thread)
+{
+	enum restart result = RESTART_KEEP;
+	struct vfs_attr a;
+
+	inode_claim(&fs->table, h->inode);
+	if (!h->next_off && !h->may_have_read_ms && !draft_stat(fs, h->inode, &a) &&
+	    can_follow(h->view, &a))
+		result = after_lock(fs, h->inode, h->view, h, thread, false);
+	if (result == RESTART_FOLLOW)
+		follow(fs, h->inode, h->view, &a);
 	inode_unclaim(&fs->table, h->inode);
-	return follows;
+	return result;
+}
+
+enum restart restart_seek(struct fs *fs, struct vfs_handle *h, uint32_t thread)
+{
+	enum restart result = RESTART_KEEP;
+	struct inode *i = h->inode;
+	struct vfs_attr a;
+
+	inode_claim(&fs->table, i);
+	if (!draft_stat(fs, i, &a) && can_follow(h->view, &a))
+		result = after_lock(fs, i, h->view, h, thread, false);
+	if (result == RESTART_FOLLOW) {
+		follow(fs, i, h->view, &a);
+		/* A notification would void the lower size, for which the kernel drops the pages.
+		 */
+		if (a.size >= h->view->size)
+			view_refresh(fs, i, h->view);
+	}
+	inode_unclaim(&fs->table, i);
+	return result;
 }
 
 void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off)
@@ -208,7 +286,7 @@ void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 	inode_unclaim(&fs->table, h->inode);
 }
 
-bool restart_first_page(struct fs *fs, struct vfs_handle *h)
+enum restart restart_first_page(struct fs *fs, struct vfs_handle *h)
 {
 	const uint64_t size = view_pinned_size(fs, h->inode, h->view);
 	bool starts = false;
@@ -225,6 +303,8 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
 			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
+	starts |= h->first_page != FIRST_PAGE_UNWATCHED &&
+		  has_locked(fs->coherence, 0, h->view->first_grant);
 	/* The page serves all readers of the view, so their next reads show nothing. */
 	for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
 		if (o->view == h->view && o->first_page == FIRST_PAGE_DROPPED)
@@ -232,7 +312,7 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 	/* Nothing of this version has been read yet. */
 	starts |= !h->next_off && !h->may_have_read_ms && h->view->readers == 1;
 	inode_unclaim(&fs->table, h->inode);
-	return starts && restart_read(fs, h, 0, 0, 0);
+	return starts ? restart_read(fs, h, 0, 0, 0) : RESTART_KEEP;
 }
 
 /* --- fstat --- */
@@ -262,56 +342,62 @@ bool restart_is_pinned(struct fs *fs, uint64_t id, uint32_t number)
 	return matters;
 }
 
-/* A reader that waits at the end with fstat makes no read, so count one for its handle. */
-static void note_waiting(struct inode *i, const struct view *v, uint32_t thread)
+/* The only reader of v, or the only one that this thread has opened.  NULL: there is no such. */
+static struct vfs_handle *find_reader(const struct inode *i, const struct view *v, uint32_t thread)
 {
 	struct vfs_handle *own = NULL;
 	uint32_t count = 0;
 
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (h->view == v && handle_reads_pages(h) && h->opener == thread) {
+		if (h->view == v && handle_reads_pages(h) &&
+		    (v->readers == 1 || h->opener == thread)) {
 			own = h;
 			count++;
 		}
 	}
-	if (count == 1)
-		view_count_read(own);
+	return count == 1 ? own : NULL;
 }
 
-static void note_fstat(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a,
-		       uint64_t off)
+/* Whether an fstat at offset off precedes a new start, or waits at the end of a shorter file. */
+static bool stat_shows_end(struct fs *fs, struct inode *i, struct view *v, struct vfs_handle *h,
+			   uint64_t off, uint64_t new_size)
 {
 	const uint64_t size = view_pinned_size(fs, i, v);
-	struct vfs_handle *h = i->handles;
 
+	/* A reader that waits at the end with fstat makes no read, so count one for its handle. */
+	if (h && v->readers > 1 && off >= size)
+		view_count_read(h);
 	/* The request does not name its handle, so it tells nothing about one of several. */
-	if (v->readers != 1 || (off && off < size)) {
+	if (!h || v->readers != 1 || (off && off < size)) {
 		v->stats = 0;
-		return;
+		return false;
 	}
-	while (h->view != v || !handle_reads_pages(h))
-		h = h->next;
 	if (off)
 		h->max_off = off;
-	if (off ? a->size >= off : h->next_off < size)
-		return;
-	follow(fs, i, v, a);
-	/* The kernel may ignore the new mtime in the reply, and mmap does not ask again. */
-	view_refresh(fs, i, v);
+	return off ? new_size < off : h->next_off >= size;
 }
 
-void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, uint64_t off)
+enum vs_err restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread,
+			 const uint64_t *off)
 {
+	enum restart result = RESTART_KEEP;
 	struct vfs_attr a;
 	struct inode *i;
 	struct view *v = take_pinned(fs, id, number, &i, &a);
+	struct vfs_handle *h = v ? find_reader(i, v, thread) : NULL;
 
-	if (v && v->readers > 1 && off >= view_pinned_size(fs, i, v))
-		note_waiting(i, v, thread);
-	if (v)
-		note_fstat(fs, i, v, &a, off);
+	if (v && off && stat_shows_end(fs, i, v, h, *off, a.size))
+		result = RESTART_FOLLOW;
+	else if (v && (off || !thread || (h && h->opener == thread)))
+		result = after_lock(fs, i, v, h, thread, off && !*off);
+	if (result == RESTART_FOLLOW) {
+		follow(fs, i, v, &a);
+		/* The kernel may ignore the new mtime in the reply, and mmap does not ask again. */
+		view_refresh(fs, i, v);
+	}
 	if (i)
 		inode_give(&fs->table, i);
+	return result == RESTART_REFUSE && off ? VS_ERR_STALE : VS_OK;
 }
 
 /* --- opens --- */
@@ -423,10 +509,30 @@ void restart_replaced(struct fs *fs, struct inode *i)
 	for (uint32_t n = p.count; n--;) {
 		const struct view *v = view_find(i, p.number[n]);
 
-		/* The drop could overtake the reply to a writer's SEEK_END, and so void its size.
+		/* The drop could overtake the reply to a SEEK_END that follows, and void its size.
 		 */
-		if (v->writers && p.now.size < view_pinned_size(fs, i, v))
+		if ((v->writers || v->first_grant) && p.now.size < view_pinned_size(fs, i, v))
 			p.number[n] = p.number[--p.count];
 	}
 	watch(fs, i, &p, 1, true);
+}
+
+void restart_note_pinned(struct fs *fs, struct inode *i)
+{
+	struct pinned p;
+
+	find_pinned(fs, i, &p);
+	for (struct view *v = i->views; v && p.count; v = v->next) {
+		uint64_t size;
+
+		if (!view_shows_older(v, &p.now) || v->first_grant)
+			continue;
+		v->first_grant = fs->coherence->lock_grants + 1;
+		size = view_pinned_size(fs, i, v);
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			if (h->view == v)
+				h->was_part_way = has_more_to_fill(h, size);
+	}
+	for (uint32_t n = 0; n < p.count; n++)
+		view_await_watches(fs, i, p.number[n]);
 }

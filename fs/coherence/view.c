@@ -237,11 +237,8 @@ bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_
 	return !refuses;
 }
 
-/*
- * Let the drops for watching v pass, so that they overtake no later reply.  One that takes longer
- * is waiting for a page, and so has passed.  The claim is released meanwhile.
- */
-static void await_watches(struct fs *fs, struct inode *i, uint32_t number)
+/* One that takes longer is waiting for a page, and so has passed. */
+void view_await_watches(struct fs *fs, struct inode *i, uint32_t number)
 {
 	const struct view *v;
 
@@ -262,7 +259,7 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 	view_bind(fs, v, &a);
 	if (v->version != view_version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
-	await_watches(fs, i, a.view);
+	view_await_watches(fs, i, a.view);
 	v = view_find(i, a.view);
 	if (v)
 		v->version = view_version_of(&a, a.view);

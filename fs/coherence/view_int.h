@@ -29,6 +29,7 @@ struct view {
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
 	uint32_t stats;
 	uint64_t busy_ms;     /* while it is pinned: when a reader was last part-way; or 0 */
+	uint64_t first_grant; /* the number of the first lock since it was pinned; or 0 */
 	uint32_t stat_thread; /* it has asked for the size by name, and not read since; or 0 */
 	bool crashed;  /* it has handles in LOSS_CRASHED, so new ones must not fill its pages */
 	bool nameless; /* lookups return another view */
@@ -50,6 +51,11 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
+/*
+ * Let the drops for watching a view pass, so that they overtake no later reply.  The claim is
+ * released meanwhile.
+ */
+void view_await_watches(struct fs *fs, struct inode *i, uint32_t number);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that raises the size of view a->view to that in *a.  False: there is none to read. */
@@ -76,7 +82,7 @@ static inline void view_bind(const struct fs *fs, struct view *v, const struct v
 			     ? a->content
 			     : 0;
 	v->probing = false;
-	v->probe_ms = v->busy_ms = v->checked_ms = 0;
+	v->probe_ms = v->busy_ms = v->checked_ms = v->first_grant = 0;
 	v->nameless = false;
 }
 

@@ -332,7 +332,7 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	if (fills && fuse_restart_splice(req, h, (uint64_t)off, size))
 		err = VS_ERR_STALE;
 	if (!fills && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_WRITE)) == VFS_OPEN_DIRECT)
-		fuse_restart_uncached(req, h, (uint64_t)off, size);
+		err = fuse_restart_uncached(req, h, (uint64_t)off, size);
 	merge_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
@@ -553,10 +553,10 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	const bool may_wait = g->writes++ >= WRITES_IN_PLACE && replica_has_tier(g->fs->replica) &&
 			      off_in % OBJECT_BLOCK != off_out % OBJECT_BLOCK;
 	uint64_t copied = 0;
-	enum vs_err err = VS_ERR_INVAL;
+	enum vs_err err = snapdir_owns(ino_in) ? VS_OK
+					       : fuse_restart_uncached(req, fuse_handle_of(fi_in),
+								       (uint64_t)off_in, len);
 
-	if (!snapdir_owns(ino_in))
-		fuse_restart_uncached(req, fuse_handle_of(fi_in), (uint64_t)off_in, len);
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;
@@ -565,7 +565,9 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	if (may_wait || (((size_t)off_out | len) % (size_t)getpagesize() &&
 			 mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out))))
 		err = VS_ERR_NOTSUP;
-	else if (!flags && off_in >= 0 && off_out >= 0)
+	else if (flags || off_in < 0 || off_out < 0)
+		err = VS_ERR_INVAL;
+	else if (!err)
 		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,
 			       fuse_handle_of(fi_out), (uint64_t)off_out, len, &copied);
 	g->writes--;

@@ -62,12 +62,19 @@ static uint64_t stored_size(struct fs *fs, uint64_t id)
 	return record_get(fs, id, &raw, &o) ? 0 : o.size;
 }
 
+static uint32_t thread_of(const struct waiting_lock *w)
+{
+	return (uint32_t)fuse_req_ctx(w->req)->pid;
+}
+
 static void reply_granted(const struct waiting_lock *w)
 {
 	if (w->size) {
 		w->handle->needs_refresh = false;
 		fuse_answer_read(w->req, w->handle, w->size, w->off, true);
 	} else {
+		restart_note_lock(fuse_fs_of(w->req), thread_of(w),
+				  w->handle ? w->handle->opener : thread_of(w));
 		fuse_reply_err(w->req, 0);
 	}
 }
@@ -129,7 +136,7 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 		handover_collect_stores(g->fs, w->ino);
 	(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 	view_locked(g->fs, h);
-	restart_note_lock(g->fs, h->inode, (uint32_t)fuse_req_ctx(w->req)->pid);
+	restart_lock_file(g->fs, h->inode, thread_of(w));
 	return finish(g, w);
 }
 

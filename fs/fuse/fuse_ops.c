@@ -263,11 +263,12 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 										: VIEW_READ;
 	if (request == VIEW_READ) {
 		view_count_read(fuse_handle_of(fi));
-		fuse_restart_read(req, fuse_handle_of(fi));
+		if (!err)
+			err = fuse_restart_read(req, fuse_handle_of(fi));
 		if (!err && is_scan(req, fuse_handle_of(fi), a))
 			request = VIEW_SCAN;
 	} else if (!fi && !err && S_ISREG(a->mode)) {
-		fuse_restart_stat(req, ino);
+		err = fuse_restart_stat(req, ino);
 	}
 	if (fi && fuse_reads_are_watched(fuse_glue_of(req), fuse_handle_of(fi)) &&
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))

@@ -161,12 +161,13 @@ void fuse_note_found(fuse_req_t req, const struct vfs_attr *a);
 enum vs_err VS_MUST_USE fuse_find_origin(fuse_req_t req, uint64_t id, bool writes, bool *by_name);
 /*
  * Call before serving: GETATTR without a handle, and with a read-only one; a copy or a READ that
- * bypasses the pages; a READ of pages.
+ * bypasses the pages; a READ of pages.  VS_ERR_STALE: see V24.
  */
-void fuse_restart_stat(fuse_req_t req, uint64_t id);
-void fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
-void fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
-/* True: fail this READ.  A notification may have overtaken it, so it cannot lower the size. */
+enum vs_err VS_MUST_USE fuse_restart_stat(fuse_req_t req, uint64_t id);
+enum vs_err VS_MUST_USE fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
+enum vs_err VS_MUST_USE fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off,
+					      uint64_t len);
+/* True: fail this READ, for V24 or because a notification keeps it from lowering the size. */
 bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
 
 /* fuse_file.c: open files. */

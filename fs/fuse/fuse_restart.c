@@ -79,14 +79,15 @@ enum vs_err fuse_find_origin(fuse_req_t req, uint64_t id, bool writes, bool *by_
 	return VS_ERR_STALE;
 }
 
-void fuse_restart_stat(fuse_req_t req, uint64_t id)
+enum vs_err fuse_restart_stat(fuse_req_t req, uint64_t id)
 {
 	const struct rawreq *raw = fuse_ops_request();
 	uint64_t off;
 
-	if (restart_is_pinned(fuse_fs_of(req), id, raw->view) &&
-	    proc_is_in_fstat(raw->caller, &off))
-		restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, off);
+	if (!restart_is_pinned(fuse_fs_of(req), id, raw->view))
+		return VS_OK;
+	return restart_stat(fuse_fs_of(req), id, raw->view, raw->caller,
+			    proc_is_in_fstat(raw->caller, &off) ? &off : NULL);
 }
 
 static bool takes_long(void *since_ns)
@@ -103,51 +104,71 @@ static void catch_up(struct fs *fs)
 		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){takes_long, &since_ns});
 }
 
-void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
+static enum vs_err VS_MUST_USE error_of(enum restart result)
+{
+	return result == RESTART_REFUSE ? VS_ERR_STALE : VS_OK;
+}
+
+enum vs_err fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
 {
 	const uint32_t caller = fuse_ops_request()->caller;
 	struct fs *fs = fuse_fs_of(req);
+	enum restart result;
 	uint64_t off, len;
+	bool is_hidden;
 
 	if (restart_may_lag(fs, h) && proc_is_reading(caller, false, &off, &len) && !off)
 		catch_up(fs);
 	if (!restart_is_possible(fs, h))
-		return;
+		return VS_OK;
 	/* Before Linux 6.5 each part of a sendfile gets here, and /proc shows where the call began.
 	 */
-	if (!proc_shows_calls(caller) || proc_is_reading(caller, true, &off, &len))
-		restart_watch_read(fs, h);
-	else if (proc_is_reading(caller, false, &off, &len) &&
-		 restart_read(fs, h, caller, off, len))
-		view_locked(fs, h);
+	is_hidden = !proc_shows_calls(caller) || proc_is_reading(caller, true, &off, &len);
+	if (!is_hidden && proc_is_reading(caller, false, &off, &len)) {
+		result = restart_read(fs, h, caller, off, len);
+		if (result == RESTART_FOLLOW)
+			view_locked(fs, h);
+	} else {
+		result = restart_seek(fs, h, caller);
+		if (result == RESTART_KEEP && is_hidden)
+			restart_watch_read(fs, h);
+	}
+	return error_of(result);
 }
 
-void fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+enum vs_err fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
 	struct fs *fs = fuse_fs_of(req);
+	enum restart result;
 
 	if (!off && restart_may_lag(fs, h))
 		catch_up(fs);
 	if (!restart_is_possible(fs, h))
-		return;
-	if (restart_read(fs, h, fuse_ops_request()->caller, off, len))
+		return VS_OK;
+	result = restart_read(fs, h, fuse_ops_request()->caller, off, len);
+	if (result == RESTART_FOLLOW)
 		view_locked(fs, h);
-	else
+	else if (result == RESTART_KEEP)
 		restart_poll(fs, h, off);
+	return error_of(result);
 }
 
 /* For a READ of the pages from page_off on. */
-static bool restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
+static enum restart restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
 {
 	const uint32_t caller = fuse_ops_request()->caller;
+	enum restart result;
 	uint64_t off, len;
 
 	if (!restart_is_possible(fs, h))
-		return false;
+		return RESTART_KEEP;
+	result = restart_first_fault(fs, h, caller);
+	if (result != RESTART_KEEP)
+		return result;
 	if (!proc_shows_calls(caller))
-		return !page_off && restart_first_page(fs, h);
+		return page_off ? RESTART_KEEP : restart_first_page(fs, h);
 	if (!proc_is_reading(caller, true, &off, &len))
-		return false;
+		return RESTART_KEEP;
 	/* A call from offset 0 that asks for a later page may have sent the first one already. */
 	return restart_read(fs, h, caller, !off && page_off ? 1 : off, len);
 }
@@ -155,12 +176,13 @@ static bool restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
 bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
 	struct fs *fs = fuse_fs_of(req);
+	const enum restart result = restarts(fs, h, off);
 	uint8_t last_byte = 0;
 	struct vfs_attr a;
 	size_t got;
 
-	if (!restarts(fs, h, off) || vfs_getattr(fs, vfs_handle_id(h), &a))
-		return false;
+	if (result != RESTART_FOLLOW || vfs_getattr(fs, vfs_handle_id(h), &a))
+		return result == RESTART_REFUSE;
 	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
 		a.size = 0;
 	kernel_change_version(fuse_glue_of(req),

@@ -91,7 +91,6 @@ struct inode {
 	struct local_pages pages;
 	struct lock_cache *lock_cache;      /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;   /* of its record, by other nodes */
-	_Atomic uint64_t lock_grants;       /* of the mount, at the last of those */
 	_Atomic uint32_t refreshed_changes; /* coherence_foreign_changes that its mappings show */
 	_Atomic uint32_t held_faults;       /* that wait in refresh_files */
 	_Atomic uint32_t readable_handles;  /* [claim] to change; those of its views */
@@ -133,6 +132,7 @@ struct vfs_handle {
 	uint32_t starts;            /* [claim] how often it began again since its view was pinned */
 	uint32_t first_page_reads;  /* [claim] since then, by a caller whose offset is unknown */
 	uint8_t first_page;         /* [claim] enum first_page (restart.c) */
+	bool was_part_way;          /* [claim] at the first lock since then */
 	struct span pinned_read;    /* [claim] its last read since then */
 	_Atomic uint64_t scan_end;  /* view_scans */
 	_Atomic bool locks;         /* a lock was requested through it */

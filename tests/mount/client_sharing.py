@@ -1,4 +1,5 @@
 """Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID CASE]."""
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -15,6 +16,7 @@ A, B = sys.argv[1:3]
 KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
 libc.mmap.restype = ctypes.c_void_p
+SEES_CALLERS = "unseen" not in A
 SLOWNESS = 10 if os.environ.get("VS_GUEST") else 1
 
 
@@ -358,6 +360,107 @@ def a_lock_before_the_overwrite_spares_a_reader(a, b):
     assert os.read(fd, 100000) == b"o" * 90000
 
 
+@contextlib.contextmanager
+def lock_file(path):
+    with open(path + ".lock", "a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def a_lock_file_gives_the_size_with_the_bytes(a, b):
+    for size_of in lambda fd: os.fstat(fd).st_size, lambda fd: os.lseek(fd, 0, os.SEEK_END):
+        put(b, b"o" * 20000)
+        fd = os.open(a, os.O_RDONLY)
+        for data in b"longer" * 5000, b"shorter" * 1000, b"short", b"long" * 9000:
+            with lock_file(b):
+                put(b, data)
+            with lock_file(a):
+                assert (size := size_of(fd)) == len(data), (size, data[:7])
+                assert os.pread(fd, 99999, 0) == data, data[:7]
+        os.close(fd)
+
+
+def a_lock_file_moves_a_new_mapping(a, b):
+    put(b, b"o" * 20000)
+    fd = os.open(a, os.O_RDONLY)
+    put(b, b"n" * 30000)
+    with lock_file(a):
+        pages = libc.mmap(None, ctypes.c_size_t(30000), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        assert ctypes.string_at(pages + 9000, 21000) == b"n" * 21000
+    for data in b"e" * 50000, b"w" * 9000:
+        put(b, data)
+        with lock_file(a), mmap.mmap(fd, 0, prot=mmap.PROT_READ) as pages:
+            assert pages[:] == data
+
+
+def workers_under_a_lock_file_each_read_a_header(a, b):
+    def work(path):
+        fd = os.open(path, os.O_RDONLY)
+        for _ in range(10):
+            with lock_file(path):
+                try:
+                    header = os.pread(fd, 8, 6)
+                except OSError as error:
+                    # Nothing shows that the other worker locks too.
+                    assert error.errno == errno.ESTALE and not SEES_CALLERS
+                    header = get(path)[6:14]
+                put(path, b"count %08d" % (int(header) + 1) + bytes(1 << 20))
+
+    put(b, b"count %08d" % 0 + bytes(1 << 20))
+    assert list(map(join, [spawn(work, path) for path in (a, a, b, b)])) == [0] * 4
+    assert int(get(a)[6:14]) == 40, get(a)[:14]
+
+
+def a_reader_that_locks_gets_no_old_version(a, b):
+    """Both share a kernel inode, so the one that is part-way goes first."""
+    def read_in_two_parts():
+        with open(a, "rb", buffering=0) as file:
+            data = file.read(100000)
+            stage[0] = 1
+            wait_until(lambda: stage[0] == 2)
+            assert data + file.readall() == b"o" * size
+
+    stage, size = mmap.mmap(-1, 1), 16 << 20
+    put(b, b"o" * size)
+    reader = spawn(read_in_two_parts)
+    wait_until(lambda: stage[0] == 1)
+    fd = os.open(a, os.O_RDONLY)
+    put(b, b"n" * size)
+    with lock_file(a):
+        try:
+            result = os.pread(fd, 3, 0)
+        except OSError as error:
+            result = error.errno
+        stage[0] = 2
+        assert join(reader) == 0
+        assert result == errno.ESTALE, result
+        assert os.pread(fd, 3, 0) == b"nnn"
+
+
+def a_lock_of_another_program_spares_readers(a, b):
+    def lock():
+        with lock_file(a):
+            pass
+
+    size = 16 << 20
+    for path in b, b + "2":
+        put(path, b"o" * size)
+    fd = os.open(a, os.O_RDONLY)
+    data = os.read(fd, 100000)
+    with open(a + "2", "rb") as file:
+        pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+    assert pages[9000:9001] == b"o"
+    for path in b, b + "2":
+        put(path, b"n" * size)
+    while len(data) < size:
+        assert join(spawn(lock)) == 0
+        assert os.fstat(fd).st_size == size
+        data += os.read(fd, 5 << 20)
+    assert data == b"o" * size
+    lock()
+    assert pages[9000:] == b"o" * (size - 9000)
+
+
 def an_attribute_spares_an_unnoticed_mapping(a, b):
     for own_change in os.fstat, lambda fd: os.ftruncate(fd, 4000):
         put(b := b + "x", b"o" * 4096)
@@ -671,6 +774,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
-    a_lock_before_the_overwrite_spares_a_reader]
+    a_lock_before_the_overwrite_spares_a_reader, a_lock_file_gives_the_size_with_the_bytes,
+    a_lock_file_moves_a_new_mapping, workers_under_a_lock_file_each_read_a_header,
+    a_reader_that_locks_gets_no_old_version, a_lock_of_another_program_spares_readers]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

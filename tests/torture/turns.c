@@ -337,13 +337,33 @@ static bool ask_for_size(struct play *p, const struct step *s, const struct hand
 	return play_call(p, may_be_kept(p, &fstat_call, h) ? &seek_call : &fstat_call);
 }
 
-/* In the mount's other process, because any process can act for the holder of a lock. */
-static bool lock_another_file(struct play *p, const struct step *s)
+static bool lock_another_file(struct play *p, const struct step *s, int process)
 {
 	const int locks[] = {C_FLOCK, C_OFD_LOCK, A_POSIX_LOCK};
 
-	return play_call(p, &(struct step){A_INCREMENT, (s->process + MOUNTS) % PROCESSES,
-					   .flags = locks[s->random % 3], .path = "/counter"});
+	return play_call(p, &(struct step){A_INCREMENT, process, .flags = locks[s->random % 3],
+					   .path = "/counter"});
+}
+
+/* Difference D3: whether neither h nor another reader on its mount can count as part-way. */
+static bool any_lock_moves(struct play *p, const struct step *s, const struct handle *h)
+{
+	for (int n = 0; n < HANDLES; n++) {
+		const struct handle *other = handle_at(p, n);
+
+		if (other != h && mount_of(n) == s->process % MOUNTS && other->file == h->file &&
+		    other->kept && other->has_read)
+			return false;
+	}
+	return h->kept && h->open && !h->mapped && !(h->has_read && (p->rig->settings & SET_PIDNS));
+}
+
+static void leave_kept_version(struct play *p, const struct step *s, struct handle *h)
+{
+	const struct step ask = {s->random % 2 ? C_FSTAT : C_LSEEK, s->process, s->slot,
+				 .flags = SEEK_END};
+
+	h->kept = !lock_another_file(p, s, s->process) || !play_call(p, &ask);
 }
 
 static void call_in_turn(struct play *p, struct step s)
@@ -359,7 +379,7 @@ static void call_in_turn(struct play *p, struct step s)
 	if (s.action == C_OPEN)
 		release(p, s.process * SLOTS + s.slot, false);
 	u = use_of(p, &s, h);
-	if (step_on_slot(&s) && u.reads && may_be_kept(p, &s, h))
+	if (step_on_slot(&s) && u.reads && may_be_kept(p, &s, h) && !any_lock_moves(p, &s, h))
 		return;
 	take_turn(p, &u);
 	for (int n = 0; n < HANDLES; n++) {
@@ -369,10 +389,13 @@ static void call_in_turn(struct play *p, struct step s)
 		other->disturbed |= s.target || (other->file == u.file && !own_access);
 	}
 
+	if (step_on_slot(&s) && u.reads && h->kept)
+		leave_kept_version(p, &s, h);
 	if (h->behind && h->open && close_to_open(&s, h))
 		h->behind = !ask_for_size(p, &s, h);
-	if (h->behind && s.action == A_LOAD && !h->mapped_writable) /* Difference D2. */
-		h->behind = !lock_another_file(p, &s);
+	/* Difference D2.  In the other process, because any can act for the holder of a lock. */
+	if (h->behind && s.action == A_LOAD && !h->mapped_writable)
+		h->behind = !lock_another_file(p, &s, (s.process + MOUNTS) % PROCESSES);
 	if (h->misplaced && s.action == C_READ) /* Difference D6. */
 		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,
 							    .off = s.off});
