@@ -9,6 +9,7 @@
  * VS_FSX_SECONDS: time for each setup (8).  VS_SEEDS: that many rounds instead.
  * VS_SEED_FIRST: the first.  VS_TRACE=1 prints every operation.
  */
+/* test-suite: long, ci */
 #include "tests/lib/rand.h"
 #include "tests/lib/testcluster.h"
 

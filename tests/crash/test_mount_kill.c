@@ -7,6 +7,7 @@
  * VS_MOUNT_SECONDS: time for all rounds (25).  VS_SEEDS: that many rounds of
  * each way instead.  VS_SEED_FIRST: the seed of the first round.
  */
+/* test-suite: long, ci */
 #include "tests/lib/crowd.h"
 #include "tests/lib/rand.h"
 

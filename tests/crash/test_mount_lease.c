@@ -2,6 +2,7 @@
  * Leases and kernel caches on real mounts, and mounts whose node is stopped or alone.  A busy
  * machine can lose a lease at any time, so what a lease saves is counted in tests/scenario/cost_*.
  */
+/* test-suite: long, ci */
 #include "tests/lib/mountcase.h"
 #include "tests/lib/syscalls.h"
 

@@ -1,4 +1,5 @@
 /* Shared mappings and running programs in a cluster: another node waits or gets an error. */
+/* test-suite: long, ci */
 #include "tests/lib/mountcase.h"
 
 #include <sys/file.h>

@@ -2,6 +2,7 @@
  * Cached pages and mappings beside other writes: a write is kept or refused, never lost (P1, V12).
  * Which requests the daemon gets depends on the kernel; the results do not.
  */
+/* test-suite: long, ci */
 #include "tests/lib/mountcase.h"
 
 #include <sys/file.h>

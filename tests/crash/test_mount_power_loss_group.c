@@ -8,6 +8,7 @@
  * VS_MOUNT_SECONDS: time for all rounds (20).  VS_SEEDS: that many rounds instead.
  * VS_SEED_FIRST: the seed of the first round.
  */
+/* test-suite: long, ci */
 #include "tests/lib/crowd.h"
 #include "tests/lib/power_loss_disk.h"
 #include "tests/lib/rand.h"

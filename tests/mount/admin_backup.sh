@@ -1,6 +1,7 @@
 # veristore-admin backup and restore: the whole tree comes back, with everything
 # that a file system keeps; while programs write, without a daemon, in steps, with
 # damage, interrupted.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 
 # What a tree is, apart from the names of the mount: contents, kinds, modes, owners, times,

@@ -1,6 +1,7 @@
 #!/bin/bash
 # What a kernel uses without a descriptor survives a failover and the changes of other mounts, but a
 # name that it only caches keeps no file.  A mount after a crash ends the session that was left.
+# test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

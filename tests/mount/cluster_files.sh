@@ -1,6 +1,7 @@
 # Three mounts are one file system: a close on one node is seen by an open on
 # another, a name is made by one only, names that move and go do so everywhere,
 # what is open on one node stays readable when another removes it.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

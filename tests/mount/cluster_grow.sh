@@ -1,5 +1,6 @@
 #!/bin/bash
 # One node grows to three, which restart without it and then move to other addresses.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Two of five nodes are damaged at once, and are rebuilt one after the other.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The S3 endpoint of one node: its options, keys, requests (gateway_single.py), and its reports.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 need python3 curl jq setfacl chattr openssl
 

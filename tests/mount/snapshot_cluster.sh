@@ -1,5 +1,6 @@
 #!/bin/bash
 # Named snapshots on three nodes: the feature level, failover, rebuild and a node that joins.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # P7, P8: a daemon that runs out of descriptors keeps its mount, and does not blame the disk.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh

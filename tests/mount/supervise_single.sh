@@ -1,5 +1,6 @@
 #!/bin/bash
 # A supervised single node: open files (V18, V19, V20), upgrades, a crash loop, and each way to end it.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 need python3 jq
 

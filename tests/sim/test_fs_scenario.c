@@ -3,6 +3,7 @@
  * README there has the language.  Runs from the top of the source tree; VS_CASE: a pattern
  * of the files to run.
  */
+/* test-suite: long, ci */
 #include "fs/coherence/lock.h"
 #include "fs/coherence/pending.h"
 #include "fs/coherence/view.h"

@@ -2,6 +2,7 @@
  * test_node_sick: one sick node harms nobody else (P6).  Time is simulated.
  * VS_SEEDS chooses the number of runs of each kind.
  */
+/* test-suite: long, ci */
 #include "consensus/lease/roster.h"
 #include "engine/object/object.h"
 #include "tests/lib/coop.h"

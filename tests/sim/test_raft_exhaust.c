@@ -12,6 +12,7 @@
  *   EXHAUST_DEPTH=n       steps per schedule after each start (default below)
  *   EXHAUST_CRASHES=n     (default 2)
  */
+/* test-suite: long, ci */
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft_int.h"
 #include "engine/base/assert.h"

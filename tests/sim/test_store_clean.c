@@ -1,4 +1,5 @@
 /* test_store_clean: cleaning and checkpoints beside each other, at their limits, and failing. */
+/* test-suite: long, ci */
 #include "engine/tree/tree_int.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
