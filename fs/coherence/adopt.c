@@ -1,11 +1,11 @@
 #include "fs/coherence/adopt.h"
 
-#include "fs/coherence/local_pages.h"
 #include "fs/coherence/lock_int.h"
+#include "fs/coherence/locker.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/restart.h"
 #include "fs/coherence/view_int.h"
+#include "fs/coherence/written.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 
@@ -89,7 +89,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 			mapping_note_doubt(h, was->doubt);
 	}
 	if (!coherence_is_shared(fs))
-		local_pages_resume(h, !was->sealed);
+		written_resume(h, !was->sealed);
 	if (!h->view)
 		return;
 	/* The kernel's pages are of unknown age. */
@@ -103,7 +103,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->may_have_read_ms = 1;
 	/* The ledger does not say whether the locks that are held came after an overwrite. */
 	inode_claim(&fs->table, h->inode);
-	restart_note_pinned(fs, h->inode);
+	locker_note_pinned(fs, h->inode);
 	inode_unclaim(&fs->table, h->inode);
 }
 
@@ -170,7 +170,7 @@ enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
 	if (a.holder->state == HOLDER_HELD) {
 		i->locked = true;
 		i->lock_epoch = a.epoch;
-		restart_note_lock(fs, a.holder->pid, a.holder->pid);
+		locker_note_grant(fs, &(struct locker){a.holder->pid, .opener = a.holder->pid});
 	}
 	return VS_OK;
 }

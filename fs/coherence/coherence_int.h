@@ -45,10 +45,10 @@ struct coherence {
 	struct mutex mutex;          /* of what follows */
 	struct ledger_lookup *found; /* LEDGER_LOOKUPS of them; in the ledger, if there is one */
 	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
-	struct locker {
+	struct last_grant {
 		uint32_t thread;
-		uint64_t grant;
-	} locker[LOCKERS];                       /* restart_note_lock */
+		uint64_t number;
+	} last_grant[LOCKERS];                   /* locker.c */
 	struct orphan *orphans;                  /* holds to add (orphan.c) */
 	uint64_t flushed[FLUSHES];               /* numbers of QUESTION_FLUSH that are done */
 	struct question handover[HANDOVERS_MAX]; /* handover.c */

@@ -7,22 +7,44 @@
 
 #define POLL_MS 1u
 
-/* Handles that only write cannot be mapped, and may hold the claim while they wait for an owner. */
-static bool has_changed(const void *fs, const struct inode *i)
+struct refresh {
+	struct fs *fs;
+	const struct locker *locker;
+	uint64_t threads; /* as locker_bit */
+};
+
+static struct refresh refresh_for(struct fs *fs, const struct locker *l)
 {
-	return i->readable_handles && i->refreshed_changes != coherence_foreign_changes(fs, i);
+	return (struct refresh){fs, l, l ? locker_bit(l->thread) | locker_bit(l->opener) : 0};
 }
 
-bool refresh_is_due(struct fs *fs)
+/* Handles that only write cannot be mapped, and may hold the claim while they wait for an owner. */
+static bool is_due(const void *arg, const struct inode *i)
+{
+	const struct refresh *r = arg;
+
+	return i->readable_handles &&
+	       (i->refreshed_changes != coherence_foreign_changes(r->fs, i) ||
+		(i->pinned_openers & r->threads));
+}
+
+static bool any_is_due(struct refresh r)
+{
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		if (inode_next(&r.fs->table, stripe, 0, is_due, &r))
+			return true;
+	return false;
+}
+
+bool refresh_is_due(struct fs *fs, const struct locker *l)
 {
 	struct coherence *co = fs->coherence;
 	const uint64_t changes = co->foreign_changes + co->unobserved;
 
 	if (co->refreshed_changes == changes)
 		return false;
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
-		if (inode_next(&fs->table, stripe, 0, has_changed, fs))
-			return true;
+	if (any_is_due((struct refresh){fs, .threads = UINT64_MAX}))
+		return any_is_due(refresh_for(fs, l));
 	co->refreshed_changes = changes;
 	return false;
 }
@@ -139,53 +161,59 @@ static uint32_t next_view(const struct inode *i, uint32_t first)
 }
 
 /* The claim is released meanwhile. */
-static void refresh_file(struct fs *fs, struct inode *i)
+static void refresh_file(struct fs *fs, struct inode *i, const struct locker *l)
 {
 	const uint32_t changes = coherence_foreign_changes(fs, i);
 	/* A client hears of the next change only if it has read the record. */
 	const enum vs_err err = draft_stat(fs, i, &(struct vfs_attr){0});
 	const bool is_known = !err || err == VS_ERR_NOENT;
+	const uint64_t openers = err ? 0 : restart_before_lock(fs, i, l);
 
-	if (!err)
-		restart_note_pinned(fs, i);
 	for (uint32_t n = 0; (n = next_view(i, n)) != UINT32_MAX; n++)
 		(is_known ? refresh_view : drop_pages)(fs, i, n);
-	if (is_known)
-		i->refreshed_changes = changes; /* V23 */
+	if (!is_known)
+		return;
+	/* Last, and in this order, because is_due reads them without the claim. */
+	i->pinned_openers = openers;
+	i->refreshed_changes = changes; /* V23 */
 }
 
 /* One at a time, because a late drop could overtake the replies to the next holder of a lock. */
-static void refresh_in_turn(struct fs *fs, struct inode *i)
+static void refresh_in_turn(const struct refresh *r, struct inode *i)
 {
 	while (atomic_exchange(&i->is_refreshing, true))
 		fs_sleep(POLL_MS);
-	inode_claim(&fs->table, i);
-	if (has_changed(fs, i))
-		refresh_file(fs, i);
-	inode_unclaim(&fs->table, i);
+	inode_claim(&r->fs->table, i);
+	if (is_due(r, i))
+		refresh_file(r->fs, i, r->locker);
+	inode_unclaim(&r->fs->table, i);
 	i->is_refreshing = false;
 }
 
-static void refresh_stripe(struct fs *fs, uint32_t stripe)
+static void refresh_stripe(const struct refresh *r, uint32_t stripe)
 {
-	for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, has_changed, fs));) {
-		struct inode *i = inode_find(&fs->table, id);
+	struct inode_table *table = &r->fs->table;
+
+	for (uint64_t id = 0; (id = inode_next(table, stripe, id, is_due, r));) {
+		struct inode *i = inode_find(table, id);
 
 		if (!i)
 			continue;
 		/* Two faults must not wait for each other's pages.  That file stays due. */
 		if (!i->held_faults)
-			refresh_in_turn(fs, i);
-		inode_put(&fs->table, i);
+			refresh_in_turn(r, i);
+		inode_put(table, i);
 	}
 }
 
-void refresh_files(struct fs *fs, struct inode *faulting)
+void refresh_files(struct fs *fs, const struct locker *l, struct inode *faulting)
 {
+	const struct refresh r = refresh_for(fs, l);
+
 	if (faulting)
 		faulting->held_faults++;
 	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
-		refresh_stripe(fs, stripe);
+		refresh_stripe(&r, stripe);
 	if (faulting) {
 		vs_assert(faulting->held_faults);
 		faulting->held_faults--;

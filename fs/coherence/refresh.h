@@ -7,22 +7,22 @@
  *   V23  Before a lock is granted, or a fault begins a mapping or takes it back from another mount,
  *        each open file that another mount has changed loses its pages and gets its new size.
  *
- * A pinned view follows later (restart.h).  A mapping that shares its file (mapping_yield) takes
- * nothing back, so its faults refresh nothing.
+ * A pinned view may keep its version (restart.h).  A mapping that shares its file (mapping_yield)
+ * takes nothing back, so its faults refresh nothing.
  *
  * Thread rule: thread-safe; no claim is held.
  */
 #ifndef VS_FS_REFRESH_H
 #define VS_FS_REFRESH_H
 
-#include "fs/record/inode.h"
+#include "fs/coherence/locker.h"
 
-/* Whether there may be such a file.  Does not block. */
-bool refresh_is_due(struct fs *fs);
+/* Whether there may be such a file.  l is NULL for a fault.  Does not block. */
+bool refresh_is_due(struct fs *fs, const struct locker *l);
 /*
  * This waits for the READs of their pages, so the thread must serve no other request.
  * faulting: the file of the caller's own READ, or NULL.
  */
-void refresh_files(struct fs *fs, struct inode *faulting);
+void refresh_files(struct fs *fs, const struct locker *l, struct inode *faulting);
 
 #endif

@@ -72,67 +72,15 @@ bool restart_is_possible(struct fs *fs, struct vfs_handle *h)
 	       !draft_stat_id(fs, h->inode->id, &a) && can_follow(h->view, &a);
 }
 
-/* Whether the thread has got lock number `first` of this mount, or a later one.  0: none. */
-static bool has_locked(struct coherence *co, uint32_t thread, uint64_t first)
-{
-	struct locker l;
-
-	mutex_lock(&co->mutex);
-	l = co->locker[thread % LOCKERS];
-	mutex_unlock(&co->mutex);
-	return first && l.thread == thread && l.grant >= first;
-}
-
 /* A reader that makes no request is taken to have finished, unless its last READ ended early. */
-static bool has_more_to_fill(const struct vfs_handle *h, uint64_t size)
+static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h)
 {
-	return h->next_off && h->next_off < size;
-}
+	const uint64_t size = view_pinned_size(fs, h->inode, h->view);
 
-/* Read-ahead reaches the end before its reader does.  One that locks moves at its next lock. */
-static bool goes_before_locker(struct coherence *co, const struct vfs_handle *h, uint64_t size)
-{
-	const uint64_t end = h->pinned_read.end;
-
-	if (h->opener && has_locked(co, h->opener, h->lock_grants + 1))
-		return false;
-	return end && end != UINT64_MAX ? end < size : h->was_part_way || has_more_to_fill(h, size);
-}
-
-static bool others_are_part_way(struct fs *fs, const struct inode *i, const struct view *v,
-				bool for_lock)
-{
-	const uint64_t size = view_pinned_size(fs, i, v);
-
-	for (const struct vfs_handle *o = i->handles; o; o = o->next)
-		if (o->view == v && !o->starts &&
-		    (for_lock ? goes_before_locker(fs->coherence, o, size)
-			      : has_more_to_fill(o, size)))
+	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o->view == h->view && !o->starts && o->next_off && o->next_off < size)
 			return true;
 	return false;
-}
-
-/*
- * What the locks since the overwrite mean for a request of that thread (V24).  h: its handle, or
- * NULL if that is unknown.  Any process can act for the holder of a lock, so at the start of the
- * file the locks of others count too.
- */
-static enum restart after_lock(struct fs *fs, struct inode *i, const struct view *v,
-			       struct vfs_handle *h, uint32_t thread, bool at_start)
-{
-	struct coherence *co = fs->coherence;
-	const bool is_own = has_locked(co, thread, v->first_grant) ||
-			    (h && at_start && has_locked(co, h->opener, v->first_grant));
-
-	if (!is_own &&
-	    !(at_start && v->readers == 1 && v->first_grant && co->lock_grants >= v->first_grant))
-		return RESTART_KEEP;
-	/* All unknown callers are thread 0, so theirs may have been another program's lock. */
-	if (h && is_own && thread)
-		h->starts++;
-	if (!others_are_part_way(fs, i, v, true))
-		return RESTART_FOLLOW;
-	return is_own && (h ? h->starts : thread) ? RESTART_REFUSE : RESTART_KEEP;
 }
 
 /* A pinned view in which that thread has opened the file, or NULL. */
@@ -160,19 +108,8 @@ void restart_lock_file(struct fs *fs, struct inode *i, uint32_t thread)
 	inode_unclaim(&fs->table, i);
 }
 
-void restart_note_lock(struct fs *fs, uint32_t thread, uint32_t opener)
-{
-	struct coherence *co = fs->coherence;
-
-	mutex_lock(&co->mutex);
-	co->lock_grants++;
-	co->locker[opener % LOCKERS] = (struct locker){opener, co->lock_grants};
-	co->locker[thread % LOCKERS] = (struct locker){thread, co->lock_grants};
-	mutex_unlock(&co->mutex);
-}
-
 /* Also notes the read. */
-static bool starts_again(struct coherence *co, struct vfs_handle *h, uint32_t thread, uint64_t off,
+static bool starts_again(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off,
 			 uint64_t len)
 {
 	const struct span last = h->pinned_read;
@@ -182,7 +119,7 @@ static bool starts_again(struct coherence *co, struct vfs_handle *h, uint32_t th
 	if (asked)
 		h->view->stat_thread = 0;
 	return !off || (asked && last.end && (off <= last.start || off > last.end)) ||
-	       (off != h->next_off && has_locked(co, thread, h->view->first_grant));
+	       (off != h->next_off && locker_has_locked(fs, h->view, thread));
 }
 
 enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off,
@@ -196,7 +133,7 @@ enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, 
 	bool starts, follows;
 
 	inode_claim(&fs->table, i);
-	starts = starts_again(fs->coherence, h, thread, off, len);
+	starts = starts_again(fs, h, thread, off, len);
 	h->starts += starts;
 	if (!starts && off < view_pinned_size(fs, i, v))
 		h->empty_reads = 0;
@@ -206,27 +143,15 @@ enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, 
 	follows = v->readers == 1 ? h->starts > 1 || h->next_off ||
 					    (h->may_have_read_ms && now >= h->may_have_read_ms)
 				  : h->starts > 1 && now - v->busy_ms >= VIEW_FOLLOW_MS &&
-					    !others_are_part_way(fs, i, v, false);
+					    !others_are_part_way(fs, h);
 	if (!draft_stat(fs, i, &a) && can_follow(v, &a))
-		result = starts && follows ? RESTART_FOLLOW : after_lock(fs, i, v, h, thread, !off);
+		result = starts && follows
+				 ? RESTART_FOLLOW
+				 : locker_request(fs, i, v,
+						  (struct locker_request){h, thread, !off, starts});
 	if (result == RESTART_FOLLOW)
 		follow(fs, i, v, &a);
 	inode_unclaim(&fs->table, i);
-	return result;
-}
-
-enum restart restart_first_fault(struct fs *fs, struct vfs_handle *h, uint32_t thread)
-{
-	enum restart result = RESTART_KEEP;
-	struct vfs_attr a;
-
-	inode_claim(&fs->table, h->inode);
-	if (!h->next_off && !h->may_have_read_ms && !draft_stat(fs, h->inode, &a) &&
-	    can_follow(h->view, &a))
-		result = after_lock(fs, h->inode, h->view, h, thread, false);
-	if (result == RESTART_FOLLOW)
-		follow(fs, h->inode, h->view, &a);
-	inode_unclaim(&fs->table, h->inode);
 	return result;
 }
 
@@ -238,7 +163,8 @@ enum restart restart_seek(struct fs *fs, struct vfs_handle *h, uint32_t thread)
 
 	inode_claim(&fs->table, i);
 	if (!draft_stat(fs, i, &a) && can_follow(h->view, &a))
-		result = after_lock(fs, i, h->view, h, thread, false);
+		result = locker_request(fs, i, h->view,
+					(struct locker_request){h, .thread = thread});
 	if (result == RESTART_FOLLOW) {
 		follow(fs, i, h->view, &a);
 		/* A notification would void the lower size, for which the kernel drops the pages.
@@ -303,8 +229,7 @@ enum restart restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
 			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
-	starts |= h->first_page != FIRST_PAGE_UNWATCHED &&
-		  has_locked(fs->coherence, 0, h->view->first_grant);
+	starts |= h->first_page != FIRST_PAGE_UNWATCHED && locker_has_locked(fs, h->view, 0);
 	/* The page serves all readers of the view, so their next reads show nothing. */
 	for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
 		if (o->view == h->view && o->first_page == FIRST_PAGE_DROPPED)
@@ -385,11 +310,15 @@ enum vs_err restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t t
 	struct inode *i;
 	struct view *v = take_pinned(fs, id, number, &i, &a);
 	struct vfs_handle *h = v ? find_reader(i, v, thread) : NULL;
+	const bool is_unread = h && !h->next_off;
 
 	if (v && off && stat_shows_end(fs, i, v, h, *off, a.size))
 		result = RESTART_FOLLOW;
-	else if (v && (off || !thread || (h && h->opener == thread)))
-		result = after_lock(fs, i, v, h, thread, off && !*off);
+	else if (v && (off || !thread || is_unread || (h && h->opener == thread)))
+		result = locker_request(fs, i, v,
+					(struct locker_request){h, thread,
+								.is_at_zero =
+									off ? !*off : is_unread});
 	if (result == RESTART_FOLLOW) {
 		follow(fs, i, v, &a);
 		/* The kernel may ignore the new mtime in the reply, and mmap does not ask again. */
@@ -517,22 +446,42 @@ void restart_replaced(struct fs *fs, struct inode *i)
 	watch(fs, i, &p, 1, true);
 }
 
-void restart_note_pinned(struct fs *fs, struct inode *i)
+/* --- before a lock --- */
+
+static void follow_for_locker(struct fs *fs, struct inode *i, uint32_t number,
+			      const struct locker *l)
 {
+	struct view *v = view_find(i, number);
+	enum locker_maps maps;
+	struct vfs_attr a;
+
+	if (!v || !locker_reads(i, v, l))
+		return;
+	inode_unclaim(&fs->table, i);
+	maps = l->maps(l->thread, i->id);
+	inode_claim(&fs->table, i);
+	v = view_find(i, number);
+	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) && locker_moves(fs, i, v, l, maps))
+		follow(fs, i, v, &a);
+}
+
+uint64_t restart_before_lock(struct fs *fs, struct inode *i, const struct locker *l)
+{
+	uint64_t openers = 0;
 	struct pinned p;
 
+	locker_note_pinned(fs, i);
 	find_pinned(fs, i, &p);
-	for (struct view *v = i->views; v && p.count; v = v->next) {
-		uint64_t size;
+	for (uint32_t n = 0; l && n < p.count; n++)
+		follow_for_locker(fs, i, p.number[n], l);
+	watch(fs, i, &p, 1, true);
+	for (uint32_t n = 0; n < p.count; n++) {
+		const struct view *v;
 
-		if (!view_shows_older(v, &p.now) || v->first_grant)
-			continue;
-		v->first_grant = fs->coherence->lock_grants + 1;
-		size = view_pinned_size(fs, i, v);
-		for (struct vfs_handle *h = i->handles; h; h = h->next)
-			if (h->view == v)
-				h->was_part_way = has_more_to_fill(h, size);
-	}
-	for (uint32_t n = 0; n < p.count; n++)
 		view_await_watches(fs, i, p.number[n]);
+		v = view_find(i, p.number[n]);
+		if (v && can_follow(v, &p.now))
+			openers |= locker_openers(i, v);
+	}
+	return openers;
 }

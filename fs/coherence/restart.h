@@ -7,23 +7,15 @@
  * send a READ.
  *
  * A reader starts again when it reads from offset 0, or when it has asked for the size by name and
- * then jumps, as a web server with cached descriptors does for a range.
- *
- *   V24  A thread that has locked any file since the overwrite gets the present size and bytes.
- *        While another reader of its view is part-way, it gets VS_ERR_STALE instead.
+ * then jumps, as a web server with cached descriptors does for a range.  locker.h has the rules for
+ * locks.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
 #ifndef VS_FS_RESTART_H
 #define VS_FS_RESTART_H
 
-#include "fs/record/inode.h"
-
-enum restart {
-	RESTART_KEEP,
-	RESTART_FOLLOW, /* the view follows now, and the caller drops its pages */
-	RESTART_REFUSE, /* fail the request with VS_ERR_STALE (V24) */
-};
+#include "fs/coherence/locker.h"
 
 /* Whether h may have read before, and this node may not have applied the latest replacement yet. */
 bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
@@ -31,16 +23,12 @@ bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
 bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
 /* A thread has locked file i, which is not claimed, so its other descriptors of it follow. */
 void restart_lock_file(struct fs *fs, struct inode *i, uint32_t thread);
-/* A thread has got a lock, through a descriptor of `opener`.  Call after refresh_files. */
-void restart_note_lock(struct fs *fs, uint32_t thread, uint32_t opener);
 
-/* A thread reads len bytes (0: unknown) through such a handle. */
+/* A thread reads len bytes (0: unknown) through such a handle.  RESTART_FOLLOW: drop the pages. */
 enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off,
 			  uint64_t len);
 /* It seeks to the end, or reads at an unknown offset.  This drops the pages itself. */
 enum restart restart_seek(struct fs *fs, struct vfs_handle *h, uint32_t thread);
-/* It fills pages.  Only the first READ counts, because a mapping is part-way from then on. */
-enum restart restart_first_fault(struct fs *fs, struct vfs_handle *h, uint32_t thread);
 /* After a read without GETATTR: let the view follow if its readers wait at the end. */
 void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off);
 
@@ -83,7 +71,10 @@ struct restart_lookup {
 void restart_look_up(struct fs *fs, uint64_t id, const struct restart_lookup *l);
 /* Another node has replaced the file.  The claim is released meanwhile. */
 void restart_replaced(struct fs *fs, struct inode *i);
-/* Later locks count for the views that are pinned now.  The claim is released meanwhile. */
-void restart_note_pinned(struct fs *fs, struct inode *i);
+/*
+ * l is about to get a lock, or with NULL a fault to return.  The caller then refreshes the views
+ * that have followed.  Returns the locker_openers of the others.  The claim is released meanwhile.
+ */
+uint64_t restart_before_lock(struct fs *fs, struct inode *i, const struct locker *l);
 
 #endif

@@ -1,7 +1,6 @@
 #include "fs/coherence/view_int.h"
 
 #include "fs/coherence/alias.h"
-#include "fs/coherence/local_pages.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/hold.h"
@@ -503,6 +502,19 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	return err;
 }
 
+/* The pages of a single node must not lack a write that the reply shows (written.h). */
+static void adjust_to_writes(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait)
+{
+	if (may_wait && i->pages.may_miss_write && notify_pages(fs, i->id, a->view, 0, 0, true))
+		i->pages.may_miss_write = false;
+	if (!coherence_is_shared(fs) && handles_write(i)) {
+		inode_claim(&fs->table, i);
+		if (i->pages.hides_growth && a->size > i->pages.shown_size)
+			a->size = i->pages.shown_size;
+		inode_unclaim(&fs->table, i);
+	}
+}
+
 enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a)
 {
 	struct inode *i = S_ISREG(a->mode) ? inode_find(&fs->table, a->id) : NULL;
@@ -510,7 +522,7 @@ enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr 
 
 	if (i) {
 		mapping_attr(fs, i, a, request < VIEW_SETATTR);
-		local_pages_attr(fs, i, a, request < VIEW_SETATTR);
+		adjust_to_writes(fs, i, a, request < VIEW_SETATTR);
 		inode_put(&fs->table, i);
 	}
 	return err;

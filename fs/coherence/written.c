@@ -226,3 +226,15 @@ void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint
 	     ms++)
 		fs_sleep(1);
 }
+
+void written_resume(struct vfs_handle *h, bool has_crashed)
+{
+	struct local_pages *p = &h->inode->pages;
+
+	if (!(h->flags & VFS_OPEN_WRITE))
+		return;
+	p->were_dropped = true;
+	p->refills.is_anywhere = true;
+	if (has_crashed && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_APART)))
+		p->may_miss_write = true;
+}

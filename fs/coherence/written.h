@@ -5,12 +5,15 @@
  * pages are dropped, a write-back leaves the written bytes out (pages.h).  So no program may learn
  * of the write earlier, or it could read the old page, or store to those bytes in vain.
  *
+ * A single node's kernel keeps the pages when a size changes.  The last one ends in zeros, so no
+ * reply may give a larger size while that page can lack a direct write.
+ *
  * Thread rule: thread-safe.  The inode is claimed, and may be released meanwhile, unless noted.
  */
 #ifndef VS_FS_WRITTEN_H
 #define VS_FS_WRITTEN_H
 
-#include "fs/record/types.h"
+#include "fs/record/inode.h"
 
 struct written {
 	struct bytes data;
@@ -30,5 +33,7 @@ void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint
 bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 /* Wait for that write, but briefly, because it may need this thread.  Takes the claim. */
 void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+/* A single node, with no other thread yet, has resumed h.  Earlier READs and drops are unknown. */
+void written_resume(struct vfs_handle *h, bool has_crashed);
 
 #endif

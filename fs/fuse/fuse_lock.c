@@ -15,6 +15,7 @@
 #include "fs/coherence/restart.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/proc.h"
 #include "fs/state/worker.h"
 
 #include <errno.h>
@@ -62,20 +63,32 @@ static uint64_t stored_size(struct fs *fs, uint64_t id)
 	return record_get(fs, id, &raw, &o) ? 0 : o.size;
 }
 
-static uint32_t thread_of(const struct waiting_lock *w)
+static enum locker_maps maps(uint32_t thread, uint64_t id)
 {
-	return (uint32_t)fuse_req_ctx(w->req)->pid;
+	if (!proc_shows_calls(thread))
+		return LOCKER_MAPS_UNKNOWN;
+	return proc_maps_nothing(thread, id) ? LOCKER_MAPS_NOT : LOCKER_MAPS;
+}
+
+/* Fills *l.  NULL: w is a fault. */
+static const struct locker *locker_of(const struct waiting_lock *w, struct locker *l)
+{
+	const uint32_t thread = (uint32_t)fuse_req_ctx(w->req)->pid;
+
+	*l = (struct locker){thread, w->handle ? w->handle->opener : thread, maps};
+	return w->size ? NULL : l;
 }
 
 static void reply_granted(const struct waiting_lock *w)
 {
-	if (w->size) {
+	struct locker l;
+
+	if (locker_of(w, &l)) {
+		locker_note_grant(fuse_fs_of(w->req), &l);
+		fuse_reply_err(w->req, 0);
+	} else {
 		w->handle->needs_refresh = false;
 		fuse_answer_read(w->req, w->handle, w->size, w->off, true);
-	} else {
-		restart_note_lock(fuse_fs_of(w->req), thread_of(w),
-				  w->handle ? w->handle->opener : thread_of(w));
-		fuse_reply_err(w->req, 0);
 	}
 }
 
@@ -90,7 +103,8 @@ static bool refresh_and_reply(const void *arg)
 	struct fuse_glue *g = fuse_glue_of(e->granted.req);
 
 	fuse_ops_begin(&e->raw, opstats_now_ns());
-	refresh_files(g->fs, e->granted.size ? e->granted.handle->inode : NULL);
+	refresh_files(g->fs, locker_of(&e->granted, &(struct locker){0}),
+		      e->granted.size ? e->granted.handle->inode : NULL);
 	reply_granted(&e->granted);
 	fs_leave(g->fs);
 	g->refreshes--;
@@ -100,10 +114,11 @@ static bool refresh_and_reply(const void *arg)
 /* Reply once the mount's mappings show what the last holder wrote (V23).  False: try again. */
 static bool finish(struct fuse_glue *g, struct waiting_lock *w)
 {
+	struct locker l;
 	struct refresh_errand e;
 
 	w->is_granted = true;
-	if (!refresh_is_due(g->fs)) {
+	if (!refresh_is_due(g->fs, locker_of(w, &l))) {
 		reply_granted(w);
 		return true;
 	}
@@ -136,7 +151,7 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 		handover_collect_stores(g->fs, w->ino);
 	(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 	view_locked(g->fs, h);
-	restart_lock_file(g->fs, h->inode, thread_of(w));
+	restart_lock_file(g->fs, h->inode, (uint32_t)fuse_req_ctx(w->req)->pid);
 	return finish(g, w);
 }
 

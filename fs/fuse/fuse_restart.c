@@ -86,8 +86,11 @@ enum vs_err fuse_restart_stat(fuse_req_t req, uint64_t id)
 
 	if (!restart_is_pinned(fuse_fs_of(req), id, raw->view))
 		return VS_OK;
-	return restart_stat(fuse_fs_of(req), id, raw->view, raw->caller,
-			    proc_is_in_fstat(raw->caller, &off) ? &off : NULL);
+	if (proc_is_in_fstat(raw->caller, &off))
+		return restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, &off);
+	if (proc_shows_calls(raw->caller))
+		return VS_OK;
+	return restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, NULL);
 }
 
 static bool takes_long(void *since_ns)
@@ -157,14 +160,10 @@ enum vs_err fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t
 static enum restart restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
 {
 	const uint32_t caller = fuse_ops_request()->caller;
-	enum restart result;
 	uint64_t off, len;
 
 	if (!restart_is_possible(fs, h))
 		return RESTART_KEEP;
-	result = restart_first_fault(fs, h, caller);
-	if (result != RESTART_KEEP)
-		return result;
 	if (!proc_shows_calls(caller))
 		return page_off ? RESTART_KEEP : restart_first_page(fs, h);
 	if (!proc_is_reading(caller, true, &off, &len))

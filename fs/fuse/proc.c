@@ -237,35 +237,44 @@ static char *after_fields(char *line, uint32_t count)
 struct maps_query {
 	uint32_t caller;
 	uint64_t inode;
+	bool any; /* else only a shared and writable mapping counts */
 };
 
-static bool maps_read_only(const void *arg)
+static bool lacks_mapping(const void *arg)
 {
 	const struct maps_query *q = arg;
 	FILE *f = proc_open(q->caller, "maps");
-	bool writable = !f;
+	bool found = !f;
 	char *line = NULL;
 	size_t cap = 0;
 
-	while (f && !writable && getline(&line, &cap, f) > 0) {
+	while (f && !found && getline(&line, &cap, f) > 0) {
 		const char *mode = after_fields(line, 1);
 
 		if (strtoull(after_fields(line, 4), NULL, 10) != q->inode)
 			continue;
-		writable = mode[1] == 'w' && mode[3] == 's';
+		found = q->any || (mode[1] == 'w' && mode[3] == 's');
 	}
 	free(line);
 	if (f)
 		fclose(f);
-	return !writable;
+	return !found;
 }
 
 /* Reading the list needs a lock, which the fault that waits for the answer may hold. */
+static bool is_known_to_lack(struct maps_query q)
+{
+	return errand_run(lacks_mapping, &q, sizeof q, MAPS_MS) == ERRAND_TRUE;
+}
+
 bool proc_maps_read_only(uint32_t caller, uint64_t inode)
 {
-	const struct maps_query q = {caller, inode};
+	return is_known_to_lack((struct maps_query){caller, inode, false});
+}
 
-	return errand_run(maps_read_only, &q, sizeof q, MAPS_MS) == ERRAND_TRUE;
+bool proc_maps_nothing(uint32_t caller, uint64_t inode)
+{
+	return is_known_to_lack((struct maps_query){caller, inode, true});
 }
 
 /* --- mounts --- */

@@ -34,8 +34,9 @@ bool proc_is_writing(uint32_t caller, uint64_t len);
 /* Whether it waits in stat or fstat; in fstat, with the offset of that descriptor. */
 bool proc_is_statting(uint32_t caller);
 bool proc_is_in_fstat(uint32_t caller, uint64_t *off);
-/* Whether its process has no shared mapping of the inode that is writable. */
+/* Whether its process has no shared mapping of the inode that is writable; none at all. */
 bool proc_maps_read_only(uint32_t caller, uint64_t inode);
+bool proc_maps_nothing(uint32_t caller, uint64_t inode);
 
 /* Whether something is mounted over a file of this name on the device, in any mount namespace. */
 bool proc_is_mount_point(dev_t device, const char *name);

@@ -28,7 +28,7 @@ struct dirty_link {
 	uint64_t seq;                   /* of inodes: ascending in the list */
 };
 
-/* The kernel's pages of a file on a single node (fs/coherence/local_pages.h). */
+/* The kernel's pages of a file on a single node (fs/coherence/written.h). */
 struct local_pages {
 	struct refills refills; /* [claim] cleared with the last handle */
 	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
@@ -92,6 +92,7 @@ struct inode {
 	struct lock_cache *lock_cache;      /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;   /* of its record, by other nodes */
 	_Atomic uint32_t refreshed_changes; /* coherence_foreign_changes that its mappings show */
+	_Atomic uint64_t pinned_openers;    /* as restart_before_lock last returned */
 	_Atomic uint32_t held_faults;       /* that wait in refresh_files */
 	_Atomic uint32_t readable_handles;  /* [claim] to change; those of its views */
 	_Atomic uint32_t fault_waits;       /* counts those that began to wait for another mount */
@@ -132,7 +133,7 @@ struct vfs_handle {
 	uint32_t starts;            /* [claim] how often it began again since its view was pinned */
 	uint32_t first_page_reads;  /* [claim] since then, by a caller whose offset is unknown */
 	uint8_t first_page;         /* [claim] enum first_page (restart.c) */
-	bool was_part_way;          /* [claim] at the first lock since then */
+	uint8_t lock_marks;         /* [claim] enum lock_mark (locker.c) */
 	struct span pinned_read;    /* [claim] its last read since then */
 	_Atomic uint64_t scan_end;  /* view_scans */
 	_Atomic bool locks;         /* a lock was requested through it */

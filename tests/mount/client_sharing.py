@@ -7,6 +7,7 @@ import mmap
 import os
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -387,10 +388,30 @@ def a_lock_file_moves_a_new_mapping(a, b):
     with lock_file(a):
         pages = libc.mmap(None, ctypes.c_size_t(30000), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
         assert ctypes.string_at(pages + 9000, 21000) == b"n" * 21000
+        libc.munmap(ctypes.c_void_p(pages), ctypes.c_size_t(30000))
     for data in b"e" * 50000, b"w" * 9000:
         put(b, data)
-        with lock_file(a), mmap.mmap(fd, 0, prot=mmap.PROT_READ) as pages:
-            assert pages[:] == data
+        with lock_file(a):
+            size = ctypes.c_size_t(len(data))
+            pages = libc.mmap(None, size, mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+            assert ctypes.string_at(pages, len(data)) == data
+            libc.munmap(ctypes.c_void_p(pages), size)
+
+
+def a_lock_file_moves_sendfile(a, b):
+    put(b, b"o" * 20000)
+    for n, data in enumerate([b"longer" * 5000, b"short", b"long" * 9000, b"shorter" * 1000] * 2):
+        other = subprocess.Popen(["sh", "-c", 'read -r go; flock "$0" true', a + ".lock"], stdin=subprocess.PIPE)
+        fd = os.open(a, os.O_RDONLY)
+        os.read(fd, 99999)
+        put(b, data)
+        if n > 3:  # another program's lock comes first
+            other.communicate()
+        with lock_file(a), open(os.memfd_create("copy"), "w+b") as copy:
+            assert os.sendfile(copy.fileno(), fd, len(data) - 3, 99999) == 3, n
+            assert os.pread(copy.fileno(), 9, 0) == data[-3:], n
+        other.communicate()
+        os.close(fd)
 
 
 def workers_under_a_lock_file_each_read_a_header(a, b):
@@ -413,28 +434,37 @@ def workers_under_a_lock_file_each_read_a_header(a, b):
 
 def a_reader_that_locks_gets_no_old_version(a, b):
     """Both share a kernel inode, so the one that is part-way goes first."""
-    def read_in_two_parts():
+    def read_in_two_parts(first_read):
         with open(a, "rb", buffering=0) as file:
-            data = file.read(100000)
-            stage[0] = 1
-            wait_until(lambda: stage[0] == 2)
+            data = b""
+            for step in 0, 2:
+                wait_until(lambda: stage[0] == step)
+                if step == first_read:
+                    data = file.read(100000)
+                stage[0] += 1
+            wait_until(lambda: stage[0] == 4)
             assert data + file.readall() == b"o" * size
 
     stage, size = mmap.mmap(-1, 1), 16 << 20
-    put(b, b"o" * size)
-    reader = spawn(read_in_two_parts)
-    wait_until(lambda: stage[0] == 1)
-    fd = os.open(a, os.O_RDONLY)
-    put(b, b"n" * size)
-    with lock_file(a):
-        try:
-            result = os.pread(fd, 3, 0)
-        except OSError as error:
-            result = error.errno
+    for first_read in 0, 2:  # before the overwrite, or after it
+        put(b, b"o" * size)
+        stage[0] = 0
+        reader = spawn(read_in_two_parts, first_read)
+        wait_until(lambda: stage[0] == 1)
+        fd = os.open(a, os.O_RDONLY)
+        put(b, b"n" * size)
         stage[0] = 2
-        assert join(reader) == 0
-        assert result == errno.ESTALE, result
-        assert os.pread(fd, 3, 0) == b"nnn"
+        wait_until(lambda: stage[0] == 3)
+        with lock_file(a):
+            try:
+                result = os.pread(fd, 3, 0)
+            except OSError as error:
+                result = error.errno
+            stage[0] = 4
+            assert join(reader) == 0
+            assert result == errno.ESTALE, result
+            assert os.pread(fd, 3, 0) == b"nnn"
+        os.close(fd)
 
 
 def a_lock_of_another_program_spares_readers(a, b):
@@ -775,7 +805,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_file_gives_the_size_with_the_bytes,
-    a_lock_file_moves_a_new_mapping, workers_under_a_lock_file_each_read_a_header,
+    a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile, workers_under_a_lock_file_each_read_a_header,
     a_reader_that_locks_gets_no_old_version, a_lock_of_another_program_spares_readers]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

@@ -1,0 +1,61 @@
+/*
+ * locker: what a lock means for the readers of a pinned view (view.h), on any file of the mount.
+ *
+ *   V24  A thread that has locked any file since the overwrite gets the present size and bytes.
+ *        While another reader of its view is seen part-way, it gets VS_ERR_STALE instead.
+ *
+ * The descriptors that a thread has opened follow before it gets the lock, because sendfile and
+ * mmap send no request for cached pages.  Others follow at its next request.  This file only
+ * decides; restart.h moves the views.
+ *
+ * Thread rule: thread-safe.  Functions that take an inode need its claim.
+ */
+#ifndef VS_FS_LOCKER_H
+#define VS_FS_LOCKER_H
+
+#include "fs/record/inode.h"
+
+enum restart {
+	RESTART_KEEP,
+	RESTART_FOLLOW,
+	RESTART_REFUSE, /* fail the request with VS_ERR_STALE */
+};
+
+enum locker_maps { LOCKER_MAPS_UNKNOWN, LOCKER_MAPS_NOT, LOCKER_MAPS };
+
+/* A thread that asks for a lock, through a descriptor of `opener`.  All unknown ones are 0. */
+struct locker {
+	uint32_t thread, opener;
+	enum locker_maps (*maps)(uint32_t thread, uint64_t id); /* its process; not quick */
+};
+
+static inline uint64_t locker_bit(uint32_t thread)
+{
+	return UINT64_C(1) << thread % 64;
+}
+
+/* Later locks count for the views that are pinned now. */
+void locker_note_pinned(struct fs *fs, struct inode *i);
+/* l has got its lock.  Call after refresh_files, which notes the pinned views. */
+void locker_note_grant(struct fs *fs, const struct locker *l);
+/* Whether that thread has got a lock since v was pinned. */
+bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread);
+
+/* The locker_bit of each thread whose lock may move v. */
+uint64_t locker_openers(const struct inode *i, const struct view *v);
+/* Whether l is such a thread. */
+bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l);
+/* Whether v follows before l gets its lock.  maps: the answer of l->maps. */
+bool locker_moves(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l,
+		  enum locker_maps maps);
+
+struct locker_request {
+	struct vfs_handle *handle; /* NULL: unknown */
+	uint32_t thread;
+	bool is_at_zero;
+	bool starts; /* it is a read that continues no other */
+};
+enum restart locker_request(struct fs *fs, struct inode *i, const struct view *v,
+			    struct locker_request r);
+
+#endif
