@@ -13,6 +13,7 @@ void adopt_note_view(const struct vfs_handle *h, volatile struct ledger_file *f)
 {
 	f->content = h->view ? h->view->content : 0;
 	f->size = h->view ? h->view->size : 0;
+	f->opener = h->opener;
 }
 
 static bool has_same_owner(void *other, const struct object_lock *l)
@@ -101,6 +102,8 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;
+	h->opener = was->opener;
+	h->release_until_ms = was->flushed && handle_reads_pages(h);
 	/* The ledger does not say whether the locks that are held came after an overwrite. */
 	inode_claim(&fs->table, h->inode);
 	locker_note_pinned(fs, h->inode);

@@ -193,6 +193,8 @@ void lock_release(struct fs *fs, const struct vfs_handle *h)
 void lock_note_close(struct fs *fs, struct vfs_handle *h)
 {
 	h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
+	if (h->entry)
+		h->entry->file.flushed = true;
 	if (h->locks && handle_is_lost(h))
 		fs->coherence->locks->lost_closes++;
 }

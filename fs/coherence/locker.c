@@ -6,7 +6,8 @@
 enum lock_mark {
 	MARK_PART_WAY = 1, /* at the first of them; its read-ahead will reach the end before it */
 	MARK_MAPPED = 2,
-	MARK_WAITING = 4, /* for the present version */
+	MARK_WAITING = 4,   /* for the present version */
+	MARK_UNCHECKED = 8, /* during locker_find_mappings */
 };
 
 static bool is_reader_of(const struct vfs_handle *h, const struct view *v)
@@ -77,6 +78,8 @@ static bool is_part_way(struct coherence *co, const struct vfs_handle *h, uint64
 	if ((h->lock_marks & MARK_WAITING) ||
 	    (h->opener && has_locked(co, h->opener, h->lock_grants + 1)))
 		return false;
+	if (h->opener && (h->lock_marks & MARK_MAPPED))
+		return true;
 	if (end && end != UINT64_MAX)
 		return end < size;
 	return (h->lock_marks & MARK_PART_WAY) || has_more_to_fill(h, size);
@@ -109,36 +112,53 @@ static bool is_own(const struct vfs_handle *h, const struct view *v, const struc
 	return is_reader_of(h, v) && (h->opener == l->thread || h->opener == l->opener);
 }
 
-bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l)
+static struct vfs_handle *find_marked(const struct inode *i, const struct view *v, uint8_t mark)
 {
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (is_own(h, v, l) && !(h->lock_marks & MARK_MAPPED))
-			return true;
-	return false;
+	struct vfs_handle *h = i->handles;
+
+	while (h && !(is_reader_of(h, v) && (h->lock_marks & mark)))
+		h = h->next;
+	return h;
 }
 
-/* A mapping's descriptor is usually closed.  One without pages has shown nothing yet. */
-static bool is_mapped(const struct vfs_handle *h, enum locker_maps maps)
+bool locker_may_move(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l)
 {
-	return (h->next_off || h->may_have_read_ms) &&
-	       (maps == LOCKER_MAPS_UNKNOWN ? h->release_until_ms != 0 : maps == LOCKER_MAPS);
-}
-
-bool locker_moves(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l,
-		  enum locker_maps maps)
-{
-	bool has_mapping = false;
+	bool reads = false;
 
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (!is_own(h, v, l))
-			continue;
-		has_mapping |= is_mapped(h, maps);
-		if (is_mapped(h, maps))
-			h->lock_marks |= MARK_MAPPED;
-		else if (h->opener)
+		reads |= is_own(h, v, l);
+		if (is_own(h, v, l) && h->opener)
 			h->lock_marks |= MARK_WAITING;
 	}
-	return !has_mapping && !any_is_part_way(fs, i, v);
+	return reads && !find_marked(i, v, MARK_MAPPED) && !any_is_part_way(fs, i, v);
+}
+
+void locker_find_mappings(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l)
+{
+	const struct view *v = view_find(i, number);
+
+	/* A mapping without pages has shown nothing yet. */
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (is_reader_of(h, v) && (h->next_off || h->may_have_read_ms))
+			h->lock_marks |= MARK_UNCHECKED;
+	for (const struct vfs_handle *next; v && (next = find_marked(i, v, MARK_UNCHECKED));) {
+		const uint32_t opener = next->opener;
+		enum locker_maps maps;
+
+		inode_unclaim(&fs->table, i);
+		maps = l->maps(opener, i->id);
+		inode_claim(&fs->table, i);
+		v = view_find(i, number);
+		for (struct vfs_handle *h = i->handles; v && h; h = h->next) {
+			if (h->view != v || h->opener != opener ||
+			    !(h->lock_marks & MARK_UNCHECKED))
+				continue;
+			h->lock_marks &= (uint8_t)~MARK_UNCHECKED;
+			/* A mapping's descriptor is usually closed. */
+			if (maps == LOCKER_MAPS_UNKNOWN ? h->release_until_ms : maps == LOCKER_MAPS)
+				h->lock_marks |= MARK_MAPPED;
+		}
+	}
 }
 
 /* --- after a lock --- */

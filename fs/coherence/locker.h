@@ -5,8 +5,8 @@
  *        While another reader of its view is seen part-way, it gets VS_ERR_STALE instead.
  *
  * The descriptors that a thread has opened follow before it gets the lock, because sendfile and
- * mmap send no request for cached pages.  Others follow at its next request.  This file only
- * decides; restart.h moves the views.
+ * mmap send no request for cached pages.  Others, and all beside a mapping, follow at its next
+ * request.  This file only decides; restart.h moves the views.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim.
  */
@@ -43,11 +43,10 @@ bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread);
 
 /* The locker_bit of each thread whose lock may move v. */
 uint64_t locker_openers(const struct inode *i, const struct view *v);
-/* Whether l is such a thread. */
-bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l);
-/* Whether v follows before l gets its lock.  maps: the answer of l->maps. */
-bool locker_moves(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l,
-		  enum locker_maps maps);
+/* Whether v follows before l gets its lock, unless locker_find_mappings finds one. */
+bool locker_may_move(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l);
+/* Note which readers of that view are mapped.  The claim is released meanwhile. */
+void locker_find_mappings(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l);
 
 struct locker_request {
 	struct vfs_handle *handle; /* NULL: unknown */

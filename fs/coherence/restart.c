@@ -452,16 +452,13 @@ static void follow_for_locker(struct fs *fs, struct inode *i, uint32_t number,
 			      const struct locker *l)
 {
 	struct view *v = view_find(i, number);
-	enum locker_maps maps;
 	struct vfs_attr a;
 
-	if (!v || !locker_reads(i, v, l))
+	if (!v || !locker_may_move(fs, i, v, l))
 		return;
-	inode_unclaim(&fs->table, i);
-	maps = l->maps(l->thread, i->id);
-	inode_claim(&fs->table, i);
+	locker_find_mappings(fs, i, number, l);
 	v = view_find(i, number);
-	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) && locker_moves(fs, i, v, l, maps))
+	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) && locker_may_move(fs, i, v, l))
 		follow(fs, i, v, &a);
 }
 

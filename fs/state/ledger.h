@@ -18,7 +18,7 @@
 #include "engine/object/object.h"
 #include "fs/state/pages.h"
 
-#define LEDGER_VERSION 8u
+#define LEDGER_VERSION 9u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -61,11 +61,12 @@ struct ledger_file {
 	struct span current;    /* with `outdated`: the first range that misses nothing */
 	struct pages_doubt doubt;
 	struct span missed; /* mapping_missed_write */
-	uint32_t flags, view;
+	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
 	bool written, closed, lost_writes, locks, reads, truncates;
+	bool flushed;     /* a descriptor of it has been closed */
 	bool stored;      /* mapping_has_stored */
 	bool failed;      /* it has yet to report an error */
 	bool unsaved;     /* the file has changes that only the worker knows */

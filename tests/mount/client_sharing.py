@@ -491,6 +491,27 @@ def a_lock_of_another_program_spares_readers(a, b):
     assert pages[9000:] == b"o" * (size - 9000)
 
 
+def a_lock_spares_the_mapping_of_another_program(a, b):
+    def use_library():
+        with open(a, "rb") as file:
+            pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+        assert pages[:] == b"o" * 600000
+        stage[0] = 1
+        wait_until(lambda: stage[0] == 2)
+        assert pages[:] == b"o" * 600000
+
+    stage = mmap.mmap(-1, 1)
+    put(b, b"o" * 600000)
+    program = spawn(use_library)
+    wait_until(lambda: stage[0] == 1)
+    fd = os.open(a, os.O_RDONLY)
+    put(b, b"short")
+    with lock_file(a):
+        stage[0] = 2
+        assert join(program) == 0
+    os.close(fd)
+
+
 def an_attribute_spares_an_unnoticed_mapping(a, b):
     for own_change in os.fstat, lambda fd: os.ftruncate(fd, 4000):
         put(b := b + "x", b"o" * 4096)
@@ -806,6 +827,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_file_gives_the_size_with_the_bytes,
     a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile, workers_under_a_lock_file_each_read_a_header,
-    a_reader_that_locks_gets_no_old_version, a_lock_of_another_program_spares_readers]
+    a_reader_that_locks_gets_no_old_version, a_lock_of_another_program_spares_readers,
+    a_lock_spares_the_mapping_of_another_program]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

@@ -156,6 +156,19 @@ def readers_keep_their_position():
             os.close(fd)
 
 
+def a_lock_still_moves_its_reader():
+    """V24.  sendfile asks for no size, so the worker has to know whose descriptor this is."""
+    for event in crash, restart:
+        put(other("file"), BIG[:70000])
+        with open("file", "rb", buffering=0) as file:
+            assert file.read() == BIG[:70000]
+            event()
+            put(other("file"), BIG[-90000:])
+            with open("lock", "a") as lock_file, open(os.memfd_create("copy"), "w+b") as copy:
+                fcntl.flock(lock_file, fcntl.LOCK_EX)
+                assert os.sendfile(copy.fileno(), file.fileno(), 89997, 99) == 3
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1178,7 +1191,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
-         writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once)
+         writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
+         a_lock_still_moves_its_reader)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
