@@ -110,7 +110,10 @@ static void drop_pages(struct fs *fs, struct inode *i, uint32_t number)
 	}
 }
 
-/* False: try again.  If a fault waits for the last page, the kernel's size reaches that page. */
+/*
+ * False: try again.  After a truncation here, the kernel's size can be below the view's.  If a
+ * fault waits for the last page, the kernel's size reaches that page.
+ */
 static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
 {
 	struct vfs_attr a = {.view = number};
@@ -119,7 +122,7 @@ static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
 		.id = i->id, .view = number, .off = a.size - 1, .len = 1, .size = a.size};
 	const struct span awaited = mapping_next_awaited(i, number, c.off);
 
-	if (!v || (a.size <= v->size && v->version) || view_is_mapped(i, v) ||
+	if (!v || (a.size == v->size && v->version) || view_is_mapped(i, v) ||
 	    (awaited.end && awaited.start <= c.off) ||
 	    !view_read_last_byte(fs, i, &a, &c.last_byte))
 		return true;
