@@ -1,8 +1,8 @@
 /*
  * locker: what a lock means for the readers of a pinned view (view.h), on any file of the mount.
  *
- *   V24  A thread that has locked any file since the overwrite gets the present size and bytes.
- *        While another reader of its view is seen part-way, it gets VS_ERR_STALE instead.
+ *   V24  A request of a known thread that has locked any file since the overwrite gets the present
+ *        version, or VS_ERR_STALE while another reader of its view is seen part-way.
  *
  * The descriptors that a thread has opened follow before it gets the lock, because sendfile and
  * mmap send no request for cached pages.  Others, and all beside a mapping, follow at its next

@@ -167,8 +167,7 @@ enum restart restart_seek(struct fs *fs, struct vfs_handle *h, uint32_t thread)
 					(struct locker_request){h, .thread = thread});
 	if (result == RESTART_FOLLOW) {
 		follow(fs, i, h->view, &a);
-		/* A notification would void the lower size, for which the kernel drops the pages.
-		 */
+		/* A notification would void a lower size, which itself drops the pages. */
 		if (a.size >= h->view->size)
 			view_refresh(fs, i, h->view);
 	}
@@ -311,14 +310,12 @@ enum vs_err restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t t
 	struct view *v = take_pinned(fs, id, number, &i, &a);
 	struct vfs_handle *h = v ? find_reader(i, v, thread) : NULL;
 	const bool is_unread = h && !h->next_off;
+	const struct locker_request request = {h, thread, .is_at_zero = off ? !*off : is_unread};
 
 	if (v && off && stat_shows_end(fs, i, v, h, *off, a.size))
 		result = RESTART_FOLLOW;
 	else if (v && (off || !thread || is_unread || (h && h->opener == thread)))
-		result = locker_request(fs, i, v,
-					(struct locker_request){h, thread,
-								.is_at_zero =
-									off ? !*off : is_unread});
+		result = locker_request(fs, i, v, request);
 	if (result == RESTART_FOLLOW) {
 		follow(fs, i, v, &a);
 		/* The kernel may ignore the new mtime in the reply, and mmap does not ask again. */
@@ -438,8 +435,7 @@ void restart_replaced(struct fs *fs, struct inode *i)
 	for (uint32_t n = p.count; n--;) {
 		const struct view *v = view_find(i, p.number[n]);
 
-		/* The drop could overtake the reply to a SEEK_END that follows, and void its size.
-		 */
+		/* The drop could overtake the reply to a SEEK_END, and void its size. */
 		if ((v->writers || v->first_grant) && p.now.size < view_pinned_size(fs, i, v))
 			p.number[n] = p.number[--p.count];
 	}
