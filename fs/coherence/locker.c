@@ -5,9 +5,9 @@
 /* What the locks since the overwrite have shown about a reader; for vfs_handle.lock_marks. */
 enum lock_mark {
 	MARK_PART_WAY = 1, /* at the first of them; its read-ahead will reach the end before it */
-	MARK_MAPPED = 2,
-	MARK_WAITING = 4,   /* for the present version */
-	MARK_UNCHECKED = 8, /* during locker_find_mappings */
+	MARK_CHECKED = 2,  /* for a mapping */
+	MARK_MAPPED = 4,
+	MARK_WAITING = 8, /* for the present version */
 };
 
 static bool is_reader_of(const struct vfs_handle *h, const struct view *v)
@@ -60,7 +60,7 @@ static bool has_locked(struct coherence *co, uint32_t thread, uint64_t first)
 	mutex_lock(&co->mutex);
 	last = co->last_grant[thread % LOCKERS];
 	mutex_unlock(&co->mutex);
-	return first && last.thread == thread && last.number >= first;
+	return first && thread && last.thread == thread && last.number >= first;
 }
 
 bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread)
@@ -70,95 +70,98 @@ bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread)
 
 /* --- readers that go first --- */
 
-/* One that takes locks does not count, because its next one would move it anyway. */
-static bool is_part_way(struct coherence *co, const struct vfs_handle *h, uint64_t size)
+static bool is_part_way(const struct vfs_handle *h, uint64_t size)
 {
 	const uint64_t end = h->pinned_read.end;
 
-	if ((h->lock_marks & MARK_WAITING) ||
-	    (h->opener && has_locked(co, h->opener, h->lock_grants + 1)))
-		return false;
-	if (h->opener && (h->lock_marks & MARK_MAPPED))
-		return true;
 	if (end && end != UINT64_MAX)
 		return end < size;
 	return (h->lock_marks & MARK_PART_WAY) || has_more_to_fill(h, size);
 }
 
-static bool any_is_part_way(struct fs *fs, const struct inode *i, const struct view *v)
+/* A reader that takes locks does not, because its next one would move it anyway. */
+static bool any_goes_first(struct fs *fs, const struct inode *i, const struct view *v)
 {
 	const uint64_t size = view_pinned_size(fs, i, v);
 
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (is_reader_of(h, v) && is_part_way(fs->coherence, h, size))
+	for (const struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (!is_reader_of(h, v) || (h->lock_marks & MARK_WAITING))
+			continue;
+		if ((h->lock_marks & MARK_MAPPED) ||
+		    (is_part_way(h, size) &&
+		     !has_locked(fs->coherence, h->opener, h->lock_grants + 1)))
 			return true;
+	}
 	return false;
 }
 
 /* --- before a lock --- */
+
+/* A descriptor that has been closed lives on in a mapping or in another process. */
+static bool may_be_in_use(const struct vfs_handle *h)
+{
+	return (h->lock_marks & MARK_MAPPED) || h->release_until_ms;
+}
 
 uint64_t locker_openers(const struct inode *i, const struct view *v)
 {
 	uint64_t bits = 0;
 
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (is_reader_of(h, v) && !(h->lock_marks & MARK_MAPPED))
+		if (is_reader_of(h, v) && h->opener &&
+		    !((h->lock_marks & MARK_CHECKED) && may_be_in_use(h)))
 			bits |= locker_bit(h->opener);
 	return bits;
 }
 
-static bool is_own(const struct vfs_handle *h, const struct view *v, const struct locker *l)
+bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l)
 {
-	return is_reader_of(h, v) && (h->opener == l->thread || h->opener == l->opener);
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (is_reader_of(h, v) && h->opener &&
+		    (h->opener == l->thread || h->opener == l->opener))
+			return true;
+	return false;
 }
 
-static struct vfs_handle *find_marked(const struct inode *i, const struct view *v, uint8_t mark)
+static const struct vfs_handle *find_unchecked(const struct inode *i, const struct view *v)
 {
-	struct vfs_handle *h = i->handles;
+	const struct vfs_handle *h = i->handles;
 
-	while (h && !(is_reader_of(h, v) && (h->lock_marks & mark)))
+	while (h && (!is_reader_of(h, v) || (h->lock_marks & MARK_CHECKED)))
 		h = h->next;
 	return h;
-}
-
-bool locker_may_move(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l)
-{
-	bool reads = false;
-
-	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		reads |= is_own(h, v, l);
-		if (is_own(h, v, l) && h->opener)
-			h->lock_marks |= MARK_WAITING;
-	}
-	return reads && !find_marked(i, v, MARK_MAPPED) && !any_is_part_way(fs, i, v);
 }
 
 void locker_find_mappings(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l)
 {
 	const struct view *v = view_find(i, number);
 
-	/* A mapping without pages has shown nothing yet. */
-	for (struct vfs_handle *h = i->handles; h; h = h->next)
-		if (is_reader_of(h, v) && (h->next_off || h->may_have_read_ms))
-			h->lock_marks |= MARK_UNCHECKED;
-	for (const struct vfs_handle *next; v && (next = find_marked(i, v, MARK_UNCHECKED));) {
+	for (const struct vfs_handle *next; v && (next = find_unchecked(i, v));) {
 		const uint32_t opener = next->opener;
-		enum locker_maps maps;
+		bool maps;
 
 		inode_unclaim(&fs->table, i);
 		maps = l->maps(opener, i->id);
 		inode_claim(&fs->table, i);
 		v = view_find(i, number);
 		for (struct vfs_handle *h = i->handles; v && h; h = h->next) {
-			if (h->view != v || h->opener != opener ||
-			    !(h->lock_marks & MARK_UNCHECKED))
+			if (!is_reader_of(h, v) || h->opener != opener)
 				continue;
-			h->lock_marks &= (uint8_t)~MARK_UNCHECKED;
-			/* A mapping's descriptor is usually closed. */
-			if (maps == LOCKER_MAPS_UNKNOWN ? h->release_until_ms : maps == LOCKER_MAPS)
+			h->lock_marks |= MARK_CHECKED;
+			if (maps)
 				h->lock_marks |= MARK_MAPPED;
 		}
 	}
+}
+
+bool locker_may_move(struct fs *fs, const struct inode *i, const struct view *v)
+{
+	const uint64_t size = view_pinned_size(fs, i, v);
+
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (is_reader_of(h, v) && (may_be_in_use(h) || is_part_way(h, size)))
+			return false;
+	return true;
 }
 
 /* --- after a lock --- */
@@ -172,16 +175,14 @@ enum restart locker_request(struct fs *fs, struct inode *i, const struct view *v
 			      (h && r.is_at_zero && locker_has_locked(fs, v, h->opener));
 	const bool mount_has_locked =
 		v->first_grant && fs->coherence->lock_grants >= v->first_grant;
+	const bool is_unread = h && !h->next_off && !h->may_have_read_ms;
 
 	vs_assert(!h || h->view == v);
 	vs_assert(mount_has_locked || !has_lock);
-	if (!has_lock && !(mount_has_locked && r.is_at_zero && v->readers == 1))
+	if (!has_lock &&
+	    !(mount_has_locked && v->readers == 1 && r.is_at_zero && (r.starts || is_unread)))
 		return RESTART_KEEP;
-	/* The lock of thread 0 may have been another program's. */
-	if (h && (r.starts || (has_lock && r.thread)))
+	if (h)
 		h->lock_marks |= MARK_WAITING;
-	if (!any_is_part_way(fs, i, v))
-		return RESTART_FOLLOW;
-	return has_lock && (h ? h->lock_marks & MARK_WAITING : r.thread) ? RESTART_REFUSE
-									 : RESTART_KEEP;
+	return any_goes_first(fs, i, v) ? RESTART_REFUSE : RESTART_FOLLOW;
 }

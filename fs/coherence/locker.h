@@ -4,9 +4,9 @@
  *   V24  A request of a known thread that has locked any file since the overwrite gets the present
  *        version, or VS_ERR_STALE while another reader of its view is seen part-way.
  *
- * The descriptors that a thread has opened follow before it gets the lock, because sendfile and
- * mmap send no request for cached pages.  Others, and all beside a mapping, follow at its next
- * request.  This file only decides; restart.h moves the views.
+ * A view in which that thread has opened the file follows before it gets the lock, because sendfile
+ * and mmap send no request for cached pages; but only if no reader shows any sign of being
+ * part-way. This file only decides; restart.h moves the views.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim.
  */
@@ -21,12 +21,10 @@ enum restart {
 	RESTART_REFUSE, /* fail the request with VS_ERR_STALE */
 };
 
-enum locker_maps { LOCKER_MAPS_UNKNOWN, LOCKER_MAPS_NOT, LOCKER_MAPS };
-
-/* A thread that asks for a lock, through a descriptor of `opener`.  All unknown ones are 0. */
+/* A thread that asks for a lock, through a descriptor of `opener`.  0: unknown. */
 struct locker {
 	uint32_t thread, opener;
-	enum locker_maps (*maps)(uint32_t thread, uint64_t id); /* its process; not quick */
+	bool (*maps)(uint32_t thread, uint64_t id); /* whether its process is seen to; not quick */
 };
 
 static inline uint64_t locker_bit(uint32_t thread)
@@ -43,10 +41,12 @@ bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread);
 
 /* The locker_bit of each thread whose lock may move v. */
 uint64_t locker_openers(const struct inode *i, const struct view *v);
-/* Whether v follows before l gets its lock, unless locker_find_mappings finds one. */
-bool locker_may_move(struct fs *fs, struct inode *i, const struct view *v, const struct locker *l);
+/* Whether l has opened a reader of v. */
+bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l);
 /* Note which readers of that view are mapped.  The claim is released meanwhile. */
 void locker_find_mappings(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l);
+/* Whether v then follows before the lock. */
+bool locker_may_move(struct fs *fs, const struct inode *i, const struct view *v);
 
 struct locker_request {
 	struct vfs_handle *handle; /* NULL: unknown */

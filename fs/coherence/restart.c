@@ -228,7 +228,6 @@ enum restart restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
 			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
-	starts |= h->first_page != FIRST_PAGE_UNWATCHED && locker_has_locked(fs, h->view, 0);
 	/* The page serves all readers of the view, so their next reads show nothing. */
 	for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
 		if (o->view == h->view && o->first_page == FIRST_PAGE_DROPPED)
@@ -309,12 +308,12 @@ enum vs_err restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t t
 	struct inode *i;
 	struct view *v = take_pinned(fs, id, number, &i, &a);
 	struct vfs_handle *h = v ? find_reader(i, v, thread) : NULL;
-	const bool is_unread = h && !h->next_off;
+	const bool is_unread = h && !h->next_off && !h->may_have_read_ms;
 	const struct locker_request request = {h, thread, .is_at_zero = off ? !*off : is_unread};
 
 	if (v && off && stat_shows_end(fs, i, v, h, *off, a.size))
 		result = RESTART_FOLLOW;
-	else if (v && (off || !thread || is_unread || (h && h->opener == thread)))
+	else if (v && (off || is_unread || (h && h->opener == thread)))
 		result = locker_request(fs, i, v, request);
 	if (result == RESTART_FOLLOW) {
 		follow(fs, i, v, &a);
@@ -450,11 +449,11 @@ static void follow_for_locker(struct fs *fs, struct inode *i, uint32_t number,
 	struct view *v = view_find(i, number);
 	struct vfs_attr a;
 
-	if (!v || !locker_may_move(fs, i, v, l))
+	if (!v || !locker_reads(i, v, l))
 		return;
 	locker_find_mappings(fs, i, number, l);
 	v = view_find(i, number);
-	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) && locker_may_move(fs, i, v, l))
+	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) && locker_may_move(fs, i, v))
 		follow(fs, i, v, &a);
 }
 

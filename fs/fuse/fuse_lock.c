@@ -63,11 +63,9 @@ static uint64_t stored_size(struct fs *fs, uint64_t id)
 	return record_get(fs, id, &raw, &o) ? 0 : o.size;
 }
 
-static enum locker_maps maps(uint32_t thread, uint64_t id)
+static bool maps(uint32_t thread, uint64_t id)
 {
-	if (!proc_shows_calls(thread))
-		return LOCKER_MAPS_UNKNOWN;
-	return proc_maps_nothing(thread, id) ? LOCKER_MAPS_NOT : LOCKER_MAPS;
+	return proc_shows_calls(thread) && !proc_maps_nothing(thread, id);
 }
 
 /* Fills *l.  NULL: w is a fault. */

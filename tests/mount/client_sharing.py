@@ -419,12 +419,7 @@ def workers_under_a_lock_file_each_read_a_header(a, b):
         fd = os.open(path, os.O_RDONLY)
         for _ in range(10):
             with lock_file(path):
-                try:
-                    header = os.pread(fd, 8, 6)
-                except OSError as error:
-                    # Nothing shows that the other worker locks too.
-                    assert error.errno == errno.ESTALE and not SEES_CALLERS
-                    header = get(path)[6:14]
+                header = os.pread(fd, 8, 6)
                 put(path, b"count %08d" % (int(header) + 1) + bytes(1 << 20))
 
     put(b, b"count %08d" % 0 + bytes(1 << 20))
@@ -475,6 +470,7 @@ def a_lock_of_another_program_spares_readers(a, b):
     size = 16 << 20
     for path in b, b + "2":
         put(path, b"o" * size)
+    assert get(a) == b"o" * size  # so no READ shows where the reader is
     fd = os.open(a, os.O_RDONLY)
     data = os.read(fd, 100000)
     with open(a + "2", "rb") as file:
@@ -493,7 +489,7 @@ def a_lock_of_another_program_spares_readers(a, b):
 
 def a_lock_spares_the_mapping_of_another_program(a, b):
     def use_library():
-        with open(a, "rb") as file:
+        with open(a, "rb") as file, lock_file(a):
             pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
         assert pages[:] == b"o" * 600000
         stage[0] = 1
@@ -507,9 +503,31 @@ def a_lock_spares_the_mapping_of_another_program(a, b):
     fd = os.open(a, os.O_RDONLY)
     put(b, b"short")
     with lock_file(a):
+        with contextlib.suppress(OSError):
+            os.fstat(fd)
         stage[0] = 2
         assert join(program) == 0
     os.close(fd)
+
+
+def a_lock_spares_the_file_of_a_child(a, b):
+    put(b, b"o" * 300000)
+    assert get(a) == b"o" * 300000
+    with open(a, "rb") as file:
+        child = subprocess.Popen(["cat"], stdin=file, stdout=subprocess.PIPE, bufsize=0)
+    data = child.stdout.read(1)
+    put(b, b"n" * 300000)
+    with lock_file(a):
+        assert data + child.communicate()[0] == b"o" * 300000
+
+
+def a_lock_spares_a_mapping_without_pages(a, b):
+    put(b, b"o" * 60000)
+    fd = os.open(a, os.O_RDONLY)
+    pages = libc.mmap(None, ctypes.c_size_t(60000), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    put(b, b"short")
+    with lock_file(a):
+        assert ctypes.string_at(pages + 50000, 3) == b"ooo"
 
 
 def an_attribute_spares_an_unnoticed_mapping(a, b):
@@ -825,9 +843,11 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
-    a_lock_before_the_overwrite_spares_a_reader, a_lock_file_gives_the_size_with_the_bytes,
-    a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile, workers_under_a_lock_file_each_read_a_header,
-    a_reader_that_locks_gets_no_old_version, a_lock_of_another_program_spares_readers,
-    a_lock_spares_the_mapping_of_another_program]
+    a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
+    a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child]
+if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
+    CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
+              workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
+              a_lock_spares_a_mapping_without_pages]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

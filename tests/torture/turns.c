@@ -355,7 +355,7 @@ static bool any_lock_moves(struct play *p, const struct step *s, const struct ha
 		    other->kept && other->has_read)
 			return false;
 	}
-	return h->kept && h->open && !h->mapped && !(h->has_read && (p->rig->settings & SET_PIDNS));
+	return h->kept && h->open && !h->mapped && !(p->rig->settings & SET_PIDNS);
 }
 
 static void leave_kept_version(struct play *p, const struct step *s, struct handle *h)
