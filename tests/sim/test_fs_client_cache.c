@@ -54,33 +54,35 @@ static void a_listing_is_fetched_by_pages_and_only_once(void **state)
 	mesh_free(g.m);
 }
 
+enum { CHANGED_FILES = 60 };
+
 struct changer {
 	struct group *g;
-	uint64_t file;
-	uint32_t delay_us;
+	uint64_t file[CHANGED_FILES];
+	_Atomic uint32_t done;
 };
 
-static void *change_mode(void *arg)
+static void *change_modes(void *arg)
 {
 	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
-	const struct changer *c = arg;
+	struct changer *c = arg;
 	struct vfs_attr a;
 
-	usleep(c->delay_us);
-	OK(vfs_setattr(c->g->fs[1], &(struct vfs_call){0}, c->file, &chmod, &a));
+	for (; c->done < CHANGED_FILES; c->done++)
+		OK(vfs_setattr(c->g->fs[1], &(struct vfs_call){0}, c->file[c->done], &chmod, &a));
 	return NULL;
 }
 
-/* The member reads the first file of a page long before it replies. */
+/* The member reads the first files of a page long before it replies. */
 static void what_changes_during_its_fetch_is_not_cached(void **state)
 {
-	enum { FILES = 60, ROUNDS = 30 };
+	enum { ROUNDS = 30 };
 	struct group g;
 
 	(void)state;
 	begin_with(&g, 1, false);
 	for (uint32_t round = 0; round < ROUNDS; round++) {
-		struct changer changer = {&g, 0, 20 * round};
+		struct changer changer = {.g = &g};
 		struct vfs_attr a;
 		pthread_t thread;
 		char name[16];
@@ -88,16 +90,21 @@ static void what_changes_during_its_fetch_is_not_cached(void **state)
 
 		snprintf(name, sizeof name, "d%u", round);
 		dir = make_dir(&g, 1, name);
-		for (uint32_t n = 0; n < FILES; n++) {
+		for (uint32_t n = 0; n < CHANGED_FILES; n++) {
 			snprintf(name, sizeof name, "f%u", n);
 			OK(vfs_make(g.fs[1], &g.c, dir, bytes_text(name), S_IFREG | 0644, 0, &a));
-			changer.file = n ? changer.file : a.id;
+			changer.file[n] = a.id;
 		}
-		assert_int_equal(pthread_create(&thread, NULL, change_mode, &changer), 0);
-		(void)requests_to_list(&g, dir, FILES);
+		assert_int_equal(pthread_create(&thread, NULL, change_modes, &changer), 0);
+		while (!changer.done)
+			usleep(10);
+		(void)requests_to_list(&g, dir, CHANGED_FILES);
 		assert_int_equal(pthread_join(thread, NULL), 0);
-		OK(look_up(&g, A, dir, "f0", &a));
-		assert_int_equal(a.mode & 0777, 0600);
+		for (uint32_t n = 0; n < CHANGED_FILES; n++) {
+			snprintf(name, sizeof name, "f%u", n);
+			OK(look_up(&g, A, dir, name, &a));
+			assert_int_equal(a.mode & 0777, 0600);
+		}
 	}
 	mesh_free(g.m);
 }
