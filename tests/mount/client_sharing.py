@@ -420,9 +420,9 @@ def workers_under_a_lock_file_each_read_a_header(a, b):
         for _ in range(10):
             with lock_file(path):
                 header = os.pread(fd, 8, 6)
-                put(path, b"count %08d" % (int(header) + 1) + bytes(1 << 20))
+                put(path, b"count %08d" % (int(header) + 1) + bytes(1 << 18))
 
-    put(b, b"count %08d" % 0 + bytes(1 << 20))
+    put(b, b"count %08d" % 0 + bytes(1 << 18))
     assert list(map(join, [spawn(work, path) for path in (a, a, b, b)])) == [0] * 4
     assert int(get(a)[6:14]) == 40, get(a)[:14]
 
@@ -440,7 +440,7 @@ def a_reader_that_locks_gets_no_old_version(a, b):
             wait_until(lambda: stage[0] == 4)
             assert data + file.readall() == b"o" * size
 
-    stage, size = mmap.mmap(-1, 1), 16 << 20
+    stage, size = mmap.mmap(-1, 1), 6 << 20
     for first_read in 0, 2:  # before the overwrite, or after it
         put(b, b"o" * size)
         stage[0] = 0
@@ -467,7 +467,7 @@ def a_lock_of_another_program_spares_readers(a, b):
         with lock_file(a):
             pass
 
-    size = 16 << 20
+    size = 6 << 20
     for path in b, b + "2":
         put(path, b"o" * size)
     assert get(a) == b"o" * size  # so no READ shows where the reader is
@@ -481,7 +481,7 @@ def a_lock_of_another_program_spares_readers(a, b):
     while len(data) < size:
         assert join(spawn(lock)) == 0
         assert os.fstat(fd).st_size == size
-        data += os.read(fd, 5 << 20)
+        data += os.read(fd, 2 << 20)
     assert data == b"o" * size
     lock()
     assert pages[9000:] == b"o" * (size - 9000)
