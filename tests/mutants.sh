@@ -1,37 +1,21 @@
 #!/bin/bash
-# Break the code in one place at a time and see which test notices.
+# Break the code in one place at a time and check that its test notices.
 #
 #   mutants.sh [NAME...]    mutations of tests/mutants.txt (all)
 #   mutants.sh --check      only verify that each mutation applies and compiles
 #
 # Builds a copy of the sources in build/mutants with all mutations; VS_MUTANT enables one.
-# Prints for each its name, the test that failed, the seed and the time.  The exit status is 1
+# Prints for each its name, the test that failed and the time.  The exit status is 1
 # if a mutation survives or does not apply, or a test fails without one.
 #
 # Environment: MUTANT_SECONDS (60), which with five times a test's usual time is its limit; SEEDS
-# (60) for the simulated node; TESTS, to run instead of those of the mutation's layer.
+# (60) for the simulated node; TESTS, to run instead of the test that the mutation names.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 list=$PWD/tests/mutants.txt
 dir=$PWD/build/mutants
 margin=${MUTANT_SECONDS:-60}
 seeds=${SEEDS:-60}
-
-engine='sim/test_fs_sim unit/test_store unit/test_log unit/test_record unit/test_superblock
-	unit/test_tree crash/test_fail_io crash/test_flip unit/test_log_crash crash/test_random
-	crash/test_full_disk crash/test_crash_enum'
-store='sim/test_store_member sim/test_store_recover sim/test_store_clean'
-consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
-	sim/test_raft_faults_disk sim/test_raft_edges sim/test_raft_sim sim/test_raft_exhaust'
-fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
-	unit/test_fs_shared sim/test_fs_sim unit/test_fs_mount'
-group='sim/test_fs_scenario sim/test_fs_append sim/test_node sim/test_node_sick sim/test_node_space
-	sim/test_fs_group'
-client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_witness sim/test_fs_group'
-tier='unit/test_tier_refusal unit/test_tier unit/test_tier_backup'
-pages='crash/test_mount_pages crash/test_mount_coherence crash/test_mount_mapping'
-retry='crash/test_shortage'
-posix='unit/test_env_posix crash/test_mount_power_loss'
 
 mapfile -t files < <(grep '^[a-z0-9_/]*\.[ch]$' "$list" | sort -u)
 
@@ -43,7 +27,7 @@ mutate()
 		mkdir -p "$dir/src/${f%/*}"
 		awk -v file="$f" '
 		FNR == NR {
-			if (/^#/ || $0 == "") next
+			if (/^#/ || /^= / || $0 == "") next
 			if (/^- /) old[n] = substr($0, 3)
 			else if (/^\+ /) new[n] = substr($0, 3)
 			else if (/^[a-z0-9_\/]+\.[ch]$/) {if ($0 == file) mine[n] = 1}
@@ -88,9 +72,21 @@ mutate()
 	return $status
 }
 
+# Print "NUMBER NAME TEST" for each mutation.
+mutations()
+{
+	awk '/^#/ || /^[-+] / || $0 == "" || /^[a-z0-9_\/]+\.[ch]$/ {next}
+	/^= / {test[n] = $2; next}
+	{name[++n] = $1}
+	END {for (k = 1; k <= n; k++) print k, name[k], test[k]}' "$list"
+}
+
 check()
 {
-	local source=$PWD
+	local source=$PWD name test
+	while read -r _ name test; do
+		[ -f "tests/$test.c" ] || { echo "$name: there is no test '$test'" >&2; return 1; }
+	done < <(mutations)
 	dir=$(mktemp -d) || return 1
 	trap 'rm -rf "$dir"' EXIT
 	mutate && cd "$dir/src" || return 1
@@ -99,57 +95,60 @@ check()
 		-Werror=implicit-function-declaration $(pkg-config --cflags fuse3) "${files[@]}"
 }
 
-build()
+build() # TEST...
 {
+	local goals=("${@/#/build/release/tests/}")
+	[[ $* != *mount* ]] || goals+=(programs)
 	mkdir -p "$dir/src"
 	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
 	mutate || return 1
-	# shellcheck disable=SC2046,SC2086
-	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
-		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $tier $posix $pages $retry} |
-			sort -u) >"$dir/build.log" 2>&1 ||
+	make -C "$dir/src" -j"$(nproc)" "${goals[@]}" >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
 
+# The runner ends the daemons that a test leaves behind when it is killed.
 run_test() # TEST MUTATION SECONDS
-{
+(
 	unset VS_SEEDS
 	[ "$1" != sim/test_fs_sim ] || export VS_SEEDS=$seeds
-	# A simulator stops at the first failure and does not shrink it.  Other tests have daemons to stop.
-	[[ $1 == sim/* ]] && export VS_KEEP=1 CMOCKA_TEST_ABORT=1 || unset VS_KEEP CMOCKA_TEST_ABORT
-	VS_MUTANT=$2 TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$3" \
-		"$dir/src/build/release/tests/$1" </dev/null
-} >"$dir/test.log" 2>&1
-
-declare -A limit
+	# Stop at the first failure, and do not shrink it.  A test of mounts may have a paused daemon to resume.
+	[[ $1 == *mount* ]] || export VS_KEEP=1 CMOCKA_TEST_ABORT=1
+	VS_MUTANT=$2 TEST_SECONDS=$3 VARIANT=release bash "$dir/src/tests/run.sh" "$1"
+)
 
 # A test that fails or times out without a mutation would seem to notice every one.
 calibrate() # TEST
 {
-	local began=$SECONDS
-	run_test "$1" 0 3600 || [ $? = 77 ] || {
-		tail -n 20 "$dir/test.log"
+	local began=$SECONDS file=$dir/run/${1//\//.}
+	if run_test "$1" 0 3600 >"$file.log" 2>&1; then
+		echo $((5 * (SECONDS - began) + margin)) >"$file.limit"
+	else
+		tail -n 20 "$file.log"
 		echo "$1 fails without a mutation"
-		exit 1
-	}
-	limit[$1]=$((5 * (SECONDS - began) + margin))
+	fi
 }
 
-# Set `by` to the first of the tests $2... that fails with mutation number $1.
-notice()
+# Print which of the tests is the first to fail with the mutation.
+try() # NUMBER NAME TEST...
 {
-	local t
-	by=
-	for t in "${@:2}"; do
-		[ -n "${limit[$t]:-}" ] || calibrate "$t"
-		run_test "$t" "$1" "${limit[$t]}"
-		case $? in
-		0 | 77) continue ;;
-		124 | 137) by="$t (does not end)" ;;
-		*) by=$t$(grep -m1 -aoE 'seed [0-9]+' "$dir/test.log" | sed 's/^/, /;q') ;;
-		esac
-		return
+	local began=$SECONDS log=$dir/run/$2.log t by=
+	for t in "${@:3}"; do
+		run_test "$t" "$1" "$(<"$dir/run/${t//\//.}.limit")" >"$log" 2>&1
+		grep -aq "^FAIL $t " "$log" || continue
+		by=$t
+		! grep -aq "^FAIL $t (killed after" "$log" || by="$t (does not end)"
+		touch "$dir/run/$2.noticed"
+		break
 	done
+	printf '%-28s %-40s %4d s\n' "$2" "${by:-NOT NOTICED}" $((SECONDS - began))
+}
+
+in_parallel() # COMMAND...
+{
+	while [ "$(jobs -pr | wc -l)" -ge "$(nproc)" ]; do
+		wait -n
+	done
+	"$@" &
 }
 
 if [ "${1:-}" = --check ]; then
@@ -159,31 +158,24 @@ fi
 for name; do
 	grep -q "^$name " "$list" || { echo "no mutation is named $name" >&2; exit 1; }
 done
-build || exit 1
-mkdir -p "$dir/tmp"
+mapfile -t chosen < <(mutations | awk -v names=" $* " -v tests="${TESTS:-}" \
+	'names == "  " || index(names, " " $2 " ") {print $1, $2, tests ? tests : $3}')
+mapfile -t tests < <(printf '%s\n' "${chosen[@]}" | cut -d' ' -f3- | xargs -n 1 | sort -u)
+build "${tests[@]}" || exit 1
+rm -rf "$dir/run" && mkdir "$dir/run" || exit 1
 ulimit -c 0
-n=0 done=0 survived=0
-while read -r name file; do
-	n=$((n + 1))
-	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
-	case $file:$name in
-	engine/tier/*:group-*) tests="$tier $group" ;;
-	*:group-* | *:lease-* | *:rename-*) tests=$group ;;
-	*:client-*) tests=$client ;;
-	*:pages-*) tests=$pages ;;
-	*:edge-*) tests=$store ;;
-	engine/base/env_retry.c:*) tests=$retry ;;
-	engine/base/env_posix.c:*) tests=$posix ;;
-	engine/*) tests=$engine ;;
-	consensus/*) tests=$consensus ;;
-	*) tests=$fs ;;
-	esac
-	began=$SECONDS
+
+for t in "${tests[@]}"; do
+	in_parallel calibrate "$t"
+done
+wait
+[ "$(find "$dir/run" -name '*.limit' | wc -l)" = ${#tests[@]} ] || exit 1
+
+for row in "${chosen[@]}"; do
 	# shellcheck disable=SC2086
-	notice "$n" ${TESTS:-$tests}
-	printf '%-22s %-40s %4d s\n' "$name" "${by:-NOBODY NOTICES}" $((SECONDS - began))
-	done=$((done + 1))
-	[ -n "$by" ] || survived=$((survived + 1))
-done < <(awk '/^#/ || /^[-+] / || $0 == "" {next} /^[a-z0-9_\/]+\.[ch]$/ {print name, $0; next} {name = $1}' "$list")
-echo "$done mutations, $survived not noticed"
+	in_parallel try $row
+done
+wait
+survived=$((${#chosen[@]} - $(find "$dir/run" -name '*.noticed' | wc -l)))
+echo "${#chosen[@]} mutations, $survived not noticed"
 [ "$survived" = 0 ]
