@@ -14,7 +14,7 @@
 #define HANDOVERS_MAX 32u
 #define FLUSHES 251u
 #define CONTESTS 1021u
-#define LOCKERS 251u
+#define LOCKERS 4096u
 #define TURNS 61u
 #define AWAY_MOUNTS 31u
 
@@ -48,7 +48,7 @@ struct coherence {
 	struct last_grant {
 		uint32_t thread;
 		uint64_t number;
-	} last_grant[LOCKERS];                   /* locker.c */
+	} last_grant[LOCKERS];                   /* the latest first (locker.c) */
 	struct orphan *orphans;                  /* holds to add (orphan.c) */
 	uint64_t flushed[FLUSHES];               /* numbers of QUESTION_FLUSH that are done */
 	struct question handover[HANDOVERS_MAX]; /* handover.c */

@@ -203,6 +203,7 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 					   s->files[at + n - 1]->id};
 		const uint8_t answer = session ? ask(s->fs, session, &q) : CONTEST_SILENT;
 
+		vs_assert(q.id <= q.owner);
 		if (answer == CONTEST_OVERDUE)
 			return VS_ERR_TIMEOUT;
 		if (!(answer & s->sought)) {

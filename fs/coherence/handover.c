@@ -311,6 +311,7 @@ bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct que
 		mutex_unlock(&co->mutex);
 		served = serve(fs, &q);
 		mutex_lock(&co->mutex);
+		vs_assert(n < co->handover_count && co->handover[n].id == q.id);
 		if (served && q.kind == QUESTION_FLUSH)
 			co->flushed[q.owner % FLUSHES] = q.owner;
 		if (served)

@@ -66,6 +66,7 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired 
 	struct update u;
 	enum vs_err err;
 
+	vs_assert(e->epoch && e->count); /* V26 */
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;

@@ -116,6 +116,7 @@ enum vs_err holder_note(struct fs *fs, struct holder *h, const struct object_loc
 {
 	enum vs_err err = VS_OK;
 
+	vs_assert(h->state != HOLDER_LOST);
 	for (uint32_t write = 0; write < 2 && !err; write++)
 		err = spans_set(&h->ranges[write], l->start, lock_span_end(l),
 				epoch && write == l->write);
@@ -125,6 +126,7 @@ enum vs_err holder_note(struct fs *fs, struct holder *h, const struct object_loc
 	}
 	if (h->state == HOLDER_HELD && (err || !has_ranges(h)))
 		holder_move(fs, h, err ? HOLDER_LOST : HOLDER_IDLE);
+	vs_assert((h->state == HOLDER_HELD) == has_ranges(h)); /* V26 */
 	return err;
 }
 

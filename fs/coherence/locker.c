@@ -10,11 +10,6 @@ enum lock_mark {
 	MARK_WAITING = 8, /* for the present version */
 };
 
-static bool is_reader_of(const struct vfs_handle *h, const struct view *v)
-{
-	return h->view == v && handle_reads_pages(h);
-}
-
 static bool has_more_to_fill(const struct vfs_handle *h, uint64_t size)
 {
 	return h->max_off && h->next_off < size;
@@ -41,26 +36,44 @@ void locker_note_pinned(struct fs *fs, struct inode *i)
 	}
 }
 
+/* A new thread displaces the one that has not locked for longest.  Needs the mutex. */
+static void move_to_front(struct coherence *co, uint32_t thread)
+{
+	struct last_grant *list = co->last_grant;
+	uint32_t n = 0;
+
+	if (!thread)
+		return;
+	vs_assert(list->number <= co->lock_grants);
+	while (n < LOCKERS - 1 && list[n].thread && list[n].thread != thread)
+		n++;
+	memmove(list + 1, list, n * sizeof *list);
+	*list = (struct last_grant){thread, co->lock_grants};
+}
+
 void locker_note_grant(struct fs *fs, const struct locker *l)
 {
 	struct coherence *co = fs->coherence;
 
 	mutex_lock(&co->mutex);
 	co->lock_grants++;
-	co->last_grant[l->opener % LOCKERS] = (struct last_grant){l->opener, co->lock_grants};
-	co->last_grant[l->thread % LOCKERS] = (struct last_grant){l->thread, co->lock_grants};
+	move_to_front(co, l->opener);
+	move_to_front(co, l->thread);
 	mutex_unlock(&co->mutex);
 }
 
 /* Whether the thread has got lock number `first` of this mount, or a later one.  0: none. */
 static bool has_locked(struct coherence *co, uint32_t thread, uint64_t first)
 {
-	struct last_grant last;
+	bool has = false;
 
+	if (!first)
+		return false;
 	mutex_lock(&co->mutex);
-	last = co->last_grant[thread % LOCKERS];
+	for (uint32_t n = 0; !has && n < LOCKERS && co->last_grant[n].number >= first; n++)
+		has = co->last_grant[n].thread == thread;
 	mutex_unlock(&co->mutex);
-	return first && thread && last.thread == thread && last.number >= first;
+	return has;
 }
 
 bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread)

@@ -14,9 +14,6 @@
 /* What a refusal has shown about the opens of a file by unknown callers. */
 enum opens { OPENS_UNKNOWN, OPENS_REFUSED, OPENS_BY_NAME };
 
-/* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
-enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
-
 static bool can_follow(const struct view *v, const struct vfs_attr *a)
 {
 	return view_shows_older(v, a) && !v->programs;
@@ -24,15 +21,10 @@ static bool can_follow(const struct view *v, const struct vfs_attr *a)
 
 static void follow(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a)
 {
-	view_bind(fs, v, a);
-	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (h->view == v) {
-			h->starts = h->first_page_reads = 0;
-			h->first_page = FIRST_PAGE_UNWATCHED;
+	view_bind(fs, i, v, a);
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->view == v)
 			h->max_off = 0;
-			h->pinned_read = (struct span){0};
-		}
-	}
 }
 
 /*
@@ -132,6 +124,7 @@ enum restart restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, 
 	struct vfs_attr a;
 	bool starts, follows;
 
+	vs_assert(v && handle_reads_pages(h));
 	inode_claim(&fs->table, i);
 	starts = starts_again(fs, h, thread, off, len);
 	h->starts += starts;
@@ -272,8 +265,7 @@ static struct vfs_handle *find_reader(const struct inode *i, const struct view *
 	uint32_t count = 0;
 
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (h->view == v && handle_reads_pages(h) &&
-		    (v->readers == 1 || h->opener == thread)) {
+		if (is_reader_of(h, v) && (v->readers == 1 || h->opener == thread)) {
 			own = h;
 			count++;
 		}

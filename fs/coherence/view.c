@@ -27,6 +27,27 @@ static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
 	return &fs->coherence->page_version[(id + (id >> 16) * 40503u) % PAGE_VERSIONS];
 }
 
+/* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
+void view_bind(const struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a)
+{
+	const uint32_t keepers = fs->config.readers == FS_READERS_KEEP ? v->readers : v->programs;
+	const uint64_t content = a->size && keepers ? a->content : 0;
+
+	vs_assert(view_find(i, v->number) == v); /* V25 */
+	v->probing = false;
+	v->probe_ms = v->busy_ms = v->checked_ms = v->first_grant = 0;
+	v->nameless = false;
+	if (atomic_exchange(&v->content, content) == content)
+		return;
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (h->view == v) {
+			h->starts = h->first_page_reads = 0;
+			h->first_page = FIRST_PAGE_UNWATCHED;
+			h->pinned_read = (struct span){0};
+		}
+	}
+}
+
 bool view_is_mapped(const struct inode *i, const struct view *v)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
@@ -103,6 +124,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 {
 	struct view *v = view_find(i, number);
 
+	vs_assert(!h->view);
 	if (!v) {
 		v = calloc(1, sizeof *v);
 		if (!v)
@@ -156,7 +178,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		const bool was_pinned = view_shows_older(h->view, &a);
 		bool rebinds = handle_reads_pages(h) && h->view->content != a.content;
 
-		view_bind(fs, h->view, &a);
+		view_bind(fs, i, h->view, &a);
 		h->version = view_version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		if (*keep_pages || !handle_reads_pages(h))
@@ -189,6 +211,7 @@ void view_close(struct inode *i, struct vfs_handle *h)
 
 	if (!v)
 		return;
+	vs_assert(handle_reads_pages(h) ? v->readers : v->writers); /* V25 */
 	h->view = NULL;
 	i->readable_handles -= is_readable(h);
 	v->readers -= handle_reads_pages(h);
@@ -199,6 +222,8 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	v->programs -= h->usage == USAGE_EXECUTE;
 	if (v->readers || v->writers)
 		return;
+	for (const struct vfs_handle *other = i->handles; other; other = other->next)
+		vs_assert(other->view != v); /* V25 */
 	while (*at != v)
 		at = &(*at)->next;
 	*at = v->next;
@@ -255,7 +280,7 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 	if (draft_stat(fs, i, &a))
 		return;
 	a.view = v->number;
-	view_bind(fs, v, &a);
+	view_bind(fs, i, v, &a);
 	if (v->version != view_version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
 	view_await_watches(fs, i, a.view);
@@ -402,7 +427,7 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 	}
 	v->stats += request == VIEW_STAT;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (h->view != v || !handle_reads_pages(h))
+		if (!is_reader_of(h, v))
 			continue;
 		if (probes)
 			h->empty_reads = v->readers == 1 && request == VIEW_READ;
@@ -424,7 +449,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 
 	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
 	    (request != VIEW_SETATTR && !v->programs && only_polls(fs, i, v, request, drop))) {
-		view_bind(fs, v, a);
+		view_bind(fs, i, v, a);
 	} else {
 		err = hold_get_version(fs, a->id, v->content, &raw, &old);
 		if (err)

@@ -7,6 +7,9 @@
 
 #define VIEW_FOLLOW_MS 1000u /* without a sign of a reader that is part-way */
 
+/* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
+enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
+
 struct view {
 	struct view *next;
 	uint32_t number, readers;
@@ -46,6 +49,8 @@ static inline struct view *view_find(const struct inode *i, uint32_t number)
 
 /* Identifies what the pages of a view hold. */
 uint64_t view_version_of(const struct vfs_attr *a, uint32_t number);
+/* Let v show the version in *a, and forget what its readers have done with an older one. */
+void view_bind(const struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a);
 /* Whether a mapping in v excludes other mounts. */
 bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
@@ -70,20 +75,14 @@ static inline bool handle_reads_pages(const struct vfs_handle *h)
 	return !(h->flags & VFS_OPEN_WRITE);
 }
 
+static inline bool is_reader_of(const struct vfs_handle *h, const struct view *v)
+{
+	return h->view == v && handle_reads_pages(h);
+}
+
 static inline bool view_shows_older(const struct view *v, const struct vfs_attr *a)
 {
 	return v->content && v->content != a->content;
-}
-
-/* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
-static inline void view_bind(const struct fs *fs, struct view *v, const struct vfs_attr *a)
-{
-	v->content = a->size && (fs->config.readers == FS_READERS_KEEP ? v->readers : v->programs)
-			     ? a->content
-			     : 0;
-	v->probing = false;
-	v->probe_ms = v->busy_ms = v->checked_ms = v->first_grant = 0;
-	v->nameless = false;
 }
 
 #endif

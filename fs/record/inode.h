@@ -132,7 +132,7 @@ struct vfs_handle {
 	uint64_t may_have_read_ms;  /* from then on it may have read cached pages; 0: it has not */
 	uint32_t starts;            /* [claim] how often it began again since its view was pinned */
 	uint32_t first_page_reads;  /* [claim] since then, by a caller whose offset is unknown */
-	uint8_t first_page;         /* [claim] enum first_page (restart.c) */
+	uint8_t first_page;         /* [claim] enum first_page (view_int.h) */
 	uint8_t lock_marks;         /* [claim] enum lock_mark (locker.c) */
 	struct span pinned_read;    /* [claim] its last read since then */
 	_Atomic uint64_t scan_end;  /* view_scans */

@@ -1,4 +1,5 @@
 """Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID CASE]."""
+import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -427,6 +428,39 @@ def workers_under_a_lock_file_each_read_a_header(a, b):
     assert int(get(a)[6:14]) == 40, get(a)[:14]
 
 
+def in_new_thread(function, *arguments):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return pool.submit(function, *arguments).result()
+
+
+def a_lock_counts_after_those_of_many_other_threads(a, b):
+    def lock_another_file():
+        with lock_file(a + ".other"):
+            pass
+
+    put(b, b"o" * 20000)
+    fd = os.open(a, os.O_RDONLY)
+    os.close(os.dup(fd))  # so that the lock itself does not move it
+    put(b, b"n" * 20000)
+    with lock_file(a):
+        for _ in range(600 // SLOWNESS):
+            in_new_thread(lock_another_file)
+        assert os.pread(fd, 3, 9000) == b"nnn"
+
+
+def a_finished_reader_holds_up_no_later_locker(a, b):
+    put(b, b"1" * 20000)
+    reader, locker = in_new_thread(os.open, a, os.O_RDONLY), os.open(a, os.O_RDONLY)
+    put(b, b"2" * 20000)
+    assert in_new_thread(os.pread, reader, 3, 9000) == b"111"
+    fcntl.flock(locker, fcntl.LOCK_SH)
+    fcntl.flock(locker, fcntl.LOCK_UN)
+    assert in_new_thread(os.pread, reader, 99999, 0) == b"2" * 20000
+    put(b, b"3" * 20000)
+    with lock_file(a):
+        assert os.pread(locker, 3, 0) == b"333"
+
+
 def a_reader_that_locks_gets_no_old_version(a, b):
     """Both share a kernel inode, so the one that is part-way goes first."""
     def read_in_two_parts(first_read):
@@ -848,6 +882,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
-              a_lock_spares_a_mapping_without_pages]
+              a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
+              a_finished_reader_holds_up_no_later_locker]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)

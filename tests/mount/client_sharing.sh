@@ -2,6 +2,7 @@
 # Two clients share files, both when their daemons see the callers in /proc and when they do not.
 # V16: nobody changes a file in place while another mount owns it.
 # V24: a reader that has locked any file gets the present version, or an error.
+# V25: the cases with two kernel inodes open and close the views of a file in any order.
 # test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"

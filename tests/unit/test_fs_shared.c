@@ -296,7 +296,7 @@ static void expect_changes(const char *name, enum vs_err want)
 		OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("link")));
 }
 
-/* V17, also when the next holder has released the lock again. */
+/* V17 and V26, also when the next holder has released the lock again. */
 static void a_lost_lock_stops_all_changes_until_its_descriptor_is_closed(void **state)
 {
 	struct object_lock theirs = {.write = true, .owner = 9};
