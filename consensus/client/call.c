@@ -147,6 +147,11 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	const bool receives =
 		!call->cancel && m->body.len < READ_PIECE_MIN && wire_try_turn(c->attachment.wire);
 
+	vs_assert(client_is_attached(c) && a->token->call == call);
+	vs_assert(!a->token->in_flight && !call->reply);
+	vs_assert(!call->sequence || !a->incarnation ||
+		  (a->incarnation == replica_incarnation(&c->base) &&
+		   a->token->sequence != call->sequence)); /* C21 */
 	if (call->haste_ms && c->attachment.version > WIRE_VERSION_OLDEST)
 		writer_le32(&m->body, call->haste_ms);
 	m->token = (uint32_t)(a->token - c->token);
@@ -267,6 +272,7 @@ enum vs_err client_call(struct client *c, struct call *call)
 	while ((err = try_once(c, &a, m)) == VS_ERR_CHANGED && (m = encode(call)))
 		;
 	if (a.token) {
+		vs_assert(a.token->call == call);
 		a.token->call = NULL;
 		cond_broadcast(&c->changed);
 	}

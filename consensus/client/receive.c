@@ -96,6 +96,7 @@ static bool on_reply(struct client *c, struct wire_message *m)
 		take_lease(c, m, t->sent_ms);
 	}
 	if (is_valid && t->call) {
+		vs_assert(!t->call->reply);
 		t->call->reply = m;
 		m = NULL;
 	} else {

@@ -153,8 +153,10 @@ static void serve_queue(struct service *s, struct read_queue *q)
 		serve_request(read->connection, read->message);
 		release(read->connection, read->message);
 		mutex_lock(&s->mutex);
+		vs_assert(read->connection->queued_count);
 		read->connection->queued_count--;
 	}
+	vs_assert(q->serving_count);
 	q->serving_count--;
 	mutex_unlock(&s->mutex);
 }
@@ -213,6 +215,7 @@ void connection_start(struct service *s, struct channel *channel,
 
 void connection_free(struct connection *c)
 {
+	vs_assert(c->closed && !c->queued_count && !c->watches && !c->recalls); /* C20 */
 	wire_free(c->wire);
 	free(c);
 }

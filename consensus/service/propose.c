@@ -144,8 +144,10 @@ static bool find_free_slot(const struct service *s, uint32_t *slot)
 {
 	bool used[RESERVATION_SLOTS] = {0};
 
-	for (const struct reservation *r = s->reservations; r; r = r->next)
+	for (const struct reservation *r = s->reservations; r; r = r->next) {
+		vs_assert(r->slot < RESERVATION_SLOTS && !used[r->slot]);
 		used[r->slot] = true;
+	}
 	for (*slot = 0; *slot < RESERVATION_SLOTS; ++*slot)
 		if (!used[*slot])
 			return true;

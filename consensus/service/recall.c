@@ -17,6 +17,7 @@ static void drop(struct connection *c, struct recall **at)
 
 	*at = r->next;
 	c->recall_count--;
+	vs_assert(!c->recalls == !c->recall_count);
 	free(r);
 }
 
@@ -97,6 +98,7 @@ void pulse_queue(struct connection *c)
 
 void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, bool with_lease)
 {
+	vs_assert(token < WIRE_TOKENS && c->tokens >> token & 1); /* C19 */
 	if (m)
 		m->token = token;
 	if (m && with_lease && c->attached)

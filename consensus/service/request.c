@@ -147,6 +147,7 @@ void serve_request(struct connection *c, const struct wire_message *request)
 	};
 
 	vs_assert(request->kind < WIRE_REQUESTS_END);
+	vs_assert((request->kind == WIRE_ATTACH) != c->attached); /* C19 */
 	/* A client must learn the position of what it is shown.  But a failure must not stop reads.
 	 */
 	if ((request->kind == WIRE_FETCH || request->kind == WIRE_PROPOSE) &&

@@ -86,6 +86,8 @@ static struct connection *take_finished(struct service *s, uint64_t now) REQUIRE
 	for (struct connection **at = &s->connections, *c; (c = *at); at = &c->next) {
 		if (c->has_ended && !c->queued_count && (now >= c->lease_until_ms || s->stop) &&
 		    wire_pool_remove(s->pool, c->wire)) {
+			for (const struct reservation *r = s->reservations; r; r = r->next)
+				vs_assert(r->connection != c); /* C20 */
 			*at = c->next;
 			watch_forget(c);
 			recall_forget(c);

@@ -16,6 +16,7 @@ static void isolate(struct group *g, uint32_t member, bool cut)
 	}
 }
 
+/* C19, C21 */
 static void a_proposal_whose_reply_is_lost_happens_once(void **state)
 {
 	struct vfs_attr a;
@@ -240,7 +241,7 @@ static void a_restart_does_not_bring_back_a_removed_file(void **state)
 	mesh_free(g.m);
 }
 
-/* The member still has the reservation when it returns, and has not seen the create. */
+/* The member still has the reservation when it returns, and has not seen the create (C20). */
 static void a_late_member_does_not_bring_back_a_removed_file(void **state)
 {
 	struct vfs_handle *h;
