@@ -1,6 +1,6 @@
 #!/bin/bash
 # Founding a cluster on existing files never loses them, whatever the other founders hold.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

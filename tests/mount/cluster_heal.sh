@@ -1,6 +1,6 @@
 #!/bin/bash
 # A damaged member rebuilds itself under its own id, but only from a verified copy.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Revoking the keys of members: they are cut off at once and stay out, a majority is kept, and
 # a new key lets a member back in.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

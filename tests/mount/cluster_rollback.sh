@@ -1,7 +1,7 @@
 #!/bin/bash
 # A running member does not follow a majority that was put back from copies, because the kernel's
 # inode numbers would name other files.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Health finds objects that were written again in the bucket, and backups that a read-only mount loses.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

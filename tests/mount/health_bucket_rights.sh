@@ -1,6 +1,6 @@
 #!/bin/bash
 # An idle node finds that it cannot upload to one of the tier's folders.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # An object that the server can neither send whole nor list is reported as such, and not as an outage.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"

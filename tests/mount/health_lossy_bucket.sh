@@ -1,6 +1,6 @@
 #!/bin/bash
 # An idle node finds that only small transfers to or from the bucket succeed.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

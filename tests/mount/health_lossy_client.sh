@@ -1,7 +1,7 @@
 #!/bin/bash
 # An idle client finds that the link to a member loses full packets, in either direction,
 # with TLS and without.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

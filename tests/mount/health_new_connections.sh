@@ -1,6 +1,6 @@
 #!/bin/bash
 # Only new connections find that the packs are gone, as after a move to an incomplete server.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

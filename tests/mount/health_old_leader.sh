@@ -1,6 +1,6 @@
 #!/bin/bash
 # Upgraded members find an altered pack while a member of the last release leads.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Health reports a btrfs quota that is lowered below what an idle store uses.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 need mkfs.btrfs btrfs

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A read-only mount checks the bucket as a writable one does: packs, metadata, and packs that only a backup needs.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Right after a start, health is good only if the bucket can be restored with the node's options.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"

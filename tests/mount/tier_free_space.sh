@@ -1,6 +1,6 @@
 #!/bin/bash
 # With a tier, df and health on a large follower agree with what its writers get.
-# test-suite: long, ci
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Writers on a member with a large cache wait only for space that a small member will free.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_bucket.sh"
