@@ -1,6 +1,6 @@
 #!/bin/bash
 # Health notices that the path by which the daemon was started no longer has a usable program.
-# test-suite: long, ci
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_release.sh"
