@@ -226,8 +226,10 @@ test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm
 test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
 	+@bash tests/platform/arm64.sh
 
-STEPS := test test-long test-guest test-s3 test-containers check test-systemd test-debian test-arm64 torture mutants
-release-check: ## all but soak and fuzz, for hours; STEPS="target..." selects; as root
+CHECKS := tidy mutants-apply lint test-asan test-tsan
+STEPS := test test-long test-guest test-s3 test-containers $(CHECKS) test-systemd test-debian test-arm64 \
+	torture torture-guest mutants
+release-check: deps-check ## all but soak and fuzz, for hours; STEPS="target..." selects; as root
 	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
 	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }
 	@echo 'release-check: passed: $(STEPS)'
@@ -237,10 +239,12 @@ ONE_THREAD := unit/test_tree unit/test_log_crash
 THREADED := $(filter-out $(ONE_THREAD),$(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c)))
 
 check: deps-check ## tests under sanitizers, and every linter
-	$(MAKE) tidy mutants-apply
-	$(MAKE) lint
+	for step in $(CHECKS); do $(MAKE) $$step || exit; done
+.PHONY: test-asan test-tsan
+test-asan: deps ## the C tests under the address and undefined behaviour sanitizers
 	$(MAKE) VARIANT=asan tests
 	VARIANT=asan bash tests/run.sh unit crash sim fuzz
+test-tsan: deps ## the unit tests under the thread sanitizer
 	$(MAKE) VARIANT=tsan programs $(THREADED:%=build/tsan/tests/%)
 	VARIANT=tsan bash tests/run.sh $(THREADED)
 
@@ -284,10 +288,12 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 	@$(if $(ONLY),,VS_MOUNT_SECONDS=$(SEEDS) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
 		bash tests/run.sh 'test_mount_power_loss*')
 
-.PHONY: torture
+.PHONY: torture torture-guest
 tests test-guest: $(TORTURE_PROG)
 torture: deps programs $(TORTURE_PROG) ## shared files and faults against ext4; as root; TORTURE="--seconds 600"
 	$(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
+torture-guest: deps programs $(TORTURE_PROG) ## the same on Debian's kernel, under qemu
+	bash tests/guest/run.sh $(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
 
 mutants: build/deps.mk ## mutation testing; ONLY="name..."
 	@bash tests/mutants.sh $(ONLY)
