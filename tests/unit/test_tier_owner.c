@@ -347,9 +347,10 @@ static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
 	a.tier->config.timeout_ms = HASTY_MS;
 	bucket.fault = OBJSTORE_SLOW;
 	unasked = trim(&a);
-	a.tier->config.timeout_ms = PATIENT_MS;
-	while (!evicted && tier_wait_for_space(a.tier, true))
+	for (uint64_t end = tier_now_ms() + PATIENT_MS; !evicted && tier_now_ms() < end;) {
+		(void)tier_wait_for_space(a.tier, true);
 		evicted = trim(&a);
+	}
 	bucket.fault = OBJSTORE_WORKS;
 	assert_int_equal(unasked, 0);
 	assert_int_not_equal(evicted, 0);
