@@ -234,19 +234,17 @@ release-check: deps-check ## all but soak and fuzz, for hours; STEPS="target..."
 	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }
 	@echo 'release-check: passed: $(STEPS)'
 
-# These have one thread, and would take minutes under the thread sanitizer.
-ONE_THREAD := unit/test_tree unit/test_log_crash
-THREADED := $(filter-out $(ONE_THREAD),$(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c)))
-
 check: deps-check ## tests under sanitizers, and every linter
 	for step in $(CHECKS); do $(MAKE) $$step || exit; done
 .PHONY: test-asan test-tsan
 test-asan: deps ## the C tests under the address and undefined behaviour sanitizers
 	$(MAKE) VARIANT=asan tests
-	VARIANT=asan bash tests/run.sh unit crash sim fuzz
-test-tsan: deps ## the unit tests under the thread sanitizer
-	$(MAKE) VARIANT=tsan programs $(THREADED:%=build/tsan/tests/%)
-	VARIANT=tsan bash tests/run.sh $(THREADED)
+	TEST_SECONDS=3600 VARIANT=asan bash tests/run.sh unit crash sim fuzz
+TSAN_UNITS := $(patsubst %.c,build/tsan/%,$(wildcard tests/unit/test_*.c))
+test-tsan: deps ## the unit tests that can create a thread, under the thread sanitizer
+	$(call show,MAKE,tsan)$(MAKE) VARIANT=tsan programs $(TSAN_UNITS)
+	@TEST_SECONDS=3600 VARIANT=tsan bash tests/run.sh \
+		$$(nm -A $(TSAN_UNITS) | sed -n 's,.*/\(.*\): *U pthread_create.*,\1,p')
 
 tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, call cycles and style (tests/tidy.sh)
 	@CC='$(CC)' sh tests/tidy.sh selftest
