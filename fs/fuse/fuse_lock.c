@@ -29,6 +29,11 @@
 #define SHARE_MS \
 	1000u /* a fault waits so long before it asks whether the other mapping only reads */
 #define CYCLE_MAX 10u /* owners in a deadlock that is detected, as in Linux */
+/*
+ * A deadlock shows only among requests that wait at the same time.  One that was interrupted on its
+ * way here still waits so long, or frequent signals would hide the deadlock for ever.
+ */
+#define CYCLE_MS 100u
 
 struct waiting_lock {
 	struct waiting_lock *next;
@@ -39,6 +44,7 @@ struct waiting_lock {
 	struct run_clock waited;
 	uint64_t until_ms; /* on that clock; 0: it waits until it is interrupted */
 	bool is_granted;   /* only the refresh and the reply are left */
+	bool has_waited;   /* so it has been checked for a deadlock */
 	/* A flock that does not wait, and found a holder: the size of the file then. */
 	bool met_holder;
 	uint64_t file_size;
@@ -171,6 +177,11 @@ static bool try_fault(struct fuse_glue *g, struct waiting_lock *w, bool last)
 	return true;
 }
 
+static bool sleeps_in_fcntl(const struct waiting_lock *w)
+{
+	return !w->size && !w->until_ms && !w->want.flock && !w->is_granted;
+}
+
 /* Try once.  False: it has to wait. */
 static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
@@ -181,7 +192,8 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 
 	if (w->is_granted)
 		return finish(g, w);
-	if (!w->until_ms && fuse_req_interrupted(w->req)) {
+	if (!w->until_ms && fuse_req_interrupted(w->req) &&
+	    (!sleeps_in_fcntl(w) || (w->has_waited && waited_ms >= CYCLE_MS))) {
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
@@ -205,11 +217,6 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	answered = (last || err != VS_ERR_BUSY) && answer(g, w, err);
 	fs_leave(g->fs);
 	return answered;
-}
-
-static bool sleeps_in_fcntl(const struct waiting_lock *w)
-{
-	return !w->size && !w->until_ms && !w->want.flock && !w->is_granted;
 }
 
 /* Whether w closes a cycle with the requests before it, which are still waiting. */
@@ -263,6 +270,7 @@ static uint32_t look(void *arg, bool timed_out)
 			*end = w->next;
 			free(w);
 		} else {
+			w->has_waited = true;
 			end = &w->next;
 		}
 	}

@@ -856,6 +856,31 @@ def unmapped_stores_show_during_a_failover(a, b):
         os.kill(int(sys.argv[3]), signal.SIGCONT)
 
 
+def a_signal_hides_no_deadlock(a, _):
+    """Otherwise two processes that get signals faster than their member answers would try for ever."""
+    def wait_for_second_byte():
+        other = os.open(a, os.O_RDWR)
+        fcntl.lockf(other, fcntl.LOCK_EX, 1, 0)
+        locked[0] = 1
+        fcntl.lockf(other, fcntl.LOCK_EX, 1, 1)
+
+    locked, member = mmap.mmap(-1, 1), int(sys.argv[3])
+    fd = os.open(a, os.O_RDWR | os.O_CREAT)
+    fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1)
+    waiter = spawn(wait_for_second_byte)
+    wait_until(lambda: locked[0])
+    time.sleep(SLOWNESS)
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    os.kill(member, signal.SIGSTOP)
+    threading.Timer(0.3, os.kill, [member, signal.SIGCONT]).start()
+    time.sleep(0.05)
+    signal.setitimer(signal.ITIMER_REAL, 0.1)
+    assert ctypes.CDLL(None, use_errno=True).lockf(fd, os.F_LOCK, ctypes.c_long(1)) == -1  # Python would try again
+    assert ctypes.get_errno() == errno.EDEADLK, ctypes.get_errno()
+    os.close(fd)
+    assert join(waiter) == 0
+
+
 CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
