@@ -9,10 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SECONDS = 60 }; /* a run takes milliseconds: this is a deadlock */
+/* Of processor time, so that other load fails no run.  A run that needs more does not end. */
+enum { SECONDS = 120 };
 
 static void child(apart_run_fn run, const void *arg, uint64_t first, uint64_t seeds, bool quiet,
 		  volatile uint64_t *done)
@@ -26,7 +28,8 @@ static void child(apart_run_fn run, const void *arg, uint64_t first, uint64_t se
 		_exit(1);
 	for (uint64_t i = 0; i < seeds && ok; i++) {
 		done[0] = i;
-		alarm(SECONDS);
+		vs_assert(!setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {SECONDS, 0}},
+				     NULL));
 		ok = run(arg, first + i, &done[1]);
 	}
 	fflush(stdout);

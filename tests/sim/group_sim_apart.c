@@ -87,6 +87,7 @@ static void report(struct group_sim_options o)
 	if (o.skip)
 		memcpy(skip, o.skip, o.ops);
 	o.skip = skip;
+	printf("seed %llu fails\n", (unsigned long long)o.seed); /* shrinking can take an hour */
 	if (!getenv("VS_KEEP"))
 		shrink(&o, skip);
 	(void)group_sim_apart(&o, 1);
