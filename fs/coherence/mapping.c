@@ -421,7 +421,7 @@ static bool drop_each_view(struct fs *fs, struct inode *i, uint32_t wait_ms)
 		     ms += USAGE_POLL_MS)
 			fs_sleep(USAGE_POLL_MS);
 		all &= dropped;
-		next = m->next;
+		next = m->next; // NOLINT(clang-analyzer-unix.Malloc): the count above keeps m
 		if (!--m->handles)
 			stop_tracking(i, m);
 	}

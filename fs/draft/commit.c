@@ -134,7 +134,7 @@ static enum vs_err VS_MUST_USE choose_before(struct step *s, struct choice *c, e
 		err = run_of(s, p, c, r);
 		if (err)
 			return err;
-		bytes += r->index ? 0 : block_up(r->len);
+		bytes += r->index ? 0 : block_up(r->len); // NOLINT(*Branch): run_of has set it
 		if (bytes > STEP_BYTES)
 			break;
 		s->count++;
