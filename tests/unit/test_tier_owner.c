@@ -340,17 +340,17 @@ static void eviction_notices_lost_packs_before_a_listing_does(void **state)
 
 static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
 {
-	uint64_t unasked, evicted = 0;
+	const uint32_t timeout_ms = 2000;
+	uint64_t unasked = 0, evicted = 0;
 
 	(void)state;
 	rounds(&a, 2);
-	a.tier->config.timeout_ms = HASTY_MS;
+	a.tier->config.timeout_ms = timeout_ms;
 	bucket.fault = OBJSTORE_SLOW;
-	unasked = trim(&a);
-	for (uint64_t end = tier_now_ms() + PATIENT_MS; !evicted && tier_now_ms() < end;) {
-		(void)tier_wait_for_space(a.tier, true);
+	for (uint64_t end = tier_now_ms() + timeout_ms; tier_now_ms() < end; tier_sleep(a.tier, 10))
+		unasked += trim(&a);
+	while (!evicted && tier_wait_for_space(a.tier, true))
 		evicted = trim(&a);
-	}
 	bucket.fault = OBJSTORE_WORKS;
 	assert_int_equal(unasked, 0);
 	assert_int_not_equal(evicted, 0);
