@@ -5,8 +5,8 @@
 #   mutants.sh --check      only verify that each mutation applies and compiles
 #
 # Builds a copy of the sources in build/mutants with all mutations; VS_MUTANT enables one.
-# Prints for each its name, the test that failed and the time.  The exit status is 1
-# if a mutation survives or does not apply, or a test fails without one.
+# Prints for each its name, the test that failed, the time and the first line of the failure.  The
+# exit status is 1 if a mutation survives or does not apply, or a test fails without one.
 #
 # Environment: MUTANT_SECONDS (60), which with five times a test's usual time is its limit; SEEDS
 # (60) for the simulated node; TESTS, to run instead of the test that the mutation names.
@@ -140,7 +140,8 @@ try() # NUMBER NAME TEST...
 		touch "$dir/run/$2.noticed"
 		break
 	done
-	printf '%-28s %-40s %4d s\n' "$2" "${by:-NOT NOTICED}" $((SECONDS - began))
+	printf '%-28s %-40s %4d s%s\n' "$2" "${by:-NOT NOTICED}" $((SECONDS - began)) \
+		"$(grep -a '^    ' "$log" | grep -avE -m 1 '^ *(ok |1\.\.|# ok )' | cut -c 3-120)"
 }
 
 in_parallel() # COMMAND...
