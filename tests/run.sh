@@ -4,7 +4,8 @@
 #   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount), a program
 #                       (test_base, unit/test_base), a glob of them, or a suite (short long ci)
 #
-# Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (see default_jobs).
+# Environment: VARIANT (release), TEST_SECONDS per program (900; 3000 in the guest),
+# JOBS (see default_jobs).
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
 # the programs.  A daemon a test starts must have its data directory below
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of

@@ -7,13 +7,13 @@
 # discarded.  TMPDIR is an empty ext4 file system, and VS_GUEST is 1.  Of the environment, the
 # guest gets VS_*, VARIANT, JOBS and TEST_SECONDS.
 #
-# Environment: KERNEL (6.1), GUEST_SECONDS for the whole run (3000).
+# Environment: KERNEL (6.1), GUEST_SECONDS for the whole run (9000).
 # The exit status is the command's, or 125 if the guest did not finish it.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
 [ $# -gt 0 ] || die "usage: $0 COMMAND [ARG...]"
-limit=${GUEST_SECONDS:-3000}
+limit=${GUEST_SECONDS:-9000}
 guest_prepare
 
 job=$(mktemp -d)
@@ -32,7 +32,8 @@ guest_command()
 {
 	local name dir
 	echo 'set -e'
-	echo 'export VS_WAIT_SECONDS=600' # a case that takes 4 s on the host can take two minutes
+	# A case that takes 4 s on the host can take two minutes.
+	echo 'export VS_WAIT_SECONDS=600 TEST_SECONDS=3000'
 	for name in $(compgen -e | grep -xE 'VS_.*|VARIANT|JOBS|TEST_SECONDS'); do
 		printf 'export %s=%q\n' "$name" "${!name}"
 	done

@@ -909,5 +909,9 @@ if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
               a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
               a_finished_reader_holds_up_no_later_locker]
-failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
+failed = []
+for case in CASES:
+    print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
+    if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}")):
+        failed.append(case.__name__)
 sys.exit(", ".join(failed) or 0)
