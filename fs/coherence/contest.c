@@ -199,8 +199,9 @@ static enum vs_err survey_session(void *arg, uint64_t session)
 
 	for (uint32_t at = 0, width = s->count; at < s->count;) {
 		const uint32_t n = width < s->count - at ? width : s->count - at;
-		const struct question q = {QUESTION_RANGE, s->files[at]->id,
-					   s->files[at + n - 1]->id};
+		const struct question q = {.kind = QUESTION_RANGE,
+					   .id = s->files[at]->id,
+					   .owner = s->files[at + n - 1]->id};
 		const uint8_t answer = session ? ask(s->fs, session, &q) : CONTEST_SILENT;
 
 		vs_assert(q.id <= q.owner);

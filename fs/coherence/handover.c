@@ -5,6 +5,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view.h"
 #include "fs/record/owner.h"
+#include "fs/state/opstats.h"
 
 #define POLL_MS 2u
 #define RETRY_MS 20u
@@ -216,7 +217,9 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)
 {
 	const uint64_t unique[] = {fs->session, fs_now_ms(fs), ++fs->coherence->flushes};
-	const struct question q = {QUESTION_FLUSH, id, checksum_xxh3(unique, sizeof unique) | 1};
+	const struct question q = {.kind = QUESTION_FLUSH,
+				   .id = id,
+				   .owner = checksum_xxh3(unique, sizeof unique) | 1};
 	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
 	enum vs_err err = VS_OK;
 
@@ -255,7 +258,8 @@ static bool enqueue(struct fs *fs, const struct question *q)
 
 	if (co->handover_count == HANDOVERS_MAX)
 		return false;
-	co->handover[co->handover_count++] = *q;
+	co->handover[co->handover_count] = *q;
+	co->handover[co->handover_count++].queued_ns = opstats_now_ns();
 	worker_wake(&fs->handover);
 	return true;
 }

@@ -225,7 +225,9 @@ bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, 
 		return waited_ms < RELEASE_MS;
 	if (there.usage)
 		return waited_ms < UNMAP_MS;
-	q = (struct question){there.flock ? QUESTION_FLOCK : QUESTION_FCNTL, id, there.owner};
+	q = (struct question){.kind = there.flock ? QUESTION_FLOCK : QUESTION_FCNTL,
+			      .id = id,
+			      .owner = there.owner};
 	if (there.session == fs->session)
 		fate = (uint8_t)lock_fate(fs, &q);
 	else

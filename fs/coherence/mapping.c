@@ -4,6 +4,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/view.h"
+#include "fs/state/opstats.h"
 
 #include <stdlib.h>
 
@@ -301,8 +302,14 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	return m && pages_are_fragmented(&m->pages);
 }
 
-/* The claim is released meanwhile.  soon: as for notify_pages.  False: not done. */
-static bool try_drop(struct fs *fs, struct inode *i, struct mappable *m, bool soon)
+enum drop {
+	DROP_SOON, /* as for notify_pages */
+	DROP_PAGES,
+	DROP_AND_AWAIT, /* the write-backs that had begun before, too (V27) */
+};
+
+/* The claim is released meanwhile.  False: not done. */
+static bool try_drop(struct fs *fs, struct inode *i, struct mappable *m, enum drop how)
 {
 	struct pages_clock began = m->pages.now;
 	uint64_t overtaken = m->overtaken;
@@ -310,7 +317,8 @@ static bool try_drop(struct fs *fs, struct inode *i, struct mappable *m, bool so
 
 	m->handles++; /* keeps m */
 	inode_unclaim(&fs->table, i);
-	dropped = notify_pages(fs, i->id, m->view, 0, 0, soon);
+	dropped = notify_pages(fs, i->id, m->view, 0, 0, how == DROP_SOON) &&
+		  (how != DROP_AND_AWAIT || notify_await_write_backs(fs, i->id, m->view));
 	inode_claim(&fs->table, i);
 	note_foreign_changes(fs, i);
 	if (dropped)
@@ -325,7 +333,7 @@ static bool try_drop(struct fs *fs, struct inode *i, struct mappable *m, bool so
 
 static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 {
-	return try_drop(fs, i, m, false);
+	return try_drop(fs, i, m, DROP_PAGES);
 }
 
 void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
@@ -408,17 +416,17 @@ static bool may_yield(struct fs *fs, const struct inode *i)
 	return true;
 }
 
-/* Try for so long to drop the pages of each view.  The claim is released meanwhile. */
+/* Try for so long to get all stores and drop all pages.  The claim is released meanwhile. */
 static bool drop_each_view(struct fs *fs, struct inode *i, uint32_t wait_ms)
 {
 	bool all = true;
 
 	for (struct mappable *m = i->mappable, *next; m; m = next) {
+		const uint64_t end_ns = opstats_now_ns() + wait_ms * UINT64_C(1000000);
 		bool dropped;
 
 		m->handles++; /* keeps its place in the list */
-		for (uint32_t ms = 0; !(dropped = drop_pages(fs, i, m)) && ms < wait_ms;
-		     ms += USAGE_POLL_MS)
+		while (!(dropped = try_drop(fs, i, m, DROP_AND_AWAIT)) && opstats_now_ns() < end_ns)
 			fs_sleep(USAGE_POLL_MS);
 		all &= dropped;
 		next = m->next; // NOLINT(clang-analyzer-unix.Malloc): the count above keeps m
@@ -522,7 +530,7 @@ void mapping_drop_others(struct fs *fs, struct inode *i, uint32_t view)
 		     m->view != view && pages_are_cached(&m->pages) && n < OTHER_VIEW_DROPS &&
 		     failures < OTHER_VIEW_FAILURES;
 		     n++)
-			failures += !try_drop(fs, i, m, true);
+			failures += !try_drop(fs, i, m, DROP_SOON);
 		next = m->next;
 		if (!--m->handles)
 			stop_tracking(i, m);
@@ -555,6 +563,16 @@ bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 		if (coherence_is_shared(fs)
 			    ? mappable_may_be_mapped(i, m)
 			    : m->closed && (m->inherits || pages_are_cached(&m->pages)))
+			return true;
+	return false;
+}
+
+bool mapping_lacks_write_back(struct fs *fs, const struct inode *i, uint64_t since_ns)
+{
+	if (!handles_use(i, USAGE_MAP))
+		return false;
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (!notify_has_written_back(fs, i->id, m->view, since_ns))
 			return true;
 	return false;
 }

@@ -85,6 +85,8 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h);
  * their loss.
  */
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
+/* Whether a claimed file that is mapped here may lack a write-back from before since_ns (V27). */
+bool mapping_lacks_write_back(struct fs *fs, const struct inode *i, uint64_t since_ns);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);
 /* The bytes of the latest direct write that a write-back may still lack. */

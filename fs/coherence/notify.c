@@ -243,6 +243,24 @@ bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_c
 	return done;
 }
 
+bool notify_has_written_back(struct fs *fs, uint64_t id, uint32_t view, uint64_t since_ns)
+{
+	const struct vfs_notify to = begin_call(fs);
+	const bool has = !to.written_back || to.written_back(to.arg, id, view, since_ns);
+
+	end_call(fs);
+	return has;
+}
+
+bool notify_await_write_backs(struct fs *fs, uint64_t id, uint32_t view)
+{
+	const struct vfs_notify to = begin_call(fs);
+	const bool arrived = !to.await_write_backs || to.await_write_backs(to.arg, id, view);
+
+	end_call(fs);
+	return arrived;
+}
+
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -46,6 +46,10 @@ struct vfs_notify {
 	bool (*prune)(void *arg, uint64_t dir, struct bytes name);
 	/* Whether a call that has waited only briefly still goes on.  May be NULL. */
 	bool (*is_busy)(void *arg);
+	/* Whether the write-backs that it began before then have all arrived.  May be NULL. */
+	bool (*written_back)(void *arg, uint64_t id, uint32_t view, uint64_t since_ns);
+	/* Wait for that, as of now.  False: as for `pages`, or it took too long.  May be NULL. */
+	bool (*await_write_backs)(void *arg, uint64_t id, uint32_t view);
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
 
@@ -70,6 +74,8 @@ bool notify_is_busy(struct fs *fs);
 bool notify_is_pending(struct fs *fs, uint64_t id);
 /* Whether the kernel has inode id, and will therefore send a FORGET for it.  Does not block. */
 bool notify_is_known(struct fs *fs, uint64_t id);
+/* Call vfs_notify.written_back, which waits only briefly. */
+bool notify_has_written_back(struct fs *fs, uint64_t id, uint32_t view, uint64_t since_ns);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
@@ -77,6 +83,7 @@ void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel);
+bool notify_await_write_backs(struct fs *fs, uint64_t id, uint32_t view);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
 
 #endif

@@ -64,6 +64,6 @@ bool question_decode(struct bytes b, struct question *out)
 
 	if (b.len != QUESTION_LEN || *p < QUESTION_FCNTL || *p > QUESTION_RANGE)
 		return false;
-	*out = (struct question){*p, get_le64(p + 1), get_le64(p + 9)};
+	*out = (struct question){.kind = *p, .id = get_le64(p + 1), .owner = get_le64(p + 9)};
 	return true;
 }

@@ -29,6 +29,7 @@ enum question_kind {
 struct question {
 	enum question_kind kind;
 	uint64_t id, owner;
+	uint64_t queued_ns; /* when the asked mount queued it (opstats_now_ns); not sent */
 };
 
 /* False: the session did not answer soon.  Nodes of release 0.2.0 never do. */

@@ -409,6 +409,7 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 		l.handle = h;
 	c.progress = journal_progress(fuse_ops_request()->unique);
 	err = vfs_write_with(fs, &c, h, (uint64_t)off, bytes_of(buf, size), flags, &written);
+	backlog_finish(fuse_glue_of(req)->backlog, fuse_ops_request());
 	if (!err)
 		l.count = written;
 	if (!fi->writepage)

@@ -17,6 +17,7 @@
 #include "fs/coherence/reference.h"
 #include "fs/coherence/view.h"
 #include "fs/fs.h"
+#include "fs/fuse/backlog.h"
 #include "fs/fuse/rawreq.h"
 #include "fs/snapshot/snapdir.h"
 #include "fs/state/ledger.h"
@@ -42,6 +43,7 @@ struct fuse_glue {
 	struct fuse_locks *locks, *faults;
 	struct follower *follower; /* likewise */
 	struct standby *standby;
+	struct backlog *backlog;
 	_Atomic uint32_t writes;  /* and copies that are being served */
 	uint32_t timeout_ms;      /* how long a request waits for other nodes */
 	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */

@@ -81,6 +81,7 @@ void fuse_reply_raw(const struct fuse_glue *g, const struct rawreq *r, int error
 {
 	uint8_t reply[RAWREQ_ERROR_LEN];
 
+	backlog_finish(g->backlog, r);
 	rawreq_error(r->unique, error, reply);
 	/* The caller may be gone. */
 	if (ledger_is_open())

@@ -134,7 +134,8 @@ static bool can_repeat(const struct journal_slot *s)
 static bool needs_reply(const struct request *r)
 {
 	return r->head.len && r->head.opcode != FUSE_FORGET &&
-	       r->head.opcode != FUSE_BATCH_FORGET && r->head.opcode != FUSE_INTERRUPT;
+	       r->head.opcode != FUSE_BATCH_FORGET && r->head.opcode != FUSE_INTERRUPT &&
+	       r->head.opcode != FUSE_NOTIFY_REPLY;
 }
 
 /* --- lists of slots --- */

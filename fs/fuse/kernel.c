@@ -2,6 +2,7 @@
 
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/question.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/proc.h"
@@ -12,6 +13,7 @@
 
 #define SOON_MS 100u
 #define POLL_US 50u
+#define WRITE_BACK_POLL_US 1000u
 #define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
 
 static bool has_returned(void *arg, uint32_t caller)
@@ -181,6 +183,29 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	return allowed;
 }
 
+static bool has_written_back(void *arg, uint64_t id, uint32_t view, uint64_t since_ns)
+{
+	const struct fuse_glue *g = arg;
+
+	return backlog_is_done(g->backlog, fuse_session_fd(g->se), id, fuse_node_of(g, id, view),
+			       since_ns);
+}
+
+/* Other threads have to serve them, so this counts as a wait for a page. */
+static bool await_write_backs(void *arg, uint64_t id, uint32_t view)
+{
+	struct fuse_glue *g = arg;
+	const uint64_t since_ns = opstats_now_ns();
+	const bool allowed = begin_wait(g);
+	bool arrived = false;
+
+	while (allowed && !(arrived = has_written_back(g, id, view, since_ns)) &&
+	       (opstats_now_ns() - since_ns) / 1000000 < question_timeout_ms(g->fs))
+		usleep(WRITE_BACK_POLL_US);
+	atomic_fetch_sub(&g->page_drops, 1);
+	return arrived;
+}
+
 struct name_errand {
 	struct fuse_glue *glue;
 	struct known_name name;
@@ -224,6 +249,8 @@ void kernel_attach(struct fuse_glue *g)
 						   .size = raise_size,
 						   .pages = drop_pages,
 						   .change = change,
+						   .written_back = has_written_back,
+						   .await_write_backs = await_write_backs,
 						   .moved = follow,
 						   .prune = prune,
 						   .is_busy = is_busy,

@@ -34,7 +34,7 @@
 
 enum {
 	THREADS_DEFAULT = 10,
-	THREADS_MAX = 64,
+	THREADS_MAX = BACKLOG_READERS,
 	READERS_MIN = 2, /* one may be in a sync, another goes on */
 	READERS_MAX = 8,
 	BLOCKED_US = 500,  /* nobody was free for this long: more readers help, */
@@ -170,6 +170,7 @@ static void mount_drop(struct mount *m)
 	cond_fini(&m->unpark);
 	mutex_fini(&m->lock);
 	worker_fini(&m->cleaner);
+	backlog_free(m->glue.backlog);
 	free(m->resumed.stale);
 	free(m->mountpoint);
 	free(m);
@@ -287,7 +288,8 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	m->glue.sync = find_option(config, "sync");
 	m->glue.max_read = max_read ? (uint32_t)strtoul(max_read, NULL, 10) : 0;
 	log_to(text, cap);
-	err = make_session(m, config);
+	m->glue.backlog = backlog_new();
+	err = m->glue.backlog ? make_session(m, config) : VS_ERR_NOMEM;
 	if (!err && cap) /* libfuse logs nothing in this case */
 		snprintf(text, cap, "fusermount3 failed; it gives the reason on standard error");
 	if (!err && !resumes && fuse_session_mount(m->se, m->mountpoint))
@@ -397,28 +399,31 @@ static void leave(struct mount *m)
 		m->ending(m->arg);
 }
 
-static void serve(struct mount *m)
+static void serve(struct mount *m, uint32_t reader)
 {
 	struct fuse_buf b = {0};
 
 	while (!atomic_load(&m->force) && !fuse_session_exited(m->se)) {
-		struct rawreq raw;
+		struct rawreq raw = {0};
 		int n;
 
 		begin_idle(m);
+		backlog_begin_read(m->glue.backlog, reader);
 		n = fuse_session_receive_buf(m->se, &b);
+		if (n > 0)
+			rawreq_take(b.mem, &b.size, m->glue.root, &raw);
+		backlog_end_read(m->glue.backlog, reader, &raw);
 		end_idle(m);
 		/* libfuse allocates a thread's buffer at its first read. */
 		if (n == -ENOMEM)
 			fs_sleep(WATCH_MS);
-		if (n == -EINTR || n == -EAGAIN || n == -ENOMEM)
+		if (n == -EINTR || n == -EAGAIN || n == -ENOMEM || raw.marker)
 			continue;
 		if (n <= 0) {
 			if (n < 0)
 				atomic_store(&m->device_failed, true);
 			break;
 		}
-		rawreq_take(b.mem, &b.size, m->glue.root, &raw);
 		fuse_ops_begin(&raw, opstats_now_ns());
 		if (m->gate)
 			gate_serve(m->gate, &raw, &b);
@@ -443,7 +448,7 @@ static void *worker(void *arg)
 	mutex_unlock(&m->lock);
 	fuse_ops_thread_begin(s->answer);
 	free(s->spare);
-	serve(m);
+	serve(m, (uint32_t)(s - m->server));
 	fuse_ops_thread_end();
 	mutex_lock(&m->lock);
 	m->serving--;

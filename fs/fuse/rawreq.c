@@ -23,7 +23,6 @@ enum {
 	RAWREQ_STATX = 52, /* FUSE_STATX since 7.39: younger than the headers we build with */
 	MINOR_MIN = 36,    /* flags2, SETXATTR_EXT, HANDLE_KILLPRIV_V2 */
 	MINOR = 38,        /* what we answer */
-	BACKGROUND = 4096, /* reads that wait for the bucket count too; those beyond it queue */
 	CONGESTION = 48,   /* from so many on, the kernel omits optional read-ahead */
 	PAGE = 4096,
 };
@@ -66,7 +65,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *o
 	kernel->direct_mmap = init.flags2;
 	if (idmap)
 		init.flags2 |= in.flags2 & (uint32_t)(FUSE_ALLOW_IDMAP >> 32);
-	init.max_background = BACKGROUND;
+	init.max_background = RAWREQ_BACKGROUND;
 	init.congestion_threshold = CONGESTION;
 	init.max_write = RAWREQ_MAX_WRITE;
 	init.max_pages = RAWREQ_MAX_WRITE / PAGE;
@@ -188,6 +187,18 @@ void rawreq_error(uint64_t unique, int eno, void *out)
 	memcpy(out, &h, sizeof h);
 }
 
+void rawreq_marker(uint64_t unique, uint64_t node, void *out)
+{
+	const struct {
+		struct fuse_out_header head;
+		struct fuse_notify_retrieve_out retrieve;
+	} message = {{.len = sizeof message, .error = FUSE_NOTIFY_RETRIEVE},
+		     {.notify_unique = unique, .nodeid = node}};
+
+	_Static_assert(sizeof message == RAWREQ_MARKER_LEN, "linux/fuse.h");
+	memcpy(out, &message, sizeof message);
+}
+
 void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 {
 	union {
@@ -243,6 +254,10 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 		argument(req, *len, &a.write, sizeof a.write);
 		out->fills_pages = !(a.write.write_flags & FUSE_WRITE_LOCKOWNER);
 		out->kill_priv = a.write.write_flags & FUSE_WRITE_KILL_SUIDGID;
+		out->writes_back = a.write.write_flags & FUSE_WRITE_CACHE;
+		break;
+	case FUSE_NOTIFY_REPLY:
+		out->marker = true;
 		break;
 	case FUSE_SETATTR:
 		argument(req, *len, &a.setattr, sizeof a.setattr);

@@ -14,6 +14,8 @@
 #include <stdint.h>
 
 #define RAWREQ_MAX_WRITE (1u << 20)
+/* Reads that wait for the bucket count too.  The kernel holds back further background requests. */
+#define RAWREQ_BACKGROUND 4096u
 #define RAWREQ_INIT_ANSWER_MAX 128u
 
 struct rawreq_kernel {
@@ -76,6 +78,8 @@ struct rawreq {
 	bool kill_priv;     /* OPEN, CREATE, WRITE, SETATTR: clear suid and sgid */
 	bool acl_kill_sgid; /* SETXATTR */
 	bool fills_pages;   /* READ, WRITE: through the page cache, not direct */
+	bool writes_back;   /* WRITE: pages of a mapping */
+	bool marker;        /* comes from rawreq_marker, and takes no reply */
 	uint32_t opcode;
 	uint64_t inode, unique;
 	uint32_t view;       /* of the node id; inode is the object */
@@ -106,5 +110,9 @@ const char *rawreq_name(const void *req);
 #define RAWREQ_ERROR_LEN 16u
 /* The answer "errno eno" to request unique. */
 void rawreq_error(uint64_t unique, int eno, void *out);
+
+#define RAWREQ_MARKER_LEN 48u
+/* The notification that has the kernel queue an empty request `unique` for a regular file. */
+void rawreq_marker(uint64_t unique, uint64_t node, void *out);
 
 #endif

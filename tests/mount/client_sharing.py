@@ -77,6 +77,24 @@ def a_mapping_is_complete_after_munmap(a, b):
         assert get(f"{b}{n}") == bytes([n]) * size.value
 
 
+def scattered_stores_all_show_after_munmap(a, b):
+    """V27: before Linux 6.16, munmap returns while its write-backs are still queued, one for each page here."""
+    size, step = ctypes.c_size_t(1 << 23), 8192
+    put(a, bytes(size.value))
+    for n in 1, 2, 3:
+        fd = os.open(a, os.O_RDWR)
+        pages = libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.close(fd)
+        reader = os.open(b, os.O_RDONLY)
+        view = memoryview((ctypes.c_char * size.value).from_address(pages)).cast("B")
+        view[::step] = bytes([n]) * (size.value // step)
+        libc.munmap(ctypes.c_void_p(pages), size)
+        os.fstat(reader)
+        assert os.pread(reader, 1, size.value - step) == bytes([n]), n
+        assert set(os.pread(reader, size.value, 0)[::step]) == {n}, n
+        os.close(reader)
+
+
 def an_older_descriptor_sees_unmapped_stores(a, b):
     size = ctypes.c_size_t(4096)
     put(a, bytes(4096))
@@ -903,7 +921,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
-    a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child]
+    a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
+    scattered_stores_all_show_after_munmap]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,

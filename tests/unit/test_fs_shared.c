@@ -710,6 +710,34 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	vfs_release(w.fs, h);
 }
 
+static bool deliver_write_back(void *handle, uint64_t id, uint32_t view)
+{
+	size_t written;
+
+	(void)id, (void)view;
+	OK(vfs_write_with(w.fs, &w.c, handle, 0, bytes_text("1"), VFS_WRITE_BACK, &written));
+	return true;
+}
+
+/* V27: the drop of the pages does not wait for a write-back that munmap has begun. */
+static void a_queued_write_back_keeps_a_mapping_from_giving_way(void **state)
+{
+	struct vfs_handle *h =
+		open_id(&w, make_file(&w, OBJECT_ROOT, "f", "0"), VFS_OPEN_WRITE | VFS_OPEN_MAP);
+
+	(void)state;
+	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	vfs_set_notify(w.fs,
+		       &(struct vfs_notify){.await_write_backs = deliver_write_back, .arg = h});
+	inode_claim(&w.fs->table, h->inode);
+	mapping_yield(w.fs, h->inode, false);
+	inode_unclaim(&w.fs->table, h->inode);
+	assert_int_equal(h->usage, USAGE_MAP);
+	vfs_set_notify(w.fs, NULL);
+	vfs_release(w.fs, h);
+}
+
 /* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
 static void a_step_without_its_receipt_is_not_repeated(void **state)
 {
@@ -753,6 +781,7 @@ int main(void)
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
 		T(a_late_request_to_give_way_drops_no_pages),
+		T(a_queued_write_back_keeps_a_mapping_from_giving_way),
 		T(recovery_meets_late_write),
 		T(a_step_without_its_receipt_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
