@@ -26,7 +26,7 @@ struct write_back {
 
 struct backlog {
 	struct reader reader[BACKLOG_READERS];
-	_Atomic uint64_t read_ns; /* the latest marker, which is named by the time of its sending */
+	_Atomic uint64_t sent_ns, read_ns; /* the latest markers, named by the time of sending */
 	struct mutex mutex;
 	uint32_t count;
 	struct write_back unfinished[RAWREQ_BACKGROUND]; /* the kernel sends no more at a time */
@@ -113,10 +113,16 @@ bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, 
 		/* The inode or the connection is gone otherwise, and all write-backs with it. */
 		if (write(device, marker, sizeof marker) < 0)
 			return errno != ENOMEM;
+		b->sent_ns = sent_ns;
 	}
 	mutex_lock(&b->mutex);
 	for (uint32_t n = 0; n < b->count; n++)
 		is_done &= b->unfinished[n].id != id || b->unfinished[n].after_ns > since_ns;
 	mutex_unlock(&b->mutex);
 	return is_done;
+}
+
+bool backlog_awaits_marker(const struct backlog *b)
+{
+	return b->read_ns < b->sent_ns;
 }

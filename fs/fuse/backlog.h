@@ -34,5 +34,7 @@ void backlog_finish(struct backlog *b, const struct rawreq *raw);
  * finished.  node is one of the file's kernel inodes.  Waits only briefly, and for no write-back.
  */
 bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, uint64_t since_ns);
+/* Whether the latest marker is still in the kernel's queue. */
+bool backlog_awaits_marker(const struct backlog *b);
 
 #endif

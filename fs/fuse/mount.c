@@ -14,6 +14,7 @@
 #include "fs/fuse/gate.h"
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/overflow.h"
 #include "fs/fuse/standby.h"
 #include "fs/fuse/watchdog.h"
 #include "fs/record/record.h"
@@ -59,9 +60,10 @@ struct server {
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
-	struct gate *gate;       /* in a cluster, while it serves */
-	char *mountpoint;        /* absolute */
-	struct journal *journal; /* NULL without a supervisor */
+	struct gate *gate;         /* in a cluster, while it serves */
+	struct overflow *overflow; /* likewise */
+	char *mountpoint;          /* absolute */
+	struct journal *journal;   /* NULL without a supervisor */
 	struct resume_report resumed;
 	struct worker cleaner; /* of what an earlier worker has left in the kernel */
 
@@ -170,6 +172,7 @@ static void mount_drop(struct mount *m)
 	cond_fini(&m->unpark);
 	mutex_fini(&m->lock);
 	worker_fini(&m->cleaner);
+	overflow_free(m->overflow);
 	backlog_free(m->glue.backlog);
 	free(m->resumed.stale);
 	free(m->mountpoint);
@@ -208,6 +211,8 @@ static enum vs_err VS_MUST_USE start_helpers(struct mount *m)
 
 	if (!err)
 		err = fuse_locks_start(&m->glue);
+	if (!err && vfs_shared(m->glue.fs) && !(m->overflow = overflow_new(&m->glue)))
+		err = VS_ERR_NOMEM;
 	if (!err && vfs_shared(m->glue.fs))
 		err = gate_start(&m->glue, &m->gate);
 	if (!err && vfs_shared(m->glue.fs))
@@ -426,7 +431,7 @@ static void serve(struct mount *m, uint32_t reader)
 		}
 		fuse_ops_begin(&raw, opstats_now_ns());
 		if (m->gate)
-			gate_serve(m->gate, &raw, &b);
+			overflow_serve(m->overflow, m->threads, m->gate, &raw, &b);
 		else
 			fuse_ops_serve(&m->glue, &b);
 		fuse_ops_end(m->glue.fs);
@@ -541,8 +546,8 @@ static uint32_t start_threads(struct mount *m, bool resumes)
 	mutex_lock(&m->lock);
 	while (started < m->threads && start_thread(m, &m->server[started]))
 		started++;
-	m->serving = started;
-	m->glue.page_drops_max = started / 2;
+	m->serving = m->threads = started;
+	m->glue.page_drops_max = (m->overflow && started ? started - 1 : started) / 2;
 	if (started && resumes && m->ready)
 		m->ready(m->arg);
 	mutex_unlock(&m->lock);

@@ -65,6 +65,34 @@ assert open(path).read() == "first " + added
 END
 done
 
+# V27: a mount gives up the stores of a mapping even while all its threads wait for another mount.
+python3 - "$T" "$(client_field seen1 pid)" <<'END' || fail "a busy mount withholds stores"
+import mmap, os, pathlib, signal, sys, threading, time
+top, silent = sys.argv[1], int(sys.argv[2])
+owned = [os.open(f"{top}/seen1/owned{n}", os.O_WRONLY | os.O_CREAT | os.O_TRUNC) for n in range(80)]
+files = [os.open(f"{top}/seen2/owned{n}", os.O_WRONLY | os.O_APPEND) for n in range(80)]
+writers = [threading.Thread(target=os.write, args=(fd, b"x")) for fd in files]
+pathlib.Path(top, "seen2/mapped").write_bytes(b"old")
+with mmap.mmap(os.open(f"{top}/seen2/mapped", os.O_RDWR), 0) as pages:
+    pages[:] = b"new"
+os.kill(silent, signal.SIGSTOP)
+try:
+    while "State:\tT" not in pathlib.Path(f"/proc/{silent}/status").read_text():
+        time.sleep(0.01)
+    for writer in writers:
+        writer.start()
+    time.sleep(0.5)
+    assert pathlib.Path(top, "m3/mapped").read_bytes() == b"new"
+    assert all(writer.is_alive() for writer in writers)
+finally:
+    os.kill(silent, signal.SIGCONT)
+for writer in writers:
+    writer.join()
+for fd in files + owned:
+    os.close(fd)
+assert all(pathlib.Path(top, f"m3/owned{n}").read_bytes() == b"x" for n in range(80))
+END
+
 python3 - "$T"/seen{1,1,2,2} <<'END' || fail "a reader under a lock file gets an old version"
 import fcntl, os, pathlib, sys
 for header in "", "count ":
