@@ -13,6 +13,8 @@ void adopt_note_view(const struct vfs_handle *h, volatile struct ledger_file *f)
 {
 	f->content = h->view ? h->view->content : 0;
 	f->size = h->view ? h->view->size : 0;
+	f->first_grant = h->view ? h->view->first_grant : 0;
+	f->lock_grants = h->lock_grants;
 	f->opener = h->opener;
 }
 
@@ -104,10 +106,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->may_have_read_ms = 1;
 	h->opener = was->opener;
 	h->release_until_ms = was->flushed && handle_reads_pages(h);
-	/* The ledger does not say whether the locks that are held came after an overwrite. */
-	inode_claim(&fs->table, h->inode);
-	locker_note_pinned(fs, h->inode);
-	inode_unclaim(&fs->table, h->inode);
+	locker_adopt_handle(fs, h, was);
 }
 
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)
@@ -173,7 +172,7 @@ enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
 	if (a.holder->state == HOLDER_HELD) {
 		i->locked = true;
 		i->lock_epoch = a.epoch;
-		locker_note_grant(fs, &(struct locker){a.holder->pid, .opener = a.holder->pid});
+		locker_adopt_grant(fs, a.holder->pid, file->file.last_grant);
 	}
 	return VS_OK;
 }

@@ -51,7 +51,7 @@ static void move_to_front(struct coherence *co, uint32_t thread)
 	*list = (struct last_grant){thread, co->lock_grants};
 }
 
-void locker_note_grant(struct fs *fs, const struct locker *l)
+void locker_note_grant(struct fs *fs, const struct locker *l, const struct vfs_handle *h)
 {
 	struct coherence *co = fs->coherence;
 
@@ -59,6 +59,43 @@ void locker_note_grant(struct fs *fs, const struct locker *l)
 	co->lock_grants++;
 	move_to_front(co, l->opener);
 	move_to_front(co, l->thread);
+	if (h && h->entry)
+		h->entry->file.last_grant = co->lock_grants;
+	mutex_unlock(&co->mutex);
+}
+
+static void count_grant(struct coherence *co, uint64_t number)
+{
+	if (co->lock_grants < number)
+		co->lock_grants = number;
+}
+
+void locker_adopt_handle(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
+{
+	count_grant(fs->coherence, was->first_grant);
+	count_grant(fs->coherence, was->lock_grants);
+	count_grant(fs->coherence, was->last_grant);
+	h->lock_grants = was->lock_grants;
+	h->view->first_grant = was->first_grant;
+	if (was->first_grant && has_more_to_fill(h, view_pinned_size(fs, h->inode, h->view)))
+		h->lock_marks = MARK_PART_WAY;
+}
+
+/* A thread may get several places; has_locked finds its latest first. */
+void locker_adopt_grant(struct fs *fs, uint32_t thread, uint64_t number)
+{
+	struct coherence *co = fs->coherence;
+	struct last_grant *list = co->last_grant;
+	uint32_t n = 0;
+
+	mutex_lock(&co->mutex);
+	count_grant(co, number);
+	while (n < LOCKERS && list[n].number > number)
+		n++;
+	if (thread && number && n < LOCKERS) {
+		memmove(list + n + 1, list + n, (LOCKERS - 1 - n) * sizeof *list);
+		list[n] = (struct last_grant){thread, number};
+	}
 	mutex_unlock(&co->mutex);
 }
 

@@ -18,7 +18,7 @@
 #include "engine/object/object.h"
 #include "fs/state/pages.h"
 
-#define LEDGER_VERSION 9u
+#define LEDGER_VERSION 10u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -61,6 +61,10 @@ struct ledger_file {
 	struct span current;    /* with `outdated`: the first range that misses nothing */
 	struct pages_doubt doubt;
 	struct span missed; /* mapping_missed_write */
+	/* Numbers of the mount's lock grants (locker.h): its view's first, and the latest at its
+	 * open. */
+	uint64_t first_grant, lock_grants;
+	_Atomic uint64_t last_grant; /* through this handle */
 	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;

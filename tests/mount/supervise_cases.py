@@ -169,6 +169,23 @@ def a_lock_still_moves_its_reader():
                 assert os.sendfile(copy.fileno(), file.fileno(), 89997, 99) == 3
 
 
+def only_a_lock_after_the_overwrite_moves_a_reader():
+    """V24.  The next worker has to know which came first, whatever others have locked since."""
+    for event, locks_first in itertools.product((crash, restart), (False, True)):
+        put(other("file"), BIG)
+        with open("file", "rb", buffering=0) as file, open("lock", "a") as lock_file:
+            assert file.read(10) == BIG[:10]
+            if locks_first:
+                fcntl.flock(lock_file, fcntl.LOCK_EX)
+            put(other("file"), BIG[::-1])
+            if not locks_first:
+                fcntl.flock(lock_file, fcntl.LOCK_EX)
+            assert helpers.apply(lock, (os.path.abspath("lock"), 0))
+            event()
+            expected = BIG if locks_first and OTHER != MOUNT else BIG[::-1]
+            assert file.read(len(BIG)) == expected[10:], (event, locks_first)
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1192,7 +1209,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
-         a_lock_still_moves_its_reader)
+         a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
