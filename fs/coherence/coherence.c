@@ -74,6 +74,20 @@ void coherence_free(struct fs *fs)
 	free(co);
 }
 
+/* A client hears only of the first change to an object's keys, so any may hide one of its locks. */
+static void note_effect(struct fs *fs, const struct txn_effect *e)
+{
+	const bool changes_object = e->kind <= TXN_ACL_CHANGED || e->kind == TXN_LOCKS_CHANGED;
+	struct inode *i = changes_object ? inode_find(&fs->table, e->object) : NULL;
+
+	if (!i)
+		return;
+	i->foreign_effects++;
+	i->foreign_changes += e->kind == TXN_RECORD_WRITTEN;
+	fs->coherence->foreign_changes++;
+	inode_put(&fs->table, i);
+}
+
 /* Runs in the thread that applies other nodes' transactions, so it must not block. */
 static void observe(void *arg, const struct txn_effect *e)
 {
@@ -90,11 +104,8 @@ static void observe(void *arg, const struct txn_effect *e)
 		turn_note_refusal(fs, e->object);
 	if (e->kind == TXN_RECORD_WRITTEN)
 		turn_note_success(fs, e->object);
-	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
-		i->foreign_changes++;
-		fs->coherence->foreign_changes++;
-		inode_put(&fs->table, i);
-	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
+	note_effect(fs, e);
+	if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
 		orphan_found(fs, e->object, e->file);
 		inode_put(&fs->table, i);
 	} else if (e->kind == TXN_OBJECT_HELD && known_find(reference_table(fs), e->object)) {

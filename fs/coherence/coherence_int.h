@@ -66,4 +66,10 @@ static inline uint32_t coherence_foreign_changes(const struct fs *fs, const stru
 	return i->foreign_changes + fs->coherence->unobserved;
 }
 
+/* Changes whenever another mount may have begun to map the file. */
+static inline uint32_t coherence_foreign_effects(const struct fs *fs, const struct inode *i)
+{
+	return i->foreign_effects + fs->coherence->unobserved;
+}
+
 #endif

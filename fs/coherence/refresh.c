@@ -1,5 +1,6 @@
 #include "fs/coherence/refresh.h"
 
+#include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/restart.h"
@@ -18,6 +19,11 @@ static struct refresh refresh_for(struct fs *fs, const struct locker *l)
 	return (struct refresh){fs, l, l ? locker_bit(l->thread) | locker_bit(l->opener) : 0};
 }
 
+static bool may_be_mapped_elsewhere(const struct fs *fs, const struct inode *i)
+{
+	return i->unmapped_effects != coherence_foreign_effects(fs, i);
+}
+
 /* Handles that only write cannot be mapped, and may hold the claim while they wait for an owner. */
 static bool is_due(const void *arg, const struct inode *i)
 {
@@ -25,7 +31,7 @@ static bool is_due(const void *arg, const struct inode *i)
 
 	return i->readable_handles &&
 	       (i->refreshed_changes != coherence_foreign_changes(r->fs, i) ||
-		(i->pinned_openers & r->threads));
+		(i->pinned_openers & r->threads) || may_be_mapped_elsewhere(r->fs, i));
 }
 
 static bool any_is_due(struct refresh r)
@@ -181,9 +187,23 @@ static void refresh_file(struct fs *fs, struct inode *i, const struct locker *l)
 	i->refreshed_changes = changes; /* V23 */
 }
 
+/* A file stays due while another mount maps it, because no munmap there is reported. */
+static void collect_stores(struct fs *fs, struct inode *i)
+{
+	const uint32_t effects = coherence_foreign_effects(fs, i);
+
+	if (i->unmapped_effects == effects)
+		return;
+	if (handover_find_mapper(fs, i->id))
+		handover_collect_stores(fs, i->id);
+	else
+		i->unmapped_effects = effects;
+}
+
 /* One at a time, because a late drop could overtake the replies to the next holder of a lock. */
 static void refresh_in_turn(const struct refresh *r, struct inode *i)
 {
+	collect_stores(r->fs, i);
 	while (atomic_exchange(&i->is_refreshing, true))
 		fs_sleep(POLL_MS);
 	inode_claim(&r->fs->table, i);

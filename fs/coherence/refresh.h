@@ -6,6 +6,7 @@
  *
  *   V23  Before a lock is granted, or a fault begins a mapping or takes it back from another mount,
  *        each open file that another mount has changed loses its pages and gets its new size.
+ *        Another mount that maps such a file commits its write-backs first (handover.h).
  *
  * A pinned view may keep its version (restart.h).  A mapping that shares its file (mapping_yield)
  * takes nothing back, so its faults refresh nothing.

@@ -1,6 +1,7 @@
 #include "fs/coherence/view_int.h"
 
 #include "fs/coherence/alias.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/hold.h"
@@ -153,12 +154,16 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 {
 	struct inode *i = h->inode;
 	struct vfs_attr a;
+	uint32_t effects;
 	enum vs_err err;
 
 	*keep_pages = !notify_is_pending(fs, i->id);
 	if (!coherence_is_shared(fs))
 		return VS_OK;
 	h->lock_grants = fs->coherence->lock_grants;
+	effects = coherence_foreign_effects(fs, i);
+	if (is_readable(h) && ((h->flags & VFS_OPEN_CREATED) || !handover_find_mapper(fs, i->id)))
+		i->unmapped_effects = effects;
 	inode_claim(&fs->table, i);
 	mapping_drop_others(fs, i, number);
 	if (!i->views)
@@ -166,6 +171,8 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
+	if (is_readable(h) && i->unmapped_effects != coherence_foreign_effects(fs, i))
+		fs->coherence->foreign_changes++; /* for refresh_is_due */
 	/* The kernel has the size of the lookup, so the first lock has to correct it. */
 	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a)) {
 		h->view->version = 0;

@@ -92,10 +92,13 @@ struct inode {
 	struct lock_cache *lock_cache;      /* [claim] freed with the last handle */
 	_Atomic uint32_t foreign_changes;   /* of its record, by other nodes */
 	_Atomic uint32_t refreshed_changes; /* coherence_foreign_changes that its mappings show */
-	_Atomic uint64_t pinned_openers;    /* as restart_before_lock last returned */
-	_Atomic uint32_t held_faults;       /* that wait in refresh_files */
-	_Atomic uint32_t readable_handles;  /* [claim] to change; those of its views */
-	_Atomic uint32_t fault_waits;       /* counts those that began to wait for another mount */
+	_Atomic uint32_t foreign_effects;   /* on its record, attributes or locks */
+	_Atomic uint32_t
+		unmapped_effects; /* coherence_foreign_effects when no other mount mapped it */
+	_Atomic uint64_t pinned_openers;   /* as restart_before_lock last returned */
+	_Atomic uint32_t held_faults;      /* that wait in refresh_files */
+	_Atomic uint32_t readable_handles; /* [claim] to change; those of its views */
+	_Atomic uint32_t fault_waits;      /* counts those that began to wait for another mount */
 	_Atomic bool is_refreshing;
 	_Atomic uint32_t extending;       /* direct writes whose size the kernel is being told */
 	_Atomic uint64_t append_until_ms; /* the rest of an append may follow; or 0 */

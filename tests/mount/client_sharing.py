@@ -95,6 +95,30 @@ def scattered_stores_all_show_after_munmap(a, b):
         os.close(reader)
 
 
+def a_lock_file_shows_unmapped_stores_to_a_mapping(a, b):
+    """V23, whether the other mount begins to map the file before or after the open here."""
+    def map_page(path, flags, protection):
+        fd = os.open(path, flags)
+        page = libc.mmap(None, ctypes.c_size_t(4096), protection, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.close(fd)
+        return ctypes.c_void_p(page)
+
+    for name in "before", "after":
+        put(a + name, bytes(4096))
+        # The mappings that are left keep the kernel from releasing the file, as a late RELEASE does.
+        writers = [map_page(a + name, os.O_RDWR, mmap.PROT_WRITE) for _ in range(4)]
+        if name == "before":
+            ctypes.memset(writers[0], 9, 1)
+        reader = map_page(b + name, os.O_RDONLY, mmap.PROT_READ)
+        ctypes.string_at(reader, 1)
+        for n in 1, 2, 3:
+            ctypes.memset(writers[n], n, 1)
+            libc.munmap(writers[n], ctypes.c_size_t(4096))
+            with open(b + ".lock", "a") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                assert ctypes.string_at(reader, 1) == bytes([n]), (name, n)
+
+
 def an_older_descriptor_sees_unmapped_stores(a, b):
     size = ctypes.c_size_t(4096)
     put(a, bytes(4096))
@@ -922,7 +946,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
     a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
-    scattered_stores_all_show_after_munmap]
+    scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
