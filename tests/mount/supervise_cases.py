@@ -1011,6 +1011,13 @@ def a_page_that_was_read_again_keeps_its_stores():
         assert f.read(2) == b"sw"
 
 
+def is_traced_or_gone(thread):
+    try:
+        return b"TracerPid:\t0" not in get(f"/proc/{thread}/status")
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
 @contextlib.contextmanager
 def slow_notifications():
     """The worker sends each from a new thread, which first closes its descriptors."""
@@ -1018,8 +1025,7 @@ def slow_notifications():
     with subprocess.Popen(["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", "trace=close_range",
                            "-e", "inject=close_range:delay_enter=1s"]) as tracer:
         try:
-            until(lambda: all(b"TracerPid:\t0" not in get(f"/proc/{thread}/status")
-                              for thread in os.listdir(f"/proc/{pid}/task")))
+            until(lambda: all(map(is_traced_or_gone, os.listdir(f"/proc/{pid}/task"))))
             yield
         finally:
             tracer.terminate()
