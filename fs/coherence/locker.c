@@ -59,8 +59,10 @@ void locker_note_grant(struct fs *fs, const struct locker *l, const struct vfs_h
 	co->lock_grants++;
 	move_to_front(co, l->opener);
 	move_to_front(co, l->thread);
-	if (h && h->entry)
+	if (h && h->entry) {
+		h->entry->file.locker = l->thread;
 		h->entry->file.last_grant = co->lock_grants;
+	}
 	mutex_unlock(&co->mutex);
 }
 
@@ -74,7 +76,8 @@ void locker_adopt_handle(struct fs *fs, struct vfs_handle *h, const struct ledge
 {
 	count_grant(fs->coherence, was->first_grant);
 	count_grant(fs->coherence, was->lock_grants);
-	count_grant(fs->coherence, was->last_grant);
+	locker_adopt_grant(fs, was->opener, was->last_grant);
+	locker_adopt_grant(fs, was->locker, was->last_grant);
 	h->lock_grants = was->lock_grants;
 	h->view->first_grant = was->first_grant;
 	if (was->first_grant && has_more_to_fill(h, view_pinned_size(fs, h->inode, h->view)))

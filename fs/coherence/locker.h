@@ -35,8 +35,7 @@ static inline uint64_t locker_bit(uint32_t thread)
 
 /* Later locks count for the views that are pinned now. */
 void locker_note_pinned(struct fs *fs, struct inode *i);
-/* l has got its lock through h, or NULL.  Call after refresh_files, which notes the pinned views.
- */
+/* l has its lock through h, or NULL.  Call after refresh_files, which notes the pinned views. */
 void locker_note_grant(struct fs *fs, const struct locker *l, const struct vfs_handle *h);
 /* For a new worker: restore the state of h, and that a thread has got the lock with this number. */
 void locker_adopt_handle(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was);

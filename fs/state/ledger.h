@@ -65,6 +65,7 @@ struct ledger_file {
 	 * open. */
 	uint64_t first_grant, lock_grants;
 	_Atomic uint64_t last_grant; /* through this handle */
+	_Atomic uint32_t locker;     /* the thread that got it */
 	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;

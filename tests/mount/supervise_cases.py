@@ -186,6 +186,19 @@ def only_a_lock_after_the_overwrite_moves_a_reader():
             assert file.read(len(BIG)) == expected[10:], (event, locks_first)
 
 
+def the_next_worker_knows_which_thread_has_locked():
+    """V24.  The lock itself names only the process."""
+    for event in crash, restart:
+        put(other("file"), BIG)
+        with open("file", "rb", buffering=0) as file, open("lock", "a") as lock_file, \
+                concurrent.futures.ThreadPoolExecutor(1) as thread:
+            assert thread.submit(file.read, 10).result() == BIG[:10]
+            put(other("file"), BIG[::-1])
+            thread.submit(fcntl.lockf, lock_file, fcntl.LOCK_EX).result()
+            event()
+            assert thread.submit(file.read, len(BIG)).result() == BIG[::-1][10:], event
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1215,7 +1228,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
-         a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader)
+         a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
+         the_next_worker_knows_which_thread_has_locked)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
