@@ -161,16 +161,20 @@ static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64
 				    &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
-/* Have the mount that maps the file commit what its kernel has written back. */
-static void collect_stores(struct fs *fs, uint64_t id)
+/* Have the mount that maps the file commit what its kernel has written back.  False: it is silent.
+ */
+static bool collect_stores(struct fs *fs, uint64_t id)
 {
 	/* If this node has no majority, every request fails although that mount is not absent. */
 	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
 
-	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS))
-		if (ask(fs, mapper, QUESTION_SAVE, id) || !may_be_failing_over(fs, mapper) ||
-		    fs_now_ms(fs) >= end_ms)
-			return;
+	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
+		if (ask(fs, mapper, QUESTION_SAVE, id))
+			break;
+		if (!may_be_failing_over(fs, mapper) || fs_now_ms(fs) >= end_ms)
+			return false;
+	}
+	return true;
 }
 
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
@@ -186,21 +190,21 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 	} else if (handover_find_mapper(fs, id)) {
 		/* So that fstat reaches handover_collect_stores. */
 		notify_view(fs, &(struct view_update){.id = id});
-		collect_stores(fs, id);
+		(void)collect_stores(fs, id);
 	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
 		/* What a program copies before it truncates a log must include the latest lines. */
 		(void)ask(fs, other, QUESTION_SAVE, id);
 	}
 }
 
-void handover_collect_stores(struct fs *fs, uint64_t id)
+bool handover_collect_stores(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 
 	if (!i)
-		return;
+		return true;
 	inode_put(&fs->table, i);
-	collect_stores(fs, id);
+	return collect_stores(fs, id);
 }
 
 bool handover_is_mapped(struct fs *fs, uint64_t id)

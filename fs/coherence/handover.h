@@ -31,8 +31,9 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
  * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an
  * open has the mapping's mount commit, and this does it for the fstat or flock of an open file.
  * Both wait for that mount through a failover.
+ * False: that mount is silent.
  */
-void handover_collect_stores(struct fs *fs, uint64_t id);
+bool handover_collect_stores(struct fs *fs, uint64_t id);
 /* The other session that has the lock for mapping file id, or 0. */
 uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
 /* Whether any mount has that lock. */

@@ -12,11 +12,12 @@ struct refresh {
 	struct fs *fs;
 	const struct locker *locker;
 	uint64_t threads; /* as locker_bit */
+	uint64_t silent;  /* the session that last gave no answer, or 0 */
 };
 
 static struct refresh refresh_for(struct fs *fs, const struct locker *l)
 {
-	return (struct refresh){fs, l, l ? locker_bit(l->thread) | locker_bit(l->opener) : 0};
+	return (struct refresh){fs, l, l ? locker_bit(l->thread) | locker_bit(l->opener) : 0, 0};
 }
 
 static bool may_be_mapped_elsewhere(const struct fs *fs, const struct inode *i)
@@ -188,22 +189,24 @@ static void refresh_file(struct fs *fs, struct inode *i, const struct locker *l)
 }
 
 /* A file stays due while another mount maps it, because no munmap there is reported. */
-static void collect_stores(struct fs *fs, struct inode *i)
+static void collect_stores(struct refresh *r, struct inode *i)
 {
-	const uint32_t effects = coherence_foreign_effects(fs, i);
+	const uint32_t effects = coherence_foreign_effects(r->fs, i);
+	uint64_t mapper;
 
 	if (i->unmapped_effects == effects)
 		return;
-	if (handover_find_mapper(fs, i->id))
-		handover_collect_stores(fs, i->id);
-	else
+	mapper = handover_find_mapper(r->fs, i->id);
+	if (!mapper)
 		i->unmapped_effects = effects;
+	else if (mapper != r->silent && !handover_collect_stores(r->fs, i->id))
+		r->silent = mapper;
 }
 
 /* One at a time, because a late drop could overtake the replies to the next holder of a lock. */
-static void refresh_in_turn(const struct refresh *r, struct inode *i)
+static void refresh_in_turn(struct refresh *r, struct inode *i)
 {
-	collect_stores(r->fs, i);
+	collect_stores(r, i);
 	while (atomic_exchange(&i->is_refreshing, true))
 		fs_sleep(POLL_MS);
 	inode_claim(&r->fs->table, i);
@@ -213,7 +216,7 @@ static void refresh_in_turn(const struct refresh *r, struct inode *i)
 	i->is_refreshing = false;
 }
 
-static void refresh_stripe(const struct refresh *r, uint32_t stripe)
+static void refresh_stripe(struct refresh *r, uint32_t stripe)
 {
 	struct inode_table *table = &r->fs->table;
 
@@ -231,7 +234,7 @@ static void refresh_stripe(const struct refresh *r, uint32_t stripe)
 
 void refresh_files(struct fs *fs, const struct locker *l, struct inode *faulting)
 {
-	const struct refresh r = refresh_for(fs, l);
+	struct refresh r = refresh_for(fs, l);
 
 	if (faulting)
 		faulting->held_faults++;
