@@ -53,6 +53,7 @@ struct line {
 	struct stream stream GUARDED_BY(mutex);       /* fd -1: none; changed by the thread only */
 	bool up GUARDED_BY(mutex);                    /* introduced; bytes can be sent */
 	uint32_t id GUARDED_BY(mutex);                /* the peer that was dialled */
+	uint64_t generation GUARDED_BY(mutex);        /* of the peer's slot then */
 	struct tls_identity remote GUARDED_BY(mutex); /* set before it is checked */
 	struct waiting *first GUARDED_BY(mutex), *last GUARDED_BY(mutex);
 	size_t queued GUARDED_BY(mutex); /* bytes from first to last */
@@ -160,7 +161,7 @@ void line_join(struct line *l); /* wait for it */
 void line_fini(struct line *l); /* after both lines of the peer were joined */
 /* Queue a frame for peer id; false when the line does not lead there now, or is full. */
 bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n);
-/* Break the connection, if any, and look again whom to reach. */
+/* Break a connection to a former target, and look again whom to reach. */
 void line_cut(struct line *l);
 void line_cut_key(struct line *l, const uint8_t *fingerprint); /* NULL: any */
 

@@ -151,6 +151,7 @@ static bool publish(struct line *l, const struct target *to, int fd)
 
 	mutex_lock(&l->mutex);
 	l->stream.fd = fd;
+	l->generation = to->generation;
 	mutex_unlock(&l->mutex);
 	return !atomic_load(&l->stop) && target_now(l, &now) && now.generation == to->generation;
 }
@@ -463,8 +464,13 @@ bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_l
 
 void line_cut(struct line *l)
 {
+	struct target now;
+
+	(void)target_now(l, &now);
 	mutex_lock(&l->mutex);
-	stream_cut(&l->stream);
+	/* The thread may have dialled the new target already. */
+	if (l->generation != now.generation || atomic_load(&l->stop))
+		stream_cut(&l->stream);
 	mutex_unlock(&l->mutex);
 	transport_wake(l->wake);
 }
