@@ -54,7 +54,7 @@ struct server {
 	struct mount *mount;
 	pthread_t thread;
 	void *answer;
-	void *spare; /* keeps room for the buffer that libfuse allocates at the first read */
+	void *request; /* for libfuse, which would allocate it only at the first read */
 };
 
 struct mount {
@@ -406,7 +406,7 @@ static void leave(struct mount *m)
 
 static void serve(struct mount *m, uint32_t reader)
 {
-	struct fuse_buf b = {0};
+	struct fuse_buf b = {.mem = m->server[reader].request};
 
 	while (!atomic_load(&m->force) && !fuse_session_exited(m->se)) {
 		struct rawreq raw = {0};
@@ -419,7 +419,6 @@ static void serve(struct mount *m, uint32_t reader)
 			rawreq_take(b.mem, &b.size, m->glue.root, &raw);
 		backlog_end_read(m->glue.backlog, reader, &raw);
 		end_idle(m);
-		/* libfuse allocates a thread's buffer at its first read. */
 		if (n == -ENOMEM)
 			fs_sleep(WATCH_MS);
 		if (n == -EINTR || n == -EAGAIN || n == -ENOMEM || raw.marker)
@@ -452,7 +451,6 @@ static void *worker(void *arg)
 	mutex_lock(&m->lock); /* wait for start_threads */
 	mutex_unlock(&m->lock);
 	fuse_ops_thread_begin(s->answer);
-	free(s->spare);
 	serve(m, (uint32_t)(s - m->server));
 	fuse_ops_thread_end();
 	mutex_lock(&m->lock);
@@ -527,11 +525,11 @@ static bool start_thread(struct mount *m, struct server *s)
 {
 	*s = (struct server){.mount = m,
 			     .answer = fuse_ops_new_buffer(),
-			     .spare = fuse_ops_new_buffer()};
-	if (s->answer && s->spare && !pthread_create(&s->thread, NULL, worker, s))
+			     .request = fuse_ops_new_buffer()};
+	if (s->answer && s->request && !pthread_create(&s->thread, NULL, worker, s))
 		return true;
 	free(s->answer);
-	free(s->spare);
+	free(s->request);
 	return false;
 }
 
