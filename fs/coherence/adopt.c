@@ -172,7 +172,6 @@ enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
 	if (a.holder->state == HOLDER_HELD) {
 		i->locked = true;
 		i->lock_epoch = a.epoch;
-		locker_adopt_grant(fs, a.holder->pid, file->file.last_grant);
 	}
 	return VS_OK;
 }

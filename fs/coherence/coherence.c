@@ -40,6 +40,7 @@ enum vs_err coherence_new(struct fs *fs)
 	fs->coherence = co;
 	mutex_init(&co->mutex);
 	co->shared = clustered || fs->config.shared;
+	co->lockers = ledger_is_open() ? ledger_lockers() : &co->own_lockers;
 	co->notifier = notifier_new();
 	fs->require_locks = lock_require;
 	fs->rules = co->shared ? &shared : &alone;

@@ -28,7 +28,7 @@ void locker_note_pinned(struct fs *fs, struct inode *i)
 
 		if (!view_shows_older(v, &a) || v->first_grant)
 			continue;
-		v->first_grant = fs->coherence->lock_grants + 1;
+		v->first_grant = fs->coherence->lockers->grants + 1;
 		size = view_pinned_size(fs, i, v);
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			if (is_reader_of(h, v))
@@ -36,82 +36,73 @@ void locker_note_pinned(struct fs *fs, struct inode *i)
 	}
 }
 
-/* A new thread displaces the one that has not locked for longest.  Needs the mutex. */
-static void move_to_front(struct coherence *co, uint32_t thread)
+/* The place of that thread; else the first free one, or LEDGER_LOCKERS. */
+static uint32_t find_thread(const struct ledger_lockers *all, uint32_t thread)
 {
-	struct last_grant *list = co->last_grant;
 	uint32_t n = 0;
 
-	if (!thread)
-		return;
-	vs_assert(list->number <= co->lock_grants);
-	while (n < LOCKERS - 1 && list[n].thread && list[n].thread != thread)
+	while (n < LEDGER_LOCKERS && all->thread[n] != thread && all->thread[n])
 		n++;
-	memmove(list + 1, list, n * sizeof *list);
-	*list = (struct last_grant){thread, co->lock_grants};
+	return n;
 }
 
-void locker_note_grant(struct fs *fs, const struct locker *l, const struct vfs_handle *h)
+static uint32_t find_oldest(const struct ledger_lockers *all)
+{
+	uint32_t oldest = 0;
+
+	for (uint32_t n = 1; n < LEDGER_LOCKERS; n++)
+		if (all->last_grant[n] < all->last_grant[oldest])
+			oldest = n;
+	return oldest;
+}
+
+/*
+ * A new thread displaces the one that has not locked for longest.  Needs the mutex.  If the worker
+ * dies between the stores, the next one grants the lock again.
+ */
+static void note_thread(struct ledger_lockers *all, uint32_t thread)
+{
+	uint32_t n = find_thread(all, thread);
+
+	if (n == LEDGER_LOCKERS)
+		n = find_oldest(all);
+	vs_assert(thread && all->last_grant[n] <= all->grants);
+	all->thread[n] = thread;
+	all->last_grant[n] = all->grants;
+}
+
+void locker_note_grant(struct fs *fs, const struct locker *l)
 {
 	struct coherence *co = fs->coherence;
 
 	mutex_lock(&co->mutex);
-	co->lock_grants++;
-	move_to_front(co, l->opener);
-	move_to_front(co, l->thread);
-	if (h && h->entry) {
-		h->entry->file.locker = l->thread;
-		h->entry->file.last_grant = co->lock_grants;
-	}
+	co->lockers->grants++;
+	if (l->thread)
+		note_thread(co->lockers, l->thread);
+	if (l->opener && l->opener != l->thread)
+		note_thread(co->lockers, l->opener);
 	mutex_unlock(&co->mutex);
-}
-
-static void count_grant(struct coherence *co, uint64_t number)
-{
-	if (co->lock_grants < number)
-		co->lock_grants = number;
 }
 
 void locker_adopt_handle(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
 {
-	count_grant(fs->coherence, was->first_grant);
-	count_grant(fs->coherence, was->lock_grants);
-	locker_adopt_grant(fs, was->opener, was->last_grant);
-	locker_adopt_grant(fs, was->locker, was->last_grant);
 	h->lock_grants = was->lock_grants;
 	h->view->first_grant = was->first_grant;
 	if (was->first_grant && has_more_to_fill(h, view_pinned_size(fs, h->inode, h->view)))
 		h->lock_marks = MARK_PART_WAY;
 }
 
-/* A thread may get several places; has_locked finds its latest first. */
-void locker_adopt_grant(struct fs *fs, uint32_t thread, uint64_t number)
-{
-	struct coherence *co = fs->coherence;
-	struct last_grant *list = co->last_grant;
-	uint32_t n = 0;
-
-	mutex_lock(&co->mutex);
-	count_grant(co, number);
-	while (n < LOCKERS && list[n].number > number)
-		n++;
-	if (thread && number && n < LOCKERS) {
-		memmove(list + n + 1, list + n, (LOCKERS - 1 - n) * sizeof *list);
-		list[n] = (struct last_grant){thread, number};
-	}
-	mutex_unlock(&co->mutex);
-}
-
 /* Whether the thread has got lock number `first` of this mount, or a later one.  0: none. */
 static bool has_locked(struct coherence *co, uint32_t thread, uint64_t first)
 {
-	bool has = false;
+	uint32_t n;
+	bool has;
 
 	if (!first)
 		return false;
 	mutex_lock(&co->mutex);
-	for (uint32_t n = 0; !has && n < LOCKERS && co->last_grant[n].number >= first; n++)
-		has = co->last_grant[n].thread == thread;
+	n = find_thread(co->lockers, thread);
+	has = n < LEDGER_LOCKERS && co->lockers->last_grant[n] >= first;
 	mutex_unlock(&co->mutex);
 	return has;
 }
@@ -227,7 +218,7 @@ enum restart locker_request(struct fs *fs, struct inode *i, const struct view *v
 	const bool has_lock = locker_has_locked(fs, v, r.thread) ||
 			      (h && r.is_at_zero && locker_has_locked(fs, v, h->opener));
 	const bool mount_has_locked =
-		v->first_grant && fs->coherence->lock_grants >= v->first_grant;
+		v->first_grant && fs->coherence->lockers->grants >= v->first_grant;
 	const bool is_unread = h && !h->next_off && !h->may_have_read_ms;
 
 	vs_assert(!h || h->view == v);

@@ -35,11 +35,10 @@ static inline uint64_t locker_bit(uint32_t thread)
 
 /* Later locks count for the views that are pinned now. */
 void locker_note_pinned(struct fs *fs, struct inode *i);
-/* l has its lock through h, or NULL.  Call after refresh_files, which notes the pinned views. */
-void locker_note_grant(struct fs *fs, const struct locker *l, const struct vfs_handle *h);
-/* For a new worker: restore the state of h, and that a thread has got the lock with this number. */
+/* l has its lock.  Call after refresh_files, which notes the pinned views. */
+void locker_note_grant(struct fs *fs, const struct locker *l);
+/* For a new worker: restore the state of h. */
 void locker_adopt_handle(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was);
-void locker_adopt_grant(struct fs *fs, uint32_t thread, uint64_t number);
 /* Whether that thread has got a lock since v was pinned. */
 bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread);
 

@@ -160,7 +160,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	*keep_pages = !notify_is_pending(fs, i->id);
 	if (!coherence_is_shared(fs))
 		return VS_OK;
-	h->lock_grants = fs->coherence->lock_grants;
+	h->lock_grants = fs->coherence->lockers->grants;
 	effects = coherence_foreign_effects(fs, i);
 	if (is_readable(h) && ((h->flags & VFS_OPEN_CREATED) || !handover_find_mapper(fs, i->id)))
 		i->unmapped_effects = effects;
@@ -171,7 +171,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
-	if (is_readable(h) && i->unmapped_effects != coherence_foreign_effects(fs, i))
+	if (is_readable(h) && coherence_may_be_mapped(fs, i))
 		fs->coherence->foreign_changes++; /* for refresh_is_due */
 	/* The kernel has the size of the lookup, so the first lock has to correct it. */
 	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a)) {

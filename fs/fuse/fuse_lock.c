@@ -88,7 +88,7 @@ static void reply_granted(const struct waiting_lock *w)
 	struct locker l;
 
 	if (locker_of(w, &l)) {
-		locker_note_grant(fuse_fs_of(w->req), &l, w->handle);
+		locker_note_grant(fuse_fs_of(w->req), &l);
 		fuse_reply_err(w->req, 0);
 	} else {
 		w->handle->needs_refresh = false;

@@ -18,10 +18,11 @@
 #include "engine/object/object.h"
 #include "fs/state/pages.h"
 
-#define LEDGER_VERSION 10u
+#define LEDGER_VERSION 11u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
+#define LEDGER_LOCKERS 4096u
 #define LEDGER_BLOCKS 4096u
 #define LEDGER_BLOCK_BYTES 4096u
 
@@ -61,11 +62,8 @@ struct ledger_file {
 	struct span current;    /* with `outdated`: the first range that misses nothing */
 	struct pages_doubt doubt;
 	struct span missed; /* mapping_missed_write */
-	/* Numbers of the mount's lock grants (locker.h): its view's first, and the latest at its
-	 * open. */
+	/* Of ledger_lockers.grants: the first since its view was pinned, and at its open. */
 	uint64_t first_grant, lock_grants;
-	_Atomic uint64_t last_grant; /* through this handle */
-	_Atomic uint32_t locker;     /* the thread that got it */
 	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;
@@ -171,6 +169,13 @@ struct ledger_lookup {
 	bool moved;     /* a rename under way may have found it under an earlier one */
 };
 
+/* The threads that have got a lock most recently (locker.h).  Thread 0 ends the list. */
+struct ledger_lockers {
+	_Atomic uint64_t grants; /* counts the mount's locks, and so numbers them */
+	_Atomic uint32_t thread[LEDGER_LOCKERS];
+	_Atomic uint64_t last_grant[LEDGER_LOCKERS];
+};
+
 /* All zeros: empty. */
 struct ledger {
 	uint64_t generation;
@@ -179,12 +184,14 @@ struct ledger {
 	struct ledger_block block[LEDGER_BLOCKS];
 	struct ledger_losses losses;
 	struct ledger_lookup lookup[LEDGER_LOOKUPS];
+	struct ledger_lockers lockers;
 };
 
 void ledger_open(struct ledger *memory);
 bool ledger_is_open(void);
 struct ledger_losses *ledger_losses(void);
 struct ledger_lookup *ledger_lookups(void);
+struct ledger_lockers *ledger_lockers(void);
 /* A numbered copy of *e.  NULL: the ledger is full. */
 struct ledger_entry *ledger_add(const struct ledger_entry *e);
 /* e may be NULL. */

@@ -199,6 +199,20 @@ def the_next_worker_knows_which_thread_has_locked():
             assert thread.submit(file.read, len(BIG)).result() == BIG[::-1][10:], event
 
 
+def the_next_worker_knows_of_a_lock_file_that_is_closed():
+    """V24.  No open descriptor is left to show that the thread has locked."""
+    for event in crash, restart:
+        put(other("file"), BIG)
+        with open("file", "rb", buffering=0) as file:
+            assert file.read(10) == BIG[:10]
+            put(other("file"), BIG[::-1])
+            with open("lock", "a") as lock_file:
+                fcntl.flock(lock_file, fcntl.LOCK_EX)
+            assert helpers.apply(lock, (os.path.abspath("lock"), 0))
+            event()
+            assert file.read(len(BIG)) == BIG[::-1][10:], event
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1229,7 +1243,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
          a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
-         the_next_worker_knows_which_thread_has_locked)
+         the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
