@@ -11,18 +11,14 @@
 struct refresh {
 	struct fs *fs;
 	const struct locker *locker;
-	uint64_t threads; /* as locker_bit */
-	uint64_t silent;  /* the session that last gave no answer, or 0 */
+	uint64_t threads;             /* as locker_bit */
+	uint64_t silent[AWAY_MOUNTS]; /* sessions that have given no answer; 0 ends the list */
 };
 
 static struct refresh refresh_for(struct fs *fs, const struct locker *l)
 {
-	return (struct refresh){fs, l, l ? locker_bit(l->thread) | locker_bit(l->opener) : 0, 0};
-}
-
-static bool may_be_mapped_elsewhere(const struct fs *fs, const struct inode *i)
-{
-	return i->unmapped_effects != coherence_foreign_effects(fs, i);
+	return (struct refresh){fs, l,
+				.threads = l ? locker_bit(l->thread) | locker_bit(l->opener) : 0};
 }
 
 /* Handles that only write cannot be mapped, and may hold the claim while they wait for an owner. */
@@ -32,7 +28,7 @@ static bool is_due(const void *arg, const struct inode *i)
 
 	return i->readable_handles &&
 	       (i->refreshed_changes != coherence_foreign_changes(r->fs, i) ||
-		(i->pinned_openers & r->threads) || may_be_mapped_elsewhere(r->fs, i));
+		(i->pinned_openers & r->threads) || coherence_may_be_mapped(r->fs, i));
 }
 
 static bool any_is_due(struct refresh r)
@@ -192,15 +188,17 @@ static void refresh_file(struct fs *fs, struct inode *i, const struct locker *l)
 static void collect_stores(struct refresh *r, struct inode *i)
 {
 	const uint32_t effects = coherence_foreign_effects(r->fs, i);
-	uint64_t mapper;
+	uint64_t mapper, *silent = r->silent;
 
-	if (i->unmapped_effects == effects)
+	if (!coherence_may_be_mapped(r->fs, i))
 		return;
 	mapper = handover_find_mapper(r->fs, i->id);
+	while (*silent && *silent != mapper && silent < r->silent + AWAY_MOUNTS - 1)
+		silent++;
 	if (!mapper)
 		i->unmapped_effects = effects;
-	else if (mapper != r->silent && !handover_collect_stores(r->fs, i->id))
-		r->silent = mapper;
+	else if (mapper != *silent && !handover_collect_stores(r->fs, i->id))
+		*silent = mapper;
 }
 
 /* One at a time, because a late drop could overtake the replies to the next holder of a lock. */
