@@ -161,15 +161,14 @@ static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64
 				    &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
-/* Have the mount that maps the file commit what its kernel has written back.  False: it is silent.
- */
-static bool collect_stores(struct fs *fs, uint64_t id)
+/* Ask the mount that maps the file, through a failover.  False: it is silent. */
+static bool ask_mapper(struct fs *fs, uint64_t id, enum question_kind what)
 {
 	/* If this node has no majority, every request fails although that mount is not absent. */
 	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
 
 	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
-		if (ask(fs, mapper, QUESTION_SAVE, id))
+		if (ask(fs, mapper, what, id))
 			break;
 		if (!may_be_failing_over(fs, mapper) || fs_now_ms(fs) >= end_ms)
 			return false;
@@ -190,7 +189,7 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 	} else if (handover_find_mapper(fs, id)) {
 		/* So that fstat reaches handover_collect_stores. */
 		notify_view(fs, &(struct view_update){.id = id});
-		(void)collect_stores(fs, id);
+		(void)ask_mapper(fs, id, QUESTION_SAVE);
 	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
 		/* What a program copies before it truncates a log must include the latest lines. */
 		(void)ask(fs, other, QUESTION_SAVE, id);
@@ -204,7 +203,7 @@ bool handover_collect_stores(struct fs *fs, uint64_t id)
 	if (!i)
 		return true;
 	inode_put(&fs->table, i);
-	return collect_stores(fs, id);
+	return ask_mapper(fs, id, QUESTION_SAVE);
 }
 
 bool handover_is_mapped(struct fs *fs, uint64_t id)
@@ -215,7 +214,7 @@ bool handover_is_mapped(struct fs *fs, uint64_t id)
 
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
-	(void)ask(fs, handover_find_mapper(fs, id), what, id);
+	(void)ask_mapper(fs, id, what);
 }
 
 enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)

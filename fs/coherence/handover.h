@@ -38,7 +38,10 @@ bool handover_collect_stores(struct fs *fs, uint64_t id);
 uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
 /* Whether any mount has that lock. */
 bool handover_is_mapped(struct fs *fs, uint64_t id);
-/* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
+/*
+ * Ask the mount that maps file id to QUESTION_YIELD or _SHARE, and wait for it through a failover.
+ * The locks show whether it did.
+ */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
 /* Have that mount call contest_flush.  VS_ERR_NOENT: it has lost the majority.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE handover_flush(struct fs *fs, uint64_t session, uint64_t id);

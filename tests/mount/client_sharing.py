@@ -898,6 +898,32 @@ def unmapped_stores_show_during_a_failover(a, b):
         os.kill(int(sys.argv[3]), signal.SIGCONT)
 
 
+def beside_an_absent_mapping(a, b, call):
+    """The mount that maps the file, without a store, is silent for as long as in a failover."""
+    daemon = int(sys.argv[3])
+    put(a, bytes(4096))
+    fd = os.open(b, os.O_RDWR)
+    with mmap.mmap(os.open(a, os.O_RDWR), 0) as pages:
+        assert pages[0] == 0
+        os.kill(daemon, signal.SIGSTOP)
+        resumption = threading.Timer(3, os.kill, [daemon, signal.SIGCONT])
+        resumption.start()
+        try:
+            wait_until(lambda: b"State:\tT" in get(f"/proc/{daemon}/status"))
+            call(fd)
+        finally:
+            resumption.join()
+
+
+def a_write_waits_for_an_absent_mapping(a, b):
+    beside_an_absent_mapping(a, b, lambda fd: (os.write(fd, b"x"), os.fsync(fd)))
+    assert get(a)[:1] == b"x"
+
+
+def a_lock_waits_for_an_absent_mapping(a, b):
+    beside_an_absent_mapping(a, b, lambda fd: fcntl.lockf(fd, fcntl.LOCK_EX | fcntl.LOCK_NB))
+
+
 def a_signal_hides_no_deadlock(a, _):
     """Otherwise two processes that get signals faster than their member answers would try for ever."""
     def wait_for_second_byte():

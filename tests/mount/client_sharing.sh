@@ -107,6 +107,10 @@ for header in "", "count ":
         os.close(fd)
 END
 
+for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping; do
+	share seen1 seen2 "$(client_field seen1 pid)" $case
+done
+
 for case in a_signal_hides_no_deadlock unmapped_stores_show_during_a_failover mapped_stores_outlast_the_member; do
 	member=$(client_field seen1 member)
 	vs_expect 0 '' cl_admin "$member" transfer-leader "$(client_field seen2 member)"
