@@ -4,6 +4,7 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/replace.h"
@@ -43,6 +44,7 @@ enum vs_err coherence_new(struct fs *fs)
 	co->lockers = ledger_is_open() ? ledger_lockers() : &co->own_lockers;
 	co->notifier = notifier_new();
 	fs->require_locks = lock_require;
+	fs->note_own_change = mapping_note_own_change;
 	fs->rules = co->shared ? &shared : &alone;
 	if (!co->notifier || !co->shared)
 		return co->notifier ? VS_OK : VS_ERR_NOMEM;

@@ -15,50 +15,47 @@
 
 _Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
 
-static struct content_mark read_mark(struct fs *fs, const struct inode *i)
+static struct content_mark mark_of(struct fs *fs, const struct object *o)
 {
-	struct content_mark mark = {.own_count = i->own_changes, .foreign_count = UINT64_MAX};
-	struct object_date date;
-	struct object_raw raw;
-	struct object o;
+	const struct object_date date = object_date(o);
+	struct content_mark mark = {.change = o->change,
+				    .is_date_stored = date.is_stored,
+				    .is_removed = !o->nlink};
 
-	if (!coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o))
-		return mark;
-	mark.foreign_count = o.change - mark.own_count;
-	date = object_date(&o);
-	mark.is_removed = !o.nlink;
-	mark.is_date_stored = date.is_stored;
-	if (!o.saver && replica_knows_owners(fs->replica))
+	if (!o->saver && replica_knows_owners(fs->replica))
 		mark.date_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
 	return mark;
 }
 
-/* Read the record.  False: its content is certainly the one that m knew. */
-static bool has_foreign_change(struct fs *fs, const struct inode *i, struct mappable *m)
+static struct content_mark read_mark(struct fs *fs, const struct inode *i)
 {
-	const struct content_mark was = m->mark;
+	struct object_raw raw;
+	struct object o;
 
-	m->mark = read_mark(fs, i);
-	/* An S3 DELETE cannot ask a client whose session has expired (contest.h). */
-	if (m->mark.is_removed && !was.is_removed &&
-	    m->incarnation != replica_incarnation(fs->replica))
-		m->mark.is_date_stored = false;
-	return m->mark.foreign_count == UINT64_MAX ||
-	       (m->mark.foreign_count != was.foreign_count &&
-		(!m->mark.is_date_stored || !was.date_ns || m->mark.date_ns != was.date_ns));
+	if (!coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o))
+		return (struct content_mark){.change = UINT64_MAX};
+	return mark_of(fs, &o);
 }
 
-/* This mount's commits change the date too, which must not count against a later chmod. */
-static void note_own_changes(struct fs *fs, const struct inode *i, struct mappable *m)
+/* Whether a record with that mark certainly has the content that m knows. */
+static bool is_known_content(struct fs *fs, const struct mappable *m, struct content_mark mark)
 {
-	struct content_mark now;
+	if (mark.change == UINT64_MAX || mark.change == m->mark.change)
+		return mark.change != UINT64_MAX;
+	/* An S3 DELETE cannot ask a client whose session has expired (contest.h). */
+	if (mark.is_removed && !m->mark.is_removed &&
+	    m->incarnation != replica_incarnation(fs->replica))
+		return false;
+	return mark.is_date_stored && m->mark.date_ns && mark.date_ns == m->mark.date_ns;
+}
 
-	if (m->mark.own_count == i->own_changes)
-		return;
-	now = read_mark(fs, i);
-	if (now.foreign_count == m->mark.foreign_count)
-		m->mark = now;
-	m->mark.own_count = now.own_count;
+/* This mount's commits change the date too, which must not count against another's chmod. */
+void mapping_note_own_change(struct fs *fs, struct inode *i, const struct object *before,
+			     const struct object *after)
+{
+	for (struct mappable *m = i->mappable; m; m = m->next)
+		if (is_known_content(fs, m, mark_of(fs, before)))
+			m->mark = mark_of(fs, after);
 }
 
 /*
@@ -70,12 +67,15 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	const uint32_t reports = coherence_foreign_changes(fs, i);
 
 	for (struct mappable *m = i->mappable; m; m = m->next) {
-		note_own_changes(fs, i, m);
+		struct content_mark mark;
+
 		if (m->foreign_changes == reports)
 			continue;
 		m->foreign_changes = reports;
-		if (has_foreign_change(fs, i, m) && !(i->locked && handles_use(i, USAGE_MAP)))
+		mark = read_mark(fs, i);
+		if (!is_known_content(fs, m, mark) && !(i->locked && handles_use(i, USAGE_MAP)))
 			pages_outdate(&m->pages, 0);
+		m->mark = mark;
 	}
 }
 
@@ -581,9 +581,7 @@ uint64_t mapping_known_change(const struct vfs_handle *h)
 {
 	const struct mappable *m = mappable_find(h);
 
-	return m && m->mark.foreign_count != UINT64_MAX
-		       ? m->mark.foreign_count + h->inode->own_changes
-		       : UINT64_MAX;
+	return m ? m->mark.change : UINT64_MAX;
 }
 
 struct span mapping_missed_write(const struct vfs_handle *h)

@@ -99,6 +99,9 @@ void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);
 /* Whether a mapping in h's view may have outlived its descriptor. */
 bool mapping_is_closed(const struct vfs_handle *h);
 void mapping_note_closed(const struct vfs_handle *h);
+/* For fs.note_own_change. */
+void mapping_note_own_change(struct fs *fs, struct inode *i, const struct object *before,
+			     const struct object *after);
 /* Find out from the record whether they have missed a change. */
 void mapping_compare(struct fs *fs, struct inode *i);
 

@@ -7,9 +7,8 @@
 
 /* What the file's record says about changes of the content. */
 struct content_mark {
-	uint64_t own_count;
-	uint64_t foreign_count; /* its changes by other mounts; UINT64_MAX: unknown */
-	int64_t date_ns;        /* 0: unknown */
+	uint64_t change; /* UINT64_MAX: unknown */
+	int64_t date_ns; /* 0: unknown */
 	bool is_date_stored, is_removed;
 };
 

@@ -125,9 +125,24 @@ void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta)
 		txn_add(t, &k, OBJECT_OFF_NLINK, delta);
 }
 
+/* `before` was read before t was proposed.  The count shows whether t has replaced just that. */
+static void report_change(struct fs *fs, const struct txn *t, struct inode *i,
+			  const struct object *before)
+{
+	struct object after;
+
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++)
+		if (e->kind == TXN_RECORD_WRITTEN && e->object == i->id &&
+		    !object_decode(e->value, &after) && after.change == before->change + 1)
+			fs->note_own_change(fs, i, before, &after);
+}
+
 enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
 {
 	struct txn_result r = {0};
+	struct object_raw raw;
+	struct object before;
+	const bool reports = i && i->mappable && !record_get(fs, i->id, &raw, &before);
 	enum vs_err err = deferred_propose(fs, t, &r);
 
 	/* The change that came first may be a later one of the same caller. */
@@ -139,9 +154,8 @@ enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *
 		c->index = r.index;
 	if (i)
 		atomic_store_explicit(&i->index, r.index, memory_order_relaxed);
-	for (uint32_t n = 0; i && n < t->effect_count; n++)
-		if (t->effects[n].kind == TXN_RECORD_WRITTEN && t->effects[n].object == i->id)
-			i->own_changes++;
+	if (reports)
+		report_change(fs, t, i, &before);
 	return VS_OK;
 }
 

@@ -37,6 +37,9 @@ struct fs {
 	/* Refuse a program's change of object id (or 0), or make t conditional on the mount's
 	 * locks. */
 	enum vs_err (*require_locks)(struct fs *fs, struct txn *t, uint64_t id);
+	/* This mount has changed the record of a claimed file that can be mapped. */
+	void (*note_own_change)(struct fs *fs, struct inode *i, const struct object *before,
+				const struct object *after);
 	_Atomic uint64_t
 		lock_epoch; /* the oldest in which a held lock was granted; 0: none is held */
 
@@ -96,7 +99,7 @@ void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object 
 /* Add delta to the link count of a directory. */
 void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta);
 
-/* Propose t, and note its index in the call and the inode.  Either may be NULL. */
+/* Propose t, and note its index in the call and the claimed inode.  Either may be NULL. */
 enum vs_err VS_MUST_USE record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c,
 				       struct inode *i);
 /* Whether to start over: *err is VS_ERR_COND, and that has not happened too often. */

@@ -439,6 +439,29 @@ static void renames_keep_unnoticed_stores(void)
 	assert_file("C/h", "Old");
 }
 
+/* The periodic commit gives the content a new date, and the chmod follows without a request. */
+static void own_commit_keeps_unnoticed_stores(void)
+{
+	int fd;
+	char *p;
+
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR);
+	assert_ok(ftruncate(fd, PAGE));
+	assert_ok(fsync(fd));
+	p = file_map(fd, PAGE, PROT_READ);
+	assert_int_equal(p[0], 'o');
+	assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+	put_by_write(fd, PAGE);
+	p[0] = 'O';
+	wait_until(file_stat("B/f").st_size == PAGE + 1);
+	assert_ok(chmod("B/f", 0600));
+	wait_until((file_stat("C/f").st_mode & 0777) == 0600);
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(munmap(p, PAGE));
+	assert_output("tr -d '\\0' <C/f", "Oldx");
+}
+
 /* Node 2 has buffered an append when node 1 maps the file.  Its own read would store it. */
 static void buffered_write_waits_for_mapping(void)
 {
@@ -604,6 +627,7 @@ int main(void)
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
 		MOUNTCASE(opening_costs_no_round, 3, "commit=3600,lease=0"),
 		MOUNTCASE(stop_keeps_stores, 3, "commit=3600"),
+		MOUNTCASE(own_commit_keeps_unnoticed_stores, 3, "commit=1"),
 		MOUNTCASE(readable_without_majority, 3, "timeout=8"),
 	};
 
