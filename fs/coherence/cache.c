@@ -122,6 +122,18 @@ enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller, const struc
 	return fresh(fs, id, cancel);
 }
 
+static enum vs_err require_current(void *fs, struct inode *i)
+{
+	return !i->readable_handles || cache_is_current(fs, i->id) ? VS_OK : VS_ERR_STALE;
+}
+
+enum vs_err cache_fresh_open_files(struct fs *fs)
+{
+	if (!replica_clustered(fs->replica) || !inode_for_each(&fs->table, require_current, fs))
+		return VS_OK;
+	return replica_lease_barrier(fs->replica, 0, NULL);
+}
+
 /* Without a lease, the barrier for the directory has covered everything. */
 enum vs_err cache_fresh_child(struct fs *fs, uint64_t id)
 {

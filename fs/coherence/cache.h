@@ -26,6 +26,8 @@ enum vs_err VS_MUST_USE cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
 /* The same for the object that a name stands for, before a lookup. */
 enum vs_err VS_MUST_USE cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
 					  const struct vs_cancel *cancel);
+/* The same for all files that are open for reading. */
+enum vs_err VS_MUST_USE cache_fresh_open_files(struct fs *fs);
 /* Wait for the fences of a directory only, after a barrier. */
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller);
 /* cache_fresh for an object in a directory that is up to date. */

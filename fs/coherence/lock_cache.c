@@ -1,6 +1,7 @@
 #include "fs/coherence/lock_cache.h"
 
 #include "engine/base/run_clock.h"
+#include "fs/coherence/cache.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/record/hold.h"
 
@@ -39,6 +40,8 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 		if (!err)
 			err = guard_unproposed(fs, i, NULL, guard_txn_locks(fs, &u.txn, i));
+		if (!err && !unlock && txn_is_empty(&u.txn))
+			err = cache_fresh_open_files(fs);
 	} while (update_again(&u, &err));
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
@@ -153,6 +156,8 @@ enum vs_err lock_cache_change(struct fs *fs, struct inode *i, struct object_lock
 	cache->owner = want->owner;
 	if (!err && !unlock && cover.object)
 		err = try_to_begin(fs, i, want);
+	if (!err && !unlock && cache->until_ms)
+		err = cache_fresh_open_files(fs);
 	if (err || !cache->until_ms)
 		return err ? err : lock_store(fs, i, want, unlock);
 	err = note(cache, want, unlock ? LOCK_FREE : want->write ? LOCK_WRITE : LOCK_READ);

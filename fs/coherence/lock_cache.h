@@ -6,6 +6,9 @@
  * cut back to the real ones.  The store always holds at least what the owner has, so exclusion
  * depends on no clock.  Another node that meets the mark waits for its end.
  *
+ * A transaction makes the mount apply all earlier commits, as V23 needs.  A lock that is granted
+ * without one costs a barrier instead, unless the read lease covers all open files.
+ *
  * Thread rule: functions that take an inode need its claim.
  */
 #ifndef VS_FS_LOCK_CACHE_H

@@ -377,8 +377,9 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 
 	/* The files of a snapshot have no writers, so a read lock never conflicts. */
 	if (snapdir_owns(ino)) {
-		if (want->write)
-			fuse_reply_err(req, EROFS);
+		err = unlock || want->write ? VS_OK : cache_fresh_open_files(g->fs);
+		if (want->write || err)
+			fuse_reply_err(req, err ? vs_err_errno(err) : EROFS);
 		else if (!finish(g, &w))
 			put_aside(req, &w);
 		return;

@@ -898,6 +898,31 @@ def unmapped_stores_show_during_a_failover(a, b):
         os.kill(int(sys.argv[3]), signal.SIGCONT)
 
 
+def a_repeated_lock_shows_commits_to_other_files(a, b):
+    """V23: such a lock needs no transaction, and the writer does not take it."""
+    def write():
+        for number in range(1, 41):
+            time.sleep(0.02)
+            fd = os.open(b, os.O_WRONLY)
+            os.write(fd, bytes([number]))
+            os.close(fd)
+            committed[0] = number
+
+    for unlocks in True, False:
+        put(a, b"\0")
+        committed, lock = mmap.mmap(-1, 1), os.open(a + ".lock", os.O_RDWR | os.O_CREAT)
+        writer = spawn(write)
+        with open(a, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as pages:
+            end = time.monotonic() + 60 * SLOWNESS
+            while (expected := committed[0]) < 40 and time.monotonic() < end:
+                fcntl.lockf(lock, fcntl.LOCK_EX)
+                assert pages[0] >= expected, (unlocks, pages[0], expected)
+                if unlocks:
+                    fcntl.lockf(lock, fcntl.LOCK_UN)
+        assert join(writer) == 0
+        os.close(lock)
+
+
 def beside_an_absent_mapping(a, b, call):
     """The mount that maps the file, without a store, is silent for as long as in a failover."""
     daemon = int(sys.argv[3])
@@ -972,7 +997,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
     a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
-    scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping]
+    scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
+    a_repeated_lock_shows_commits_to_other_files]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
