@@ -73,6 +73,8 @@ static void note_filled(struct fs *fs, struct vfs_handle *h, uint64_t start, uin
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
 {
 	mapping_note_closed(h); /* the ledger does not say */
+	if (was->shares)
+		mapping_note_shared(h);
 	if (was->stored)
 		mapping_note_stored(h, was->usage == USAGE_MAP);
 	if (was->mapped) {

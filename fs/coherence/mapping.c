@@ -234,6 +234,16 @@ void mapping_note_read_only(struct fs *fs, struct vfs_handle *h)
 	h->read_only_until_ms = fs_now_ms(fs) + READ_ONLY_MS;
 }
 
+void mapping_note_shared(struct vfs_handle *h)
+{
+	h->read_only_until_ms = UINT64_MAX;
+}
+
+bool mapping_is_shared(const struct vfs_handle *h)
+{
+	return h->read_only_until_ms == UINT64_MAX;
+}
+
 bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h)
 {
 	return mapping_is_fault(fs, h) && !h->usage && fs_now_ms(fs) >= h->read_only_until_ms;
@@ -459,7 +469,7 @@ void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 			continue;
 		usage_end(fs, i, h);
 		if (shares)
-			h->read_only_until_ms = UINT64_MAX;
+			mapping_note_shared(h);
 	}
 }
 

@@ -38,6 +38,9 @@ void mapping_note_read(struct vfs_handle *h);
 bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h);
 /* The mapping that faults through h is read-only.  It needs no lock, nor do its next faults. */
 void mapping_note_read_only(struct fs *fs, struct vfs_handle *h);
+/* It has given way to another mount's mapping (mapping_yield), so no fault needs the lock again. */
+void mapping_note_shared(struct vfs_handle *h);
+bool mapping_is_shared(const struct vfs_handle *h);
 /* mapping_is_fault, for a handle that has no lock yet and whose mapping may be writable. */
 bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h);
 /* Whether a mapping may be storing to the pages of h's view. */

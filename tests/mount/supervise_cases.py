@@ -213,6 +213,21 @@ def the_next_worker_knows_of_a_lock_file_that_is_closed():
             assert file.read(len(BIG)) == BIG[::-1][10:], event
 
 
+def a_mapping_that_has_given_way_still_reads():
+    """The other mount keeps the file until it closes its descriptor."""
+    for event in crash, restart:
+        put(other("file"), b"old")
+        with open("file", "r+b") as file, mmap.mmap(file.fileno(), 0) as pages, \
+                open(other("file"), "r+b") as other_file, open("lock", "a") as lock_file:
+            assert pages[:] == b"old"
+            with mmap.mmap(other_file.fileno(), 0) as other_pages:
+                other_pages[:] = b"new"
+            event()
+            fcntl.flock(lock_file, fcntl.LOCK_EX)
+            assert os.write(lock_file.fileno(), pages) == 3  # a page fault that fails is EFAULT here
+            assert pages[:] == b"new"
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1243,7 +1258,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
          a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
-         the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed)
+         the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed,
+         a_mapping_that_has_given_way_still_reads)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
