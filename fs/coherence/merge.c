@@ -126,6 +126,19 @@ enum vs_err merge_source_error(const struct fs *fs, enum vs_err err)
 	return err == VS_ERR_STALE && coherence_is_shared(fs) ? VS_ERR_CHANGED : err;
 }
 
+enum vs_err merge_check_source(struct fs *fs, uint64_t id, const struct object *o)
+{
+	struct object_raw raw;
+	struct object now;
+	enum vs_err err;
+
+	/* Such a record has all its bytes itself. */
+	if (!coherence_is_shared(fs) || !o->content || (o->flags & OBJECT_INLINE))
+		return VS_OK;
+	err = merge_source_error(fs, hold_get_version(fs, id, o->content, &raw, &now));
+	return !err && now.size < o->size ? VS_ERR_CHANGED : err;
+}
+
 enum vs_err merge_copied(struct fs *fs, uint64_t id, uint64_t content, uint64_t copied,
 			 enum vs_err err)
 {

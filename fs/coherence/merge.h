@@ -39,6 +39,8 @@ enum vs_err VS_MUST_USE merge_at_once(struct fs *fs, struct inode *i, struct vfs
 enum vs_err VS_MUST_USE merge_check(struct fs *fs, struct inode *i);
 /* What to make of err from reading the source of a copy within merge_at_once. */
 enum vs_err VS_MUST_USE merge_source_error(const struct fs *fs, enum vs_err err);
+/* VS_ERR_CHANGED: version o of file id has become shorter, or is gone. */
+enum vs_err VS_MUST_USE merge_check_source(struct fs *fs, uint64_t id, const struct object *o);
 /* The result of a copy that has read `copied` bytes of that content of file id, and then err. */
 enum vs_err VS_MUST_USE merge_copied(struct fs *fs, uint64_t id, uint64_t content, uint64_t copied,
 				     enum vs_err err);

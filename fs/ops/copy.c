@@ -1,8 +1,10 @@
 /*
  * copy: copy_file_range: whole blocks share their chunks, the rest is copied.
  *
- * So is a chunk with known damage: reading it finds a good copy, or reports the loss.
+ * So is a chunk with known damage: reading it finds a good copy, or reports the loss.  And so are
+ * blocks that replace others in place, because sharing would cut those out in an earlier step.
  */
+#include "fs/coherence/cache.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
@@ -51,6 +53,14 @@ static enum vs_err VS_MUST_USE load_source(struct copying *k)
 	return err;
 }
 
+/* Call between reading the source and using that.  What another mount cuts off reads as a hole. */
+static enum vs_err VS_MUST_USE check_source(const struct copying *k)
+{
+	return source_draft(k) && draft_is_separate(source_draft(k))
+		       ? VS_OK
+		       : merge_check_source(k->fs, k->from->id, &k->o);
+}
+
 /* The content that has all bytes of the source; 0: some are elsewhere. */
 static uint64_t source_content(const struct copying *k)
 {
@@ -90,6 +100,8 @@ static enum vs_err VS_MUST_USE share_extents(struct copying *k, uint64_t len)
 		enum vs_err err = object_extents(k->fs->keys, source_content(k), at, end, e,
 						 step_clones_max(k->fs), &count, &more);
 
+		if (!err)
+			err = check_source(k);
 		if (err || !count)
 			return err;
 		at = e[count - 1].end;
@@ -110,14 +122,36 @@ static enum vs_err VS_MUST_USE share_extents(struct copying *k, uint64_t len)
 	return VS_OK;
 }
 
+/* Shorten *len so that sharing cuts out no bytes that a reader, snapshot or crash could miss. */
+static enum vs_err VS_MUST_USE clip_to_unused(struct copying *k, uint64_t *len)
+{
+	/* The buffer of DATA_ONE_SHOT has only earlier parts of this copy. */
+	enum vs_err err = k->d->state == DATA_ONE_SHOT ? VS_OK : commit_early(k->fs, k->to, k->c);
+	struct object_extent first;
+	struct object_raw raw;
+	struct object o;
+	uint32_t count = 0;
+	bool more;
+
+	if (!err)
+		err = commit_shadow(k->fs, k->to, k->d, k->c, k->to_off);
+	/* In a cluster the source can also become shorter after the cut. */
+	if (err || k->to_off >= k->d->size || (draft_is_separate(k->d) && !k->fs->grace_ms))
+		return err;
+	err = record_get(k->fs, k->to->id, &raw, &o);
+	if (!err && !draft_unstored(k->d, &o))
+		err = object_extents(k->fs->keys, draft_content(k->d, &o), k->to_off,
+				     k->to_off + *len, &first, 1, &count, &more);
+	if (!err && count)
+		*len = first.start > k->to_off ? block_of(first.start) - k->to_off : 0;
+	return err;
+}
+
 static enum vs_err VS_MUST_USE share(struct copying *k, uint64_t len)
 {
 	uint64_t end = k->to_off + len;
 	enum vs_err err = commit_early(k->fs, k->to, k->c);
 
-	/* Not for a moment a hole: a crash would keep it. */
-	if (!err)
-		err = commit_shadow(k->fs, k->to, k->d, k->c, k->to_off);
 	if (!err && k->to_off > k->d->size)
 		err = draft_resize(k->fs, k->to, k->d, k->c, k->to_off);
 	if (!err)
@@ -146,7 +180,7 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 		if (!err)
 			err = draft_read(k->fs, drafted_source(k), &k->o, k->from_off + *copied,
 					 buf, n);
-		err = merge_source_error(k->fs, err);
+		err = err ? merge_source_error(k->fs, err) : check_source(k);
 		if (!err)
 			err = draft_write(k->fs, k->to, k->d, k->c, k->to_off + *copied, buf, n);
 		if (!err)
@@ -209,15 +243,17 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
 {
 	uint64_t shared = share_len(k), head = OBJECT_BLOCK - k->from_off % OBJECT_BLOCK;
-	uint64_t intact = shared;
+	uint64_t usable = shared;
 	enum vs_err err = shared ? replica_clip_to_intact(k->fs->replica, source_content(k),
-							  k->from_off, &intact)
+							  k->from_off, &usable)
 				 : VS_OK;
 
+	if (!err && usable)
+		err = clip_to_unused(k, &usable);
 	if (err)
 		return err;
-	if (intact < shared) {
-		shared = intact & ~(uint64_t)(OBJECT_BLOCK - 1);
+	if (usable < shared) {
+		shared = usable & ~(uint64_t)(OBJECT_BLOCK - 1);
 		head = COPY_BYTES;
 	}
 	if (shared) {
@@ -235,6 +271,7 @@ static enum vs_err copy(void *arg)
 {
 	struct copying *asked = arg, k = *asked;
 	enum vs_err err = prepare(&k);
+	const uint64_t size = !err && k.d ? k.d->size : UINT64_MAX;
 
 	for (k.copied = 0; !err && k.len && k.copied < COPY_MAX;) {
 		uint64_t n = 0;
@@ -246,7 +283,15 @@ static enum vs_err copy(void *arg)
 		k.copied += n;
 	}
 	asked->copied = k.copied;
-	return merge_copied(k.fs, k.from->id, k.o.content, k.copied, err);
+	err = merge_copied(k.fs, k.from->id, k.o.content, k.copied, err);
+	/* The next attempt may copy less.  A draft in place is dropped before it. */
+	if (err == VS_ERR_CHANGED && size != UINT64_MAX && draft_is_separate(k.d) &&
+	    k.d->size > size) {
+		const enum vs_err cut_err = draft_resize(k.fs, k.to, k.d, k.c, size);
+
+		return cut_err ? cut_err : err;
+	}
+	return err;
 }
 
 enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from, uint64_t from_off,
@@ -272,6 +317,9 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	k.from_off = k.start = from_off;
 	k.to_off = to_off;
 	k.len = len;
+	err = c->of_program ? cache_fresh(fs, a->id, 0, NULL) : VS_OK;
+	if (err)
+		return err;
 	sibling_collect_stores(fs, from);
 	inode_claim(&fs->table, b);
 	err = replace_prepare_change(fs, b, to->view_number);

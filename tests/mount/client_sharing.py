@@ -923,6 +923,47 @@ def a_repeated_lock_shows_commits_to_other_files(a, b):
         os.close(lock)
 
 
+def a_copy_in_place_shows_no_zeros(a, b):
+    """What another mount can read is what a crash or a snapshot would keep."""
+    def copy():
+        source, target = os.open(a + ".source", os.O_RDONLY), os.open(a, os.O_WRONLY)
+        for _ in range(100 // SLOWNESS):
+            assert os.copy_file_range(source, target, size, 0, 0) == size
+        done[0] = 1
+
+    size, done = 16384, mmap.mmap(-1, 1)
+    put(a, b"o" * size)
+    put(a + ".source", b"n" * size)
+    copier, end = spawn(copy), time.monotonic() + 60 * SLOWNESS
+    while not done[0] and time.monotonic() < end:
+        assert b"\0" not in get(b)
+    assert join(copier) == 0 and get(b) == b"n" * size
+
+
+def a_copy_ends_with_a_shortened_source(a, b):
+    """V7.  The copy may get either size if the truncation has not returned, but no zeros."""
+    def copy_beside_truncation(flags, offset, delay):
+        put(a + ".source", b"n" * size)
+        put(a, b"o" * size)
+        source, target = os.open(a + ".source", os.O_RDWR), os.open(a, os.O_WRONLY | flags)
+        truncation = threading.Thread(target=os.truncate, args=(b + ".source", 4096))
+        truncation.start()
+        truncation.join(delay)
+        is_short = not truncation.is_alive()
+        count = os.copy_file_range(source, target, size - offset, offset, 0)
+        truncation.join()
+        os.close(source)
+        os.close(target)
+        assert count == 4096 - offset or not is_short, count
+        assert get(b) == (b"n" * count).ljust(0 if flags else size, b"o"), (flags, offset, delay, count)
+
+    size = 16384
+    for flags in 0, os.O_TRUNC:
+        for offset in 0, 1:
+            for delay in [None] + [n / 4000 for n in range(0, 20, SLOWNESS)]:
+                copy_beside_truncation(flags, offset, delay)
+
+
 def beside_an_absent_mapping(a, b, call):
     """The mount that maps the file, without a store, is silent for as long as in a failover."""
     daemon = int(sys.argv[3])
@@ -998,7 +1039,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
     a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
-    a_repeated_lock_shows_commits_to_other_files]
+    a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
