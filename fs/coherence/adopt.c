@@ -52,14 +52,17 @@ enum vs_err adopt_open(struct fs *fs, struct vfs_handle *h, const struct ledger_
 	return mapping_open(fs, h, was->view, &keep_pages);
 }
 
-/* Whether no other node has changed the file since the state of its pages was noted. */
+/* Whether no other node has changed the content since the state of its pages was noted. */
 static bool is_unchanged(struct fs *fs, const struct inode *i, const struct ledger_file *was)
 {
 	struct object_raw raw;
 	struct object o;
 
-	return !coherence_is_shared(fs) || handles_use(i, USAGE_MAP) ||
-	       (!record_get(fs, i->id, &raw, &o) && o.change == was->change);
+	if (!coherence_is_shared(fs) || handles_use(i, USAGE_MAP))
+		return true;
+	/* A removal may be an S3 DELETE, which could not ask this mount while it had no worker. */
+	return !record_get(fs, i->id, &raw, &o) &&
+	       (o.change == was->change || (o.nlink && mapping_has_date(fs, &o, was->date_ns)));
 }
 
 static void note_filled(struct fs *fs, struct vfs_handle *h, uint64_t start, uint64_t len)

@@ -37,6 +37,11 @@ static struct content_mark read_mark(struct fs *fs, const struct inode *i)
 	return mark_of(fs, &o);
 }
 
+static bool has_date(struct content_mark mark, int64_t date_ns)
+{
+	return mark.is_date_stored && date_ns && mark.date_ns == date_ns;
+}
+
 /* Whether a record with that mark certainly has the content that m knows. */
 static bool is_known_content(struct fs *fs, const struct mappable *m, struct content_mark mark)
 {
@@ -46,7 +51,7 @@ static bool is_known_content(struct fs *fs, const struct mappable *m, struct con
 	if (mark.is_removed && !m->mark.is_removed &&
 	    m->incarnation != replica_incarnation(fs->replica))
 		return false;
-	return mark.is_date_stored && m->mark.date_ns && mark.date_ns == m->mark.date_ns;
+	return has_date(mark, m->mark.date_ns);
 }
 
 /* This mount's commits change the date too, which must not count against another's chmod. */
@@ -592,6 +597,18 @@ uint64_t mapping_known_change(const struct vfs_handle *h)
 	const struct mappable *m = mappable_find(h);
 
 	return m ? m->mark.change : UINT64_MAX;
+}
+
+int64_t mapping_known_date(const struct vfs_handle *h)
+{
+	const struct mappable *m = mappable_find(h);
+
+	return m ? m->mark.date_ns : 0;
+}
+
+bool mapping_has_date(struct fs *fs, const struct object *o, int64_t date_ns)
+{
+	return has_date(mark_of(fs, o), date_ns);
 }
 
 struct span mapping_missed_write(const struct vfs_handle *h)

@@ -92,6 +92,9 @@ bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
 bool mapping_lacks_write_back(struct fs *fs, const struct inode *i, uint64_t since_ns);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);
+/* The date of the content that they know; 0: unknown.  The next tells whether o still has it. */
+int64_t mapping_known_date(const struct vfs_handle *h);
+bool mapping_has_date(struct fs *fs, const struct object *o, int64_t date_ns);
 /* The bytes of the latest direct write that a write-back may still lack. */
 struct span mapping_missed_write(const struct vfs_handle *h);
 void mapping_note_missed_write(const struct vfs_handle *h, struct span range);

@@ -73,6 +73,7 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	note_span(&f->missed, mapping_missed_write(h));
 	f->outdated = pages && pages->outdated;
 	f->change = mapping_known_change(h);
+	f->date_ns = mapping_known_date(h);
 	f->stored = mapping_has_stored(h);
 	f->shares = mapping_is_shared(h);
 	f->usage = h->usage;

@@ -59,6 +59,7 @@ struct ledger_file {
 	_Atomic uint64_t max_off;
 	uint64_t content, size; /* of its view */
 	uint64_t change;        /* of the record, when `outdated` was known to be right */
+	int64_t date_ns;        /* of its content then; 0: unknown */
 	struct span current;    /* with `outdated`: the first range that misses nothing */
 	struct pages_doubt doubt;
 	struct span missed; /* mapping_missed_write */

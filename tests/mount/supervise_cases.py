@@ -228,6 +228,23 @@ def a_mapping_that_has_given_way_still_reads():
             assert pages[:] == b"new"
 
 
+def a_chmod_before_a_crash_spares_unnoticed_stores():
+    """The page is read before it becomes writable, so no worker knows of the mapping."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    put(other("file"), b"old")
+    with open("file", "r+b") as file:
+        page = ctypes.c_void_p(libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_SHARED, file.fileno(), ctypes.c_long(0)))
+        assert ctypes.string_at(page, 3) == b"old"
+        assert libc.mprotect(page, 4096, mmap.PROT_READ | mmap.PROT_WRITE) == 0
+        ctypes.memmove(page, b"new", 3)
+        os.chmod(other("file"), 0o600)
+        crash()
+        os.fsync(file.fileno())
+        assert libc.munmap(page, 4096) == 0
+    assert get(other("file")) == b"new"
+
+
 def open_unsaved():
     flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
              "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
@@ -1259,7 +1276,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
          a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
          the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed,
-         a_mapping_that_has_given_way_still_reads)
+         a_mapping_that_has_given_way_still_reads, a_chmod_before_a_crash_spares_unnoticed_stores)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
