@@ -1,7 +1,7 @@
 # "Three nodes" of the tutorial; then the README's commands for three machines, with local
 # addresses and paths.
 SECTION='Three nodes'
-STEPS=10
+MIN_COMMANDS=10
 # another test may be at the same ports
 EDIT="s/@127.0.0.1/@127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).9/g"
 . "$(dirname "$0")/readme.sh"

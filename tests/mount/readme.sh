@@ -21,7 +21,7 @@ line ~ /^\$ / {
 }
 line ~ /^> / {print substr(line, 3) >(file ".cmd"); next}
 {print line >(file ".want")}' "$SRC/docs/tutorial.md"
-[ "$(ls "$T/steps" | wc -l)" -gt "${STEPS:-60}" ] || fail "the tutorial was not found"
+[ "$(ls "$T/steps" | wc -l)" -gt "${MIN_COMMANDS:-60}" ] || fail "the tutorial was not found"
 
 # Whether the lines of file $1 are those of file $2 with its dots.
 like()
