@@ -127,7 +127,7 @@ static enum vs_err VS_MUST_USE clip_to_unused(struct copying *k, uint64_t *len)
 {
 	/* The buffer of DATA_ONE_SHOT has only earlier parts of this copy. */
 	enum vs_err err = k->d->state == DATA_ONE_SHOT ? VS_OK : commit_early(k->fs, k->to, k->c);
-	struct object_extent first;
+	struct object_extent first = {0};
 	struct object_raw raw;
 	struct object o;
 	uint32_t count = 0;
