@@ -125,7 +125,7 @@ static enum vs_err VS_MUST_USE share_extents(struct copying *k, uint64_t len)
 /* Shorten *len so that sharing cuts out no bytes that a reader, snapshot or crash could miss. */
 static enum vs_err VS_MUST_USE clip_to_unused(struct copying *k, uint64_t *len)
 {
-	/* The buffer of DATA_ONE_SHOT has only earlier parts of this copy. */
+	/* The buffer of DATA_ONE_SHOT has only earlier parts of this copy, or inline bytes. */
 	enum vs_err err = k->d->state == DATA_ONE_SHOT ? VS_OK : commit_early(k->fs, k->to, k->c);
 	struct object_extent first = {0};
 	struct object_raw raw;
@@ -139,7 +139,9 @@ static enum vs_err VS_MUST_USE clip_to_unused(struct copying *k, uint64_t *len)
 	if (err || k->to_off >= k->d->size || (draft_is_separate(k->d) && !k->fs->grace_ms))
 		return err;
 	err = record_get(k->fs, k->to->id, &raw, &o);
-	if (!err && !draft_unstored(k->d, &o))
+	if (!err && (o.flags & OBJECT_INLINE) && !draft_is_separate(k->d))
+		*len = 0;
+	else if (!err && !draft_unstored(k->d, &o))
 		err = object_extents(k->fs->keys, draft_content(k->d, &o), k->to_off,
 				     k->to_off + *len, &first, 1, &count, &more);
 	if (!err && count)
@@ -266,14 +268,35 @@ static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
 	return copy_bytes(k, k->len < head ? k->len : head, copied);
 }
 
+/*
+ * Another mount has come between, and sharing may have made the target longer than `size` and what
+ * was copied.  If the source is shorter, the copy ends here, because a new attempt would not count
+ * the parts that are stored.  Before such an attempt, a draft in place is dropped.
+ */
+static enum vs_err VS_MUST_USE end_or_repeat(struct copying *k, uint64_t size)
+{
+	const bool ends = k->copied && check_source(k) == VS_ERR_CHANGED;
+	enum vs_err err = VS_OK;
+
+	if (ends && k->to_off > size)
+		size = k->to_off;
+	if ((ends || draft_is_separate(k->d)) && k->d->size > size)
+		err = draft_resize(k->fs, k->to, k->d, k->c, size);
+	return err || ends ? err : VS_ERR_CHANGED;
+}
+
 /* Leaves *arg as it is but for `copied`, so that it can be done again. */
 static enum vs_err copy(void *arg)
 {
 	struct copying *asked = arg, k = *asked;
 	enum vs_err err = prepare(&k);
-	const uint64_t size = !err && k.d ? k.d->size : UINT64_MAX;
+	uint64_t size;
 
-	for (k.copied = 0; !err && k.len && k.copied < COPY_MAX;) {
+	asked->copied = k.copied = 0;
+	if (err || !k.len)
+		return err;
+	size = k.d->size;
+	while (!err && k.len && k.copied < COPY_MAX) {
 		uint64_t n = 0;
 
 		err = copy_part(&k, &n);
@@ -284,14 +307,7 @@ static enum vs_err copy(void *arg)
 	}
 	asked->copied = k.copied;
 	err = merge_copied(k.fs, k.from->id, k.o.content, k.copied, err);
-	/* The next attempt may copy less.  A draft in place is dropped before it. */
-	if (err == VS_ERR_CHANGED && size != UINT64_MAX && draft_is_separate(k.d) &&
-	    k.d->size > size) {
-		const enum vs_err cut_err = draft_resize(k.fs, k.to, k.d, k.c, size);
-
-		return cut_err ? cut_err : err;
-	}
-	return err;
+	return err == VS_ERR_CHANGED ? end_or_repeat(&k, size) : err;
 }
 
 enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from, uint64_t from_off,

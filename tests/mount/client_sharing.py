@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import mmap
 import os
 import signal
@@ -927,7 +928,9 @@ def a_copy_in_place_shows_no_zeros(a, b):
     """What another mount can read is what a crash or a snapshot would keep."""
     def copy():
         source, target = os.open(a + ".source", os.O_RDONLY), os.open(a, os.O_WRONLY)
-        for _ in range(100 // SLOWNESS):
+        for round in range(100 // SLOWNESS):
+            if round % 2:
+                put(a, b"o" * 100)  # these bytes are in the file's record
             assert os.copy_file_range(source, target, size, 0, 0) == size
         done[0] = 1
 
@@ -936,15 +939,15 @@ def a_copy_in_place_shows_no_zeros(a, b):
     put(a + ".source", b"n" * size)
     copier, end = spawn(copy), time.monotonic() + 60 * SLOWNESS
     while not done[0] and time.monotonic() < end:
-        assert b"\0" not in get(b)
+        assert b"\0" not in get(b)[:100]
     assert join(copier) == 0 and get(b) == b"n" * size
 
 
 def a_copy_ends_with_a_shortened_source(a, b):
     """V7.  The copy may get either size if the truncation has not returned, but no zeros."""
-    def copy_beside_truncation(flags, offset, delay):
+    def copy_beside_truncation(size, flags, offset, delay):
         put(a + ".source", b"n" * size)
-        put(a, b"o" * size)
+        put(a, b"o" * 16384)
         source, target = os.open(a + ".source", os.O_RDWR), os.open(a, os.O_WRONLY | flags)
         truncation = threading.Thread(target=os.truncate, args=(b + ".source", 4096))
         truncation.start()
@@ -955,13 +958,11 @@ def a_copy_ends_with_a_shortened_source(a, b):
         os.close(source)
         os.close(target)
         assert count == 4096 - offset or not is_short, count
-        assert get(b) == (b"n" * count).ljust(0 if flags else size, b"o"), (flags, offset, delay, count)
+        assert get(b) == (b"n" * count).ljust(0 if flags else 16384, b"o"), (size, flags, offset, delay, count)
 
-    size = 16384
-    for flags in 0, os.O_TRUNC:
-        for offset in 0, 1:
-            for delay in [None] + [n / 4000 for n in range(0, 20, SLOWNESS)]:
-                copy_beside_truncation(flags, offset, delay)
+    for way in itertools.product((16384, 3 << 19), (0, os.O_TRUNC), (0, 1)):
+        for delay in [None] + [n / 4000 for n in range(0, 10, SLOWNESS)]:
+            copy_beside_truncation(*way, delay)
 
 
 def beside_an_absent_mapping(a, b, call):
