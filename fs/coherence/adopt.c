@@ -79,7 +79,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	if (was->shares)
 		mapping_note_shared(h);
 	if (was->stored)
-		mapping_note_stored(h, was->usage == USAGE_MAP);
+		mapping_note_stored(h, was->storing && was->usage == USAGE_MAP);
 	if (was->mapped) {
 		const bool is_known = is_unchanged(fs, h->inode, was);
 

@@ -645,6 +645,13 @@ bool mapping_has_stored(const struct vfs_handle *h)
 	return m && m->written_back;
 }
 
+bool mapping_is_storing(const struct vfs_handle *h)
+{
+	const struct mappable *m = mappable_find(h);
+
+	return m && m->storing;
+}
+
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped)
 {
 	struct mappable *m = mappable_find(h);

@@ -101,6 +101,8 @@ void mapping_note_missed_write(const struct vfs_handle *h, struct span range);
 void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
+/* Whether that was since a mapping last ended. */
+bool mapping_is_storing(const struct vfs_handle *h);
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);
 /* Whether a mapping in h's view may have outlived its descriptor. */
 bool mapping_is_closed(const struct vfs_handle *h);

@@ -74,6 +74,7 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->outdated = pages && pages->outdated;
 	f->change = mapping_known_change(h);
 	f->date_ns = mapping_known_date(h);
+	f->storing = mapping_is_storing(h);
 	f->stored = mapping_has_stored(h);
 	f->shares = mapping_is_shared(h);
 	f->usage = h->usage;

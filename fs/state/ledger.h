@@ -72,6 +72,7 @@ struct ledger_file {
 	bool written, closed, lost_writes, locks, reads, truncates;
 	bool flushed;     /* a descriptor of it has been closed */
 	bool stored;      /* mapping_has_stored */
+	bool storing;     /* mapping_is_storing */
 	bool shares;      /* mapping_is_shared */
 	bool failed;      /* it has yet to report an error */
 	bool unsaved;     /* the file has changes that only the worker knows */
