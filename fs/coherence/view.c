@@ -1,6 +1,7 @@
 #include "fs/coherence/view_int.h"
 
 #include "fs/coherence/alias.h"
+#include "fs/coherence/cache.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
@@ -247,6 +248,13 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 	*cached_version(fs, h->inode->id) = inode_draft(h->inode) ? 0 : h->version;
 	if (!handle_reads_pages(h))
 		view_unbind(h);
+}
+
+bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
+{
+	/* Reads go on without a majority. */
+	return h->view && end < h->view->size && !cache_is_current(fs, h->inode->id) &&
+	       replica_has_leader(fs->replica) && !replica_barrier(fs->replica);
 }
 
 bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,

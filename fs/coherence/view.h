@@ -60,6 +60,12 @@ bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /*
+ * That READ has met the end of the file at `end`.  If that is below the kernel's size, the reply
+ * lowers it and voids the size in other replies under way, so it must not come from an outdated
+ * record.  True: this node has caught up, so read again.
+ */
+bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
+/*
  * That READ has got less than it asked for at off, which lowers the kernel's size.  False: fail
  * it, because its empty reply could overtake the one that has the end of the file.  The kernel
  * asks again for a single page that it needs.
