@@ -939,7 +939,7 @@ def a_copy_in_place_shows_no_zeros(a, b):
     put(a + ".source", b"n" * size)
     copier, end = spawn(copy), time.monotonic() + 60 * SLOWNESS
     while not done[0] and time.monotonic() < end:
-        assert b"\0" not in get(b)[:100]
+        assert b"\0" not in get(b)
     assert join(copier) == 0 and get(b) == b"n" * size
 
 
