@@ -295,11 +295,21 @@ static enum vs_err allocate(void *arg)
 	return err;
 }
 
+/* A hole in place is stored at once, so its edges and the size follow.  Not on a full disk (P7). */
+static enum vs_err VS_MUST_USE commit_hole(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	const bool is_hidden = draft_is_separate(inode_draft(i)) || name_is_pending(i);
+	const enum vs_err err = is_hidden ? VS_OK : commit_draft(fs, i, c);
+
+	return vs_err_class(err) == VS_CLASS_SPACE ? VS_OK : err;
+}
+
 enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint32_t mode,
 			  uint64_t off, uint64_t len)
 {
 	struct inode *i = h->inode;
 	bool keep = mode & VFS_FALLOC_KEEP_SIZE, punch = mode & VFS_FALLOC_PUNCH_HOLE;
+	const bool zeroes = mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE);
 	struct allocation a = {fs, c, i, mode, off, off + len};
 	enum vs_err err;
 
@@ -322,9 +332,11 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		err = handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, false);
 	if (!err)
 		err = merge_at_once(fs, i, c, allocate, &a);
+	if (!err && zeroes)
+		err = commit_hole(fs, i, c);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
-	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+	if (!err && zeroes)
 		written_zeros(fs, h, off, len);
 	if (!err)
 		sibling_changed(fs, i, c->view);

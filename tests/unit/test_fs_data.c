@@ -609,6 +609,32 @@ static void truncation_frees_blocks_without_a_commit(void **state)
 	}
 }
 
+/* A hole is stored at once, so the rest of the call must not stay behind in memory. */
+static void a_crash_keeps_all_of_a_zeroed_range(void **state)
+{
+	const uint64_t size = 3 * CHUNK;
+	struct vfs_handle *h;
+	struct world w;
+	uint8_t edge[2];
+	uint64_t id;
+
+	(void)state;
+	world_new(&w, 1);
+	h = create(&w, ROOT, "f");
+	id = vfs_handle_id(h);
+	fill_file(&w, h, 'x', CHUNK);
+	OK(vfs_fsync(w.fs, &w.c, h));
+	OK(vfs_fallocate(w.fs, &w.c, h, VFS_FALLOC_ZERO_RANGE, 100, size - 100));
+	OK(store_checkpoint(w.store, NULL));
+	world_crash(&w, ENV_MEM_LOSE);
+	assert_int_equal(attr_of(&w, id).size, size);
+	h = open_id(&w, id, 0);
+	OK(vfs_read(w.fs, h, 99, edge, sizeof edge, &(size_t){0}));
+	assert_memory_equal(edge, "x", sizeof edge);
+	vfs_release(w.fs, h);
+	world_free(&w);
+}
+
 static void write_pattern(struct world *w, struct vfs_handle *h, uint64_t off, size_t len)
 {
 	uint8_t buf[12000];
@@ -674,6 +700,7 @@ int main(void)
 		cmocka_unit_test(kernel_hears_of_every_loss),
 		cmocka_unit_test(dirty_is_bounded),
 		cmocka_unit_test(truncation_frees_blocks_without_a_commit),
+		cmocka_unit_test(a_crash_keeps_all_of_a_zeroed_range),
 		cmocka_unit_test(copied_ends),
 	};
 
