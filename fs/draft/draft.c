@@ -9,12 +9,13 @@
  *
  * A block that changes in part is read and stored as a whole.  The exception is the last block of
  * a file when it has been evicted: appending and truncating leave its bytes where they are, so that
- * they work while the tier is unreachable.
+ * they work while the tier is unreachable.  Truncating does so on a full disk, too (P7).
  */
 #include "fs/draft/draft.h"
 
 #include "fs/draft/reserve.h"
 #include "fs/record/aside.h"
+#include "fs/record/space.h"
 
 #define REBASE_BYTES (4 * WBUF_BLOCK) /* written again at a time */
 
@@ -402,7 +403,8 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 			wbuf_clear(&d->buf);
 		return err;
 	}
-	if (size % WBUF_BLOCK && !splits_block(fs, d, o, size))
+	if (size % WBUF_BLOCK && !splits_block(fs, d, o, size) &&
+	    (space_is_certain(fs, WBUF_BLOCK) || replica_allow_split_blocks(fs->replica)))
 		err = dirty_block(fs, i, d, o, block_of(size));
 	/* The commit of the new size frees the extents.  Where none follows, free them now. */
 	d->tail_clean = false;

@@ -39,6 +39,15 @@ bool space_is_full(struct fs *fs)
 	       left.likely < fs->chunk_bytes;
 }
 
+bool space_is_certain(struct fs *fs, uint64_t len)
+{
+	struct replica_space space;
+	struct left left;
+
+	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
+	       left.certain >= (int64_t)len;
+}
+
 /*
  * Recovered files go somewhat early: the store allocates whole segments, and other nodes report
  * freed space with a delay.

@@ -20,6 +20,8 @@ enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit 
 enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
 /* The same for a request of any size: it deletes no recovered file unless it then fits. */
 enum vs_err VS_MUST_USE space_check_whole(struct fs *fs, uint64_t len);
+/* Whether len bytes are sure to fit.  It neither waits nor makes room. */
+bool space_is_certain(struct fs *fs, uint64_t len);
 /* Whether the last admission has found space for much more than can be dirty. */
 bool space_is_ample(const struct fs *fs);
 /* The space or a reservation has changed, so the next check reads the free space again. */

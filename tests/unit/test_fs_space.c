@@ -139,6 +139,50 @@ static void kept_on_a_full_disk(void **state)
 	world_free(&w);
 }
 
+/* Files get this far when df counts garbage that is spread too thinly to be cleaned. */
+static void fill_store(struct world *w)
+{
+	enum vs_err err;
+	struct txn t;
+
+	txn_init(&t);
+	t.data = bytes_of(bytes, CHUNK);
+	txn_chunk(&t, 0, CHUNK, 1);
+	while (!(err = store_propose(w->store, &t, &(struct txn_result){0})))
+		;
+	assert_int_equal(err, VS_ERR_NOSPC);
+	txn_fini(&t);
+}
+
+/* Also inside a block, and when other calls have used up what is kept for accepted writes. */
+static void truncation_works_on_a_full_disk(void **state)
+{
+	struct vfs_attr a;
+	struct world w;
+	uint64_t id, size;
+
+	(void)state;
+	world_new(&w, 1);
+	env_mem_set_capacity(w.env, 24u << 20);
+	size = fill(&w, "big");
+	id = id_of(&w, ROOT, "big");
+	fill_store(&w);
+	for (uint32_t round = 0; round < 400; round++) {
+		struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+
+		OK(vfs_setattr(w.fs, &w.c, id,
+			       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = --size}, &a));
+		OK(vfs_fsync(w.fs, &w.c, h));
+		close_handle(&w, h);
+	}
+	OK(store_gc(w.store, NULL, &(struct store_gc_result){0}));
+	world_remount(&w);
+	assert_int_equal(attr_of(&w, id).size, size);
+	OK(vfs_unlink(w.fs, &w.c, ROOT, nm("big")));
+	env_mem_set_capacity(w.env, 0);
+	world_free(&w);
+}
+
 /* What is kept is what is not stored of what was asked for, whatever happens to the file. */
 static void check_held(struct world *w, uint64_t id)
 {
@@ -219,6 +263,7 @@ int main(void)
 		cmocka_unit_test(ranges),
 		cmocka_unit_test(too_many_ranges),
 		cmocka_unit_test(kept_on_a_full_disk),
+		cmocka_unit_test(truncation_works_on_a_full_disk),
 		cmocka_unit_test(random_changes),
 	};
 
