@@ -72,7 +72,8 @@ uint64_t node_retention_decide(struct node *n, uint64_t log_bytes)
 	uint32_t absent_ms = n->cfg.absent_ms;
 	struct membership overfull;
 
-	if (log_bytes > KEEP_BYTES)
+	/* A node that cannot write loses its leader, and so would never be told to drop the log. */
+	if (log_bytes > KEEP_BYTES || node_space_is_blocked(n))
 		return keep;
 	/* A retained log cannot be cleaned, so it must not take the last free space. */
 	if (log_bytes > node_space_ready(n) / 2 && absent_ms > NODE_ELECTION_MS)
