@@ -50,8 +50,9 @@ struct log_config {
 	uint64_t cluster_id;
 	uint32_t segment_bytes;
 	uint32_t reserve_segments; /* spares kept for deletes and cleaning, >= 2 */
-	uint32_t segments_max;     /* beyond it the disk counts as full; 0: no limit */
-	uint32_t keep_free;        /* free segments kept for recycling; more are deleted */
+	uint32_t margin_bytes; /* kept for LOG_MAY_USE_MARGIN in the last segment before those */
+	uint32_t segments_max; /* beyond it the disk counts as full; 0: no limit */
+	uint32_t keep_free;    /* free segments kept for recycling; more are deleted */
 	/*
 	 * Of a member, whose peers have its entries.  A damaged record that can be identified is
 	 * delivered as such.  At other damage the log ends, and the report says what is lost.
@@ -136,16 +137,23 @@ struct log_append {
 	const uint8_t *table; /* CRCs of data's blocks (checksum_table); copied */
 };
 
+/* How much of a full disk a record may use. */
+enum log_claim {
+	LOG_MAY_USE_FREE,   /* neither the margin nor the reserve */
+	LOG_MAY_USE_MARGIN, /* data that was accepted before the disk was full */
+	LOG_MAY_USE_RESERVE /* deletes, checkpoints, and what a group has ordered */
+};
+
 /*
  * Whether a record of these lengths can be ordered now without I/O.
  * VS_ERR_BUSY: a spare segment is needed or the queue is full: call
  * log_prepare, then ask again, after VS_ERR_NOSPC from it, too.  VS_ERR_NOSPC:
- * and there is no disk space for one beyond the reserve (said once for each
- * log_prepare that failed, so that the next request tries again); use_reserve
- * (deletes, checkpoints, cleaning) may take the reserved ones.  VS_ERR_TOOBIG:
+ * and there is no disk space for one within the claim (said once for each
+ * log_prepare that failed, so that the next request tries again).  VS_ERR_TOOBIG:
  * never, a record fits a segment less 8 KiB.  VS_ERR_STOPPED.
  */
-enum vs_err VS_MUST_USE log_room(struct log *l, size_t meta_len, size_t data_len, bool use_reserve);
+enum vs_err VS_MUST_USE log_room(struct log *l, size_t meta_len, size_t data_len,
+				 enum log_claim claim);
 
 /*
  * Order a record: gives it the next index and its place and queues it.  No

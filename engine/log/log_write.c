@@ -63,10 +63,10 @@ static bool fits(const struct log *l, uint32_t len) REQUIRES(l->mutex)
 	return !l->leave && len <= l->active->bytes - RECORD_BLOCK - l->tail;
 }
 
-enum vs_err log_room(struct log *l, size_t meta_len, size_t data_len, bool use_reserve)
+enum vs_err log_room(struct log *l, size_t meta_len, size_t data_len, enum log_claim claim)
 {
 	enum vs_err err = VS_OK;
-	uint32_t len, keep;
+	uint32_t len, keep, margin;
 	bool short_of;
 
 	if (meta_len > LOG_META_MAX || data_len > LOG_DATA_MAX)
@@ -77,13 +77,14 @@ enum vs_err log_room(struct log *l, size_t meta_len, size_t data_len, bool use_r
 	mutex_lock(&l->mutex);
 	if (!fits(l, len))
 		segment_drop_missing_spares(l, false);
-	keep = use_reserve ? 0 : l->config.reserve_segments;
+	keep = claim == LOG_MAY_USE_RESERVE ? 0 : l->config.reserve_segments;
+	margin = claim == LOG_MAY_USE_FREE ? l->config.margin_bytes : 0;
 	/*
 	 * A segment that deletes took from the reserve is theirs: filled with new
 	 * data it would never come back, and in the end nothing could be deleted
 	 * on a full disk (F84).
 	 */
-	short_of = l->spare_count < keep || (!fits(l, len) && l->spare_count == keep);
+	short_of = l->spare_count < keep || (!fits(l, len + margin) && l->spare_count == keep);
 	if (l->stopped) {
 		err = VS_ERR_STOPPED;
 	} else if (!queue_has_room(l->filling,

@@ -35,7 +35,7 @@ enum vs_err store_append(struct store *s, const struct log_append *a, uint64_t *
 			 struct log_place *place)
 {
 	for (;;) {
-		enum vs_err err = log_room(s->log, a->meta.len, a->data.len, true);
+		enum vs_err err = log_room(s->log, a->meta.len, a->data.len, LOG_MAY_USE_RESERVE);
 
 		if (!err)
 			return log_order(s->log, a, index, place);

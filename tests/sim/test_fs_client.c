@@ -507,7 +507,7 @@ static void a_session_expires_although_its_member_has_a_full_disk(void **state)
 	OK(lock(&g, A, h));
 	mesh_cut(g.m, A, true);
 	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
-	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	mesh_fill(g.m, mesh_leader(g.m), 5u << 20);
 	pass_ms(6 * SESSION_MS);
 	OK(lock(&g, B, rival));
 	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
@@ -525,7 +525,7 @@ static void the_address_of_a_member_with_a_full_disk_is_enough(void **state)
 	begin_from(&g, (struct mesh_config){.count = 3, .one_address = true}, false);
 	mesh_stop(g.m, A);
 	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
-	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	mesh_fill(g.m, mesh_leader(g.m), 5u << 20);
 	pass_ms(SESSION_MS);
 	OK(mesh_try_start(g.m, A));
 	assert_int_not_equal(status_of(&g, A).member, g.member);
@@ -547,7 +547,7 @@ static void a_member_that_stays_stalled_loses_its_locks(void **state)
 	rival = open_file(&g, B, file, 0);
 	OK(lock(&g, g.member, h));
 	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
-	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	mesh_fill(g.m, mesh_leader(g.m), 5u << 20);
 	assert_int_equal(lock(&g, B, rival), VS_ERR_BUSY);
 	pass_ms(3 * SESSION_MS);
 	OK(lock(&g, B, rival));

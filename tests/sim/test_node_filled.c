@@ -241,6 +241,48 @@ static void F56_overfull_node_returns_after_a_delete(void **state)
 	}
 }
 
+/* A transaction that may use the reserve, with len bytes of data. */
+static enum vs_err propose_reserved(uint32_t len)
+{
+	static const uint8_t data[4096];
+	enum vs_err err;
+	struct txn t;
+	struct key k;
+
+	key_u64(&k, KEY_KV, 1);
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_put(&t, &k, bytes_text("mode"));
+	t.data = bytes_of(data, len);
+	if (len)
+		txn_chunk(&t, 0, len, 1);
+	err = replica_propose(mesh_replica(g.m, 3), &t, &(struct txn_result){0});
+	txn_fini(&t);
+	return err;
+}
+
+/* They come faster than the leader can tell its followers to drop the log. */
+static void F84_small_accepted_writes_leave_the_reserve_to_deletes(void **state)
+{
+	(void)state;
+	begin(1, 600000);
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 32 * MIB);
+	run(2);
+	while (!put(3))
+		;
+	OK(propose_reserved(4096));
+	for (uint32_t i = 0; i < 1500; i++) {
+		const enum vs_err err = propose_reserved(4096);
+
+		assert_true(!err || err == VS_ERR_NOSPC);
+		OK(propose_reserved(0));
+	}
+	delete_from(3, 0);
+	run(40);
+	end_healthy();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -253,6 +295,7 @@ int main(void)
 		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),
 		cmocka_unit_test(F56_a_filled_node_returns_once_the_state_fits),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
+		cmocka_unit_test(F84_small_accepted_writes_leave_the_reserve_to_deletes),
 	};
 
 	if (getenv("ONLY"))

@@ -245,7 +245,7 @@ static void F56_a_leader_does_not_wait_for_the_log_that_it_keeps(void **state)
 	env_mem_set_capacity(mesh_disk(g.m, 1), 1);
 	for (uint32_t n = 0; n < 34; n++) /* two segments of garbage */
 		OK(put_keys(1, 0, 64));
-	OK(put_with(1, true));
+	OK(put_with(2, true));
 	assert_false(g.blocked);
 	has_all(1);
 	mesh_free(g.m);

@@ -116,7 +116,8 @@ static void preparing_a_segment_takes_no_available_space(void **state)
 	for (uint32_t round = 0; round < 8; round++) {
 		struct space_watch w = {f, UINT64_MAX, 0};
 
-		shelf_put(f, 3, SHELF_CHUNK);
+		while (!log_wants_prepare(f->s->log))
+			shelf_put(f, 1, SHELF_CHUNK);
 		if (round >= 4) { /* these spares are made from free segments */
 			shelf_drop(f, 0, 0, 1);
 			OK(store_checkpoint(f->s, NULL));

@@ -49,10 +49,12 @@ static void limits_are_told(void **state)
 
 	(void)state;
 	ok(rig_create(r));
-	assert_int_equal(log_room(r->l, LOG_META_MAX + 1, 0, false), VS_ERR_TOOBIG);
-	assert_int_equal(log_room(r->l, 0, LOG_DATA_MAX + 1, false), VS_ERR_TOOBIG);
-	assert_int_equal(log_room(r->l, 0, LOG_SEGMENT_MIN - 8192, false), VS_ERR_TOOBIG);
-	assert_int_equal(log_room(r->l, 0, LOG_SEGMENT_MIN - 8192 - 72 - 248, false), VS_OK);
+	assert_int_equal(log_room(r->l, LOG_META_MAX + 1, 0, LOG_MAY_USE_FREE), VS_ERR_TOOBIG);
+	assert_int_equal(log_room(r->l, 0, LOG_DATA_MAX + 1, LOG_MAY_USE_FREE), VS_ERR_TOOBIG);
+	assert_int_equal(log_room(r->l, 0, LOG_SEGMENT_MIN - 8192, LOG_MAY_USE_FREE),
+			 VS_ERR_TOOBIG);
+	assert_int_equal(log_room(r->l, 0, LOG_SEGMENT_MIN - 8192 - 72 - 248, LOG_MAY_USE_FREE),
+			 VS_OK);
 	ok(rig_append(r, LOG_TXN, 0, LOG_SEGMENT_MIN - 8192 - 72 - 248, false));
 	ok(log_sync(r->l, 1));
 	rig_free(r);
@@ -66,7 +68,7 @@ static void full_queue(void **state)
 
 	(void)state;
 	ok(rig_create(r));
-	while (log_room(r->l, 16, 0, false) == VS_OK && n < 4000) {
+	while (log_room(r->l, 16, 0, LOG_MAY_USE_FREE) == VS_OK && n < 4000) {
 		ok(rig_append(r, LOG_TXN, 16, 0, false));
 		n++;
 	}

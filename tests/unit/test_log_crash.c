@@ -175,7 +175,7 @@ static void fail_everywhere_F54_F55_E29(void **state)
 					assert_int_equal(log_sync(r->l, r->last), VS_ERR_STOPPED);
 					assert_int_equal(log_write(r->l, r->last), VS_ERR_STOPPED);
 					assert_int_equal(log_prepare(r->l), VS_ERR_STOPPED);
-					assert_int_equal(log_room(r->l, 1, 1, true),
+					assert_int_equal(log_room(r->l, 1, 1, LOG_MAY_USE_RESERVE),
 							 VS_ERR_STOPPED);
 					assert_int_equal(log_value_sync(r->l), VS_ERR_STOPPED);
 					assert_int_equal(io, env_mem_io_count(r->m));

@@ -47,7 +47,7 @@ static enum vs_err order(struct shared *sh, const uint8_t *data, uint32_t len, c
 	a.data = bytes_of(data, len);
 	a.table = table;
 	mutex_lock(&sh->order);
-	while ((err = log_room(sh->l, 40, len, false)) == VS_ERR_BUSY) {
+	while ((err = log_room(sh->l, 40, len, LOG_MAY_USE_FREE)) == VS_ERR_BUSY) {
 		mutex_unlock(&sh->order);
 		if (log_prepare(sh->l))
 			sh->failed++;

@@ -96,7 +96,9 @@ static inline enum vs_err rig_append(struct rig *r, uint8_t type, uint32_t meta_
 	struct model_record *m = &r->rec[index];
 	enum vs_err err;
 
-	while ((err = log_room(r->l, meta_len, data_len, use_reserve)) == VS_ERR_BUSY) {
+	while ((err = log_room(r->l, meta_len, data_len,
+			       use_reserve ? LOG_MAY_USE_RESERVE : LOG_MAY_USE_FREE)) ==
+	       VS_ERR_BUSY) {
 		err = log_prepare(r->l);
 		if (err && err != VS_ERR_NOSPC)
 			return err;

@@ -1,6 +1,7 @@
 #include "engine/store/manage/recover.h"
 
 #include "engine/store/replog/replog_open.h"
+#include "engine/store/space/space.h"
 #include "engine/store/state/apply.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/state/integrity.h"
@@ -13,7 +14,7 @@
 #include <stdlib.h>
 
 #define GROW_PAGES 256u
-#define RESERVE_SEGS 2u
+#define RESERVE_SEGS 3u /* the log alternates between two, and the cleaner borrows one */
 #define KEEP_FREE 4u
 
 static struct log_config log_config_of(struct store *s)
@@ -22,6 +23,7 @@ static struct log_config log_config_of(struct store *s)
 				   .cluster_id = s->cluster_id,
 				   .segment_bytes = s->segment_bytes,
 				   .reserve_segments = RESERVE_SEGS,
+				   .margin_bytes = space_margin_bytes(s),
 				   .keep_free = KEEP_FREE,
 				   .segments_max = s->segments_max};
 }

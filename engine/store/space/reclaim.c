@@ -15,7 +15,9 @@
 /* Failed attempts, which are not repeated until something changes. */
 struct reclaimer {
 	uint64_t failed_file_pages; /* a tree size that did not shrink; under the mover's mutex */
-	_Atomic uint64_t failed_freed; /* freed bytes + releases + 1 when a step gained nothing */
+	/* When a step gained nothing: freed bytes + releases + the log's segment, which only grow.
+	 */
+	_Atomic uint64_t failed_freed;
 };
 
 struct reclaimer *reclaimer_new(void)
@@ -104,11 +106,13 @@ enum vs_err reclaim_tree(struct store *s, bool force, bool *shrunk)
 enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 {
 	uint64_t freed, cleaned = 0, moved = 0;
+	struct log_position end;
 	bool shrunk = false;
 	enum vs_err err;
 
+	log_position_now(s->log, &end);
 	rwlock_rdlock(&s->lock);
-	freed = state_freed_bytes(s) + pins_releases(s) + 1;
+	freed = state_freed_bytes(s) + pins_releases(s) + end.segment;
 	rwlock_unlock(&s->lock);
 	if (atomic_load(&s->reclaimer->failed_freed) == freed)
 		return VS_ERR_NOSPC;

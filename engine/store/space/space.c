@@ -15,6 +15,7 @@
 #define LIMIT_MARGIN_BYTES (1ull << 30) /* of the largest tree file, kept for deletes */
 #define EMPTY_STORE_SEGMENTS 5u         /* its tree, first segment and spares */
 #define OVERDRAFT_MIN_BYTES (128u << 10)
+#define MARGIN_HEAD_BYTES (16u << 10) /* for the headers of the overdraft, and checkpoints */
 #define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
 
 /* From this many segments on, a scan of the table is reused for a time that grows with its cost. */
@@ -219,14 +220,24 @@ static bool overdraws(const struct txn *t)
 	return t->use_reserve && t->data.len > CHECKSUM_BLOCK;
 }
 
+static uint32_t overdraft_bytes(const struct store *s)
+{
+	const uint32_t quarter = s->segment_bytes / 4;
+
+	return quarter > OVERDRAFT_MIN_BYTES ? quarter : OVERDRAFT_MIN_BYTES;
+}
+
+uint32_t space_margin_bytes(const struct store *s)
+{
+	return overdraft_bytes(s) + MARGIN_HEAD_BYTES;
+}
+
 bool space_overdraft_begin(struct store *s, const struct txn *t)
 {
-	const uint64_t quarter = s->segment_bytes / 4,
-		       max = quarter > OVERDRAFT_MIN_BYTES ? quarter : OVERDRAFT_MIN_BYTES;
 	uint64_t bytes = s->space->overdrawn_bytes;
 
 	while (overdraws(t)) {
-		if (bytes + t->data.len > max)
+		if (bytes + t->data.len > overdraft_bytes(s))
 			return false;
 		if (atomic_compare_exchange_weak(&s->space->overdrawn_bytes, &bytes,
 						 bytes + t->data.len))
@@ -293,7 +304,8 @@ static enum vs_err VS_MUST_USE read_disk_and_log(struct store *s, struct env_spa
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
 	/* What deletes, checkpoints and cleaning need is never offered. */
-	const uint64_t reserve = 4ull * s->segment_bytes + TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
+	const uint64_t reserve = 4ull * s->segment_bytes + space_margin_bytes(s) +
+				 TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
 	struct reclaimable reclaim;
 	struct tree_stats tree;
 	struct log_stats log;

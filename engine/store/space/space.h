@@ -47,9 +47,11 @@ struct reclaimable space_reclaimable(struct store *s);
 /* The bytes of used segments that are neither live nor still to be written. */
 uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint64_t live);
 
+/* What new data leaves of the last segment before the reserve, for the overdraft. */
+uint32_t space_margin_bytes(const struct store *s);
 /*
- * Data that a mount has already accepted may take a quarter of a segment from the reserve, until
- * other data fits again.  False: t would exceed that.  Otherwise report its outcome.
+ * Data that a mount has already accepted may take a quarter of a segment beyond what is offered,
+ * until other data fits again.  False: t would exceed that.  Otherwise report its outcome.
  */
 bool space_overdraft_begin(struct store *s, const struct txn *t);
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err);

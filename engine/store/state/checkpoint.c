@@ -268,7 +268,7 @@ static void order_mark(struct store *s) REQUIRES(s->lock)
 
 	if (s->building)
 		return;
-	err = log_room(s->log, 0, 0, true);
+	err = log_room(s->log, 0, 0, LOG_MAY_USE_RESERVE);
 	if (!err)
 		err = log_order(s->log, &a, &index, &place);
 	if (!err)

@@ -78,6 +78,14 @@ void commit_fini(struct commit *c)
 		free(c->table);
 }
 
+/* E8: no checkpoint would free a reserved segment that holds data. */
+static enum log_claim claim_of(const struct txn *t)
+{
+	if (!t->use_reserve)
+		return LOG_MAY_USE_FREE;
+	return t->data.len ? LOG_MAY_USE_MARGIN : LOG_MAY_USE_RESERVE;
+}
+
 /* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
 static enum vs_err try_commit(struct store *s, const struct commit *c, struct txn_result *out,
 			      struct tree_ref *miss, bool *in_log) REQUIRES(s->lock)
@@ -109,7 +117,7 @@ static enum vs_err try_commit(struct store *s, const struct commit *c, struct tx
 	if (!c->has_space)
 		return VS_ERR_FBIG;
 	*in_log = true;
-	err = log_room(s->log, meta.len, t->data.len, t->use_reserve);
+	err = log_room(s->log, meta.len, t->data.len, claim_of(t));
 	if (!err)
 		err = log_order(s->log, &a, &index, &rec.data);
 	if (err)
@@ -213,6 +221,13 @@ enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out
 	if (!s->replog)
 		return commit_locally(s, c, out);
 	vs_assert(group->order);
+	while (claim_of(c->txn) == LOG_MAY_USE_MARGIN &&
+	       !log_reserve_stays(s->log, c->txn->len + c->txn->data.len)) {
+		const enum vs_err err = reclaim_space(s, true);
+
+		if (err)
+			return store_stop_if_fatal(s, err);
+	}
 	if (c->txn->use_reserve && space_group_is_full(s) && !fits_tree(s, c->txn))
 		return VS_ERR_NOSPC;
 	return group->order(group->order_arg, c->txn, c->table, out);
