@@ -443,3 +443,14 @@ enum vs_err commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c)
 {
 	return commit(fs, i, c, REACH_DRAFT);
 }
+
+enum vs_err commit_change(struct fs *fs, struct inode *i, struct vfs_call *c, bool alone)
+{
+	const enum vs_err err = name_is_unlinked(i) ? VS_OK : commit_all(fs, i, c);
+
+	if (vs_err_class(err) != VS_CLASS_SPACE)
+		return err;
+	if (alone)
+		data_end(fs, i);
+	return alone ? err : VS_OK;
+}

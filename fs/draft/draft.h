@@ -68,5 +68,11 @@ static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* The same, but what is pending stays so. */
 enum vs_err VS_MUST_USE commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c);
+/*
+ * Commit the change of a call that acts at once.  Without space, the change is dropped if it is
+ * `alone` in the draft.  Otherwise it waits, as the accepted writes do, and the call succeeds.
+ */
+enum vs_err VS_MUST_USE commit_change(struct fs *fs, struct inode *i, struct vfs_call *c,
+				      bool alone);
 
 #endif

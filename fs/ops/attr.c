@@ -276,11 +276,9 @@ static enum vs_err resize(void *arg)
 		err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
 	if (!err && !size)
 		err = replace_with_empty(fs, i, c);
-	if (!err && !name_is_unlinked(i))
-		err = commit_all(fs, i, c);
 	if (alone && vs_err_class(err) == VS_CLASS_SPACE)
 		data_end(fs, i);
-	return err;
+	return err ? err : commit_change(fs, i, c, alone);
 }
 
 static bool keeps_content(struct fs *fs, const struct inode *i, uint64_t size)

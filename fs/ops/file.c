@@ -6,6 +6,7 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
+#include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
@@ -280,28 +281,26 @@ struct allocation {
 static enum vs_err allocate(void *arg)
 {
 	const struct allocation *a = arg;
+	const bool zeroes = a->mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE);
 	struct draft *d;
+	bool alone;
 	enum vs_err err = draft_open(a->fs, a->i, &d);
 
-	if (!err)
-		err = reserve_change(a->fs, a->i, a->c, a->off, a->end,
-				     !(a->mode & VFS_FALLOC_PUNCH_HOLE));
-	if (!err && (a->mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+	if (err)
+		return err;
+	alone = !d->changed;
+	err = reserve_change(a->fs, a->i, a->c, a->off, a->end, !(a->mode & VFS_FALLOC_PUNCH_HOLE));
+	if (!err && zeroes)
 		err = zero_range(a->fs, a->i, d, a->c, a->off, a->end);
 	if (!err && !(a->mode & VFS_FALLOC_KEEP_SIZE) && a->end > d->size)
 		err = draft_resize(a->fs, a->i, d, a->c, a->end);
-	if (!err)
-		data_touch(a->fs, d);
-	return err;
-}
-
-/* A hole in place is stored at once, so its edges and the size follow.  Not on a full disk (P7). */
-static enum vs_err VS_MUST_USE commit_hole(struct fs *fs, struct inode *i, struct vfs_call *c)
-{
-	const bool is_hidden = draft_is_separate(inode_draft(i)) || name_is_pending(i);
-	const enum vs_err err = is_hidden ? VS_OK : commit_draft(fs, i, c);
-
-	return vs_err_class(err) == VS_CLASS_SPACE ? VS_OK : err;
+	if (err)
+		return err;
+	data_touch(a->fs, d);
+	if (!zeroes || name_is_pending(a->i) || draft_replaces(d))
+		return VS_OK;
+	/* The hole is stored already, so its edges and the new size must not stay behind. */
+	return commit_change(a->fs, a->i, a->c, alone);
 }
 
 enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint32_t mode,
@@ -332,8 +331,8 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		err = handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, false);
 	if (!err)
 		err = merge_at_once(fs, i, c, allocate, &a);
-	if (!err && zeroes)
-		err = commit_hole(fs, i, c);
+	if (err && zeroes) /* it may have made a part of the hole */
+		notify_inode(fs, i->id);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	if (!err && zeroes)

@@ -624,13 +624,14 @@ static void a_crash_keeps_all_of_a_zeroed_range(void **state)
 	id = vfs_handle_id(h);
 	fill_file(&w, h, 'x', CHUNK);
 	OK(vfs_fsync(w.fs, &w.c, h));
+	fill_file(&w, h, 'y', (size_t)2 * CHUNK);
 	OK(vfs_fallocate(w.fs, &w.c, h, VFS_FALLOC_ZERO_RANGE, 100, size - 100));
 	OK(store_checkpoint(w.store, NULL));
 	world_crash(&w, ENV_MEM_LOSE);
 	assert_int_equal(attr_of(&w, id).size, size);
 	h = open_id(&w, id, 0);
 	OK(vfs_read(w.fs, h, 99, edge, sizeof edge, &(size_t){0}));
-	assert_memory_equal(edge, "x", sizeof edge);
+	assert_memory_equal(edge, "y", sizeof edge);
 	vfs_release(w.fs, h);
 	world_free(&w);
 }

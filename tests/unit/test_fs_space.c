@@ -183,6 +183,64 @@ static void truncation_works_on_a_full_disk(void **state)
 	world_free(&w);
 }
 
+static enum vs_err punch(struct world *w, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	return vfs_fallocate(w->fs, &w->c, h, KEEP | VFS_FALLOC_PUNCH_HOLE, off, len);
+}
+
+static void the_edges_of_a_hole_fail_early_on_a_full_disk(void **state)
+{
+	enum vs_err err = VS_OK;
+	struct vfs_handle *h;
+	struct world w;
+	uint64_t size;
+
+	(void)state;
+	world_new(&w, 1);
+	env_mem_set_capacity(w.env, 24u << 20);
+	size = fill(&w, "big");
+	fill_store(&w);
+	h = open_id(&w, id_of(&w, ROOT, "big"), VFS_OPEN_WRITE);
+	for (uint64_t off = 1; !err && off < size; off += CHUNK) {
+		err = punch(&w, h, off, 1);
+		OK(vfs_fsync(w.fs, &w.c, h));
+	}
+	assert_int_equal(err, VS_ERR_NOSPC);
+	OK(punch(&w, h, 0, CHUNK));
+	close_handle(&w, h);
+	env_mem_set_capacity(w.env, 0);
+	OK(store_gc(w.store, NULL, &(struct store_gc_result){0}));
+	world_free(&w);
+}
+
+/* It cannot be taken back, so it must not report a failure. */
+static void a_truncation_waits_with_writes_that_do_not_fit(void **state)
+{
+	const struct vfs_setattr shorter = {.set = VFS_SET_SIZE, .size = 10 * CHUNK};
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct world w;
+	uint64_t id;
+
+	(void)state;
+	world_new(&w, 1);
+	env_mem_set_capacity(w.env, 24u << 20);
+	id = make_file(&w, ROOT, "f", "old");
+	h = open_id(&w, id, VFS_OPEN_WRITE);
+	for (uint64_t off = 0; off < 12 * CHUNK; off += CHUNK)
+		write_all(&w, h, off, off + CHUNK - BLOCK, BLOCK);
+	fill_store(&w);
+	OK(vfs_setattr(w.fs, &w.c, id, &shorter, &a));
+	assert_int_equal(a.size, shorter.size);
+	assert_int_equal(vfs_fsync(w.fs, &w.c, h), VS_ERR_NOSPC);
+	env_mem_set_capacity(w.env, 0);
+	close_handle(&w, h);
+	OK(store_gc(w.store, NULL, &(struct store_gc_result){0}));
+	world_remount(&w);
+	assert_int_equal(attr_of(&w, id).size, shorter.size);
+	world_free(&w);
+}
+
 /* What is kept is what is not stored of what was asked for, whatever happens to the file. */
 static void check_held(struct world *w, uint64_t id)
 {
@@ -264,6 +322,8 @@ int main(void)
 		cmocka_unit_test(too_many_ranges),
 		cmocka_unit_test(kept_on_a_full_disk),
 		cmocka_unit_test(truncation_works_on_a_full_disk),
+		cmocka_unit_test(the_edges_of_a_hole_fail_early_on_a_full_disk),
+		cmocka_unit_test(a_truncation_waits_with_writes_that_do_not_fit),
 		cmocka_unit_test(random_changes),
 	};
 
