@@ -295,6 +295,13 @@ void log_keep_free(struct log *l, uint64_t bytes);
  */
 enum vs_err VS_MUST_USE log_value_append(struct log *l, struct bytes meta, const void *data,
 					 uint32_t len, const uint8_t *table, struct log_place *out);
+/*
+ * Begin a value segment, even in the last spare.  Not between log_room and log_order.  Blocking.
+ * VS_ERR_NOSPC: there is none.
+ */
+enum vs_err VS_MUST_USE log_value_take_last(struct log *l);
+/* Seal the current value segment if nothing in it is live, so that a checkpoint frees it. */
+void log_value_seal_unused(struct log *l);
 /* Make all value segments durable. */
 enum vs_err VS_MUST_USE log_value_sync(struct log *l);
 

@@ -18,19 +18,22 @@ static bool value_fits(struct log *l, uint32_t len) REQUIRES(l->mutex)
 	return l->value && len <= l->value->bytes - RECORD_BLOCK - l->value_tail;
 }
 
-/* Seal the current value segment and turn a spare into the next one. */
-static enum vs_err value_roll(struct log *l) REQUIRES(l->mutex)
+static void value_seal(struct log *l) REQUIRES(l->mutex)
+{
+	if (l->value)
+		l->value->info.state = LOG_SEG_SEALED;
+	l->value = NULL;
+}
+
+/* Seal the current value segment and turn a spare into the next one, leaving `keep` spares. */
+static enum vs_err value_roll(struct log *l, uint32_t keep) REQUIRES(l->mutex)
 {
 	struct segment *s;
 	enum vs_err err;
 
-	if (l->value) {
-		l->value->info.state = LOG_SEG_SEALED;
-		l->value = NULL;
-	}
+	value_seal(l);
 	segment_drop_missing_spares(l, true);
-	/* the last one is the log's: without it nothing could be deleted any more (F84) */
-	if (l->spare_count < 2)
+	if (l->spare_count <= keep)
 		return VS_ERR_NOSPC;
 	err = segment_reserve(l);
 	if (err)
@@ -40,7 +43,7 @@ static enum vs_err value_roll(struct log *l) REQUIRES(l->mutex)
 	if (err)
 		return err;
 	/* the pin may have let go of the mutex: the log could have taken spares */
-	if (l->spare_count < 2 || s->info.state != LOG_SEG_SPARE) {
+	if (l->spare_count <= keep || s->info.state != LOG_SEG_SPARE) {
 		segment_unpin(l, s);
 		return VS_ERR_NOSPC;
 	}
@@ -130,13 +133,36 @@ enum vs_err log_value_append(struct log *l, struct bytes meta, const void *data,
 	value_begin(l);
 	if (l->stopped)
 		err = VS_ERR_STOPPED;
+	/* the last spare is the log's: without it nothing could be deleted any more (F84) */
 	if (!err && !value_fits(l, need))
-		err = value_roll(l);
+		err = value_roll(l, 1);
 	if (!err)
 		err = value_put(l, meta, data, len, table, out);
 	value_end(l);
 	mutex_unlock(&l->mutex);
 	return err;
+}
+
+enum vs_err log_value_take_last(struct log *l)
+{
+	enum vs_err err;
+
+	mutex_lock(&l->mutex);
+	value_begin(l);
+	err = l->stopped ? VS_ERR_STOPPED : value_roll(l, 0);
+	value_end(l);
+	mutex_unlock(&l->mutex);
+	return err;
+}
+
+void log_value_seal_unused(struct log *l)
+{
+	mutex_lock(&l->mutex);
+	value_begin(l);
+	if (l->value && !l->value->info.live_count)
+		value_seal(l);
+	value_end(l);
+	mutex_unlock(&l->mutex);
 }
 
 uint64_t log_value_floor(struct log *l)

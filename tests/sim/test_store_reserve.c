@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #define OK(e) assert_int_equal(e, VS_OK)
+#define CAPACITY (12u << 20)
 #define BLOCK 4096u
 #define ROUNDS 400u /* with a sync each, they fill six segments */
 
@@ -66,7 +67,7 @@ static struct shelf *full_shelf(void)
 {
 	struct shelf *f = shelf_new(false);
 
-	env_mem_set_capacity(f->disk, 12u << 20);
+	env_mem_set_capacity(f->disk, CAPACITY);
 	change_key(f);
 	for (uint32_t len = SHELF_CHUNK / 2; len >= BLOCK; len /= 2)
 		while (!put(f, len, false))
@@ -121,12 +122,59 @@ static void F84_the_reserve_returns_although_nothing_was_freed(void **state)
 	expect_service_after_deletes(f);
 }
 
+/* Release 0.3.0 kept two spares, and the log may have taken one of them. */
+static struct shelf *shelf_with_one_spare(void)
+{
+	struct shelf *f = full_shelf();
+	struct env *env = env_mem_env(f->disk);
+	struct log_position end;
+	const char *name;
+
+	log_position_now(f->s->log, &end);
+	name = shelf_file(f, end.segment + 3);
+	shelf_close(f);
+	OK(env->ops->unlink(env, name));
+	OK(env->ops->dir_sync(env, "log"));
+	env_mem_set_capacity(f->disk, CAPACITY - LOG_SEGMENT_MIN);
+	OK(shelf_open(f));
+	for (uint32_t i = 0; i < LOG_SEGMENT_MIN / BLOCK; i++)
+		change_key(f);
+	return f;
+}
+
+static void F84_cleaning_goes_on_with_one_spare(void **state)
+{
+	(void)state;
+	expect_service_after_deletes(shelf_with_one_spare());
+}
+
+static void F84_damage_does_not_cost_the_last_spare(void **state)
+{
+	struct shelf *f = shelf_with_one_spare();
+	const struct log_place last = shelf_place(f, 6);
+	uint64_t cleaned = 0, moved = 0;
+
+	(void)state;
+	assert_int_equal(shelf_place(f, 0).segment, last.segment);
+	for (uint32_t i = 1; i < 6; i++)
+		delete_chunk(f, i);
+	assert_true(env_mem_flip(f->disk, shelf_file(f, last.segment), last.off, 1));
+	OK(cleaner_step(f->s, true, &cleaned, &moved));
+	assert_true(moved && !cleaned);
+	for (uint32_t i = 0; i < ROUNDS; i++)
+		change_key(f);
+	env_mem_set_capacity(f->disk, 0);
+	shelf_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(F84_small_accepted_writes_leave_the_reserve_to_deletes),
 		cmocka_unit_test(F84_cleaning_goes_on_while_the_log_is_in_the_reserve),
 		cmocka_unit_test(F84_the_reserve_returns_although_nothing_was_freed),
+		cmocka_unit_test(F84_cleaning_goes_on_with_one_spare),
+		cmocka_unit_test(F84_damage_does_not_cost_the_last_spare),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 
 struct mover {
 	struct mutex mutex;
+	bool has_borrowed; /* between mover_borrow and mover_end */
 };
 
 struct mover *mover_new(void)
@@ -52,7 +53,25 @@ void mover_end(struct store *s)
 	rwlock_wrlock(&s->lock);
 	checkpoint_keep_values(s, 0);
 	rwlock_unlock(&s->lock);
+	if (s->mover->has_borrowed) {
+		s->mover->has_borrowed = false;
+		log_value_seal_unused(s->log);
+		store_stop_if_fatal(s, store_checkpoint(s, NULL));
+	}
 	mover_unlock(s);
+}
+
+enum vs_err mover_borrow(struct store *s)
+{
+	enum vs_err err;
+
+	if (s->replog)
+		return VS_ERR_NOSPC;
+	rwlock_wrlock(&s->lock);
+	err = log_value_take_last(s->log);
+	rwlock_unlock(&s->lock);
+	s->mover->has_borrowed |= !err;
+	return err;
 }
 
 enum vs_err mover_add(struct move_batch *batch, uint64_t index, uint32_t data_off, uint32_t off)

@@ -51,6 +51,12 @@ enum vs_err VS_MUST_USE mover_add(struct move_batch *batch, uint64_t index, uint
 /* After mover_begin: copy verified data, and set m->to and m->len.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE mover_copy(struct store *s, struct chunk_move *m,
 				   const struct chunk_record *c, const uint8_t *buf);
+/*
+ * After VS_ERR_NOSPC from mover_copy: borrow the log's last spare to empty one segment.  mover_end
+ * then writes the checkpoint that frees that segment, or else the spare.  VS_ERR_NOSPC on a member,
+ * whose log may have counted on the spare.
+ */
+enum vs_err VS_MUST_USE mover_borrow(struct store *s);
 /* Point the chunks' records at their new places.  The errors of paging_resolve. */
 enum vs_err VS_MUST_USE mover_switch(struct store *s, const struct move_batch *batch);
 

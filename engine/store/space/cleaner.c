@@ -51,6 +51,9 @@ static enum vs_err move_chunk(struct store *s, struct chunk_move *m, uint8_t *bu
 	if (err)
 		return err;
 	err = mover_copy(s, m, &c, buf);
+	/* Release 0.3.0, a repair or damage can have left the reserve a segment short. */
+	if (err == VS_ERR_NOSPC && !(err = mover_borrow(s)))
+		err = mover_copy(s, m, &c, buf);
 	*bytes += err ? 0 : c.len;
 	return err;
 }

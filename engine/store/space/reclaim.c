@@ -106,6 +106,7 @@ enum vs_err reclaim_tree(struct store *s, bool force, bool *shrunk)
 enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 {
 	uint64_t freed, cleaned = 0, moved = 0;
+	struct store_checkpoint_result first;
 	struct log_position end;
 	bool shrunk = false;
 	enum vs_err err;
@@ -116,14 +117,16 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 	rwlock_unlock(&s->lock);
 	if (atomic_load(&s->reclaimer->failed_freed) == freed)
 		return VS_ERR_NOSPC;
-	err = store_checkpoint(s, NULL);
+	err = store_checkpoint(s, &first);
 	if (!err && shrink_tree)
 		err = reclaim_tree(s, true, &shrunk);
 	if (err || shrunk)
 		return err;
 	err = cleaner_step(s, true, &cleaned, &moved);
+	if (err == VS_ERR_NOSPC && !moved)
+		return first.bytes_freed ? VS_OK : err;
 	/* A step that ran out of space half-way leaves less for the next one. */
-	if (err == VS_ERR_NOSPC && moved)
+	if (err == VS_ERR_NOSPC)
 		err = VS_OK;
 	if (!err && (cleaned || moved))
 		err = store_checkpoint(s, NULL);
