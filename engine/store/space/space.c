@@ -303,9 +303,9 @@ static enum vs_err VS_MUST_USE read_disk_and_log(struct store *s, struct env_spa
 
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
-	/* What deletes, checkpoints and cleaning need is never offered. */
-	const uint64_t reserve = 4ull * s->segment_bytes + space_margin_bytes(s) +
-				 TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
+	/* Never offered: the reserve, the next spare and the active segment.  So a filled disk
+	 * shows. */
+	const uint64_t reserve = 5ull * s->segment_bytes + TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
 	struct reclaimable reclaim;
 	struct tree_stats tree;
 	struct log_stats log;
