@@ -259,8 +259,6 @@ void log_mark_live(struct log *l, uint64_t gen);
 bool log_unmark_live(struct log *l, uint64_t segment);
 /* Note that not all live data of a segment can be read, so that cleaning passes it over. */
 void log_segment_spoilt(struct log *l, uint64_t segment);
-/* log_value_append writes to no segment with a lower id from now on. */
-uint64_t log_value_floor(struct log *l);
 
 /* Copy of the entry of segment id.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE log_segment_get(struct log *l, uint64_t id, struct log_segment *out);
@@ -284,26 +282,6 @@ enum vs_err VS_MUST_USE log_free(struct log *l, uint64_t id);
 bool log_delete_free(struct log *l);
 /* Create no segment that would leave less than this free on the disk. */
 void log_keep_free(struct log *l, uint64_t bytes);
-
-/* --- value segments (written by the cleaner) -------------------------------- */
-
-/*
- * Append a piece of moved data to the current value segment (one is taken from
- * the spares when needed), in a LOG_VALUE record whose meta is the caller's.
- * Blocking.  VS_ERR_NOSPC when one spare is left: that is the log's (F84).
- * Value segments that no checkpoint lists are free after a restart.
- */
-enum vs_err VS_MUST_USE log_value_append(struct log *l, struct bytes meta, const void *data,
-					 uint32_t len, const uint8_t *table, struct log_place *out);
-/*
- * Begin a value segment, even in the last spare.  Not between log_room and log_order.  Blocking.
- * VS_ERR_NOSPC: there is none.
- */
-enum vs_err VS_MUST_USE log_value_take_last(struct log *l);
-/* Seal the current value segment if nothing in it is live, so that a checkpoint frees it. */
-void log_value_seal_unused(struct log *l);
-/* Make all value segments durable. */
-enum vs_err VS_MUST_USE log_value_sync(struct log *l);
 
 /* --- figures ---------------------------------------------------------------- */
 

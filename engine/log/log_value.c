@@ -1,3 +1,5 @@
+#include "engine/log/log_value.h"
+
 #include "engine/log/log_int.h"
 
 static void value_begin(struct log *l) REQUIRES(l->mutex)

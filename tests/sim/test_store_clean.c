@@ -1,5 +1,6 @@
 /* test_store_clean: cleaning and checkpoints beside each other, at their limits, and failing. */
 /* test-suite: long, ci */
+#include "engine/log/log_value.h"
 #include "engine/tree/tree_int.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"

@@ -170,8 +170,9 @@ static void truncation_works_on_a_full_disk(void **state)
 	for (uint32_t round = 0; round < 400; round++) {
 		struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
 
+		size--;
 		OK(vfs_setattr(w.fs, &w.c, id,
-			       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = --size}, &a));
+			       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = size}, &a));
 		OK(vfs_fsync(w.fs, &w.c, h));
 		close_handle(&w, h);
 	}

@@ -2,6 +2,7 @@
  * test_log: the log without crashes: appending, reading, rolling, recycling,
  * space, value segments.
  */
+#include "engine/log/log_value.h"
 #include "tests/unit/test_log_util.h"
 
 static void ok(enum vs_err err)

@@ -12,6 +12,7 @@
  *
  * test-suite: long
  */
+#include "engine/log/log_value.h"
 #include "tests/lib/rand.h"
 #include "tests/unit/test_log_util.h"
 

@@ -1,5 +1,6 @@
 #include "engine/store/chunk/chunk_read.h"
 
+#include "engine/log/log_value.h"
 #include "engine/store/chunk/mover.h"
 #include "engine/store/read/paging.h"
 #include "engine/store/read/read.h"

@@ -1,5 +1,6 @@
 #include "engine/store/chunk/mover.h"
 
+#include "engine/log/log_value.h"
 #include "engine/store/read/paging.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/state/pin.h"

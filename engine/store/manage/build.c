@@ -1,3 +1,4 @@
+#include "engine/log/log_value.h"
 #include "engine/store/store_build.h"
 
 #include "engine/store/manage/open.h"

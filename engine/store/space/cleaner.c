@@ -1,5 +1,6 @@
 #include "engine/store/space/cleaner.h"
 
+#include "engine/log/log_value.h"
 #include "engine/store/chunk/mover.h"
 #include "engine/store/read/read.h"
 #include "engine/store/space/space.h"

@@ -15,6 +15,7 @@
 #include "engine/store/state/checkpoint.h"
 
 #include "engine/log/log_check.h"
+#include "engine/log/log_value.h"
 #include "engine/store/replog.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/pin.h"
