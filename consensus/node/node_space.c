@@ -12,7 +12,7 @@
 #define FULL_BYTES (1u << 20) /* with less, no file is written any more */
 #define CLEAN_MS 10000u       /* for the nodes to clean, and to report it */
 #define POLL_MS 10u
-#define SPARE_SEGMENTS 6u    /* the reserve of a store, and one to write to */
+#define SPARE_SEGMENTS 5u    /* the reserve of a store, and one to write to */
 #define NO_BYTES (64u << 10) /* a disk that was filled to the end has less left */
 #define SQUEEZED_MS 2000u    /* longer than a segment that is being created looks foreign */
 #define OVERFULL_MS 5000u    /* for applying and cleaning to free space */

@@ -303,9 +303,11 @@ static enum vs_err VS_MUST_USE read_disk_and_log(struct store *s, struct env_spa
 
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
-	/* Never offered: the reserve, the next spare and the active segment.  So a filled disk
-	 * shows. */
-	const uint64_t reserve = 5ull * s->segment_bytes + TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
+	/* What deletes, checkpoints and cleaning need is never offered. */
+	const uint64_t reserve = 4ull * s->segment_bytes + space_margin_bytes(s) +
+				 TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
+	/* One more segment in all is hidden, so that a disk without a free byte shows as full. */
+	const uint64_t hidden = s->segment_bytes - space_margin_bytes(s);
 	struct reclaimable reclaim;
 	struct tree_stats tree;
 	struct log_stats log;
@@ -346,7 +348,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 					    reclaim.pinned_bytes + reclaim.tail_bytes) +
 				      log.blank_bytes +
 				      least(tree.free_pages, TREE_SLACK_PAGES) * TREE_PAGE,
-			      reserve);
+			      reserve + hidden);
 	}
 	/* Because of the record headers, a segment holds one chunk less than its size suggests. */
 	out->avail_bytes -= out->avail_bytes / (s->segment_bytes / s->chunk_bytes);
