@@ -2,6 +2,7 @@
  * test_fs_client: failover, sessions and access of network clients, each promise with a schedule of
  * its own.  The simulator (group_sim.h) mixes them with everything else.
  */
+#include "consensus/node/node_free_space.h"
 #include "consensus/wire/wire.h"
 #include "engine/store/write/commit.h"
 #include "tests/sim/client_group.h"
@@ -357,7 +358,7 @@ static void a_client_leaves_a_member_that_has_only_its_open_segment(void **state
 	env_mem_set_capacity(mesh_disk(g.m, g.member), space.disk_bytes - space.sure_bytes);
 	pass_ms(5000); /* until the others go on without it */
 	OK(store_space(store, &space));
-	assert_true(!space.sure_bytes && space.avail_bytes > 6u << 20);
+	assert_true(!space.sure_bytes && space.avail_bytes >= NODE_CHUNK_COST);
 	(void)write_file(&g, A, OBJECT_ROOT, "client", 2000000);
 	assert_int_not_equal(status_of(&g, A).member, g.member);
 	mesh_free(g.m);
