@@ -153,6 +153,7 @@ static void F84_damage_does_not_cost_the_last_spare(void **state)
 	struct shelf *f = shelf_with_one_spare();
 	const struct log_place last = shelf_place(f, 6);
 	uint64_t cleaned = 0, moved = 0;
+	struct log_stats log;
 
 	(void)state;
 	assert_int_equal(shelf_place(f, 0).segment, last.segment);
@@ -161,6 +162,8 @@ static void F84_damage_does_not_cost_the_last_spare(void **state)
 	assert_true(env_mem_flip(f->disk, shelf_file(f, last.segment), last.off, 1));
 	OK(cleaner_step(f->s, true, &cleaned, &moved));
 	assert_true(moved && !cleaned);
+	log_stats(f->s->log, &log);
+	assert_int_equal(log.spare_segments + log.free_segments, 1);
 	for (uint32_t i = 0; i < ROUNDS; i++)
 		change_key(f);
 	env_mem_set_capacity(f->disk, 0);
