@@ -10,8 +10,10 @@
 
 static enum objstore_fault begin(struct objstore_mem *m, const char *name, char *why)
 {
-	if (m->hook)
-		m->hook(m->hook_arg, name);
+	objstore_hook_fn *hook = m->hook;
+
+	if (hook)
+		hook(m->hook_arg, name);
 	while (m->fault == OBJSTORE_SLOW)
 		usleep(1000);
 	snprintf(why, OBJSTORE_WHY_MAX, "injected fault");

@@ -28,6 +28,8 @@ struct objstore_mem_object {
 	size_t len;
 };
 
+typedef void objstore_hook_fn(void *arg, const char *name);
+
 struct objstore_mem {
 	struct objstore base;
 	_Atomic enum objstore_fault fault;
@@ -43,8 +45,8 @@ struct objstore_mem {
 	_Atomic uint64_t quota; /* bytes of all objects; 0: no limit */
 	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
-	void (*hook)(void *arg, const char *name);
-	void *hook_arg;
+	_Atomic(objstore_hook_fn *) hook;
+	_Atomic(void *) hook_arg;
 	struct mutex mutex;
 	struct objstore_mem_object object[OBJSTORE_MEM_OBJECTS];
 };
