@@ -365,6 +365,19 @@ void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
 	inode_unclaim(&fs->table, i);
 }
 
+void mapping_drop_at_close(struct fs *fs, struct vfs_handle *h)
+{
+	if ((h->flags & VFS_OPEN_WRITE) && !vfs_is_cached_writer(h->flags))
+		return;
+	/* First, because it waits for the read-ahead, which must not count as a fault. */
+	mapping_drop_cached(fs, h, false);
+	if (!atomic_exchange(&h->reads, false))
+		return;
+	/* So that a read through a duplicate reaches mapping_note_read again. */
+	notify_view(fs, &(struct view_update){.id = h->inode->id, .view = h->view_number});
+	mapping_drop_cached(fs, h, false); /* what a fault has fetched meanwhile */
+}
+
 /* A handle that may map the pages of h, the last one with the lock; or NULL. */
 static struct vfs_handle *find_heir(struct fs *fs, const struct vfs_handle *h,
 				    bool (*maps_read_only)(uint32_t pid, uint64_t id))

@@ -32,7 +32,7 @@ void mapping_yield(struct fs *fs, struct inode *i, bool shares);
 
 /* --- detecting a mapping --- */
 
-/* read(2) fills pages through h, so a READ no longer shows a mapping. */
+/* read(2) fills pages through h, so until its next close a READ does not show a mapping. */
 void mapping_note_read(struct vfs_handle *h);
 /* Whether a READ that fills pages through h comes from a mapping that needs the lock. */
 bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h);
@@ -60,6 +60,11 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
  */
 /* If a mapping may have them: one that has not shown yet, or with `if_mapped` any. */
 void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
+/*
+ * At each close of h, if it uses the page cache.  A mapping that outlives the descriptor has no
+ * close left to publish its stores, so it has to show by a fault.
+ */
+void mapping_drop_at_close(struct fs *fs, struct vfs_handle *h);
 /*
  * Before h is released, if other mappings may rely on its lock.  One that a program uses as shared
  * memory must not lose the lock even until its next fault, so the lock passes to a handle that

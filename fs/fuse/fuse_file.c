@@ -470,9 +470,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct vfs_handle *h = fuse_handle_of(fi);
 	enum vs_err err;
 
-	/* A mapping would find the pages that a reader leaves, and so go unnoticed. */
-	if (!(vfs_handle_flags(h) & VFS_OPEN_WRITE))
-		mapping_drop_cached(fuse_fs_of(req), h, false);
+	mapping_drop_at_close(fuse_fs_of(req), h);
 	contest_note_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);

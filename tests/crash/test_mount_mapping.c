@@ -112,6 +112,26 @@ static void mapping_after_seek(void)
 	assert_ok(munmap(p, PAGE));
 }
 
+/* Before Linux 6.6, both a read and a write through O_RDWR leave their page in the cache. */
+static void mapping_outlives_a_used_descriptor(void)
+{
+	for (int n = 0; n < 2; n++) {
+		char page[PAGE] = "0";
+		char *p;
+		int fd;
+
+		assert_quiet("rm -f A/f; printf 0 >A/f");
+		fd = file_open("A/f", O_RDWR);
+		assert_int_equal(n ? write(fd, page, PAGE) : read(fd, page, PAGE), n ? PAGE : 1);
+		p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+		assert_ok(close(fd));
+		p[0]++;
+		assert_errno(truncate("B/f", 1), EBUSY);
+		assert_ok(munmap(p, PAGE));
+		assert_int_equal(*file_text("C/f"), '1');
+	}
+}
+
 /* The second mapping has faulted on nothing when the first one ends. */
 static void mapping_outlives_another(void)
 {
@@ -145,6 +165,25 @@ static void reading_excludes_nobody(void)
 	assert_int_equal(file_stat("A/f").st_size, 3);
 	assert_int_equal(pread(fd, text, 3, 0), 3);
 	assert_string_equal(text, "new");
+}
+
+/* The close of a duplicate must not make the next read look like a page fault. */
+static void reading_passes_a_mapping(void)
+{
+	char text[2] = {0};
+	char *p;
+	int fd;
+
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	assert_int_equal(pread(fd, text, 1, 0), 1);
+	p = file_map(file_open("B/f", O_RDWR), PAGE, PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(close(dup(fd)));
+	assert_int_equal(pread(fd, text, 1, 0), 1);
+	assert_string_equal(text, "1");
+	assert_ok(munmap(p, PAGE));
 }
 
 /* A store into an outdated page that a reader has cached is refused, and never lost silently. */
@@ -518,8 +557,10 @@ int main(void)
 		MOUNTCASE(mappings_take_turns, 3, "commit=3600"),
 		MOUNTCASE(mapping_of_cached_page, 3, "commit=3600"),
 		MOUNTCASE(mapping_after_seek, 3, "commit=3600"),
+		MOUNTCASE(mapping_outlives_a_used_descriptor, 3, "commit=3600"),
 		MOUNTCASE(mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(reading_excludes_nobody, 3, "commit=3600"),
+		MOUNTCASE(reading_passes_a_mapping, 3, "commit=3600"),
 		MOUNTCASE(lock_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(awaited_lock_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(mapping_refreshes_other_mappings, 3, "commit=3600"),
