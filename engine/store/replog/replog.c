@@ -430,11 +430,9 @@ static bool can_clean_later(struct store *s)
 enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool use_reserve)
 {
 	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
-	enum vs_err err = VS_OK;
-
 	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
-	while (!err && !log_reserve_stays(s->log, all))
-		err = reclaim_space(s, true);
+	enum vs_err err = reclaim_log_space(s, all);
+
 	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !can_clean_later(s))))
 		err = log_room_for(s->log, all + VOTES_BYTES);
 	return store_stop_if_fatal(s, err);

@@ -134,3 +134,12 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 		atomic_store(&s->reclaimer->failed_freed, freed);
 	return err;
 }
+
+enum vs_err reclaim_log_space(struct store *s, uint64_t bytes)
+{
+	enum vs_err err = VS_OK;
+
+	while (!err && !log_reserve_stays(s->log, bytes))
+		err = reclaim_space(s, true);
+	return err;
+}

@@ -17,5 +17,7 @@ enum vs_err VS_MUST_USE reclaim_tree(struct store *s, bool force, bool *shrunk);
  * cleaning a segment.  VS_ERR_NOSPC: the last step gained nothing, and nothing was freed since.
  */
 enum vs_err VS_MUST_USE reclaim_space(struct store *s, bool shrink_tree);
+/* Take such steps until the log can grow by `bytes` without using the reserve. */
+enum vs_err VS_MUST_USE reclaim_log_space(struct store *s, uint64_t bytes);
 
 #endif

@@ -221,9 +221,8 @@ enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out
 	if (!s->replog)
 		return commit_locally(s, c, out);
 	vs_assert(group->order);
-	while (claim_of(c->txn) == LOG_MAY_USE_MARGIN &&
-	       !log_reserve_stays(s->log, c->txn->len + c->txn->data.len)) {
-		const enum vs_err err = reclaim_space(s, true);
+	if (claim_of(c->txn) == LOG_MAY_USE_MARGIN) {
+		const enum vs_err err = reclaim_log_space(s, c->txn->len + c->txn->data.len);
 
 		if (err)
 			return store_stop_if_fatal(s, err);
