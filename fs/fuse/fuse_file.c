@@ -229,7 +229,8 @@ static enum vs_err VS_MUST_USE read_live(struct fs *fs, const struct standby_req
 {
 	enum vs_err err, failure;
 
-	if (caller_haste_ms() || !inode_draft(r->handle->inode)) // NOLINT(*Dereference): never NULL
+	vs_assert(r->handle);
+	if (caller_haste_ms() || !inode_draft(r->handle->inode))
 		return vfs_read(fs, r->handle, r->off, buf, r->size, got);
 	failure = load_committed(fs, r->handle, r->off, buf, r->size);
 	if (failure)

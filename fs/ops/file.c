@@ -276,12 +276,12 @@ struct allocation {
 	struct inode *i;
 	uint32_t mode;
 	uint64_t off, end;
+	bool zeroes;
 };
 
 static enum vs_err allocate(void *arg)
 {
 	const struct allocation *a = arg;
-	const bool zeroes = a->mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE);
 	struct draft *d;
 	bool alone;
 	enum vs_err err = draft_open(a->fs, a->i, &d);
@@ -290,14 +290,14 @@ static enum vs_err allocate(void *arg)
 		return err;
 	alone = !d->changed;
 	err = reserve_change(a->fs, a->i, a->c, a->off, a->end, !(a->mode & VFS_FALLOC_PUNCH_HOLE));
-	if (!err && zeroes)
+	if (!err && a->zeroes)
 		err = zero_range(a->fs, a->i, d, a->c, a->off, a->end);
 	if (!err && !(a->mode & VFS_FALLOC_KEEP_SIZE) && a->end > d->size)
 		err = draft_resize(a->fs, a->i, d, a->c, a->end);
 	if (err)
 		return err;
 	data_touch(a->fs, d);
-	if (!zeroes || name_is_pending(a->i) || draft_replaces(d))
+	if (!a->zeroes || name_is_pending(a->i) || draft_replaces(d))
 		return VS_OK;
 	/* The hole is stored already, so its edges and the new size must not stay behind. */
 	return commit_change(a->fs, a->i, a->c, alone);
@@ -309,7 +309,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	struct inode *i = h->inode;
 	bool keep = mode & VFS_FALLOC_KEEP_SIZE, punch = mode & VFS_FALLOC_PUNCH_HOLE;
 	const bool zeroes = mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE);
-	struct allocation a = {fs, c, i, mode, off, off + len};
+	struct allocation a = {fs, c, i, mode, off, off + len, zeroes};
 	enum vs_err err;
 
 	if (mode &
