@@ -4,6 +4,8 @@
 #include "fs/coherence/notify.h"
 #include "fs/state/ledger.h"
 
+#include <unistd.h>
+
 #define AWAIT_MS 1000u
 
 /* Until the queued notification arrives, a store to an old page is refused, not left out. */
@@ -149,6 +151,24 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 		pages_doubt(&m->pages, off, data);
 }
 
+/*
+ * Another node has changed the size, so the pages have this append in the wrong place.  A last page
+ * that it covers only in part stays, because the write may keep that locked
+ * (fuse_fill_write_pages). The claim is released meanwhile.
+ */
+static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
+			   const struct written *w)
+{
+	const uint64_t page = (uint64_t)getpagesize();
+	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
+	const uint64_t kernel_end = w->kernel_off + w->data.len;
+	const uint64_t end = (kernel_end - (w->data.len < page)) / page * page;
+
+	pages_outdate(&m->pages, start);
+	if (start < end && !drop_written(fs, h, start, end - start))
+		drop_later(fs, h, start);
+}
+
 static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
 			     struct mappable *m, const struct written *w)
 {
@@ -158,9 +178,8 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 
 	if (m)
 		pages_fill(&m->pages, off, off + w->data.len);
-	/* Another node has appended, so the pages have these bytes in the wrong place. */
 	if (m && w->off != off)
-		pages_outdate(&m->pages, off < w->off ? off : w->off);
+		drop_misplaced(fs, h, m, w);
 	/* On a single node, the kernel drops a page that is in use only when it is told to. */
 	if (refills && refills_end(refills, c->thread, off, off + w->data.len) &&
 	    (coherence_is_shared(fs) || i->pages.were_dropped || i->pages.open_drops))

@@ -251,6 +251,24 @@ static void fault_passes_a_writer_that_waits_for_it(void)
 	assert_file("C/f", "1");
 }
 
+/* A lock cannot lower the kernel's size, so it takes the append to begin at the old end. */
+static void mapping_shows_an_append_after_a_cut(void)
+{
+	char data[3 * PAGE], *p;
+	int fd;
+
+	for (size_t n = 0; n < sizeof data; n++)
+		data[n] = (char)(n % 251);
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR | O_APPEND);
+	assert_ok(truncate("B/f", 0));
+	assert_ok(flock(fd, LOCK_EX));
+	assert_int_equal(write(fd, data, sizeof data), sizeof data);
+	p = file_map(fd, sizeof data, PROT_READ);
+	assert_int_equal(memcmp(p, data, sizeof data), 0);
+	assert_ok(munmap(p, sizeof data));
+}
+
 static void overwrite_and_extend(const char *path)
 {
 	const int fd = file_open(path, O_WRONLY);
@@ -565,6 +583,7 @@ int main(void)
 		MOUNTCASE(awaited_lock_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(mapping_refreshes_other_mappings, 3, "commit=3600"),
 		MOUNTCASE(lock_shows_growth_after_a_cut, 3, "commit=3600"),
+		MOUNTCASE(mapping_shows_an_append_after_a_cut, 3, "commit=3600"),
 		MOUNTCASE(locked_mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(lock_leaves_a_replaced_mapping, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
