@@ -213,9 +213,10 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	return err;
 }
 
-void view_close(struct inode *i, struct vfs_handle *h)
+void view_close(struct fs *fs, struct inode *i, struct vfs_handle *h)
 {
 	struct view *v = h->view, **at = &i->views;
+	struct vfs_attr a;
 
 	if (!v)
 		return;
@@ -228,6 +229,10 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	v->writers -= !handle_reads_pages(h);
 	v->cached_writers -= vfs_is_cached_writer(h->flags);
 	v->programs -= h->usage == USAGE_EXECUTE;
+	/* The view has followed the file for its writers, and the last of them has gone. */
+	if (!handle_reads_pages(h) && v->readers && !v->writers && !v->content && !inode_draft(i) &&
+	    !draft_stat(fs, i, &a))
+		view_bind(fs, i, v, &a);
 	if (v->readers || v->writers)
 		return;
 	for (const struct vfs_handle *other = i->handles; other; other = other->next)

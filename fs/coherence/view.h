@@ -89,7 +89,7 @@ enum vs_err VS_MUST_USE view_attr(struct fs *fs, enum view_request request, stru
 
 /* --- within the file system --- */
 
-void view_close(struct inode *i, struct vfs_handle *h);
+void view_close(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /* Whether h reads through a view, and which content; 0: the present one. */
 bool view_content(const struct vfs_handle *h, uint64_t *content);
 /* Whether h, of a claimed inode with a draft, reads an older version than that. */

@@ -207,7 +207,7 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 	/* The previous version stays if the mount ends before the writer has finished. */
 	if (h->previous && (!fs->ending || h->closed))
 		(void)aside_drop_previous(fs, h->previous);
-	view_close(i, h);
+	view_close(fs, i, h);
 	mapping_end(fs, i, h);
 	handle_free(&fs->table, h);
 	if (!i->opens)

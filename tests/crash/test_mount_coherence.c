@@ -5,6 +5,8 @@
 #include <dirent.h>
 #include <linux/fs.h>
 #include <sys/fanotify.h>
+#include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 
@@ -274,6 +276,50 @@ static void a_slow_open_leaves_a_reader_its_version(void)
 	assert_int_equal(last, first);
 }
 
+/* A fault through O_RDWR fills the reader's pages on any kernel, and a read before Linux 6.6. */
+static void a_writable_descriptor_leaves_a_reader_its_version(void)
+{
+	char first, last, *p;
+	int reader, writer;
+
+	write_version("A/f", O_TRUNC, 2, version_len(2));
+	reader = file_open("B/f", O_RDONLY);
+	assert_int_equal(read(reader, &first, 1), 1);
+	writer = file_open("B/f", O_RDWR);
+	assert_int_equal(pread(writer, &last, 1, 0), 1);
+	p = file_map(writer, 1, PROT_READ);
+	assert_int_equal(*p, first);
+	assert_ok(munmap(p, 1));
+	assert_ok(close(writer));
+	wait_until(metric(1, mounts.clients ? "mount_open_files" : "open_files") == 1);
+	write_version("A/f", O_TRUNC, 3, version_len(3));
+	assert_int_equal(read_version("B/f"), 3);
+	assert_int_equal(pread(reader, &last, 1, (off_t)version_len(2) - 1), 1);
+	assert_int_equal(last, first);
+}
+
+/* fstat names no descriptor, so its answer is also that for the idle reader. */
+static void a_writable_descriptor_that_has_read_gets_the_size(void)
+{
+	struct stat st;
+	char first, *p;
+	int reader, writer;
+
+	write_version("A/f", O_TRUNC, 2, version_len(2));
+	writer = file_open("B/f", O_RDWR);
+	reader = file_open("B/f", O_RDONLY);
+	assert_int_equal(read(reader, &first, 1), 1);
+	write_version("A/f", O_TRUNC, 3, version_len(3));
+	assert_ok(flock(writer, LOCK_EX));
+	assert_ok(flock(writer, LOCK_UN));
+	p = file_map(writer, 1, PROT_READ);
+	assert_int_equal(*p, 3);
+	assert_ok(munmap(p, 1));
+	write_version("A/f", O_TRUNC, 4, version_len(4));
+	assert_ok(fstat(writer, &st));
+	assert_int_equal(st.st_size, version_len(4));
+}
+
 /* The first reader is half way through a cached file when a shorter or longer one replaces it. */
 static void replaced_under_cached_reader(void)
 {
@@ -443,6 +489,8 @@ int main(void)
 		MOUNTCASE(changes_are_visible, 3, ""),
 		MOUNTCASE(readers_get_whole_versions, 3, ""),
 		MOUNTCASE(a_slow_open_leaves_a_reader_its_version, 3, ""),
+		MOUNTCASE(a_writable_descriptor_leaves_a_reader_its_version, 3, ""),
+		MOUNTCASE(a_writable_descriptor_that_has_read_gets_the_size, 3, ""),
 		MOUNTCASE(replaced_under_cached_reader, 3, ""),
 		MOUNTCASE(paused_reader_beside_tail, 3, ""),
 		MOUNTCASE(followers_see_appends, 3, ""),
