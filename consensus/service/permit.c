@@ -1,6 +1,7 @@
 #include "consensus/service/permit.h"
 
 #include "engine/object/object.h"
+#include "engine/object/object_date.h"
 #include "engine/object/object_lock.h"
 #include "engine/object/object_owner.h"
 #include "engine/object/object_session.h"
@@ -180,7 +181,7 @@ static enum vs_err VS_MUST_USE txn_hold(struct keyspace *ks, const struct key *k
 	if (o.nlink || value.len != KEY_HOLD_LEN)
 		return VS_ERR_ROFS;
 	o.parent = o.parent > 1 ? o.parent + 1 : 2; /* see object_txn_let_go */
-	o.change++;
+	object_count_change(&o, &raw);
 	object_txn_put(t, id, &o, &raw);
 	txn_if_absent(t, k);
 	txn_put(t, k, value);

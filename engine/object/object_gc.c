@@ -7,6 +7,7 @@
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_date.h"
 #include "engine/object/object_session.h"
 
 #include <sys/stat.h>
@@ -159,7 +160,7 @@ enum vs_err object_txn_let_go(struct keyspace *ks, struct txn *t, uint64_t id,
 	if (o->parent <= 1)
 		return object_txn_delete(ks, t, id, raw, o);
 	o->parent--;
-	o->change++;
+	object_count_change(o, raw);
 	object_txn_put(t, id, o, raw);
 	return VS_OK;
 }

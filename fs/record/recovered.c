@@ -105,8 +105,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, boo
 		err = object_txn_delete(fs->keys, &t, v->e.object, &v->raw, &v->o);
 	} else {
 		v->o.nlink--;
-		v->o.change++;
-		object_txn_put(&t, v->e.object, &v->o, &v->raw);
+		record_txn_put(&t, v->e.object, &v->o, &v->raw);
 	}
 	if (hold)
 		hold_txn_add(fs, &t, KEY_UNLINKED, v->e.object, v->e.object, true);

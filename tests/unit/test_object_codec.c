@@ -1,5 +1,6 @@
 /* Records, entries, extents and attribute values: round trips and senseless bytes. */
 #include "engine/object/object.h"
+#include "engine/object/object_date.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>
@@ -136,6 +137,24 @@ static void test_xattr_value(void **state)
 	assert_false(object_xattr_chunk(bytes_of(v, 17), &index, &off));
 }
 
+/* Without its date the content counts as changed, and a mapping's write-back is refused. */
+static void ending_a_hold_keeps_the_date(void **state)
+{
+	struct object o = {.mode = 0100644, .parent = 2, .change = 7};
+	struct object_raw raw;
+	struct txn t;
+
+	(void)state;
+	object_set_date(&o, 5 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	raw.len = object_encode(&o, raw.b);
+	txn_init(&t);
+	assert_int_equal(object_txn_let_go(NULL, &t, 100, &raw, &o), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(o.change, 8);
+	assert_true(object_date(&o).is_stored);
+	assert_int_equal(object_date(&o).time_ns, 5 * OBJECT_DATE_TICK_NS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -143,6 +162,7 @@ int main(void)
 		cmocka_unit_test(test_entries),
 		cmocka_unit_test(test_extents),
 		cmocka_unit_test(test_xattr_value),
+		cmocka_unit_test(ending_a_hold_keeps_the_date),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
