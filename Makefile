@@ -147,7 +147,10 @@ $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
-$(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a
+$(B)/old_kernel.so: tests/torture/old_kernel.c
+	@mkdir -p $(@D)
+	$(call show,CC,$<)$(CC) $(STD) $(WARN) $(WERROR) -O2 -shared -fPIC -o $@ $<
+$(TORTURE_PROG): $(call objs,$(filter-out %/old_kernel.c,$(wildcard tests/torture/*.c))) $(B)/libtest.a | $(B)/old_kernel.so
 	$(link)
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)

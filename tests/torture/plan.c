@@ -9,7 +9,7 @@
 
 const char *const plan_setting_names[] = {"pidns", "noptrace", "clocks",    "signals",   "tier",
 					  "kill",  "restart",  "pause",     "partition", "outage",
-					  "evict", "crash",    "supervise", NULL};
+					  "evict", "crash",    "supervise", "pagecache", NULL};
 const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
 				       "map",    "advise",   "name",   "opath",    "cwd",
 				       "race",   "deadlock", "s3",     "snapshot", NULL};

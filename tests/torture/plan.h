@@ -39,6 +39,7 @@ enum setting {
 	SET_CRASH = 1 << 11,
 	SET_SUPERVISE = 1 << 12,
 	SET_FAULTS = (SET_SUPERVISE << 1) - SET_KILL,
+	SET_PAGECACHE = 1 << 13,
 };
 
 enum kind {

@@ -5,11 +5,14 @@
 #include <err.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <libgen.h>
+#include <limits.h>
 #include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -141,6 +144,27 @@ static void member_options(const struct rig *r, uint32_t id, FILE *f)
 	}
 }
 
+/* Only before an exec. */
+static void preload(const char *library)
+{
+	const char *others = getenv("LD_PRELOAD");
+	char list[2 * PATH_MAX];
+
+	snprintf(list, sizeof list, "%s:%s", others ? others : "", library);
+	setenv("LD_PRELOAD", list, 1);
+}
+
+/* The library lies beside this program. */
+static void pretend_old_kernel(void)
+{
+	char self[PATH_MAX], library[PATH_MAX + 16];
+
+	if (!realpath("/proc/self/exe", self))
+		_exit(2);
+	snprintf(library, sizeof library, "%s/old_kernel.so", dirname(self));
+	preload(library);
+}
+
 static void skew_clock(uint64_t seed)
 {
 	static const char *const offsets[] = {"+3h", "-3h", "+21d", "-21d"};
@@ -151,7 +175,7 @@ static void skew_clock(uint64_t seed)
 		warnx("the setting clocks needs the package libfaketime");
 		_exit(2);
 	}
-	setenv("LD_PRELOAD", found.gl_pathv[0], 1);
+	preload(found.gl_pathv[0]);
 	setenv("FAKETIME", offsets[rnd_below(&r, 4)], 1);
 	setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1", 1);
 	setenv("FAKETIME_FORCE_MONOTONIC_FIX", "0", 1);
@@ -191,6 +215,8 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 			fprintf(f, ",timeout=%d", OUTAGE_TIMEOUT_SECONDS);
 		if (r->options)
 			fprintf(f, ",%s", r->options);
+		if (r->settings & SET_PAGECACHE)
+			pretend_old_kernel();
 		/* The S3 endpoint checks the time of a signature. */
 		if ((r->settings & SET_CLOCKS) && daemon != MEMBER_MOUNT)
 			skew_clock(r->seed * DAEMONS + (uint64_t)daemon);
@@ -315,6 +341,24 @@ static void create_key(struct rig *r, int daemon, struct key *key)
 	rig_text(r, "secret_key", key->secret);
 }
 
+/* The loader only warns of a library that it cannot preload. */
+static void require_cached_writes(const char *mount)
+{
+	const size_t page = (size_t)getpagesize();
+	const int fd = open(mount, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+	void *zeros = calloc(1, page);
+	void *p = mmap(NULL, page, PROT_READ, MAP_SHARED, fd, 0);
+	unsigned char is_cached = 0;
+
+	if (!zeros || p == MAP_FAILED || write(fd, zeros, page) != (ssize_t)page ||
+	    mincore(p, page, &is_cached) || munmap(p, page) || close(fd))
+		err(2, "cannot try the page cache of %s", mount);
+	free(zeros);
+	if (!(is_cached & 1))
+		errx(2, "the setting pagecache has no effect on %s: is old_kernel.so missing?",
+		     mount);
+}
+
 void rig_start(struct rig *r)
 {
 	char bucket[PATH_CAP];
@@ -334,6 +378,8 @@ void rig_start(struct rig *r)
 	create_key(r, MEMBER_MOUNT, &r->s3_key);
 	for (int n = 0; n < CLIENTS; n++)
 		rig_start_daemon(r, n);
+	for (int n = 0; n < MOUNTS && (r->settings & SET_PAGECACHE); n++)
+		require_cached_writes(r->mount[n]);
 }
 
 void rig_stop(struct rig *r)
