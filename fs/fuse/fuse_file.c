@@ -276,8 +276,11 @@ static bool try_read(const struct standby_request *r)
 	else if (buf)
 		err = r->handle ? read_ordered(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
-	if (!err && r->fills && got < r->size && view_catch_up_short(fs, r->handle, r->off + got))
+	if (!err && r->fills && got < r->size && view_catch_up_short(fs, r->handle, r->off + got)) {
+		(void)sibling_fill(fs, r->handle, caller, r->off,
+				   r->size); /* with the newer bytes */
 		err = read_ordered(fs, r, buf, &got);
+	}
 	if (!err && r->fills && got < r->size &&
 	    !view_fills_short(fs, r->handle, r->off, got, r->size <= (size_t)getpagesize()))
 		err = VS_ERR_STALE;

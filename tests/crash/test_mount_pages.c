@@ -439,6 +439,33 @@ static void renames_keep_unnoticed_stores(void)
 	assert_file("C/h", "Old");
 }
 
+/* A node that is behind reads again when a page is short.  That page has missed nothing. */
+static void a_page_that_is_read_again_takes_stores(void)
+{
+	for (int n = 0; n < 30; n++) {
+		const char *writer = (const char *[]){"A/f", "B/f", "C/f"}[n % 3];
+		const char *mapper = (const char *[]){"B/f", "C/f", "A/f"}[n % 3];
+		char *p;
+		int fd;
+
+		file_put(writer, "longer");
+		fd = file_open(mapper, O_RDWR);
+		p = file_map(fd, PAGE, PROT_READ);
+		assert_ok(truncate(writer, 5));
+		(void)file_stat(
+			(char[]){*mapper, '/', 0}); /* its node, but not its kernel, learns that */
+		assert_ok(truncate(writer, 4));
+		assert_int_equal(p[0], 'l');
+		assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+		p[0] = 'L';
+		assert_ok(msync(p, PAGE, MS_SYNC));
+		assert_ok(munmap(p, PAGE));
+		assert_ok(close(fd));
+		assert_file(writer, "Long");
+		assert_ok(unlink(writer));
+	}
+}
+
 /* The periodic commit gives the content a new date, and the chmod follows without a request. */
 static void own_commit_keeps_unnoticed_stores(void)
 {
@@ -622,6 +649,7 @@ int main(void)
 		MOUNTCASE(refusal_spares_other_writers, 3, "commit=3600"),
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_unnoticed_stores, 3, "commit=3600"),
+		MOUNTCASE(a_page_that_is_read_again_takes_stores, 3, "commit=3600,lease=0"),
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
