@@ -85,7 +85,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 
 		note_filled(fs, h, OBJECT_SIZE_MAX, 1);
 		if (was->outdated || !is_known)
-			mapping_changing(h->inode, UINT32_MAX); /* V12 */
+			mapping_note_outdated(h); /* V12 */
 		if (is_known && was->current.end)
 			note_filled(fs, h, was->current.start,
 				    was->current.end - was->current.start);

@@ -643,6 +643,14 @@ void mapping_note_missed_write(const struct vfs_handle *h, struct span range)
 	m->direct = range;
 }
 
+void mapping_note_outdated(const struct vfs_handle *h)
+{
+	struct mappable *m = mappable_find(h);
+
+	if (m)
+		pages_outdate(&m->pages, 0);
+}
+
 void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt)
 {
 	struct mappable *m = mappable_find(h);

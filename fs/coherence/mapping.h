@@ -103,6 +103,8 @@ bool mapping_has_date(struct fs *fs, const struct object *o, int64_t date_ns);
 /* The bytes of the latest direct write that a write-back may still lack. */
 struct span mapping_missed_write(const struct vfs_handle *h);
 void mapping_note_missed_write(const struct vfs_handle *h, struct span range);
+/* The pages of h's view, and of no other, have missed a change. */
+void mapping_note_outdated(const struct vfs_handle *h);
 void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);

@@ -20,3 +20,4 @@ torture 17985939648 240 clocks,kill,restart,pause create,lock,cwd,s3,snapshot
 torture 17988717814 124 pidns,signals,kill,supervise replace,resize,map,advise,name,opath,race
 torture 17988717817 40 noptrace,tier,kill,supervise create,replace,map,advise,opath,race,s3
 torture 17988887226 401 pagecache,kill,supervise create,replace,append,resize,lock,map,advise,race
+torture 17988902051095 400 pagecache,supervise create,replace,append,resize,lock,map,advise
