@@ -287,13 +287,27 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	return err ? cut_short(fs, i, c, w, flags, err) : VS_OK;
 }
 
+/*
+ * Where a write-back ends.  The kernel sends pages up to its own size, which may have missed
+ * another node's cut.  The zeros behind the file's end must not extend it, but no store is left
+ * out.
+ */
+static uint64_t write_back_end(uint64_t off, struct bytes data, uint64_t file_size)
+{
+	while (data.len && off + data.len > file_size && !((const uint8_t *)data.p)[data.len - 1])
+		data.len--;
+	return off + data.len;
+}
+
 /* Store the bytes of mapped pages that undo no other write. */
 static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 					  const struct pages *pages, uint64_t off,
 					  struct bytes data, bool full)
 {
-	uint64_t at = off, end = off + data.len;
-	enum vs_err err = VS_OK;
+	struct vfs_attr a = {0};
+	enum vs_err err = draft_stat(fs, h->inode, &a);
+	const uint64_t end = err ? off : write_back_end(off, data, a.size);
+	uint64_t at = off;
 
 	while (!err && at < end) {
 		struct span part = pages_next_part(pages, at, end);

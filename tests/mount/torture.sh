@@ -21,3 +21,4 @@ torture 17988717814 124 pidns,signals,kill,supervise replace,resize,map,advise,n
 torture 17988717817 40 noptrace,tier,kill,supervise create,replace,map,advise,opath,race,s3
 torture 17988887226 401 pagecache,kill,supervise create,replace,append,resize,lock,map,advise,race
 torture 17988902051095 400 pagecache,supervise create,replace,append,resize,lock,map,advise
+torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resize,lock,map,advise

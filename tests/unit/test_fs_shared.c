@@ -738,6 +738,28 @@ static void a_queued_write_back_keeps_a_mapping_from_giving_way(void **state)
 	vfs_release(w.fs, h);
 }
 
+/* The kernel sends a page up to its own size, which can be from before another mount's cut. */
+static void a_write_back_adds_no_zeros_to_the_file(void **state)
+{
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	char text[8] = {0};
+	size_t len;
+
+	(void)state;
+	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(vfs_write_with(w.fs, &w.c, h, 0, bytes_of("new\0", 5), VFS_WRITE_BACK, &len));
+	assert_int_equal(len, 5);
+	OK(vfs_write_with(w.fs, &w.c, h, 4096, bytes_of("\0", 2), VFS_WRITE_BACK, &len));
+	OK(vfs_fsync(w.fs, &w.c, h));
+	assert_int_equal(attr_of(&w, id).size, 3);
+	OK(vfs_read(w.fs, h, 0, text, sizeof text, &len));
+	assert_string_equal(text, "new");
+	OK(vfs_write_with(w.fs, &w.c, h, 0, bytes_text("stored"), VFS_WRITE_BACK, &len));
+	assert_int_equal(attr_of(&w, id).size, 6);
+	vfs_release(w.fs, h);
+}
+
 /* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
 static void a_step_without_its_receipt_is_not_repeated(void **state)
 {
@@ -782,6 +804,7 @@ int main(void)
 		T(a_lock_tells_a_writer_the_size),
 		T(a_late_request_to_give_way_drops_no_pages),
 		T(a_queued_write_back_keeps_a_mapping_from_giving_way),
+		T(a_write_back_adds_no_zeros_to_the_file),
 		T(recovery_meets_late_write),
 		T(a_step_without_its_receipt_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
