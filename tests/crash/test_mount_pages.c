@@ -439,6 +439,32 @@ static void renames_keep_unnoticed_stores(void)
 	assert_file("C/h", "Old");
 }
 
+/* The file is new or truncated, so its record does not have what the pages show. */
+static void renames_keep_stores_to_an_uncommitted_file(void)
+{
+	static const int flags[] = {O_CREAT, O_CREAT | O_EXCL, O_TRUNC};
+
+	for (size_t n = 0; n < sizeof flags / sizeof *flags; n++) {
+		char *p;
+		int fd;
+
+		if (flags[n] == O_TRUNC)
+			file_put("A/f", "before");
+		fd = file_open("A/f", O_RDWR | flags[n]);
+		file_write(fd, "old");
+		p = file_map(fd, PAGE, PROT_READ);
+		assert_int_equal(p[0], 'o');
+		assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+		assert_ok(rename("B/f", "B/g"));
+		assert_ok(chmod("B/g", 0600));
+		p[0] = 'O';
+		assert_ok(msync(p, PAGE, MS_SYNC));
+		assert_ok(munmap(p, PAGE));
+		assert_ok(close(fd));
+		assert_file("C/g", "Old");
+	}
+}
+
 /* A node that is behind reads again when a page is short.  That page has missed nothing. */
 static void a_page_that_is_read_again_takes_stores(void)
 {
@@ -649,6 +675,7 @@ int main(void)
 		MOUNTCASE(refusal_spares_other_writers, 3, "commit=3600"),
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_unnoticed_stores, 3, "commit=3600"),
+		MOUNTCASE(renames_keep_stores_to_an_uncommitted_file, 3, "commit=3600"),
 		MOUNTCASE(a_page_that_is_read_again_takes_stores, 3, "commit=3600,lease=0"),
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
