@@ -137,18 +137,19 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 	bool dropped;
 
 	/* In a cluster, read(2) asks for the attributes first, which drops the pages. */
-	if (m && coherence_is_shared(fs)) {
+	if (m && coherence_is_shared(fs) && !handles_use(i, USAGE_MAP)) {
 		m->overtaken++;
-		if (!handles_use(i, USAGE_MAP))
-			return;
+		return;
 	}
 	if (m)
 		pages_bypass(&m->pages, off, off + data.len);
 	inode_unclaim(&fs->table, i);
 	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
 	inode_claim(&fs->table, i);
-	if (!dropped && m && (m = mappable_find(h)))
-		pages_doubt(&m->pages, off, data);
+	if (dropped || !m || !(m = mappable_find(h)))
+		return;
+	pages_doubt(&m->pages, off, data);
+	m->overtaken += coherence_is_shared(fs);
 }
 
 /*

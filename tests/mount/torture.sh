@@ -22,3 +22,4 @@ torture 17988717817 40 noptrace,tier,kill,supervise create,replace,map,advise,op
 torture 17988887226 401 pagecache,kill,supervise create,replace,append,resize,lock,map,advise,race
 torture 17988902051095 400 pagecache,supervise create,replace,append,resize,lock,map,advise
 torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resize,lock,map,advise
+torture 17988916252039 522 pagecache,pidns,noptrace,signals replace,map,advise,name
