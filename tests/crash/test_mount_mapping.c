@@ -255,7 +255,7 @@ static void fault_passes_a_writer_that_waits_for_it(void)
 /* A lock cannot lower the kernel's size, so it takes the append to begin at the old end. */
 static void mapping_shows_an_append_after_a_cut(void)
 {
-	char data[3 * PAGE], *p;
+	char data[3 * PAGE] = {0}, *p;
 	int fd;
 
 	for (size_t n = 0; n < sizeof data; n++)
