@@ -76,6 +76,9 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 {
 	const uint32_t reports = coherence_foreign_changes(fs, i);
 
+	/* The pages show the new version, so they miss those changes only once that is gone. */
+	if (draft_replaces(inode_draft(i)))
+		return;
 	for (struct mappable *m = i->mappable; m; m = m->next) {
 		struct content_mark mark;
 

@@ -465,6 +465,25 @@ static void renames_keep_stores_to_an_uncommitted_file(void)
 	}
 }
 
+/* The page is read after the overwrite, but from the draft that this has superseded. */
+static void a_superseded_page_is_refused(void)
+{
+	const int fd = file_open("A/f", O_RDWR | O_CREAT | O_EXCL);
+	char *p;
+
+	assert_int_equal(pwrite(fd, "a", 1, 9), 1);
+	file_put("B/f", "overwritten");
+	(void)file_stat("A/f");
+	p = file_map(fd, PAGE, PROT_READ);
+	assert_int_equal(p[9], 'a');
+	assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+	p[0] = 'O';
+	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	assert_ok(munmap(p, PAGE));
+	assert_errno(close(fd), EIO);
+	assert_file("C/f", "overwritten");
+}
+
 /* A node that is behind reads again when a page is short.  That page has missed nothing. */
 static void a_page_that_is_read_again_takes_stores(void)
 {
@@ -676,6 +695,7 @@ int main(void)
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_unnoticed_stores, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_stores_to_an_uncommitted_file, 3, "commit=3600"),
+		MOUNTCASE(a_superseded_page_is_refused, 3, "commit=3600"),
 		MOUNTCASE(a_page_that_is_read_again_takes_stores, 3, "commit=3600,lease=0"),
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
