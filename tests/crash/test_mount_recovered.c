@@ -244,6 +244,23 @@ static void evicted_for_space(void)
 	assert_store_is_sound();
 }
 
+/* The removal moves the committed version away, which is no truncation. */
+static void removed_after_a_save(void)
+{
+	char text[8] = {0};
+	int fd;
+
+	file_put("A/f", "committed");
+	fd = file_open("A/f", O_RDWR | O_TRUNC | O_APPEND);
+	file_write(fd, "one");
+	wait_until(file_stat("B/f").st_size == 3);
+	assert_ok(unlink("B/f"));
+	file_write(fd, "two");
+	assert_int_equal(pread(fd, text, sizeof text - 1, 0), 6);
+	assert_string_equal(text, "onetwo");
+	assert_ok(close(fd));
+}
+
 #define CASES(nodes)                                                    \
 	MOUNTCASE(unfinished_files, nodes, "commit=1"),                 \
 		MOUNTCASE(shell_redirect, nodes, "commit=1"),           \
@@ -261,6 +278,7 @@ int main(void)
 		MOUNTCASE(evicted_for_space, 1, "commit=1"),
 		MOUNTCASE(switched_off, 1, "recovered=0"),
 		CASES(3),
+		MOUNTCASE(removed_after_a_save, 3, "commit=1"),
 	};
 
 	return mountcase_main(cases, sizeof cases / sizeof *cases);
