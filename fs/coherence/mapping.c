@@ -26,7 +26,7 @@ static struct content_mark mark_of(struct fs *fs, const struct object *o)
 	if ((o->saver > OBJECT_UNSAVED && o->saver != fs->session) ||
 	    !replica_knows_owners(fs->replica))
 		return mark;
-	/* A new file has no date yet, but each empty version has a content id of its own. */
+	/* A new file has no date yet, but emptying a file changes its content id. */
 	mark.date_ns =
 		o->size ? date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS : -(int64_t)o->content;
 	return mark;

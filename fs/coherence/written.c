@@ -153,9 +153,8 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 }
 
 /*
- * Another node has changed the size, so the pages have this append in the wrong place.  A last page
- * that it covers only in part stays, because the write may keep that locked
- * (fuse_fill_write_pages). The claim is released meanwhile.
+ * Another node has changed the size, so the pages have this append in the wrong place.
+ * The claim is released meanwhile.
  */
 static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
 			   const struct written *w)
@@ -163,6 +162,7 @@ static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct map
 	const uint64_t page = (uint64_t)getpagesize();
 	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
 	const uint64_t kernel_end = w->kernel_off + w->data.len;
+	/* The write may keep a last page locked that it covers in part (fuse_fill_write_pages). */
 	const uint64_t end = (kernel_end - (w->data.len < page)) / page * page;
 
 	pages_outdate(&m->pages, start);

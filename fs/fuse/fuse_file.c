@@ -277,8 +277,8 @@ static bool try_read(const struct standby_request *r)
 		err = r->handle ? read_ordered(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
 	if (!err && r->fills && got < r->size && view_catch_up_short(fs, r->handle, r->off + got)) {
-		(void)sibling_fill(fs, r->handle, caller, r->off,
-				   r->size); /* with the newer bytes */
+		/* The pages get the newer bytes, so they have not missed that change. */
+		(void)sibling_fill(fs, r->handle, caller, r->off, r->size);
 		err = read_ordered(fs, r, buf, &got);
 	}
 	if (!err && r->fills && got < r->size &&

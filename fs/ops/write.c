@@ -288,9 +288,8 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 }
 
 /*
- * Where a write-back ends.  The kernel sends pages up to its own size, which may have missed
- * another node's cut.  The zeros behind the file's end must not extend it, but no store is left
- * out.
+ * The kernel writes pages back up to its own size, which may have missed another node's cut.  The
+ * zeros behind the file's end must not extend it, but no store is left out.
  */
 static uint64_t write_back_end(uint64_t off, struct bytes data, uint64_t file_size)
 {

@@ -69,8 +69,7 @@ enum vs_err owner_find_rival(struct fs *fs, uint64_t id, const struct object *o,
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-/* A removal empties the record under a saved version (replace_txn_discard), but replaces nothing.
- */
+/* A removal empties the record under a saved version (replace_txn_discard). */
 static bool is_emptied_by_removal(const struct object *o)
 {
 	return !o->nlink && !o->size && o->saver > OBJECT_UNSAVED;
