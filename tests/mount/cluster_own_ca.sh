@@ -125,7 +125,7 @@ cp client-app.identity installed
 cl_await_health "$T/d5" healthy
 vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
 cl_stop 5
-vs_expect 3 'ask its issuer' faketime '+100 years' veristore-admin cert 1
+vs_expect 3 'ask its issuer' env LD_PRELOAD="$(vs_libfaketime)" FAKETIME=+100y veristore-admin cert 1
 
 # The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
 enter weak

@@ -37,6 +37,7 @@ bool rig_isolate(void)
 {
 	return !unshare(CLONE_NEWNS | CLONE_NEWNET) &&
 	       !mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) &&
+	       !mount("shm", "/dev/shm", "tmpfs", 0, NULL) && /* for libfaketime's leftovers */
 	       !run((const char *[]){"ip", "link", "set", "lo", "up", NULL}, NULL) &&
 	       !setenv("no_proxy", "*", 1);
 }
