@@ -66,11 +66,17 @@ static void end_bypass(struct fs *fs, const struct vfs_handle *h)
 	mappable_drop_fragmented(fs, h->inode);
 }
 
+/* Where the pages begin to differ from the file. */
+static uint64_t start_of(const struct written *w)
+{
+	return w->kernel_off < w->off ? w->kernel_off : w->off;
+}
+
 /* Drop the pages of a direct write, and all that follow if the kernel has misplaced it. */
 static void drop_bypassed(struct fs *fs, const struct vfs_handle *h, const struct written *w,
 			  bool raises_size)
 {
-	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
+	const uint64_t start = start_of(w);
 	const uint8_t last_byte = ((const uint8_t *)w->data.p)[w->data.len - 1];
 
 	/* The drop takes long, and the next worker can repeat it. */
@@ -160,7 +166,7 @@ static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct map
 			   const struct written *w)
 {
 	const uint64_t page = (uint64_t)getpagesize();
-	const uint64_t start = w->kernel_off < w->off ? w->kernel_off : w->off;
+	const uint64_t start = start_of(w);
 	const uint64_t kernel_end = w->kernel_off + w->data.len;
 	/* The write may keep a last page locked that it covers in part (fuse_fill_write_pages). */
 	const uint64_t end = (kernel_end - (w->data.len < page)) / page * page;
