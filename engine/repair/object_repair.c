@@ -1,6 +1,7 @@
 #include "engine/repair/object_check_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_date.h"
 #include "engine/object/object_reserve.h"
 
 #include <stdio.h>
@@ -198,7 +199,7 @@ static enum vs_err mend_nameless(struct store *s, uint64_t id)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	e.object = id;
 	e.type = (uint8_t)((o.mode & S_IFMT) >> 12);
-	o.change++;
+	object_count_change(&o, &raw);
 	o.session = 0;
 	if (S_ISDIR(o.mode))
 		o.parent = bucket;
