@@ -53,10 +53,10 @@ static inline struct object_date object_date(const struct object *o)
 		(enum object_origin)(o->entries >> OBJECT_DATE_ORIGIN_SHIFT & 3)};
 }
 
-/* Only a regular file that is committed keeps it. */
+/* Only a regular file keeps it. */
 static inline void object_set_date(struct object *o, int64_t time_ns, enum object_origin origin)
 {
-	if (S_ISREG(o->mode) && !o->session)
+	if (S_ISREG(o->mode))
 		o->entries = (uint64_t)(time_ns / OBJECT_DATE_TICK_NS) << OBJECT_DATE_SHIFT |
 			     (uint64_t)origin << OBJECT_DATE_ORIGIN_SHIFT |
 			     (o->change & OBJECT_DATE_CHANGE);

@@ -19,16 +19,14 @@ static struct content_mark mark_of(struct fs *fs, const struct object *o)
 {
 	const struct object_date date = object_date(o);
 	struct content_mark mark = {.change = o->change,
-				    .is_date_stored = date.is_stored || !o->size,
+				    .is_date_stored = date.is_stored,
 				    .is_removed = !o->nlink};
 
 	/* Reads show another mount's saved version, of which the record says nothing. */
 	if ((o->saver > OBJECT_UNSAVED && o->saver != fs->session) ||
 	    !replica_knows_owners(fs->replica))
 		return mark;
-	/* A new file has no date yet, but emptying a file changes its content id. */
-	mark.date_ns =
-		o->size ? date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS : -(int64_t)o->content;
+	mark.date_ns = date.time_ns - date.time_ns % OBJECT_DATE_TICK_NS;
 	return mark;
 }
 

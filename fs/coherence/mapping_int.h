@@ -8,7 +8,7 @@
 /* What the file's record says about changes of the content. */
 struct content_mark {
 	uint64_t change; /* UINT64_MAX: unknown */
-	int64_t date_ns; /* 0: unknown; negative for an empty file, see mark_of */
+	int64_t date_ns; /* 0: unknown */
 	bool is_date_stored, is_removed;
 };
 

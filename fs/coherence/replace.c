@@ -8,6 +8,7 @@
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
 #include "fs/record/aside.h"
+#include "fs/record/date.h"
 
 static bool creates_whole(const struct fs *fs, uint32_t open_flags)
 {
@@ -203,5 +204,6 @@ enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struc
 	err = object_aside_get(fs->keys, o->saver, id, &saved);
 	if (err || saved.kind != ASIDE_NEXT)
 		return err == VS_ERR_NOENT ? VS_OK : err;
+	date_content(fs, o);
 	return object_txn_recover_committed(fs->keys, t, &saved, o);
 }

@@ -111,7 +111,8 @@ void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object 
 	}
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
-	date_content(fs, o);
+	if (!object_date(o).is_stored) /* an older release has created it */
+		date_content(fs, o);
 	o->flags &= ~(uint32_t)(OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_ABANDONED);
 	txn_del(t, &k);
 }

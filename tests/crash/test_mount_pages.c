@@ -442,7 +442,7 @@ static void renames_keep_unnoticed_stores(void)
 /* The file is new or truncated, so its record does not have what the pages show. */
 static void renames_keep_stores_to_an_uncommitted_file(void)
 {
-	static const int flags[] = {O_CREAT, O_CREAT | O_EXCL, O_TRUNC};
+	static const int flags[] = {O_CREAT, O_CREAT | O_EXCL, O_CREAT | O_APPEND, O_TRUNC};
 
 	for (size_t n = 0; n < sizeof flags / sizeof *flags; n++) {
 		char *p;
