@@ -4,6 +4,7 @@
  * wrong byte.
  */
 #include "engine/base/env_overlay.h"
+#include "engine/object/object_date.h"
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
 #include "engine/store/state/checkpoint.h"
@@ -21,6 +22,7 @@
 #include <cmocka.h>
 
 #define FILES_MAX 64
+#define DATE_NS (1000 * OBJECT_DATE_TICK_NS)
 
 static void ignore(void *arg, const char *text)
 {
@@ -375,12 +377,14 @@ static struct env_mem *many_objects(uint32_t count, uint64_t *last)
 
 	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
 	for (uint32_t n = 0; n < count; n++) {
+		struct object o = {.mode = S_IFREG, .nlink = 1};
 		struct txn_result result;
 		struct txn t;
 
 		assert_int_equal(store_new_ids(s, 1, last), VS_OK);
+		object_set_date(&o, DATE_NS, OBJECT_ORIGIN_CURRENT);
 		txn_init(&t);
-		object_txn_put(&t, *last, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
+		object_txn_put(&t, *last, &o, NULL);
 		assert_int_equal(store_propose(s, &t, &result), VS_OK);
 		txn_fini(&t);
 	}
@@ -419,6 +423,26 @@ static void test_no_id_is_given_out_again(void **state)
 	env_mem_free(whole);
 }
 
+static void test_lost_and_found_keeps_the_date(void **state)
+{
+	uint64_t id = 0;
+	struct env_mem *m = many_objects(1, &id), *to = env_mem_new(2);
+	struct salvage_result r;
+	struct store *s = save(m, to, &r);
+	struct object_raw raw;
+	struct object o;
+
+	(void)state;
+	assert_non_null(s);
+	assert_int_equal(object_get(store_keyspace(s), id, &raw, &o), VS_OK);
+	assert_true(o.change > 0);
+	assert_true(object_date(&o).is_stored);
+	assert_int_equal(object_date(&o).time_ns, DATE_NS);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(to);
+	env_mem_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -427,6 +451,7 @@ int main(void)
 		cmocka_unit_test(test_unreadable_segment_header_loses_nothing),
 		cmocka_unit_test(test_damaged_branch),
 		cmocka_unit_test(test_no_id_is_given_out_again),
+		cmocka_unit_test(test_lost_and_found_keeps_the_date),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
