@@ -445,8 +445,8 @@ static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery 
 	return txn_name(ks, t, r);
 }
 
-enum vs_err object_txn_recover_committed(struct keyspace *ks, struct txn *t,
-					 const struct object_aside *saved, struct object *o)
+enum vs_err object_txn_recover_copy(struct keyspace *ks, struct txn *t,
+				    const struct object_aside *saved, const struct object *copy)
 {
 	struct recovery *r = calloc(1, sizeof *r);
 	enum vs_err err;
@@ -454,13 +454,10 @@ enum vs_err object_txn_recover_committed(struct keyspace *ks, struct txn *t,
 	if (!r)
 		return VS_ERR_NOMEM;
 	r->aside = *saved;
-	r->file = r->version = *o;
+	r->file = r->version = *copy;
 	err = txn_name(ks, t, r);
 	free(r);
-	o->flags &= ~(uint32_t)OBJECT_INLINE;
-	o->tail = bytes_of(NULL, 0);
-	o->size = o->alloc_bytes = 0;
-	return err ? err : keyspace_new_ids(ks, 1, &o->content);
+	return err;
 }
 
 enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t id,

@@ -51,11 +51,10 @@ enum vs_err VS_MUST_USE object_aside_view(struct keyspace *ks, uint64_t session,
 enum vs_err VS_MUST_USE object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session,
 					   uint64_t id, bool keep);
 
-/* Move the content of record o, which `saved` hides, to /.recovered.  The caller puts o, emptied.
- */
-enum vs_err VS_MUST_USE object_txn_recover_committed(struct keyspace *ks, struct txn *t,
-						     const struct object_aside *saved,
-						     struct object *o);
+/* Add a file to /.recovered: a copy of the record that `saved` hides, with its own content. */
+enum vs_err VS_MUST_USE object_txn_recover_copy(struct keyspace *ks, struct txn *t,
+						const struct object_aside *saved,
+						const struct object *copy);
 
 /* A path of the file for messages, cut to cap, or its inode number.  dir: as in object_aside. */
 void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap);

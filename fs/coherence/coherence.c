@@ -26,12 +26,12 @@ enum vs_err coherence_new(struct fs *fs)
 {
 	static const struct commit_rules alone = {DATA_IN_PLACE,      false,          admit,
 						  usage_txn_unmapped, handover_await, turn_await,
-						  lock_reclaim,       turn_request,   notify_inode,
-						  replace_txn_discard};
-	static const struct commit_rules shared = {DATA_MERGING,       true,           admit,
-						   usage_txn_unmapped, handover_await, turn_await,
-						   lock_reclaim,       turn_request,   notify_inode,
-						   replace_txn_discard};
+						  lock_reclaim,       turn_request,   notify_inode};
+	static const struct commit_rules shared = {DATA_MERGING,   true,
+						   admit,          usage_txn_unmapped,
+						   handover_await, turn_await,
+						   lock_reclaim,   turn_request,
+						   notify_inode};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);

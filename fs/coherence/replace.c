@@ -7,8 +7,6 @@
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
-#include "fs/record/aside.h"
-#include "fs/record/date.h"
 
 static bool creates_whole(const struct fs *fs, uint32_t open_flags)
 {
@@ -191,19 +189,4 @@ bool replace_awaits_owner(struct fs *fs, const struct inode *i)
 	uint64_t rival = 0;
 
 	return !draft_replaces(inode_draft(i)) && !inspect(fs, i, &rival, &(bool){false}) && rival;
-}
-
-enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
-{
-	struct object_aside saved;
-	enum vs_err err;
-
-	if (!S_ISREG(o->mode) || o->saver <= OBJECT_UNSAVED || o->saver == fs->session ||
-	    !o->size || !o->nlink)
-		return VS_OK;
-	err = object_aside_get(fs->keys, o->saver, id, &saved);
-	if (err || saved.kind != ASIDE_NEXT)
-		return err == VS_ERR_NOENT ? VS_OK : err;
-	date_content(fs, o);
-	return object_txn_recover_committed(fs->keys, t, &saved, o);
 }

@@ -35,11 +35,5 @@ enum vs_err VS_MUST_USE replace_end(struct fs *fs, struct inode *i);
 enum vs_err VS_MUST_USE replace_catch_up(struct fs *fs, struct inode *i, bool waits);
 /* Whether replace_catch_up would have another mount commit. */
 bool replace_awaits_owner(struct fs *fs, const struct inode *i);
-/*
- * t replaces or removes file id, whose record is o.  If that shows the unfinished version of
- * another mount, move the committed one to /.recovered (P2), and change o to match.
- */
-enum vs_err VS_MUST_USE replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id,
-					    struct object *o);
 
 #endif

@@ -95,8 +95,6 @@ struct commit_rules {
 	void (*request_turn)(struct fs *fs, uint64_t id);
 	/* Changes of the file were dropped, and the kernel may have them in its pages. */
 	void (*dropped)(struct fs *fs, uint64_t id);
-	/* t replaces the content of record o. */
-	enum vs_err (*txn_discard)(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

@@ -1,6 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
 #include "fs/coherence/contest.h"
-#include "fs/coherence/replace.h"
 #include "fs/coherence/usage.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -27,11 +26,11 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 {
 	enum vs_err err = o->flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 
-	if (!err && o->nlink == 1)
-		err = replace_txn_discard(fs, t, i->id, o);
 	/* A mapping may have begun since the contest, or its mount may be silent. */
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = usage_txn_unmapped(fs, t, i);
+	if (!err && o->nlink == 1)
+		err = aside_recover_committed(fs, i->id, o);
 	if (err)
 		return err;
 	if (o->flags & OBJECT_SUPERSEDED) /* older clients know only this way to refuse a write */

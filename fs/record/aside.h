@@ -29,6 +29,16 @@ bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const str
 /* Stop keeping that version; needs no claim. */
 enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 
+/* --- committed_copy.c --- */
+
+/*
+ * File id, which is claimed and has record o, is about to be replaced or removed.  If it shows
+ * another mount's unfinished version, copy the committed one to /.recovered (P2).  The file does
+ * not change, because it may be open.  A disk that is too full gets no copy (P7).
+ * VS_ERR_COND: read the record again.
+ */
+enum vs_err VS_MUST_USE aside_recover_committed(struct fs *fs, uint64_t id, const struct object *o);
+
 /* --- recovered.c; these take no claim --- */
 
 /* Delete what has expired. */

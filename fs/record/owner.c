@@ -69,15 +69,9 @@ enum vs_err owner_find_rival(struct fs *fs, uint64_t id, const struct object *o,
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-/* A removal empties the record under a saved version (replace_txn_discard). */
-static bool is_emptied_by_removal(const struct object *o)
-{
-	return !o->nlink && !o->size && o->saver > OBJECT_UNSAVED;
-}
-
 enum vs_err owner_check(const struct inode *i, const struct object *o)
 {
-	if (!i->owner || is_emptied_by_removal(o))
+	if (!i->owner)
 		return VS_OK;
 	if (i->owner < OWNER_WHOLE && o->content != i->owned_content)
 		return VS_ERR_CHANGED;

@@ -6,11 +6,13 @@
 #include "fs/state/ledger.h"
 
 #define DIR_HINTS 16384u
+#define COPIED_VERSIONS 61u
 
 struct records {
-	struct deferred *deferred;            /* NULL: no create is deferred */
-	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
-	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
+	struct deferred *deferred;                /* NULL: no create is deferred */
+	_Atomic uint64_t dir_hint[DIR_HINTS];     /* aside.c */
+	_Atomic uint64_t copied[COPIED_VERSIONS]; /* committed_copy.c */
+	_Atomic int64_t space_budget;             /* space.c: may be written without a look */
 	_Atomic int64_t short_bytes; /* asked for since space is short; negative: it is not */
 	_Atomic uint64_t space_budget_end_ms; /* and until when */
 	_Atomic bool space_is_ample;

@@ -244,7 +244,7 @@ static void evicted_for_space(void)
 	assert_store_is_sound();
 }
 
-/* The removal moves the committed version away, which is no truncation. */
+/* A removal is no truncation. */
 static void removed_after_a_save(void)
 {
 	char text[8] = {0};
@@ -258,7 +258,57 @@ static void removed_after_a_save(void)
 	file_write(fd, "two");
 	assert_int_equal(pread(fd, text, sizeof text - 1, 0), 6);
 	assert_string_equal(text, "onetwo");
+	assert_ok(ftruncate(fd, 4));
+	file_write(fd, "en");
+	assert_int_equal(pread(fd, text, sizeof text - 1, 0), 6);
+	assert_string_equal(text, "oneten");
 	assert_ok(close(fd));
+}
+
+/* Each written block is an extent, so the copy in /.recovered takes several transactions. */
+static void put_scattered(const char *path, int blocks)
+{
+	const int fd = file_open(path, REPLACE);
+
+	for (int n = 0; n < blocks; n++)
+		assert_int_equal(pwrite(fd, &n, sizeof n, n * 8192L), sizeof n);
+	assert_ok(close(fd));
+}
+
+static void assert_scattered(int fd, int blocks)
+{
+	for (int n = 0, got; n < blocks; n++) {
+		assert_int_equal(pread(fd, &got, sizeof got, n * 8192L), sizeof got);
+		assert_int_equal(got, n);
+	}
+	assert_int_equal(lseek(fd, 0, SEEK_END), (blocks - 1) * 8192L + sizeof(int));
+	assert_ok(close(fd));
+}
+
+static void a_reader_keeps_the_version_that_is_recovered(void)
+{
+	enum { REMOVE, RENAME_OVER, OVERWRITE };
+
+	for (int how = REMOVE; how <= OVERWRITE; how++) {
+		const int blocks = how == REMOVE ? 2 : 700;
+		pid_t writer;
+		int reader;
+
+		put_scattered("A/f", blocks);
+		reader = file_open("C/f", O_RDONLY);
+		writer = hold("A/f", REPLACE, "half");
+		wait_until(file_stat("B/f").st_size == 4);
+		if (how == OVERWRITE)
+			file_put("B/f", "new");
+		else
+			assert_quiet(how == REMOVE ? "rm B/f" : "echo new >B/g; mv B/g B/f");
+		assert_int_equal(release(writer), 0);
+		assert_scattered(file_open(shell_output("printf %%s " SAVED "/f"), O_RDONLY),
+				 blocks);
+		assert_quiet("rm " SAVED "/f");
+		assert_scattered(reader, blocks);
+	}
+	assert_store_is_sound();
 }
 
 #define CASES(nodes)                                                    \
@@ -279,6 +329,7 @@ int main(void)
 		MOUNTCASE(switched_off, 1, "recovered=0"),
 		CASES(3),
 		MOUNTCASE(removed_after_a_save, 3, "commit=1"),
+		MOUNTCASE(a_reader_keeps_the_version_that_is_recovered, 3, "commit=1"),
 	};
 
 	return mountcase_main(cases, sizeof cases / sizeof *cases);
