@@ -277,7 +277,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	if (!err)
 		err = require(s->fs, t, s->i, &o, s->final || !draft_is_separate(s->d));
 	if (!err && s->final && draft_replaces(s->d))
-		err = aside_recover_committed(s->fs, s->i->id, &o);
+		err = aside_txn_recover_committed(s->fs, t, s->i->id, 0, &o);
 	if (!err && s->final && draft_replaces(s->d))
 		err = owner_txn_commit(s->fs, t, s->i, &o);
 	else if (!name_is_pending(s->i))

@@ -20,7 +20,7 @@ void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object 
 			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }
 
-enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
+enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct inode *i,
 			      const struct object_raw *raw, struct object *o, int64_t now,
 			      bool keep)
 {
@@ -30,7 +30,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = usage_txn_unmapped(fs, t, i);
 	if (!err && o->nlink == 1)
-		err = aside_recover_committed(fs, i->id, o);
+		err = aside_txn_recover_committed(fs, t, i->id, dir, o);
 	if (err)
 		return err;
 	if (o->flags & OBJECT_SUPERSEDED) /* older clients know only this way to refuse a write */
@@ -137,7 +137,7 @@ static enum vs_err VS_MUST_USE txn_unlink(struct fs *fs, struct txn *t, struct r
 
 	object_txn_unlink(t, r->dir, r->name, &r->e, now);
 	err = dir_txn_change(fs, t, r->dir, DIR_REMOVE, now);
-	return err ? err : dir_txn_drop_name(fs, t, r->u.inode, &r->raw, &r->o, now, false);
+	return err ? err : dir_txn_drop_name(fs, t, r->dir, r->u.inode, &r->raw, &r->o, now, false);
 }
 
 static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct removal *r)

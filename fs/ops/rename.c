@@ -192,7 +192,7 @@ static enum vs_err VS_MUST_USE drop_replaced(struct renaming *r, struct txn *t)
 	struct key k;
 
 	if (!is_dir(s))
-		return dir_txn_drop_name(r->fs, t, s->i, s->raw, &s->o, r->now,
+		return dir_txn_drop_name(r->fs, t, s->dir, s->i, s->raw, &s->o, r->now,
 					 dir_keeps_replaced(r->fs));
 	key_u64(&k, KEY_ENTRY, s->e.object);
 	txn_if_empty(t, &k);

@@ -32,12 +32,15 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 /* --- committed_copy.c --- */
 
 /*
- * File id, which is claimed and has record o, is about to be replaced or removed.  If it shows
- * another mount's unfinished version, copy the committed one to /.recovered (P2).  The file does
+ * t replaces or removes file id, which is claimed and has record o.  If that shows another mount's
+ * unfinished version, t also adds a copy of the committed one to /.recovered (P2).  The file does
  * not change, because it may be open.  A disk that is too full gets no copy (P7).
- * VS_ERR_COND: read the record again.
+ * dir: that of the file's name, or 0.  VS_ERR_COND: read the record again.
  */
-enum vs_err VS_MUST_USE aside_recover_committed(struct fs *fs, uint64_t id, const struct object *o);
+enum vs_err VS_MUST_USE aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id,
+						    uint64_t dir, const struct object *o);
+/* Whether this content is such a copy, for which t may still be repeated. */
+bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
 
 /* --- recovered.c; these take no claim --- */
 

@@ -5,11 +5,11 @@
 #include "fs/record/record_int.h"
 
 #define BATCH_EXTENTS 256u
+#define KEEP_MS 5000u /* for the next attempt of the transaction that names the copy */
 
 struct copy {
-	struct object_aside saved;
-	const struct object *from;
-	struct object to;
+	uint64_t file, version;
+	uint64_t from, to; /* contents */
 	uint64_t done,
 		next; /* offsets: the end of what is stored, and of the present transaction */
 	bool has_more;
@@ -44,46 +44,45 @@ static enum vs_err VS_MUST_USE txn_extents(struct fs *fs, struct txn *t, struct 
 	struct object_raw raw;
 	struct object now;
 	uint32_t count = 0;
-	enum vs_err err = object_extents(fs->keys, c->from->content, c->done, UINT64_MAX, e,
+	enum vs_err err = object_extents(fs->keys, c->from, c->done, UINT64_MAX, e,
 					 fitting < BATCH_EXTENTS ? fitting : BATCH_EXTENTS, &count,
 					 &c->has_more);
 
 	if (!err)
-		err = record_get(fs, c->saved.file, &raw, &now);
-	if (err || version_of(&now) != version_of(c->from))
+		err = record_get(fs, c->file, &raw, &now);
+	if (err || version_of(&now) != c->version)
 		return err && err != VS_ERR_NOENT ? err : VS_ERR_CHANGED;
 	for (uint32_t n = 0; n < count; n++) {
-		txn_share(t, c->to.content, &e[n]);
+		txn_share(t, c->to, &e[n]);
 		c->next = e[n].end;
 	}
 	return VS_OK;
 }
 
-/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_CHANGED: start again. */
-static enum vs_err VS_MUST_USE txn_batch(struct fs *fs, struct txn *t, struct copy *c)
+/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_CHANGED: it has. */
+static enum vs_err VS_MUST_USE txn_require_hold(struct fs *fs, struct txn *t, uint64_t content)
 {
-	struct key hold;
-	enum vs_err err = txn_extents(fs, t, c);
+	struct key k;
+	const enum vs_err err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);
 
-	if (!err && c->done) {
-		err = hold_find(fs, &hold, KEY_PENDING_CONTENT, c->to.content);
-		txn_if_present(t, &hold);
-	}
-	if (err)
-		return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
-	if (c->has_more && !c->done)
-		hold_txn_add(fs, t, KEY_PENDING_CONTENT, c->to.content, c->saved.file, false);
-	if (c->has_more)
-		return VS_OK;
-	if (c->done)
-		txn_del(t, &hold);
-	t->use_reserve = true;
-	return object_txn_recover_copy(fs->keys, t, &c->saved, &c->to);
+	txn_if_present(t, &k);
+	return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
 }
 
-static enum vs_err VS_MUST_USE make_copy(struct fs *fs, struct copy *c)
+static enum vs_err VS_MUST_USE txn_batch(struct fs *fs, struct txn *t, struct copy *c)
 {
-	enum vs_err err = keyspace_new_ids(fs->keys, 1, &c->to.content);
+	const enum vs_err err = txn_extents(fs, t, c);
+
+	if (err || c->done)
+		return err ? err : txn_require_hold(fs, t, c->to);
+	hold_txn_add(fs, t, KEY_PENDING_CONTENT, c->to, c->file, false);
+	t->use_reserve = !c->has_more; /* a large copy would leave none for deletions */
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE copy_extents(struct fs *fs, struct copy *c)
+{
+	enum vs_err err = keyspace_new_ids(fs->keys, 1, &c->to);
 
 	for (c->has_more = true; !err && c->has_more; c->done = c->next) {
 		struct update u;
@@ -93,24 +92,65 @@ static enum vs_err VS_MUST_USE make_copy(struct fs *fs, struct copy *c)
 			err = txn_batch(fs, &u.txn, c);
 		while (update_again(&u, &err));
 	}
-	return err == VS_ERR_CHANGED ? VS_ERR_COND : err;
+	return err;
 }
 
-enum vs_err aside_recover_committed(struct fs *fs, uint64_t id, const struct object *o)
+static struct kept_copy *slot_of(struct fs *fs, uint64_t file)
 {
-	/* The caller repeats its transaction after a conflict, as with each save of the owner. */
-	_Atomic uint64_t *copied = &fs->records->copied[id % COPIED_VERSIONS];
+	return &fs->records->kept_copy[file % KEPT_COPIES];
+}
+
+/*
+ * Each save of the owner fails the caller's transaction.  If the next attempt copied a large file
+ * again, it would meet the next save.
+ */
+static enum vs_err VS_MUST_USE find_or_copy(struct fs *fs, struct copy *c)
+{
+	struct kept_copy *kept = slot_of(fs, c->file);
+	enum vs_err err = VS_OK;
+	struct key k;
+
+	c->to = kept->content;
+	if (kept->check != (c->version ^ c->to) || hold_find(fs, &k, KEY_PENDING_CONTENT, c->to))
+		err = copy_extents(fs, c);
+	if (err)
+		return err;
+	kept->content = c->to;
+	kept->check = c->version ^ c->to;
+	kept->until_ms = fs_now_ms(fs) + KEEP_MS;
+	return VS_OK;
+}
+
+bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content)
+{
+	const struct kept_copy *kept = slot_of(fs, file);
+
+	return kept->content == content && fs_now_ms(fs) < kept->until_ms;
+}
+
+enum vs_err aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id, uint64_t dir,
+					const struct object *o)
+{
+	struct copy c = {.file = id, .version = version_of(o), .from = o->content};
+	struct object record = *o;
 	struct object_aside saved;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || o->saver <= OBJECT_UNSAVED || o->saver == fs->session ||
-	    !o->size || !o->nlink || *copied == version_of(o))
+	    !o->size || !o->nlink)
 		return VS_OK;
 	err = object_aside_get(fs->keys, o->saver, id, &saved);
 	if (err || saved.kind != ASIDE_NEXT)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = make_copy(fs, &(struct copy){.saved = saved, .from = o, .to = *o});
+	err = find_or_copy(fs, &c);
+	if (vs_err_class(err) == VS_CLASS_SPACE)
+		return VS_OK;
 	if (!err)
-		*copied = version_of(o);
-	return vs_err_class(err) == VS_CLASS_SPACE ? VS_OK : err;
+		err = txn_require_hold(fs, t, c.to);
+	if (err)
+		return err == VS_ERR_CHANGED ? VS_ERR_COND : err;
+	hold_txn_remove(fs, t, KEY_PENDING_CONTENT, c.to);
+	saved.dir = dir ? dir : saved.dir;
+	record.content = c.to;
+	return object_txn_recover_copy(fs->keys, t, &saved, &record);
 }

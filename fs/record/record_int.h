@@ -6,14 +6,20 @@
 #include "fs/state/ledger.h"
 
 #define DIR_HINTS 16384u
-#define COPIED_VERSIONS 61u
+#define KEPT_COPIES 61u
+
+/* A complete copy without a name (committed_copy.c).  Files share it, and take no lock. */
+struct kept_copy {
+	_Atomic uint64_t content, until_ms;
+	_Atomic uint64_t check; /* ties the content to the version that it was copied from */
+};
 
 struct records {
-	struct deferred *deferred;                /* NULL: no create is deferred */
-	_Atomic uint64_t dir_hint[DIR_HINTS];     /* aside.c */
-	_Atomic uint64_t copied[COPIED_VERSIONS]; /* committed_copy.c */
-	_Atomic int64_t space_budget;             /* space.c: may be written without a look */
-	_Atomic int64_t short_bytes; /* asked for since space is short; negative: it is not */
+	struct deferred *deferred;            /* NULL: no create is deferred */
+	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
+	struct kept_copy kept_copy[KEPT_COPIES];
+	_Atomic int64_t space_budget; /* space.c: may be written without a look */
+	_Atomic int64_t short_bytes;  /* asked for since space is short; negative: it is not */
 	_Atomic uint64_t space_budget_end_ms; /* and until when */
 	_Atomic bool space_is_ample;
 	_Atomic uint64_t expiring;   /* the entry of /.recovered that was reported last */

@@ -311,6 +311,41 @@ static void a_reader_keeps_the_version_that_is_recovered(void)
 	assert_store_is_sound();
 }
 
+static void remove_file(const char *path)
+{
+	assert_true(!unlink(path) || errno == ENOENT);
+}
+
+static void racing_removals_recover_one_copy(void)
+{
+	pid_t writer, first, second;
+
+	put_scattered("A/f", 3000);
+	writer = hold("A/f", REPLACE, "half");
+	wait_until(file_stat("B/f").st_size == 4 && file_stat("C/f").st_size == 4);
+	first = spawn(remove_file, "B/f");
+	second = spawn(remove_file, "C/f");
+	assert_int_equal(join(first), 0);
+	assert_int_equal(join(second), 0);
+	assert_int_equal(release(writer), 0);
+	assert_output("find m2/.recovered/ -type f -size +20M | wc -l", "1");
+	assert_scattered(file_open(shell_output("printf %%s " SAVED "/f"), O_RDONLY), 3000);
+	assert_store_is_sound();
+}
+
+/* The writer has recorded the old directory, and a client cannot search for the new one. */
+static void a_removal_after_a_move_keeps_the_path(void)
+{
+	pid_t writer;
+
+	file_put("A/f", "committed");
+	writer = hold("A/f", REPLACE, "half");
+	wait_until(file_stat("B/f").st_size == 4);
+	assert_quiet("mkdir B/d; mv B/f B/d/g; rm B/d/g");
+	assert_int_equal(release(writer), 0);
+	assert_output("cat " SAVED "/d/g", "committed");
+}
+
 #define CASES(nodes)                                                    \
 	MOUNTCASE(unfinished_files, nodes, "commit=1"),                 \
 		MOUNTCASE(shell_redirect, nodes, "commit=1"),           \
@@ -329,6 +364,8 @@ int main(void)
 		MOUNTCASE(switched_off, 1, "recovered=0"),
 		CASES(3),
 		MOUNTCASE(removed_after_a_save, 3, "commit=1"),
+		MOUNTCASE(racing_removals_recover_one_copy, 3, "commit=1"),
+		MOUNTCASE(a_removal_after_a_move_keeps_the_path, 3, "commit=1"),
 		MOUNTCASE(a_reader_keeps_the_version_that_is_recovered, 3, "commit=1"),
 	};
 

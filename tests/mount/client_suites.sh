@@ -20,5 +20,6 @@ claim()
 # The claims mostly wait, so the others run beside them.
 claim >"$T/claims.err" 2>&1 &
 VS_SEEDS=2 VS_CASE='test_*_node*' vs_expect 0 '2 test(s) run' "$VS_BIN/tests/crash/test_mount_posix"
+VS_CASE='a_removal_after_a_move*' vs_expect 0 '1 test(s) run' "$VS_BIN/tests/crash/test_mount_recovered"
 vs_expect 0 '' bash "$SRC/tests/mount/cluster_apps.sh"
 wait $! && [ "$(grep -c ' OK ' "$T/claims.err")" = 3 ] || fail "a claim idiom fails"
