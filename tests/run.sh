@@ -34,7 +34,6 @@ run=$top/veristore-test.$$
 # A new mount namespace keeps a copy of every mount that it sees, and so keeps the daemons
 # of other tests running.  Each test therefore gets its own.  It has an empty /dev/shm too,
 # because libfaketime leaves files there that fail a later process with the same pid.
-# shellcheck disable=SC2016
 isolate=(unshare -m --propagation private sh -c 'mount -t tmpfs shm /dev/shm && exec "$@"' sh)
 "${isolate[@]}" true 2>/dev/null || isolate=()
 
