@@ -133,17 +133,36 @@ static bool change(void *arg, const struct page_change *c, const struct vs_cance
 				  cancel);
 }
 
-/* A store sets the size before it locks its page.  A short READ lowers the size by itself. */
+static bool has_passed(void *end_ns)
+{
+	return opstats_now_ns() >= *(const uint64_t *)end_ns;
+}
+
+/* The wait is bounded, because the READ that has one of these pages locked may be waiting too. */
+static void change_other_pages(const struct page_errand *e)
+{
+	uint64_t end_ns = opstats_now_ns();
+
+	if (begin_wait(e->glue))
+		end_ns += question_timeout_ms(e->glue->fs) * UINT64_C(1000000);
+	(void)change_pages_until(e, &(struct vs_cancel){has_passed, &end_ns});
+	atomic_fetch_sub(&e->glue->page_drops, 1);
+}
+
+/* A short READ lowers the size by itself, unless a late notification voids that. */
 void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span read, uint64_t size,
 			   uint8_t last_byte)
 {
+	const struct page_errand store = {g, node, .size = size, .last_byte = last_byte};
+
 	if (read.start)
-		(void)change_pages_soon(&(struct page_errand){g, node, .len = (off_t)read.start});
+		change_other_pages(&(struct page_errand){g, node, .len = (off_t)read.start});
 	if (size >= read.end)
-		(void)change_pages_soon(&(struct page_errand){g, node, .off = (off_t)read.end});
-	if (size)
-		(void)change_pages_soon(
-			&(struct page_errand){g, node, .size = size, .last_byte = last_byte});
+		change_other_pages(&(struct page_errand){g, node, .off = (off_t)read.end});
+	if (size > read.start && size <= read.end)
+		(void)change_pages_soon(&store); /* it sets the size before it waits for its page */
+	else if (size)
+		change_other_pages(&store);
 }
 
 static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)

@@ -293,6 +293,29 @@ def a_shorter_version_ends_without_zeros(a, b):
             assert data in (bytes(16 << 20), get(b)), (n, len(data))
 
 
+def a_slow_drop_mixes_no_versions(a, b):
+    """Each new thread of the daemon starts late, as on a busy machine."""
+    def is_traced(thread):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return b"TracerPid:\t0\n" not in get(f"/proc/{sys.argv[3]}/task/{thread}/status")
+        return True
+
+    for new in b"n" * 40000, b"n" * 300000:
+        put(b, b"o" * 100000)
+        with open(a, "rb", buffering=0) as file:
+            assert file.read() == b"o" * 100000
+            put(b, new)
+            assert get(a) == new  # this lookup drops the first page of the old version
+            with subprocess.Popen(["strace", "-fqqo", "/dev/null", "-p", sys.argv[3], "-e", "trace=set_robust_list",
+                                   "-e", "inject=set_robust_list:delay_enter=1s"]) as tracer:
+                try:
+                    wait_until(lambda: all(map(is_traced, os.listdir(f"/proc/{sys.argv[3]}/task"))))
+                    data = send(file, 1 << 20)
+                finally:
+                    tracer.terminate()
+            assert data == new, (len(data), data.count(b"n"))
+
+
 def a_reader_of_a_small_file_may_seek(a, b):
     put(b, b"A" * 3000)
     fd = os.open(a, os.O_RDONLY)

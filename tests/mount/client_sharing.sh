@@ -9,6 +9,7 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 
+need strace
 unshare --pid --fork true 2>/dev/null || skip "needs root, for a PID namespace"
 
 share() # MOUNT MOUNT [PID CASE]
@@ -107,7 +108,7 @@ for header in "", "count ":
         os.close(fd)
 END
 
-for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping; do
+for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping a_slow_drop_mixes_no_versions; do
 	share seen1 seen2 "$(client_field seen1 pid)" $case
 done
 
