@@ -26,8 +26,9 @@ fork_history() # COMMAND
 	for n in 1 2; do
 		cl_kill $n
 		fusermount3 -uz "$T/m$n"
-		rm -r "$T/d$n"
-		mv "$T/copy$n" "$T/d$n"
+		find "$T/d$n" -mindepth 1 -delete
+		cp -a "$T/copy$n/." "$T/d$n"
+		rm -r "$T/copy$n"
 		# That release skips no terms afterwards, like a disk image that nobody takes for a copy.
 		as_released vs_expect 0 '' veristore-admin confirm-move "$T/d$n" --yes
 	done
@@ -54,6 +55,11 @@ for n in 1 2 3; do
 done
 
 # The last release does not compare histories.  Its snapshot shows no conflicting entry either.
+# Only a member that is short of space drops the log that an absent one needs.
+for n in 1 2; do
+	mkdir "$T/d$n"
+	mount -t tmpfs -o size=512M,mode=700 small "$T/d$n" 2>/dev/null || skip "no small disk can be mounted here"
+done
 fork_history as_released
 for _ in {1..30}; do head -c 10M /dev/zero >"$T/m1/big" || fail "cannot fill the log"; done
 rm "$T/m1/big"
@@ -65,6 +71,7 @@ pid=$(cl_pid 3)
 cl_go 3
 vs_wait 60 vs_gone "$pid" || fail "node 3 goes on, and shows: $(ls -i "$T/m3")"
 cl_logged 3 'is not the store that this mount has served'
+! grep -F 'has diverged' "$T/d3/veristore.log" || fail "node 3 has got the log instead of a snapshot"
 fusermount3 -uz "$T/m3"
 cl_start 3 segment=4M
 cl_holds 3 new new
