@@ -5,12 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define START_POLL_MS 5u /* most calls end sooner, and a signal would cost each a wake-up */
+
 /* Freed by its thread if the caller has left, else by the caller. */
 struct errand {
 	bool (*run)(const void *arg);
 	struct mutex mutex;
 	struct cond done;
 	enum errand_result result;
+	_Atomic bool has_begun;
 	bool has_caller_left;
 	max_align_t arg[];
 };
@@ -25,9 +28,11 @@ static void errand_free(struct errand *e)
 static void *errand_main(void *arg)
 {
 	struct errand *e = arg;
-	const enum errand_result result = e->run(e->arg) ? ERRAND_TRUE : ERRAND_FALSE;
+	enum errand_result result;
 	bool frees;
 
+	e->has_begun = true;
+	result = e->run(e->arg) ? ERRAND_TRUE : ERRAND_FALSE;
 	mutex_lock(&e->mutex);
 	e->result = result;
 	frees = e->has_caller_left;
@@ -62,10 +67,13 @@ enum errand_result errand_run_until(bool (*run)(const void *arg), const void *ar
 		return ERRAND_NOT_RUN;
 	}
 	mutex_lock(&e->mutex);
-	while (e->result == ERRAND_RUNNING &&
-	       (cond_wait_ms(&e->done, &e->mutex, wait_ms) || wait_ms == ERRAND_FOREVER ||
-		(cancel && !cancel->wanted(cancel->arg))))
-		;
+	while (e->result == ERRAND_RUNNING) {
+		if (wait_ms && !e->has_begun)
+			(void)cond_wait_ms(&e->done, &e->mutex, START_POLL_MS);
+		else if (!cond_wait_ms(&e->done, &e->mutex, wait_ms) && wait_ms != ERRAND_FOREVER &&
+			 (!cancel || cancel->wanted(cancel->arg)))
+			break;
+	}
 	result = e->result;
 	e->has_caller_left = result == ERRAND_RUNNING;
 	mutex_unlock(&e->mutex);

@@ -16,7 +16,10 @@
 
 enum errand_result { ERRAND_FALSE, ERRAND_TRUE, ERRAND_RUNNING, ERRAND_NOT_RUN };
 
-/* Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result. */
+/*
+ * Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result.  Unless that
+ * is 0, it counts from the start of the call, so that a late thread is not taken for a blocked one.
+ */
 enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, size_t len,
 			      uint32_t wait_ms);
 /* The same, but wait again and again until `cancel` is wanted, unless that is NULL. */

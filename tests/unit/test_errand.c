@@ -1,5 +1,12 @@
-/* test_errand: the wait for an errand does not depend on the wall clock. */
+/* test_errand: the wait for an errand depends on neither the wall clock nor its start. */
+#include <pthread.h>
+
+static int create_late(pthread_t *thread, const pthread_attr_t *attr, void *(*run)(void *),
+		       void *arg);
+
+#define pthread_create create_late
 #include "fs/fuse/errand.c" /* NOLINT(bugprone-suspicious-include): in no library */
+#undef pthread_create
 
 #include <semaphore.h>
 #include <setjmp.h>
@@ -11,6 +18,7 @@
 #include <cmocka.h>
 
 static _Atomic time_t skew;
+static _Atomic unsigned start_delay_s;
 static sem_t release;
 
 /* The kernel keeps its own time, as if the clock were set right after this call. */
@@ -21,6 +29,24 @@ int clock_gettime(clockid_t clock, struct timespec *t)
 	if (clock == CLOCK_REALTIME)
 		t->tv_sec += skew;
 	return result;
+}
+
+static void *start_late(void *arg)
+{
+	sleep(start_delay_s);
+	return errand_main(arg);
+}
+
+static int create_late(pthread_t *thread, const pthread_attr_t *attr, void *(*run)(void *),
+		       void *arg)
+{
+	assert_true(run == errand_main);
+	return pthread_create(thread, attr, start_late, arg);
+}
+
+static bool answer_at_once(const void *arg)
+{
+	return *(const bool *)arg;
 }
 
 static bool answer_late(const void *arg)
@@ -54,11 +80,22 @@ static void test_returns_when_the_clock_is_set_back(void **state)
 	assert_int_equal(sem_post(&release), 0);
 }
 
+/* On a busy machine, a drop of pages would otherwise overtake the caller's reply. */
+static void test_waits_for_a_thread_that_starts_late(void **state)
+{
+	(void)state;
+	skew = 0;
+	start_delay_s = 3;
+	assert_int_equal(errand_run(answer_at_once, &(bool){true}, sizeof(bool), 2000),
+			 ERRAND_TRUE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_waits_when_the_clock_is_set_forward),
 		cmocka_unit_test(test_returns_when_the_clock_is_set_back),
+		cmocka_unit_test(test_waits_for_a_thread_that_starts_late),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
