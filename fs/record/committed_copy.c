@@ -10,8 +10,8 @@
 struct copy {
 	uint64_t file, version;
 	uint64_t from, to; /* contents */
-	uint64_t done,
-		next; /* offsets: the end of what is stored, and of the present transaction */
+	uint64_t done;     /* the offset up to which the copy is stored */
+	uint64_t next;     /* the same after the present transaction */
 	bool has_more;
 };
 
