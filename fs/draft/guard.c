@@ -8,10 +8,8 @@
 static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
 				       uint64_t id)
 {
-	struct key k;
-	enum vs_err err = hold_find(fs, &k, kind, id);
+	const enum vs_err err = hold_txn_require(fs, t, kind, id);
 
-	txn_if_present(t, &k);
 	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
 }
 

@@ -59,22 +59,13 @@ static enum vs_err VS_MUST_USE txn_extents(struct fs *fs, struct txn *t, struct 
 	return VS_OK;
 }
 
-/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_CHANGED: it has. */
-static enum vs_err VS_MUST_USE txn_require_hold(struct fs *fs, struct txn *t, uint64_t content)
-{
-	struct key k;
-	const enum vs_err err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);
-
-	txn_if_present(t, &k);
-	return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
-}
-
+/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_NOENT: it has. */
 static enum vs_err VS_MUST_USE txn_batch(struct fs *fs, struct txn *t, struct copy *c)
 {
 	const enum vs_err err = txn_extents(fs, t, c);
 
 	if (err || c->done)
-		return err ? err : txn_require_hold(fs, t, c->to);
+		return err ? err : hold_txn_require(fs, t, KEY_PENDING_CONTENT, c->to);
 	hold_txn_add(fs, t, KEY_PENDING_CONTENT, c->to, c->file, false);
 	t->use_reserve = !c->has_more; /* a large copy would leave none for deletions */
 	return VS_OK;
@@ -131,9 +122,9 @@ bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content)
 enum vs_err aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id, uint64_t dir,
 					const struct object *o)
 {
-	struct copy c = {.file = id, .version = version_of(o), .from = o->content};
-	struct object record = *o;
+	struct copy c = {.file = id, .from = o->content};
 	struct object_aside saved;
+	struct object record;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || o->saver <= OBJECT_UNSAVED || o->saver == fs->session ||
@@ -142,15 +133,17 @@ enum vs_err aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t i
 	err = object_aside_get(fs->keys, o->saver, id, &saved);
 	if (err || saved.kind != ASIDE_NEXT)
 		return err == VS_ERR_NOENT ? VS_OK : err;
+	c.version = version_of(o);
 	err = find_or_copy(fs, &c);
 	if (vs_err_class(err) == VS_CLASS_SPACE)
 		return VS_OK;
 	if (!err)
-		err = txn_require_hold(fs, t, c.to);
+		err = hold_txn_require(fs, t, KEY_PENDING_CONTENT, c.to);
 	if (err)
-		return err == VS_ERR_CHANGED ? VS_ERR_COND : err;
+		return err == VS_ERR_CHANGED || err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	hold_txn_remove(fs, t, KEY_PENDING_CONTENT, c.to);
 	saved.dir = dir ? dir : saved.dir;
+	record = *o;
 	record.content = c.to;
 	return object_txn_recover_copy(fs->keys, t, &saved, &record);
 }

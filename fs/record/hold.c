@@ -12,6 +12,15 @@ enum vs_err hold_find(struct fs *fs, struct key *k, enum key_kind kind, uint64_t
 	return keyspace_get(fs->keys, k, none, 0, &len);
 }
 
+enum vs_err hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id)
+{
+	struct key k;
+	const enum vs_err err = hold_find(fs, &k, kind, id);
+
+	txn_if_present(t, &k);
+	return err;
+}
+
 void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		  bool grace)
 {
