@@ -118,7 +118,9 @@ bool process_cannot_start(const char *format, ...)
 static void log_lost_writes(uint64_t id, enum vs_err why)
 {
 	logfile(LOG_ID_WRITES_LOST, "uncommitted writes to inode %" PRIu64 " were given up: %s", id,
-		vs_err_text(why));
+		why == VS_ERR_LOST ? "another mount has changed the file, the session or a lock "
+				     "was lost, or a worker has crashed"
+				   : vs_err_text(why));
 }
 
 struct fs_config process_fs_config(const struct process *p)
