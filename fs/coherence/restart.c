@@ -424,11 +424,14 @@ void restart_replaced(struct fs *fs, struct inode *i)
 
 	find_pinned(fs, i, &p);
 	for (uint32_t n = p.count; n--;) {
-		const struct view *v = view_find(i, p.number[n]);
+		struct view *v = view_find(i, p.number[n]);
 
-		/* The drop could overtake the reply to a SEEK_END, and void its size. */
-		if ((v->writers || v->first_grant) && p.now.size < view_pinned_size(fs, i, v))
+		/* A drop voids the size in the replies under way, such as that to a SEEK_END. */
+		if (v->watched_content == p.now.content ||
+		    ((v->writers || v->first_grant) && p.now.size < view_pinned_size(fs, i, v)))
 			p.number[n] = p.number[--p.count];
+		else
+			v->watched_content = p.now.content;
 	}
 	watch(fs, i, &p, 1, true);
 }

@@ -58,13 +58,20 @@ bool view_is_mapped(const struct inode *i, const struct view *v)
 	return false;
 }
 
+static void note_size(struct view *v, uint64_t size)
+{
+	if (size > v->largest_size)
+		v->largest_size = size;
+}
+
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
 {
-	const struct view *v = view_find(i, a->view);
+	struct view *v = view_find(i, a->view);
 	const bool draft = inode_draft(i) && !view_shows_older(v, a);
 	struct object_raw raw;
 	struct object o;
 
+	note_size(v, a->size);
 	return a->size &&
 	       !(draft ? record_get(fs, i->id, &raw, &o)
 		       : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
@@ -132,7 +139,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		if (!v)
 			return VS_ERR_NOMEM;
 		v->number = number;
-		v->size = a->size;
+		v->size = v->largest_size = a->size;
 		/* While the file has an owner, the kernel may have looked up another version. */
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
@@ -262,23 +269,78 @@ bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
 	       replica_has_leader(fs->replica) && !replica_barrier(fs->replica);
 }
 
+/* The size of the version that v shows. */
+static enum vs_err VS_MUST_USE shown_size(struct fs *fs, struct inode *i, const struct view *v,
+					  uint64_t *size)
+{
+	struct vfs_attr a;
+	const enum vs_err err = draft_stat(fs, i, &a);
+
+	if (err)
+		return err;
+	*size = view_shows_older(v, &a) ? view_pinned_size(fs, i, v) : a.size;
+	return *size == UINT64_MAX ? VS_ERR_STALE : VS_OK;
+}
+
+enum vs_err view_announce_size(struct fs *fs, struct vfs_handle *h, uint64_t *size,
+			       bool *may_be_longer)
+{
+	enum vs_err err;
+
+	if (!h->view)
+		return VS_ERR_STALE;
+	inode_claim(&fs->table, h->inode);
+	err = shown_size(fs, h->inode, h->view, size);
+	if (!err) {
+		note_size(h->view, *size);
+		*may_be_longer = *size > h->view->size;
+	}
+	inode_unclaim(&fs->table, h->inode);
+	return err;
+}
+
+void view_note_raised(struct vfs_handle *h, uint64_t size)
+{
+	h->view->size = size;
+}
+
+void view_confirm_size(struct vfs_handle *h, uint64_t size)
+{
+	if (h->view)
+		h->view->largest_size = size;
+}
+
 bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
 		      bool is_one_page)
 {
 	struct view *v = h->view;
-	struct vfs_attr a;
+	uint64_t size;
 	bool refuses;
 
 	if (!v || (got && off + got >= v->size))
 		return true;
 	inode_claim(&fs->table, h->inode);
-	refuses = !got && !(is_one_page && v->refused_fill) && !draft_stat(fs, h->inode, &a) &&
-		  off > (view_shows_older(v, &a) ? view_pinned_size(fs, h->inode, v) : a.size);
+	refuses = !got && !(is_one_page && v->refused_fill) &&
+		  !shown_size(fs, h->inode, v, &size) && off > size;
 	v->refused_fill |= refuses;
 	if (!refuses && off + got < v->size)
 		v->size = off + got;
 	inode_unclaim(&fs->table, h->inode);
 	return !refuses;
+}
+
+bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
+{
+	uint64_t size;
+	bool shrunk;
+
+	if (!h->view || (end >= last_page && end >= h->view->largest_size))
+		return false;
+	inode_claim(&fs->table, h->inode);
+	note_size(h->view, last_page);
+	shrunk = !shown_size(fs, h->inode, h->view, &size) && size < h->view->largest_size;
+	inode_unclaim(&fs->table, h->inode);
+	return shrunk;
 }
 
 /* One that takes longer is waiting for a page, and so has passed. */
@@ -364,16 +426,6 @@ bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 	return atomic_exchange(&h->scan_end, off + len) <= off && off && inside;
 }
 
-bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size)
-{
-	bool shrunk;
-
-	inode_claim(&fs->table, h->inode);
-	shrunk = size < h->view->newest_size || size < h->view->size;
-	inode_unclaim(&fs->table, h->inode);
-	return shrunk;
-}
-
 bool view_content(const struct vfs_handle *h, uint64_t *content)
 {
 	if (!h->view || !handle_reads_pages(h))
@@ -404,7 +456,7 @@ void view_replacing(struct fs *fs, struct inode *i)
 		return;
 	for (struct view *v = i->views; v; v = v->next)
 		if (!view_shows_older(v, &a))
-			v->content = v->size = 0;
+			v->content = v->size = v->largest_size = 0;
 }
 
 /* --- attributes --- */
@@ -486,6 +538,8 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
+	if (request == VIEW_RESIZE || a->size > v->largest_size)
+		v->largest_size = a->size;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the view is mapped, only local writes

@@ -18,7 +18,7 @@
  * Only a reply can lower the kernel's size: attributes, or a short READ.  The kernel ignores both
  * if a notification or another short READ overtakes them (fuse_change_attributes,
  * fuse_read_update_size), and then shows zeros up to its old size.  So pages are dropped to watch a
- * reader only once there are any, and a READ behind the end gets no empty reply at first.
+ * reader only once there are any, and a READ whose size would be ignored fails.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
@@ -55,8 +55,13 @@ void view_count_read(struct vfs_handle *h);
 bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a);
 /* Such a handle reads len bytes (0: unknown) at off.  True: that is a VIEW_SCAN. */
 bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
-/* Whether h's view was last given more than this size. */
-bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t size);
+/* The size of the version that h reads, which the kernel is about to get in place of its own. */
+enum vs_err VS_MUST_USE view_announce_size(struct fs *fs, struct vfs_handle *h, uint64_t *size,
+					   bool *may_be_longer);
+/* It has got that longer size, and dropped the older pages. */
+void view_note_raised(struct vfs_handle *h, uint64_t size);
+/* No notification has overtaken a reply with this size for h. */
+void view_confirm_size(struct vfs_handle *h, uint64_t size);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /*
@@ -72,6 +77,8 @@ bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
  */
 bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
 		      bool is_one_page);
+/* Whether its reply has to lower that size to `end`.  It has asked for the page at last_page. */
+bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 

@@ -21,12 +21,14 @@ struct view {
 	_Atomic uint64_t size;    /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older, nor is the kernel's size; 0: unknown */
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
-	int64_t mtime_ns;         /* as last sent to the kernel */
-	uint64_t checked_ms;      /* when a read last got the present size; 0: the next one must */
+	_Atomic uint64_t largest_size; /* that the kernel may still have */
+	int64_t mtime_ns;              /* as last sent to the kernel */
+	uint64_t checked_ms; /* when a read last got the present size; 0: the next one must */
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
 	uint32_t watches;  /* such drops that are under way (restart.c) */
-	bool refused_fill; /* see view_fills_short */
+	uint64_t watched_content; /* the last replacement that has caused one */
+	bool refused_fill;        /* see view_fills_short */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
@@ -63,7 +65,7 @@ void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 void view_await_watches(struct fs *fs, struct inode *i, uint32_t number);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
-/* The byte that raises the size of view a->view to that in *a.  False: there is none to read. */
+/* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out);
 /* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
 void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);

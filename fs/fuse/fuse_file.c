@@ -11,6 +11,7 @@
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/journal.h"
+#include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/standby.h"
 #include "fs/record/unreported.h"
@@ -33,7 +34,7 @@
 static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
 {
 	if (c->killed)
-		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(req)->se, ino, -1, 0);
+		kernel_drop_attributes(fuse_glue_of(req), ino);
 }
 
 /* The flags that a WRITE repeats. */
@@ -255,6 +256,28 @@ static enum vs_err VS_MUST_USE read_ordered(struct fs *fs, const struct standby_
 	return read_live(fs, r, buf, got);
 }
 
+/* Whether a fill of `got` bytes leaves the kernel with the right size (view.h). */
+static bool keeps_size_right(struct fs *fs, const struct standby_request *r, size_t got)
+{
+	struct fuse_glue *g = fuse_glue_of(r->req);
+	const size_t page = (size_t)getpagesize();
+
+	if (got == r->size) {
+		/* Beside read-ahead, a short READ may be under way that has yet to ask. */
+		if (r->size <= page)
+			(void)kernel_take_notified(g, r->handle);
+		return true;
+	}
+	if (!view_fills_short(fs, r->handle, r->off, got, r->size <= page))
+		return false;
+	if (!view_has_shrunk(fs, r->handle, r->off + got, r->off + (r->size - 1) / page * page))
+		return true;
+	if (kernel_may_ignore_end(g, r->handle))
+		return false;
+	view_confirm_size(r->handle, r->off + got);
+	return true;
+}
+
 static bool try_read(const struct standby_request *r)
 {
 	struct fs *fs = fuse_fs_of(r->req);
@@ -281,8 +304,7 @@ static bool try_read(const struct standby_request *r)
 		(void)sibling_fill(fs, r->handle, caller, r->off, r->size);
 		err = read_ordered(fs, r, buf, &got);
 	}
-	if (!err && r->fills && got < r->size &&
-	    !view_fills_short(fs, r->handle, r->off, got, r->size <= (size_t)getpagesize()))
+	if (!err && r->fills && !keeps_size_right(fs, r, got))
 		err = VS_ERR_STALE;
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
 	if (answers)

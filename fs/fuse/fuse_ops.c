@@ -5,6 +5,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/moved.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 
 #include <errno.h>
@@ -278,7 +279,11 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && !err && !fi && S_ISDIR(a->mode) &&
 	    !proc_shows_calls(raw->caller))
 		return VS_ERR_STALE;
-	return err ? err : view_attr(fuse_fs_of(req), request, a);
+	if (!err)
+		err = view_attr(fuse_fs_of(req), request, a);
+	if (!err && fi && !kernel_take_notified(fuse_glue_of(req), fuse_handle_of(fi)))
+		view_confirm_size(fuse_handle_of(fi), a->size);
+	return err;
 }
 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

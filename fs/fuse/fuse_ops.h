@@ -25,12 +25,21 @@
 #include <fuse_lowlevel.h>
 
 #define FUSE_WALK_SLOTS 1024u
+#define FUSE_NODE_SLOTS 4093u
 
 /* What shows whether a caller's next OPEN follows a lookup. */
 struct fuse_path_walk {
 	_Atomic uint64_t found;   /* the node id of its last lookup; 0 once that is opened */
 	_Atomic uint64_t refused; /* the file whose OPEN the kernel is to repeat, or 0 */
 	_Atomic bool found_again; /* that file has been looked up since */
+};
+
+/* The notifications for a kernel inode (kernel.c). */
+struct fuse_node_state {
+	_Atomic uint32_t notifications; /* that have begun */
+	_Atomic uint32_t at_short_read; /* that count, at the last one that had to lower the size */
+	_Atomic uint64_t short_read_ns; /* when that was */
+	_Atomic fuse_ino_t storing;     /* the node whose store is under way, or 0 */
 };
 
 /* The session's userdata. */
@@ -58,7 +67,8 @@ struct fuse_glue {
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t refreshes;    /* likewise, requests that wait in refresh_files */
 	_Atomic uint32_t page_drops;   /* notifications under way */
-	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
+	struct fuse_path_walk walks[FUSE_WALK_SLOTS];  /* by caller; several may share one */
+	struct fuse_node_state nodes[FUSE_NODE_SLOTS]; /* by node id; likewise */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;
@@ -169,7 +179,7 @@ enum vs_err VS_MUST_USE fuse_restart_stat(fuse_req_t req, uint64_t id);
 enum vs_err VS_MUST_USE fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
 enum vs_err VS_MUST_USE fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off,
 					      uint64_t len);
-/* True: fail this READ, for V24 or because a notification keeps it from lowering the size. */
+/* True: fail this READ (V24). */
 bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
 
 /* fuse_file.c: open files. */

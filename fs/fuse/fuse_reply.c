@@ -2,6 +2,7 @@
 #include "fs/fuse/fuse_ops.h"
 
 #include "engine/base/assert.h"
+#include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/loss.h"
 #include "fs/state/ledger.h"
@@ -211,10 +212,8 @@ static void give(const struct later *l, enum vs_err err)
 		break;
 	case LATER_IOCTL:
 		/* the reply does not carry the new ctime */
-		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(l->req)->se,
-						       fuse_node_of(fuse_glue_of(l->req),
-								    l->attr.id, 0),
-						       -1, 0);
+		kernel_drop_attributes(fuse_glue_of(l->req),
+				       fuse_node_of(fuse_glue_of(l->req), l->attr.id, 0));
 		fuse_reply_ioctl(l->req, 0, NULL, 0);
 		break;
 	case LATER_WRITE:

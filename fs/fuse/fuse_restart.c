@@ -1,7 +1,9 @@
 /* fuse_restart: finds out whether a request shows a reader that starts again (restart.h). */
 #include "fs/coherence/restart.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
+#include "fs/state/ledger.h"
 
 #include <stdatomic.h>
 
@@ -93,18 +95,13 @@ enum vs_err fuse_restart_stat(fuse_req_t req, uint64_t id)
 	return restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, NULL);
 }
 
-static bool takes_long(void *since_ns)
-{
-	return opstats_now_ns() - *(const uint64_t *)since_ns > CATCH_UP_NS;
-}
-
 /* Reads need no barrier, and go on without a majority.  But a new start is like an open. */
 static void catch_up(struct fs *fs)
 {
-	uint64_t since_ns = opstats_now_ns();
+	uint64_t end_ns = opstats_now_ns() + CATCH_UP_NS;
 
 	if (fs_has_leader(fs))
-		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){takes_long, &since_ns});
+		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){opstats_has_passed, &end_ns});
 }
 
 static enum vs_err VS_MUST_USE error_of(enum restart result)
@@ -162,8 +159,6 @@ static enum restart restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_
 	const uint32_t caller = fuse_ops_request()->caller;
 	uint64_t off, len;
 
-	if (!restart_is_possible(fs, h))
-		return RESTART_KEEP;
 	if (!proc_shows_calls(caller))
 		return page_off ? RESTART_KEEP : restart_first_page(fs, h);
 	if (!proc_is_reading(caller, true, &off, &len))
@@ -172,20 +167,38 @@ static enum restart restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_
 	return restart_read(fs, h, caller, !off && page_off ? 1 : off, len);
 }
 
-bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+/* Let the kernel's inode show the version of h's view, except for the pages of this READ. */
+static void change_version(fuse_req_t req, struct vfs_handle *h, struct span read)
 {
-	struct fs *fs = fuse_fs_of(req);
-	const enum restart result = restarts(fs, h, off);
-	uint8_t last_byte = 0;
-	struct vfs_attr a;
+	struct fuse_glue *g = fuse_glue_of(req);
+	struct kernel_version to = {0};
 	size_t got;
 
-	if (result != RESTART_FOLLOW || vfs_getattr(fs, vfs_handle_id(h), &a))
-		return result == RESTART_REFUSE;
-	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
-		a.size = 0;
-	kernel_change_version(fuse_glue_of(req),
-			      fuse_node_of(fuse_glue_of(req), a.id, fuse_ops_request()->view),
-			      (struct span){off, off + len}, a.size, last_byte);
-	return a.size < off + len && view_has_shrunk(fs, h, a.size);
+	if (view_announce_size(g->fs, h, &to.size, &to.may_be_longer))
+		return;
+	if (to.size && vfs_read(g->fs, h, to.size - 1, &to.last_byte, 1, &got))
+		to = (struct kernel_version){0};
+	kernel_change_version(g, h, read, &to);
+	if (to.may_be_longer)
+		view_note_raised(h, to.size);
+}
+
+/* The ledger shows the new version before the kernel has it, so the next worker may have to finish.
+ */
+bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	_Atomic uint8_t unnoted = LEDGER_NOT_BEGUN;
+	_Atomic uint8_t *noted = journal_progress(fuse_ops_request()->unique);
+	_Atomic uint8_t *progress = noted ? noted : &unnoted;
+	const bool was_interrupted = *progress == LEDGER_FOLLOWING;
+	enum restart result = RESTART_KEEP;
+
+	if (restart_is_possible(fuse_fs_of(req), h) && !kernel_is_storing(fuse_glue_of(req), h)) {
+		*progress = LEDGER_FOLLOWING;
+		result = restarts(fuse_fs_of(req), h, off);
+	}
+	if (result == RESTART_FOLLOW || was_interrupted)
+		change_version(req, h, (struct span){off, off + len});
+	*progress = LEDGER_BEGUN;
+	return result == RESTART_REFUSE;
 }

@@ -120,7 +120,8 @@ static bool is_idempotent_write(const struct request *r)
 /* Whether the file system notes the progress of r.  Others have begun when they are read. */
 static bool notes_progress(const struct request *r)
 {
-	return r->head.opcode == FUSE_WRITE && !is_idempotent_write(r);
+	return r->head.opcode == FUSE_READ ||
+	       (r->head.opcode == FUSE_WRITE && !is_idempotent_write(r));
 }
 
 static bool can_repeat(const struct journal_slot *s)

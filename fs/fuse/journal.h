@@ -58,7 +58,7 @@ void journal_keep_inherited(void);
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
 
-/* For vfs_call.progress, until that request is answered.  NULL: it is repeated in any case. */
+/* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(uint64_t unique);
 
 /*

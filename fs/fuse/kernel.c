@@ -6,6 +6,7 @@
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/proc.h"
+#include "fs/record/inode.h"
 
 #include <errno.h>
 #include <stdatomic.h>
@@ -13,6 +14,7 @@
 
 #define SOON_MS 100u
 #define POLL_US 50u
+#define SHORT_READ_NS UINT64_C(20000000)
 #define WRITE_BACK_POLL_US 1000u
 #define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
 
@@ -24,18 +26,64 @@ static bool has_returned(void *arg, uint32_t caller)
 
 /* --- notifications; an error means that the kernel has nothing to forget --- */
 
+static struct fuse_node_state *state_of(struct fuse_glue *g, fuse_ino_t node)
+{
+	return &g->nodes[node % FUSE_NODE_SLOTS];
+}
+
+static fuse_ino_t node_of(const struct fuse_glue *g, const struct vfs_handle *h)
+{
+	return fuse_node_of(g, vfs_handle_id(h), h->view_number);
+}
+
+bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h)
+{
+	const uint32_t count = state_of(g, node_of(g, h))->notifications;
+
+	return atomic_exchange(&h->notifications, count) != count;
+}
+
+bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h)
+{
+	return state_of(g, node_of(g, h))->storing == node_of(g, h);
+}
+
+/* The last page is locked during a READ, so this one was sent after the previous reply. */
+bool kernel_may_ignore_end(struct fuse_glue *g, struct vfs_handle *h)
+{
+	struct fuse_node_state *s = state_of(g, node_of(g, h));
+	uint32_t count;
+	bool is_overtaken;
+
+	s->short_read_ns = opstats_now_ns();
+	count = s->notifications;
+	is_overtaken = atomic_exchange(&s->at_short_read, count) != count;
+	return kernel_take_notified(g, h) && is_overtaken;
+}
+
+static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
+{
+	state_of(g, node)->notifications++;
+	return fuse_lowlevel_notify_inval_inode(g->se, node, off, len) != -ENOENT;
+}
+
+void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node)
+{
+	(void)invalidate(g, node, -1, 0);
+}
+
 static bool drop_attributes(void *arg, uint64_t id)
 {
-	const struct fuse_glue *g = arg;
+	struct fuse_glue *g = arg;
 
-	return fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, 0), -1, 0) != -ENOENT;
+	return invalidate(g, fuse_node_of(g, id, 0), -1, 0);
 }
 
 static void drop_inode(void *arg, uint64_t id)
 {
-	const struct fuse_glue *g = arg;
+	struct fuse_glue *g = arg;
 
-	(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, 0), 0, 0);
+	(void)invalidate(g, fuse_node_of(g, id, 0), 0, 0);
 }
 
 static void drop_entry(void *arg, uint64_t dir, struct bytes name)
@@ -53,6 +101,7 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
 	last.buf[0].mem = &byte;
+	state_of(g, node)->notifications++;
 	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
 }
 
@@ -64,11 +113,11 @@ static void drop_view(void *arg, const struct view_update *u)
 	bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
 	if (pages || !u->in_reply)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, node, pages ? 0 : -1, 0);
+		(void)invalidate(g, node, pages ? 0 : -1, 0);
 	/* That voids the size in the replies under way.  Only a store can raise it then. */
 	if (pages && u->size) {
 		store_last_byte(g, node, u->size, u->last_byte);
-		(void)fuse_lowlevel_notify_inval_inode(g->se, node, (off_t)u->size - 1, 1);
+		(void)invalidate(g, node, (off_t)u->size - 1, 1);
 	}
 	atomic_fetch_sub(&g->page_drops, 1);
 }
@@ -95,14 +144,30 @@ struct page_errand {
 	uint8_t last_byte;
 };
 
+/* Give a reply that lowers the size, or the repetition of its READ, time to reach the reader. */
+static void yield_to_short_read(const struct fuse_node_state *s)
+{
+	const uint64_t end_ns = s->short_read_ns + SHORT_READ_NS, now_ns = opstats_now_ns();
+
+	if (now_ns < end_ns)
+		usleep((useconds_t)((end_ns - now_ns) / 1000));
+}
+
 static bool change_pages(const void *arg)
 {
 	const struct page_errand *e = arg;
 
-	if (e->size)
-		store_last_byte(e->glue, e->node, e->size, e->last_byte);
-	if (!e->size || e->len)
-		(void)fuse_lowlevel_notify_inval_inode(e->glue->se, e->node, e->off, e->len);
+	if (e->size) {
+		fuse_ino_t node = e->node;
+
+		state_of(e->glue, node)->storing = node;
+		store_last_byte(e->glue, node, e->size, e->last_byte);
+		(void)atomic_compare_exchange_strong(&state_of(e->glue, node)->storing, &node, 0);
+	}
+	if (!e->size || e->len) {
+		yield_to_short_read(state_of(e->glue, e->node));
+		(void)invalidate(e->glue, e->node, e->off, e->len);
+	}
 	atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return true;
 }
@@ -133,11 +198,6 @@ static bool change(void *arg, const struct page_change *c, const struct vs_cance
 				  cancel);
 }
 
-static bool has_passed(void *end_ns)
-{
-	return opstats_now_ns() >= *(const uint64_t *)end_ns;
-}
-
 /* The wait is bounded, because the READ that has one of these pages locked may be waiting too. */
 static void change_other_pages(const struct page_errand *e)
 {
@@ -145,24 +205,32 @@ static void change_other_pages(const struct page_errand *e)
 
 	if (begin_wait(e->glue))
 		end_ns += question_timeout_ms(e->glue->fs) * UINT64_C(1000000);
-	(void)change_pages_until(e, &(struct vs_cancel){has_passed, &end_ns});
+	(void)change_pages_until(e, &(struct vs_cancel){opstats_has_passed, &end_ns});
 	atomic_fetch_sub(&e->glue->page_drops, 1);
 }
 
-/* A short READ lowers the size by itself, unless a late notification voids that. */
-void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span read, uint64_t size,
-			   uint8_t last_byte)
+/* A short READ lowers the size by itself (view.h). */
+void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
+			   const struct kernel_version *to)
 {
-	const struct page_errand store = {g, node, .size = size, .last_byte = last_byte};
+	const fuse_ino_t node = node_of(g, h);
+	struct page_errand store = {g, node, .size = to->size, .last_byte = to->last_byte};
 
 	if (read.start)
 		change_other_pages(&(struct page_errand){g, node, .len = (off_t)read.start});
-	if (size >= read.end)
+	if (to->size >= read.end)
 		change_other_pages(&(struct page_errand){g, node, .off = (off_t)read.end});
-	if (size > read.start && size <= read.end)
-		(void)change_pages_soon(&store); /* it sets the size before it waits for its page */
-	else if (size)
+	if (to->size > read.end) {
+		/* Read-ahead would skip a page with only that byte. */
+		store.off = (off_t)to->size - 1;
+		store.len = 1;
 		change_other_pages(&store);
+		(void)kernel_take_notified(g, h);
+	} else if (to->may_be_longer && to->size + (uint64_t)getpagesize() > read.end) {
+		/* It sets the size, then waits for this READ.  The drop shows the next reader. */
+		store.len = (off_t)to->size;
+		(void)change_pages_soon(&store);
+	}
 }
 
 static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
@@ -196,8 +264,7 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 							       .len = (off_t)len});
 	allowed = begin_wait(g);
 	if (allowed)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, view), (off_t)off,
-						       (off_t)len);
+		(void)invalidate(g, fuse_node_of(g, id, view), (off_t)off, (off_t)len);
 	atomic_fetch_sub(&g->page_drops, 1);
 	return allowed;
 }

@@ -16,11 +16,29 @@ void kernel_detach(struct fuse_glue *g);
 /* This thread answers queued READs, so notifications must not wait for a page in it. */
 void kernel_serves_queue(void);
 
+void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
 /*
- * A READ for that range of view `node` is about to be answered from another version of the
- * file, which has this size.  Drop the other pages, and raise the kernel's size.
+ * Whether a notification for h's kernel inode may have begun since the last call for h.  It voids
+ * the size in the replies to all earlier requests.  Call this before a reply that the reader waits
+ * for, so that its next request learns whether it may have been overtaken.
  */
-void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span read, uint64_t size,
-			   uint8_t last_byte);
+bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h);
+
+/* The same for a short READ, which another handle may repeat if it fails. */
+bool kernel_may_ignore_end(struct fuse_glue *g, struct vfs_handle *h);
+/* Whether a byte is waiting for its page there.  It would land in a newer version too. */
+bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);
+
+struct kernel_version {
+	uint64_t size;
+	bool may_be_longer; /* than the kernel's size */
+	uint8_t last_byte;
+};
+/*
+ * A READ through h is about to be answered from another version of the file.  Drop the other pages,
+ * and raise the kernel's size.
+ */
+void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
+			   const struct kernel_version *to);
 
 #endif

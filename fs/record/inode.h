@@ -128,6 +128,7 @@ struct vfs_handle {
 	_Atomic uint32_t opener;             /* the thread; 0: unknown */
 	uint64_t version;                    /* of the view at the open */
 	uint64_t lock_grants;                /* of the mount at the open */
+	_Atomic uint32_t notifications;      /* kernel_take_notified */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */

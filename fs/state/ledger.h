@@ -42,6 +42,7 @@ enum ledger_progress {
 	LEDGER_NOT_BEGUN, /* it has had no effect: serve it */
 	LEDGER_BEGUN,     /* it may have had some: fail it, unless it is idempotent */
 	LEDGER_WRITTEN,   /* the ledger shows all of this write: finish it (vfs_write_with) */
+	LEDGER_FOLLOWING, /* this READ may have moved its view: tell the kernel again */
 };
 
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */

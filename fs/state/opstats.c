@@ -76,6 +76,11 @@ uint64_t opstats_now_ns(void)
 	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
 
+bool opstats_has_passed(void *end_ns)
+{
+	return opstats_now_ns() >= *(const uint64_t *)end_ns;
+}
+
 static bool expired(const struct opstats_slow *e, uint64_t now_ns)
 {
 	return !e->ended_ns || now_ns > e->ended_ns + OPSTATS_SLOW_S * NS_PER_S;

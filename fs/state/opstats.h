@@ -70,6 +70,8 @@ void opstats_init(struct opstats *s);
 void opstats_fini(struct opstats *s);
 
 uint64_t opstats_now_ns(void);
+/* For struct vs_cancel: whether that clock has reached the uint64_t at end_ns. */
+bool opstats_has_passed(void *end_ns);
 /* op ended at now_ns. */
 void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns);
 /* The slowest of the last hour, slowest first; returns how many. */

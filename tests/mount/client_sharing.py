@@ -15,6 +15,8 @@ import threading
 import time
 import traceback
 
+from slow_calls import await_page_wait, delayed
+
 A, B = sys.argv[1:3]
 KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
@@ -295,25 +297,46 @@ def a_shorter_version_ends_without_zeros(a, b):
 
 def a_slow_drop_mixes_no_versions(a, b):
     """Each new thread of the daemon starts late, as on a busy machine."""
-    def is_traced(thread):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            return b"TracerPid:\t0\n" not in get(f"/proc/{sys.argv[3]}/task/{thread}/status")
-        return True
-
     for new in b"n" * 40000, b"n" * 300000:
         put(b, b"o" * 100000)
         with open(a, "rb", buffering=0) as file:
             assert file.read() == b"o" * 100000
             put(b, new)
             assert get(a) == new  # this lookup drops the first page of the old version
-            with subprocess.Popen(["strace", "-fqqo", "/dev/null", "-p", sys.argv[3], "-e", "trace=set_robust_list",
-                                   "-e", "inject=set_robust_list:delay_enter=1s"]) as tracer:
-                try:
-                    wait_until(lambda: all(map(is_traced, os.listdir(f"/proc/{sys.argv[3]}/task"))))
-                    data = send(file, 1 << 20)
-                finally:
-                    tracer.terminate()
+            with delayed(sys.argv[3], "set_robust_list"):
+                data = send(file, 1 << 20)
             assert data == new, (len(data), data.count(b"n"))
+
+
+def an_overwrite_during_a_read_adds_no_zeros(a, b):
+    """The daemon gets each request late, so its notification overtakes the READ that lowers the size."""
+    for old, new, newest in (200000, 90001, 80001), (3000, 200, 100):
+        put(b, b"o" * old)
+        with open(a, "rb", buffering=0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
+            assert file.read() == b"o" * old
+            put(b, b"n" * new)
+            with delayed(sys.argv[3], "read", "exit", "/dev/fuse"):
+                read = pool.submit(os.pread, file.fileno(), 1 << 20, 0)
+                await_page_wait(read)
+                put(b, b"m" * newest)
+                time.sleep(1)
+            data = read.result()
+            assert data in (b"n" * new, b"m" * newest), (len(data), data.count(0))
+
+
+def sendfile_follows_each_change_of_size(a, b):
+    put(b, b"0" * 1000)
+    with open(a, "rb", buffering=0) as file:
+        assert file.read() == b"0" * 1000
+        sizes = 60000, 2000, 3000, 2500, 9000, 400000, 150000, 131072, 300001, 8192, 1000
+        for n, (is_cached, size) in enumerate(itertools.product((True, False), sizes), 1):
+            new = bytes([n]) * size
+            put(b, new)
+            assert get(a) == new
+            if not is_cached:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            data = send(file, 1 << 20)
+            assert data == new, (size, is_cached, len(data), data.count(0))
 
 
 def a_reader_of_a_small_file_may_seek(a, b):
@@ -1068,7 +1091,7 @@ if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
               a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
-              a_finished_reader_holds_up_no_later_locker]
+              a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size]
 failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was

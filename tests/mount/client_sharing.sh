@@ -108,7 +108,8 @@ for header in "", "count ":
         os.close(fd)
 END
 
-for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping a_slow_drop_mixes_no_versions; do
+for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping a_slow_drop_mixes_no_versions \
+	an_overwrite_during_a_read_adds_no_zeros; do
 	share seen1 seen2 "$(client_field seen1 pid)" $case
 done
 

@@ -19,6 +19,8 @@ import sys
 import threading
 import time
 
+from slow_calls import await_page_wait, delayed
+
 MOUNT, OTHER = sys.argv[1:3]
 ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
 BIG = os.urandom(3_000_001)
@@ -1070,24 +1072,31 @@ def a_page_that_was_read_again_keeps_its_stores():
         assert f.read(2) == b"sw"
 
 
-def is_traced_or_gone(thread):
-    try:
-        return b"TracerPid:\t0" not in get(f"/proc/{thread}/status")
-    except (FileNotFoundError, ProcessLookupError):
-        return True
-
-
-@contextlib.contextmanager
 def slow_notifications():
     """The worker sends each from a new thread, which first closes its descriptors."""
-    pid = status()["pid"]
-    with subprocess.Popen(["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", "trace=close_range",
-                           "-e", "inject=close_range:delay_enter=1s"]) as tracer:
-        try:
-            until(lambda: all(map(is_traced_or_gone, os.listdir(f"/proc/{pid}/task"))))
-            yield
-        finally:
-            tracer.terminate()
+    return delayed(status()["pid"], "close_range")
+
+
+def sendfile_gets_a_whole_version():
+    """The worker ends in the READ that moves the reader to that version."""
+    def send(fd):
+        with open(os.memfd_create("copy"), "rb") as copy:
+            os.sendfile(copy.fileno(), fd, 0, 1 << 20)
+            return os.pread(copy.fileno(), 1 << 20, 0)
+
+    for replace_worker, size in itertools.product((crash, restart), (300001, 200000, 90001)):
+        put(other("file"), b"o" * 200000)
+        with open("file", "rb", 0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
+            assert file.read() == b"o" * 200000
+            put(other("file"), b"n" * size)
+            assert get("file") == b"n" * size  # this lookup drops the first page of the old version
+            with slow_notifications():
+                sent = pool.submit(send, file.fileno())
+                await_page_wait(sent)
+                time.sleep(0.2)
+                replace_worker()
+            data = sent.result()
+            assert data == b"n" * size, (replace_worker.__name__, size, len(data), data.count(b"n"))
 
 
 def a_slow_drop_loses_no_store_silently():

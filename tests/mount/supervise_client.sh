@@ -5,13 +5,14 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 
+need strace
 cl_form 1
 client_start c 1 supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" || fail "a case failed"
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" a_creator_stays_the_owner a_rename_has_one_winner \
 	a_seek_finds_the_present_end lost_lock_stops_changes || fail "a change between two workers went unnoticed"
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" a_waiting_fault_outlasts_many_kills \
-	a_write_that_has_not_begun_is_repeated || fail "a kill fails a call"
+	a_write_that_has_not_begun_is_repeated sendfile_gets_a_whole_version || fail "a kill fails a call"
 client_field c supervisor_pid >"$T/c.pid"
 client_stop c
 

@@ -1,0 +1,39 @@
+"""Delays system calls of a running daemon."""
+import contextlib
+import os
+import pathlib
+import subprocess
+import time
+
+
+def is_traced_or_gone(thread):
+    try:
+        return "TracerPid:\t0\n" not in pathlib.Path(f"/proc/{thread}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+@contextlib.contextmanager
+def delayed(pid, call, when="enter", path=None):
+    """Each such call waits for a second on `when`, which is enter or exit; with a path, only those on that file."""
+    command = ["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", f"trace={call}",
+               "-e", f"inject={call}:delay_{when}=1s", *(["-P", path] if path else [])]
+    with subprocess.Popen(command) as tracer:
+        try:
+            while not all(map(is_traced_or_gone, os.listdir(f"/proc/{pid}/task"))):
+                assert tracer.poll() is None, "strace has failed"
+                time.sleep(0.02)
+            yield
+        finally:
+            tracer.terminate()
+
+
+def await_page_wait(call):
+    """Return when another thread of this process waits for a page, or the future `call` is done."""
+    def waits(thread):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return "State:\tD" in pathlib.Path(f"/proc/{thread}/status").read_text()
+        return False
+
+    while not call.done() and not any(map(waits, os.listdir("/proc/self/task"))):
+        time.sleep(0.01)
