@@ -310,37 +310,30 @@ void view_confirm_size(struct vfs_handle *h, uint64_t size)
 		h->view->largest_size = size;
 }
 
-bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
-		      bool is_one_page)
+enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
+				 uint64_t last_page)
 {
+	const uint64_t end = off + got;
+	enum short_fill fill = FILL_KEEPS_SIZE;
 	struct view *v = h->view;
 	uint64_t size;
-	bool refuses;
 
-	if (!v || (got && off + got >= v->size))
-		return true;
+	if (!v || (got && end >= last_page && end >= v->size && end >= v->largest_size))
+		return fill;
 	inode_claim(&fs->table, h->inode);
-	refuses = !got && !(is_one_page && v->refused_fill) &&
-		  !shown_size(fs, h->inode, v, &size) && off > size;
-	v->refused_fill |= refuses;
-	if (!refuses && off + got < v->size)
-		v->size = off + got;
+	note_size(v, last_page);
+	if (!shown_size(fs, h->inode, v, &size) && size < v->largest_size) {
+		if (got || off <= size)
+			fill = FILL_LOWERS_SIZE;
+		else
+			fill = last_page == off && v->refused_fill ? FILL_BEHIND_END
+								   : FILL_TOO_EARLY;
+	}
+	v->refused_fill |= fill == FILL_TOO_EARLY;
+	if (fill != FILL_TOO_EARLY && end < v->size)
+		v->size = end;
 	inode_unclaim(&fs->table, h->inode);
-	return !refuses;
-}
-
-bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
-{
-	uint64_t size;
-	bool shrunk;
-
-	if (!h->view || (end >= last_page && end >= h->view->largest_size))
-		return false;
-	inode_claim(&fs->table, h->inode);
-	note_size(h->view, last_page);
-	shrunk = !shown_size(fs, h->inode, h->view, &size) && size < h->view->largest_size;
-	inode_unclaim(&fs->table, h->inode);
-	return shrunk;
+	return fill;
 }
 
 /* One that takes longer is waiting for a page, and so has passed. */

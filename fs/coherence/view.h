@@ -70,15 +70,19 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
  * record.  True: this node has caught up, so read again.
  */
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
+enum short_fill {
+	FILL_KEEPS_SIZE,
+	FILL_LOWERS_SIZE, /* the kernel may have a larger one, and needs this reply */
+	FILL_BEHIND_END,  /* likewise, but the READ begins behind the end of the file */
+	/* Fail such a READ at first: its reply could overtake the one that has the end. */
+	FILL_TOO_EARLY,
+};
 /*
- * That READ has got less than it asked for at off, which lowers the kernel's size.  False: fail
- * it, because its empty reply could overtake the one that has the end of the file.  The kernel
- * asks again for a single page that it needs.
+ * That READ, of the pages from off to last_page, has got less than it asked for.  If read-ahead
+ * fails, the kernel asks again for each single page that it needs.
  */
-bool view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
-		      bool is_one_page);
-/* Whether its reply has to lower that size to `end`.  It has asked for the page at last_page. */
-bool view_has_shrunk(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
+enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
+				 uint64_t last_page);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 

@@ -261,6 +261,7 @@ static bool keeps_size_right(struct fs *fs, const struct standby_request *r, siz
 {
 	struct fuse_glue *g = fuse_glue_of(r->req);
 	const size_t page = (size_t)getpagesize();
+	enum short_fill fill;
 
 	if (got == r->size) {
 		/* Beside read-ahead, a short READ may be under way that has yet to ask. */
@@ -268,11 +269,10 @@ static bool keeps_size_right(struct fs *fs, const struct standby_request *r, siz
 			(void)kernel_take_notified(g, r->handle);
 		return true;
 	}
-	if (!view_fills_short(fs, r->handle, r->off, got, r->size <= page))
-		return false;
-	if (!view_has_shrunk(fs, r->handle, r->off + got, r->off + (r->size - 1) / page * page))
+	fill = view_fills_short(fs, r->handle, r->off, got, r->off + (r->size - 1) / page * page);
+	if (fill == FILL_KEEPS_SIZE)
 		return true;
-	if (kernel_may_ignore_end(g, r->handle))
+	if (kernel_may_ignore_end(g, r->handle, fill != FILL_LOWERS_SIZE) || fill == FILL_TOO_EARLY)
 		return false;
 	view_confirm_size(r->handle, r->off + got);
 	return true;

@@ -48,17 +48,17 @@ bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h)
 	return state_of(g, node_of(g, h))->storing == node_of(g, h);
 }
 
-/* The last page is locked during a READ, so this one was sent after the previous reply. */
-bool kernel_may_ignore_end(struct fuse_glue *g, struct vfs_handle *h)
+/* The repetition of a READ is sent after its failure, but perhaps through another handle. */
+bool kernel_may_ignore_end(struct fuse_glue *g, const struct vfs_handle *h, bool is_behind_end)
 {
 	struct fuse_node_state *s = state_of(g, node_of(g, h));
 	uint32_t count;
-	bool is_overtaken;
 
 	s->short_read_ns = opstats_now_ns();
 	count = s->notifications;
-	is_overtaken = atomic_exchange(&s->at_short_read, count) != count;
-	return kernel_take_notified(g, h) && is_overtaken;
+	return atomic_exchange(is_behind_end ? &s->at_empty_read : &s->at_short_read, count) !=
+		       count &&
+	       h->notifications != count;
 }
 
 static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)

@@ -23,9 +23,8 @@ void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
  * for, so that its next request learns whether it may have been overtaken.
  */
 bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h);
-
-/* The same for a short READ, which another handle may repeat if it fails. */
-bool kernel_may_ignore_end(struct fuse_glue *g, struct vfs_handle *h);
+/* Whether one may have overtaken a READ through h that has to lower the size. */
+bool kernel_may_ignore_end(struct fuse_glue *g, const struct vfs_handle *h, bool is_behind_end);
 /* Whether a byte is waiting for its page there.  It would land in a newer version too. */
 bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);
 

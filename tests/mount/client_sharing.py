@@ -339,6 +339,16 @@ def sendfile_follows_each_change_of_size(a, b):
             assert data == new, (size, is_cached, len(data), data.count(0))
 
 
+def sendfile_behind_a_new_end_sends_nothing(a, b):
+    put(b, b"o" * 1000000)
+    with open(a, "rb", buffering=0) as file, open(os.memfd_create("copy"), "rb") as copy:
+        for size in 600000, 409600, 100000, 1:
+            os.fstat(file.fileno())  # so that the truncation causes a notification
+            os.truncate(b, size)
+            for offset in size + 90000, size + 4096, size:
+                assert os.sendfile(copy.fileno(), file.fileno(), offset, 65536) == 0, (size, offset)
+
+
 def a_reader_of_a_small_file_may_seek(a, b):
     put(b, b"A" * 3000)
     fd = os.open(a, os.O_RDONLY)
@@ -1091,7 +1101,8 @@ if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
               a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
-              a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size]
+              a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size,
+              sendfile_behind_a_new_end_sends_nothing]
 failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
