@@ -304,10 +304,11 @@ void view_note_raised(struct vfs_handle *h, uint64_t size)
 	h->view->size = size;
 }
 
-void view_confirm_size(struct vfs_handle *h, uint64_t size)
+void view_sent_size(struct vfs_handle *h, uint64_t size, bool is_overtaken)
 {
-	if (h->view)
+	if (h->view && !is_overtaken)
 		h->view->largest_size = size;
+	h->awaits_end = h->view && size < h->view->largest_size;
 }
 
 enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
@@ -322,18 +323,19 @@ enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t o
 		return fill;
 	inode_claim(&fs->table, h->inode);
 	note_size(v, last_page);
-	if (!shown_size(fs, h->inode, v, &size) && size < v->largest_size) {
-		if (got || off <= size)
-			fill = FILL_LOWERS_SIZE;
-		else
-			fill = last_page == off && v->refused_fill ? FILL_BEHIND_END
-								   : FILL_TOO_EARLY;
-	}
-	v->refused_fill |= fill == FILL_TOO_EARLY;
+	if (!shown_size(fs, h->inode, v, &size) && size < v->largest_size)
+		fill = !got && off > size && !(last_page == off && v->refused_fill)
+			       ? FILL_TOO_EARLY
+			       : FILL_LOWERS_SIZE;
 	if (fill != FILL_TOO_EARLY && end < v->size)
 		v->size = end;
 	inode_unclaim(&fs->table, h->inode);
 	return fill;
+}
+
+void view_refuse_fill(struct vfs_handle *h)
+{
+	h->view->refused_fill = true;
 }
 
 /* One that takes longer is waiting for a page, and so has passed. */

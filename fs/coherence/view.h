@@ -60,8 +60,8 @@ enum vs_err VS_MUST_USE view_announce_size(struct fs *fs, struct vfs_handle *h, 
 					   bool *may_be_longer);
 /* It has got that longer size, and dropped the older pages. */
 void view_note_raised(struct vfs_handle *h, uint64_t size);
-/* No notification has overtaken a reply with this size for h. */
-void view_confirm_size(struct vfs_handle *h, uint64_t size);
+/* A reply for h has this size.  is_overtaken: by a notification, perhaps. */
+void view_sent_size(struct vfs_handle *h, uint64_t size, bool is_overtaken);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /*
@@ -73,8 +73,7 @@ bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
 enum short_fill {
 	FILL_KEEPS_SIZE,
 	FILL_LOWERS_SIZE, /* the kernel may have a larger one, and needs this reply */
-	FILL_BEHIND_END,  /* likewise, but the READ begins behind the end of the file */
-	/* Fail such a READ at first: its reply could overtake the one that has the end. */
+	/* It begins behind the end.  Fail it, or its reply could overtake the one with the end. */
 	FILL_TOO_EARLY,
 };
 /*
@@ -83,6 +82,8 @@ enum short_fill {
  */
 enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
 				 uint64_t last_page);
+/* It fails.  From now on, a READ of one page may be the last attempt, and is never too early. */
+void view_refuse_fill(struct vfs_handle *h);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 

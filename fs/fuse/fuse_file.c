@@ -256,25 +256,32 @@ static enum vs_err VS_MUST_USE read_ordered(struct fs *fs, const struct standby_
 	return read_live(fs, r, buf, got);
 }
 
-/* Whether a fill of `got` bytes leaves the kernel with the right size (view.h). */
+/*
+ * A fill may have waited in the kernel's queue, so all notifications since h's last reply count
+ * against it.  That costs read-ahead only a repetition.  But a READ of one page may be the reader's
+ * last attempt, so only those from now on count, unless it follows a GETATTR that was overtaken.
+ */
+static void begin_fill(fuse_req_t req, struct vfs_handle *h, size_t size)
+{
+	if (!atomic_exchange(&h->awaits_end, false) && size <= (size_t)getpagesize())
+		(void)kernel_take_notified(fuse_glue_of(req), h);
+}
+
+/* Whether a short fill of `got` bytes leaves the kernel with the right size (view.h). */
 static bool keeps_size_right(struct fs *fs, const struct standby_request *r, size_t got)
 {
-	struct fuse_glue *g = fuse_glue_of(r->req);
 	const size_t page = (size_t)getpagesize();
-	enum short_fill fill;
+	const enum short_fill fill =
+		view_fills_short(fs, r->handle, r->off, got, r->off + (r->size - 1) / page * page);
 
-	if (got == r->size) {
-		/* Beside read-ahead, a short READ may be under way that has yet to ask. */
-		if (r->size <= page)
-			(void)kernel_take_notified(g, r->handle);
-		return true;
-	}
-	fill = view_fills_short(fs, r->handle, r->off, got, r->off + (r->size - 1) / page * page);
 	if (fill == FILL_KEEPS_SIZE)
 		return true;
-	if (kernel_may_ignore_end(g, r->handle, fill != FILL_LOWERS_SIZE) || fill == FILL_TOO_EARLY)
+	kernel_note_short_read(fuse_glue_of(r->req), r->handle);
+	if (fill == FILL_TOO_EARLY || kernel_take_notified(fuse_glue_of(r->req), r->handle)) {
+		view_refuse_fill(r->handle);
 		return false;
-	view_confirm_size(r->handle, r->off + got);
+	}
+	view_sent_size(r->handle, r->off + got, false);
 	return true;
 }
 
@@ -304,7 +311,7 @@ static bool try_read(const struct standby_request *r)
 		(void)sibling_fill(fs, r->handle, caller, r->off, r->size);
 		err = read_ordered(fs, r, buf, &got);
 	}
-	if (!err && r->fills && !keeps_size_right(fs, r, got))
+	if (!err && r->fills && got < r->size && !keeps_size_right(fs, r, got))
 		err = VS_ERR_STALE;
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
 	if (answers)
@@ -356,6 +363,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 							.size = size});
 		return;
 	}
+	if (fills)
+		begin_fill(req, h, size);
 	err = fills ? begin_mapping(fs, h) : VS_OK;
 	if (fills && fuse_restart_splice(req, h, (uint64_t)off, size))
 		err = VS_ERR_STALE;

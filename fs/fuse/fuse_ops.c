@@ -281,8 +281,9 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 		return VS_ERR_STALE;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, a);
-	if (!err && fi && !kernel_take_notified(fuse_glue_of(req), fuse_handle_of(fi)))
-		view_confirm_size(fuse_handle_of(fi), a->size);
+	if (!err && fi)
+		view_sent_size(fuse_handle_of(fi), a->size,
+			       kernel_take_notified(fuse_glue_of(req), fuse_handle_of(fi)));
 	return err;
 }
 

@@ -37,9 +37,7 @@ struct fuse_path_walk {
 /* The notifications for a kernel inode (kernel.c). */
 struct fuse_node_state {
 	_Atomic uint32_t notifications; /* that have begun */
-	/* That count at the last READ that met the end of a shortened file, or began behind it. */
-	_Atomic uint32_t at_short_read, at_empty_read;
-	_Atomic uint64_t short_read_ns; /* when the later of them came */
+	_Atomic uint64_t short_read_ns; /* kernel_note_short_read */
 	_Atomic fuse_ino_t storing;     /* the node whose store is under way, or 0 */
 };
 

@@ -48,17 +48,9 @@ bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h)
 	return state_of(g, node_of(g, h))->storing == node_of(g, h);
 }
 
-/* The repetition of a READ is sent after its failure, but perhaps through another handle. */
-bool kernel_may_ignore_end(struct fuse_glue *g, const struct vfs_handle *h, bool is_behind_end)
+void kernel_note_short_read(struct fuse_glue *g, const struct vfs_handle *h)
 {
-	struct fuse_node_state *s = state_of(g, node_of(g, h));
-	uint32_t count;
-
-	s->short_read_ns = opstats_now_ns();
-	count = s->notifications;
-	return atomic_exchange(is_behind_end ? &s->at_empty_read : &s->at_short_read, count) !=
-		       count &&
-	       h->notifications != count;
+	state_of(g, node_of(g, h))->short_read_ns = opstats_now_ns();
 }
 
 static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
@@ -210,7 +202,7 @@ static void change_other_pages(const struct page_errand *e)
 }
 
 /* A short READ lowers the size by itself (view.h). */
-void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
+void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
 			   const struct kernel_version *to)
 {
 	const fuse_ino_t node = node_of(g, h);
@@ -225,7 +217,6 @@ void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct spa
 		store.off = (off_t)to->size - 1;
 		store.len = 1;
 		change_other_pages(&store);
-		(void)kernel_take_notified(g, h);
 	} else if (to->may_be_longer && to->size + (uint64_t)getpagesize() > read.end) {
 		/* It sets the size, then waits for this READ.  The drop shows the next reader. */
 		store.len = (off_t)to->size;

@@ -19,12 +19,11 @@ void kernel_serves_queue(void);
 void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
 /*
  * Whether a notification for h's kernel inode may have begun since the last call for h.  It voids
- * the size in the replies to all earlier requests.  Call this before a reply that the reader waits
- * for, so that its next request learns whether it may have been overtaken.
+ * the size in the replies to all requests that the kernel has sent before it.
  */
 bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h);
-/* Whether one may have overtaken a READ through h that has to lower the size. */
-bool kernel_may_ignore_end(struct fuse_glue *g, const struct vfs_handle *h, bool is_behind_end);
+/* A READ through h has to lower the size, so the drops that can wait do so briefly. */
+void kernel_note_short_read(struct fuse_glue *g, const struct vfs_handle *h);
 /* Whether a byte is waiting for its page there.  It would land in a newer version too. */
 bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);
 
@@ -37,7 +36,7 @@ struct kernel_version {
  * A READ through h is about to be answered from another version of the file.  Drop the other pages,
  * and raise the kernel's size.
  */
-void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
+void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
 			   const struct kernel_version *to);
 
 #endif

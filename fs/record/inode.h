@@ -129,6 +129,7 @@ struct vfs_handle {
 	uint64_t version;                    /* of the view at the open */
 	uint64_t lock_grants;                /* of the mount at the open */
 	_Atomic uint32_t notifications;      /* kernel_take_notified */
+	_Atomic bool awaits_end;             /* the kernel may have ignored a lower size */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */

@@ -349,6 +349,21 @@ def sendfile_behind_a_new_end_sends_nothing(a, b):
                 assert os.sendfile(copy.fileno(), file.fileno(), offset, 65536) == 0, (size, offset)
 
 
+def sendfile_gets_a_page_that_read_ahead_skips(a, b):
+    """Such a page is left by failed read-ahead, and before Linux 6.6 by a write to a part of it."""
+    put(b, b"o" * 1000000)
+    with open(a, "rb", buffering=0) as file, open(os.memfd_create("copy"), "rb") as copy:
+        os.truncate(b, 10000)
+        assert send(file, 4096) == b"o" * 4096
+        assert os.sendfile(copy.fileno(), file.fileno(), 12288, 4096) == 0
+    put(b, b"o" * 10000)
+    with open(a, "r+b", buffering=0) as file:
+        file.write(b"w")
+        os.fsync(file.fileno())
+        os.truncate(b, 100)
+        assert send(file, 65536) == b"w" + b"o" * 99
+
+
 def a_reader_of_a_small_file_may_seek(a, b):
     put(b, b"A" * 3000)
     fd = os.open(a, os.O_RDONLY)
@@ -1102,7 +1117,7 @@ if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
               a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
               a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size,
-              sendfile_behind_a_new_end_sends_nothing]
+              sendfile_behind_a_new_end_sends_nothing, sendfile_gets_a_page_that_read_ahead_skips]
 failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
