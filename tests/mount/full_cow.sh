@@ -92,6 +92,22 @@ takes_its_size()
 	[ "$used" -le $(($(du -sb "$DATA" | cut -f1) + $(stat -c %s "$DATA/veristore.ballast") + 2 ** 21)) ]
 }
 
+# In a shortage it keeps them until the next time, because the space might not come back.
+echo "a recycled segment gives up its old extents"
+new_disk btrfs
+btrfs quota enable "$DISK" || fail "no quota"
+DATA=$DISK/data
+vs_mount segment=8M
+for size in 30 11 23 17 29 13 19 27; do
+	head -c ${size}M /dev/zero >"$MNT/file" || fail "cannot write"
+	rm "$MNT/file"
+	vs_expect 0 '' vs_admin gc
+	btrfs -q filesystem sync "$DISK"
+done
+vs_wait 30 takes_its_size || fail "old extents are kept"
+vs_unmount
+umount -l "$DISK"
+
 echo "filling and deleting costs no capacity"
 new_disk btrfs
 { btrfs quota enable "$DISK" && btrfs qgroup limit 150m "$DISK"; } || fail "no quota"
@@ -101,7 +117,6 @@ fitted=$(fill_mount)
 for _ in 1 2 3; do
 	vs_wait 60 takes_files $((fitted * 3 / 4)) || fail "capacity is lost"
 done
-vs_wait 30 takes_its_size || fail "old extents are kept"
 vs_unmount
 umount -l "$DISK"
 
