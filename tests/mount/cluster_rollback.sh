@@ -61,12 +61,13 @@ for n in 1 2; do
 	mount -t tmpfs -o size=512M,mode=700 small "$T/d$n" 2>/dev/null || skip "no small disk can be mounted here"
 done
 fork_history as_released
-for _ in {1..30}; do head -c 10M /dev/zero >"$T/m1/big" || fail "cannot fill the log"; done
+# The leader has to stay so until both have a checkpoint, or the other one would keep its log.
+head -c 300M /dev/zero >"$T/m1/big" || fail "cannot fill the log"
+sleep 2 # node 3 counts as absent after a second
+vs_wait 60 cl_is_same 1 2 || fail "the copies differ"
+for n in 1 2; do vs_expect 0 '' cl_admin $n snapshot; done
 rm "$T/m1/big"
-for n in 1 2; do
-	vs_expect 0 '' cl_admin $n snapshot
-	vs_expect 0 '' cl_admin $n gc
-done
+for n in 1 2; do vs_expect 0 '' cl_admin $n gc; done
 pid=$(cl_pid 3)
 cl_go 3
 vs_wait 60 vs_gone "$pid" || fail "node 3 goes on, and shows: $(ls -i "$T/m3")"
