@@ -18,14 +18,15 @@ def delayed(pid, call, when="enter", path=None):
     """Each such call waits for a second on `when`, which is enter or exit; with a path, only those on that file."""
     command = ["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", f"trace={call}",
                "-e", f"inject={call}:delay_{when}=1s", *(["-P", path] if path else [])]
+    threads = os.listdir(f"/proc/{pid}/task")  # it can miss one that starts while it attaches
     with subprocess.Popen(command) as tracer:
         try:
-            while not all(map(is_traced_or_gone, os.listdir(f"/proc/{pid}/task"))):
+            while not all(map(is_traced_or_gone, threads)):
                 assert tracer.poll() is None, "strace has failed"
                 time.sleep(0.02)
             yield
         finally:
-            tracer.terminate()
+            tracer.kill()  # it has to end even if a delayed thread has died
 
 
 def await_page_wait(call):
