@@ -241,7 +241,9 @@ one()
 		echo "$p $f $s" >>"$run/counts"
 		if [ $word = FAIL ]; then
 			sed 's/^/    /' "$out"
+			# A log viewer may show only the end of a run.  The daemons' logs follow "--- ".
 			echo "$word $t$note" >>"$run/bad"
+			sed '/^--- /,$d; s/^/    /' "$out" | tail -n 20 >>"$run/bad"
 		fi
 	} 9>>"$run/lock"
 	rm -f "$run/$id.running"
