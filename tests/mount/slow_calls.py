@@ -21,8 +21,9 @@ def delayed(pid, call, when="enter", path=None):
     threads = os.listdir(f"/proc/{pid}/task")  # it can miss one that starts while it attaches
     with subprocess.Popen(command) as tracer:
         try:
+            end = time.monotonic() + 120
             while not all(map(is_traced_or_gone, threads)):
-                assert tracer.poll() is None, "strace has failed"
+                assert tracer.poll() is None and time.monotonic() < end, "strace has failed"
                 time.sleep(0.02)
             yield
         finally:
