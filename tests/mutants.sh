@@ -85,7 +85,8 @@ check()
 {
 	local source=$PWD name test
 	while read -r _ name test; do
-		[ -f "tests/$test.c" ] || { echo "$name: there is no test '$test'" >&2; return 1; }
+		[ -f "tests/$test.c" ] || [ -f "tests/$test.sh" ] ||
+			{ echo "$name: there is no test '$test'" >&2; return 1; }
 	done < <(mutations)
 	dir=$(mktemp -d) || return 1
 	trap 'rm -rf "$dir"' EXIT
@@ -97,7 +98,10 @@ check()
 
 build() # TEST...
 {
-	local goals=("${@/#/build/release/tests/}")
+	local goals=() test
+	for test; do
+		[ -f "tests/$test.sh" ] || goals+=("build/release/tests/$test")
+	done
 	[[ $* != *mount* ]] || goals+=(programs)
 	mkdir -p "$dir/src"
 	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"

@@ -103,7 +103,8 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	/* The kernel's pages are of unknown age. */
 	h->view->content = was->content;
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
-	h->view->size = h->view->largest_size = was->size;
+	h->view->size = was->size;
+	h->view->largest_size = UINT64_MAX;
 	h->view->has_pages = true;
 	h->view->version = h->view->change = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;

@@ -58,10 +58,11 @@ bool view_is_mapped(const struct inode *i, const struct view *v)
 	return false;
 }
 
-static void note_size(struct view *v, uint64_t size)
+/* Raise an upper bound of the kernel's size. */
+static void note_size(_Atomic uint64_t *largest, uint64_t size)
 {
-	if (size > v->largest_size)
-		v->largest_size = size;
+	if (size > *largest)
+		*largest = size;
 }
 
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
@@ -71,7 +72,7 @@ bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *
 	struct object_raw raw;
 	struct object o;
 
-	note_size(v, a->size);
+	note_size(&v->largest_size, a->size);
 	return a->size &&
 	       !(draft ? record_get(fs, i->id, &raw, &o)
 		       : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
@@ -269,31 +270,47 @@ bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
 	       replica_has_leader(fs->replica) && !replica_barrier(fs->replica);
 }
 
-/* The size of the version that v shows. */
-static enum vs_err VS_MUST_USE shown_size(struct fs *fs, struct inode *i, const struct view *v,
-					  uint64_t *size)
+/* Change the present attributes *a to those of the version that the pinned view v shows. */
+static enum vs_err VS_MUST_USE show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a)
 {
-	struct vfs_attr a;
-	const enum vs_err err = draft_stat(fs, i, &a);
+	struct object_raw raw;
+	struct object old;
+	const enum vs_err err = hold_get_version(fs, a->id, v->content, &raw, &old);
 
 	if (err)
 		return err;
-	*size = view_shows_older(v, &a) ? view_pinned_size(fs, i, v) : a.size;
-	return *size == UINT64_MAX ? VS_ERR_STALE : VS_OK;
+	a->size = old.size;
+	a->blocks = (old.size + 511) / 512;
+	a->mtime_ns = old.mtime_ns;
+	a->volatile_ = true;
+	return VS_OK;
 }
 
-enum vs_err view_announce_size(struct fs *fs, struct vfs_handle *h, uint64_t *size,
-			       bool *may_be_longer)
+/* The attributes of the version that v shows.  v is NULL on a single node. */
+static enum vs_err VS_MUST_USE stat_shown(struct fs *fs, struct inode *i, const struct view *v,
+					  struct vfs_attr *a)
 {
+	const enum vs_err err = draft_stat(fs, i, a);
+
+	if (err || !v)
+		return err;
+	a->view = v->number;
+	return view_shows_older(v, a) ? show_pinned(fs, v, a) : VS_OK;
+}
+
+enum vs_err view_announce_version(struct fs *fs, struct vfs_handle *h, struct view_version *to)
+{
+	struct vfs_attr a;
 	enum vs_err err;
 
 	if (!h->view)
 		return VS_ERR_STALE;
 	inode_claim(&fs->table, h->inode);
-	err = shown_size(fs, h->inode, h->view, size);
+	err = stat_shown(fs, h->inode, h->view, &a);
 	if (!err) {
-		note_size(h->view, *size);
-		*may_be_longer = *size > h->view->size;
+		*to = (struct view_version){a.size, a.size > h->view->size, 0};
+		if (!view_read_last_byte(fs, h->inode, &a, &to->last_byte))
+			*to = (struct view_version){0};
 	}
 	inode_unclaim(&fs->table, h->inode);
 	return err;
@@ -304,38 +321,75 @@ void view_note_raised(struct vfs_handle *h, uint64_t size)
 	h->view->size = size;
 }
 
-void view_sent_size(struct vfs_handle *h, uint64_t size, bool is_overtaken)
+/* --- a lower size (V28) --- */
+
+static _Atomic uint64_t *largest_size_of(const struct vfs_handle *h)
 {
-	if (h->view && !is_overtaken)
-		h->view->largest_size = size;
-	h->awaits_end = h->view && size < h->view->largest_size;
+	return h->view ? &h->view->largest_size : &h->inode->pages.largest_size;
 }
 
-enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
-				 uint64_t last_page)
+void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
 {
-	const uint64_t end = off + got;
-	enum short_fill fill = FILL_KEEPS_SIZE;
-	struct view *v = h->view;
-	uint64_t size;
-
-	if (!v || (got && end >= last_page && end >= v->size && end >= v->largest_size))
-		return fill;
+	if (end > last_page && (!h->view || end >= h->view->size))
+		return;
 	inode_claim(&fs->table, h->inode);
-	note_size(v, last_page);
-	if (!shown_size(fs, h->inode, v, &size) && size < v->largest_size)
-		fill = !got && off > size && !(last_page == off && v->refused_fill)
-			       ? FILL_TOO_EARLY
-			       : FILL_LOWERS_SIZE;
-	if (fill != FILL_TOO_EARLY && end < v->size)
-		v->size = end;
+	note_size(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
+	if (h->view && end < h->view->size)
+		h->view->size = end;
 	inode_unclaim(&fs->table, h->inode);
-	return fill;
 }
 
-void view_refuse_fill(struct vfs_handle *h)
+void view_before_resize(struct fs *fs, struct inode *i)
 {
-	h->view->refused_fill = true;
+	struct vfs_attr a;
+
+	if (draft_stat(fs, i, &a))
+		return;
+	note_size(&i->pages.largest_size, a.size);
+	for (struct view *v = i->views; v; v = v->next)
+		note_size(&v->largest_size, a.size);
+}
+
+uint64_t view_largest_size(const struct vfs_handle *h)
+{
+	return *largest_size_of(h);
+}
+
+enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
+			    struct vfs_attr *shown)
+{
+	enum vs_err err;
+
+	inode_claim(&fs->table, h->inode);
+	err = stat_shown(fs, h->inode, h->view, shown);
+	if (!err && kernel_size <= shown->size && shown->size < *largest_size_of(h))
+		*largest_size_of(h) = shown->size;
+	inode_unclaim(&fs->table, h->inode);
+	return err;
+}
+
+/* A larger size would need the pages to be dropped first, and a READ may hold them. */
+enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_t kernel_size,
+			    struct vfs_attr *a)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	struct view *v;
+	enum vs_err err;
+
+	if (!i)
+		return VS_ERR_CHANGED;
+	inode_claim(&fs->table, i);
+	v = view_find(i, number);
+	err = v || !coherence_is_shared(fs) ? stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
+	if (!err && (a->size >= kernel_size || i->extending)) /* see mapping_attr */
+		err = VS_ERR_CHANGED;
+	if (!err && v) {
+		v->mtime_ns = a->mtime_ns;
+		if (a->size < v->size)
+			v->size = a->size;
+	}
+	inode_give(&fs->table, i);
+	return err;
 }
 
 /* One that takes longer is waiting for a page, and so has passed. */
@@ -510,21 +564,13 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct view *v,
 				      enum view_request request, struct vfs_attr *a, bool *drop)
 {
-	struct object_raw raw;
-	struct object old;
 	enum vs_err err;
 
 	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
 	    (request != VIEW_SETATTR && !v->programs && only_polls(fs, i, v, request, drop))) {
 		view_bind(fs, i, v, a);
-	} else {
-		err = hold_get_version(fs, a->id, v->content, &raw, &old);
-		if (err)
-			return err;
-		a->size = old.size;
-		a->blocks = (old.size + 511) / 512;
-		a->mtime_ns = old.mtime_ns;
-		a->volatile_ = true;
+	} else if ((err = show_pinned(fs, v, a))) {
+		return err;
 	}
 	/* The kernel notices another node's change only by the size or the mtime. */
 	if (v->foreign_changes != i->foreign_changes && (!v->change || v->change != a->change) &&
@@ -533,8 +579,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
-	if (request == VIEW_RESIZE || a->size > v->largest_size)
-		v->largest_size = a->size;
+	note_size(&v->largest_size, a->size);
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the view is mapped, only local writes

@@ -15,10 +15,8 @@
  * growing file learns the new size only when it needs it, or after a second: else it would lose its
  * read-ahead with each append.  mapping.h has the rules for mappings.
  *
- * Only a reply can lower the kernel's size: attributes, or a short READ.  The kernel ignores both
- * if a notification or another short READ overtakes them (fuse_change_attributes,
- * fuse_read_update_size), and then shows zeros up to its old size.  So pages are dropped to watch a
- * reader only once there are any, and a READ whose size would be ignored fails.
+ * Only a reply can lower the kernel's size, and any notification voids the size in the replies
+ * under way (fs/fuse/shrink.h).  So pages are dropped to watch a reader only once there are any.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
@@ -55,13 +53,16 @@ void view_count_read(struct vfs_handle *h);
 bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a);
 /* Such a handle reads len bytes (0: unknown) at off.  True: that is a VIEW_SCAN. */
 bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
-/* The size of the version that h reads, which the kernel is about to get in place of its own. */
-enum vs_err VS_MUST_USE view_announce_size(struct fs *fs, struct vfs_handle *h, uint64_t *size,
-					   bool *may_be_longer);
+struct view_version {
+	uint64_t size;
+	bool may_be_longer; /* than the kernel's size */
+	uint8_t last_byte;
+};
+/* The version that h reads, which the kernel is about to get in place of its own. */
+enum vs_err VS_MUST_USE view_announce_version(struct fs *fs, struct vfs_handle *h,
+					      struct view_version *to);
 /* It has got that longer size, and dropped the older pages. */
 void view_note_raised(struct vfs_handle *h, uint64_t size);
-/* A reply for h has this size.  is_overtaken: by a notification, perhaps. */
-void view_sent_size(struct vfs_handle *h, uint64_t size, bool is_overtaken);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /*
@@ -70,20 +71,19 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
  * record.  True: this node has caught up, so read again.
  */
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
-enum short_fill {
-	FILL_KEEPS_SIZE,
-	FILL_LOWERS_SIZE, /* the kernel may have a larger one, and needs this reply */
-	/* It begins behind the end.  Fail it, or its reply could overtake the one with the end. */
-	FILL_TOO_EARLY,
-};
-/*
- * That READ, of the pages from off to last_page, has got less than it asked for.  If read-ahead
- * fails, the kernel asks again for each single page that it needs.
+/* That READ, whose last page begins at last_page, is about to be answered up to `end`. */
+void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
+/* The largest size that h's kernel inode may have.  This and the next two serve a single node too.
  */
-enum short_fill view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got,
-				 uint64_t last_page);
-/* It fails.  From now on, a READ of one page may be the last attempt, and is never too early. */
-void view_refuse_fill(struct vfs_handle *h);
+uint64_t view_largest_size(const struct vfs_handle *h);
+/* The kernel has had that size a moment ago; UINT64_MAX: unknown.  *shown: the version that h
+ * reads. */
+enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
+					struct vfs_attr *shown);
+/* Attributes for a reply that is to lower kernel_size, and waits for no page.  Else VS_ERR_CHANGED.
+ */
+enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
+					uint64_t kernel_size, struct vfs_attr *a);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 
@@ -108,6 +108,8 @@ bool view_content(const struct vfs_handle *h, uint64_t *content);
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);
+/* This node is about to truncate the file, which the kernel takes in only after the reply. */
+void view_before_resize(struct fs *fs, struct inode *i);
 /* This node begins to replace the file: views that are not pinned follow, as on one machine. */
 void view_replacing(struct fs *fs, struct inode *i);
 

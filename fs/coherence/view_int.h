@@ -27,8 +27,7 @@ struct view {
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
 	uint32_t watches;  /* such drops that are under way (restart.c) */
-	uint64_t watched_content;  /* the last replacement that has caused one */
-	_Atomic bool refused_fill; /* view_refuse_fill */
+	uint64_t watched_content; /* the last replacement that has caused one */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */

@@ -13,6 +13,7 @@
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
+#include "fs/fuse/shrink.h"
 #include "fs/fuse/standby.h"
 #include "fs/record/unreported.h"
 #include "fs/resume/resume.h"
@@ -23,6 +24,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define FILL_ATTEMPTS 16u
 #define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC */
 #define WRITES_IN_PLACE 6u /* so many at a time may wait for the bucket in the mount's threads */
 
@@ -256,33 +258,35 @@ static enum vs_err VS_MUST_USE read_ordered(struct fs *fs, const struct standby_
 	return read_live(fs, r, buf, got);
 }
 
-/*
- * A fill may have waited in the kernel's queue, so all notifications since h's last reply count
- * against it.  That costs read-ahead only a repetition.  But a READ of one page may be the reader's
- * last attempt, so only those from now on count, unless it follows a GETATTR that was overtaken.
- */
-static void begin_fill(fuse_req_t req, struct vfs_handle *h, size_t size)
-{
-	if (!atomic_exchange(&h->awaits_end, false) && size <= (size_t)getpagesize())
-		(void)kernel_take_notified(fuse_glue_of(req), h);
-}
-
-/* Whether a short fill of `got` bytes leaves the kernel with the right size (view.h). */
-static bool keeps_size_right(struct fs *fs, const struct standby_request *r, size_t got)
+/* A fill has met the end of the file, so the kernel must not show the rest of its pages (V28). */
+static enum vs_err VS_MUST_USE end_fill(struct fs *fs, const struct standby_request *r, void *buf,
+					size_t *got)
 {
 	const size_t page = (size_t)getpagesize();
-	const enum short_fill fill =
-		view_fills_short(fs, r->handle, r->off, got, r->off + (r->size - 1) / page * page);
+	bool is_outdated = view_catch_up_short(fs, r->handle, r->off + *got);
+	uint64_t kernel_size = UINT64_MAX;
+	enum vs_err err;
 
-	if (fill == FILL_KEEPS_SIZE)
-		return true;
-	kernel_note_short_read(fuse_glue_of(r->req), r->handle);
-	if (fill == FILL_TOO_EARLY || kernel_take_notified(fuse_glue_of(r->req), r->handle)) {
-		view_refuse_fill(r->handle);
-		return false;
+	/* It reads again only if the file has grown, and a third time only if it has then shrunk.
+	 */
+	for (uint32_t n = 0; n < FILL_ATTEMPTS; n++, is_outdated = true) {
+		if (is_outdated) {
+			/* The pages get the newer bytes, so they have not missed that change. */
+			(void)sibling_fill(fs, r->handle, fuse_ops_request()->caller, r->off,
+					   r->size);
+			err = read_ordered(fs, r, buf, got);
+			if (err || *got == r->size || kernel_size <= r->off + *got)
+				return err;
+		}
+		view_fills_short(fs, r->handle, r->off + *got,
+				 r->off + (r->size - 1) / page * page);
+		err = shrink_before_reply(r->req, r->handle, r->off + *got,
+					  r->size > page ? SHRINK_READ_AHEAD : SHRINK_PAGE,
+					  &kernel_size);
+		if (err || kernel_size <= r->off + *got)
+			return err;
 	}
-	view_sent_size(r->handle, r->off + got, false);
-	return true;
+	return VS_ERR_STALE;
 }
 
 static bool try_read(const struct standby_request *r)
@@ -306,13 +310,8 @@ static bool try_read(const struct standby_request *r)
 	else if (buf)
 		err = r->handle ? read_ordered(fs, r, buf, &got)
 				: snapdir_read(fs, id, r->off, buf, r->size, &got);
-	if (!err && r->fills && got < r->size && view_catch_up_short(fs, r->handle, r->off + got)) {
-		/* The pages get the newer bytes, so they have not missed that change. */
-		(void)sibling_fill(fs, r->handle, caller, r->off, r->size);
-		err = read_ordered(fs, r, buf, &got);
-	}
-	if (!err && r->fills && got < r->size && !keeps_size_right(fs, r, got))
-		err = VS_ERR_STALE;
+	if (!err && r->fills && got < r->size)
+		err = end_fill(fs, r, buf, &got);
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
 	if (answers)
 		fuse_reply_bytes(r->req, err, buf, got);
@@ -363,8 +362,6 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 							.size = size});
 		return;
 	}
-	if (fills)
-		begin_fill(req, h, size);
 	err = fills ? begin_mapping(fs, h) : VS_OK;
 	if (fills && fuse_restart_splice(req, h, (uint64_t)off, size))
 		err = VS_ERR_STALE;

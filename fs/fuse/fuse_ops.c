@@ -5,8 +5,8 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/moved.h"
 #include "fs/fuse/follower.h"
-#include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
+#include "fs/fuse/shrink.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -281,18 +281,24 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 		return VS_ERR_STALE;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, a);
-	if (!err && fi)
-		view_sent_size(fuse_handle_of(fi), a->size,
-			       kernel_take_notified(fuse_glue_of(req), fuse_handle_of(fi)));
+	/* If that fails, the reply may still lower the size, and a READ checks again. */
+	if (!err && fi && vfs_shared(fuse_fs_of(req)))
+		(void)!shrink_before_reply(req, fuse_handle_of(fi), a->size, SHRINK_ATTRIBUTES,
+					   &(uint64_t){0});
 	return err;
 }
 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_attr a = {0};
-	enum vs_err err = snapdir_owns(ino) ? snapdir_getattr(fuse_fs_of(req), ino, &a)
-					    : getattr_live(req, ino, fi, &a);
+	enum vs_err err;
 
+	if (snapdir_owns(ino))
+		err = snapdir_getattr(fuse_fs_of(req), ino, &a);
+	else if (shrink_has_sent(fuse_ops_request()))
+		err = shrink_getattr(req, ino, &a);
+	else
+		err = getattr_live(req, ino, fi, &a);
 	if (err)
 		answer_walk_error(req, err);
 	else if (fuse_ops_request()->statx)

@@ -34,18 +34,18 @@ struct fuse_path_walk {
 	_Atomic bool found_again; /* that file has been looked up since */
 };
 
-/* The notifications for a kernel inode (kernel.c). */
-struct fuse_node_state {
-	_Atomic uint32_t notifications; /* that have begun */
-	_Atomic uint64_t short_read_ns; /* kernel_note_short_read */
-	_Atomic fuse_ino_t storing;     /* the node whose store is under way, or 0 */
+/* The notifications under way that store a byte (kernel.c). */
+struct fuse_stores {
+	_Atomic uint32_t count;
+	_Atomic fuse_ino_t node; /* of the latest */
 };
 
 /* The session's userdata. */
 struct fuse_glue {
 	struct fs *fs;
 	struct fuse_session *se;
-	uint64_t root; /* the mounted directory */
+	uint64_t root;          /* the mounted directory */
+	const char *mountpoint; /* absolute */
 	/* With other nodes only.  Granting a lock can wait for a page fault, so each has a thread.
 	 */
 	struct fuse_locks *locks, *faults;
@@ -66,8 +66,9 @@ struct fuse_glue {
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t refreshes;    /* likewise, requests that wait in refresh_files */
 	_Atomic uint32_t page_drops;   /* notifications under way */
-	struct fuse_path_walk walks[FUSE_WALK_SLOTS];  /* by caller; several may share one */
-	struct fuse_node_state nodes[FUSE_NODE_SLOTS]; /* by node id; likewise */
+	_Atomic uint32_t shrink_waits; /* requests in shrink_before_reply */
+	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
+	struct fuse_stores stores[FUSE_NODE_SLOTS];   /* by node id; likewise */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;

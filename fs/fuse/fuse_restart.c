@@ -171,13 +171,10 @@ static enum restart restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_
 static void change_version(fuse_req_t req, struct vfs_handle *h, struct span read)
 {
 	struct fuse_glue *g = fuse_glue_of(req);
-	struct kernel_version to = {0};
-	size_t got;
+	struct view_version to;
 
-	if (view_announce_size(g->fs, h, &to.size, &to.may_be_longer))
+	if (view_announce_version(g->fs, h, &to))
 		return;
-	if (to.size && vfs_read(g->fs, h, to.size - 1, &to.last_byte, 1, &got))
-		to = (struct kernel_version){0};
 	kernel_change_version(g, h, read, &to);
 	if (to.may_be_longer)
 		view_note_raised(h, to.size);

@@ -14,7 +14,6 @@
 
 #define SOON_MS 100u
 #define POLL_US 50u
-#define SHORT_READ_NS UINT64_C(20000000)
 #define WRITE_BACK_POLL_US 1000u
 #define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
 
@@ -26,36 +25,20 @@ static bool has_returned(void *arg, uint32_t caller)
 
 /* --- notifications; an error means that the kernel has nothing to forget --- */
 
-static struct fuse_node_state *state_of(struct fuse_glue *g, fuse_ino_t node)
-{
-	return &g->nodes[node % FUSE_NODE_SLOTS];
-}
-
 static fuse_ino_t node_of(const struct fuse_glue *g, const struct vfs_handle *h)
 {
 	return fuse_node_of(g, vfs_handle_id(h), h->view_number);
 }
 
-bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h)
-{
-	const uint32_t count = state_of(g, node_of(g, h))->notifications;
-
-	return atomic_exchange(&h->notifications, count) != count;
-}
-
 bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h)
 {
-	return state_of(g, node_of(g, h))->storing == node_of(g, h);
-}
+	const struct fuse_stores *s = &g->stores[node_of(g, h) % FUSE_NODE_SLOTS];
 
-void kernel_note_short_read(struct fuse_glue *g, const struct vfs_handle *h)
-{
-	state_of(g, node_of(g, h))->short_read_ns = opstats_now_ns();
+	return s->count && s->node == node_of(g, h);
 }
 
 static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
 {
-	state_of(g, node)->notifications++;
 	return fuse_lowlevel_notify_inval_inode(g->se, node, off, len) != -ENOENT;
 }
 
@@ -93,7 +76,6 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
 	last.buf[0].mem = &byte;
-	state_of(g, node)->notifications++;
 	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
 }
 
@@ -136,30 +118,20 @@ struct page_errand {
 	uint8_t last_byte;
 };
 
-/* Give a reply that lowers the size, or the repetition of its READ, time to reach the reader. */
-static void yield_to_short_read(const struct fuse_node_state *s)
-{
-	const uint64_t end_ns = s->short_read_ns + SHORT_READ_NS, now_ns = opstats_now_ns();
-
-	if (now_ns < end_ns)
-		usleep((useconds_t)((end_ns - now_ns) / 1000));
-}
-
 static bool change_pages(const void *arg)
 {
 	const struct page_errand *e = arg;
 
 	if (e->size) {
-		fuse_ino_t node = e->node;
+		struct fuse_stores *s = &e->glue->stores[e->node % FUSE_NODE_SLOTS];
 
-		state_of(e->glue, node)->storing = node;
-		store_last_byte(e->glue, node, e->size, e->last_byte);
-		(void)atomic_compare_exchange_strong(&state_of(e->glue, node)->storing, &node, 0);
+		s->node = e->node;
+		s->count++;
+		store_last_byte(e->glue, e->node, e->size, e->last_byte);
+		s->count--;
 	}
-	if (!e->size || e->len) {
-		yield_to_short_read(state_of(e->glue, e->node));
+	if (!e->size || e->len)
 		(void)invalidate(e->glue, e->node, e->off, e->len);
-	}
 	atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return true;
 }
@@ -201,9 +173,9 @@ static void change_other_pages(const struct page_errand *e)
 	atomic_fetch_sub(&e->glue->page_drops, 1);
 }
 
-/* A short READ lowers the size by itself (view.h). */
+/* The answer to a short READ lowers the size (shrink.h). */
 void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
-			   const struct kernel_version *to)
+			   const struct view_version *to)
 {
 	const fuse_ino_t node = node_of(g, h);
 	struct page_errand store = {g, node, .size = to->size, .last_byte = to->last_byte};

@@ -17,26 +17,15 @@ void kernel_detach(struct fuse_glue *g);
 void kernel_serves_queue(void);
 
 void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
-/*
- * Whether a notification for h's kernel inode may have begun since the last call for h.  It voids
- * the size in the replies to all requests that the kernel has sent before it.
- */
-bool kernel_take_notified(struct fuse_glue *g, struct vfs_handle *h);
-/* A READ through h has to lower the size, so the drops that can wait do so briefly. */
-void kernel_note_short_read(struct fuse_glue *g, const struct vfs_handle *h);
-/* Whether a byte is waiting for its page there.  It would land in a newer version too. */
+/* Whether a byte may be waiting for its page in h's kernel inode.  It would land in a newer version
+ * too. */
 bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);
 
-struct kernel_version {
-	uint64_t size;
-	bool may_be_longer; /* than the kernel's size */
-	uint8_t last_byte;
-};
 /*
  * A READ through h is about to be answered from another version of the file.  Drop the other pages,
  * and raise the kernel's size.
  */
 void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
-			   const struct kernel_version *to);
+			   const struct view_version *to);
 
 #endif

@@ -288,6 +288,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		mount_drop(m);
 		return VS_ERR_IO_OPEN;
 	}
+	m->glue.mountpoint = m->mountpoint;
 	if (find_option(config, "ro") || find_option(config, "noatime"))
 		vfs_set_atime(config->fs, VFS_ATIME_NEVER, false);
 	m->glue.sync = find_option(config, "sync");

@@ -4,6 +4,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
+#include "fs/coherence/view.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
@@ -264,6 +265,7 @@ static enum vs_err resize(void *arg)
 
 	if (err)
 		return err;
+	view_before_resize(fs, i);
 	if (!size && to->handle && !to->handle->previous && !i->truncator)
 		i->truncator = to->handle;
 	alone = !d->changed && !name_is_unlinked(i);

@@ -32,8 +32,9 @@ struct dirty_link {
 struct local_pages {
 	struct refills refills; /* [claim] cleared with the last handle */
 	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
-	uint64_t shown_size;       /* [claim] */
-	_Atomic bool were_dropped; /* by a notification, since the last write */
+	uint64_t shown_size;           /* [claim] */
+	_Atomic uint64_t largest_size; /* [claim] to change; before a truncation (view.h) */
+	_Atomic bool were_dropped;     /* by a notification, since the last write */
 	_Atomic bool open_drops; /* an open was told to drop them, and does so at an unknown time */
 	_Atomic bool may_miss_write; /* a crash may have prevented the drop after a direct write */
 };
@@ -128,8 +129,6 @@ struct vfs_handle {
 	_Atomic uint32_t opener;             /* the thread; 0: unknown */
 	uint64_t version;                    /* of the view at the open */
 	uint64_t lock_grants;                /* of the mount at the open */
-	_Atomic uint32_t notifications;      /* kernel_take_notified */
-	_Atomic bool awaits_end;             /* the kernel may have ignored a lower size */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */

@@ -1,4 +1,4 @@
-"""Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID CASE]."""
+"""Programs that share files between two mounts: client_sharing.py A B [PID CASE]."""
 import concurrent.futures
 import contextlib
 import ctypes
@@ -7,6 +7,7 @@ import fcntl
 import itertools
 import mmap
 import os
+import random
 import signal
 import socket
 import subprocess
@@ -15,6 +16,7 @@ import threading
 import time
 import traceback
 
+from send_file import send
 from slow_calls import await_page_wait, delayed
 
 A, B = sys.argv[1:3]
@@ -262,12 +264,6 @@ def a_reader_that_starts_again_gets_the_new_version(a, b):
     wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
 
 
-def send(file, size):
-    with open(os.memfd_create("copy"), "rb") as copy:
-        os.sendfile(copy.fileno(), file.fileno(), 0, size)
-        return os.pread(copy.fileno(), size, 0)
-
-
 def one_sendfile_call_has_one_version(a, b):
     put(b, b"o" * (1 << 20))
     ours, theirs = socket.socketpair()
@@ -339,28 +335,89 @@ def sendfile_follows_each_change_of_size(a, b):
             assert data == new, (size, is_cached, len(data), data.count(0))
 
 
+def a_truncation_beside_several_readers_adds_no_zeros(a, b):
+    """V28: a local truncation, or a short READ, makes the kernel ignore the size in other READs."""
+    def read(fd):
+        while not done.is_set():
+            offset = random.randrange(size)
+            data = os.pread(fd, 65536, offset)
+            # As on ext4, the kernel may zero the rest of the last page during the copy.
+            kept, behind = data[:max(end - offset, 0)], data[max(end + -end % mmap.PAGESIZE - offset, 0):]
+            assert b"\0" not in kept + behind and len(data) >= min(65536, end - offset), (offset, end, len(data))
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+
+    size, done = 400000, threading.Event()
+    for n in range(60 // SLOWNESS):
+        end = random.randrange(size // 4) if n % 3 else 0
+        put(f"{b}{n}", b"o" * size)
+        done.clear()
+        with open(f"{a}{n}", "rb") as file, concurrent.futures.ThreadPoolExecutor(4) as pool:
+            readers = [pool.submit(read, file.fileno()) for _ in range(4)]
+            try:
+                if end:
+                    os.truncate(f"{(a, b)[n % 2]}{n}", end)
+                else:
+                    put(f"{a}{n}", b"")
+                time.sleep(0.01)
+            finally:
+                done.set()
+            for reader in readers:
+                reader.result()
+
+
+def a_log_that_is_cut_stays_readable(a, b):
+    """It grows again before the daemon has seen the lower size in the kernel."""
+    def append(fd):
+        while not done.is_set():
+            os.write(fd, b"line\n")
+
+    def read(fd):
+        while not done.is_set():
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            assert bytes(mmap.PAGESIZE) not in os.pread(fd, 1 << 20, 0)  # ext4 too can show those of a last page
+
+    done = threading.Event()
+    with open(a, "ab", 0) as log, open(a, "rb") as file, concurrent.futures.ThreadPoolExecutor(3) as pool:
+        work = [pool.submit(append, log.fileno())] + [pool.submit(read, file.fileno()) for _ in range(2)]
+        try:
+            for n in range(60 // SLOWNESS):
+                log.write(b"x" * 100000)
+                os.fsync(log.fileno())
+                os.truncate((a, b)[n % 2], 4096)
+        finally:
+            done.set()
+        for each in work:
+            each.result()
+
+
+def truncate_and_tell(a, b, size):
+    """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
+    os.truncate(b, size)
+    os.mkdir(f"{a}.after{size}")
+
+
 def sendfile_behind_a_new_end_sends_nothing(a, b):
     put(b, b"o" * 1000000)
-    with open(a, "rb", buffering=0) as file, open(os.memfd_create("copy"), "rb") as copy:
+    with open(a, "rb", buffering=0) as file:
         for size in 600000, 409600, 100000, 1:
             os.fstat(file.fileno())  # so that the truncation causes a notification
-            os.truncate(b, size)
+            truncate_and_tell(a, b, size)
             for offset in size + 90000, size + 4096, size:
-                assert os.sendfile(copy.fileno(), file.fileno(), offset, 65536) == 0, (size, offset)
+                assert not (data := send(file, 65536, offset)), (size, offset, set(data))
 
 
 def sendfile_gets_a_page_that_read_ahead_skips(a, b):
     """Such a page is left by failed read-ahead, and before Linux 6.6 by a write to a part of it."""
     put(b, b"o" * 1000000)
-    with open(a, "rb", buffering=0) as file, open(os.memfd_create("copy"), "rb") as copy:
-        os.truncate(b, 10000)
+    with open(a, "rb", buffering=0) as file:
+        truncate_and_tell(a, b, 10000)
         assert send(file, 4096) == b"o" * 4096
-        assert os.sendfile(copy.fileno(), file.fileno(), 12288, 4096) == 0
+        assert not (data := send(file, 4096, 12288)), set(data)
     put(b, b"o" * 10000)
     with open(a, "r+b", buffering=0) as file:
         file.write(b"w")
         os.fsync(file.fileno())
-        os.truncate(b, 100)
+        truncate_and_tell(a, b, 100)
         assert send(file, 65536) == b"w" + b"o" * 99
 
 
@@ -1111,16 +1168,15 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
     a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
-    a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source]
+    a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
+    a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
               a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
               a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size,
               sendfile_behind_a_new_end_sends_nothing, sendfile_gets_a_page_that_read_ahead_skips]
-failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
     if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}")):
-        failed.append(case.__name__)
-sys.exit(", ".join(failed) or 0)
+        sys.exit(f"{case.__name__} failed")

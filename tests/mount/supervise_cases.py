@@ -19,6 +19,7 @@ import sys
 import threading
 import time
 
+from send_file import send
 from slow_calls import await_page_wait, delayed
 
 MOUNT, OTHER = sys.argv[1:3]
@@ -1079,11 +1080,6 @@ def slow_notifications():
 
 def sendfile_gets_a_whole_version():
     """The worker ends in the READ that moves the reader to that version."""
-    def send(fd):
-        with open(os.memfd_create("copy"), "rb") as copy:
-            os.sendfile(copy.fileno(), fd, 0, 1 << 20)
-            return os.pread(copy.fileno(), 1 << 20, 0)
-
     for replace_worker, size in itertools.product((crash, restart), (300001, 200000, 90001)):
         put(other("file"), b"o" * 200000)
         with open("file", "rb", 0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
@@ -1091,7 +1087,7 @@ def sendfile_gets_a_whole_version():
             put(other("file"), b"n" * size)
             assert get("file") == b"n" * size  # this lookup drops the first page of the old version
             with slow_notifications():
-                sent = pool.submit(send, file.fileno())
+                sent = pool.submit(send, file, 1 << 20)
                 await_page_wait(sent)
                 time.sleep(0.2)
                 replace_worker()

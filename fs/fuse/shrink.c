@@ -1,0 +1,331 @@
+#include "fs/fuse/shrink.h"
+
+#include "engine/base/run_clock.h"
+#include "engine/base/thread.h"
+#include "engine/base/timeouts.h"
+#include "fs/fuse/caller.h"
+#include "fs/fuse/errand.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fuse.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/queue.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define POLL_US 50u
+#define POLL_MS 1u
+#define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
+/*
+ * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
+ * behind the end too, but without the inode's lock.  So it is only for a size that a crash has
+ * lost.
+ */
+#define SINGLE_NODE_DELAY_NS UINT64_C(1000000000)
+
+/* As fuse_encode_fh makes it. */
+#define HANDLE_TYPE 0x81
+#define HANDLE_WORDS 3u
+union handle {
+	struct file_handle head;
+	uint8_t bytes[sizeof(struct file_handle) + HANDLE_WORDS * sizeof(uint32_t)];
+};
+
+/* Shared by a request and its threads, which may outlive the mount. */
+struct shrink {
+	LIST_ENTRY(shrink) link;
+	_Atomic uint32_t users;
+	_Atomic uint32_t opener, asker; /* its threads */
+	_Atomic bool is_wanted;
+	_Atomic uint64_t kernel_size; /* as last seen; UINT64_MAX: not yet */
+	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
+	uint64_t size, ask_ns;
+	uint32_t caller;
+	dev_t device;
+	union handle handle;
+	int fd; /* in the threads' own table */
+	char mountpoint[PATH_MAX];
+};
+
+static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+static LIST_HEAD(shrink_list, shrink) shrinks GUARDED_BY(mutex);
+static _Atomic uint32_t shrink_count; /* spares other requests the mutex */
+
+static void release(struct shrink *s)
+{
+	const uint32_t users = atomic_fetch_sub(&s->users, 1);
+
+	vs_assert(users);
+	if (users > 1)
+		return;
+	mutex_lock(&mutex);
+	LIST_REMOVE(s, link);
+	shrink_count--;
+	mutex_unlock(&mutex);
+	free(s);
+}
+
+/* `run` has to release s. */
+static enum errand_result run_errand(bool (*run)(const void *arg), struct shrink *s,
+				     const struct vs_cancel *cancel)
+{
+	enum errand_result result;
+
+	atomic_fetch_add(&s->users, 1);
+	result = errand_run_until(run, &s, sizeof(struct shrink *), POLL_MS, cancel);
+	if (result == ERRAND_NOT_RUN)
+		atomic_fetch_sub(&s->users, 1);
+	return result;
+}
+
+/* --- the threads that use the mount --- */
+
+static bool stat_cached(int fd, struct statx *st)
+{
+	return !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, st);
+}
+
+/* Returns fd if that is the wanted inode; else closes it, and returns -1. */
+static int keep_if_wanted(const struct shrink *s, int fd)
+{
+	union handle found = {.head.handle_bytes = s->handle.head.handle_bytes};
+	struct statx st;
+	int mount_id;
+
+	if (fd < 0 ||
+	    (stat_cached(fd, &st) && makedev(st.stx_dev_major, st.stx_dev_minor) == s->device &&
+	     !name_to_handle_at(fd, "", &found.head, &mount_id, AT_EMPTY_PATH) &&
+	     !memcmp(found.bytes, s->handle.bytes, sizeof found.bytes)))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static int open_by_handle(struct shrink *s)
+{
+	const int root = open(s->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd;
+
+	if (root < 0)
+		return -1;
+	fd = open_by_handle_at(root, &s->handle.head, O_PATH | O_CLOEXEC);
+	close(root);
+	return keep_if_wanted(s, fd);
+}
+
+static int open_through_caller(const struct shrink *s)
+{
+	const struct dirent *e;
+	char path[32];
+	int fd = -1;
+	DIR *dir;
+
+	snprintf(path, sizeof path, "/proc/%u/fd", s->caller);
+	dir = opendir(path);
+	if (!dir)
+		return -1;
+	while (fd < 0 && s->is_wanted && (e = readdir(dir)))
+		fd = keep_if_wanted(s, openat(dirfd(dir), e->d_name, O_PATH | O_CLOEXEC));
+	closedir(dir);
+	return fd;
+}
+
+static bool is_short(struct shrink *s)
+{
+	struct statx st;
+
+	if (stat_cached(s->fd, &st))
+		s->kernel_size = st.stx_size;
+	return s->kernel_size <= s->size;
+}
+
+static bool ask(const void *arg)
+{
+	struct shrink *s = *(struct shrink *const *)arg;
+	struct statx st;
+
+	s->asker = (uint32_t)gettid();
+	(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	release(s);
+	return true;
+}
+
+/* The kernel sets the size before it drops the older pages.  Attributes have to wait for both. */
+static bool has_asked_enough(void *arg)
+{
+	struct shrink *s = arg;
+
+	return !s->is_wanted || (s->holds_pages && is_short(s));
+}
+
+/* After kill -9 a call waits until /dev/fuse is closed, so these threads must not hold it (P9). */
+static bool lower(const void *arg)
+{
+	struct shrink *s = *(struct shrink *const *)arg;
+	bool is_open;
+
+	s->opener = (uint32_t)gettid();
+	is_open = !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
+		  ((s->fd = open_by_handle(s)) >= 0 || (s->fd = open_through_caller(s)) >= 0);
+	if (is_open) {
+		for (uint32_t n = 0; s->is_wanted && !is_short(s); n++) {
+			if (n)
+				usleep(n * POLL_US);
+			if (opstats_now_ns() >= s->ask_ns)
+				(void)run_errand(ask, s, &(struct vs_cancel){has_asked_enough, s});
+		}
+		close(s->fd);
+	}
+	release(s);
+	return is_open;
+}
+
+/* --- the request --- */
+
+static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool holds_pages)
+{
+	const struct fuse_glue *g = fuse_glue_of(req);
+	struct shrink *s = calloc(1, sizeof *s);
+	struct fuse_entry_param e;
+
+	if (!s)
+		return NULL;
+	s->users = 1;
+	s->is_wanted = true;
+	s->kernel_size = UINT64_MAX;
+	s->holds_pages = holds_pages;
+	s->size = a->size;
+	s->ask_ns = vfs_shared(g->fs) ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
+	s->caller = fuse_ops_request()->caller;
+	s->device = g->device;
+	snprintf(s->mountpoint, sizeof s->mountpoint, "%s", g->mountpoint);
+	fuse_entry_of(req, a, &e);
+	s->handle.head.handle_type = HANDLE_TYPE;
+	s->handle.head.handle_bytes = HANDLE_WORDS * sizeof(uint32_t);
+	memcpy(s->handle.bytes + sizeof s->handle.head,
+	       (uint32_t[HANDLE_WORDS]){(uint32_t)(e.ino >> 32), (uint32_t)e.ino,
+					(uint32_t)e.generation},
+	       s->handle.head.handle_bytes);
+	mutex_lock(&mutex);
+	LIST_INSERT_HEAD(&shrinks, s, link);
+	shrink_count++;
+	mutex_unlock(&mutex);
+	return s;
+}
+
+struct waiter {
+	struct fs *fs;
+	struct vfs_handle *handle;
+	struct shrink *shrink;
+	struct run_clock waited;
+	uint64_t kernel_size;
+	struct vfs_attr shown;
+};
+
+/* The file may have grown again, so what counts is its size after the kernel's was seen. */
+static bool fits(struct waiter *w, uint64_t kernel_size)
+{
+	w->kernel_size = kernel_size;
+	return !view_check_size(w->fs, w->handle, kernel_size, &w->shown) &&
+	       kernel_size <= w->shown.size;
+}
+
+static bool has_waited_enough(void *arg)
+{
+	struct waiter *w = arg;
+
+	return fits(w, w->shrink->kernel_size) ||
+	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >=
+		       TIMEOUT_FAILOVER_MS;
+}
+
+static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
+{
+	struct shrink *s = shrink_new(req, &w->shown, reply != SHRINK_ATTRIBUTES);
+	enum errand_result result;
+	bool has_size;
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	w->shrink = s;
+	w->waited.mono_ms = opstats_now_ns() / 1000000;
+	result = run_errand(lower, s, &(struct vs_cancel){has_waited_enough, w});
+	s->is_wanted = false;
+	if (result == ERRAND_RUNNING) {
+		has_size = w->kernel_size <= w->shown.size;
+	} else {
+		/* Without a way to the inode, a new request is the least likely to be overtaken. */
+		has_size = result == ERRAND_TRUE || reply != SHRINK_READ_AHEAD;
+		if (has_size)
+			(void)fits(w, result == ERRAND_TRUE ? s->kernel_size : s->size);
+	}
+	release(s);
+	return has_size ? VS_OK : VS_ERR_STALE;
+}
+
+enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
+				enum shrink_reply reply, uint64_t *kernel_size)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+	struct waiter w = {.fs = g->fs, .handle = h};
+	enum vs_err err;
+
+	*kernel_size = view_largest_size(h);
+	if (*kernel_size <= end)
+		return VS_OK;
+	err = view_check_size(g->fs, h, UINT64_MAX, &w.shown);
+	if (err || *kernel_size <= w.shown.size)
+		return err;
+	/* Threads of the mount must stay free to serve the statx.  Those of standby.h may all wait.
+	 */
+	if (atomic_fetch_add(&g->shrink_waits, 1) >= g->page_drops_max / 2 &&
+	    (reply == SHRINK_ATTRIBUTES || caller_haste_ms()))
+		err = VS_ERR_INTR;
+	else
+		err = await_size(req, &w, reply);
+	atomic_fetch_sub(&g->shrink_waits, 1);
+	*kernel_size = w.kernel_size;
+	return err;
+}
+
+/* --- the requests of those threads --- */
+
+/* *kernel_size: what the sender has last seen. */
+static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
+{
+	const struct shrink *s;
+
+	if (!shrink_count || raw->opcode != FUSE_GETATTR || !raw->caller)
+		return false;
+	mutex_lock(&mutex);
+	s = LIST_FIRST(&shrinks);
+	while (s && s->opener != raw->caller && s->asker != raw->caller)
+		s = LIST_NEXT(s, link);
+	if (s)
+		*kernel_size = s->kernel_size;
+	mutex_unlock(&mutex);
+	return s;
+}
+
+bool shrink_has_sent(const struct rawreq *raw)
+{
+	return find_sender(raw, &(uint64_t){0});
+}
+
+enum vs_err shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a)
+{
+	const struct rawreq *raw = fuse_ops_request();
+	uint64_t kernel_size = 0;
+	enum vs_err err;
+
+	(void)find_sender(raw, &kernel_size);
+	err = raw->mount_point ? vfs_getattr(fuse_fs_of(req), id, a)
+			       : view_lower_size(fuse_fs_of(req), id, raw->view, kernel_size, a);
+	a->volatile_ = true; /* it has passed no barrier */
+	return err;
+}

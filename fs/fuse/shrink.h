@@ -1,0 +1,39 @@
+/*
+ * shrink: makes sure that the kernel has the lower size of a shortened file (V28).
+ *
+ * The kernel fills the rest of a short READ with zeros, and shows them up to its own size.  Only a
+ * reply can lower that size.  The kernel ignores it, without telling the daemon, during a local
+ * truncation, or if a notification or another reply has overtaken it (fuse_read_update_size,
+ * fuse_change_attributes).
+ *
+ * So before such a reply, the daemon uses the mount like any program.  It opens the kernel's inode,
+ * by its file handle or through the caller's descriptor in /proc, and calls statx until the cached
+ * size is low enough.  The first way needs CAP_DAC_READ_SEARCH.  If neither works, the reply has to
+ * lower the size by itself.
+ *
+ * Thread rule: thread-safe; no claim may be held.
+ */
+#ifndef VS_FS_SHRINK_H
+#define VS_FS_SHRINK_H
+
+#include "fs/fuse/fuse_ops.h"
+
+enum shrink_reply {
+	SHRINK_ATTRIBUTES,
+	SHRINK_PAGE,       /* a READ that may be the reader's last attempt */
+	SHRINK_READ_AHEAD, /* after a failure, the kernel asks for each page that it needs */
+};
+
+/*
+ * Call before a reply for h that ends the file at `end`.  *kernel_size is above `end` only if the
+ * file has grown meanwhile.  VS_ERR_STALE: the kernel may show more than the file has.
+ * VS_ERR_INTR: too many threads are waiting.
+ */
+enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
+					    enum shrink_reply reply, uint64_t *kernel_size);
+/* Whether a request is a GETATTR that such a call has caused.  It needs no barrier. */
+bool shrink_has_sent(const struct rawreq *raw);
+/* The answer to it. */
+enum vs_err VS_MUST_USE shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a);
+
+#endif
