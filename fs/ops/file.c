@@ -18,9 +18,19 @@
 #include "fs/record/hold.h"
 #include "fs/record/unreported.h"
 
-enum { READ_ROUNDS_MAX = 1000, DIRTY_ROUNDS_MAX = 3 };
+enum { READ_ROUNDS_MAX = 1000, DIRTY_ROUNDS_MAX = 3, REGROWTH_ROUNDS_MAX = 4 };
 
 /* --- reading */
+
+/*
+ * Whether the file may have been shortened under a read, and have grown again.  That takes two
+ * changes, and the read then ends in zeros.
+ */
+static bool may_have_regrown(const struct object *before, const struct object *after,
+			     struct bytes read)
+{
+	return after->change - before->change > 1 && !((const uint8_t *)read.p)[read.len - 1];
+}
 
 /*
  * Read what is committed, with no claim.  The content may be dropped under the
@@ -46,6 +56,12 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 		if (o.flags & OBJECT_INLINE)
 			return read_err;
 		err = version_get(fs, h, off, &raw, &after);
+		/* The limit is for zeros that are real, in a file that changes all the time. */
+		if (!err && !read_err && round < REGROWTH_ROUNDS_MAX &&
+		    may_have_regrown(&o, &after, bytes_of(buf, *got))) {
+			o = after;
+			continue;
+		}
 		if (err || (after.content == o.content && after.size >= o.size &&
 			    (read_err != VS_ERR_STALE || after.change == o.change)))
 			return err ? err : read_err;

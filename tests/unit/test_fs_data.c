@@ -331,14 +331,34 @@ static enum vs_err scan_after_replacement(void *self, const struct key *prefix,
 	return race.keys->ops->scan(self, prefix, first, each, arg);
 }
 
-/* V7: the dropped content would read as a hole. */
-static void replacement_during_a_read(void **state)
+/* The extents are those of a shortened file, which has grown again before the reader's check. */
+static enum vs_err scan_while_short(void *self, const struct key *prefix, const struct key *first,
+				    keyspace_scan_fn each, void *arg)
+{
+	const struct vfs_setattr shorten = {.set = VFS_SET_SIZE, .size = 4096};
+	static char rest[CHUNK - 4096];
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	enum vs_err err;
+
+	if (race.w.fs->keys == race.keys || *(const uint8_t *)key_bytes(prefix).p != KEY_EXTENT)
+		return race.keys->ops->scan(self, prefix, first, each, arg);
+	race.w.fs->keys = race.keys;
+	OK(vfs_setattr(race.w.fs, &race.w.c, race.id, &shorten, &a));
+	err = race.keys->ops->scan(self, prefix, first, each, arg);
+	h = open_id(&race.w, race.id, VFS_OPEN_WRITE);
+	memset(rest, 'o', sizeof rest);
+	OK(vfs_write(race.w.fs, &race.w.c, h, shorten.size, rest, sizeof rest, false));
+	close_handle(&race.w, h);
+	return err;
+}
+
+static void read_with(__typeof__(scan_while_short) *scan, char expected)
 {
 	static struct keyspace_ops ops;
 	static struct keyspace keys;
 	struct vfs_handle *h;
 
-	(void)state;
 	world_new(&race.w, 3);
 	race.w.stepped = true;
 	world_remount(&race.w);
@@ -349,11 +369,24 @@ static void replacement_during_a_read(void **state)
 
 	race.keys = race.w.fs->keys;
 	ops = *race.keys->ops;
-	ops.scan = scan_after_replacement;
+	ops.scan = scan;
 	keys = (struct keyspace){&ops, race.keys->self};
 	race.w.fs->keys = &keys;
-	expect_file(&race.w, race.id, 'n', CHUNK);
+	expect_file(&race.w, race.id, expected, CHUNK);
 	world_free(&race.w);
+}
+
+/* V7: the dropped content would read as a hole. */
+static void replacement_during_a_read(void **state)
+{
+	(void)state;
+	read_with(scan_after_replacement, 'n');
+}
+
+static void truncation_and_growth_during_a_read(void **state)
+{
+	(void)state;
+	read_with(scan_while_short, 'o');
 }
 
 /* Appending handles do not overwrite each other, wherever the kernel thinks the end is. */
@@ -694,6 +727,7 @@ int main(void)
 		cmocka_unit_test(replacement_is_atomic),
 		cmocka_unit_test(reader_during_replacement),
 		cmocka_unit_test(replacement_during_a_read),
+		cmocka_unit_test(truncation_and_growth_during_a_read),
 		cmocka_unit_test(appends_join),
 		cmocka_unit_test(full_disk),
 		cmocka_unit_test(errors_told_once),
