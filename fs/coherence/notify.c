@@ -198,13 +198,13 @@ bool notify_is_known(struct fs *fs, uint64_t id)
 	return known;
 }
 
-void notify_view(struct fs *fs, const struct view_update *update)
+bool notify_view(struct fs *fs, const struct view_update *update)
 {
 	struct vfs_notify to = begin_call(fs);
+	const bool done = !to.view || to.view(to.arg, update);
 
-	if (to.view)
-		to.view(to.arg, update);
 	end_call(fs);
+	return done;
 }
 
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)

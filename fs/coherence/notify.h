@@ -27,7 +27,8 @@ struct page_change {
 struct vfs_notify {
 	void (*inode)(void *arg, uint64_t id);
 	void (*entry)(void *arg, uint64_t dir, struct bytes name);
-	void (*view)(void *arg, const struct view_update *update); /* may be NULL */
+	/* False: this thread cannot wait for the pages.  May be NULL. */
+	bool (*view)(void *arg, const struct view_update *update);
 	/*
 	 * Raise the kernel's size; write back and drop its pages, with len 0 to the end.  Both may
 	 * be NULL.  False: this thread cannot wait for that.  soon: wait only briefly, because the
@@ -76,8 +77,8 @@ bool notify_is_pending(struct fs *fs, uint64_t id);
 bool notify_is_known(struct fs *fs, uint64_t id);
 /* Call vfs_notify.written_back, which waits only briefly. */
 bool notify_has_written_back(struct fs *fs, uint64_t id, uint32_t view, uint64_t since_ns);
-/* Call vfs_notify.view now; with `pages`, no claim may be held. */
-void notify_view(struct fs *fs, const struct view_update *update);
+/* Call vfs_notify.view now; with `pages` or `size`, no claim may be held. */
+bool notify_view(struct fs *fs, const struct view_update *update);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);

@@ -38,13 +38,13 @@ static bool watch_view(struct fs *fs, struct inode *i, uint32_t number, uint64_t
 
 	if (!v || !v->has_pages)
 		return true;
-	v->watches++;
+	v->notifications++;
 	inode_unclaim(&fs->table, i);
 	dropped = notify_pages(fs, i->id, number, 0, len, soon);
 	inode_claim(&fs->table, i);
 	v = view_find(i, number); /* it may have been closed, and opened again */
-	if (v && v->watches)
-		v->watches--;
+	if (v && v->notifications)
+		v->notifications--;
 	return dropped;
 }
 
@@ -465,7 +465,7 @@ uint64_t restart_before_lock(struct fs *fs, struct inode *i, const struct locker
 	for (uint32_t n = 0; n < p.count; n++) {
 		const struct view *v;
 
-		view_await_watches(fs, i, p.number[n]);
+		view_await_notifications(fs, i, p.number[n]);
 		v = view_find(i, p.number[n]);
 		if (v && can_follow(v, &p.now))
 			openers |= locker_openers(i, v);

@@ -14,6 +14,7 @@
 #define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
 #define SCAN_MS 1000u      /* a scan keeps the old size for so long */
 #define WATCH_MS 200u
+#define DROP_ATTEMPTS 8u
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
 
@@ -79,21 +80,87 @@ bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *
 	       !draft_read(fs, draft ? i : NULL, &o, a->size - 1, out, 1);
 }
 
-/* Drop the pages of view a->view, which shows *a.  The claim is released meanwhile. */
-static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply,
-			  bool raises_size)
+/* Change the present attributes *a to those of the version that the pinned view v shows. */
+static enum vs_err VS_MUST_USE show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a)
 {
-	struct view_update u = {.id = a->id, .view = a->view, .pages = true, .in_reply = in_reply};
-	struct view *v;
+	struct object_raw raw;
+	struct object old;
+	const enum vs_err err = hold_get_version(fs, a->id, v->content, &raw, &old);
 
-	if (raises_size && view_read_last_byte(fs, i, a, &u.last_byte))
-		u.size = a->size;
+	if (err)
+		return err;
+	a->size = old.size;
+	a->blocks = (old.size + 511) / 512;
+	a->mtime_ns = old.mtime_ns;
+	a->volatile_ = true;
+	return VS_OK;
+}
+
+/* The attributes of the version that v shows.  v is NULL on a single node. */
+static enum vs_err VS_MUST_USE stat_shown(struct fs *fs, struct inode *i, const struct view *v,
+					  struct vfs_attr *a)
+{
+	const enum vs_err err = draft_stat(fs, i, a);
+
+	if (err || !v)
+		return err;
+	a->view = v->number;
+	return view_shows_older(v, a) ? show_pinned(fs, v, a) : VS_OK;
+}
+
+/*
+ * Raise view a->view to the size in *a, or to a lower present one.  The claim is released
+ * meanwhile.
+ */
+static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
+{
+	struct view_update u = {.id = a->id, .view = a->view};
+	struct view *v = view_find(i, a->view);
+	struct vfs_attr now;
+
+	if (!stat_shown(fs, i, v, &now) && now.size < a->size)
+		*a = now;
+	if (!view_read_last_byte(fs, i, a, &u.last_byte))
+		return;
+	u.size = a->size;
+	v->notifications++;
 	inode_unclaim(&fs->table, i);
 	notify_view(fs, &u);
 	inode_claim(&fs->table, i);
 	v = view_find(i, a->view);
-	if (v)
-		v->size = a->size;
+	if (v && v->notifications)
+		v->notifications--;
+}
+
+/*
+ * Drop the pages of view a->view, which shows *a.  The claim is released meanwhile.  If the file is
+ * shortened then, a READ leaves new pages with zeros behind the end (V28).
+ */
+static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply,
+			  bool raises_size)
+{
+	const struct view_update u = {.id = a->id,
+				      .view = a->view,
+				      .pages = true,
+				      .in_reply = in_reply};
+	struct view *v = view_find(i, a->view);
+	struct vfs_attr raised = *a;
+	uint32_t shrinks, attempts = 0;
+	bool is_dropped;
+
+	note_size(&v->largest_size, a->size);
+	do {
+		shrinks = v->shrinks;
+		inode_unclaim(&fs->table, i);
+		is_dropped = notify_view(fs, &u);
+		inode_claim(&fs->table, i);
+		v = view_find(i, a->view);
+	} while (v && v->shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
+	if (v && is_dropped && raises_size)
+		raise_size(fs, i, &raised);
+	v = view_find(i, a->view);
+	if (v && v->shrinks == shrinks)
+		v->size = raised.size;
 }
 
 /*
@@ -270,34 +337,6 @@ bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
 	       replica_has_leader(fs->replica) && !replica_barrier(fs->replica);
 }
 
-/* Change the present attributes *a to those of the version that the pinned view v shows. */
-static enum vs_err VS_MUST_USE show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a)
-{
-	struct object_raw raw;
-	struct object old;
-	const enum vs_err err = hold_get_version(fs, a->id, v->content, &raw, &old);
-
-	if (err)
-		return err;
-	a->size = old.size;
-	a->blocks = (old.size + 511) / 512;
-	a->mtime_ns = old.mtime_ns;
-	a->volatile_ = true;
-	return VS_OK;
-}
-
-/* The attributes of the version that v shows.  v is NULL on a single node. */
-static enum vs_err VS_MUST_USE stat_shown(struct fs *fs, struct inode *i, const struct view *v,
-					  struct vfs_attr *a)
-{
-	const enum vs_err err = draft_stat(fs, i, a);
-
-	if (err || !v)
-		return err;
-	a->view = v->number;
-	return view_shows_older(v, a) ? show_pinned(fs, v, a) : VS_OK;
-}
-
 enum vs_err view_announce_version(struct fs *fs, struct vfs_handle *h, struct view_version *to)
 {
 	struct vfs_attr a;
@@ -355,6 +394,16 @@ uint64_t view_largest_size(const struct vfs_handle *h)
 	return *largest_size_of(h);
 }
 
+void view_begin_shrink(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->view)
+		return;
+	inode_claim(&fs->table, h->inode);
+	h->view->shrinks++;
+	view_await_notifications(fs, h->inode, h->view->number);
+	inode_unclaim(&fs->table, h->inode);
+}
+
 enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
 			    struct vfs_attr *shown)
 {
@@ -393,11 +442,12 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 }
 
 /* One that takes longer is waiting for a page, and so has passed. */
-void view_await_watches(struct fs *fs, struct inode *i, uint32_t number)
+void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 {
 	const struct view *v;
 
-	for (uint32_t ms = 0; ms < WATCH_MS && (v = view_find(i, number)) && v->watches; ms++) {
+	for (uint32_t ms = 0; ms < WATCH_MS && (v = view_find(i, number)) && v->notifications;
+	     ms++) {
 		inode_unclaim(&fs->table, i);
 		fs_sleep(1);
 		inode_claim(&fs->table, i);
@@ -414,7 +464,7 @@ void view_refresh(struct fs *fs, struct inode *i, struct view *v)
 	view_bind(fs, i, v, &a);
 	if (v->version != view_version_of(&a, a.view))
 		drop_pages(fs, i, &a, false);
-	view_await_watches(fs, i, a.view);
+	view_await_notifications(fs, i, a.view);
 	v = view_find(i, a.view);
 	if (v)
 		v->version = view_version_of(&a, a.view);
@@ -637,6 +687,10 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	}
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
+	/* A raise from before it would stand, because the kernel takes no size during a truncation.
+	 */
+	if (request == VIEW_RESIZE)
+		view_await_notifications(fs, i, a->view);
 	inode_unclaim(&fs->table, i);
 	return err;
 }

@@ -35,7 +35,7 @@ struct view_update {
 	uint32_t view;
 	bool pages;
 	bool in_reply; /* attributes are about to be sent */
-	uint64_t size; /* with pages, and unless 0: raise the kernel's size to this */
+	uint64_t size; /* unless 0: only raise the kernel's size to this, after such a drop */
 	uint8_t last_byte;
 };
 
@@ -73,9 +73,12 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
 /* That READ, whose last page begins at last_page, is about to be answered up to `end`. */
 void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
-/* The largest size that h's kernel inode may have.  This and the next two serve a single node too.
+/* The largest size that h's kernel inode may have.  This and the next three serve a single node
+ * too.
  */
 uint64_t view_largest_size(const struct vfs_handle *h);
+/* That size is above the file's.  Waits for the notifications that may still raise it. */
+void view_begin_shrink(struct fs *fs, struct vfs_handle *h);
 /* The kernel has had that size a moment ago; UINT64_MAX: unknown.  *shown: the version that h
  * reads. */
 enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,

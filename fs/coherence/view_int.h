@@ -26,8 +26,9 @@ struct view {
 	uint64_t checked_ms; /* when a read last got the present size; 0: the next one must */
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
-	uint32_t watches;  /* such drops that are under way (restart.c) */
-	uint64_t watched_content; /* the last replacement that has caused one */
+	uint32_t notifications;   /* under way, to watch a reader or to raise the size */
+	uint32_t shrinks;         /* counts view_begin_shrink */
+	uint64_t watched_content; /* the last replacement that has caused a watch */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
@@ -58,10 +59,10 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
 /*
- * Let the drops for watching a view pass, so that they overtake no later reply.  The claim is
- * released meanwhile.
+ * Let those notifications pass, so that they overtake no later reply.  The claim is released
+ * meanwhile.
  */
-void view_await_watches(struct fs *fs, struct inode *i, uint32_t number);
+void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */

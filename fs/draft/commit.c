@@ -446,7 +446,7 @@ enum vs_err commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c)
 
 enum vs_err commit_change(struct fs *fs, struct inode *i, struct vfs_call *c, bool alone)
 {
-	const enum vs_err err = name_is_unlinked(i) ? VS_OK : commit_all(fs, i, c);
+	const enum vs_err err = commit_is_needed(fs, i) ? commit_all(fs, i, c) : VS_OK;
 
 	if (vs_err_class(err) != VS_CLASS_SPACE)
 		return err;

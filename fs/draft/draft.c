@@ -408,7 +408,7 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 		err = dirty_block(fs, i, d, o, block_of(size));
 	/* The commit of the new size frees the extents.  Where none follows, free them now. */
 	d->tail_clean = false;
-	if (!err && (draft_is_separate(d) || name_is_pending(i) || name_is_unlinked(i)) &&
+	if (!err && (draft_is_separate(d) || name_is_pending(i) || !commit_is_needed(fs, i)) &&
 	    !draft_unstored(d, o))
 		err = step_cut(fs, i, d, c, draft_stored_end(d, size), UINT64_MAX);
 	if (!err)

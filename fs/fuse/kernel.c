@@ -79,21 +79,23 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
 }
 
-static void drop_view(void *arg, const struct view_update *u)
+static bool drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
-	fuse_ino_t node = fuse_node_of(g, u->id, u->view);
+	const fuse_ino_t node = fuse_node_of(g, u->id, u->view);
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
-	bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
+	const bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
-	if (pages || !u->in_reply)
-		(void)invalidate(g, node, pages ? 0 : -1, 0);
-	/* That voids the size in the replies under way.  Only a store can raise it then. */
-	if (pages && u->size) {
+	/* The drop has voided the size in the replies under way.  Only a store can raise it then.
+	 */
+	if (u->size) {
 		store_last_byte(g, node, u->size, u->last_byte);
 		(void)invalidate(g, node, (off_t)u->size - 1, 1);
+	} else if (pages || !u->in_reply) {
+		(void)invalidate(g, node, pages ? 0 : -1, 0);
 	}
 	atomic_fetch_sub(&g->page_drops, 1);
+	return pages;
 }
 
 static _Thread_local bool serves_queue;

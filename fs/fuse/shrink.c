@@ -252,6 +252,7 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 
 	if (!s)
 		return VS_ERR_NOMEM;
+	view_begin_shrink(w->fs, w->handle);
 	w->shrink = s;
 	w->waited.mono_ms = opstats_now_ns() / 1000000;
 	result = run_errand(lower, s, &(struct vs_cancel){has_waited_enough, w});

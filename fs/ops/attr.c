@@ -268,7 +268,7 @@ static enum vs_err resize(void *arg)
 	view_before_resize(fs, i);
 	if (!size && to->handle && !to->handle->previous && !i->truncator)
 		i->truncator = to->handle;
-	alone = !d->changed && !name_is_unlinked(i);
+	alone = !d->changed && commit_is_needed(fs, i);
 	if (name_is_pending(i) || draft_replaces(d))
 		return draft_resize(fs, i, d, c, size);
 	/* To nothing: an empty content takes the place of the old one. */

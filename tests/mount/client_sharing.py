@@ -390,6 +390,32 @@ def a_log_that_is_cut_stays_readable(a, b):
             each.result()
 
 
+def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
+    """A notification that raises the size must not land after the next truncation."""
+    def read(fd):
+        while not done.is_set():
+            assert b"\0" not in os.pread(fd, 65536, random.randrange(size))
+
+    size, end, done = 60 * mmap.PAGESIZE, 2 * mmap.PAGESIZE, threading.Event()
+    for path, is_removed in (a, False), (b, False), (b, True):
+        put(b, b"o" * size)
+        done.clear()
+        with open(a, "rb") as file, open(path, "r+b", 0) as writer, concurrent.futures.ThreadPoolExecutor(8) as pool:
+            readers = [pool.submit(read, file.fileno()) for _ in range(8)]
+            try:
+                if is_removed:
+                    os.unlink(b)
+                for _ in range(100 // SLOWNESS):
+                    writer.truncate(end)
+                    os.pwrite(writer.fileno(), b"o" * (size - end), end)
+                    if path == b:
+                        os.fsync(writer.fileno())
+            finally:
+                done.set()
+            for reader in readers:
+                reader.result()
+
+
 def truncate_and_tell(a, b, size):
     """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
     os.truncate(b, size)
@@ -1169,7 +1195,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
-    a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable]
+    a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
+    a_file_that_shrinks_and_grows_shows_no_zeros]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,

@@ -370,9 +370,10 @@ static void an_open_file_outlasts_the_session_of_its_remover(void **state)
 	}
 }
 
-static void count_page_drops(void *count, const struct view_update *u)
+static bool count_page_drops(void *count, const struct view_update *u)
 {
 	*(uint32_t *)count += u->pages;
+	return true;
 }
 
 /* A drop waits for the reads of those pages, and may do so while a listing locks the directory. */

@@ -594,12 +594,13 @@ static uint64_t size_for(enum view_request request, uint64_t id)
 	return a.size;
 }
 
-static void scan_once(void *size, const struct view_update *u)
+static bool scan_once(void *size, const struct view_update *u)
 {
 	if (*(uint64_t *)size)
-		return;
+		return true;
 	*(uint64_t *)size = UINT64_MAX;
 	*(uint64_t *)size = size_for(VIEW_SCAN, u->id);
+	return true;
 }
 
 /* The kernel would take the old size, and cut short the read that asked for the new one (P4). */
@@ -649,9 +650,10 @@ static void a_reader_of_a_replaced_version_keeps_only_its_pages(void **state)
 		vfs_release(w.fs, readers[n]);
 }
 
-static void note_size(void *size, const struct view_update *u)
+static bool note_size(void *size, const struct view_update *u)
 {
 	*(uint64_t *)size = u->size;
+	return true;
 }
 
 /* The kernel may ignore the reply for a SEEK_END, whose write would then replace the last record.
