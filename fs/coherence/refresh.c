@@ -124,17 +124,22 @@ static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
 	struct page_change c = {
 		.id = i->id, .view = number, .off = a.size - 1, .len = 1, .size = a.size};
 	const struct span awaited = mapping_next_awaited(i, number, c.off);
+	uint32_t shrinks;
+	bool is_raised;
 
 	if (!v || (a.size == v->size && v->version) || view_is_mapped(i, v) ||
 	    (awaited.end && awaited.start <= c.off) ||
 	    !view_read_last_byte(fs, i, &a, &c.last_byte))
 		return true;
-	if (!try_change(fs, i, &c))
-		return false;
+	shrinks = v->shrinks;
+	v->notifications++;
+	is_raised = try_change(fs, i, &c);
 	v = view_find(i, number);
-	if (v)
+	if (v && v->notifications)
+		v->notifications--;
+	if (v && is_raised && v->shrinks == shrinks)
 		v->size = a.size;
-	return true;
+	return is_raised;
 }
 
 /* The claim is released meanwhile. */

@@ -430,7 +430,7 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 	inode_claim(&fs->table, i);
 	v = view_find(i, number);
 	err = v || !coherence_is_shared(fs) ? stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
-	if (!err && (a->size >= kernel_size || i->extending)) /* see mapping_attr */
+	if (!err && a->size >= kernel_size)
 		err = VS_ERR_CHANGED;
 	if (!err && v) {
 		v->mtime_ns = a->mtime_ns;

@@ -1,5 +1,6 @@
 #include "fs/fuse/shrink.h"
 
+#include "engine/base/checksum.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
@@ -20,13 +21,14 @@
 
 #define POLL_US 50u
 #define POLL_MS 1u
-#define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
+#define IGNORED_MAX 200u     /* statx calls in a row, which take a second or more */
+#define IGNORED_AGAIN_MAX 4u /* at a size that has failed another request */
+#define GAP_MS 1000u         /* of a longer time between two polls, the daemon was suspended */
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
- * behind the end too, but without the inode's lock.  So it is only for a size that a crash has
- * lost.
+ * behind the end too, but without the inode's lock.  So the truncation gets a head start.
  */
-#define SINGLE_NODE_DELAY_NS UINT64_C(1000000000)
+#define SINGLE_NODE_DELAY_NS UINT64_C(50000000)
 
 /* As fuse_encode_fh makes it. */
 #define HANDLE_TYPE 0x81
@@ -43,6 +45,8 @@ struct shrink {
 	_Atomic uint32_t opener, asker; /* its threads */
 	_Atomic bool is_wanted;
 	_Atomic uint64_t kernel_size; /* as last seen; UINT64_MAX: not yet */
+	uint64_t asked_at;            /* that size before the latest statx */
+	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
 	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
 	uint64_t size, ask_ns;
 	uint32_t caller;
@@ -135,13 +139,13 @@ static int open_through_caller(const struct shrink *s)
 	return fd;
 }
 
-static bool is_short(struct shrink *s)
+static uint64_t look(struct shrink *s)
 {
 	struct statx st;
 
 	if (stat_cached(s->fd, &st))
 		s->kernel_size = st.stx_size;
-	return s->kernel_size <= s->size;
+	return s->kernel_size;
 }
 
 static bool ask(const void *arg)
@@ -160,7 +164,14 @@ static bool has_asked_enough(void *arg)
 {
 	struct shrink *s = arg;
 
-	return !s->is_wanted || (s->holds_pages && is_short(s));
+	return !s->is_wanted || (s->holds_pages && look(s) != s->asked_at);
+}
+
+static void ask_and_count(struct shrink *s)
+{
+	s->asked_at = s->kernel_size;
+	(void)run_errand(ask, s, &(struct vs_cancel){has_asked_enough, s});
+	s->ignored = s->is_wanted && look(s) == s->asked_at ? s->ignored + 1 : 0;
 }
 
 /* After kill -9 a call waits until /dev/fuse is closed, so these threads must not hold it (P9). */
@@ -173,11 +184,11 @@ static bool lower(const void *arg)
 	is_open = !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
 		  ((s->fd = open_by_handle(s)) >= 0 || (s->fd = open_through_caller(s)) >= 0);
 	if (is_open) {
-		for (uint32_t n = 0; s->is_wanted && !is_short(s); n++) {
+		for (uint32_t n = 0; s->is_wanted && look(s) > s->size; n++) {
 			if (n)
 				usleep(n * POLL_US);
 			if (opstats_now_ns() >= s->ask_ns)
-				(void)run_errand(ask, s, &(struct vs_cancel){has_asked_enough, s});
+				ask_and_count(s);
 		}
 		close(s->fd);
 	}
@@ -219,7 +230,7 @@ static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool 
 }
 
 struct waiter {
-	struct fs *fs;
+	struct fuse_glue *glue;
 	struct vfs_handle *handle;
 	struct shrink *shrink;
 	struct run_clock waited;
@@ -231,15 +242,26 @@ struct waiter {
 static bool fits(struct waiter *w, uint64_t kernel_size)
 {
 	w->kernel_size = kernel_size;
-	return !view_check_size(w->fs, w->handle, kernel_size, &w->shown) &&
+	return !view_check_size(w->glue->fs, w->handle, kernel_size, &w->shown) &&
 	       kernel_size <= w->shown.size;
+}
+
+static bool is_stuck(struct waiter *w)
+{
+	const uint64_t key[] = {w->shown.id, w->shown.view, w->kernel_size};
+	const uint64_t size = checksum_xxh3(key, sizeof key);
+
+	if (w->shrink->ignored < (w->glue->stuck_size == size ? IGNORED_AGAIN_MAX : IGNORED_MAX))
+		return false;
+	w->glue->stuck_size = size;
+	return true;
 }
 
 static bool has_waited_enough(void *arg)
 {
 	struct waiter *w = arg;
 
-	return fits(w, w->shrink->kernel_size) ||
+	return fits(w, w->shrink->kernel_size) || is_stuck(w) ||
 	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >=
 		       TIMEOUT_FAILOVER_MS;
 }
@@ -252,7 +274,7 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 
 	if (!s)
 		return VS_ERR_NOMEM;
-	view_begin_shrink(w->fs, w->handle);
+	view_begin_shrink(w->glue->fs, w->handle);
 	w->shrink = s;
 	w->waited.mono_ms = opstats_now_ns() / 1000000;
 	result = run_errand(lower, s, &(struct vs_cancel){has_waited_enough, w});
@@ -266,6 +288,8 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 			(void)fits(w, result == ERRAND_TRUE ? s->kernel_size : s->size);
 	}
 	release(s);
+	if (has_size)
+		w->glue->stuck_size = 0;
 	return has_size ? VS_OK : VS_ERR_STALE;
 }
 
@@ -273,7 +297,7 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 				enum shrink_reply reply, uint64_t *kernel_size)
 {
 	struct fuse_glue *g = fuse_glue_of(req);
-	struct waiter w = {.fs = g->fs, .handle = h};
+	struct waiter w = {.glue = g, .handle = h};
 	enum vs_err err;
 
 	*kernel_size = view_largest_size(h);

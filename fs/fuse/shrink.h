@@ -11,6 +11,9 @@
  * size is low enough.  The first way needs CAP_DAC_READ_SEARCH.  If neither works, the reply has to
  * lower the size by itself.
  *
+ * A local truncation, or a call that extends the file, can wait for the READ's page while the
+ * kernel takes no size.  If another truncation has come between, that READ has to fail.
+ *
  * Thread rule: thread-safe; no claim may be held.
  */
 #ifndef VS_FS_SHRINK_H
