@@ -416,6 +416,29 @@ def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
                 reader.result()
 
 
+def earlier_stores_do_not_outlast_a_truncating_open(a, _):
+    """The kernel discards them only after the reply, and another open writes them back."""
+    def open_again():
+        while not done.is_set():
+            os.close(os.open(a, os.O_RDONLY))
+
+    size, done = 32 * mmap.PAGESIZE, threading.Event()
+    put(a, bytes(size))
+    fd = os.open(a, os.O_RDWR)
+    with mmap.mmap(fd, 0) as pages, concurrent.futures.ThreadPoolExecutor(3) as pool:
+        openers = [pool.submit(open_again) for _ in range(3)]
+        try:
+            for n in range(100 // SLOWNESS):
+                pages[::mmap.PAGESIZE] = b"s" * 32
+                put(a, b"")
+                assert os.fstat(fd).st_size == 0, n
+                os.ftruncate(fd, size)
+        finally:
+            done.set()
+        for opener in openers:
+            opener.result()
+
+
 def truncate_and_tell(a, b, size):
     """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
     os.truncate(b, size)
@@ -1196,7 +1219,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
-    a_file_that_shrinks_and_grows_shows_no_zeros]
+    a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
