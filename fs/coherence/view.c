@@ -66,6 +66,19 @@ static void note_size(_Atomic uint64_t *largest, uint64_t size)
 		*largest = size;
 }
 
+/* A reply may give the kernel this size. */
+static void limit_written(struct view *v, uint64_t size)
+{
+	if (size < v->written_size)
+		v->written_size = size;
+}
+
+void view_note_write(const struct vfs_handle *h, uint64_t end)
+{
+	if (h->view && end > h->view->written_size)
+		h->view->written_size = end;
+}
+
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
 {
 	struct view *v = view_find(i, a->view);
@@ -109,8 +122,8 @@ static enum vs_err VS_MUST_USE stat_shown(struct fs *fs, struct inode *i, const 
 }
 
 /*
- * Raise view a->view to the size in *a, or to a lower present one.  The claim is released
- * meanwhile.
+ * Raise view a->view to the size in *a, or to a lower present one, unless a write does that: the
+ * byte could land after a mapping has stored to it.  The claim is released meanwhile.
  */
 static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 {
@@ -120,7 +133,8 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 
 	if (!stat_shown(fs, i, v, &now) && now.size < a->size)
 		*a = now;
-	if (!view_read_last_byte(fs, i, a, &u.last_byte))
+	if ((a->size <= v->written_size && mapping_can_store(i, a->view)) ||
+	    !view_read_last_byte(fs, i, a, &u.last_byte))
 		return;
 	u.size = a->size;
 	v->notifications++;
@@ -145,6 +159,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 				      .in_reply = in_reply};
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr raised = *a;
+	const bool was_mapped = view_is_mapped(i, v);
 	uint32_t shrinks, attempts = 0;
 	bool is_dropped;
 
@@ -156,7 +171,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 		inode_claim(&fs->table, i);
 		v = view_find(i, a->view);
 	} while (v && v->shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
-	if (v && is_dropped && raises_size)
+	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
 		raise_size(fs, i, &raised);
 	v = view_find(i, a->view);
 	if (v && v->shrinks == shrinks)
@@ -369,9 +384,11 @@ static _Atomic uint64_t *largest_size_of(const struct vfs_handle *h)
 
 void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
 {
-	if (end > last_page && (!h->view || end >= h->view->size))
+	if (end > last_page && (!h->view || (end >= h->view->size && end >= h->view->written_size)))
 		return;
 	inode_claim(&fs->table, h->inode);
+	if (h->view)
+		limit_written(h->view, end);
 	note_size(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
 	if (h->view && end < h->view->size)
 		h->view->size = end;
@@ -434,6 +451,7 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 		err = VS_ERR_CHANGED;
 	if (!err && v) {
 		v->mtime_ns = a->mtime_ns;
+		limit_written(v, a->size);
 		if (a->size < v->size)
 			v->size = a->size;
 	}
@@ -555,7 +573,7 @@ void view_replacing(struct fs *fs, struct inode *i)
 		return;
 	for (struct view *v = i->views; v; v = v->next)
 		if (!view_shows_older(v, &a))
-			v->content = v->size = v->largest_size = 0;
+			v->content = v->size = v->largest_size = v->written_size = 0;
 }
 
 /* --- attributes --- */
@@ -629,6 +647,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
+	limit_written(v, a->size);
 	note_size(&v->largest_size, a->size);
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
@@ -652,13 +671,14 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
  * Give a scan the size and mtime that the kernel has, so that it keeps its pages.  While another
  * request raises that size, the old one would cut that request's read short (P4).
  */
-static bool postpone_growth(struct fs *fs, const struct inode *i, const struct view *v,
+static bool postpone_growth(struct fs *fs, const struct inode *i, struct view *v,
 			    struct vfs_attr *a)
 {
 	if (!v->checked_ms || fs_now_ms(fs) - v->checked_ms >= SCAN_MS || inode_draft(i) ||
 	    v->content != a->content || a->size <= v->size || v->size != v->newest_size)
 		return false;
 	a->size = v->size;
+	limit_written(v, a->size);
 	a->mtime_ns = v->mtime_ns;
 	a->volatile_ = true;
 	return true;

@@ -22,8 +22,10 @@ struct view {
 	uint64_t version;         /* no page is older, nor is the kernel's size; 0: unknown */
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
 	_Atomic uint64_t largest_size; /* that the kernel may still have */
-	int64_t mtime_ns;              /* as last sent to the kernel */
-	uint64_t checked_ms; /* when a read last got the present size; 0: the next one must */
+	_Atomic uint64_t
+		written_size; /* a write has given the kernel so much, and no reply less since */
+	int64_t mtime_ns;     /* as last sent to the kernel */
+	uint64_t checked_ms;  /* when a read last got the present size; 0: the next one must */
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
 	uint32_t notifications;   /* under way, to watch a reader or to raise the size */

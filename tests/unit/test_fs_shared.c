@@ -682,6 +682,26 @@ static void a_lock_tells_a_writer_the_size(void **state)
 	vfs_release(w.fs, h);
 }
 
+/* The byte that raises the size could land after a mapping has stored to it. */
+static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
+	struct vfs_handle *reader = open_id(&w, id, 0);
+	struct vfs_handle *writer = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+
+	(void)state;
+	OK(view_open(w.fs, reader, 0, true, &(bool){false}));
+	OK(view_open(w.fs, writer, 0, true, &(bool){false}));
+	OK(mapping_open(w.fs, writer, 0, &(bool){false}));
+	vfs_set_notify(w.fs, &(struct vfs_notify){.view = note_size, .arg = &told});
+	put(&w, writer, 3, "new");
+	assert_int_equal(size_for(VIEW_READ, id), 6);
+	vfs_set_notify(w.fs, NULL);
+	assert_int_equal(told, 0);
+	close_handle(&w, writer);
+	vfs_release(w.fs, reader);
+}
+
 static bool count_drop(void *drops, uint64_t id, uint32_t view, uint64_t off, uint64_t len,
 		       bool soon)
 {
@@ -804,6 +824,7 @@ int main(void)
 		T(a_reader_of_a_replaced_version_keeps_only_its_pages),
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
+		T(a_reader_does_not_repeat_a_size_that_was_written),
 		T(a_late_request_to_give_way_drops_no_pages),
 		T(a_queued_write_back_keeps_a_mapping_from_giving_way),
 		T(a_write_back_adds_no_zeros_to_the_file),
