@@ -578,6 +578,14 @@ void mapping_changing(struct inode *i, uint32_t view)
 			pages_outdate(&m->pages, 0);
 }
 
+void mapping_note_truncation(struct inode *i, uint32_t view)
+{
+	struct mappable *m = find_in_view(i, view);
+
+	if (m)
+		pages_bypass(&m->pages, 0, UINT64_MAX);
+}
+
 /* The kernel writes a range back before it changes it directly, so a busy mapping has shown. */
 bool mappable_may_be_mapped(const struct inode *i, const struct mappable *m)
 {

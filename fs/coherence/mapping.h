@@ -76,6 +76,11 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h,
 void mapping_drop_all(struct fs *fs);
 /* Those of a claimed file, if they may have stores.  The claim is released meanwhile. */
 void mapping_drop_stored(struct fs *fs, struct inode *i);
+/*
+ * An open through that view has emptied the claimed file.  The kernel discards its pages only after
+ * the reply, so write-backs leave each out until it is filled again.
+ */
+void mapping_note_truncation(struct inode *i, uint32_t view);
 /* If their ranges use too much memory, or with `always` in any case. */
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
 

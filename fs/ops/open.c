@@ -82,12 +82,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	if (open_flags & VFS_OPEN_TRUNC) {
+	if (open_flags & VFS_OPEN_TRUNC)
 		mapping_drop_others(fs, i, c->view);
-		/* The kernel discards its stores only after the reply, and may write them back
-		 * first. */
-		mapping_drop_stored(fs, i);
-	}
 	err = record_get(fs, id, &raw, &o);
 	/* The link that it has just lost may be the one that was looked up. */
 	if (err == VS_ERR_NOENT ||
@@ -125,8 +121,10 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 			handle_free(&fs->table, *h);
 		else if (!i->truncator)
 			i->truncator = *h;
-		if (!err)
+		if (!err) {
+			mapping_note_truncation(i, c->view);
 			(void)unreported_take(fs, i); /* the lost bytes would be gone anyway */
+		}
 	}
 	if (err && !i->opens)
 		name_settle(&fs->table, i); /* only follow_record can have made it pending */
