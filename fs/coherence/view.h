@@ -109,7 +109,7 @@ void view_close(struct fs *fs, struct inode *i, struct vfs_handle *h);
 bool view_content(const struct vfs_handle *h, uint64_t *content);
 /* Whether h, of a claimed inode with a draft, reads an older version than that. */
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
-/* The reply to a write through h raises the kernel's size to `end`, unless it is larger. */
+/* The reply to a write, copy or fallocate through h raises the kernel's size to at least `end`. */
 void view_note_write(const struct vfs_handle *h, uint64_t end);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);

@@ -359,6 +359,8 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		to->closed = false;
 		version_note_read(fs, from, from_off, k.copied);
 	}
+	if (!err && k.copied)
+		view_note_write(to, to_off + k.copied);
 	if (a != b)
 		inode_unclaim(&fs->table, a);
 	if (!err)

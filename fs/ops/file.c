@@ -351,6 +351,8 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		notify_inode(fs, i->id);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
+	if (!err && !keep)
+		view_note_write(h, off + len);
 	if (!err && zeroes)
 		written_zeros(fs, h, off, len);
 	if (!err)

@@ -696,8 +696,14 @@ static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
 	vfs_set_notify(w.fs, &(struct vfs_notify){.view = note_size, .arg = &told});
 	put(&w, writer, 3, "new");
 	assert_int_equal(size_for(VIEW_READ, id), 6);
-	vfs_set_notify(w.fs, NULL);
 	assert_int_equal(told, 0);
+	OK(vfs_fallocate(w.fs, &w.c, writer, 0, 0, 9));
+	assert_int_equal(size_for(VIEW_READ, id), 9);
+	assert_int_equal(told, 0);
+	OK(vfs_copy(w.fs, &w.c, writer, 0, writer, 9, 3, &(uint64_t){0}));
+	assert_int_equal(size_for(VIEW_READ, id), 12);
+	assert_int_equal(told, 0);
+	vfs_set_notify(w.fs, NULL);
 	close_handle(&w, writer);
 	vfs_release(w.fs, reader);
 }
