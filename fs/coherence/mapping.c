@@ -703,12 +703,16 @@ void mapping_compare(struct fs *fs, struct inode *i)
 	note_foreign_changes(fs, i);
 }
 
-bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
+bool mapping_is_possible(struct fs *fs, struct vfs_handle *h, uint64_t off)
 {
+	const struct mappable *m;
+	struct vfs_attr a;
 	bool mapped;
 
 	inode_claim(&fs->table, h->inode);
-	mapped = mappable_may_be_mapped(h->inode, mappable_of(fs, h));
+	m = mappable_of(fs, h);
+	mapped = mappable_may_be_mapped(h->inode, m) ||
+		 (m && (draft_stat(fs, h->inode, &a) || a.size > off));
 	inode_unclaim(&fs->table, h->inode);
 	return mapped;
 }

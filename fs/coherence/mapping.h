@@ -43,8 +43,8 @@ void mapping_note_shared(struct vfs_handle *h);
 bool mapping_is_shared(const struct vfs_handle *h);
 /* mapping_is_fault, for a handle that has no lock yet and whose mapping may be writable. */
 bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h);
-/* Whether a mapping may be storing to the pages of h's view. */
-bool mapping_is_possible(struct fs *fs, struct vfs_handle *h);
+/* Whether h's view may be mapped now, or a mapping may at any time store to bytes from off on. */
+bool mapping_is_possible(struct fs *fs, struct vfs_handle *h, uint64_t off);
 
 /* --- the kernel's pages --- */
 

@@ -585,6 +585,7 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	/* Such a copy reads its source.  The kernel's READ would wait without a thread. */
 	const bool may_wait = g->writes++ >= WRITES_IN_PLACE && replica_has_tier(g->fs->replica) &&
 			      off_in % OBJECT_BLOCK != off_out % OBJECT_BLOCK;
+	const size_t page = (size_t)getpagesize();
 	uint64_t copied = 0;
 	enum vs_err err = snapdir_owns(ino_in) ? VS_OK
 					       : fuse_restart_uncached(req, fuse_handle_of(fi_in),
@@ -595,8 +596,9 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 		len = INT32_MAX;
 	/* The kernel would discard a mapping's stores to a partly copied page; it writes instead.
 	 */
-	if (may_wait || (((size_t)off_out | len) % (size_t)getpagesize() &&
-			 mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out))))
+	if (may_wait || (((size_t)off_out | len) % page &&
+			 mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out),
+					     (uint64_t)off_out / page * page)))
 		err = VS_ERR_NOTSUP;
 	else if (flags || off_in < 0 || off_out < 0)
 		err = VS_ERR_INVAL;
