@@ -38,8 +38,8 @@ struct vfs_notify {
 	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
 	/* In any thread.  False: not begun, or cancelled, in which case it goes on by itself. */
 	bool (*change)(void *arg, const struct page_change *c, const struct vs_cancel *cancel);
-	/* Directory id may have this name in place of another (moved.h).  Must not block; may be
-	 * NULL. */
+	/* Directory id may have this name in place of another (reference.h).  Must not block; may
+	 * be NULL. */
 	void (*moved)(void *arg, uint64_t id, uint64_t dir, struct bytes name);
 	void *arg;
 	bool (*knows)(void *arg, uint64_t id); /* whether it has that inode; may be NULL */

@@ -1,6 +1,6 @@
 #include "fs/fuse/follower.h"
 
-#include "fs/coherence/moved.h"
+#include "fs/coherence/reference.h"
 #include "fs/fuse/errand.h"
 #include "fs/state/worker.h"
 
@@ -63,11 +63,11 @@ static enum vs_err path_of(const struct follower *f, const struct move *m, char 
 	if (!fs_enter(f->fs))
 		return VS_ERR_STOPPED;
 	memcpy(path, f->mountpoint, len);
-	err = moved_path(f->fs, f->root, m->id, m->dir, bytes_of(m->name, m->name_len), path + len,
-			 PATH_MAX - len);
+	err = reference_path(f->fs, f->root, m->id, m->dir, bytes_of(m->name, m->name_len),
+			     path + len, PATH_MAX - len);
 	/* It has moved again.  Nothing else reports a move by this mount. */
 	if (err == VS_ERR_CHANGED)
-		(void)!moved_report(f->fs, m->id);
+		(void)!reference_report_move(f->fs, m->id);
 	fs_leave(f->fs);
 	return err;
 }

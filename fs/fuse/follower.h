@@ -1,5 +1,5 @@
 /*
- * follower: looks up the new name of each directory that another node has moved (moved.h).
+ * follower: looks up the new name of each directory that another node has moved (reference.h).
  *
  * No notification moves a name in the kernel, so this goes through the mount like any program.
  *

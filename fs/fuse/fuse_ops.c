@@ -1,9 +1,9 @@
 /* fuse_ops: see fuse_ops.h. */
 #include "fs/fuse/fuse_ops.h"
 
+#include "fs/coherence/alias.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
-#include "fs/coherence/moved.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"

@@ -1,9 +1,9 @@
 #include "tests/sim/kernel_model.h"
 
+#include "fs/coherence/alias.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
-#include "fs/coherence/moved.h"
 #include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"

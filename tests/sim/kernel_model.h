@@ -30,7 +30,7 @@ struct km_stats {
 	uint64_t lease_hits;           /* requests for an object that the lease covered */
 	uint64_t fences;               /* requests that waited at a fence */
 	uint64_t recalls, unknown_recalls;
-	uint64_t aliases; /* lookups within a rename that were given one (moved.h) */
+	uint64_t aliases; /* lookups within a rename that were given one (alias.h) */
 	uint64_t voided;  /* replies whose cacheable attributes were ignored */
 };
 
