@@ -104,7 +104,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->content = was->content;
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = was->size;
-	h->view->largest_size = UINT64_MAX;
+	h->view->kernel.largest = UINT64_MAX;
 	h->view->has_pages = true;
 	h->view->version = h->view->change = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;

@@ -131,13 +131,11 @@ static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
 	    (awaited.end && awaited.start <= c.off) ||
 	    !view_read_last_byte(fs, i, &a, &c.last_byte))
 		return true;
-	shrinks = v->shrinks;
-	v->notifications++;
+	shrinks = v->kernel.shrinks;
+	view_begin_notification(v);
 	is_raised = try_change(fs, i, &c);
-	v = view_find(i, number);
-	if (v && v->notifications)
-		v->notifications--;
-	if (v && is_raised && v->shrinks == shrinks)
+	v = view_end_notification(i, number);
+	if (v && is_raised && v->kernel.shrinks == shrinks)
 		v->size = a.size;
 	return is_raised;
 }

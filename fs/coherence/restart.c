@@ -38,13 +38,11 @@ static bool watch_view(struct fs *fs, struct inode *i, uint32_t number, uint64_t
 
 	if (!v || !v->has_pages)
 		return true;
-	v->notifications++;
+	view_begin_notification(v);
 	inode_unclaim(&fs->table, i);
 	dropped = notify_pages(fs, i->id, number, 0, len, soon);
 	inode_claim(&fs->table, i);
-	v = view_find(i, number); /* it may have been closed, and opened again */
-	if (v && v->notifications)
-		v->notifications--;
+	(void)view_end_notification(i, number);
 	return dropped;
 }
 

@@ -13,7 +13,6 @@
 
 #define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
 #define SCAN_MS 1000u      /* a scan keeps the old size for so long */
-#define WATCH_MS 200u
 #define DROP_ATTEMPTS 8u
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
@@ -59,26 +58,6 @@ bool view_is_mapped(const struct inode *i, const struct view *v)
 	return false;
 }
 
-/* Raise an upper bound of the kernel's size. */
-static void note_size(_Atomic uint64_t *largest, uint64_t size)
-{
-	if (size > *largest)
-		*largest = size;
-}
-
-/* A reply may give the kernel this size. */
-static void limit_written(struct view *v, uint64_t size)
-{
-	if (size < v->written_size)
-		v->written_size = size;
-}
-
-void view_note_write(const struct vfs_handle *h, uint64_t end)
-{
-	if (h->view && end > h->view->written_size)
-		h->view->written_size = end;
-}
-
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
 {
 	struct view *v = view_find(i, a->view);
@@ -86,39 +65,11 @@ bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *
 	struct object_raw raw;
 	struct object o;
 
-	note_size(&v->largest_size, a->size);
+	view_note_size(v, a->size);
 	return a->size &&
 	       !(draft ? record_get(fs, i->id, &raw, &o)
 		       : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
 	       !draft_read(fs, draft ? i : NULL, &o, a->size - 1, out, 1);
-}
-
-/* Change the present attributes *a to those of the version that the pinned view v shows. */
-static enum vs_err VS_MUST_USE show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a)
-{
-	struct object_raw raw;
-	struct object old;
-	const enum vs_err err = hold_get_version(fs, a->id, v->content, &raw, &old);
-
-	if (err)
-		return err;
-	a->size = old.size;
-	a->blocks = (old.size + 511) / 512;
-	a->mtime_ns = old.mtime_ns;
-	a->volatile_ = true;
-	return VS_OK;
-}
-
-/* The attributes of the version that v shows.  v is NULL on a single node. */
-static enum vs_err VS_MUST_USE stat_shown(struct fs *fs, struct inode *i, const struct view *v,
-					  struct vfs_attr *a)
-{
-	const enum vs_err err = draft_stat(fs, i, a);
-
-	if (err || !v)
-		return err;
-	a->view = v->number;
-	return view_shows_older(v, a) ? show_pinned(fs, v, a) : VS_OK;
 }
 
 /*
@@ -131,19 +82,17 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr now;
 
-	if (!stat_shown(fs, i, v, &now) && now.size < a->size)
+	if (!view_stat_shown(fs, i, v, &now) && now.size < a->size)
 		*a = now;
-	if ((a->size <= v->written_size && mapping_can_store(i, a->view)) ||
+	if ((a->size <= v->kernel.written && mapping_can_store(i, a->view)) ||
 	    !view_read_last_byte(fs, i, a, &u.last_byte))
 		return;
 	u.size = a->size;
-	v->notifications++;
+	view_begin_notification(v);
 	inode_unclaim(&fs->table, i);
 	notify_view(fs, &u);
 	inode_claim(&fs->table, i);
-	v = view_find(i, a->view);
-	if (v && v->notifications)
-		v->notifications--;
+	(void)view_end_notification(i, a->view);
 }
 
 /*
@@ -163,18 +112,18 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	uint32_t shrinks, attempts = 0;
 	bool is_dropped;
 
-	note_size(&v->largest_size, a->size);
+	view_note_size(v, a->size);
 	do {
-		shrinks = v->shrinks;
+		shrinks = v->kernel.shrinks;
 		inode_unclaim(&fs->table, i);
 		is_dropped = notify_view(fs, &u);
 		inode_claim(&fs->table, i);
 		v = view_find(i, a->view);
-	} while (v && v->shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
+	} while (v && v->kernel.shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
 		raise_size(fs, i, &raised);
 	v = view_find(i, a->view);
-	if (v && v->shrinks == shrinks)
+	if (v && v->kernel.shrinks == shrinks)
 		v->size = raised.size;
 }
 
@@ -196,14 +145,6 @@ void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 	update_kernel(fs, i, a, false, true);
 }
 
-uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
-{
-	struct object_raw raw;
-	struct object old;
-
-	return hold_get_version(fs, i->id, v->content, &raw, &old) ? UINT64_MAX : old.size;
-}
-
 /* --- handles --- */
 
 static bool is_readable(const struct vfs_handle *h)
@@ -222,7 +163,8 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		if (!v)
 			return VS_ERR_NOMEM;
 		v->number = number;
-		v->size = v->largest_size = a->size;
+		v->size = v->kernel.largest = a->size;
+		v->kernel.zeros_from = UINT64_MAX;
 		/* While the file has an owner, the kernel may have looked up another version. */
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
@@ -262,6 +204,8 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	err = draft_stat(fs, i, &a);
 	if (!err)
 		err = attach(i, h, number, &a);
+	if (!err && (h->flags & VFS_OPEN_TRUNC))
+		view_note_emptied(fs, h->view);
 	if (is_readable(h) && coherence_may_be_mapped(fs, i))
 		fs->coherence->foreign_changes++; /* for refresh_is_due */
 	/* The kernel has the size of the lookup, so the first lock has to correct it. */
@@ -360,7 +304,7 @@ enum vs_err view_announce_version(struct fs *fs, struct vfs_handle *h, struct vi
 	if (!h->view)
 		return VS_ERR_STALE;
 	inode_claim(&fs->table, h->inode);
-	err = stat_shown(fs, h->inode, h->view, &a);
+	err = view_stat_shown(fs, h->inode, h->view, &a);
 	if (!err) {
 		*to = (struct view_version){a.size, a.size > h->view->size, 0};
 		if (!view_read_last_byte(fs, h->inode, &a, &to->last_byte))
@@ -373,103 +317,6 @@ enum vs_err view_announce_version(struct fs *fs, struct vfs_handle *h, struct vi
 void view_note_raised(struct vfs_handle *h, uint64_t size)
 {
 	h->view->size = size;
-}
-
-/* --- a lower size (V28) --- */
-
-static _Atomic uint64_t *largest_size_of(const struct vfs_handle *h)
-{
-	return h->view ? &h->view->largest_size : &h->inode->pages.largest_size;
-}
-
-void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
-{
-	if (end > last_page && (!h->view || (end >= h->view->size && end >= h->view->written_size)))
-		return;
-	inode_claim(&fs->table, h->inode);
-	if (h->view)
-		limit_written(h->view, end);
-	note_size(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
-	if (h->view && end < h->view->size)
-		h->view->size = end;
-	inode_unclaim(&fs->table, h->inode);
-}
-
-void view_before_resize(struct fs *fs, struct inode *i)
-{
-	struct vfs_attr a;
-
-	if (draft_stat(fs, i, &a))
-		return;
-	note_size(&i->pages.largest_size, a.size);
-	for (struct view *v = i->views; v; v = v->next)
-		note_size(&v->largest_size, a.size);
-}
-
-uint64_t view_largest_size(const struct vfs_handle *h)
-{
-	return *largest_size_of(h);
-}
-
-void view_begin_shrink(struct fs *fs, struct vfs_handle *h)
-{
-	if (!h->view)
-		return;
-	inode_claim(&fs->table, h->inode);
-	h->view->shrinks++;
-	view_await_notifications(fs, h->inode, h->view->number);
-	inode_unclaim(&fs->table, h->inode);
-}
-
-enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
-			    struct vfs_attr *shown)
-{
-	enum vs_err err;
-
-	inode_claim(&fs->table, h->inode);
-	err = stat_shown(fs, h->inode, h->view, shown);
-	if (!err && kernel_size <= shown->size && shown->size < *largest_size_of(h))
-		*largest_size_of(h) = shown->size;
-	inode_unclaim(&fs->table, h->inode);
-	return err;
-}
-
-/* A larger size would need the pages to be dropped first, and a READ may hold them. */
-enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_t kernel_size,
-			    struct vfs_attr *a)
-{
-	struct inode *i = inode_find(&fs->table, id);
-	struct view *v;
-	enum vs_err err;
-
-	if (!i)
-		return VS_ERR_CHANGED;
-	inode_claim(&fs->table, i);
-	v = view_find(i, number);
-	err = v || !coherence_is_shared(fs) ? stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
-	if (!err && a->size >= kernel_size)
-		err = VS_ERR_CHANGED;
-	if (!err && v) {
-		v->mtime_ns = a->mtime_ns;
-		limit_written(v, a->size);
-		if (a->size < v->size)
-			v->size = a->size;
-	}
-	inode_give(&fs->table, i);
-	return err;
-}
-
-/* One that takes longer is waiting for a page, and so has passed. */
-void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
-{
-	const struct view *v;
-
-	for (uint32_t ms = 0; ms < WATCH_MS && (v = view_find(i, number)) && v->notifications;
-	     ms++) {
-		inode_unclaim(&fs->table, i);
-		fs_sleep(1);
-		inode_claim(&fs->table, i);
-	}
 }
 
 void view_refresh(struct fs *fs, struct inode *i, struct view *v)
@@ -573,7 +420,7 @@ void view_replacing(struct fs *fs, struct inode *i)
 		return;
 	for (struct view *v = i->views; v; v = v->next)
 		if (!view_shows_older(v, &a))
-			v->content = v->size = v->largest_size = v->written_size = 0;
+			v->content = v->size = v->kernel.written = 0;
 }
 
 /* --- attributes --- */
@@ -637,7 +484,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
 	    (request != VIEW_SETATTR && !v->programs && only_polls(fs, i, v, request, drop))) {
 		view_bind(fs, i, v, a);
-	} else if ((err = show_pinned(fs, v, a))) {
+	} else if ((err = view_show_pinned(fs, v, a))) {
 		return err;
 	}
 	/* The kernel notices another node's change only by the size or the mtime. */
@@ -647,8 +494,8 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
-	limit_written(v, a->size);
-	note_size(&v->largest_size, a->size);
+	view_note_reply(v, a->size);
+	view_note_size(v, a->size);
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the view is mapped, only local writes
@@ -678,7 +525,7 @@ static bool postpone_growth(struct fs *fs, const struct inode *i, struct view *v
 	    v->content != a->content || a->size <= v->size || v->size != v->newest_size)
 		return false;
 	a->size = v->size;
-	limit_written(v, a->size);
+	view_note_reply(v, a->size);
 	a->mtime_ns = v->mtime_ns;
 	a->volatile_ = true;
 	return true;

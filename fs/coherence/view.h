@@ -71,22 +71,6 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
  * record.  True: this node has caught up, so read again.
  */
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
-/* That READ, whose last page begins at last_page, is about to be answered up to `end`. */
-void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
-/* The largest size that h's kernel inode may have.  This and the next three serve a single node
- * too.
- */
-uint64_t view_largest_size(const struct vfs_handle *h);
-/* That size is above the file's.  Waits for the notifications that may still raise it. */
-void view_begin_shrink(struct fs *fs, struct vfs_handle *h);
-/* The kernel has had that size a moment ago; UINT64_MAX: unknown.  *shown: the version that h
- * reads. */
-enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
-					struct vfs_attr *shown);
-/* Attributes for a reply that is to lower kernel_size, and waits for no page.  Else VS_ERR_CHANGED.
- */
-enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
-					uint64_t kernel_size, struct vfs_attr *a);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 
@@ -109,12 +93,8 @@ void view_close(struct fs *fs, struct inode *i, struct vfs_handle *h);
 bool view_content(const struct vfs_handle *h, uint64_t *content);
 /* Whether h, of a claimed inode with a draft, reads an older version than that. */
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
-/* The reply to a write, copy or fallocate through h raises the kernel's size to at least `end`. */
-void view_note_write(const struct vfs_handle *h, uint64_t end);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);
-/* This node is about to truncate the file, which the kernel takes in only after the reply. */
-void view_before_resize(struct fs *fs, struct inode *i);
 /* This node begins to replace the file: views that are not pinned follow, as on one machine. */
 void view_replacing(struct fs *fs, struct inode *i);
 

@@ -4,11 +4,23 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 
 #define VIEW_FOLLOW_MS 1000u /* without a sign of a reader that is part-way */
 
 /* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
 enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
+
+/* The size in the kernel's inode (view_size.h). */
+struct kernel_size {
+	_Atomic uint64_t largest;        /* that it may still be */
+	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
+	_Atomic uint64_t write_end;      /* of the last write */
+	_Atomic uint64_t write_until_ms; /* by when that has raised it */
+	_Atomic uint64_t zeros_from;     /* the lowest end of a READ during that write */
+	uint32_t notifications;          /* under way, to watch a reader or to raise the size */
+	uint32_t shrinks;                /* counts view_begin_shrink */
+};
 
 struct view {
 	struct view *next;
@@ -21,15 +33,11 @@ struct view {
 	_Atomic uint64_t size;    /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older, nor is the kernel's size; 0: unknown */
 	uint64_t newest_size;     /* given to a reply; above size until the pages are dropped */
-	_Atomic uint64_t largest_size; /* that the kernel may still have */
-	_Atomic uint64_t
-		written_size; /* a write has given the kernel so much, and no reply less since */
-	int64_t mtime_ns;     /* as last sent to the kernel */
-	uint64_t checked_ms;  /* when a read last got the present size; 0: the next one must */
+	struct kernel_size kernel;
+	int64_t mtime_ns;    /* as last sent to the kernel */
+	uint64_t checked_ms; /* when a read last got the present size; 0: the next one must */
 	_Atomic bool
 		has_pages; /* false: the kernel has none, so dropping them would show nothing */
-	uint32_t notifications;   /* under way, to watch a reader or to raise the size */
-	uint32_t shrinks;         /* counts view_begin_shrink */
 	uint64_t watched_content; /* the last replacement that has caused a watch */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
@@ -60,19 +68,33 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
-/*
- * Let those notifications pass, so that they overtake no later reply.  The claim is released
- * meanwhile.
- */
-void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out);
 /* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
 void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);
+
+/* --- view_size.c --- */
+
+/* Change the present attributes *a to those of the version that the pinned view v shows. */
+enum vs_err VS_MUST_USE view_show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a);
+/* The attributes of the version that v shows.  v is NULL on a single node. */
+enum vs_err VS_MUST_USE view_stat_shown(struct fs *fs, struct inode *i, const struct view *v,
+					struct vfs_attr *a);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
+/* A reply or a notification may raise the kernel's size to this. */
+void view_note_size(struct view *v, uint64_t size);
+/* A reply may lower it to this. */
+void view_note_reply(struct view *v, uint64_t size);
+/* The kernel sets it to 0 at the end of a truncating open. */
+void view_note_emptied(struct fs *fs, struct view *v);
+/* Call these around a notification.  The second finds the view again, which may be gone. */
+void view_begin_notification(struct view *v);
+struct view *view_end_notification(const struct inode *i, uint32_t number);
+/* Let those pass, so that they overtake no later reply.  The claim is released meanwhile. */
+void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number);
 
 static inline bool handle_reads_pages(const struct vfs_handle *h)
 {

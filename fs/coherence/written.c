@@ -2,12 +2,13 @@
 
 #include "fs/coherence/mapping_int.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/state/ledger.h"
 
 #include <unistd.h>
 
 #define AWAIT_MS 1000u
+#define DROP_ATTEMPTS 64u
 
 /* Until the queued notification arrives, a store to an old page is refused, not left out. */
 static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start)
@@ -159,6 +160,18 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 	m->overtaken += coherence_is_shared(fs);
 }
 
+/* A cached write may keep a last page locked that it covers in part (fuse_fill_write_pages). */
+static bool drop_unlocked(struct fs *fs, const struct vfs_handle *h, const struct written *w,
+			  uint64_t start)
+{
+	const uint64_t page = (uint64_t)getpagesize();
+	const uint64_t end = (w->kernel_off + w->data.len - (w->data.len < page)) / page * page;
+
+	if (!w->is_cached)
+		return drop_written(fs, h, start, 0);
+	return start >= end || drop_written(fs, h, start, end - start);
+}
+
 /*
  * Another node has changed the size, so the pages have this append in the wrong place.
  * The claim is released meanwhile.
@@ -166,14 +179,10 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
 			   const struct written *w)
 {
-	const uint64_t page = (uint64_t)getpagesize();
 	const uint64_t start = start_of(w);
-	const uint64_t kernel_end = w->kernel_off + w->data.len;
-	/* The write may keep a last page locked that it covers in part (fuse_fill_write_pages). */
-	const uint64_t end = (kernel_end - (w->data.len < page)) / page * page;
 
 	pages_outdate(&m->pages, start);
-	if (start < end && !drop_written(fs, h, start, end - start))
+	if (!drop_unlocked(fs, h, w, start))
 		drop_later(fs, h, start);
 }
 
@@ -194,19 +203,43 @@ static void written_to_cache(struct fs *fs, const struct vfs_call *c, const stru
 		repair_overtaken(fs, h, m, off, w->data);
 }
 
+/* The reply raises the kernel's size, which must uncover no zeros of a short READ (V28). */
+static void drop_short_fills(struct fs *fs, const struct vfs_handle *h, const struct written *w)
+{
+	uint64_t start;
+
+	for (uint32_t n = 0; (start = view_take_zeros(h)) != UINT64_MAX; n++) {
+		uint64_t later;
+
+		/* A reader that has just lost its page would hold up the next drop too. */
+		inode_unclaim(&fs->table, h->inode);
+		fs_sleep(1);
+		inode_claim(&fs->table, h->inode);
+		later = view_take_zeros(h);
+		if (later < start)
+			start = later;
+		if (n == DROP_ATTEMPTS || !drop_unlocked(fs, h, w, start)) {
+			drop_later(fs, h, start);
+			return;
+		}
+	}
+}
+
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
 		  const struct written *w)
 {
 	struct mappable *m = mappable_of(fs, h);
 
 	vs_assert(w->data.len);
-	view_note_write(h, w->kernel_off + w->data.len);
+	view_begin_write(h, w->kernel_off + w->data.len);
 	if (w->is_cached)
 		written_to_cache(fs, c, h, m, w);
 	else if (mappable_may_be_mapped(h->inode, m))
 		written_past_mapping(fs, h, m, w);
 	else
 		written_past_readers(fs, h, w);
+	drop_short_fills(fs, h, w);
+	view_end_write(fs, h);
 	/* Only a drop that is still under way can meet the next write. */
 	if (atomic_exchange(&h->inode->pages.were_dropped, false) && notify_is_busy(fs))
 		h->inode->pages.were_dropped = true;

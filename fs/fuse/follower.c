@@ -1,5 +1,6 @@
 #include "fs/fuse/follower.h"
 
+#include "fs/coherence/alias.h"
 #include "fs/coherence/reference.h"
 #include "fs/fuse/errand.h"
 #include "fs/state/worker.h"

@@ -505,6 +505,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	mapping_drop_at_close(fuse_fs_of(req), h);
 	contest_note_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);
+	view_note_flush(h);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	if (err && h->lost_writes)
 		unreported_note_close(fuse_fs_of(req), h, proc_is_closing(c.thread));
@@ -526,6 +527,7 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 	(void)ino;
 	(void)datasync;
 	merge_write_ended(fuse_handle_of(fi), c.thread);
+	view_note_flush(fuse_handle_of(fi));
 	err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
 	if (err)
 		fuse_reply_vs(req, err);

@@ -16,6 +16,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/reference.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/fs.h"
 #include "fs/fuse/backlog.h"
 #include "fs/fuse/rawreq.h"

@@ -5,6 +5,7 @@
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
@@ -265,7 +266,7 @@ static enum vs_err resize(void *arg)
 
 	if (err)
 		return err;
-	view_before_resize(fs, i);
+	view_before_resize(fs, i, c->view);
 	if (!size && to->handle && !to->handle->previous && !i->truncator)
 		i->truncator = to->handle;
 	alone = !d->changed && commit_is_needed(fs, i);

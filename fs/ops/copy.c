@@ -10,6 +10,7 @@
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/ops/ops.h"
 #include "fs/record/space.h"
 

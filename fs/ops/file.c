@@ -11,6 +11,7 @@
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/coherence/written.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"

@@ -33,7 +33,7 @@ struct local_pages {
 	struct refills refills; /* [claim] cleared with the last handle */
 	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
 	uint64_t shown_size;           /* [claim] */
-	_Atomic uint64_t largest_size; /* [claim] to change; before a truncation (view.h) */
+	_Atomic uint64_t largest_size; /* [claim] to change; before a truncation (view_size.h) */
 	_Atomic bool were_dropped;     /* by a notification, since the last write */
 	_Atomic bool open_drops; /* an open was told to drop them, and does so at an unknown time */
 	_Atomic bool may_miss_write; /* a crash may have prevented the drop after a direct write */

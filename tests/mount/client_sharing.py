@@ -32,6 +32,24 @@ def put(path, data):
         file.write(data)
 
 
+@contextlib.contextmanager
+def repeated(*steps):
+    """Each step runs again and again in a thread of its own.  The end of the block raises its error."""
+    def repeat(step):
+        while not done.is_set():
+            step()
+
+    done = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
+        work = [pool.submit(repeat, step) for step in steps]
+        try:
+            yield
+        finally:
+            done.set()
+        for each in work:
+            each.result()
+
+
 def get(path):
     with open(path, "rb") as file:
         return file.read()
@@ -337,106 +355,101 @@ def sendfile_follows_each_change_of_size(a, b):
 
 def a_truncation_beside_several_readers_adds_no_zeros(a, b):
     """V28: a local truncation, or a short READ, makes the kernel ignore the size in other READs."""
-    def read(fd):
-        while not done.is_set():
-            offset = random.randrange(size)
-            data = os.pread(fd, 65536, offset)
-            # As on ext4, the kernel may zero the rest of the last page during the copy.
-            kept, behind = data[:max(end - offset, 0)], data[max(end + -end % mmap.PAGESIZE - offset, 0):]
-            assert b"\0" not in kept + behind and len(data) >= min(65536, end - offset), (offset, end, len(data))
-            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    def read():
+        offset = random.randrange(size)
+        data = os.pread(file.fileno(), 65536, offset)
+        # As on ext4, the kernel may zero the rest of the last page during the copy.
+        kept, behind = data[:max(end - offset, 0)], data[max(end + -end % mmap.PAGESIZE - offset, 0):]
+        assert b"\0" not in kept + behind and len(data) >= min(65536, end - offset), (offset, end, len(data))
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
-    size, done = 400000, threading.Event()
+    size = 400000
     for n in range(60 // SLOWNESS):
         end = random.randrange(size // 4) if n % 3 else 0
         put(f"{b}{n}", b"o" * size)
-        done.clear()
-        with open(f"{a}{n}", "rb") as file, concurrent.futures.ThreadPoolExecutor(4) as pool:
-            readers = [pool.submit(read, file.fileno()) for _ in range(4)]
-            try:
-                if end:
-                    os.truncate(f"{(a, b)[n % 2]}{n}", end)
-                else:
-                    put(f"{a}{n}", b"")
-                time.sleep(0.01)
-            finally:
-                done.set()
-            for reader in readers:
-                reader.result()
+        with open(f"{a}{n}", "rb") as file, repeated(*[read] * 4):
+            if end:
+                os.truncate(f"{(a, b)[n % 2]}{n}", end)
+            else:
+                put(f"{a}{n}", b"")
+            time.sleep(0.01)
 
 
 def a_log_that_is_cut_stays_readable(a, b):
     """It grows again before the daemon has seen the lower size in the kernel."""
-    def append(fd):
-        while not done.is_set():
-            os.write(fd, b"line\n")
+    def read():
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        data = os.pread(file.fileno(), 1 << 20, 0)
+        assert bytes(mmap.PAGESIZE) not in data, data.index(0)  # ext4 too can show those of a last page
 
-    def read(fd):
-        while not done.is_set():
-            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-            assert bytes(mmap.PAGESIZE) not in os.pread(fd, 1 << 20, 0)  # ext4 too can show those of a last page
+    put(b, b"")  # a reader that opens after a writer may bypass the page cache
+    with open(a, "rb") as file, open(a, "ab", 0) as log, repeated(lambda: log.write(b"line\n"), read, read):
+        for n in range(60 // SLOWNESS):
+            os.write(log.fileno(), b"x" * 100000)
+            os.fsync(log.fileno())
+            os.truncate((a, b)[n % 2], 4096)
 
-    done = threading.Event()
-    with open(a, "ab", 0) as log, open(a, "rb") as file, concurrent.futures.ThreadPoolExecutor(3) as pool:
-        work = [pool.submit(append, log.fileno())] + [pool.submit(read, file.fileno()) for _ in range(2)]
-        try:
-            for n in range(60 // SLOWNESS):
-                log.write(b"x" * 100000)
-                os.fsync(log.fileno())
-                os.truncate((a, b)[n % 2], 4096)
-        finally:
-            done.set()
-        for each in work:
-            each.result()
+
+def an_append_after_a_truncation_uncovers_no_zeros(a, b):
+    """Its reply, which comes after a short READ here, raises the kernel's size above the old end."""
+    put(b, b"o" * 100000)
+    with open(a, "rb", 0) as file, open(a, "ab", 0) as log, concurrent.futures.ThreadPoolExecutor() as pool:
+        truncate_and_tell(a, b, 5000)
+        with delayed(sys.argv[3], "writev", "exit", "/dev/fuse"):
+            append = pool.submit(log.write, b"line")
+            time.sleep(0.3)
+            for _ in range(2):  # the kernel drops the pages of the first, when it lowers the size
+                assert send(file, 1 << 20).removesuffix(b"line") == b"o" * 5000
+            append.result()
+        data = send(file, 1 << 20)
+        assert data == b"o" * 5000 + b"line", (len(data), data.count(0))
 
 
 def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
     """A notification that raises the size must not land after the next truncation."""
-    def read(fd):
-        while not done.is_set():
-            assert b"\0" not in os.pread(fd, 65536, random.randrange(size))
+    def read():
+        assert b"\0" not in os.pread(file.fileno(), 65536, random.randrange(size))
 
-    size, end, done = 60 * mmap.PAGESIZE, 2 * mmap.PAGESIZE, threading.Event()
+    size, end = 60 * mmap.PAGESIZE, 2 * mmap.PAGESIZE
     for path, is_removed in (a, False), (b, False), (b, True):
         put(b, b"o" * size)
-        done.clear()
-        with open(a, "rb") as file, open(path, "r+b", 0) as writer, concurrent.futures.ThreadPoolExecutor(8) as pool:
-            readers = [pool.submit(read, file.fileno()) for _ in range(8)]
-            try:
-                if is_removed:
-                    os.unlink(b)
-                for _ in range(100 // SLOWNESS):
-                    writer.truncate(end)
-                    os.pwrite(writer.fileno(), b"o" * (size - end), end)
-                    if path == b:
-                        os.fsync(writer.fileno())
-            finally:
-                done.set()
-            for reader in readers:
-                reader.result()
+        with open(a, "rb") as file, open(path, "r+b", 0) as writer, repeated(*[read] * 8):
+            if is_removed:
+                os.unlink(b)
+            for _ in range(100 // SLOWNESS):
+                writer.truncate(end)
+                os.pwrite(writer.fileno(), b"o" * (size - end), end)
+                if path == b:
+                    os.fsync(writer.fileno())
 
 
 def earlier_stores_do_not_outlast_a_truncating_open(a, _):
     """The kernel discards them only after the reply, and another open writes them back."""
-    def open_again():
-        while not done.is_set():
-            os.close(os.open(a, os.O_RDONLY))
-
-    size, done = 32 * mmap.PAGESIZE, threading.Event()
+    size = 32 * mmap.PAGESIZE
     put(a, bytes(size))
     fd = os.open(a, os.O_RDWR)
-    with mmap.mmap(fd, 0) as pages, concurrent.futures.ThreadPoolExecutor(3) as pool:
-        openers = [pool.submit(open_again) for _ in range(3)]
-        try:
-            for n in range(100 // SLOWNESS):
-                pages[::mmap.PAGESIZE] = b"s" * 32
-                put(a, b"")
-                assert os.fstat(fd).st_size == 0, n
-                os.ftruncate(fd, size)
-        finally:
-            done.set()
-        for opener in openers:
-            opener.result()
+    with mmap.mmap(fd, 0) as pages, repeated(*[lambda: os.close(os.open(a, os.O_RDONLY))] * 3):
+        for n in range(100 // SLOWNESS):
+            pages[::mmap.PAGESIZE] = b"s" * 32
+            put(a, b"")
+            assert os.fstat(fd).st_size == 0, n
+            os.ftruncate(fd, size)
+
+
+def later_stores_outlast_a_truncating_open(a, b):
+    """Also in the kernel inode that had kept an older version, while the file grows through another."""
+    put(a, b"old" * 50000)
+    reader = os.open(a, os.O_RDONLY)
+    os.read(reader, 1)
+    older = os.open(a, os.O_RDWR)
+    put(b, b"new" * 50000)
+    later = os.open(a, os.O_RDWR)
+    pages = map_without_fstat(older, 8192)
+    os.open(f"/proc/self/fd/{older}", os.O_WRONLY | os.O_TRUNC)
+    os.ftruncate(later, 8192)
+    pages[5000] = 1
+    os.fsync(older)
+    assert get(b) == bytes(5000) + b"\1" + bytes(3191)
 
 
 def truncate_and_tell(a, b, size):
@@ -1219,7 +1232,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
-    a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open]
+    a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
+    later_stores_outlast_a_truncating_open]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,

@@ -1,0 +1,263 @@
+#include "fs/coherence/view_size.h"
+
+#include "fs/coherence/view_int.h"
+#include "fs/record/hold.h"
+
+/* For a thread that is ready to run.  A notification that takes longer is waiting for a page. */
+#define RAISE_MS 200u
+#define UNANSWERED UINT64_MAX
+
+static void raise_to(_Atomic uint64_t *bound, uint64_t size)
+{
+	if (size > *bound)
+		*bound = size;
+}
+
+static void lower_to(_Atomic uint64_t *bound, uint64_t size)
+{
+	if (size < *bound)
+		*bound = size;
+}
+
+static _Atomic uint64_t *largest_size_of(const struct vfs_handle *h)
+{
+	return h->view ? &h->view->kernel.largest : &h->inode->pages.largest_size;
+}
+
+void view_note_size(struct view *v, uint64_t size)
+{
+	raise_to(&v->kernel.largest, size);
+}
+
+void view_note_reply(struct view *v, uint64_t size)
+{
+	lower_to(&v->kernel.written, size);
+}
+
+static void note_lower_size(struct view *v, uint64_t size)
+{
+	view_note_reply(v, size);
+	lower_to(&v->size, size);
+}
+
+/* --- the size that it should have --- */
+
+enum vs_err view_show_pinned(struct fs *fs, const struct view *v, struct vfs_attr *a)
+{
+	struct object_raw raw;
+	struct object old;
+	const enum vs_err err = hold_get_version(fs, a->id, v->content, &raw, &old);
+
+	if (err)
+		return err;
+	a->size = old.size;
+	a->blocks = (old.size + 511) / 512;
+	a->mtime_ns = old.mtime_ns;
+	a->volatile_ = true;
+	return VS_OK;
+}
+
+enum vs_err view_stat_shown(struct fs *fs, struct inode *i, const struct view *v,
+			    struct vfs_attr *a)
+{
+	const enum vs_err err = draft_stat(fs, i, a);
+
+	if (err || !v)
+		return err;
+	a->view = v->number;
+	return view_shows_older(v, a) ? view_show_pinned(fs, v, a) : VS_OK;
+}
+
+uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
+{
+	struct vfs_attr a = {.id = i->id};
+
+	return view_show_pinned(fs, v, &a) ? UINT64_MAX : a.size;
+}
+
+/* --- notifications --- */
+
+void view_begin_notification(struct view *v)
+{
+	v->kernel.notifications++;
+}
+
+struct view *view_end_notification(const struct inode *i, uint32_t number)
+{
+	struct view *v = view_find(i, number);
+
+	if (v && v->kernel.notifications) /* it may have been closed, and opened again */
+		v->kernel.notifications--;
+	return v;
+}
+
+static void pause_unclaimed(struct fs *fs, struct inode *i)
+{
+	inode_unclaim(&fs->table, i);
+	fs_sleep(1);
+	inode_claim(&fs->table, i);
+}
+
+void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
+{
+	const struct view *v;
+
+	for (uint32_t ms = 0;
+	     ms < RAISE_MS && (v = view_find(i, number)) && v->kernel.notifications; ms++)
+		pause_unclaimed(fs, i);
+}
+
+/* --- writes --- */
+
+void view_note_write(const struct vfs_handle *h, uint64_t end)
+{
+	if (!h->view)
+		return;
+	raise_to(&h->view->kernel.written, end);
+	view_note_size(h->view, end);
+}
+
+void view_begin_write(const struct vfs_handle *h, uint64_t end)
+{
+	if (!h->view)
+		return;
+	view_note_write(h, end);
+	h->view->kernel.write_end = end;
+	h->view->kernel.write_until_ms = UNANSWERED;
+}
+
+uint64_t view_take_zeros(const struct vfs_handle *h)
+{
+	return h->view ? atomic_exchange(&h->view->kernel.zeros_from, UINT64_MAX) : UINT64_MAX;
+}
+
+void view_end_write(struct fs *fs, const struct vfs_handle *h)
+{
+	if (h->view)
+		h->view->kernel.write_until_ms = fs_now_ms(fs) + RAISE_MS;
+}
+
+static void note_write_returned(struct view *v)
+{
+	uint64_t until_ms = v->kernel.write_until_ms;
+
+	if (until_ms != UNANSWERED)
+		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, 0);
+}
+
+void view_note_flush(const struct vfs_handle *h)
+{
+	if (h->view && !handle_reads_pages(h))
+		note_write_returned(h->view);
+}
+
+/* Whether the last write may still raise the kernel's size above `size`.  v may be NULL. */
+static bool write_may_exceed(struct fs *fs, const struct view *v, uint64_t size)
+{
+	return v && size < v->kernel.write_end && fs_now_ms(fs) < v->kernel.write_until_ms;
+}
+
+/* Keep that write from showing the zeros behind `end`.  The claim is released meanwhile. */
+static void order_with_write(struct fs *fs, const struct vfs_handle *h, uint64_t end)
+{
+	struct view *v = h->view;
+	struct vfs_attr a;
+
+	while (write_may_exceed(fs, v, end) && !view_stat_shown(fs, h->inode, v, &a) &&
+	       a.size < v->kernel.write_end) {
+		if (v->kernel.write_until_ms == UNANSWERED) {
+			lower_to(&v->kernel.zeros_from, end);
+			return;
+		}
+		pause_unclaimed(fs, h->inode);
+	}
+}
+
+/* --- a lower size --- */
+
+void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
+{
+	struct view *v = h->view;
+
+	if (end > last_page && !write_may_exceed(fs, v, end) &&
+	    (!v || (end >= v->size && end >= v->kernel.written)))
+		return;
+	inode_claim(&fs->table, h->inode);
+	order_with_write(fs, h, end);
+	raise_to(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
+	if (v)
+		note_lower_size(v, end);
+	inode_unclaim(&fs->table, h->inode);
+}
+
+uint64_t view_largest_size(const struct vfs_handle *h)
+{
+	return *largest_size_of(h);
+}
+
+void view_begin_shrink(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->view)
+		return;
+	inode_claim(&fs->table, h->inode);
+	h->view->kernel.shrinks++;
+	view_await_notifications(fs, h->inode, h->view->number);
+	inode_unclaim(&fs->table, h->inode);
+}
+
+enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
+			    struct vfs_attr *shown)
+{
+	enum vs_err err;
+
+	inode_claim(&fs->table, h->inode);
+	err = view_stat_shown(fs, h->inode, h->view, shown);
+	if (!err && kernel_size <= shown->size && !write_may_exceed(fs, h->view, shown->size))
+		lower_to(largest_size_of(h), shown->size);
+	inode_unclaim(&fs->table, h->inode);
+	return err;
+}
+
+/* A larger size would need the pages to be dropped first, and a READ may hold them. */
+enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_t kernel_size,
+			    struct vfs_attr *a)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	struct view *v;
+	enum vs_err err;
+
+	if (!i)
+		return VS_ERR_CHANGED;
+	inode_claim(&fs->table, i);
+	v = view_find(i, number);
+	err = v || !coherence_is_shared(fs) ? view_stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
+	if (!err && a->size >= kernel_size)
+		err = VS_ERR_CHANGED;
+	if (!err && v) {
+		v->mtime_ns = a->mtime_ns;
+		note_lower_size(v, a->size);
+	}
+	inode_give(&fs->table, i);
+	return err;
+}
+
+void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
+{
+	struct vfs_attr a;
+
+	if (draft_stat(fs, i, &a))
+		return;
+	raise_to(&i->pages.largest_size, a.size);
+	for (struct view *v = i->views; v; v = v->next) {
+		view_note_size(v, a.size);
+		if (v->number == number)
+			note_write_returned(v);
+	}
+}
+
+/* Unlike a truncation, such an open does not wait for the inode's lock. */
+void view_note_emptied(struct fs *fs, struct view *v)
+{
+	note_lower_size(v, 0);
+	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
+}

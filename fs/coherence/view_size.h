@@ -1,0 +1,51 @@
+/*
+ * view_size: what the daemon knows of the size in a kernel inode (V28).
+ *
+ * The kernel shows the zeros behind a short READ up to its own size.  fs/fuse/shrink.h lowers that
+ * size before the reply.  This module says when that is needed, and orders it with what raises the
+ * size: a notification, and the reply to a write.  The kernel confirms neither.
+ *
+ * It raises the size to the end of a write as it has placed it, even if another mount has shortened
+ * the file.  So that write drops the pages of the short READs that it meets.  A later READ waits
+ * until the next write, flush or truncation shows that the call has returned, or for 200 ms.
+ *
+ * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
+ */
+#ifndef VS_FS_VIEW_SIZE_H
+#define VS_FS_VIEW_SIZE_H
+
+#include "fs/record/types.h"
+
+struct inode;
+
+/* --- replies that end the file; these serve a single node too --- */
+
+/* A READ whose last page begins at last_page is about to be answered up to `end`. */
+void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
+/* The largest size that h's kernel inode may have. */
+uint64_t view_largest_size(const struct vfs_handle *h);
+/* That size is above the file's.  Waits for the notifications that may still raise it. */
+void view_begin_shrink(struct fs *fs, struct vfs_handle *h);
+/* The kernel has just had that size (UINT64_MAX: unknown).  *shown: the version that h reads. */
+enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
+					struct vfs_attr *shown);
+/* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */
+enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
+					uint64_t kernel_size, struct vfs_attr *a);
+/* The file is about to be truncated through that view, whose size changes after the reply. */
+void view_before_resize(struct fs *fs, struct inode *i, uint32_t number);
+
+/* --- replies that raise the size; the inode is claimed --- */
+
+/* That to a copy or fallocate through h raises it to at least `end`. */
+void view_note_write(const struct vfs_handle *h, uint64_t end);
+/* The same for a write, before it drops any page.  view_end_write has to follow. */
+void view_begin_write(const struct vfs_handle *h, uint64_t end);
+/* Where READs have left zeros below that end since the last call, or UINT64_MAX. */
+uint64_t view_take_zeros(const struct vfs_handle *h);
+/* The write is about to be answered. */
+void view_end_write(struct fs *fs, const struct vfs_handle *h);
+/* h is being flushed or synced, so its last write has returned.  Needs no claim. */
+void view_note_flush(const struct vfs_handle *h);
+
+#endif
