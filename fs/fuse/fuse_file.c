@@ -10,6 +10,7 @@
 #include "fs/draft/draft.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/inode_lock.h"
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
@@ -168,6 +169,22 @@ static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 		fuse_reply_open(req, fi);
 }
 
+/* A single node's kernel places appends by its own size, so none may pass a truncation. */
+static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_call *c, uint64_t id,
+						    int flags, struct vfs_handle **h)
+{
+	struct fs *fs = fuse_fs_of(req);
+	struct inode_lock *lock = NULL;
+	uint32_t appender;
+	enum vs_err err;
+
+	if ((flags & O_TRUNC) && !vfs_shared(fs) && vfs_find_appender(fs, id, &appender))
+		lock = inode_lock_take(req, id, appender);
+	err = vfs_open(fs, c, id, open_flags(req, flags), h);
+	inode_lock_release(lock);
+	return err;
+}
+
 static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
@@ -179,7 +196,7 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!err)
 		err = fuse_find_origin(req, ino, opens_for_writing(fi->flags), &by_name);
 	if (!err)
-		err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
+		err = open_between_appends(req, &c, ino, fi->flags, &h);
 	tell_mode(req, ino, &c);
 	if (!err)
 		err = finish_open(req, h, view, by_name, fi);
@@ -433,8 +450,8 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 		return;
 	}
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
-	if (!vfs_shared(fs))
-		flags &= ~(uint32_t)VFS_OPEN_APPEND;
+	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND))
+		flags ^= VFS_OPEN_APPEND | VFS_WRITE_AT_END;
 	if (fuse_ops_request()->fills_pages)
 		flags |= VFS_WRITE_CACHED;
 	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))

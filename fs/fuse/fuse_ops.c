@@ -5,6 +5,7 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/inode_lock.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
 
@@ -336,6 +337,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	struct vfs_attr a;
 	enum vs_err err;
 
+	if (inode_lock_serve(req, ino))
+		return;
 	if (fi && (to_set & FUSE_SET_ATTR_SIZE))
 		s.handle = fuse_handle_of(fi);
 	for (size_t i = 0; i < sizeof map / sizeof *map; i++)

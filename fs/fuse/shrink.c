@@ -6,17 +6,13 @@
 #include "engine/base/timeouts.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/errand.h"
+#include "fs/fuse/kernel_inode.h"
 
-#include <dirent.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <linux/fuse.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/queue.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define POLL_US 50u
@@ -30,14 +26,6 @@
  */
 #define SINGLE_NODE_DELAY_NS UINT64_C(50000000)
 
-/* As fuse_encode_fh makes it. */
-#define HANDLE_TYPE 0x81
-#define HANDLE_WORDS 3u
-union handle {
-	struct file_handle head;
-	uint8_t bytes[sizeof(struct file_handle) + HANDLE_WORDS * sizeof(uint32_t)];
-};
-
 /* Shared by a request and its threads, which may outlive the mount. */
 struct shrink {
 	LIST_ENTRY(shrink) link;
@@ -49,11 +37,8 @@ struct shrink {
 	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
 	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
 	uint64_t size, ask_ns;
-	uint32_t caller;
-	dev_t device;
-	union handle handle;
+	struct kernel_inode inode;
 	int fd; /* in the threads' own table */
-	char mountpoint[PATH_MAX];
 };
 
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
@@ -89,61 +74,11 @@ static enum errand_result run_errand(bool (*run)(const void *arg), struct shrink
 
 /* --- the threads that use the mount --- */
 
-static bool stat_cached(int fd, struct statx *st)
-{
-	return !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, st);
-}
-
-/* Returns fd if that is the wanted inode; else closes it, and returns -1. */
-static int keep_if_wanted(const struct shrink *s, int fd)
-{
-	union handle found = {.head.handle_bytes = s->handle.head.handle_bytes};
-	struct statx st;
-	int mount_id;
-
-	if (fd < 0 ||
-	    (stat_cached(fd, &st) && makedev(st.stx_dev_major, st.stx_dev_minor) == s->device &&
-	     !name_to_handle_at(fd, "", &found.head, &mount_id, AT_EMPTY_PATH) &&
-	     !memcmp(found.bytes, s->handle.bytes, sizeof found.bytes)))
-		return fd;
-	close(fd);
-	return -1;
-}
-
-static int open_by_handle(struct shrink *s)
-{
-	const int root = open(s->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int fd;
-
-	if (root < 0)
-		return -1;
-	fd = open_by_handle_at(root, &s->handle.head, O_PATH | O_CLOEXEC);
-	close(root);
-	return keep_if_wanted(s, fd);
-}
-
-static int open_through_caller(const struct shrink *s)
-{
-	const struct dirent *e;
-	char path[32];
-	int fd = -1;
-	DIR *dir;
-
-	snprintf(path, sizeof path, "/proc/%u/fd", s->caller);
-	dir = opendir(path);
-	if (!dir)
-		return -1;
-	while (fd < 0 && s->is_wanted && (e = readdir(dir)))
-		fd = keep_if_wanted(s, openat(dirfd(dir), e->d_name, O_PATH | O_CLOEXEC));
-	closedir(dir);
-	return fd;
-}
-
 static uint64_t look(struct shrink *s)
 {
 	struct statx st;
 
-	if (stat_cached(s->fd, &st))
+	if (kernel_inode_stat(s->fd, &st))
 		s->kernel_size = st.stx_size;
 	return s->kernel_size;
 }
@@ -174,15 +109,14 @@ static void ask_and_count(struct shrink *s)
 	s->ignored = s->is_wanted && look(s) == s->asked_at ? s->ignored + 1 : 0;
 }
 
-/* After kill -9 a call waits until /dev/fuse is closed, so these threads must not hold it (P9). */
 static bool lower(const void *arg)
 {
 	struct shrink *s = *(struct shrink *const *)arg;
 	bool is_open;
 
 	s->opener = (uint32_t)gettid();
-	is_open = !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
-		  ((s->fd = open_by_handle(s)) >= 0 || (s->fd = open_through_caller(s)) >= 0);
+	s->fd = kernel_inode_open(&s->inode, &s->is_wanted);
+	is_open = s->fd >= 0;
 	if (is_open) {
 		for (uint32_t n = 0; s->is_wanted && look(s) > s->size; n++) {
 			if (n)
@@ -202,7 +136,6 @@ static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool 
 {
 	const struct fuse_glue *g = fuse_glue_of(req);
 	struct shrink *s = calloc(1, sizeof *s);
-	struct fuse_entry_param e;
 
 	if (!s)
 		return NULL;
@@ -212,16 +145,7 @@ static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool 
 	s->holds_pages = holds_pages;
 	s->size = a->size;
 	s->ask_ns = vfs_shared(g->fs) ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
-	s->caller = fuse_ops_request()->caller;
-	s->device = g->device;
-	snprintf(s->mountpoint, sizeof s->mountpoint, "%s", g->mountpoint);
-	fuse_entry_of(req, a, &e);
-	s->handle.head.handle_type = HANDLE_TYPE;
-	s->handle.head.handle_bytes = HANDLE_WORDS * sizeof(uint32_t);
-	memcpy(s->handle.bytes + sizeof s->handle.head,
-	       (uint32_t[HANDLE_WORDS]){(uint32_t)(e.ino >> 32), (uint32_t)e.ino,
-					(uint32_t)e.generation},
-	       s->handle.head.handle_bytes);
+	kernel_inode_init(&s->inode, req, a, fuse_ops_request()->caller);
 	mutex_lock(&mutex);
 	LIST_INSERT_HEAD(&shrinks, s, link);
 	shrink_count++;

@@ -6,10 +6,8 @@
  * truncation, or if a notification or another reply has overtaken it (fuse_read_update_size,
  * fuse_change_attributes).
  *
- * So before such a reply, the daemon uses the mount like any program.  It opens the kernel's inode,
- * by its file handle or through the caller's descriptor in /proc, and calls statx until the cached
- * size is low enough.  The first way needs CAP_DAC_READ_SEARCH.  If neither works, the reply has to
- * lower the size by itself.
+ * So before such a reply, the daemon opens the kernel's inode (kernel_inode.h), and calls statx
+ * until the cached size is low enough.  If it cannot, the reply has to lower the size by itself.
  *
  * A local truncation, or a call that extends the file, can wait for the READ's page while the
  * kernel takes no size.  If another truncation has come between, that READ has to fail.

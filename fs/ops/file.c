@@ -202,6 +202,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 	enum vs_err err = VS_OK, old;
 
 	inode_claim(&fs->table, i);
+	emptying_note_request(&i->pages.emptying, h, c->thread);
 	replace_prepare_commit(fs, i);
 	merge_await_append(fs, i);
 	if (handle_is_lost(h))

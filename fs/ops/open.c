@@ -112,6 +112,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = handle_new(&fs->table, i, open_flags, h);
 	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
+		const uint64_t size = inode_draft(i) ? inode_draft(i)->size : o.size;
+
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
 		if (!err && (o.flags & OBJECT_RESERVED))
 			err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
@@ -123,6 +125,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 			i->truncator = *h;
 		if (!err) {
 			mapping_note_truncation(i, c->view);
+			emptying_begin(&i->pages.emptying, *h, c->thread, size);
 			(void)unreported_take(fs, i); /* the lost bytes would be gone anyway */
 		}
 	}
@@ -216,6 +219,23 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 		release_last(fs, i);
 	inode_give(&fs->table, i);
 	writeback_limit_atimes(fs);
+}
+
+bool vfs_find_appender(struct fs *fs, uint64_t id, uint32_t *opener)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const struct vfs_handle *h;
+
+	if (!i)
+		return false;
+	inode_claim(&fs->table, i);
+	h = i->handles;
+	while (h && (~h->flags & (VFS_OPEN_WRITE | VFS_OPEN_APPEND)))
+		h = h->next;
+	if (h)
+		*opener = h->opener;
+	inode_give(&fs->table, i);
+	return h;
 }
 
 void vfs_forget(struct fs *fs, uint64_t id)

@@ -58,6 +58,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 	struct inode *i = h->inode;
 
 	vs_assert(i->opens > 0);
+	emptying_note_request(&i->pages.emptying, h, 0);
 	if (i->truncator == h)
 		i->truncator = NULL;
 	if (h->prev)

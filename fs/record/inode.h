@@ -17,6 +17,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/record/types.h"
+#include "fs/state/emptying.h"
 #include "fs/state/refills.h"
 
 #include <stdatomic.h>
@@ -30,7 +31,8 @@ struct dirty_link {
 
 /* The kernel's pages of a file on a single node (fs/coherence/written.h). */
 struct local_pages {
-	struct refills refills; /* [claim] cleared with the last handle */
+	struct refills refills;   /* [claim] cleared with the last handle */
+	struct emptying emptying; /* [claim] */
 	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
 	uint64_t shown_size;           /* [claim] */
 	_Atomic uint64_t largest_size; /* [claim] to change; before a truncation (view_size.h) */

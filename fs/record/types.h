@@ -119,6 +119,7 @@ enum vfs_open_flags {
 	VFS_OPEN_EXCL = 2048,      /* vfs_create: with O_EXCL */
 	VFS_OPEN_COMMITTED = 4096, /* it reads and copies the record's version, never a draft */
 	VFS_OPEN_APART = 8192,     /* it stays clear of the pages that crashed readers could see */
+	VFS_WRITE_AT_END = 16384,  /* vfs_write_with: an append that the kernel has placed */
 };
 
 /* Whether a handle with these flags reads, writes and maps through the kernel's page cache. */

@@ -387,7 +387,29 @@ def a_log_that_is_cut_stays_readable(a, b):
         for n in range(60 // SLOWNESS):
             os.write(log.fileno(), b"x" * 100000)
             os.fsync(log.fileno())
-            os.truncate((a, b)[n % 2], 4096)
+            if n % 3 == 2:
+                os.close(os.open(a, os.O_WRONLY | os.O_TRUNC))
+            else:
+                os.truncate((a, b)[n % 3], 4096)
+
+
+def a_log_that_is_emptied_has_only_later_lines(a, b):
+    """As with `: >log`.  The kernel places appends by a size that it sets to 0 only after the reply."""
+    def append():
+        n = next(numbers)
+        os.write(fd, b"%d %s\n" % (n, b"-" * (n * 37 % 100)))
+
+    numbers = itertools.count()
+    fd = os.open(a, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+    for n in range(200 // SLOWNESS):
+        with repeated(append):
+            time.sleep(0.001)
+            os.close(os.open((a, b)[n % 2], os.O_WRONLY | os.O_TRUNC))
+        append()
+        os.fsync(fd)
+        data, end = get(b), next(numbers)
+        lines = [b"%d %s\n" % (n, b"-" * (n * 37 % 100)) for n in range(end - data.count(b"\n"), end)]
+        assert data and data == b"".join(lines), (n, len(data), data.count(0), data[:200])
 
 
 def an_append_after_a_truncation_uncovers_no_zeros(a, b):
@@ -1233,7 +1255,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
-    later_stores_outlast_a_truncating_open]
+    later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,

@@ -1,0 +1,28 @@
+/*
+ * inode_lock: holds the kernel's lock of an inode, so that no write is under way.
+ *
+ * The kernel sends open(O_TRUNC) without that lock.  An append can then restore its old size, under
+ * which READs cannot be answered (V28), while the open waits for their pages.
+ *
+ * So a thread of the daemon calls chown(-1, -1) on the file (kernel_inode.h).  Its request changes
+ * nothing, and is answered at the release.  That reply gives the kernel the size that the file has
+ * by then, and cannot be overtaken (fuse_do_setattr).
+ *
+ * Thread rule: thread-safe; no claim may be held.
+ */
+#ifndef VS_FS_INODE_LOCK_H
+#define VS_FS_INODE_LOCK_H
+
+#include "fs/fuse/fuse_ops.h"
+
+struct inode_lock;
+
+/* user: a thread that may have the file open.  Returns without the lock if it cannot get it soon.
+ */
+struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user);
+/* l may be NULL. */
+void inode_lock_release(struct inode_lock *l);
+/* Answer a SETATTR if it is from such a thread. */
+bool inode_lock_serve(fuse_req_t req, uint64_t id);
+
+#endif

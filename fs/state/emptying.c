@@ -1,0 +1,30 @@
+#include "fs/state/emptying.h"
+
+void emptying_begin(struct emptying *e, const void *handle, uint32_t thread, uint64_t size)
+{
+	/* Another such open may have emptied the file, but not yet the kernel's inode. */
+	*e = (struct emptying){handle, thread, .old_end = size || !e->handle ? size : e->old_end};
+}
+
+void emptying_note_request(struct emptying *e, const void *handle, uint32_t thread)
+{
+	if (e->handle && (e->handle == handle || (thread && e->thread == thread)))
+		*e = (struct emptying){.old_end = e->appended ? e->old_end : 0,
+				       .appended = e->appended};
+}
+
+enum emptying_order emptying_append(struct emptying *e, uint64_t off, uint64_t len, uint64_t size)
+{
+	const bool is_unconfirmed = size == e->appended;
+	const bool is_first = !off && size && is_unconfirmed;
+	const bool is_misplaced = off > size && off == e->old_end;
+
+	e->appended = e->handle && is_unconfirmed ? (is_misplaced ? size : off) + len : 0;
+	if (is_misplaced) {
+		e->old_end += len;
+		return EMPTYING_MISPLACED;
+	}
+	/* A reply can give the kernel this size again, after it has placed the append. */
+	e->old_end = is_first && size > len ? size : 0;
+	return is_first ? EMPTYING_FIRST : EMPTYING_UNRELATED;
+}
