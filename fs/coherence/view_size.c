@@ -5,6 +5,7 @@
 
 /* For a thread that is ready to run.  A notification that takes longer is waiting for a page. */
 #define RAISE_MS 200u
+#define EMPTIED_MS 10u
 #define UNANSWERED UINT64_MAX
 
 static void raise_to(_Atomic uint64_t *bound, uint64_t size)
@@ -145,7 +146,7 @@ static void note_write_returned(struct view *v)
 		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, 0);
 }
 
-void view_note_flush(const struct vfs_handle *h)
+void view_note_request(const struct vfs_handle *h)
 {
 	if (h->view && !handle_reads_pages(h))
 		note_write_returned(h->view);
@@ -255,9 +256,17 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
 	}
 }
 
-/* Unlike a truncation, such an open does not wait for the inode's lock. */
+/*
+ * Such an open does not show that the last write has returned.  But it then keeps the next one
+ * away, sets the size to 0 again, and waits for the READs.
+ */
 void view_note_emptied(struct fs *fs, struct view *v)
 {
+	uint64_t until_ms = v->kernel.write_until_ms;
+	const uint64_t soon_ms = fs_now_ms(fs) + EMPTIED_MS;
+
+	if (until_ms != UNANSWERED && until_ms > soon_ms)
+		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, soon_ms);
 	note_lower_size(v, 0);
 	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
 }

@@ -45,7 +45,7 @@ void view_begin_write(const struct vfs_handle *h, uint64_t end);
 uint64_t view_take_zeros(const struct vfs_handle *h);
 /* The write is about to be answered. */
 void view_end_write(struct fs *fs, const struct vfs_handle *h);
-/* h is being flushed or synced, so its last write has returned.  Needs no claim. */
-void view_note_flush(const struct vfs_handle *h);
+/* A write, flush or fsync has come through h, so the last write has returned.  Needs no claim. */
+void view_note_request(const struct vfs_handle *h);
 
 #endif

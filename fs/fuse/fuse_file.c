@@ -496,6 +496,8 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	struct fuse_glue *g = fuse_glue_of(req);
 	struct vfs_handle *h = fuse_handle_of(fi);
 
+	if (!fi->writepage)
+		view_note_request(h);
 	if (g->writes++ < WRITES_IN_PLACE || (fi->flags & O_APPEND) ||
 	    (vfs_handle_flags(h) & (VFS_OPEN_TRUNC | VFS_OPEN_CREATED)) ||
 	    !replica_has_tier(g->fs->replica))
@@ -522,7 +524,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	mapping_drop_at_close(fuse_fs_of(req), h);
 	contest_note_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);
-	view_note_flush(h);
+	view_note_request(h);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	if (err && h->lost_writes)
 		unreported_note_close(fuse_fs_of(req), h, proc_is_closing(c.thread));
@@ -544,7 +546,7 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 	(void)ino;
 	(void)datasync;
 	merge_write_ended(fuse_handle_of(fi), c.thread);
-	view_note_flush(fuse_handle_of(fi));
+	view_note_request(fuse_handle_of(fi));
 	err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
 	if (err)
 		fuse_reply_vs(req, err);
