@@ -2,6 +2,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/fuse/errand.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/kernel_inode.h"
 
 #include <stdlib.h>
@@ -66,7 +67,9 @@ struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
 	struct inode_lock *l;
 	struct vfs_attr a;
 
-	if (lock_count >= LOCKS_MAX || vfs_getattr(fuse_fs_of(req), id, &a))
+	/* For a set-id file the kernel would report a change of mode to inotify. */
+	if (lock_count >= LOCKS_MAX || vfs_getattr(fuse_fs_of(req), id, &a) ||
+	    (a.mode & (S_ISUID | S_ISGID)))
 		return NULL;
 	l = calloc(1, sizeof *l);
 	if (!l)
@@ -79,9 +82,11 @@ struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
 	LIST_INSERT_HEAD(&locks, l, link);
 	lock_count++;
 	mutex_unlock(&mutex);
+	journal_note_begun(fuse_ops_request()->unique, false);
 	if (errand_run_until(hold, &l, sizeof(struct inode_lock *), POLL_MS,
 			     &(struct vs_cancel){has_waited_enough, l}) == ERRAND_NOT_RUN)
 		l->users = 1;
+	journal_note_begun(fuse_ops_request()->unique, true);
 	return l;
 }
 
@@ -96,36 +101,37 @@ void inode_lock_release(struct inode_lock *l)
 	mutex_unlock(&mutex);
 }
 
-/* False: the caller is another thread. */
-static bool await_release(uint32_t caller)
+/* The caller has to put it.  NULL: that thread is another. */
+static struct inode_lock *get_by_thread(uint32_t thread)
 {
 	struct inode_lock *l;
-	bool is_found;
 
 	mutex_lock(&mutex);
 	l = LIST_FIRST(&locks);
-	while (l && l->thread != caller)
+	while (l && l->thread != thread)
 		l = LIST_NEXT(l, link);
-	is_found = l;
-	if (is_found) {
+	if (l)
 		l->users++;
-		l->is_held = true;
-		while (l->is_wanted)
-			cond_wait(&released, &mutex);
-		put(l);
-	}
 	mutex_unlock(&mutex);
-	return is_found;
+	return l;
 }
 
 bool inode_lock_serve(fuse_req_t req, uint64_t id)
 {
-	const uint32_t caller = fuse_ops_request()->caller;
+	const struct rawreq *raw = fuse_ops_request();
+	struct inode_lock *l = lock_count && raw->caller ? get_by_thread(raw->caller) : NULL;
 	struct vfs_attr a;
 	enum vs_err err;
 
-	if (!lock_count || !caller || !await_release(caller))
+	if (!l)
 		return false;
+	journal_note_begun(raw->unique, false);
+	mutex_lock(&mutex);
+	l->is_held = true;
+	while (l->is_wanted)
+		cond_wait(&released, &mutex);
+	put(l);
+	mutex_unlock(&mutex);
 	err = vfs_getattr(fuse_fs_of(req), id, &a);
 	if (!err)
 		err = view_attr(fuse_fs_of(req), VIEW_SETATTR, &a);

@@ -17,7 +17,9 @@
 
 struct inode_lock;
 
-/* user: a thread that may have the file open.  Returns without the lock if it cannot get it soon.
+/*
+ * req has had no effect yet, so the next worker may repeat it.  user: a thread that may have the
+ * file open.  Returns without the lock if it cannot get it soon.
  */
 struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user);
 /* l may be NULL. */

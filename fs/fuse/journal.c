@@ -474,21 +474,35 @@ ssize_t journal_read(int fd, void *buf, size_t len, void *unused)
 	return -1;
 }
 
-_Atomic uint8_t *journal_progress(uint64_t unique)
+static struct journal_slot *find_unanswered(uint64_t unique)
 {
-	struct journal_slot *s;
 	const uint32_t *place;
-	struct request r;
+	struct journal_slot *s;
 
-	if (!journal || !journal->shared)
-		return NULL;
 	mutex_lock(&mutex);
 	place = place_of(&unanswered[unique % BUCKETS], unique);
 	vs_assert(is_at(place, unique));
 	s = &journal->slot[*place - 1];
-	r = request_of(s);
 	mutex_unlock(&mutex);
+	return s;
+}
+
+_Atomic uint8_t *journal_progress(uint64_t unique)
+{
+	struct journal_slot *s;
+	struct request r;
+
+	if (!journal || !journal->shared)
+		return NULL;
+	s = find_unanswered(unique);
+	r = request_of(s);
 	return notes_progress(&r) ? &s->progress : NULL;
+}
+
+void journal_note_begun(uint64_t unique, bool has_begun)
+{
+	if (journal)
+		find_unanswered(unique)->progress = has_begun ? LEDGER_BEGUN : LEDGER_NOT_BEGUN;
 }
 
 /* --- writing --- */

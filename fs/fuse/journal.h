@@ -60,6 +60,8 @@ ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
 
 /* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(uint64_t unique);
+/* For any other request, which counts as begun from its reading. */
+void journal_note_begun(uint64_t unique, bool has_begun);
 
 /*
  * Read no more requests, and wait until no change is unanswered.  False: that

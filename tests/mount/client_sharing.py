@@ -412,6 +412,18 @@ def a_log_that_is_emptied_has_only_later_lines(a, b):
         assert data and data == b"".join(lines), (n, len(data), data.count(0), data[:200])
 
 
+def emptying_a_log_reports_no_other_change(a, _):
+    in_modify, in_attrib = 2, 4
+    for mode in 0o666, 0o4666, 0o2777:
+        with open(f"{a}{mode}", "ab", 0) as log, open(libc.inotify_init1(os.O_NONBLOCK), "rb", 0) as events:
+            log.write(b"line")
+            os.chmod(log.name, mode)
+            assert libc.inotify_add_watch(events.fileno(), log.name.encode(), in_modify | in_attrib) > 0
+            put(log.name, b"")
+            masks = list(memoryview(events.read(4096)).cast("I")[1::4])
+            assert masks == [in_modify] and os.stat(log.name).st_mode & 0o7777 == mode, (oct(mode), masks)
+
+
 def an_append_after_a_truncation_uncovers_no_zeros(a, b):
     """Its reply, which comes after a short READ here, raises the kernel's size above the old end."""
     put(b, b"o" * 100000)
