@@ -19,7 +19,10 @@ enum emptying_order emptying_append(struct emptying *e, uint64_t off, uint64_t l
 	const bool is_first = !off && size && is_unconfirmed;
 	const bool is_misplaced = off > size && off == e->old_end;
 
-	e->appended = e->handle && is_unconfirmed ? (is_misplaced ? size : off) + len : 0;
+	if (e->handle && is_unconfirmed && (is_first || is_misplaced || off == size))
+		e->appended = (is_first ? 0 : size) + len;
+	else
+		e->appended = 0;
 	if (is_misplaced) {
 		e->old_end += len;
 		return EMPTYING_MISPLACED;

@@ -412,6 +412,21 @@ def a_log_that_is_emptied_has_only_later_lines(a, b):
         assert data and data == b"".join(lines), (n, len(data), data.count(0), data[:200])
 
 
+def a_direct_append_to_an_emptied_file_is_whole(a, _):
+    """The kernel sends its parts at once, so their offsets say nothing about the truncation."""
+    data = mmap.mmap(-1, (2 << 20) + mmap.PAGESIZE)
+    data.write(random.randbytes(len(data)))
+    for n in range(60 // SLOWNESS):
+        put(a, b"o" * (n % 3 << 20))
+        fd = os.open(a, os.O_WRONLY | os.O_APPEND | os.O_DIRECT)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            idle = pool.submit(os.open, a, os.O_WRONLY | os.O_TRUNC).result()
+        assert os.write(fd, data) == len(data)
+        os.close(fd)
+        os.close(idle)
+        assert get(a) == data[:], (n, os.stat(a).st_size)
+
+
 def emptying_a_log_reports_no_other_change(a, _):
     in_modify, in_attrib = 2, 4
     for mode in 0o666, 0o4666, 0o2777:
