@@ -138,18 +138,19 @@ void view_end_write(struct fs *fs, const struct vfs_handle *h)
 		h->view->kernel.write_until_ms = fs_now_ms(fs) + RAISE_MS;
 }
 
-static void note_write_returned(struct view *v)
+/* If the last write has been answered, it returns by then.  0: it has returned. */
+static void note_return_by(struct view *v, uint64_t ms)
 {
 	uint64_t until_ms = v->kernel.write_until_ms;
 
-	if (until_ms != UNANSWERED)
-		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, 0);
+	if (until_ms != UNANSWERED && until_ms > ms)
+		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, ms);
 }
 
 void view_note_request(const struct vfs_handle *h)
 {
 	if (h->view && !handle_reads_pages(h))
-		note_write_returned(h->view);
+		note_return_by(h->view, 0);
 }
 
 /* Whether the last write may still raise the kernel's size above `size`.  v may be NULL. */
@@ -252,7 +253,7 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
 	for (struct view *v = i->views; v; v = v->next) {
 		view_note_size(v, a.size);
 		if (v->number == number)
-			note_write_returned(v);
+			note_return_by(v, 0);
 	}
 }
 
@@ -262,11 +263,7 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
  */
 void view_note_emptied(struct fs *fs, struct view *v)
 {
-	uint64_t until_ms = v->kernel.write_until_ms;
-	const uint64_t soon_ms = fs_now_ms(fs) + EMPTIED_MS;
-
-	if (until_ms != UNANSWERED && until_ms > soon_ms)
-		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, soon_ms);
+	note_return_by(v, fs_now_ms(fs) + EMPTIED_MS);
 	note_lower_size(v, 0);
 	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
 }
