@@ -19,10 +19,11 @@ share() # MOUNT MOUNT [PID CASE]
 }
 
 cl_form 3
+# A periodic save would show the readers an empty file if a writer stalls after its truncating open.
 for n in 1 2; do
-	client_start seen$n $n
+	client_start seen$n $n commit=1h
 	mkdir "$T/unseen$n"
-	unshare --pid --fork --kill-child veristore "veristore://$(cl_addr $n)" "$T/unseen$n" -f \
+	unshare --pid --fork --kill-child veristore "veristore://$(cl_addr $n)" "$T/unseen$n" -f -o commit=1h \
 		>"$T/unseen$n.err" 2>&1 </dev/null &
 	vs_wait 120 mountpoint -q "$T/unseen$n" || fail "the client in a PID namespace does not start"
 done
