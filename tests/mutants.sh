@@ -102,7 +102,7 @@ build() # TEST...
 	for test; do
 		[ -f "tests/$test.sh" ] || goals+=("build/release/tests/$test")
 	done
-	[[ $* != *mount* ]] || goals+=(programs)
+	[[ $* != *mount* ]] || goals+=(programs build/release/old_kernel.so)
 	mkdir -p "$dir/src"
 	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
 	mutate || return 1

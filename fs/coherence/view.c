@@ -163,7 +163,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		if (!v)
 			return VS_ERR_NOMEM;
 		v->number = number;
-		v->size = v->kernel.largest = a->size;
+		v->size = v->kernel.largest = v->kernel.given = a->size;
 		v->kernel.zeros_from = UINT64_MAX;
 		/* While the file has an owner, the kernel may have looked up another version. */
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
@@ -492,6 +492,9 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	    a->size == v->size && a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR &&
 	    !view_shows_older(v, a) && !view_is_mapped(i, v))
 		*drop = true;
+	if (a->size < v->kernel.given && v->cached_writers && request < VIEW_SETATTR)
+		view_note_zeroing(fs, i, a->size);
+	v->kernel.given = a->size;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
 	view_note_reply(v, a->size);

@@ -3,6 +3,8 @@
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
 
+#include <unistd.h>
+
 /* For a thread that is ready to run.  A notification that takes longer is waiting for a page. */
 #define RAISE_MS 200u
 #define EMPTIED_MS 10u
@@ -115,6 +117,7 @@ void view_note_write(const struct vfs_handle *h, uint64_t end)
 	if (!h->view)
 		return;
 	raise_to(&h->view->kernel.written, end);
+	raise_to(&h->view->kernel.given, end);
 	view_note_size(h->view, end);
 }
 
@@ -192,6 +195,21 @@ void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_
 	inode_unclaim(&fs->table, h->inode);
 }
 
+static bool may_write_pages(const struct inode *i, const struct view *v)
+{
+	return v ? v->cached_writers : handles_write(i);
+}
+
+bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h)
+{
+	bool may;
+
+	inode_claim(&fs->table, h->inode);
+	may = may_write_pages(h->inode, h->view);
+	inode_unclaim(&fs->table, h->inode);
+	return may;
+}
+
 uint64_t view_largest_size(const struct vfs_handle *h)
 {
 	return *largest_size_of(h);
@@ -222,7 +240,7 @@ enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel
 
 /* A larger size would need the pages to be dropped first, and a READ may hold them. */
 enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_t kernel_size,
-			    struct vfs_attr *a)
+			    bool is_locked, struct vfs_attr *a)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	struct view *v;
@@ -235,12 +253,36 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 	err = v || !coherence_is_shared(fs) ? view_stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
 	if (!err && a->size >= kernel_size)
 		err = VS_ERR_CHANGED;
+	if (!err && !is_locked && may_write_pages(i, v))
+		view_note_zeroing(fs, i, a->size);
 	if (!err && v) {
 		v->mtime_ns = a->mtime_ns;
+		v->kernel.given = a->size;
 		note_lower_size(v, a->size);
 	}
 	inode_give(&fs->table, i);
 	return err;
+}
+
+void view_note_zeroing(struct fs *fs, struct inode *i, uint64_t size)
+{
+	zeroing_begin(&i->zeroing, size, (uint64_t)getpagesize(), fs_now_ms(fs));
+}
+
+void view_await_zeroing(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	if (i->zeroing.size) {
+		inode_claim(&fs->table, i);
+		for (uint32_t ms = 0;
+		     !zeroing_admits_write(&i->zeroing, fs_now_ms(fs)) && ms < RAISE_MS; ms++)
+			pause_unclaimed(fs, i);
+		inode_unclaim(&fs->table, i);
+	}
+	inode_put(&fs->table, i);
 }
 
 void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
@@ -265,5 +307,6 @@ void view_note_emptied(struct fs *fs, struct view *v)
 {
 	note_return_by(v, fs_now_ms(fs) + EMPTIED_MS);
 	note_lower_size(v, 0);
+	v->kernel.given = 0;
 	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
 }

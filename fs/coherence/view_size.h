@@ -29,9 +29,13 @@ void view_begin_shrink(struct fs *fs, struct vfs_handle *h);
 /* The kernel has just had that size (UINT64_MAX: unknown).  *shown: the version that h reads. */
 enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
 					struct vfs_attr *shown);
+/* Whether a writer may use the pages of h's kernel inode.  In a cluster: O_RDWR on Linux 6.1. */
+bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h);
 /* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */
 enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
-					uint64_t kernel_size, struct vfs_attr *a);
+					uint64_t kernel_size, bool is_locked, struct vfs_attr *a);
+/* A write may be about to copy its bytes into the pages of that file (zeroing.h). */
+void view_await_zeroing(struct fs *fs, uint64_t id);
 /* The file is about to be truncated through that view, whose size changes after the reply. */
 void view_before_resize(struct fs *fs, struct inode *i, uint32_t number);
 

@@ -339,6 +339,10 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 
 	if (inode_lock_serve(req, ino))
 		return;
+	if (shrink_has_sent(fuse_ops_request())) {
+		op_getattr(req, ino, NULL);
+		return;
+	}
 	if (fi && (to_set & FUSE_SET_ATTR_SIZE))
 		s.handle = fuse_handle_of(fi);
 	for (size_t i = 0; i < sizeof map / sizeof *map; i++)
@@ -426,10 +430,14 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	void *own, *buf = fuse_ops_buffer(OBJECT_XATTR_MAX, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (buf)
+	if (shrink_has_sent(fuse_ops_request()))
+		err = VS_ERR_NODATA; /* or its chown would remove the file's capabilities */
+	else if (buf)
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
 									    bytes_text(name), buf,
 									    cap, &len);
+	if (!strcmp(name, "security.capability"))
+		view_await_zeroing(fuse_fs_of(req), ino);
 	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;
 	answer_xattr(req, err, size, buf, len);

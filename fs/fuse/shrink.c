@@ -19,6 +19,8 @@
 #define POLL_MS 1u
 #define IGNORED_MAX 200u     /* statx calls in a row, which take a second or more */
 #define IGNORED_AGAIN_MAX 4u /* at a size that has failed another request */
+#define LOCK_MS 1000u        /* for the inode's lock, whose holder may need the READ's page */
+#define LOCK_AHEAD_MS 20u    /* the same for read-ahead, which nobody misses */
 #define GAP_MS 1000u         /* of a longer time between two polls, the daemon was suspended */
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
@@ -36,6 +38,7 @@ struct shrink {
 	uint64_t asked_at;            /* that size before the latest statx */
 	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
 	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
+	bool takes_lock;  /* of the inode, by a chown that changes nothing, in place of statx */
 	uint64_t size, ask_ns;
 	struct kernel_inode inode;
 	int fd; /* in the threads' own table */
@@ -89,7 +92,10 @@ static bool ask(const void *arg)
 	struct statx st;
 
 	s->asker = (uint32_t)gettid();
-	(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	if (s->takes_lock)
+		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
+	else
+		(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
 	release(s);
 	return true;
 }
@@ -132,7 +138,8 @@ static bool lower(const void *arg)
 
 /* --- the request --- */
 
-static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool holds_pages)
+static struct shrink *shrink_new(fuse_req_t req, const struct vfs_handle *h,
+				 const struct vfs_attr *a, bool holds_pages)
 {
 	const struct fuse_glue *g = fuse_glue_of(req);
 	struct shrink *s = calloc(1, sizeof *s);
@@ -143,8 +150,12 @@ static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool 
 	s->is_wanted = true;
 	s->kernel_size = UINT64_MAX;
 	s->holds_pages = holds_pages;
+	/* For a set-id file the kernel would report a change of mode to inotify. */
+	s->takes_lock =
+		holds_pages && !(a->mode & (S_ISUID | S_ISGID)) && view_may_write_pages(g->fs, h);
 	s->size = a->size;
-	s->ask_ns = vfs_shared(g->fs) ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
+	s->ask_ns =
+		vfs_shared(g->fs) || s->takes_lock ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
 	kernel_inode_init(&s->inode, req, a, fuse_ops_request()->caller);
 	mutex_lock(&mutex);
 	LIST_INSERT_HEAD(&shrinks, s, link);
@@ -158,6 +169,7 @@ struct waiter {
 	struct vfs_handle *handle;
 	struct shrink *shrink;
 	struct run_clock waited;
+	uint32_t limit_ms;
 	uint64_t kernel_size;
 	struct vfs_attr shown;
 };
@@ -186,13 +198,12 @@ static bool has_waited_enough(void *arg)
 	struct waiter *w = arg;
 
 	return fits(w, w->shrink->kernel_size) || is_stuck(w) ||
-	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >=
-		       TIMEOUT_FAILOVER_MS;
+	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >= w->limit_ms;
 }
 
 static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
 {
-	struct shrink *s = shrink_new(req, &w->shown, reply != SHRINK_ATTRIBUTES);
+	struct shrink *s = shrink_new(req, w->handle, &w->shown, reply != SHRINK_ATTRIBUTES);
 	enum errand_result result;
 	bool has_size;
 
@@ -200,6 +211,9 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 		return VS_ERR_NOMEM;
 	view_begin_shrink(w->glue->fs, w->handle);
 	w->shrink = s;
+	w->limit_ms = TIMEOUT_FAILOVER_MS;
+	if (s->takes_lock)
+		w->limit_ms = reply == SHRINK_READ_AHEAD ? LOCK_AHEAD_MS : LOCK_MS;
 	w->waited.mono_ms = opstats_now_ns() / 1000000;
 	result = run_errand(lower, s, &(struct vs_cancel){has_waited_enough, w});
 	s->is_wanted = false;
@@ -244,19 +258,21 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 
 /* --- the requests of those threads --- */
 
-/* *kernel_size: what the sender has last seen. */
+/* *kernel_size: what the sender has last seen, or 0 if it needs no answer any longer. */
 static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
 {
 	const struct shrink *s;
 
-	if (!shrink_count || raw->opcode != FUSE_GETATTR || !raw->caller)
+	if (!shrink_count || !raw->caller ||
+	    (raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_SETATTR &&
+	     raw->opcode != FUSE_GETXATTR))
 		return false;
 	mutex_lock(&mutex);
 	s = LIST_FIRST(&shrinks);
 	while (s && s->opener != raw->caller && s->asker != raw->caller)
 		s = LIST_NEXT(s, link);
 	if (s)
-		*kernel_size = s->kernel_size;
+		*kernel_size = s->is_wanted ? s->kernel_size : 0;
 	mutex_unlock(&mutex);
 	return s;
 }
@@ -274,7 +290,8 @@ enum vs_err shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a)
 
 	(void)find_sender(raw, &kernel_size);
 	err = raw->mount_point ? vfs_getattr(fuse_fs_of(req), id, a)
-			       : view_lower_size(fuse_fs_of(req), id, raw->view, kernel_size, a);
+			       : view_lower_size(fuse_fs_of(req), id, raw->view, kernel_size,
+						 raw->opcode == FUSE_SETATTR, a);
 	a->volatile_ = true; /* it has passed no barrier */
 	return err;
 }

@@ -9,8 +9,11 @@
  * So before such a reply, the daemon opens the kernel's inode (kernel_inode.h), and calls statx
  * until the cached size is low enough.  If it cannot, the reply has to lower the size by itself.
  *
- * A local truncation, or a call that extends the file, can wait for the READ's page while the
- * kernel takes no size.  If another truncation has come between, that READ has to fail.
+ * With that size the kernel zeroes the rest of the last page, even under a write (zeroing.h).  So a
+ * READ beside such a writer uses chown(-1, -1) instead, which holds the inode's lock.
+ *
+ * A local truncation or a write can wait for the READ's page while the kernel takes no size, or
+ * while it holds that lock.  If another truncation has come between, that READ has to fail.
  *
  * Thread rule: thread-safe; no claim may be held.
  */
@@ -32,9 +35,9 @@ enum shrink_reply {
  */
 enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
 					    enum shrink_reply reply, uint64_t *kernel_size);
-/* Whether a request is a GETATTR that such a call has caused.  It needs no barrier. */
+/* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);
-/* The answer to it. */
+/* The answer to the first two. */
 enum vs_err VS_MUST_USE shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a);
 
 #endif

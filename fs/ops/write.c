@@ -440,8 +440,13 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 		writeback_relieve(fs, 0);
 	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);
-	refusal = flags & VFS_WRITE_BACK ? mapping_write_back(fs, h, off, data, &pages)
-					 : admit_write(fs, h);
+	if (flags & VFS_WRITE_BACK)
+		refusal = mapping_write_back(fs, h, off, data, &pages);
+	else if ((flags & VFS_WRITE_CACHED) &&
+		 zeroing_may_have_hit(&i->zeroing, off, data, fs_now_ms(fs)))
+		refusal = VS_ERR_INTR;
+	else
+		refusal = admit_write(fs, h);
 	if (refusal) {
 		inode_unclaim(&fs->table, i);
 		return refuse_write(fs, i, flags, refusal);

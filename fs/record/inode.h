@@ -19,6 +19,7 @@
 #include "fs/record/types.h"
 #include "fs/state/emptying.h"
 #include "fs/state/refills.h"
+#include "fs/state/zeroing.h"
 
 #include <stdatomic.h>
 
@@ -62,6 +63,7 @@ struct inode {
 	_Atomic uint32_t crashed_readers;
 
 	struct ledger_entry *redo; /* [claim] of its draft (redo.h), or NULL */
+	struct zeroing zeroing;    /* [claim] */
 	_Atomic uint8_t owner;     /* enum owner_state; see owner.h for who changes it */
 	uint64_t owned_content; /* [claim] the record's content that its draft or ownership began on
 				 */

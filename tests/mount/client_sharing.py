@@ -472,6 +472,51 @@ def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
                     os.fsync(writer.fileno())
 
 
+def write_after_a_truncation(a, b, overlap, write):
+    """V29: the write has the page in which the file now ends, while overlap(fd) makes the kernel zero its rest."""
+    page = b"w" * mmap.PAGESIZE
+    for n in range(100 // SLOWNESS):
+        put(b, b"o" * 3 * len(page))
+        with open(a, "r+b", 0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
+            os.truncate(b, 98)
+            other = pool.submit(overlap, file.fileno())
+            time.sleep(n % 50 * 30e-6)
+            assert write(file.fileno(), page) == len(page)
+            other.result()
+        assert get(b) == page, (n, get(b).count(0))
+
+
+def read_ahead_erases_no_write(a, b):
+    write_after_a_truncation(a, b, lambda fd: os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_WILLNEED),
+                             lambda fd, page: libc.write(fd, page, len(page)))  # os.write would repeat after EINTR
+
+
+def a_stat_erases_no_write(a, b):
+    write_after_a_truncation(a, b, os.fstat, os.write)
+
+
+def a_write_of_zeros_after_a_truncation_succeeds(a, b):
+    for learn_size in os.fstat, lambda fd: os.lseek(fd, 0, os.SEEK_END), lambda fd: os.pread(fd, 200, 0):
+        put(b, b"o" * 1000)
+        with open(a, "r+b", 0) as file:
+            os.truncate(b, 98)
+            learn_size(file.fileno())
+            file.seek(98)
+            assert libc.write(file.fileno(), bytes(200), 200) == 200
+        assert get(b) == b"o" * 98 + bytes(200)
+
+
+def read_ahead_removes_no_capability(a, b):
+    """The daemon lowers the kernel's size by a chown."""
+    net_raw = bytes([1, 0, 0, 2, 0, 0x20]) + bytes(14)
+    put(b, b"o" * 1000)
+    with open(a, "r+b", 0) as file:
+        os.truncate(b, 98)
+        os.setxattr(b, "security.capability", net_raw)
+        assert send(file, 1000) == b"o" * 98
+    assert os.getxattr(b, "security.capability") == net_raw
+
+
 def earlier_stores_do_not_outlast_a_truncating_open(a, _):
     """The kernel discards them only after the reply, and another open writes them back."""
     size = 32 * mmap.PAGESIZE
@@ -1282,7 +1327,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
-    later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines]
+    later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
+    a_stat_erases_no_write, a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
