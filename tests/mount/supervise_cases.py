@@ -1038,7 +1038,7 @@ def a_read_overtakes_a_direct_write():
                 until(lambda: status()["open_files"] == 1)
         writer.join(120)
         assert writer.exitcode == 0
-        assert not n % 4 or follower.get(120) == b"2" * 100
+        assert not n % 4 or follower.get(120) == b"2" * 100, follower.get()
         assert get(path) == b"1" + b"2" * mmap.PAGESIZE
 
 
