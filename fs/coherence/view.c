@@ -492,9 +492,10 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	    a->size == v->size && a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR &&
 	    !view_shows_older(v, a) && !view_is_mapped(i, v))
 		*drop = true;
-	if (a->size < v->kernel.given && v->cached_writers && request < VIEW_SETATTR)
-		view_note_zeroing(fs, i, a->size);
-	v->kernel.given = a->size;
+	a->may_erase_write =
+		a->size < v->kernel.given && v->cached_writers && request < VIEW_SETATTR;
+	if (!a->may_erase_write)
+		v->kernel.given = a->size;
 	v->mtime_ns = a->mtime_ns;
 	v->newest_size = a->size;
 	view_note_reply(v, a->size);

@@ -83,7 +83,10 @@ enum view_request {
 	VIEW_SETATTR, /* this and the next hold kernel locks that a page notification may need */
 	VIEW_RESIZE,
 };
-/* Adjust the attributes of a reply.  VS_ERR_STALE: the pinned version is gone. */
+/*
+ * Adjust the attributes of a reply.  VS_ERR_STALE: the pinned version is gone.  Unless the request
+ * holds the kernel's lock of the inode, shrink_beside_writers has to follow (V29).
+ */
 enum vs_err VS_MUST_USE view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a);
 
 /* --- within the file system --- */

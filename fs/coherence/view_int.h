@@ -14,7 +14,7 @@ enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
 /* The size in the kernel's inode (view_size.h). */
 struct kernel_size {
 	_Atomic uint64_t largest;        /* that it may still be */
-	_Atomic uint64_t given;          /* by the last attributes, or a later write */
+	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
 	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
 	_Atomic uint64_t write_end;      /* of the last write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
@@ -89,8 +89,6 @@ uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct vie
 void view_note_size(struct view *v, uint64_t size);
 /* A reply may lower it to this. */
 void view_note_reply(struct view *v, uint64_t size);
-/* It does so without the inode's lock (zeroing.h). */
-void view_note_zeroing(struct fs *fs, struct inode *i, uint64_t size);
 /* The kernel sets it to 0 at the end of a truncating open. */
 void view_note_emptied(struct fs *fs, struct view *v);
 /* Call these around a notification.  The second finds the view again, which may be gone. */

@@ -238,6 +238,11 @@ enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel
 	return err;
 }
 
+static void note_zeroing(struct fs *fs, struct inode *i, uint64_t size)
+{
+	zeroing_begin(&i->zeroing, size, (uint64_t)getpagesize(), fs_now_ms(fs));
+}
+
 /* A larger size would need the pages to be dropped first, and a READ may hold them. */
 enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_t kernel_size,
 			    bool is_locked, struct vfs_attr *a)
@@ -254,19 +259,31 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 	if (!err && a->size >= kernel_size)
 		err = VS_ERR_CHANGED;
 	if (!err && !is_locked && may_write_pages(i, v))
-		view_note_zeroing(fs, i, a->size);
+		note_zeroing(fs, i, a->size);
 	if (!err && v) {
 		v->mtime_ns = a->mtime_ns;
-		v->kernel.given = a->size;
 		note_lower_size(v, a->size);
 	}
 	inode_give(&fs->table, i);
 	return err;
 }
 
-void view_note_zeroing(struct fs *fs, struct inode *i, uint64_t size)
+void view_note_lowering(struct fs *fs, const struct vfs_attr *a, enum view_lowering how)
 {
-	zeroing_begin(&i->zeroing, size, (uint64_t)getpagesize(), fs_now_ms(fs));
+	struct inode *i = inode_find(&fs->table, a->id);
+	struct view *v;
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	v = view_find(i, a->view);
+	if (how != VIEW_LOWERED)
+		note_zeroing(fs, i, a->size);
+	if (v && how != VIEW_LOWERING_BLOCKED) {
+		v->kernel.given = a->size;
+		raise_to(&v->kernel.given, v->kernel.written);
+	}
+	inode_give(&fs->table, i);
 }
 
 void view_await_zeroing(struct fs *fs, uint64_t id)

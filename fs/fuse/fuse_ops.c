@@ -64,6 +64,8 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (!err)
 		err = self ? view_attr(fuse_fs_of(req), VIEW_STAT, &a)
 			   : fuse_choose_view(req, name, &a);
+	if (!err && self)
+		shrink_beside_writers(req, &a);
 	if (!err && !self)
 		alias_choose(fuse_fs_of(req), &l, &a);
 	if (!err && !self)
@@ -282,6 +284,8 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 		return VS_ERR_STALE;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, a);
+	if (!err)
+		shrink_beside_writers(req, a);
 	/* If that fails, the reply may still lower the size, and a READ checks again. */
 	if (!err && fi && vfs_shared(fuse_fs_of(req)))
 		(void)!shrink_before_reply(req, fuse_handle_of(fi), a->size, SHRINK_ATTRIBUTES,

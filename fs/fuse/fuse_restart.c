@@ -3,6 +3,7 @@
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
+#include "fs/fuse/shrink.h"
 #include "fs/state/ledger.h"
 
 #include <stdatomic.h>
@@ -33,10 +34,14 @@ enum vs_err fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *
 	const struct lookup l = {{fuse_ops_request()->caller, is_stat, is_mounted_over},
 				 g->device,
 				 name};
+	enum vs_err err;
 
 	if (S_ISREG(a->mode))
 		restart_look_up(g->fs, a->id, &l.base);
-	return view_attr(g->fs, VIEW_LOOKUP, a);
+	err = view_attr(g->fs, VIEW_LOOKUP, a);
+	if (!err)
+		shrink_beside_writers(req, a);
+	return err;
 }
 
 static struct fuse_path_walk *walk_of(fuse_req_t req)

@@ -7,6 +7,7 @@
 #include "fs/fuse/caller.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/kernel_inode.h"
+#include "fs/fuse/proc.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -21,6 +22,7 @@
 #define IGNORED_AGAIN_MAX 4u /* at a size that has failed another request */
 #define LOCK_MS 1000u        /* for the inode's lock, whose holder may need the READ's page */
 #define LOCK_AHEAD_MS 20u    /* the same for read-ahead, which nobody misses */
+#define LOCK_ATTR_MS 100u    /* the same for attributes, whose caller may hold it */
 #define GAP_MS 1000u         /* of a longer time between two polls, the daemon was suspended */
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
@@ -33,7 +35,7 @@ struct shrink {
 	LIST_ENTRY(shrink) link;
 	_Atomic uint32_t users;
 	_Atomic uint32_t opener, asker; /* its threads */
-	_Atomic bool is_wanted;
+	_Atomic bool is_wanted, has_lock;
 	_Atomic uint64_t kernel_size; /* as last seen; UINT64_MAX: not yet */
 	uint64_t asked_at;            /* that size before the latest statx */
 	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
@@ -96,6 +98,7 @@ static bool ask(const void *arg)
 		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
 	else
 		(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	s->has_lock = false;
 	release(s);
 	return true;
 }
@@ -138,8 +141,8 @@ static bool lower(const void *arg)
 
 /* --- the request --- */
 
-static struct shrink *shrink_new(fuse_req_t req, const struct vfs_handle *h,
-				 const struct vfs_attr *a, bool holds_pages)
+static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool holds_pages,
+				 bool takes_lock)
 {
 	const struct fuse_glue *g = fuse_glue_of(req);
 	struct shrink *s = calloc(1, sizeof *s);
@@ -150,9 +153,7 @@ static struct shrink *shrink_new(fuse_req_t req, const struct vfs_handle *h,
 	s->is_wanted = true;
 	s->kernel_size = UINT64_MAX;
 	s->holds_pages = holds_pages;
-	/* For a set-id file the kernel would report a change of mode to inotify. */
-	s->takes_lock =
-		holds_pages && !(a->mode & (S_ISUID | S_ISGID)) && view_may_write_pages(g->fs, h);
+	s->takes_lock = takes_lock;
 	s->size = a->size;
 	s->ask_ns =
 		vfs_shared(g->fs) || s->takes_lock ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
@@ -201,9 +202,17 @@ static bool has_waited_enough(void *arg)
 	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >= w->limit_ms;
 }
 
+/* For a set-id file, a chown would add a change of mode to a single node's inotify events. */
+static bool needs_lock(const struct waiter *w)
+{
+	return (vfs_shared(w->glue->fs) || !(w->shown.mode & (S_ISUID | S_ISGID))) &&
+	       view_may_write_pages(w->glue->fs, w->handle);
+}
+
 static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
 {
-	struct shrink *s = shrink_new(req, w->handle, &w->shown, reply != SHRINK_ATTRIBUTES);
+	const bool holds_pages = reply != SHRINK_ATTRIBUTES;
+	struct shrink *s = shrink_new(req, &w->shown, holds_pages, holds_pages && needs_lock(w));
 	enum errand_result result;
 	bool has_size;
 
@@ -256,12 +265,56 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 	return err;
 }
 
+/* Under the lock, the kernel may take long to drop the pages. */
+static bool has_waited_for_lock(void *arg)
+{
+	struct waiter *w = arg;
+
+	return run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >=
+	       (w->shrink->has_lock ? TIMEOUT_FAILOVER_MS : LOCK_ATTR_MS);
+}
+
+static enum view_lowering lower_under_lock(fuse_req_t req, const struct vfs_attr *a)
+{
+	struct shrink *s = shrink_new(req, a, false, true);
+	struct waiter w = {.shrink = s, .waited.mono_ms = opstats_now_ns() / 1000000};
+	enum view_lowering how = VIEW_LOWERING_BLOCKED;
+	enum errand_result result;
+
+	if (!s)
+		return how;
+	result = run_errand(lower, s, &(struct vs_cancel){has_waited_for_lock, &w});
+	s->is_wanted = false;
+	if (result == ERRAND_FALSE)
+		how = VIEW_LOWERING_UNSEEN;
+	else if (s->kernel_size <= a->size)
+		how = VIEW_LOWERED;
+	release(s);
+	return how;
+}
+
+void shrink_beside_writers(fuse_req_t req, const struct vfs_attr *a)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+	const struct rawreq *raw = fuse_ops_request();
+	enum view_lowering how = VIEW_LOWERING_BLOCKED;
+
+	if (!a->may_erase_write)
+		return;
+	/* lseek holds the lock itself. */
+	if (atomic_fetch_add(&g->shrink_waits, 1) < g->page_drops_max / 2 &&
+	    !(raw->handle && proc_is_seeking(raw->caller)))
+		how = lower_under_lock(req, a);
+	atomic_fetch_sub(&g->shrink_waits, 1);
+	view_note_lowering(g->fs, a, how);
+}
+
 /* --- the requests of those threads --- */
 
 /* *kernel_size: what the sender has last seen, or 0 if it needs no answer any longer. */
 static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
 {
-	const struct shrink *s;
+	struct shrink *s;
 
 	if (!shrink_count || !raw->caller ||
 	    (raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_SETATTR &&
@@ -271,8 +324,10 @@ static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
 	s = LIST_FIRST(&shrinks);
 	while (s && s->opener != raw->caller && s->asker != raw->caller)
 		s = LIST_NEXT(s, link);
-	if (s)
+	if (s) {
 		*kernel_size = s->is_wanted ? s->kernel_size : 0;
+		s->has_lock = raw->opcode != FUSE_GETATTR;
+	}
 	mutex_unlock(&mutex);
 	return s;
 }

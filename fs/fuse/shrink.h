@@ -9,8 +9,8 @@
  * So before such a reply, the daemon opens the kernel's inode (kernel_inode.h), and calls statx
  * until the cached size is low enough.  If it cannot, the reply has to lower the size by itself.
  *
- * With that size the kernel zeroes the rest of the last page, even under a write (zeroing.h).  So a
- * READ beside such a writer uses chown(-1, -1) instead, which holds the inode's lock.
+ * With that size the kernel zeroes the rest of the last page, even under a write (zeroing.h).  So
+ * beside such a writer, chown(-1, -1) lowers the size, because it holds the inode's lock.
  *
  * A local truncation or a write can wait for the READ's page while the kernel takes no size, or
  * while it holds that lock.  If another truncation has come between, that READ has to fail.
@@ -35,6 +35,8 @@ enum shrink_reply {
  */
 enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
 					    enum shrink_reply reply, uint64_t *kernel_size);
+/* Call after view_attr.  If *a lowers the size beside a cached writer, a chown does that first. */
+void shrink_beside_writers(fuse_req_t req, const struct vfs_attr *a);
 /* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);
 /* The answer to the first two. */

@@ -495,10 +495,28 @@ def a_stat_erases_no_write(a, b):
     write_after_a_truncation(a, b, os.fstat, os.write)
 
 
+def dropping_many_pages_erases_no_write(a, b):
+    """The kernel zeroes the last page only after it has dropped those behind it."""
+    for _ in range(10 // SLOWNESS):
+        put(b, b"o" * 98)
+        os.truncate(b, (256 << 20) // SLOWNESS)
+        with open(a, "r+b", 0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
+            while file.read(1 << 20):
+                pass
+            os.truncate(b, 98)
+            end = file.seek(98)
+            stat = pool.submit(os.stat, a)
+            while not stat.done() and end < mmap.PAGESIZE:
+                end += file.write(b"w")
+        assert get(b) == b"o" * 98 + b"w" * (end - 98), get(b).count(0)
+
+
 def a_write_of_zeros_after_a_truncation_succeeds(a, b):
     for learn_size in os.fstat, lambda fd: os.lseek(fd, 0, os.SEEK_END), lambda fd: os.pread(fd, 200, 0):
-        put(b, b"o" * 1000)
+        put(b, b"")
         with open(a, "r+b", 0) as file:
+            file.write(b"o" * 1000)
+            os.fsync(file.fileno())
             os.truncate(b, 98)
             learn_size(file.fileno())
             file.seek(98)
@@ -1328,7 +1346,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
-    a_stat_erases_no_write, a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
+    a_stat_erases_no_write, dropping_many_pages_erases_no_write,
+    a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
     CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
               workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
