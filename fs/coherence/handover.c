@@ -66,18 +66,24 @@ static bool is_cut_off(struct fs *fs, uint64_t session, uint8_t answer)
 	return false;
 }
 
-/* Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY. */
+/*
+ * Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY: it is still at
+ * work after timeout_ms.  VS_ERR_NOENT: it is silent, or one of the two has no majority.
+ */
 static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct question q,
 				       struct run_clock *waited)
 {
+	bool is_at_work = false;
+
 	for (uint32_t unanswered = 0; unanswered < UNANSWERED_MAX && !is_overdue(fs, waited);) {
 		uint8_t busy = false;
 		const bool answered = question_ask(fs, session, &q, &busy);
 
 		if (answered && !busy && q.kind == QUESTION_BUSY) {
 			forget_absence(fs, session);
-			return replica_barrier(fs->replica) ? VS_ERR_BUSY : VS_OK;
+			return replica_barrier(fs->replica) ? VS_ERR_NOENT : VS_OK;
 		}
+		is_at_work = busy && busy != BUSY_WITHOUT_LEADER;
 		if (is_cut_off(fs, session, busy))
 			break;
 		/* An older release, or one whose queue is full, answers but does nothing. */
@@ -86,7 +92,7 @@ static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct q
 			q.kind = QUESTION_BUSY;
 		fs_sleep(POLL_MS);
 	}
-	return VS_ERR_BUSY;
+	return is_at_work ? VS_ERR_BUSY : VS_ERR_NOENT;
 }
 
 static enum vs_err VS_MUST_USE recall(struct fs *fs, uint64_t id, bool waits)
@@ -154,54 +160,59 @@ uint64_t handover_find_mapper(struct fs *fs, uint64_t id)
 	return l.session == fs->session ? 0 : l.session;
 }
 
-/* session 0: nobody is asked.  False: it has not served the question. */
-static bool ask(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
+/* As request.  session 0: nobody is asked. */
+static enum vs_err VS_MUST_USE ask(struct fs *fs, uint64_t session, enum question_kind what,
+				   uint64_t id)
 {
-	return !session || !request(fs, session, (struct question){.kind = what, .id = id},
-				    &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+	return session ? request(fs, session, (struct question){.kind = what, .id = id},
+				 &(struct run_clock){.mono_ms = fs_now_ms(fs)})
+		       : VS_OK;
 }
 
-/* Ask the mount that maps the file, through a failover.  False: it is silent. */
-static bool ask_mapper(struct fs *fs, uint64_t id, enum question_kind what)
+/* Ask the mount that maps the file, through a failover. */
+static enum vs_err VS_MUST_USE ask_mapper(struct fs *fs, uint64_t id, enum question_kind what)
 {
 	/* If this node has no majority, every request fails although that mount is not absent. */
 	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
 
 	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
-		if (ask(fs, mapper, what, id))
-			break;
-		if (!may_be_failing_over(fs, mapper) || fs_now_ms(fs) >= end_ms)
-			return false;
+		const enum vs_err err = ask(fs, mapper, what, id);
+
+		if (err != VS_ERR_NOENT || !may_be_failing_over(fs, mapper) ||
+		    fs_now_ms(fs) >= end_ms)
+			return err;
 	}
-	return true;
+	return VS_OK;
 }
 
-void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
+enum vs_err handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 {
 	uint64_t other = 0;
 
 	if (!replica_clustered(fs->replica))
-		return;
+		return VS_OK;
 	if (open_flags & VFS_OPEN_TRUNC) {
 		/* What a creator has written in place must not land in its replacement. */
 		if (!find_rival(fs, id, &other))
-			(void)ask(fs, other, QUESTION_SETTLE, id);
+			(void)!ask(fs, other, QUESTION_SETTLE, id);
 	} else if (handover_find_mapper(fs, id)) {
 		/* So that fstat reaches handover_collect_stores. */
 		notify_view(fs, &(struct view_update){.id = id});
-		(void)ask_mapper(fs, id, QUESTION_SAVE);
+		if (ask_mapper(fs, id, QUESTION_SAVE) == VS_ERR_BUSY)
+			return VS_ERR_BUSY;
 	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
 		/* What a program copies before it truncates a log must include the latest lines. */
-		(void)ask(fs, other, QUESTION_SAVE, id);
+		(void)!ask(fs, other, QUESTION_SAVE, id);
 	}
+	return VS_OK;
 }
 
-bool handover_collect_stores(struct fs *fs, uint64_t id)
+enum vs_err handover_collect_stores(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 
 	if (!i)
-		return true;
+		return VS_OK;
 	inode_put(&fs->table, i);
 	return ask_mapper(fs, id, QUESTION_SAVE);
 }
@@ -214,7 +225,7 @@ bool handover_is_mapped(struct fs *fs, uint64_t id)
 
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
-	(void)ask_mapper(fs, id, what);
+	(void)!ask_mapper(fs, id, what);
 }
 
 enum vs_err handover_flush(struct fs *fs, uint64_t session, uint64_t id)

@@ -25,15 +25,19 @@ enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
  * meanwhile, so that lookups and reads go on.  VS_ERR_BUSY as above.
  */
 enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
-/* Call without a claim before file id is opened.  It does not wait for a silent owner. */
-void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
+/*
+ * Call without a claim before file id is opened.  It does not wait for a silent owner.
+ * VS_ERR_BUSY: as for the next.
+ */
+enum vs_err VS_MUST_USE handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
 /*
  * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an
  * open has the mapping's mount commit, and this does it for the fstat or flock of an open file.
  * Both wait for that mount through a failover.
- * False: that mount is silent.
+ * VS_ERR_NOENT: it is silent.  VS_ERR_BUSY: it is still at work after timeout_ms, so the caller
+ * must not go on with the old bytes.
  */
-bool handover_collect_stores(struct fs *fs, uint64_t id);
+enum vs_err VS_MUST_USE handover_collect_stores(struct fs *fs, uint64_t id);
 /* The other session that has the lock for mapping file id, or 0. */
 uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
 /* Whether any mount has that lock. */

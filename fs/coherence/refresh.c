@@ -192,6 +192,7 @@ static void collect_stores(struct refresh *r, struct inode *i)
 {
 	const uint32_t effects = coherence_foreign_effects(r->fs, i);
 	uint64_t mapper, *silent = r->silent;
+	enum vs_err err;
 
 	if (!coherence_may_be_mapped(r->fs, i))
 		return;
@@ -200,7 +201,13 @@ static void collect_stores(struct refresh *r, struct inode *i)
 		silent++;
 	if (!mapper)
 		i->unmapped_effects = effects;
-	else if (mapper != *silent && !handover_collect_stores(r->fs, i->id))
+	if (!mapper || mapper == *silent)
+		return;
+	/* The lock is taken already, so a mount that is merely slow is waited for. */
+	do
+		err = handover_collect_stores(r->fs, i->id);
+	while (err == VS_ERR_BUSY);
+	if (err)
 		*silent = mapper;
 }
 

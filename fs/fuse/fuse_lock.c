@@ -151,9 +151,9 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 		fuse_reply_err(w->req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 		return true;
 	}
-	if (w->want.flock) /* a mapping excludes fcntl locks */
-		handover_collect_stores(g->fs, w->ino);
-	(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
+	if (w->want.flock)                                     /* a mapping excludes fcntl locks */
+		(void)!handover_collect_stores(g->fs, w->ino); /* else refresh_files waits */
+	(void)!vfs_catch_up(g->fs, h, false);                  /* else the first change waits */
 	view_locked(g->fs, h);
 	restart_lock_file(g->fs, h->inode, (uint32_t)fuse_req_ctx(w->req)->pid);
 	return finish(g, w);

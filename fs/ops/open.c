@@ -78,8 +78,9 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	const uint32_t flags_before = contested ? o.flags : 0;
 	enum vs_err err;
 
-	handover_before_open(fs, id, open_flags);
-	err = inode_take(&fs->table, id, &i);
+	err = handover_before_open(fs, id, open_flags);
+	if (!err)
+		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
 	if (open_flags & VFS_OPEN_TRUNC)

@@ -1293,6 +1293,40 @@ def a_lock_waits_for_an_absent_mapping(a, b):
     beside_an_absent_mapping(a, b, lambda fd: fcntl.lockf(fd, fcntl.LOCK_EX | fcntl.LOCK_NB))
 
 
+def a_slow_mapping_gives_no_old_bytes(a, b):
+    """The mount that maps the file answers, but takes longer than timeout= on this one to commit the stores."""
+    def lock(path):
+        with open(path, "ab") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+        return reader
+
+    def call_fstat():
+        os.fstat(reader)
+        return reader
+
+    size = ctypes.c_size_t(4096)
+    put(a, bytes(size.value))
+    put(a + ".lock", b"")
+    fd, reader = os.open(a, os.O_RDWR), os.open(b, os.O_RDONLY)
+    # The last one keeps the kernel from releasing the file, as a late RELEASE does.
+    pages = [libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)) for _ in range(5)]
+    os.close(fd)
+    ways = [(call_fstat, True), (lambda: os.open(b, os.O_RDONLY), True),
+            (lambda: lock(b + ".lock"), False), (lambda: fcntl.flock(reader, fcntl.LOCK_SH) or reader, False)]
+    for n, (catch_up, may_refuse) in enumerate(ways):
+        ctypes.memset(pages[n], n + 1, 1)
+        libc.munmap(ctypes.c_void_p(pages[n]), size)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            with delayed(sys.argv[3], "write", path="/dev/fuse", seconds=60):  # the marker of backlog.h
+                call = pool.submit(catch_up)
+                concurrent.futures.wait([call], 11)  # timeout= and a failover
+            try:
+                assert os.pread(call.result(), 1, 0) == bytes([n + 1]), n
+            except OSError as error:
+                assert may_refuse and error.errno == errno.EBUSY, (n, error)
+        assert get(b)[0] == n + 1
+
+
 def a_signal_hides_no_deadlock(a, _):
     """Otherwise two processes that get signals faster than their member answers would try for ever."""
     def wait_for_second_byte():

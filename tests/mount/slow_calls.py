@@ -14,10 +14,10 @@ def is_traced_or_gone(thread):
 
 
 @contextlib.contextmanager
-def delayed(pid, call, when="enter", path=None):
-    """Each such call waits for a second on `when`, which is enter or exit; with a path, only those on that file."""
+def delayed(pid, call, when="enter", path=None, seconds=1):
+    """Each such call waits on `when`, which is enter or exit; with a path, only those on that file."""
     command = ["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", f"trace={call}",
-               "-e", f"inject={call}:delay_{when}=1s", *(["-P", path] if path else [])]
+               "-e", f"inject={call}:delay_{when}={seconds}s", *(["-P", path] if path else [])]
     threads = os.listdir(f"/proc/{pid}/task")  # it can miss one that starts while it attaches
     with subprocess.Popen(command) as tracer:
         try:
