@@ -85,7 +85,7 @@ enum view_request {
 };
 /*
  * Adjust the attributes of a reply.  VS_ERR_STALE: the pinned version is gone.  Unless the request
- * holds the kernel's lock of the inode, shrink_beside_writers has to follow (V29).
+ * holds the kernel's lock of the inode, shrink.h has to see them next (V29).
  */
 enum vs_err VS_MUST_USE view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a);
 

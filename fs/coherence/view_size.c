@@ -232,8 +232,11 @@ enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel
 
 	inode_claim(&fs->table, h->inode);
 	err = view_stat_shown(fs, h->inode, h->view, shown);
-	if (!err && kernel_size <= shown->size && !write_may_exceed(fs, h->view, shown->size))
+	if (!err && kernel_size <= shown->size && !write_may_exceed(fs, h->view, shown->size)) {
 		lower_to(largest_size_of(h), shown->size);
+		if (h->view)
+			lower_to(&h->view->kernel.given, shown->size);
+	}
 	inode_unclaim(&fs->table, h->inode);
 	return err;
 }
@@ -268,7 +271,8 @@ enum vs_err view_lower_size(struct fs *fs, uint64_t id, uint32_t number, uint64_
 	return err;
 }
 
-void view_note_lowering(struct fs *fs, const struct vfs_attr *a, enum view_lowering how)
+void view_note_lowering(struct fs *fs, const struct vfs_attr *a, uint64_t kernel_size,
+			bool may_zero)
 {
 	struct inode *i = inode_find(&fs->table, a->id);
 	struct view *v;
@@ -277,10 +281,10 @@ void view_note_lowering(struct fs *fs, const struct vfs_attr *a, enum view_lower
 		return;
 	inode_claim(&fs->table, i);
 	v = view_find(i, a->view);
-	if (how != VIEW_LOWERED)
+	if (may_zero)
 		note_zeroing(fs, i, a->size);
-	if (v && how != VIEW_LOWERING_BLOCKED) {
-		v->kernel.given = a->size;
+	if (v && kernel_size != UINT64_MAX) {
+		v->kernel.given = kernel_size;
 		raise_to(&v->kernel.given, v->kernel.written);
 	}
 	inode_give(&fs->table, i);

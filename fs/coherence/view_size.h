@@ -34,13 +34,12 @@ bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h);
 /* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */
 enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
 					uint64_t kernel_size, bool is_locked, struct vfs_attr *a);
-enum view_lowering {
-	VIEW_LOWERED,          /* the kernel has that size already */
-	VIEW_LOWERING_BLOCKED, /* the reply may lower it, and the next one can check */
-	VIEW_LOWERING_UNSEEN,  /* the daemon cannot reach the kernel's inode */
-};
-/* Attributes with may_erase_write are about to be sent. */
-void view_note_lowering(struct fs *fs, const struct vfs_attr *a, enum view_lowering how);
+/*
+ * Attributes with may_erase_write are about to be sent.  kernel_size: as it is, or will be after
+ * them; UINT64_MAX: unknown.  may_zero: they may lower it without the inode's lock (zeroing.h).
+ */
+void view_note_lowering(struct fs *fs, const struct vfs_attr *a, uint64_t kernel_size,
+			bool may_zero);
 /* A write may be about to copy its bytes into the pages of that file (zeroing.h). */
 void view_await_zeroing(struct fs *fs, uint64_t id);
 /* The file is about to be truncated through that view, whose size changes after the reply. */

@@ -146,7 +146,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	l.fi = *fi;
 	if (!err) {
 		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
-		shrink_beside_writers(req, &l.attr);
+		shrink_before_entry(req, &l.attr);
 		l.attr.volatile_ |= fuse_reads_are_watched(fuse_glue_of(req), l.handle);
 		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
 	}

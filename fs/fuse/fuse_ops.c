@@ -4,6 +4,7 @@
 #include "fs/coherence/alias.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
+#include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/proc.h"
@@ -19,6 +20,7 @@
 #include <unistd.h>
 
 #define NS_PER_S INT64_C(1000000000)
+#define REQUEST_THREADS_MAX 512u /* P8 */
 
 /* --- session */
 
@@ -65,7 +67,7 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 		err = self ? view_attr(fuse_fs_of(req), VIEW_STAT, &a)
 			   : fuse_choose_view(req, name, &a);
 	if (!err && self)
-		shrink_beside_writers(req, &a);
+		shrink_before_entry(req, &a);
 	if (!err && !self)
 		alias_choose(fuse_fs_of(req), &l, &a);
 	if (!err && !self)
@@ -282,15 +284,52 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && !err && !fi && S_ISDIR(a->mode) &&
 	    !proc_shows_calls(raw->caller))
 		return VS_ERR_STALE;
-	if (!err)
-		err = view_attr(fuse_fs_of(req), request, a);
-	if (!err)
-		shrink_beside_writers(req, a);
-	/* If that fails, the reply may still lower the size, and a READ checks again. */
-	if (!err && fi && vfs_shared(fuse_fs_of(req)))
-		(void)!shrink_before_reply(req, fuse_handle_of(fi), a->size, SHRINK_ATTRIBUTES,
-					   &(uint64_t){0});
-	return err;
+	return err ? err : view_attr(fuse_fs_of(req), request, a);
+}
+
+static void answer_getattr(fuse_req_t req, enum vs_err err, const struct vfs_attr *a)
+{
+	if (err)
+		answer_walk_error(req, err);
+	else if (fuse_ops_request()->statx)
+		fuse_reply_statx_of(req, a);
+	else
+		fuse_reply_attr_of(req, a);
+}
+
+struct lower_size {
+	fuse_req_t req;
+	struct rawreq raw;
+	struct vfs_handle *handle;
+	struct vfs_attr attr;
+};
+
+static bool shrink_and_answer(const void *arg)
+{
+	const struct lower_size *l = arg;
+	struct fuse_glue *g = fuse_glue_of(l->req);
+
+	fuse_ops_begin(&l->raw, opstats_now_ns());
+	answer_getattr(l->req, shrink_before_getattr(l->req, l->handle, &l->attr, true), &l->attr);
+	fs_leave(g->fs);
+	g->request_threads--;
+	return true;
+}
+
+/* The wait for the inode's lock needs the threads of the mount.  False: not begun. */
+static bool answer_in_own_thread(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+	const struct lower_size l = {req, *fuse_ops_request(), h, *a};
+
+	if (g->request_threads >= REQUEST_THREADS_MAX || !fs_enter(g->fs))
+		return false;
+	g->request_threads++;
+	if (errand_run(shrink_and_answer, &l, sizeof l, 0) != ERRAND_NOT_RUN)
+		return true;
+	g->request_threads--;
+	fs_leave(g->fs);
+	return false;
 }
 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -298,18 +337,18 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	struct vfs_attr a = {0};
 	enum vs_err err;
 
-	if (snapdir_owns(ino))
+	if (snapdir_owns(ino)) {
 		err = snapdir_getattr(fuse_fs_of(req), ino, &a);
-	else if (shrink_has_sent(fuse_ops_request()))
+	} else if (shrink_has_sent(fuse_ops_request())) {
 		err = shrink_getattr(req, ino, &a);
-	else
-		err = getattr_live(req, ino, fi, &a);
-	if (err)
-		answer_walk_error(req, err);
-	else if (fuse_ops_request()->statx)
-		fuse_reply_statx_of(req, &a);
-	else
-		fuse_reply_attr_of(req, &a);
+	} else if (!(err = getattr_live(req, ino, fi, &a))) {
+		struct vfs_handle *h = fi ? fuse_handle_of(fi) : NULL;
+
+		if (a.may_erase_write && answer_in_own_thread(req, h, &a))
+			return;
+		err = shrink_before_getattr(req, h, &a, false);
+	}
+	answer_getattr(req, err, &a);
 }
 
 /* Times before 1678 and after 2262 become those years, as other file systems have their limits. */

@@ -4,6 +4,8 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/kernel_inode.h"
@@ -35,12 +37,13 @@ struct shrink {
 	LIST_ENTRY(shrink) link;
 	_Atomic uint32_t users;
 	_Atomic uint32_t opener, asker; /* its threads */
-	_Atomic bool is_wanted, has_lock;
+	_Atomic bool is_wanted, has_locked;
 	_Atomic uint64_t kernel_size; /* as last seen; UINT64_MAX: not yet */
 	uint64_t asked_at;            /* that size before the latest statx */
 	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
 	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
 	bool takes_lock;  /* of the inode, by a chown that changes nothing, in place of statx */
+	bool is_for_seek; /* whose caller holds that lock */
 	uint64_t size, ask_ns;
 	struct kernel_inode inode;
 	int fd; /* in the threads' own table */
@@ -98,7 +101,6 @@ static bool ask(const void *arg)
 		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
 	else
 		(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
-	s->has_lock = false;
 	release(s);
 	return true;
 }
@@ -132,6 +134,8 @@ static bool lower(const void *arg)
 				usleep(n * POLL_US);
 			if (opstats_now_ns() >= s->ask_ns)
 				ask_and_count(s);
+			if (s->takes_lock && !s->holds_pages)
+				break; /* nothing overtakes the reply to a chown */
 		}
 		close(s->fd);
 	}
@@ -219,6 +223,7 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 	if (!s)
 		return VS_ERR_NOMEM;
 	view_begin_shrink(w->glue->fs, w->handle);
+	s->is_for_seek = !holds_pages && proc_is_seeking(fuse_ops_request()->caller);
 	w->shrink = s;
 	w->limit_ms = TIMEOUT_FAILOVER_MS;
 	if (s->takes_lock)
@@ -265,54 +270,106 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 	return err;
 }
 
+/* --- attributes --- */
+
+/* Of the calls that ask through a handle, only lseek holds the inode's lock. */
+static bool is_read(const struct vfs_handle *h)
+{
+	return h && proc_is_in_other_call_than_lseek(fuse_ops_request()->caller);
+}
+
 /* Under the lock, the kernel may take long to drop the pages. */
 static bool has_waited_for_lock(void *arg)
 {
 	struct waiter *w = arg;
+	const uint64_t ms = run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
 
-	return run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >=
-	       (w->shrink->has_lock ? TIMEOUT_FAILOVER_MS : LOCK_ATTR_MS);
+	if (!w->shrink->asker) /* on a busy mount, it takes long to open the inode */
+		w->limit_ms = (uint32_t)ms + LOCK_ATTR_MS;
+	return ms >= TIMEOUT_FAILOVER_MS ||
+	       (ms >= w->limit_ms && !w->shrink->has_locked && !is_read(w->handle));
 }
 
-static enum view_lowering lower_under_lock(fuse_req_t req, const struct vfs_attr *a)
+enum lowering { LOWERED, BLOCKED, UNREACHABLE };
+
+/* *kernel_size is set only with LOWERED.  It is above a->size if the file has grown meanwhile. */
+static enum lowering lower_under_lock(fuse_req_t req, struct vfs_handle *h,
+				      const struct vfs_attr *a, uint64_t *kernel_size)
 {
 	struct shrink *s = shrink_new(req, a, false, true);
-	struct waiter w = {.shrink = s, .waited.mono_ms = opstats_now_ns() / 1000000};
-	enum view_lowering how = VIEW_LOWERING_BLOCKED;
+	struct waiter w = {.handle = h,
+			   .shrink = s,
+			   .limit_ms = LOCK_ATTR_MS,
+			   .waited.mono_ms = opstats_now_ns() / 1000000};
+	enum lowering how = UNREACHABLE;
 	enum errand_result result;
 
 	if (!s)
-		return how;
+		return BLOCKED;
 	result = run_errand(lower, s, &(struct vs_cancel){has_waited_for_lock, &w});
 	s->is_wanted = false;
-	if (result == ERRAND_FALSE)
-		how = VIEW_LOWERING_UNSEEN;
-	else if (s->kernel_size <= a->size)
-		how = VIEW_LOWERED;
+	if (result == ERRAND_RUNNING || result == ERRAND_NOT_RUN) {
+		how = BLOCKED;
+	} else if (s->has_locked || s->kernel_size <= a->size) {
+		how = LOWERED;
+		*kernel_size = s->kernel_size;
+	}
 	release(s);
 	return how;
 }
 
-void shrink_beside_writers(fuse_req_t req, const struct vfs_attr *a)
+/* *reply_lowers: the reply has to lower the size itself. */
+static enum vs_err VS_MUST_USE lower_beside_writers(fuse_req_t req, struct vfs_handle *h,
+						    const struct vfs_attr *a, bool has_own_thread,
+						    bool *reply_lowers)
 {
 	struct fuse_glue *g = fuse_glue_of(req);
-	const struct rawreq *raw = fuse_ops_request();
-	enum view_lowering how = VIEW_LOWERING_BLOCKED;
+	uint64_t kernel_size = UINT64_MAX;
+	enum lowering how = BLOCKED;
 
-	if (!a->may_erase_write)
-		return;
-	/* lseek holds the lock itself. */
-	if (atomic_fetch_add(&g->shrink_waits, 1) < g->page_drops_max / 2 &&
-	    !(raw->handle && proc_is_seeking(raw->caller)))
-		how = lower_under_lock(req, a);
-	atomic_fetch_sub(&g->shrink_waits, 1);
-	view_note_lowering(g->fs, a, how);
+	if (has_own_thread || atomic_fetch_add(&g->shrink_waits, 1) < g->page_drops_max / 2)
+		how = lower_under_lock(req, h, a, &kernel_size);
+	if (!has_own_thread)
+		atomic_fetch_sub(&g->shrink_waits, 1);
+	if (how == BLOCKED && is_read(h))
+		return VS_ERR_STALE;
+	/* An unknown caller may be in lseek.  The kernel never ignores the reply to a CREATE. */
+	*reply_lowers = how == UNREACHABLE || (how == BLOCKED && h) ||
+			(kernel_size > a->size && fuse_ops_request()->opcode == FUSE_CREATE);
+	view_note_lowering(g->fs, a, how == UNREACHABLE ? a->size : kernel_size, *reply_lowers);
+	/* After this the kernel passes the attributes on to stat, but keeps its own. */
+	if (!*reply_lowers && kernel_size > a->size)
+		(void)notify_view(g->fs, &(struct view_update){.id = a->id, .view = a->view});
+	return VS_OK;
+}
+
+enum vs_err shrink_before_getattr(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a,
+				  bool has_own_thread)
+{
+	bool reply_lowers = true;
+	enum vs_err err = VS_OK;
+
+	if (a->may_erase_write && !(h && proc_is_seeking(fuse_ops_request()->caller)))
+		err = lower_beside_writers(req, h, a, has_own_thread, &reply_lowers);
+	/* If that fails, the reply may still lower the size, and a READ checks again. */
+	if (!err && reply_lowers && h && vfs_shared(fuse_fs_of(req)))
+		(void)!shrink_before_reply(req, h, a->size, SHRINK_ATTRIBUTES, &(uint64_t){0});
+	return err;
+}
+
+void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a)
+{
+	(void)!shrink_before_getattr(req, NULL, a, false);
 }
 
 /* --- the requests of those threads --- */
 
-/* *kernel_size: what the sender has last seen, or 0 if it needs no answer any longer. */
-static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
+struct sender {
+	uint64_t kernel_size; /* as it has last seen, or 0 if it needs no answer any longer */
+	bool is_locked;       /* no write can be under way */
+};
+
+static bool find_sender(const struct rawreq *raw, struct sender *out)
 {
 	struct shrink *s;
 
@@ -325,8 +382,9 @@ static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
 	while (s && s->opener != raw->caller && s->asker != raw->caller)
 		s = LIST_NEXT(s, link);
 	if (s) {
-		*kernel_size = s->is_wanted ? s->kernel_size : 0;
-		s->has_lock = raw->opcode != FUSE_GETATTR;
+		s->has_locked |= raw->opcode == FUSE_SETATTR;
+		*out = (struct sender){s->is_wanted ? s->kernel_size : 0,
+				       raw->opcode == FUSE_SETATTR || s->is_for_seek};
 	}
 	mutex_unlock(&mutex);
 	return s;
@@ -334,19 +392,19 @@ static bool find_sender(const struct rawreq *raw, uint64_t *kernel_size)
 
 bool shrink_has_sent(const struct rawreq *raw)
 {
-	return find_sender(raw, &(uint64_t){0});
+	return find_sender(raw, &(struct sender){0});
 }
 
 enum vs_err shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a)
 {
 	const struct rawreq *raw = fuse_ops_request();
-	uint64_t kernel_size = 0;
+	struct sender sender = {0};
 	enum vs_err err;
 
-	(void)find_sender(raw, &kernel_size);
+	(void)find_sender(raw, &sender);
 	err = raw->mount_point ? vfs_getattr(fuse_fs_of(req), id, a)
-			       : view_lower_size(fuse_fs_of(req), id, raw->view, kernel_size,
-						 raw->opcode == FUSE_SETATTR, a);
+			       : view_lower_size(fuse_fs_of(req), id, raw->view, sender.kernel_size,
+						 sender.is_locked, a);
 	a->volatile_ = true; /* it has passed no barrier */
 	return err;
 }

@@ -35,8 +35,14 @@ enum shrink_reply {
  */
 enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
 					    enum shrink_reply reply, uint64_t *kernel_size);
-/* Call after view_attr.  If *a lowers the size beside a cached writer, a chown does that first. */
-void shrink_beside_writers(fuse_req_t req, const struct vfs_attr *a);
+/*
+ * Call one of these after view_attr.  If *a lowers the size beside a cached writer, a chown does
+ * that first, or else the kernel is made to ignore *a.  h may be NULL.  Few threads of the mount
+ * may wait, unlike a request's own.  VS_ERR_STALE: a read through h would get the old bytes.
+ */
+enum vs_err VS_MUST_USE shrink_before_getattr(fuse_req_t req, struct vfs_handle *h,
+					      const struct vfs_attr *a, bool has_own_thread);
+void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a);
 /* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);
 /* The answer to the first two. */

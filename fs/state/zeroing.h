@@ -7,10 +7,10 @@
  * them, because the kernel can zero the page while it copies the request.  They cannot be told from
  * the program's own, so such a write is refused if it has a zero byte there.
  *
- * This is the fallback for when the daemon cannot lower the size under that lock (shrink.h).  It
- * concerns only a write that had begun before the reply.  A later one first asks for the
- * file's capabilities (file_remove_privs), and is held there until the kernel has had time to
- * finish.  The kernel ignores a reply once a write has returned.
+ * This is the fallback for when the daemon can neither lower the size under that lock nor have
+ * the kernel ignore it (shrink.h).  It concerns only a write that had begun before the reply.  A
+ * later one first asks for the file's capabilities (file_remove_privs), and is held there until the
+ * kernel has had time to finish.  The kernel ignores a reply once a write has returned.
  *
  * Thread rule: pure; one owner, but anyone may read `size`.
  */

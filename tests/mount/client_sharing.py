@@ -495,9 +495,16 @@ def a_stat_erases_no_write(a, b):
     write_after_a_truncation(a, b, os.fstat, os.write)
 
 
-def dropping_many_pages_erases_no_write(a, b):
+def cached_size(fd):
+    empty_path, dont_sync, statx_size = 0x1000, 0x4000, 0x200
+    result = (ctypes.c_uint64 * 32)()
+    assert libc.statx(fd, b"", empty_path | dont_sync, statx_size, result) == 0
+    return result[5]
+
+
+def write_while_many_pages_are_dropped(a, b, rounds, learn_size):
     """The kernel zeroes the last page only after it has dropped those behind it."""
-    for _ in range(10 // SLOWNESS):
+    for _ in range(rounds):
         put(b, b"o" * 98)
         os.truncate(b, (256 << 20) // SLOWNESS)
         with open(a, "r+b", 0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
@@ -505,10 +512,38 @@ def dropping_many_pages_erases_no_write(a, b):
                 pass
             os.truncate(b, 98)
             end = file.seek(98)
-            stat = pool.submit(os.stat, a)
-            while not stat.done() and end < mmap.PAGESIZE:
+            size = pool.submit(learn_size, file.fileno())
+            while not size.done() and cached_size(file.fileno()) > end:
+                pass
+            while not size.done() and end < mmap.PAGESIZE:
                 end += file.write(b"w")
+            assert 98 <= size.result() <= end
         assert get(b) == b"o" * 98 + b"w" * (end - 98), get(b).count(0)
+
+
+def dropping_many_pages_erases_no_write(a, b):
+    write_while_many_pages_are_dropped(a, b, 10 // SLOWNESS, lambda _: os.stat(a).st_size)
+
+
+def a_slow_daemon_erases_no_write(a, b):
+    """Its thread is late for the inode's lock."""
+    ways = [lambda _: os.stat(a).st_size, lambda fd: os.fstat(fd).st_size, lambda fd: len(os.pread(fd, 9999, 0))]
+    with delayed(sys.argv[3], "fchownat"):
+        for learn_size in ways:
+            write_while_many_pages_are_dropped(a, b, 3, learn_size)
+
+
+def a_write_of_zeros_after_a_seek_succeeds(a, b):
+    put(b, b"o" * 30000)
+    with open(a, "r+b", 0) as file:
+        os.truncate(b, 98)
+        assert file.seek(0, os.SEEK_END) == 98
+        with open(b, "ab") as log:
+            log.write(b"o" * 5000)
+        file.seek(5098)
+        for end in range(5298, 6000, 200):
+            assert libc.write(file.fileno(), bytes(200), 200) == 200, end
+            assert file.seek(0, os.SEEK_END) == end
 
 
 def a_write_of_zeros_after_a_truncation_succeeds(a, b):
