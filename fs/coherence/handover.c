@@ -31,9 +31,14 @@ static enum vs_err VS_MUST_USE find_rival(struct fs *fs, uint64_t id, uint64_t *
 	return err ? err : owner_find_rival(fs, id, &o, rival);
 }
 
+static bool has_waited(struct fs *fs, struct run_clock *waited, uint32_t ms)
+{
+	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >= ms;
+}
+
 static bool is_overdue(struct fs *fs, struct run_clock *waited)
 {
-	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >= question_timeout_ms(fs);
+	return has_waited(fs, waited, question_timeout_ms(fs));
 }
 
 /* All requests together give a mount the time of one failover. */
@@ -68,14 +73,15 @@ static bool is_cut_off(struct fs *fs, uint64_t session, uint8_t answer)
 
 /*
  * Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY: it is still at
- * work after timeout_ms.  VS_ERR_NOENT: it is silent, or one of the two has no majority.
+ * work after limit_ms.  VS_ERR_NOENT: it is silent, or one of the two has no majority.
  */
 static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct question q,
-				       struct run_clock *waited)
+				       struct run_clock *waited, uint32_t limit_ms)
 {
 	bool is_at_work = false;
 
-	for (uint32_t unanswered = 0; unanswered < UNANSWERED_MAX && !is_overdue(fs, waited);) {
+	for (uint32_t unanswered = 0;
+	     unanswered < UNANSWERED_MAX && !has_waited(fs, waited, limit_ms);) {
 		uint8_t busy = false;
 		const bool answered = question_ask(fs, session, &q, &busy);
 
@@ -108,7 +114,7 @@ static enum vs_err VS_MUST_USE recall(struct fs *fs, uint64_t id, bool waits)
 			fs_sleep(RETRY_MS);
 		/* The record shows whether it has committed.  A stopping replica ends the wait. */
 		if (request(fs, rival, (struct question){.kind = QUESTION_COMMIT, .id = id},
-			    &waited) &&
+			    &waited, question_timeout_ms(fs)) &&
 		    waits && replica_barrier(fs->replica))
 			return VS_ERR_BUSY;
 	}
@@ -160,26 +166,28 @@ uint64_t handover_find_mapper(struct fs *fs, uint64_t id)
 	return l.session == fs->session ? 0 : l.session;
 }
 
-/* As request.  session 0: nobody is asked. */
-static enum vs_err VS_MUST_USE ask(struct fs *fs, uint64_t session, enum question_kind what,
-				   uint64_t id)
+/* session 0: nobody is asked.  It is passed over if it does not serve the question. */
+static void ask_owner(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
 {
-	return session ? request(fs, session, (struct question){.kind = what, .id = id},
-				 &(struct run_clock){.mono_ms = fs_now_ms(fs)})
-		       : VS_OK;
+	if (session)
+		(void)!request(fs, session, (struct question){.kind = what, .id = id},
+			       &(struct run_clock){.mono_ms = fs_now_ms(fs)},
+			       question_timeout_ms(fs));
 }
 
 /* Ask the mount that maps the file, through a failover. */
 static enum vs_err VS_MUST_USE ask_mapper(struct fs *fs, uint64_t id, enum question_kind what)
 {
 	/* If this node has no majority, every request fails although that mount is not absent. */
-	const uint64_t end_ms = fs_now_ms(fs) + question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
+	const uint32_t limit_ms = question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
+	const struct question q = {.kind = what, .id = id};
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
 
 	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
-		const enum vs_err err = ask(fs, mapper, what, id);
+		const enum vs_err err = request(fs, mapper, q, &waited, limit_ms);
 
 		if (err != VS_ERR_NOENT || !may_be_failing_over(fs, mapper) ||
-		    fs_now_ms(fs) >= end_ms)
+		    has_waited(fs, &waited, limit_ms))
 			return err;
 	}
 	return VS_OK;
@@ -194,7 +202,7 @@ enum vs_err handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags
 	if (open_flags & VFS_OPEN_TRUNC) {
 		/* What a creator has written in place must not land in its replacement. */
 		if (!find_rival(fs, id, &other))
-			(void)!ask(fs, other, QUESTION_SETTLE, id);
+			ask_owner(fs, other, QUESTION_SETTLE, id);
 	} else if (handover_find_mapper(fs, id)) {
 		/* So that fstat reaches handover_collect_stores. */
 		notify_view(fs, &(struct view_update){.id = id});
@@ -202,7 +210,7 @@ enum vs_err handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags
 			return VS_ERR_BUSY;
 	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
 		/* What a program copies before it truncates a log must include the latest lines. */
-		(void)!ask(fs, other, QUESTION_SAVE, id);
+		ask_owner(fs, other, QUESTION_SAVE, id);
 	}
 	return VS_OK;
 }

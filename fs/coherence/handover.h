@@ -34,8 +34,8 @@ enum vs_err VS_MUST_USE handover_before_open(struct fs *fs, uint64_t id, uint32_
  * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an
  * open has the mapping's mount commit, and this does it for the fstat or flock of an open file.
  * Both wait for that mount through a failover.
- * VS_ERR_NOENT: it is silent.  VS_ERR_BUSY: it is still at work after timeout_ms, so the caller
- * must not go on with the old bytes.
+ * VS_ERR_NOENT: it is silent.  VS_ERR_BUSY: it is still at work after timeout_ms and a failover,
+ * so the caller must not go on with the old bytes.
  */
 enum vs_err VS_MUST_USE handover_collect_stores(struct fs *fs, uint64_t id);
 /* The other session that has the lock for mapping file id, or 0. */
