@@ -111,7 +111,7 @@ static bool refresh_and_reply(const void *arg)
 		      e->granted.size ? e->granted.handle->inode : NULL);
 	reply_granted(&e->granted);
 	fs_leave(g->fs);
-	g->request_threads--;
+	g->refreshes--;
 	return true;
 }
 
@@ -128,11 +128,11 @@ static bool finish(struct fuse_glue *g, struct waiting_lock *w)
 	}
 	if (!fs_enter(g->fs))
 		return false;
-	g->request_threads++;
+	g->refreshes++;
 	e = (struct refresh_errand){*w, *fuse_ops_request()};
 	if (errand_run(refresh_and_reply, &e, sizeof e, 0) != ERRAND_NOT_RUN)
 		return true;
-	g->request_threads--;
+	g->refreshes--;
 	fs_leave(g->fs);
 	return false;
 }
@@ -321,7 +321,7 @@ void fuse_locks_stop(struct fuse_glue *g)
 	stop(g->faults);
 	stop(g->locks);
 	g->locks = g->faults = NULL;
-	while (g->request_threads)
+	while (g->refreshes)
 		fs_sleep(1);
 }
 

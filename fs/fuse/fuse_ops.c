@@ -4,11 +4,11 @@
 #include "fs/coherence/alias.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
-#include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
+#include "fs/fuse/standby.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,6 @@
 #include <unistd.h>
 
 #define NS_PER_S INT64_C(1000000000)
-#define REQUEST_THREADS_MAX 512u /* P8 */
 
 /* --- session */
 
@@ -297,39 +296,16 @@ static void answer_getattr(fuse_req_t req, enum vs_err err, const struct vfs_att
 		fuse_reply_attr_of(req, a);
 }
 
-struct lower_size {
-	fuse_req_t req;
-	struct rawreq raw;
-	struct vfs_handle *handle;
-	struct vfs_attr attr;
-};
-
-static bool shrink_and_answer(const void *arg)
+static bool try_getattr(const struct standby_request *r)
 {
-	const struct lower_size *l = arg;
-	struct fuse_glue *g = fuse_glue_of(l->req);
+	struct vfs_attr a;
+	enum vs_err err;
 
-	fuse_ops_begin(&l->raw, opstats_now_ns());
-	answer_getattr(l->req, shrink_before_getattr(l->req, l->handle, &l->attr, true), &l->attr);
-	fs_leave(g->fs);
-	g->request_threads--;
-	return true;
-}
-
-/* The wait for the inode's lock needs the threads of the mount.  False: not begun. */
-static bool answer_in_own_thread(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a)
-{
-	struct fuse_glue *g = fuse_glue_of(req);
-	const struct lower_size l = {req, *fuse_ops_request(), h, *a};
-
-	if (g->request_threads >= REQUEST_THREADS_MAX || !fs_enter(g->fs))
-		return false;
-	g->request_threads++;
-	if (errand_run(shrink_and_answer, &l, sizeof l, 0) != ERRAND_NOT_RUN)
-		return true;
-	g->request_threads--;
-	fs_leave(g->fs);
-	return false;
+	memcpy(&a, r->data, sizeof a);
+	err = shrink_before_getattr(r->req, r->handle, &a);
+	if (err != VS_ERR_INTR)
+		answer_getattr(r->req, err, &a);
+	return err != VS_ERR_INTR;
 }
 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -337,18 +313,19 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	struct vfs_attr a = {0};
 	enum vs_err err;
 
-	if (snapdir_owns(ino)) {
-		err = snapdir_getattr(fuse_fs_of(req), ino, &a);
-	} else if (shrink_has_sent(fuse_ops_request())) {
-		err = shrink_getattr(req, ino, &a);
-	} else if (!(err = getattr_live(req, ino, fi, &a))) {
-		struct vfs_handle *h = fi ? fuse_handle_of(fi) : NULL;
-
-		if (a.may_erase_write && answer_in_own_thread(req, h, &a))
-			return;
-		err = shrink_before_getattr(req, h, &a, false);
-	}
-	answer_getattr(req, err, &a);
+	if (snapdir_owns(ino))
+		answer_getattr(req, snapdir_getattr(fuse_fs_of(req), ino, &a), &a);
+	else if (shrink_has_sent(fuse_ops_request()))
+		answer_getattr(req, shrink_getattr(req, ino, &a), &a);
+	else if ((err = getattr_live(req, ino, fi, &a)) || (!fi && !a.may_erase_write))
+		answer_getattr(req, err, &a);
+	else
+		standby_serve(&(struct standby_request){.attempt = try_getattr,
+							.req = req,
+							.inode = ino,
+							.handle = fi ? fuse_handle_of(fi) : NULL,
+							.size = sizeof a,
+							.data = (const char *)&a});
 }
 
 /* Times before 1678 and after 2262 become those years, as other file systems have their limits. */

@@ -134,13 +134,29 @@ static bool lower(const void *arg)
 				usleep(n * POLL_US);
 			if (opstats_now_ns() >= s->ask_ns)
 				ask_and_count(s);
-			if (s->takes_lock && !s->holds_pages)
-				break; /* nothing overtakes the reply to a chown */
 		}
 		close(s->fd);
 	}
 	release(s);
 	return is_open;
+}
+
+/* Nothing overtakes the reply to a chown, and the request holds no page that it could wait for. */
+static bool lower_once(const void *arg)
+{
+	struct shrink *s = *(struct shrink *const *)arg;
+
+	s->opener = (uint32_t)gettid();
+	s->fd = kernel_inode_open(&s->inode, &s->is_wanted);
+	if (s->fd >= 0 && look(s) > s->size && s->is_wanted) {
+		s->asker = s->opener;
+		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
+		(void)look(s);
+	}
+	if (s->fd >= 0)
+		close(s->fd);
+	release(s);
+	return true;
 }
 
 /* --- the request --- */
@@ -245,6 +261,16 @@ static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum
 	return has_size ? VS_OK : VS_ERR_STALE;
 }
 
+/*
+ * Threads of the mount must stay free to serve the statx.  Those of standby.h may all wait.
+ * Attributes can wait for the page of a READ, so they must not take its turn.
+ */
+static bool begin_wait(struct fuse_glue *g, bool is_attr)
+{
+	return atomic_fetch_add(&g->shrink_waits[is_attr], 1) <
+	       g->page_drops_max / (is_attr ? 4 : 2);
+}
+
 enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
 				enum shrink_reply reply, uint64_t *kernel_size)
 {
@@ -258,14 +284,11 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 	err = view_check_size(g->fs, h, UINT64_MAX, &w.shown);
 	if (err || *kernel_size <= w.shown.size)
 		return err;
-	/* Threads of the mount must stay free to serve the statx.  Those of standby.h may all wait.
-	 */
-	if (atomic_fetch_add(&g->shrink_waits, 1) >= g->page_drops_max / 2 &&
-	    (reply == SHRINK_ATTRIBUTES || caller_haste_ms()))
+	if (!begin_wait(g, reply == SHRINK_ATTRIBUTES) && caller_haste_ms())
 		err = VS_ERR_INTR;
 	else
 		err = await_size(req, &w, reply);
-	atomic_fetch_sub(&g->shrink_waits, 1);
+	atomic_fetch_sub(&g->shrink_waits[reply == SHRINK_ATTRIBUTES], 1);
 	*kernel_size = w.kernel_size;
 	return err;
 }
@@ -306,7 +329,7 @@ static enum lowering lower_under_lock(fuse_req_t req, struct vfs_handle *h,
 
 	if (!s)
 		return BLOCKED;
-	result = run_errand(lower, s, &(struct vs_cancel){has_waited_for_lock, &w});
+	result = run_errand(lower_once, s, &(struct vs_cancel){has_waited_for_lock, &w});
 	s->is_wanted = false;
 	if (result == ERRAND_RUNNING || result == ERRAND_NOT_RUN) {
 		how = BLOCKED;
@@ -318,48 +341,54 @@ static enum lowering lower_under_lock(fuse_req_t req, struct vfs_handle *h,
 	return how;
 }
 
+/* The kernel passes the attributes of this reply on to stat, but keeps its own. */
+static void void_reply(fuse_req_t req, const struct vfs_attr *a)
+{
+	(void)notify_view(fuse_fs_of(req), &(struct view_update){.id = a->id, .view = a->view});
+}
+
 /* *reply_lowers: the reply has to lower the size itself. */
 static enum vs_err VS_MUST_USE lower_beside_writers(fuse_req_t req, struct vfs_handle *h,
-						    const struct vfs_attr *a, bool has_own_thread,
+						    const struct vfs_attr *a, bool is_standby,
 						    bool *reply_lowers)
 {
 	struct fuse_glue *g = fuse_glue_of(req);
+	const bool may_wait = begin_wait(g, true) || (is_standby && !caller_haste_ms());
 	uint64_t kernel_size = UINT64_MAX;
-	enum lowering how = BLOCKED;
+	const enum lowering how = may_wait ? lower_under_lock(req, h, a, &kernel_size) : BLOCKED;
 
-	if (has_own_thread || atomic_fetch_add(&g->shrink_waits, 1) < g->page_drops_max / 2)
-		how = lower_under_lock(req, h, a, &kernel_size);
-	if (!has_own_thread)
-		atomic_fetch_sub(&g->shrink_waits, 1);
+	atomic_fetch_sub(&g->shrink_waits[true], 1);
+	if (!may_wait && caller_haste_ms())
+		return VS_ERR_INTR;
 	if (how == BLOCKED && is_read(h))
 		return VS_ERR_STALE;
 	/* An unknown caller may be in lseek.  The kernel never ignores the reply to a CREATE. */
 	*reply_lowers = how == UNREACHABLE || (how == BLOCKED && h) ||
 			(kernel_size > a->size && fuse_ops_request()->opcode == FUSE_CREATE);
 	view_note_lowering(g->fs, a, how == UNREACHABLE ? a->size : kernel_size, *reply_lowers);
-	/* After this the kernel passes the attributes on to stat, but keeps its own. */
 	if (!*reply_lowers && kernel_size > a->size)
-		(void)notify_view(g->fs, &(struct view_update){.id = a->id, .view = a->view});
+		void_reply(req, a);
 	return VS_OK;
 }
 
-enum vs_err shrink_before_getattr(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a,
-				  bool has_own_thread)
+enum vs_err shrink_before_getattr(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a)
 {
 	bool reply_lowers = true;
 	enum vs_err err = VS_OK;
 
 	if (a->may_erase_write && !(h && proc_is_seeking(fuse_ops_request()->caller)))
-		err = lower_beside_writers(req, h, a, has_own_thread, &reply_lowers);
+		err = lower_beside_writers(req, h, a, true, &reply_lowers);
+	if (err || !reply_lowers || !h || !vfs_shared(fuse_fs_of(req)))
+		return err;
 	/* If that fails, the reply may still lower the size, and a READ checks again. */
-	if (!err && reply_lowers && h && vfs_shared(fuse_fs_of(req)))
-		(void)!shrink_before_reply(req, h, a->size, SHRINK_ATTRIBUTES, &(uint64_t){0});
-	return err;
+	err = shrink_before_reply(req, h, a->size, SHRINK_ATTRIBUTES, &(uint64_t){0});
+	return err == VS_ERR_INTR && caller_haste_ms() ? err : VS_OK;
 }
 
 void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a)
 {
-	(void)!shrink_before_getattr(req, NULL, a, false);
+	if (a->may_erase_write)
+		(void)!lower_beside_writers(req, NULL, a, false, &(bool){false});
 }
 
 /* --- the requests of those threads --- */

@@ -37,11 +37,11 @@ enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h
 					    enum shrink_reply reply, uint64_t *kernel_size);
 /*
  * Call one of these after view_attr.  If *a lowers the size beside a cached writer, a chown does
- * that first, or else the kernel is made to ignore *a.  h may be NULL.  Few threads of the mount
- * may wait, unlike a request's own.  VS_ERR_STALE: a read through h would get the old bytes.
+ * that first, or else the kernel is made to ignore *a.  h may be NULL.  The first is for an attempt
+ * of standby.h.  VS_ERR_STALE: a read through h would get the old bytes.  VS_ERR_INTR: as above.
  */
 enum vs_err VS_MUST_USE shrink_before_getattr(fuse_req_t req, struct vfs_handle *h,
-					      const struct vfs_attr *a, bool has_own_thread);
+					      const struct vfs_attr *a);
 void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a);
 /* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);

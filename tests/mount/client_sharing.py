@@ -533,6 +533,36 @@ def a_slow_daemon_erases_no_write(a, b):
             write_while_many_pages_are_dropped(a, b, 3, learn_size)
 
 
+def many_truncated_files_keep_their_writes(a, b):
+    """More requests want to lower a size than may wait in the threads of the mount."""
+    def learn_size(n):
+        start.wait()
+        fd = files[n].fileno()
+        size = os.lseek(fd, 0, os.SEEK_END) if n % 2 else os.fstat(fd).st_size
+        assert 5000 <= size <= 5100, (n, size)
+
+    def write(n):
+        start.wait()
+        for offset in range(5000, 5100, 10):
+            assert os.pwrite(files[n].fileno(), b"w" * 10, offset) == 10
+
+    numbers = range(200 // SLOWNESS)
+    start = threading.Barrier(2 * len(numbers))
+    for _ in range(3):
+        with contextlib.ExitStack() as stack:
+            for n in numbers:
+                put(f"{b}{n}", b"o" * 65536)
+            files = [stack.enter_context(open(f"{a}{n}", "r+b", 0)) for n in numbers]
+            for n in numbers:
+                files[n].read()
+                os.truncate(f"{b}{n}", 5000)
+            pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(start.parties))
+            for call in [pool.submit(step, n) for n in numbers for step in (learn_size, write)]:
+                call.result()
+        for n in numbers:
+            assert get(f"{b}{n}") == b"o" * 5000 + b"w" * 100, n
+
+
 def a_write_of_zeros_after_a_seek_succeeds(a, b):
     put(b, b"o" * 30000)
     with open(a, "r+b", 0) as file:
@@ -1354,7 +1384,7 @@ def a_slow_mapping_gives_no_old_bytes(a, b):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             with delayed(sys.argv[3], "write", path="/dev/fuse", seconds=60):  # the marker of backlog.h
                 call = pool.submit(catch_up)
-                concurrent.futures.wait([call], 11)  # timeout= and a failover
+                concurrent.futures.wait([call], 12)  # more than timeout= and a failover
             try:
                 assert os.pread(call.result(), 1, 0) == bytes([n + 1]), n
             except OSError as error:
