@@ -115,13 +115,6 @@ bool proc_is_seeking(uint32_t caller)
 	return system_call(caller, SLEEP_TRIES, NULL) == SYS_lseek;
 }
 
-bool proc_is_in_other_call_than_lseek(uint32_t caller)
-{
-	const long call = system_call(caller, SLEEP_TRIES, NULL);
-
-	return call >= 0 && call != SYS_lseek;
-}
-
 bool proc_is_writing(uint32_t caller, uint64_t len)
 {
 	uint64_t arg[ARGS] = {0};

@@ -27,8 +27,6 @@ bool proc_has_returned(uint32_t caller);
 /* Whether the thread waits in close; in lseek. */
 bool proc_is_closing(uint32_t caller);
 bool proc_is_seeking(uint32_t caller);
-/* False also if the call is unknown. */
-bool proc_is_in_other_call_than_lseek(uint32_t caller);
 /* Whether it waits in a call that reads, and where; with spliced, only in sendfile or splice. */
 bool proc_is_reading(uint32_t caller, bool spliced, uint64_t *off, uint64_t *len);
 /* Whether it waits in a write or pwrite of exactly len bytes. */

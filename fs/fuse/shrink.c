@@ -22,10 +22,10 @@
 #define POLL_MS 1u
 #define IGNORED_MAX 200u     /* statx calls in a row, which take a second or more */
 #define IGNORED_AGAIN_MAX 4u /* at a size that has failed another request */
-#define LOCK_MS 1000u        /* for the inode's lock, whose holder may need the READ's page */
-#define LOCK_AHEAD_MS 20u    /* the same for read-ahead, which nobody misses */
-#define LOCK_ATTR_MS 100u    /* the same for attributes, whose caller may hold it */
-#define GAP_MS 1000u         /* of a longer time between two polls, the daemon was suspended */
+#define LOCK_MS 500u /* for the inode's lock, whose holder may be the caller, or need its page */
+#define LOCK_AHEAD_MS 20u /* the same for read-ahead, which nobody misses */
+#define LOCK_ATTR_MS 100u /* the same for a stat or lookup, which can do without */
+#define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
  * behind the end too, but without the inode's lock.  So the truncation gets a head start.
@@ -229,10 +229,11 @@ static bool needs_lock(const struct waiter *w)
 	       view_may_write_pages(w->glue->fs, w->handle);
 }
 
-static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
+static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply,
+					  bool takes_lock)
 {
 	const bool holds_pages = reply != SHRINK_ATTRIBUTES;
-	struct shrink *s = shrink_new(req, &w->shown, holds_pages, holds_pages && needs_lock(w));
+	struct shrink *s = shrink_new(req, &w->shown, holds_pages, takes_lock);
 	enum errand_result result;
 	bool has_size;
 
@@ -271,6 +272,17 @@ static bool begin_wait(struct fuse_glue *g, bool is_attr)
 	       g->page_drops_max / (is_attr ? 4 : 2);
 }
 
+static enum vs_err VS_MUST_USE lower_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
+{
+	if (reply != SHRINK_ATTRIBUTES && needs_lock(w)) {
+		const enum vs_err err = await_size(req, w, reply, true);
+
+		if (err != VS_ERR_STALE || reply == SHRINK_READ_AHEAD)
+			return err;
+	}
+	return await_size(req, w, reply, false);
+}
+
 enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
 				enum shrink_reply reply, uint64_t *kernel_size)
 {
@@ -287,19 +299,13 @@ enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t e
 	if (!begin_wait(g, reply == SHRINK_ATTRIBUTES) && caller_haste_ms())
 		err = VS_ERR_INTR;
 	else
-		err = await_size(req, &w, reply);
+		err = lower_size(req, &w, reply);
 	atomic_fetch_sub(&g->shrink_waits[reply == SHRINK_ATTRIBUTES], 1);
 	*kernel_size = w.kernel_size;
 	return err;
 }
 
 /* --- attributes --- */
-
-/* Of the calls that ask through a handle, only lseek holds the inode's lock. */
-static bool is_read(const struct vfs_handle *h)
-{
-	return h && proc_is_in_other_call_than_lseek(fuse_ops_request()->caller);
-}
 
 /* Under the lock, the kernel may take long to drop the pages. */
 static bool has_waited_for_lock(void *arg)
@@ -308,9 +314,8 @@ static bool has_waited_for_lock(void *arg)
 	const uint64_t ms = run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
 
 	if (!w->shrink->asker) /* on a busy mount, it takes long to open the inode */
-		w->limit_ms = (uint32_t)ms + LOCK_ATTR_MS;
-	return ms >= TIMEOUT_FAILOVER_MS ||
-	       (ms >= w->limit_ms && !w->shrink->has_locked && !is_read(w->handle));
+		w->limit_ms = (uint32_t)ms + (w->handle ? LOCK_MS : LOCK_ATTR_MS);
+	return ms >= TIMEOUT_FAILOVER_MS || (ms >= w->limit_ms && !w->shrink->has_locked);
 }
 
 enum lowering { LOWERED, BLOCKED, UNREACHABLE };
@@ -360,9 +365,7 @@ static enum vs_err VS_MUST_USE lower_beside_writers(fuse_req_t req, struct vfs_h
 	atomic_fetch_sub(&g->shrink_waits[true], 1);
 	if (!may_wait && caller_haste_ms())
 		return VS_ERR_INTR;
-	if (how == BLOCKED && is_read(h))
-		return VS_ERR_STALE;
-	/* An unknown caller may be in lseek.  The kernel never ignores the reply to a CREATE. */
+	/* A read or lseek needs the size.  The kernel never ignores the reply to a CREATE. */
 	*reply_lowers = how == UNREACHABLE || (how == BLOCKED && h) ||
 			(kernel_size > a->size && fuse_ops_request()->opcode == FUSE_CREATE);
 	view_note_lowering(g->fs, a, how == UNREACHABLE ? a->size : kernel_size, *reply_lowers);

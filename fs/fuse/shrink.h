@@ -10,7 +10,8 @@
  * until the cached size is low enough.  If it cannot, the reply has to lower the size by itself.
  *
  * With that size the kernel zeroes the rest of the last page, even under a write (zeroing.h).  So
- * beside such a writer, chown(-1, -1) lowers the size, because it holds the inode's lock.
+ * beside such a writer, chown(-1, -1) lowers the size, because it holds the inode's lock.  A read
+ * that does not get the lock falls back to statx, since the holder may be waiting for that read.
  *
  * A local truncation or a write can wait for the READ's page while the kernel takes no size, or
  * while it holds that lock.  If another truncation has come between, that READ has to fail.
@@ -38,7 +39,7 @@ enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h
 /*
  * Call one of these after view_attr.  If *a lowers the size beside a cached writer, a chown does
  * that first, or else the kernel is made to ignore *a.  h may be NULL.  The first is for an attempt
- * of standby.h.  VS_ERR_STALE: a read through h would get the old bytes.  VS_ERR_INTR: as above.
+ * of standby.h.  VS_ERR_INTR: as above.
  */
 enum vs_err VS_MUST_USE shrink_before_getattr(fuse_req_t req, struct vfs_handle *h,
 					      const struct vfs_attr *a);

@@ -528,7 +528,7 @@ def dropping_many_pages_erases_no_write(a, b):
 def a_slow_daemon_erases_no_write(a, b):
     """Its thread is late for the inode's lock."""
     ways = [lambda _: os.stat(a).st_size, lambda fd: os.fstat(fd).st_size, lambda fd: len(os.pread(fd, 9999, 0))]
-    with delayed(sys.argv[3], "fchownat"):
+    with delayed(sys.argv[3], "fchownat", seconds=0.25):
         for learn_size in ways:
             write_while_many_pages_are_dropped(a, b, 3, learn_size)
 
@@ -561,6 +561,16 @@ def many_truncated_files_keep_their_writes(a, b):
                 call.result()
         for n in numbers:
             assert get(f"{b}{n}") == b"o" * 5000 + b"w" * 100, n
+
+
+def a_write_from_the_new_last_page_succeeds(a, b):
+    """The page fault comes while the write holds the inode's lock."""
+    put(b, b"0123456789" * 2000)
+    with open(a, "r+b", 0) as file, open(a, "rb") as reader:
+        with mmap.mmap(reader.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ) as page, memoryview(page) as view:
+            os.truncate(b, 3000)
+            assert os.pwrite(file.fileno(), view[:5], 105) == 5
+    assert get(b) == b"0123456789" * 10 + b"0123401234" + b"0123456789" * 289
 
 
 def a_write_of_zeros_after_a_seek_succeeds(a, b):
