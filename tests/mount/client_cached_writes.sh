@@ -12,6 +12,7 @@ mkdir "$T/c"
 vs_mount_client "veristore://$(cl_addr 1)" "$T/c" commit=1h env LD_PRELOAD="$VS_BIN/old_kernel.so"
 for case in read_ahead_erases_no_write a_stat_erases_no_write a_write_of_zeros_after_a_truncation_succeeds \
 	a_write_of_zeros_after_a_seek_succeeds a_slow_daemon_erases_no_write many_truncated_files_keep_their_writes \
+	a_stat_without_the_lock_lowers_no_size \
 	a_write_from_the_new_last_page_succeeds dropping_many_pages_erases_no_write read_ahead_removes_no_capability \
 	a_truncation_beside_several_readers_adds_no_zeros a_file_that_shrinks_and_grows_shows_no_zeros; do
 	python3 "$SRC/tests/mount/client_sharing.py" "$T/c" "$T/m1" "$(cat "$T/c.pid")" $case || fail $case

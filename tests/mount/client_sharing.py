@@ -533,6 +533,14 @@ def a_slow_daemon_erases_no_write(a, b):
             write_while_many_pages_are_dropped(a, b, 3, learn_size)
 
 
+def a_stat_without_the_lock_lowers_no_size(a, b):
+    put(b, b"o" * 1000)
+    with open(a, "r+b", 0) as file, delayed(sys.argv[3], "fchownat", seconds=60):
+        os.truncate(b, 98)
+        assert os.stat(a).st_size == 98
+        assert cached_size(file.fileno()) == 1000
+
+
 def many_truncated_files_keep_their_writes(a, b):
     """More requests want to lower a size than may wait in the threads of the mount."""
     def learn_size(n):
