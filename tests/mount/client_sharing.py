@@ -472,6 +472,17 @@ def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
                     os.fsync(writer.fileno())
 
 
+def tell(a):
+    """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
+    os.mkdir(f"{a}.told")
+    os.rmdir(f"{a}.told")
+
+
+def truncate_and_tell(a, b, size):
+    os.truncate(b, size)
+    tell(a)
+
+
 def write_after_a_truncation(a, b, overlap, write):
     """V29: the write has the page in which the file now ends, while overlap(fd) makes the kernel zero its rest."""
     page = b"w" * mmap.PAGESIZE
@@ -614,7 +625,8 @@ def read_ahead_removes_no_capability(a, b):
     with open(a, "r+b", 0) as file:
         os.truncate(b, 98)
         os.setxattr(b, "security.capability", net_raw)
-        assert send(file, 1000) == b"o" * 98
+        tell(a)
+        assert (data := send(file, 1000)) == b"o" * 98, (len(data), set(data))
     assert os.getxattr(b, "security.capability") == net_raw
 
 
@@ -645,12 +657,6 @@ def later_stores_outlast_a_truncating_open(a, b):
     pages[5000] = 1
     os.fsync(older)
     assert get(b) == bytes(5000) + b"\1" + bytes(3191)
-
-
-def truncate_and_tell(a, b, size):
-    """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
-    os.truncate(b, size)
-    os.mkdir(f"{a}.after{size}")
 
 
 def sendfile_behind_a_new_end_sends_nothing(a, b):
