@@ -29,11 +29,8 @@ bool merge_append_is_split(struct fs *fs, const struct inode *i)
 
 void merge_await_append(struct fs *fs, struct inode *i)
 {
-	while (merge_append_is_split(fs, i)) {
-		inode_unclaim(&fs->table, i);
-		fs_sleep(1);
-		inode_claim(&fs->table, i);
-	}
+	while (merge_append_is_split(fs, i))
+		fs_pause_unclaimed(fs, i);
 }
 
 enum vs_err merge_fix_appends(struct fs *fs, struct inode *i, uint64_t end)

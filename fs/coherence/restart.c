@@ -325,11 +325,8 @@ enum vs_err restart_trace_open(struct fs *fs, uint64_t id, uint32_t number, bool
 	const bool pinned = take_pinned(fs, id, number, &i, &a);
 	const bool refuses = pinned && i->unknown_opens == OPENS_UNKNOWN;
 
-	while (pinned && i->unknown_opens == OPENS_REFUSED && fs_now_ms(fs) < until_ms) {
-		inode_unclaim(&fs->table, i);
-		fs_sleep(1);
-		inode_claim(&fs->table, i);
-	}
+	while (pinned && i->unknown_opens == OPENS_REFUSED && fs_now_ms(fs) < until_ms)
+		fs_pause_unclaimed(fs, i);
 	*by_name = !pinned || i->unknown_opens == OPENS_BY_NAME;
 	if (!*by_name)
 		i->unknown_opens = refuses ? OPENS_REFUSED : OPENS_UNKNOWN;

@@ -212,9 +212,7 @@ static void drop_short_fills(struct fs *fs, const struct vfs_handle *h, const st
 		uint64_t later;
 
 		/* A reader that has just lost its page would hold up the next drop too. */
-		inode_unclaim(&fs->table, h->inode);
-		fs_sleep(1);
-		inode_claim(&fs->table, h->inode);
+		fs_pause_unclaimed(fs, h->inode);
 		later = view_take_zeros(h);
 		if (later < start)
 			start = later;

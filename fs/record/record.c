@@ -30,6 +30,13 @@ void fs_sleep(uint32_t ms)
 	usleep(ms * 1000);
 }
 
+void fs_pause_unclaimed(struct fs *fs, struct inode *i)
+{
+	inode_unclaim(&fs->table, i);
+	fs_sleep(1);
+	inode_claim(&fs->table, i);
+}
+
 enum vs_err record_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
 {
 	uint64_t mark = deferred_mark(fs);
