@@ -22,16 +22,12 @@ cl_form 3
 # A periodic save would show the readers an empty file if a writer stalls after its truncating open.
 for n in 1 2; do
 	client_start seen$n $n commit=1h
-	mkdir "$T/unseen$n"
-	unshare --pid --fork --kill-child veristore "veristore://$(cl_addr $n)" "$T/unseen$n" -f -o commit=1h \
-		>"$T/unseen$n.err" 2>&1 </dev/null &
-	vs_wait 120 mountpoint -q "$T/unseen$n" || fail "the client in a PID namespace does not start"
+	client_start_unseen unseen$n $n commit=1h
 done
 share seen1 seen2
 share unseen1 unseen2
-for n in 1 2; do
-	vs_wait 60 fusermount3 -u "$T/unseen$n" || fail "cannot unmount"
-done
+client_stop unseen1
+client_stop unseen2
 
 # A writer that waits for a silent owner holds up no reader on its own mount.
 echo -n second >"$T/seen1/source"

@@ -3,6 +3,7 @@
 # $T/NAME and logs to $T/NAME.err.
 #
 #   client_start NAME ID[/PATH] [OPTIONS]   mount, with node ID as the only seed
+#   client_start_unseen NAME ID OPTIONS     the same in a PID namespace, where it sees no caller
 #   client_stop NAME                        unmount and wait until it is gone
 #   client_signal NAME SIGNAL
 #   client_field NAME FIELD                 a field of `status --json`
@@ -21,6 +22,16 @@ client_start()
 	local id=${2%%/*}
 	mkdir -p "$T/$1" 2>/dev/null
 	vs_mount_client "veristore://$(cl_addr "$id")${2#"$id"}" "$T/$1" "${3:-}" cl_on_host "$1"
+}
+
+# It stays in the foreground, because the namespace ends with its first process.
+client_start_unseen()
+{
+	mkdir "$T/$1"
+	cl_on_host "$1" unshare --pid --fork --kill-child veristore "veristore://$(cl_addr "$2")" "$T/$1" -f -o "$3" \
+		>"$T/$1.err" 2>&1 </dev/null &
+	echo $! >"$T/$1.pid"
+	vs_wait 120 mountpoint -q "$T/$1" || fail "client $1 does not start"
 }
 
 client_signal()
