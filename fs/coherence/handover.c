@@ -3,7 +3,6 @@
 #include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/view.h"
 #include "fs/record/owner.h"
 #include "fs/state/opstats.h"
 
@@ -205,7 +204,7 @@ enum vs_err handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags
 			ask_owner(fs, other, QUESTION_SETTLE, id);
 	} else if (handover_find_mapper(fs, id)) {
 		/* So that fstat reaches handover_collect_stores. */
-		notify_view(fs, &(struct view_update){.id = id});
+		notify_attributes(fs, id, 0);
 		if (ask_mapper(fs, id, QUESTION_SAVE) == VS_ERR_BUSY)
 			return VS_ERR_BUSY;
 	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {

@@ -3,7 +3,6 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
-#include "fs/coherence/view.h"
 #include "fs/state/opstats.h"
 
 #include <stdlib.h>
@@ -307,7 +306,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	/* A cached page would be mapped without a request. */
 	*keep_pages &= !coherence_is_shared(fs);
 	if (coherence_is_shared(fs) && is_watched(h))
-		notify_view(fs, &(struct view_update){.id = i->id, .view = view});
+		notify_attributes(fs, i->id, view);
 	return VS_OK;
 }
 
@@ -380,7 +379,7 @@ void mapping_drop_at_close(struct fs *fs, struct vfs_handle *h)
 	if (!atomic_exchange(&h->reads, false))
 		return;
 	/* So that a read through a duplicate reaches mapping_note_read again. */
-	notify_view(fs, &(struct view_update){.id = h->inode->id, .view = h->view_number});
+	notify_attributes(fs, h->inode->id, h->view_number);
 	mapping_drop_cached(fs, h, false); /* what a fault has fetched meanwhile */
 }
 
@@ -742,7 +741,7 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 	 * the rest of the last page, possibly when that already holds the next write.
 	 */
 	if (i->extending)
-		notify_view(fs, &(struct view_update){.id = i->id, .view = a->view});
+		notify_attributes(fs, i->id, a->view);
 }
 
 enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off, struct bytes data,

@@ -198,6 +198,15 @@ bool notify_is_known(struct fs *fs, uint64_t id)
 	return known;
 }
 
+bool notify_is_lowering(struct fs *fs, uint64_t id)
+{
+	const struct vfs_notify to = begin_call(fs);
+	const bool is_lowering = to.is_lowering && to.is_lowering(to.arg, id);
+
+	end_call(fs);
+	return is_lowering;
+}
+
 bool notify_view(struct fs *fs, const struct view_update *update)
 {
 	struct vfs_notify to = begin_call(fs);
@@ -205,6 +214,11 @@ bool notify_view(struct fs *fs, const struct view_update *update)
 
 	end_call(fs);
 	return done;
+}
+
+void notify_attributes(struct fs *fs, uint64_t id, uint32_t view)
+{
+	(void)notify_view(fs, &(struct view_update){.id = id, .view = view});
 }
 
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)

@@ -9,7 +9,16 @@
 #include "fs/record/types.h"
 
 struct notifier;
-struct view_update;
+
+/* For vfs_notify.view: drop the attributes of a view, and perhaps its pages. */
+struct view_update {
+	uint64_t id;
+	uint32_t view;
+	bool pages;
+	bool in_reply; /* attributes are about to be sent */
+	uint64_t size; /* unless 0: only raise the kernel's size to this, after such a drop */
+	uint8_t last_byte;
+};
 
 /* Raise the kernel's size of a view to `size` and drop len bytes; or with both 0, all from off. */
 struct page_change {
@@ -47,6 +56,8 @@ struct vfs_notify {
 	bool (*prune)(void *arg, uint64_t dir, struct bytes name);
 	/* Whether a call that has waited only briefly still goes on.  May be NULL. */
 	bool (*is_busy)(void *arg);
+	/* Whether a call of the daemon may be lowering that size (zeroing.h).  May be NULL. */
+	bool (*is_lowering)(void *arg, uint64_t id);
 	/* Whether the write-backs that it began before then have all arrived.  May be NULL. */
 	bool (*written_back)(void *arg, uint64_t id, uint32_t view, uint64_t since_ns);
 	/* Wait for that, as of now.  False: as for `pages`, or it took too long.  May be NULL. */
@@ -75,10 +86,14 @@ bool notify_is_busy(struct fs *fs);
 bool notify_is_pending(struct fs *fs, uint64_t id);
 /* Whether the kernel has inode id, and will therefore send a FORGET for it.  Does not block. */
 bool notify_is_known(struct fs *fs, uint64_t id);
+/* Call vfs_notify.is_lowering, which does not block. */
+bool notify_is_lowering(struct fs *fs, uint64_t id);
 /* Call vfs_notify.written_back, which waits only briefly. */
 bool notify_has_written_back(struct fs *fs, uint64_t id, uint32_t view, uint64_t since_ns);
 /* Call vfs_notify.view now; with `pages` or `size`, no claim may be held. */
 bool notify_view(struct fs *fs, const struct view_update *update);
+/* Drop only the attributes.  The kernel then also ignores those in the replies under way. */
+void notify_attributes(struct fs *fs, uint64_t id, uint32_t view);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);

@@ -231,7 +231,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		if (fs->config.attr_timeout_ms ||
 		    (rebinds &&
 		     !(fs->coherence->grants && replica_lease_covers(fs->replica, i->id).object)))
-			notify_view(fs, &(struct view_update){.id = i->id, .view = number});
+			notify_attributes(fs, i->id, number);
 		/* sendfile, splice and mmap do not ask for the size. */
 		if (was_pinned ? a.size > h->view->size
 			       : handle_reads_pages(h) && alias_has_grown(fs, &a)) {

@@ -29,16 +29,6 @@
 
 struct inode;
 
-/* For vfs_notify.view: drop the attributes of a view, and perhaps its pages. */
-struct view_update {
-	uint64_t id;
-	uint32_t view;
-	bool pages;
-	bool in_reply; /* attributes are about to be sent */
-	uint64_t size; /* unless 0: only raise the kernel's size to this, after such a drop */
-	uint8_t last_byte;
-};
-
 /*
  * Attach a new handle to a view.  by_name: the open follows a lookup that returned this view.
  * *keep_pages: the kernel's pages are current.

@@ -1,5 +1,6 @@
 #include "fs/coherence/view_size.h"
 
+#include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
 
@@ -94,20 +95,13 @@ struct view *view_end_notification(const struct inode *i, uint32_t number)
 	return v;
 }
 
-static void pause_unclaimed(struct fs *fs, struct inode *i)
-{
-	inode_unclaim(&fs->table, i);
-	fs_sleep(1);
-	inode_claim(&fs->table, i);
-}
-
 void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 {
 	const struct view *v;
 
 	for (uint32_t ms = 0;
 	     ms < RAISE_MS && (v = view_find(i, number)) && v->kernel.notifications; ms++)
-		pause_unclaimed(fs, i);
+		fs_pause_unclaimed(fs, i);
 }
 
 /* --- writes --- */
@@ -174,7 +168,7 @@ static void order_with_write(struct fs *fs, const struct vfs_handle *h, uint64_t
 			lower_to(&v->kernel.zeros_from, end);
 			return;
 		}
-		pause_unclaimed(fs, h->inode);
+		fs_pause_unclaimed(fs, h->inode);
 	}
 }
 
@@ -290,6 +284,11 @@ void view_note_lowering(struct fs *fs, const struct vfs_attr *a, uint64_t kernel
 	inode_give(&fs->table, i);
 }
 
+static bool admits_write(struct fs *fs, struct inode *i)
+{
+	return zeroing_admits_write(&i->zeroing, notify_is_lowering(fs, i->id), fs_now_ms(fs));
+}
+
 void view_await_zeroing(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
@@ -298,12 +297,18 @@ void view_await_zeroing(struct fs *fs, uint64_t id)
 		return;
 	if (i->zeroing.size) {
 		inode_claim(&fs->table, i);
-		for (uint32_t ms = 0;
-		     !zeroing_admits_write(&i->zeroing, fs_now_ms(fs)) && ms < RAISE_MS; ms++)
-			pause_unclaimed(fs, i);
+		for (uint32_t ms = 0; !admits_write(fs, i) && ms < RAISE_MS; ms++)
+			fs_pause_unclaimed(fs, i);
 		inode_unclaim(&fs->table, i);
 	}
 	inode_put(&fs->table, i);
+}
+
+bool view_may_have_zeroed(struct fs *fs, struct inode *i, uint64_t off, struct bytes data)
+{
+	return i->zeroing.size &&
+	       zeroing_may_have_hit(&i->zeroing, off, data, notify_is_lowering(fs, i->id),
+				    fs_now_ms(fs));
 }
 
 void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)

@@ -42,6 +42,8 @@ void view_note_lowering(struct fs *fs, const struct vfs_attr *a, uint64_t kernel
 			bool may_zero);
 /* A write may be about to copy its bytes into the pages of that file (zeroing.h). */
 void view_await_zeroing(struct fs *fs, uint64_t id);
+/* The request of such a write has come.  True: refuse it. */
+bool view_may_have_zeroed(struct fs *fs, struct inode *i, uint64_t off, struct bytes data);
 /* The file is about to be truncated through that view, whose size changes after the reply. */
 void view_before_resize(struct fs *fs, struct inode *i, uint32_t number);
 

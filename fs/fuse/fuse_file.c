@@ -146,10 +146,16 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	l.fi = *fi;
 	if (!err) {
 		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
-		shrink_before_entry(req, &l.attr);
 		l.attr.volatile_ |= fuse_reads_are_watched(fuse_glue_of(req), l.handle);
-		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
+		/* The kernel ignores no reply to a CREATE, but after ESTALE it looks the name up.
+		 */
+		if (!shrink_before_entry(req, &l.attr)) {
+			vfs_release(fuse_fs_of(req), l.handle);
+			err = VS_ERR_STALE;
+		}
 	}
+	if (!err)
+		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;
@@ -298,9 +304,9 @@ static enum vs_err VS_MUST_USE end_fill(struct fs *fs, const struct standby_requ
 		}
 		view_fills_short(fs, r->handle, r->off + *got,
 				 r->off + (r->size - 1) / page * page);
-		err = shrink_before_reply(r->req, r->handle, r->off + *got,
-					  r->size > page ? SHRINK_READ_AHEAD : SHRINK_PAGE,
-					  &kernel_size);
+		err = shrink_before_read(r->req, r->handle, r->off + *got,
+					 r->size > page ? SHRINK_READ_AHEAD : SHRINK_PAGE,
+					 &kernel_size);
 		if (err || kernel_size <= r->off + *got)
 			return err;
 	}

@@ -66,7 +66,7 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 		err = self ? view_attr(fuse_fs_of(req), VIEW_STAT, &a)
 			   : fuse_choose_view(req, name, &a);
 	if (!err && self)
-		shrink_before_entry(req, &a);
+		(void)shrink_before_entry(req, &a);
 	if (!err && !self)
 		alias_choose(fuse_fs_of(req), &l, &a);
 	if (!err && !self)
@@ -456,7 +456,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
 									    bytes_text(name), buf,
 									    cap, &len);
-	if (!strcmp(name, "security.capability"))
+	if (!size && !strcmp(name, "security.capability")) /* as a write asks for it */
 		view_await_zeroing(fuse_fs_of(req), ino);
 	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;

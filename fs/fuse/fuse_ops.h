@@ -67,7 +67,7 @@ struct fuse_glue {
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t refreshes;    /* likewise, requests that wait in refresh_files */
 	_Atomic uint32_t page_drops;   /* notifications under way */
-	_Atomic uint32_t shrink_waits[2]; /* READs, and attributes, that wait in shrink.h */
+	_Atomic uint32_t read_shrinks, attr_shrinks; /* requests that wait in shrink.h */
 	_Atomic uint64_t
 		stuck_size; /* shrink.c: the node and size at which one has given up, or 0 */
 	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */

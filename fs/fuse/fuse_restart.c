@@ -40,7 +40,7 @@ enum vs_err fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *
 		restart_look_up(g->fs, a->id, &l.base);
 	err = view_attr(g->fs, VIEW_LOOKUP, a);
 	if (!err)
-		shrink_before_entry(req, a);
+		(void)shrink_before_entry(req, a);
 	return err;
 }
 

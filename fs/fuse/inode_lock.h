@@ -4,7 +4,7 @@
  * The kernel sends open(O_TRUNC) without that lock.  An append can then restore its old size, under
  * which READs cannot be answered (V28), while the open waits for their pages.
  *
- * So a thread of the daemon calls chown(-1, -1) on the file (kernel_inode.h).  Its request changes
+ * So a thread of the daemon calls chown(-1, -1) on the file (own_call.h).  Its request changes
  * nothing, and is answered at the release.  That reply gives the kernel the size that the file has
  * by then, and cannot be overtaken (fuse_do_setattr).
  *

@@ -5,6 +5,7 @@
 #include "fs/coherence/question.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/inode.h"
 
@@ -218,6 +219,12 @@ static bool is_busy(void *arg)
 	return g->drop_threads != 0;
 }
 
+static bool is_lowering(void *arg, uint64_t id)
+{
+	(void)arg;
+	return own_call_exists(OWN_CALL_STATX, id);
+}
+
 static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
 {
 	struct fuse_glue *g = arg;
@@ -305,6 +312,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .moved = follow,
 						   .prune = prune,
 						   .is_busy = is_busy,
+						   .is_lowering = is_lowering,
 						   .knows = drop_attributes,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});

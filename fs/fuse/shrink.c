@@ -2,107 +2,52 @@
 
 #include "engine/base/checksum.h"
 #include "engine/base/run_clock.h"
-#include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/fuse/caller.h"
-#include "fs/fuse/errand.h"
-#include "fs/fuse/kernel_inode.h"
+#include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 
-#include <fcntl.h>
 #include <linux/fuse.h>
 #include <stdatomic.h>
-#include <stdlib.h>
-#include <sys/queue.h>
 #include <unistd.h>
 
 #define POLL_US 50u
-#define POLL_MS 1u
 #define IGNORED_MAX 200u     /* statx calls in a row, which take a second or more */
 #define IGNORED_AGAIN_MAX 4u /* at a size that has failed another request */
 #define LOCK_MS 500u /* for the inode's lock, whose holder may be the caller, or need its page */
 #define LOCK_AHEAD_MS 20u /* the same for read-ahead, which nobody misses */
 #define LOCK_ATTR_MS 100u /* the same for a stat or lookup, which can do without */
 #define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
+#define UNKNOWN UINT64_MAX
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
  * behind the end too, but without the inode's lock.  So the truncation gets a head start.
  */
 #define SINGLE_NODE_DELAY_NS UINT64_C(50000000)
 
-/* Shared by a request and its threads, which may outlive the mount. */
+/* Shared by a request and its threads. */
 struct shrink {
-	LIST_ENTRY(shrink) link;
-	_Atomic uint32_t users;
-	_Atomic uint32_t opener, asker; /* its threads */
-	_Atomic bool is_wanted, has_locked;
-	_Atomic uint64_t kernel_size; /* as last seen; UINT64_MAX: not yet */
-	uint64_t asked_at;            /* that size before the latest statx */
-	_Atomic uint32_t ignored;     /* statx calls in a row that have not changed it */
-	bool holds_pages; /* the request does, so the statx that lowers the size waits for it */
-	bool takes_lock;  /* of the inode, by a chown that changes nothing, in place of statx */
-	bool is_for_seek; /* whose caller holds that lock */
+	struct own_call call;
+	_Atomic bool has_locked;
+	_Atomic uint64_t kernel_size; /* as last seen */
+	uint64_t asked_at;            /* that size before the latest call */
+	_Atomic uint32_t ignored;     /* calls in a row that have not changed it */
+	bool holds_pages; /* the request does, so the call that lowers the size waits for it */
+	bool is_for_seek; /* whose caller holds the inode's lock */
 	uint64_t size, ask_ns;
-	struct kernel_inode inode;
-	int fd; /* in the threads' own table */
 };
-
-static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
-static LIST_HEAD(shrink_list, shrink) shrinks GUARDED_BY(mutex);
-static _Atomic uint32_t shrink_count; /* spares other requests the mutex */
-
-static void release(struct shrink *s)
-{
-	const uint32_t users = atomic_fetch_sub(&s->users, 1);
-
-	vs_assert(users);
-	if (users > 1)
-		return;
-	mutex_lock(&mutex);
-	LIST_REMOVE(s, link);
-	shrink_count--;
-	mutex_unlock(&mutex);
-	free(s);
-}
-
-/* `run` has to release s. */
-static enum errand_result run_errand(bool (*run)(const void *arg), struct shrink *s,
-				     const struct vs_cancel *cancel)
-{
-	enum errand_result result;
-
-	atomic_fetch_add(&s->users, 1);
-	result = errand_run_until(run, &s, sizeof(struct shrink *), POLL_MS, cancel);
-	if (result == ERRAND_NOT_RUN)
-		atomic_fetch_sub(&s->users, 1);
-	return result;
-}
 
 /* --- the threads that use the mount --- */
 
 static uint64_t look(struct shrink *s)
 {
-	struct statx st;
+	const uint64_t size = own_call_size(&s->call);
 
-	if (kernel_inode_stat(s->fd, &st))
-		s->kernel_size = st.stx_size;
+	if (size != UNKNOWN)
+		s->kernel_size = size;
 	return s->kernel_size;
-}
-
-static bool ask(const void *arg)
-{
-	struct shrink *s = *(struct shrink *const *)arg;
-	struct statx st;
-
-	s->asker = (uint32_t)gettid();
-	if (s->takes_lock)
-		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
-	else
-		(void)statx(s->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
-	release(s);
-	return true;
 }
 
 /* The kernel sets the size before it drops the older pages.  Attributes have to wait for both. */
@@ -110,107 +55,113 @@ static bool has_asked_enough(void *arg)
 {
 	struct shrink *s = arg;
 
-	return !s->is_wanted || (s->holds_pages && look(s) != s->asked_at);
+	return !s->call.is_wanted || (s->holds_pages && look(s) != s->asked_at);
 }
 
-static void ask_and_count(struct shrink *s)
+static void lower(struct own_call *c)
 {
-	s->asked_at = s->kernel_size;
-	(void)run_errand(ask, s, &(struct vs_cancel){has_asked_enough, s});
-	s->ignored = s->is_wanted && look(s) == s->asked_at ? s->ignored + 1 : 0;
-}
+	struct shrink *s = (struct shrink *)c;
 
-static bool lower(const void *arg)
-{
-	struct shrink *s = *(struct shrink *const *)arg;
-	bool is_open;
-
-	s->opener = (uint32_t)gettid();
-	s->fd = kernel_inode_open(&s->inode, &s->is_wanted);
-	is_open = s->fd >= 0;
-	if (is_open) {
-		for (uint32_t n = 0; s->is_wanted && look(s) > s->size; n++) {
-			if (n)
-				usleep(n * POLL_US);
-			if (opstats_now_ns() >= s->ask_ns)
-				ask_and_count(s);
-		}
-		close(s->fd);
+	for (uint32_t n = 0; c->is_wanted && look(s) > s->size; n++) {
+		if (n)
+			usleep(n * POLL_US);
+		if (opstats_now_ns() < s->ask_ns)
+			continue;
+		s->asked_at = s->kernel_size;
+		own_call_make_until(c, &(struct vs_cancel){has_asked_enough, s});
+		s->ignored = c->is_wanted && look(s) == s->asked_at ? s->ignored + 1 : 0;
 	}
-	release(s);
-	return is_open;
 }
 
 /* Nothing overtakes the reply to a chown, and the request holds no page that it could wait for. */
-static bool lower_once(const void *arg)
+static void lower_once(struct own_call *c)
 {
-	struct shrink *s = *(struct shrink *const *)arg;
+	struct shrink *s = (struct shrink *)c;
 
-	s->opener = (uint32_t)gettid();
-	s->fd = kernel_inode_open(&s->inode, &s->is_wanted);
-	if (s->fd >= 0 && look(s) > s->size && s->is_wanted) {
-		s->asker = s->opener;
-		(void)!fchownat(s->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
+	if (look(s) > s->size && c->is_wanted) {
+		own_call_make(c);
 		(void)look(s);
 	}
-	if (s->fd >= 0)
-		close(s->fd);
-	release(s);
-	return true;
 }
 
 /* --- the request --- */
 
-static struct shrink *shrink_new(fuse_req_t req, const struct vfs_attr *a, bool holds_pages,
-				 bool takes_lock)
-{
-	const struct fuse_glue *g = fuse_glue_of(req);
-	struct shrink *s = calloc(1, sizeof *s);
-
-	if (!s)
-		return NULL;
-	s->users = 1;
-	s->is_wanted = true;
-	s->kernel_size = UINT64_MAX;
-	s->holds_pages = holds_pages;
-	s->takes_lock = takes_lock;
-	s->size = a->size;
-	s->ask_ns =
-		vfs_shared(g->fs) || s->takes_lock ? 0 : opstats_now_ns() + SINGLE_NODE_DELAY_NS;
-	kernel_inode_init(&s->inode, req, a, fuse_ops_request()->caller);
-	mutex_lock(&mutex);
-	LIST_INSERT_HEAD(&shrinks, s, link);
-	shrink_count++;
-	mutex_unlock(&mutex);
-	return s;
-}
-
 struct waiter {
-	struct fuse_glue *glue;
-	struct vfs_handle *handle;
+	fuse_req_t req;
+	struct vfs_handle *handle; /* NULL: a stat or lookup */
+	struct vfs_attr shown;
+	uint64_t kernel_size;
+	bool is_unreachable; /* so kernel_size is what the reply should make it */
+
 	struct shrink *shrink;
 	struct run_clock waited;
 	uint32_t limit_ms;
-	uint64_t kernel_size;
-	struct vfs_attr shown;
 };
+
+static struct shrink *begin_call(struct waiter *w, enum own_call_kind kind, uint32_t limit_ms)
+{
+	struct shrink *s =
+		own_call_new(sizeof *s, kind, w->req, &w->shown, fuse_ops_request()->caller);
+
+	if (!s)
+		return NULL;
+	s->kernel_size = UNKNOWN;
+	s->size = w->shown.size;
+	w->shrink = s;
+	w->waited = (struct run_clock){.mono_ms = opstats_now_ns() / 1000000};
+	w->limit_ms = limit_ms;
+	return s;
+}
+
+static uint64_t waited_ms(struct waiter *w)
+{
+	return run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
+}
+
+/*
+ * Threads of the mount must stay free to serve the call.  Those of standby.h may all wait.
+ * Attributes can wait for the page of a READ, so they must not take its turn.
+ */
+static _Atomic uint32_t *waits_of(fuse_req_t req, enum shrink_reply reply)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+
+	return reply == SHRINK_ATTRIBUTES ? &g->attr_shrinks : &g->read_shrinks;
+}
+
+/* False: too many are waiting.  end_wait has to follow either way. */
+static bool begin_wait(fuse_req_t req, enum shrink_reply reply)
+{
+	return atomic_fetch_add(waits_of(req, reply), 1) <
+	       fuse_glue_of(req)->page_drops_max / (reply == SHRINK_ATTRIBUTES ? 4 : 2);
+}
+
+static void end_wait(fuse_req_t req, enum shrink_reply reply)
+{
+	const uint32_t waits = atomic_fetch_sub(waits_of(req, reply), 1);
+
+	vs_assert(waits);
+}
+
+/* --- a reply that needs the lower size (V28) --- */
 
 /* The file may have grown again, so what counts is its size after the kernel's was seen. */
 static bool fits(struct waiter *w, uint64_t kernel_size)
 {
 	w->kernel_size = kernel_size;
-	return !view_check_size(w->glue->fs, w->handle, kernel_size, &w->shown) &&
+	return !view_check_size(fuse_fs_of(w->req), w->handle, kernel_size, &w->shown) &&
 	       kernel_size <= w->shown.size;
 }
 
 static bool is_stuck(struct waiter *w)
 {
+	struct fuse_glue *g = fuse_glue_of(w->req);
 	const uint64_t key[] = {w->shown.id, w->shown.view, w->kernel_size};
 	const uint64_t size = checksum_xxh3(key, sizeof key);
 
-	if (w->shrink->ignored < (w->glue->stuck_size == size ? IGNORED_AGAIN_MAX : IGNORED_MAX))
+	if (w->shrink->ignored < (g->stuck_size == size ? IGNORED_AGAIN_MAX : IGNORED_MAX))
 		return false;
-	w->glue->stuck_size = size;
+	g->stuck_size = size;
 	return true;
 }
 
@@ -218,180 +169,168 @@ static bool has_waited_enough(void *arg)
 {
 	struct waiter *w = arg;
 
-	return fits(w, w->shrink->kernel_size) || is_stuck(w) ||
-	       run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS) >= w->limit_ms;
+	return fits(w, w->shrink->kernel_size) || is_stuck(w) || waited_ms(w) >= w->limit_ms;
+}
+
+static enum vs_err VS_MUST_USE await_size(struct waiter *w, enum shrink_reply reply,
+					  enum own_call_kind kind, uint32_t limit_ms)
+{
+	struct fuse_glue *g = fuse_glue_of(w->req);
+	enum errand_result result;
+	struct shrink *s;
+	bool has_size;
+
+	view_begin_shrink(g->fs, w->handle);
+	s = begin_call(w, kind, limit_ms);
+	if (!s)
+		return VS_ERR_NOMEM;
+	s->holds_pages = reply != SHRINK_ATTRIBUTES;
+	s->is_for_seek = !s->holds_pages && proc_is_seeking(fuse_ops_request()->caller);
+	if (kind == OWN_CALL_STATX && !vfs_shared(g->fs))
+		s->ask_ns = opstats_now_ns() + SINGLE_NODE_DELAY_NS;
+	result = own_call_run(&s->call, lower, &(struct vs_cancel){has_waited_enough, w});
+	s->call.is_wanted = false;
+	if (result == ERRAND_RUNNING) {
+		has_size = w->kernel_size <= w->shown.size;
+	} else {
+		/* Without a way to the inode, a new request is the least likely to be overtaken. */
+		w->is_unreachable = result != ERRAND_TRUE;
+		has_size = !w->is_unreachable || reply != SHRINK_READ_AHEAD;
+		if (has_size)
+			(void)fits(w, w->is_unreachable ? s->size : s->kernel_size);
+	}
+	own_call_put(&s->call);
+	if (has_size)
+		g->stuck_size = 0;
+	return has_size ? VS_OK : VS_ERR_STALE;
 }
 
 /* For a set-id file, a chown would add a change of mode to a single node's inotify events. */
 static bool needs_lock(const struct waiter *w)
 {
-	return (vfs_shared(w->glue->fs) || !(w->shown.mode & (S_ISUID | S_ISGID))) &&
-	       view_may_write_pages(w->glue->fs, w->handle);
+	struct fs *fs = fuse_fs_of(w->req);
+
+	return (vfs_shared(fs) || !(w->shown.mode & (S_ISUID | S_ISGID))) &&
+	       view_may_write_pages(fs, w->handle);
 }
 
-static enum vs_err VS_MUST_USE await_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply,
-					  bool takes_lock)
-{
-	const bool holds_pages = reply != SHRINK_ATTRIBUTES;
-	struct shrink *s = shrink_new(req, &w->shown, holds_pages, takes_lock);
-	enum errand_result result;
-	bool has_size;
-
-	if (!s)
-		return VS_ERR_NOMEM;
-	view_begin_shrink(w->glue->fs, w->handle);
-	s->is_for_seek = !holds_pages && proc_is_seeking(fuse_ops_request()->caller);
-	w->shrink = s;
-	w->limit_ms = TIMEOUT_FAILOVER_MS;
-	if (s->takes_lock)
-		w->limit_ms = reply == SHRINK_READ_AHEAD ? LOCK_AHEAD_MS : LOCK_MS;
-	w->waited.mono_ms = opstats_now_ns() / 1000000;
-	result = run_errand(lower, s, &(struct vs_cancel){has_waited_enough, w});
-	s->is_wanted = false;
-	if (result == ERRAND_RUNNING) {
-		has_size = w->kernel_size <= w->shown.size;
-	} else {
-		/* Without a way to the inode, a new request is the least likely to be overtaken. */
-		has_size = result == ERRAND_TRUE || reply != SHRINK_READ_AHEAD;
-		if (has_size)
-			(void)fits(w, result == ERRAND_TRUE ? s->kernel_size : s->size);
-	}
-	release(s);
-	if (has_size)
-		w->glue->stuck_size = 0;
-	return has_size ? VS_OK : VS_ERR_STALE;
-}
-
-/*
- * Threads of the mount must stay free to serve the statx.  Those of standby.h may all wait.
- * Attributes can wait for the page of a READ, so they must not take its turn.
- */
-static bool begin_wait(struct fuse_glue *g, bool is_attr)
-{
-	return atomic_fetch_add(&g->shrink_waits[is_attr], 1) <
-	       g->page_drops_max / (is_attr ? 4 : 2);
-}
-
-static enum vs_err VS_MUST_USE lower_size(fuse_req_t req, struct waiter *w, enum shrink_reply reply)
+static enum vs_err VS_MUST_USE lower_size(struct waiter *w, enum shrink_reply reply)
 {
 	if (reply != SHRINK_ATTRIBUTES && needs_lock(w)) {
-		const enum vs_err err = await_size(req, w, reply, true);
+		const enum vs_err err = await_size(w, reply, OWN_CALL_CHOWN,
+						   reply == SHRINK_PAGE ? LOCK_MS : LOCK_AHEAD_MS);
 
 		if (err != VS_ERR_STALE || reply == SHRINK_READ_AHEAD)
 			return err;
 	}
-	return await_size(req, w, reply, false);
+	return await_size(w, reply, OWN_CALL_STATX, TIMEOUT_FAILOVER_MS);
 }
 
-enum vs_err shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
-				enum shrink_reply reply, uint64_t *kernel_size)
+static enum vs_err VS_MUST_USE ensure_size(struct waiter *w, uint64_t end, enum shrink_reply reply)
 {
-	struct fuse_glue *g = fuse_glue_of(req);
-	struct waiter w = {.glue = g, .handle = h};
 	enum vs_err err;
 
-	*kernel_size = view_largest_size(h);
-	if (*kernel_size <= end)
+	w->kernel_size = view_largest_size(w->handle);
+	if (w->kernel_size <= end)
 		return VS_OK;
-	err = view_check_size(g->fs, h, UINT64_MAX, &w.shown);
-	if (err || *kernel_size <= w.shown.size)
+	err = view_check_size(fuse_fs_of(w->req), w->handle, UNKNOWN, &w->shown);
+	if (err || w->kernel_size <= w->shown.size)
 		return err;
-	if (!begin_wait(g, reply == SHRINK_ATTRIBUTES) && caller_haste_ms())
-		err = VS_ERR_INTR;
-	else
-		err = lower_size(req, &w, reply);
-	atomic_fetch_sub(&g->shrink_waits[reply == SHRINK_ATTRIBUTES], 1);
+	err = begin_wait(w->req, reply) || !caller_haste_ms() ? lower_size(w, reply) : VS_ERR_INTR;
+	end_wait(w->req, reply);
+	return err;
+}
+
+enum vs_err shrink_before_read(fuse_req_t req, struct vfs_handle *h, uint64_t end,
+			       enum shrink_reply reply, uint64_t *kernel_size)
+{
+	struct waiter w = {.req = req, .handle = h};
+	const enum vs_err err = ensure_size(&w, end, reply);
+
 	*kernel_size = w.kernel_size;
 	return err;
 }
 
-/* --- attributes --- */
+/* --- attributes that could erase a write (V29) --- */
 
 /* Under the lock, the kernel may take long to drop the pages. */
 static bool has_waited_for_lock(void *arg)
 {
 	struct waiter *w = arg;
-	const uint64_t ms = run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
+	const uint64_t ms = waited_ms(w);
 
-	if (!w->shrink->asker) /* on a busy mount, it takes long to open the inode */
+	if (!own_call_has_begun(&w->shrink->call)) /* on a busy mount, opening takes long */
 		w->limit_ms = (uint32_t)ms + (w->handle ? LOCK_MS : LOCK_ATTR_MS);
 	return ms >= TIMEOUT_FAILOVER_MS || (ms >= w->limit_ms && !w->shrink->has_locked);
 }
 
-enum lowering { LOWERED, BLOCKED, UNREACHABLE };
-
-/* *kernel_size is set only with LOWERED.  It is above a->size if the file has grown meanwhile. */
-static enum lowering lower_under_lock(fuse_req_t req, struct vfs_handle *h,
-				      const struct vfs_attr *a, uint64_t *kernel_size)
+/* On success it sets w->kernel_size, which is above the shown one if the file has grown. */
+static void lower_under_lock(struct waiter *w)
 {
-	struct shrink *s = shrink_new(req, a, false, true);
-	struct waiter w = {.handle = h,
-			   .shrink = s,
-			   .limit_ms = LOCK_ATTR_MS,
-			   .waited.mono_ms = opstats_now_ns() / 1000000};
-	enum lowering how = UNREACHABLE;
+	struct shrink *s = begin_call(w, OWN_CALL_CHOWN, LOCK_ATTR_MS);
 	enum errand_result result;
 
 	if (!s)
-		return BLOCKED;
-	result = run_errand(lower_once, s, &(struct vs_cancel){has_waited_for_lock, &w});
-	s->is_wanted = false;
-	if (result == ERRAND_RUNNING || result == ERRAND_NOT_RUN) {
-		how = BLOCKED;
-	} else if (s->has_locked || s->kernel_size <= a->size) {
-		how = LOWERED;
-		*kernel_size = s->kernel_size;
-	}
-	release(s);
-	return how;
+		return;
+	result = own_call_run(&s->call, lower_once, &(struct vs_cancel){has_waited_for_lock, w});
+	s->call.is_wanted = false;
+	if (result == ERRAND_TRUE && (s->has_locked || s->kernel_size <= s->size))
+		w->kernel_size = s->kernel_size;
+	else
+		w->is_unreachable = result == ERRAND_TRUE || result == ERRAND_FALSE;
+	own_call_put(&s->call);
 }
 
-/* The kernel passes the attributes of this reply on to stat, but keeps its own. */
-static void void_reply(fuse_req_t req, const struct vfs_attr *a)
+/* Returns whether the kernel has to ignore *a.  If nothing else can lower its size, *a does. */
+static bool guard_writes(const struct waiter *w, const struct vfs_attr *a)
 {
-	(void)notify_view(fuse_fs_of(req), &(struct view_update){.id = a->id, .view = a->view});
-}
+	const uint64_t kernel_size = w->is_unreachable ? a->size : w->kernel_size;
 
-/* *reply_lowers: the reply has to lower the size itself. */
-static enum vs_err VS_MUST_USE lower_beside_writers(fuse_req_t req, struct vfs_handle *h,
-						    const struct vfs_attr *a, bool is_standby,
-						    bool *reply_lowers)
-{
-	struct fuse_glue *g = fuse_glue_of(req);
-	const bool may_wait = begin_wait(g, true) || (is_standby && !caller_haste_ms());
-	uint64_t kernel_size = UINT64_MAX;
-	const enum lowering how = may_wait ? lower_under_lock(req, h, a, &kernel_size) : BLOCKED;
-
-	atomic_fetch_sub(&g->shrink_waits[true], 1);
-	if (!may_wait && caller_haste_ms())
-		return VS_ERR_INTR;
-	/* A read or lseek needs the size.  The kernel never ignores the reply to a CREATE. */
-	*reply_lowers = how == UNREACHABLE || (how == BLOCKED && h) ||
-			(kernel_size > a->size && fuse_ops_request()->opcode == FUSE_CREATE);
-	view_note_lowering(g->fs, a, how == UNREACHABLE ? a->size : kernel_size, *reply_lowers);
-	if (!*reply_lowers && kernel_size > a->size)
-		void_reply(req, a);
-	return VS_OK;
+	view_note_lowering(fuse_fs_of(w->req), a, kernel_size, w->is_unreachable);
+	if (kernel_size > a->size)
+		notify_attributes(fuse_fs_of(w->req), a->id, a->view);
+	return kernel_size > a->size;
 }
 
 enum vs_err shrink_before_getattr(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a)
 {
-	bool reply_lowers = true;
-	enum vs_err err = VS_OK;
+	const bool may_erase =
+		a->may_erase_write && !(h && proc_is_seeking(fuse_ops_request()->caller));
+	struct waiter w = {.req = req, .handle = h, .shown = *a, .kernel_size = UNKNOWN};
 
-	if (a->may_erase_write && !(h && proc_is_seeking(fuse_ops_request()->caller)))
-		err = lower_beside_writers(req, h, a, true, &reply_lowers);
-	if (err || !reply_lowers || !h || !vfs_shared(fuse_fs_of(req)))
-		return err;
-	/* If that fails, the reply may still lower the size, and a READ checks again. */
-	err = shrink_before_reply(req, h, a->size, SHRINK_ATTRIBUTES, &(uint64_t){0});
-	return err == VS_ERR_INTR && caller_haste_ms() ? err : VS_OK;
+	if (may_erase) {
+		const bool may_wait = begin_wait(req, SHRINK_ATTRIBUTES) || !caller_haste_ms();
+
+		if (may_wait)
+			lower_under_lock(&w);
+		end_wait(req, SHRINK_ATTRIBUTES);
+		if (!may_wait)
+			return VS_ERR_INTR;
+	}
+	/* A read or lseek needs the size.  If it does not get it here, a READ checks again. */
+	if (h && w.kernel_size == UNKNOWN && vfs_shared(fuse_fs_of(req))) {
+		const enum vs_err err = ensure_size(&w, a->size, SHRINK_ATTRIBUTES);
+
+		if (err == VS_ERR_INTR && caller_haste_ms())
+			return err;
+		if (err)
+			w.kernel_size = UNKNOWN;
+	}
+	if (may_erase)
+		(void)guard_writes(&w, a);
+	return VS_OK;
 }
 
-void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a)
+bool shrink_before_entry(fuse_req_t req, const struct vfs_attr *a)
 {
-	if (a->may_erase_write)
-		(void)!lower_beside_writers(req, NULL, a, false, &(bool){false});
+	struct waiter w = {.req = req, .shown = *a, .kernel_size = UNKNOWN};
+
+	if (!a->may_erase_write)
+		return true;
+	if (begin_wait(req, SHRINK_ATTRIBUTES))
+		lower_under_lock(&w);
+	end_wait(req, SHRINK_ATTRIBUTES);
+	return !guard_writes(&w, a) || a->size % (uint64_t)getpagesize() == 0;
 }
 
 /* --- the requests of those threads --- */
@@ -403,23 +342,22 @@ struct sender {
 
 static bool find_sender(const struct rawreq *raw, struct sender *out)
 {
-	struct shrink *s;
+	const bool has_lock = raw->opcode == FUSE_SETATTR;
+	struct own_call *c = has_lock || raw->opcode == FUSE_GETATTR || raw->opcode == FUSE_GETXATTR
+				     ? own_call_of(raw->caller)
+				     : NULL;
+	const bool is_found = c && c->kind != OWN_CALL_HOLD;
 
-	if (!shrink_count || !raw->caller ||
-	    (raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_SETATTR &&
-	     raw->opcode != FUSE_GETXATTR))
-		return false;
-	mutex_lock(&mutex);
-	s = LIST_FIRST(&shrinks);
-	while (s && s->opener != raw->caller && s->asker != raw->caller)
-		s = LIST_NEXT(s, link);
-	if (s) {
-		s->has_locked |= raw->opcode == FUSE_SETATTR;
-		*out = (struct sender){s->is_wanted ? s->kernel_size : 0,
-				       raw->opcode == FUSE_SETATTR || s->is_for_seek};
+	if (is_found) {
+		struct shrink *s = (struct shrink *)c;
+
+		s->has_locked |= has_lock;
+		*out = (struct sender){c->is_wanted ? s->kernel_size : 0,
+				       has_lock || s->is_for_seek};
 	}
-	mutex_unlock(&mutex);
-	return s;
+	if (c)
+		own_call_put(c);
+	return is_found;
 }
 
 bool shrink_has_sent(const struct rawreq *raw)

@@ -6,7 +6,7 @@
  * truncation, or if a notification or another reply has overtaken it (fuse_read_update_size,
  * fuse_change_attributes).
  *
- * So before such a reply, the daemon opens the kernel's inode (kernel_inode.h), and calls statx
+ * So before such a reply, the daemon opens the kernel's inode (own_call.h), and calls statx
  * until the cached size is low enough.  If it cannot, the reply has to lower the size by itself.
  *
  * With that size the kernel zeroes the rest of the last page, even under a write (zeroing.h).  So
@@ -30,20 +30,20 @@ enum shrink_reply {
 };
 
 /*
- * Call before a reply for h that ends the file at `end`.  *kernel_size is above `end` only if the
+ * Call before a READ for h that ends the file at `end`.  *kernel_size is above `end` only if the
  * file has grown meanwhile.  VS_ERR_STALE: the kernel may show more than the file has.
  * VS_ERR_INTR: too many threads are waiting.
  */
-enum vs_err VS_MUST_USE shrink_before_reply(fuse_req_t req, struct vfs_handle *h, uint64_t end,
-					    enum shrink_reply reply, uint64_t *kernel_size);
+enum vs_err VS_MUST_USE shrink_before_read(fuse_req_t req, struct vfs_handle *h, uint64_t end,
+					   enum shrink_reply reply, uint64_t *kernel_size);
 /*
  * Call one of these after view_attr.  If *a lowers the size beside a cached writer, a chown does
- * that first, or else the kernel is made to ignore *a.  h may be NULL.  The first is for an attempt
- * of standby.h.  VS_ERR_INTR: as above.
+ * that first, or else the kernel is made to ignore *a.  The first is for an attempt of standby.h,
+ * and h may be NULL.  VS_ERR_INTR: as above.  False: *a is harmless only if it is ignored.
  */
 enum vs_err VS_MUST_USE shrink_before_getattr(fuse_req_t req, struct vfs_handle *h,
 					      const struct vfs_attr *a);
-void shrink_before_entry(fuse_req_t req, const struct vfs_attr *a);
+bool shrink_before_entry(fuse_req_t req, const struct vfs_attr *a);
 /* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);
 /* The answer to the first two. */

@@ -7,6 +7,7 @@
 #include "fs/coherence/replace.h"
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
 #include "fs/coherence/written.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
@@ -442,8 +443,7 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 	inode_claim(&fs->table, i);
 	if (flags & VFS_WRITE_BACK)
 		refusal = mapping_write_back(fs, h, off, data, &pages);
-	else if ((flags & VFS_WRITE_CACHED) &&
-		 zeroing_may_have_hit(&i->zeroing, off, data, fs_now_ms(fs)))
+	else if ((flags & VFS_WRITE_CACHED) && view_may_have_zeroed(fs, i, off, data))
 		refusal = VS_ERR_INTR;
 	else
 		refusal = admit_write(fs, h);

@@ -10,7 +10,6 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/reference.h"
-#include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
@@ -327,7 +326,7 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		adopt_pages(fs, f->v[n]->handle, was);
 		vs_assert(!f->unsaved || handle_is_lost(h) ||
 			  !(h->flags & VFS_OPEN_WRITE)); /* V19 */
-		notify_view(fs, &(struct view_update){.id = was->id, .view = was->view});
+		notify_attributes(fs, was->id, was->view);
 		if (has_stale_pages(f, h, was) &&
 		    !ledger_add(&(struct ledger_entry){.kind = LEDGER_STALE,
 						       .stale = {was->id, was->view}}))

@@ -513,7 +513,7 @@ def cached_size(fd):
     return result[5]
 
 
-def write_while_many_pages_are_dropped(a, b, rounds, learn_size):
+def write_while_many_pages_are_dropped(a, b, rounds, learn_size, after_first_write=lambda: None):
     """The kernel zeroes the last page only after it has dropped those behind it."""
     for _ in range(rounds):
         put(b, b"o" * 98)
@@ -528,6 +528,8 @@ def write_while_many_pages_are_dropped(a, b, rounds, learn_size):
                 pass
             while not size.done() and end < mmap.PAGESIZE:
                 end += file.write(b"w")
+                if end == 99:
+                    after_first_write()
             assert 98 <= size.result() <= end
         assert get(b) == b"o" * 98 + b"w" * (end - 98), get(b).count(0)
 
@@ -537,11 +539,21 @@ def dropping_many_pages_erases_no_write(a, b):
 
 
 def a_slow_daemon_erases_no_write(a, b):
-    """Its thread is late for the inode's lock."""
+    """Its thread is too late for the inode's lock."""
     ways = [lambda _: os.stat(a).st_size, lambda fd: os.fstat(fd).st_size, lambda fd: len(os.pread(fd, 9999, 0))]
-    with delayed(sys.argv[3], "fchownat", seconds=0.25):
+    with delayed(sys.argv[3], "fchownat"):
         for learn_size in ways:
             write_while_many_pages_are_dropped(a, b, 3, learn_size)
+
+
+def a_read_without_the_lock_erases_no_write(a, b):
+    """The daemon is stopped after one write, so that the next waits in its page until that is zeroed."""
+    def pause():
+        os.kill(int(sys.argv[3]), signal.SIGSTOP)
+        threading.Timer(0.3 * SLOWNESS, os.kill, [int(sys.argv[3]), signal.SIGCONT]).start()
+
+    with delayed(sys.argv[3], "fchownat", seconds=60):
+        write_while_many_pages_are_dropped(a, b, 5, lambda fd: len(os.pread(fd, 9999, 0)), pause)
 
 
 def a_stat_without_the_lock_lowers_no_size(a, b):
@@ -550,6 +562,19 @@ def a_stat_without_the_lock_lowers_no_size(a, b):
         os.truncate(b, 98)
         assert os.stat(a).st_size == 98
         assert cached_size(file.fileno()) == 1000
+
+
+def a_create_without_the_lock_lowers_no_size(a, b):
+    """The kernel has the second name cached as absent, so it sends CREATE, whose reply it never ignores."""
+    put(b, b"o" * 1000)
+    with open(a, "r+b", 0) as file, delayed(sys.argv[3], "fchownat", seconds=60):
+        assert not os.path.exists(f"{a}2")
+        os.link(b, f"{b}2")
+        os.truncate(b, 98)
+        assert not os.path.exists(f"{a}2")
+        second = os.open(f"{a}2", os.O_RDWR | os.O_CREAT)
+        assert cached_size(second) == cached_size(file.fileno()) == 1000
+        assert os.read(second, 9999) == b"o" * 98
 
 
 def many_truncated_files_keep_their_writes(a, b):

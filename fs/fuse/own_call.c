@@ -1,0 +1,240 @@
+#include "fs/fuse/own_call.h"
+
+#include "engine/base/thread.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define HANDLE_TYPE 0x81 /* as fuse_encode_fh makes it */
+#define POLL_MS 1u
+
+static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+static LIST_HEAD(own_call_list, own_call) calls GUARDED_BY(mutex);
+static _Atomic uint32_t counts[OWN_CALL_KINDS], total; /* they change under the mutex */
+
+/* --- the list --- */
+
+void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const struct vfs_attr *a,
+		   uint32_t program)
+{
+	const struct fuse_glue *g = fuse_glue_of(req);
+	struct own_call *c = calloc(1, size);
+	struct fuse_entry_param e;
+
+	vs_assert(size >= sizeof *c);
+	if (!c)
+		return NULL;
+	c->kind = kind;
+	c->is_wanted = true;
+	c->users = 1;
+	c->id = a->id;
+	c->program = program;
+	c->device = g->device;
+	snprintf(c->mountpoint, sizeof c->mountpoint, "%s", g->mountpoint);
+	fuse_entry_of(req, a, &e);
+	c->handle.head.handle_type = HANDLE_TYPE;
+	c->handle.head.handle_bytes = KERNEL_HANDLE_WORDS * sizeof(uint32_t);
+	memcpy(c->handle.bytes + sizeof c->handle.head,
+	       (uint32_t[KERNEL_HANDLE_WORDS]){(uint32_t)(e.ino >> 32), (uint32_t)e.ino,
+					       (uint32_t)e.generation},
+	       c->handle.head.handle_bytes);
+	mutex_lock(&mutex);
+	LIST_INSERT_HEAD(&calls, c, link);
+	counts[kind]++;
+	total++;
+	mutex_unlock(&mutex);
+	return c;
+}
+
+void own_call_put(struct own_call *c)
+{
+	mutex_lock(&mutex);
+	vs_assert(c->users);
+	if (!--c->users) {
+		LIST_REMOVE(c, link);
+		counts[c->kind]--;
+		total--;
+		free(c);
+	}
+	mutex_unlock(&mutex);
+}
+
+struct own_call *own_call_of(uint32_t thread)
+{
+	struct own_call *c;
+
+	if (!total || !thread)
+		return NULL;
+	mutex_lock(&mutex);
+	c = LIST_FIRST(&calls);
+	while (c && c->opener != thread && c->caller != thread)
+		c = LIST_NEXT(c, link);
+	if (c)
+		c->users++;
+	mutex_unlock(&mutex);
+	return c;
+}
+
+uint32_t own_call_count(enum own_call_kind kind)
+{
+	return counts[kind];
+}
+
+bool own_call_exists(enum own_call_kind kind, uint64_t id)
+{
+	const struct own_call *c;
+
+	mutex_lock(&mutex);
+	c = LIST_FIRST(&calls);
+	while (c && (c->kind != kind || c->id != id))
+		c = LIST_NEXT(c, link);
+	mutex_unlock(&mutex);
+	return c;
+}
+
+/* --- opening the inode --- */
+
+static bool stat_cached(int fd, struct statx *st)
+{
+	return !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, st);
+}
+
+/* Returns fd if that is the wanted inode; else closes it, and returns -1. */
+static int keep_if_wanted(const struct own_call *c, int fd)
+{
+	union kernel_handle found = {.head.handle_bytes = c->handle.head.handle_bytes};
+	struct statx st;
+	int mount_id;
+
+	if (fd < 0 ||
+	    (stat_cached(fd, &st) && makedev(st.stx_dev_major, st.stx_dev_minor) == c->device &&
+	     !name_to_handle_at(fd, "", &found.head, &mount_id, AT_EMPTY_PATH) &&
+	     !memcmp(found.bytes, c->handle.bytes, sizeof found.bytes)))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static int open_by_handle(struct own_call *c)
+{
+	const int root = open(c->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd;
+
+	if (root < 0)
+		return -1;
+	fd = open_by_handle_at(root, &c->handle.head, O_PATH | O_CLOEXEC);
+	close(root);
+	return keep_if_wanted(c, fd);
+}
+
+static int open_through_program(const struct own_call *c)
+{
+	const struct dirent *e;
+	char path[32];
+	int fd = -1;
+	DIR *dir;
+
+	snprintf(path, sizeof path, "/proc/%u/fd", c->program);
+	dir = opendir(path);
+	if (!dir)
+		return -1;
+	while (fd < 0 && c->is_wanted && (e = readdir(dir)))
+		fd = keep_if_wanted(c, openat(dirfd(dir), e->d_name, O_PATH | O_CLOEXEC));
+	closedir(dir);
+	return fd;
+}
+
+/* The thread loses all other descriptors: after kill -9 it waits until /dev/fuse is closed (P9). */
+static int open_inode(struct own_call *c)
+{
+	int fd;
+
+	if (close_range(0, ~0u, CLOSE_RANGE_UNSHARE))
+		return -1;
+	fd = open_by_handle(c);
+	return fd >= 0 ? fd : open_through_program(c);
+}
+
+/* --- the threads --- */
+
+struct task {
+	struct own_call *call;
+	void (*run)(struct own_call *c);
+};
+
+static bool open_and_run(const void *arg)
+{
+	const struct task *t = arg;
+	struct own_call *c = t->call;
+	bool is_open;
+
+	c->opener = (uint32_t)gettid();
+	c->fd = open_inode(c);
+	is_open = c->fd >= 0;
+	if (is_open) {
+		t->run(c);
+		close(c->fd);
+	}
+	own_call_put(c);
+	return is_open;
+}
+
+static bool only_run(const void *arg)
+{
+	const struct task *t = arg;
+
+	t->run(t->call);
+	own_call_put(t->call);
+	return true;
+}
+
+static enum errand_result start(bool (*body)(const void *arg), struct task t,
+				const struct vs_cancel *cancel)
+{
+	enum errand_result result;
+
+	t.call->users++;
+	result = errand_run_until(body, &t, sizeof t, POLL_MS, cancel);
+	if (result == ERRAND_NOT_RUN)
+		t.call->users--; /* this thread is another */
+	return result;
+}
+
+enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call *c),
+				const struct vs_cancel *cancel)
+{
+	return start(open_and_run, (struct task){c, run}, cancel);
+}
+
+void own_call_make(struct own_call *c)
+{
+	struct statx st;
+
+	c->caller = (uint32_t)gettid();
+	if (c->kind == OWN_CALL_STATX)
+		(void)statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	else
+		(void)!fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
+}
+
+void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel)
+{
+	(void)start(only_run, (struct task){c, own_call_make}, cancel);
+}
+
+bool own_call_has_begun(const struct own_call *c)
+{
+	return c->caller != 0;
+}
+
+uint64_t own_call_size(const struct own_call *c)
+{
+	struct statx st;
+
+	return stat_cached(c->fd, &st) ? st.stx_size : UINT64_MAX;
+}

@@ -1,0 +1,72 @@
+/*
+ * own_call: a system call of the daemon on a file of its own mount.
+ *
+ * A new thread opens the kernel's inode without a name.  It tries the file handle, which needs
+ * CAP_DAC_READ_SEARCH, and then the descriptors of a program in /proc.  Either way the inode is
+ * verified.  The requests that the call causes are recognized by their thread.
+ *
+ * Thread rule: thread-safe.  A call is counted by its users, and may outlive the mount.
+ */
+#ifndef VS_FS_OWN_CALL_H
+#define VS_FS_OWN_CALL_H
+
+#include "fs/fuse/errand.h"
+#include "fs/fuse/fuse_ops.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/queue.h>
+
+#define KERNEL_HANDLE_WORDS 3u
+
+union kernel_handle {
+	struct file_handle head;
+	uint8_t bytes[sizeof(struct file_handle) + KERNEL_HANDLE_WORDS * sizeof(uint32_t)];
+};
+
+enum own_call_kind {
+	OWN_CALL_STATX, /* makes the kernel ask for the size (shrink.h) */
+	OWN_CALL_CHOWN, /* changes nothing, but does the same under the inode's lock */
+	OWN_CALL_HOLD,  /* such a chown, to hold that lock (inode_lock.h) */
+	OWN_CALL_KINDS,
+};
+
+/* The first member of its user's struct. */
+struct own_call {
+	enum own_call_kind kind;
+	_Atomic bool is_wanted; /* false ends the search for the inode */
+
+	/* The rest is private. */
+	LIST_ENTRY(own_call) link;
+	_Atomic uint32_t users;
+	_Atomic uint32_t opener, caller; /* its threads */
+	uint64_t id;
+	uint32_t program; /* a thread that may have the file open */
+	dev_t device;
+	char mountpoint[PATH_MAX];
+	union kernel_handle handle;
+	int fd; /* in the threads' own table */
+};
+
+/* `size` zeroed bytes that begin with a call on the inode of *a, with one user.  May be NULL. */
+void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const struct vfs_attr *a,
+		   uint32_t program);
+void own_call_put(struct own_call *c);
+/* Open the inode in a new thread, and call `run` there.  ERRAND_FALSE: it cannot be reached. */
+enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call *c),
+				const struct vs_cancel *cancel);
+
+/* For `run`: make the call, in this thread, or in another that is waited for until `cancel`. */
+void own_call_make(struct own_call *c);
+void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel);
+/* For `run`: the size that the kernel has cached.  UINT64_MAX: unknown. */
+uint64_t own_call_size(const struct own_call *c);
+
+/* Whether it has the inode, and has got as far as the call. */
+bool own_call_has_begun(const struct own_call *c);
+/* The call of that thread, which has to be put; or NULL. */
+struct own_call *own_call_of(uint32_t thread);
+uint32_t own_call_count(enum own_call_kind kind);
+bool own_call_exists(enum own_call_kind kind, uint64_t id);
+
+#endif
