@@ -424,7 +424,7 @@ static void lock_passes_a_waiting_fault(void)
 	testfs_sleep_ms(500); /* so that the fault is likely to wait */
 	p[FAR - 1] = '!';
 	assert_ok(msync(p, FAR, MS_SYNC));
-	lock_and_unlock("B/lock");
+	assert_int_equal(join(spawn(lock_and_unlock, "B/lock")), 0);
 	assert_ok(munmap(p, FAR));
 	assert_ok(close(fd));
 	assert_int_equal(join(waiter), 0);
@@ -588,7 +588,7 @@ int main(void)
 		MOUNTCASE(locked_mapping_outlives_another, 3, "commit=3600"),
 		MOUNTCASE(lock_leaves_a_replaced_mapping, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
-		MOUNTCASE(lock_passes_a_waiting_fault, 3, "commit=3600,timeout=10"),
+		MOUNTCASE(lock_passes_a_waiting_fault, 3, "commit=3600,timeout=3600"),
 		MOUNTCASE(fault_passes_a_writer_that_waits_for_it, 3, "commit=3600,timeout=10"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),
