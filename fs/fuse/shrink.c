@@ -95,6 +95,7 @@ struct waiter {
 
 	struct shrink *shrink;
 	struct run_clock waited;
+	uint64_t opened_ms; /* on that clock: when the call had the inode */
 	uint32_t limit_ms;
 };
 
@@ -116,6 +117,24 @@ static struct shrink *begin_call(struct waiter *w, enum own_call_kind kind, uint
 static uint64_t waited_ms(struct waiter *w)
 {
 	return run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
+}
+
+static uint64_t size_key(const struct waiter *w)
+{
+	const uint64_t key[] = {w->shown.id, w->shown.view, w->shrink->kernel_size};
+
+	return checksum_xxh3(key, sizeof key);
+}
+
+/* Another request has given up at this size, so a write is probably waiting for a READ's page. */
+static bool was_stuck(const struct waiter *w)
+{
+	return fuse_glue_of(w->req)->stuck_size == size_key(w);
+}
+
+static uint32_t limit_ms_of(const struct waiter *w)
+{
+	return w->shrink->call.kind == OWN_CALL_CHOWN && was_stuck(w) ? LOCK_AHEAD_MS : w->limit_ms;
 }
 
 /*
@@ -153,15 +172,11 @@ static bool fits(struct waiter *w, uint64_t kernel_size)
 	       kernel_size <= w->shown.size;
 }
 
-static bool is_stuck(struct waiter *w)
+static bool is_stuck(const struct waiter *w)
 {
-	struct fuse_glue *g = fuse_glue_of(w->req);
-	const uint64_t key[] = {w->shown.id, w->shown.view, w->kernel_size};
-	const uint64_t size = checksum_xxh3(key, sizeof key);
-
-	if (w->shrink->ignored < (g->stuck_size == size ? IGNORED_AGAIN_MAX : IGNORED_MAX))
+	if (w->shrink->ignored < (was_stuck(w) ? IGNORED_AGAIN_MAX : IGNORED_MAX))
 		return false;
-	g->stuck_size = size;
+	fuse_glue_of(w->req)->stuck_size = size_key(w);
 	return true;
 }
 
@@ -169,7 +184,7 @@ static bool has_waited_enough(void *arg)
 {
 	struct waiter *w = arg;
 
-	return fits(w, w->shrink->kernel_size) || is_stuck(w) || waited_ms(w) >= w->limit_ms;
+	return fits(w, w->shrink->kernel_size) || is_stuck(w) || waited_ms(w) >= limit_ms_of(w);
 }
 
 static enum vs_err VS_MUST_USE await_size(struct waiter *w, enum shrink_reply reply,
@@ -259,15 +274,16 @@ static bool has_waited_for_lock(void *arg)
 	struct waiter *w = arg;
 	const uint64_t ms = waited_ms(w);
 
-	if (!own_call_has_begun(&w->shrink->call)) /* on a busy mount, opening takes long */
-		w->limit_ms = (uint32_t)ms + (w->handle ? LOCK_MS : LOCK_ATTR_MS);
-	return ms >= TIMEOUT_FAILOVER_MS || (ms >= w->limit_ms && !w->shrink->has_locked);
+	if (!own_call_has_begun(&w->shrink->call))
+		w->opened_ms = ms; /* on a busy mount, that takes long */
+	return ms >= TIMEOUT_FAILOVER_MS ||
+	       (ms - w->opened_ms >= limit_ms_of(w) && !w->shrink->has_locked);
 }
 
 /* On success it sets w->kernel_size, which is above the shown one if the file has grown. */
 static void lower_under_lock(struct waiter *w)
 {
-	struct shrink *s = begin_call(w, OWN_CALL_CHOWN, LOCK_ATTR_MS);
+	struct shrink *s = begin_call(w, OWN_CALL_CHOWN, w->handle ? LOCK_MS : LOCK_ATTR_MS);
 	enum errand_result result;
 
 	if (!s)
