@@ -73,6 +73,19 @@ static void note_filled(struct fs *fs, struct vfs_handle *h, uint64_t start, uin
 	inode_unclaim(&fs->table, h->inode);
 }
 
+/* The kernel may end a truncating open, or show that it has, only to the next worker. */
+static void adopt_emptying(const struct vfs_handle *h, const struct ledger_file *was)
+{
+	struct emptying *e = &h->inode->pages.emptying;
+
+	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC)) || handle_is_lost(h))
+		return;
+	if (was->empties)
+		*e = (struct emptying){.handle = h, .thread = was->opener};
+	e->old_end = was->old_end;
+	e->appended = was->appended;
+}
+
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
 {
 	mapping_note_closed(h); /* the ledger does not say */
@@ -96,8 +109,11 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 		if (was->doubt.range.end)
 			mapping_note_doubt(h, was->doubt);
 	}
-	if (!coherence_is_shared(fs))
+	h->opener = was->opener;
+	if (!coherence_is_shared(fs)) {
 		written_resume(h, !was->sealed);
+		adopt_emptying(h, was);
+	}
 	if (!h->view)
 		return;
 	/* The kernel's pages are of unknown age. */
@@ -110,7 +126,6 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->next_off = h->max_off = was->max_off;
 	h->may_have_read_ms = 1;
-	h->opener = was->opener;
 	h->release_until_ms = was->flushed && handle_reads_pages(h);
 	locker_adopt_handle(fs, h, was);
 }

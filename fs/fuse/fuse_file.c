@@ -176,19 +176,25 @@ static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 		fuse_reply_open(req, fi);
 }
 
-/* A single node's kernel places appends by its own size, so none may pass a truncation. */
+/*
+ * A single node's kernel places appends by its own size.  So none may pass a truncation, and after
+ * a loss it needs the present size.
+ */
 static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_call *c, uint64_t id,
 						    int flags, struct vfs_handle **h)
 {
 	struct fs *fs = fuse_fs_of(req);
+	struct resume_report *resumed = fuse_glue_of(req)->resumed;
+	uint32_t user = fuse_ops_request()->caller;
 	struct inode_lock *lock = NULL;
-	uint32_t appender;
 	enum vs_err err;
 
-	if ((flags & O_TRUNC) && !vfs_shared(fs) && vfs_find_appender(fs, id, &appender))
-		lock = inode_lock_take(req, id, appender);
+	if (!vfs_shared(fs) && (((flags & O_TRUNC) && vfs_find_appender(fs, id, &user)) ||
+				((flags & O_APPEND) && resume_doubts_size(resumed, id))))
+		lock = inode_lock_take(req, id, user);
 	err = vfs_open(fs, c, id, open_flags(req, flags), h);
-	inode_lock_release(lock);
+	if (inode_lock_release(lock))
+		resume_confirm_size(resumed, id);
 	return err;
 }
 
@@ -431,13 +437,25 @@ static bool ends_call(size_t size)
 	return size < RAWREQ_MAX_WRITE / (size_t)getpagesize() && !fuse_ops_request()->fills_pages;
 }
 
-/* An open that spans a crash leaves the kernel with a size that includes the lost bytes. */
-static bool appends_behind_loss(struct fs *fs, const struct vfs_handle *h, off_t off)
+/* The kernel sends all parts of an O_DIRECT write at once (fuse_direct_IO). */
+static bool comes_in_order(const struct fuse_file_info *fi)
 {
+	return fuse_ops_request()->fills_pages || !(fi->flags & O_DIRECT);
+}
+
+/* If open_between_appends has not got the lock, the kernel may have the size of a lost version. */
+static bool appends_at_lost_size(const struct fuse_glue *g, const struct vfs_handle *h, off_t off)
+{
+	const uint64_t id = vfs_handle_id(h);
 	struct vfs_attr a;
 
-	return fs_config(fs)->resumes && !h->written && !vfs_getattr(fs, h->inode->id, &a) &&
-	       (uint64_t)off > a.size;
+	if (!fs_config(g->fs)->resumes || h->written || handle_is_lost(h) ||
+	    vfs_getattr(g->fs, id, &a))
+		return false;
+	if ((uint64_t)off == a.size)
+		resume_confirm_size(g->resumed, id);
+	/* RWF_NOAPPEND gives a lower offset too. */
+	return (uint64_t)off > a.size || resume_doubts_size(g->resumed, id);
 }
 
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
@@ -452,13 +470,14 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 	enum vs_err err;
 	size_t written;
 
-	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) && appends_behind_loss(fs, h, off)) {
+	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
+	    appends_at_lost_size(fuse_glue_of(req), h, off)) {
 		fuse_reply_vs(req, VS_ERR_LOST);
 		return;
 	}
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND))
-		flags ^= VFS_OPEN_APPEND | VFS_WRITE_AT_END;
+		flags ^= VFS_OPEN_APPEND | (comes_in_order(fi) ? VFS_WRITE_AT_END : 0);
 	if (fuse_ops_request()->fills_pages)
 		flags |= VFS_WRITE_CACHED;
 	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))

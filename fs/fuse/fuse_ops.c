@@ -6,6 +6,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/inode_lock.h"
+#include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
 #include "fs/fuse/standby.h"
@@ -450,7 +451,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	void *own, *buf = fuse_ops_buffer(OBJECT_XATTR_MAX, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (shrink_has_sent(fuse_ops_request()))
+	if (own_call_is_made_by(fuse_ops_request()->caller))
 		err = VS_ERR_NODATA; /* or its chown would remove the file's capabilities */
 	else if (buf)
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,

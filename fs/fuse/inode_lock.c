@@ -42,15 +42,18 @@ struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
 	return l;
 }
 
-void inode_lock_release(struct inode_lock *l)
+bool inode_lock_release(struct inode_lock *l)
 {
+	const bool was_held = l && l->is_held;
+
 	if (!l)
-		return;
+		return false;
 	mutex_lock(&mutex);
 	l->call.is_wanted = false;
 	cond_broadcast(&released);
 	mutex_unlock(&mutex);
 	own_call_put(&l->call);
+	return was_held;
 }
 
 static void hold(struct inode_lock *l)

@@ -175,6 +175,7 @@ static void mount_drop(struct mount *m)
 	overflow_free(m->overflow);
 	backlog_free(m->glue.backlog);
 	free(m->resumed.stale);
+	free(m->resumed.lost_ids);
 	free(m->mountpoint);
 	free(m);
 }
@@ -258,6 +259,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		snprintf(text, cap, "out of memory");
 	if (!m)
 		return VS_ERR_NOMEM;
+	m->glue.resumed = &m->resumed;
 	mutex_init(&m->lock);
 	cond_init(&m->changed);
 	cond_init(&m->unpark);

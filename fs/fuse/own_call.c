@@ -80,6 +80,16 @@ struct own_call *own_call_of(uint32_t thread)
 	return c;
 }
 
+bool own_call_is_made_by(uint32_t thread)
+{
+	struct own_call *c = own_call_of(thread);
+
+	if (!c)
+		return false;
+	own_call_put(c);
+	return true;
+}
+
 uint32_t own_call_count(enum own_call_kind kind)
 {
 	return counts[kind];

@@ -66,6 +66,7 @@ uint64_t own_call_size(const struct own_call *c);
 bool own_call_has_begun(const struct own_call *c);
 /* The call of that thread, which has to be put; or NULL. */
 struct own_call *own_call_of(uint32_t thread);
+bool own_call_is_made_by(uint32_t thread);
 uint32_t own_call_count(enum own_call_kind kind);
 bool own_call_exists(enum own_call_kind kind, uint64_t id);
 

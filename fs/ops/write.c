@@ -406,8 +406,8 @@ static enum vs_err VS_MUST_USE write_data(struct fs *fs, struct vfs_call *c,
 	enum vs_err err = VS_OK;
 
 	emptying_note_request(&i->pages.emptying, h, c->thread);
-	if ((flags & VFS_WRITE_AT_END) && (flags & VFS_WRITE_CACHED) &&
-	    emptying_is_pending(&i->pages.emptying) && !handle_is_lost(h))
+	if ((flags & VFS_WRITE_AT_END) && emptying_is_pending(&i->pages.emptying) &&
+	    !handle_is_lost(h))
 		err = order_append(fs, c, i, w);
 	if (err)
 		return err;

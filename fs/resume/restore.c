@@ -394,6 +394,21 @@ static enum vs_err VS_MUST_USE list_stale(struct resume_report *r)
 	return VS_OK;
 }
 
+bool resume_doubts_size(const struct resume_report *r, uint64_t id)
+{
+	for (uint32_t n = 0; n < r->lost; n++)
+		if (r->lost_ids[n] == id)
+			return true;
+	return false;
+}
+
+void resume_confirm_size(struct resume_report *r, uint64_t id)
+{
+	for (uint32_t n = 0; n < r->lost; n++)
+		if (r->lost_ids[n] == id)
+			r->lost_ids[n] = 0;
+}
+
 /* --- the keys of the session --- */
 
 static bool keeps_aside(struct fs *fs, struct inode *i, uint64_t id, const struct object_aside *a)
@@ -517,7 +532,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	*out = (struct resume_report){0};
 	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
 		out->files++;
-	err = known_restore(reference_table(fs));
+	out->lost_ids = calloc((size_t)out->files + 1, sizeof *out->lost_ids);
+	err = out->lost_ids ? known_restore(reference_table(fs)) : VS_ERR_NOMEM;
 	if (!err)
 		err = restore_files(fs, out->files);
 	if (!err)
@@ -539,7 +555,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	if (err)
 		return err;
 	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
-		out->lost += handle_is_lost(e->handle);
+		if (handle_is_lost(e->handle))
+			out->lost_ids[out->lost++] = e->file.id;
 		e->file.loss = e->handle->loss;
 		e->file.interrupted = false;
 		e->handle->entry = e;

@@ -84,6 +84,9 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->locks = h->locks;
 	f->reads = h->reads;
 	f->truncates = i->truncator == h;
+	f->old_end = i->pages.emptying.old_end;
+	f->appended = i->pages.emptying.appended;
+	f->empties = i->pages.emptying.handle == h;
 	if (empty || i->redo)
 		f->draft = describe(i, d);
 	f->draft.link_epoch = i->link_epoch; /* a mapping needs it without a draft */

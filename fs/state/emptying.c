@@ -15,10 +15,14 @@ void emptying_note_request(struct emptying *e, const void *handle, uint32_t thre
 
 enum emptying_order emptying_append(struct emptying *e, uint64_t off, uint64_t len, uint64_t size)
 {
-	const bool is_unconfirmed = size == e->appended;
-	const bool is_first = !off && size && is_unconfirmed;
-	const bool is_misplaced = off > size && off == e->old_end;
+	bool is_unconfirmed, is_first, is_misplaced;
 
+	/* After a crash the next worker repeats an append, which may have been counted. */
+	if (off + len == size && (e->appended == off || e->appended == size))
+		size = e->appended = off;
+	is_unconfirmed = size == e->appended;
+	is_first = !off && size && is_unconfirmed;
+	is_misplaced = off > size && off == e->old_end;
 	if (e->handle && is_unconfirmed && (is_first || is_misplaced || off == size))
 		e->appended = (is_first ? 0 : size) + len;
 	else

@@ -9,7 +9,7 @@
  *     fs/fuse/inode_lock.h prevents most of these.
  *   - One at 0 shows that the appends since the open came before the truncation, as on ext4.
  *
- * That holds only for writes through the page cache.  The parts of a direct one come in any order.
+ * That does not hold for O_DIRECT, with which the parts of a write come in any order.
  *
  * Thread rule: the caller's lock.
  */

@@ -18,7 +18,7 @@
 #include "engine/object/object.h"
 #include "fs/state/pages.h"
 
-#define LEDGER_VERSION 11u
+#define LEDGER_VERSION 12u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -66,11 +66,13 @@ struct ledger_file {
 	struct span missed; /* mapping_missed_write */
 	/* Of ledger_lockers.grants: the first since its view was pinned, and at its open. */
 	uint64_t first_grant, lock_grants;
+	uint64_t old_end, appended; /* of its struct emptying */
 	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
 	bool written, closed, lost_writes, locks, reads, truncates;
+	bool empties;     /* it is the handle of that struct */
 	bool flushed;     /* a descriptor of it has been closed */
 	bool stored;      /* mapping_has_stored */
 	bool storing;     /* mapping_is_storing */

@@ -1042,6 +1042,35 @@ def a_read_overtakes_a_direct_write():
         assert get(path) == b"1" + b"2" * mmap.PAGESIZE
 
 
+def begin_waiting(pool, function, *arguments):
+    """The future of that call, once it waits for a page or a lock.  The pool has one thread."""
+    thread = pool.submit(threading.get_native_id).result()
+    call = pool.submit(function, *arguments)
+    until(lambda: is_in_state(thread, b"D"))
+    return call
+
+
+def an_emptied_log_drops_an_earlier_append():
+    """That append holds the inode's lock, so the kernel ends the truncation after it.  The worker changes meanwhile."""
+    for event, is_early in itertools.product((crash, restart), (True, False)):
+        put("log", b"")
+        log = os.open("log", os.O_WRONLY | os.O_APPEND)
+        with uncached_page() as page, concurrent.futures.ThreadPoolExecutor(1) as writer:
+            with concurrent.futures.ThreadPoolExecutor(1) as opener:
+                with other_paused():
+                    append = begin_waiting(writer, os.write, log, page)
+                    emptying = begin_waiting(opener, os.open, "log", os.O_WRONLY | os.O_TRUNC)
+                    if is_early:
+                        event()
+                assert append.result() == len(page)
+                os.close(emptying.result())
+        if not is_early:
+            event()
+        os.write(log, b"later")
+        os.close(log)
+        assert get("log") == b"later", (event, is_early, get("log")[:20])
+
+
 def a_write_after_a_restart_costs_no_store():
     put("file", bytes(100))
     with open("file", "r+b", 0) as f, mmap.mmap(f.fileno(), 0) as pages:
@@ -1160,6 +1189,78 @@ def a_writer_from_after_a_loss_is_seen():
         restart()
     os.close(writer)
     assert get("file") == content
+
+
+def append_after_a_loss(name, old, spans_crash):
+    put(name, old)
+    lost = os.open(name, os.O_WRONLY | os.O_TRUNC)
+    os.write(lost, b"lost")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        with no_worker():
+            if spans_crash:
+                call = pool.submit(os.open, name, os.O_WRONLY | os.O_APPEND)
+                time.sleep(0.05)
+        log = call.result() if spans_crash else os.open(name, os.O_WRONLY | os.O_APPEND)
+    fails(os.close, lost)
+    return log
+
+
+def an_append_after_a_loss_lands_at_the_end():
+    """The kernel places it, and has had the size of the lost version."""
+    for n, (old, spans_crash) in enumerate(itertools.product((b"older and longer", b"old"), (False, True))):
+        log = append_after_a_loss(str(n), old, spans_crash)
+        os.write(log, b"new")
+        os.close(log)
+        assert get(str(n)) == old + b"new", (n, get(str(n)))
+
+
+def an_append_at_a_lost_size_overwrites_nothing():
+    """The daemon does not take the lock of a set-id file, so it cannot correct the size, and may have to refuse."""
+    for name, old in ("longer", b"older and longer"), ("shorter", b"old"):
+        put(name, b"")
+        os.chmod(name, 0o2644)
+        try:
+            with open(append_after_a_loss(name, old, True), "wb", 0) as log:
+                log.write(b"new")
+        except OSError as error:
+            assert error.errno == errno.EIO and get(name) == old, (error, get(name))
+            with open(name, "ab") as log:
+                log.write(b"new")
+        assert get(name) == old + b"new"
+
+
+def a_log_can_be_emptied_after_a_loss():
+    """Its new appenders bypass the pages, and the kernel still places their lines."""
+    def append():
+        lines.append(b"%d %s\n" % (len(lines), b"-" * (len(lines) * 37 % 100)))
+        os.write(log, lines[-1])
+
+    def append_until(done):
+        while not done.is_set():
+            append()
+
+    put("log", b"old")
+    lost = [os.open("log", flags) for flags in (os.O_WRONLY | os.O_TRUNC, os.O_RDONLY)]
+    os.write(lost[0], b"lost")
+    crash()
+    log = os.open("log", os.O_WRONLY | os.O_APPEND)
+    for fd in lost:
+        fails(os.close, fd)
+    os.write(log, b"new")
+    for n in range(50 * ROUNDS):
+        lines, done = [], threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            appender = pool.submit(append_until, done)
+            try:
+                time.sleep(0.001)
+                put("log", b"")
+            finally:
+                done.set()
+            appender.result()
+        append()
+        data = get("log")
+        assert data and data == b"".join(lines[-data.count(b"\n"):]), (n, data[:200])
+    os.close(log)
 
 
 def removed_file_keeps_closed_writes():
