@@ -147,8 +147,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	if (!err) {
 		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
 		l.attr.volatile_ |= fuse_reads_are_watched(fuse_glue_of(req), l.handle);
-		/* The kernel ignores no reply to a CREATE, but after ESTALE it looks the name up.
-		 */
+		/* The kernel never ignores this reply.  After ESTALE it looks the name up. */
 		if (!shrink_before_entry(req, &l.attr)) {
 			vfs_release(fuse_fs_of(req), l.handle);
 			err = VS_ERR_STALE;
@@ -176,26 +175,30 @@ static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 		fuse_reply_open(req, fi);
 }
 
-/*
- * A single node's kernel places appends by its own size.  So none may pass a truncation, and after
- * a loss it needs the present size.
- */
+/* A single node's kernel places appends by its own size, so none may pass a truncation. */
 static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_call *c, uint64_t id,
 						    int flags, struct vfs_handle **h)
 {
 	struct fs *fs = fuse_fs_of(req);
-	struct resume_report *resumed = fuse_glue_of(req)->resumed;
-	uint32_t user = fuse_ops_request()->caller;
 	struct inode_lock *lock = NULL;
+	uint32_t appender;
 	enum vs_err err;
 
-	if (!vfs_shared(fs) && (((flags & O_TRUNC) && vfs_find_appender(fs, id, &user)) ||
-				((flags & O_APPEND) && resume_doubts_size(resumed, id))))
-		lock = inode_lock_take(req, id, user);
+	if ((flags & O_TRUNC) && !vfs_shared(fs) && vfs_find_appender(fs, id, &appender))
+		lock = inode_lock_take(req, id, appender);
 	err = vfs_open(fs, c, id, open_flags(req, flags), h);
-	if (inode_lock_release(lock))
-		resume_confirm_size(resumed, id);
+	inode_lock_release(lock);
 	return err;
+}
+
+/* The kernel does not ask for the size before an append, sendfile or mmap. */
+static void replace_lost_size(fuse_req_t req, uint64_t id)
+{
+	const struct fuse_glue *g = fuse_glue_of(req);
+
+	if (!vfs_shared(g->fs) && resume_doubts_size(g->resumed, id) &&
+	    inode_lock_update_size(req, id, fuse_ops_request()->caller))
+		resume_confirm_size(g->resumed, id);
 }
 
 static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -208,8 +211,10 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (!err)
 		err = fuse_find_origin(req, ino, opens_for_writing(fi->flags), &by_name);
-	if (!err)
+	if (!err) {
+		replace_lost_size(req, ino);
 		err = open_between_appends(req, &c, ino, fi->flags, &h);
+	}
 	tell_mode(req, ino, &c);
 	if (!err)
 		err = finish_open(req, h, view, by_name, fi);
@@ -443,7 +448,7 @@ static bool comes_in_order(const struct fuse_file_info *fi)
 	return fuse_ops_request()->fills_pages || !(fi->flags & O_DIRECT);
 }
 
-/* If open_between_appends has not got the lock, the kernel may have the size of a lost version. */
+/* If replace_lost_size has failed, the kernel may have the size of a lost version. */
 static bool appends_at_lost_size(const struct fuse_glue *g, const struct vfs_handle *h, off_t off)
 {
 	const uint64_t id = vfs_handle_id(h);
@@ -454,8 +459,9 @@ static bool appends_at_lost_size(const struct fuse_glue *g, const struct vfs_han
 		return false;
 	if ((uint64_t)off == a.size)
 		resume_confirm_size(g->resumed, id);
-	/* RWF_NOAPPEND gives a lower offset too. */
-	return (uint64_t)off > a.size || resume_doubts_size(g->resumed, id);
+	/* RWF_NOAPPEND gives a lower offset too, and a truncating open a higher one. */
+	return resume_doubts_size(g->resumed, id) ||
+	       ((uint64_t)off > a.size && !vfs_is_former_end(g->fs, h, (uint64_t)off));
 }
 
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
@@ -472,6 +478,8 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 
 	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
 	    appends_at_lost_size(fuse_glue_of(req), h, off)) {
+		/* After a failed direct write, the kernel truncates the file to its own size. */
+		fuse_fence(h);
 		fuse_reply_vs(req, VS_ERR_LOST);
 		return;
 	}

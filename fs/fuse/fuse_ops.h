@@ -156,6 +156,8 @@ enum promise { PROMISE_NAME, PROMISE_CLOSE, PROMISE_SYNC };
 void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promise promise);
 void fuse_reply_vs(fuse_req_t req, enum vs_err err);
 void fuse_reply_failure(const struct later *l, enum vs_err err);
+/* h changes its file no more.  Needs no claim. */
+void fuse_fence(struct vfs_handle *h);
 void fuse_reply_bytes(fuse_req_t req, enum vs_err err, const void *buf, size_t len);
 void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a);

@@ -170,7 +170,7 @@ void fuse_reply_no_entry(fuse_req_t req)
 }
 
 /* The thread of a sync must not wait for the claim, whose release would update the ledger. */
-static void fence(struct vfs_handle *h)
+void fuse_fence(struct vfs_handle *h)
 {
 	loss_move(h, LOSS_FENCED);
 	if (h->entry)
@@ -186,7 +186,7 @@ void fuse_reply_failure(const struct later *l, enum vs_err err)
 {
 	if (l->kind == LATER_WRITE && l->handle && vs_err_errno(err) == EIO &&
 	    !proc_is_writing((uint32_t)fuse_req_ctx(l->req)->pid, l->count))
-		fence(l->handle);
+		fuse_fence(l->handle);
 	if (l->kind == LATER_CREATE)
 		vfs_release(l->fs, l->handle);
 	fuse_reply_vs(l->req, err);

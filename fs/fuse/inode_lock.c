@@ -10,6 +10,8 @@
 struct inode_lock {
 	struct own_call call;
 	_Atomic bool is_held;
+	bool is_kept; /* until inode_lock_release */
+	bool has_ended;
 	uint64_t end_ns;
 };
 
@@ -20,10 +22,10 @@ static bool has_waited_enough(void *arg)
 {
 	const struct inode_lock *l = arg;
 
-	return l->is_held || opstats_now_ns() >= l->end_ns;
+	return (l->is_kept && l->is_held) || opstats_now_ns() >= l->end_ns;
 }
 
-struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
+static struct inode_lock *take(fuse_req_t req, uint64_t id, uint32_t user, bool is_kept)
 {
 	struct inode_lock *l;
 	struct vfs_attr a;
@@ -35,25 +37,38 @@ struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
 	l = own_call_new(sizeof *l, OWN_CALL_HOLD, req, &a, user);
 	if (!l)
 		return NULL;
+	l->is_kept = is_kept;
 	l->end_ns = opstats_now_ns() + WAIT_NS;
 	journal_note_begun(fuse_ops_request()->unique, false);
-	(void)own_call_run(&l->call, own_call_make, &(struct vs_cancel){has_waited_enough, l});
+	l->has_ended = own_call_run(&l->call, own_call_make,
+				    &(struct vs_cancel){has_waited_enough, l}) == ERRAND_TRUE;
 	journal_note_begun(fuse_ops_request()->unique, true);
 	return l;
 }
 
-bool inode_lock_release(struct inode_lock *l)
+struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
 {
-	const bool was_held = l && l->is_held;
+	return take(req, id, user, true);
+}
 
+bool inode_lock_update_size(fuse_req_t req, uint64_t id, uint32_t user)
+{
+	struct inode_lock *l = take(req, id, user, false);
+	const bool is_done = l && l->is_held && l->has_ended;
+
+	inode_lock_release(l);
+	return is_done;
+}
+
+void inode_lock_release(struct inode_lock *l)
+{
 	if (!l)
-		return false;
+		return;
 	mutex_lock(&mutex);
 	l->call.is_wanted = false;
 	cond_broadcast(&released);
 	mutex_unlock(&mutex);
 	own_call_put(&l->call);
-	return was_held;
 }
 
 static void hold(struct inode_lock *l)
@@ -61,7 +76,7 @@ static void hold(struct inode_lock *l)
 	journal_note_begun(fuse_ops_request()->unique, false);
 	mutex_lock(&mutex);
 	l->is_held = true;
-	while (l->call.is_wanted)
+	while (l->is_kept && l->call.is_wanted)
 		cond_wait(&released, &mutex);
 	mutex_unlock(&mutex);
 }

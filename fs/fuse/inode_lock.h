@@ -6,8 +6,7 @@
  *
  * So a thread of the daemon calls chown(-1, -1) on the file (own_call.h).  Its request changes
  * nothing, and is answered at the release.  That reply gives the kernel the size that the file has
- * by then, and cannot be overtaken (fuse_do_setattr).  That also replaces the size of a version
- * that a crash has lost.
+ * by then, and cannot be overtaken (fuse_do_setattr).
  *
  * Thread rule: thread-safe; no claim may be held.
  */
@@ -23,8 +22,10 @@ struct inode_lock;
  * file open.  Returns without the lock if it cannot get it soon.
  */
 struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user);
-/* l may be NULL.  Returns whether it has had the lock. */
-bool inode_lock_release(struct inode_lock *l);
+/* l may be NULL. */
+void inode_lock_release(struct inode_lock *l);
+/* Take and release it in one step.  True: the kernel now has the file's size. */
+bool inode_lock_update_size(fuse_req_t req, uint64_t id, uint32_t user);
 /* Answer a SETATTR if it is from such a thread. */
 bool inode_lock_serve(fuse_req_t req, uint64_t id);
 

@@ -1052,8 +1052,8 @@ def begin_waiting(pool, function, *arguments):
 
 def an_emptied_log_drops_an_earlier_append():
     """That append holds the inode's lock, so the kernel ends the truncation after it.  The worker changes meanwhile."""
-    for event, is_early in itertools.product((crash, restart), (True, False)):
-        put("log", b"")
+    for event, is_early, old in itertools.product((crash, restart), (True, False), (b"", b"old")):
+        put("log", old)
         log = os.open("log", os.O_WRONLY | os.O_APPEND)
         with uncached_page() as page, concurrent.futures.ThreadPoolExecutor(1) as writer:
             with concurrent.futures.ThreadPoolExecutor(1) as opener:
@@ -1068,7 +1068,7 @@ def an_emptied_log_drops_an_earlier_append():
             event()
         os.write(log, b"later")
         os.close(log)
-        assert get("log") == b"later", (event, is_early, get("log")[:20])
+        assert get("log") == b"later", (event, is_early, old, get("log")[:20])
 
 
 def a_write_after_a_restart_costs_no_store():
@@ -1191,36 +1191,45 @@ def a_writer_from_after_a_loss_is_seen():
     assert get("file") == content
 
 
-def append_after_a_loss(name, old, spans_crash):
+def open_after_a_loss(name, flags, old, spans_crash):
     put(name, old)
     lost = os.open(name, os.O_WRONLY | os.O_TRUNC)
     os.write(lost, b"lost")
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         with no_worker():
             if spans_crash:
-                call = pool.submit(os.open, name, os.O_WRONLY | os.O_APPEND)
+                call = pool.submit(os.open, name, flags)
                 time.sleep(0.05)
-        log = call.result() if spans_crash else os.open(name, os.O_WRONLY | os.O_APPEND)
+        fd = call.result() if spans_crash else os.open(name, flags)
     fails(os.close, lost)
-    return log
+    return fd
+
+
+def a_reader_after_a_loss_gets_the_old_size():
+    """The kernel does not ask for the size before sendfile."""
+    for n, (old, spans_crash) in enumerate(itertools.product((b"older and longer", b"old"), (False, True))):
+        with open(open_after_a_loss(str(n), os.O_RDONLY, old, spans_crash), "rb") as file:
+            assert send(file, 100) == old, n
 
 
 def an_append_after_a_loss_lands_at_the_end():
     """The kernel places it, and has had the size of the lost version."""
-    for n, (old, spans_crash) in enumerate(itertools.product((b"older and longer", b"old"), (False, True))):
-        log = append_after_a_loss(str(n), old, spans_crash)
-        os.write(log, b"new")
+    ways = itertools.product((b"older and longer", b"old"), (False, True), (0, os.O_APPEND))
+    for n, (old, spans_crash, flag) in enumerate(ways):
+        log = open_after_a_loss(str(n), os.O_WRONLY | flag, old, spans_crash)
+        os.pwritev(log, [b"new"], 0, 0 if flag else os.RWF_APPEND)
         os.close(log)
         assert get(str(n)) == old + b"new", (n, get(str(n)))
 
 
 def an_append_at_a_lost_size_overwrites_nothing():
     """The daemon does not take the lock of a set-id file, so it cannot correct the size, and may have to refuse."""
-    for name, old in ("longer", b"older and longer"), ("shorter", b"old"):
+    for n, (old, flag) in enumerate(itertools.product((b"older and longer", b"old"), (0, os.O_DIRECT))):
+        name = str(n)
         put(name, b"")
         os.chmod(name, 0o2644)
         try:
-            with open(append_after_a_loss(name, old, True), "wb", 0) as log:
+            with open(open_after_a_loss(name, os.O_WRONLY | os.O_APPEND | flag, old, True), "wb", 0) as log:
                 log.write(b"new")
         except OSError as error:
             assert error.errno == errno.EIO and get(name) == old, (error, get(name))

@@ -11,7 +11,7 @@ python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtake
 	fail "a page has missed a write"
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" an_emptied_log_drops_an_earlier_append ||
 	fail "an append has overwritten another"
-python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen \
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen a_reader_after_a_loss_gets_the_old_size \
 	an_append_after_a_loss_lands_at_the_end an_append_at_a_lost_size_overwrites_nothing \
 	a_log_can_be_emptied_after_a_loss a_write_after_a_restart_costs_no_store a_slow_drop_loses_no_store_silently \
 	a_page_that_was_read_again_keeps_its_stores || fail "a page has missed a write or a store"
