@@ -479,7 +479,8 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
 	    appends_at_lost_size(fuse_glue_of(req), h, off)) {
 		/* After a failed direct write, the kernel truncates the file to its own size. */
-		fuse_fence(h);
+		if (!fuse_ops_request()->fills_pages)
+			fuse_fence(h);
 		fuse_reply_vs(req, VS_ERR_LOST);
 		return;
 	}

@@ -1228,13 +1228,16 @@ def an_append_at_a_lost_size_overwrites_nothing():
         name = str(n)
         put(name, b"")
         os.chmod(name, 0o2644)
+        log = open_after_a_loss(name, os.O_WRONLY | os.O_APPEND | flag, old, True)
         try:
-            with open(open_after_a_loss(name, os.O_WRONLY | os.O_APPEND | flag, old, True), "wb", 0) as log:
-                log.write(b"new")
+            os.write(log, b"new")
         except OSError as error:
             assert error.errno == errno.EIO and get(name) == old, (error, get(name))
-            with open(name, "ab") as log:
-                log.write(b"new")
+            if flag:  # the kernel would truncate the file through this descriptor, so it has ended
+                fails(os.close, log)
+                log = os.open(name, os.O_WRONLY | os.O_APPEND)
+            os.write(log, b"new")
+        os.close(log)
         assert get(name) == old + b"new"
 
 
