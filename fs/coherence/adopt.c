@@ -130,6 +130,13 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	locker_adopt_handle(fs, h, was);
 }
 
+bool adopt_doubt_size(struct fs *fs, const struct ledger_file *was)
+{
+	return coherence_is_shared(fs) ||
+	       ledger_add(&(struct ledger_entry){.kind = LEDGER_DOUBT,
+						 .doubt = {was->id, was->opener}});
+}
+
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)
 {
 	const struct ledger_entry *e = ledger_find(p->file);

@@ -15,6 +15,7 @@
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
+#include "fs/fuse/size_doubt.h"
 #include "fs/fuse/standby.h"
 #include "fs/record/unreported.h"
 #include "fs/resume/resume.h"
@@ -191,16 +192,6 @@ static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_c
 	return err;
 }
 
-/* The kernel does not ask for the size before an append, sendfile or mmap. */
-static void replace_lost_size(fuse_req_t req, uint64_t id)
-{
-	const struct fuse_glue *g = fuse_glue_of(req);
-
-	if (!vfs_shared(g->fs) && resume_doubts_size(g->resumed, id) &&
-	    inode_lock_update_size(req, id, fuse_ops_request()->caller))
-		resume_confirm_size(g->resumed, id);
-}
-
 static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
@@ -211,10 +202,8 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (!err)
 		err = fuse_find_origin(req, ino, opens_for_writing(fi->flags), &by_name);
-	if (!err) {
-		replace_lost_size(req, ino);
+	if (!err)
 		err = open_between_appends(req, &c, ino, fi->flags, &h);
-	}
 	tell_mode(req, ino, &c);
 	if (!err)
 		err = finish_open(req, h, view, by_name, fi);
@@ -224,12 +213,34 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		vfs_release(fuse_fs_of(req), h);
 }
 
+static bool try_open(const struct standby_request *r)
+{
+	struct fuse_file_info fi = r->fi;
+	enum vs_err err;
+
+	journal_note_begun(fuse_ops_request()->unique, false);
+	if (caller_haste_ms())
+		return false;
+	err = size_doubt_resolve(r->req, r->inode);
+	journal_note_begun(fuse_ops_request()->unique, true);
+	if (err)
+		fuse_reply_vs(r->req, err);
+	else
+		open_live(r->req, r->inode, &fi);
+	return true;
+}
+
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	if (opens_for_writing(fi->flags) && (snapdir_owns(ino) || fuse_refuses_changes(req)))
 		fuse_reply_vs(req, VS_ERR_ROFS);
+	else if (snapdir_owns(ino))
+		open_snapshot(req, ino, fi);
+	else if (!size_doubt_exists(ino))
+		open_live(req, ino, fi);
 	else
-		(snapdir_owns(ino) ? open_snapshot : open_live)(req, ino, fi);
+		standby_serve(&(struct standby_request){
+			.attempt = try_open, .req = req, .inode = ino, .fi = *fi});
 }
 
 /* Stores to mappings under a lost lock must be refused while it still forbids changes (V17). */
@@ -448,22 +459,6 @@ static bool comes_in_order(const struct fuse_file_info *fi)
 	return fuse_ops_request()->fills_pages || !(fi->flags & O_DIRECT);
 }
 
-/* If replace_lost_size has failed, the kernel may have the size of a lost version. */
-static bool appends_at_lost_size(const struct fuse_glue *g, const struct vfs_handle *h, off_t off)
-{
-	const uint64_t id = vfs_handle_id(h);
-	struct vfs_attr a;
-
-	if (!fs_config(g->fs)->resumes || h->written || handle_is_lost(h) ||
-	    vfs_getattr(g->fs, id, &a))
-		return false;
-	if ((uint64_t)off == a.size)
-		resume_confirm_size(g->resumed, id);
-	/* RWF_NOAPPEND gives a lower offset too, and a truncating open a higher one. */
-	return resume_doubts_size(g->resumed, id) ||
-	       ((uint64_t)off > a.size && !vfs_is_former_end(g->fs, h, (uint64_t)off));
-}
-
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
 static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		      const struct fuse_file_info *fi)
@@ -477,7 +472,7 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 	size_t written;
 
 	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
-	    appends_at_lost_size(fuse_glue_of(req), h, off)) {
+	    !size_doubt_admits_append(req, h, (uint64_t)off)) {
 		/* After a failed direct write, the kernel truncates the file to its own size. */
 		if (!fuse_ops_request()->fills_pages)
 			fuse_fence(h);

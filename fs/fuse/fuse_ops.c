@@ -339,6 +339,21 @@ static int64_t ns_of(struct timespec t)
 	return t.tv_sec * NS_PER_S + t.tv_nsec;
 }
 
+static void answer_own_chown(fuse_req_t req, fuse_ino_t ino)
+{
+	struct vfs_attr a;
+	enum vs_err err;
+
+	inode_lock_hold(fuse_ops_request()->caller);
+	err = vfs_getattr(fuse_fs_of(req), ino, &a);
+	if (!err)
+		err = view_attr(fuse_fs_of(req), VIEW_SETATTR, &a);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_attr_of(req, &a);
+}
+
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
 		       struct fuse_file_info *fi)
 {
@@ -358,8 +373,10 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	struct vfs_attr a;
 	enum vs_err err;
 
-	if (inode_lock_serve(req, ino))
+	if (own_call_is_made_by(fuse_ops_request()->caller, OWN_CALL_HOLD | OWN_CALL_RESIZE)) {
+		answer_own_chown(req, ino);
 		return;
+	}
 	if (shrink_has_sent(fuse_ops_request())) {
 		op_getattr(req, ino, NULL);
 		return;
@@ -451,7 +468,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	void *own, *buf = fuse_ops_buffer(OBJECT_XATTR_MAX, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (own_call_is_made_by(fuse_ops_request()->caller))
+	if (own_call_is_made_by(fuse_ops_request()->caller, OWN_CALL_ANY))
 		err = VS_ERR_NODATA; /* or its chown would remove the file's capabilities */
 	else if (buf)
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,

@@ -53,7 +53,6 @@ struct fuse_glue {
 	struct follower *follower; /* likewise */
 	struct standby *standby;
 	struct backlog *backlog;
-	struct resume_report *resumed;
 	_Atomic uint32_t writes;  /* and copies that are being served */
 	uint32_t timeout_ms;      /* how long a request waits for other nodes */
 	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */

@@ -24,9 +24,7 @@ struct inode_lock;
 struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user);
 /* l may be NULL. */
 void inode_lock_release(struct inode_lock *l);
-/* Take and release it in one step.  True: the kernel now has the file's size. */
-bool inode_lock_update_size(fuse_req_t req, uint64_t id, uint32_t user);
-/* Answer a SETATTR if it is from such a thread. */
-bool inode_lock_serve(fuse_req_t req, uint64_t id);
+/* For a SETATTR: if it is from such a thread, wait for the release. */
+void inode_lock_hold(uint32_t caller);
 
 #endif

@@ -28,7 +28,7 @@
 #define REQUEST_MAX (RAWREQ_MAX_WRITE + 4096)
 _Static_assert(JOURNAL_BODY_BYTES == RAWREQ_MAX_WRITE, "any write can be repeated");
 
-/* The first argument of a RELEASE is its handle, and that of an OPEN its flags. */
+/* The first argument of a RELEASE is its handle, and that of an OPEN or SETATTR its flags. */
 struct request {
 	struct fuse_in_header head;
 	union {
@@ -109,19 +109,27 @@ static size_t capacity(const struct journal_slot *s)
 }
 
 /*
- * On a single node the kernel places each write, and orders those that overlap.  In a cluster only
- * a write-back is checked against the changes of other mounts (V12).
+ * On a single node the kernel holds the inode's lock during these, and places each write.  In a
+ * cluster only a write-back is checked against the changes of other mounts (V12).
  */
-static bool is_idempotent_write(const struct request *r)
+static bool is_idempotent(const struct request *r)
 {
-	return journal->shared ? is_write_back(r) : r->head.opcode == FUSE_WRITE;
+	if (journal->shared)
+		return is_write_back(r);
+	return r->head.opcode == FUSE_WRITE || r->head.opcode == FUSE_FALLOCATE ||
+	       r->head.opcode == FUSE_SETATTR;
+}
+
+/* It may be from the last worker (own_call.h), and a repetition would then clear set-id bits. */
+static bool is_empty_chown(const struct request *r)
+{
+	return r->head.opcode == FUSE_SETATTR && !r->flags;
 }
 
 /* Whether the file system notes the progress of r.  Others have begun when they are read. */
 static bool notes_progress(const struct request *r)
 {
-	return r->head.opcode == FUSE_READ ||
-	       (r->head.opcode == FUSE_WRITE && !is_idempotent_write(r));
+	return r->head.opcode == FUSE_READ || (r->head.opcode == FUSE_WRITE && !is_idempotent(r));
 }
 
 static bool can_repeat(const struct journal_slot *s)
@@ -129,7 +137,7 @@ static bool can_repeat(const struct journal_slot *s)
 	const struct request r = request_of(s);
 
 	return r.head.len <= capacity(s) && !s->doomed_ns &&
-	       (s->progress != LEDGER_BEGUN || !is_change(s) || is_idempotent_write(&r));
+	       (s->progress != LEDGER_BEGUN || !is_change(s) || is_idempotent(&r));
 }
 
 static bool needs_reply(const struct request *r)
@@ -252,14 +260,18 @@ static void fence_appender(const struct request *r)
 		e->file.loss = LOSS_FENCED;
 }
 
-static void note_interruption(const struct request *r)
+static void note_interruption(const struct request *r, bool is_new)
 {
 	const uint64_t node =
 		r->head.opcode == FUSE_COPY_FILE_RANGE ? r->copy.nodeid_out : r->head.nodeid;
+	const uint64_t id = rawreq_object_of(journal->root, node);
 
 	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
-		if (e->kind == LEDGER_FILE && e->file.id == rawreq_object_of(journal->root, node))
+		if (e->kind == LEDGER_FILE && e->file.id == id)
 			e->file.interrupted = true;
+	if (is_new && !journal->shared)
+		(void)ledger_add(
+			&(struct ledger_entry){.kind = LEDGER_DOUBT, .doubt = {id, r->head.pid}});
 }
 
 /* The request is going to fail. */
@@ -267,13 +279,13 @@ static void doom(struct journal_slot *s)
 {
 	const struct request r = request_of(s);
 
-	if (!s->doomed_ns)
-		s->doomed_ns = opstats_now_ns();
 	note_failed_write(s);
 	if (s->progress != LEDGER_NOT_BEGUN) {
 		fence_appender(&r);
-		note_interruption(&r);
+		note_interruption(&r, !s->doomed_ns);
 	}
+	if (!s->doomed_ns)
+		s->doomed_ns = opstats_now_ns();
 }
 
 /*
@@ -290,6 +302,9 @@ static void inherit(struct journal_slot *s)
 		free_slot(s);
 	} else if (is_release(&r) && !ledger_find(r.handle)) {
 		(void)reply(r.head.unique, 0);
+		free_slot(s);
+	} else if (is_empty_chown(&r)) {
+		(void)reply(r.head.unique, EIO);
 		free_slot(s);
 	} else if (can_repeat(s) &&
 		   (s->repeats < REPEATS_MAX || is_release(&r) || r.head.opcode == FUSE_SETLKW)) {

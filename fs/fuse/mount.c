@@ -15,6 +15,7 @@
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/overflow.h"
+#include "fs/fuse/size_doubt.h"
 #include "fs/fuse/standby.h"
 #include "fs/fuse/watchdog.h"
 #include "fs/record/record.h"
@@ -175,7 +176,6 @@ static void mount_drop(struct mount *m)
 	overflow_free(m->overflow);
 	backlog_free(m->glue.backlog);
 	free(m->resumed.stale);
-	free(m->resumed.lost_ids);
 	free(m->mountpoint);
 	free(m);
 }
@@ -245,7 +245,9 @@ static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
 	if (!err && vfs_shared(m->glue.fs))
 		kernel_attach(&m->glue);
 	m->glue.stale_pages = m->resumed.stale_count;
-	return err ? err : fs_resume(m->glue.fs);
+	if (!err)
+		err = fs_resume(m->glue.fs);
+	return err ? err : size_doubt_load(m->glue.fs);
 }
 
 enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap, struct mount **out)
@@ -259,7 +261,6 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		snprintf(text, cap, "out of memory");
 	if (!m)
 		return VS_ERR_NOMEM;
-	m->glue.resumed = &m->resumed;
 	mutex_init(&m->lock);
 	cond_init(&m->changed);
 	cond_init(&m->unpark);

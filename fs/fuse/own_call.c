@@ -15,7 +15,7 @@
 
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
 static LIST_HEAD(own_call_list, own_call) calls GUARDED_BY(mutex);
-static _Atomic uint32_t counts[OWN_CALL_KINDS], total; /* they change under the mutex */
+static _Atomic uint32_t count; /* it changes under the mutex */
 
 /* --- the list --- */
 
@@ -45,8 +45,7 @@ void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const s
 	       c->handle.head.handle_bytes);
 	mutex_lock(&mutex);
 	LIST_INSERT_HEAD(&calls, c, link);
-	counts[kind]++;
-	total++;
+	count++;
 	mutex_unlock(&mutex);
 	return c;
 }
@@ -57,22 +56,21 @@ void own_call_put(struct own_call *c)
 	vs_assert(c->users);
 	if (!--c->users) {
 		LIST_REMOVE(c, link);
-		counts[c->kind]--;
-		total--;
+		count--;
 		free(c);
 	}
 	mutex_unlock(&mutex);
 }
 
-struct own_call *own_call_of(uint32_t thread)
+struct own_call *own_call_of(uint32_t thread, uint32_t kinds)
 {
 	struct own_call *c;
 
-	if (!total || !thread)
+	if (!count || !thread)
 		return NULL;
 	mutex_lock(&mutex);
 	c = LIST_FIRST(&calls);
-	while (c && c->opener != thread && c->caller != thread)
+	while (c && (!(c->kind & kinds) || (c->opener != thread && c->caller != thread)))
 		c = LIST_NEXT(c, link);
 	if (c)
 		c->users++;
@@ -80,19 +78,14 @@ struct own_call *own_call_of(uint32_t thread)
 	return c;
 }
 
-bool own_call_is_made_by(uint32_t thread)
+bool own_call_is_made_by(uint32_t thread, uint32_t kinds)
 {
-	struct own_call *c = own_call_of(thread);
+	struct own_call *c = own_call_of(thread, kinds);
 
 	if (!c)
 		return false;
 	own_call_put(c);
 	return true;
-}
-
-uint32_t own_call_count(enum own_call_kind kind)
-{
-	return counts[kind];
 }
 
 bool own_call_exists(enum own_call_kind kind, uint64_t id)
@@ -194,11 +187,11 @@ static bool open_and_run(const void *arg)
 	return is_open;
 }
 
-static bool only_run(const void *arg)
+static bool only_make(const void *arg)
 {
 	const struct task *t = arg;
 
-	t->run(t->call);
+	(void)own_call_make(t->call);
 	own_call_put(t->call);
 	return true;
 }
@@ -221,20 +214,19 @@ enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call 
 	return start(open_and_run, (struct task){c, run}, cancel);
 }
 
-void own_call_make(struct own_call *c)
+bool own_call_make(struct own_call *c)
 {
 	struct statx st;
 
 	c->caller = (uint32_t)gettid();
 	if (c->kind == OWN_CALL_STATX)
-		(void)statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
-	else
-		(void)!fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
+		return !statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	return !fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
 }
 
 void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel)
 {
-	(void)start(only_run, (struct task){c, own_call_make}, cancel);
+	(void)start(only_make, (struct task){.call = c}, cancel);
 }
 
 bool own_call_has_begun(const struct own_call *c)

@@ -25,23 +25,24 @@ union kernel_handle {
 };
 
 enum own_call_kind {
-	OWN_CALL_STATX, /* makes the kernel ask for the size (shrink.h) */
-	OWN_CALL_CHOWN, /* changes nothing, but does the same under the inode's lock */
-	OWN_CALL_HOLD,  /* such a chown, to hold that lock (inode_lock.h) */
-	OWN_CALL_KINDS,
+	OWN_CALL_STATX = 1,  /* makes the kernel ask for the size (shrink.h) */
+	OWN_CALL_CHOWN = 2,  /* changes nothing, but does the same under the inode's lock */
+	OWN_CALL_HOLD = 4,   /* such a chown, to hold that lock (inode_lock.h) */
+	OWN_CALL_RESIZE = 8, /* such a chown, after a crash (size_doubt.h) */
 };
+#define OWN_CALL_ANY UINT32_MAX
 
 /* The first member of its user's struct. */
 struct own_call {
 	enum own_call_kind kind;
+	uint64_t id;
 	_Atomic bool is_wanted; /* false ends the search for the inode */
 
 	/* The rest is private. */
 	LIST_ENTRY(own_call) link;
 	_Atomic uint32_t users;
 	_Atomic uint32_t opener, caller; /* its threads */
-	uint64_t id;
-	uint32_t program; /* a thread that may have the file open */
+	uint32_t program;                /* a thread that may have the file open */
 	dev_t device;
 	char mountpoint[PATH_MAX];
 	union kernel_handle handle;
@@ -57,17 +58,16 @@ enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call 
 				const struct vs_cancel *cancel);
 
 /* For `run`: make the call, in this thread, or in another that is waited for until `cancel`. */
-void own_call_make(struct own_call *c);
+bool own_call_make(struct own_call *c); /* true: it has succeeded */
 void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel);
 /* For `run`: the size that the kernel has cached.  UINT64_MAX: unknown. */
 uint64_t own_call_size(const struct own_call *c);
 
 /* Whether it has the inode, and has got as far as the call. */
 bool own_call_has_begun(const struct own_call *c);
-/* The call of that thread, which has to be put; or NULL. */
-struct own_call *own_call_of(uint32_t thread);
-bool own_call_is_made_by(uint32_t thread);
-uint32_t own_call_count(enum own_call_kind kind);
+/* That thread's call of one of those kinds, which has to be put; or NULL. */
+struct own_call *own_call_of(uint32_t thread, uint32_t kinds);
+bool own_call_is_made_by(uint32_t thread, uint32_t kinds);
 bool own_call_exists(enum own_call_kind kind, uint64_t id);
 
 #endif

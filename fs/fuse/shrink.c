@@ -79,7 +79,7 @@ static void lower_once(struct own_call *c)
 	struct shrink *s = (struct shrink *)c;
 
 	if (look(s) > s->size && c->is_wanted) {
-		own_call_make(c);
+		(void)own_call_make(c);
 		(void)look(s);
 	}
 }
@@ -359,21 +359,17 @@ struct sender {
 static bool find_sender(const struct rawreq *raw, struct sender *out)
 {
 	const bool has_lock = raw->opcode == FUSE_SETATTR;
-	struct own_call *c = has_lock || raw->opcode == FUSE_GETATTR || raw->opcode == FUSE_GETXATTR
-				     ? own_call_of(raw->caller)
-				     : NULL;
-	const bool is_found = c && c->kind != OWN_CALL_HOLD;
+	struct shrink *s;
 
-	if (is_found) {
-		struct shrink *s = (struct shrink *)c;
-
-		s->has_locked |= has_lock;
-		*out = (struct sender){c->is_wanted ? s->kernel_size : 0,
-				       has_lock || s->is_for_seek};
-	}
-	if (c)
-		own_call_put(c);
-	return is_found;
+	if (!has_lock && raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_GETXATTR)
+		return false;
+	s = (struct shrink *)own_call_of(raw->caller, OWN_CALL_STATX | OWN_CALL_CHOWN);
+	if (!s)
+		return false;
+	s->has_locked |= has_lock;
+	*out = (struct sender){s->call.is_wanted ? s->kernel_size : 0, has_lock || s->is_for_seek};
+	own_call_put(&s->call);
+	return true;
 }
 
 bool shrink_has_sent(const struct rawreq *raw)

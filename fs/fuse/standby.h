@@ -1,5 +1,5 @@
 /*
- * standby: requests that wait for the bucket or in shrink.h, so that they hold no mount thread.
+ * standby: requests that wait for the bucket or for own_call.h, so that they hold no mount thread.
  *
  * A request is first attempted in haste: a read of evicted data starts its download, and fails with
  * VS_ERR_INTR.  A few such requests then get a thread that waits, the oldest first.  The others are
@@ -17,7 +17,7 @@ struct standby_request {
 	bool (*attempt)(const struct standby_request *r);
 	fuse_req_t req;
 	fuse_ino_t inode;
-	struct vfs_handle *handle; /* NULL: a file of a snapshot, or a stat */
+	struct vfs_handle *handle; /* NULL: a file of a snapshot, a stat or an open */
 	uint64_t off;
 	size_t size;
 	bool fills;       /* a read into the kernel's pages */

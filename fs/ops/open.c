@@ -239,16 +239,6 @@ bool vfs_find_appender(struct fs *fs, uint64_t id, uint32_t *opener)
 	return h;
 }
 
-bool vfs_is_former_end(struct fs *fs, const struct vfs_handle *h, uint64_t off)
-{
-	bool is_end;
-
-	inode_claim(&fs->table, h->inode);
-	is_end = off == h->inode->pages.emptying.old_end;
-	inode_unclaim(&fs->table, h->inode);
-	return is_end;
-}
-
 void vfs_forget(struct fs *fs, uint64_t id)
 {
 	struct inode *i = fs->table.kept ? inode_find(&fs->table, id) : NULL;

@@ -316,6 +316,8 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		redo_end(&f->redo);
 	if (f->unsaved || !f->exists)
 		lose(fs, f);
+	if (f->unsaved && !adopt_doubt_size(fs, &f->v[0]->file))
+		return VS_ERR_NOMEM;
 	err = f->exists ? restore_name(fs, f) : VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = adopt_open(fs, f->v[n]->handle, &f->v[n]->file);
@@ -381,32 +383,13 @@ static enum vs_err VS_MUST_USE restore_files(struct fs *fs, uint32_t handles)
 
 static enum vs_err VS_MUST_USE list_stale(struct resume_report *r)
 {
-	size_t count = 0;
-
-	for (const struct ledger_entry *e = NULL; (e = ledger_next(e));)
-		count += e->kind == LEDGER_STALE;
-	r->stale = calloc(count + 1, sizeof(struct ledger_entry *));
+	r->stale = calloc(ledger_count(LEDGER_STALE) + 1, sizeof(struct ledger_entry *));
 	if (!r->stale)
 		return VS_ERR_NOMEM;
 	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
 		if (e->kind == LEDGER_STALE)
 			r->stale[r->stale_count++] = e;
 	return VS_OK;
-}
-
-bool resume_doubts_size(const struct resume_report *r, uint64_t id)
-{
-	for (uint32_t n = 0; n < r->lost; n++)
-		if (r->lost_ids[n] == id)
-			return true;
-	return false;
-}
-
-void resume_confirm_size(struct resume_report *r, uint64_t id)
-{
-	for (uint32_t n = 0; n < r->lost; n++)
-		if (r->lost_ids[n] == id)
-			r->lost_ids[n] = 0;
 }
 
 /* --- the keys of the session --- */
@@ -529,11 +512,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 {
 	enum vs_err err;
 
-	*out = (struct resume_report){0};
-	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
-		out->files++;
-	out->lost_ids = calloc((size_t)out->files + 1, sizeof *out->lost_ids);
-	err = out->lost_ids ? known_restore(reference_table(fs)) : VS_ERR_NOMEM;
+	*out = (struct resume_report){.files = ledger_count(LEDGER_FILE)};
+	err = known_restore(reference_table(fs));
 	if (!err)
 		err = restore_files(fs, out->files);
 	if (!err)
@@ -555,8 +535,7 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	if (err)
 		return err;
 	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
-		if (handle_is_lost(e->handle))
-			out->lost_ids[out->lost++] = e->file.id;
+		out->lost += handle_is_lost(e->handle);
 		e->file.loss = e->handle->loss;
 		e->file.interrupted = false;
 		e->handle->entry = e;

@@ -48,16 +48,7 @@ struct resume_report {
 	uint32_t files, lost; /* handles */
 	uint32_t stale_count;
 	struct ledger_entry **stale; /* all LEDGER_STALE; the caller frees the array */
-	_Atomic uint64_t *lost_ids;  /* of the lost handles' files, or 0; likewise */
 };
-
-/*
- * Whether the kernel may still have the size of that file's lost version.  A notification cannot
- * change a size, and a single node's kernel places appends by it.  Thread-safe, like the next.
- */
-bool resume_doubts_size(const struct resume_report *r, uint64_t id);
-/* The kernel has the present size. */
-void resume_confirm_size(struct resume_report *r, uint64_t id);
 
 /*
  * Open the ledger's files again, and recover what else the session holds.  Call after a barrier.

@@ -184,10 +184,8 @@ static int by_order(const void *a, const void *b)
 enum vs_err known_restore(struct known *k)
 {
 	struct ledger_entry **v;
-	size_t count = 0, done = 0;
+	size_t count = k ? ledger_count(LEDGER_KNOWN) : 0, done = 0;
 
-	for (const struct ledger_entry *e = NULL; k && (e = ledger_next(e));)
-		count += e->kind == LEDGER_KNOWN;
 	v = calloc(count + 1, sizeof(struct ledger_entry *));
 	if (!v)
 		return VS_ERR_NOMEM;

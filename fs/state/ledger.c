@@ -89,6 +89,15 @@ void ledger_remove_all(enum ledger_kind kind)
 	mutex_unlock(&mutex);
 }
 
+uint32_t ledger_count(enum ledger_kind kind)
+{
+	uint32_t count = 0;
+
+	for (const struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		count += e->kind == kind;
+	return count;
+}
+
 struct ledger_entry *ledger_find(uint64_t number)
 {
 	struct ledger_entry *e = number % 2 ? &ledger->entry[number / 2 % LEDGER_ENTRIES] : NULL;

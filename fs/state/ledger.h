@@ -18,7 +18,7 @@
 #include "engine/object/object.h"
 #include "fs/state/pages.h"
 
-#define LEDGER_VERSION 12u
+#define LEDGER_VERSION 13u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_LOSSES 1024u
 #define LEDGER_LOOKUPS 65536u
@@ -35,6 +35,7 @@ enum ledger_kind {
 	LEDGER_STALE,
 	LEDGER_REDO,
 	LEDGER_GHOST,
+	LEDGER_DOUBT,
 };
 
 /* How far a request that changes something has come, and so what the next worker does with it. */
@@ -116,6 +117,12 @@ struct ledger_stale {
 	uint32_t view;
 };
 
+/* A file whose size the kernel may have wrong (fs/fuse/size_doubt.h). */
+struct ledger_doubt {
+	uint64_t id;
+	uint32_t program; /* a thread that may have it open */
+};
+
 /* See redo.h. */
 struct ledger_redo {
 	uint64_t id;
@@ -157,6 +164,7 @@ struct ledger_entry {
 		struct ledger_stale stale;
 		struct ledger_redo redo;
 		struct ledger_ghost ghost;
+		struct ledger_doubt doubt;
 	};
 };
 
@@ -203,6 +211,7 @@ struct ledger_entry *ledger_add(const struct ledger_entry *e);
 /* e may be NULL. */
 void ledger_remove(struct ledger_entry *e);
 void ledger_remove_all(enum ledger_kind kind);
+uint32_t ledger_count(enum ledger_kind kind);
 /* NULL: that is no number, or its entry was removed. */
 struct ledger_entry *ledger_find(uint64_t number);
 /* The entry after e, or with NULL the first. */

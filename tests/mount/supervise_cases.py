@@ -1191,54 +1191,145 @@ def a_writer_from_after_a_loss_is_seen():
     assert get("file") == content
 
 
-def open_after_a_loss(name, flags, old, spans_crash):
-    put(name, old)
-    lost = os.open(name, os.O_WRONLY | os.O_TRUNC)
-    os.write(lost, b"lost")
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+def open_after_a_loss(count, flags, spans_crash):
+    """(name, content, descriptor) of so many files whose replacement is lost, all opened at once."""
+    olds = {f"{flags}.{spans_crash}.{n}": b"old" if n % 2 else b"older and longer" for n in range(count)}
+    for n, (name, old) in enumerate(olds.items()):
+        put(name, old)
+        os.chmod(name, 0o2644 if n < 2 else 0o644)
+    lost = [os.open(name, os.O_WRONLY | os.O_TRUNC) for name in olds]
+    for fd in lost:
+        os.write(fd, b"lost")
+    with concurrent.futures.ThreadPoolExecutor(len(olds)) as pool:
         with no_worker():
             if spans_crash:
-                call = pool.submit(os.open, name, flags)
+                fds = pool.map(os.open, olds, itertools.repeat(flags))
                 time.sleep(0.05)
-        fd = call.result() if spans_crash else os.open(name, flags)
-    fails(os.close, lost)
-    return fd
+        fds = list(fds if spans_crash else pool.map(os.open, olds, itertools.repeat(flags)))
+    for fd in lost:
+        fails(os.close, fd)
+    return zip(olds, olds.values(), fds)
 
 
 def a_reader_after_a_loss_gets_the_old_size():
-    """The kernel does not ask for the size before sendfile."""
-    for n, (old, spans_crash) in enumerate(itertools.product((b"older and longer", b"old"), (False, True))):
-        with open(open_after_a_loss(str(n), os.O_RDONLY, old, spans_crash), "rb") as file:
-            assert send(file, 100) == old, n
+    """The kernel does not ask for the size before sendfile (V30)."""
+    for spans_crash in False, True:
+        for name, old, fd in open_after_a_loss(80, os.O_RDONLY, spans_crash):
+            with open(fd, "rb") as file:
+                assert send(file, 100) == old, name
 
 
 def an_append_after_a_loss_lands_at_the_end():
     """The kernel places it, and has had the size of the lost version."""
-    ways = itertools.product((b"older and longer", b"old"), (False, True), (0, os.O_APPEND))
-    for n, (old, spans_crash, flag) in enumerate(ways):
-        log = open_after_a_loss(str(n), os.O_WRONLY | flag, old, spans_crash)
-        os.pwritev(log, [b"new"], 0, 0 if flag else os.RWF_APPEND)
-        os.close(log)
-        assert get(str(n)) == old + b"new", (n, get(str(n)))
+    for spans_crash, flag in itertools.product((False, True), (0, os.O_APPEND)):
+        for name, old, log in open_after_a_loss(4, os.O_WRONLY | flag, spans_crash):
+            os.pwritev(log, [b"new"], 0, 0 if flag else os.RWF_APPEND)
+            os.close(log)
+            assert get(name) == old + b"new", (name, get(name))
 
 
-def an_append_at_a_lost_size_overwrites_nothing():
-    """The daemon does not take the lock of a set-id file, so it cannot correct the size, and may have to refuse."""
-    for n, (old, flag) in enumerate(itertools.product((b"older and longer", b"old"), (0, os.O_DIRECT))):
-        name = str(n)
-        put(name, b"")
-        os.chmod(name, 0o2644)
-        log = open_after_a_loss(name, os.O_WRONLY | os.O_APPEND | flag, old, True)
+def crash_while_resizing(resize, flags=0):
+    """Call resize(descriptor, 1), (descriptor, 2), ... on several files of 5,000 bytes.  A crash is likely to come
+    between such a change and its reply.  Returns (name, earlier appender, last number, whether it failed)."""
+    def run(name):
+        log, fd = os.open(name, os.O_WRONLY | os.O_APPEND | os.O_CREAT | flags), os.open(name, os.O_WRONLY)
+        os.write(log, b"o" * 5000)
+        os.fsync(log)
+        ready.wait()
+        time.sleep(0.01 * int(name[-1]))  # or all would be in the same request
         try:
-            os.write(log, b"new")
+            for n in itertools.count(1):
+                resize(fd, n)
+                if n > 2:
+                    busy.add(name)
+                if crashed.is_set():
+                    return name, log, n, False
         except OSError as error:
-            assert error.errno == errno.EIO and get(name) == old, (error, get(name))
-            if flag:  # the kernel would truncate the file through this descriptor, so it has ended
-                fails(os.close, log)
-                log = os.open(name, os.O_WRONLY | os.O_APPEND)
+            assert error.errno == errno.EIO, error
+            return name, log, n, True
+        finally:
+            os.close(fd)
+
+    names = [f"{resize.__name__}.{flags}.{n}" for n in range(8)]
+    ready, crashed, busy, pid = threading.Barrier(len(names) + 1), threading.Event(), set(), status()["pid"]
+    with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+        results = pool.map(run, names)
+        until(lambda: ready.n_waiting == len(names))
+        with delayed(pid, "writev", seconds=0.04):
+            ready.wait()
+            until(lambda: len(busy) == len(names))
+            os.kill(pid, signal.SIGKILL)
+            crashed.set()
+        return list(results)
+
+
+def a_resize_outlasts_a_crash():
+    """Its caller holds the inode's lock, so a single node can repeat it."""
+    def shorten(fd, n):
+        os.ftruncate(fd, 5000 - n)
+
+    def allocate(fd, n):
+        os.posix_fallocate(fd, 0, 5000 + n)
+
+    for resize, content in (shorten, lambda n: b"o" * (5000 - n)), (allocate, lambda n: b"o" * 5000 + bytes(n)):
+        for name, log, n, has_failed in crash_while_resizing(resize):
             os.write(log, b"new")
-        os.close(log)
-        assert get(name) == old + b"new"
+            os.close(log)
+            assert get(name) == content(n) + b"new" and not has_failed, (name, n, has_failed, get(name)[4990:])
+
+
+def an_append_after_a_failed_copy_overwrites_nothing():
+    """The kernel has not seen the file grow, also after another crash.  A refusal makes the daemon tell it (V30)."""
+    def copy(fd, n):
+        os.copy_file_range(source.fileno(), fd, 10, 0, 4990 + 10 * n)
+
+    def appends(log):
+        try:
+            return os.write(log, b"new")
+        except OSError as error:
+            assert error.errno == errno.EIO, error
+            return False
+
+    put("source", b"c" * 10)
+    with open("source", "rb") as source:
+        for flags in 0, os.O_DIRECT:
+            logs = crash_while_resizing(copy, flags)
+            crash()
+            for name, log, n, has_failed in logs:
+                if not flags:
+                    until(lambda log=log: appends(log))
+                elif not appends(log):  # the kernel would truncate the file through this descriptor, so it has ended
+                    fails(os.close, log)
+                    log = os.open(name, os.O_WRONLY | os.O_APPEND)
+                    os.write(log, b"new")
+                os.close(log)
+                assert get(name) in (b"o" * 5000 + b"c" * 10 * m + b"new" for m in (n, n - has_failed)), get(name)[4990:]
+
+
+def a_crash_clears_no_set_id_bit():
+    """The daemon corrects a size with a chown.  The second crash is likely to come before the reply to one."""
+    def open_late(name):
+        time.sleep(0.01 * int(name))
+        os.close(os.open(name, os.O_RDONLY))
+
+    names = [str(n) for n in range(40)]
+    for _ in range(3):
+        for name in names:
+            put(name, b"old")
+            os.chmod(name, 0o6755)
+        lost = [os.open(name, os.O_WRONLY | os.O_TRUNC) for name in names]
+        for fd in lost:
+            os.write(fd, b"lost")
+        crash()
+        pid = status()["pid"]
+        with concurrent.futures.ThreadPoolExecutor(len(names)) as pool, delayed(pid, "writev", seconds=0.04):
+            opens = pool.map(open_late, names)
+            next(opens)
+            os.kill(pid, signal.SIGKILL)
+        list(opens)
+        for fd in lost:
+            fails(os.close, fd)
+        assert {os.stat(name).st_mode & 0o7777 for name in names} == {0o6755}
 
 
 def a_log_can_be_emptied_after_a_loss():
