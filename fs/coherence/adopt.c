@@ -84,6 +84,8 @@ static void adopt_emptying(const struct vfs_handle *h, const struct ledger_file 
 		*e = (struct emptying){.handle = h, .thread = was->opener};
 	e->old_end = was->old_end;
 	e->appended = was->appended;
+	e->moved_from = was->moved_from;
+	e->moved_to = was->moved_to;
 }
 
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)

@@ -385,7 +385,8 @@ static enum vs_err VS_MUST_USE order_append(struct fs *fs, struct vfs_call *c, s
 		return err;
 	order = emptying_append(&i->pages.emptying, w->off, w->data.len, a.size);
 	if (order == EMPTYING_MISPLACED) {
-		w->off = a.size;
+		w->off = i->pages.emptying.moved_to;
+		fs->table.check(i); /* so that the next worker repeats it at the same place */
 		notify_inode(fs, i->id);
 	}
 	if (order != EMPTYING_FIRST || a.size <= w->data.len)

@@ -84,6 +84,8 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->locks = h->locks;
 	f->reads = h->reads;
 	f->truncates = i->truncator == h;
+	f->moved_to = i->pages.emptying.moved_to;
+	f->moved_from = i->pages.emptying.moved_from; /* it guards the fields around it */
 	f->old_end = i->pages.emptying.old_end;
 	f->appended = i->pages.emptying.appended;
 	f->empties = i->pages.emptying.handle == h;

@@ -5,7 +5,7 @@
  * daemon has emptied the file, and only the second time under the inode's lock (fuse_open,
  * fuse_do_setattr).  No request marks those moments, but the offsets of appends show them:
  *
- *   - One at a former end would leave a hole, so it goes to the present end.
+ *   - One behind the present end, up to a former one, would leave a hole.  It goes to the end.
  *     fs/fuse/inode_lock.h prevents most of these.
  *   - One at 0 shows that the appends since the open came before the truncation, as on ext4.
  *
@@ -25,11 +25,13 @@ struct emptying {
 	uint32_t thread;    /* that makes it; 0: unknown */
 	uint64_t old_end;   /* a larger size that the kernel may still have, or 0 */
 	uint64_t appended;  /* the bytes that may have come before the second time */
+	/* The last append, if it was misplaced: its offset for the kernel, and in the file. */
+	uint64_t moved_from, moved_to;
 };
 
 enum emptying_order {
 	EMPTYING_UNRELATED,
-	EMPTYING_MISPLACED, /* the append belongs at the end of the file */
+	EMPTYING_MISPLACED, /* the append belongs at moved_to */
 	EMPTYING_FIRST,     /* it replaces what the file has */
 };
 

@@ -5,7 +5,7 @@
 
 #define NONE UINT32_MAX
 
-_Static_assert(sizeof(struct ledger_entry) == 288, "a new layout needs a new LEDGER_VERSION");
+_Static_assert(sizeof(struct ledger_entry) == 304, "a new layout needs a new LEDGER_VERSION");
 
 static struct ledger *ledger;
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};

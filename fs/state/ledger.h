@@ -67,7 +67,7 @@ struct ledger_file {
 	struct span missed; /* mapping_missed_write */
 	/* Of ledger_lockers.grants: the first since its view was pinned, and at its open. */
 	uint64_t first_grant, lock_grants;
-	uint64_t old_end, appended; /* of its struct emptying */
+	uint64_t old_end, appended, moved_from, moved_to; /* of its struct emptying */
 	uint32_t flags, view, opener;
 	uint8_t name, usage;
 	_Atomic uint8_t loss;
