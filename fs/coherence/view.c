@@ -572,11 +572,26 @@ static void adjust_to_writes(struct fs *fs, struct inode *i, struct vfs_attr *a,
 	if (may_wait && i->pages.may_miss_write && notify_pages(fs, i->id, a->view, 0, 0, true))
 		i->pages.may_miss_write = false;
 	if (!coherence_is_shared(fs) && handles_write(i)) {
+		bool is_crossed;
+
 		inode_claim(&fs->table, i);
 		if (i->pages.hides_growth && a->size > i->pages.shown_size)
 			a->size = i->pages.shown_size;
+		is_crossed = emptying_is_crossed(&i->pages.emptying);
 		inode_unclaim(&fs->table, i);
+		if (is_crossed && may_wait)
+			notify_attributes(fs, i->id, a->view);
 	}
+}
+
+bool view_is_written(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const bool is_written = i && handles_write(i);
+
+	if (i)
+		inode_put(&fs->table, i);
+	return is_written;
 }
 
 enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a)

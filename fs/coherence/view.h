@@ -78,6 +78,8 @@ enum view_request {
  * holds the kernel's lock of the inode, shrink.h has to see them next (V29).
  */
 enum vs_err VS_MUST_USE view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a);
+/* Whether the file is open for writing.  If not, a single node's reply can do without view_attr. */
+bool view_is_written(struct fs *fs, uint64_t id);
 
 /* --- within the file system --- */
 

@@ -101,7 +101,7 @@ static bool add(void *arg, const struct vfs_dirent *d)
 		if (fuse_add_direntry_plus(f->req, NULL, 0, name, &e, 0) > f->size - f->used)
 			return false;
 		/* Without attributes the kernel takes the name alone. */
-		if (d->attr)
+		if (d->attr && !view_is_written(fuse_fs_of(f->req), d->id))
 			fuse_entry_of(f->req, d->attr, &e);
 		else if (f->grants)
 			add_granted(f, d, name, &e);

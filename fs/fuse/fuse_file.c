@@ -182,11 +182,10 @@ static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_c
 {
 	struct fs *fs = fuse_fs_of(req);
 	struct inode_lock *lock = NULL;
-	uint32_t appender;
 	enum vs_err err;
 
-	if ((flags & O_TRUNC) && !vfs_shared(fs) && vfs_find_appender(fs, id, &appender))
-		lock = inode_lock_take(req, id, appender);
+	if ((flags & O_TRUNC) && !vfs_shared(fs))
+		lock = inode_lock_take(req, id);
 	err = vfs_open(fs, c, id, open_flags(req, flags), h);
 	inode_lock_release(lock);
 	return err;
@@ -544,6 +543,19 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	g->writes--;
 }
 
+/* Drop the appends that the kernel has dropped.  If that fails, it gets their size instead. */
+static void follow_truncation(fuse_req_t req, struct vfs_handle *h)
+{
+	const struct vfs_setattr empty = {.set = VFS_SET_SIZE, .handle = h};
+	struct inode_lock *lock = inode_lock_take(req, vfs_handle_id(h));
+	struct vfs_call c = fuse_call_of(req);
+	struct vfs_attr a;
+
+	if (!inode_lock_kernel_size(lock))
+		(void)!vfs_setattr(fuse_fs_of(req), &c, vfs_handle_id(h), &empty, &a);
+	inode_lock_release(lock);
+}
+
 void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
@@ -551,6 +563,8 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct vfs_handle *h = fuse_handle_of(fi);
 	enum vs_err err;
 
+	if (vfs_has_crossed_appends(fuse_fs_of(req), h))
+		follow_truncation(req, h);
 	mapping_drop_at_close(fuse_fs_of(req), h);
 	contest_note_close(fuse_fs_of(req), h);
 	merge_write_ended(h, c.thread);

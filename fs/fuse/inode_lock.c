@@ -12,7 +12,7 @@
 struct inode_lock {
 	struct own_call call;
 	_Atomic bool is_held;
-	uint64_t end_ns;
+	_Atomic uint64_t kernel_size;
 };
 
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
@@ -23,32 +23,45 @@ static bool has_waited_enough(void *arg)
 {
 	const struct inode_lock *l = arg;
 
-	return l->is_held || opstats_now_ns() >= l->end_ns;
+	return l->is_held || !l->call.is_wanted;
 }
 
 static void lock(struct own_call *c)
 {
-	(void)own_call_make(c);
+	struct inode_lock *l = (struct inode_lock *)c;
+
+	own_call_make_until(c, &(struct vs_cancel){has_waited_enough, l});
+	if (l->is_held)
+		l->kernel_size = own_call_size(c);
 }
 
-struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user)
+struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id)
 {
+	uint64_t end_ns = opstats_now_ns() + WAIT_NS;
 	struct inode_lock *l = NULL;
 	struct vfs_attr a;
+	uint32_t appender;
 
+	if (!vfs_find_appender(fuse_fs_of(req), id, &appender))
+		return NULL;
 	/* For a set-id file the kernel would report a change of mode to inotify. */
 	if (atomic_fetch_add(&count, 1) < LOCKS_MAX && !vfs_getattr(fuse_fs_of(req), id, &a) &&
 	    !(a.mode & (S_ISUID | S_ISGID)))
-		l = own_call_new(sizeof *l, OWN_CALL_HOLD, req, &a, user);
+		l = own_call_new(sizeof *l, OWN_CALL_HOLD, req, &a, appender);
 	if (!l) {
 		count--;
 		return NULL;
 	}
-	l->end_ns = opstats_now_ns() + WAIT_NS;
+	l->kernel_size = UINT64_MAX;
 	journal_note_begun(fuse_ops_request()->unique, false);
-	(void)own_call_run(&l->call, lock, &(struct vs_cancel){has_waited_enough, l});
+	(void)own_call_run(&l->call, lock, &(struct vs_cancel){opstats_has_passed, &end_ns});
 	journal_note_begun(fuse_ops_request()->unique, true);
 	return l;
+}
+
+uint64_t inode_lock_kernel_size(const struct inode_lock *l)
+{
+	return l ? l->kernel_size : UINT64_MAX;
 }
 
 void inode_lock_release(struct inode_lock *l)

@@ -18,11 +18,12 @@
 struct inode_lock;
 
 /*
- * req has had no effect yet, so the next worker may repeat it.  user: a thread that may have the
- * file open.  Returns without the lock if it cannot get it soon.
+ * req has had no effect yet, so the next worker may repeat it.  Returns without the lock if the
+ * file has no appender, or if it cannot get it soon.
  */
-struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id, uint32_t user);
-/* l may be NULL. */
+struct inode_lock *inode_lock_take(fuse_req_t req, uint64_t id);
+/* The size in that inode; UINT64_MAX without the lock.  l may be NULL, here and in the next. */
+uint64_t inode_lock_kernel_size(const struct inode_lock *l);
 void inode_lock_release(struct inode_lock *l);
 /* For a SETATTR: if it is from such a thread, wait for the release. */
 void inode_lock_hold(uint32_t caller);

@@ -239,6 +239,19 @@ bool vfs_find_appender(struct fs *fs, uint64_t id, uint32_t *opener)
 	return h;
 }
 
+bool vfs_has_crossed_appends(struct fs *fs, const struct vfs_handle *h)
+{
+	const struct emptying *e = &h->inode->pages.emptying;
+	bool is_crossed;
+
+	if (!(h->flags & VFS_OPEN_TRUNC))
+		return false;
+	inode_claim(&fs->table, h->inode);
+	is_crossed = e->handle == h && emptying_is_crossed(e);
+	inode_unclaim(&fs->table, h->inode);
+	return is_crossed;
+}
+
 void vfs_forget(struct fs *fs, uint64_t id)
 {
 	struct inode *i = fs->table.kept ? inode_find(&fs->table, id) : NULL;

@@ -9,7 +9,10 @@
  *     fs/fuse/inode_lock.h prevents most of these.
  *   - One at 0 shows that the appends since the open came before the truncation, as on ext4.
  *
- * That does not hold for O_DIRECT, with which the parts of a write come in any order.
+ * A reply that gave the kernel the size of those again could misplace the next appends.  So the
+ * kernel is made to ignore replies, until the opener closes and the sizes are compared.
+ *
+ * The offsets show nothing with O_DIRECT, with which the parts of a write come in any order.
  *
  * Thread rule: the caller's lock.
  */
@@ -41,6 +44,12 @@ void emptying_begin(struct emptying *e, const void *handle, uint32_t thread, uin
 void emptying_note_request(struct emptying *e, const void *handle, uint32_t thread);
 /* The kernel has placed len bytes at off, and the file has that size. */
 enum emptying_order emptying_append(struct emptying *e, uint64_t off, uint64_t len, uint64_t size);
+
+/* Whether the kernel may drop appends that the file keeps, so that a reply could raise its size. */
+static inline bool emptying_is_crossed(const struct emptying *e)
+{
+	return e->handle && e->appended;
+}
 
 static inline bool emptying_is_pending(const struct emptying *e)
 {

@@ -412,6 +412,31 @@ def a_log_that_is_emptied_has_only_later_lines(a, b):
         assert data and data == b"".join(lines), (n, len(data), data.count(0), data[:200])
 
 
+def a_stat_misplaces_no_append_to_an_emptied_log(a, _):
+    """An append can come between the kernel's two steps.  A reply must not give it that size again after the second."""
+    def append():
+        n, is_late = next(numbers), is_empty
+        os.write(fd, b"%d %s\n" % (n, b"-" * (n * 37 % 100)))
+        if is_late:
+            ends[n] = os.lseek(fd, 0, os.SEEK_CUR)
+        if len(ends) > 2:
+            has_appended.set()
+
+    numbers = itertools.count()
+    fd = os.open(a, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+    for _ in range(600 // SLOWNESS):
+        ends, is_empty, has_appended, end = {}, False, threading.Event(), 0
+        with repeated(append, *[lambda: os.stat(a)] * 2, lambda: os.listdir(os.path.dirname(a))):
+            time.sleep(0.001)
+            put(a, b"")
+            is_empty = True
+            assert has_appended.wait(120)
+        for line in get(a).splitlines(True):
+            end += len(line)
+            assert ends.pop(int(line.split()[0]), end) == end, line
+        assert not ends
+
+
 def a_direct_append_to_an_emptied_file_is_whole(a, _):
     """The kernel sends its parts at once, so their offsets say nothing about the truncation."""
     data = mmap.mmap(-1, (2 << 20) + mmap.PAGESIZE)

@@ -22,6 +22,6 @@ check() # NAME CASES COMMAND THAT STARTS THE DAEMON...
 emptied=a_log_that_is_emptied_has_only_later_lines
 all="a_truncation_beside_several_readers_adds_no_zeros a_log_that_is_cut_stays_readable $emptied
 	emptying_a_log_reports_no_other_change a_direct_append_to_an_emptied_file_is_whole"
-check handle "$all" unshare --pid --fork --kill-child
+check handle "$all a_stat_misplaces_no_append_to_an_emptied_log" unshare --pid --fork --kill-child
 check descriptor "$all" setpriv --bounding-set -dac_read_search
 check neither $emptied unshare --pid --fork --kill-child setpriv --bounding-set -dac_read_search
