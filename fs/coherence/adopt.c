@@ -132,11 +132,10 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	locker_adopt_handle(fs, h, was);
 }
 
-bool adopt_doubt_size(struct fs *fs, const struct ledger_file *was)
+bool adopt_doubt_size(struct fs *fs, uint64_t id)
 {
 	return coherence_is_shared(fs) ||
-	       ledger_add(&(struct ledger_entry){.kind = LEDGER_DOUBT,
-						 .doubt = {was->id, was->opener}});
+	       ledger_add(&(struct ledger_entry){.kind = LEDGER_DOUBT, .doubt = id});
 }
 
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)

@@ -17,7 +17,7 @@ enum vs_err VS_MUST_USE adopt_open(struct fs *fs, struct vfs_handle *h,
 				   const struct ledger_file *was);
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was);
 /* The file has lost changes, which a single node's kernel has seen.  False: the ledger is full. */
-bool adopt_doubt_size(struct fs *fs, const struct ledger_file *was);
+bool adopt_doubt_size(struct fs *fs, uint64_t id);
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p);
 /* The holder gets the locks that the store has for it, or has lost them. */
 enum vs_err VS_MUST_USE adopt_holder(struct fs *fs, struct ledger_entry *e);

@@ -7,6 +7,7 @@
 #include "fs/fuse/follower.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/own_call.h"
+#include "fs/fuse/own_name.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
 #include "fs/fuse/standby.h"
@@ -89,6 +90,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	uint64_t root = fuse_glue_of(req)->root;
 	bool up = !strcmp(name, "..");
 
+	if (own_name_lookup(req, parent, name))
+		return;
 	/* The kernel climbs from a file handle, which may lie outside the mounted directory. */
 	if (up && parent == root)
 		name = ".";
@@ -314,7 +317,9 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	struct vfs_attr a = {0};
 	enum vs_err err;
 
-	if (snapdir_owns(ino))
+	if (ino == OWN_NAME_DIR)
+		own_name_getattr(req);
+	else if (snapdir_owns(ino))
 		answer_getattr(req, snapdir_getattr(fuse_fs_of(req), ino, &a), &a);
 	else if (shrink_has_sent(fuse_ops_request()))
 		answer_getattr(req, shrink_getattr(req, ino, &a), &a);
@@ -466,15 +471,18 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
 	size_t cap = size < OBJECT_XATTR_MAX ? size : OBJECT_XATTR_MAX, len = 0;
 	void *own, *buf = fuse_ops_buffer(OBJECT_XATTR_MAX, &own);
+	const bool is_capability = !strcmp(name, "security.capability");
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (own_call_is_made_by(fuse_ops_request()->caller, OWN_CALL_ANY))
-		err = VS_ERR_NODATA; /* or its chown would remove the file's capabilities */
+	/* The daemon's own chown would remove the file's capabilities. */
+	if (ino == OWN_NAME_DIR ||
+	    (is_capability && own_call_is_made_by(fuse_ops_request()->caller, OWN_CALL_ANY)))
+		err = VS_ERR_NODATA;
 	else if (buf)
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
 									    bytes_text(name), buf,
 									    cap, &len);
-	if (!size && !strcmp(name, "security.capability")) /* as a write asks for it */
+	if (!size && is_capability) /* as a write asks for it */
 		view_await_zeroing(fuse_fs_of(req), ino);
 	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;

@@ -270,8 +270,7 @@ static void note_interruption(const struct request *r, bool is_new)
 		if (e->kind == LEDGER_FILE && e->file.id == id)
 			e->file.interrupted = true;
 	if (is_new && !journal->shared)
-		(void)ledger_add(
-			&(struct ledger_entry){.kind = LEDGER_DOUBT, .doubt = {id, r->head.pid}});
+		(void)ledger_add(&(struct ledger_entry){.kind = LEDGER_DOUBT, .doubt = id});
 }
 
 /* The request is going to fail. */

@@ -43,9 +43,9 @@ static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t le
 	return fuse_lowlevel_notify_inval_inode(g->se, node, off, len) != -ENOENT;
 }
 
-void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node)
+bool kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node)
 {
-	(void)invalidate(g, node, -1, 0);
+	return invalidate(g, node, -1, 0);
 }
 
 static bool drop_attributes(void *arg, uint64_t id)

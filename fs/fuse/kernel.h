@@ -16,7 +16,8 @@ void kernel_detach(struct fuse_glue *g);
 /* This thread answers queued READs, so notifications must not wait for a page in it. */
 void kernel_serves_queue(void);
 
-void kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
+/* False: the kernel does not have that inode. */
+bool kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
 /* Whether a byte may be waiting for its page in h's kernel inode.  It would land in a newer version
  * too. */
 bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);

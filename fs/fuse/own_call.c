@@ -32,7 +32,7 @@ void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const s
 	c->kind = kind;
 	c->is_wanted = true;
 	c->users = 1;
-	c->id = a->id;
+	c->file = *a;
 	c->program = program;
 	c->device = g->device;
 	snprintf(c->mountpoint, sizeof c->mountpoint, "%s", g->mountpoint);
@@ -94,7 +94,7 @@ bool own_call_exists(enum own_call_kind kind, uint64_t id)
 
 	mutex_lock(&mutex);
 	c = LIST_FIRST(&calls);
-	while (c && (c->kind != kind || c->id != id))
+	while (c && (c->kind != kind || c->file.id != id))
 		c = LIST_NEXT(c, link);
 	mutex_unlock(&mutex);
 	return c;
@@ -152,6 +152,23 @@ static int open_through_program(const struct own_call *c)
 	return fd;
 }
 
+/* The second lookup fails, which drops the name, or it would keep the inode in the kernel. */
+static int open_by_name(struct own_call *c)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	if (snprintf(path, sizeof path, "%s/%s/%u", c->mountpoint, OWN_CALL_DIR_NAME, c->opener) >=
+	    (int)sizeof path)
+		return -1;
+	c->needs_name = true;
+	fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	c->needs_name = false;
+	if (fd >= 0)
+		(void)!access(path, F_OK);
+	return keep_if_wanted(c, fd);
+}
+
 /* The thread loses all other descriptors: after kill -9 it waits until /dev/fuse is closed (P9). */
 static int open_inode(struct own_call *c)
 {
@@ -160,7 +177,9 @@ static int open_inode(struct own_call *c)
 	if (close_range(0, ~0u, CLOSE_RANGE_UNSHARE))
 		return -1;
 	fd = open_by_handle(c);
-	return fd >= 0 ? fd : open_through_program(c);
+	if (fd < 0)
+		fd = open_through_program(c);
+	return fd < 0 && c->is_wanted ? open_by_name(c) : fd;
 }
 
 /* --- the threads --- */

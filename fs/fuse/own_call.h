@@ -1,9 +1,10 @@
 /*
  * own_call: a system call of the daemon on a file of its own mount.
  *
- * A new thread opens the kernel's inode without a name.  It tries the file handle, which needs
- * CAP_DAC_READ_SEARCH, and then the descriptors of a program in /proc.  Either way the inode is
- * verified.  The requests that the call causes are recognized by their thread.
+ * A new thread opens the kernel's inode.  It tries the file handle, which needs
+ * CAP_DAC_READ_SEARCH, then the descriptors of a program in /proc, and last a hidden name
+ * (own_name.h).  In each case the inode is verified.  The requests that the call causes are
+ * recognized by their thread.
  *
  * Thread rule: thread-safe.  A call is counted by its users, and may outlive the mount.
  */
@@ -18,6 +19,8 @@
 #include <sys/queue.h>
 
 #define KERNEL_HANDLE_WORDS 3u
+#define OWN_CALL_FOUR(text) text text text text
+#define OWN_CALL_DIR_NAME OWN_CALL_FOUR(OWN_CALL_FOUR(".veristore-inode"))
 
 union kernel_handle {
 	struct file_handle head;
@@ -35,8 +38,10 @@ enum own_call_kind {
 /* The first member of its user's struct. */
 struct own_call {
 	enum own_call_kind kind;
-	uint64_t id;
-	_Atomic bool is_wanted; /* false ends the search for the inode */
+	struct vfs_attr file;    /* as at the start */
+	_Atomic bool is_wanted;  /* false ends the search for the inode */
+	_Atomic bool needs_name; /* its thread is looking that up */
+	bool takes_attributes;   /* its user is about to give the kernel the present ones */
 
 	/* The rest is private. */
 	LIST_ENTRY(own_call) link;

@@ -200,6 +200,7 @@ static enum vs_err VS_MUST_USE await_size(struct waiter *w, enum shrink_reply re
 	if (!s)
 		return VS_ERR_NOMEM;
 	s->holds_pages = reply != SHRINK_ATTRIBUTES;
+	s->call.takes_attributes = !s->holds_pages;
 	s->is_for_seek = !s->holds_pages && proc_is_seeking(fuse_ops_request()->caller);
 	if (kind == OWN_CALL_STATX && !vfs_shared(g->fs))
 		s->ask_ns = opstats_now_ns() + SINGLE_NODE_DELAY_NS;
@@ -361,7 +362,8 @@ static bool find_sender(const struct rawreq *raw, struct sender *out)
 	const bool has_lock = raw->opcode == FUSE_SETATTR;
 	struct shrink *s;
 
-	if (!has_lock && raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_GETXATTR)
+	if (!has_lock && raw->opcode != FUSE_GETATTR && raw->opcode != FUSE_GETXATTR &&
+	    raw->opcode != FUSE_LOOKUP)
 		return false;
 	s = (struct shrink *)own_call_of(raw->caller, OWN_CALL_STATX | OWN_CALL_CHOWN);
 	if (!s)

@@ -44,7 +44,7 @@ enum vs_err VS_MUST_USE shrink_before_read(fuse_req_t req, struct vfs_handle *h,
 enum vs_err VS_MUST_USE shrink_before_getattr(fuse_req_t req, struct vfs_handle *h,
 					      const struct vfs_attr *a);
 bool shrink_before_entry(fuse_req_t req, const struct vfs_attr *a);
-/* Whether a request is a GETATTR, SETATTR or GETXATTR of such a call.  It needs no barrier. */
+/* Whether a request is a GETATTR, SETATTR, GETXATTR or LOOKUP of such a call: no barrier. */
 bool shrink_has_sent(const struct rawreq *raw);
 /* The answer to the first two. */
 enum vs_err VS_MUST_USE shrink_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a);

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 struct doubt {
-	struct ledger_doubt file;
+	uint64_t id;
 	_Atomic(struct ledger_entry *) entry; /* NULL: it has ended */
 };
 
@@ -20,14 +20,13 @@ static int by_id(const void *a, const void *b)
 {
 	const struct doubt *x = a, *y = b;
 
-	return (x->file.id > y->file.id) - (x->file.id < y->file.id);
+	return (x->id > y->id) - (x->id < y->id);
 }
 
 static struct doubt *find(uint64_t id)
 {
 	struct doubt *d =
-		count ? bsearch(&(struct doubt){.file.id = id}, doubts, count, sizeof *d, by_id)
-		      : NULL;
+		count ? bsearch(&(struct doubt){.id = id}, doubts, count, sizeof *d, by_id) : NULL;
 
 	return d && d->entry ? d : NULL;
 }
@@ -59,7 +58,7 @@ enum vs_err size_doubt_load(struct fs *fs)
 			doubts[all++] = (struct doubt){e->doubt, e};
 	qsort(doubts, all, sizeof *doubts, by_id);
 	for (struct doubt *d = doubts; d < doubts + all; d++) {
-		if ((count && !by_id(d, &doubts[count - 1])) || is_void(fs, d->file.id))
+		if ((count && !by_id(d, &doubts[count - 1])) || is_void(fs, d->id))
 			end(d);
 		else
 			doubts[count++] = *d;
@@ -70,14 +69,15 @@ enum vs_err size_doubt_load(struct fs *fs)
 static void give_size(struct own_call *c)
 {
 	if (own_call_make(c))
-		end(find(c->id));
+		end(find(c->file.id));
 }
 
 /* Waits until `cancel`, or only briefly if that is NULL.  The call goes on by itself. */
-static enum errand_result correct(fuse_req_t req, const struct vfs_attr *a, uint32_t program,
+static enum errand_result correct(fuse_req_t req, const struct vfs_attr *a,
 				  const struct vs_cancel *cancel)
 {
-	struct own_call *c = own_call_new(sizeof *c, OWN_CALL_RESIZE, req, a, program);
+	struct own_call *c =
+		own_call_new(sizeof *c, OWN_CALL_RESIZE, req, a, fuse_ops_request()->caller);
 	enum errand_result result = ERRAND_NOT_RUN;
 
 	if (c) {
@@ -94,16 +94,15 @@ bool size_doubt_exists(uint64_t id)
 
 enum vs_err size_doubt_resolve(fuse_req_t req, uint64_t id)
 {
-	const struct doubt *d = find(id);
 	uint64_t end_ns = opstats_now_ns() + TIMEOUT_FAILOVER_MS * UINT64_C(1000000);
 	struct vfs_attr a;
 	enum vs_err err;
 
-	if (!d)
+	if (!find(id))
 		return VS_OK;
 	err = vfs_getattr(fuse_fs_of(req), id, &a);
-	if (!err && correct(req, &a, d->file.program,
-			    &(struct vs_cancel){opstats_has_passed, &end_ns}) == ERRAND_RUNNING)
+	if (!err &&
+	    correct(req, &a, &(struct vs_cancel){opstats_has_passed, &end_ns}) == ERRAND_RUNNING)
 		err = VS_ERR_LOST;
 	return err;
 }
@@ -115,11 +114,11 @@ bool size_doubt_admits_append(fuse_req_t req, const struct vfs_handle *h, uint64
 
 	if (!d || handle_is_lost(h)) /* which fails by itself */
 		return true;
-	if (vfs_getattr(fuse_fs_of(req), d->file.id, &a))
+	if (vfs_getattr(fuse_fs_of(req), d->id, &a))
 		return false;
 	if (off == a.size)
 		end(d);
 	else if (!own_call_exists(OWN_CALL_RESIZE, a.id))
-		(void)correct(req, &a, fuse_ops_request()->caller, NULL);
+		(void)correct(req, &a, NULL);
 	return off == a.size;
 }

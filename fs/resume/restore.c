@@ -316,7 +316,7 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		redo_end(&f->redo);
 	if (f->unsaved || !f->exists)
 		lose(fs, f);
-	if (f->unsaved && !adopt_doubt_size(fs, &f->v[0]->file))
+	if (f->unsaved && !adopt_doubt_size(fs, f->i->id))
 		return VS_ERR_NOMEM;
 	err = f->exists ? restore_name(fs, f) : VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)

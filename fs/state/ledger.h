@@ -117,12 +117,6 @@ struct ledger_stale {
 	uint32_t view;
 };
 
-/* A file whose size the kernel may have wrong (fs/fuse/size_doubt.h). */
-struct ledger_doubt {
-	uint64_t id;
-	uint32_t program; /* a thread that may have it open */
-};
-
 /* See redo.h. */
 struct ledger_redo {
 	uint64_t id;
@@ -164,7 +158,7 @@ struct ledger_entry {
 		struct ledger_stale stale;
 		struct ledger_redo redo;
 		struct ledger_ghost ghost;
-		struct ledger_doubt doubt;
+		uint64_t doubt; /* a file whose size the kernel may have wrong (size_doubt.h) */
 	};
 };
 

@@ -31,4 +31,5 @@ check stale a_create_without_the_lock_lowers_no_size
 
 # A daemon that does not see its callers does not know that lseek holds the lock, so it needs zeroing.h.
 LD_PRELOAD=$VS_BIN/old_kernel.so client_start_unseen unseen 1 commit=1h
-check unseen a_stat_erases_no_write a_write_of_zeros_after_a_truncation_succeeds dropping_many_pages_erases_no_write
+check unseen a_stat_erases_no_write a_write_of_zeros_after_a_truncation_succeeds dropping_many_pages_erases_no_write \
+	read_ahead_erases_no_write a_truncation_beside_several_readers_adds_no_zeros a_file_that_shrinks_and_grows_shows_no_zeros

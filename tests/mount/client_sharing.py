@@ -10,6 +10,7 @@ import os
 import random
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -450,6 +451,38 @@ def a_direct_append_to_an_emptied_file_is_whole(a, _):
         os.close(fd)
         os.close(idle)
         assert get(a) == data[:], (n, os.stat(a).st_size)
+
+
+def an_emptied_log_can_be_freed(a, _):
+    """The daemon has opened it.  A single node keeps a replaced file for as long as the kernel does."""
+    def count_files():
+        space = os.statvfs(a)
+        return space.f_files - space.f_ffree
+
+    with open(a, "ab"):
+        put(a, b"")
+    count = count_files()
+    put(a + ".new", b"")
+    assert count_files() == count + 1
+    os.rename(a + ".new", a)
+    wait_until(lambda: count_files() == count)
+
+
+def emptying_a_log_hides_no_acl(a, _):
+    """The daemon is the first to pass the mount's root since that has got an ACL, and Linux 6.1 keeps the answer."""
+    def may_list(uid):
+        os.setuid(uid)
+        return os.access(".", os.R_OK, dir_fd=root)
+
+    root = os.open(os.path.dirname(a), os.O_RDONLY)
+    owner, user, group, mask, others, nobody = 1, 2, 4, 16, 32, 0xffffffff
+    acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHI", tag, 0 if tag == user else 7, 1002 if tag == user else nobody)
+                                          for tag in (owner, user, group, mask, others))
+    with open(a, "ab") as log:
+        os.chown(root, 1001, -1)
+        os.setxattr(root, "system.posix_acl_access", acl)
+        put(f"/proc/self/fd/{log.fileno()}", b"")
+    assert [join(spawn(may_list, uid)) for uid in (1002, 1003)] == [False, True]
 
 
 def emptying_a_log_reports_no_other_change(a, _):

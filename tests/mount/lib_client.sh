@@ -24,12 +24,12 @@ client_start()
 	vs_mount_client "veristore://$(cl_addr "$id")${2#"$id"}" "$T/$1" "${3:-}" cl_on_host "$1"
 }
 
-# It stays in the foreground, because the namespace ends with its first process.
+# As in a container.  It stays in the foreground, because the namespace ends with its first process.
 client_start_unseen()
 {
 	mkdir "$T/$1"
-	cl_on_host "$1" unshare --pid --fork --kill-child veristore "veristore://$(cl_addr "$2")" "$T/$1" -f -o "$3" \
-		>"$T/$1.err" 2>&1 </dev/null &
+	cl_on_host "$1" unshare --pid --fork --kill-child setpriv --bounding-set -dac_read_search \
+		veristore "veristore://$(cl_addr "$2")" "$T/$1" -f -o "$3" >"$T/$1.err" 2>&1 </dev/null &
 	echo $! >"$T/$1.pid"
 	vs_wait 120 mountpoint -q "$T/$1" || fail "client $1 does not start"
 }

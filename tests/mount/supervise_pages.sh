@@ -2,7 +2,7 @@
 # On a single node, the kernel's pages miss no write, also after a worker's crash.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
-need python3 strace
+need python3 setpriv strace
 
 mkdir "$T/source"
 DATA=$T/source.data MNT=$T/source vs_mount
@@ -17,7 +17,7 @@ python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_
 	a_page_that_was_read_again_keeps_its_stores || fail "a page has missed a write or a store"
 vs_unmount
 
-timeout 60 setpriv --bounding-set -dac_read_search veristore "$DATA" "$MNT" -o supervise,commit=1h </dev/null
+setpriv --bounding-set -dac_read_search timeout 60 veristore "$DATA" "$MNT" -o supervise,commit=1h </dev/null || fail "start failed"
 rm -r "$MNT/a_reader_after_a_loss_gets_the_old_size"
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_reader_after_a_loss_gets_the_old_size ||
 	fail "a daemon that cannot open file handles has left a lost size"

@@ -1,0 +1,77 @@
+#include "fs/fuse/own_name.h"
+
+#include "fs/fuse/kernel.h"
+#include "fs/fuse/own_call.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CACHE_S 1e9
+
+_Static_assert(sizeof OWN_CALL_DIR_NAME - 1 > KEY_NAME_MAX, "it must hide no entry");
+
+static struct stat directory(void)
+{
+	return (struct stat){.st_ino = OWN_NAME_DIR,
+			     .st_mode = S_IFDIR | S_IXUSR,
+			     .st_nlink = 2,
+			     .st_uid = geteuid(),
+			     .st_gid = getegid()};
+}
+
+void own_name_getattr(fuse_req_t req)
+{
+	const struct stat st = directory();
+
+	fuse_reply_attr(req, &st, CACHE_S);
+}
+
+/* *a: the present attributes, if the kernel can take them like those of any other reply. */
+static bool may_show(struct fs *fs, const struct own_call *c, struct vfs_attr *a)
+{
+	if (!c->takes_attributes || vfs_getattr(fs, c->file.id, a))
+		return false;
+	a->view = c->file.view;
+	return !view_attr(fs, VIEW_STAT, a) && !a->may_erase_write;
+}
+
+static bool reply_file(fuse_req_t req, const struct own_call *c)
+{
+	struct fuse_glue *g = fuse_glue_of(req);
+	struct fuse_entry_param e;
+	struct vfs_attr a;
+
+	if (!may_show(g->fs, c, &a)) {
+		a = c->file;
+		if (!kernel_drop_attributes(g, fuse_node_of(g, a.id, a.view)))
+			return false;
+	}
+	reference_add(g->fs, OWN_NAME_DIR, OWN_CALL_DIR_NAME, &a); /* counted, without a name */
+	fuse_entry_of(req, &a, &e);
+	e.attr_timeout = e.entry_timeout = 0;
+	fuse_reply_entry(req, &e);
+	return true;
+}
+
+bool own_name_lookup(fuse_req_t req, uint64_t parent, const char *name)
+{
+	const uint32_t caller = fuse_ops_request()->caller;
+
+	if (parent == OWN_NAME_DIR) {
+		struct own_call *c = own_call_of(caller, OWN_CALL_ANY);
+
+		if (!c || !c->needs_name || !reply_file(req, c))
+			fuse_reply_err(req, ENOENT);
+		if (c)
+			own_call_put(c);
+		return true;
+	}
+	if (!own_call_is_made_by(caller, OWN_CALL_ANY) || strcmp(name, OWN_CALL_DIR_NAME) != 0)
+		return false;
+	fuse_reply_entry(req, &(struct fuse_entry_param){.ino = OWN_NAME_DIR,
+							 .attr = directory(),
+							 .attr_timeout = CACHE_S,
+							 .entry_timeout = CACHE_S});
+	return true;
+}
