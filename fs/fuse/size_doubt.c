@@ -102,7 +102,7 @@ enum vs_err size_doubt_resolve(fuse_req_t req, uint64_t id)
 		return VS_OK;
 	err = vfs_getattr(fuse_fs_of(req), id, &a);
 	if (!err &&
-	    correct(req, &a, &(struct vs_cancel){opstats_has_passed, &end_ns}) == ERRAND_RUNNING)
+	    correct(req, &a, &(struct vs_cancel){opstats_has_passed, &end_ns}) > ERRAND_TRUE)
 		err = VS_ERR_LOST;
 	return err;
 }

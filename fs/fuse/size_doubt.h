@@ -21,7 +21,7 @@
 /* Call when the file system has resumed, before it serves.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE size_doubt_load(struct fs *fs);
 bool size_doubt_exists(uint64_t id);
-/* Give the kernel the size if possible, and wait.  VS_ERR_LOST: the inode's lock stays taken. */
+/* Give the kernel the size if possible, and wait.  VS_ERR_LOST: no thread, or no lock in time. */
 enum vs_err VS_MUST_USE size_doubt_resolve(fuse_req_t req, uint64_t id);
 /* False: refuse it.  The kernel then gets the size, for the next one. */
 bool size_doubt_admits_append(fuse_req_t req, const struct vfs_handle *h, uint64_t off);
