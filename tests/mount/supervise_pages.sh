@@ -1,5 +1,5 @@
 #!/bin/bash
-# On a single node, the kernel's pages miss no write, also after a worker's crash.
+# On a single node, the kernel's pages and size miss no write, also after a worker's crash (V30).
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need python3 setpriv strace

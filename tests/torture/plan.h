@@ -26,7 +26,7 @@ enum {
 
 enum setting {
 	SET_PIDNS = 1 << 0,
-	SET_NOPTRACE = 1 << 1,
+	SET_NOPTRACE = 1 << 1, /* nor file handles, as in a container */
 	SET_CLOCKS = 1 << 2,
 	SET_SIGNALS = 1 << 3,
 	SET_TIER = 1 << 4,

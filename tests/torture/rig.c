@@ -196,7 +196,8 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 	FILE *f = open_memstream(&options, &len);
 
 	if (!f || dup2(fd, 1) < 0 || dup2(fd, 2) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) ||
-	    ((r->settings & SET_NOPTRACE) && prctl(PR_CAPBSET_DROP, CAP_SYS_PTRACE)))
+	    ((r->settings & SET_NOPTRACE) && (prctl(PR_CAPBSET_DROP, CAP_SYS_PTRACE) ||
+					      prctl(PR_CAPBSET_DROP, CAP_DAC_READ_SEARCH))))
 		_exit(2);
 	snprintf(program, sizeof program, "%s/veristore", r->bin);
 	snprintf(source, sizeof source, "%s/data%d", r->top, daemon);
