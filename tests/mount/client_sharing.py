@@ -475,9 +475,9 @@ def emptying_a_log_hides_no_acl(a, _):
         return os.access(".", os.R_OK, dir_fd=root)
 
     root = os.open(os.path.dirname(a), os.O_RDONLY)
-    owner, user, group, mask, others, nobody = 1, 2, 4, 16, 32, 0xffffffff
-    acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHI", tag, 0 if tag == user else 7, 1002 if tag == user else nobody)
-                                          for tag in (owner, user, group, mask, others))
+    owner, user, group, mask, others = 1, 2, 4, 16, 32
+    entries = (owner, 7, -1), (user, 0, 1002), (group, 7, -1), (mask, 7, -1), (others, 7, -1)
+    acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
     with open(a, "ab") as log:
         os.chown(root, 1001, -1)
         os.setxattr(root, "system.posix_acl_access", acl)

@@ -1303,7 +1303,8 @@ def an_append_after_a_failed_copy_overwrites_nothing():
                     log = os.open(name, os.O_WRONLY | os.O_APPEND)
                     os.write(log, b"new")
                 os.close(log)
-                assert get(name) in (b"o" * 5000 + b"c" * 10 * m + b"new" for m in (n, n - has_failed)), get(name)[4990:]
+                data = get(name)
+                assert data in (b"o" * 5000 + b"c" * 10 * m + b"new" for m in (n, n - has_failed)), data[4990:]
 
 
 def a_crash_clears_no_set_id_bit():
