@@ -193,11 +193,12 @@ static enum vs_err VS_MUST_USE open_between_appends(fuse_req_t req, struct vfs_c
 
 static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+	struct fs *fs = fuse_fs_of(req); /* a reply frees req, even if it fails */
 	struct vfs_call c = fuse_call_of(req);
 	uint32_t view = fuse_ops_request()->view;
 	struct vfs_handle *h;
 	bool by_name = false;
-	enum vs_err err = alias_check_access(fuse_fs_of(req), ino, view);
+	enum vs_err err = alias_check_access(fs, ino, view);
 
 	if (!err)
 		err = fuse_find_origin(req, ino, opens_for_writing(fi->flags), &by_name);
@@ -209,7 +210,7 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (err)
 		fuse_reply_vs(req, err);
 	else if (fuse_reply_open(req, fi) == -ENOENT)
-		vfs_release(fuse_fs_of(req), h);
+		vfs_release(fs, h);
 }
 
 static bool try_open(const struct standby_request *r)
