@@ -96,15 +96,12 @@ enum vs_err size_doubt_resolve(fuse_req_t req, uint64_t id)
 {
 	uint64_t end_ns = opstats_now_ns() + TIMEOUT_FAILOVER_MS * UINT64_C(1000000);
 	struct vfs_attr a;
-	enum vs_err err;
+	enum errand_result result;
 
-	if (!find(id))
+	if (!find(id) || vfs_getattr(fuse_fs_of(req), id, &a)) /* the open reports that */
 		return VS_OK;
-	err = vfs_getattr(fuse_fs_of(req), id, &a);
-	if (!err &&
-	    correct(req, &a, &(struct vs_cancel){opstats_has_passed, &end_ns}) > ERRAND_TRUE)
-		err = VS_ERR_LOST;
-	return err;
+	result = correct(req, &a, &(struct vs_cancel){opstats_has_passed, &end_ns});
+	return result == ERRAND_RUNNING || result == ERRAND_NOT_RUN ? VS_ERR_LOST : VS_OK;
 }
 
 bool size_doubt_admits_append(fuse_req_t req, const struct vfs_handle *h, uint64_t off)
