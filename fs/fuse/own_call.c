@@ -3,6 +3,7 @@
 #include "engine/base/thread.h"
 
 #include <dirent.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -123,15 +124,15 @@ static int keep_if_wanted(const struct own_call *c, int fd)
 	return -1;
 }
 
+/* The working directory names the mount, because inotify would report an open of its root. */
 static int open_by_handle(struct own_call *c)
 {
-	const int root = open(c->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int fd;
 
-	if (root < 0)
+	if (unshare(CLONE_FS) || chdir(c->mountpoint))
 		return -1;
-	fd = open_by_handle_at(root, &c->handle.head, O_PATH | O_CLOEXEC);
-	close(root);
+	fd = open_by_handle_at(AT_FDCWD, &c->handle.head, O_PATH | O_CLOEXEC);
+	(void)!chdir("/"); /* an ending thread would keep the mount busy */
 	return keep_if_wanted(c, fd);
 }
 

@@ -486,7 +486,11 @@ def emptying_a_log_hides_no_acl(a, _):
 
 
 def emptying_a_log_reports_no_other_change(a, _):
-    in_modify, in_attrib = 2, 4
+    in_modify, in_attrib, in_open, in_isdir = 2, 4, 0x20, 0x40000000
+    with open(a, "ab"), open(libc.inotify_init1(os.O_NONBLOCK), "rb", 0) as events:
+        assert libc.inotify_add_watch(events.fileno(), os.path.dirname(a).encode(), in_open) > 0
+        put(a, b"")
+        assert not memoryview(events.read(4096)).cast("I")[1] & in_isdir
     for mode in 0o666, 0o4666, 0o2777:
         with open(f"{a}{mode}", "ab", 0) as log, open(libc.inotify_init1(os.O_NONBLOCK), "rb", 0) as events:
             log.write(b"line")
