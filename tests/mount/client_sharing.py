@@ -425,13 +425,15 @@ def a_stat_misplaces_no_append_to_an_emptied_log(a, _):
 
     numbers = itertools.count()
     fd = os.open(a, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-    for _ in range(600 // SLOWNESS):
+    for n in range(600 // SLOWNESS):
         ends, is_empty, has_appended, end = {}, False, threading.Event(), 0
         with repeated(append, *[lambda: os.stat(a)] * 2, lambda: os.listdir(os.path.dirname(a))):
             time.sleep(0.001)
-            put(a, b"")
-            is_empty = True
-            assert has_appended.wait(120)
+            with open(a, "wb") as opener:
+                if n % 4 == 0:
+                    opener.close()
+                is_empty = True
+                assert has_appended.wait(120)
         for line in get(a).splitlines(True):
             end += len(line)
             assert ends.pop(int(line.split()[0]), end) == end, line
