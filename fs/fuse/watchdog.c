@@ -16,7 +16,7 @@
 struct watchdog {
 	pthread_t thread;
 	sem_t started, stopping;
-	int pipe_fd;
+	int pipe_fd, abort_fd;
 	bool holds_pipe;
 	pid_t child;
 };
@@ -113,12 +113,19 @@ struct watchdog *watchdog_start(uint32_t connection)
 	if (abort_fd < 0)
 		return NULL;
 	w = calloc(1, sizeof *w);
-	if (w && !start(w, abort_fd)) {
+	if (!w || !start(w, abort_fd)) {
 		free(w);
-		w = NULL;
+		close(abort_fd);
+		return NULL;
 	}
-	close(abort_fd);
+	w->abort_fd = abort_fd;
 	return w;
+}
+
+void watchdog_abort(const struct watchdog *w)
+{
+	if (w)
+		(void)!write(w->abort_fd, "1", 1);
 }
 
 void watchdog_stop(struct watchdog *w)
@@ -134,5 +141,6 @@ void watchdog_stop(struct watchdog *w)
 	pthread_join(w->thread, NULL);
 	sem_destroy(&w->started);
 	sem_destroy(&w->stopping);
+	close(w->abort_fd);
 	free(w);
 }

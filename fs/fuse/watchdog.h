@@ -19,6 +19,8 @@ struct watchdog;
 
 /* connection: the mount's minor device number.  NULL: the abort file is not accessible. */
 struct watchdog *watchdog_start(uint32_t connection);
+/* Abort now: the exit of a container's first process would kill the child too.  w may be NULL. */
+void watchdog_abort(const struct watchdog *w);
 /* Ends without an abort.  w may be NULL. */
 void watchdog_stop(struct watchdog *w);
 

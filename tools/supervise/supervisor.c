@@ -222,7 +222,6 @@ static bool is_unmounted(const struct supervisor *s)
 	return poll(&(struct pollfd){.fd = s->device}, 1, 0) > 0;
 }
 
-/* Without watchdog_stop, the watchdog aborts the connection. */
 static _Noreturn void finish(const struct supervisor *s, int status)
 {
 	struct mountinfo m;
@@ -231,7 +230,9 @@ static _Noreturn void finish(const struct supervisor *s, int status)
 	    mountinfo_veristore(s->shared->mountpoint, &m) &&
 	    m.minor == minor(s->shared->journal.device))
 		(void)s->config->unmount(m.point);
-	if (!status)
+	if (status)
+		watchdog_abort(s->watchdog);
+	else
 		watchdog_stop(s->watchdog);
 	_exit(status);
 }
