@@ -192,12 +192,13 @@ static void release_last(struct fs *fs, struct inode *i)
 	if (name_is_unlinked(i)) {
 		if (i->name != NAME_KEPT)
 			dir_delete(fs, i);
-	} else if (name_is_pending(i) || d) {
-		/* When the mount ends, a new version that was not closed is incomplete (P2). */
-		if ((fs->ending && (name_is_pending(i) || draft_replaces(d))) ||
-		    commit_all(fs, i, NULL))
-			merge_abandon(fs, i);
-	} else if (i->abandoned) {
+		return;
+	}
+	/* When the mount ends, a new version that was not closed is incomplete (P2). */
+	if ((name_is_pending(i) || d) &&
+	    ((fs->ending && (name_is_pending(i) || draft_replaces(d))) || commit_all(fs, i, NULL)))
+		merge_abandon(fs, i);
+	if (i->abandoned) {
 		(void)!aside_end(fs, i, true);
 		(void)!pending_remove(fs, i->id); /* or the end of the mount does it */
 	}

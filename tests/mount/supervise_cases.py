@@ -331,6 +331,15 @@ def a_lost_file_can_be_created_again():
         assert all(get(other(name)) == b"" for name in names)
 
 
+def a_lost_file_goes_after_a_failed_truncation():
+    fd = os.open("file", os.O_WRONLY | os.O_CREAT)
+    os.write(fd, b"lost")
+    crash()
+    fails(os.truncate, "file", 2)
+    fails(os.close, fd)
+    until(lambda: not os.path.exists("file"))
+
+
 def crash_keeps_writes_in_place():
     """The writes to the last file exceed the parent's memory."""
     flags = {"updated": os.O_RDWR, "redirected": os.O_WRONLY | os.O_TRUNC, "created": os.O_RDWR | os.O_CREAT,
@@ -1486,7 +1495,8 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
          a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
          the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed,
-         a_mapping_that_has_given_way_still_reads, a_chmod_before_a_crash_spares_unnoticed_stores)
+         a_mapping_that_has_given_way_still_reads, a_chmod_before_a_crash_spares_unnoticed_stores,
+         a_lost_file_goes_after_a_failed_truncation)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
