@@ -17,7 +17,8 @@ static bool is_full(struct replica *r, const struct fs_stats *fs)
 	       space.avail_bytes < fs->dirty_bytes + 2 * (uint64_t)replica_chunk_bytes(r);
 }
 
-void client_report_collect(const struct admin_commands *c, struct client_report *out)
+void client_report_collect(const struct admin_commands *c, bool with_names,
+			   struct client_report *out)
 {
 	const enum subdir_state root = client_watch_root(c->watch);
 	const struct dial_outcome failover = dial_failure_get(&c->failover_dials);
@@ -33,6 +34,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .tls = &out->tls,
 					      .now_s = out->now_s,
 					      .lost_lock = out->fs.lost_lock,
+					      .with_names = with_names,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
 					      .restart_obstacle = restart_obstacle(c, NULL, text),

@@ -20,7 +20,8 @@ struct client_report {
 };
 
 /* c->client is not NULL. */
-void client_report_collect(const struct admin_commands *c, struct client_report *out);
+void client_report_collect(const struct admin_commands *c, bool with_names,
+			   struct client_report *out);
 /* The fields of a status reply, except for the health. */
 void client_report_put(const struct client_report *s, struct writer *w);
 

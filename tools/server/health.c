@@ -515,11 +515,12 @@ static void check_services(const char *missing, struct health *h)
 		health_report(h, SERVICE_DOWN, 0, "the %s could not be started again", missing);
 }
 
-static void check_locks(const char *lost_lock, struct health *h)
+static void check_locks(const char *lost_lock, bool with_names, struct health *h)
 {
 	if (lost_lock && *lost_lock)
 		health_report(h, LOCK_LOST, 0,
-			      "this mount refuses changes: it has lost the lock on %s", lost_lock);
+			      "this mount refuses changes: it has lost the lock on %s",
+			      with_names ? lost_lock : "a file");
 }
 
 static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, struct health *h)
@@ -579,7 +580,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		health_report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
 			      f->read_only && !f->cluster ? ": tier= needs a mount without ro"
 							  : " yet");
-	check_locks(f->lost_lock, out);
+	check_locks(f->lost_lock, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)
 		health_report(
@@ -662,7 +663,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 			out, ROOT_REPLACED, 0,
 			"a snapshot restore moved the mounted directory to /.recovered, where it "
 			"expires");
-	check_locks(f->lost_lock, out);
+	check_locks(f->lost_lock, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	check_services(f->missing_service, out);
 	if (f->full && c->connected)

@@ -6,7 +6,7 @@
  *   read-only    writes are refused
  *   unavailable  this node cannot serve files
  *
- * Every cause has a row in docs/runbook.md.  The texts never contain file names.
+ * Every cause has a row in docs/runbook.md.  The texts name a stored file only `with_names`.
  *
  * Thread rule: thread-safe.  Besides the facts, it reads only what the process lacks (lack.h).
  */
@@ -32,9 +32,10 @@ enum health_state {
 };
 
 struct health_facts {
-	enum vs_err device_error;          /* the store has stopped */
-	enum vs_err space_error;           /* free space could not be determined */
-	const char *lost_lock;             /* as in fs_stats; may be NULL */
+	enum vs_err device_error; /* the store has stopped */
+	enum vs_err space_error;  /* free space could not be determined */
+	const char *lost_lock;    /* as in fs_stats; may be NULL */
+	bool with_names;
 	enum vs_err commit_error;          /* of the most recent commit */
 	bool full;                         /* writes fail with ENOSPC */
 	bool read_only;                    /* mounted with ro */
@@ -88,6 +89,7 @@ struct health_client_facts {
 	const struct tls_status *tls;
 	uint64_t now_s;
 	const char *lost_lock; /* as in fs_stats; may be NULL */
+	bool with_names;
 	enum vs_err commit_error;
 	bool full, read_only;
 	const char *restart_obstacle, *missing_service;

@@ -400,11 +400,11 @@ static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct wr
 	put_operations(c->fs, w);
 }
 
-static void put_client_status(const struct admin_commands *c, struct writer *w)
+static void put_client_status(const struct admin_commands *c, bool with_names, struct writer *w)
 {
 	struct client_report report;
 
-	client_report_collect(c, &report);
+	client_report_collect(c, with_names, &report);
 	put_health(&report.health, w);
 	put_daemon(c, report.now_s, w);
 	client_report_put(&report, w);
@@ -419,12 +419,13 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	char id[32];
 
 	if (c->client) {
-		put_client_status(c, w);
+		put_client_status(c, with_names, w);
 		return;
 	}
 	collect(c, &s, &facts);
 	if (!with_names)
 		s.store.scrub.first_error[0] = 0;
+	facts.with_names = with_names;
 	health_assess(&facts, &health);
 	put_health(&health, w);
 	put_daemon(c, facts.now_s, w);
@@ -445,7 +446,8 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 		put_old_clients(c, with_names, w);
 	}
 	abandoned_files_put(store_keyspace(c->store), with_names, w);
-	put_damaged_files(c, w);
+	if (with_names)
+		put_damaged_files(c, w);
 }
 
 void serve_put_starting(const char *key_problem, struct writer *w)
