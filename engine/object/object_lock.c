@@ -10,6 +10,8 @@ enum {
 	LOCK_VALUE_LEN = 13,
 	/* Locks that one transaction of a sweep removes; it fits the smallest cache. */
 	SWEEP_MAX = OBJECT_RECLAIM_MAX + 1,
+	/* What an unlock can still add: a cut, the mark and the version. */
+	FINAL_CHANGES = 5,
 };
 #define EXPIRY_BIT (UINT64_C(1) << 63)
 
@@ -319,7 +321,8 @@ static void merge(const struct locks *all, struct object_lock *want)
 }
 
 static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const struct locks *all,
-					  const struct object_lock *ask, bool unlock)
+					  const struct object_lock *ask, bool unlock,
+					  uint32_t changes_max, bool *is_partial)
 {
 	struct object_lock want = *ask;
 	uint32_t mine = 0, others = 0, left = 0;
@@ -327,8 +330,6 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 
 	if (!unlock && rival(all, &want))
 		return VS_ERR_BUSY;
-	if (!unlock && all->count >= OBJECT_LOCKS_MAX)
-		return VS_ERR_RANGE;
 	if (!unlock)
 		merge(all, &want);
 	change(t, object, all);
@@ -341,6 +342,11 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 			left += l->session == want.session;
 			continue;
 		}
+		if (unlock && touched && t->changes + FINAL_CHANGES > changes_max) {
+			*is_partial = true;
+			left++;
+			continue;
+		}
 		touched = true;
 		left += cut(t, object, l, &want);
 	}
@@ -349,6 +355,8 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 		return VS_OK;
 	}
 	if (!unlock) {
+		if (left >= mine && left + others >= OBJECT_LOCKS_MAX)
+			return VS_ERR_RANGE;
 		lock_put(t, object, &want);
 		left++;
 	}
@@ -359,15 +367,17 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 }
 
 enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
-			    const struct object_lock *want, bool unlock)
+			    const struct object_lock *want, bool unlock, bool *is_partial)
 {
 	struct locks all = {0};
 	enum vs_err err;
 
 	vs_assert(want->start <= want->end && !t->items);
+	*is_partial = false;
 	err = load(ks, object, &all);
 	if (!err)
-		err = lock_build(t, object, &all, want, unlock);
+		err = lock_build(t, object, &all, want, unlock, keyspace_changes_max(ks),
+				 is_partial);
 	free(all.v);
 	return err;
 }

@@ -60,9 +60,11 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
  * Add to t what gives want to its owner, or with `unlock` takes the range from
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
  * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks).
+ * *is_partial: the unlock needs another transaction after this one.
  */
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
-					const struct object_lock *want, bool unlock);
+					const struct object_lock *want, bool unlock,
+					bool *is_partial);
 
 /* Add the put or the removal of a lock, without a condition, where all locks are shared ones. */
 void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool holds);

@@ -29,20 +29,21 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	uint64_t epoch = 0;
 	struct update u;
 	struct key k;
+	bool is_partial;
 	enum vs_err err;
 
 	want->session = fs->session;
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
-		err = object_txn_lock(fs->keys, &u.txn, i->id, want, unlock);
+		err = object_txn_lock(fs->keys, &u.txn, i->id, want, unlock, &is_partial);
 		if (!err && !unlock && !want->usage && !txn_is_empty(&u.txn))
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 		if (!err)
 			err = guard_unproposed(fs, i, NULL, guard_txn_locks(fs, &u.txn, i));
 		if (!err && !unlock && txn_is_empty(&u.txn))
 			err = cache_fresh_open_files(fs);
-	} while (update_again(&u, &err));
+	} while (update_again(&u, &err) || (!err && is_partial));
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
 		i->locked = false;

@@ -137,6 +137,13 @@ static bool finish(struct fuse_glue *g, struct waiting_lock *w)
 	return false;
 }
 
+static int lock_errno(enum vs_err err)
+{
+	if (err == VS_ERR_RANGE || err == VS_ERR_TOOBIG)
+		return ENOLCK;
+	return err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err);
+}
+
 /* False: as for finish. */
 static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 {
@@ -148,7 +155,7 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 		err = VS_ERR_BUSY;
 	}
 	if (err) {
-		fuse_reply_err(w->req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
+		fuse_reply_err(w->req, lock_errno(err));
 		return true;
 	}
 	if (w->want.flock)                                     /* a mapping excludes fcntl locks */
@@ -395,7 +402,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	if (unlock) {
 		merge_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
 		err = vfs_unlock(g->fs, &c, fuse_handle_of(fi), want);
-		fuse_reply_vs(req, err);
+		fuse_reply_err(req, lock_errno(err));
 		return;
 	}
 	if (want->flock && !sleep && !cache_fresh(g->fs, ino, 0, NULL)) {

@@ -704,7 +704,7 @@ static void a_read_only_client_cannot_put_locks_in_disorder(void **state)
 	key_u64_u64(&mark, KEY_LOCK_HOLDER, want.session, file);
 	txn_init(&t);
 	txn_init(&take);
-	OK(object_txn_lock(g.fs[A]->keys, &take, file, &want, false));
+	OK(object_txn_lock(g.fs[A]->keys, &take, file, &want, false, &(bool){false}));
 
 	txn_append(&t, &take, &mark);
 	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
@@ -728,7 +728,7 @@ static void a_read_only_client_cannot_put_locks_in_disorder(void **state)
 	txn_put_self(&t, &version, bytes_text("12345678"), 0);
 	txn_del(&t, &mark);
 	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
-	OK(object_txn_lock(g.fs[A]->keys, &t, file, &want, true));
+	OK(object_txn_lock(g.fs[A]->keys, &t, file, &want, true, &(bool){false}));
 	OK(propose(&g, A, &t));
 	txn_fini(&t);
 	txn_fini(&take);
