@@ -168,6 +168,18 @@ static bool update_read_only(struct tier *t)
 	return t->read_only;
 }
 
+/*
+ * After a crash, a member decides about its address from its checkpoint, before it has a leader.
+ * So that has to show the end of a tier.  After a failure, the next step tries again.
+ */
+static void checkpoint_detach(struct tier *t, const struct tier_state *st)
+{
+	const bool has_ended = st->mode == TIER_DETACHED || st->mode == TIER_NONE;
+
+	if (st->mode != t->seen_mode && (!has_ended || !store_checkpoint(t->store, NULL)))
+		t->seen_mode = st->mode;
+}
+
 enum vs_err tier_step_bucket(struct tier *t, bool *more)
 {
 	const bool read_only = update_read_only(t), followed = t->store->follows;
@@ -176,8 +188,10 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
-	if (!err && !read_only)
+	if (!err && !read_only) {
+		checkpoint_detach(t, &st);
 		err = tier_address_save(t, &st);
+	}
 	if (err || (st.mode == TIER_NONE && (!is_to_attach(t) || t->is_own_bucket || read_only)))
 		return err;
 	if (st.mode == TIER_NONE) {

@@ -111,10 +111,9 @@ struct tier {
 	atomic_bool no_quota;   /* the last retry of deferred chunks has found the bucket full */
 	atomic_bool hurry;      /* upload even a partly filled pack */
 	_Atomic uint64_t rival; /* another store's marker at the last probe; or 0 */
-	_Atomic uint64_t unproven_ms; /* when health first had to wait for `watched` */
-	_Atomic uint64_t stamp;       /* of the data directory; 0: not read yet */
-	_Atomic uint64_t
-		following_ns; /* since when this node, with a new stamp, has had a leader */
+	_Atomic uint64_t unproven_ms;  /* when health first had to wait for `watched` */
+	_Atomic uint64_t stamp;        /* of the data directory; 0: not read yet */
+	_Atomic uint64_t following_ns; /* since when it has had a leader and a new stamp */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t begun_epoch;  /* the last that it has begun */
 	_Atomic uint64_t progress_ms;  /* when an upload of any node last made progress */
@@ -134,6 +133,7 @@ struct tier {
 	uint64_t partial_since_ns, probed_ms, probed_epoch, renew_hold_ns;
 	bool is_own_bucket;     /* the configured tier is never attached */
 	uint64_t saved_address; /* a hash of what its file holds */
+	enum tier_mode seen_mode;
 };
 
 /* --- tier_base.c --- */
