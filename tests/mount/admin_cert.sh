@@ -107,3 +107,19 @@ for id in 1 2 3 4; do
 done
 wait
 verify "$T/parallel/ca.crt" "$T"/parallel/node-{1,2,3,4}.crt
+
+# A renewal keeps a key that is only in the certificate's file.
+mkdir "$T/one-file" && cd "$T/one-file" || exit 1
+cert 1
+cat node-1.key >>node-1.crt
+mv node-1.key before
+cert 1
+[ "$(openssl x509 -noout -pubkey -in node-1.crt)" = "$(openssl pkey -pubout -in before)" ] ||
+	fail "the renewal has replaced the key"
+
+# The list of members shows that the cluster has an authority elsewhere.
+mkdir "$T/moved" && cd "$T/moved" || exit 1
+cert --cluster 1@alpha:7000+2@beta:7000
+rm ./*.crt ./*.key
+refused 3 "ca.key: not found" 3
+refused 3 "ca.key: not found" 3@gamma:7000

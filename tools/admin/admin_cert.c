@@ -241,7 +241,8 @@ static bool expects_ca(const struct issuer *is)
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (find_part(is, &is->holders[i], "crt", name))
 			return true;
-	return is->renew_ca || exists(is, CA_CERT) || exists(is, CA_KEY);
+	return is->renew_ca || exists(is, CA_CERT) || exists(is, CA_KEY) ||
+	       exists(is, CLUSTER_FILE);
 }
 
 static bool create_ca(struct issuer *is)
@@ -418,6 +419,11 @@ static bool holds_key(const struct issuer *is, const char *name)
 	EVP_PKEY_free(key);
 	BIO_free(pem);
 	return found;
+}
+
+static bool find_key(const struct issuer *is, const struct holder *h, char out[FILE_NAME_MAX])
+{
+	return find_part(is, h, "key", out) || (find_part(is, h, "crt", out) && holds_key(is, out));
 }
 
 /* NULL: the file is missing or damaged. */
@@ -635,7 +641,7 @@ static bool issue(struct issuer *is, const struct holder *h)
 	holder_file(h, "key", key_name);
 	renewal = find_part(is, h, "crt", old_cert);
 	warn_of_other_ca(is, old_cert);
-	new_key = is->new_key || !find_part(is, h, "key", old_key);
+	new_key = is->new_key || !find_key(is, h, old_key);
 	retires_key = new_key && identify(is, old_cert, &old);
 	key = new_key ? EVP_EC_gen("P-256") : read_key(is, old_key);
 	if (!key)
