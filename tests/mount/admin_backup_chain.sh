@@ -67,10 +67,13 @@ vs_expect 3 'needs data' veristore-admin backup --verify copy.vsb next.vsb
 { echo good marker && cat data.file; } >marked
 vs_expect 0 '' vs_admin object put marked marked
 vs_expect 0 '' vs_admin backup nightly
+vs_expect 0 '' vs_admin object put newer data.file
 patch_store evil
 vs_expect 3 'nightly is kept' vs_admin backup nightly
 expect_restored marked marked nightly
 vs_expect 3 'were damaged' veristore-admin backup --verify nightly.damaged
+vs_expect 3 'nightly.damaged.1' vs_admin backup --since nightly.damaged nightly
+vs_expect 3 'were damaged' veristore-admin backup --verify nightly.damaged.1 nightly.damaged
 vs_expect 3 'left out' vs_admin backup damaged.0
 vs_expect 3 'left out' vs_admin backup --since damaged.0 damaged.1
 vs_expect 3 'were damaged' veristore-admin backup --verify damaged.*

@@ -239,6 +239,23 @@ static bool is_key_file(const char *name)
 	return found;
 }
 
+/* An earlier backup of that name may be the base, or have data that was damaged since. */
+static enum admin_exit keep_earlier(const char *name)
+{
+	char kept[PATH_MAX + 32];
+	uint32_t n = 0;
+
+	if (access(name, F_OK))
+		return ADMIN_OK;
+	do
+		snprintf(kept, sizeof kept, "%s.%" PRIu32, name, ++n);
+	while (!access(kept, F_OK));
+	if (rename(name, kept))
+		return target_cannot("renamed", name);
+	admin_say("the earlier %s is now %s", name, kept);
+	return ADMIN_OK;
+}
+
 static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
 			      const char *snapshot)
 {
@@ -283,6 +300,7 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 		snprintf(aside, sizeof aside, "%s.damaged", name);
 		admin_say("%s is kept, because the new backup lacks data", name);
 		name = t.name = aside;
+		rc = keep_earlier(aside);
 	}
 	rc = target_close(&t, rc, true);
 	return rc ? rc : report(c, &f, name);

@@ -36,9 +36,10 @@ struct admin_client {
 	uint32_t restart_ms; /* if set: wait so long for a daemon; its end is an empty result */
 	int supervisor_fd;   /* with restart_ms: a pidfd that ends the wait, or -1 */
 	bool json, help, version;
-	bool has_timeout;            /* --timeout was given */
-	bool lacks_descriptors;      /* the daemon does, so it has not answered */
-	struct keyring *keys;        /* of --key; NULL: none */
+	bool has_timeout;       /* --timeout was given */
+	bool lacks_descriptors; /* the daemon does, so it has not answered */
+	struct keyring *keys;   /* of --key; NULL: none */
+	const char *key_path;
 	const atomic_int *stop;      /* set by a signal handler */
 	struct admin_direct *direct; /* the store, when this process holds it */
 	/* while a request is under way */

@@ -184,6 +184,10 @@ static enum admin_exit get(struct admin_client *c, int argc, char **argv)
 	uint64_t total;
 	enum admin_exit rc;
 
+	if (c->keys && output_same_file(c->key_path, output_path(name))) {
+		admin_say("%s is the key file; choose another name for the object", c->key_path);
+		return ADMIN_FAILED;
+	}
 	path_request(&r, "object_get", argv[0]);
 	r.reads = true;
 	rc = admin_begin(c, &r, &total);
@@ -290,6 +294,14 @@ static enum admin_exit list_bucket(struct admin_client *c, const char *path, str
 
 /* --- the rest --- */
 
+/* Rounded down.  A time before 1970 is negative, in two's complement. */
+static uint64_t seconds_of(const struct admin_frame *f, const char *name)
+{
+	const int64_t ns = (int64_t)admin_number(f, name);
+
+	return (uint64_t)(ns / 1000000000 - (ns % 1000000000 < 0));
+}
+
 static enum admin_exit head(struct admin_client *c, const char *path)
 {
 	struct admin_request r;
@@ -310,9 +322,8 @@ static enum admin_exit head(struct admin_client *c, const char *path)
 	words_line(stdout, "%s", path);
 	printf("  size      %" PRIu64 " bytes\n", admin_number(&f, "size"));
 	printf("  modified  %s, version %" PRIu64 "\n",
-	       human_time(admin_number(&f, "modified_ns") / 1000000000, a),
-	       admin_number(&f, "version"));
-	printf("  created   %s\n", human_time(admin_number(&f, "created_ns") / 1000000000, b));
+	       human_time(seconds_of(&f, "modified_ns"), a), admin_number(&f, "version"));
+	printf("  created   %s\n", human_time(seconds_of(&f, "created_ns"), b));
 	printf("  owner     %" PRIu64 ":%" PRIu64 ", mode %s, inode %" PRIu64 "\n",
 	       admin_number(&f, "uid"), admin_number(&f, "gid"), admin_text(&f, "mode", &mode),
 	       admin_number(&f, "inode"));

@@ -67,6 +67,7 @@ static bool load_keys(struct admin_client *c, const char *path)
 
 	if (c->keys)
 		return wrong("--key can be given once; one file may have several keys", "");
+	c->key_path = path;
 	if (key_file_load(path, &c->keys, why, sizeof why))
 		return true;
 	admin_say("%s", why);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,13 +30,23 @@ static int create_part(struct target *t)
 	return mkostemps(t->part, strlen(".part"), O_CLOEXEC);
 }
 
+static const char *directory_of(const char *name, char dir[PATH_MAX])
+{
+	const char *slash = strrchr(name, '/');
+
+	snprintf(dir, PATH_MAX, "%.*s", slash ? (int)(slash - name) + 1 : 1, slash ? name : ".");
+	return dir;
+}
+
 /* Whether name is a link such as /dev/stdout, which must be written through, not replaced. */
 static bool names_descriptor(const char *name)
 {
+	char dir[PATH_MAX];
 	struct stat st;
 
 	return !lstat(name, &st) && S_ISLNK(st.st_mode) &&
-	       (output_same_file(name, "/proc/self/fd/1") ||
+	       (output_same_file(directory_of(name, dir), "/proc/self/fd") ||
+		output_same_file(name, "/proc/self/fd/1") ||
 		output_same_file(name, "/proc/self/fd/2"));
 }
 
@@ -92,15 +103,14 @@ bool target_write(const struct target *t, const void *data, size_t len)
 /* The name of the file that was renamed survives a power loss, too. */
 static bool sync_dir_of(const char *name)
 {
-	char dir[4096];
-	const char *slash = strrchr(name, '/');
-	int fd, rc;
+	char dir[PATH_MAX];
+	const bool is_readable = !access(directory_of(name, dir), R_OK);
+	const int fd = open(is_readable ? dir : name, O_RDONLY | O_CLOEXEC);
+	int rc;
 
-	snprintf(dir, sizeof dir, "%.*s", slash ? (int)(slash - name) + 1 : 1, slash ? name : ".");
-	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return false;
-	rc = fsync(fd);
+	rc = is_readable ? fsync(fd) : syncfs(fd);
 	close(fd);
 	return rc == 0;
 }

@@ -68,6 +68,14 @@ void json_text(FILE *f, const char *text)
 	dump(f, json_of_text(text));
 }
 
+/* Nanoseconds are signed, because a file's time can be before 1970. */
+static bool is_signed(const char *name)
+{
+	const char *unit = strrchr(name, '_');
+
+	return unit && !strcmp(unit, "_ns");
+}
+
 /*
  * Field by field, because a json_t object cannot hold what a reply can: repeated
  * names, integers above INT64_MAX and numbers with exactly three decimals.
@@ -87,6 +95,8 @@ void json_fields(FILE *f, struct bytes payload)
 		else if (field.kind == ADMIN_MILLI)
 			fprintf(f, "%" PRIu64 ".%03u", field.number / 1000,
 				(unsigned)(field.number % 1000));
+		else if (is_signed(field.name))
+			fprintf(f, "%" PRId64, (int64_t)field.number);
 		else
 			fprintf(f, "%" PRIu64, field.number);
 		before = ",\n";
