@@ -15,14 +15,24 @@ struct dropping {
 	struct keyspace *keys;
 	struct txn *txn;
 	uint64_t id;
+	uint32_t changes_end;
 };
+
+/* It gets at least a quarter of a transaction.  A step that then does not fit is split. */
+static struct dropping dropping_of(struct fs *fs, struct txn *t, uint64_t id)
+{
+	const uint32_t quarter = keyspace_changes_max(fs->keys) / 4;
+
+	return (struct dropping){fs->keys, t, id,
+				 quarter + (t->changes > quarter ? t->changes : quarter)};
+}
 
 static enum vs_err drop_one(void *arg, struct bytes key, struct bytes value)
 {
 	const struct dropping *d = arg;
 
 	(void)value;
-	if (d->txn->changes >= keyspace_changes_max(d->keys) / 2)
+	if (d->txn->changes >= d->changes_end || d->txn->len > TXN_META_MAX / 2)
 		return VS_ERR_TOOBIG;
 	return object_txn_xattr(d->keys, d->txn, d->id, key_name(key), bytes_of(NULL, 0));
 }
@@ -65,7 +75,7 @@ static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
 
 static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id)
 {
-	struct dropping d = {fs->keys, t, id};
+	struct dropping d = dropping_of(fs, t, id);
 	enum vs_err err = drop_all(&d, VFS_XATTR_DIGEST);
 
 	if (!err)
@@ -177,9 +187,11 @@ static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const
 		err = metadata_early_make(fs->keys, i->id, copy);
 	if (!err && !has_copy)
 		err = txn_set_copy(fs, t, i->id, copy);
-	if (!err && i->old_metadata)
-		err = replaces ? txn_drop(fs, t, i->id)
-			       : drop_all(&(struct dropping){fs->keys, t, i->id}, VFS_XATTR_DIGEST);
+	if (!err && i->old_metadata) {
+		struct dropping d = dropping_of(fs, t, i->id);
+
+		err = replaces ? txn_drop(fs, t, i->id) : drop_all(&d, VFS_XATTR_DIGEST);
+	}
 	if (err || txn_is_empty(t))
 		return err;
 	o.flags |= OBJECT_HAS_XATTR;

@@ -1,0 +1,29 @@
+#!/bin/bash
+# A commit removes the S3 metadata of the old content, however many extents it stores.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+need python3
+
+cat >"$T/overwrite.py" <<'END'
+import os, sys
+path, items, most_extents = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+for extents in range(1, most_extents + 1):
+    with open(path, "w") as f:
+        f.write("old")
+    names = [f"user.s3.x-amz-meta-{n:0230}" for n in range(items)]
+    for name in names:
+        os.setxattr(path, name, b"old")
+    fd = os.open(path, os.O_WRONLY | os.O_TRUNC)
+    for n in range(extents):
+        os.pwrite(fd, b"x" * 4096, n * 8192)
+    os.close(fd)
+    with open(path, "rb") as f:
+        assert f.read() == bytes(4096).join([b"x" * 4096] * extents), f"{extents} extents differ"
+    assert items > 1 or not os.listxattr(path), f"it outlasts {extents} extents"
+END
+cl_form 1 cache=4M
+vs_expect 0 '' python3 "$T/overwrite.py" "$T/m1/file" 1 50
+
+# Names that do not fit a transaction stay, and do not fail the commit.
+vs_mount segment=4M
+vs_expect 0 '' python3 "$T/overwrite.py" "$MNT/file" 1200 1
