@@ -238,15 +238,16 @@ static void put_statistics(const struct statistics *s, struct writer *w)
 			log->syncs ? log->batch_records_total * 1000 / log->syncs : 0);
 }
 
-static void put_s3(const struct admin_commands *c, struct writer *w)
+static void put_s3(const struct admin_commands *c, bool with_names, struct writer *w)
 {
 	const struct gateway_stats *s = c->s3;
 	struct text names = {0};
 
 	admin_put_text(w, "s3_endpoint", c->s3_url);
-	if (c->config->s3.serves_public)
+	if (with_names && c->config->s3.serves_public)
 		buckets_list_public(c->fs, &names);
-	admin_put_text(w, "s3_public_buckets", text_string(&names));
+	if (with_names)
+		admin_put_text(w, "s3_public_buckets", text_string(&names));
 	text_fini(&names);
 	S3_STATISTICS(PUT_METRIC)
 }
@@ -439,7 +440,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	if (!s.tier.writable)
 		put_growth(c, w);
 	if (c->s3)
-		put_s3(c, w);
+		put_s3(c, with_names, w);
 	put_slowest(c->fs, w);
 	if (s.clustered) {
 		put_cluster(c, &s, w);
