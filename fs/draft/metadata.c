@@ -73,7 +73,8 @@ static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
 	return object_txn_xattr(d->keys, d->txn, d->id, name, bytes_of(NULL, 0));
 }
 
-static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id)
+/* *is_partial: some of it did not fit. */
+static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id, bool *is_partial)
 {
 	struct dropping d = dropping_of(fs, t, id);
 	enum vs_err err = drop_all(&d, VFS_XATTR_DIGEST);
@@ -84,7 +85,8 @@ static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t i
 		err = drop_all(&d, VFS_XATTR_METADATA);
 	if (!err)
 		err = drop_all(&d, VFS_XATTR_STAMP);
-	return err == VS_ERR_TOOBIG ? VS_OK : err;
+	*is_partial = err == VS_ERR_TOOBIG;
+	return *is_partial ? VS_OK : err;
 }
 
 enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
@@ -107,7 +109,7 @@ enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode 
 				       0, &len);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	return txn_drop(fs, t, i->id);
+	return txn_drop(fs, t, i->id, &(bool){false});
 }
 
 void metadata_keep(struct inode *i)
@@ -174,7 +176,8 @@ static bool ends_with_content(struct bytes name)
 
 /* A copy that a crash has left still describes the committed content. */
 static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const struct inode *i,
-					     bool replaces, struct metadata_early *copy)
+					     bool replaces, struct metadata_early *copy,
+					     bool *is_partial)
 {
 	struct object_raw raw;
 	struct object o;
@@ -190,7 +193,8 @@ static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const
 	if (!err && i->old_metadata) {
 		struct dropping d = dropping_of(fs, t, i->id);
 
-		err = replaces ? txn_drop(fs, t, i->id) : drop_all(&d, VFS_XATTR_DIGEST);
+		err = replaces ? txn_drop(fs, t, i->id, is_partial)
+			       : drop_all(&d, VFS_XATTR_DIGEST);
 	}
 	if (err || txn_is_empty(t))
 		return err;
@@ -204,6 +208,7 @@ enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct ino
 {
 	const bool replaces = value.p && ends_with_content(name);
 	struct metadata_early copy = {.value = NULL};
+	bool is_partial;
 	struct update u;
 	enum vs_err err;
 
@@ -212,8 +217,9 @@ enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct ino
 	update_begin(&u, fs, c, i);
 	do {
 		metadata_early_fini(&copy);
-		err = txn_make_copy(fs, &u.txn, i, replaces, &copy);
-	} while (update_again(&u, &err));
+		is_partial = false;
+		err = txn_make_copy(fs, &u.txn, i, replaces, &copy, &is_partial);
+	} while (update_again(&u, &err) || (!err && is_partial));
 	metadata_early_fini(&copy);
 	if (!err && replaces)
 		i->old_metadata = false;

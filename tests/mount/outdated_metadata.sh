@@ -24,6 +24,19 @@ END
 cl_form 1 cache=4M
 vs_expect 0 '' python3 "$T/overwrite.py" "$T/m1/file" 1 50
 
+# The items that a writer sets, as cp -a does, replace more old ones than a transaction can remove.
+vs_expect 0 '' python3 - "$T/m1/file" <<'END'
+import os, sys
+path = sys.argv[1]
+for n in range(100):
+    os.setxattr(path, f"user.s3.x-amz-meta-{n}", b"old")
+with open(path, "wb", buffering=0) as f:
+    f.write(b"new")
+    os.setxattr(f.fileno(), "user.s3.x-amz-meta-new", b"new")
+names = [name for name in os.listxattr(path) if "x-amz-meta" in name]
+assert names == ["user.s3.x-amz-meta-new"], f"it has {len(names)} items"
+END
+
 # Names that do not fit a transaction stay, and do not fail the commit.
 vs_mount segment=4M
 vs_expect 0 '' python3 "$T/overwrite.py" "$MNT/file" 1200 1
