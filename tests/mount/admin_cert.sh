@@ -123,3 +123,14 @@ cert --cluster 1@alpha:7000+2@beta:7000
 rm ./*.crt ./*.key
 refused 3 "ca.key: not found" 3
 refused 3 "ca.key: not found" 3@gamma:7000
+
+# A damaged certificate does not make a client writable, and no identity file stays old in silence.
+mkdir "$T/incomplete" && cd "$T/incomplete" || exit 1
+cert --cluster 1@alpha:7000 --client kiosk --read-only
+: >client-kiosk.crt
+refused 3 "client-kiosk.identity: it is read-only" --client kiosk
+rm client-kiosk.identity
+refused 3 "client-kiosk.crt: it is damaged" --client kiosk
+cert --client kiosk --read-only
+rm cluster.members
+vs_expect 0 'node-1.identity is not renewed' veristore-admin cert 1

@@ -448,11 +448,21 @@ static bool identify(const struct issuer *is, const char *name, struct tls_ident
 /* A forgotten option must not grant write access, and a new certificate cannot take it away. */
 static bool keeps_access(const struct issuer *is, const struct holder *h)
 {
-	char name[FILE_NAME_MAX];
+	char first[FILE_NAME_MAX], identity[FILE_NAME_MAX];
+	const char *name = first;
 	struct tls_identity old;
 
-	if (!h->client || !find_part(is, h, "crt", name) || !identify(is, name, &old) ||
-	    (old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
+	if (!h->client || !find_part(is, h, "crt", first))
+		return true;
+	holder_file(h, "identity", identity);
+	if (!identify(is, first, &old)) {
+		name = identity;
+		if (!identify(is, name, &old))
+			return is->read_only || fail(is, first,
+						     "it is damaged; add --read-only, or delete it "
+						     "to allow writing");
+	}
+	if ((old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
 		return true;
 	return fail(is, name,
 		    is->read_only
@@ -536,9 +546,13 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 {
 	char name[FILE_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
 
-	if (!*is->cluster)
-		return true;
 	holder_file(h, "identity", name);
+	if (!*is->cluster) {
+		if (exists(is, name))
+			admin_say("warning: %s is not renewed, because " CLUSTER_FILE " is missing",
+				  name);
+		return true;
+	}
 	if (!h->client)
 		snprintf(node, sizeof node, "node=%" PRIu32 "\n", h->id);
 	snprintf(text, sizeof text, CONFIG_IDENTITY_MAGIC "\n%scluster=%s\n", node, is->cluster);
