@@ -44,9 +44,11 @@ static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct vfs_call *c, s
 		return err;
 	if (object_is_abandoned(&o))
 		return VS_ERR_LOST;
-	if (o.session != fs->session)
-		return guard_outcome(fs, i, pending_settle(fs, c, i->id));
-	return handles_write(i) ? VS_OK : commit_all(fs, i, c);
+	if (o.session == fs->session)
+		return handles_write(i) ? VS_OK : commit_all(fs, i, c);
+	err = pending_settle(fs, c, i->id);
+	/* A client that may only read cannot keep the name, but a shared lock makes no winner. */
+	return err == VS_ERR_ROFS && !want->write ? VS_OK : guard_outcome(fs, i, err);
 }
 
 enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,

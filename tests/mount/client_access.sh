@@ -36,6 +36,18 @@ client_start reader 1 "rw,$(tls client-reader)"
 findmnt -no VFS-OPTIONS --mountpoint "$T/reader" | grep -qw ro || fail "a read-only certificate mounts rw"
 client_holds reader hello hello
 vs_expect 0 '' flock "$T/reader/hello" true
+vs_expect 0 '' python3 - "$T" <<'END'
+import fcntl, sys
+def gets(file, mode):
+    try:
+        fcntl.flock(file, mode | fcntl.LOCK_NB)
+        return True
+    except BlockingIOError:
+        return False
+with open(sys.argv[1] + "/m1/new", "w") as creator, open(sys.argv[1] + "/reader/new") as reader:
+    assert gets(creator, fcntl.LOCK_EX) and not gets(reader, fcntl.LOCK_SH)
+    assert gets(creator, fcntl.LOCK_UN) and gets(reader, fcntl.LOCK_SH) and not gets(creator, fcntl.LOCK_EX)
+END
 vs_expect 1 Read-only touch "$T/reader/hello"
 vs_expect 0 'read-only: its certificate is read-only' client_admin reader health
 vs_expect 1 'certificate is read-only' veristore "veristore://$(cl_addr 1)" "$T/reader" -o remount,rw
