@@ -477,7 +477,9 @@ static void exclusive_create_has_one_winner(void)
 static void renames_in_one_directory(void)
 {
 	assert_output("work() { mkdir $1/$1.0; for n in {1..12}; do ls -l $1/*/ &>/dev/null || :;"
-		      "mv $1/$1.$((n - 1)) $1/$1.$n; test ! -e $2/$1.$((n - 1)); test -d $2/$1.$n; "
+		      "mv $1/$1.$((n - 1)) $1/$1.$n;"
+		      "test ! -e $2/$1.$((n - 1)) || echo the old name of $2/$1.$n exists;"
+		      "ls -d $2/$1.$n/ >/dev/null; "
 		      "done; };"
 		      "work A B & work B A; wait $!; ls C/",
 		      "A.12\nB.12");
