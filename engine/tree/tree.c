@@ -107,11 +107,11 @@ enum vs_err tree_open(const struct tree_config *config, const struct tree_image 
 	t->gen = 1;
 	t->version = t->shape = 1;
 	t->path = t->hint;
-	e = tcache_init(&t->cache, config->cache_bytes / TREE_PAGE);
+	e = tcache_init(&t->cache, config->cache_bytes / TREE_PAGE, config->frames_max);
 	if (e != VS_OK)
 		goto out;
-	t->write = calloc(t->cache.frames + TREE_BITMAP_MAX, sizeof *t->write);
-	t->empty = calloc(t->cache.frames, sizeof *t->empty);
+	t->write = calloc(t->cache.capacity + TREE_BITMAP_MAX, sizeof *t->write);
+	t->empty = calloc(t->cache.capacity, sizeof *t->empty);
 	if (!t->write || !t->empty) {
 		e = VS_ERR_NOMEM;
 		goto out;
@@ -405,6 +405,11 @@ static uint64_t pages_needed(const struct tree *t, uint32_t ops)
 	if (!t->touched)
 		return (uint64_t)ops * (2 * height + 1) + 2;
 	return (uint64_t)t->touched_old + ops + t->touched_branch + ops / 24 + height + 2;
+}
+
+void tree_grow_cache(struct tree *t, uint32_t frames)
+{
+	tcache_grow(&t->cache, frames);
 }
 
 enum vs_err tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages)

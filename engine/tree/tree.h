@@ -78,6 +78,7 @@ struct tree_config {
 	const char *name;     /* file name in env; borrowed while open */
 	uint64_t cache_bytes; /* frames = cache_bytes / TREE_PAGE, at least 64 */
 	uint64_t grow_pages;  /* allocate the file in steps of this many pages */
+	uint32_t frames_max;  /* for tree_grow_cache; only address space until then */
 };
 
 struct tree_stats {
@@ -174,6 +175,8 @@ enum vs_err VS_MUST_USE tree_page_install(struct tree *t, struct tree_ref ref, c
  * is a safe bound.
  */
 enum vs_err VS_MUST_USE tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages);
+/* [WR] Enlarge the cache to that many frames, at most frames_max.  It never shrinks. */
+void tree_grow_cache(struct tree *t, uint32_t frames);
 
 /* [WR] The same as tree_get, faster for keys near those touched or changed before. */
 enum vs_err VS_MUST_USE tree_look(struct tree *t, struct bytes key, struct bytes *value,

@@ -6,7 +6,7 @@
 
 #define EVICT_BATCH 8u /* frames that tcache_reserve frees beyond what it must */
 
-enum vs_err tcache_init(struct tcache *c, uint64_t frames)
+enum vs_err tcache_init(struct tcache *c, uint64_t frames, uint32_t capacity)
 {
 	uint32_t bits = 7;
 
@@ -15,21 +15,19 @@ enum vs_err tcache_init(struct tcache *c, uint64_t frames)
 		frames = 64;
 	if (frames > UINT32_MAX / 4)
 		frames = UINT32_MAX / 4;
-	while ((1ull << bits) < 2 * frames)
+	c->capacity = frames > capacity ? (uint32_t)frames : capacity;
+	while ((1ull << bits) < 2ull * c->capacity)
 		bits++;
-	c->frames = (uint32_t)frames;
 	c->shift = 64 - bits;
-	c->frame = calloc(frames, sizeof *c->frame);
-	c->pool = malloc((size_t)frames * TREE_PAGE); /* not resident until a frame is used */
+	c->frame = calloc(c->capacity, sizeof *c->frame);
+	c->pool = malloc((size_t)c->capacity * TREE_PAGE); /* not resident until a frame is used */
 	c->table = calloc(1ull << bits, sizeof *c->table);
-	c->free = calloc(frames, sizeof *c->free);
+	c->free = calloc(c->capacity, sizeof *c->free);
 	if (!c->frame || !c->pool || !c->table || !c->free) {
 		tcache_fini(c);
 		return VS_ERR_NOMEM;
 	}
-	c->count[TCACHE_FREE] = c->frames;
-	for (uint32_t i = 0; i < c->frames; i++)
-		c->free[i] = c->frames - 1 - i;
+	tcache_grow(c, (uint32_t)frames);
 	return VS_OK;
 }
 
@@ -40,6 +38,16 @@ void tcache_fini(struct tcache *c)
 	free(c->table);
 	free(c->free);
 	*c = (struct tcache){0};
+}
+
+void tcache_grow(struct tcache *c, uint32_t frames)
+{
+	const uint32_t before = c->frames;
+
+	if (frames > before)
+		c->frames = frames < c->capacity ? frames : c->capacity;
+	for (uint32_t f = c->frames; f > before; f--)
+		c->free[c->count[TCACHE_FREE]++] = f - 1;
 }
 
 static uint32_t home(const struct tcache *c, uint64_t page)

@@ -1,7 +1,7 @@
 /*
  * tree_cache: the frames that hold pages in memory, found by page id.
  *
- * A fixed number of frames; nothing is allocated after tcache_init.
+ * The number of frames can grow up to a capacity; nothing is allocated after tcache_init.
  *
  *            take                tree_freeze           tree_freeze_done
  *   FREE ------------> DIRTY ------------> FROZEN ------------> CLEAN
@@ -40,14 +40,16 @@ struct tcache {
 	uint8_t *pool;
 	uint32_t *table; /* frame + 1, open addressing, linear probing */
 	uint32_t *free;  /* stack of free frames */
-	uint32_t frames, shift, hand, epoch;
+	uint32_t frames, capacity, shift, hand, epoch;
 	uint32_t count[TCACHE_STATES];
 	uint64_t evictions;
 };
 
 /* VS_ERR_NOMEM.  64 frames or more. */
-enum vs_err VS_MUST_USE tcache_init(struct tcache *c, uint64_t frames);
+enum vs_err VS_MUST_USE tcache_init(struct tcache *c, uint64_t frames, uint32_t capacity);
 void tcache_fini(struct tcache *c);
+/* Have at least that many frames, as far as the capacity allows. */
+void tcache_grow(struct tcache *c, uint32_t frames);
 
 static inline uint8_t *tcache_page(const struct tcache *c, uint32_t f)
 {

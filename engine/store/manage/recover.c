@@ -28,7 +28,7 @@ static struct log_config log_config_of(struct store *s)
 				   .segments_max = s->segments_max};
 }
 
-static struct tree_config tree_config_of(struct store *s)
+static struct tree_config tree_config_of(struct store *s, bool member)
 {
 	/* small segments mean a small store: grow its tree in small steps */
 	uint64_t grow = s->segment_bytes / TREE_PAGE;
@@ -36,13 +36,15 @@ static struct tree_config tree_config_of(struct store *s)
 	return (struct tree_config){.env = s->env,
 				    .name = TREE_FILE,
 				    .cache_bytes = s->cache_bytes,
-				    .grow_pages = grow < GROW_PAGES ? grow : GROW_PAGES};
+				    .grow_pages = grow < GROW_PAGES ? grow : GROW_PAGES,
+				    .frames_max =
+					    member ? APPLY_GROUP_CHANGES * APPLY_FRAMES_SAVING : 0};
 }
 
-enum vs_err recover_create(struct store *s)
+enum vs_err recover_create(struct store *s, bool member)
 {
 	const struct log_config lc = log_config_of(s);
-	const struct tree_config tc = tree_config_of(s);
+	const struct tree_config tc = tree_config_of(s, member);
 	enum vs_err err = log_create(&lc, &s->log);
 
 	if (!err)
@@ -141,7 +143,7 @@ static enum vs_err recover_once(struct store *s, const struct superblock *sb,
 
 	restore(s, sb);
 	lc = log_config_of(s);
-	tc = tree_config_of(s);
+	tc = tree_config_of(s, s->replog != NULL);
 	memset(&report->log, 0, sizeof report->log);
 	err = segtable_read(s->env, sb->generation, sb->segments, &segs);
 	if (err == VS_ERR_CORRUPT_SUPER)

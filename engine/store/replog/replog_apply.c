@@ -10,6 +10,7 @@
 #include "engine/store/replog_int.h"
 #include "engine/store/space/space.h"
 #include "engine/store/state/apply.h"
+#include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 
 #include <stdlib.h>
@@ -65,6 +66,20 @@ static bool is_outcome(enum vs_err err)
 	       err == VS_ERR_CORRUPT_VALUE;
 }
 
+/* E9: the proposer may have a larger cache, and a committed entry cannot be refused. */
+static void fit_cache(struct store *s, struct bytes meta) REQUIRES(s->lock)
+{
+	struct txn_reader r;
+	struct txn_item it;
+	uint32_t changes = 0;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	while (!err && !(err = txn_reader_next(&r, &it)))
+		changes += !txn_is_condition(it.kind);
+	tree_grow_cache(s->tree,
+			changes * (snapshot_newest_id(s) ? APPLY_FRAMES_SAVING : APPLY_FRAMES));
+}
+
 /* One attempt under the lock: an outcome, or what is missing. */
 static enum vs_err txn_once(struct store *s, const struct log_record *rec, uint32_t *failed,
 			    uint64_t *first, struct tree_ref *miss) REQUIRES(s->lock)
@@ -83,6 +98,8 @@ static enum vs_err txn_once(struct store *s, const struct log_record *rec, uint3
 		apply_commit(s, rec);
 	if (is_outcome(err))
 		advance(s, rec);
+	else
+		fit_cache(s, rec->meta);
 	return err;
 }
 

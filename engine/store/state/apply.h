@@ -11,6 +11,10 @@
 
 #include "engine/store/store_int.h"
 
+#define APPLY_FRAMES 3u          /* of the tree's cache, for each change of a transaction */
+#define APPLY_FRAMES_SAVING 6u   /* if it also saves a version for a snapshot */
+#define APPLY_GROUP_CHANGES 682u /* the most that a member proposes at once */
+
 #define STORE_DONE UINT32_MAX
 
 /*

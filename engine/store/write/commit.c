@@ -9,8 +9,6 @@
 
 #include <stdlib.h>
 
-#define GROUP_CHANGES 682u
-
 struct committer {
 	store_order_fn order; /* of a member; set before the first proposal */
 	void *order_arg;
@@ -31,15 +29,14 @@ void store_set_order(struct store *s, store_order_fn fn, void *arg)
 static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
 {
 	uint64_t n = s->cache_bytes / TREE_PAGE / frames_each,
-		 max = s->replog ? GROUP_CHANGES : TXN_ITEMS_MAX;
+		 max = s->replog ? APPLY_GROUP_CHANGES : TXN_ITEMS_MAX;
 
 	return (uint32_t)(n < max ? n : max);
 }
 
 uint32_t store_changes_max(struct store *s)
 {
-	/* A saved version may take a leaf and its copy as well. */
-	return changes_that_fit(s, snapshot_ids_end(s) ? 6 : 3);
+	return changes_that_fit(s, snapshot_ids_end(s) ? APPLY_FRAMES_SAVING : APPLY_FRAMES);
 }
 
 enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
@@ -51,7 +48,7 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	vs_assert(!(t->lazy && t->data.len)); /* data is borrowed until it is written */
 	if (t->bad)
 		return t->bad;
-	if (t->changes > changes_that_fit(s, 3))
+	if (t->changes > changes_that_fit(s, APPLY_FRAMES))
 		return VS_ERR_TOOBIG;
 	if (t->data.len > LOG_DATA_MAX ||
 	    LOG_RECORD_HEADER + t->len + table_len + t->data.len + 2 * CHECKSUM_BLOCK >
