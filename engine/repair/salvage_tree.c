@@ -156,7 +156,7 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 	bool good;
 
 	if (key.len != 13 || chunk_decode(value, &rec) || !rec.len || !rec.refs ||
-	    rec.len > s->sb.chunk_bytes)
+	    rec.len > STORE_CHUNK_MAX)
 		return VS_OK;
 	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
 	good = salvage_read(s, rec.place, s->data, rec.len) &&
@@ -319,7 +319,7 @@ static enum vs_err put_lost(struct salvage *s, const struct refs *r)
 		const struct ref *f = &r->ref[i];
 		struct store_chunk c = {f->index, f->off, f->len, f->count, table};
 
-		if (!c.len || c.len > s->sb.chunk_bytes)
+		if (!c.len || c.len > STORE_CHUNK_MAX)
 			continue;
 		err = store_build_chunk(s->build, &c, NULL);
 		if (!err) {

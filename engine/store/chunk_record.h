@@ -17,7 +17,9 @@
 
 #define CHUNK_LOCAL 16u
 #define CHUNK_FIXED 24u
-#define CHUNK_VALUE_MAX (CHUNK_FIXED + 4u * ((4u << 20) / CHECKSUM_BLOCK))
+/* Readers must allow for this size, because another member may have a larger chunk_bytes. */
+#define STORE_CHUNK_MAX (4u << 20)
+#define CHUNK_VALUE_MAX (CHUNK_FIXED + 4u * (STORE_CHUNK_MAX / CHECKSUM_BLOCK))
 
 _Static_assert(CHUNK_VALUE_MAX <= TREE_VALUE_MAX, "the largest chunk's record fits a page");
 

@@ -125,9 +125,13 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 
 	s->state = LOADING;
 	mutex_unlock(&d->mutex);
-	if (!s->data)
+	if (s->range.bytes > d->slot_bytes) { /* a larger chunk of another member */
+		free(s->data);
+		s->data = malloc(STORE_CHUNK_MAX);
+	} else if (!s->data) {
 		s->data = malloc(d->slot_bytes);
-	if (s->range.bytes > d->slot_bytes)
+	}
+	if (s->range.bytes > STORE_CHUNK_MAX)
 		err = VS_ERR_CORRUPT_VALUE;
 	else if (s->data)
 		err = tier_read_pack(d->t, &s->range.pack, &s->range.layout, s->range.off, s->data,

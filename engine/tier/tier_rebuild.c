@@ -208,7 +208,7 @@ static enum vs_err restore_checksums(struct rebuild *r)
 
 		if (err && err != VS_ERR_NOENT)
 			return err;
-		if (err || !is_placeholder(&c) || e->len > r->t->store->chunk_bytes)
+		if (err || !is_placeholder(&c) || e->len > STORE_CHUNK_MAX)
 			continue;
 		put_le32(value + CHUNK_LOCAL, e->len);
 		memcpy(value + CHUNK_FIXED, r->tables[i], table_len);

@@ -94,7 +94,7 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 		snapshot_source_head(x->config.snapshot, &x->head);
 	x->skip_uploaded = x->config.keep_tier && store_tier_active(s, pin);
 	x->next.len = 1; /* the zero byte: no key is before it */
-	x->data = malloc(s->chunk_bytes);
+	x->data = malloc(STORE_CHUNK_MAX);
 	if (!x->data) {
 		free(x);
 		return VS_ERR_NOMEM;
@@ -144,7 +144,7 @@ static void take_chunk(struct transfer_export *x, struct bytes key, struct bytes
 	struct store_chunk c;
 
 	begin_frame(x, FRAME_CHUNK);
-	if (key.len != 13 || chunk_decode(value, &rec) || rec.len > x->s->chunk_bytes) {
+	if (key.len != 13 || chunk_decode(value, &rec) || rec.len > STORE_CHUNK_MAX) {
 		x->meta.bad = true;
 		return;
 	}

@@ -91,7 +91,7 @@ static enum vs_err take_head(struct transfer_import *im, struct bytes meta)
 	    im->head.chunk_bytes > FRAME_DATA_MAX ||
 	    (im->head.base_index > im->base && !im->config.base))
 		return VS_ERR_BAD_SNAPSHOT;
-	im->data = malloc(im->head.chunk_bytes);
+	im->data = malloc(FRAME_DATA_MAX);
 	if (!im->data)
 		return VS_ERR_NOMEM;
 	if (im->build)
@@ -183,7 +183,7 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 	struct key k;
 	enum vs_err err = frame_chunk_decode(f->meta, &c);
 
-	if (!err && (c.len > im->head.chunk_bytes || c.index > im->head.index))
+	if (!err && c.index > im->head.index)
 		err = VS_ERR_BAD_SNAPSHOT;
 	if (err)
 		return err;

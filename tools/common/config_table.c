@@ -1,13 +1,12 @@
 #include "tools/common/config_table.h"
 
 #include "engine/log/log.h"
+#include "engine/store/chunk_record.h"
 #include "engine/store/store.h"
 #include "tools/common/config_int.h"
 
-#define CHUNK_MAX (4 * UNITS_MIB)
-
-_Static_assert(CHUNK_MAX <= LOG_DATA_MAX, "a chunk is the data of one record");
-_Static_assert(FS_DIRTY_MIN >= 2 * CHUNK_MAX, "a chunk can fill while another is written");
+_Static_assert(STORE_CHUNK_MAX <= LOG_DATA_MAX, "a chunk is the data of one record");
+_Static_assert(FS_DIRTY_MIN >= 2 * STORE_CHUNK_MAX, "a chunk can fill while another is written");
 
 #define FIELD(kind, member)                                             \
 	.type = TYPE_##kind, .offset = offsetof(struct config, member), \
@@ -54,7 +53,8 @@ const struct config_option config_options[] = {
 	{SECTION_STORE, "chunk", "SIZE", "chunk size of a new store (default 1M)",
 	 "Maximum size of a chunk of file data. It must be a power of two, and is fixed when the "
 	 "store is created.",
-	 FIELD(SIZE, chunk_bytes), .min = 64 * UNITS_KIB, .max = CHUNK_MAX, .default_text = "1M"},
+	 FIELD(SIZE, chunk_bytes), .min = 64 * UNITS_KIB, .max = STORE_CHUNK_MAX,
+	 .default_text = "1M"},
 	{SECTION_STORE, "segment", "SIZE", "log segment size of a new store (default 64M)",
 	 "Size of a log segment. It must be a multiple of 4K and hold four chunks, and is fixed "
 	 "when the store is created.",

@@ -86,7 +86,7 @@ enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c
 	struct store *s = b->s;
 	enum vs_err err;
 
-	if (!c->len || !c->refs || c->len > s->chunk_bytes)
+	if (!c->len || !c->refs || c->len > STORE_CHUNK_MAX)
 		return VS_ERR_CORRUPT_VALUE;
 	err = data ? store_stop_if_fatal(s, append(s, c, data, &place)) : VS_OK;
 	if (!err)

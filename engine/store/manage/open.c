@@ -2,6 +2,7 @@
 
 #include "engine/store/chunk/chunk_read.h"
 #include "engine/store/chunk/mover.h"
+#include "engine/store/chunk_record.h"
 #include "engine/store/install.h"
 #include "engine/store/manage/recover.h"
 #include "engine/store/manage/store_keyspace.h"
@@ -181,7 +182,7 @@ static enum vs_err check_sizes(const struct store_config *c, struct store *s)
 	uint64_t chunk = c->chunk_bytes ? c->chunk_bytes : STORE_CHUNK_DEFAULT;
 	uint64_t segment = c->segment_bytes ? c->segment_bytes : fitting_segment(c->env, chunk);
 
-	if (chunk & (chunk - 1) || chunk < (64u << 10) || chunk > (4u << 20) ||
+	if (chunk & (chunk - 1) || chunk < (64u << 10) || chunk > STORE_CHUNK_MAX ||
 	    segment % CHECKSUM_BLOCK || segment < LOG_SEGMENT_MIN || segment > LOG_SEGMENT_MAX ||
 	    segment < 4 * chunk)
 		return VS_ERR_CONFIG;

@@ -188,7 +188,7 @@ static enum vs_err scrub_chunks(struct scrub *c)
 	struct key prefix, first;
 	enum vs_err err;
 
-	c->buf = malloc(c->s->chunk_bytes);
+	c->buf = malloc(STORE_CHUNK_MAX);
 	if (!c->buf)
 		return VS_ERR_NOMEM;
 	key_kind(&prefix, KEY_CHUNK);

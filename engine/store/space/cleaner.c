@@ -62,7 +62,7 @@ static enum vs_err move_chunk(struct store *s, struct chunk_move *m, uint8_t *bu
 static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 {
 	struct move_batch batch = {.segment = id};
-	uint8_t *buf = malloc(s->chunk_bytes);
+	uint8_t *buf = malloc(STORE_CHUNK_MAX);
 	uint64_t synced = *moved;
 	bool full = false;
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
