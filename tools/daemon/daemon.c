@@ -368,10 +368,10 @@ static void device_failed(void *arg, enum vs_err err)
 			 "this node has found a contradiction: the daemon ends, "
 			 "nothing more is acknowledged; see the log before this line");
 	else if (err == VS_ERR_TOOBIG)
-		snprintf(
-			text, sizeof text,
-			"this node has received a log entry that is larger than its segments; "
-			"join it under a new id, with an empty directory and the others' segment=");
+		snprintf(text, sizeof text,
+			 "this node has received a log entry that is larger than its segments; "
+			 "keep its data directory, and replace the members whose segment= differs "
+			 "from the majority's");
 	else if (err != VS_ERR_CONFIG)
 		snprintf(text, sizeof text,
 			 "the device under the data directory failed (%s)%s: the daemon ends, "
