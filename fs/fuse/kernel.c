@@ -52,7 +52,7 @@ static bool drop_attributes(void *arg, uint64_t id)
 {
 	struct fuse_glue *g = arg;
 
-	return invalidate(g, fuse_node_of(g, id, 0), -1, 0);
+	return kernel_drop_attributes(g, fuse_node_of(g, id, 0));
 }
 
 static void drop_inode(void *arg, uint64_t id)

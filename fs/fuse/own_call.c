@@ -185,22 +185,16 @@ static int open_inode(struct own_call *c)
 
 /* --- the threads --- */
 
-struct task {
-	struct own_call *call;
-	void (*run)(struct own_call *c);
-};
-
 static bool open_and_run(const void *arg)
 {
-	const struct task *t = arg;
-	struct own_call *c = t->call;
+	struct own_call *c = *(struct own_call *const *)arg;
 	bool is_open;
 
 	c->opener = (uint32_t)gettid();
 	c->fd = open_inode(c);
 	is_open = c->fd >= 0;
 	if (is_open) {
-		t->run(c);
+		c->run(c);
 		close(c->fd);
 	}
 	own_call_put(c);
@@ -209,29 +203,30 @@ static bool open_and_run(const void *arg)
 
 static bool only_make(const void *arg)
 {
-	const struct task *t = arg;
+	struct own_call *c = *(struct own_call *const *)arg;
 
-	(void)own_call_make(t->call);
-	own_call_put(t->call);
+	(void)own_call_make(c);
+	own_call_put(c);
 	return true;
 }
 
-static enum errand_result start(bool (*body)(const void *arg), struct task t,
+static enum errand_result start(bool (*body)(const void *arg), struct own_call *c,
 				const struct vs_cancel *cancel)
 {
 	enum errand_result result;
 
-	t.call->users++;
-	result = errand_run_until(body, &t, sizeof t, POLL_MS, cancel);
+	c->users++;
+	result = errand_run_until(body, &c, sizeof(struct own_call *), POLL_MS, cancel);
 	if (result == ERRAND_NOT_RUN)
-		t.call->users--; /* this thread is another */
+		c->users--; /* this thread is another */
 	return result;
 }
 
 enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call *c),
 				const struct vs_cancel *cancel)
 {
-	return start(open_and_run, (struct task){c, run}, cancel);
+	c->run = run;
+	return start(open_and_run, c, cancel);
 }
 
 bool own_call_make(struct own_call *c)
@@ -246,7 +241,7 @@ bool own_call_make(struct own_call *c)
 
 void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel)
 {
-	(void)start(only_make, (struct task){.call = c}, cancel);
+	(void)start(only_make, c, cancel);
 }
 
 bool own_call_has_begun(const struct own_call *c)

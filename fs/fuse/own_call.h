@@ -45,6 +45,7 @@ struct own_call {
 
 	/* The rest is private. */
 	LIST_ENTRY(own_call) link;
+	void (*run)(struct own_call *c);
 	_Atomic uint32_t users;
 	_Atomic uint32_t opener, caller; /* its threads */
 	uint32_t program;                /* a thread that may have the file open */
