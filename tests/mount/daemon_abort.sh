@@ -13,22 +13,15 @@ import concurrent.futures
 import ctypes
 import errno
 import os
-import pathlib
 import sys
-import threading
-import time
 
-from slow_calls import delayed
+from slow_calls import begin_request, delayed
 
 MNT_FORCE = 1
 pid, mount = sys.argv[1:]
 os.stat(f"{mount}/file")
 with concurrent.futures.ThreadPoolExecutor(1) as pool, delayed(pid, "writev", seconds=600):
-    wchan = pathlib.Path(f"/proc/{pool.submit(threading.get_native_id).result()}/wchan")
-    call = pool.submit(os.open, f"{mount}/file", os.O_RDONLY)
-    while wchan.read_text() != "request_wait_answer" and not call.done():
-        time.sleep(0.01)
-    time.sleep(0.3)  # the daemon reads the request
+    call = begin_request(pool, os.open, f"{mount}/file", os.O_RDONLY)
     ctypes.CDLL(None).umount2(mount.encode(), MNT_FORCE)
     assert call.exception().errno in (errno.ECONNABORTED, errno.ENOTCONN)
 END

@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import subprocess
+import threading
 import time
 
 
@@ -28,6 +29,18 @@ def delayed(pid, call, when="enter", path=None, seconds=1):
             yield
         finally:
             tracer.kill()  # it has to end even if a delayed thread has died
+
+
+def begin_request(pool, function, *arguments):
+    """The future of that call, once it waits for the daemon's reply.  The pool has one thread."""
+    wchan = pathlib.Path(f"/proc/{pool.submit(threading.get_native_id).result()}/wchan")
+    call = pool.submit(function, *arguments)
+    end = time.monotonic() + 120
+    while wchan.read_text() != "request_wait_answer":
+        assert not call.done() and time.monotonic() < end, "the call does not wait"
+        time.sleep(0.01)
+    time.sleep(0.3)  # the daemon reads the request
+    return call
 
 
 def await_page_wait(call):

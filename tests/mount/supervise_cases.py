@@ -20,7 +20,7 @@ import threading
 import time
 
 from send_file import send
-from slow_calls import await_page_wait, delayed
+from slow_calls import await_page_wait, begin_request, delayed
 
 MOUNT, OTHER = sys.argv[1:3]
 ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
@@ -552,11 +552,8 @@ def a_write_that_has_not_begun_is_repeated():
     for n, fd in enumerate(fds, 1):
         pid = status()["pid"]
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            thread = pool.submit(threading.get_native_id).result()
             with other_paused():
-                write = pool.submit(os.pwrite, fd, b"new", n * 1_000_000)
-                until(lambda thread=thread: get(f"/proc/{thread}/wchan") == b"request_wait_answer")
-                time.sleep(0.1)  # the worker reads the request
+                write = begin_request(pool, os.pwrite, fd, b"new", n * 1_000_000)
                 os.kill(pid, signal.SIGKILL)
             assert write.result(120) == 3
     for fd in fds:

@@ -26,10 +26,14 @@ def children(pid):
     return [int(child) for task in tasks for child in (task / "children").read_text().split()]
 
 
+def name_of(pid):
+    return pathlib.Path(f"/proc/{pid}/comm").read_text().strip()
+
+
 supervisor, = children(sys.argv[1])
-while len(children(supervisor)) < 2:  # the worker, and then the watchdog
+while len(names := {name_of(pid): pid for pid in children(supervisor)}) < 2:  # the watchdog gets its name at exec
     time.sleep(0.02)
-worker, = (pid for pid in children(supervisor) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "veristore\n")
+worker = names["veristore"]
 number, = (int(fd.name) for fd in pathlib.Path(f"/proc/{supervisor}/fd").iterdir() if os.readlink(fd) == "/dev/fuse")
 pidfd = os.pidfd_open(supervisor)
 device = ctypes.CDLL(None).syscall(PIDFD_GETFD, pidfd, number, 0)
