@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#define FRAMES_MIN 64u
+
 static enum vs_err dir_sync_of(struct env *env, const char *name)
 {
 	const char *slash = strrchr(name, '/');
@@ -94,9 +96,21 @@ static enum vs_err load_file(struct tree *t, const struct tree_config *c,
 	return VS_OK;
 }
 
+static enum vs_err set_frames(struct tree *t, uint64_t wanted)
+{
+	const uint32_t frames = wanted < UINT32_MAX / 4 ? (uint32_t)wanted : UINT32_MAX / 4;
+	struct tree_write *write = realloc(t->write, (frames + TREE_BITMAP_MAX) * sizeof *write);
+	uint32_t *empty = realloc(t->empty, frames * sizeof *empty);
+
+	t->write = write ? write : t->write;
+	t->empty = empty ? empty : t->empty;
+	return write && empty ? tcache_grow(&t->cache, frames) : VS_ERR_NOMEM;
+}
+
 enum vs_err tree_open(const struct tree_config *config, const struct tree_image *image,
 		      struct tree **out)
 {
+	const uint64_t frames = config->cache_bytes / TREE_PAGE;
 	struct tree *t = calloc(1, sizeof *t);
 	enum vs_err e;
 
@@ -107,17 +121,10 @@ enum vs_err tree_open(const struct tree_config *config, const struct tree_image 
 	t->gen = 1;
 	t->version = t->shape = 1;
 	t->path = t->hint;
-	e = tcache_init(&t->cache, config->cache_bytes / TREE_PAGE, config->frames_max);
-	if (e != VS_OK)
-		goto out;
-	t->write = calloc(t->cache.capacity + TREE_BITMAP_MAX, sizeof *t->write);
-	t->empty = calloc(t->cache.capacity, sizeof *t->empty);
-	if (!t->write || !t->empty) {
-		e = VS_ERR_NOMEM;
-		goto out;
-	}
-	e = image ? load_file(t, config, image) : create_file(t, config);
-out:
+	t->cache = TCACHE_EMPTY;
+	e = set_frames(t, frames < FRAMES_MIN ? FRAMES_MIN : frames);
+	if (e == VS_OK)
+		e = image ? load_file(t, config, image) : create_file(t, config);
 	if (e != VS_OK)
 		tree_close(t);
 	else
@@ -407,9 +414,32 @@ static uint64_t pages_needed(const struct tree *t, uint32_t ops)
 	return (uint64_t)t->touched_old + ops + t->touched_branch + ops / 24 + height + 2;
 }
 
-void tree_grow_cache(struct tree *t, uint32_t frames)
+void tree_forget_touches(struct tree *t)
 {
-	tcache_grow(&t->cache, frames);
+	t->touched = t->touched_old = t->touched_branch = 0;
+	tcache_next_epoch(&t->cache);
+}
+
+uint32_t tree_frames(const struct tree *t)
+{
+	return t->cache.frames;
+}
+
+enum vs_err tree_grow_cache(struct tree *t)
+{
+	if (t->ckpt != TREE_CKPT_NONE)
+		return VS_ERR_BUSY;
+	tree_reshaped(t);
+	return set_frames(t, t->cache.frames + t->cache.frames / 2);
+}
+
+bool tree_can_hold(const struct tree *t, uint32_t ops)
+{
+	/* After a checkpoint, each touched page stays beside its copy. */
+	const uint64_t need = pages_needed(t, ops) + (t->touched - t->touched_old);
+
+	return need + t->touched <= t->cache.frames &&
+	       need + tree_frames_clean_min(t) <= t->cache.frames;
 }
 
 enum vs_err tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages)
@@ -422,18 +452,17 @@ enum vs_err tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages)
 
 	tree_sweep(t, false);
 	need = pages_needed(t, ops);
-	t->touched = t->touched_old = t->touched_branch = 0;
 	dirty = t->cache.count[TCACHE_DIRTY] + t->cache.count[TCACHE_FROZEN];
 	if (t->root.height + 2 > TREE_HEIGHT_MAX || tspace_free_count(&t->space) < need + keep)
 		e = VS_ERR_NOSPC;
 	else if (dirty + need + tree_frames_clean_min(t) > t->cache.frames)
 		e = VS_ERR_BUSY;
 	if (e != VS_OK) {
-		/* the next attempt touches, and counts, the same pages anew */
-		tcache_next_epoch(&t->cache);
+		tree_forget_touches(t);
 		return e;
 	}
 	enough = tcache_reserve(&t->cache, (uint32_t)need, &evicted);
+	tree_forget_touches(t);
 	if (evicted)
 		tree_reshaped(t);
 	return enough ? VS_OK : VS_ERR_BUSY;

@@ -78,7 +78,6 @@ struct tree_config {
 	const char *name;     /* file name in env; borrowed while open */
 	uint64_t cache_bytes; /* frames = cache_bytes / TREE_PAGE, at least 64 */
 	uint64_t grow_pages;  /* allocate the file in steps of this many pages */
-	uint32_t frames_max;  /* for tree_grow_cache; only address space until then */
 };
 
 struct tree_stats {
@@ -170,13 +169,17 @@ enum vs_err VS_MUST_USE tree_page_install(struct tree *t, struct tree_ref ref, c
  * After touching the keys (before it, too, but then it assumes the worst: a
  * copy and a split of every level per op).  Each lock hold that changes
  * reserves once, for all its changes.  Touched pages and about one frame per op
- * are what it takes, and 1/8 of all frames (16 at least) are never dirty: an
- * `ops` too large for the pool is VS_ERR_BUSY for ever; a third of the frames
- * is a safe bound.
+ * are what it takes, and 1/8 of all frames (16 at least) are never dirty.
  */
 enum vs_err VS_MUST_USE tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages);
-/* [WR] Enlarge the cache to that many frames, at most frames_max.  It never shrinks. */
-void tree_grow_cache(struct tree *t, uint32_t frames);
+/* [WR] Touches count until the next tree_reserve, or this. */
+void tree_forget_touches(struct tree *t);
+/* [WR] After touching the keys.  False: tree_reserve can be VS_ERR_BUSY even after a checkpoint. */
+bool tree_can_hold(const struct tree *t, uint32_t ops);
+/* [WR] Enlarge the cache by half.  Touches stay.  VS_ERR_BUSY: a checkpoint runs.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE tree_grow_cache(struct tree *t);
+/* [RD] The size of the cache in pages. */
+uint32_t tree_frames(const struct tree *t);
 
 /* [WR] The same as tree_get, faster for keys near those touched or changed before. */
 enum vs_err VS_MUST_USE tree_look(struct tree *t, struct bytes key, struct bytes *value,

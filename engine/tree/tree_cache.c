@@ -6,31 +6,6 @@
 
 #define EVICT_BATCH 8u /* frames that tcache_reserve frees beyond what it must */
 
-enum vs_err tcache_init(struct tcache *c, uint64_t frames, uint32_t capacity)
-{
-	uint32_t bits = 7;
-
-	*c = (struct tcache){.epoch = 1};
-	if (frames < 64)
-		frames = 64;
-	if (frames > UINT32_MAX / 4)
-		frames = UINT32_MAX / 4;
-	c->capacity = frames > capacity ? (uint32_t)frames : capacity;
-	while ((1ull << bits) < 2ull * c->capacity)
-		bits++;
-	c->shift = 64 - bits;
-	c->frame = calloc(c->capacity, sizeof *c->frame);
-	c->pool = malloc((size_t)c->capacity * TREE_PAGE); /* not resident until a frame is used */
-	c->table = calloc(1ull << bits, sizeof *c->table);
-	c->free = calloc(c->capacity, sizeof *c->free);
-	if (!c->frame || !c->pool || !c->table || !c->free) {
-		tcache_fini(c);
-		return VS_ERR_NOMEM;
-	}
-	tcache_grow(c, (uint32_t)frames);
-	return VS_OK;
-}
-
 void tcache_fini(struct tcache *c)
 {
 	free(c->frame);
@@ -38,16 +13,6 @@ void tcache_fini(struct tcache *c)
 	free(c->table);
 	free(c->free);
 	*c = (struct tcache){0};
-}
-
-void tcache_grow(struct tcache *c, uint32_t frames)
-{
-	const uint32_t before = c->frames;
-
-	if (frames > before)
-		c->frames = frames < c->capacity ? frames : c->capacity;
-	for (uint32_t f = c->frames; f > before; f--)
-		c->free[c->count[TCACHE_FREE]++] = f - 1;
 }
 
 static uint32_t home(const struct tcache *c, uint64_t page)
@@ -68,6 +33,52 @@ uint32_t tcache_find(const struct tcache *c, uint64_t page)
 		if (c->frame[c->table[i] - 1].page == page)
 			return c->table[i] - 1;
 	return TCACHE_NONE;
+}
+
+static void table_add(struct tcache *c, uint32_t f)
+{
+	const uint64_t page = c->frame[f].page;
+	uint32_t mask = table_mask(c), i = home(c, page);
+
+	for (; c->table[i]; i = (i + 1) & mask)
+		vs_assert(c->frame[c->table[i] - 1].page != page); /* E14 */
+	c->table[i] = f + 1;
+}
+
+static bool enlarge_arrays(struct tcache *c, size_t frames)
+{
+	struct tcache_frame *frame = realloc(c->frame, frames * sizeof *frame);
+	uint32_t *stack = realloc(c->free, frames * sizeof *stack);
+	uint8_t *pool = realloc(c->pool, frames * TREE_PAGE); /* not resident until it is used */
+
+	c->frame = frame ? frame : c->frame;
+	c->free = stack ? stack : c->free;
+	c->pool = pool ? pool : c->pool;
+	return frame && stack && pool;
+}
+
+enum vs_err tcache_grow(struct tcache *c, uint32_t frames)
+{
+	uint32_t bits = 7, *table;
+
+	vs_assert(frames > c->frames && !c->count[TCACHE_FROZEN]);
+	while ((1ull << bits) < 2ull * frames)
+		bits++;
+	table = enlarge_arrays(c, frames) ? calloc(1ull << bits, sizeof *table) : NULL;
+	if (!table)
+		return VS_ERR_NOMEM;
+	free(c->table);
+	c->table = table;
+	c->shift = 64 - bits;
+	for (uint32_t f = 0; f < c->frames; f++)
+		if (c->frame[f].state != TCACHE_FREE)
+			table_add(c, f);
+	for (uint32_t f = frames; f-- > c->frames;) {
+		c->frame[f] = (struct tcache_frame){0};
+		c->free[c->count[TCACHE_FREE]++] = f;
+	}
+	c->frames = frames;
+	return VS_OK;
 }
 
 /* Remove frame f from the table and close the gap (Knuth 6.4, algorithm R). */
@@ -116,16 +127,13 @@ static bool evict(struct tcache *c, uint32_t spared)
 bool tcache_reserve(struct tcache *c, uint32_t n, bool *evicted)
 {
 	uint32_t spared = c->epoch, want = n;
-	bool enough;
 
 	*evicted = false;
 	if (c->count[TCACHE_FREE] < n)
 		want += EVICT_BATCH;
 	while (c->count[TCACHE_FREE] < want && evict(c, spared))
 		*evicted = true;
-	enough = c->count[TCACHE_FREE] >= n;
-	tcache_next_epoch(c);
-	return enough;
+	return c->count[TCACHE_FREE] >= n;
 }
 
 void tcache_next_epoch(struct tcache *c)
@@ -142,16 +150,14 @@ uint32_t tcache_make_free(struct tcache *c)
 
 uint32_t tcache_take(struct tcache *c, uint64_t page, enum tcache_state state, uint64_t sum)
 {
-	uint32_t mask = table_mask(c), i = home(c, page), f;
+	uint32_t f;
 
 	vs_assert(c->count[TCACHE_FREE] > 0); /* E16 */
 	vs_assert(page && state != TCACHE_FREE && (state == TCACHE_DIRTY) == !sum);
 	f = c->free[--c->count[TCACHE_FREE]];
 	vs_assert(c->frame[f].state == TCACHE_FREE);
-	for (; c->table[i]; i = (i + 1) & mask)
-		vs_assert(c->frame[c->table[i] - 1].page != page); /* E14 */
-	c->table[i] = f + 1;
 	c->frame[f] = (struct tcache_frame){page, sum, 0, (uint8_t)state, 1, false};
+	table_add(c, f);
 	c->count[state]++;
 	return f;
 }

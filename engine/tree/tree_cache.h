@@ -1,7 +1,7 @@
 /*
  * tree_cache: the frames that hold pages in memory, found by page id.
  *
- * The number of frames can grow up to a capacity; nothing is allocated after tcache_init.
+ * Only tcache_grow allocates memory.
  *
  *            take                tree_freeze           tree_freeze_done
  *   FREE ------------> DIRTY ------------> FROZEN ------------> CLEAN
@@ -40,16 +40,16 @@ struct tcache {
 	uint8_t *pool;
 	uint32_t *table; /* frame + 1, open addressing, linear probing */
 	uint32_t *free;  /* stack of free frames */
-	uint32_t frames, capacity, shift, hand, epoch;
+	uint32_t frames, shift, hand, epoch;
 	uint32_t count[TCACHE_STATES];
 	uint64_t evictions;
 };
 
-/* VS_ERR_NOMEM.  64 frames or more. */
-enum vs_err VS_MUST_USE tcache_init(struct tcache *c, uint64_t frames, uint32_t capacity);
+#define TCACHE_EMPTY ((struct tcache){.epoch = 1})
+
+/* Frames keep their numbers, but their bytes move.  VS_ERR_NOMEM: the cache is as it was. */
+enum vs_err VS_MUST_USE tcache_grow(struct tcache *c, uint32_t frames);
 void tcache_fini(struct tcache *c);
-/* Have at least that many frames, as far as the capacity allows. */
-void tcache_grow(struct tcache *c, uint32_t frames);
 
 static inline uint8_t *tcache_page(const struct tcache *c, uint32_t f)
 {
@@ -69,7 +69,7 @@ static inline void tcache_mark(struct tcache *c, uint32_t f)
 
 /*
  * Have n free frames, evicting clean ones; none whose epoch is the current
- * one.  Then a new epoch begins.  False: not enough.  *evicted: some went.
+ * one.  False: not enough.  *evicted: some went.
  */
 bool tcache_reserve(struct tcache *c, uint32_t n, bool *evicted);
 void tcache_next_epoch(struct tcache *c);

@@ -188,6 +188,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_removal *what,
 			    struct inode *i, struct object *o)
 {
+	const uint32_t most = keyspace_changes_max(fs->keys);
 	struct removal r = {.u.inode = i, .dir = what->dir, .name = what->name};
 	bool fits;
 
@@ -199,7 +200,8 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	txn_init(&r.u.txn);
 	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) &&
 	       !dir_txn_require_path(fs, &r.u.txn, what->condition, r.dir, VS_OK) && !r.u.txn.bad &&
-	       t->changes + r.u.txn.changes <= keyspace_changes_max(fs->keys) / 2;
+	       t->changes + r.u.txn.changes <= most / 2 &&
+	       t->items + r.u.txn.items <= 2 * most; /* conditions need pages too */
 	if (fits)
 		txn_append(t, &r.u.txn, NULL);
 	txn_fini(&r.u.txn);

@@ -91,8 +91,8 @@ static struct fixture *fixture_new(uint64_t seed, uint32_t frames, uint32_t keys
 	assert_non_null(f);
 	f->rnd = rnd_of(seed);
 	f->m = env_mem_new(seed);
-	f->config = (struct tree_config){env_mem_env(f->m), "tree", (uint64_t)frames * TREE_PAGE,
-					 64, 0};
+	f->config =
+		(struct tree_config){env_mem_env(f->m), "tree", (uint64_t)frames * TREE_PAGE, 64};
 	f->keys = keys;
 	f->value_max = value_max;
 	f->may_grow = true;

@@ -119,7 +119,7 @@ static bool change(struct rnd *r) NO_TSA
 static void test_threads(void **state)
 {
 	struct env_mem *m = env_mem_new(1);
-	struct tree_config config = {env_mem_env(m), "tree", 64 * TREE_PAGE, 64, 0};
+	struct tree_config config = {env_mem_env(m), "tree", 64 * TREE_PAGE, 64};
 	struct tree_image image;
 	struct rnd r = rnd_of(5);
 	pthread_t th[3];

@@ -235,7 +235,7 @@ static enum vs_err create(struct store *s, const struct store_config *config, co
 		return err;
 	while (!s->cluster_id)
 		s->env->ops->random(s->env, &s->cluster_id, sizeof s->cluster_id);
-	return recover_create(s, config->member);
+	return recover_create(s);
 }
 
 static enum vs_err end_creating(struct store *s, const char *mark)

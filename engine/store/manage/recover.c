@@ -28,7 +28,7 @@ static struct log_config log_config_of(struct store *s)
 				   .segments_max = s->segments_max};
 }
 
-static struct tree_config tree_config_of(struct store *s, bool member)
+static struct tree_config tree_config_of(struct store *s)
 {
 	/* small segments mean a small store: grow its tree in small steps */
 	uint64_t grow = s->segment_bytes / TREE_PAGE;
@@ -36,15 +36,13 @@ static struct tree_config tree_config_of(struct store *s, bool member)
 	return (struct tree_config){.env = s->env,
 				    .name = TREE_FILE,
 				    .cache_bytes = s->cache_bytes,
-				    .grow_pages = grow < GROW_PAGES ? grow : GROW_PAGES,
-				    .frames_max =
-					    member ? APPLY_GROUP_CHANGES * APPLY_FRAMES_SAVING : 0};
+				    .grow_pages = grow < GROW_PAGES ? grow : GROW_PAGES};
 }
 
-enum vs_err recover_create(struct store *s, bool member)
+enum vs_err recover_create(struct store *s)
 {
 	const struct log_config lc = log_config_of(s);
-	const struct tree_config tc = tree_config_of(s, member);
+	const struct tree_config tc = tree_config_of(s);
 	enum vs_err err = log_create(&lc, &s->log);
 
 	if (!err)
@@ -54,15 +52,16 @@ enum vs_err recover_create(struct store *s, bool member)
 
 static enum vs_err replay_txn(struct store *s, const struct log_record *rec)
 {
+	struct apply_misses misses = {0};
+
 	for (;;) {
-		struct tree_ref miss = {0, 0};
 		uint64_t first;
 		uint32_t failed = 0;
 		enum vs_err err;
 
 		rwlock_wrlock(&s->lock);
-		err = apply_evaluate(s, rec->meta, rec->index, rec->data_len, true, &failed, &miss,
-				     &first);
+		err = apply_evaluate(s, rec->meta, rec->index, rec->data_len, true, &failed,
+				     &misses, &first);
 		if (!err) {
 			apply_commit(s, rec);
 			state_backlog_add(s, backlog_of(rec));
@@ -71,10 +70,10 @@ static enum vs_err replay_txn(struct store *s, const struct log_record *rec)
 		if (err == VS_ERR_MISS) {
 			uint8_t *buf = malloc(TREE_PAGE);
 
-			err = buf ? tree_page_read(s->tree, miss, buf) : VS_ERR_NOMEM;
+			err = buf ? tree_page_read(s->tree, misses.last, buf) : VS_ERR_NOMEM;
 			rwlock_wrlock(&s->lock);
 			if (!err)
-				err = tree_page_install(s->tree, miss, buf);
+				err = tree_page_install(s->tree, misses.last, buf);
 			rwlock_unlock(&s->lock);
 			free(buf);
 		} else if (err == VS_ERR_NOSPC) {
@@ -85,9 +84,14 @@ static enum vs_err replay_txn(struct store *s, const struct log_record *rec)
 			if (!err)
 				tree_grow_done(s->tree, pages);
 			rwlock_unlock(&s->lock);
-		} else {
+		} else if (err != VS_ERR_BUSY) {
 			/* a transaction is logged by a group of one only if it applies */
 			return err == VS_ERR_COND || err == VS_ERR_EXIST ? VS_OK : err;
+		}
+		if (err == VS_ERR_BUSY) { /* no checkpoint can be taken yet */
+			rwlock_wrlock(&s->lock);
+			err = tree_grow_cache(s->tree);
+			rwlock_unlock(&s->lock);
 		}
 		if (err)
 			return err;
@@ -132,8 +136,7 @@ static void restore(struct store *s, const struct superblock *sb)
 	integrity_restore(s, sb);
 }
 
-/* One attempt with the present cache size; VS_ERR_BUSY: the tail dirties more than it holds. */
-static enum vs_err recover_once(struct store *s, const struct superblock *sb,
+static enum vs_err recover_from(struct store *s, const struct superblock *sb,
 				struct store_report *report)
 {
 	struct tree_config tc;
@@ -143,7 +146,7 @@ static enum vs_err recover_once(struct store *s, const struct superblock *sb,
 
 	restore(s, sb);
 	lc = log_config_of(s);
-	tc = tree_config_of(s, s->replog != NULL);
+	tc = tree_config_of(s);
 	memset(&report->log, 0, sizeof report->log);
 	err = segtable_read(s->env, sb->generation, sb->segments, &segs);
 	if (err == VS_ERR_CORRUPT_SUPER)
@@ -179,10 +182,8 @@ enum vs_err recover_store(struct store *s, bool member, struct store_report *rep
 		err = VS_ERR_CORRUPT_SUPER;
 	if (!err && (member || sb->member))
 		err = replog_new(s, member);
-	if (err)
-		return err;
-	while ((err = recover_once(s, sb, report)) == VS_ERR_BUSY)
-		s->cache_bytes *= 2;
+	if (!err)
+		err = recover_from(s, sb, report);
 	if (err)
 		return err;
 	report->replayed = report->log.records;

@@ -15,7 +15,7 @@
 #define TREE_FILE "tree"
 
 /* Create the empty log, tree and checkpoint files.  The id and sizes of s are set. */
-enum vs_err VS_MUST_USE recover_create(struct store *s, bool member);
+enum vs_err VS_MUST_USE recover_create(struct store *s);
 /*
  * Recover the store in the directory.  s->replog is set if the store was a member or is to be one.
  * The errors of store_open.

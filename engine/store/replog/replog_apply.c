@@ -10,7 +10,6 @@
 #include "engine/store/replog_int.h"
 #include "engine/store/space/space.h"
 #include "engine/store/state/apply.h"
-#include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 
 #include <stdlib.h>
@@ -66,46 +65,30 @@ static bool is_outcome(enum vs_err err)
 	       err == VS_ERR_CORRUPT_VALUE;
 }
 
-/* E9: the proposer may have a larger cache, and a committed entry cannot be refused. */
-static void fit_cache(struct store *s, struct bytes meta) REQUIRES(s->lock)
-{
-	struct txn_reader r;
-	struct txn_item it;
-	uint32_t changes = 0;
-	enum vs_err err = txn_reader_init(&r, meta);
-
-	while (!err && !(err = txn_reader_next(&r, &it)))
-		changes += !txn_is_condition(it.kind);
-	tree_grow_cache(s->tree,
-			changes * (snapshot_newest_id(s) ? APPLY_FRAMES_SAVING : APPLY_FRAMES));
-}
-
 /* One attempt under the lock: an outcome, or what is missing. */
 static enum vs_err txn_once(struct store *s, const struct log_record *rec, uint32_t *failed,
-			    uint64_t *first, struct tree_ref *miss) REQUIRES(s->lock)
+			    uint64_t *first, struct apply_misses *misses) REQUIRES(s->lock)
 {
-	enum vs_err err =
-		apply_evaluate(s, rec->meta, rec->index, rec->data_len, true, failed, miss, first);
+	enum vs_err err = apply_evaluate(s, rec->meta, rec->index, rec->data_len, true, failed,
+					 misses, first);
 
 	if (err == VS_ERR_COND) {
-		enum vs_err room = tree_reserve(s->tree, 1, 0);
+		const enum vs_err room = apply_refuse(s, rec, *failed);
 
 		if (room)
 			return room;
-		apply_refuse(s, rec, *failed);
 	}
 	if (!err)
 		apply_commit(s, rec);
 	if (is_outcome(err))
 		advance(s, rec);
-	else
-		fit_cache(s, rec->meta);
 	return err;
 }
 
 static enum vs_err apply_txn(struct store *s, const struct log_record *rec,
 			     struct replog_outcome *out, bool *happened)
 {
+	struct apply_misses misses = {0};
 	struct txn_reader head;
 	bool flushed = false;
 
@@ -114,13 +97,12 @@ static enum vs_err apply_txn(struct store *s, const struct log_record *rec,
 		out->sequence = head.sequence;
 	}
 	for (;;) {
-		struct tree_ref miss = {0, 0};
 		uint64_t first = rec->index;
 		uint32_t failed = 0;
 		enum vs_err err;
 
 		rwlock_wrlock(&s->lock);
-		err = txn_once(s, rec, &failed, &first, &miss);
+		err = txn_once(s, rec, &failed, &first, &misses);
 		rwlock_unlock(&s->lock);
 		if (is_outcome(err)) {
 			*happened = err == VS_OK;
@@ -132,7 +114,7 @@ static enum vs_err apply_txn(struct store *s, const struct log_record *rec,
 			out->failed_item = err == VS_ERR_COND ? failed : 0;
 			return VS_OK;
 		}
-		err = paging_resolve(s, err, miss, &flushed);
+		err = paging_resolve(s, err, misses.last, &flushed);
 		if (err)
 			return err;
 	}

@@ -107,9 +107,10 @@ static enum vs_err evaluate_session(struct store *s, const struct txn_reader *r,
 	return tree_touch(s->tree, key_bytes(&k), miss);
 }
 
-enum vs_err apply_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t data_len,
-			   bool use_reserve, uint32_t *failed, struct tree_ref *miss,
-			   uint64_t *first_index)
+/* On success, *ops is what tree_reserve has to allow for. */
+static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t data_len,
+			    uint32_t *failed, struct tree_ref *miss, uint64_t *first_index,
+			    uint32_t *ops) REQUIRES(s->lock)
 {
 	struct txn_reader r;
 	struct txn_item it;
@@ -143,8 +144,30 @@ enum vs_err apply_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 	 * An insert may split a leaf.  A delete costs a page only if it removes a leaf and a later
 	 * insert copies the neighbour that took over; versions are inserted before all deletes.
 	 */
-	return tree_reserve(s->tree, versions + inserts + (deletes < inserts ? deletes : inserts),
-			    use_reserve ? 0 : TREE_SLACK_PAGES / 2);
+	*ops = versions + inserts + (deletes < inserts ? deletes : inserts);
+	return VS_OK;
+}
+
+enum vs_err apply_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t data_len,
+			   bool use_reserve, uint32_t *failed, struct apply_misses *misses,
+			   uint64_t *first_index)
+{
+	uint32_t ops = 0;
+	enum vs_err err;
+
+	tree_forget_touches(s->tree);
+	err = evaluate(s, meta, index, data_len, failed, &misses->last, first_index, &ops);
+	/* With more misses than the cache has pages, the transaction is evicting its own. */
+	if (err == VS_ERR_MISS && ++misses->count > tree_frames(s->tree)) {
+		err = tree_grow_cache(s->tree);
+		if (err)
+			return err;
+		misses->count = 0;
+		return VS_ERR_MISS;
+	}
+	while (!err && !tree_can_hold(s->tree, ops))
+		err = tree_grow_cache(s->tree);
+	return err ? err : tree_reserve(s->tree, ops, use_reserve ? 0 : TREE_SLACK_PAGES / 2);
 }
 
 /* --- application --- */
@@ -265,11 +288,19 @@ void apply_commit(struct store *s, const struct log_record *rec)
 	apply_session(s, &r, rec->index, STORE_DONE);
 }
 
-void apply_refuse(struct store *s, const struct log_record *rec, uint32_t failed)
+enum vs_err apply_refuse(struct store *s, const struct log_record *rec, uint32_t failed)
 {
 	struct txn_reader r;
+	struct tree_ref miss;
+	uint64_t first;
 	enum vs_err err = txn_reader_init(&r, rec->meta);
 
 	vs_assert(err == VS_OK && failed != STORE_DONE);
-	apply_session(s, &r, rec->index, failed);
+	tree_forget_touches(s->tree); /* the items' pages may not fit (E9) */
+	err = evaluate_session(s, &r, &miss, &failed, &first);
+	vs_assert(err == VS_OK);
+	err = tree_reserve(s->tree, 1, 0);
+	if (!err)
+		apply_session(s, &r, rec->index, failed);
+	return err;
 }

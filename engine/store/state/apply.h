@@ -11,26 +11,29 @@
 
 #include "engine/store/store_int.h"
 
-#define APPLY_FRAMES 3u          /* of the tree's cache, for each change of a transaction */
-#define APPLY_FRAMES_SAVING 6u   /* if it also saves a version for a snapshot */
-#define APPLY_GROUP_CHANGES 682u /* the most that a member proposes at once */
-
 #define STORE_DONE UINT32_MAX
+
+/* Zero before the first attempt at a transaction. */
+struct apply_misses {
+	struct tree_ref last;
+	uint32_t count;
+};
 
 /*
  * Check the conditions of a transaction that would become entry index, and bring all its keys
- * into the cache.  VS_ERR_COND (*failed is the item), _MISS (*miss), _BUSY, _NOSPC,
- * _CORRUPT_VALUE.
+ * into the cache, which grows if it cannot hold them (E9).  VS_ERR_COND (*failed is the item),
+ * _MISS (misses->last), _BUSY, _NOSPC, _NOMEM, _CORRUPT_VALUE.
  * VS_ERR_EXIST: this session and sequence were applied as entry *first_index, and *failed is
  * STORE_DONE or the item that failed then.  VS_ERR_STALE: a later sequence was applied.
  */
 enum vs_err VS_MUST_USE apply_evaluate(struct store *s, struct bytes meta, uint64_t index,
 				       uint32_t data_len, bool use_reserve, uint32_t *failed,
-				       struct tree_ref *miss, uint64_t *first_index)
+				       struct apply_misses *misses, uint64_t *first_index)
 	REQUIRES(s->lock);
 /* Carry out a transaction that passed evaluation.  The caller advances the applied index. */
 void apply_commit(struct store *s, const struct log_record *rec) REQUIRES(s->lock);
-/* Record in its session that a transaction failed.  The caller has reserved one change. */
-void apply_refuse(struct store *s, const struct log_record *rec, uint32_t failed) REQUIRES(s->lock);
+/* Record in its session that a transaction failed evaluation.  VS_ERR_BUSY, _NOSPC. */
+enum vs_err VS_MUST_USE apply_refuse(struct store *s, const struct log_record *rec, uint32_t failed)
+	REQUIRES(s->lock);
 
 #endif

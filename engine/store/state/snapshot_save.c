@@ -132,11 +132,6 @@ enum vs_err snapshot_plan(struct store *s, const struct txn_item *it, uint32_t i
 	return tree_touch(s->tree, key_bytes(&k), miss);
 }
 
-bool snapshot_planned(struct store *s)
-{
-	return s->snapshot_saver->planned;
-}
-
 static void save(struct store *s, struct bytes key, struct bytes version) REQUIRES(s->lock)
 {
 	uint8_t value[TREE_VALUE_MAX];

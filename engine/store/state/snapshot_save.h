@@ -31,8 +31,6 @@ enum vs_err VS_MUST_USE snapshot_plan_begin(struct store *s, struct tree_ref *mi
  */
 enum vs_err VS_MUST_USE snapshot_plan(struct store *s, const struct txn_item *it, uint32_t item,
 				      uint32_t *changes, struct tree_ref *miss) REQUIRES(s->lock);
-/* Whether the plan has any action. */
-bool snapshot_planned(struct store *s) REQUIRES_RD(s->lock);
 /*
  * Carry out the plan, once before and once after the items.  Versions take their references
  * first, so that no item frees a chunk that a snapshot needs.

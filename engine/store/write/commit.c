@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#define GROUP_CHANGES 682u
+
 struct committer {
 	store_order_fn order; /* of a member; set before the first proposal */
 	void *order_arg;
@@ -29,14 +31,15 @@ void store_set_order(struct store *s, store_order_fn fn, void *arg)
 static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
 {
 	uint64_t n = s->cache_bytes / TREE_PAGE / frames_each,
-		 max = s->replog ? APPLY_GROUP_CHANGES : TXN_ITEMS_MAX;
+		 max = s->replog ? GROUP_CHANGES : TXN_ITEMS_MAX;
 
 	return (uint32_t)(n < max ? n : max);
 }
 
 uint32_t store_changes_max(struct store *s)
 {
-	return changes_that_fit(s, snapshot_ids_end(s) ? APPLY_FRAMES_SAVING : APPLY_FRAMES);
+	/* A saved version may take a leaf and its copy as well. */
+	return changes_that_fit(s, snapshot_ids_end(s) ? 6 : 3);
 }
 
 enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
@@ -48,7 +51,7 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	vs_assert(!(t->lazy && t->data.len)); /* data is borrowed until it is written */
 	if (t->bad)
 		return t->bad;
-	if (t->changes > changes_that_fit(s, APPLY_FRAMES))
+	if (t->changes > changes_that_fit(s, 3))
 		return VS_ERR_TOOBIG;
 	if (t->data.len > LOG_DATA_MAX ||
 	    LOG_RECORD_HEADER + t->len + table_len + t->data.len + 2 * CHECKSUM_BLOCK >
@@ -85,7 +88,7 @@ static enum log_claim claim_of(const struct txn *t)
 
 /* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
 static enum vs_err try_commit(struct store *s, const struct commit *c, struct txn_result *out,
-			      struct tree_ref *miss, bool *in_log) REQUIRES(s->lock)
+			      struct apply_misses *misses, bool *in_log) REQUIRES(s->lock)
 {
 	const struct txn *t = c->txn;
 	const uint8_t *table = c->table;
@@ -102,11 +105,8 @@ static enum vs_err try_commit(struct store *s, const struct commit *c, struct tx
 	enum vs_err err;
 
 	err = apply_evaluate(s, meta, rec.index, rec.data_len, t->use_reserve, &out->failed_item,
-			     miss, &out->index);
+			     misses, &out->index);
 	tree_stats(s->tree, &tree);
-	/* With the versions that it saves, a transaction may not fit even an empty cache. */
-	if (err == VS_ERR_BUSY && snapshot_planned(s) && !tree.dirty_pages && !tree.frozen_pages)
-		return VS_ERR_TOOBIG;
 	if (!err && !t->use_reserve && space_tree_at_limit(s, tree.used_pages - tree.dead_pages))
 		return VS_ERR_FBIG;
 	if (err)
@@ -155,9 +155,9 @@ static enum vs_err make_log_space(struct store *s, struct commit *c, enum vs_err
 static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_result *out)
 {
 	const struct txn *t = c->txn;
+	struct apply_misses misses = {0};
 
 	for (;;) {
-		struct tree_ref miss = {0, 0};
 		bool in_log = false;
 		enum vs_err err = atomic_load(&s->stopped);
 
@@ -165,7 +165,7 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 			return VS_ERR_STOPPED;
 		c->has_space = space_allows_overwrite(s, t->use_reserve);
 		rwlock_wrlock(&s->lock);
-		err = try_commit(s, c, out, &miss, &in_log);
+		err = try_commit(s, c, out, &misses, &in_log);
 		rwlock_unlock(&s->lock);
 		if (!err) {
 			if (t->lazy)
@@ -179,7 +179,7 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 			return VS_ERR_NOSPC;
 		if (err != VS_ERR_MISS && err != VS_ERR_BUSY && err != VS_ERR_NOSPC)
 			return err;
-		err = in_log ? make_log_space(s, c, err) : make_tree_space(s, c, err, miss);
+		err = in_log ? make_log_space(s, c, err) : make_tree_space(s, c, err, misses.last);
 		if (err)
 			return store_stop_if_fatal(s, err);
 	}
@@ -191,21 +191,21 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
  */
 static bool fits_tree(struct store *s, const struct txn *t)
 {
+	struct apply_misses misses = {0};
 	enum vs_err err = VS_OK;
 	bool flushed = false;
 
 	while (!err) {
-		struct tree_ref miss = {0, 0};
 		uint64_t first;
 		uint32_t failed;
 
 		rwlock_wrlock(&s->lock);
 		err = apply_evaluate(s, bytes_of(t->buf, t->len), state_applied(s) + 1,
-				     (uint32_t)t->data.len, true, &failed, &miss, &first);
+				     (uint32_t)t->data.len, true, &failed, &misses, &first);
 		rwlock_unlock(&s->lock);
 		if (err != VS_ERR_MISS && err != VS_ERR_NOSPC)
 			return true;
-		err = store_stop_if_fatal(s, paging_resolve(s, err, miss, &flushed));
+		err = store_stop_if_fatal(s, paging_resolve(s, err, misses.last, &flushed));
 	}
 	return err != VS_ERR_NOSPC;
 }
