@@ -110,11 +110,11 @@ enum vs_err object_gc_step(struct keyspace *ks, bool *more, uint64_t *contents)
 	uint32_t max = most < STEP_EXTENTS ? most : STEP_EXTENTS;
 	enum vs_err err;
 
-	/* A tree that cannot grow may have room for a small transaction only (F84). */
+	/* A tree that cannot grow (F84), or a small segment, may have room for fewer changes. */
 	do {
 		err = gc_step(ks, max, more, contents);
 		max /= STEP_LESS;
-	} while (err == VS_ERR_NOSPC && max);
+	} while ((err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG) && max);
 	return err;
 }
 

@@ -10,21 +10,24 @@
 
 #define STAMP_MAX (TREE_VALUE_MAX / 2) /* the new value must need no chunk */
 #define NUMBER_MAX 24u                 /* with what precedes it in a stamp */
+#define DROP_BYTES (64u << 10)         /* of a transaction, which has to fit the smallest segment */
 
 struct dropping {
 	struct keyspace *keys;
 	struct txn *txn;
 	uint64_t id;
 	uint32_t changes_end;
+	size_t len_end;
 };
 
-/* It gets at least a quarter of a transaction.  A step that then does not fit is split. */
+/* It gets a quarter of the changes or more.  A step that then does not fit is split. */
 static struct dropping dropping_of(struct fs *fs, struct txn *t, uint64_t id)
 {
 	const uint32_t quarter = keyspace_changes_max(fs->keys) / 4;
 
 	return (struct dropping){fs->keys, t, id,
-				 quarter + (t->changes > quarter ? t->changes : quarter)};
+				 quarter + (t->changes > quarter ? t->changes : quarter),
+				 t->len + DROP_BYTES};
 }
 
 static enum vs_err drop_one(void *arg, struct bytes key, struct bytes value)
@@ -32,7 +35,7 @@ static enum vs_err drop_one(void *arg, struct bytes key, struct bytes value)
 	const struct dropping *d = arg;
 
 	(void)value;
-	if (d->txn->changes >= d->changes_end || d->txn->len > TXN_META_MAX / 2)
+	if (d->txn->changes >= d->changes_end || d->txn->len >= d->len_end)
 		return VS_ERR_TOOBIG;
 	return object_txn_xattr(d->keys, d->txn, d->id, key_name(key), bytes_of(NULL, 0));
 }

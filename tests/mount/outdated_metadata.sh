@@ -38,5 +38,11 @@ assert names == ["user.s3.x-amz-meta-new"], f"it has {len(names)} items"
 END
 
 # Names that do not fit a transaction stay, and do not fail the commit.
-vs_mount segment=4M
+vs_mount chunk=64K,segment=256K
 vs_expect 0 '' python3 "$T/overwrite.py" "$MNT/file" 1200 1
+
+# Nor do they keep the collector from freeing that file, and the later ones.
+head -c 20M /dev/urandom >"$MNT/later"
+rm "$MNT/file" "$MNT/later"
+vs_expect 0 '' vs_admin gc
+[ "$(vs_admin status --json | jq .live_bytes)" -lt $((1 << 20)) ] || fail "the data is not freed"
