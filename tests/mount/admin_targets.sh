@@ -24,3 +24,24 @@ vs_expect 0 verified veristore-admin backup --verify inbox/backup
 touch -d '1960-01-01 00:00:00.5' mnt/file
 vs_expect 0 '1960-01-01 00:00:00' vs_admin object head file
 vs_expect 0 '"modified_ns": -315619199500000000' vs_admin object head file --json
+
+# The name of a descriptor means that descriptor, with its offset and its access mode.
+{ vs_admin object get file /dev/stdout && echo tail; } >copy
+[ "$(cat copy)" = $'content\ntail' ] || fail "the offset has not moved: $(cat copy)"
+ln -s /proc/self/fd/5 link
+for name in /dev/fd/5 link; do
+	vs_expect 3 'Bad file descriptor' vs_admin object get file $name 5<key
+	vs_expect 3 'Bad file descriptor' vs_admin backup $name 5<copy
+	[ -L link ] && [ "$(cat copy)" = $'content\ntail' ] || fail "$name has changed an input"
+done
+for number in {3..8}; do # the program's own
+	vs_expect 3 'Bad file descriptor' vs_admin backup "/dev/fd/$number" 3>&- 4>&- 5>&- 6>&- 7>&- 8>&-
+done
+
+# The report does not go into the backup.
+for name in - /dev/stdout /dev/stderr; do
+	for format in '' --json; do
+		vs_admin backup $name $format >backup 2>&1 || fail "the backup to $name fails"
+		vs_expect 0 verified veristore-admin backup --verify backup
+	done
+done

@@ -188,19 +188,21 @@ static enum admin_exit receive(struct admin_client *c, const struct admin_reques
 
 /* Damage in the source is no reason to have no backup, but it must be heard of. */
 static enum admin_exit report(const struct admin_client *c, const struct admin_frame *f,
-			      const char *name)
+			      const char *name, bool may_print, bool may_say)
 {
 	struct reader r = reader_of(f->buf, f->len);
 	uint64_t lost = admin_number(f, "lost"), unnamed = admin_number(f, "unnamed");
 	struct admin_field field;
 
-	if (c->json && strcmp(name, "-") != 0)
+	if (c->json && may_print)
 		json_fields(stdout, bytes_of(f->buf, f->len));
-	else if (!c->json)
+	else if (!c->json && may_say)
 		words_line(stderr, "%s: the state as of index %" PRIu64, name,
 			   admin_number(f, "index"));
 	if (!lost)
 		return ADMIN_OK;
+	if (!may_say)
+		return ADMIN_FAILED;
 	admin_say("%" PRIu64 " unreadable or damaged chunks were left out of these files:", lost);
 	while (!admin_next(&r, &field))
 		if (!strcmp(field.name, "damaged"))
@@ -265,6 +267,7 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 	struct target t;
 	struct stat st;
 	uint64_t total;
+	bool may_print, may_say;
 	enum admin_exit rc;
 
 	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
@@ -302,8 +305,11 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 		name = t.name = aside;
 		rc = keep_earlier(aside);
 	}
+	/* The report must not go into the backup. */
+	may_print = !target_is_file_of(&t, STDOUT_FILENO);
+	may_say = !target_is_file_of(&t, STDERR_FILENO);
 	rc = target_close(&t, rc, true);
-	return rc ? rc : report(c, &f, name);
+	return rc ? rc : report(c, &f, name, may_print, may_say);
 }
 
 static enum admin_exit exit_of(enum vs_err err)

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define LINKS_MAX 40u /* that the kernel follows */
+
 enum admin_exit target_cannot(const char *what, const char *name)
 {
 	admin_say("%s: cannot be %s: %s", name, what, strerror(errno));
@@ -30,43 +32,74 @@ static int create_part(struct target *t)
 	return mkostemps(t->part, strlen(".part"), O_CLOEXEC);
 }
 
+/* It ends in a slash. */
 static const char *directory_of(const char *name, char dir[PATH_MAX])
 {
 	const char *slash = strrchr(name, '/');
 
-	snprintf(dir, PATH_MAX, "%.*s", slash ? (int)(slash - name) + 1 : 1, slash ? name : ".");
+	snprintf(dir, PATH_MAX, "%.*s", slash ? (int)(slash - name) + 1 : 2, slash ? name : "./");
 	return dir;
 }
 
-/* Whether name is a link such as /dev/stdout, which must be written through, not replaced. */
-static bool names_descriptor(const char *name)
+/* The descriptor that a name such as /dev/stdout leads to, or -1. */
+static int descriptor_of(const char *name)
 {
-	char dir[PATH_MAX];
-	struct stat st;
+	char path[PATH_MAX], dir[PATH_MAX], link[PATH_MAX];
 
-	return !lstat(name, &st) && S_ISLNK(st.st_mode) &&
-	       (output_same_file(directory_of(name, dir), "/proc/self/fd") ||
-		output_same_file(name, "/proc/self/fd/1") ||
-		output_same_file(name, "/proc/self/fd/2"));
+	snprintf(path, sizeof path, "%s", name);
+	for (uint32_t n = 0; n < LINKS_MAX; n++) {
+		const char *last = basename(path);
+		ssize_t len;
+
+		if (output_same_file(directory_of(path, dir), "/proc/self/fd")) {
+			char *end;
+			const long number = strtol(last, &end, 10);
+
+			return end != last && !*end && number <= INT_MAX ? (int)number : -1;
+		}
+		len = readlink(path, link, sizeof link);
+		if (len <= 0 || snprintf(path, sizeof path, "%s%.*s", *link == '/' ? "" : dir,
+					 (int)len, link) >= (int)sizeof path)
+			break;
+	}
+	return -1;
+}
+
+/* Only an inherited descriptor lacks FD_CLOEXEC. */
+static int duplicate_output(int fd)
+{
+	if (!fcntl(fd, F_GETFD) && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
+		return fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	errno = EBADF;
+	return -1;
 }
 
 enum admin_exit target_open(struct target *t, const char *name)
 {
 	enum admin_exit rc = output_check_file(name);
 	struct stat st;
+	int fd;
 
 	t->name = name && strcmp(name, "-") != 0 ? name : NULL;
 	t->part[0] = 0;
 	t->fd = STDOUT_FILENO;
 	if (rc || !t->name)
 		return rc;
-	if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode))
+	fd = descriptor_of(t->name);
+	if (fd >= 0)
+		t->fd = duplicate_output(fd);
+	else if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode))
 		t->fd = open(t->name, O_WRONLY | O_CLOEXEC);
-	else if (names_descriptor(t->name))
-		t->fd = open(t->name, O_WRONLY | O_APPEND | O_CLOEXEC);
 	else
 		t->fd = create_part(t);
 	return t->fd < 0 ? target_cannot("written", t->name) : ADMIN_OK;
+}
+
+bool target_is_file_of(const struct target *t, int fd)
+{
+	struct stat a, b;
+
+	return !fstat(t->fd, &a) && !fstat(fd, &b) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
 void target_share(const struct target *t, mode_t mode)

@@ -1,6 +1,6 @@
 /*
  * output_file: where a command writes what it got: a file that is there as a whole
- * or not at all, a device or pipe, or standard output.
+ * or not at all, a device or pipe, or an inherited descriptor.
  *
  * Thread rule: one thread per object.
  */
@@ -19,6 +19,8 @@ struct target {
 
 /* name "-" or NULL: standard output.  A new file has mode 0600.  Errors are printed. */
 enum admin_exit target_open(struct target *t, const char *name);
+/* Whether a write to fd would go into it. */
+bool target_is_file_of(const struct target *t, int fd);
 /* Give group and others the access that mode, the umask and the replaced file all allow. */
 void target_share(const struct target *t, mode_t mode);
 bool target_write(const struct target *t, const void *p, size_t len);
