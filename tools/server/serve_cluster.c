@@ -447,14 +447,28 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 	return err;
 }
 
+static enum vs_err check_room(struct node *n, char *why)
+{
+	struct node_status st;
+
+	node_status(n, &st);
+	if (st.count < MEMBERS_MAX)
+		return VS_OK;
+	snprintf(why, ADMIN_WHY_MAX, "a cluster can have at most %u members", MEMBERS_MAX);
+	return VS_ERR_INVAL;
+}
+
 static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
 {
 	char unused[ADMIN_WHY_MAX];
 	struct member have;
 	enum vs_err err = replica_barrier(r);
 
-	/* With another address, a member is a learner until it has caught up there. */
-	if (!err && find(replica_node(r), m->id, &have, unused) && strcmp(have.addr, m->addr) != 0)
+	if (err)
+		return err;
+	if (!find(replica_node(r), m->id, &have, unused))
+		err = check_room(replica_node(r), why);
+	else if (strcmp(have.addr, m->addr) != 0) /* it is a learner until it has caught up there */
 		err = check_majority(r, m->id, "moving", false, why);
 	if (err || !cluster_was_removed(replica_cluster(r), m->id))
 		return err ? err : node_member_set(replica_node(r), m);
