@@ -41,7 +41,7 @@ done
 # The report does not go into the backup.
 for name in - /dev/stdout /dev/stderr; do
 	for format in '' --json; do
-		vs_admin backup $name $format >backup 2>&1 || fail "the backup to $name fails"
-		vs_expect 0 verified veristore-admin backup --verify backup
+		vs_admin backup $name $format >both 2>&1 || fail "the backup to $name fails"
+		vs_expect 0 verified veristore-admin backup --verify both
 	done
 done
