@@ -100,11 +100,16 @@ static enum vs_err set_frames(struct tree *t, uint64_t wanted)
 {
 	const uint32_t frames = wanted < UINT32_MAX / 4 ? (uint32_t)wanted : UINT32_MAX / 4;
 	struct tree_write *write = realloc(t->write, (frames + TREE_BITMAP_MAX) * sizeof *write);
-	uint32_t *empty = realloc(t->empty, frames * sizeof *empty);
+	uint32_t *empty;
 
-	t->write = write ? write : t->write;
-	t->empty = empty ? empty : t->empty;
-	return write && empty ? tcache_grow(&t->cache, frames) : VS_ERR_NOMEM;
+	if (!write)
+		return VS_ERR_NOMEM;
+	t->write = write;
+	empty = realloc(t->empty, frames * sizeof *empty);
+	if (!empty)
+		return VS_ERR_NOMEM;
+	t->empty = empty;
+	return tcache_grow(&t->cache, frames);
 }
 
 enum vs_err tree_open(const struct tree_config *config, const struct tree_image *image,

@@ -48,13 +48,21 @@ static void table_add(struct tcache *c, uint32_t f)
 static bool enlarge_arrays(struct tcache *c, size_t frames)
 {
 	struct tcache_frame *frame = realloc(c->frame, frames * sizeof *frame);
-	uint32_t *stack = realloc(c->free, frames * sizeof *stack);
-	uint8_t *pool = realloc(c->pool, frames * TREE_PAGE); /* not resident until it is used */
+	uint32_t *stack;
+	uint8_t *pool;
 
-	c->frame = frame ? frame : c->frame;
-	c->free = stack ? stack : c->free;
-	c->pool = pool ? pool : c->pool;
-	return frame && stack && pool;
+	if (!frame)
+		return false;
+	c->frame = frame;
+	stack = realloc(c->free, frames * sizeof *stack);
+	if (!stack)
+		return false;
+	c->free = stack;
+	pool = realloc(c->pool, frames * TREE_PAGE); /* not resident until a frame is used */
+	if (!pool)
+		return false;
+	c->pool = pool;
+	return true;
 }
 
 enum vs_err tcache_grow(struct tcache *c, uint32_t frames)

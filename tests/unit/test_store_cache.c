@@ -199,6 +199,27 @@ static void test_many_small_ones_fit(void **state)
 	env_mem_free(m);
 }
 
+static void test_checkpoint_comes_first(void **state)
+{
+	struct env_mem *m = wide_store();
+	struct store *s = open_store(m, SMALL_CACHE, false);
+	struct txn t;
+
+	(void)state;
+	for (uint32_t n = 0; n < 18; n++) { /* most of the cache becomes dirty */
+		const struct key k = key_of(n * 300 + 100, KEYS);
+
+		txn_init(&t);
+		txn_put(&t, &k, bytes_text("new"));
+		propose(s, &t);
+	}
+	build(&t, (struct shape){.conditions = 20, .changes = 1});
+	propose(s, &t);
+	assert_int_equal(cache_bytes_of(s), SMALL_CACHE);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(m);
+}
+
 int main(void)
 {
 	static struct shape scattered = {0, OWN_CHANGES}, conditional = {500, 1}, large = {0, 600};
@@ -212,6 +233,7 @@ int main(void)
 		cmocka_unit_test_prestate(test_recovery, &conditional),
 		cmocka_unit_test_prestate(test_recovery, &large),
 		cmocka_unit_test(test_many_small_ones_fit),
+		cmocka_unit_test(test_checkpoint_comes_first),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -148,6 +148,22 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 	return VS_OK;
 }
 
+/* With more misses than the cache has pages, a transaction is evicting its own. */
+static enum vs_err end_thrashing(struct store *s, struct apply_misses *misses) REQUIRES(s->lock)
+{
+	enum vs_err err;
+
+	if (!misses->has_asked_for_checkpoint) { /* dirty pages may take its room */
+		*misses = (struct apply_misses){.has_asked_for_checkpoint = true};
+		return VS_ERR_BUSY;
+	}
+	err = tree_grow_cache(s->tree);
+	if (err)
+		return err;
+	misses->count = 0;
+	return VS_ERR_MISS;
+}
+
 enum vs_err apply_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t data_len,
 			   bool use_reserve, uint32_t *failed, struct apply_misses *misses,
 			   uint64_t *first_index)
@@ -157,14 +173,8 @@ enum vs_err apply_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 
 	tree_forget_touches(s->tree);
 	err = evaluate(s, meta, index, data_len, failed, &misses->last, first_index, &ops);
-	/* With more misses than the cache has pages, the transaction is evicting its own. */
-	if (err == VS_ERR_MISS && ++misses->count > tree_frames(s->tree)) {
-		err = tree_grow_cache(s->tree);
-		if (err)
-			return err;
-		misses->count = 0;
-		return VS_ERR_MISS;
-	}
+	if (err == VS_ERR_MISS && ++misses->count > tree_frames(s->tree))
+		return end_thrashing(s, misses);
 	while (!err && !tree_can_hold(s->tree, ops))
 		err = tree_grow_cache(s->tree);
 	return err ? err : tree_reserve(s->tree, ops, use_reserve ? 0 : TREE_SLACK_PAGES / 2);

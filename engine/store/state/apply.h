@@ -16,7 +16,8 @@
 /* Zero before the first attempt at a transaction. */
 struct apply_misses {
 	struct tree_ref last;
-	uint32_t count;
+	uint32_t count; /* since the cache last proved too full */
+	bool has_asked_for_checkpoint;
 };
 
 /*
