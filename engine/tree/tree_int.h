@@ -79,7 +79,7 @@ struct tree {
 	uint32_t empty_count;
 
 	/* The checkpoint under way, and the last one completed (gen 0: none). */
-	enum tree_ckpt ckpt;
+	_Atomic enum tree_ckpt ckpt; /* tree_write_frozen changes it without the lock */
 	struct tree_root frozen_root, done_root;
 	uint64_t done_gen;
 	struct tree_write *write;
