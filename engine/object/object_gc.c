@@ -9,6 +9,7 @@
 #include "engine/base/assert.h"
 #include "engine/object/object_date.h"
 #include "engine/object/object_session.h"
+#include "engine/store/snapshot_record.h"
 
 #include <sys/stat.h>
 
@@ -61,18 +62,43 @@ static bool drop_extent(void *arg, struct bytes key, struct bytes value)
 	return ++d->count < d->max && !d->t->bad;
 }
 
+/*
+ * What no snapshot has goes first.  The rest frees no data and needs pages for its versions, so a
+ * full disk refuses it (P7).
+ */
+static enum vs_err next_garbage(struct keyspace *ks, struct key *queued)
+{
+	uint8_t value[SNAPSHOT_RECORD_MAX];
+	struct snapshot_record head;
+	struct key prefix;
+	size_t len;
+	enum vs_err err;
+
+	key_kind(&prefix, KEY_SNAPSHOT);
+	err = keyspace_get(ks, &prefix, value, sizeof value, &len);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	key_kind(&prefix, KEY_GARBAGE);
+	if (!err && len <= sizeof value && !snapshot_record_decode(bytes_of(value, len), &head)) {
+		key_u64(queued, KEY_GARBAGE, head.ids_end);
+		err = object_first_key(ks, &prefix, queued);
+		if (err != VS_ERR_END)
+			return err;
+	}
+	*queued = prefix;
+	return object_first_key(ks, &prefix, queued);
+}
+
 static enum vs_err gc_step(struct keyspace *ks, uint32_t max, bool *more, uint64_t *contents)
 {
 	struct drop d = {.max = max};
 	struct txn_result res;
-	struct key prefix, queued, extents;
+	struct key queued, extents;
 	struct txn t;
 	enum vs_err err;
 
 	*more = false;
-	key_kind(&prefix, KEY_GARBAGE);
-	queued = prefix;
-	err = object_first_key(ks, &prefix, &queued);
+	err = next_garbage(ks, &queued);
 	if (err)
 		return err == VS_ERR_END ? VS_OK : err;
 	vs_assert(queued.len == 9);
