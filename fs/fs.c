@@ -104,30 +104,36 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	return err;
 }
 
+#define CLAIMED_MS 1u /* until a worker tries a claimed file again */
+
 static uint32_t committer_step(void *arg, bool timed_out)
 {
 	struct fs *fs = arg;
 	struct background *b = fs->background;
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
+	bool is_tick;
 
 	fs->table.background[THREAD_COMMITTER] = pthread_self();
 	notify_run(fs);
 	if (!tick_ms)
 		return WORKER_IDLE;
 	/* Frequent wake-ups must not put the commits off. */
-	if (!timed_out && fs_now_ms(fs) - b->tick_ms < tick_ms)
+	is_tick = (timed_out && !b->is_behind) || fs_now_ms(fs) - b->tick_ms >= tick_ms;
+	if (!is_tick && !b->is_behind)
 		return tick_ms;
+	b->is_behind = false;
 	if (fs_enter(fs)) {
-		committer_tick(fs, ++b->ticks % COMMITTER_TICKS == 0);
+		b->is_behind = !committer_tick(fs, is_tick && ++b->ticks % COMMITTER_TICKS == 0);
 		fs_leave(fs);
 	}
-	b->tick_ms = fs_now_ms(fs);
-	return tick_ms;
+	if (is_tick)
+		b->tick_ms = fs_now_ms(fs);
+	return b->is_behind ? CLAIMED_MS : tick_ms;
 }
 
 static uint32_t handover_step(void *arg, bool timed_out)
 {
-	enum { CLAIMED_MS = 1, OUTAGE_MS = 20 };
+	enum { OUTAGE_MS = 20 };
 	struct fs *fs = arg;
 	uint32_t wait_ms = OUTAGE_MS;
 
@@ -146,7 +152,7 @@ static uint32_t handover_step(void *arg, bool timed_out)
 void fs_step(struct fs *fs)
 {
 	notify_run(fs);
-	committer_tick(fs, true);
+	(void)committer_tick(fs, true);
 }
 
 static void stop_workers(struct fs *fs)
@@ -251,7 +257,7 @@ static enum vs_err VS_MUST_USE commit_open_files(struct fs *fs)
 	uint64_t errors = atomic_load(&fs->errors);
 	enum vs_err err = writeback_run(fs, false);
 
-	save_run(fs);
+	(void)save_run(fs);
 	return !err && atomic_load(&fs->errors) != errors ? atomic_load(&fs->last_error) : err;
 }
 

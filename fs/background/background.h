@@ -16,17 +16,21 @@
 struct background {
 	uint64_t tick_ms; /* of the committer's last tick */
 	uint32_t ticks;
-	uint32_t defrag_slot; /* in fs->fragmented, and how far that file was looked at */
-	uint64_t defrag_off;
+	bool is_behind;                         /* that tick has left files out */
+	uint32_t defrag_slot;                   /* the next in fs->fragmented */
+	uint64_t defrag_off[FS_FRAGMENTED_MAX]; /* how far each was looked at */
 	uint64_t swept_ms;
 };
 
-/* The work of one tick.  commits: also that which is due once in commit_ms. */
-void committer_tick(struct fs *fs, bool commits);
+/*
+ * The work of one tick.  commits: also that which is due once in commit_ms.
+ * False: it has left out files whose claims were taken, so it should be repeated soon.
+ */
+bool committer_tick(struct fs *fs, bool commits);
 /* Save or commit the files that other nodes have asked for (handover.h).  True: some are left. */
 bool committer_hand_over(struct fs *fs);
-/* Save the unfinished versions that are due (aside.h).  When the mount ends, all are. */
-void save_run(struct fs *fs);
+/* Save the unfinished versions that are due (aside.h), or all at the end.  False: as above. */
+bool save_run(struct fs *fs);
 /* Store a few fragmented windows of the queued files again. */
 void defrag_run(struct fs *fs);
 

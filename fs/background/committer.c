@@ -66,18 +66,25 @@ static bool save_is_due(struct fs *fs, struct inode *i)
 				     fs->config.commit_ms - fs->config.commit_ms / COMMITTER_TICKS;
 }
 
-void save_run(struct fs *fs)
+bool save_run(struct fs *fs)
 {
 	struct inode_walk w = {0};
+	bool is_complete = true;
 	struct inode *i;
 
 	/* A save without an answer would cost the writer its draft (V11). */
 	if (!fs->config.recovered_s || (!fs->ending && !replica_has_leader(fs->replica)))
-		return;
+		return true;
 	while ((i = inode_next_dirty(&fs->table, &w))) {
 		enum vs_err err = VS_OK;
 
-		inode_claim(&fs->table, i);
+		if (fs->ending) {
+			inode_claim(&fs->table, i);
+		} else if (!inode_claim_soon(&fs->table, i)) {
+			is_complete = false;
+			inode_put(&fs->table, i);
+			continue;
+		}
 		if (save_is_due(fs, i)) {
 			i->saved_ms = fs_now_ms(fs);
 			err = save(fs, i);
@@ -88,6 +95,7 @@ void save_run(struct fs *fs)
 			record_note_error(fs, i, err);
 		inode_give(&fs->table, i);
 	}
+	return is_complete;
 }
 
 static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum question_kind what)
@@ -140,13 +148,16 @@ bool committer_hand_over(struct fs *fs)
 	return handover_serve(fs, serve);
 }
 
-void committer_tick(struct fs *fs, bool commits)
+bool committer_tick(struct fs *fs, bool commits)
 {
+	bool is_complete;
+
 	/* A commit without an answer would cost the writer its draft (V11). */
 	if (commits && replica_has_leader(fs->replica)) {
 		(void)writeback_run(fs, false);
 		defrag_run(fs);
 		recovered_expire(fs);
 	}
-	save_run(fs);
+	is_complete = save_run(fs);
+	return (!replica_has_leader(fs->replica) || writeback_catch_up(fs)) && is_complete;
 }

@@ -10,8 +10,8 @@
  * then updates have written at least half of it, so this never writes more than
  * twice what the users do.
  *
- * A round takes few windows, the next goes on where it ended.  What is queued is
- * forgotten when the daemon ends; the next updates queue it again.
+ * A round takes few windows, from the files in turn; the next goes on where it ended.  What is
+ * queued is forgotten when the daemon ends; the next updates queue it again.
  */
 #include "fs/background/background.h"
 #include "fs/draft/data.h"
@@ -49,14 +49,23 @@ static enum vs_err VS_MUST_USE held_bytes(struct fs *fs, const struct object_ext
 	return VS_OK;
 }
 
-/* Whether [off, end) is worth storing again: torn or wasteful, and without holes. */
+/* Reading those would hold up the periodic commits while the bucket is down. */
+static bool has_evicted(struct fs *fs, const struct object_extent *e, uint32_t count)
+{
+	for (uint32_t n = 0; n < count; n++)
+		if (replica_chunk_is_evicted(fs->replica, e[n].index, e[n].data_off))
+			return true;
+	return false;
+}
+
+/* Whether [off, end) is worth storing again: torn or wasteful, local, and without holes. */
 static enum vs_err VS_MUST_USE look(struct fs *fs, uint64_t content, uint64_t off, uint64_t end,
 				    bool *worth)
 {
 	struct object_extent e[DEFRAG_EXTENTS];
-	uint64_t at = off, held;
+	uint64_t at = off, held = 0;
 	uint32_t count;
-	bool more;
+	bool more, is_torn;
 	enum vs_err err =
 		object_extents(fs->keys, content, off, end, e, DEFRAG_EXTENTS, &count, &more);
 
@@ -70,11 +79,10 @@ static enum vs_err VS_MUST_USE look(struct fs *fs, uint64_t content, uint64_t of
 	}
 	if (!more && at < end)
 		return VS_OK;
-	*worth = more || (end - off) / count < DEFRAG_PIECE;
-	if (*worth)
-		return VS_OK;
-	err = held_bytes(fs, e, count, &held);
-	*worth = !err && held > DEFRAG_WASTE * (end - off);
+	is_torn = more || (end - off) / count < DEFRAG_PIECE;
+	err = is_torn ? VS_OK : held_bytes(fs, e, count, &held);
+	*worth = !err && (is_torn || held > DEFRAG_WASTE * (end - off)) &&
+		 !has_evicted(fs, e, count);
 	return err;
 }
 
@@ -108,55 +116,74 @@ static enum vs_err VS_MUST_USE join(struct fs *fs, uint64_t id, const struct obj
 	return err;
 }
 
-/* Deal with the next window of a file.  VS_ERR_END after the last, or if it is in use otherwise. */
-static enum vs_err VS_MUST_USE next_window(struct fs *fs, uint64_t id, uint64_t off, bool *joined)
+/* Deal with the first window from *off on that has data, and move *off behind it. */
+static enum vs_err VS_MUST_USE next_window(struct fs *fs, struct inode *i, uint64_t *off,
+					   bool *joined)
 {
 	struct object_raw raw;
 	struct object o;
-	struct inode *i;
-	uint64_t end = off + fs->chunk_bytes;
+	uint64_t start, end;
 	bool worth = false;
-	enum vs_err err = inode_take(&fs->table, id, &i);
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
+	if (!err && (i->name != NAME_LINKED || !S_ISREG(o.mode) || (o.flags & OBJECT_INLINE) ||
+		     draft_is_separate(inode_draft(i))))
+		err = VS_ERR_END;
+	if (!err)
+		err = object_seek(fs->keys, o.content, o.size, *off, false, &start);
 	if (err)
 		return err;
-	err = record_get(fs, id, &raw, &o);
-	if (!err && (i->name != NAME_LINKED || !S_ISREG(o.mode) || (o.flags & OBJECT_INLINE) ||
-		     draft_is_separate(inode_draft(i)) || off >= o.size))
-		err = VS_ERR_END;
-	if (!err && end > o.size)
-		end = o.size;
-	if (!err)
-		err = look(fs, o.content, off, end, &worth);
+	start -= start % fs->chunk_bytes;
+	*off = start + fs->chunk_bytes;
+	end = *off < o.size ? *off : o.size;
+	err = look(fs, o.content, start, end, &worth);
 	if (!err && worth)
-		err = join(fs, id, &raw, &o, off, end);
-	inode_give(&fs->table, i);
+		err = join(fs, i->id, &raw, &o, start, end);
 	*joined = !err && worth;
+	/* A window that is too much for one transaction of a small cache stays as it is. */
+	return err == VS_ERR_TOOBIG ? VS_OK : err;
+}
 
-	return err;
+/* False: that slot has no more work in this round. */
+static bool step_slot(struct fs *fs, uint32_t slot, bool *joined)
+{
+	const uint64_t id = fs->fragmented[slot];
+	uint64_t *off = &fs->background->defrag_off[slot];
+	struct inode *i;
+	enum vs_err err;
+
+	if (!id || inode_get(&fs->table, id, &i))
+		return false;
+	if (!inode_claim_soon(&fs->table, i)) {
+		inode_put(&fs->table, i);
+		return false;
+	}
+	err = next_window(fs, i, off, joined);
+	inode_give(&fs->table, i);
+	if (err) { /* also after the last window */
+		*off = 0;
+		fs->fragmented[slot] = 0;
+	}
+	return !err;
 }
 
 void defrag_run(struct fs *fs)
 {
 	struct background *b = fs->background;
-	uint32_t looks = 0, writes = 0, empty = 0;
+	bool is_done[FS_FRAGMENTED_MAX] = {false};
+	uint32_t looks = 0, writes = 0, done = 0;
 
-	while (empty < FS_FRAGMENTED_MAX && looks < DEFRAG_LOOKS && writes < DEFRAG_WRITES &&
+	while (done < FS_FRAGMENTED_MAX && looks < DEFRAG_LOOKS && writes < DEFRAG_WRITES &&
 	       !worker_is_stopping(&fs->committer)) {
-		uint64_t id = fs->fragmented[b->defrag_slot];
+		const uint32_t slot = b->defrag_slot;
 		bool joined = false;
-		enum vs_err err = id ? next_window(fs, id, b->defrag_off, &joined) : VS_ERR_END;
 
-		empty = id ? 0 : empty + 1;
-		looks += id != 0;
-		writes += joined;
-		b->defrag_off += fs->chunk_bytes;
-		/* A window that is too much for one transaction of a small cache stays as it is. */
-		if (!err || err == VS_ERR_TOOBIG)
+		b->defrag_slot = (slot + 1) % FS_FRAGMENTED_MAX;
+		if (is_done[slot])
 			continue;
-		if (id)
-			fs->fragmented[b->defrag_slot] = 0;
-		b->defrag_slot = (b->defrag_slot + 1) % FS_FRAGMENTED_MAX;
-		b->defrag_off = 0;
+		is_done[slot] = !step_slot(fs, slot, &joined);
+		done += is_done[slot];
+		looks += !is_done[slot];
+		writes += joined;
 	}
 }

@@ -9,6 +9,7 @@
 struct writeback {
 	struct inode_walk relief; /* shared by all who find too much dirty */
 	_Atomic bool writing_atimes;
+	_Atomic bool has_overdue;
 };
 
 enum vs_err writeback_new(struct fs *fs)
@@ -49,8 +50,27 @@ static bool is_timeout(enum vs_err err)
 	return err == VS_ERR_NO_QUORUM;
 }
 
-enum vs_err writeback_run(struct fs *fs, bool all)
+enum scope { OVERDUE, IN_PLACE, ALL };
+
+/* False: this pass leaves it out. */
+static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 {
+	if (scope == OVERDUE && !i->overdue)
+		return false;
+	if (scope == ALL || fs->ending) {
+		inode_claim(&fs->table, i);
+	} else if (!inode_claim_soon(&fs->table, i)) {
+		i->overdue = true;
+		fs->writeback->has_overdue = true;
+		return false;
+	}
+	i->overdue = false;
+	return true;
+}
+
+static enum vs_err run(struct fs *fs, enum scope scope)
+{
+	const bool all = scope == ALL;
 	struct inode *v[ATIME_BATCH];
 	uint32_t times = 0;
 	struct inode_walk w = {0};
@@ -61,7 +81,10 @@ enum vs_err writeback_run(struct fs *fs, bool all)
 		enum vs_err err = VS_OK;
 		bool unlinked;
 
-		inode_claim(&fs->table, i);
+		if (!claim(fs, i, scope)) {
+			inode_put(&fs->table, i);
+			continue;
+		}
 		if (all || fs->ending)
 			merge_await_append(fs, i);
 		unlinked = name_is_unlinked(i);
@@ -85,6 +108,18 @@ enum vs_err writeback_run(struct fs *fs, bool all)
 	}
 	atime_flush(fs, v, times);
 	return first;
+}
+
+enum vs_err writeback_run(struct fs *fs, bool all)
+{
+	return run(fs, all ? ALL : IN_PLACE);
+}
+
+bool writeback_catch_up(struct fs *fs)
+{
+	if (atomic_exchange(&fs->writeback->has_overdue, false))
+		(void)run(fs, OVERDUE);
+	return !fs->writeback->has_overdue;
 }
 
 static enum vs_err check_loss(void *arg, struct inode *i)

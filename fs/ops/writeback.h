@@ -12,8 +12,13 @@
 enum vs_err VS_MUST_USE writeback_new(struct fs *fs);
 void writeback_free(struct fs *fs);
 
-/* Commit the files that are updated in place; all: pending and replaced ones too. */
+/*
+ * Commit the files that are updated in place; all: pending and replaced ones too.  Without `all`,
+ * and until the mount ends, a file whose claim is not free soon is left for writeback_catch_up.
+ */
 enum vs_err writeback_run(struct fs *fs, bool all);
+/* Try those files again.  False: some are still left. */
+bool writeback_catch_up(struct fs *fs);
 /* Whether writeback_run commits the inode without `all`. */
 bool writeback_commits(struct inode *i);
 /* Store early until the dirty bytes are at most so many. */

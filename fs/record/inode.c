@@ -182,18 +182,33 @@ void inode_claim(struct inode_table *t, struct inode *i)
 	mutex_unlock(&t->stripe[s].lock);
 }
 
-bool inode_try_claim(struct inode_table *t, struct inode *i)
+static bool claim_within(struct inode_table *t, struct inode *i, uint32_t ms)
 {
 	const uint32_t s = stripe_of(i->id);
 	bool was_free;
 
 	mutex_lock(&t->stripe[s].lock);
+	/* The stripe's other inodes wake it too, so a wake-up counts as a millisecond. */
+	for (; i->claimed && ms; ms--)
+		(void)cond_wait_ms(&t->stripe[s].claim_free, &t->stripe[s].lock, 1);
 	was_free = !i->claimed;
 	if (was_free)
 		i->claimant = pthread_self();
 	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);
 	return was_free;
+}
+
+bool inode_try_claim(struct inode_table *t, struct inode *i)
+{
+	return claim_within(t, i, 0);
+}
+
+bool inode_claim_soon(struct inode_table *t, struct inode *i)
+{
+	enum { WAIT_MS = 20 };
+
+	return claim_within(t, i, WAIT_MS);
 }
 
 void inode_unclaim(struct inode_table *t, struct inode *i)

@@ -75,6 +75,8 @@ struct inode {
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 	uint64_t expiries;   /* [claim] replica_expiries when the file became pending */
 
+	_Atomic bool overdue; /* a periodic commit has passed it over (writeback.h) */
+
 	bool abandoned; /* [claim] a new file has lost data in a crash; its last release removes it
 			 */
 	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
@@ -199,6 +201,8 @@ void inode_wait_for(struct inode_table *t, pthread_t owner, struct cond *done, s
 void inode_claim(struct inode_table *t, struct inode *i);
 /* The same without waiting.  False: another thread has the claim. */
 bool inode_try_claim(struct inode_table *t, struct inode *i);
+/* For a pass over many files: the same with a short wait, because a claim can last for timeout=. */
+bool inode_claim_soon(struct inode_table *t, struct inode *i);
 void inode_unclaim(struct inode_table *t, struct inode *i);
 /* Reference and claim. */
 enum vs_err VS_MUST_USE inode_take(struct inode_table *t, uint64_t id, struct inode **out);

@@ -4,6 +4,7 @@
 #include "engine/tier/tier_int.h"
 #include "engine/transfer/transfer.h"
 #include "engine/transfer/transfer_format.h"
+#include "fs/background/background.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/unit/test_fs_util.h"
 
@@ -280,11 +281,35 @@ static void writing_whole_pages_needs_no_bucket(void **state)
 	}
 }
 
+static void no_request(void *arg, const char *name)
+{
+	(void)arg;
+	fail_msg("a request for %s", name);
+}
+
+/* It would wait for the bucket in the thread of the periodic commits. */
+static void defragmenting_needs_no_bucket(void **state)
+{
+	(void)state;
+	begin(1, CHUNK);
+	for (uint64_t off = 0; off < CHUNK; off += 8192) {
+		write_at(off, 4096);
+		OK(vfs_fsync(w.fs, &w.c, file));
+	}
+	downloads_drop(replica_tier(w.replica)->downloads);
+	bucket.hook = no_request;
+	w.fs->fragmented[0] = vfs_handle_id(file);
+	defrag_run(w.fs);
+	bucket.hook = NULL;
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(appending_and_truncating_need_no_bucket),
 		cmocka_unit_test(writing_whole_pages_needs_no_bucket),
+		cmocka_unit_test(defragmenting_needs_no_bucket),
 		cmocka_unit_test(the_command_keeps_a_chunk_whose_pack_is_lost),
 		cmocka_unit_test(only_a_split_block_sets_the_feature_bits),
 	};

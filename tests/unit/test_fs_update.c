@@ -6,6 +6,7 @@
  */
 #include "fs/background/background.h"
 #include "fs/ops/ops.h"
+#include "fs/ops/writeback.h"
 #include "tests/unit/test_fs_util.h"
 
 #define ROOT OBJECT_ROOT
@@ -307,6 +308,75 @@ static void old_chunks_go(void **state)
 	free(want);
 }
 
+static uint64_t make_torn_file(struct world *w, const char *name, uint64_t off)
+{
+	static const uint8_t block[BLOCK];
+	struct vfs_handle *h = create(w, ROOT, name);
+	const uint64_t id = vfs_handle_id(h);
+
+	for (uint32_t n = 0; n < CHUNK / BLOCK; n++) {
+		OK(vfs_write(w->fs, &w->c, h, off + n * BLOCK, block, BLOCK, false));
+		OK(vfs_fsync(w->fs, &w->c, h));
+	}
+	close_handle(w, h);
+	assert_int_equal(extents_of(w, id), CHUNK / BLOCK);
+	return id;
+}
+
+static void a_large_file_holds_up_no_other(void **state)
+{
+	struct vfs_handle *h;
+	struct world w;
+	uint64_t sparse, small;
+
+	(void)state;
+	world_new(&w, 1);
+	h = create(&w, ROOT, "large");
+	for (uint64_t n = 0; n < 600; n++) /* more windows than one round looks at */
+		put(&w, h, n * CHUNK, "x");
+	OK(vfs_fsync(w.fs, &w.c, h));
+	sparse = make_torn_file(&w, "sparse", UINT64_C(1) << 40);
+	small = make_torn_file(&w, "small", 0);
+	w.fs->fragmented[0] = vfs_handle_id(h);
+	w.fs->fragmented[1] = sparse;
+	w.fs->fragmented[2] = small;
+	defrag_run(w.fs);
+	assert_int_equal(extents_of(&w, sparse), 1);
+	assert_int_equal(extents_of(&w, small), 1);
+	close_handle(&w, h);
+	world_free(&w);
+}
+
+/* A claim can last for timeout=, as when a write waits for the tier. */
+static void a_claimed_file_holds_up_no_other(void **state)
+{
+	struct vfs_handle *h[2];
+	struct world w = {.env = env_mem_new(1), .stepped = true};
+
+	(void)state;
+	world_up(&w);
+	for (int n = 0; n < 2; n++) {
+		h[n] = open_id(&w, make_file(&w, ROOT, n ? "free" : "claimed", "old"),
+			       VFS_OPEN_WRITE);
+		put(&w, h[n], 0, "new");
+	}
+	w.fs->fragmented[0] = vfs_handle_id(h[0]);
+	inode_claim(&w.fs->table, h[0]->inode);
+	assert_false(committer_tick(w.fs, true));
+	inode_unclaim(&w.fs->table, h[0]->inode);
+	assert_true(writeback_commits(h[0]->inode));
+	assert_false(writeback_commits(h[1]->inode));
+
+	/* It does not wait for the next period, but the other file does. */
+	put(&w, h[1], 0, "NEW");
+	assert_true(committer_tick(w.fs, false));
+	assert_false(writeback_commits(h[0]->inode));
+	assert_true(writeback_commits(h[1]->inode));
+	close_handle(&w, h[0]);
+	close_handle(&w, h[1]);
+	world_free(&w);
+}
+
 /* Each of two who go through what is dirty at once meets every file (and a third who commits). */
 static void walks_meet_all(void **state)
 {
@@ -374,6 +444,8 @@ int main(void)
 		cmocka_unit_test(small_cache),
 		cmocka_unit_test(pieces_are_joined),
 		cmocka_unit_test(old_chunks_go),
+		cmocka_unit_test(a_large_file_holds_up_no_other),
+		cmocka_unit_test(a_claimed_file_holds_up_no_other),
 		cmocka_unit_test(walks_meet_all),
 		cmocka_unit_test(a_truncation_follows_a_write),
 	};
