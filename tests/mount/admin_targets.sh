@@ -1,7 +1,7 @@
 #!/bin/bash
 # Outputs other than a plain path in a readable directory, and the time of an object.
 . "$(dirname "$0")/lib.sh"
-need setpriv
+need python3 setpriv
 
 cd "$T" || exit 1
 vs_mount segment=4M
@@ -35,7 +35,7 @@ for name in /dev/fd/5 link; do
 	[ -L link ] && [ "$(cat copy)" = $'content\ntail' ] || fail "$name has changed an input"
 done
 for number in {3..8}; do # the program's own
-	vs_expect 3 'Bad file descriptor' vs_admin backup "/dev/fd/$number" 3>&- 4>&- 5>&- 6>&- 7>&- 8>&-
+	vs_expect 3 'cannot be written' vs_admin backup "/dev/fd/$number" 3>&- 4>&- 5>&- 6>&- 7>&- 8>&-
 done
 
 # The report does not go into the backup.
@@ -45,3 +45,13 @@ for name in - /dev/stdout /dev/stderr; do
 		vs_expect 0 verified veristore-admin backup --verify both
 	done
 done
+
+head -c 1M /dev/urandom >longer
+vs_expect 0 '' vs_admin backup /proc/thread-self/fd/5 5<>longer
+vs_expect 0 verified veristore-admin backup --verify longer
+
+head -c 1M /dev/urandom >mnt/large
+python3 -c 'import os, sys
+os.set_blocking(1, False)
+os.execvp(sys.argv[1], sys.argv[1:])' veristore-admin -s data object get large /dev/stdout | { sleep 1 && cat; } >copy
+cmp copy mnt/large || fail "a non-blocking pipe has lost a part"

@@ -267,7 +267,7 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 	struct target t;
 	struct stat st;
 	uint64_t total;
-	bool may_print, may_say;
+	bool is_file, may_print, may_say;
 	enum admin_exit rc;
 
 	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
@@ -295,9 +295,14 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 		return rc;
 	}
 	/* A file that the shell opened for us has the mode of the umask. */
-	if (!fstat(t.fd, &st) && S_ISREG(st.st_mode))
+	is_file = !fstat(t.fd, &st) && S_ISREG(st.st_mode);
+	if (is_file)
 		(void)fchmod(t.fd, st.st_mode & 0600);
 	rc = receive(c, &r, base, &t, total, &f);
+	/* It may also have been longer, and a backup with a tail counts as damaged. */
+	if (!rc && is_file && lseek(t.fd, 0, SEEK_CUR) < st.st_size &&
+	    ftruncate(t.fd, lseek(t.fd, 0, SEEK_CUR)))
+		rc = target_cannot("written", name);
 	/* The file that would be replaced may have the last good copy. */
 	if (!rc && admin_number(&f, "lost") && t.part[0] && !access(name, F_OK)) {
 		snprintf(aside, sizeof aside, "%s.damaged", name);

@@ -51,7 +51,8 @@ static int descriptor_of(const char *name)
 		const char *last = basename(path);
 		ssize_t len;
 
-		if (output_same_file(directory_of(path, dir), "/proc/self/fd")) {
+		if (output_same_file(directory_of(path, dir), "/proc/self/fd") ||
+		    output_same_file(dir, "/proc/thread-self/fd")) {
 			char *end;
 			const long number = strtol(last, &end, 10);
 
@@ -86,10 +87,10 @@ enum admin_exit target_open(struct target *t, const char *name)
 	if (rc || !t->name)
 		return rc;
 	fd = descriptor_of(t->name);
-	if (fd >= 0)
-		t->fd = duplicate_output(fd);
-	else if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode))
+	if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode))
 		t->fd = open(t->name, O_WRONLY | O_CLOEXEC);
+	else if (fd >= 0)
+		t->fd = duplicate_output(fd);
 	else
 		t->fd = create_part(t);
 	return t->fd < 0 ? target_cannot("written", t->name) : ADMIN_OK;

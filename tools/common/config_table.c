@@ -45,8 +45,10 @@ const struct config_option config_options[] = {
 	 "nobody.",
 	 FIELD(KEYWORD, old_versions), .for_clients = true, .keywords = audiences},
 	{SECTION_STORE, "cache", "SIZE", "memory for cached metadata",
-	 "Memory for cached metadata.", FIELD(SIZE, cache_bytes), .for_clients = true,
-	 .initial = STORE_CACHE_DEFAULT, .min = 4 * UNITS_MIB, .max = UNITS_TIB},
+	 "Memory for cached metadata. One transaction, or the recovery after a crash, can take "
+	 "more.",
+	 FIELD(SIZE, cache_bytes), .for_clients = true, .initial = STORE_CACHE_DEFAULT,
+	 .min = 4 * UNITS_MIB, .max = UNITS_TIB},
 	{SECTION_STORE, "dirty", "SIZE", "memory for unwritten data",
 	 "Memory for written data that is not yet stored.", FIELD(SIZE, dirty_bytes),
 	 .for_clients = true, .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
