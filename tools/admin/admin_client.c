@@ -290,8 +290,7 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 				  dir, pid, c->timeout_ms / 1000);
 		else
 			admin_say("the daemon of %s (process %d) does not answer within %u s; it "
-				  "hangs or "
-				  "is stopped, or its disk does",
+				  "hangs or is stopped, or waits for its disk or a majority",
 				  dir, pid, c->timeout_ms / 1000);
 		break;
 	case VS_ERR_NOTSUP:
