@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+_Static_assert(STORE_CHUNK_MAX <= FRAME_DATA_MAX, "a chunk is the data of one frame");
+
 enum stage { AT_HEAD, AT_KEYS, AT_TAIL, AT_END };
 
 struct transfer_export {
