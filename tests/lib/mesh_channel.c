@@ -383,14 +383,27 @@ static struct stream_pair *pair_new(struct mesh_node *client, struct mesh_node *
 	return p;
 }
 
+/* A handshake needs both directions. */
+static bool can_connect(const struct mesh_node *from, const struct mesh_node *to)
+{
+	struct mesh *m = from->mesh;
+	bool is_cut;
+
+	mutex_lock(&m->mutex);
+	is_cut = m->link[from->id][to->id].cut || m->link[to->id][from->id].cut;
+	mutex_unlock(&m->mutex);
+	return !is_cut && !from->cut && !to->cut;
+}
+
 enum vs_err mesh_dial(void *client, const char *address, struct channel **out,
 		      char why[CHANNEL_WHY_MAX])
 {
 	struct mesh_node *from = client, *to = &from->mesh->node[strtoul(address, NULL, 10)];
+	const bool has_path = can_connect(from, to);
 	struct stream_pair *p = NULL;
 
 	mutex_lock(&to->mutex);
-	if (to->up && !to->cut && !from->cut && to->backlog_count < MESH_BACKLOG) {
+	if (to->up && has_path && to->backlog_count < MESH_BACKLOG) {
 		p = pair_new(from, to);
 		to->backlog[to->backlog_count].channel = &p->end[1].channel;
 		to->backlog[to->backlog_count++].client = from->id;
