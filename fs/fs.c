@@ -111,23 +111,27 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	struct fs *fs = arg;
 	struct background *b = fs->background;
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
-	bool is_tick;
+	uint64_t passed;
+	bool commits;
 
 	fs->table.background[THREAD_COMMITTER] = pthread_self();
 	notify_run(fs);
 	if (!tick_ms)
 		return WORKER_IDLE;
-	/* Frequent wake-ups must not put the commits off. */
-	is_tick = (timed_out && !b->is_behind) || fs_now_ms(fs) - b->tick_ms >= tick_ms;
-	if (!is_tick && !b->is_behind)
+	/* Neither frequent wake-ups nor catching up must put the commits off. */
+	passed = (fs_now_ms(fs) - b->tick_ms) / tick_ms;
+	if (!b->is_behind && !timed_out && !passed)
 		return tick_ms;
+	b->ticks += b->is_behind ? passed : 1;
+	b->tick_ms = b->is_behind ? b->tick_ms + passed * tick_ms : fs_now_ms(fs);
+	commits = b->ticks >= COMMITTER_TICKS;
+	if (commits)
+		b->ticks = 0;
 	b->is_behind = false;
 	if (fs_enter(fs)) {
-		b->is_behind = !committer_tick(fs, is_tick && ++b->ticks % COMMITTER_TICKS == 0);
+		b->is_behind = !committer_tick(fs, commits);
 		fs_leave(fs);
 	}
-	if (is_tick)
-		b->tick_ms = fs_now_ms(fs);
 	return b->is_behind ? CLAIMED_MS : tick_ms;
 }
 

@@ -14,8 +14,8 @@
 #define COMMITTER_TICKS 8u /* in one commit_ms */
 
 struct background {
-	uint64_t tick_ms; /* of the committer's last tick */
-	uint32_t ticks;
+	uint64_t tick_ms;                       /* of the committer's last tick */
+	uint64_t ticks;                         /* since the last periodic commit */
 	bool is_behind;                         /* that tick has left files out */
 	uint32_t defrag_slot;                   /* the next in fs->fragmented */
 	uint64_t defrag_off[FS_FRAGMENTED_MAX]; /* how far each was looked at */
@@ -24,7 +24,7 @@ struct background {
 
 /*
  * The work of one tick.  commits: also that which is due once in commit_ms.
- * False: it has left out files whose claims were taken, so it should be repeated soon.
+ * False: it has left out files that it would have to wait for, so it should be repeated soon.
  */
 bool committer_tick(struct fs *fs, bool commits);
 /* Save or commit the files that other nodes have asked for (handover.h).  True: some are left. */

@@ -130,6 +130,14 @@ enum vs_err handover_try(struct fs *fs, uint64_t id)
 	return coherence_is_shared(fs) ? recall(fs, id, false) : VS_OK;
 }
 
+bool handover_is_needed(struct fs *fs, uint64_t id)
+{
+	uint64_t rival = 0;
+
+	return (coherence_is_shared(fs) && !find_rival(fs, id, &rival) && rival) ||
+	       handover_find_mapper(fs, id);
+}
+
 enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
 {
 	const struct question q = {.kind = QUESTION_BUSY, .id = i->id};

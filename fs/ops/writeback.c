@@ -10,6 +10,8 @@ struct writeback {
 	struct inode_walk relief; /* shared by all who find too much dirty */
 	_Atomic bool writing_atimes;
 	_Atomic bool has_overdue;
+	struct inode_walk late; /* of the committer, over the overdue files */
+	bool is_catching_up;    /* that walk has not ended */
 };
 
 enum vs_err writeback_new(struct fs *fs)
@@ -52,6 +54,12 @@ static bool is_timeout(enum vs_err err)
 
 enum scope { OVERDUE, IN_PLACE, ALL };
 
+static void defer(struct fs *fs, struct inode *i)
+{
+	i->overdue = true;
+	fs->writeback->has_overdue = true;
+}
+
 /* False: this pass leaves it out. */
 static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 {
@@ -60,37 +68,53 @@ static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 	if (scope == ALL || fs->ending) {
 		inode_claim(&fs->table, i);
 	} else if (!inode_claim_soon(&fs->table, i)) {
-		i->overdue = true;
-		fs->writeback->has_overdue = true;
+		defer(fs, i);
 		return false;
 	}
 	i->overdue = false;
 	return true;
 }
 
-static enum vs_err run(struct fs *fs, enum scope scope)
+/* *has_asked: it has waited for another mount, which a pass over all files must not do. */
+static enum vs_err VS_MUST_USE commit_if_due(struct fs *fs, struct inode *i, enum scope scope,
+					     bool *has_asked)
 {
-	const bool all = scope == ALL;
+	const bool waits = scope == ALL || fs->ending;
+
+	if (waits)
+		merge_await_append(fs, i);
+	if (!due(i, inode_draft(i), scope == ALL || (fs->ending && name_is_pending(i))) ||
+	    merge_append_is_split(fs, i))
+		return VS_OK;
+	if (!waits && draft_merges(inode_draft(i)) && handover_is_needed(fs, i->id)) {
+		*has_asked = scope == OVERDUE;
+		if (!*has_asked)
+			defer(fs, i);
+		if (!*has_asked || is_owned_elsewhere(fs, i))
+			return VS_OK;
+	}
+	return commit_all(fs, i, NULL);
+}
+
+/* *has_asked: the walk has not ended, so that the committer can see to its other work first. */
+static enum vs_err run(struct fs *fs, enum scope scope, struct inode_walk *w, bool *has_asked)
+{
 	struct inode *v[ATIME_BATCH];
 	uint32_t times = 0;
-	struct inode_walk w = {0};
 	enum vs_err first = VS_OK;
 	struct inode *i;
 
-	while ((i = inode_next_dirty(&fs->table, &w))) {
-		enum vs_err err = VS_OK;
+	*has_asked = false;
+	while (!*has_asked && (i = inode_next_dirty(&fs->table, w))) {
+		enum vs_err err;
 		bool unlinked;
 
 		if (!claim(fs, i, scope)) {
 			inode_put(&fs->table, i);
 			continue;
 		}
-		if (all || fs->ending)
-			merge_await_append(fs, i);
+		err = commit_if_due(fs, i, scope, has_asked);
 		unlinked = name_is_unlinked(i);
-		if (due(i, inode_draft(i), all || (fs->ending && name_is_pending(i))) &&
-		    !merge_append_is_split(fs, i) && (all || !is_owned_elsewhere(fs, i)))
-			err = commit_all(fs, i, NULL);
 		if (err && (fs->ending || !is_timeout(err)))
 			record_note_error(fs, i, err);
 		if (err && !first)
@@ -112,14 +136,16 @@ static enum vs_err run(struct fs *fs, enum scope scope)
 
 enum vs_err writeback_run(struct fs *fs, bool all)
 {
-	return run(fs, all ? ALL : IN_PLACE);
+	return run(fs, all ? ALL : IN_PLACE, &(struct inode_walk){0}, &(bool){false});
 }
 
 bool writeback_catch_up(struct fs *fs)
 {
-	if (atomic_exchange(&fs->writeback->has_overdue, false))
-		(void)run(fs, OVERDUE);
-	return !fs->writeback->has_overdue;
+	struct writeback *w = fs->writeback;
+
+	if (w->is_catching_up || atomic_exchange(&w->has_overdue, false))
+		(void)run(fs, OVERDUE, &w->late, &w->is_catching_up);
+	return !w->is_catching_up && !w->has_overdue;
 }
 
 static enum vs_err check_loss(void *arg, struct inode *i)

@@ -14,10 +14,11 @@ void writeback_free(struct fs *fs);
 
 /*
  * Commit the files that are updated in place; all: pending and replaced ones too.  Without `all`,
- * and until the mount ends, a file whose claim is not free soon is left for writeback_catch_up.
+ * and until the mount ends, a file is left for writeback_catch_up if its claim is not free soon, or
+ * another mount owns or maps it.
  */
 enum vs_err writeback_run(struct fs *fs, bool all);
-/* Try those files again.  False: some are still left. */
+/* For the committer: try those files, but ask at most one mount.  False: some are still left. */
 bool writeback_catch_up(struct fs *fs);
 /* Whether writeback_run commits the inode without `all`. */
 bool writeback_commits(struct inode *i);

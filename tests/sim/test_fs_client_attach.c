@@ -693,6 +693,43 @@ static void a_member_knows_its_old_clients(void **state)
 	mesh_free(g.m);
 }
 
+static void a_silent_owner_holds_up_no_other_commit(void **state)
+{
+	enum { OWNED = 3 };
+	struct vfs_handle *h[OWNED + 1], *owner[OWNED];
+	struct group g;
+	uint64_t began_ms;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t n = 0; n <= OWNED; n++) {
+		const uint64_t file =
+			write_file(&g, B, OBJECT_ROOT, (char[]){(char)('a' + n), 0}, 1);
+
+		h[n] = open_file(&g, B, file, VFS_OPEN_WRITE);
+		OK(vfs_write(g.fs[B], &g.c, h[n], 0, "x", 1, false));
+		if (n < OWNED)
+			owner[n] = open_file(&g, A, file, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+	}
+	assert_true(writeback_commits(h[0]->inode));
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
+	began_ms = now_ms(&g);
+	OK(writeback_run(g.fs[B], false));
+	assert_in_range(now_ms(&g) - began_ms, 0, 99); /* less than one question waits */
+	assert_false(writeback_commits(h[OWNED]->inode));
+
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){0});
+	while (!writeback_catch_up(g.fs[B]))
+		;
+	for (uint32_t n = 0; n < OWNED; n++) {
+		assert_false(writeback_commits(h[n]->inode));
+		vfs_release(g.fs[A], owner[n]);
+	}
+	for (uint32_t n = 0; n <= OWNED; n++)
+		vfs_release(g.fs[B], h[n]);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -712,6 +749,7 @@ int main(void)
 		cmocka_unit_test(a_move_drops_only_the_pages_of_changed_files),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_draft_outlasts_timeouts_before_its_commit),
+		cmocka_unit_test(a_silent_owner_holds_up_no_other_commit),
 		cmocka_unit_test(no_close_hides_lost_writes),
 		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_late_record_is_no_other_history),
