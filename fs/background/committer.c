@@ -78,9 +78,7 @@ bool save_run(struct fs *fs)
 	while ((i = inode_next_dirty(&fs->table, &w))) {
 		enum vs_err err = VS_OK;
 
-		if (fs->ending) {
-			inode_claim(&fs->table, i);
-		} else if (!inode_claim_soon(&fs->table, i)) {
+		if (!writeback_claim(fs, i)) {
 			is_complete = false;
 			inode_put(&fs->table, i);
 			continue;

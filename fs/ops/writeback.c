@@ -54,6 +54,21 @@ static bool is_timeout(enum vs_err err)
 
 enum scope { OVERDUE, IN_PLACE, ALL };
 
+/* A walk over the dirty files. */
+struct pass {
+	enum scope scope;
+	struct inode_walk *walk;
+	bool has_asked; /* another mount; it stops there, for the committer's other work */
+};
+
+bool writeback_claim(struct fs *fs, struct inode *i)
+{
+	if (!fs->ending)
+		return inode_claim_soon(&fs->table, i);
+	inode_claim(&fs->table, i);
+	return true;
+}
+
 static void defer(struct fs *fs, struct inode *i)
 {
 	i->overdue = true;
@@ -65,9 +80,9 @@ static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 {
 	if (scope == OVERDUE && !i->overdue)
 		return false;
-	if (scope == ALL || fs->ending) {
+	if (scope == ALL) {
 		inode_claim(&fs->table, i);
-	} else if (!inode_claim_soon(&fs->table, i)) {
+	} else if (!writeback_claim(fs, i)) {
 		defer(fs, i);
 		return false;
 	}
@@ -75,45 +90,41 @@ static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 	return true;
 }
 
-/* *has_asked: it has waited for another mount, which a pass over all files must not do. */
-static enum vs_err VS_MUST_USE commit_if_due(struct fs *fs, struct inode *i, enum scope scope,
-					     bool *has_asked)
+static enum vs_err VS_MUST_USE commit_if_due(struct fs *fs, struct inode *i, struct pass *p)
 {
-	const bool waits = scope == ALL || fs->ending;
+	const bool waits = p->scope == ALL || fs->ending;
 
 	if (waits)
 		merge_await_append(fs, i);
-	if (!due(i, inode_draft(i), scope == ALL || (fs->ending && name_is_pending(i))) ||
+	if (!due(i, inode_draft(i), p->scope == ALL || (fs->ending && name_is_pending(i))) ||
 	    merge_append_is_split(fs, i))
 		return VS_OK;
-	if (!waits && draft_merges(inode_draft(i)) && handover_is_needed(fs, i->id)) {
-		*has_asked = scope == OVERDUE;
-		if (!*has_asked)
-			defer(fs, i);
-		if (!*has_asked || is_owned_elsewhere(fs, i))
-			return VS_OK;
+	if (waits || !draft_merges(inode_draft(i)) || !handover_is_needed(fs, i->id))
+		return commit_all(fs, i, NULL);
+	if (p->scope != OVERDUE) {
+		defer(fs, i);
+		return VS_OK;
 	}
-	return commit_all(fs, i, NULL);
+	p->has_asked = true;
+	return is_owned_elsewhere(fs, i) ? VS_OK : commit_all(fs, i, NULL);
 }
 
-/* *has_asked: the walk has not ended, so that the committer can see to its other work first. */
-static enum vs_err run(struct fs *fs, enum scope scope, struct inode_walk *w, bool *has_asked)
+static enum vs_err run(struct fs *fs, struct pass *p)
 {
 	struct inode *v[ATIME_BATCH];
 	uint32_t times = 0;
 	enum vs_err first = VS_OK;
 	struct inode *i;
 
-	*has_asked = false;
-	while (!*has_asked && (i = inode_next_dirty(&fs->table, w))) {
+	while (!p->has_asked && (i = inode_next_dirty(&fs->table, p->walk))) {
 		enum vs_err err;
 		bool unlinked;
 
-		if (!claim(fs, i, scope)) {
+		if (!claim(fs, i, p->scope)) {
 			inode_put(&fs->table, i);
 			continue;
 		}
-		err = commit_if_due(fs, i, scope, has_asked);
+		err = commit_if_due(fs, i, p);
 		unlinked = name_is_unlinked(i);
 		if (err && (fs->ending || !is_timeout(err)))
 			record_note_error(fs, i, err);
@@ -136,15 +147,19 @@ static enum vs_err run(struct fs *fs, enum scope scope, struct inode_walk *w, bo
 
 enum vs_err writeback_run(struct fs *fs, bool all)
 {
-	return run(fs, all ? ALL : IN_PLACE, &(struct inode_walk){0}, &(bool){false});
+	struct inode_walk walk = {0};
+
+	return run(fs, &(struct pass){.scope = all ? ALL : IN_PLACE, .walk = &walk});
 }
 
 bool writeback_catch_up(struct fs *fs)
 {
 	struct writeback *w = fs->writeback;
+	struct pass p = {.scope = OVERDUE, .walk = &w->late};
 
 	if (w->is_catching_up || atomic_exchange(&w->has_overdue, false))
-		(void)run(fs, OVERDUE, &w->late, &w->is_catching_up);
+		(void)run(fs, &p);
+	w->is_catching_up = p.has_asked;
 	return !w->is_catching_up && !w->has_overdue;
 }
 
