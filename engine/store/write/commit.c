@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define GROUP_CHANGES 682u
+#define CHANGE_FRAMES 3u /* of the cache that one change is expected to take; E9 covers more */
 
 struct committer {
 	store_order_fn order; /* of a member; set before the first proposal */
@@ -39,7 +40,7 @@ static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
 uint32_t store_changes_max(struct store *s)
 {
 	/* A saved version may take a leaf and its copy as well. */
-	return changes_that_fit(s, snapshot_ids_end(s) ? 6 : 3);
+	return changes_that_fit(s, snapshot_ids_end(s) ? 2 * CHANGE_FRAMES : CHANGE_FRAMES);
 }
 
 enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
@@ -51,7 +52,7 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	vs_assert(!(t->lazy && t->data.len)); /* data is borrowed until it is written */
 	if (t->bad)
 		return t->bad;
-	if (t->changes > changes_that_fit(s, 3))
+	if (t->changes > changes_that_fit(s, CHANGE_FRAMES))
 		return VS_ERR_TOOBIG;
 	if (t->data.len > LOG_DATA_MAX ||
 	    LOG_RECORD_HEADER + t->len + table_len + t->data.len + 2 * CHECKSUM_BLOCK >
