@@ -20,7 +20,7 @@
 
 #include <sys/stat.h>
 
-#define FS_FRAGMENTED_MAX 16u
+#define FS_FRAGMENTED_MAX 1024u
 
 struct fs {
 	struct fs_config config;

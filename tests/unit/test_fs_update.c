@@ -347,6 +347,38 @@ static void a_large_file_holds_up_no_other(void **state)
 	world_free(&w);
 }
 
+/* They are all updated between two rounds, and never again. */
+static void many_files_are_joined(void **state)
+{
+	enum { FILES = 100, UPDATES = 64 };
+	static const uint8_t blocks[2 * BLOCK];
+	uint64_t ids[FILES];
+	struct world w = {.env = env_mem_new(1), .stepped = true};
+
+	(void)state;
+	world_up(&w);
+	for (int n = 0; n < FILES; n++) {
+		struct vfs_handle *h;
+		char name[8];
+
+		snprintf(name, sizeof name, "%d", n);
+		h = create(&w, ROOT, name);
+		ids[n] = vfs_handle_id(h);
+		OK(vfs_write(w.fs, &w.c, h, 0, blocks, sizeof blocks, false));
+		for (int k = 0; k <= UPDATES; k++) {
+			OK(vfs_fsync(w.fs, &w.c, h));
+			OK(vfs_write(w.fs, &w.c, h, BLOCK, blocks, BLOCK, false));
+		}
+		close_handle(&w, h);
+		assert_int_equal(extents_of(&w, ids[n]), 2);
+	}
+	for (int round = 0; round < FILES; round++)
+		defrag_run(w.fs);
+	for (int n = 0; n < FILES; n++)
+		assert_int_equal(extents_of(&w, ids[n]), 1);
+	world_free(&w);
+}
+
 /* A claim can last for timeout=, as when a write waits for the tier. */
 static void a_claimed_file_holds_up_no_other(void **state)
 {
@@ -445,6 +477,7 @@ int main(void)
 		cmocka_unit_test(pieces_are_joined),
 		cmocka_unit_test(old_chunks_go),
 		cmocka_unit_test(a_large_file_holds_up_no_other),
+		cmocka_unit_test(many_files_are_joined),
 		cmocka_unit_test(a_claimed_file_holds_up_no_other),
 		cmocka_unit_test(walks_meet_all),
 		cmocka_unit_test(a_truncation_follows_a_write),
