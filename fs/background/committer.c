@@ -78,7 +78,7 @@ bool save_run(struct fs *fs)
 	while ((i = inode_next_dirty(&fs->table, &w))) {
 		enum vs_err err = VS_OK;
 
-		if (!writeback_claim(fs, i)) {
+		if (!fs_claim_for_background(fs, i)) {
 			is_complete = false;
 			inode_put(&fs->table, i);
 			continue;

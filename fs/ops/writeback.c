@@ -61,14 +61,6 @@ struct pass {
 	bool has_asked; /* another mount; it stops there, for the committer's other work */
 };
 
-bool writeback_claim(struct fs *fs, struct inode *i)
-{
-	if (!fs->ending)
-		return inode_claim_soon(&fs->table, i);
-	inode_claim(&fs->table, i);
-	return true;
-}
-
 static void defer(struct fs *fs, struct inode *i)
 {
 	i->overdue = true;
@@ -82,7 +74,7 @@ static bool claim(struct fs *fs, struct inode *i, enum scope scope)
 		return false;
 	if (scope == ALL) {
 		inode_claim(&fs->table, i);
-	} else if (!writeback_claim(fs, i)) {
+	} else if (!fs_claim_for_background(fs, i)) {
 		defer(fs, i);
 		return false;
 	}

@@ -20,8 +20,6 @@ void writeback_free(struct fs *fs);
 enum vs_err writeback_run(struct fs *fs, bool all);
 /* For the committer: try those files, but ask at most one mount.  False: some are still left. */
 bool writeback_catch_up(struct fs *fs);
-/* Claim an inode for background work.  False: it is not free soon, and the mount is not ending. */
-bool writeback_claim(struct fs *fs, struct inode *i);
 /* Whether writeback_run commits the inode without `all`. */
 bool writeback_commits(struct inode *i);
 /* Store early until the dirty bytes are at most so many. */

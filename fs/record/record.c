@@ -30,6 +30,14 @@ void fs_sleep(uint32_t ms)
 	usleep(ms * 1000);
 }
 
+bool fs_claim_for_background(struct fs *fs, struct inode *i)
+{
+	if (!fs->ending)
+		return inode_claim_soon(&fs->table, i);
+	inode_claim(&fs->table, i);
+	return true;
+}
+
 void fs_pause_unclaimed(struct fs *fs, struct inode *i)
 {
 	inode_unclaim(&fs->table, i);

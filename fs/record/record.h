@@ -82,6 +82,8 @@ static inline bool time_supersedes(struct fs *fs, int64_t time_ns, int64_t store
 void fs_sleep(uint32_t ms);
 /* Release the claim of i for a millisecond. */
 void fs_pause_unclaimed(struct fs *fs, struct inode *i);
+/* False: the claim of i is not free soon.  When the mount ends, it waits for the claim instead. */
+bool fs_claim_for_background(struct fs *fs, struct inode *i);
 
 /* --- reading; these also find deferred creates --- */
 

@@ -7,6 +7,7 @@
 #include "fs/background/background.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
+#include "fs/record/atime.h"
 #include "tests/unit/test_fs_util.h"
 
 #define ROOT OBJECT_ROOT
@@ -409,6 +410,31 @@ static void a_claimed_file_holds_up_no_other(void **state)
 	world_free(&w);
 }
 
+/* A writer can claim the file while the pass goes on to the others of the batch. */
+static void access_times_wait_for_no_claim(void **state)
+{
+	struct world w = {.env = env_mem_new(1), .stepped = true};
+	struct vfs_handle *h;
+	struct inode *i;
+	char byte;
+	size_t len;
+
+	(void)state;
+	world_up(&w);
+	vfs_set_atime(w.fs, VFS_ATIME_STRICT, false);
+	h = open_id(&w, make_file(&w, ROOT, "f", "x"), 0);
+	OK(vfs_read(w.fs, h, 0, &byte, 1, &len));
+	OK(inode_get(&w.fs->table, vfs_handle_id(h), &i));
+	inode_claim(&w.fs->table, h->inode);
+	atime_flush(w.fs, &i, 1);
+	inode_unclaim(&w.fs->table, h->inode);
+	assert_int_equal(w.fs->table.dirty_count, 1);
+	OK(writeback_run(w.fs, false));
+	assert_int_equal(w.fs->table.dirty_count, 0);
+	close_handle(&w, h);
+	world_free(&w);
+}
+
 /* Each of two who go through what is dirty at once meets every file (and a third who commits). */
 static void walks_meet_all(void **state)
 {
@@ -479,6 +505,7 @@ int main(void)
 		cmocka_unit_test(a_large_file_holds_up_no_other),
 		cmocka_unit_test(many_files_are_joined),
 		cmocka_unit_test(a_claimed_file_holds_up_no_other),
+		cmocka_unit_test(access_times_wait_for_no_claim),
 		cmocka_unit_test(walks_meet_all),
 		cmocka_unit_test(a_truncation_follows_a_write),
 	};
