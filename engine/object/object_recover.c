@@ -171,8 +171,7 @@ struct object object_recovered_root(void)
 static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 			      const struct component *c, struct object *o)
 {
-	static const char acl[] = "system.posix_acl_access";
-	struct bytes name = bytes_of(acl, sizeof acl - 1);
+	const struct bytes name = bytes_text(OBJECT_XATTR_ACL);
 	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
 	uint8_t value[TREE_VALUE_MAX - 16];
 	size_t len = 0;

@@ -194,6 +194,18 @@ static enum vs_err check_directory(struct check *c, uint64_t id, const struct ob
 	return go_on(c);
 }
 
+static void check_acls(struct check *c, uint64_t id, const struct object *o)
+{
+	if ((o->flags & OBJECT_HAS_ACL) &&
+	    !exists(c, object_find_xattr(c->s, id, OBJECT_XATTR_ACL)))
+		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_ACL},
+		      "object %llu has lost its ACL; only its owner is to have access", (ull)id);
+	if ((o->flags & OBJECT_HAS_DEFACL) &&
+	    !exists(c, object_find_xattr(c->s, id, OBJECT_XATTR_DEFAULT_ACL)))
+		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_DEFACL},
+		      "directory %llu has lost its default ACL", (ull)id);
+}
+
 static enum vs_err check_object(struct check *c, struct bytes key, struct bytes value)
 {
 	struct object o;
@@ -205,6 +217,7 @@ static enum vs_err check_object(struct check *c, struct bytes key, struct bytes 
 	}
 	c->r.objects++;
 	c->sums = (struct sums){0};
+	check_acls(c, key_id(key), &o);
 	if (S_ISDIR(o.mode))
 		return check_directory(c, key_id(key), &o);
 	err = o.content ? store_walk_id(c->s, NULL, KEY_EXTENT, o.content, sum_extent, c) : VS_OK;
@@ -465,12 +478,15 @@ enum vs_err object_check(struct store *s, const struct object_check_config *conf
 			 struct object_check_result *out)
 {
 	struct check c = {.s = s, .config = config};
-	enum vs_err err = run_pass(&c);
+	uint64_t rebuilt = 0;
+	enum vs_err err = config->mend ? object_rebuild(s, config, &rebuilt) : VS_OK;
 
-	c.r.errors = c.errors;
+	if (!err)
+		err = run_pass(&c);
+	c.r.errors = rebuilt + c.errors;
 	for (uint32_t round = 0; !err && c.flaw_count && round < ROUNDS; round++) {
 		for (size_t i = 0; i < c.flaw_count && !err; i++)
-			err = object_mend(s, &c.flaws[i]);
+			err = object_mend(s, config, &c.flaws[i]);
 		if (!err)
 			err = run_pass(&c);
 	}

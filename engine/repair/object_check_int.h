@@ -17,6 +17,7 @@ enum mend {
 			*/
 	MEND_UNOWNED,  /* content a is garbage */
 	MEND_OVERLAP,  /* extent k is to keep only what no other extent has */
+	MEND_ACL,      /* object a has lost the ACL of its flag b */
 	MEND_RESERVED, /* the sum of what is kept for files is a */
 };
 
@@ -28,6 +29,15 @@ struct flaw {
 };
 
 /* Do it, in transactions of its own.  A flaw that is gone meanwhile is fine. */
-enum vs_err VS_MUST_USE object_mend(struct store *s, const struct flaw *f);
+enum vs_err VS_MUST_USE object_mend(struct store *s, const struct object_check_config *config,
+				    const struct flaw *f);
+/* Propose and end t.  A failed condition is no error, because the next pass finds what is left. */
+enum vs_err VS_MUST_USE object_mend_propose(struct store *s, struct txn *t);
+/* VS_ERR_NOENT: object id has no such attribute. */
+enum vs_err VS_MUST_USE object_find_xattr(struct store *s, uint64_t id, const char *name);
+
+/* Put back the directory records and entries that other keys imply, and report each. */
+enum vs_err VS_MUST_USE object_rebuild(struct store *s, const struct object_check_config *config,
+				       uint64_t *count);
 
 #endif

@@ -9,7 +9,7 @@
 
 static const char lost_found[] = "lost+found";
 
-static enum vs_err propose(struct store *s, struct txn *t)
+enum vs_err object_mend_propose(struct store *s, struct txn *t)
 {
 	struct txn_result res;
 	enum vs_err err;
@@ -36,7 +36,7 @@ static enum vs_err mend_number(struct store *s, const struct flaw *f)
 	txn_if_value(&t, &k, bytes_of(now, len));
 	put_le64(now + f->off, f->b);
 	txn_put(&t, &k, bytes_of(now, len));
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 static enum vs_err mend_key(struct store *s, const struct key *k)
@@ -45,7 +45,7 @@ static enum vs_err mend_key(struct store *s, const struct key *k)
 
 	txn_init(&t);
 	txn_del(&t, k);
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 /* --- listings --- */
@@ -100,7 +100,7 @@ static enum vs_err list_entry(struct store *s, uint64_t bucket, const struct pai
 		return VS_OK;
 	txn_init(&t);
 	txn_put(&t, &k, bytes_of(want, len));
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 /* A line of the listing that no name stands for goes. */
@@ -149,10 +149,13 @@ static enum vs_err mend_listing(struct store *s, uint64_t bucket)
 
 /* --- objects without a name --- */
 
-static enum vs_err make_lost_found(struct store *s, uint64_t *id)
+static enum vs_err make_lost_found(struct store *s, const struct object_check_config *config,
+				   uint64_t *id)
 {
 	int64_t now = (int64_t)store_now_ns(s);
 	struct object o = {.mode = S_IFDIR | 0700,
+			   .uid = config->uid,
+			   .gid = config->gid,
 			   .nlink = 2,
 			   .atime_ns = now,
 			   .mtime_ns = now,
@@ -174,10 +177,11 @@ static enum vs_err make_lost_found(struct store *s, uint64_t *id)
 	object_txn_link(&t, OBJECT_ROOT, bytes_of(lost_found, sizeof lost_found - 1), &e, now);
 	key_u64(&root, KEY_OBJECT, OBJECT_ROOT);
 	txn_add(&t, &root, OBJECT_OFF_NLINK, 1);
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
-static enum vs_err mend_nameless(struct store *s, uint64_t id)
+static enum vs_err mend_nameless(struct store *s, const struct object_check_config *config,
+				 uint64_t id)
 {
 	struct object_entry e;
 	struct object_raw raw;
@@ -190,7 +194,7 @@ static enum vs_err mend_nameless(struct store *s, uint64_t id)
 
 	bucket = e.object;
 	if (err == VS_ERR_NOENT)
-		err = make_lost_found(s, &bucket);
+		err = make_lost_found(s, config, &bucket);
 	if (!err)
 		err = object_get(store_keyspace(s), id, &raw, &o);
 	if (!err)
@@ -209,7 +213,7 @@ static enum vs_err mend_nameless(struct store *s, uint64_t id)
 	txn_init(&t);
 	object_txn_put(&t, id, &o, &raw);
 	object_txn_link(&t, bucket, bytes_of(name, strlen(name)), &e, (int64_t)store_now_ns(s));
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 /* --- the rest --- */
@@ -220,7 +224,7 @@ static enum vs_err mend_refs(struct store *s, const struct flaw *f)
 
 	txn_init(&t);
 	txn_ref(&t, &f->k, -(int32_t)f->b);
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 /* Add [start, end) of e as an extent of its own. */
@@ -276,7 +280,7 @@ static enum vs_err mend_overlap(struct store *s, const struct key *k)
 		if (!err && next.start > at) {
 			txn_init(&t);
 			txn_piece(&t, content, old, at, next.start);
-			err = propose(s, &t);
+			err = object_mend_propose(s, &t);
 		}
 		if (err)
 			return err;
@@ -285,7 +289,7 @@ static enum vs_err mend_overlap(struct store *s, const struct key *k)
 		return mend_key(s, k);
 	txn_init(&t);
 	txn_piece(&t, content, old, at, end);
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
 static enum vs_err mend_unowned(struct store *s, uint64_t content)
@@ -296,7 +300,35 @@ static enum vs_err mend_unowned(struct store *s, uint64_t content)
 	key_u64(&k, KEY_GARBAGE, content);
 	txn_init(&t);
 	txn_put(&t, &k, bytes_of("", 0));
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
+}
+
+enum vs_err object_find_xattr(struct store *s, uint64_t id, const char *name)
+{
+	struct key_pair pair;
+	struct key k;
+
+	key_u64_name(&k, KEY_XATTR, id, bytes_text(name));
+	return keyspace_find(store_keyspace(s), &k, &pair);
+}
+
+/* The group's bits were the ACL's mask, and the ACL may have denied what the others' bits allow. */
+static enum vs_err mend_acl(struct store *s, uint64_t id, uint32_t flag)
+{
+	struct object_raw raw;
+	struct object o;
+	struct txn t;
+	const enum vs_err err = object_get(store_keyspace(s), id, &raw, &o);
+
+	if (err)
+		return err;
+	o.flags &= ~flag;
+	if (flag == OBJECT_HAS_ACL)
+		o.mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
+	object_count_change(&o, &raw);
+	txn_init(&t);
+	object_txn_put(&t, id, &o, &raw);
+	return object_mend_propose(s, &t);
 }
 
 static enum vs_err mend_reserved(struct store *s, uint64_t bytes)
@@ -305,10 +337,11 @@ static enum vs_err mend_reserved(struct store *s, uint64_t bytes)
 
 	txn_init(&t);
 	object_txn_reserve_sum(&t, bytes);
-	return propose(s, &t);
+	return object_mend_propose(s, &t);
 }
 
-enum vs_err object_mend(struct store *s, const struct flaw *f)
+enum vs_err object_mend(struct store *s, const struct object_check_config *config,
+			const struct flaw *f)
 {
 	switch (f->mend) {
 	case MEND_NUMBER:
@@ -318,13 +351,15 @@ enum vs_err object_mend(struct store *s, const struct flaw *f)
 	case MEND_LISTING:
 		return mend_listing(s, f->a);
 	case MEND_NAMELESS:
-		return mend_nameless(s, f->a);
+		return mend_nameless(s, config, f->a);
 	case MEND_REFS:
 		return mend_refs(s, f);
 	case MEND_UNOWNED:
 		return mend_unowned(s, f->a);
 	case MEND_OVERLAP:
 		return mend_overlap(s, &f->k);
+	case MEND_ACL:
+		return mend_acl(s, f->a, (uint32_t)f->b);
 	case MEND_RESERVED:
 		return mend_reserved(s, f->a);
 	case MEND_NOTHING:

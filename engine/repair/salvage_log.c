@@ -15,7 +15,8 @@ struct tail {
 	struct salvage *s;
 	struct store *store;
 	uint8_t *data;
-	bool cut; /* by an entry that a group took back */
+	uint64_t failed; /* entries that had no effect */
+	bool cut;        /* by an entry that a group took back */
 };
 
 static enum vs_err apply(struct tail *t, const struct replog_entry *e)
@@ -31,6 +32,7 @@ static enum vs_err apply(struct tail *t, const struct replog_entry *e)
 		err = replog_write(t->store, &w);
 	if (!err)
 		err = replog_apply(t->store, e->index, NULL, NULL, &out);
+	t->failed += !err && out.err == VS_ERR_COND;
 	return err;
 }
 
@@ -118,6 +120,13 @@ enum vs_err salvage_log(struct salvage *s)
 		closed = store_close(t.store);
 		err = err ? err : closed;
 	}
+	/* In a cluster, they may also have failed at first. */
+	if (!err && t.failed && s->r.lost_pages)
+		salvage_say(s,
+			    "changes after the checkpoint have no effect, perhaps because of lost "
+			    "pages (%llu); "
+			    "recently changed files can be missing or outdated",
+			    (ull)t.failed);
 	free(t.data);
 	return err;
 }

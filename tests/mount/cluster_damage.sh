@@ -113,12 +113,15 @@ for id in 1 2 3; do
 	ln -s "$T/m1$id" "$T/merge/m$id"
 done
 ln -s "$T/d11" "$T/merge/new1"
-ln -s merge/attributes "$T/attributes" # for ../attributes behind a link
+ln -s merge/attributes merge/permissions "$T" # for .. behind a link
+mkdir -m 750 "$T"/m1{1,2}/kept
+mkdir -m 700 "$T/m13/kept" && touch -d @0 "$T/m13/kept" # as repair rebuilds a directory
 sed -n '/^    sed .*veristore.fsck/,/^$/p' "$SRC/docs/cluster.md" | grep . >"$T/advice" || fail "no advice"
 (cd "$T/merge" && bash "$T/advice") >"$T/merge.err" 2>&1
 cl_stop 11 12 13
 cl_launch 11 "node=11,cluster=11@$(cl_addr 11)"
 expect_file whole 11
+vs_expect 0 750 stat -c %a "$T/m11/kept"
 vs_expect 0 note-marker getfattr --absolute-names -n user.note "$T/m11/tagged"
 [ "$(compgen -G "$T/m11/name-*" | wc -l)" = 500 ] || fail "names are missing after the merge"
 cl_stop 11

@@ -242,6 +242,125 @@ static void a_session_key_that_cannot_be_swept_is_dropped(void **state)
 	work_free(w);
 }
 
+enum { DIR_ID = 1 << 30, FILE_ID, OWNER = 1000 };
+
+/* /dir/file, each with the ACLs that it can have. */
+static struct work *small_tree(void)
+{
+	const struct object dir = {.flags = OBJECT_HAS_ACL | OBJECT_HAS_DEFACL,
+				   .mode = S_IFDIR | 0775,
+				   .nlink = 2,
+				   .btime_ns = 1,
+				   .parent = OBJECT_ROOT};
+	const struct object file = {.flags = OBJECT_HAS_ACL, .mode = S_IFREG | 0664, .nlink = 1};
+	const struct bytes acl = bytes_text("opaque");
+	struct work *w = work_new(1);
+	struct keyspace *ks = store_keyspace(w->s);
+	struct txn t;
+
+	txn_init(&t);
+	object_txn_put(&t, DIR_ID, &dir, NULL);
+	object_txn_put(&t, FILE_ID, &file, NULL);
+	object_txn_entry(&t, OBJECT_ROOT, bytes_text("dir"),
+			 &(struct object_entry){DIR_ID, DIR_ID + 10, S_IFDIR >> 12});
+	object_txn_entry(&t, DIR_ID, bytes_text("file"),
+			 &(struct object_entry){FILE_ID, FILE_ID + 10, S_IFREG >> 12});
+	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(OBJECT_XATTR_ACL), acl),
+			 VS_OK);
+	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(OBJECT_XATTR_DEFAULT_ACL),
+					  acl),
+			 VS_OK);
+	assert_int_equal(object_txn_xattr(ks, &t, FILE_ID, bytes_text(OBJECT_XATTR_ACL), acl),
+			 VS_OK);
+	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0); /* the counts */
+	return w;
+}
+
+static void lose(struct store *s, enum key_kind kind, uint64_t id, const char *name)
+{
+	struct key k;
+
+	if (name)
+		key_u64_name(&k, kind, id, bytes_text(name));
+	else
+		key_u64(&k, kind, id);
+	change(s, &k, bytes_of(NULL, 0));
+}
+
+static struct object record_of(struct store *s, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	assert_int_equal(object_get(store_keyspace(s), id, &raw, &o), VS_OK);
+	o.tail = bytes_of(NULL, 0);
+	return o;
+}
+
+static void expect_entry(struct store *s, uint64_t dir, const char *name, uint64_t id)
+{
+	struct object_entry e;
+
+	assert_int_equal(object_lookup(store_keyspace(s), dir, bytes_text(name), &e), VS_OK);
+	assert_int_equal(e.object, id);
+}
+
+static void paths_survive_lost_records_and_entries(void **state)
+{
+	enum { ROOT_RECORD = 1, DIR_RECORD = 2, DIR_ENTRY = 4, FILE_ENTRY = 8, ALL = 15 };
+
+	(void)state;
+	for (int lost = 1; lost <= ALL; lost++) {
+		const struct object_check_config config = {.mend = true,
+							   .uid = OWNER,
+							   .say = say,
+							   .arg = &(struct said){.count = 0}};
+		struct work *w = small_tree();
+		struct object_check_result r;
+		struct object dir;
+
+		if (lost & ROOT_RECORD)
+			lose(w->s, KEY_OBJECT, OBJECT_ROOT, NULL);
+		if (lost & DIR_RECORD)
+			lose(w->s, KEY_OBJECT, DIR_ID, NULL);
+		if (lost & DIR_ENTRY)
+			lose(w->s, KEY_ENTRY, OBJECT_ROOT, "dir");
+		if (lost & FILE_ENTRY)
+			lose(w->s, KEY_ENTRY, DIR_ID, "file");
+		assert_int_equal(object_check(w->s, &config, &r), VS_OK);
+		assert_true(r.errors && !r.left);
+		sound(w->s);
+		expect_entry(w->s, OBJECT_ROOT, "dir", DIR_ID);
+		expect_entry(w->s, DIR_ID, "file", FILE_ID);
+		assert_int_equal(record_of(w->s, OBJECT_ROOT).entries, 1);
+		dir = record_of(w->s, DIR_ID);
+		assert_int_equal(dir.mode & 0777, lost & DIR_RECORD ? 0700 : 0775);
+		assert_int_equal(dir.uid, lost & DIR_RECORD ? OWNER : 0);
+		assert_true(dir.flags & OBJECT_HAS_DEFACL);
+		work_free(w);
+	}
+}
+
+static void a_lost_acl_widens_no_access(void **state)
+{
+	struct work *w = small_tree();
+	struct said said = {.count = 0};
+
+	(void)state;
+	lose(w->s, KEY_XATTR, FILE_ID, OBJECT_XATTR_ACL);
+	lose(w->s, KEY_XATTR, DIR_ID, OBJECT_XATTR_DEFAULT_ACL);
+	assert_int_equal(check(w->s, false, &said).errors, 2);
+	assert_int_equal(check(w->s, true, &said).left, 0);
+	sound(w->s);
+	assert_int_equal(record_of(w->s, FILE_ID).mode, S_IFREG | 0600);
+	assert_int_equal(record_of(w->s, FILE_ID).flags, 0);
+	assert_int_equal(record_of(w->s, DIR_ID).mode, S_IFDIR | 0775);
+	assert_int_equal(record_of(w->s, DIR_ID).flags, OBJECT_HAS_ACL);
+	work_free(w);
+}
+
 static void test_broken_and_mended(void **state)
 {
 	static const struct {
@@ -250,7 +369,7 @@ static void test_broken_and_mended(void **state)
 		void (*how)(struct store *s, const struct pick *p);
 		bool same; /* mending brings back what was */
 	} ways[] = {
-		{KEY_ENTRY, false, drop_pair, false},   {KEY_DIRENT, false, drop_pair, true},
+		{KEY_ENTRY, false, drop_pair, true},    {KEY_DIRENT, false, drop_pair, true},
 		{KEY_OBJECT, true, drop_pair, false},   {KEY_OBJECT, true, change_links, true},
 		{KEY_OBJECT, true, change_alloc, true}, {KEY_OBJECT, true, change_entries, true},
 		{KEY_CHUNK, false, change_refs, true},  {KEY_OBJECT, true, add_nonsense, true},
@@ -298,6 +417,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_broken_and_mended),
+		cmocka_unit_test(paths_survive_lost_records_and_entries),
+		cmocka_unit_test(a_lost_acl_widens_no_access),
 		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
 		cmocka_unit_test(a_session_key_that_cannot_be_swept_is_dropped),
 	};

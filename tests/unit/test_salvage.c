@@ -393,6 +393,53 @@ static struct env_mem *many_objects(uint32_t count, uint64_t *last)
 	return m;
 }
 
+static void note_failed_changes(void *arg, const char *text)
+{
+	*(bool *)arg |= strstr(text, "because of lost pages (1)") != NULL;
+}
+
+/* The log has a change of an object, whose page is damaged afterwards. */
+static void test_a_change_of_a_lost_page_is_reported(void **state)
+{
+	uint64_t last = 0, reports = 0;
+	struct env_mem *closed = many_objects(400, &last), *crashed;
+	struct store_config sc = {.env = env_mem_env(closed), .cache_bytes = WORK_CACHE};
+	struct store_report report;
+	struct txn_result result;
+	struct store *s;
+	struct key k;
+	struct txn t;
+	uint8_t byte;
+
+	(void)state;
+	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
+	key_u64(&k, KEY_OBJECT, last - 200);
+	txn_init(&t);
+	txn_add(&t, &k, OBJECT_OFF_NLINK, 1);
+	assert_int_equal(store_propose(s, &t, &result), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(keyspace_sync(store_keyspace(s), result.index), VS_OK);
+	crashed = env_mem_clone(closed);
+	assert_int_equal(store_close(s), VS_OK);
+	for (uint64_t off = 0; env_mem_peek(crashed, "tree", &byte, 1, off); off += TREE_PAGE) {
+		struct env_mem *m = env_mem_clone(crashed), *to = env_mem_new(2);
+		bool is_reported = false;
+		const struct salvage_config config = {.from = env_mem_env(m),
+						      .to = env_mem_env(to),
+						      .say = note_failed_changes,
+						      .arg = &is_reported};
+
+		assert_true(env_mem_flip(m, "tree", off + TREE_PAGE - 1, 0x40));
+		assert_int_equal(salvage(&config, &(struct salvage_result){0}), VS_OK);
+		reports += is_reported;
+		env_mem_free(to);
+		env_mem_free(m);
+	}
+	assert_int_equal(reports, 1);
+	env_mem_free(crashed);
+	env_mem_free(closed);
+}
+
 static void test_no_id_is_given_out_again(void **state)
 {
 	const uint32_t count = 400;
@@ -450,6 +497,7 @@ int main(void)
 		cmocka_unit_test(test_damaged),
 		cmocka_unit_test(test_unreadable_segment_header_loses_nothing),
 		cmocka_unit_test(test_damaged_branch),
+		cmocka_unit_test(test_a_change_of_a_lost_page_is_reported),
 		cmocka_unit_test(test_no_id_is_given_out_again),
 		cmocka_unit_test(test_lost_and_found_keeps_the_date),
 	};

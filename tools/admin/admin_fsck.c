@@ -237,6 +237,8 @@ static enum vs_err check(struct work *w, struct store *s, bool mend, struct obje
 {
 	const struct vs_progress p = {step, w};
 	const struct object_check_config config = {.mend = mend,
+						   .uid = geteuid(),
+						   .gid = getegid(),
 						   .say = say,
 						   .arg = w,
 						   .progress = &p};
