@@ -1,7 +1,7 @@
 #!/bin/bash
 # Outputs other than a plain path in a readable directory, and the time of an object.
 . "$(dirname "$0")/lib.sh"
-need python3 setpriv
+need python3 setpriv strace
 
 cd "$T" || exit 1
 vs_mount segment=4M
@@ -36,6 +36,14 @@ for name in /dev/fd/5 link; do
 done
 for number in {3..8}; do # the program's own
 	vs_expect 3 'cannot be written' vs_admin backup "/dev/fd/$number" 3>&- 4>&- 5>&- 6>&- 7>&- 8>&-
+done
+
+# A network file system can report a failed write as late as the close.
+failing_close=(strace -o /dev/null -P "$T/late" -e trace=close -e inject=close:error=EIO veristore-admin -s data)
+for command in 'backup -' 'object get file'; do
+	# shellcheck disable=SC2086
+	"${failing_close[@]}" $command >late 2>said && fail "$command ignores the result of close"
+	grep -q 'cannot write to standard output' said || fail "$command: $(cat said)"
 done
 
 # The report does not go into the backup.

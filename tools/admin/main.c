@@ -9,9 +9,11 @@
 #include "tools/common/suggest.h"
 #include "tools/common/version.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* One line a command; the name is also what --help and the man page list. */
 static const struct command {
@@ -116,6 +118,12 @@ static void catch_signals(void)
 		sigaction(signals[i], &a, NULL);
 }
 
+/* Some file systems, this one among them, report a failed write only at the close. */
+static bool close_output(void)
+{
+	return !fflush(stdout) && !ferror(stdout) && (!close(STDOUT_FILENO) || errno == EBADF);
+}
+
 static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
 {
 	enum admin_exit rc, closed;
@@ -128,7 +136,7 @@ static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
 		closed = admin_close(c);
 		keyring_free(c->keys);
 		rc = rc ? rc : closed;
-		if (fflush(stdout) || ferror(stdout)) {
+		if (!close_output()) {
 			fputs("veristore-admin: cannot write to standard output\n", stderr);
 			rc = rc ? rc : ADMIN_FAILED;
 		}
