@@ -47,13 +47,16 @@ static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
 	return err;
 }
 
-/* Whether a 'V' key still refers to the object or content id of the file. */
+/* Whether a 'V' key may still refer to the object or content id of the file. */
 static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
 {
 	struct object_aside a;
+	enum vs_err err = object_aside_get(fs->keys, fs->session, id, &a);
 
-	return !object_aside_get(fs->keys, fs->session, id, &a) ||
-	       (!object_aside_get(fs->keys, fs->session, file, &a) && a.content == id);
+	if (err != VS_ERR_NOENT)
+		return true;
+	err = object_aside_get(fs->keys, fs->session, file, &a);
+	return err ? err != VS_ERR_NOENT : a.content == id;
 }
 
 static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)

@@ -61,8 +61,10 @@ void orphan_found(struct fs *fs, uint64_t id, uint64_t file)
 	struct coherence *co = fs->coherence;
 	struct orphan *found = malloc(sizeof *found);
 
-	if (!found)
+	if (!found) {
+		orphan_missed(fs);
 		return;
+	}
 	mutex_lock(&co->mutex);
 	*found = (struct orphan){co->orphans, id, file};
 	co->orphans = found;
@@ -136,21 +138,29 @@ static void prune_if_removed(struct fs *fs, uint64_t id)
 		reference_prune(fs, id);
 }
 
+static enum vs_err VS_MUST_USE hold_if_needed(struct fs *fs, const struct orphan *found)
+{
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, found->file, &i);
+
+	if (err)
+		return err;
+	if (orphan_is_needed(fs, i, found->id) || reference_exists(fs, found->id))
+		err = orphan_hold(fs, i, found->id);
+	restart_replaced(fs, i);
+	inode_give(&fs->table, i);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 void orphan_hold_found(struct fs *fs)
 {
 	if (atomic_exchange(&fs->coherence->missed, false) && hold_missed(fs))
 		fs->coherence->missed = true;
 	for (struct orphan *at = take_found(fs->coherence), *next; at; at = next) {
-		struct inode *i;
-
 		if (!worker_is_stopping(&fs->sweeper))
 			prune_if_removed(fs, at->id);
-		if (!worker_is_stopping(&fs->sweeper) && !inode_take(&fs->table, at->file, &i)) {
-			if (orphan_is_needed(fs, i, at->id) || reference_exists(fs, at->id))
-				(void)!orphan_hold(fs, i, at->id);
-			restart_replaced(fs, i);
-			inode_give(&fs->table, i);
-		}
+		if (!worker_is_stopping(&fs->sweeper) && hold_if_needed(fs, at))
+			fs->coherence->missed = true;
 		next = at->next;
 		free(at);
 	}

@@ -61,7 +61,9 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 	if (u->inode->link_epoch != (o.flags & OBJECT_LINK_EPOCH))
 		return VS_ERR_LOST;
-	caps = xattr_has_caps(u->fs, id, &o);
+	err = xattr_find_caps(u->fs, id, &o, &caps);
+	if (err)
+		return err;
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
 	if (end > o.size)
 		err = xattr_txn_drop_description(u->fs, &u->txn, u->inode, &o);
@@ -201,7 +203,7 @@ static bool changes_only_ctime(const struct inode *i, const struct object *was,
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					 const struct vfs_setattr *s, struct txn *t)
 {
-	bool changes = !chowns(s) || !cache_is_current(fs, i->id);
+	bool changes = !chowns(s) || !cache_is_current(fs, i->id), has_caps = false;
 	struct object_raw raw;
 	struct object was, o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
@@ -216,7 +218,9 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	changes |= !keeps_owner(s, &o);
 	was = o;
 	set_owner(c, s, &o);
-	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
+	if (chowns(s))
+		err = xattr_find_caps(fs, i->id, &o, &has_caps);
+	if (has_caps)
 		err = xattr_txn_drop_caps(fs, t, i->id);
 	if (!err && (s->set & VFS_SET_MODE) && (o.flags & OBJECT_HAS_ACL))
 		err = xattr_chmod(fs, t, i->id, &o);

@@ -122,7 +122,8 @@ enum vs_err VS_MUST_USE xattr_read_implied(struct keyspace *ks, uint64_t id, con
 enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, const struct object *o,
 				   bool privileged, bool old, void *buf, size_t cap, size_t *len);
 /* Whether the object has security.capability. */
-bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
+enum vs_err VS_MUST_USE xattr_find_caps(struct fs *fs, uint64_t id, const struct object *o,
+					bool *found);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
 /* If the directory was made for a key (VFS_XATTR_MADE), it no longer goes with its last one. */
 enum vs_err VS_MUST_USE xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id,

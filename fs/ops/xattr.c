@@ -227,15 +227,6 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 
 /* --- attributes that another change removes */
 
-bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
-{
-	uint8_t b[64];
-	size_t len;
-
-	return (o->flags & OBJECT_HAS_XATTR) &&
-	       read_value(fs, id, bytes_text(XATTR_CAPS), b, sizeof b, &len) == VS_OK;
-}
-
 enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 {
 	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
@@ -248,6 +239,14 @@ static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struc
 	return may_have(bytes_text(name), o)
 		       ? read_value(fs, id, bytes_text(name), &(uint8_t){0}, 0, len)
 		       : VS_ERR_NODATA;
+}
+
+enum vs_err xattr_find_caps(struct fs *fs, uint64_t id, const struct object *o, bool *found)
+{
+	const enum vs_err err = value_len(fs, id, o, XATTR_CAPS, &(size_t){0});
+
+	*found = !err;
+	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
 enum vs_err xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)

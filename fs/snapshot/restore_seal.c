@@ -50,11 +50,16 @@ static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes nam
 		       : VS_OK;
 }
 
-static bool gives_privileges(struct fs *fs, const struct snapshot_file *f)
+/* Whether it is an unsealed directory, or a file that gives privileges. */
+static enum vs_err needs_seal(struct fs *fs, const struct snapshot_file *f, bool *out)
 {
-	return S_ISCHR(f->o.mode) || S_ISBLK(f->o.mode) ||
-	       (S_ISREG(f->o.mode) &&
-		((f->o.mode & (S_ISUID | S_ISGID)) || xattr_has_caps(fs, f->id, &f->o)));
+	const uint32_t mode = f->o.mode;
+
+	if (S_ISREG(mode) && !(mode & (S_ISUID | S_ISGID)))
+		return xattr_find_caps(fs, f->id, &f->o, out);
+	*out = S_ISDIR(mode) ? !(f->o.flags & OBJECT_IN_RECOVERED)
+			     : S_ISREG(mode) || S_ISCHR(mode) || S_ISBLK(mode);
+	return VS_OK;
 }
 
 /* A file with a second name may be a live one, which must not change; it loses this name. */
@@ -83,11 +88,12 @@ static enum vs_err seal_entry(void *arg, struct snapshot_visit *v)
 	struct sealing *s = arg;
 	const struct snapshot_file *f = &v->file[0];
 	uint64_t dir = v->tag;
-	enum vs_err err;
+	bool is_needed;
+	enum vs_err err = needs_seal(s->fs, f, &is_needed);
 
 	v->tag = f->id;
-	if (S_ISDIR(f->o.mode) ? f->o.flags & OBJECT_IN_RECOVERED : !gives_privileges(s->fs, f))
-		return VS_OK;
+	if (err || !is_needed)
+		return err;
 	s->changed = true;
 	if (S_ISDIR(f->o.mode))
 		return seal_dir(s, dir, v->name);

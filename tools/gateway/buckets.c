@@ -169,9 +169,12 @@ void buckets_list_public(struct fs *fs, struct text *names)
 	struct vfs_attr attr;
 	bool is_public;
 
-	while (list_goes_on(fs, name, &attr, names))
-		if (!buckets_is_public(fs, attr.id, name, &is_public) && is_public)
+	while (list_goes_on(fs, name, &attr, names)) {
+		const enum vs_err err = buckets_is_public(fs, attr.id, name, &is_public);
+
+		if (err ? err != VS_ERR_NOENT : is_public)
 			add_name(names, name);
+	}
 }
 
 void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t access,

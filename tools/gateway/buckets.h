@@ -70,7 +70,8 @@ enum vs_err VS_MUST_USE buckets_is_public(struct fs *fs, uint64_t bucket, const 
 
 /*
  * Lists of names for people, with spaces between them; one that is incomplete ends in "...".  They
- * have the buckets with a public grant, or those to whose directories the key has that access.
+ * have the buckets that may have a public grant, or those to whose directories the key has that
+ * access.
  */
 struct credential;
 void buckets_list_public(struct fs *fs, struct text *names);
