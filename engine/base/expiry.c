@@ -11,6 +11,7 @@
 /* Nobody reports that an item is gone, so a timer is forgotten when it is no longer asked about. */
 #define FORGET_RUNNING_NS (86400 * NS_PER_S)
 #define FORGET_DUE_NS (3600 * NS_PER_S)
+#define FORGET_CROWDED_NS (300 * NS_PER_S) /* at the earliest, if there is no space for others */
 
 #define SERVICE_NS (3 * NS_PER_S) /* for which one expiry_note_service lets the timers run */
 
@@ -18,9 +19,9 @@
 #define FILE_FIXED 12u
 #define TIMER_LEN 24u
 
-/* began_ns is a time of usable_ns, modulo 2^64, and forget_ns one of running_ns. */
+/* began_ns is a time of usable_ns, modulo 2^64, and the others are of running_ns. */
 struct timer {
-	uint64_t key, began_ns, forget_ns;
+	uint64_t key, began_ns, asked_ns, forget_ns;
 	enum expiry_kind kind; /* EXPIRY_KINDS until it is asked about */
 };
 
@@ -178,15 +179,27 @@ void expiry_suspend(struct expiry *e, uint32_t kinds)
 	mutex_unlock(&e->mutex);
 }
 
-static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
+/* Forget the timers that are due for that, and those not asked about for over idle_ns. */
+static void prune(struct expiry *e, uint64_t now, uint64_t idle_ns) REQUIRES(e->mutex)
 {
 	size_t kept = 0;
 
 	for (size_t i = 0; i < e->count; i++)
-		if (e->timer[i].forget_ns > now)
+		if (e->timer[i].forget_ns > now && now - e->timer[i].asked_ns <= idle_ns)
 			e->timer[kept++] = e->timer[i];
 	e->count = kept;
 	e->pruned_ns = now;
+}
+
+/* The items that were asked about least recently are the likeliest to be gone. */
+static void make_space(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
+{
+	uint64_t longest_ns = 2 * FORGET_CROWDED_NS;
+
+	for (size_t i = 0; i < e->count; i++)
+		if (now - e->timer[i].asked_ns > longest_ns)
+			longest_ns = now - e->timer[i].asked_ns;
+	prune(e, now, longest_ns / 2);
 }
 
 static bool grow(struct expiry *e) REQUIRES(e->mutex)
@@ -201,27 +214,37 @@ static bool grow(struct expiry *e) REQUIRES(e->mutex)
 	return true;
 }
 
-/* NULL: there is no space for another timer. */
-static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now) REQUIRES(e->mutex)
+/* Of the first timer whose key is not lower. */
+static size_t position_of(const struct expiry *e, uint64_t key) REQUIRES(e->mutex)
 {
 	size_t at = 0;
 
-	if (e->count == EXPIRY_TIMERS_MAX && now - e->pruned_ns >= NS_PER_S)
-		prune(e, now);
 	for (size_t end = e->count; at < end;) {
 		const size_t middle = (at + end) / 2;
 
-		if (e->timer[middle].key == key)
-			return &e->timer[middle];
 		if (e->timer[middle].key < key)
 			at = middle + 1;
 		else
 			end = middle;
 	}
+	return at;
+}
+
+/* NULL: there is no space for another timer. */
+static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now) REQUIRES(e->mutex)
+{
+	size_t at = position_of(e, key);
+
+	if (at < e->count && e->timer[at].key == key)
+		return &e->timer[at];
+	if (e->count == EXPIRY_TIMERS_MAX && now - e->pruned_ns >= NS_PER_S) {
+		make_space(e, now);
+		at = position_of(e, key);
+	}
 	if (e->count == e->cap && !grow(e))
 		return NULL;
 	memmove(e->timer + at + 1, e->timer + at, (e->count++ - at) * sizeof *e->timer);
-	e->timer[at] = (struct timer){.key = key, .kind = EXPIRY_KINDS};
+	e->timer[at] = (struct timer){.key = key, .asked_ns = now, .kind = EXPIRY_KINDS};
 	return &e->timer[at];
 }
 
@@ -243,6 +266,7 @@ bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_
 	due = due && age >= lifetime_ns && !(e->suspended & 1u << kind);
 	if (t) {
 		t->kind = kind;
+		t->asked_ns = now;
 		t->began_ns = usable_ns(e, kind, now) - age;
 		t->forget_ns = now + (due ? FORGET_DUE_NS : lifetime_ns + FORGET_RUNNING_NS);
 	}
@@ -300,7 +324,7 @@ enum vs_err expiry_save(struct expiry *e)
 	mutex_lock(&e->mutex);
 	now = running_ns(e);
 	any = e->count;
-	prune(e, now);
+	prune(e, now, UINT64_MAX);
 	len = FILE_FIXED + e->count * TIMER_LEN;
 	file = malloc(len);
 	for (size_t i = 0; file && i < e->count; i++) {

@@ -116,6 +116,25 @@ static void an_item_beyond_the_limit_waits(void **state)
 	assert_true(is_due(EXPIRY_TIMERS_MAX, 1));
 }
 
+static void items_that_are_gone_make_way(void **state)
+{
+	const uint64_t minute_ns = DAY_NS / 1440;
+	bool is_pack_due = false;
+
+	(void)state;
+	for (uint32_t i = 0; i < EXPIRY_TIMERS_MAX; i++)
+		assert_false(is_due(i, 1));
+	for (uint32_t minutes = 0; minutes < 10; minutes++) {
+		is_pack_due = expiry_is_due(e, EXPIRY_PACK, 1, 1, minute_ns);
+		assert_false(is_due(0, 1));
+		env_mem_advance(mem, minute_ns);
+	}
+	assert_true(is_pack_due);
+	/* The one that still exists has kept its age. */
+	env_mem_advance(mem, 7 * DAY_NS - 10 * minute_ns);
+	assert_true(is_due(0, 1));
+}
+
 static void an_outage_is_no_age(void **state)
 {
 	const uint64_t second_ns = DAY_NS / 86400;
@@ -180,6 +199,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(version_1_is_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
+		cmocka_unit_test_setup_teardown(items_that_are_gone_make_way, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
