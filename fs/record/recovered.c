@@ -1,6 +1,7 @@
 /* recovered: deleting the entries of /.recovered by age or for space. */
 #include "engine/object/object_date.h"
 #include "engine/object/object_lifetime.h"
+#include "engine/object/object_session.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
@@ -87,7 +88,7 @@ static bool is_in_use(struct fs *fs, const struct pass *p)
 
 	if (i)
 		inode_put(&fs->table, i);
-	return ((open || written) && o->nlink == 1) || o->session;
+	return ((open || written) && o->nlink == 1) || (o->session && !object_is_abandoned(o));
 }
 
 static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, bool for_space)
@@ -101,6 +102,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, boo
 	t.use_reserve = true;
 	object_txn_unlink(&t, v->dir, name_of(v), &v->e, fs_now(fs));
 	record_txn_nlink(&t, v->dir, S_ISDIR(v->o.mode) ? -1 : 0);
+	record_txn_settle(fs, &t, v->e.object, &v->o);
 	if (S_ISDIR(v->o.mode) || (v->o.nlink == 1 && !hold)) {
 		err = object_txn_delete(fs->keys, &t, v->e.object, &v->raw, &v->o);
 	} else {
