@@ -1,5 +1,5 @@
 /* veristore-torture: run seeds, each on a new cluster, and shrink those that fail
- * (docs/torture.md). */
+ * (tests/torture/README.md). */
 #include "tests/torture/events.h"
 
 #include <err.h>

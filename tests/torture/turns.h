@@ -2,7 +2,7 @@
  * turns: keep a sequence of calls within what is promised, so that ext4 has the only right answer.
  *
  * Before a call, other mounts give up their turn by fsync or munmap where the differences D1 to D3
- * of docs/torture.md require it.  The decisions depend only on what ext4 has answered.
+ * of tests/torture/README.md require it.  The decisions depend only on what ext4 has answered.
  */
 #ifndef VS_TORTURE_TURNS_H
 #define VS_TORTURE_TURNS_H
