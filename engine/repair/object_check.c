@@ -87,9 +87,7 @@ static void bad_key(struct check *c, struct bytes key, const char *what)
 
 static enum vs_err go_on(struct check *c)
 {
-	const struct vs_progress *p = c->config->progress;
-
-	if (p && ++c->steps % 4096 == 0 && !p->step(p->arg, c->steps, 0))
+	if (object_check_step(c->config, &c->steps))
 		c->err = VS_ERR_INTR;
 	return c->err;
 }

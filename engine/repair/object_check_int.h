@@ -28,6 +28,15 @@ struct flaw {
 	struct key k;
 };
 
+/* Count a key, and report the progress now and then.  VS_ERR_INTR. */
+static inline enum vs_err VS_MUST_USE object_check_step(const struct object_check_config *config,
+							uint64_t *steps)
+{
+	const struct vs_progress *p = config->progress;
+
+	return p && ++*steps % 4096 == 0 && !p->step(p->arg, *steps, 0) ? VS_ERR_INTR : VS_OK;
+}
+
 /* Do it, in transactions of its own.  A flaw that is gone meanwhile is fine. */
 enum vs_err VS_MUST_USE object_mend(struct store *s, const struct object_check_config *config,
 				    const struct flaw *f);

@@ -5,6 +5,7 @@
  */
 #include "engine/repair/object_check_int.h"
 
+#include "engine/object/object_recover.h"
 #include "engine/store/walk.h"
 
 #include <inttypes.h>
@@ -42,8 +43,9 @@ static enum vs_err rebuild_directory(struct rebuild *r, uint64_t id)
 
 	if (err && err != VS_ERR_NOENT)
 		return err;
-	o.flags |= (err ? 0 : OBJECT_HAS_DEFACL) |
-		   (id == OBJECT_RECOVERED_ROOT ? OBJECT_IN_RECOVERED : 0);
+	o.flags |= err ? 0 : OBJECT_HAS_DEFACL;
+	if (id == OBJECT_RECOVERED_ROOT)
+		o = object_recovered_root();
 	txn_init(&t);
 	object_txn_put(&t, id, &o, NULL);
 	/* The access ACL means nothing without the owner. */
@@ -71,19 +73,13 @@ static enum vs_err require_directory(struct rebuild *r, uint64_t id)
 	return err == VS_ERR_NOENT ? rebuild_directory(r, id) : err;
 }
 
-static enum vs_err step(struct rebuild *r)
-{
-	const struct vs_progress *p = r->config->progress;
-
-	return p && ++r->steps % 4096 == 0 && !p->step(p->arg, r->steps, 0) ? VS_ERR_INTR : VS_OK;
-}
-
 static enum vs_err see_directory(void *arg, struct bytes key, struct bytes value)
 {
-	const enum vs_err err = key.len > 9 ? require_directory(arg, key_id(key)) : VS_OK;
+	struct rebuild *r = arg;
+	const enum vs_err err = key.len > 9 ? require_directory(r, key_id(key)) : VS_OK;
 
 	(void)value;
-	return err ? err : step(arg);
+	return err ? err : object_check_step(r->config, &r->steps);
 }
 
 /* VS_ERR_NOENT: it names no such object. */
@@ -108,7 +104,7 @@ static enum vs_err see_listed(void *arg, struct bytes key, struct bytes value)
 	struct object_entry e;
 	struct bytes name;
 	struct txn t;
-	enum vs_err err = step(r);
+	enum vs_err err = object_check_step(r->config, &r->steps);
 
 	if (err || object_dirent_decode(key, value, &e, &name))
 		return err;

@@ -343,6 +343,25 @@ static void paths_survive_lost_records_and_entries(void **state)
 	}
 }
 
+/* Nobody could change its mode afterwards. */
+static void the_root_of_recovered_files_is_rebuilt_as_it_was(void **state)
+{
+	struct work *w = small_tree();
+	struct txn t;
+
+	(void)state;
+	txn_init(&t);
+	object_txn_entry(&t, OBJECT_RECOVERED_ROOT, bytes_text("link"),
+			 &(struct object_entry){FILE_ID, FILE_ID + 11, S_IFREG >> 12});
+	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0);
+	expect_entry(w->s, OBJECT_RECOVERED_ROOT, "link", FILE_ID);
+	assert_int_equal(record_of(w->s, OBJECT_RECOVERED_ROOT).mode, S_IFDIR | 0755);
+	assert_int_equal(record_of(w->s, OBJECT_RECOVERED_ROOT).parent, OBJECT_ROOT);
+	work_free(w);
+}
+
 static void a_lost_acl_widens_no_access(void **state)
 {
 	struct work *w = small_tree();
@@ -418,6 +437,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_broken_and_mended),
 		cmocka_unit_test(paths_survive_lost_records_and_entries),
+		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),
 		cmocka_unit_test(a_lost_acl_widens_no_access),
 		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
 		cmocka_unit_test(a_session_key_that_cannot_be_swept_is_dropped),
