@@ -43,14 +43,12 @@
 #define OBJECT_LINK_MAX 65000u
 #define OBJECT_XATTR_MAX 65536u     /* bytes of an xattr's value */
 #define OBJECT_VALUE_MAX (1u << 20) /* bytes of the value of any other key */
-#define OBJECT_XATTR_ACL "system.posix_acl_access"
-#define OBJECT_XATTR_DEFAULT_ACL "system.posix_acl_default"
 
 enum object_flags {
 	OBJECT_INLINE = 1,         /* the data is the record's tail; there are no extents */
 	OBJECT_HAS_XATTR = 2,      /* some 'A' key exists or existed */
-	OBJECT_HAS_ACL = 4,        /* OBJECT_XATTR_ACL exists */
-	OBJECT_HAS_DEFACL = 8,     /* OBJECT_XATTR_DEFAULT_ACL exists */
+	OBJECT_HAS_ACL = 4,        /* system.posix_acl_access exists */
+	OBJECT_HAS_DEFACL = 8,     /* system.posix_acl_default exists */
 	OBJECT_RESERVED = 16,      /* an 'R' key exists or existed */
 	OBJECT_IMMUTABLE = 1 << 5, /* this and the next three are set by chattr(1) */
 	OBJECT_APPEND_ONLY = 1 << 6,

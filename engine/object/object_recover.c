@@ -1,6 +1,7 @@
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_acl.h"
 #include "engine/object/object_date.h"
 #include "engine/object/object_owner.h"
 
@@ -171,7 +172,7 @@ struct object object_recovered_root(void)
 static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 			      const struct component *c, struct object *o)
 {
-	const struct bytes name = bytes_text(OBJECT_XATTR_ACL);
+	const struct bytes name = bytes_text(ACL_ACCESS);
 	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
 	uint8_t value[TREE_VALUE_MAX - 16];
 	size_t len = 0;

@@ -5,6 +5,7 @@
  */
 #include "engine/repair/object_check_int.h"
 
+#include "engine/object/object_acl.h"
 #include "engine/object/object_reserve.h"
 #include "engine/store/manage/gc.h"
 #include "engine/store/read/read.h"
@@ -194,12 +195,10 @@ static enum vs_err check_directory(struct check *c, uint64_t id, const struct ob
 
 static void check_acls(struct check *c, uint64_t id, const struct object *o)
 {
-	if ((o->flags & OBJECT_HAS_ACL) &&
-	    !exists(c, object_find_xattr(c->s, id, OBJECT_XATTR_ACL)))
+	if ((o->flags & OBJECT_HAS_ACL) && !exists(c, object_find_xattr(c->s, id, ACL_ACCESS)))
 		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_ACL},
 		      "object %llu has lost its ACL; only its owner is to have access", (ull)id);
-	if ((o->flags & OBJECT_HAS_DEFACL) &&
-	    !exists(c, object_find_xattr(c->s, id, OBJECT_XATTR_DEFAULT_ACL)))
+	if ((o->flags & OBJECT_HAS_DEFACL) && !exists(c, object_find_xattr(c->s, id, ACL_DEFAULT)))
 		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_DEFACL},
 		      "directory %llu has lost its default ACL", (ull)id);
 }

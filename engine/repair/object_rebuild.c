@@ -5,6 +5,7 @@
  */
 #include "engine/repair/object_check_int.h"
 
+#include "engine/object/object_acl.h"
 #include "engine/object/object_recover.h"
 #include "engine/store/walk.h"
 
@@ -39,7 +40,7 @@ static enum vs_err rebuild_directory(struct rebuild *r, uint64_t id)
 			   .parent = id};
 	char finding[128];
 	struct txn t;
-	enum vs_err err = object_find_xattr(r->s, id, OBJECT_XATTR_DEFAULT_ACL);
+	enum vs_err err = object_find_xattr(r->s, id, ACL_DEFAULT);
 
 	if (err && err != VS_ERR_NOENT)
 		return err;
@@ -49,7 +50,7 @@ static enum vs_err rebuild_directory(struct rebuild *r, uint64_t id)
 	txn_init(&t);
 	object_txn_put(&t, id, &o, NULL);
 	/* The access ACL means nothing without the owner. */
-	err = object_txn_xattr(r->keys, &t, id, bytes_text(OBJECT_XATTR_ACL), bytes_of(NULL, 0));
+	err = object_txn_xattr(r->keys, &t, id, bytes_text(ACL_ACCESS), bytes_of(NULL, 0));
 	if (err) {
 		txn_fini(&t);
 		return err;

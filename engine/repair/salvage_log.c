@@ -22,7 +22,7 @@ struct tail {
 static enum vs_err apply(struct tail *t, const struct replog_entry *e)
 {
 	const struct replog_write w = {.entries = e, .count = 1};
-	struct replog_outcome out;
+	struct replog_outcome out = {.err = VS_OK};
 	enum vs_err err;
 
 	err = replog_room(t->store,
@@ -32,7 +32,7 @@ static enum vs_err apply(struct tail *t, const struct replog_entry *e)
 		err = replog_write(t->store, &w);
 	if (!err)
 		err = replog_apply(t->store, e->index, NULL, NULL, &out);
-	t->failed += !err && out.err == VS_ERR_COND;
+	t->failed += out.err == VS_ERR_COND;
 	return err;
 }
 

@@ -12,15 +12,15 @@
 #ifndef VS_FS_ACL_H
 #define VS_FS_ACL_H
 
-#include "engine/object/object.h"
+#include "engine/base/bytes.h"
+#include "engine/base/err.h"
+#include "engine/object/object_acl.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define ACL_ENTRIES_MAX 512u /* so a value is at most 4100 bytes */
 #define ACL_BYTES_MAX (4u + 8u * ACL_ENTRIES_MAX)
-#define ACL_ACCESS OBJECT_XATTR_ACL
-#define ACL_DEFAULT OBJECT_XATTR_DEFAULT_ACL
 
 struct acl_entry {
 	uint16_t tag, perm;

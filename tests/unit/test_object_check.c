@@ -2,6 +2,7 @@
  * test_object_check: a store is broken in many small ways, one transaction
  * each; each is found and mended, and what was not broken stays as it is.
  */
+#include "engine/object/object_acl.h"
 #include "engine/repair/object_check.h"
 #include "engine/store/store_count.h"
 #include "tests/lib/verify.h"
@@ -265,13 +266,9 @@ static struct work *small_tree(void)
 			 &(struct object_entry){DIR_ID, DIR_ID + 10, S_IFDIR >> 12});
 	object_txn_entry(&t, DIR_ID, bytes_text("file"),
 			 &(struct object_entry){FILE_ID, FILE_ID + 10, S_IFREG >> 12});
-	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(OBJECT_XATTR_ACL), acl),
-			 VS_OK);
-	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(OBJECT_XATTR_DEFAULT_ACL),
-					  acl),
-			 VS_OK);
-	assert_int_equal(object_txn_xattr(ks, &t, FILE_ID, bytes_text(OBJECT_XATTR_ACL), acl),
-			 VS_OK);
+	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(ACL_ACCESS), acl), VS_OK);
+	assert_int_equal(object_txn_xattr(ks, &t, DIR_ID, bytes_text(ACL_DEFAULT), acl), VS_OK);
+	assert_int_equal(object_txn_xattr(ks, &t, FILE_ID, bytes_text(ACL_ACCESS), acl), VS_OK);
 	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
 	txn_fini(&t);
 	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0); /* the counts */
@@ -368,8 +365,8 @@ static void a_lost_acl_widens_no_access(void **state)
 	struct said said = {.count = 0};
 
 	(void)state;
-	lose(w->s, KEY_XATTR, FILE_ID, OBJECT_XATTR_ACL);
-	lose(w->s, KEY_XATTR, DIR_ID, OBJECT_XATTR_DEFAULT_ACL);
+	lose(w->s, KEY_XATTR, FILE_ID, ACL_ACCESS);
+	lose(w->s, KEY_XATTR, DIR_ID, ACL_DEFAULT);
 	assert_int_equal(check(w->s, false, &said).errors, 2);
 	assert_int_equal(check(w->s, true, &said).left, 0);
 	sound(w->s);
