@@ -12,6 +12,11 @@ shows_local_space()
 	[ "$(df -m --output=avail "$T/m1" | tail -n1)" -lt 120 ]
 }
 
+has_no_reservations() # beside the 90 MiB of data
+{
+	[ "$(df -m --output=used "$T/m1" | tail -n1)" -le 91 ]
+}
+
 mkdir "$T/d2"
 mount -t tmpfs -o size=120M none "$T/d2" || skip "cannot mount a tmpfs"
 bucket_start
@@ -38,6 +43,7 @@ while fallocate -l 512K "$T/m1/reserved$((++n))"; do :; done
 cl_await_health "$T/d1" 'no space left'
 vs_wait 60 shows_local_space || fail "$(df -m "$T/m1")"
 rm "$T"/m1/reserved*
+vs_wait 60 has_no_reservations || fail "$(df -m "$T/m1")" # the space of each file returns by itself
 cl_await_health "$T/d1" healthy
 
 echo "the leader cannot upload"
