@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-static const char lost_found[] = "lost+found";
-
 enum vs_err object_mend_propose(struct store *s, struct txn *t)
 {
 	struct txn_result res;
@@ -150,7 +148,7 @@ static enum vs_err mend_listing(struct store *s, uint64_t bucket)
 /* --- objects without a name --- */
 
 static enum vs_err make_lost_found(struct store *s, const struct object_check_config *config,
-				   uint64_t *id)
+				   struct bytes name, uint64_t *id)
 {
 	int64_t now = (int64_t)store_now_ns(s);
 	struct object o = {.mode = S_IFDIR | 0700,
@@ -174,10 +172,37 @@ static enum vs_err make_lost_found(struct store *s, const struct object_check_co
 	e.cookie = first + 1;
 	txn_init(&t);
 	object_txn_put(&t, first, &o, NULL);
-	object_txn_link(&t, OBJECT_ROOT, bytes_of(lost_found, sizeof lost_found - 1), &e, now);
+	object_txn_link(&t, OBJECT_ROOT, name, &e, now);
 	key_u64(&root, KEY_OBJECT, OBJECT_ROOT);
 	txn_add(&t, &root, OBJECT_OFF_NLINK, 1);
 	return object_mend_propose(s, &t);
+}
+
+/* The files' directories may have hidden them, so a lost+found that others can enter will not do.
+ */
+static enum vs_err find_lost_found(struct store *s, const struct object_check_config *config,
+				   uint64_t *id)
+{
+	char name[32] = "lost+found";
+
+	for (uint32_t n = 1;; n++) {
+		struct object_entry e;
+		struct object_raw raw;
+		struct object o;
+		enum vs_err err =
+			object_lookup(store_keyspace(s), OBJECT_ROOT, bytes_text(name), &e);
+
+		if (err)
+			return err == VS_ERR_NOENT
+				       ? make_lost_found(s, config, bytes_text(name), id)
+				       : err;
+		err = object_get(store_keyspace(s), e.object, &raw, &o);
+		*id = e.object;
+		if (err ||
+		    (S_ISDIR(o.mode) && o.uid == config->uid && !(o.mode & (S_IRWXG | S_IRWXO))))
+			return err;
+		snprintf(name, sizeof name, "lost+found.%u", n);
+	}
 }
 
 static enum vs_err mend_nameless(struct store *s, const struct object_check_config *config,
@@ -187,14 +212,10 @@ static enum vs_err mend_nameless(struct store *s, const struct object_check_conf
 	struct object_raw raw;
 	struct object o;
 	char name[32];
-	uint64_t bucket;
+	uint64_t bucket = 0;
 	struct txn t;
-	enum vs_err err = object_lookup(store_keyspace(s), OBJECT_ROOT,
-					bytes_of(lost_found, sizeof lost_found - 1), &e);
+	enum vs_err err = find_lost_found(s, config, &bucket);
 
-	bucket = e.object;
-	if (err == VS_ERR_NOENT)
-		err = make_lost_found(s, config, &bucket);
 	if (!err)
 		err = object_get(store_keyspace(s), id, &raw, &o);
 	if (!err)

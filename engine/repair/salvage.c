@@ -36,7 +36,8 @@ static enum vs_err build(struct salvage *s)
 {
 	const struct store_build_config bc = {.env = s->config->to,
 					      .chunk_bytes = s->sb.chunk_bytes,
-					      .segment_bytes = s->sb.segment_bytes};
+					      .segment_bytes = s->sb.segment_bytes,
+					      .has_more_steps = true};
 	/* the log's entries are written into the new store as a member of a group
 	 * would */
 	const struct replog_hard hard = {.term = s->sb.term};
@@ -52,6 +53,22 @@ static enum vs_err build(struct salvage *s)
 	store_build_close(s->build);
 	s->build = NULL;
 	return err;
+}
+
+static enum vs_err make_up_for_lost_pages(struct salvage *s)
+{
+	const struct store_config config = {.env = s->config->to, .unfinished = true};
+	struct store_report report;
+	struct store *store;
+	enum vs_err closed, err = store_open(&config, &report, &store);
+
+	if (err)
+		return err;
+	err = salvage_ids(store);
+	if (!err && s->xattrs_lost)
+		err = salvage_grants(s, store);
+	closed = store_close(store);
+	return err ? err : closed;
 }
 
 enum vs_err salvage(const struct salvage_config *config, struct salvage_result *out)
@@ -74,7 +91,7 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 	if (s->shortage)
 		err = s->shortage;
 	if (!err && s->r.lost_pages)
-		err = salvage_ids(s);
+		err = make_up_for_lost_pages(s);
 	*out = s->r;
 	if (s->tree)
 		config->from->ops->close(s->tree);

@@ -6,13 +6,14 @@
  * them whole:
  *   1. the tree of the newest checkpoint, or of the one before it when that has
  *      fewer damaged pages; without a valid superblock the newest root that the
- *      tree file holds;
+ *      tree file holds; without its branches all leaves, if they have the
+ *      checkpoint's state hash;
  *   2. the data of every chunk, found by the headers of the log's files;
  *   3. the entries of the log behind the checkpoint, up to the first damage.
  * Names, attributes and extents in damaged leaves are lost; data that is lost
  * stays referred to, so that reading it fails instead of giving zeros.  The
  * result is a sound store whose objects may not fit together: see
- * object_check.h.
+ * object_check.h.  So it counts as unfinished until store_build_release.
  *
  * What it is not: a judge.  Nothing is used whose checksum does not match.
  *
@@ -22,6 +23,7 @@
 #define VS_ENGINE_SALVAGE_H
 
 #include "engine/store/store.h"
+#include "engine/store/store_build.h"
 
 struct salvage_config {
 	struct env *from; /* the damaged store; the caller has its lock; not written to */

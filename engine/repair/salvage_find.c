@@ -115,11 +115,15 @@ bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t
 
 /* --- roots --- */
 
+static bool read_unverified(struct salvage *s, uint64_t id, uint8_t *page)
+{
+	return id && id < s->tree_pages &&
+	       read_at(s, s->tree, page, TREE_PAGE, id * TREE_PAGE) == TREE_PAGE;
+}
+
 static bool read_page(struct salvage *s, struct tree_ref ref, uint8_t *page)
 {
-	return ref.page && ref.page < s->tree_pages &&
-	       read_at(s, s->tree, page, TREE_PAGE, ref.page * TREE_PAGE) == TREE_PAGE &&
-	       tpage_sum(page) == ref.sum;
+	return read_unverified(s, ref.page, page) && tpage_sum(page) == ref.sum;
 }
 
 bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page)
@@ -134,6 +138,29 @@ bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch)
 
 	return index < s->sb.tree.bitmap_count && read_page(s, s->sb.tree.bitmap[index], scratch) &&
 	       (scratch[TPAGE_HEAD + bit / 8] >> bit % 8 & 1);
+}
+
+enum vs_err salvage_each_leaf(struct salvage *s,
+			      enum vs_err (*each)(void *arg, const uint8_t *page), void *arg)
+{
+	uint8_t *bitmap = malloc(2 * (size_t)TREE_PAGE), *page;
+	enum vs_err err = VS_OK;
+
+	if (!bitmap)
+		return VS_ERR_NOMEM;
+	page = bitmap + TREE_PAGE;
+	for (uint64_t id = 0; id < s->sb.tree.bitmap_count * (uint64_t)TPAGE_BITS && !err; id++) {
+		const uint64_t bit = id % TPAGE_BITS;
+
+		if (!bit && !read_unverified(s, s->sb.tree.bitmap[id / TPAGE_BITS].page, bitmap))
+			err = VS_ERR_CORRUPT_PAGE;
+		else if ((bitmap[TPAGE_HEAD + bit / 8] >> bit % 8 & 1) &&
+			 read_unverified(s, id, page) && !tpage_verify(page, id) &&
+			 !tpage_level(page))
+			err = each(arg, page);
+	}
+	free(bitmap);
+	return err;
 }
 
 /* Of the valid superblocks that whose tree has the fewest damaged pages, the
@@ -162,6 +189,7 @@ static enum vs_err choose_super(struct salvage *s, bool *any)
 			tried = s->sb.generation;
 			best = bad;
 			s->sb = sb;
+			s->damaged_pages = bad;
 			*any = true;
 		} else {
 			tried = sb.generation;

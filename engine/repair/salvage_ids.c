@@ -30,7 +30,7 @@ static enum vs_err see_ids(void *highest, struct bytes key, struct bytes value)
 	return VS_OK;
 }
 
-static enum vs_err raise_counter(struct store *store)
+enum vs_err salvage_ids(struct store *store)
 {
 	static const enum key_kind kinds[] = {KEY_OBJECT, KEY_ENTRY,   KEY_DIRENT, KEY_EXTENT,
 					      KEY_XATTR,  KEY_GARBAGE, KEY_STAGING};
@@ -46,18 +46,4 @@ static enum vs_err raise_counter(struct store *store)
 	store_ids_key(&k);
 	put_le64(value, highest + 1);
 	return keyspace_put_from_reserve(store_keyspace(store), &k, bytes_of(value, sizeof value));
-}
-
-enum vs_err salvage_ids(struct salvage *s)
-{
-	const struct store_config config = {.env = s->config->to};
-	struct store_report report;
-	struct store *store;
-	enum vs_err closed, err = store_open(&config, &report, &store);
-
-	if (err)
-		return err;
-	err = raise_counter(store);
-	closed = store_close(store);
-	return err ? err : closed;
 }

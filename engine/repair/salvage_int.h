@@ -7,6 +7,7 @@
  *   salvage_gaps.c  files that lost places of their data
  *   salvage_log.c   the entries behind the checkpoint
  *   salvage_ids.c   the counter of ids, if it was lost
+ *   salvage_grants.c  public buckets, if attributes were lost
  */
 #ifndef VS_ENGINE_SALVAGE_INT_H
 #define VS_ENGINE_SALVAGE_INT_H
@@ -24,8 +25,9 @@ struct salvage_segment {
 struct salvage {
 	const struct salvage_config *config;
 	struct salvage_result r;
-	struct superblock sb; /* the checkpoint that is used; found: made up */
-	bool found;           /* without a superblock: there is no place in the log */
+	struct superblock sb;   /* the checkpoint that is used; found: made up */
+	bool found;             /* without a superblock: there is no place in the log */
+	uint64_t damaged_pages; /* of that checkpoint, without those below a damaged one */
 	struct env_file *tree;
 	uint64_t tree_pages;
 	struct salvage_segment *segment;
@@ -40,6 +42,8 @@ struct salvage {
 	uint8_t gap_kind;    /* pages are lost from this kind of key up to the next leaf; 0: none */
 	uint8_t last_kind;   /* of the last key that was taken */
 	bool snapshots_lost; /* a lost page may have held keys of named snapshots */
+	bool xattrs_lost;    /* likewise */
+	bool has_tier;       /* it has keys of one */
 };
 
 void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -54,6 +58,14 @@ enum vs_err VS_MUST_USE salvage_find(struct salvage *s);
 bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len);
 /* Read page ref (of that level) and verify it. */
 bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page);
+/*
+ * Call each for the leaves that the checkpoint's bitmap has, in the order of the file.  No checksum
+ * is verified, not even the bitmap's.  VS_ERR_CORRUPT_PAGE: the bitmap cannot be read.
+ * VS_ERR_NOMEM.
+ */
+enum vs_err VS_MUST_USE salvage_each_leaf(struct salvage *s,
+					  enum vs_err (*each)(void *arg, const uint8_t *page),
+					  void *arg);
 /* Whether the checkpoint's bitmap is intact and has the page.  scratch takes one page. */
 bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch);
 
@@ -80,6 +92,11 @@ enum vs_err VS_MUST_USE salvage_log(struct salvage *s);
 /* --- salvage_ids.c --- */
 
 /* Make the finished store give out only ids above those that it holds. */
-enum vs_err VS_MUST_USE salvage_ids(struct salvage *s);
+enum vs_err VS_MUST_USE salvage_ids(struct store *store);
+
+/* --- salvage_grants.c --- */
+
+/* End the public access that a lost attribute may have limited. */
+enum vs_err VS_MUST_USE salvage_grants(struct salvage *s, struct store *store);
 
 #endif

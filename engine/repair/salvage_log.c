@@ -15,6 +15,7 @@ struct tail {
 	struct salvage *s;
 	struct store *store;
 	uint8_t *data;
+	bool is_member;  /* so its entries may have failed at first, too */
 	uint64_t failed; /* entries that had no effect */
 	bool cut;        /* by an entry that a group took back */
 };
@@ -36,6 +37,70 @@ static enum vs_err apply(struct tail *t, const struct replog_entry *e)
 	return err;
 }
 
+static enum vs_err is_absent(struct tail *t, struct bytes key, bool *out)
+{
+	struct key k;
+	enum vs_err err;
+
+	key_set(&k, key);
+	err = store_get(t->store, &k, &(uint8_t){0}, 0, &(size_t){0});
+	*out = err == VS_ERR_NOENT;
+	return *out ? VS_OK : err;
+}
+
+/* Whether the transaction expects a value of that key. */
+static bool expects(struct txn_reader items, struct bytes key)
+{
+	struct txn_item it;
+
+	while (!txn_reader_next(&items, &it))
+		if (it.kind == TXN_IF_VALUE && !bytes_cmp(it.key, key))
+			return true;
+	return false;
+}
+
+/*
+ * A single node logs a transaction only if its conditions hold.  One that a lost key made fail
+ * would take all later changes of its files along, so only what changes a lost key is left out.  A
+ * lost record must not come back either, because salvage_gaps could not check its extents.
+ */
+static enum vs_err strip(struct tail *t, struct bytes meta, struct txn *out)
+{
+	struct txn_reader r, items;
+	struct txn_item it;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	for (items = r; !err && !(err = txn_reader_next(&r, &it));) {
+		const bool edits =
+			it.kind == TXN_ADD || it.kind == TXN_MAX || it.kind == TXN_REF ||
+			(it.kind == TXN_PUT && *(const uint8_t *)it.key.p == KEY_OBJECT &&
+			 expects(items, it.key));
+		bool is_lost = false;
+
+		if (edits)
+			err = is_absent(t, it.key, &is_lost);
+		if (!is_lost && !txn_is_condition(it.kind))
+			txn_append_item(out, &it);
+	}
+	return err == VS_ERR_END ? out->bad : err;
+}
+
+static enum vs_err replay(struct tail *t, struct replog_entry e)
+{
+	struct txn stripped;
+	enum vs_err err;
+
+	if (e.type != LOG_TXN || t->is_member || !t->s->r.lost_pages)
+		return apply(t, &e);
+	txn_init(&stripped);
+	err = strip(t, e.meta, &stripped);
+	e.meta = bytes_of(stripped.buf, stripped.len);
+	if (!err)
+		err = apply(t, &e);
+	txn_fini(&stripped);
+	return err;
+}
+
 static enum vs_err take(void *arg, const struct log_record *rec)
 {
 	struct tail *t = arg;
@@ -49,6 +114,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 
 	if (rec->type == LOG_CUT)
 		t->cut = true;
+	t->is_member |= rec->type == LOG_HARD || rec->type == LOG_CONFIG;
 	if (t->cut || !record_is_entry(rec->type) || rec->index <= t->s->r.index)
 		return VS_OK;
 	/* damaged data is taken along: its checksums make reading it fail */
@@ -60,7 +126,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	} else {
 		t->s->r.bytes += rec->data_len;
 	}
-	err = apply(t, &e);
+	err = replay(t, e);
 	if (!err) {
 		t->s->r.entries++;
 		t->s->r.index = rec->index;
@@ -110,8 +176,8 @@ static enum vs_err read_log(struct tail *t)
 
 enum vs_err salvage_log(struct salvage *s)
 {
-	struct store_config config = {.env = s->config->to, .member = true};
-	struct tail t = {.s = s, .data = malloc(LOG_DATA_MAX)};
+	struct store_config config = {.env = s->config->to, .member = true, .unfinished = true};
+	struct tail t = {.s = s, .data = malloc(LOG_DATA_MAX), .is_member = s->sb.member};
 	struct store_report report;
 	enum vs_err err = t.data ? store_open(&config, &report, &t.store) : VS_ERR_NOMEM, closed;
 
@@ -120,12 +186,11 @@ enum vs_err salvage_log(struct salvage *s)
 		closed = store_close(t.store);
 		err = err ? err : closed;
 	}
-	/* In a cluster, they may also have failed at first. */
 	if (!err && t.failed && s->r.lost_pages)
 		salvage_say(s,
 			    "changes after the checkpoint have no effect, perhaps because of lost "
 			    "pages (%llu); "
-			    "recently changed files can be missing or outdated",
+			    "recent changes of files, names and permissions can be undone",
 			    (ull)t.failed);
 	free(t.data);
 	return err;

@@ -5,6 +5,7 @@
 #include "engine/object/object.h"
 #include "engine/store/chunk_record.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/state/state.h"
 #include "engine/transfer/transfer_format.h"
 #include "engine/tree/tree_page.h"
 
@@ -188,6 +189,7 @@ static void end_gap(struct salvage *s, uint8_t kind)
 
 	for (size_t i = 0; s->gap_kind && i < sizeof needed; i++)
 		s->snapshots_lost |= s->gap_kind <= needed[i] && needed[i] <= kind;
+	s->xattrs_lost |= s->gap_kind == KEY_XATTR;
 	s->gap_kind = 0;
 }
 
@@ -205,11 +207,7 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 			err = take_chunk(s, key, value);
 			continue;
 		}
-		/* With a tier, a chunk without a place is evicted, not lost. */
-		if (*(const uint8_t *)key.p == KEY_TIER) {
-			s->r.lost_chunks -= s->absent_chunks;
-			s->absent_chunks = 0;
-		}
+		s->has_tier |= *(const uint8_t *)key.p == KEY_TIER;
 		/* A new chunk with the id of a deleted one would count as uploaded (pack.h). */
 		if (s->found && key.len == 14 && !memcmp(key.p, "Yi", 2) &&
 		    get_be64((const uint8_t *)key.p + 2) > s->sb.applied_index)
@@ -220,6 +218,43 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 			err = VS_OK;
 	}
 	return err;
+}
+
+/* --- leaves whose branches are lost --- */
+
+static enum vs_err add_to_hash(void *sum, const uint8_t *page)
+{
+	for (uint32_t i = 0; i < tpage_count(page); i++)
+		*(uint64_t *)sum += state_pair_hash(tpage_key(page, i), tpage_value(page, i));
+	return VS_OK;
+}
+
+static enum vs_err take_loose_leaf(void *s, const uint8_t *page)
+{
+	return tpage_count(page) ? take_leaf(s, page) : VS_OK;
+}
+
+/* A leaf's checksum is in its parent.  Without that, the state hash can verify all at once (E5). */
+static enum vs_err are_leaves_intact(struct salvage *s, bool *out)
+{
+	uint64_t sum = 0;
+	const enum vs_err err = salvage_each_leaf(s, add_to_hash, &sum);
+
+	*out = !err && !s->found && sum == s->sb.counters.state_hash;
+	return err == VS_ERR_CORRUPT_PAGE ? VS_OK : err;
+}
+
+static enum vs_err take_tree(struct salvage *s)
+{
+	struct walk w = {.s = s, .leaf = take_leaf, .lost = lost_page, .max = UINT64_MAX};
+	bool is_intact = false;
+	enum vs_err err = s->damaged_pages ? are_leaves_intact(s, &is_intact) : VS_OK;
+
+	if (err || !is_intact)
+		return err ? err : walk_all(&w, s->sb.tree.root, s->sb.tree.height);
+	s->r.lost_pages = s->damaged_pages;
+	salvage_say(s, "pages of the tree are damaged, but all its keys and values verify");
+	return salvage_each_leaf(s, take_loose_leaf, s);
 }
 
 /* --- data that is referred to, but whose record is lost --- */
@@ -380,12 +415,20 @@ static enum vs_err drop_snapshots(struct salvage *s)
 
 enum vs_err salvage_tree(struct salvage *s)
 {
-	struct walk w = {.s = s, .leaf = take_leaf, .lost = lost_page, .max = UINT64_MAX};
-	enum vs_err err = walk_all(&w, s->sb.tree.root, s->sb.tree.height);
+	struct superblock_counters saved;
+	enum vs_err err = take_tree(s);
 
+	/* With a tier, a chunk without a place is evicted, not lost. */
+	if (s->has_tier)
+		s->r.lost_chunks -= s->absent_chunks;
 	/* only damage makes records missing, and the scans take memory */
 	if (err || !s->r.lost_pages)
 		return err;
+	store_build_counters(s->build, &saved);
+	if (saved.objects < s->sb.counters.objects)
+		salvage_say(s, "%llu of %llu files and directories have lost their records",
+			    (ull)(s->sb.counters.objects - saved.objects),
+			    (ull)s->sb.counters.objects);
 	end_gap(s, UINT8_MAX);
 	err = s->snapshots_lost ? drop_snapshots(s) : VS_OK;
 	if (!err)

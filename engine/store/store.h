@@ -32,13 +32,13 @@ struct store_config {
 	struct env *env;        /* outlives the store */
 	uint64_t cache_bytes;   /* tree cache */
 	uint32_t chunk_bytes;   /* new stores only: 64 KiB..4 MiB, power of two; 0 = 1 MiB */
-	uint32_t segment_bytes; /* new stores only: 0 = 64 MiB, less on a small disk; at least 4
-				   chunks */
+	uint32_t segment_bytes; /* new stores only: at least 4 chunks; 0 = 64 MiB or less */
 	/* Limits below those of the format, for tests of the behaviour there; 0: none. */
 	uint32_t segments_max, tree_pages_max;
-	bool create;    /* make a new store when the directory holds none */
-	bool read_only; /* reserved for offline tools: nothing is written */
-	bool member;    /* of a group: nothing is ordered here, see replog.h */
+	bool create;     /* make a new store when the directory holds none */
+	bool read_only;  /* reserved for offline tools: nothing is written */
+	bool member;     /* of a group: nothing is ordered here, see replog.h */
+	bool unfinished; /* accept one that awaits store_build_release */
 };
 
 #define STORE_CACHE_DEFAULT (128u << 20)

@@ -35,6 +35,8 @@ struct store_build_config {
 	 * and sizes.  What is put then replaces what it has.
 	 */
 	bool resume;
+	/* store_build_finish leaves it unfinished, until store_build_release. */
+	bool has_more_steps;
 };
 
 /* A chunk without its place. */
@@ -87,6 +89,8 @@ void store_build_counters(struct store_build *b, struct superblock_counters *out
  */
 enum vs_err VS_MUST_USE store_build_finish(struct store_build *b, uint64_t index, uint64_t term,
 					   const struct replog_hard *hard);
+/* Let everybody open the closed store, which had more steps.  Errors of env. */
+enum vs_err VS_MUST_USE store_build_release(struct env *env);
 
 /* Without a successful finish the directory stays marked as unfinished. */
 void store_build_close(struct store_build *b);

@@ -485,6 +485,7 @@ static void salvage_drops_incomplete_snapshots(void **state)
 
 		assert_true(env_mem_flip(from, "tree", page * TREE_PAGE + 100, 1));
 		OK(salvage(&config, &(struct salvage_result){0}));
+		OK(store_build_release(config.to));
 		OK(store_open(&(struct store_config){.env = config.to}, &(struct store_report){0},
 			      &s));
 		if (snapshot_keyspace_open(s, id, &view) == VS_OK || dropped)

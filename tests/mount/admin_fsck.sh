@@ -1,6 +1,7 @@
 # veristore-admin fsck, dump and repair: a clean store, one in use, damaged data,
 # damaged names, missing files; what is saved is what was there.
 . "$(dirname "$0")/lib.sh"
+need strace
 
 tree() # DIR
 {
@@ -97,6 +98,10 @@ leaf=$(veristore-admin dump "$DATA" page "$root" | sed -n 's/.*-> page \([0-9]*\
 flip "$T/c3/tree" $((leaf * 16384 + 9000))
 admin 3 'damaged' fsck "$T/c3"
 admin 3 'of level 0 is damaged' dump "$T/c3"
+# It is killed just before it checks the files, which is when it asks for its group.
+strace -f -o /dev/null -e trace=getegid -e inject=getegid:signal=KILL veristore-admin repair "$T/c3" "$T/r3" >"$T/out" 2>&1
+timeout 60 veristore "$T/r3" "$MNT" >"$T/out" 2>&1 && fail "an interrupted repair was mounted"
+grep -q 'repair into the data directory was interrupted' "$T/out" || fail "no advice: $(cat "$T/out")"
 admin 3 'could not be saved' repair "$T/c3" "$T/r3"
 admin 3 'damaged file: ' fsck "$T/r3"
 show "$T/r3"

@@ -171,8 +171,6 @@ static enum vs_err VS_MUST_USE finish_repair(struct group_sim *s, struct store *
 		err = cluster_forget(store);
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(store), 0);
-	if (!err) /* a root directory that was lost is made by the first mount */
-		err = object_format(store_keyspace(store), 0, 0, 0755);
 	if (!err)
 		err = object_check(store, &fsck, &checked);
 	if (!err && checked.left)
@@ -191,6 +189,8 @@ static enum vs_err VS_MUST_USE repair(struct group_sim *s, struct env *from, str
 	struct store *store;
 	enum vs_err err = salvage(&config, &result);
 
+	if (!err)
+		err = store_build_release(config.to);
 	if (!err)
 		err = open_store(to, &store);
 	if (err)

@@ -199,6 +199,7 @@ static void in_the_log_that_is_salvaged(void **state)
 						    .say = count_message,
 						    .arg = &messages},
 			   &r));
+		OK(store_build_release(saved->config.env));
 		assert_int_equal(messages, in_data ? 1 : 2);
 		assert_int_equal(r.lost_chunks, 1);
 		memcpy(saved->chunk, f->chunk, sizeof f->chunk);

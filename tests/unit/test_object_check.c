@@ -359,6 +359,32 @@ static void the_root_of_recovered_files_is_rebuilt_as_it_was(void **state)
 	work_free(w);
 }
 
+static void nameless_files_go_only_into_a_private_directory(void **state)
+{
+	struct work *w = small_tree();
+	struct object_entry e = {DIR_ID, DIR_ID + 10, S_IFDIR >> 12};
+	struct key listed;
+	struct txn t;
+	char name[32];
+
+	(void)state;
+	lose(w->s, KEY_ENTRY, OBJECT_ROOT, "dir");
+	txn_init(&t);
+	object_txn_entry(&t, OBJECT_ROOT, bytes_text("lost+found"), &e);
+	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	lose(w->s, KEY_ENTRY, DIR_ID, "file");
+	key_u64_u64(&listed, KEY_DIRENT, DIR_ID, FILE_ID + 10);
+	change(w->s, &listed, bytes_of(NULL, 0));
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0);
+	assert_int_equal(object_lookup(store_keyspace(w->s), OBJECT_ROOT,
+				       bytes_text("lost+found.1"), &e),
+			 VS_OK);
+	snprintf(name, sizeof name, "#%d", FILE_ID);
+	expect_entry(w->s, e.object, name, FILE_ID);
+	work_free(w);
+}
+
 static void a_lost_acl_widens_no_access(void **state)
 {
 	struct work *w = small_tree();
@@ -435,6 +461,7 @@ int main(void)
 		cmocka_unit_test(test_broken_and_mended),
 		cmocka_unit_test(paths_survive_lost_records_and_entries),
 		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),
+		cmocka_unit_test(nameless_files_go_only_into_a_private_directory),
 		cmocka_unit_test(a_lost_acl_widens_no_access),
 		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
 		cmocka_unit_test(a_session_key_that_cannot_be_swept_is_dropped),

@@ -52,6 +52,8 @@ static struct store *save(struct env_mem *m, struct env_mem *to, struct salvage_
 	if (err == VS_ERR_CORRUPT_SUPER)
 		return NULL;
 	assert_int_equal(err, VS_OK);
+	assert_int_equal(store_open(&sc, &report, &s), VS_ERR_UNFINISHED);
+	assert_int_equal(store_build_release(config.to), VS_OK);
 	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
 	assert_int_equal(object_sweep_sessions(store_keyspace(s), 0), VS_OK);
 	assert_int_equal(object_check(s, &check, &checked), VS_OK);
@@ -334,6 +336,7 @@ static struct env_mem *many_keys(uint32_t count, struct superblock *sb)
 	return m;
 }
 
+/* The first leaf is damaged too, so the others need the references in their parent. */
 static void test_damaged_branch(void **state)
 {
 	static const struct {
@@ -345,6 +348,7 @@ static void test_damaged_branch(void **state)
 		     {TREE_PAGE / 2, 0},
 		     {TREE_PAGE - 1, 1}};
 	const uint32_t count = 300, leaf_keys = TREE_PAGE / 1000;
+	static uint8_t root[TREE_PAGE];
 
 	(void)state;
 	for (size_t i = 0; i < sizeof flips / sizeof *flips; i++) {
@@ -354,12 +358,39 @@ static void test_damaged_branch(void **state)
 		struct store *s;
 
 		assert_int_equal(sb.tree.height, 2);
+		assert_true(
+			env_mem_peek(m, "tree", root, TREE_PAGE, sb.tree.root.page * TREE_PAGE));
+		assert_true(env_mem_flip(m, "tree",
+					 tpage_child(root, 0).page * TREE_PAGE + TPAGE_HEAD, 1));
 		assert_true(env_mem_flip(m, "tree", sb.tree.root.page * TREE_PAGE + flips[i].off,
 					 0x40));
 		s = save(m, to, &r);
 		assert_int_equal(r.lost_pages, 1);
-		assert_in_range(r.pairs, count - flips[i].lost_leaves * leaf_keys,
-				sb.counters.keys);
+		assert_in_range(r.pairs, count - (1 + flips[i].lost_leaves) * leaf_keys,
+				sb.counters.keys - 1);
+		assert_int_equal(store_close(s), VS_OK);
+		env_mem_free(to);
+		env_mem_free(m);
+	}
+}
+
+static void test_leaves_survive_a_lost_root(void **state)
+{
+	(void)state;
+	for (int bitmap_too = 0; bitmap_too < 2; bitmap_too++) {
+		struct superblock sb;
+		struct env_mem *m = many_keys(300, &sb), *to = env_mem_new(2);
+		struct salvage_result r;
+		struct store *s;
+
+		for (uint32_t off = 0; off < TREE_PAGE; off++)
+			assert_true(
+				env_mem_flip(m, "tree", sb.tree.root.page * TREE_PAGE + off, 0x55));
+		if (bitmap_too)
+			assert_true(env_mem_flip(m, "tree", sb.tree.bitmap[0].page * TREE_PAGE + 40,
+						 1));
+		s = save(m, to, &r);
+		assert_int_equal(r.pairs, sb.counters.keys);
 		assert_int_equal(store_close(s), VS_OK);
 		env_mem_free(to);
 		env_mem_free(m);
@@ -393,51 +424,147 @@ static struct env_mem *many_objects(uint32_t count, uint64_t *last)
 	return m;
 }
 
+enum { OBJECTS = 400 };
+
+/* Damage the leaf that has key k in the checkpoint, and any older copy of it. */
+static void damage_leaf_of(struct env_mem *m, const struct key *k)
+{
+	static uint8_t page[TREE_PAGE];
+
+	for (uint64_t id = 0; env_mem_peek(m, "tree", page, TREE_PAGE, id * TREE_PAGE); id++) {
+		bool has_key = false;
+
+		if (!tpage_verify(page, id) && !tpage_level(page))
+			(void)tpage_find(page, key_bytes(k), &has_key);
+		if (has_key)
+			assert_true(env_mem_flip(m, "tree", id * TREE_PAGE + TREE_PAGE - 1, 0x40));
+	}
+}
+
+static void log_as_member(struct store *s, const struct txn *t)
+{
+	struct store_stats stats;
+	struct replog_entry e = {.type = LOG_TXN, .meta = bytes_of(t->buf, t->len)};
+
+	store_stats(s, &stats);
+	e.index = stats.last_index + 1;
+	e.term = stats.term;
+	assert_int_equal(replog_room(s, replog_payload_len((uint32_t)t->len, 0), 1, false), VS_OK);
+	assert_int_equal(replog_write(s, &(struct replog_write){.entries = &e, .count = 1}), VS_OK);
+	assert_int_equal(replog_sync(s), VS_OK);
+}
+
+/* The log has a chmod of two objects, and then the first one's page is lost. */
+static struct env_mem *crash_after_change(bool member, uint64_t *last)
+{
+	struct env_mem *closed = many_objects(OBJECTS, last), *crashed;
+	const struct store_config sc = {.env = env_mem_env(closed),
+					.cache_bytes = WORK_CACHE,
+					.member = member};
+	struct txn_result result;
+	struct store *s;
+	struct key lost;
+	struct txn t;
+
+	assert_int_equal(store_open(&sc, &(struct store_report){0}, &s), VS_OK);
+	txn_init(&t);
+	for (uint64_t id = *last - OBJECTS / 2; id <= *last; id += OBJECTS / 2) {
+		struct object_raw raw;
+		struct object o;
+
+		assert_int_equal(object_get(store_keyspace(s), id, &raw, &o), VS_OK);
+		o.mode |= 0600;
+		object_txn_put(&t, id, &o, &raw);
+	}
+	if (member) {
+		log_as_member(s, &t);
+	} else {
+		assert_int_equal(store_propose(s, &t, &result), VS_OK);
+		assert_int_equal(keyspace_sync(store_keyspace(s), result.index), VS_OK);
+	}
+	txn_fini(&t);
+	crashed = env_mem_clone(closed);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(closed);
+	key_u64(&lost, KEY_OBJECT, *last - OBJECTS / 2);
+	damage_leaf_of(crashed, &lost);
+	return crashed;
+}
+
+static void test_a_change_of_a_lost_key_spares_the_others(void **state)
+{
+	uint64_t last = 0;
+	struct env_mem *m = crash_after_change(false, &last), *to = env_mem_new(2);
+	struct store *s = save(m, to, &(struct salvage_result){0});
+	struct object_raw raw;
+	struct object o;
+
+	(void)state;
+	assert_int_equal(object_get(store_keyspace(s), last, &raw, &o), VS_OK);
+	assert_int_equal(o.mode, S_IFREG | 0600);
+	assert_int_equal(object_get(store_keyspace(s), last - OBJECTS / 2, &raw, &o), VS_ERR_NOENT);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(to);
+	env_mem_free(m);
+}
+
 static void note_failed_changes(void *arg, const char *text)
 {
 	*(bool *)arg |= strstr(text, "because of lost pages (1)") != NULL;
 }
 
-/* The log has a change of an object, whose page is damaged afterwards. */
-static void test_a_change_of_a_lost_page_is_reported(void **state)
+static void test_a_member_reports_changes_that_fail(void **state)
 {
-	uint64_t last = 0, reports = 0;
-	struct env_mem *closed = many_objects(400, &last), *crashed;
-	struct store_config sc = {.env = env_mem_env(closed), .cache_bytes = WORK_CACHE};
-	struct store_report report;
-	struct txn_result result;
-	struct store *s;
-	struct key k;
-	struct txn t;
-	uint8_t byte;
+	struct env_mem *m = crash_after_change(true, &(uint64_t){0}), *to = env_mem_new(2);
+	bool is_reported = false;
+	const struct salvage_config config = {.from = env_mem_env(m),
+					      .to = env_mem_env(to),
+					      .say = note_failed_changes,
+					      .arg = &is_reported};
 
 	(void)state;
-	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
-	key_u64(&k, KEY_OBJECT, last - 200);
-	txn_init(&t);
-	txn_add(&t, &k, OBJECT_OFF_NLINK, 1);
-	assert_int_equal(store_propose(s, &t, &result), VS_OK);
-	txn_fini(&t);
-	assert_int_equal(keyspace_sync(store_keyspace(s), result.index), VS_OK);
-	crashed = env_mem_clone(closed);
-	assert_int_equal(store_close(s), VS_OK);
-	for (uint64_t off = 0; env_mem_peek(crashed, "tree", &byte, 1, off); off += TREE_PAGE) {
-		struct env_mem *m = env_mem_clone(crashed), *to = env_mem_new(2);
-		bool is_reported = false;
-		const struct salvage_config config = {.from = env_mem_env(m),
-						      .to = env_mem_env(to),
-						      .say = note_failed_changes,
-						      .arg = &is_reported};
+	assert_int_equal(salvage(&config, &(struct salvage_result){0}), VS_OK);
+	assert_true(is_reported);
+	env_mem_free(to);
+	env_mem_free(m);
+}
 
-		assert_true(env_mem_flip(m, "tree", off + TREE_PAGE - 1, 0x40));
-		assert_int_equal(salvage(&config, &(struct salvage_result){0}), VS_OK);
-		reports += is_reported;
+static void test_lost_attributes_end_public_read(void **state)
+{
+	static const uint8_t value[1000];
+
+	(void)state;
+	for (int loses_attributes = 0; loses_attributes < 2; loses_attributes++) {
+		uint64_t last = 0;
+		struct env_mem *m = many_objects(OBJECTS, &last), *to = env_mem_new(2);
+		const struct store_config sc = {.env = env_mem_env(m), .cache_bytes = WORK_CACHE};
+		struct key_pair pair;
+		struct key grant, lost;
+		struct store *s;
+
+		assert_int_equal(store_open(&sc, &(struct store_report){0}, &s), VS_OK);
+		key_u64_name(&grant, KEY_XATTR, OBJECT_ROOT, bytes_text(KEY_XATTR_PUBLIC));
+		assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &grant,
+							   bytes_of(value, 2)),
+				 VS_OK);
+		for (uint64_t id = last - 50; id <= last; id++) {
+			key_u64_name(&lost, KEY_XATTR, id, bytes_text("user.s3.private"));
+			assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &lost,
+								   bytes_of(value, sizeof value)),
+					 VS_OK);
+		}
+		assert_int_equal(store_checkpoint(s, NULL), VS_OK);
+		assert_int_equal(store_close(s), VS_OK);
+		if (!loses_attributes)
+			key_u64(&lost, KEY_OBJECT, last - OBJECTS / 2);
+		damage_leaf_of(m, &lost);
+		s = save(m, to, &(struct salvage_result){0});
+		assert_int_equal(keyspace_find(store_keyspace(s), &grant, &pair),
+				 loses_attributes ? VS_ERR_NOENT : VS_OK);
+		assert_int_equal(store_close(s), VS_OK);
 		env_mem_free(to);
 		env_mem_free(m);
 	}
-	assert_int_equal(reports, 1);
-	env_mem_free(crashed);
-	env_mem_free(closed);
 }
 
 static void test_no_id_is_given_out_again(void **state)
@@ -497,7 +624,10 @@ int main(void)
 		cmocka_unit_test(test_damaged),
 		cmocka_unit_test(test_unreadable_segment_header_loses_nothing),
 		cmocka_unit_test(test_damaged_branch),
-		cmocka_unit_test(test_a_change_of_a_lost_page_is_reported),
+		cmocka_unit_test(test_leaves_survive_a_lost_root),
+		cmocka_unit_test(test_a_change_of_a_lost_key_spares_the_others),
+		cmocka_unit_test(test_a_member_reports_changes_that_fail),
+		cmocka_unit_test(test_lost_attributes_end_public_read),
 		cmocka_unit_test(test_no_id_is_given_out_again),
 		cmocka_unit_test(test_lost_and_found_keeps_the_date),
 	};

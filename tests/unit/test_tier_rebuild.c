@@ -20,6 +20,7 @@ static enum vs_err repair(struct env_mem *disk, struct tier_rebuild_result *resu
 
 	ok(env_overlay_open(env_mem_env(disk), &config.from));
 	ok(salvage(&config, &salvaged));
+	ok(store_build_release(config.to));
 	start(&b, to);
 	open_tier(&b, bucket.fault ? HASTY_MS : PATIENT_MS, NULL);
 	err = tier_rebuild(b.tier, config.from, salvaged.lost_pages > 0, result);

@@ -393,7 +393,9 @@ static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *fro
 /* The new store is sound by itself; make its files fit together, too. */
 static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 {
-	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
+	const struct store_config config = {.env = env,
+					    .cache_bytes = CACHE_BYTES,
+					    .unfinished = true};
 	struct object_check_result r;
 	struct store_report report;
 	struct store *s;
@@ -435,7 +437,9 @@ static enum vs_err salvage_into(struct work *w, struct env *from, struct env *to
 	if (!err)
 		err = salvage(&config, r);
 	bar_fini(&w->bar);
-	return err ? err : mend_new(w, from, to);
+	if (!err)
+		err = mend_new(w, from, to);
+	return err ? err : store_build_release(to);
 }
 
 static enum admin_exit repaired(const struct work *w, const char *from,

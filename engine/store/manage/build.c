@@ -13,7 +13,7 @@
 
 struct store_build {
 	struct store *s;
-	bool resumed;
+	bool resumed, has_more_steps;
 };
 
 enum vs_err store_build_open(const struct store_build_config *config, struct store_build **out)
@@ -28,6 +28,7 @@ enum vs_err store_build_open(const struct store_build_config *config, struct sto
 	if (!b)
 		return VS_ERR_NOMEM;
 	b->resumed = config->resume;
+	b->has_more_steps = config->has_more_steps;
 	err = b->resumed ? store_build_again(&sc, &b->s)
 			 : store_build_begin(&sc, config->cluster_id, &b->s);
 	if (err)
@@ -163,7 +164,9 @@ enum vs_err store_build_finish(struct store_build *b, uint64_t index, uint64_t t
 	s->term = term;
 	rwlock_unlock(&s->lock);
 	err = hard ? replog_start(s, hard) : VS_OK;
-	return err ? err : store_build_end(s);
+	if (!err)
+		err = store_build_end(s);
+	return err || b->has_more_steps ? err : store_build_release(s->env);
 }
 
 void store_build_close(struct store_build *b)

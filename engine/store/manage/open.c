@@ -16,6 +16,7 @@
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 #include "engine/store/state/tier_hooks.h"
+#include "engine/store/store_build.h"
 #include "engine/store/write/collect.h"
 #include "engine/store/write/commit.h"
 #include "engine/store/write/ids.h"
@@ -238,15 +239,20 @@ static enum vs_err create(struct store *s, const struct store_config *config, co
 	return recover_create(s);
 }
 
-static enum vs_err end_creating(struct store *s, const char *mark)
+static enum vs_err remove_mark(struct env *env, const char *mark)
 {
-	enum vs_err err = checkpoint_take(s, s->building, NULL);
+	enum vs_err err = env->ops->dir_sync(env, "");
 
 	if (!err)
-		err = s->env->ops->dir_sync(s->env, "");
-	if (!err)
-		err = s->env->ops->unlink(s->env, mark);
-	return err ? err : s->env->ops->dir_sync(s->env, "");
+		err = env->ops->unlink(env, mark);
+	return err ? err : env->ops->dir_sync(env, "");
+}
+
+static enum vs_err end_creating(struct store *s)
+{
+	const enum vs_err err = checkpoint_take(s, false, NULL);
+
+	return err ? err : remove_mark(s->env, CREATING_FILE);
 }
 
 /* --- opening and closing --- */
@@ -275,7 +281,7 @@ static const char *sentence(enum vs_err err)
 		return "chunk must be a power of two from 64K to 4M, segment from 256K to 1G and "
 		       "at least 4 chunks";
 	case VS_ERR_UNFINISHED:
-		return "a restore into the data directory was interrupted; run it again";
+		return "a restore or repair into the data directory was interrupted; run it again";
 	case VS_ERR_NOENT:
 		return "there is no VeriStore store in the data directory";
 	case VS_ERR_NOSPC:
@@ -301,7 +307,7 @@ static enum vs_err survey(const struct store_config *config, struct contents *c)
 
 	if (err)
 		return err;
-	if (c->building)
+	if (c->building && !config->unfinished)
 		return VS_ERR_UNFINISHED;
 	if (c->super || c->creating || install_pending(config->env))
 		return VS_OK;
@@ -383,7 +389,7 @@ enum vs_err store_open(const struct store_config *config, struct store_report *r
 	if (!err)
 		err = s->replog ? replog_begin(s, report->created) : begin_term(s);
 	if (!err && report->created)
-		err = end_creating(s, CREATING_FILE);
+		err = end_creating(s);
 	/* before anybody is promised anything: an older program must not read it as it was */
 	else if (!err && outdated(s, config))
 		err = store_checkpoint(s, NULL);
@@ -492,5 +498,10 @@ enum vs_err store_build_again(const struct store_config *config, struct store **
 enum vs_err store_build_end(struct store *s)
 {
 	integrity_keep(s, checkpoint_last(s));
-	return end_creating(s, BUILDING_FILE);
+	return checkpoint_take(s, true, NULL);
+}
+
+enum vs_err store_build_release(struct env *env)
+{
+	return remove_mark(env, BUILDING_FILE);
 }

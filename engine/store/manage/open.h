@@ -11,7 +11,7 @@
 
 /*
  * The files of a new, empty store, marked as unfinished: store_open refuses it
- * until store_build_end.  The remains of an unfinished one are replaced.
+ * until store_build_release.  The remains of an unfinished one are replaced.
  * VS_ERR_EXIST: there is a store; _NOT_STORE, _LOCKED, _CONFIG, _NOSPC, _IO_*.
  */
 enum vs_err VS_MUST_USE store_build_begin(const struct store_config *config, uint64_t cluster_id,
