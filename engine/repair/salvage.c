@@ -64,7 +64,13 @@ static enum vs_err make_up_for_lost_pages(struct salvage *s)
 
 	if (err)
 		return err;
-	err = salvage_ids(store);
+	err = salvage_gaps(s, store);
+	if (!err)
+		err = salvage_references(s, store);
+	if (!err)
+		err = store_checkpoint(store, NULL);
+	if (!err)
+		err = salvage_ids(store);
 	if (!err && s->xattrs_lost)
 		err = salvage_grants(s, store);
 	closed = store_close(store);

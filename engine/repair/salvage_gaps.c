@@ -7,6 +7,7 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/object/object.h"
+#include "engine/store/write/load.h"
 #include "engine/transfer/transfer_format.h"
 
 #include <stdlib.h>
@@ -116,7 +117,8 @@ static bool see_gap(void *arg, struct bytes key, struct bytes value)
 	return more;
 }
 
-static enum vs_err fill(struct salvage *s, struct gaps *g, const struct content *c)
+static enum vs_err fill(struct salvage *s, struct store *store, struct gaps *g,
+			const struct content *c)
 {
 	struct key k;
 	enum vs_err err;
@@ -124,40 +126,41 @@ static enum vs_err fill(struct salvage *s, struct gaps *g, const struct content 
 	g->gaps = 0;
 	g->end = 0;
 	key_u64(&k, KEY_EXTENT, c->id);
-	err = store_scan(store_build_store(s->build), NULL, &k, &k, see_gap, g);
+	err = store_scan(store, NULL, &k, &k, see_gap, g);
 	if (!err && g->end < c->size)
 		(void)add_gap(g, g->end, c->size);
 	err = err ? err : g->err;
 	for (size_t i = 0; i < g->gaps && !err; i++) {
 		uint8_t v[OBJECT_EXTENT_BYTES];
+		const struct bytes value = bytes_of(v, sizeof v);
 
 		object_extent_encode(&g->gap[i], v);
 		key_u64_u64(&k, KEY_EXTENT, c->id, g->gap[i].end);
-		err = store_build_put(s->build, key_bytes(&k), bytes_of(v, sizeof v));
+		err = store_load(store, key_bytes(&k), &value, false);
 	}
 	if (!err)
 		salvage_say(s, "object %llu has lost places of its data", (ull)c->object);
 	return err;
 }
 
-enum vs_err salvage_gaps(struct salvage *s)
+enum vs_err salvage_gaps(struct salvage *s, struct store *store)
 {
 	struct gaps g = {.step = s->sb.chunk_bytes};
-	struct store *built = store_build_store(s->build);
+
 	struct key k;
 	enum vs_err err;
 
 	key_kind(&k, KEY_OBJECT);
-	err = store_scan(built, NULL, &k, &k, see_object, &g);
+	err = store_scan(store, NULL, &k, &k, see_object, &g);
 	if (g.count)
 		qsort(g.content, g.count, sizeof *g.content, by_id);
 	key_kind(&k, KEY_EXTENT);
 	if (!err && !g.err)
-		err = store_scan(built, NULL, &k, &k, see_extent, &g);
+		err = store_scan(store, NULL, &k, &k, see_extent, &g);
 	err = err ? err : g.err;
 	for (size_t i = 0; i < g.count && !err; i++)
 		if (g.content[i].present < g.content[i].alloc)
-			err = fill(s, &g, &g.content[i]);
+			err = fill(s, store, &g, &g.content[i]);
 	free(g.content);
 	free(g.gap);
 	return err;

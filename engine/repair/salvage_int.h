@@ -4,8 +4,8 @@
  *   salvage.c       the order of things
  *   salvage_find.c  where things are: checkpoints, roots, segments
  *   salvage_tree.c  what the tree has, into the new store
- *   salvage_gaps.c  files that lost places of their data
  *   salvage_log.c   the entries behind the checkpoint
+ *   salvage_gaps.c  files that lost places of their data
  *   salvage_ids.c   the counter of ids, if it was lost
  *   salvage_grants.c  public buckets, if attributes were lost
  */
@@ -75,13 +75,18 @@ bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch);
 enum vs_err VS_MUST_USE salvage_count(struct salvage *s, struct tree_ref ref, uint32_t height,
 				      uint64_t max, uint64_t *bad);
 enum vs_err VS_MUST_USE salvage_tree(struct salvage *s);
+/* Drop snapshots that may be incomplete, and give each lost chunk a record without a place. */
+enum vs_err VS_MUST_USE salvage_references(struct salvage *s, struct store *store);
 /* Whether the data matches its table. */
 bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table);
 
 /* --- salvage_gaps.c --- */
 
-/* Have lost extents read as errors, not as zeros; before what is referred to is counted. */
-enum vs_err VS_MUST_USE salvage_gaps(struct salvage *s);
+/*
+ * Have lost extents read as errors, not as zeros.  It follows the log, whose changes would remove
+ * its marks, and precedes salvage_references.
+ */
+enum vs_err VS_MUST_USE salvage_gaps(struct salvage *s, struct store *store);
 
 /* --- salvage_log.c --- */
 

@@ -48,36 +48,20 @@ static enum vs_err is_absent(struct tail *t, struct bytes key, bool *out)
 	return *out ? VS_OK : err;
 }
 
-/* Whether the transaction expects a value of that key. */
-static bool expects(struct txn_reader items, struct bytes key)
-{
-	struct txn_item it;
-
-	while (!txn_reader_next(&items, &it))
-		if (it.kind == TXN_IF_VALUE && !bytes_cmp(it.key, key))
-			return true;
-	return false;
-}
-
 /*
  * A single node logs a transaction only if its conditions hold.  One that a lost key made fail
- * would take all later changes of its files along, so only what changes a lost key is left out.  A
- * lost record must not come back either, because salvage_gaps could not check its extents.
+ * would take all later changes of its files along, so only the edits of lost keys are left out.
  */
 static enum vs_err strip(struct tail *t, struct bytes meta, struct txn *out)
 {
-	struct txn_reader r, items;
+	struct txn_reader r;
 	struct txn_item it;
 	enum vs_err err = txn_reader_init(&r, meta);
 
-	for (items = r; !err && !(err = txn_reader_next(&r, &it));) {
-		const bool edits =
-			it.kind == TXN_ADD || it.kind == TXN_MAX || it.kind == TXN_REF ||
-			(it.kind == TXN_PUT && *(const uint8_t *)it.key.p == KEY_OBJECT &&
-			 expects(items, it.key));
+	while (!err && !(err = txn_reader_next(&r, &it))) {
 		bool is_lost = false;
 
-		if (edits)
+		if (it.kind == TXN_ADD || it.kind == TXN_MAX || it.kind == TXN_REF)
 			err = is_absent(t, it.key, &is_lost);
 		if (!is_lost && !txn_is_condition(it.kind))
 			txn_append_item(out, &it);

@@ -6,6 +6,8 @@
 #include "engine/store/chunk_record.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/state/state.h"
+#include "engine/store/walk.h"
+#include "engine/store/write/load.h"
 #include "engine/transfer/transfer_format.h"
 #include "engine/tree/tree_page.h"
 
@@ -345,22 +347,28 @@ static void merge(struct refs *r)
 	r->count = n;
 }
 
-static enum vs_err put_lost(struct salvage *s, const struct refs *r)
+static enum vs_err put_lost(struct salvage *s, struct store *store, const struct refs *r)
 {
 	static const uint8_t table[4 * (FRAME_DATA_MAX / CHECKSUM_BLOCK)];
 	enum vs_err err = VS_OK;
 
 	for (size_t i = 0; i < r->count && !err; i++) {
 		const struct ref *f = &r->ref[i];
-		struct store_chunk c = {f->index, f->off, f->len, f->count, table};
+		const struct chunk_record record = {.len = f->len,
+						    .refs = f->count,
+						    .table = table};
+		uint8_t buf[CHUNK_VALUE_MAX];
+		struct bytes value;
+		struct key k;
 
-		if (!c.len || c.len > STORE_CHUNK_MAX)
+		if (!f->len || f->len > STORE_CHUNK_MAX)
 			continue;
-		err = store_build_chunk(s->build, &c, NULL);
+		value = chunk_encode(&record, buf);
+		key_chunk(&k, f->index, f->off);
+		err = store_load(store, key_bytes(&k), &value, false);
 		if (!err) {
 			s->r.lost_chunks++;
-			salvage_say(s, "where chunk %llu/%u stood is lost", (ull)c.index,
-				    c.data_off);
+			salvage_say(s, "where chunk %llu/%u stood is lost", (ull)f->index, f->off);
 		}
 		err = err == VS_ERR_EXIST ? VS_OK : err;
 	}
@@ -369,7 +377,7 @@ static enum vs_err put_lost(struct salvage *s, const struct refs *r)
 
 /* Reading a chunk that has no record would look like a file that just changed.
  */
-static enum vs_err mark_lost(struct salvage *s)
+static enum vs_err mark_lost(struct salvage *s, struct store *store)
 {
 	static const enum key_kind kinds[] = {KEY_EXTENT, KEY_XATTR, KEY_KV, KEY_VERSION};
 	static const keyspace_scan_fn see[] = {see_extent, see_value, see_value, see_version};
@@ -380,37 +388,49 @@ static enum vs_err mark_lost(struct salvage *s)
 		struct key prefix;
 
 		key_kind(&prefix, kinds[i]);
-		err = store_scan(store_build_store(s->build), NULL, &prefix, &prefix, see[i], &r);
+		err = store_scan(store, NULL, &prefix, &prefix, see[i], &r);
 		err = err ? err : r.err;
 	}
 	merge(&r);
 	if (!err)
-		err = put_lost(s, &r);
+		err = put_lost(s, store, &r);
 	free(r.ref);
 	return err;
 }
 
-/* A snapshot that lost a version would show newer data as its own (P5). */
-static enum vs_err drop_snapshots(struct salvage *s)
+struct dropping {
+	struct store *store;
+	uint64_t count;
+};
+
+static enum vs_err drop_pair(void *arg, struct bytes key, struct bytes value)
 {
-	static const uint8_t kinds[] = {KEY_VERSION, KEY_SNAPSHOT};
-	struct superblock_counters before, after;
-	enum vs_err err = VS_OK;
+	struct dropping *d = arg;
 
-	store_build_counters(s->build, &before);
-	for (size_t i = 0; i < sizeof kinds && !err; i++) {
-		const uint8_t end = (uint8_t)(kinds[i] + 1);
-		struct key last = {.len = TREE_KEY_MAX};
+	(void)value;
+	d->count++;
+	return store_load(d->store, key, NULL, false);
+}
 
-		memset(last.b, UINT8_MAX, sizeof last.b);
-		last.b[0] = (uint8_t)(kinds[i] - 1);
-		err = store_build_drop(s->build, &last, bytes_of(&end, 1));
-	}
-	store_build_counters(s->build, &after);
-	if (after.keys < before.keys)
+/* A snapshot that lost a version would show newer data as its own (P5). */
+static enum vs_err drop_snapshots(struct salvage *s, struct store *store)
+{
+	struct dropping d = {.store = store};
+	enum vs_err err = store_walk_kind(store, NULL, KEY_VERSION, drop_pair, &d);
+
+	if (!err)
+		err = store_walk_kind(store, NULL, KEY_SNAPSHOT, drop_pair, &d);
+	if (d.count)
 		salvage_say(s,
 			    "named snapshots are left out, because some of their metadata is lost");
 	return err;
+}
+
+enum vs_err salvage_references(struct salvage *s, struct store *store)
+{
+	const enum vs_err err = s->snapshots_lost ? drop_snapshots(s, store) : VS_OK;
+
+	return err ? err : mark_lost(s, store);
 }
 
 enum vs_err salvage_tree(struct salvage *s)
@@ -426,12 +446,9 @@ enum vs_err salvage_tree(struct salvage *s)
 		return err;
 	store_build_counters(s->build, &saved);
 	if (saved.objects < s->sb.counters.objects)
-		salvage_say(s, "%llu of %llu files and directories have lost their records",
+		salvage_say(s, "%llu of %llu records of files and directories were in lost pages",
 			    (ull)(s->sb.counters.objects - saved.objects),
 			    (ull)s->sb.counters.objects);
 	end_gap(s, UINT8_MAX);
-	err = s->snapshots_lost ? drop_snapshots(s) : VS_OK;
-	if (!err)
-		err = salvage_gaps(s);
-	return err ? err : mark_lost(s);
+	return salvage_references(s, store_build_store(s->build));
 }

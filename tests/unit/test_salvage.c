@@ -500,12 +500,85 @@ static void test_a_change_of_a_lost_key_spares_the_others(void **state)
 	struct object o;
 
 	(void)state;
-	assert_int_equal(object_get(store_keyspace(s), last, &raw, &o), VS_OK);
-	assert_int_equal(o.mode, S_IFREG | 0600);
-	assert_int_equal(object_get(store_keyspace(s), last - OBJECTS / 2, &raw, &o), VS_ERR_NOENT);
+	for (uint64_t id = last - OBJECTS / 2; id <= last; id += OBJECTS / 2) {
+		assert_int_equal(object_get(store_keyspace(s), id, &raw, &o), VS_OK);
+		assert_int_equal(o.mode, S_IFREG | 0600);
+	}
 	assert_int_equal(store_close(s), VS_OK);
 	env_mem_free(to);
 	env_mem_free(m);
+}
+
+enum { BLOCKS = 1200 };
+
+/* Store block n of the file with a byte that is not 0. */
+static void write_block(struct store *s, uint64_t id, uint64_t n)
+{
+	static uint8_t block[OBJECT_BLOCK];
+	const struct object_extent e = {.start = n * OBJECT_BLOCK, .end = (n + 1) * OBJECT_BLOCK};
+	struct txn_result result;
+	struct object_raw raw;
+	int64_t added = 0;
+	struct object o;
+	struct txn t;
+
+	memset(block, 1, sizeof block);
+	assert_int_equal(object_get(store_keyspace(s), id, &raw, &o), VS_OK);
+	o.content = id;
+	o.size = BLOCKS * (uint64_t)OBJECT_BLOCK;
+	txn_init(&t);
+	t.data = bytes_of(block, sizeof block);
+	txn_chunk(&t, 0, sizeof block, 1);
+	assert_int_equal(object_txn_extent(store_keyspace(s), &t, id, e.start, e.end, &e, 1,
+					   &added),
+			 VS_OK);
+	o.alloc_bytes += (uint64_t)added;
+	object_txn_put(&t, id, &o, &raw);
+	assert_int_equal(store_propose(s, &t, &result), VS_OK);
+	txn_fini(&t);
+}
+
+/* P5: the log changes every third block of a file, some of whose extents are lost. */
+static void test_a_change_beside_lost_extents_leaves_no_zeros(void **state)
+{
+	uint64_t id = 0;
+	struct env_mem *open = many_objects(1, &id), *crashed, *to = env_mem_new(2);
+	const struct store_config sc = {.env = env_mem_env(open)};
+	uint32_t unreadable = 0;
+	struct store_stats stats;
+	struct store *s;
+	struct key lost;
+
+	(void)state;
+	assert_int_equal(store_open(&sc, &(struct store_report){0}, &s), VS_OK);
+	for (uint64_t n = 0; n < BLOCKS; n++)
+		write_block(s, id, n);
+	for (int twice = 0; twice < 2; twice++) { /* so that no older checkpoint can stand in */
+		write_block(s, id, 0);
+		assert_int_equal(store_checkpoint(s, NULL), VS_OK);
+	}
+	for (uint64_t n = 0; n < BLOCKS; n += 3)
+		write_block(s, id, n);
+	store_stats(s, &stats);
+	assert_int_equal(keyspace_sync(store_keyspace(s), stats.last_index), VS_OK);
+	crashed = env_mem_clone(open);
+	assert_int_equal(store_close(s), VS_OK);
+	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
+	damage_leaf_of(crashed, &lost);
+	s = save(crashed, to, &(struct salvage_result){0});
+	for (uint64_t n = 0; n < BLOCKS; n++) {
+		uint8_t byte = 0;
+		const enum vs_err err =
+			object_read(store_keyspace(s), id, n * OBJECT_BLOCK, &byte, 1);
+
+		assert_true(err ? n % 3 : byte == 1);
+		unreadable += err != VS_OK;
+	}
+	assert_true(unreadable > 0);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(to);
+	env_mem_free(crashed);
+	env_mem_free(open);
 }
 
 static void note_failed_changes(void *arg, const char *text)
@@ -626,6 +699,7 @@ int main(void)
 		cmocka_unit_test(test_damaged_branch),
 		cmocka_unit_test(test_leaves_survive_a_lost_root),
 		cmocka_unit_test(test_a_change_of_a_lost_key_spares_the_others),
+		cmocka_unit_test(test_a_change_beside_lost_extents_leaves_no_zeros),
 		cmocka_unit_test(test_a_member_reports_changes_that_fail),
 		cmocka_unit_test(test_lost_attributes_end_public_read),
 		cmocka_unit_test(test_no_id_is_given_out_again),
