@@ -1,13 +1,14 @@
 /*
  * salvage_int: what the files of salvage share.
  *
- *   salvage.c       the order of things
- *   salvage_find.c  where things are: checkpoints, roots, segments
- *   salvage_tree.c  what the tree has, into the new store
- *   salvage_log.c   the entries behind the checkpoint
- *   salvage_gaps.c  files that lost places of their data
- *   salvage_ids.c   the counter of ids, if it was lost
- *   salvage_grants.c  public buckets, if attributes were lost
+ *   salvage.c             the order of things
+ *   salvage_find.c        where things are: checkpoints, roots, segments
+ *   salvage_tree.c        what the tree has, into the new store
+ *   salvage_references.c  lost chunks and incomplete snapshots
+ *   salvage_log.c         the entries behind the checkpoint
+ *   salvage_gaps.c        files that lost places of their data
+ *   salvage_ids.c         the counter of ids, if it was lost
+ *   salvage_grants.c      public buckets, if attributes were lost
  */
 #ifndef VS_ENGINE_SALVAGE_INT_H
 #define VS_ENGINE_SALVAGE_INT_H
@@ -75,10 +76,13 @@ bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch);
 enum vs_err VS_MUST_USE salvage_count(struct salvage *s, struct tree_ref ref, uint32_t height,
 				      uint64_t max, uint64_t *bad);
 enum vs_err VS_MUST_USE salvage_tree(struct salvage *s);
-/* Drop snapshots that may be incomplete, and give each lost chunk a record without a place. */
-enum vs_err VS_MUST_USE salvage_references(struct salvage *s, struct store *store);
 /* Whether the data matches its table. */
 bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table);
+
+/* --- salvage_references.c --- */
+
+/* Drop snapshots that may be incomplete, and give each lost chunk a record without a place. */
+enum vs_err VS_MUST_USE salvage_references(struct salvage *s, struct store *store);
 
 /* --- salvage_gaps.c --- */
 

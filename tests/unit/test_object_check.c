@@ -186,7 +186,7 @@ static uint64_t add_blocks(struct store *s, uint64_t first, uint32_t count)
 	return res.index;
 }
 
-/* As when a repair marks a hole as lost, and the log then writes into it. */
+/* The repair of an earlier release marked a hole as lost, and then applied a write to it. */
 static void the_older_of_overlapping_extents_gives_way(void **state)
 {
 	struct work *w = work_new(1);
