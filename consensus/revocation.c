@@ -329,6 +329,45 @@ enum vs_err revocation_set_save(struct revocation_set *s, struct env *env)
 	return err;
 }
 
+static enum vs_err restore_entry(struct keyspace *ks, const uint8_t *fingerprint)
+{
+	struct revocation r;
+	struct txn t;
+	uint32_t count;
+	enum vs_err err = revocation_get(ks, fingerprint, &r);
+
+	if (err != VS_ERR_NOENT)
+		return err;
+	err = revocation_count(ks, &count);
+	if (err || count >= REVOCATIONS_MAX)
+		return err;
+	r = (struct revocation){.when_ns = keyspace_now_ns(ks)};
+	memcpy(r.fingerprint, fingerprint, sizeof r.fingerprint);
+	txn_init(&t);
+	revocation_add(&t, count, &r);
+	t.use_reserve = true;
+	err = keyspace_propose(ks, &t, &(struct txn_result){0});
+	txn_fini(&t);
+	return err;
+}
+
+enum vs_err revocation_restore(struct keyspace *ks, struct env *env)
+{
+	struct revocation_set *s = revocation_set_new();
+	enum vs_err err = s ? load_file(s, env) : VS_ERR_NOMEM;
+
+	for (uint32_t n = 0; !err && n < set_count(s); n++) {
+		uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+
+		mutex_lock(&s->mutex);
+		memcpy(fingerprint, s->sorted[n], sizeof fingerprint);
+		mutex_unlock(&s->mutex);
+		err = restore_entry(ks, fingerprint);
+	}
+	revocation_set_free(s);
+	return err;
+}
+
 struct eviction {
 	struct revocation_set *set;
 	struct keyspace *ks;

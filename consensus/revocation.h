@@ -73,6 +73,11 @@ enum vs_err VS_MUST_USE revocation_set_load(struct revocation_set *s, struct env
 					    struct keyspace *ks);
 /* Write the file if it lacks something.  The errors of env_replace_file, and VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE revocation_set_save(struct revocation_set *s, struct env *env);
+/*
+ * Add to the list what the file in env has, for a store that nobody else changes.
+ * VS_ERR_CORRUPT_VALUE and _IO_* of the file; _NOMEM; the errors of a proposal.
+ */
+enum vs_err VS_MUST_USE revocation_restore(struct keyspace *ks, struct env *env);
 /* End the sessions of the clients whose key is in the set.  The errors of a proposal. */
 enum vs_err VS_MUST_USE revocation_set_evict(struct revocation_set *s, struct keyspace *ks);
 

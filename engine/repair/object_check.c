@@ -133,6 +133,17 @@ static void dangling(struct check *c, struct bytes key)
 	bad_key(c, key, what);
 }
 
+static void check_pending(struct check *c, uint64_t id, const struct object *o)
+{
+	struct key_pair pair;
+	struct key k;
+
+	key_u64_u64(&k, KEY_PENDING, o->session, id);
+	if (o->session && !exists(c, store_find(c->s, NULL, &k, &pair)))
+		found(c, &(struct flaw){.mend = MEND_PENDING, .a = id},
+		      "object %llu was never committed, and belongs to no session", (ull)id);
+}
+
 static enum vs_err sum_entry(void *arg, struct bytes key, struct bytes value)
 {
 	struct check *c = arg;
@@ -144,6 +155,7 @@ static enum vs_err sum_entry(void *arg, struct bytes key, struct bytes value)
 		dangling(c, key);
 		return go_on(c);
 	}
+	check_pending(c, e.object, &o);
 	c->sums.entries++;
 	c->sums.subdirs += S_ISDIR(o.mode);
 	c->sums.names += entry_hash(&e, name);

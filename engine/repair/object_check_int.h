@@ -18,6 +18,7 @@ enum mend {
 	MEND_UNOWNED,  /* content a is garbage */
 	MEND_OVERLAP,  /* extent k is to keep only what no other extent has */
 	MEND_ACL,      /* object a has lost the ACL of its flag b */
+	MEND_PENDING,  /* object a is pending, but no session would ever remove it */
 	MEND_RESERVED, /* the sum of what is kept for files is a */
 };
 

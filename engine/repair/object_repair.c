@@ -342,7 +342,7 @@ static enum vs_err mend_acl(struct store *s, uint64_t id, uint32_t flag)
 	const enum vs_err err = object_get(store_keyspace(s), id, &raw, &o);
 
 	if (err)
-		return err;
+		return err == VS_ERR_NOENT ? VS_OK : err;
 	o.flags &= ~flag;
 	if (flag == OBJECT_HAS_ACL)
 		o.mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
@@ -350,6 +350,24 @@ static enum vs_err mend_acl(struct store *s, uint64_t id, uint32_t flag)
 	txn_init(&t);
 	object_txn_put(&t, id, &o, &raw);
 	return object_mend_propose(s, &t);
+}
+
+/* As recovery would have done.  The next pass removes its name. */
+static enum vs_err mend_pending(struct store *s, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+	struct txn t;
+	enum vs_err err = object_get(store_keyspace(s), id, &raw, &o);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	txn_init(&t);
+	err = object_txn_delete(store_keyspace(s), &t, id, &raw, &o);
+	if (!err)
+		return object_mend_propose(s, &t);
+	txn_fini(&t);
+	return err;
 }
 
 static enum vs_err mend_reserved(struct store *s, uint64_t bytes)
@@ -381,6 +399,8 @@ enum vs_err object_mend(struct store *s, const struct object_check_config *confi
 		return mend_overlap(s, &f->k);
 	case MEND_ACL:
 		return mend_acl(s, f->a, (uint32_t)f->b);
+	case MEND_PENDING:
+		return mend_pending(s, f->a);
 	case MEND_RESERVED:
 		return mend_reserved(s, f->a);
 	case MEND_NOTHING:

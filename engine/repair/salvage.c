@@ -71,7 +71,7 @@ static enum vs_err make_up_for_lost_pages(struct salvage *s)
 		err = store_checkpoint(store, NULL);
 	if (!err)
 		err = salvage_ids(store);
-	if (!err && s->xattrs_lost)
+	if (!err && s->lost_kind[KEY_XATTR])
 		err = salvage_grants(s, store);
 	closed = store_close(store);
 	return err ? err : closed;

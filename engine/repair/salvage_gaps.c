@@ -6,7 +6,7 @@
  */
 #include "engine/repair/salvage_int.h"
 
-#include "engine/object/object.h"
+#include "engine/object/object_recover.h"
 #include "engine/store/write/load.h"
 #include "engine/transfer/transfer_format.h"
 
@@ -26,6 +26,7 @@ struct content {
 };
 
 struct gaps {
+	struct keyspace *keys;
 	struct content *content;
 	size_t count, cap, at; /* at: where the scan of extents is */
 	enum vs_err err;
@@ -35,13 +36,8 @@ struct gaps {
 	uint64_t end, step;
 };
 
-static bool see_object(void *arg, struct bytes key, struct bytes value)
+static bool add_content(struct gaps *g, struct content c)
 {
-	struct gaps *g = arg;
-	struct object o;
-
-	if (object_decode(value, &o) || !o.content || !o.alloc_bytes)
-		return true;
 	if (g->count == g->cap) {
 		size_t cap = g->cap ? 2 * g->cap : 1024;
 		struct content *p = realloc(g->content, cap * sizeof *p);
@@ -53,9 +49,32 @@ static bool see_object(void *arg, struct bytes key, struct bytes value)
 		g->content = p;
 		g->cap = cap;
 	}
-	g->content[g->count++] = (struct content){o.content, get_be64((const uint8_t *)key.p + 1),
-						  o.size, o.alloc_bytes, 0};
+	g->content[g->count++] = c;
 	return true;
+}
+
+static bool see_object(void *arg, struct bytes key, struct bytes value)
+{
+	struct object o;
+
+	return object_decode(value, &o) || !o.content || !o.alloc_bytes ||
+	       add_content(arg, (struct content){o.content, key_id(key), o.size, o.alloc_bytes, 0});
+}
+
+/* An unfinished version does not say how many bytes it has, so each of its holes counts as lost. */
+static enum vs_err see_saved_version(void *arg, struct bytes key, struct bytes value)
+{
+	struct gaps *g = arg;
+	struct object_aside a;
+	enum vs_err err;
+
+	(void)value;
+	if (key.len != 17)
+		return VS_OK;
+	err = object_aside_get(g->keys, key_id(key), get_be64((const uint8_t *)key.p + 9), &a);
+	if (!err && a.kind == ASIDE_NEXT && a.content)
+		(void)add_content(g, (struct content){a.content, a.file, a.size, UINT64_MAX, 0});
+	return err && err != VS_ERR_CORRUPT_VALUE ? err : g->err;
 }
 
 static int by_id(const void *a, const void *b)
@@ -138,20 +157,22 @@ static enum vs_err fill(struct salvage *s, struct store *store, struct gaps *g,
 		key_u64_u64(&k, KEY_EXTENT, c->id, g->gap[i].end);
 		err = store_load(store, key_bytes(&k), &value, false);
 	}
-	if (!err)
+	if (!err && g->gaps)
 		salvage_say(s, "object %llu has lost places of its data", (ull)c->object);
 	return err;
 }
 
 enum vs_err salvage_gaps(struct salvage *s, struct store *store)
 {
-	struct gaps g = {.step = s->sb.chunk_bytes};
+	struct gaps g = {.keys = store_keyspace(store), .step = s->sb.chunk_bytes};
 
 	struct key k;
 	enum vs_err err;
 
 	key_kind(&k, KEY_OBJECT);
 	err = store_scan(store, NULL, &k, &k, see_object, &g);
+	if (!err && s->lost_kind[KEY_EXTENT])
+		err = keyspace_walk_kind(g.keys, KEY_RECOVERED, see_saved_version, &g);
 	if (g.count)
 		qsort(g.content, g.count, sizeof *g.content, by_id);
 	key_kind(&k, KEY_EXTENT);

@@ -40,11 +40,10 @@ struct salvage {
 	uint64_t done, total;
 	enum vs_err shortage;   /* met in the old store: nothing more is reported or taken */
 	uint64_t absent_chunks; /* counted as lost because they have no place */
-	uint8_t gap_kind;    /* pages are lost from this kind of key up to the next leaf; 0: none */
-	uint8_t last_kind;   /* of the last key that was taken */
-	bool snapshots_lost; /* a lost page may have held keys of named snapshots */
-	bool xattrs_lost;    /* likewise */
-	bool has_tier;       /* it has keys of one */
+	uint8_t gap_kind;  /* pages are lost from this kind of key up to the next leaf; 0: none */
+	uint8_t last_kind; /* of the last key that was taken */
+	bool lost_kind[UINT8_MAX + 1]; /* a lost page may have held such keys */
+	bool has_tier;                 /* it has keys of one */
 };
 
 void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -15,9 +15,10 @@ struct tail {
 	struct salvage *s;
 	struct store *store;
 	uint8_t *data;
-	bool is_member;  /* so its entries may have failed at first, too */
-	uint64_t failed; /* entries that had no effect */
-	bool cut;        /* by an entry that a group took back */
+	bool is_member;     /* so its entries may have failed at first, too */
+	uint64_t failed;    /* entries that had no effect */
+	bool cut;           /* by an entry that a group took back, or a damaged one */
+	uint64_t lost_from; /* that one; 0: none */
 };
 
 static enum vs_err apply(struct tail *t, const struct replog_entry *e)
@@ -51,6 +52,7 @@ static enum vs_err is_absent(struct tail *t, struct bytes key, bool *out)
 /*
  * A single node logs a transaction only if its conditions hold.  One that a lost key made fail
  * would take all later changes of its files along, so only the edits of lost keys are left out.
+ * No chunk is released either: the counts are wrong without the lost keys, until the check.
  */
 static enum vs_err strip(struct tail *t, struct bytes meta, struct txn *out)
 {
@@ -63,7 +65,8 @@ static enum vs_err strip(struct tail *t, struct bytes meta, struct txn *out)
 
 		if (it.kind == TXN_ADD || it.kind == TXN_MAX || it.kind == TXN_REF)
 			err = is_absent(t, it.key, &is_lost);
-		if (!is_lost && !txn_is_condition(it.kind))
+		if (!is_lost && !txn_is_condition(it.kind) &&
+		    (it.kind != TXN_REF || (int32_t)it.refs > 0))
 			txn_append_item(out, &it);
 	}
 	return err == VS_ERR_END ? out->bad : err;
@@ -101,6 +104,11 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	t->is_member |= rec->type == LOG_HARD || rec->type == LOG_CONFIG;
 	if (t->cut || !record_is_entry(rec->type) || rec->index <= t->s->r.index)
 		return VS_OK;
+	if (rec->damaged) {
+		t->cut = true;
+		t->lost_from = rec->index;
+		return VS_OK;
+	}
 	/* damaged data is taken along: its checksums make reading it fail */
 	if (rec->data_len && !salvage_read(t->s, rec->data, t->data, rec->data_len))
 		memset(t->data, 0, rec->data_len);
@@ -146,11 +154,13 @@ static enum vs_err read_log(struct tail *t)
 	at.slot = t->s->segment[i].slot;
 	err = log_open(&config, &sb->log, &at, 1, take, t, &report, &log);
 	log_close(log);
-	if (report.lost_from)
+	if (!t->lost_from)
+		t->lost_from = report.lost_from;
+	if (t->lost_from)
 		salvage_say(t->s,
 			    "the log is damaged behind entry %llu: later changes are lost, so "
 			    "repeat any recent revocation or deletion of a key",
-			    (ull)report.lost_from - 1);
+			    (ull)t->lost_from - 1);
 	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 		return err;
 	salvage_say(t->s, "the log behind the checkpoint is damaged: %s",

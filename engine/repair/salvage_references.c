@@ -178,9 +178,21 @@ static enum vs_err drop_snapshots(struct salvage *s, struct store *store)
 	return err;
 }
 
+/* A snapshot shares every key that has not changed with the live files. */
+static bool are_snapshots_lost(const struct salvage *s)
+{
+	static const uint8_t needed[] = {KEY_XATTR,  KEY_DIRENT,   KEY_ENTRY, KEY_VERSION,
+					 KEY_OBJECT, KEY_SNAPSHOT, KEY_EXTENT};
+
+	for (size_t i = 0; i < sizeof needed; i++)
+		if (s->lost_kind[needed[i]])
+			return true;
+	return false;
+}
+
 enum vs_err salvage_references(struct salvage *s, struct store *store)
 {
-	const enum vs_err err = s->snapshots_lost ? drop_snapshots(s, store) : VS_OK;
+	const enum vs_err err = are_snapshots_lost(s) ? drop_snapshots(s, store) : VS_OK;
 
 	return err ? err : mark_lost(s, store);
 }

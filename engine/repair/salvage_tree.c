@@ -180,13 +180,8 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 
 static void end_gap(struct salvage *s, uint8_t kind)
 {
-	/* A snapshot shares every key that has not changed with the live files. */
-	static const uint8_t needed[] = {KEY_XATTR,  KEY_DIRENT,   KEY_ENTRY, KEY_VERSION,
-					 KEY_OBJECT, KEY_SNAPSHOT, KEY_EXTENT};
-
-	for (size_t i = 0; s->gap_kind && i < sizeof needed; i++)
-		s->snapshots_lost |= s->gap_kind <= needed[i] && needed[i] <= kind;
-	s->xattrs_lost |= s->gap_kind == KEY_XATTR;
+	for (uint32_t lost = s->gap_kind; lost && lost <= kind; lost++)
+		s->lost_kind[lost] = true;
 	s->gap_kind = 0;
 }
 
@@ -271,5 +266,9 @@ enum vs_err salvage_tree(struct salvage *s)
 			    (ull)(s->sb.counters.objects - saved.objects),
 			    (ull)s->sb.counters.objects);
 	end_gap(s, UINT8_MAX);
+	if (s->lost_kind[KEY_SYSTEM])
+		salvage_say(
+			s,
+			"S3 keys, revocations and the snapshot schedule may be lost; check them");
 	return salvage_references(s, store_build_store(s->build));
 }

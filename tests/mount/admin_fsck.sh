@@ -122,3 +122,16 @@ admin 3 'damaged file: d/marked' repair "$DATA" "$T/r4"
 show "$T/r4"
 grep -q marked "$T/read.err" || fail "damaged data was read"
 grep -v '  ./d/marked$' "$T/was" | diff - "$T/is" >"$T/diff" || fail "beside it: $(head "$T/diff")"
+
+# --- a record behind the checkpoint, which later ones show to have been durable
+rm -r "$DATA"
+vs_mount segment=4M
+for name in before small after; do
+	printf 'content-of-%s' $name | dd of="$MNT/$name" status=none
+done
+vs_kill
+at=$(grep -abo content-of-small "$DATA"/log/* /dev/null | cut -d: -f1,2)
+flip "${at%:*}" "${at##*:}"
+admin 3 'later changes are lost' repair "$DATA" "$T/r5"
+admin 0 content-of-before -s "$T/r5" object get before
+[ -z "$(veristore-admin -s "$T/r5" object get small)" ] || fail "a damaged record was applied"

@@ -385,6 +385,25 @@ static void nameless_files_go_only_into_a_private_directory(void **state)
 	work_free(w);
 }
 
+/* It could be neither found nor removed. */
+static void a_pending_file_without_its_key_goes(void **state)
+{
+	struct work *w = small_tree();
+	struct object o = record_of(w->s, FILE_ID);
+	struct txn t;
+
+	(void)state;
+	o.session = 7;
+	txn_init(&t);
+	object_txn_put(&t, FILE_ID, &o, NULL);
+	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0);
+	sound(w->s);
+	assert_int_equal(record_of(w->s, DIR_ID).entries, 0);
+	work_free(w);
+}
+
 static void a_lost_acl_widens_no_access(void **state)
 {
 	struct work *w = small_tree();
@@ -462,6 +481,7 @@ int main(void)
 		cmocka_unit_test(paths_survive_lost_records_and_entries),
 		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),
 		cmocka_unit_test(nameless_files_go_only_into_a_private_directory),
+		cmocka_unit_test(a_pending_file_without_its_key_goes),
 		cmocka_unit_test(a_lost_acl_widens_no_access),
 		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
 		cmocka_unit_test(a_session_key_that_cannot_be_swept_is_dropped),

@@ -130,6 +130,31 @@ static void either_copy_stands_in_for_the_other(void **state)
 	env_mem_free(disk);
 }
 
+static void the_file_restores_a_lost_list(void **state)
+{
+	struct env_mem *old = env_mem_new(1), *disk = env_mem_new(2);
+	struct revocation_set *s = revocation_set_new();
+	struct store *store = new_store(disk);
+	uint32_t count;
+
+	(void)state;
+	add(s, 1);
+	add(s, 2);
+	OK(revocation_set_save(s, env_mem_env(old)));
+	revocation_set_free(s);
+	for (int twice = 0; twice < 2; twice++)
+		OK(revocation_restore(store_keyspace(store), env_mem_env(old)));
+	OK(revocation_count(store_keyspace(store), &count));
+	assert_int_equal(count, 2);
+	s = revocation_set_new();
+	OK(revocation_set_load(s, env_mem_env(disk), store_keyspace(store)));
+	assert_true(has(s, 1) && has(s, 2));
+	revocation_set_free(s);
+	OK(store_close(store));
+	env_mem_free(disk);
+	env_mem_free(old);
+}
+
 static void a_power_loss_keeps_what_was_saved(void **state)
 {
 	(void)state;
@@ -240,6 +265,7 @@ int main(void)
 		cmocka_unit_test(a_key_has_a_limited_number_of_sessions),
 		cmocka_unit_test(holders_keep_their_format_and_stay_apart),
 		cmocka_unit_test(either_copy_stands_in_for_the_other),
+		cmocka_unit_test(the_file_restores_a_lost_list),
 		cmocka_unit_test(a_power_loss_keeps_what_was_saved),
 	};
 

@@ -5,8 +5,10 @@
  */
 #include "engine/base/env_overlay.h"
 #include "engine/object/object_date.h"
+#include "engine/object/object_recover.h"
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
+#include "engine/snapshot/snapshots.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/store_files.h"
 #include "engine/tree/tree_page.h"
@@ -511,11 +513,12 @@ static void test_a_change_of_a_lost_key_spares_the_others(void **state)
 
 enum { BLOCKS = 1200 };
 
-/* Store block n of the file with a byte that is not 0. */
-static void write_block(struct store *s, uint64_t id, uint64_t n)
+/* Store one or two blocks of the file from block n on, with a byte that is not 0. */
+static void write_blocks(struct store *s, uint64_t id, uint64_t n, uint32_t count)
 {
-	static uint8_t block[OBJECT_BLOCK];
-	const struct object_extent e = {.start = n * OBJECT_BLOCK, .end = (n + 1) * OBJECT_BLOCK};
+	static uint8_t block[2 * OBJECT_BLOCK];
+	const struct object_extent e = {.start = n * OBJECT_BLOCK,
+					.end = (n + count) * OBJECT_BLOCK};
 	struct txn_result result;
 	struct object_raw raw;
 	int64_t added = 0;
@@ -527,8 +530,8 @@ static void write_block(struct store *s, uint64_t id, uint64_t n)
 	o.content = id;
 	o.size = BLOCKS * (uint64_t)OBJECT_BLOCK;
 	txn_init(&t);
-	t.data = bytes_of(block, sizeof block);
-	txn_chunk(&t, 0, sizeof block, 1);
+	t.data = bytes_of(block, count * (size_t)OBJECT_BLOCK);
+	txn_chunk(&t, 0, count * OBJECT_BLOCK, 1);
 	assert_int_equal(object_txn_extent(store_keyspace(s), &t, id, e.start, e.end, &e, 1,
 					   &added),
 			 VS_OK);
@@ -538,47 +541,130 @@ static void write_block(struct store *s, uint64_t id, uint64_t n)
 	txn_fini(&t);
 }
 
+/* Twice, so that no older checkpoint can stand in for a damaged one. */
+static void take_checkpoints(struct store *s)
+{
+	struct key k;
+
+	key_u64(&k, KEY_KV, 0);
+	for (uint8_t twice = 0; twice < 2; twice++) {
+		assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &k,
+							   bytes_of((uint8_t[]){0, twice}, 2)),
+				 VS_OK);
+		assert_int_equal(store_checkpoint(s, NULL), VS_OK);
+	}
+}
+
+/* Returns the disk as a crash leaves it, but without the leaf of key `lost`.  Frees the others. */
+static struct env_mem *crash_and_lose(struct store *s, struct env_mem *m, const struct key *lost)
+{
+	struct store_stats stats;
+	struct env_mem *crashed;
+
+	store_stats(s, &stats);
+	assert_int_equal(keyspace_sync(store_keyspace(s), stats.last_index), VS_OK);
+	crashed = env_mem_clone(m);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(m);
+	damage_leaf_of(crashed, lost);
+	return crashed;
+}
+
+static struct store *open_on(struct env_mem *m)
+{
+	struct store *s;
+
+	assert_int_equal(store_open(&(struct store_config){.env = env_mem_env(m)},
+				    &(struct store_report){0}, &s),
+			 VS_OK);
+	return s;
+}
+
+/* Every block has its data or fails.  Returns how many fail. */
+static uint32_t count_unreadable(struct env_mem *crashed, uint64_t content, uint64_t blocks)
+{
+	struct env_mem *to = env_mem_new(2);
+	struct salvage_result r;
+	struct store *s = save(crashed, to, &r);
+	uint32_t unreadable = 0;
+
+	assert_int_equal(r.lost_pages, 1);
+	for (uint64_t n = 0; n < blocks; n++) {
+		uint8_t byte = 0;
+
+		if (object_read(store_keyspace(s), content, n * OBJECT_BLOCK, &byte, 1))
+			unreadable++;
+		else
+			assert_int_equal(byte, 1);
+	}
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(to);
+	env_mem_free(crashed);
+	return unreadable;
+}
+
 /* P5: the log changes every third block of a file, some of whose extents are lost. */
 static void test_a_change_beside_lost_extents_leaves_no_zeros(void **state)
 {
 	uint64_t id = 0;
-	struct env_mem *open = many_objects(1, &id), *crashed, *to = env_mem_new(2);
-	const struct store_config sc = {.env = env_mem_env(open)};
-	uint32_t unreadable = 0;
-	struct store_stats stats;
-	struct store *s;
+	struct env_mem *m = many_objects(1, &id);
+	struct store *s = open_on(m);
 	struct key lost;
 
 	(void)state;
-	assert_int_equal(store_open(&sc, &(struct store_report){0}, &s), VS_OK);
 	for (uint64_t n = 0; n < BLOCKS; n++)
-		write_block(s, id, n);
-	for (int twice = 0; twice < 2; twice++) { /* so that no older checkpoint can stand in */
-		write_block(s, id, 0);
-		assert_int_equal(store_checkpoint(s, NULL), VS_OK);
-	}
+		write_blocks(s, id, n, 1);
+	take_checkpoints(s);
 	for (uint64_t n = 0; n < BLOCKS; n += 3)
-		write_block(s, id, n);
-	store_stats(s, &stats);
-	assert_int_equal(keyspace_sync(store_keyspace(s), stats.last_index), VS_OK);
-	crashed = env_mem_clone(open);
-	assert_int_equal(store_close(s), VS_OK);
+		write_blocks(s, id, n, 1);
 	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
-	damage_leaf_of(crashed, &lost);
-	s = save(crashed, to, &(struct salvage_result){0});
-	for (uint64_t n = 0; n < BLOCKS; n++) {
-		uint8_t byte = 0;
-		const enum vs_err err =
-			object_read(store_keyspace(s), id, n * OBJECT_BLOCK, &byte, 1);
+	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS), 1, BLOCKS / 3);
+}
 
-		assert_true(err ? n % 3 : byte == 1);
-		unreadable += err != VS_OK;
-	}
-	assert_true(unreadable > 0);
-	assert_int_equal(store_close(s), VS_OK);
-	env_mem_free(to);
-	env_mem_free(crashed);
-	env_mem_free(open);
+static void test_an_unfinished_version_has_no_zeros_either(void **state)
+{
+	enum { SESSION = 7 };
+	uint64_t id = 0;
+	struct env_mem *m = many_objects(1, &id);
+	const struct object_aside saved = {ASIDE_NEXT, id, .content = id,
+					   .size = BLOCKS * (uint64_t)OBJECT_BLOCK};
+	struct store *s = open_on(m);
+	struct key lost;
+	struct txn t;
+
+	(void)state;
+	for (uint64_t n = 0; n < BLOCKS; n++)
+		write_blocks(s, id, n, 1);
+	txn_init(&t);
+	object_txn_put(&t, id, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
+	object_txn_aside(&t, SESSION, id, &saved);
+	assert_int_equal(store_propose(s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	take_checkpoints(s);
+	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
+	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS), 1, BLOCKS / 2);
+}
+
+/* The repair leaves the snapshot out, so the references that its pruning releases were never taken.
+ */
+static void test_a_deleted_snapshot_takes_no_live_data(void **state)
+{
+	uint64_t id = 0;
+	struct env_mem *m = many_objects(OBJECTS, &id);
+	struct store *s = open_on(m);
+	struct key lost;
+
+	(void)state;
+	write_blocks(s, id, 0, 2);
+	assert_int_equal(snapshot_create(s, bytes_text("s"), 0, &(struct snapshot_record){0}),
+			 VS_OK);
+	take_checkpoints(s);
+	write_blocks(s, id, 0, 1);
+	assert_int_equal(snapshot_delete(s, bytes_text("s")), VS_OK);
+	for (bool more = true; more;)
+		assert_int_equal(snapshot_prune_step(s, &more), VS_OK);
+	key_u64(&lost, KEY_OBJECT, id - OBJECTS / 2);
+	assert_int_equal(count_unreadable(crash_and_lose(s, m, &lost), id, 2), 0);
 }
 
 static void note_failed_changes(void *arg, const char *text)
@@ -700,6 +786,8 @@ int main(void)
 		cmocka_unit_test(test_leaves_survive_a_lost_root),
 		cmocka_unit_test(test_a_change_of_a_lost_key_spares_the_others),
 		cmocka_unit_test(test_a_change_beside_lost_extents_leaves_no_zeros),
+		cmocka_unit_test(test_an_unfinished_version_has_no_zeros_either),
+		cmocka_unit_test(test_a_deleted_snapshot_takes_no_live_data),
 		cmocka_unit_test(test_a_member_reports_changes_that_fail),
 		cmocka_unit_test(test_lost_attributes_end_public_read),
 		cmocka_unit_test(test_no_id_is_given_out_again),

@@ -2,6 +2,7 @@
  * mended, salvaged. */
 #include "consensus/cluster.h"
 #include "consensus/datadir.h"
+#include "consensus/revocation.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object_names.h"
@@ -390,6 +391,16 @@ static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *fro
 	return VS_OK;
 }
 
+static enum vs_err restore_revocations(struct work *w, struct store *s, struct env *from)
+{
+	const enum vs_err err = revocation_restore(store_keyspace(s), from);
+
+	if (err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_IO_READ)
+		return err;
+	say(w, "the file " REVOCATION_FILE " is damaged; check the revoked keys");
+	return VS_OK;
+}
+
 /* The new store is sound by itself; make its files fit together, too. */
 static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 {
@@ -406,6 +417,8 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 	err = rebuild_tier(w, s, from);
 	if (!err)
 		err = cluster_forget(s);
+	if (!err)
+		err = restore_revocations(w, s, from);
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(s), 0);
 	if (!err)
