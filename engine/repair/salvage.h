@@ -38,6 +38,7 @@ struct salvage_result {
 	uint64_t pairs, chunks, bytes;
 	uint64_t lost_pages, lost_chunks;
 	uint64_t entries; /* of the log, applied behind the checkpoint */
+	bool torn_tail;   /* the log ends in a write that is torn, or damaged */
 };
 
 /*

@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#define LATER_LOST "later changes are lost, so repeat any recent revocation or deletion of a key"
+
 typedef unsigned long long ull;
 
 struct tail {
@@ -148,22 +150,21 @@ static enum vs_err read_log(struct tail *t)
 	while (i < t->s->segments && t->s->segment[i].id != at.id)
 		i++;
 	if (i == t->s->segments) {
-		salvage_say(t->s, "the log behind the checkpoint is missing");
+		salvage_say(t->s, "the log behind the checkpoint is missing: " LATER_LOST);
 		return VS_OK;
 	}
 	at.slot = t->s->segment[i].slot;
 	err = log_open(&config, &sb->log, &at, 1, take, t, &report, &log);
 	log_close(log);
+	t->s->r.torn_tail = report.torn_tail;
 	if (!t->lost_from)
 		t->lost_from = report.lost_from;
 	if (t->lost_from)
-		salvage_say(t->s,
-			    "the log is damaged behind entry %llu: later changes are lost, so "
-			    "repeat any recent revocation or deletion of a key",
+		salvage_say(t->s, "the log is damaged behind entry %llu: " LATER_LOST,
 			    (ull)t->lost_from - 1);
 	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 		return err;
-	salvage_say(t->s, "the log behind the checkpoint is damaged: %s",
+	salvage_say(t->s, "the log behind the checkpoint is damaged: %s; " LATER_LOST,
 		    report.text[0] ? report.text : vs_err_text(err));
 	return VS_OK;
 }

@@ -130,6 +130,13 @@ for name in before small after; do
 	printf 'content-of-%s' $name | dd of="$MNT/$name" status=none
 done
 vs_kill
+cp -r "$DATA" "$T/c6"
+truncate -s -1 "$T"/c6/log/*
+admin 3 'later changes are lost' repair "$T/c6" "$T/r6"
+cp -r "$DATA" "$T/c7"
+at=$(grep -abo content-of-after "$T"/c7/log/* /dev/null | cut -d: -f1,2)
+flip "${at%:*}" "${at##*:}"
+admin 0 'the latest changes may be lost' repair "$T/c7" "$T/r7"
 at=$(grep -abo content-of-small "$DATA"/log/* /dev/null | cut -d: -f1,2)
 flip "${at%:*}" "${at##*:}"
 admin 3 'later changes are lost' repair "$DATA" "$T/r5"

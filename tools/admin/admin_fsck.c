@@ -479,6 +479,9 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 		   "%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64
 		   " pages and %" PRIu64 " pieces of data were damaged",
 		   w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
+	if (r->torn_tail)
+		puts("the log ends in an incomplete write: normal after a power loss, but "
+		     "otherwise the latest changes may be lost");
 	if (!w->findings)
 		return ADMIN_OK;
 	admin_say("what could not be saved is in %s/" REPORT, w->dir);
