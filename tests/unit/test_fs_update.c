@@ -360,7 +360,7 @@ static void many_files_are_joined(void **state)
 	world_up(&w);
 	for (int n = 0; n < FILES; n++) {
 		struct vfs_handle *h;
-		char name[8];
+		char name[16];
 
 		snprintf(name, sizeof name, "%d", n);
 		h = create(&w, ROOT, name);
