@@ -58,7 +58,11 @@ struct log_config {
 	 * delivered as such.  At other damage the log ends, and the report says what is lost.
 	 */
 	bool lossy;
-	bool salvages; /* with lossy: a read error is damage, and unreadable data is delivered */
+	/*
+	 * With lossy: a read error is damage, and unreadable data is delivered.  A segment is read
+	 * even if its file is too short, or only the checkpoint says what it holds.
+	 */
+	bool salvages;
 };
 
 struct log_record {

@@ -210,7 +210,7 @@ static enum vs_err read_header(struct opening *o, struct segment *s, struct reco
 	/* of a file left too short, too: once made longer it would be that segment (E22) */
 	if (h->id > o->max_id)
 		o->max_id = h->id;
-	return size < h->bytes ? VS_ERR_CORRUPT_SEGMENT : VS_OK;
+	return size < h->bytes && !o->l->config.salvages ? VS_ERR_CORRUPT_SEGMENT : VS_OK;
 }
 
 /* Lay the checkpoint's entry k over the file that holds it. */
@@ -227,6 +227,12 @@ static enum vs_err match_known(struct opening *o, const struct log_segment *k)
 		err = read_header(o, s, &h);
 		if (!err && h.id != k->id)
 			err = VS_ERR_CORRUPT_SEGMENT;
+	}
+	/* Its records name their segment, so a wrong file only ends the log. */
+	if (s && o->l->config.salvages &&
+	    (err == VS_ERR_CORRUPT_SEGMENT || err == VS_ERR_IO_READ)) {
+		h.bytes = o->l->config.segment_bytes;
+		err = VS_OK;
 	}
 	/* without live data it may have been freed and used again since the checkpoint */
 	if (err == VS_ERR_CORRUPT_SEGMENT && !is_pos && !k->live_count)
@@ -441,6 +447,17 @@ static enum vs_err next_record(struct opening *o, struct record *r, struct log_r
 	return err == VS_ERR_END && o->l->config.lossy ? log_scan_damaged(&o->scan, r, rec) : err;
 }
 
+/* Whether only a salvage accepts the present file, which may have lost the log's end, too. */
+static bool is_in_damaged_file(struct opening *o)
+{
+	struct record_segment h;
+	uint64_t size = 0;
+
+	return o->l->config.salvages &&
+	       (read_header(o, o->at, &h) || o->l->env->ops->size(o->at->file, &size) ||
+		size < h.bytes);
+}
+
 /* First pass: to the end by headers and metas. */
 static enum vs_err measure(struct opening *o)
 {
@@ -472,7 +489,7 @@ static enum vs_err measure(struct opening *o)
 		return damaged(o, o->at->info.id, o->at->info.slot, o->scan.off, err,
 			       "cannot read the log");
 	if (err == VS_ERR_END || err == VS_ERR_IO_READ)
-		err = check_end(o, damage || err == VS_ERR_IO_READ);
+		err = check_end(o, damage || err == VS_ERR_IO_READ || is_in_damaged_file(o));
 	if (!err)
 		o->measured = here(o);
 	return err;

@@ -103,6 +103,7 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 		config->from->ops->close(s->tree);
 	if (s->log)
 		config->from->ops->close(s->log);
+	free(s->listed);
 	free(s->segment);
 	free(s->data);
 	free(s);

@@ -56,6 +56,19 @@ static bool identify(struct salvage *s, const char *name, struct record_segment 
 	return true;
 }
 
+/* The slot may have been used again since, but then no data matches its checksums. */
+static bool identify_by_checkpoint(const struct salvage *s, uint32_t slot,
+				   struct record_segment *out)
+{
+	for (uint32_t i = 0; s->listed && i < s->sb.segments.count; i++) {
+		if (s->listed[i].slot == slot) {
+			*out = (struct record_segment){.id = s->listed[i].id};
+			return true;
+		}
+	}
+	return false;
+}
+
 static enum vs_err add_file(void *arg, const char *file)
 {
 	struct salvage *s = arg;
@@ -67,7 +80,7 @@ static enum vs_err add_file(void *arg, const char *file)
 	if (*end || end != file + 8)
 		return VS_OK;
 	snprintf(name, sizeof name, "log/%s", file);
-	if (!identify(s, name, &h)) {
+	if (!identify(s, name, &h) && !identify_by_checkpoint(s, slot, &h)) {
 		salvage_say(s, "%s: nothing says what this file holds", name);
 		return VS_OK;
 	}
@@ -78,7 +91,7 @@ static enum vs_err add_file(void *arg, const char *file)
 			return VS_ERR_NOMEM;
 		s->segment = p;
 	}
-	s->segment[s->segments++] = (struct salvage_segment){h.id, slot, h.kind};
+	s->segment[s->segments++] = (struct salvage_segment){h.id, slot};
 	/* for a store without a superblock */
 	if (s->found && h.bytes) {
 		s->sb.cluster_id = h.cluster_id;
@@ -87,30 +100,46 @@ static enum vs_err add_file(void *arg, const char *file)
 	return VS_OK;
 }
 
-bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len)
+const struct salvage_segment *salvage_segment_of(const struct salvage *s, uint64_t id)
 {
-	const struct env_ops *ops = s->config->from->ops;
+	for (uint32_t i = 0; i < s->segments; i++)
+		if (s->segment[i].id == id)
+			return &s->segment[i];
+	return NULL;
+}
 
-	if (!place.segment)
+/* Make s->log its file. */
+static bool open_segment(struct salvage *s, uint64_t id)
+{
+	const struct salvage_segment *segment;
+	char name[32];
+
+	if (s->log && s->log_id == id)
+		return true;
+	segment = salvage_segment_of(s, id);
+	if (!segment)
 		return false;
-	if (place.segment != s->log_id || !s->log) {
-		char name[32];
-		uint32_t i = 0;
+	if (s->log)
+		s->config->from->ops->close(s->log);
+	snprintf(name, sizeof name, "log/%08x", segment->slot);
+	s->log_id = id;
+	if (!open_file(s, name, &s->log))
+		s->log = NULL;
+	return s->log;
+}
 
-		while (i < s->segments && s->segment[i].id != place.segment)
-			i++;
-		if (i == s->segments)
-			return false;
-		if (s->log)
-			ops->close(s->log);
-		snprintf(name, sizeof name, "log/%08x", s->segment[i].slot);
-		s->log_id = place.segment;
-		if (!open_file(s, name, &s->log)) {
-			s->log = NULL;
-			return false;
-		}
+void salvage_read(struct salvage *s, struct log_place place, uint8_t *buf, uint32_t len)
+{
+	const bool is_open = open_segment(s, place.segment);
+
+	if (is_open && read_at(s, s->log, buf, len, place.off) == len)
+		return;
+	memset(buf, 0, len);
+	for (uint32_t done = 0, part; is_open && done < len; done += part) {
+		part = RECORD_BLOCK - (place.off + done) % RECORD_BLOCK;
+		part = part < len - done ? part : len - done;
+		(void)read_at(s, s->log, buf + done, part, (uint64_t)place.off + done);
 	}
-	return read_at(s, s->log, buf, len, place.off) == len;
 }
 
 /* --- roots --- */
@@ -254,6 +283,9 @@ enum vs_err salvage_find(struct salvage *s)
 			    "no superblock is valid: changes since the last checkpoint are lost");
 		err = search_root(s);
 	}
+	if (!err && !s->found)
+		(void)has_failed(s,
+				 segtable_read(env, s->sb.generation, s->sb.segments, &s->listed));
 	if (!err)
 		err = env->ops->list(env, "log", add_file, s);
 	if (s->found) {

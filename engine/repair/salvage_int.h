@@ -20,7 +20,6 @@
 struct salvage_segment {
 	uint64_t id;
 	uint32_t slot;
-	uint8_t kind;
 };
 
 struct salvage {
@@ -31,6 +30,7 @@ struct salvage {
 	uint64_t damaged_pages; /* of that checkpoint, without those below a damaged one */
 	struct env_file *tree;
 	uint64_t tree_pages;
+	struct log_segment *listed; /* the checkpoint's segment table; NULL: it is lost */
 	struct salvage_segment *segment;
 	uint32_t segments, segment_cap;
 	struct env_file *log; /* the file of log_id, open */
@@ -54,8 +54,10 @@ enum vs_err VS_MUST_USE salvage_step(struct salvage *s, uint64_t bytes);
 
 /* Sets sb, found, tree and the segments.  VS_ERR_CORRUPT_SUPER; _NOMEM. */
 enum vs_err VS_MUST_USE salvage_find(struct salvage *s);
-/* Read len bytes of a segment; false when they cannot be had. */
-bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len);
+/* NULL: no file holds it. */
+const struct salvage_segment *salvage_segment_of(const struct salvage *s, uint64_t id);
+/* Read len bytes of a segment, with zeros for what cannot be read.  Nothing is verified. */
+void salvage_read(struct salvage *s, struct log_place place, uint8_t *buf, uint32_t len);
 /* Read page ref (of that level) and verify it. */
 bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page);
 /*
@@ -75,8 +77,6 @@ bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch);
 enum vs_err VS_MUST_USE salvage_count(struct salvage *s, struct tree_ref ref, uint32_t height,
 				      uint64_t max, uint64_t *bad);
 enum vs_err VS_MUST_USE salvage_tree(struct salvage *s);
-/* Whether the data matches its table. */
-bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table);
 
 /* --- salvage_references.c --- */
 

@@ -6,10 +6,12 @@
 
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
+#include "engine/store/chunk_record.h"
 
 #include <stdlib.h>
 
-#define LATER_LOST "later changes are lost, so repeat any recent revocation or deletion of a key"
+#define LATER_LOST \
+	"any later changes are lost, so repeat any recent revocation or deletion of a key"
 
 typedef unsigned long long ull;
 
@@ -112,9 +114,8 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 		return VS_OK;
 	}
 	/* damaged data is taken along: its checksums make reading it fail */
-	if (rec->data_len && !salvage_read(t->s, rec->data, t->data, rec->data_len))
-		memset(t->data, 0, rec->data_len);
-	if (!salvage_matches(t->data, rec->data_len, rec->table)) {
+	salvage_read(t->s, rec->data, t->data, rec->data_len);
+	if (!chunk_matches(t->data, rec->data_len, rec->table)) {
 		t->s->r.lost_chunks++;
 		salvage_say(t->s, "the data of entry %llu is damaged", (ull)rec->index);
 	} else {
@@ -144,16 +145,14 @@ static enum vs_err read_log(struct tail *t)
 				 .used_bytes = sb->log.off};
 	struct log_report report;
 	struct log *log = NULL;
-	uint32_t i = 0;
+	const struct salvage_segment *first = salvage_segment_of(t->s, at.id);
 	enum vs_err err;
 
-	while (i < t->s->segments && t->s->segment[i].id != at.id)
-		i++;
-	if (i == t->s->segments) {
+	if (!first) {
 		salvage_say(t->s, "the log behind the checkpoint is missing: " LATER_LOST);
 		return VS_OK;
 	}
-	at.slot = t->s->segment[i].slot;
+	at.slot = first->slot;
 	err = log_open(&config, &sb->log, &at, 1, take, t, &report, &log);
 	log_close(log);
 	t->s->r.torn_tail = report.torn_tail;

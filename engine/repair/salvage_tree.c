@@ -13,17 +13,6 @@
 
 typedef unsigned long long ull;
 
-bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table)
-{
-	for (uint32_t done = 0; done < len; done += CHECKSUM_BLOCK, table += 4) {
-		uint32_t n = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
-
-		if (checksum_crc32c(data + done, n) != get_le32(table))
-			return false;
-	}
-	return true;
-}
-
 /* --- the walk --- */
 
 struct walk {
@@ -145,27 +134,42 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
 }
 
+static bool has_intact_block(const uint8_t *data, const struct chunk_record *c)
+{
+	for (uint32_t off = 0; off < c->len; off += CHECKSUM_BLOCK) {
+		const uint32_t len = c->len - off < CHECKSUM_BLOCK ? c->len - off : CHECKSUM_BLOCK;
+
+		if (chunk_matches(data + off, len, c->table + 4 * (size_t)(off / CHECKSUM_BLOCK)))
+			return true;
+	}
+	return false;
+}
+
+/* A damaged chunk keeps its checksums, so only the reads of its damaged blocks fail. */
 static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes value)
 {
 	const uint8_t *k = key.p;
 	struct chunk_record rec;
 	struct store_chunk c;
 	enum vs_err err;
-	bool good;
+	bool is_kept = false, good;
 
 	if (key.len != 13 || chunk_decode(value, &rec) || !rec.len || !rec.refs ||
 	    rec.len > STORE_CHUNK_MAX)
 		return VS_OK;
 	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
-	good = salvage_read(s, rec.place, s->data, rec.len) &&
-	       salvage_matches(s->data, rec.len, rec.table);
+	if (rec.place.segment) {
+		salvage_read(s, rec.place, s->data, rec.len);
+		is_kept = has_intact_block(s->data, &rec);
+	}
+	good = is_kept && chunk_matches(s->data, rec.len, rec.table);
 	s->r.lost_chunks += !good;
 	s->absent_chunks += !rec.place.segment;
 	if (!good && rec.place.segment) {
 		salvage_say(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
 			    c.len);
 	}
-	err = store_build_chunk(s->build, &c, good ? s->data : NULL);
+	err = store_build_chunk(s->build, &c, is_kept ? s->data : NULL);
 	if (!err) {
 		s->r.chunks += good;
 		s->r.bytes += good ? c.len : 0;

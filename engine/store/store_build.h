@@ -62,8 +62,8 @@ enum vs_err VS_MUST_USE store_build_open(const struct store_build_config *config
 enum vs_err VS_MUST_USE store_build_put(struct store_build *b, struct bytes key,
 					struct bytes value);
 /*
- * Put a chunk and its data, which the caller verified.  data NULL: it is lost;
- * reads of it will fail with VS_ERR_CORRUPT_CHUNK.  Errors as store_build_put.
+ * Put a chunk and its data, which is not verified here.  Reads fail with VS_ERR_CORRUPT_CHUNK where
+ * it does not match the table, and everywhere if data is NULL.  Errors as store_build_put.
  */
 enum vs_err VS_MUST_USE store_build_chunk(struct store_build *b, const struct store_chunk *c,
 					  const void *data);

@@ -9,6 +9,7 @@
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshots.h"
+#include "engine/store/read/read.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/store_files.h"
 #include "engine/tree/tree_page.h"
@@ -513,10 +514,10 @@ static void test_a_change_of_a_lost_key_spares_the_others(void **state)
 
 enum { BLOCKS = 1200 };
 
-/* Store one or two blocks of the file from block n on, with a byte that is not 0. */
+/* Store up to four blocks of the file from block n on, with a byte that is not 0. */
 static void write_blocks(struct store *s, uint64_t id, uint64_t n, uint32_t count)
 {
-	static uint8_t block[2 * OBJECT_BLOCK];
+	static uint8_t block[4 * OBJECT_BLOCK];
 	const struct object_extent e = {.start = n * OBJECT_BLOCK,
 					.end = (n + count) * OBJECT_BLOCK};
 	struct txn_result result;
@@ -555,8 +556,8 @@ static void take_checkpoints(struct store *s)
 	}
 }
 
-/* Returns the disk as a crash leaves it, but without the leaf of key `lost`.  Frees the others. */
-static struct env_mem *crash_and_lose(struct store *s, struct env_mem *m, const struct key *lost)
+/* Returns the disk as a crash leaves it.  Frees the arguments. */
+static struct env_mem *crash(struct store *s, struct env_mem *m)
 {
 	struct store_stats stats;
 	struct env_mem *crashed;
@@ -566,6 +567,13 @@ static struct env_mem *crash_and_lose(struct store *s, struct env_mem *m, const 
 	crashed = env_mem_clone(m);
 	assert_int_equal(store_close(s), VS_OK);
 	env_mem_free(m);
+	return crashed;
+}
+
+static struct env_mem *crash_and_lose(struct store *s, struct env_mem *m, const struct key *lost)
+{
+	struct env_mem *crashed = crash(s, m);
+
 	damage_leaf_of(crashed, lost);
 	return crashed;
 }
@@ -581,14 +589,15 @@ static struct store *open_on(struct env_mem *m)
 }
 
 /* Every block has its data or fails.  Returns how many fail. */
-static uint32_t count_unreadable(struct env_mem *crashed, uint64_t content, uint64_t blocks)
+static uint32_t count_unreadable(struct env_mem *crashed, uint64_t content, uint64_t blocks,
+				 uint64_t lost_pages)
 {
 	struct env_mem *to = env_mem_new(2);
 	struct salvage_result r;
 	struct store *s = save(crashed, to, &r);
 	uint32_t unreadable = 0;
 
-	assert_int_equal(r.lost_pages, 1);
+	assert_int_equal(r.lost_pages, lost_pages);
 	for (uint64_t n = 0; n < blocks; n++) {
 		uint8_t byte = 0;
 
@@ -618,7 +627,8 @@ static void test_a_change_beside_lost_extents_leaves_no_zeros(void **state)
 	for (uint64_t n = 0; n < BLOCKS; n += 3)
 		write_blocks(s, id, n, 1);
 	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
-	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS), 1, BLOCKS / 3);
+	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS, 1), 1,
+			BLOCKS / 3);
 }
 
 static void test_an_unfinished_version_has_no_zeros_either(void **state)
@@ -642,7 +652,8 @@ static void test_an_unfinished_version_has_no_zeros_either(void **state)
 	txn_fini(&t);
 	take_checkpoints(s);
 	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
-	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS), 1, BLOCKS / 2);
+	assert_in_range(count_unreadable(crash_and_lose(s, m, &lost), id, BLOCKS, 1), 1,
+			BLOCKS / 2);
 }
 
 /* The repair leaves the snapshot out, so the references that its pruning releases were never taken.
@@ -664,7 +675,110 @@ static void test_a_deleted_snapshot_takes_no_live_data(void **state)
 	for (bool more = true; more;)
 		assert_int_equal(snapshot_prune_step(s, &more), VS_OK);
 	key_u64(&lost, KEY_OBJECT, id - OBJECTS / 2);
-	assert_int_equal(count_unreadable(crash_and_lose(s, m, &lost), id, 2), 0);
+	assert_int_equal(count_unreadable(crash_and_lose(s, m, &lost), id, 2, 1), 0);
+}
+
+static void test_a_damaged_block_costs_only_itself(void **state)
+{
+	(void)state;
+	for (int is_unreadable = 0; is_unreadable < 2; is_unreadable++)
+		for (int is_in_tree = 0; is_in_tree < 2; is_in_tree++) {
+			uint64_t id = 0;
+			struct env_mem *m = many_objects(1, &id), *crashed;
+			struct store *s = open_on(m);
+			uint8_t value[CHUNK_VALUE_MAX];
+			struct chunk_record chunk;
+			struct log_segment segment;
+			uint32_t last_byte;
+			char name[16];
+
+			write_blocks(s, id, 0, 4);
+			assert_int_equal(store_chunk_get(s, store_last_index(s), 0, value, &chunk),
+					 VS_OK);
+			assert_int_equal(log_segment_get(s->log, chunk.place.segment, &segment),
+					 VS_OK);
+			snprintf(name, sizeof name, "log/%08x", segment.slot);
+			/* A later record shows that the write was not torn. */
+			assert_int_equal(store_sync(s, store_last_index(s)), VS_OK);
+			write_blocks(s, id, 4, 1);
+			if (is_in_tree)
+				take_checkpoints(s);
+			crashed = crash(s, m);
+			last_byte = chunk.place.off + 2 * OBJECT_BLOCK - 1;
+			assert_true(is_unreadable ? env_mem_break_block(crashed, name, last_byte)
+						  : env_mem_flip(crashed, name, last_byte, 1));
+			/* A block of the disk has parts of two blocks of the chunk. */
+			assert_int_equal(count_unreadable(crashed, id, 5, 0), 1 + is_unreadable);
+		}
+}
+
+static void count_findings(void *count, const char *text)
+{
+	ignore(NULL, text);
+	++*(uint32_t *)count;
+}
+
+/* A crashed store with one file, whose first half is in the checkpoint.  name gets its segment's.
+ */
+static struct env_mem *crash_after_writes(uint32_t blocks, uint64_t *id, char name[16])
+{
+	struct env_mem *m = many_objects(1, id);
+	struct store *s = open_on(m);
+	struct log_segment segment;
+
+	for (uint32_t n = 0; n < blocks; n++) {
+		if (n == blocks / 2)
+			take_checkpoints(s);
+		write_blocks(s, *id, n, 1);
+	}
+	assert_int_equal(log_segment_get(s->log, checkpoint_last(s)->log.segment, &segment), VS_OK);
+	snprintf(name, 16, "log/%08x", segment.slot);
+	return crash(s, m);
+}
+
+static uint32_t findings_of(struct env_mem *m)
+{
+	struct env_mem *to = env_mem_new(2);
+	uint32_t findings = 0;
+	const struct salvage_config config = {.from = env_mem_env(m),
+					      .to = env_mem_env(to),
+					      .say = count_findings,
+					      .arg = &findings};
+
+	assert_int_equal(salvage(&config, &(struct salvage_result){0}), VS_OK);
+	env_mem_free(to);
+	return findings;
+}
+
+static void test_a_segment_outlasts_its_start(void **state)
+{
+	static const uint8_t zeros[2 * ENV_MEM_BLOCK];
+	uint64_t id = 0;
+	char name[16];
+	struct env_mem *m = crash_after_writes(8, &id, name);
+
+	(void)state;
+	assert_int_equal(findings_of(m), 0);
+	assert_true(env_mem_poke(m, name, zeros, sizeof zeros, 0));
+	assert_int_equal(findings_of(m), 1);
+	assert_int_equal(count_unreadable(m, id, 8, 0), 0);
+}
+
+static void test_a_short_segment_is_read_and_reported(void **state)
+{
+	uint64_t id = 0, size = 0;
+	char name[16];
+	struct env_mem *m = crash_after_writes(8, &id, name);
+	struct env *env = env_mem_env(m);
+	struct env_file *f;
+
+	(void)state;
+	assert_int_equal(env->ops->open(env, name, ENV_WRITE, &f), VS_OK);
+	assert_int_equal(env->ops->size(f, &size), VS_OK);
+	assert_int_equal(env->ops->truncate(f, size - 1), VS_OK);
+	env->ops->close(f);
+	assert_int_equal(findings_of(m), 1);
+	assert_int_equal(count_unreadable(m, id, 8, 0), 0);
 }
 
 static void note_failed_changes(void *arg, const char *text)
@@ -788,6 +902,9 @@ int main(void)
 		cmocka_unit_test(test_a_change_beside_lost_extents_leaves_no_zeros),
 		cmocka_unit_test(test_an_unfinished_version_has_no_zeros_either),
 		cmocka_unit_test(test_a_deleted_snapshot_takes_no_live_data),
+		cmocka_unit_test(test_a_damaged_block_costs_only_itself),
+		cmocka_unit_test(test_a_segment_outlasts_its_start),
+		cmocka_unit_test(test_a_short_segment_is_read_and_reported),
 		cmocka_unit_test(test_a_member_reports_changes_that_fail),
 		cmocka_unit_test(test_lost_attributes_end_public_read),
 		cmocka_unit_test(test_no_id_is_given_out_again),
