@@ -96,7 +96,7 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 		err = salvage_log(s);
 	if (s->shortage)
 		err = s->shortage;
-	if (!err && s->r.lost_pages)
+	if (!err && s->lacks_keys)
 		err = make_up_for_lost_pages(s);
 	*out = s->r;
 	if (s->tree)

@@ -42,6 +42,7 @@ struct salvage {
 	uint64_t absent_chunks; /* counted as lost because they have no place */
 	uint8_t gap_kind;  /* pages are lost from this kind of key up to the next leaf; 0: none */
 	uint8_t last_kind; /* of the last key that was taken */
+	bool lacks_keys;   /* damaged branches alone need not cost any */
 	bool lost_kind[UINT8_MAX + 1]; /* a lost page may have held such keys */
 	bool has_tier;                 /* it has keys of one */
 };

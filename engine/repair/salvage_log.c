@@ -81,7 +81,7 @@ static enum vs_err replay(struct tail *t, struct replog_entry e)
 	struct txn stripped;
 	enum vs_err err;
 
-	if (e.type != LOG_TXN || t->is_member || !t->s->r.lost_pages)
+	if (e.type != LOG_TXN || t->is_member || !t->s->lacks_keys)
 		return apply(t, &e);
 	txn_init(&stripped);
 	err = strip(t, e.meta, &stripped);
@@ -180,7 +180,7 @@ enum vs_err salvage_log(struct salvage *s)
 		closed = store_close(t.store);
 		err = err ? err : closed;
 	}
-	if (!err && t.failed && s->r.lost_pages)
+	if (!err && t.failed && s->lacks_keys)
 		salvage_say(s,
 			    "changes after the checkpoint have no effect, perhaps because of lost "
 			    "pages (%llu); "

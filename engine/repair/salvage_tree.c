@@ -129,6 +129,7 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 		if (kinds[i].kind == kind)
 			what = kinds[i].what;
 	s->r.lost_pages++;
+	s->lacks_keys = true;
 	if (!s->gap_kind && !level)
 		s->gap_kind = (uint8_t)kind;
 	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
@@ -262,7 +263,7 @@ enum vs_err salvage_tree(struct salvage *s)
 	if (s->has_tier)
 		s->r.lost_chunks -= s->absent_chunks;
 	/* only damage makes records missing, and the scans take memory */
-	if (err || !s->r.lost_pages)
+	if (err || !s->lacks_keys)
 		return err;
 	store_build_counters(s->build, &saved);
 	if (saved.objects < s->sb.counters.objects)

@@ -781,6 +781,38 @@ static void test_a_short_segment_is_read_and_reported(void **state)
 	assert_int_equal(count_unreadable(m, id, 8, 0), 0);
 }
 
+/* With all keys, the log's changes release their chunks as usual. */
+static void test_a_lost_root_leaves_no_wrong_counts(void **state)
+{
+	uint64_t id = 0;
+	struct env_mem *m = many_objects(OBJECTS, &id), *to = env_mem_new(2);
+	struct salvage_config config = {.to = env_mem_env(to), .say = ignore};
+	static const uint8_t zeros[TREE_PAGE];
+	static uint8_t page[TREE_PAGE];
+	struct store *s = open_on(m);
+	struct salvage_result r;
+	struct store_stats stats;
+
+	(void)state;
+	write_blocks(s, id, 0, 1);
+	take_checkpoints(s);
+	write_blocks(s, id, 0, 1);
+	m = crash(s, m);
+	for (uint64_t n = 0; env_mem_peek(m, "tree", page, TREE_PAGE, n * TREE_PAGE); n++)
+		if (!tpage_verify(page, n) && tpage_level(page))
+			assert_true(env_mem_poke(m, "tree", zeros, TREE_PAGE, n * TREE_PAGE));
+	config.from = env_mem_env(m);
+	assert_int_equal(salvage(&config, &r), VS_OK);
+	assert_int_equal(r.lost_pages, 1);
+	assert_int_equal(store_build_release(config.to), VS_OK);
+	s = open_on(to);
+	store_stats(s, &stats);
+	assert_int_equal(stats.live_bytes, OBJECT_BLOCK);
+	assert_int_equal(store_close(s), VS_OK);
+	env_mem_free(to);
+	env_mem_free(m);
+}
+
 static void note_failed_changes(void *arg, const char *text)
 {
 	*(bool *)arg |= strstr(text, "because of lost pages (1)") != NULL;
@@ -905,6 +937,7 @@ int main(void)
 		cmocka_unit_test(test_a_damaged_block_costs_only_itself),
 		cmocka_unit_test(test_a_segment_outlasts_its_start),
 		cmocka_unit_test(test_a_short_segment_is_read_and_reported),
+		cmocka_unit_test(test_a_lost_root_leaves_no_wrong_counts),
 		cmocka_unit_test(test_a_member_reports_changes_that_fail),
 		cmocka_unit_test(test_lost_attributes_end_public_read),
 		cmocka_unit_test(test_no_id_is_given_out_again),
