@@ -242,13 +242,15 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 	}
 }
 
-bool object_key_is_abandoned(struct keyspace *ks, const struct key *k)
+enum vs_err object_find_abandoned(struct keyspace *ks, const struct key *k)
 {
 	struct object_raw raw;
 	struct object o;
+	const enum vs_err err = k->b[0] == KEY_PENDING
+					? object_get(ks, get_be64(k->b + 9), &raw, &o)
+					: VS_ERR_NOENT;
 
-	return k->b[0] == KEY_PENDING && !object_get(ks, get_be64(k->b + 9), &raw, &o) &&
-	       object_is_abandoned(&o);
+	return err || object_is_abandoned(&o) ? err : VS_ERR_NOENT;
 }
 
 /* object_txn_sweep, except for what stays after such an ending. */
@@ -261,9 +263,10 @@ static enum vs_err txn_end(struct keyspace *ks, struct txn *t, const struct key 
 				      : k->b[0] == KEY_LOCK_HOLDER && how == SESSION_EXPIRED;
 	struct object_raw raw;
 	struct object o;
+	const enum vs_err err = may_stay ? object_get(ks, id, &raw, &o) : VS_ERR_NOENT;
 
-	if (!may_stay || object_get(ks, id, &raw, &o))
-		return object_txn_sweep(ks, t, k);
+	if (err)
+		return err == VS_ERR_NOENT ? object_txn_sweep(ks, t, k) : err;
 	if (k->b[0] == KEY_LOCK_HOLDER)
 		return object_txn_unlock_session(ks, t, id, session, o.nlink);
 	if (o.session != session || !(o.flags & OBJECT_EXCLUSIVE))
@@ -393,7 +396,7 @@ static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uin
 		repeats = bytes_cmp(key_bytes(&k), key_bytes(&last)) ? 0 : repeats + 1;
 		last = k;
 		if ((keep && get_be64(k.b + 1) == keep) ||
-		    (how != SESSION_CLOSED && object_key_is_abandoned(ks, &k)))
+		    (how != SESSION_CLOSED && !object_find_abandoned(ks, &k)))
 			key_advance(&k);
 		else if (alone && repeats > REPEATS_MAX)
 			err = drop_key(ks, &k);

@@ -43,7 +43,7 @@ static inline bool object_is_abandoned(const struct object *o)
 /* The mtime of a regular file does not tell since when its name has had this content. */
 #define OBJECT_MOVED (1u << 15)
 
-/* Whether k is the 'P' key of an abandoned file. */
-bool object_key_is_abandoned(struct keyspace *ks, const struct key *k);
+/* VS_ERR_NOENT: k is not the 'P' key of an abandoned file. */
+enum vs_err VS_MUST_USE object_find_abandoned(struct keyspace *ks, const struct key *k);
 
 #endif

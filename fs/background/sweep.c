@@ -80,7 +80,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	bool prunes;
 
 	/* The lock epoch lasts as long as the session, and an abandoned file as the mount. */
-	if (!id || object_key_is_abandoned(fs->keys, k) ||
+	if (!id || object_find_abandoned(fs->keys, k) != VS_ERR_NOENT ||
 	    (k->b[0] == KEY_PENDING_CONTENT && receipt_is_in_use(id)))
 		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)

@@ -36,7 +36,7 @@ static enum vs_err visit_session(void *arg, uint64_t session)
 	    !(answer & CONTEST_REPLACEMENT))
 		err = handover_flush(q->fs, session, q->question.id);
 	else if (q->flushes && answer == CONTEST_SILENT &&
-		 handover_find_mapper(q->fs, q->question.id) == session)
+		 handover_may_map(q->fs, q->question.id, session))
 		err = VS_ERR_NOENT;
 	if (err)
 		q->found |= err == VS_ERR_NOENT ? CONTEST_UNFLUSHED : CONTEST_OVERDUE;
@@ -188,7 +188,7 @@ struct survey {
 static void note_silent(struct fs *fs, uint64_t session, struct contest_file *file)
 {
 	file->is_unheard = true;
-	file->is_written |= session && handover_find_mapper(fs, file->id) == session;
+	file->is_written |= session && handover_may_map(fs, file->id, session);
 }
 
 /* An answer is one byte, so the range halves while it has a writer, and doubles while it has none.

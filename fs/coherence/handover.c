@@ -135,7 +135,7 @@ bool handover_is_needed(struct fs *fs, uint64_t id)
 	uint64_t rival = 0;
 
 	return (coherence_is_shared(fs) && !find_rival(fs, id, &rival) && rival) ||
-	       handover_find_mapper(fs, id);
+	       handover_may_map(fs, id, 0);
 }
 
 enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
@@ -164,22 +164,39 @@ static bool is_mapping(void *arg, const struct object_lock *l)
 	return l->usage && l->owner == USAGE_MAP;
 }
 
-uint64_t handover_find_mapper(struct fs *fs, uint64_t id)
+static enum vs_err VS_MUST_USE find_mapping(struct fs *fs, uint64_t id, struct object_lock *l)
 {
-	struct object_lock l;
-
-	if (!coherence_is_shared(fs) || object_lock_find(fs->keys, id, is_mapping, NULL, &l))
-		return 0;
-	return l.session == fs->session ? 0 : l.session;
+	return coherence_is_shared(fs) ? object_lock_find(fs->keys, id, is_mapping, NULL, l)
+				       : VS_ERR_NOENT;
 }
 
-/* session 0: nobody is asked.  It is passed over if it does not serve the question. */
-static void ask_owner(struct fs *fs, uint64_t session, enum question_kind what, uint64_t id)
+enum vs_err handover_find_mapper(struct fs *fs, uint64_t id, uint64_t *mapper)
 {
-	if (session)
-		(void)!request(fs, session, (struct question){.kind = what, .id = id},
+	struct object_lock l;
+	const enum vs_err err = find_mapping(fs, id, &l);
+
+	*mapper = err || l.session == fs->session ? 0 : l.session;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+bool handover_may_map(struct fs *fs, uint64_t id, uint64_t session)
+{
+	uint64_t mapper;
+
+	return handover_find_mapper(fs, id, &mapper) || (session ? mapper == session : mapper);
+}
+
+/* Ask another owner, if there is one.  It is passed over if it does not serve the question. */
+static enum vs_err VS_MUST_USE ask_owner(struct fs *fs, uint64_t id, enum question_kind what)
+{
+	uint64_t owner = 0;
+	const enum vs_err err = find_rival(fs, id, &owner);
+
+	if (!err && owner)
+		(void)!request(fs, owner, (struct question){.kind = what, .id = id},
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)},
 			       question_timeout_ms(fs));
+	return err;
 }
 
 /* Ask the mount that maps the file, through a failover. */
@@ -189,37 +206,36 @@ static enum vs_err VS_MUST_USE ask_mapper(struct fs *fs, uint64_t id, enum quest
 	const uint32_t limit_ms = question_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
 	const struct question q = {.kind = what, .id = id};
 	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	uint64_t mapper;
+	enum vs_err err;
 
-	for (uint64_t mapper; (mapper = handover_find_mapper(fs, id)); fs_sleep(RETRY_MS)) {
-		const enum vs_err err = request(fs, mapper, q, &waited, limit_ms);
-
+	for (; !(err = handover_find_mapper(fs, id, &mapper)) && mapper; fs_sleep(RETRY_MS)) {
+		err = request(fs, mapper, q, &waited, limit_ms);
 		if (err != VS_ERR_NOENT || !may_be_failing_over(fs, mapper) ||
 		    has_waited(fs, &waited, limit_ms))
-			return err;
+			break;
 	}
-	return VS_OK;
+	return err;
 }
 
 enum vs_err handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 {
-	uint64_t other = 0;
+	enum vs_err err = VS_OK;
 
 	if (!replica_clustered(fs->replica))
 		return VS_OK;
 	if (open_flags & VFS_OPEN_TRUNC) {
 		/* What a creator has written in place must not land in its replacement. */
-		if (!find_rival(fs, id, &other))
-			ask_owner(fs, other, QUESTION_SETTLE, id);
-	} else if (handover_find_mapper(fs, id)) {
+		err = ask_owner(fs, id, QUESTION_SETTLE);
+	} else if (handover_may_map(fs, id, 0)) {
 		/* So that fstat reaches handover_collect_stores. */
 		notify_attributes(fs, id, 0);
-		if (ask_mapper(fs, id, QUESTION_SAVE) == VS_ERR_BUSY)
-			return VS_ERR_BUSY;
-	} else if ((open_flags & VFS_OPEN_MAP) && !find_rival(fs, id, &other)) {
+		err = ask_mapper(fs, id, QUESTION_SAVE);
+	} else if (open_flags & VFS_OPEN_MAP) {
 		/* What a program copies before it truncates a log must include the latest lines. */
-		ask_owner(fs, other, QUESTION_SAVE, id);
+		err = ask_owner(fs, id, QUESTION_SAVE);
 	}
-	return VS_OK;
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 enum vs_err handover_collect_stores(struct fs *fs, uint64_t id)
@@ -234,8 +250,7 @@ enum vs_err handover_collect_stores(struct fs *fs, uint64_t id)
 
 bool handover_is_mapped(struct fs *fs, uint64_t id)
 {
-	return coherence_is_shared(fs) &&
-	       !object_lock_find(fs->keys, id, is_mapping, NULL, &(struct object_lock){0});
+	return find_mapping(fs, id, &(struct object_lock){0}) != VS_ERR_NOENT;
 }
 
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)

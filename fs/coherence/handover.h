@@ -29,20 +29,22 @@ bool handover_is_needed(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
 /*
  * Call without a claim before file id is opened.  It does not wait for a silent owner.
- * VS_ERR_BUSY: as for the next.
+ * It fails as the next does, but not with VS_ERR_NOENT.
  */
 enum vs_err VS_MUST_USE handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
 /*
  * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an
  * open has the mapping's mount commit, and this does it for the fstat or flock of an open file.
  * Both wait for that mount through a failover.
- * VS_ERR_NOENT: it is silent.  VS_ERR_BUSY: it is still at work after timeout_ms and a failover,
- * so the caller must not go on with the old bytes.
+ * VS_ERR_NOENT: it is silent.  VS_ERR_BUSY: it is still at work after timeout_ms and a failover.
+ * After that error, or a failed read, the caller must not go on with the old bytes.
  */
 enum vs_err VS_MUST_USE handover_collect_stores(struct fs *fs, uint64_t id);
-/* The other session that has the lock for mapping file id, or 0. */
-uint64_t handover_find_mapper(struct fs *fs, uint64_t id);
-/* Whether any mount has that lock. */
+/* *mapper: the other session that has the lock for mapping file id, or 0. */
+enum vs_err VS_MUST_USE handover_find_mapper(struct fs *fs, uint64_t id, uint64_t *mapper);
+/* Whether that session, or any other for 0, has the lock.  True also if that cannot be read. */
+bool handover_may_map(struct fs *fs, uint64_t id, uint64_t session);
+/* The same for any mount, including this one. */
 bool handover_is_mapped(struct fs *fs, uint64_t id);
 /*
  * Ask the mount that maps file id to QUESTION_YIELD or _SHARE, and wait for it through a failover.

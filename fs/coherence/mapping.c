@@ -727,7 +727,7 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 	struct mappable *m;
 
 	/* An fstat has to reach handover_collect_stores. */
-	a->volatile_ |= a->grant.attr_ms && handover_find_mapper(fs, i->id);
+	a->volatile_ |= a->grant.attr_ms && handover_may_map(fs, i->id, 0);
 	if (coherence_is_shared(fs) && i->mappable) {
 		inode_claim(&fs->table, i);
 		if (may_wait && is_overtaken(i, a->view, &m))

@@ -194,9 +194,8 @@ static void collect_stores(struct refresh *r, struct inode *i)
 	uint64_t mapper, *silent = r->silent;
 	enum vs_err err;
 
-	if (!coherence_may_be_mapped(r->fs, i))
+	if (!coherence_may_be_mapped(r->fs, i) || handover_find_mapper(r->fs, i->id, &mapper))
 		return;
-	mapper = handover_find_mapper(r->fs, i->id);
 	while (*silent && *silent != mapper && silent < r->silent + AWAY_MOUNTS - 1)
 		silent++;
 	if (!mapper)

@@ -195,7 +195,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		return VS_OK;
 	h->lock_grants = fs->coherence->lockers->grants;
 	effects = coherence_foreign_effects(fs, i);
-	if (is_readable(h) && ((h->flags & VFS_OPEN_CREATED) || !handover_find_mapper(fs, i->id)))
+	if (is_readable(h) && ((h->flags & VFS_OPEN_CREATED) || !handover_may_map(fs, i->id, 0)))
 		i->unmapped_effects = effects;
 	inode_claim(&fs->table, i);
 	mapping_drop_others(fs, i, number);

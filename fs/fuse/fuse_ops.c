@@ -251,10 +251,11 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 {
 	const struct rawreq *raw = fuse_ops_request();
 	enum view_request request = VIEW_STAT;
-	enum vs_err err = fi ? vfs_catch_up(fuse_fs_of(req), fuse_handle_of(fi), true) : VS_OK;
+	enum vs_err err = fi ? vfs_catch_up(fuse_fs_of(req), fuse_handle_of(fi), true)
+			     : handover_collect_stores(fuse_fs_of(req), ino);
 
-	if (!fi && handover_collect_stores(fuse_fs_of(req), ino) == VS_ERR_BUSY)
-		err = VS_ERR_BUSY;
+	if (!fi && err == VS_ERR_NOENT)
+		err = VS_OK;
 	if (!err)
 		err = (raw->view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, a);
 	/* A cluster that has never had a majority has no root yet.  A subdirectory may be gone. */

@@ -407,9 +407,10 @@ static bool keeps_aside(struct fs *fs, struct inode *i, uint64_t id, const struc
 	}
 	/* The recovery of a pending version would remove the name. */
 	key_u64_u64(&k, KEY_PENDING, fs->session, id);
-	i->aside = a->kind == ASIDE_NEXT
-			   ? draft_replaces(inode_draft(i))
-			   : name_is_pending(i) || object_key_is_abandoned(fs->keys, &k);
+	i->aside =
+		a->kind == ASIDE_NEXT
+			? draft_replaces(inode_draft(i))
+			: name_is_pending(i) || object_find_abandoned(fs->keys, &k) != VS_ERR_NOENT;
 	return i->aside;
 }
 
@@ -439,11 +440,11 @@ static bool is_needed(struct fs *fs, struct inode *i, const struct key *k, struc
 	case KEY_RECOVERED:
 		return keeps_aside(fs, i, id, a);
 	case KEY_PENDING:
-		return i->opens || object_key_is_abandoned(fs->keys, k);
+		return i->opens || object_find_abandoned(fs->keys, k) != VS_ERR_NOENT;
 	case KEY_UNLINKED:
 		return (id == i->id && adopt_reference(fs, i)) || fs->grace_ms ||
 		       orphan_is_needed(fs, i, id) ||
-		       !object_aside_get(fs->keys, fs->session, id, a);
+		       object_aside_get(fs->keys, fs->session, id, a) != VS_ERR_NOENT;
 	default:
 		return orphan_is_needed(fs, i, id);
 	}

@@ -143,7 +143,7 @@ static enum vs_err VS_MUST_USE remove_abandoned(struct keyspace *ks)
 
 	key_kind(&prefix, KEY_PENDING);
 	for (k = prefix; !err && !(err = object_first_key(ks, &prefix, &k)); key_advance(&k))
-		if (object_key_is_abandoned(ks, &k))
+		if (!object_find_abandoned(ks, &k))
 			err = object_sweep_key(ks, &k, NULL);
 	return err == VS_ERR_END ? VS_OK : err;
 }

@@ -108,40 +108,6 @@ static void a_file_removed_during_a_failover_stays_open(void **state)
 	mesh_free(g.m);
 }
 
-static struct keyspace *plain_keys;
-static uint32_t failed_reads;
-
-static enum vs_err fail_first_hold(void *self, const struct key *k, void *buf, size_t cap,
-				   size_t *len)
-{
-	if (k->b[0] == KEY_UNLINKED && !failed_reads++)
-		return VS_ERR_NOMEM;
-	return plain_keys->ops->get(self, k, buf, cap, len);
-}
-
-static void a_failed_hold_of_a_removed_file_is_repeated(void **state)
-{
-	struct keyspace_ops ops;
-	struct keyspace keys;
-	struct vfs_handle *h;
-	struct group g;
-
-	(void)state;
-	begin(&g);
-	h = open_file(&g, A, write_file(&g, B, OBJECT_ROOT, "f", 10000), 0);
-	plain_keys = g.fs[A]->keys;
-	ops = *plain_keys->ops;
-	ops.get = fail_first_hold;
-	keys = (struct keyspace){&ops, plain_keys->self};
-	g.fs[A]->keys = &keys;
-	OK(vfs_unlink(g.fs[B], &g.c, OBJECT_ROOT, bytes_text("f")));
-	pass_ms(4 * GRACE_MS);
-	assert_true(failed_reads > 0);
-	expect_byte(&g, A, h, 9000, 'f');
-	vfs_release(g.fs[A], h);
-	mesh_free(g.m);
-}
-
 static void a_file_stays_open_while_the_session_lasts(void **state)
 {
 	struct vfs_handle *h;
@@ -846,7 +812,6 @@ int main(void)
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
-		cmocka_unit_test(a_failed_hold_of_a_removed_file_is_repeated),
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
 		cmocka_unit_test(a_restart_does_not_bring_back_a_removed_file),

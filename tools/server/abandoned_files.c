@@ -23,7 +23,7 @@ static enum vs_err put_if_abandoned(void *arg, struct bytes key, struct bytes va
 	struct key k;
 
 	key_set(&k, key);
-	if (value.len >= 8 && object_key_is_abandoned(l->ks, &k) && ++l->count <= l->paths_max) {
+	if (value.len >= 8 && !object_find_abandoned(l->ks, &k) && ++l->count <= l->paths_max) {
 		object_describe_file(l->ks, get_be64(k.b + 9), get_le64(value.p), path,
 				     sizeof path);
 		snprintf(field, sizeof field, "abandoned_path%u", l->count);
