@@ -82,7 +82,7 @@ static bool has_id(const struct ids *ids, uint64_t id)
 	return ids->count && bsearch(&id, ids->id, ids->count, sizeof id, by_id);
 }
 
-static int by_chunk(const void *a, const void *b)
+int object_chunk_compare(const void *a, const void *b)
 {
 	const struct object_chunk *x = a, *y = b;
 
@@ -95,7 +95,7 @@ static bool has_chunk(const struct search *s, uint64_t index, uint32_t off)
 {
 	struct object_chunk c = {index, off};
 
-	return bsearch(&c, s->chunks, s->count, sizeof c, by_chunk) != NULL;
+	return bsearch(&c, s->chunks, s->count, sizeof c, object_chunk_compare) != NULL;
 }
 
 /* --- the scans --- */
@@ -468,7 +468,7 @@ enum vs_err object_names(struct store *store, const struct store_pin *pin,
 
 	if (!count)
 		return VS_OK;
-	qsort(chunks, count, sizeof *chunks, by_chunk);
+	qsort(chunks, count, sizeof *chunks, object_chunk_compare);
 	err = names_in(store, pin, s, each, arg);
 	return err ? err : names_in_snapshots(store, pin, s, each, arg);
 }

@@ -14,6 +14,9 @@ struct object_chunk {
 	uint32_t data_off;
 };
 
+/* For qsort and bsearch; the order is that of their keys. */
+int object_chunk_compare(const void *a, const void *b);
+
 /*
  * Call each for every name of every object that has data (or an extended
  * attribute) in one of chunks[0..count), which is sorted in place.  path is from

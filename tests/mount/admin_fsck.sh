@@ -123,6 +123,31 @@ show "$T/r4"
 grep -q marked "$T/read.err" || fail "damaged data was read"
 grep -v '  ./d/marked$' "$T/was" | diff - "$T/is" >"$T/diff" || fail "beside it: $(head "$T/diff")"
 
+# bad_blocks DIR: print the blocks of d/marked that the store in DIR does not return as they were
+bad_blocks()
+{
+	local DATA=$1 n
+	vs_mount
+	for n in $(seq 0 73); do
+		dd if="$MNT/d/marked" bs=4096 skip="$n" count=1 status=none 2>/dev/null |
+			cmp -s - <(dd if="$T/marked" bs=4096 skip="$n" count=1 status=none) || echo "$n"
+	done
+	vs_unmount
+}
+
+# A copy of the store leaves out a damaged chunk as a whole, so its intact blocks must have moved.
+yes 'a line that is easy to find' | head -c 300000 >"$T/marked"
+admin 3 'd/marked' -s "$T/r4" backup "$T/backup4"
+admin 3 '' restore "$T/backup4" "$T/b4"
+[ "$(bad_blocks "$T/b4")" = 34 ] || fail "a backup lacks the blocks $(bad_blocks "$T/b4" | xargs)"
+vs_mount
+dd if="$T/marked" of="$MNT/d/marked" bs=4096 skip=34 seek=34 count=1 conv=notrunc status=none
+vs_unmount
+admin 3 'damaged file: d/marked' fsck "$DATA"
+admin 0 'moved out of damaged chunks' fsck --repair "$DATA"
+admin 0 clean fsck "$DATA"
+[ -z "$(bad_blocks "$DATA")" ] || fail "fsck has changed the file"
+
 # --- a record behind the checkpoint, which later ones show to have been durable
 rm -r "$DATA"
 vs_mount segment=4M

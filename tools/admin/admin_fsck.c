@@ -7,6 +7,7 @@
 #include "engine/base/env_posix.h"
 #include "engine/object/object_names.h"
 #include "engine/repair/object_check.h"
+#include "engine/repair/object_isolate.h"
 #include "engine/repair/salvage.h"
 #include "engine/store/store_count.h"
 #include "engine/transfer/transfer.h"
@@ -45,8 +46,11 @@ struct work {
 	FILE *report; /* NULL: none is kept */
 	struct bar bar;
 	uint64_t findings;
-	struct object_chunk *lost;
-	uint32_t losts;
+};
+
+struct losses {
+	struct object_chunk *chunk; /* ascending; to be freed */
+	uint32_t count;
 };
 
 static void say(void *arg, const char *text)
@@ -122,41 +126,67 @@ static enum admin_exit close_report(struct work *w, enum admin_exit rc)
 
 static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
 {
-	struct work *w = arg;
+	struct losses *l = arg;
 
 	(void)err;
-	if (w->losts < LOST_MAX)
-		w->lost[w->losts++] = (struct object_chunk){c->index, c->data_off};
+	if (l->count < LOST_MAX)
+		l->chunk[l->count++] = (struct object_chunk){c->index, c->data_off};
 }
 
-/* Read all data once more to learn which pieces are damaged, and whose they
- * are. */
-static enum vs_err name_damaged(struct work *w, struct store *s)
+/* Read all data once more to learn which chunks are damaged. */
+static enum vs_err find_damaged(struct work *w, struct store *s, struct losses *l)
 {
 	const struct transfer_export_config config = {.keep_tier = true,
 						      .lost = note_loss,
-						      .arg = w};
+						      .arg = l};
 	uint8_t *buf = malloc(1u << 20);
 	struct store_pin *pin;
 	struct transfer_export *x;
 	size_t got = 1u << 20;
 	enum vs_err err;
 
-	w->lost = malloc(LOST_MAX * sizeof *w->lost);
-	err = w->lost && buf ? store_pin(s, true, &pin) : VS_ERR_NOMEM;
+	l->chunk = malloc(LOST_MAX * sizeof *l->chunk);
+	err = l->chunk && buf ? store_pin(s, true, &pin) : VS_ERR_NOMEM;
 	if (!err) {
 		err = transfer_export_open(s, pin, &config, &x);
 		while (!err && got == 1u << 20)
 			err = atomic_load(w->c->stop)
 				      ? VS_ERR_INTR
 				      : transfer_export_read(x, buf, 1u << 20, &got);
-		if (!err)
-			err = object_names(s, pin, w->lost, w->losts, say_path, w);
 		transfer_export_close(x);
 		store_unpin(s, pin);
 	}
-	free(w->lost);
 	free(buf);
+	return err;
+}
+
+/* A full disk does not keep the rest from being repaired. */
+static enum vs_err isolate_damaged(struct work *w, struct store *s, const struct losses *l)
+{
+	char size[HUMAN_MAX];
+	uint64_t moved = 0;
+	const enum vs_err err = object_isolate(s, l->chunk, l->count, &moved);
+
+	bar_fini(&w->bar);
+	if (moved)
+		printf("%s of intact data were moved out of damaged chunks\n",
+		       human_bytes(moved, size));
+	if (err != VS_ERR_NOSPC)
+		return err;
+	say(w, "there is no space to move all intact data out of damaged chunks");
+	return VS_OK;
+}
+
+static enum vs_err name_damaged(struct work *w, struct store *s, bool mend)
+{
+	struct losses l = {NULL, 0};
+	enum vs_err err = find_damaged(w, s, &l);
+
+	if (!err && mend)
+		err = isolate_damaged(w, s, &l);
+	if (!err)
+		err = object_names(s, NULL, l.chunk, l.count, say_path, w);
+	free(l.chunk);
 	return err;
 }
 
@@ -173,26 +203,38 @@ static bool lacks_keys(const struct admin_client *c, struct env *env, const char
 
 /* --- fsck --- */
 
-static enum vs_err check_disk(struct work *w, struct store *s)
+static enum vs_err scrub(struct work *w, struct store *s, struct store_scrub_result *r)
 {
 	const struct vs_progress p = {step, w};
-	struct store_scrub_result r;
-	char text[256];
 	enum vs_err err;
 
 	bar_init(&w->bar, "fsck");
 	w->bar.bytes = true;
-	err = store_scrub(s, &p, &r);
+	err = store_scrub(s, &p, r);
 	bar_fini(&w->bar);
+	return err;
+}
+
+static enum vs_err check_disk(struct work *w, struct store *s, bool mend)
+{
+	struct store_scrub_result r;
+	char text[256];
+	enum vs_err err = scrub(w, s, &r);
+
+	if (err || !r.errors)
+		return err;
+	err = name_damaged(w, s, mend);
+	/* Damaged pages are no reason to stop: object_check says what it cannot read. */
+	if (vs_err_class(err) == VS_CLASS_DAMAGE)
+		err = VS_OK;
+	else if (!err && mend)
+		err = scrub(w, s, &r); /* a chunk is gone if no file used its damaged part */
 	if (err || !r.errors)
 		return err;
 	snprintf(text, sizeof text, "%" PRIu64 " damaged pieces on disk; the first: %s", r.errors,
 		 r.first_error);
 	say(w, text);
-	/* damaged pages are no reason to stop: object_check says what it cannot read
-	 */
-	err = name_damaged(w, s);
-	return vs_err_class(err) == VS_CLASS_DAMAGE ? VS_OK : err;
+	return VS_OK;
 }
 
 /* An unreachable bucket is a finding, and does not keep the rest from being checked. */
@@ -219,7 +261,7 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 	return *why ? VS_OK : err;
 }
 
-static enum vs_err check_data(struct work *w, struct store *s)
+static enum vs_err check_data(struct work *w, struct store *s, bool mend)
 {
 	const struct tier_config config = serve_tier_passive(w->c->keys);
 	struct tier *tier;
@@ -227,7 +269,7 @@ static enum vs_err check_data(struct work *w, struct store *s)
 
 	if (err)
 		return err;
-	err = check_disk(w, s);
+	err = check_disk(w, s, mend);
 	if (!err)
 		err = check_tier(w, tier);
 	tier_close(tier);
@@ -305,7 +347,7 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 		printf("the end of the log was not written whole: normal after a power "
 		       "loss\n");
 	check_identity(w, env);
-	err = check_data(w, s);
+	err = check_data(w, s, mend);
 	if (!err)
 		err = check(w, s, mend, &r);
 	closed = store_close(s);
@@ -379,7 +421,8 @@ static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *fro
 		       " packs and the checksums of %" PRIu64 " chunks\n",
 		       r.packs, r.chunks);
 	if (r.tier)
-		puts("the new store deletes no packs until you run 'veristore-admin tier "
+		puts("the packs in the bucket were not verified; 'veristore-admin fsck' does that\n"
+		     "the new store deletes no packs until you run 'veristore-admin tier "
 		     "take-over'");
 	if (err == VS_ERR_NO_KEY ||
 	    (!*why && err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_NEWER_FORMAT))
@@ -429,7 +472,7 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 
 		err = tier_open(s, &passive, NULL, &tier);
 		if (!err) {
-			err = name_damaged(w, s);
+			err = name_damaged(w, s, true);
 			tier_close(tier);
 		}
 	}

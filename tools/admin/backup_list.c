@@ -92,15 +92,6 @@ static enum vs_err take_object(struct contents *c, struct bytes key, struct byte
 	return VS_OK;
 }
 
-static int by_chunk(const void *a, const void *b)
-{
-	const struct object_chunk *x = a, *y = b;
-
-	if (x->index != y->index)
-		return x->index > y->index ? 1 : -1;
-	return (x->data_off > y->data_off) - (x->data_off < y->data_off);
-}
-
 static enum vs_err take_extent(struct contents *c, struct bytes key, struct bytes value)
 {
 	struct object_extent e;
@@ -110,7 +101,7 @@ static enum vs_err take_extent(struct contents *c, struct bytes key, struct byte
 	if (!c->losts || object_extent_decode(key, value, &e))
 		return VS_OK;
 	k = (struct object_chunk){e.index, e.data_off};
-	if (!bsearch(&k, c->lost, c->losts, sizeof k, by_chunk))
+	if (!bsearch(&k, c->lost, c->losts, sizeof k, object_chunk_compare))
 		return VS_OK;
 	damaged = room(c->damaged, &c->damaged_cap, c->damageds + 1, sizeof *damaged);
 	if (!damaged)
