@@ -25,6 +25,7 @@ void admin_say(const char *format, ...)
 {
 	va_list ap;
 
+	(void)fflush(stdout); /* both may go to one file; main reports an error */
 	fputs("veristore-admin: ", stderr);
 	va_start(ap, format);
 	words_vline(stderr, format, ap);

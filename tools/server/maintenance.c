@@ -264,9 +264,8 @@ static void log_damaged_chunks(struct keeper *k)
 	    (k->logged_ns && mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
 		return;
 	logfile(LOG_ID_DAMAGE,
-		"damaged file data was found: %llu chunks were replaced from another node, and "
-		"%llu "
-		"reads failed; check the disk, and run veristore-admin health",
+		"damaged file data was found: %llu chunks were replaced from another copy, and "
+		"%llu reads failed; check the disk, and run veristore-admin health",
 		(unsigned long long)(st.mended_chunks - k->repaired),
 		(unsigned long long)(st.corrupt_chunks - k->corrupt));
 	k->repaired = st.mended_chunks;
@@ -339,7 +338,7 @@ static void scrub_if_due(struct keeper *k)
 	else
 		logfile(LOG_ID_SCRUBBED,
 			"scrub found nothing wrong in %llu chunks; %llu were replaced from "
-			"another node",
+			"another copy",
 			(unsigned long long)r.chunks, (unsigned long long)r.mended);
 }
 
