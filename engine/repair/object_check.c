@@ -6,6 +6,7 @@
 #include "engine/repair/object_check_int.h"
 
 #include "engine/object/object_acl.h"
+#include "engine/object/object_names.h"
 #include "engine/object/object_reserve.h"
 #include "engine/store/manage/gc.h"
 #include "engine/store/read/read.h"
@@ -17,6 +18,7 @@
 #include <sys/stat.h>
 
 #define ROUNDS 8u
+#define FINDING_MAX 4224u
 #define FLAWS_MAX 65536u /* repaired per round */
 
 typedef unsigned long long ull;
@@ -44,7 +46,7 @@ struct check {
 static void __attribute__((format(printf, 3, 4)))
 found(struct check *c, const struct flaw *f, const char *format, ...)
 {
-	char text[512];
+	char text[FINDING_MAX];
 	va_list ap;
 
 	if (c->err)
@@ -126,11 +128,13 @@ static uint64_t entry_hash(const struct object_entry *e, struct bytes name)
 
 static void dangling(struct check *c, struct bytes key)
 {
-	char what[512];
+	struct flaw f = {.mend = MEND_KEY};
+	char path[FINDING_MAX - 128];
 
-	snprintf(what, sizeof what, "entry %.*s of directory %llu refers to a missing object",
-		 (int)key_name(key).len, (const char *)key_name(key).p, (ull)key_id(key));
-	bad_key(c, key, what);
+	key_set(&f.k, key);
+	if (exists(c, object_path_of(c->s, NULL, key_id(key), key_name(key), path, sizeof path)))
+		found(c, &f, "entry %s of directory %llu refers to a missing object", path,
+		      (ull)key_id(key));
 }
 
 static void check_pending(struct check *c, uint64_t id, const struct object *o)

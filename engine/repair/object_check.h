@@ -7,10 +7,10 @@
  * everything but file data.  Its memory does not grow with the store.
  *
  * What mending does: a lost directory record or entry is rebuilt from the keys
- * that remain; a name without an object goes; an object without a name gets one
- * in "lost+found"; one that has lost its ACL becomes private; numbers that can
- * be counted are counted anew; contents and references without an owner are
- * collected.  Data is never made up: what is lost stays lost, and reading it
+ * that remain; a name without an object goes; an object without a name, or a
+ * content without an object, gets one in "lost+found"; an object that has lost
+ * its ACL becomes private; numbers that can be counted, and references, are
+ * counted anew.  Data is never made up: what is lost stays lost, and reading it
  * goes on failing.
  *
  * Thread rule: the caller is alone with the store.
@@ -23,7 +23,7 @@
 
 struct object_check_config {
 	bool mend;
-	uint32_t uid, gid; /* of the directories that mending makes */
+	uint32_t uid, gid; /* of what mending makes */
 	/* One sentence for each thing that is wrong, without an end of line. */
 	void (*say)(void *arg, const char *text);
 	void *arg;

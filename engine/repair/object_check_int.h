@@ -15,7 +15,7 @@ enum mend {
 	MEND_NAMELESS, /* object a is to have a name */
 	MEND_REFS,     /* chunk k has b references more than it should (two's complement)
 			*/
-	MEND_UNOWNED,  /* content a is garbage */
+	MEND_UNOWNED,  /* content a is to have a file in lost+found */
 	MEND_OVERLAP,  /* extent k is to keep only what no other extent has */
 	MEND_ACL,      /* object a has lost the ACL of its flag b */
 	MEND_PENDING,  /* object a is pending, but no session would ever remove it */

@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 #include "engine/object/object_date.h"
 #include "engine/object/object_reserve.h"
+#include "engine/store/walk.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -313,15 +314,39 @@ static enum vs_err mend_overlap(struct store *s, const struct key *k)
 	return object_mend_propose(s, &t);
 }
 
-static enum vs_err mend_unowned(struct store *s, uint64_t content)
+static enum vs_err add_to_file(void *file, struct bytes key, struct bytes value)
 {
-	struct key k;
-	struct txn t;
+	struct object *o = file;
+	struct object_extent e;
 
-	key_u64(&k, KEY_GARBAGE, content);
+	if (!object_extent_decode(key, value, &e)) {
+		o->size = e.end;
+		o->alloc_bytes += e.end - e.start;
+	}
+	return VS_OK;
+}
+
+/* It may be all that is left of a file.  Its times stay 0, like those of a rebuilt directory. */
+static enum vs_err mend_unowned(struct store *s, const struct object_check_config *config,
+				uint64_t content)
+{
+	struct object o = {.mode = S_IFREG | 0600,
+			   .uid = config->uid,
+			   .gid = config->gid,
+			   .nlink = 1,
+			   .content = content};
+	struct txn t;
+	uint64_t id;
+	enum vs_err err = store_walk_id(s, NULL, KEY_EXTENT, content, add_to_file, &o);
+
+	if (!err)
+		err = store_new_ids(s, 1, &id);
+	if (err)
+		return err;
 	txn_init(&t);
-	txn_put(&t, &k, bytes_of("", 0));
-	return object_mend_propose(s, &t);
+	object_txn_put(&t, id, &o, NULL);
+	err = object_mend_propose(s, &t);
+	return err ? err : mend_nameless(s, config, id);
 }
 
 enum vs_err object_find_xattr(struct store *s, uint64_t id, const char *name)
@@ -394,7 +419,7 @@ enum vs_err object_mend(struct store *s, const struct object_check_config *confi
 	case MEND_REFS:
 		return mend_refs(s, f);
 	case MEND_UNOWNED:
-		return mend_unowned(s, f->a);
+		return mend_unowned(s, config, f->a);
 	case MEND_OVERLAP:
 		return mend_overlap(s, &f->k);
 	case MEND_ACL:

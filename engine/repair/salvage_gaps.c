@@ -28,7 +28,9 @@ struct content {
 struct gaps {
 	struct keyspace *keys;
 	struct content *content;
-	size_t count, cap, at; /* at: where the scan of extents is */
+	size_t count, cap;
+	size_t sorted, at; /* the first ones have a record; at: where the scan of extents is */
+	bool takes_unowned;
 	enum vs_err err;
 	/* of one content */
 	struct object_extent *gap;
@@ -90,11 +92,16 @@ static bool see_extent(void *arg, struct bytes key, struct bytes value)
 	uint64_t id = get_be64((const uint8_t *)key.p + 1);
 	struct object_extent e;
 
-	while (g->at < g->count && g->content[g->at].id < id)
+	while (g->at < g->sorted && g->content[g->at].id < id)
 		g->at++;
-	if (g->at < g->count && g->content[g->at].id == id && !object_extent_decode(key, value, &e))
-		g->content[g->at].present += e.end - e.start;
-	return true;
+	if (g->at < g->sorted && g->content[g->at].id == id) {
+		if (!object_extent_decode(key, value, &e))
+			g->content[g->at].present += e.end - e.start;
+		return true;
+	}
+	/* It goes into lost+found, and each of its holes counts as lost. */
+	return !g->takes_unowned || (g->count && g->content[g->count - 1].id == id) ||
+	       add_content(g, (struct content){.id = id, .alloc = UINT64_MAX});
 }
 
 /* --- one content --- */
@@ -157,15 +164,16 @@ static enum vs_err fill(struct salvage *s, struct store *store, struct gaps *g,
 		key_u64_u64(&k, KEY_EXTENT, c->id, g->gap[i].end);
 		err = store_load(store, key_bytes(&k), &value, false);
 	}
-	if (!err && g->gaps)
+	if (!err && g->gaps && c->object)
 		salvage_say(s, "object %llu has lost places of its data", (ull)c->object);
 	return err;
 }
 
 enum vs_err salvage_gaps(struct salvage *s, struct store *store)
 {
-	struct gaps g = {.keys = store_keyspace(store), .step = s->sb.chunk_bytes};
-
+	struct gaps g = {.keys = store_keyspace(store),
+			 .step = s->sb.chunk_bytes,
+			 .takes_unowned = s->lost_kind[KEY_OBJECT] && s->lost_kind[KEY_EXTENT]};
 	struct key k;
 	enum vs_err err;
 
@@ -175,6 +183,7 @@ enum vs_err salvage_gaps(struct salvage *s, struct store *store)
 		err = keyspace_walk_kind(g.keys, KEY_RECOVERED, see_saved_version, &g);
 	if (g.count)
 		qsort(g.content, g.count, sizeof *g.content, by_id);
+	g.sorted = g.count;
 	key_kind(&k, KEY_EXTENT);
 	if (!err && !g.err)
 		err = store_scan(store, NULL, &k, &k, see_extent, &g);

@@ -340,6 +340,34 @@ static void paths_survive_lost_records_and_entries(void **state)
 	}
 }
 
+static void a_content_without_a_record_goes_into_lost_and_found(void **state)
+{
+	struct work *w = small_tree();
+	struct keyspace *ks = store_keyspace(w->s);
+	struct said said = {.count = 0};
+	struct object_entry dir, e;
+	struct key_pair entry;
+	struct object o;
+	struct key k;
+
+	(void)state;
+	lose(w->s, KEY_OBJECT, FILE_ID, NULL);
+	lose(w->s, KEY_XATTR, FILE_ID, ACL_ACCESS);
+	(void)add_blocks(w->s, 0, 1);
+	(void)add_blocks(w->s, 2, 3);
+	assert_int_equal(check(w->s, true, &said).left, 0);
+	sound(w->s);
+	assert_int_equal(object_lookup(ks, OBJECT_ROOT, bytes_text("lost+found"), &dir), VS_OK);
+	key_u64(&k, KEY_ENTRY, dir.object);
+	assert_int_equal(keyspace_first(ks, &k, &k, &entry), VS_OK);
+	assert_int_equal(object_entry_decode(pair_value(&entry), &e), VS_OK);
+	o = record_of(w->s, e.object);
+	assert_int_equal(o.content, CONTENT);
+	assert_int_equal(o.size, 5 * OBJECT_BLOCK);
+	assert_int_equal(o.mode, S_IFREG | 0600);
+	work_free(w);
+}
+
 /* Nobody could change its mode afterwards. */
 static void the_root_of_recovered_files_is_rebuilt_as_it_was(void **state)
 {
@@ -479,6 +507,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_broken_and_mended),
 		cmocka_unit_test(paths_survive_lost_records_and_entries),
+		cmocka_unit_test(a_content_without_a_record_goes_into_lost_and_found),
 		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),
 		cmocka_unit_test(nameless_files_go_only_into_a_private_directory),
 		cmocka_unit_test(a_pending_file_without_its_key_goes),

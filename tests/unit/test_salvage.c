@@ -631,6 +631,25 @@ static void test_a_change_beside_lost_extents_leaves_no_zeros(void **state)
 			BLOCKS / 3);
 }
 
+static void test_a_content_without_a_record_has_no_zeros_either(void **state)
+{
+	uint64_t id = 0;
+	struct env_mem *m = many_objects(OBJECTS, &id), *crashed;
+	struct store *s = open_on(m);
+	struct key lost;
+
+	(void)state;
+	id -= OBJECTS / 2;
+	for (uint64_t n = 0; n < BLOCKS; n++)
+		write_blocks(s, id, n, 1);
+	take_checkpoints(s);
+	key_u64_u64(&lost, KEY_EXTENT, id, BLOCKS / 2 * (uint64_t)OBJECT_BLOCK);
+	crashed = crash_and_lose(s, m, &lost);
+	key_u64(&lost, KEY_OBJECT, id);
+	damage_leaf_of(crashed, &lost);
+	assert_in_range(count_unreadable(crashed, id, BLOCKS, 2), 1, BLOCKS / 2);
+}
+
 static void test_an_unfinished_version_has_no_zeros_either(void **state)
 {
 	enum { SESSION = 7 };
@@ -932,6 +951,7 @@ int main(void)
 		cmocka_unit_test(test_leaves_survive_a_lost_root),
 		cmocka_unit_test(test_a_change_of_a_lost_key_spares_the_others),
 		cmocka_unit_test(test_a_change_beside_lost_extents_leaves_no_zeros),
+		cmocka_unit_test(test_a_content_without_a_record_has_no_zeros_either),
 		cmocka_unit_test(test_an_unfinished_version_has_no_zeros_either),
 		cmocka_unit_test(test_a_deleted_snapshot_takes_no_live_data),
 		cmocka_unit_test(test_a_damaged_block_costs_only_itself),
