@@ -447,15 +447,19 @@ static enum vs_err next_record(struct opening *o, struct record *r, struct log_r
 	return err == VS_ERR_END && o->l->config.lossy ? log_scan_damaged(&o->scan, r, rec) : err;
 }
 
-/* Whether only a salvage accepts the present file, which may have lost the log's end, too. */
-static bool is_in_damaged_file(struct opening *o)
+/* VS_ERR_END, unless only a salvage accepts the last file, which may then have lost the log's end.
+ */
+static enum vs_err check_last_file(struct opening *o)
 {
 	struct record_segment h;
 	uint64_t size = 0;
+	enum vs_err err = read_header(o, o->at, &h);
 
-	return o->l->config.salvages &&
-	       (read_header(o, o->at, &h) || o->l->env->ops->size(o->at->file, &size) ||
-		size < h.bytes);
+	if (!err)
+		err = o->l->env->ops->size(o->at->file, &size);
+	if (err == VS_ERR_CORRUPT_SEGMENT || (!err && size < h.bytes))
+		return VS_ERR_IO_READ;
+	return err ? err : VS_ERR_END;
 }
 
 /* First pass: to the end by headers and metas. */
@@ -488,8 +492,10 @@ static enum vs_err measure(struct opening *o)
 	if (err == VS_ERR_IO_READ && !o->l->config.salvages)
 		return damaged(o, o->at->info.id, o->at->info.slot, o->scan.off, err,
 			       "cannot read the log");
+	if (err == VS_ERR_END && o->l->config.salvages)
+		err = check_last_file(o);
 	if (err == VS_ERR_END || err == VS_ERR_IO_READ)
-		err = check_end(o, damage || err == VS_ERR_IO_READ || is_in_damaged_file(o));
+		err = check_end(o, damage || err == VS_ERR_IO_READ);
 	if (!err)
 		o->measured = here(o);
 	return err;

@@ -141,7 +141,7 @@ static enum vs_err find_damaged(struct work *w, struct store *s, struct losses *
 						      .arg = l};
 	uint8_t *buf = malloc(1u << 20);
 	struct store_pin *pin;
-	struct transfer_export *x;
+	struct transfer_export *x = NULL;
 	size_t got = 1u << 20;
 	enum vs_err err;
 
