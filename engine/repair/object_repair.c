@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#define NAME_LEN 40u /* in lost+found */
+
 enum vs_err object_mend_propose(struct store *s, struct txn *t)
 {
 	struct txn_result res;
@@ -206,17 +208,32 @@ static enum vs_err find_lost_found(struct store *s, const struct object_check_co
 	}
 }
 
+/* An earlier lost+found may have been copied here from another store. */
+static enum vs_err find_free_name(struct store *s, uint64_t dir, uint64_t id, char name[NAME_LEN])
+{
+	enum vs_err err;
+
+	snprintf(name, NAME_LEN, "#%llu", (unsigned long long)id);
+	for (uint32_t n = 1; !(err = object_lookup(store_keyspace(s), dir, bytes_text(name),
+						   &(struct object_entry){0}));
+	     n++)
+		snprintf(name, NAME_LEN, "#%llu.%u", (unsigned long long)id, n);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 static enum vs_err mend_nameless(struct store *s, const struct object_check_config *config,
 				 uint64_t id)
 {
 	struct object_entry e;
 	struct object_raw raw;
 	struct object o;
-	char name[32];
+	char name[NAME_LEN];
 	uint64_t bucket = 0;
 	struct txn t;
 	enum vs_err err = find_lost_found(s, config, &bucket);
 
+	if (!err)
+		err = find_free_name(s, bucket, id, name);
 	if (!err)
 		err = object_get(store_keyspace(s), id, &raw, &o);
 	if (!err)
@@ -231,7 +248,6 @@ static enum vs_err mend_nameless(struct store *s, const struct object_check_conf
 		o.parent = bucket;
 	else
 		o.nlink = 1;
-	snprintf(name, sizeof name, "#%llu", (unsigned long long)id);
 	txn_init(&t);
 	object_txn_put(&t, id, &o, &raw);
 	object_txn_link(&t, bucket, bytes_of(name, strlen(name)), &e, (int64_t)store_now_ns(s));

@@ -413,6 +413,39 @@ static void nameless_files_go_only_into_a_private_directory(void **state)
 	work_free(w);
 }
 
+static void a_taken_name_in_lost_and_found_hides_no_file(void **state)
+{
+	struct work *w = small_tree();
+	struct object_entry dir;
+	struct key listed;
+	struct txn t;
+	char name[32];
+
+	(void)state;
+	lose(w->s, KEY_ENTRY, OBJECT_ROOT, "dir");
+	key_u64_u64(&listed, KEY_DIRENT, OBJECT_ROOT, DIR_ID + 10);
+	change(w->s, &listed, bytes_of(NULL, 0));
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0);
+	assert_int_equal(object_lookup(store_keyspace(w->s), OBJECT_ROOT, bytes_text("lost+found"),
+				       &dir),
+			 VS_OK);
+	lose(w->s, KEY_ENTRY, DIR_ID, "file");
+	key_u64_u64(&listed, KEY_DIRENT, DIR_ID, FILE_ID + 10);
+	change(w->s, &listed, bytes_of(NULL, 0));
+	snprintf(name, sizeof name, "#%d", FILE_ID);
+	txn_init(&t);
+	object_txn_put(&t, FILE_ID + 1, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
+	object_txn_entry(&t, dir.object, bytes_text(name),
+			 &(struct object_entry){FILE_ID + 1, FILE_ID + 11, S_IFREG >> 12});
+	assert_int_equal(store_propose(w->s, &t, &(struct txn_result){0}), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(check(w->s, true, &(struct said){.count = 0}).left, 0);
+	expect_entry(w->s, dir.object, name, FILE_ID + 1);
+	snprintf(name, sizeof name, "#%d.1", FILE_ID);
+	expect_entry(w->s, dir.object, name, FILE_ID);
+	work_free(w);
+}
+
 /* It could be neither found nor removed. */
 static void a_pending_file_without_its_key_goes(void **state)
 {
@@ -510,6 +543,7 @@ int main(void)
 		cmocka_unit_test(a_content_without_a_record_goes_into_lost_and_found),
 		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),
 		cmocka_unit_test(nameless_files_go_only_into_a_private_directory),
+		cmocka_unit_test(a_taken_name_in_lost_and_found_hides_no_file),
 		cmocka_unit_test(a_pending_file_without_its_key_goes),
 		cmocka_unit_test(a_lost_acl_widens_no_access),
 		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
