@@ -173,7 +173,7 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 	err = store_build_chunk(s->build, &c, is_kept ? s->data : NULL);
 	if (!err) {
 		s->r.chunks += good;
-		s->r.bytes += good ? c.len : 0;
+		s->r.bytes += is_kept ? c.len : 0;
 		/* a store without a superblock: new entries must not have the numbers of
 		 * these */
 		if (s->found && c.index > s->sb.applied_index)

@@ -135,7 +135,7 @@ bad_blocks()
 	vs_unmount
 }
 
-# A copy of the store leaves out a damaged chunk as a whole, so its intact blocks must have moved.
+# A copy of the store leaves out a damaged chunk as a whole, so its intact blocks need their own.
 yes 'a line that is easy to find' | head -c 300000 >"$T/marked"
 admin 3 'd/marked' -s "$T/r4" backup "$T/backup4"
 admin 3 '' restore "$T/backup4" "$T/b4"
@@ -144,7 +144,7 @@ vs_mount
 dd if="$T/marked" of="$MNT/d/marked" bs=4096 skip=34 seek=34 count=1 conv=notrunc status=none
 vs_unmount
 admin 3 'damaged file: d/marked' fsck "$DATA"
-admin 0 'moved out of damaged chunks' fsck --repair "$DATA"
+admin 0 'copied out of damaged chunks' fsck --repair "$DATA"
 admin 0 clean fsck "$DATA"
 [ -z "$(bad_blocks "$DATA")" ] || fail "fsck has changed the file"
 

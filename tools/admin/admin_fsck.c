@@ -113,9 +113,9 @@ static enum admin_exit open_report(struct work *w)
 
 static enum admin_exit close_report(struct work *w, enum admin_exit rc)
 {
-	if (w->report && (fflush(w->report) || fsync(fileno(w->report)) < 0) && !rc) {
+	if (w->report && (fflush(w->report) || fsync(fileno(w->report)) < 0)) {
 		admin_say("%s/" REPORT ": cannot be written: %s", w->dir, strerror(errno));
-		rc = ADMIN_FAILED;
+		rc = rc ? rc : ADMIN_FAILED;
 	}
 	if (w->report)
 		fclose(w->report);
@@ -164,16 +164,16 @@ static enum vs_err find_damaged(struct work *w, struct store *s, struct losses *
 static enum vs_err isolate_damaged(struct work *w, struct store *s, const struct losses *l)
 {
 	char size[HUMAN_MAX];
-	uint64_t moved = 0;
-	const enum vs_err err = object_isolate(s, l->chunk, l->count, &moved);
+	uint64_t copied;
+	const enum vs_err err = object_isolate(s, l->chunk, l->count, &copied);
 
 	bar_fini(&w->bar);
-	if (moved)
-		printf("%s of intact data were moved out of damaged chunks\n",
-		       human_bytes(moved, size));
+	if (copied)
+		printf("%s of intact data were copied out of damaged chunks\n",
+		       human_bytes(copied, size));
 	if (err != VS_ERR_NOSPC)
 		return err;
-	say(w, "there is no space to move all intact data out of damaged chunks");
+	say(w, "there is too little space to copy all intact data out of damaged chunks");
 	return VS_OK;
 }
 
@@ -527,7 +527,7 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 		     "otherwise the latest changes may be lost");
 	if (!w->findings)
 		return ADMIN_OK;
-	admin_say("what could not be saved is in %s/" REPORT, w->dir);
+	admin_say("damage was found; what could not be saved is in %s/" REPORT, w->dir);
 	return ADMIN_FAILED;
 }
 
