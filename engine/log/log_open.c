@@ -447,8 +447,7 @@ static enum vs_err next_record(struct opening *o, struct record *r, struct log_r
 	return err == VS_ERR_END && o->l->config.lossy ? log_scan_damaged(&o->scan, r, rec) : err;
 }
 
-/* VS_ERR_END, unless only a salvage accepts the last file, which may then have lost the log's end.
- */
+/* VS_ERR_END, or VS_ERR_IO_READ for a file so damaged that it may have lost the log's end. */
 static enum vs_err check_last_file(struct opening *o)
 {
 	struct record_segment h;

@@ -6,6 +6,8 @@
  * read, so those copies lose nothing more, and overwriting that part frees the chunk.  Until then
  * it stays, because a read error may pass.  Files that shared it share the new chunks.
  *
+ * Extents and reference counts must be consistent (object_check.h).
+ *
  * Thread rule: the caller is alone with the store.
  */
 #ifndef VS_ENGINE_OBJECT_ISOLATE_H

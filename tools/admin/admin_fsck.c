@@ -167,7 +167,6 @@ static enum vs_err isolate_damaged(struct work *w, struct store *s, const struct
 	uint64_t copied;
 	const enum vs_err err = object_isolate(s, l->chunk, l->count, &copied);
 
-	bar_fini(&w->bar);
 	if (copied)
 		printf("%s of intact data were copied out of damaged chunks\n",
 		       human_bytes(copied, size));
@@ -347,9 +346,10 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 		printf("the end of the log was not written whole: normal after a power "
 		       "loss\n");
 	check_identity(w, env);
-	err = check_data(w, s, mend);
+	/* Copying blocks out of damaged chunks relies on correct extents and reference counts. */
+	err = mend ? check(w, s, true, &r) : check_data(w, s, false);
 	if (!err)
-		err = check(w, s, mend, &r);
+		err = mend ? check_data(w, s, true) : check(w, s, false, &r);
 	closed = store_close(s);
 	err = err ? err : closed;
 	if (vs_err_class(err) == VS_CLASS_DAMAGE) {
