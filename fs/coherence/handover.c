@@ -132,10 +132,10 @@ enum vs_err handover_try(struct fs *fs, uint64_t id)
 
 bool handover_is_needed(struct fs *fs, uint64_t id)
 {
-	uint64_t rival = 0;
+	uint64_t other = 0;
 
-	return (coherence_is_shared(fs) && !find_rival(fs, id, &rival) && rival) ||
-	       handover_may_map(fs, id, 0);
+	return (coherence_is_shared(fs) && !find_rival(fs, id, &other) && other) ||
+	       (!handover_find_mapper(fs, id, &other) && other);
 }
 
 enum vs_err handover_await_answer(struct fs *fs, struct inode *i)

@@ -20,7 +20,10 @@
 enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 /* The same, but VS_ERR_BUSY as soon as an owner is silent or has failed to commit. */
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
-/* Whether a commit in place would have to ask another mount, which owns or maps the file. */
+/*
+ * Whether a commit in place would have to ask another mount, which owns or maps the file.
+ * False after a failed read: the commit reads again, and reports the error.
+ */
 bool handover_is_needed(struct fs *fs, uint64_t id);
 /*
  * Wait until another owner of the claimed file answers, or there is none.  The claim is released
