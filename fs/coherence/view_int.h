@@ -16,7 +16,8 @@ struct kernel_size {
 	_Atomic uint64_t largest;        /* that it may still be */
 	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
 	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
-	_Atomic uint64_t write_end;      /* of the last write */
+	_Atomic uint64_t write_page;     /* where the first page of the last write begins */
+	_Atomic uint64_t write_end;      /* of that write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
 	_Atomic uint64_t zeros_from;     /* the lowest end of a READ during that write */
 	uint32_t notifications;          /* under way, to watch a reader or to raise the size */

@@ -8,7 +8,7 @@
 
 /* For a thread that is ready to run.  A notification that takes longer is waiting for a page. */
 #define RAISE_MS 200u
-#define EMPTIED_MS 10u
+#define RESUME_MS 100u /* for a write that has waited for a page, once it has it */
 #define UNANSWERED UINT64_MAX
 
 static void raise_to(_Atomic uint64_t *bound, uint64_t size)
@@ -115,11 +115,12 @@ void view_note_write(const struct vfs_handle *h, uint64_t end)
 	view_note_size(h->view, end);
 }
 
-void view_begin_write(const struct vfs_handle *h, uint64_t end)
+void view_begin_write(const struct vfs_handle *h, uint64_t start, uint64_t end)
 {
 	if (!h->view)
 		return;
 	view_note_write(h, end);
+	h->view->kernel.write_page = start - start % (uint64_t)getpagesize();
 	h->view->kernel.write_end = end;
 	h->view->kernel.write_until_ms = UNANSWERED;
 }
@@ -132,22 +133,22 @@ uint64_t view_take_zeros(const struct vfs_handle *h)
 void view_end_write(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->view)
-		h->view->kernel.write_until_ms = fs_now_ms(fs) + RAISE_MS;
+		h->view->kernel.write_until_ms = fs_now_ms(fs) + RAISE_MS + RESUME_MS;
 }
 
-/* If the last write has been answered, it returns by then.  0: it has returned. */
-static void note_return_by(struct view *v, uint64_t ms)
+/* If the last write has been answered, it has returned. */
+static void note_return(struct view *v)
 {
 	uint64_t until_ms = v->kernel.write_until_ms;
 
-	if (until_ms != UNANSWERED && until_ms > ms)
-		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, ms);
+	if (until_ms && until_ms != UNANSWERED)
+		atomic_compare_exchange_strong(&v->kernel.write_until_ms, &until_ms, 0);
 }
 
 void view_note_request(const struct vfs_handle *h)
 {
 	if (h->view && !handle_reads_pages(h))
-		note_return_by(h->view, 0);
+		note_return(h->view);
 }
 
 /* Whether the last write may still raise the kernel's size above `size`.  v may be NULL. */
@@ -156,8 +157,16 @@ static bool write_may_exceed(struct fs *fs, const struct view *v, uint64_t size)
 	return v && size < v->kernel.write_end && fs_now_ms(fs) < v->kernel.write_until_ms;
 }
 
+/* Whether it is so late that the write can only be waiting for that page. */
+static bool write_may_need_page(struct fs *fs, const struct view *v, uint64_t page)
+{
+	return page >= v->kernel.write_page && page < v->kernel.write_end &&
+	       fs_now_ms(fs) + RESUME_MS >= v->kernel.write_until_ms;
+}
+
 /* Keep that write from showing the zeros behind `end`.  The claim is released meanwhile. */
-static void order_with_write(struct fs *fs, const struct vfs_handle *h, uint64_t end)
+static enum vs_err VS_MUST_USE order_with_write(struct fs *fs, const struct vfs_handle *h,
+						struct span pages, uint64_t end)
 {
 	struct view *v = h->view;
 	struct vfs_attr a;
@@ -166,27 +175,35 @@ static void order_with_write(struct fs *fs, const struct vfs_handle *h, uint64_t
 	       a.size < v->kernel.write_end) {
 		if (v->kernel.write_until_ms == UNANSWERED) {
 			lower_to(&v->kernel.zeros_from, end);
-			return;
+			break;
 		}
+		if (pages.end - pages.start > (uint64_t)getpagesize())
+			return VS_ERR_STALE;
+		if (write_may_need_page(fs, v, pages.start))
+			break;
 		fs_pause_unclaimed(fs, h->inode);
 	}
+	return VS_OK;
 }
 
 /* --- a lower size --- */
 
-void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page)
+enum vs_err view_fills_short(struct fs *fs, struct vfs_handle *h, struct span pages, uint64_t end)
 {
+	const uint64_t last_page = (pages.end - 1) - (pages.end - 1) % (uint64_t)getpagesize();
 	struct view *v = h->view;
+	enum vs_err err;
 
 	if (end > last_page && !write_may_exceed(fs, v, end) &&
 	    (!v || (end >= v->size && end >= v->kernel.written)))
-		return;
+		return VS_OK;
 	inode_claim(&fs->table, h->inode);
-	order_with_write(fs, h, end);
+	err = order_with_write(fs, h, pages, end);
 	raise_to(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
-	if (v)
+	if (v && !err)
 		note_lower_size(v, end);
 	inode_unclaim(&fs->table, h->inode);
+	return err;
 }
 
 static bool may_write_pages(const struct inode *i, const struct view *v)
@@ -321,17 +338,13 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
 	for (struct view *v = i->views; v; v = v->next) {
 		view_note_size(v, a.size);
 		if (v->number == number)
-			note_return_by(v, 0);
+			note_return(v);
 	}
 }
 
-/*
- * Such an open does not show that the last write has returned.  But it then keeps the next one
- * away, sets the size to 0 again, and waits for the READs.
- */
+/* Such an open does not show that the last write has returned. */
 void view_note_emptied(struct fs *fs, struct view *v)
 {
-	note_return_by(v, fs_now_ms(fs) + EMPTIED_MS);
 	note_lower_size(v, 0);
 	v->kernel.given = 0;
 	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;

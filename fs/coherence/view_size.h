@@ -7,7 +7,11 @@
  *
  * It raises the size to the end of a write as it has placed it, even if another mount has shortened
  * the file.  So that write drops the pages of the short READs that it meets.  A later READ waits
- * until the next write, flush or truncation shows that the call has returned, or for 200 ms.
+ * until the next write, flush or truncation shows that the call has returned, or for 300 ms.
+ *
+ * Newer kernels drop the pages of a direct write once more before they raise the size
+ * (fuse_direct_io), so the call can be waiting for that READ.  Read-ahead therefore fails at once,
+ * and the READ of such a page is answered 100 ms before the others.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
@@ -15,13 +19,15 @@
 #define VS_FS_VIEW_SIZE_H
 
 #include "fs/record/types.h"
+#include "fs/state/spans.h"
 
 struct inode;
 
 /* --- replies that end the file; these serve a single node too --- */
 
-/* A READ whose last page begins at last_page is about to be answered up to `end`. */
-void view_fills_short(struct fs *fs, struct vfs_handle *h, uint64_t end, uint64_t last_page);
+/* A READ of those pages is about to be answered up to `end`.  VS_ERR_STALE: it has to fail. */
+enum vs_err VS_MUST_USE view_fills_short(struct fs *fs, struct vfs_handle *h, struct span pages,
+					 uint64_t end);
 /* The largest size that h's kernel inode may have. */
 uint64_t view_largest_size(const struct vfs_handle *h);
 /* That size is above the file's.  Waits for the notifications that may still raise it. */
@@ -52,7 +58,7 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number);
 /* That to a copy or fallocate through h raises it to at least `end`. */
 void view_note_write(const struct vfs_handle *h, uint64_t end);
 /* The same for a write, before it drops any page.  view_end_write has to follow. */
-void view_begin_write(const struct vfs_handle *h, uint64_t end);
+void view_begin_write(const struct vfs_handle *h, uint64_t start, uint64_t end);
 /* Where READs have left zeros below that end since the last call, or UINT64_MAX. */
 uint64_t view_take_zeros(const struct vfs_handle *h);
 /* The write is about to be answered. */

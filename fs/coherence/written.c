@@ -229,7 +229,7 @@ void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_hand
 	struct mappable *m = mappable_of(fs, h);
 
 	vs_assert(w->data.len);
-	view_begin_write(h, w->kernel_off + w->data.len);
+	view_begin_write(h, w->kernel_off, w->kernel_off + w->data.len);
 	if (w->is_cached)
 		written_to_cache(fs, c, h, m, w);
 	else if (mappable_may_be_mapped(h->inode, m))

@@ -324,11 +324,12 @@ static enum vs_err VS_MUST_USE end_fill(struct fs *fs, const struct standby_requ
 			if (err || *got == r->size || kernel_size <= r->off + *got)
 				return err;
 		}
-		view_fills_short(fs, r->handle, r->off + *got,
-				 r->off + (r->size - 1) / page * page);
-		err = shrink_before_read(r->req, r->handle, r->off + *got,
-					 r->size > page ? SHRINK_READ_AHEAD : SHRINK_PAGE,
-					 &kernel_size);
+		err = view_fills_short(fs, r->handle, (struct span){r->off, r->off + r->size},
+				       r->off + *got);
+		if (!err)
+			err = shrink_before_read(r->req, r->handle, r->off + *got,
+						 r->size > page ? SHRINK_READ_AHEAD : SHRINK_PAGE,
+						 &kernel_size);
 		if (err || kernel_size <= r->off + *got)
 			return err;
 	}

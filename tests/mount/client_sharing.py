@@ -377,7 +377,10 @@ def a_truncation_beside_several_readers_adds_no_zeros(a, b):
 
 
 def a_log_that_is_cut_stays_readable(a, b):
-    """It grows again before the daemon has seen the lower size in the kernel."""
+    """It grows again before the daemon has seen the lower size in the kernel.
+
+    Or an earlier append waits for the page of a READ, and then restores the old size, mostly after O_TRUNC.
+    """
     def read():
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         data = os.pread(file.fileno(), 1 << 20, 0)
@@ -385,13 +388,13 @@ def a_log_that_is_cut_stays_readable(a, b):
 
     put(b, b"")  # a reader that opens after a writer may bypass the page cache
     with open(a, "rb") as file, open(a, "ab", 0) as log, repeated(lambda: log.write(b"line\n"), read, read):
-        for n in range(60 // SLOWNESS):
+        for path in [a, b, None] * (20 // SLOWNESS) + [None] * (100 // SLOWNESS):
             os.write(log.fileno(), b"x" * 100000)
             os.fsync(log.fileno())
-            if n % 3 == 2:
-                os.close(os.open(a, os.O_WRONLY | os.O_TRUNC))
+            if path:
+                os.truncate(path, 4096)
             else:
-                os.truncate((a, b)[n % 3], 4096)
+                os.close(os.open(a, os.O_WRONLY | os.O_TRUNC))
 
 
 def a_log_that_is_emptied_has_only_later_lines(a, b):
