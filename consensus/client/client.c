@@ -258,8 +258,13 @@ static enum vs_err capacity(struct replica *r, uint64_t reserved_bytes,
 		*out = (struct replica_capacity){get_le64(p), get_le64(p + 8), get_le64(p + 16),
 						 get_le64(p + 24)};
 	} else {
-		const struct wire_space s = known_space(c);
+		struct wire_space s;
 
+		/* Not known_space, whose figures only admit writes, and may be unlimited. */
+		mutex_lock(&c->mutex);
+		s = c->status.space;
+		mutex_unlock(&c->mutex);
+		s.avail_bytes -= reserved_bytes < s.avail_bytes ? reserved_bytes : s.avail_bytes;
 		*out = (struct replica_capacity){s.total_bytes, s.avail_bytes, s.avail_bytes, 0};
 	}
 	free(call.reply);

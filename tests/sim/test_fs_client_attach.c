@@ -441,6 +441,24 @@ static void a_background_commit_times_out_only_for_a_call_that_waits(void **stat
 	}
 }
 
+static void df_keeps_its_figures_without_a_majority(void **state)
+{
+	struct vfs_statfs before, now;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	OK(vfs_statfs(g.fs[A], &before));
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_stop(g.m, id);
+		pass_ms(5000);
+		OK(vfs_statfs(g.fs[A], &now));
+		assert_in_range(now.total_bytes, before.total_bytes / 2, before.total_bytes * 2);
+		assert_in_range(now.free_bytes, before.free_bytes / 2, now.total_bytes);
+	}
+	mesh_free(g.m);
+}
+
 enum in_outage { STORES, AWAITS_WINDOW, LOCKS, IN_OUTAGE_KINDS };
 
 /* This thread times out, as the committer does while a call waits for it. */
@@ -748,6 +766,7 @@ int main(void)
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
 		cmocka_unit_test(a_move_drops_only_the_pages_of_changed_files),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(df_keeps_its_figures_without_a_majority),
 		cmocka_unit_test(a_draft_outlasts_timeouts_before_its_commit),
 		cmocka_unit_test(a_silent_owner_holds_up_no_other_commit),
 		cmocka_unit_test(no_close_hides_lost_writes),
