@@ -358,7 +358,8 @@ static enum admin_exit verify_chain(const struct admin_client *c, char **names, 
 		printf("verified: the state as of index %" PRIu64 " can be restored\n", index);
 	if (lost)
 		admin_say("%" PRIu64 " chunks were damaged when the backups were made; "
-			  "veristore-admin backup --list names the files",
+			  "veristore-admin backup --list names the files, unless only a "
+			  "snapshot or .recovered has them",
 			  lost);
 	return lost ? ADMIN_FAILED : ADMIN_OK;
 }

@@ -268,8 +268,9 @@ static enum admin_exit report(const struct restore *r)
 			  result->unreadable_packs, r->why);
 	if (result->lost)
 		admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
-			  "fails; veristore-admin %s names the files",
-			  result->lost, r->chain ? "backup --list" : "fsck");
+			  "fails; veristore-admin %s names the files%s",
+			  result->lost, r->chain ? "backup --list" : "fsck",
+			  r->chain ? ", unless only a snapshot or .recovered has them" : "");
 	return result->lost || result->missing_packs || result->altered_packs ||
 			       result->unreadable_packs
 		       ? ADMIN_FAILED
