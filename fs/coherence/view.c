@@ -470,8 +470,9 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
 		part_way |= size != UINT64_MAX && is_part_way(h, request, size);
 	}
-	if (v->writers && !part_way)
-		return true; /* the old version would hold back a writer */
+	/* The old version would hold back a writer, and any stat may be that writer's (P4). */
+	if (v->writers && (!part_way || request == VIEW_STAT))
+		return true;
 	return v->probing && now - v->probe_ms >= VIEW_FOLLOW_MS &&
 	       (all_at_end || (request == VIEW_STAT && !part_way && v->stats >= FOLLOW_STATS));
 }

@@ -1166,6 +1166,17 @@ def a_writer_beside_a_reader_finds_the_new_end(a, b):
         os.close(writer)
 
 
+def a_writer_beside_a_reader_gets_the_new_size(a, b):
+    """With the old one it would leave a hole.  An fstat does not say which descriptor asks."""
+    for content in b"", b"short", b"n" * 2000000:
+        put(a, b"x" * 1000000)
+        with open(a, "rb", 0) as reader, open(os.open(a, os.O_WRONLY), "wb", 0) as writer:
+            reader.read(4096)
+            put(b, content)
+            os.pwrite(writer.fileno(), b"line", os.fstat(writer.fileno()).st_size)
+        assert get(b) == content + b"line", len(get(b))
+
+
 def a_renamed_directory_can_be_entered(a, b):
     os.mkdir(f"{a}0")
     for n in range(1, 30):
@@ -1552,6 +1563,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
     a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
+    a_writer_beside_a_reader_gets_the_new_size,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
