@@ -2,7 +2,7 @@
 
 #include "fs/coherence/mapping_int.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/view_size.h"
+#include "fs/coherence/view_int.h"
 #include "fs/state/ledger.h"
 
 #include <unistd.h>
@@ -32,6 +32,25 @@ static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t sta
 	return dropped;
 }
 
+/* The same.  Nothing is raised if the file has been shortened since the write (V28). */
+static bool announce_size(struct fs *fs, const struct vfs_handle *h, uint64_t size,
+			  uint8_t last_byte)
+{
+	struct inode *i = h->inode;
+	struct vfs_attr a;
+	bool raised;
+
+	if (!draft_stat(fs, i, &a) && a.size < size)
+		return true;
+	if (h->view)
+		view_begin_notification(h->view);
+	inode_unclaim(&fs->table, i);
+	raised = notify_size(fs, i->id, h->view_number, size, last_byte);
+	inode_claim(&fs->table, i);
+	(void)view_end_notification(i, h->view_number);
+	return raised;
+}
+
 /* The same.  The pages go first, or a reader would take the rest of the last one for data. */
 static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
 		       uint8_t last_byte)
@@ -41,10 +60,7 @@ static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start
 	bool raised;
 
 	i->extending++;
-	raised = drop_written(fs, h, start, 0);
-	inode_unclaim(&fs->table, i);
-	raised = raised && notify_size(fs, i->id, h->view_number, size, last_byte);
-	inode_claim(&fs->table, i);
+	raised = drop_written(fs, h, start, 0) && announce_size(fs, h, size, last_byte);
 	i->extending--;
 	m = mappable_of(fs, h);
 	if (m)
