@@ -142,7 +142,7 @@ def saved_state_stays():
 
 
 def readers_keep_their_position():
-    """Only one that is part-way holds back a writer's fstat."""
+    """One that is part-way keeps its version beside a writer, until an fstat needs the size (P4)."""
     for event in crash, restart:
         fds = {}
         for name in "idle", "begun":
@@ -153,8 +153,8 @@ def readers_keep_their_position():
         for name in fds:
             put(other(name), b"new")
         assert os.fstat(fds["idle"][1]).st_size == 3
-        os.fstat(fds["begun"][1])
-        assert os.read(fds["begun"][0], len(BIG)) == (b"" if OTHER == MOUNT else BIG[5:])
+        assert os.read(fds["begun"][0], len(BIG) - 10) == (b"" if OTHER == MOUNT else BIG[5:-5])
+        assert os.fstat(fds["begun"][1]).st_size == 3
         for fd in fds["idle"] + fds["begun"]:
             os.close(fd)
 
