@@ -11,15 +11,18 @@ mkdir "$DISK"
 truncate -s 400M "$T/image"
 mkfs.btrfs -q "$T/image" >/dev/null || fail "mkfs.btrfs"
 mount -o loop "$T/image" "$DISK" || skip "cannot mount btrfs"
-btrfs quota enable "$DISK" || fail "no quota"
+{ btrfs quota enable "$DISK" && btrfs -q quota rescan -w "$DISK"; } || fail "no quota"
 DATA=$DISK/data
+btrfs -q subvolume create "$DATA" || fail "no subvolume"
+group=0/$(btrfs inspect-internal rootid "$DATA")
 vs_mount segment=4M
 echo kept >"$MNT/file"
 sleep 30 # until the store has nothing more to write
 vs_expect 0 healthy vs_admin health
-{ btrfs -q filesystem sync "$DISK" && btrfs qgroup limit 1m "$DISK"; } || fail "no limit"
+{ btrfs -q filesystem sync "$DISK" && btrfs qgroup limit 1m "$group" "$DISK"; } || fail "no limit"
 cl_await_health "$DATA" 'space'
-btrfs qgroup limit none "$DISK" || fail "the limit stays"
+# btrfs refuses this through the subvolume that is over its limit.
+btrfs qgroup limit none "$group" "$DISK" || fail "the limit stays"
 cl_await_health "$DATA" healthy
 vs_unmount
 umount -l "$DISK"
