@@ -27,6 +27,14 @@ static void admin(struct play *p, int daemon, const char *command, const char *v
 	play_fail(p, "veristore-admin %s fails", command);
 }
 
+/* A member tells its clients of an election's end at its next tick, later than it serves them. */
+static void client_status(struct play *p, int client)
+{
+	if (!*p->finding)
+		rig_await_election(p->rig, client);
+	admin(p, client, "status", NULL, NULL);
+}
+
 static bool usable(const struct play *p, int mount)
 {
 	return !p->fault.kind || p->fault.daemon != mount;
@@ -94,7 +102,7 @@ static void fail_member(struct play *p, const struct step *s)
 {
 	uint64_t used, id;
 
-	admin(p, s->process, "status", NULL, NULL);
+	client_status(p, s->process);
 	used = testfs_number(p->rig->output, "member");
 	id = (s->random & 12) && used >= 1 && used <= MEMBERS ? used : 1 + s->len % MEMBERS;
 	if (id == 1) { /* Difference D5. */
@@ -153,7 +161,7 @@ static void evict(struct play *p, const struct step *s)
 	lock_byte(p, client, lock, 0);
 	play_call(p, &save);
 	turns_commit_mount(p, client);
-	admin(p, client, "status", NULL, NULL);
+	client_status(p, client);
 	if (*p->finding)
 		return;
 	rig_text(p->rig, "session", session);
@@ -216,7 +224,7 @@ static void kill_worker(struct play *p, int client)
 	pid_t worker;
 
 	turns_commit_volatile(p, client);
-	admin(p, client, "status", NULL, NULL);
+	client_status(p, client);
 	if (*p->finding)
 		return;
 	play_note(p, "  -- kill the worker of %c\n", 'A' + client);

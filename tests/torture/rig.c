@@ -295,6 +295,16 @@ static bool has_majority(struct rig *r, int daemon)
 	       rig_admin(r, daemon, "key", "list", NULL);
 }
 
+static bool has_heard_of_leader(struct rig *r, int client)
+{
+	return answers(r, client) || !strstr(r->output, "has no majority");
+}
+
+void rig_await_election(struct rig *r, int client)
+{
+	await(r, client, has_heard_of_leader);
+}
+
 void rig_await_member(struct rig *r, int daemon)
 {
 	await(r, daemon, has_majority);
