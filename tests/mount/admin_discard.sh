@@ -104,7 +104,7 @@ Expiry of `.recovered`|expiry
 Automatic rebuild|sim/test_node_recovery.c|F75_diverged_node_hands_over_its_good_chunk
 Installing a snapshot transfer|sim/test_node_recovery.c|snapshot_keeps_the_receivers_good_chunk
 Replacing log entries|sim/test_raft_faults.c|F30_stale_leader_rolls_nothing_back
-Cutting a [damaged log](cluster.md#damaged-logs)|sim/test_node_recovery.c|F59_no_leader_without_the_last_good_copy
+Cutting a damaged log|sim/test_node_recovery.c|F59_no_leader_without_the_last_good_copy
 Repairing a log entry or a chunk|sim/test_node_recovery.c|F59_entry_without_a_good_copy_is_not_invented
 Compaction|sim/test_store_clean.c|F81_copies_outlive_a_checkpoint
 Recovery of unfinished files|crash/test_mount_recovered.c|unfinished_files
