@@ -3,6 +3,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need python3 setpriv strace
+[ "$(id -u)" = 0 ] || skip "needs root, whose writes keep set-id bits"
 
 mkdir "$T/source"
 DATA=$T/source.data MNT=$T/source vs_mount
