@@ -1077,6 +1077,32 @@ def an_emptied_log_drops_an_earlier_append():
         assert get("log") == b"later", (event, is_early, old, get("log")[:20])
 
 
+def a_stat_restores_no_size_of_a_dropped_append():
+    """The stat's reply comes when the kernel has placed the next append at 0, and asks for the capabilities."""
+    def stat_uncached():
+        empty_path, force_sync, size = 0x1000, 0x2000, 0x200
+        assert not ctypes.CDLL(None).statx(log, b"", empty_path | force_sync, size, ctypes.create_string_buffer(256))
+
+    put("log", b"old")
+    log = os.open("log", os.O_WRONLY | os.O_APPEND)
+    with concurrent.futures.ThreadPoolExecutor(1) as writer, concurrent.futures.ThreadPoolExecutor(1) as opener:
+        # From the start, because the child that runs strace would close the truncating descriptor.
+        with uncached_page() as page, delayed(status()["pid"], "writev", seconds=0.5):
+            with other_paused():
+                append = begin_waiting(writer, os.write, log, page)
+                emptying = begin_waiting(opener, os.open, "log", os.O_WRONLY | os.O_TRUNC)
+            assert append.result() == len(page)
+            truncator = emptying.result()
+            stat = begin_request(writer, stat_uncached)
+            os.write(log, b"first")
+            stat.result()
+    os.write(log, b"next")
+    assert os.lseek(log, 0, os.SEEK_CUR) == len(b"firstnext")
+    os.close(truncator)
+    os.close(log)
+    assert get("log") == b"firstnext"
+
+
 def a_write_after_a_restart_costs_no_store():
     put("file", bytes(100))
     with open("file", "r+b", 0) as f, mmap.mmap(f.fileno(), 0) as pages:
