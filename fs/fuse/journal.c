@@ -23,7 +23,6 @@
 #define PAGE_BYTES 4096u
 #define SMALL_BYTES 65536u /* of a body, which most requests do not exceed */
 #define POLL_US 1000u
-#define OPCODE_STATX 52u
 #define INTERRUPT_BIT 1u /* FUSE_INT_REQ_BIT in fs/fuse/dev.c */
 #define REQUEST_MAX (RAWREQ_MAX_WRITE + 4096)
 _Static_assert(JOURNAL_BODY_BYTES == RAWREQ_MAX_WRITE, "any write can be repeated");
@@ -58,6 +57,7 @@ static struct request request_of(const struct journal_slot *s)
 	struct request r;
 
 	memcpy(&r, s->request, sizeof r);
+	r.head.opcode = rawreq_base_opcode(r.head.opcode);
 	return r;
 }
 
@@ -81,7 +81,6 @@ static bool is_change(const struct journal_slot *s)
 		return r.flags & O_TRUNC;
 	case FUSE_LOOKUP:
 	case FUSE_GETATTR:
-	case OPCODE_STATX:
 	case FUSE_READLINK:
 	case FUSE_GETXATTR:
 	case FUSE_LISTXATTR:

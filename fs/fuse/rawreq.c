@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <linux/fuse.h>
 #include <string.h>
@@ -21,6 +22,7 @@ _Static_assert(RAWREQ_ROOT_NODE == FUSE_ROOT_ID, "linux/fuse.h");
 
 enum {
 	RAWREQ_STATX = 52, /* FUSE_STATX since 7.39: younger than the headers we build with */
+	COPY_64 = 53,      /* FUSE_COPY_FILE_RANGE_64 since 7.45 */
 	MINOR_MIN = 36,    /* flags2, SETXATTR_EXT, HANDLE_KILLPRIV_V2 */
 	MINOR = 38,        /* what we answer */
 	CONGESTION = 48,   /* from so many on, the kernel omits optional read-ahead */
@@ -199,6 +201,24 @@ void rawreq_marker(uint64_t unique, uint64_t node, void *out)
 	memcpy(out, &message, sizeof message);
 }
 
+/*
+ * A copy's 64-bit count is the same bytes as the 32-bit one with its padding.  After ENOSYS for two
+ * overlapping COPY_64, the kernel would send no copy again (__fuse_copy_file_range).
+ */
+uint32_t rawreq_base_opcode(uint32_t opcode)
+{
+	switch (opcode) {
+	case FUSE_TMPFILE:
+		return FUSE_CREATE;
+	case RAWREQ_STATX:
+		return FUSE_GETATTR;
+	case COPY_64:
+		return BYTE_ORDER == LITTLE_ENDIAN ? FUSE_COPY_FILE_RANGE : opcode;
+	default:
+		return opcode;
+	}
+}
+
 void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 {
 	union {
@@ -218,8 +238,7 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	memcpy(&head, req, sizeof head);
 	out->tmpfile = head.opcode == FUSE_TMPFILE;
 	out->statx = head.opcode == RAWREQ_STATX;
-	if (out->tmpfile || out->statx)
-		head.opcode = out->tmpfile ? FUSE_CREATE : FUSE_GETATTR;
+	head.opcode = rawreq_base_opcode(head.opcode);
 	out->inode = rawreq_object_of(root, head.nodeid);
 	out->view = rawreq_view_of(head.nodeid);
 	head.nodeid = out->inode;

@@ -93,6 +93,9 @@ struct rawreq {
 	bool statx;       /* STATX, which looks like GETATTR */
 };
 
+/* The older request as which this one is served, because libfuse does not know it; or itself. */
+uint32_t rawreq_base_opcode(uint32_t opcode);
+
 /*
  * Note the flags of a request in memory and bring it into the form that
  * libfuse expects (SETXATTR gets its short header back).  Requests it does not

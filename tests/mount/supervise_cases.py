@@ -1324,8 +1324,6 @@ def an_append_after_a_failed_copy_overwrites_nothing():
 
     put("source", b"c" * 10)
     with open("source", "rb") as source:
-        with open("first", "wb") as first:  # Linux 6.18 sends no more copies if the first two overlap
-            copy(first.fileno(), 1)
         for flags in 0, os.O_DIRECT:
             logs = crash_while_resizing(copy, flags)
             assert any(has_failed for *_, has_failed in logs), "the crash has met no copy"
