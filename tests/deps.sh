@@ -130,13 +130,38 @@ fetch_s3_clients()
 	}
 }
 
-# download_kernel VERSION: into the current directory.  A metapackage names the latest build.
+# Make apt read Debian 12, 13 and its backports from this machine's mirror.  The package lists
+# stay in the current directory, so the machine's own do not change.
+use_kernel_suites()
+{
+	# shellcheck disable=SC2016
+	mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m1 '/debian/$') || {
+		echo "cannot download a kernel: apt has no Debian mirror" >&2
+		exit 1
+	}
+	mkdir -p apt/lists/partial apt/none
+	for suite in bookworm trixie trixie-backports; do
+		echo "deb [arch=amd64 signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
+	done >apt/sources.list
+	cat >apt/conf <<-END
+		Dir::Etc::SourceList "$PWD/apt/sources.list";
+		Dir::Etc::SourceParts "$PWD/apt/none";
+		Dir::State::Lists "$PWD/apt/lists";
+		Dir::Cache "$PWD/apt";
+	END
+	export APT_CONFIG="$PWD/apt/conf"
+	apt-get -qq -o APT::Sandbox::User="$(id -un)" update
+}
+
+# download_kernel VERSION: the latest build, into the current directory.  Newer builds are split
+# into several packages.
 download_kernel()
 {
-	package=$(apt-cache depends linux-image-amd64 "linux-image-$1-amd64" 2>/dev/null |
-		awk -v name="linux-image-$1." '/Depends:/ && index($2, name) == 1 {print $2; exit}')
-	[ -n "$package" ] && echo "downloading: $package" &&
-		apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$package" busybox-static
+	build=$(apt-cache pkgnames "linux-image-$1." | sed -n 's/^linux-image-\(.*[0-9]-amd64\)$/\1/p' |
+		sort -V | tail -n 1)
+	[ -n "$build" ] && echo "downloading: Linux $build" &&
+		apt-cache pkgnames linux- | grep -Fx "$(printf "linux-%s-$build\n" image base binary modules)" |
+		xargs apt-get -qq -o APT::Sandbox::User="$(id -un)" download busybox-static
 }
 
 # A stamp newer than this script says that a set was complete.
@@ -171,9 +196,9 @@ root) once root mmdebstrap dpkg-dev git rsync ;;
 arm64) once arm64 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap ;;
 kernel)
 	cd "$3"
-	# The package lists may be empty or out of date.
-	download_kernel "$2" || { may_install && apt update && download_kernel "$2"; } || {
-		echo "cannot download Linux $2: apt offers no such linux-image package" >&2
+	# This machine's package lists may be empty, out of date, or of an older release.
+	download_kernel "$2" || { use_kernel_suites && download_kernel "$2"; } || {
+		echo "cannot download Linux $2: Debian 12, 13 and its backports have no such kernel" >&2
 		exit 1
 	}
 	;;

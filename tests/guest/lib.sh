@@ -7,7 +7,7 @@ PATH=$PATH:/usr/sbin:/sbin
 SRC=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 KERNEL=${KERNEL:-6.1}
 KERNEL_DIR=$SRC/build/guest/linux-$KERNEL
-MODULES='virtio_pci virtio_blk 9pnet_virtio 9p crc32c_generic ext4 overlay fuse loop veth bridge
+MODULES='virtio_pci virtio_blk 9pnet_virtio 9p crc32c ext4 overlay fuse loop veth bridge
 	unix_diag tcp_diag'
 
 # Software emulation, so that no privilege is needed.  The guest has no network device.
@@ -47,7 +47,7 @@ kernel_unpack()
 		xz -dcf "$file" >"../initrd/modules/$n-$(basename "$file" .xz)"
 	done
 	cp bin/busybox ../initrd/bin/
-	cp "boot/vmlinuz-$release" ../vmlinuz
+	find . -type f -name 'vmlinuz*' -exec cp {} ../vmlinuz \;
 	cd ..
 	rm -rf "$work"
 	echo "$release" >release
