@@ -17,6 +17,7 @@ import threading
 import time
 import traceback
 
+import statx
 from send_file import send
 from slow_calls import await_page_wait, delayed
 
@@ -574,10 +575,7 @@ def a_stat_erases_no_write(a, b):
 
 
 def cached_size(fd):
-    empty_path, dont_sync, statx_size = 0x1000, 0x4000, 0x200
-    result = (ctypes.c_uint64 * 32)()
-    assert libc.statx(fd, b"", empty_path | dont_sync, statx_size, result) == 0
-    return result[5]
+    return statx.size(fd, statx.DONT_SYNC)
 
 
 def write_while_many_pages_are_dropped(a, b, rounds, learn_size, after_first_write=lambda: None):

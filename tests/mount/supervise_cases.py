@@ -19,6 +19,7 @@ import sys
 import threading
 import time
 
+import statx
 from send_file import send
 from slow_calls import await_page_wait, begin_request, delayed
 
@@ -1079,10 +1080,6 @@ def an_emptied_log_drops_an_earlier_append():
 
 def a_stat_restores_no_size_of_a_dropped_append():
     """The stat's reply comes when the kernel has placed the next append at 0, and asks for the capabilities."""
-    def stat_uncached():
-        empty_path, force_sync, size = 0x1000, 0x2000, 0x200
-        assert not ctypes.CDLL(None).statx(log, b"", empty_path | force_sync, size, ctypes.create_string_buffer(256))
-
     put("log", b"old")
     log = os.open("log", os.O_WRONLY | os.O_APPEND)
     with concurrent.futures.ThreadPoolExecutor(1) as writer, concurrent.futures.ThreadPoolExecutor(1) as opener:
@@ -1093,7 +1090,7 @@ def a_stat_restores_no_size_of_a_dropped_append():
                 emptying = begin_waiting(opener, os.open, "log", os.O_WRONLY | os.O_TRUNC)
             assert append.result() == len(page)
             truncator = emptying.result()
-            stat = begin_request(writer, stat_uncached)
+            stat = begin_request(writer, statx.size, log, statx.FORCE_SYNC)
             os.write(log, b"first")
             stat.result()
     os.write(log, b"next")
