@@ -18,21 +18,23 @@ enum {
 	OUTAGE_MS = (OUTAGE_TIMEOUT_SECONDS + 4) * 1000,
 };
 
-static void admin(struct play *p, int daemon, const char *command, const char *verb,
-		  const char *name)
+static void fail_admin(struct play *p, const char *command)
 {
-	if (*p->finding || rig_admin(p->rig, daemon, command, verb, name))
-		return;
 	play_note(p, "%s", p->rig->output);
 	play_fail(p, "veristore-admin %s fails", command);
 }
 
-/* A member tells its clients of an election's end at its next tick, later than it serves them. */
+static void admin(struct play *p, int daemon, const char *command, const char *verb,
+		  const char *name)
+{
+	if (!*p->finding && !rig_admin(p->rig, daemon, command, verb, name))
+		fail_admin(p, command);
+}
+
 static void client_status(struct play *p, int client)
 {
-	if (!*p->finding)
-		rig_await_election(p->rig, client);
-	admin(p, client, "status", NULL, NULL);
+	if (!*p->finding && !rig_client_status(p->rig, client))
+		fail_admin(p, "status");
 }
 
 static bool usable(const struct play *p, int mount)

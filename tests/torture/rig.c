@@ -295,14 +295,17 @@ static bool has_majority(struct rig *r, int daemon)
 	       rig_admin(r, daemon, "key", "list", NULL);
 }
 
-static bool has_heard_of_leader(struct rig *r, int client)
+/* A member tells its clients of an election's end at its next tick, later than it serves them. */
+bool rig_client_status(struct rig *r, int client)
 {
-	return answers(r, client) || !strstr(r->output, "has no majority");
-}
+	const uint64_t end = testfs_now_ms() + WAIT_SECONDS * 1000;
 
-void rig_await_election(struct rig *r, int client)
-{
-	await(r, client, has_heard_of_leader);
+	while (!answers(r, client)) {
+		if (!strstr(r->output, "has no majority") || testfs_now_ms() > end)
+			return false;
+		testfs_sleep_ms(20);
+	}
+	return true;
 }
 
 void rig_await_member(struct rig *r, int daemon)
