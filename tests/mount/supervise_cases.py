@@ -24,6 +24,7 @@ from send_file import send
 from slow_calls import await_page_wait, begin_request, delayed
 
 MOUNT, OTHER = sys.argv[1:3]
+KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
 BIG = os.urandom(3_000_001)
 # A child of this process would close its descriptors, which commits their files.
@@ -1015,7 +1016,11 @@ def follow(path):
         put(path + ".read", b"")
         while os.fstat(f.fileno()).st_size == size:
             pass
-        return f.read(100)
+        # Before Linux 6.6 the write is cached, so the kernel ends each read at the old size until it
+        # returns (fuse_perform_write).  Zeros are wrong there too.
+        while not (data := f.read(100)) and KERNEL < (6, 6):
+            pass
+        return data
 
 
 def write_slowly(path, commits):
