@@ -1,6 +1,6 @@
 /*
  * write-manual: copy a page from stdin to stdout, and replace the lines between its two markers
- * with the option sections of config_table.h, in Markdown or in mdoc(7).
+ * with the option sections of config_table.h: a summary in Markdown, or the full text in mdoc(7).
  */
 #include "engine/base/assert.h"
 #include "tools/common/config_table.h"
@@ -47,26 +47,28 @@ static void print_words(const char *words, const char *separator)
 
 static void markdown_option(const struct config_option *o)
 {
-	char default_buf[TEXT_MAX], range_buf[TEXT_MAX];
-	const char *initial = default_of(o, default_buf), *range = range_of(o, range_buf);
+	char buf[TEXT_MAX];
+	const char *initial = default_of(o, buf);
+	const char *remark = strstr(o->help, " ("); /* which has the default */
+	const size_t len = remark ? (size_t)(remark - o->help) : strlen(o->help);
 
 	printf("| `%s%s", o->name, o->argument ? "=" : "");
 	for (const char *p = o->argument; p && *p; p++)
 		printf("%s%c", *p == '|' ? "\\" : "", *p);
-	printf("` | %s | %s | %s |\n", o->manual, initial ? initial : "", range ? range : "");
+	printf("` | %.*s | %s |\n", (int)len, o->help, initial ? initial : "");
 }
 
 static void markdown_section(enum option_section section)
 {
 	const struct config_section *s = &config_sections[section];
 
-	if (section == SECTION_GENERIC)
+	if (section == SECTION_VALUES || section == SECTION_GENERIC)
 		return; /* only the man page has these */
 	printf("\n## %s\n\n", s->title);
 	if (s->before)
 		printf("%s\n\n", s->before);
 	puts(s->terms ? "| Name | Meaning |\n|---|---|"
-		      : "| Option | Meaning | Default | Range |\n|---|---|---|---|");
+		      : "| Option | Meaning | Default |\n|---|---|---|");
 	for (const struct config_term *t = s->terms; t && t->words; t++) {
 		printf("| `");
 		print_words(t->words, "`, `");
