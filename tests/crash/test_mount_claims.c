@@ -3,7 +3,7 @@
  *
  * In each round two workers on every node make the same claim, and the winner keeps it until all
  * have tried.  Daemons are stopped at random, and now and then just after their worker has won.
- * VS_CLAIMS sets the rounds of each idiom; docs/testing.md has the long run.
+ * VS_CLAIMS sets the rounds of each idiom; tests/README.md has the long run.
  *
  * test-suite: long
  * test-schedule: slow

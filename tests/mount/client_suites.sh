@@ -1,6 +1,6 @@
 #!/bin/bash
 # Short runs of the comparison with ext4, the claim idioms and application tests through client
-# mounts.  docs/testing.md has the full runs.
+# mounts.  tests/README.md has the full runs.
 # test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
