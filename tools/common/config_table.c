@@ -61,7 +61,7 @@ const struct config_option config_options[] = {
 	 "Size of a log segment. It must be a multiple of 4K and hold four chunks, and is fixed "
 	 "when the store is created.",
 	 FIELD(SIZE, segment_bytes), .min = LOG_SEGMENT_MIN, .max = LOG_SEGMENT_MAX,
-	 .default_text = "64M"},
+	 .default_text = "64M; less on a disk with under 4 GiB free"},
 	{SECTION_STORE, "max_read", "SIZE", "largest read request from the kernel",
 	 "Largest read request that the kernel may send.", FIELD(SIZE, max_read_bytes),
 	 .for_clients = true, .max = UINT32_MAX, .default_text = "no limit"},
