@@ -135,7 +135,9 @@ fetch_s3_clients()
 use_kernel_suites()
 {
 	# shellcheck disable=SC2016
-	mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m1 '/debian/$') || {
+	mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI) $(RELEASE)' 'Component: main' |
+		awk '$2 ~ /^(bookworm|trixie|(old)*stable)$/ {print $1; exit}')
+	[ -n "$mirror" ] || {
 		echo "cannot download a kernel: apt has no Debian mirror" >&2
 		exit 1
 	}
@@ -197,7 +199,8 @@ arm64) once arm64 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstr
 kernel)
 	cd "$3"
 	# This machine's package lists may be empty, out of date, or of an older release.
-	download_kernel "$2" || { use_kernel_suites && download_kernel "$2"; } || {
+	download_kernel "$2" || { may_install && apt update && download_kernel "$2"; } ||
+		{ use_kernel_suites && download_kernel "$2"; } || {
 		echo "cannot download Linux $2: Debian 12, 13 and its backports have no such kernel" >&2
 		exit 1
 	}

@@ -47,7 +47,7 @@ kernel_unpack()
 		xz -dcf "$file" >"../initrd/modules/$n-$(basename "$file" .xz)"
 	done
 	cp bin/busybox ../initrd/bin/
-	find . -type f -name 'vmlinuz*' -exec cp {} ../vmlinuz \;
+	cp "$(find . -type f -name 'vmlinuz*')" ../vmlinuz
 	cd ..
 	rm -rf "$work"
 	echo "$release" >release
