@@ -512,6 +512,14 @@ void mapping_drop_stored(struct fs *fs, struct inode *i)
 		(void)drop_each_view(fs, i, LOCK_LATE_MS);
 }
 
+bool mapping_collect_stores(struct fs *fs, struct inode *i)
+{
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (mappable_may_be_mapped(i, m))
+			return drop_each_view(fs, i, LOCK_LATE_MS);
+	return true;
+}
+
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 {
 	struct inode *i = inode_find(&fs->table, id);

@@ -370,11 +370,14 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	struct object o;
 	struct draft *d;
 	uint64_t size, content = 0;
+	bool knows_holes;
 	enum vs_err err;
 
 	if (h->loss == LOSS_CRASHED)
 		return VS_ERR_LOST;
 	inode_claim(&fs->table, i);
+	/* The kernel writes nothing back before it asks (fuse_lseek). */
+	knows_holes = mapping_collect_stores(fs, i);
 	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
 	(void)view_content(h, &content);
 	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;
@@ -387,7 +390,7 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 		size = d ? d->size : o.size;
 		if (off >= size) {
 			err = VS_ERR_NXIO;
-		} else if ((o.flags & OBJECT_INLINE) && !draft_is_separate(d)) {
+		} else if (!knows_holes || ((o.flags & OBJECT_INLINE) && !draft_is_separate(d))) {
 			*out = hole ? size : off;
 		} else if (draft_is_separate(d) && !d->content) {
 			*out = off;
