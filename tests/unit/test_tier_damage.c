@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #define DAMAGED 4u /* in the middle of a pack */
+/* A timeout that no slow thread reaches, but whose pause between uploads the rounds outlast. */
+#define RETRY_MS 2000u
 
 static struct log_place places[VALUES];
 
@@ -44,7 +46,7 @@ static void repair(uint32_t n)
 static void a_damaged_chunk_is_uploaded_once_it_is_repaired(void **state)
 {
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, RETRY_MS, NULL);
 	flip(DAMAGED);
 	flip(DAMAGED + 1);
 	flip(VALUES - 1);
