@@ -506,18 +506,11 @@ void mappable_drop_fragmented(struct fs *fs, struct inode *i)
 		drop_pages(fs, i, m);
 }
 
-void mapping_drop_stored(struct fs *fs, struct inode *i)
+bool mapping_drop_stored(struct fs *fs, struct inode *i)
 {
-	if (!coherence_is_shared(fs) || mapping_may_have_stores(fs, i))
-		(void)drop_each_view(fs, i, LOCK_LATE_MS);
-}
-
-bool mapping_collect_stores(struct fs *fs, struct inode *i)
-{
-	for (const struct mappable *m = i->mappable; m; m = m->next)
-		if (mappable_may_be_mapped(i, m))
-			return drop_each_view(fs, i, LOCK_LATE_MS);
-	return true;
+	if (coherence_is_shared(fs) && !mapping_may_have_stores(fs, i))
+		return true;
+	return drop_each_view(fs, i, LOCK_LATE_MS);
 }
 
 void mapping_drop_file(struct fs *fs, uint64_t id, bool always)

@@ -74,10 +74,11 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h,
 			    bool (*maps_read_only)(uint32_t pid, uint64_t id));
 /* Those of all files; any that stay cannot be written back.  Needs no replica itself. */
 void mapping_drop_all(struct fs *fs);
-/* Those of a claimed file, if they may have stores.  The claim is released meanwhile. */
-void mapping_drop_stored(struct fs *fs, struct inode *i);
-/* Those of a claimed file, if a mapping may have any.  The same.  False: stores may be missing. */
-bool mapping_collect_stores(struct fs *fs, struct inode *i);
+/*
+ * Those of a claimed file, if they may have stores.  The claim is released meanwhile.
+ * False: some stores may not have arrived.
+ */
+bool mapping_drop_stored(struct fs *fs, struct inode *i);
 /*
  * An open through that view has emptied the claimed file.  The kernel discards its pages only after
  * the reply, so write-backs leave each out until it is filled again.

@@ -377,7 +377,7 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 		return VS_ERR_LOST;
 	inode_claim(&fs->table, i);
 	/* The kernel writes nothing back before it asks (fuse_lseek). */
-	knows_holes = mapping_collect_stores(fs, i);
+	knows_holes = mapping_drop_stored(fs, i);
 	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
 	(void)view_content(h, &content);
 	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;

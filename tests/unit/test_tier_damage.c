@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #define DAMAGED 4u /* in the middle of a pack */
-/* A timeout that no slow thread reaches, but whose pause between uploads the rounds outlast. */
+/* The timeout is also the pause between uploads, which the rounds have to outlast. */
 #define RETRY_MS 2000u
 
 static struct log_place places[VALUES];
