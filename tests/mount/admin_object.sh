@@ -75,6 +75,7 @@ $B delete photos/old || fail "bucket delete"
 
 # --- wrong
 refuses 4 "nowhere: no such bucket; make it with" $O put nowhere/x "$T/small"
+$O get nowhere/x 2>&1 | grep -q 'nowhere: no such bucket$' || fail "a get advises making the bucket"
 refuses 3 "is a bucket" $O put photos "$T/small"
 refuses 3 "already exists" $B create photos
 refuses 3 "photos/small/x: a path component is an object" $O put photos/small/x "$T/small"

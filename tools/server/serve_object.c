@@ -69,11 +69,22 @@ static enum vs_err VS_MUST_USE find(struct visit *v, const struct admin_commands
 	if (!err)
 		err = path_resolve(&v->actor, OBJECT_ROOT, v->text, &v->path);
 	if (err == VS_ERR_NXIO || (!err && !v->path.has_parent))
-		return say(why, VS_ERR_NOENT, above(v->text),
-			   "no such bucket; make it with: veristore-admin bucket create");
+		return say(why, VS_ERR_NOENT, above(v->text), "no such bucket");
 	if (err == VS_ERR_NOTDIR)
 		return say(why, err, v->text, "a path component is an object, not a bucket");
 	return err ? say(why, err, v->text, vs_err_text(err)) : VS_OK;
+}
+
+/* For something that is about to be created. */
+static enum vs_err VS_MUST_USE find_place(struct visit *v, const struct admin_commands *c,
+					  struct bytes request, char *why)
+{
+	const enum vs_err err = find(v, c, request, why);
+
+	return err != VS_ERR_NOENT
+		       ? err
+		       : say(why, err, above(v->text),
+			     "no such bucket; make it with: veristore-admin bucket create");
 }
 
 /* An object that is there. */
@@ -128,7 +139,7 @@ enum vs_err serve_object_put(void *arg, struct bytes request, struct admin_strea
 	struct vfs_placement p = {.mode = S_IFREG | new_mode(request)};
 	struct sink sink;
 	struct visit v;
-	enum vs_err err = find(&v, arg, request, why);
+	enum vs_err err = find_place(&v, arg, request, why);
 
 	if (err)
 		return err;
@@ -237,7 +248,7 @@ enum vs_err serve_bucket_create(void *arg, struct bytes request, const struct vs
 {
 	struct vfs_placement p = {.mode = S_IFDIR | 0777, .condition = actor_if_free};
 	struct visit v;
-	enum vs_err err = find(&v, arg, request, why);
+	enum vs_err err = find_place(&v, arg, request, why);
 
 	(void)progress;
 	(void)w;
