@@ -124,6 +124,11 @@ struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
 	return mappable_find(h);
 }
 
+bool mappable_may_have_pages(const struct mappable *m)
+{
+	return m && (m->inherits || pages_are_cached(&m->pages));
+}
+
 /* --- exclusion --- */
 
 static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h,
@@ -275,6 +280,22 @@ static bool watches_reads(const struct inode *i)
 
 /* --- the kernel's pages --- */
 
+static bool is_one_hole(const struct vfs_attr *a)
+{
+	return a->size && !a->blocks;
+}
+
+/* A single node's kernel keeps the pages and attributes that it has. */
+static void inherit_cache(struct fs *fs, struct inode *i, struct mappable *m)
+{
+	struct vfs_attr a;
+	const bool is_unknown = draft_stat(fs, i, &a);
+
+	m->inherits = is_unknown || a.size;
+	if (is_unknown || is_one_hole(&a))
+		notify_attributes(fs, i->id, m->view);
+}
+
 enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool *keep_pages)
 {
 	struct inode *i = h->inode;
@@ -290,11 +311,12 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	if (!m && (m = calloc(1, sizeof *m))) {
 		m->view = view;
 		m->incarnation = replica_incarnation(fs->replica);
-		m->inherits = !coherence_is_shared(fs);
 		m->foreign_changes = coherence_foreign_changes(fs, i);
 		m->mark = read_mark(fs, i);
 		m->next = i->mappable;
 		i->mappable = m;
+		if (!coherence_is_shared(fs))
+			inherit_cache(fs, i, m);
 	}
 	if (m) {
 		m->handles++;
@@ -602,9 +624,8 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h)
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 {
 	for (const struct mappable *m = i->mappable; m; m = m->next)
-		if (coherence_is_shared(fs)
-			    ? mappable_may_be_mapped(i, m)
-			    : m->closed && (m->inherits || pages_are_cached(&m->pages)))
+		if (coherence_is_shared(fs) ? mappable_may_be_mapped(i, m)
+					    : m->closed && mappable_may_have_pages(m))
 			return true;
 	return false;
 }
@@ -723,10 +744,23 @@ static bool is_overtaken(const struct inode *i, uint32_t view, struct mappable *
 	return *out && (*out)->overtaken != (*out)->repaired;
 }
 
+/* Programs such as tar do not read a file without blocks, so a page that may have stores counts. */
+static void count_pages(struct fs *fs, struct inode *i, struct vfs_attr *a)
+{
+	inode_claim(&fs->table, i);
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (mappable_may_have_pages(m))
+			a->blocks = 1;
+	inode_unclaim(&fs->table, i);
+	a->volatile_ = true;
+}
+
 void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait)
 {
 	struct mappable *m;
 
+	if (i->mappable && is_one_hole(a))
+		count_pages(fs, i, a);
 	/* An fstat has to reach handover_collect_stores. */
 	a->volatile_ |= a->grant.attr_ms && handover_may_map(fs, i->id, 0);
 	if (coherence_is_shared(fs) && i->mappable) {

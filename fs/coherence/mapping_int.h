@@ -38,6 +38,8 @@ struct mappable *mappable_find(const struct vfs_handle *h);
 struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h);
 /* m may be NULL. */
 bool mappable_may_be_mapped(const struct inode *i, const struct mappable *m);
+/* Whether the kernel may have a page that a mapping can store to.  m may be NULL. */
+bool mappable_may_have_pages(const struct mappable *m);
 /* Drop pages whose ranges use too much memory.  The claim is released meanwhile. */
 void mappable_drop_fragmented(struct fs *fs, struct inode *i);
 

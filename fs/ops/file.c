@@ -363,22 +363,17 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	return err;
 }
 
-enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hole, uint64_t *out)
+/* Without the stores that the kernel has not written back.  *size: that of the file. */
+static enum vs_err VS_MUST_USE seek_claimed(struct fs *fs, const struct vfs_handle *h, uint64_t off,
+					    bool hole, uint64_t *size, uint64_t *out)
 {
 	struct inode *i = h->inode;
+	struct draft *d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
 	struct object_raw raw;
 	struct object o;
-	struct draft *d;
-	uint64_t size, content = 0;
-	bool knows_holes;
+	uint64_t content = 0;
 	enum vs_err err;
 
-	if (h->loss == LOSS_CRASHED)
-		return VS_ERR_LOST;
-	inode_claim(&fs->table, i);
-	/* The kernel writes nothing back before it asks (fuse_lseek). */
-	knows_holes = mapping_drop_stored(fs, i);
-	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
 	(void)view_content(h, &content);
 	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;
 	if (!err)
@@ -386,18 +381,38 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	if (!err)
 		err = d ? record_get(fs, i->id, &raw, &o)
 			: hold_get_version(fs, i->id, content, &raw, &o);
-	if (!err) {
-		size = d ? d->size : o.size;
-		if (off >= size) {
-			err = VS_ERR_NXIO;
-		} else if (!knows_holes || ((o.flags & OBJECT_INLINE) && !draft_is_separate(d))) {
-			*out = hole ? size : off;
-		} else if (draft_is_separate(d) && !d->content) {
-			*out = off;
-			err = hole ? VS_OK : VS_ERR_NXIO;
-		} else {
-			err = object_seek(fs->keys, draft_content(d, &o), size, off, hole, out);
-		}
+	if (err)
+		return err;
+	*size = d ? d->size : o.size;
+	if (off >= *size)
+		return VS_ERR_NXIO;
+	if ((o.flags & OBJECT_INLINE) && !draft_is_separate(d)) {
+		*out = hole ? *size : off;
+		return VS_OK;
+	}
+	if (draft_is_separate(d) && !d->content) {
+		*out = off;
+		return hole ? VS_OK : VS_ERR_NXIO;
+	}
+	return object_seek(fs->keys, draft_content(d, &o), *size, off, hole, out);
+}
+
+enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hole, uint64_t *out)
+{
+	struct inode *i = h->inode;
+	uint64_t size = 0, if_dense;
+	enum vs_err err;
+
+	if (h->loss == LOSS_CRASHED)
+		return VS_ERR_LOST;
+	inode_claim(&fs->table, i);
+	err = seek_claimed(fs, h, off, hole, &size, out);
+	if_dense = hole ? size : off;
+	/* A hole may have stores, because the kernel writes nothing back first (fuse_lseek). */
+	if (i->mappable && (err ? err == VS_ERR_NXIO && off < size : *out != if_dense)) {
+		*out = if_dense;
+		err = mapping_drop_stored(fs, i) ? seek_claimed(fs, h, off, hole, &size, out)
+						 : VS_OK;
 	}
 	inode_unclaim(&fs->table, i);
 	return err;
