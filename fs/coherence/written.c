@@ -177,11 +177,17 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 }
 
 /* A cached write may keep a last page locked that it covers in part (fuse_fill_write_pages). */
+static uint64_t end_of_unlocked(uint64_t off, uint64_t len)
+{
+	const uint64_t page = (uint64_t)getpagesize();
+
+	return (off + len - (len < page)) / page * page;
+}
+
 static bool drop_unlocked(struct fs *fs, const struct vfs_handle *h, const struct written *w,
 			  uint64_t start)
 {
-	const uint64_t page = (uint64_t)getpagesize();
-	const uint64_t end = (w->kernel_off + w->data.len - (w->data.len < page)) / page * page;
+	const uint64_t end = end_of_unlocked(w->kernel_off, w->data.len);
 
 	if (!w->is_cached)
 		return drop_written(fs, h, start, 0);
@@ -269,6 +275,21 @@ void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint
 	if (!drop_written(fs, h, off, len))
 		drop_later(fs, h, off);
 	end_bypass(fs, h);
+}
+
+void written_failure(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	const uint64_t unlocked = end_of_unlocked(off, len);
+	bool may_be_dirty;
+
+	inode_claim(&fs->table, h->inode);
+	may_be_dirty = mappable_may_have_pages(mappable_find(h));
+	if (may_be_dirty && off < unlocked)
+		(void)drop_written(fs, h, off, unlocked - off);
+	inode_unclaim(&fs->table, h->inode);
+	/* If the write keeps this page locked, it has not been read, so no mapping has it. */
+	if (may_be_dirty && unlocked < off + len)
+		(void)notify_pages(fs, h->inode->id, h->view_number, unlocked, 1, true);
 }
 
 /* The number of that write in its view, or 0. */

@@ -28,6 +28,12 @@ void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_hand
 		  const struct written *w);
 /* A range that fallocate has zeroed. */
 void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+/*
+ * Call before a cached write fails or ends early.  The kernel will read its pages again, even over
+ * the stores of a mapping (fuse_send_write_pages), so they are written back now (V31).
+ * Takes the claim.
+ */
+void written_failure(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 
 /* Whether these bytes belong to a write whose pages are still being dropped.  Takes the claim. */
 bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);

@@ -460,6 +460,12 @@ static bool comes_in_order(const struct fuse_file_info *fi)
 	return fuse_ops_request()->fills_pages || !(fi->flags & O_DIRECT);
 }
 
+static void before_failed_write(struct fs *fs, const struct vfs_handle *h, off_t off, size_t size)
+{
+	if (fuse_ops_request()->fills_pages && !fuse_ops_request()->writes_back)
+		written_failure(fs, h, (uint64_t)off, size);
+}
+
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
 static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		      const struct fuse_file_info *fi)
@@ -477,6 +483,7 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 		/* After a failed direct write, the kernel truncates the file to its own size. */
 		if (!fuse_ops_request()->fills_pages)
 			fuse_fence(h);
+		before_failed_write(fs, h, off, size);
 		fuse_reply_vs(req, VS_ERR_LOST);
 		return;
 	}
@@ -494,6 +501,8 @@ static void write_now(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t si
 	backlog_finish(fuse_glue_of(req)->backlog, fuse_ops_request());
 	if (!err)
 		l.count = written;
+	if (written < size)
+		before_failed_write(fs, h, off, size);
 	if (!fi->writepage)
 		h->ended_call = written < size || ends_call(size);
 	answer_write(&l, ino, &c, err, flags);

@@ -71,6 +71,12 @@ static bool is_write_back(const struct request *r)
 	return r->head.opcode == FUSE_WRITE && (r->write.write_flags & FUSE_WRITE_CACHE);
 }
 
+static bool is_cached_write(const struct request *r)
+{
+	return r->head.opcode == FUSE_WRITE &&
+	       !(r->write.write_flags & (FUSE_WRITE_CACHE | FUSE_WRITE_LOCKOWNER));
+}
+
 /* A FLUSH or FSYNC is none: it fails by itself if the data that it was to commit is gone. */
 static bool is_change(const struct journal_slot *s)
 {
@@ -356,13 +362,16 @@ static void fail_all(uint32_t *list) REQUIRES(mutex)
 	}
 }
 
-void journal_fail_inherited(uint32_t wait_ms)
+void journal_fail_inherited(uint32_t wait_ms, journal_write_fn *before_failure, void *arg)
 {
 	while (to_fail) {
 		const struct journal_slot *s = &journal->slot[to_fail - 1];
+		const struct request r = request_of(s);
 
 		while (opstats_now_ns() - s->doomed_ns < wait_ms * UINT64_C(1000000))
 			usleep(10 * POLL_US);
+		if (is_cached_write(&r))
+			before_failure(arg, r.write.fh, r.write.offset, r.write.size);
 		mutex_lock(&mutex);
 		fail_first(&to_fail);
 		mutex_unlock(&mutex);

@@ -47,8 +47,10 @@ struct journal {
 void journal_open(struct journal *memory, int fd);
 /* The worker's end is not the fault of its requests.  Call while no worker reads any. */
 void journal_reset_repeats(struct journal *memory);
+/* For a write that comes from the kernel's pages, through the handle with that number. */
+typedef void journal_write_fn(void *arg, uint64_t handle, uint64_t off, uint64_t len);
 /* Fail the inherited requests that cannot be repeated, each wait_ms after its crash. */
-void journal_fail_inherited(uint32_t wait_ms);
+void journal_fail_inherited(uint32_t wait_ms, journal_write_fn *before_failure, void *arg);
 /* While nobody serves: wait so long for a request, and fail all but those that release a handle. */
 void journal_refuse(uint32_t wait_ms);
 /* From now on that leaves the requests to repeat, because the resumed state counts on them. */

@@ -10,6 +10,7 @@
 #include "engine/base/thread.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/written.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/journal.h"
@@ -506,6 +507,11 @@ static uint32_t watch(struct mount *m) REQUIRES(m->lock)
 	return atomic_load(&m->force) ? WAKE_MS : LOOK_MS;
 }
 
+static void before_failed_write(void *fs, uint64_t handle, uint64_t off, uint64_t len)
+{
+	written_failure(fs, fuse_handle_numbered(handle), off, len);
+}
+
 /* A change that fails now may have happened, so what the kernel has cached of it expires first. */
 static uint32_t clean_up(void *arg, bool timed_out)
 {
@@ -513,7 +519,8 @@ static uint32_t clean_up(void *arg, bool timed_out)
 	const struct resume_report *r = &m->resumed;
 
 	(void)timed_out;
-	journal_fail_inherited(vfs_shared(m->glue.fs) ? 0 : CACHE_SUPERVISED_MS + WAKE_MS);
+	journal_fail_inherited(vfs_shared(m->glue.fs) ? 0 : CACHE_SUPERVISED_MS + WAKE_MS,
+			       before_failed_write, m->glue.fs);
 	for (uint32_t n = 0; n < r->stale_count; n++) {
 		const struct ledger_stale *v = &r->stale[n]->stale;
 

@@ -18,11 +18,11 @@ import time
 import traceback
 
 import statx
+from kernel_version import HAS_COHERENT_DIRECT_IO
 from send_file import send
 from slow_calls import await_page_wait, delayed
 
 A, B = sys.argv[1:3]
-KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
 libc.mmap.restype = ctypes.c_void_p
 SEES_CALLERS = "unseen" not in A
@@ -791,7 +791,7 @@ def a_small_file_is_current_at_each_start(a, b):
         put(b, content)
         current = os.pread(fd, 9999, 0) == content
         # Before Linux 6.6, an unknown caller's reads within one page all look the same.
-        assert current or KERNEL < (6, 6)
+        assert current or not HAS_COHERENT_DIRECT_IO
 
 
 def a_new_mapping_has_one_version(a, b):

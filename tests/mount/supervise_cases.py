@@ -20,11 +20,11 @@ import threading
 import time
 
 import statx
+from kernel_version import HAS_COHERENT_DIRECT_IO
 from send_file import send
 from slow_calls import await_page_wait, begin_request, delayed
 
 MOUNT, OTHER = sys.argv[1:3]
-KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
 BIG = os.urandom(3_000_001)
 # A child of this process would close its descriptors, which commits their files.
@@ -563,6 +563,30 @@ def a_write_that_has_not_begun_is_repeated():
     assert get(other("file")) == BIG[:1_000_000] + b"new" + BIG[1_000_003:2_000_000] + b"new" + BIG[2_000_003:]
 
 
+def crash_in_a_write_beside_stores():
+    """Returns whether the write has failed.  Many dirty pages come before its own."""
+    size, page = 2 << 20, mmap.PAGESIZE
+    put("file", bytes(size))
+    with open("file", "r+b") as f, mmap.mmap(f.fileno(), 0) as pages, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pid = status()["pid"]
+        pages[:] = b"s" * size
+        os.pwrite(f.fileno(), b"s", size - 1)  # so that the next needs the member only for its commit
+        pages.madvise(mmap.MADV_DONTNEED)
+        with other_paused():
+            write = begin_request(pool, os.pwritev, f.fileno(), [b"s"], size - 1, os.RWF_DSYNC)
+            os.kill(pid, signal.SIGKILL)
+        error = write.exception(120)
+        assert not error or error.errno == errno.EIO, error
+        assert pages[-page:] == b"s" * page
+    assert get(other("file")) == b"s" * size
+    return bool(error)
+
+
+def an_interrupted_write_costs_no_store():
+    """V31, on a client that writes through the page cache.  A write that has not begun is repeated instead."""
+    assert any(crash_in_a_write_beside_stores() for _ in range(20))
+
+
 def crash_keeps_changes_that_are_no_writes():
     put("source", BIG)
     source = os.open("source", os.O_RDONLY)
@@ -1018,7 +1042,7 @@ def follow(path):
             pass
         # Before Linux 6.6 the write is cached, so the kernel ends each read at the old size until it
         # returns (fuse_perform_write).  Zeros are wrong there too.
-        while not (data := f.read(100)) and KERNEL < (6, 6):
+        while not (data := f.read(100)) and not HAS_COHERENT_DIRECT_IO:
             pass
         return data
 

@@ -1,0 +1,56 @@
+#!/bin/bash
+# V31: a write that fails costs no store that a mapping has made to the same page.
+# test-suite: long
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_small_disks.sh"
+need python3
+[ -f "$VS_BIN/old_kernel.so" ] || fail "old_kernel.so was not built"
+
+check() # MOUNT OTHER_MOUNT TMPFS
+{
+	mountpoint -q "$3" && python3 - "$1" "$2" <<'END'
+import errno, mmap, os, pathlib, sys, time
+mount, other = map(pathlib.Path, sys.argv[1:])
+size = 2 << 20
+fd = os.open(mount / "mapped", os.O_RDWR | os.O_CREAT)
+os.posix_fallocate(fd, 0, size)
+os.ftruncate(fd, 2 * size)
+os.fsync(fd)
+with open(mount / "filler", "wb", 0) as filler:
+    for length in 1 << 20, 1 << 16:
+        try:
+            while True:
+                filler.write(bytes(length))
+        except OSError as e:
+            assert e.errno == errno.ENOSPC, e
+# The write needs space behind the allocated part.  Many dirty pages come before its first one.
+with mmap.mmap(fd, size) as pages:
+    pages[:] = b"s" * size
+    try:
+        os.pwrite(fd, b"s" * (size // 4), size - 100)
+    except OSError as e:
+        assert e.errno == errno.ENOSPC, e
+    else:
+        raise AssertionError("the disk is not full")
+    assert os.pread(fd, 100, size - 200) == b"s" * 100
+    pages.flush()
+os.close(fd)
+assert (other / "mapped").read_bytes()[:size] == b"s" * size
+for name in "mapped", "filler":
+    (mount / name).unlink()
+deadline = time.monotonic() + 120
+while os.statvfs(mount).f_bavail * os.statvfs(mount).f_frsize < 8 * size:
+    assert time.monotonic() < deadline, "no space although the files are gone"
+    time.sleep(0.1)
+END
+}
+
+# In a cluster, only Linux 6.1 writes through the page cache.
+LD_PRELOAD=$VS_BIN/old_kernel.so on_small_disks 160M 8M check
+
+cl_start 1
+LD_PRELOAD=$VS_BIN/old_kernel.so client_start c 1 supervise,commit=1h
+python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" an_interrupted_write_costs_no_store ||
+	fail "a store is lost in a worker's crash"
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
