@@ -438,7 +438,7 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 		return err;
 	w.full = fit == SPACE_NONE;
 	w.through = fit != SPACE_CERTAIN;
-	if (w.full) /* an overwrite must not take the space of accepted bytes */
+	if (w.through) /* it must not take the space of accepted bytes */
 		writeback_relieve(fs, 0);
 	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);

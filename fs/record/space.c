@@ -24,7 +24,8 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_sp
 
 	/* A reservation is a promise: count only space that is certain, and how segments fill. */
 	left->likely = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) - taken;
-	left->certain = (int64_t)space->sure_bytes - taken;
+	/* Dirty bytes count twice, because large records can leave half of each segment unused. */
+	left->certain = (int64_t)space->sure_bytes - taken - (int64_t)fs->dirty_bytes;
 	if (left->certain > left->likely)
 		left->certain = left->likely;
 	return err;

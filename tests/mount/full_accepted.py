@@ -125,6 +125,20 @@ def check_many_files():
     remove_all()
 
 
+def check_sparse_files(count, length):
+    """No chunk is full, so all bytes wait in memory, and their records fill the segments badly."""
+    print("sparse files", count, flush=True)
+    fds = [os.open(f"{mount}/sparse{n}", os.O_WRONLY | os.O_CREAT) for n in range(count)]
+    try:
+        for n in range(10000):
+            os.pwrite(fds[n % count], bytes(length), n // count * 2 * length)
+    except OSError as e:
+        assert e.errno == errno.ENOSPC, e
+    for fd in fds:
+        os.close(fd)
+    remove_all()
+
+
 def check_failed_msync():
     print("msync", flush=True)
     size = 1 << 19
@@ -155,6 +169,8 @@ def check_failed_msync():
 
 
 check_many_files()
+check_sparse_files(1, 1 << 19)
+check_sparse_files(20, 1 << 17)
 if mount != other:
     check_failed_msync()
 check_database()
