@@ -525,7 +525,9 @@ def an_append_after_a_truncation_uncovers_no_zeros(a, b):
 def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
     """A notification that raises the size must not land after the next truncation."""
     def read():
-        assert b"\0" not in os.pread(file.fileno(), 65536, random.randrange(size))
+        start = random.randrange(size)
+        data = os.pread(file.fileno(), 65536, start)
+        assert b"\0" not in data, (path, is_removed, start + data.index(0), data.count(0), start + len(data))
 
     size, end = 60 * mmap.PAGESIZE, 2 * mmap.PAGESIZE
     for path, is_removed in (a, False), (b, False), (b, True):
