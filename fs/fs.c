@@ -4,6 +4,7 @@
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/draft/stage.h"
 #include "fs/draft/step.h"
@@ -291,11 +292,12 @@ enum vs_err fs_free(struct fs *fs)
 
 enum vs_err fs_sync(struct fs *fs)
 {
+	const bool has_stores = mapping_collect_all(fs);
 	enum vs_err err = writeback_run(fs, true);
 	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 
 	if (!err)
-		err = writeback_find_loss(fs);
+		err = has_stores ? writeback_find_loss(fs) : VS_ERR_LOST;
 	return err ? err : sync_err;
 }
 

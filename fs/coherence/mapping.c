@@ -575,6 +575,31 @@ void mapping_drop_all(struct fs *fs)
 			drop_views(fs, id);
 }
 
+static bool collect_stores(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	uint32_t errors;
+	bool arrived;
+
+	if (!i)
+		return true;
+	inode_claim(&fs->table, i);
+	errors = i->err_count;
+	arrived = mapping_drop_stored(fs, i) && i->err_count == errors;
+	inode_give(&fs->table, i);
+	return arrived;
+}
+
+bool mapping_collect_all(struct fs *fs)
+{
+	bool all = true;
+
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
+			all &= collect_stores(fs, id);
+	return all;
+}
+
 /* --- writes --- */
 
 /* The wait is bounded: a request in the other view may be waiting for a page of this one. */

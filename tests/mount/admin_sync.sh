@@ -20,6 +20,30 @@ expect() # MOUNTPOINT CONTENTS
 	[ "$actual" = "$2" ] || fail "the files hold '$actual', not '$2'"
 }
 
+# The child starts first, because its close of the descriptor would write the pages back.
+sync_a_mapping() # MOUNTPOINT PID_TO_KILL
+{
+	python3 - "$@" <<'END' || fail "the sync of a mapping fails"
+import mmap, os, signal, subprocess, sys
+with subprocess.Popen(["sh", "-c", 'echo; read _; veristore-admin -s "$0" sync', sys.argv[1]],
+                      stdin=subprocess.PIPE, stdout=subprocess.PIPE) as sync:
+    sync.stdout.readline()
+    fd = os.open(f"{sys.argv[1]}/mapped", os.O_RDWR | os.O_CREAT)
+    os.ftruncate(fd, 32 << 20)
+    os.fsync(fd)
+    pages = mmap.mmap(fd, 0)
+    pages[:] = b"s" * len(pages)
+    sync.communicate()
+os.kill(int(sys.argv[2]), signal.SIGKILL)
+os._exit(sync.returncode)
+END
+}
+
+expect_stores() # MOUNTPOINT
+{
+	[ "$(tr -cd s <"$1/mapped" | wc -c)" = $((32 << 20)) ] || fail "stores are lost"
+}
+
 vs_mount commit=3600,segment=4M
 write_and_hold "$MNT"
 vs_remount commit=3600
@@ -29,6 +53,9 @@ write_and_hold "$MNT"
 vs_expect 0 '' veristore-admin -s "$MNT" sync
 vs_remount
 expect "$MNT" 'data data old data'
+sync_a_mapping "$MNT" "$(vs_pid)"
+vs_remount
+expect_stores "$MNT"
 vs_unmount
 vs_expect 2 'no daemon' vs_admin sync
 
@@ -37,3 +64,6 @@ write_and_hold "$T/m1"
 vs_expect 0 '"ok": true' cl_admin 1 sync --json
 cl_kill 1
 expect "$T/m2" 'data data old data'
+cl_start 1
+sync_a_mapping "$T/m1" "$(cat "$T/d1/veristore.pid")"
+expect_stores "$T/m2"
