@@ -17,6 +17,7 @@
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
+#include "fs/record/space.h"
 #include "fs/record/unreported.h"
 
 enum { READ_ROUNDS_MAX = 1000, DIRTY_ROUNDS_MAX = 3, REGROWTH_ROUNDS_MAX = 4 };
@@ -411,8 +412,10 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	/* A hole may have stores, because the kernel writes nothing back first (fuse_lseek). */
 	if (i->mappable && (err ? err == VS_ERR_NXIO && off < size : *out != if_dense)) {
 		*out = if_dense;
-		err = mapping_drop_stored(fs, i) ? seek_claimed(fs, h, off, hole, &size, out)
-						 : VS_OK;
+		/* A write-back that finds no space would discard them. */
+		err = !space_is_full(fs) && mapping_drop_stored(fs, i)
+			      ? seek_claimed(fs, h, off, hole, &size, out)
+			      : VS_OK;
 	}
 	inode_unclaim(&fs->table, i);
 	return err;

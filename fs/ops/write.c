@@ -479,6 +479,14 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 	return VS_OK;
 }
 
+/* The kernel tells only one close, which may be a reader's (filemap_check_errors). */
+static void note_failed_write_back(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	inode_claim(&fs->table, i);
+	record_note_error(fs, i, err);
+	inode_unclaim(&fs->table, i);
+}
+
 enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
 			   struct bytes data, uint32_t flags, size_t *written)
 {
@@ -489,9 +497,13 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		return VS_OK;
 	if (off > OBJECT_SIZE_MAX || data.len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
-	if (!c->progress || *c->progress != LEDGER_WRITTEN)
-		return write_anew(fs, c, h, off, data, flags, written);
-	err = finish_write(fs, c, h, off, data, flags);
-	*written = err ? 0 : data.len;
+	if (!c->progress || *c->progress != LEDGER_WRITTEN) {
+		err = write_anew(fs, c, h, off, data, flags, written);
+	} else {
+		err = finish_write(fs, c, h, off, data, flags);
+		*written = err ? 0 : data.len;
+	}
+	if (err && (flags & VFS_WRITE_BACK))
+		note_failed_write_back(fs, h->inode, err);
 	return err;
 }

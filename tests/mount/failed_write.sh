@@ -1,5 +1,6 @@
 #!/bin/bash
 # V31: a write that fails costs no store that a mapping has made to the same page.
+# P1: if a write-back fails, so does the close of the mapped descriptor, whoever has caused it.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_small_disks.sh"
@@ -9,13 +10,19 @@ need python3
 check() # MOUNT OTHER_MOUNT TMPFS
 {
 	mountpoint -q "$3" && python3 - "$1" "$2" <<'END'
-import errno, mmap, os, pathlib, sys, time
+import contextlib, ctypes, errno, mmap, os, pathlib, sys, time
 mount, other = map(pathlib.Path, sys.argv[1:])
 size = 2 << 20
+libc = ctypes.CDLL(None)  # the module mmap keeps a descriptor open
 fd = os.open(mount / "mapped", os.O_RDWR | os.O_CREAT)
 os.posix_fallocate(fd, 0, size)
 os.ftruncate(fd, 2 * size)
 os.fsync(fd)
+libc.mmap.restype = ctypes.c_void_p
+holes = {name: os.open(mount / name, os.O_RDWR | os.O_CREAT) for name in ("written", "read", "sought")}
+for hole in holes.values():
+    os.ftruncate(hole, size)
+    os.fsync(hole)
 with open(mount / "filler", "wb", 0) as filler:
     for length in 1 << 20, 1 << 16:
         try:
@@ -36,12 +43,34 @@ with mmap.mmap(fd, size) as pages:
     pages.flush()
 os.close(fd)
 assert (other / "mapped").read_bytes()[:size] == b"s" * size
+
+# These stores need space.  The kernel gives the error of their write-back to the next call that looks for one.
+addresses = [libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, hole, ctypes.c_long(0)) for hole in holes.values()]
+for address in addresses:
+    ctypes.memset(address, ord("s"), size)
+writer = os.open(mount / "written", os.O_WRONLY)
+with contextlib.suppress(OSError):
+    os.write(writer, b"s" * size)
+with contextlib.suppress(OSError):
+    os.close(writer)
+with contextlib.suppress(OSError):
+    (mount / "read").read_bytes()
+assert os.lseek(holes["sought"], 0, os.SEEK_HOLE) == size
 for name in "mapped", "filler":
     (mount / name).unlink()
 deadline = time.monotonic() + 120
 while os.statvfs(mount).f_bavail * os.statvfs(mount).f_frsize < 8 * size:
     assert time.monotonic() < deadline, "no space although the files are gone"
     time.sleep(0.1)
+for (name, hole), address in zip(holes.items(), addresses):
+    assert libc.munmap(ctypes.c_void_p(address), size) == 0
+    try:
+        os.close(hole)
+    except OSError as e:
+        assert e.errno == errno.ENOSPC, e
+    else:
+        assert (other / name).read_bytes() == b"s" * size, name
+    (mount / name).unlink()
 END
 }
 
