@@ -17,6 +17,13 @@ has_no_reservations() # beside the 90 MiB of data
 	[ "$(df -m --output=used "$T/m1" | tail -n1)" -le 91 ]
 }
 
+# A segment can become free just after a refusal, and the store is then healthy again.
+reserve_all()
+{
+	while fallocate -l 512K "$T/m1/reserved$((++n))"; do :; done
+	cl_admin 1 health | grep -q 'no space left'
+}
+
 mkdir "$T/d2"
 mount -t tmpfs -o size=120M none "$T/d2" || skip "cannot mount a tmpfs"
 bucket_start
@@ -39,8 +46,7 @@ vs_expect 0 '' cp "$T/source" "$T/m1/beside"
 
 echo "reservations take all space"
 vs_expect 0 '' cl_admin 1 tier flush
-while fallocate -l 512K "$T/m1/reserved$((++n))"; do :; done
-cl_await_health "$T/d1" 'no space left'
+vs_wait 120 reserve_all || fail "fallocate is refused, but health says: $(cl_admin 1 health)"
 vs_wait 60 shows_local_space || fail "$(df -m "$T/m1")"
 rm "$T"/m1/reserved*
 vs_wait 60 has_no_reservations || fail "$(df -m "$T/m1")" # the space of each file returns by itself
