@@ -292,12 +292,12 @@ enum vs_err fs_free(struct fs *fs)
 
 enum vs_err fs_sync(struct fs *fs)
 {
-	const bool has_stores = mapping_collect_all(fs);
+	const enum vs_err stores_err = mapping_collect_all(fs);
 	enum vs_err err = writeback_run(fs, true);
 	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 
 	if (!err)
-		err = has_stores ? writeback_find_loss(fs) : VS_ERR_LOST;
+		err = stores_err ? stores_err : writeback_find_loss(fs);
 	return err ? err : sync_err;
 }
 

@@ -575,29 +575,32 @@ void mapping_drop_all(struct fs *fs)
 			drop_views(fs, id);
 }
 
-static bool collect_stores(struct fs *fs, uint64_t id)
+static enum vs_err VS_MUST_USE collect_stores(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	uint32_t errors;
-	bool arrived;
+	enum vs_err err;
 
 	if (!i)
-		return true;
+		return VS_OK;
 	inode_claim(&fs->table, i);
 	errors = i->err_count;
-	arrived = mapping_drop_stored(fs, i) && i->err_count == errors;
+	err = mapping_drop_stored(fs, i) ? VS_OK : VS_ERR_TIMEOUT;
+	if (i->err_count != errors)
+		err = (enum vs_err)atomic_load(&i->err);
 	inode_give(&fs->table, i);
-	return arrived;
+	return err;
 }
 
-bool mapping_collect_all(struct fs *fs)
+enum vs_err mapping_collect_all(struct fs *fs)
 {
-	bool all = true;
+	enum vs_err err = VS_OK;
 
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
-		for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
-			all &= collect_stores(fs, id);
-	return all;
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++)
+		for (uint64_t id = 0;
+		     !err && (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
+			err = collect_stores(fs, id);
+	return err;
 }
 
 /* --- writes --- */

@@ -79,8 +79,11 @@ void mapping_drop_all(struct fs *fs);
  * False: some stores may not have arrived.
  */
 bool mapping_drop_stored(struct fs *fs, struct inode *i);
-/* The same for all files, none of which is claimed.  False also if a write-back has failed. */
-bool mapping_collect_all(struct fs *fs);
+/*
+ * The same for all files, none of which is claimed.  It stops at the first whose write-back fails
+ * or does not arrive, because without a majority each would take the whole timeout.
+ */
+enum vs_err VS_MUST_USE mapping_collect_all(struct fs *fs);
 /*
  * An open through that view has emptied the claimed file.  The kernel discards its pages only after
  * the reply, so write-backs leave each out until it is filled again.
