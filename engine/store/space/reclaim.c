@@ -18,6 +18,7 @@ struct reclaimer {
 	/* When a step gained nothing: freed bytes + releases + the log's segment, which only grow.
 	 */
 	_Atomic uint64_t failed_freed;
+	_Atomic uint64_t failed_take_pages; /* a tree size that has since given no segment; or 0 */
 };
 
 struct reclaimer *reclaimer_new(void)
@@ -103,6 +104,37 @@ enum vs_err reclaim_tree(struct store *s, bool force, bool *shrunk)
 	return store_stop_if_fatal(s, err);
 }
 
+static uint64_t spare_segments(struct store *s)
+{
+	struct log_stats log;
+
+	log_stats(s->log, &log);
+	return log.spare_segments;
+}
+
+/*
+ * A large transaction can grow the tree without changing anything else.  The log takes the space at
+ * once, or that transaction would grow the tree again.
+ */
+static enum vs_err take_from_tree(struct store *s)
+{
+	const uint64_t spares = spare_segments(s);
+	bool shrunk;
+	enum vs_err err;
+
+	if (s->reclaimer->failed_take_pages == space_tree(s).file_pages)
+		return VS_ERR_NOSPC;
+	err = reclaim_tree(s, true, &shrunk);
+	if (!err && shrunk)
+		err = log_prepare(s->log);
+	if (err && err != VS_ERR_NOSPC)
+		return err;
+	if (shrunk && spare_segments(s) > spares)
+		return VS_OK;
+	s->reclaimer->failed_take_pages = space_tree(s).file_pages;
+	return VS_ERR_NOSPC;
+}
+
 enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 {
 	uint64_t freed, cleaned = 0, moved = 0;
@@ -116,7 +148,8 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 	freed = state_freed_bytes(s) + pins_releases(s) + end.segment;
 	rwlock_unlock(&s->lock);
 	if (atomic_load(&s->reclaimer->failed_freed) == freed)
-		return VS_ERR_NOSPC;
+		return shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
+	s->reclaimer->failed_take_pages = 0;
 	err = store_checkpoint(s, &first);
 	if (!err && shrink_tree)
 		err = reclaim_tree(s, true, &shrunk);
