@@ -58,7 +58,9 @@ enum scope { OVERDUE, IN_PLACE, ALL };
 struct pass {
 	enum scope scope;
 	struct inode_walk *walk;
-	bool has_asked; /* another mount; it stops there, for the committer's other work */
+	bool has_asked;     /* another mount; it stops there, for the committer's other work */
+	bool has_timed_out; /* with ALL; each further commit would wait as long, and lose its draft
+			     */
 };
 
 static void defer(struct fs *fs, struct inode *i)
@@ -108,7 +110,7 @@ static enum vs_err run(struct fs *fs, struct pass *p)
 	enum vs_err first = VS_OK;
 	struct inode *i;
 
-	while (!p->has_asked && (i = inode_next_dirty(&fs->table, p->walk))) {
+	while (!p->has_asked && !p->has_timed_out && (i = inode_next_dirty(&fs->table, p->walk))) {
 		enum vs_err err;
 		bool unlinked;
 
@@ -122,6 +124,7 @@ static enum vs_err run(struct fs *fs, struct pass *p)
 			record_note_error(fs, i, err);
 		if (err && !first)
 			first = err;
+		p->has_timed_out = p->scope == ALL && is_timeout(err);
 		inode_unclaim(&fs->table, i);
 		if (!atomic_load(&i->atime_ns) || unlinked) {
 			inode_put(&fs->table, i);

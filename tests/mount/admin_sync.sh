@@ -67,3 +67,39 @@ expect "$T/m2" 'data data old data'
 cl_start 1
 sync_a_mapping "$T/m1" "$(cat "$T/d1/veristore.pid")"
 expect_stores "$T/m2"
+
+# A commit that times out loses its writes, so a sync without a majority stops at the first.
+cl_start 1 commit=3600,timeout=5
+vs_wait 60 touch "$T/m1/back" || fail "node 1 does not return"
+python3 - "$T/m1" "$T/d1" "$(cl_pid 2)" "$(cl_pid 3)" <<'END' || fail "a sync without a majority"
+import contextlib, os, pathlib, signal, subprocess, sys, time
+mount, data, *peers = sys.argv[1:]
+with subprocess.Popen(["sh", "-c", 'echo; read _; veristore-admin -s "$0" sync', data],
+                      stdin=subprocess.PIPE, stdout=subprocess.PIPE) as sync:
+    sync.stdout.readline()
+    for n in range(4):
+        pathlib.Path(f"{mount}/{n}").write_bytes(b"old")
+    fds = [os.open(f"{mount}/{n}", os.O_WRONLY) for n in range(4)]
+    for fd in fds:
+        os.write(fd, b"new")
+    for pid in peers:
+        os.kill(int(pid), signal.SIGSTOP)
+        while "State:\tT" not in pathlib.Path(f"/proc/{pid}/status").read_text():
+            time.sleep(0.01)
+    sync.communicate()
+for pid in peers:
+    os.kill(int(pid), signal.SIGCONT)
+assert sync.returncode == 3
+deadline = time.monotonic() + 60
+while not os.path.exists(f"{mount}/made"):
+    assert time.monotonic() < deadline, "the majority does not return"
+    with contextlib.suppress(OSError):
+        os.mkdir(f"{mount}/made")
+failures = 0
+for fd in fds:
+    try:
+        os.close(fd)
+    except OSError:
+        failures += 1
+assert failures <= 1, failures
+END
