@@ -77,8 +77,9 @@ END
 # In a cluster, only Linux 6.1 writes through the page cache.
 LD_PRELOAD=$VS_BIN/old_kernel.so on_small_disks 160M 8M check
 
-cl_start 1
-LD_PRELOAD=$VS_BIN/old_kernel.so client_start c 1 supervise,commit=1h
+# Under a long lease, the write begins without asking the paused member.
+cl_start 1 lease=10s
+LD_PRELOAD=$VS_BIN/old_kernel.so client_start c 1 supervise,commit=1h,lease=10s
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" an_interrupted_write_costs_no_store ||
 	fail "a store is lost in a worker's crash"
 client_field c supervisor_pid >"$T/c.pid"
