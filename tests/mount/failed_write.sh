@@ -55,7 +55,9 @@ with contextlib.suppress(OSError):
     os.close(writer)
 with contextlib.suppress(OSError):
     (mount / "read").read_bytes()
-assert os.lseek(holes["sought"], 0, os.SEEK_HOLE) == size
+# In a cluster some space can return meanwhile.  The seek then causes a write-back, which may fail.
+skips_stores = os.lseek(holes["sought"], 0, os.SEEK_HOLE) < size
+assert not skips_stores or mount != other
 for name in "mapped", "filler":
     (mount / name).unlink()
 deadline = time.monotonic() + 120
@@ -70,6 +72,7 @@ for (name, hole), address in zip(holes.items(), addresses):
         assert e.errno == errno.ENOSPC, e
     else:
         assert (other / name).read_bytes() == b"s" * size, name
+        assert name != "sought" or not skips_stores
     (mount / name).unlink()
 END
 }
@@ -77,8 +80,9 @@ END
 # In a cluster, only Linux 6.1 writes through the page cache.
 LD_PRELOAD=$VS_BIN/old_kernel.so on_small_disks 160M 8M check
 
-# Under a long lease, the write begins without asking the paused member.
-cl_start 1 lease=10s
+# Under a long lease and with ample space, the write begins without asking the paused member.
+umount -l "$T/d1"
+cl_form 1 lease=10s
 LD_PRELOAD=$VS_BIN/old_kernel.so client_start c 1 supervise,commit=1h,lease=10s
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" an_interrupted_write_costs_no_store ||
 	fail "a store is lost in a worker's crash"
