@@ -3,6 +3,7 @@
 
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
@@ -299,6 +300,13 @@ enum vs_err fs_sync(struct fs *fs)
 	if (!err)
 		err = stores_err ? stores_err : writeback_find_loss(fs);
 	return err ? err : sync_err;
+}
+
+enum vs_err fs_publish_mappings(struct fs *fs)
+{
+	const enum vs_err err = writeback_commit_stores(fs);
+
+	return err ? err : handover_collect_all(fs);
 }
 
 bool fs_has_unsaved_data(const struct fs *fs)

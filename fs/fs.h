@@ -47,6 +47,11 @@ void fs_leave(struct fs *fs);
 
 /* Commit everything dirty, pending and replaced files too, and wait for durability.  Blocks. */
 enum vs_err VS_MUST_USE fs_sync(struct fs *fs);
+/*
+ * Have all mounts but silent ones commit what munmap has written back (V32).  Call it before the
+ * committed state is copied.  Blocks.  VS_ERR_BUSY, VS_ERR_TIMEOUT: a mount is still at work.
+ */
+enum vs_err VS_MUST_USE fs_publish_mappings(struct fs *fs);
 
 /*
  * What the thread does every commit_ms, once: notifications, then a commit of

@@ -128,7 +128,8 @@ static bool serve(struct fs *fs, const struct question *q)
 	if (inode_get(&fs->table, q->id, &i))
 		return true;
 	if (inode_try_claim(&fs->table, i)) {
-		served = !mapping_lacks_write_back(fs, i, q->queued_ns) &&
+		served = !(handles_use(i, USAGE_MAP) &&
+			   mapping_lacks_write_back(fs, i, q->queued_ns)) &&
 			 hand_over(fs, i, q->kind) != VS_ERR_TIMEOUT;
 		inode_unclaim(&fs->table, i);
 	} else if (q->kind == QUESTION_YIELD || q->kind == QUESTION_SHARE) {

@@ -504,9 +504,7 @@ void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 	/* Dropping the pages writes back those that a program has stored to. */
 	if (!may_yield(fs, i) || !drop_each_view(fs, i, 0) || !may_yield(fs, i))
 		return;
-	shares = shares && !has_lock(fs, i, is_of_program);
-	for (const struct mappable *m = i->mappable; m; m = m->next)
-		shares &= !m->written_back;
+	shares = shares && !has_lock(fs, i, is_of_program) && !mapping_has_any_stored(i);
 	if (has_cached_pages(i) && !shares)
 		return;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
@@ -549,58 +547,57 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 	inode_give(&fs->table, i);
 }
 
-static void drop_views(struct fs *fs, uint64_t id)
-{
-	struct inode *i = inode_find(&fs->table, id);
-
-	if (!i)
-		return;
-	inode_claim(&fs->table, i);
-	if ((!coherence_is_shared(fs) || has_cached_pages(i)) &&
-	    !drop_each_view(fs, i, LOCK_LATE_MS))
-		mapping_changing(i, UINT32_MAX);
-	inode_give(&fs->table, i);
-}
-
 static bool is_mappable(const void *unused, const struct inode *i)
 {
 	(void)unused;
 	return i->mappable;
 }
 
-void mapping_drop_all(struct fs *fs)
+enum vs_err mapping_for_each(struct fs *fs, enum vs_err (*each)(struct fs *fs, struct inode *i))
 {
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
-		for (uint64_t id = 0; (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
-			drop_views(fs, id);
+	enum vs_err err = VS_OK;
+
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
+		for (uint64_t id = 0;
+		     !err && (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));) {
+			struct inode *i = inode_find(&fs->table, id);
+
+			if (!i)
+				continue;
+			inode_claim(&fs->table, i);
+			err = each(fs, i);
+			inode_give(&fs->table, i);
+		}
+	}
+	return err;
 }
 
-static enum vs_err VS_MUST_USE collect_stores(struct fs *fs, uint64_t id)
+static enum vs_err drop_views(struct fs *fs, struct inode *i)
 {
-	struct inode *i = inode_find(&fs->table, id);
-	uint32_t errors;
-	enum vs_err err;
+	if ((!coherence_is_shared(fs) || has_cached_pages(i)) &&
+	    !drop_each_view(fs, i, LOCK_LATE_MS))
+		mapping_changing(i, UINT32_MAX);
+	return VS_OK;
+}
 
-	if (!i)
-		return VS_OK;
-	inode_claim(&fs->table, i);
-	errors = i->err_count;
-	err = mapping_drop_stored(fs, i) ? VS_OK : VS_ERR_TIMEOUT;
+void mapping_drop_all(struct fs *fs)
+{
+	(void)!mapping_for_each(fs, drop_views);
+}
+
+static enum vs_err collect_stores(struct fs *fs, struct inode *i)
+{
+	const uint32_t errors = i->err_count;
+	const bool arrived = mapping_drop_stored(fs, i);
+
 	if (i->err_count != errors)
-		err = (enum vs_err)atomic_load(&i->err);
-	inode_give(&fs->table, i);
-	return err;
+		return (enum vs_err)atomic_load(&i->err);
+	return arrived ? VS_OK : VS_ERR_TIMEOUT;
 }
 
 enum vs_err mapping_collect_all(struct fs *fs)
 {
-	enum vs_err err = VS_OK;
-
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++)
-		for (uint64_t id = 0;
-		     !err && (id = inode_next(&fs->table, stripe, id, is_mappable, NULL));)
-			err = collect_stores(fs, id);
-	return err;
+	return mapping_for_each(fs, collect_stores);
 }
 
 /* --- writes --- */
@@ -660,10 +657,16 @@ bool mapping_may_have_stores(const struct fs *fs, const struct inode *i)
 
 bool mapping_lacks_write_back(struct fs *fs, const struct inode *i, uint64_t since_ns)
 {
-	if (!handles_use(i, USAGE_MAP))
-		return false;
 	for (const struct mappable *m = i->mappable; m; m = m->next)
 		if (!notify_has_written_back(fs, i->id, m->view, since_ns))
+			return true;
+	return false;
+}
+
+bool mapping_has_any_stored(const struct inode *i)
+{
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (m->written_back)
 			return true;
 	return false;
 }
@@ -831,15 +834,10 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 		*out = &m->pages;
 		return VS_OK;
 	}
-	/*
-	 * A new version is whole or given up (P2); an update keeps the writes of other handles.
-	 * The kernel writes back through any mapping's handle, so all of them must be told.
-	 */
+	/* A new version is whole or given up (P2); an update keeps the writes of other handles. */
 	loss_move(h, LOSS_REFUSED);
 	if (coherence_is_shared(fs) && guard_is_new_version(i))
 		guard_give_up(fs, i, VS_ERR_LOST);
-	else
-		record_note_error(fs, i, VS_ERR_LOST);
 	pages_outdate(&m->pages, 0);
 	return VS_ERR_LOST;
 }

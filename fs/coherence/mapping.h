@@ -79,10 +79,7 @@ void mapping_drop_all(struct fs *fs);
  * False: some stores may not have arrived.
  */
 bool mapping_drop_stored(struct fs *fs, struct inode *i);
-/*
- * The same for all files, none of which is claimed.  It stops at the first whose write-back fails
- * or does not arrive, because without a majority each would take the whole timeout.
- */
+/* The same for all files, none of which is claimed, up to the first that fails. */
 enum vs_err VS_MUST_USE mapping_collect_all(struct fs *fs);
 /*
  * An open through that view has emptied the claimed file.  The kernel discards its pages only after
@@ -94,6 +91,9 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
 
 /* --- within the file system --- */
 
+/* Claim each file that can be mapped for writing and call `each`, until that fails. */
+enum vs_err VS_MUST_USE mapping_for_each(struct fs *fs,
+					 enum vs_err (*each)(struct fs *fs, struct inode *i));
 /* Whether a handle in that view of a claimed inode can be mapped for writing. */
 bool mapping_can_store(const struct inode *i, uint32_t view);
 /* Whether the kernel is known to have no pages in that view. */
@@ -106,7 +106,7 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h);
  * their loss.
  */
 bool mapping_may_have_stores(const struct fs *fs, const struct inode *i);
-/* Whether a claimed file that is mapped here may lack a write-back from before since_ns (V27). */
+/* Whether a claimed file may lack a write-back from before since_ns (V27). */
 bool mapping_lacks_write_back(struct fs *fs, const struct inode *i, uint64_t since_ns);
 /* The record's `change` if their state has missed none.  UINT64_MAX: unknown. */
 uint64_t mapping_known_change(const struct vfs_handle *h);
@@ -121,7 +121,9 @@ void mapping_note_outdated(const struct vfs_handle *h);
 void mapping_note_doubt(const struct vfs_handle *h, struct pages_doubt doubt);
 /* Whether any was written back, which keeps the mapping from yielding. */
 bool mapping_has_stored(const struct vfs_handle *h);
-/* Whether that was since a mapping last ended. */
+/* The same for all views of a claimed file. */
+bool mapping_has_any_stored(const struct inode *i);
+/* Whether one of h's view was written back since a mapping last ended. */
 bool mapping_is_storing(const struct vfs_handle *h);
 void mapping_note_stored(const struct vfs_handle *h, bool is_mapped);
 /* Whether a mapping in h's view may have outlived its descriptor. */

@@ -1,8 +1,10 @@
 #include "fs/ops/writeback.h"
 
 #include "fs/coherence/handover.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/record/atime.h"
+#include "fs/state/opstats.h"
 
 #include <stdlib.h>
 
@@ -58,9 +60,7 @@ enum scope { OVERDUE, IN_PLACE, ALL };
 struct pass {
 	enum scope scope;
 	struct inode_walk *walk;
-	bool has_asked;     /* another mount; it stops there, for the committer's other work */
-	bool has_timed_out; /* with ALL; each further commit would wait as long, and lose its draft
-			     */
+	bool has_asked; /* another mount; it stops there, for the committer's other work */
 };
 
 static void defer(struct fs *fs, struct inode *i)
@@ -107,11 +107,12 @@ static enum vs_err run(struct fs *fs, struct pass *p)
 {
 	struct inode *v[ATIME_BATCH];
 	uint32_t times = 0;
-	enum vs_err first = VS_OK;
+	enum vs_err first = VS_OK, err = VS_OK;
 	struct inode *i;
 
-	while (!p->has_asked && !p->has_timed_out && (i = inode_next_dirty(&fs->table, p->walk))) {
-		enum vs_err err;
+	/* After a timeout, each further commit would wait as long, and lose its draft. */
+	while (!p->has_asked && !(p->scope == ALL && is_timeout(err)) &&
+	       (i = inode_next_dirty(&fs->table, p->walk))) {
 		bool unlinked;
 
 		if (!claim(fs, i, p->scope)) {
@@ -124,7 +125,6 @@ static enum vs_err run(struct fs *fs, struct pass *p)
 			record_note_error(fs, i, err);
 		if (err && !first)
 			first = err;
-		p->has_timed_out = p->scope == ALL && is_timeout(err);
 		inode_unclaim(&fs->table, i);
 		if (!atomic_load(&i->atime_ns) || unlinked) {
 			inode_put(&fs->table, i);
@@ -156,6 +156,29 @@ bool writeback_catch_up(struct fs *fs)
 		(void)run(fs, &p);
 	w->is_catching_up = p.has_asked;
 	return !w->is_catching_up && !w->has_overdue;
+}
+
+/* After any other failure the stores stay in the draft, so that a full disk prevents no backup. */
+static enum vs_err commit_stores(struct fs *fs, struct inode *i)
+{
+	const uint64_t since_ns = opstats_now_ns();
+	enum vs_err err = VS_OK;
+
+	while (mapping_lacks_write_back(fs, i, since_ns)) {
+		if ((opstats_now_ns() - since_ns) / 1000000 >= question_timeout_ms(fs))
+			return VS_ERR_TIMEOUT;
+		inode_unclaim(&fs->table, i);
+		fs_sleep(USAGE_POLL_MS);
+		inode_claim(&fs->table, i);
+	}
+	if (mapping_has_any_stored(i) && writeback_commits(i) && !merge_append_is_split(fs, i))
+		err = commit_all(fs, i, NULL);
+	return is_timeout(err) ? err : VS_OK;
+}
+
+enum vs_err writeback_commit_stores(struct fs *fs)
+{
+	return mapping_for_each(fs, commit_stores);
 }
 
 static enum vs_err check_loss(void *arg, struct inode *i)

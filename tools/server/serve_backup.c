@@ -196,8 +196,12 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	struct admin_field name, again;
 	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
 	struct store_pin *pin;
-	enum vs_err err = l ? store_pin(c->store, true, &pin) : VS_ERR_NOMEM;
+	enum vs_err err = l ? VS_OK : VS_ERR_NOMEM;
 
+	if (!err && !is_named && progress.step(progress.arg, 0, 0))
+		err = serve_publish_mappings(c, why);
+	if (!err)
+		err = store_pin(c->store, true, &pin);
 	if (err) {
 		free(l);
 		return err;

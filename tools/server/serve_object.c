@@ -192,7 +192,7 @@ enum vs_err serve_object_get(void *arg, struct bytes request, struct admin_strea
 		return err;
 	if (!S_ISREG(v.path.attr.mode))
 		return say(why, VS_ERR_INVAL, v.text, "is neither an object nor a bucket");
-	err = source_open(&v.actor, v.path.dir.id, v.path.rest, &source);
+	err = source_open_content(&v.actor, v.path.dir.id, v.path.rest, true, &source);
 	if (!err)
 		err = give_data(s, &source);
 	source_close(&source);

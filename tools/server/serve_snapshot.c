@@ -47,6 +47,16 @@ enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes nam
 				   : err;
 }
 
+enum vs_err serve_publish_mappings(const struct admin_commands *c, char *why)
+{
+	const enum vs_err err = fs_publish_mappings(c->fs);
+
+	if (err == VS_ERR_BUSY || err == VS_ERR_TIMEOUT)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "a mount is still committing a mapped file; try again");
+	return err;
+}
+
 static enum vs_err begin_change(const struct admin_commands *c, char *why)
 {
 	struct cluster *cluster = replica_cluster(c->replica);
@@ -85,6 +95,8 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 	if (invalid)
 		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
 	err = begin_change(c, why);
+	if (!err)
+		err = serve_publish_mappings(c, why);
 	if (!err)
 		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL, &snapshot);
 	if (!err)
