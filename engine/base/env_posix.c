@@ -30,6 +30,7 @@
 /* Linux moves at most 0x7ffff000 bytes per call; stay well below. */
 #define IO_PIECE_BYTES ((size_t)1 << 30)
 #define DIRECT_ALIGN 4096u
+#define UNCOUNTED_SHARE 16u /* of the free space */
 #define ZFS_MAGIC 0x2fc12fc1u
 #define BCACHEFS_MAGIC 0xca451a4eu
 
@@ -43,6 +44,7 @@ struct env_posix {
 	gid_t group;
 	atomic_bool synced_deleted;
 	bool bypasses_cache;
+	_Atomic uint64_t uncounted_bytes; /* see count_allocation */
 };
 
 struct env_file {
@@ -373,6 +375,22 @@ static enum vs_err fill_holes(struct env_file *f, uint64_t off, uint64_t end)
 	return VS_OK;
 }
 
+/*
+ * btrfs reports allocated space as free until its transaction commits, which fsync does not cause
+ * (btrfs_statfs).  Writes would be accepted for that space, so commit before it is much.
+ */
+static void count_allocation(struct env_posix *p, uint64_t len)
+{
+	struct env_space disk;
+
+	if (!p->env.keeps_old_extents || p->env.ops->space(&p->env, &disk) ||
+	    atomic_fetch_add(&p->uncounted_bytes, len) + len <= disk.free_bytes / UNCOUNTED_SHARE)
+		return;
+	p->uncounted_bytes = 0;
+	/* BTRFS_IOC_START_SYNC would write less, but can take until the periodic commit. */
+	(void)syncfs(p->dir_fd);
+}
+
 static enum vs_err posix_allocate(struct env_file *f, uint64_t off, uint64_t len)
 {
 	int rc;
@@ -381,8 +399,10 @@ static enum vs_err posix_allocate(struct env_file *f, uint64_t off, uint64_t len
 	do
 		rc = fallocate(f->fd, 0, (off_t)off, (off_t)len);
 	while (rc < 0 && errno == EINTR);
-	if (rc == 0)
+	if (rc == 0) {
+		count_allocation(f->env, len);
 		return VS_OK;
+	}
 	if (errno == EOPNOTSUPP || errno == ENOSYS)
 		return fill_holes(f, off, off + len);
 	return io_err_of(errno, VS_ERR_IO_WRITE);
@@ -737,7 +757,8 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 				0,
 				0,
 				false,
-				false};
+				false,
+				0};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
 		env_posix_close(&p->env);

@@ -21,15 +21,20 @@ enum vs_err segment_write_header(struct log *l, struct segment *s)
 	return err ? err : l->env->ops->sync(s->file);
 }
 
+/* The size first: a durable header says that the file is ready (F48). */
+static enum vs_err finish_format(struct log *l, struct segment *s)
+{
+	const enum vs_err err = l->env->ops->sync(s->file);
+
+	return err ? err : segment_write_header(l, s);
+}
+
 /* Give an empty file its size and its header. */
 static enum vs_err format(struct log *l, struct segment *s)
 {
-	enum vs_err err = l->env->ops->allocate(s->file, 0, s->bytes);
+	const enum vs_err err = l->env->ops->allocate(s->file, 0, s->bytes);
 
-	/* the size first: a durable header says that the file is ready (F48) */
-	if (!err)
-		err = l->env->ops->sync(s->file);
-	return err ? err : segment_write_header(l, s);
+	return err ? err : finish_format(l, s);
 }
 
 /* Create the file of s, which nobody else knows yet; durable, name included. */
@@ -61,13 +66,14 @@ static enum vs_err create(struct log *l, struct segment *s)
 	return err;
 }
 
-/* Overwriting would make the file take up to twice its size. */
-static enum vs_err replace_extents(struct log *l, struct segment *s)
+/* The file is empty.  Its writes will need new space, as they would have over its old extents. */
+static enum vs_err format_as_hole(struct log *l, struct segment *s)
 {
-	enum vs_err err = l->env->ops->truncate(s->file, 0);
+	enum vs_err err = l->env->ops->truncate(s->file, 0); /* what format has allocated */
 
-	s->unwritten = 0;
-	return err ? err : format(l, s);
+	if (!err)
+		err = l->env->ops->truncate(s->file, s->bytes);
+	return err ? err : finish_format(l, s);
 }
 
 /* Make a free segment's file fit and give it its new header. */
@@ -77,9 +83,19 @@ static enum vs_err recycle(struct log *l, struct segment *s)
 	enum vs_err err;
 	uint64_t size;
 
-	/* In a shortage, the disk may not give the space back. */
-	if (l->env->keeps_old_extents && !env_shortage(l->env))
-		return replace_extents(l, s);
+	/* Overwriting would make the file take up to twice its size. */
+	if (l->env->keeps_old_extents) {
+		err = ops->truncate(s->file, 0);
+		if (!err) {
+			s->unwritten = 0;
+			err = format(l, s);
+			/* The disk may not give the space back, and deletes need the segment. */
+			return err == VS_ERR_NOSPC && env_shortage(l->env) ? format_as_hole(l, s)
+									   : err;
+		}
+		if (err != VS_ERR_NOSPC) /* at its quota, btrfs refuses even to truncate */
+			return err;
+	}
 	err = ops->size(s->file, &size);
 	if (!err && size < s->bytes)
 		err = ops->allocate(s->file, 0, s->bytes);

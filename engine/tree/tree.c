@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #define FRAMES_MIN 64u
+#define EXTENT_PAGES 4u
 
 static enum vs_err dir_sync_of(struct env *env, const char *name)
 {
@@ -473,6 +474,18 @@ enum vs_err tree_reserve(struct tree *t, uint32_t ops, uint64_t reserve_pages)
 	return enough ? VS_OK : VS_ERR_BUSY;
 }
 
+/* Where an extent keeps its space as a whole, shortening the file would not free a large one. */
+static enum vs_err allocate_pages(struct tree *t, uint64_t from, uint64_t to)
+{
+	const uint64_t piece = t->env->keeps_old_extents ? EXTENT_PAGES : to - from;
+	enum vs_err e = VS_OK;
+
+	for (uint64_t at = from; at < to && e == VS_OK; at += piece)
+		e = t->env->ops->allocate(t->file, at * TREE_PAGE,
+					  (piece < to - at ? piece : to - at) * TREE_PAGE);
+	return e;
+}
+
 enum vs_err tree_grow_file(struct tree *t, uint64_t *pages_after)
 {
 	uint64_t from = t->space.file_pages, to = from + t->grow_pages;
@@ -483,11 +496,11 @@ enum vs_err tree_grow_file(struct tree *t, uint64_t *pages_after)
 		to = TSPACE_PAGES_MAX;
 	if (to <= from)
 		return VS_ERR_NOSPC;
-	e = ops->allocate(t->file, from * TREE_PAGE, (to - from) * TREE_PAGE);
+	e = allocate_pages(t, from, to);
 	/* The last free blocks of a disk may be what a delete needs (P7). */
 	while (e == VS_ERR_NOSPC && from && to - from > 16) {
 		to -= (to - from) / 2;
-		e = ops->allocate(t->file, from * TREE_PAGE, (to - from) * TREE_PAGE);
+		e = allocate_pages(t, from, to);
 	}
 	if (e == VS_OK)
 		e = ops->sync(t->file);

@@ -1,9 +1,10 @@
 /* test_shortage: a store over env_retry survives a lack of space or descriptors (P7, F56, E7). */
 #include "engine/base/env_retry.h"
-#include "tests/lib/work.h"
+#include "tests/lib/work_int.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -133,6 +134,59 @@ static void the_ballast_turns_a_wait_into_a_refusal(void **state)
 	env_mem_set_capacity(w->m, 64 * MIB);
 	env_mem_advance(w->m, 2000000000u);
 	OK(work_do(w, WORK_KV_PUT));
+	end(w);
+}
+
+static uint32_t refused_allocations;
+
+static enum vs_err refuse_allocation(struct env_file *f, uint64_t off, uint64_t len)
+{
+	(void)f, (void)off, (void)len;
+	refused_allocations++;
+	return VS_ERR_NOSPC;
+}
+
+static void delete_absent_key(struct work *w)
+{
+	enum vs_err err = VS_OK;
+	struct key k;
+	struct txn t;
+
+	key_kind(&k, KEY_KV);
+	memset(k.b + k.len, 'z', 200);
+	k.len += 200;
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_del(&t, &k);
+	assert_true(work_propose(w, &t, &err));
+	OK(err);
+	work_note_now(w);
+}
+
+/* btrfs may keep the space of a segment that was emptied for its reuse. */
+static void deletes_go_on_in_segments_that_get_no_space_back(void **state)
+{
+	struct work *w = begin(true);
+	struct env *below = env_mem_env(w->m);
+	const struct env_ops *real = below->ops;
+	struct env_ops refusing = *real;
+
+	(void)state;
+	w->env->keeps_old_extents = below->keeps_old_extents = true;
+	snapshot_and_fill(w);
+	OK(work_do(w, WORK_KV_PUT));
+	refusing.allocate = refuse_allocation;
+	for (uint32_t round = 0; round < 40; round++) {
+		below->ops = &refusing;
+		OK(work_do(w, WORK_CHECKPOINT));
+		for (uint32_t i = 0; i < WORK_SEGMENT / 1024; i++)
+			delete_absent_key(w);
+		OK(work_do(w, WORK_SYNC));
+		below->ops = real;
+		check_power_loss(w, ENV_MEM_TORN);
+	}
+	assert_true(refused_allocations > 0);
+	assert_int_equal(pauses, 0);
 	end(w);
 }
 
@@ -289,6 +343,7 @@ int main(void)
 		cmocka_unit_test(a_ballast_that_cannot_be_truncated_is_deleted),
 		cmocka_unit_test(a_new_segment_lacks_a_descriptor),
 		cmocka_unit_test(the_ballast_turns_a_wait_into_a_refusal),
+		cmocka_unit_test(deletes_go_on_in_segments_that_get_no_space_back),
 		cmocka_unit_test(a_full_disk_gets_its_ballast_later),
 		cmocka_unit_test(without_ballast_an_overwrite_waits),
 		cmocka_unit_test(F54_a_device_error_in_a_forced_sync_is_not_forgotten),

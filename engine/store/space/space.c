@@ -237,7 +237,8 @@ bool space_overdraft_begin(struct store *s, const struct txn *t)
 	uint64_t bytes = s->space->overdrawn_bytes;
 
 	while (overdraws(t)) {
-		if (bytes + t->data.len > overdraft_bytes(s))
+		/* A shortage withdraws space for which writes were accepted. */
+		if (bytes + t->data.len > overdraft_bytes(s) && !env_shortage(s->env))
 			return false;
 		if (atomic_compare_exchange_weak(&s->space->overdrawn_bytes, &bytes,
 						 bytes + t->data.len))

@@ -51,7 +51,8 @@ uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint6
 uint32_t space_margin_bytes(const struct store *s);
 /*
  * Data that a mount has already accepted may take a quarter of a segment beyond what is offered,
- * until other data fits again.  False: t would exceed that.  Otherwise report its outcome.
+ * until other data fits again, and any amount in a shortage.  False: t would exceed that.
+ * Otherwise report its outcome.
  */
 bool space_overdraft_begin(struct store *s, const struct txn *t);
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err);
