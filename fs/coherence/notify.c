@@ -248,6 +248,15 @@ bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8
 	return raised;
 }
 
+bool notify_grow_mapped(struct fs *fs, const struct vfs_attr *a)
+{
+	const struct vfs_notify to = begin_call(fs);
+	const bool has_grown = !to.grow_mapped || to.grow_mapped(to.arg, a);
+
+	end_call(fs);
+	return has_grown;
+}
+
 bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -150,8 +150,12 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 		view_prepare_growth(fs, i, v, &a);
 		v = find_behind(fs, i, &a);
 	}
-	if (!v || view_is_mapped(i, v))
+	if (!v)
 		return;
+	if (view_is_mapped(i, v)) {
+		(void)view_grow_mapped(fs, i, v, &a);
+		return;
+	}
 	if (v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
 	while (!try_raise_size(fs, i, number))

@@ -95,6 +95,19 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 	(void)view_end_notification(i, a->view);
 }
 
+bool view_grow_mapped(struct fs *fs, struct inode *i, const struct view *v,
+		      const struct vfs_attr *a)
+{
+	bool has_grown;
+
+	if ((a->size <= v->size && v->version) || a->size <= v->kernel.written)
+		return true;
+	inode_unclaim(&fs->table, i);
+	has_grown = notify_grow_mapped(fs, a);
+	inode_claim(&fs->table, i);
+	return has_grown;
+}
+
 /*
  * Drop the pages of view a->view, which shows *a.  The claim is released meanwhile.  If the file is
  * shortened then, a READ leaves new pages with zeros behind the end (V28).
@@ -110,7 +123,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	struct vfs_attr raised = *a;
 	const bool was_mapped = view_is_mapped(i, v);
 	uint32_t shrinks, attempts = 0;
-	bool is_dropped;
+	bool is_dropped, has_size = true;
 
 	view_note_size(v, a->size);
 	do {
@@ -122,8 +135,10 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	} while (v && v->kernel.shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
 		raise_size(fs, i, &raised);
+	else if (v && view_is_mapped(i, v)) /* perhaps by a fault that the drop has waited for */
+		has_size = view_grow_mapped(fs, i, v, a);
 	v = view_find(i, a->view);
-	if (v && v->kernel.shrinks == shrinks)
+	if (v && has_size && v->kernel.shrinks == shrinks)
 		v->size = raised.size;
 }
 

@@ -70,6 +70,9 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
+/* Give the mapped view v the size in *a (V33).  The claim is released meanwhile. */
+bool view_grow_mapped(struct fs *fs, struct inode *i, const struct view *v,
+		      const struct vfs_attr *a);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */

@@ -65,16 +65,19 @@ static uint32_t generation_of(const struct vfs_attr *a)
 	return a->id == OBJECT_RECOVERED_ROOT ? 1 : checksum_crc32c(times, sizeof times) >> 1 | 1;
 }
 
+struct fuse_entry_param fuse_identity_of(const struct fuse_glue *g, const struct vfs_attr *a)
+{
+	return (struct fuse_entry_param){.ino = fuse_node_of(g, a->id, a->view),
+					 .generation = a->id == g->root ? 0 : generation_of(a)};
+}
+
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)
 {
 	struct cache_timeouts t = timeouts_of(req, a);
 
-	*e = (struct fuse_entry_param){
-		.ino = fuse_node_of(fuse_glue_of(req), a->id, a->view),
-		.generation = a->id == fuse_glue_of(req)->root ? 0 : generation_of(a),
-		.attr_timeout = t.attr_ms / 1e3,
-		.entry_timeout = t.name_ms / 1e3,
-	};
+	*e = fuse_identity_of(fuse_glue_of(req), a);
+	e->attr_timeout = t.attr_ms / 1e3;
+	e->entry_timeout = t.name_ms / 1e3;
 	stat_of(a, &e->attr);
 }
 

@@ -5,6 +5,7 @@
 #include "fs/coherence/question.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/grow.h"
 #include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/inode.h"
@@ -212,6 +213,16 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 								  .last_byte = last_byte});
 }
 
+/* Another thread has to serve the call, so this counts as a wait for a page. */
+static bool grow_mapped(void *arg, const struct vfs_attr *a)
+{
+	struct fuse_glue *g = arg;
+	const bool has_grown = begin_wait(g) && grow_kernel_size(g, a);
+
+	atomic_fetch_sub(&g->page_drops, 1);
+	return has_grown;
+}
+
 static bool is_busy(void *arg)
 {
 	const struct fuse_glue *g = arg;
@@ -305,6 +316,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .entry = drop_entry,
 						   .view = drop_view,
 						   .size = raise_size,
+						   .grow_mapped = grow_mapped,
 						   .pages = drop_pages,
 						   .change = change,
 						   .written_back = has_written_back,

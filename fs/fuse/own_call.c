@@ -20,12 +20,11 @@ static _Atomic uint32_t count; /* it changes under the mutex */
 
 /* --- the list --- */
 
-void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const struct vfs_attr *a,
-		   uint32_t program)
+void *own_call_new(size_t size, enum own_call_kind kind, const struct fuse_glue *g,
+		   const struct vfs_attr *a, uint32_t program)
 {
-	const struct fuse_glue *g = fuse_glue_of(req);
+	const struct fuse_entry_param e = fuse_identity_of(g, a);
 	struct own_call *c = calloc(1, size);
-	struct fuse_entry_param e;
 
 	vs_assert(size >= sizeof *c);
 	if (!c)
@@ -37,7 +36,6 @@ void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const s
 	c->program = program;
 	c->device = g->device;
 	snprintf(c->mountpoint, sizeof c->mountpoint, "%s", g->mountpoint);
-	fuse_entry_of(req, a, &e);
 	c->handle.head.handle_type = HANDLE_TYPE;
 	c->handle.head.handle_bytes = KERNEL_HANDLE_WORDS * sizeof(uint32_t);
 	memcpy(c->handle.bytes + sizeof c->handle.head,
@@ -234,7 +232,7 @@ bool own_call_make(struct own_call *c)
 	struct statx st;
 
 	c->caller = (uint32_t)gettid();
-	if (c->kind == OWN_CALL_STATX)
+	if (c->kind & (OWN_CALL_STATX | OWN_CALL_GROW))
 		return !statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
 	return !fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
 }

@@ -32,6 +32,7 @@ enum own_call_kind {
 	OWN_CALL_CHOWN = 2,  /* changes nothing, but does the same under the inode's lock */
 	OWN_CALL_HOLD = 4,   /* such a chown, to hold that lock (inode_lock.h) */
 	OWN_CALL_RESIZE = 8, /* such a chown, after a crash (size_doubt.h) */
+	OWN_CALL_GROW = 16,  /* a statx that is served like a program's (grow.h) */
 };
 #define OWN_CALL_ANY UINT32_MAX
 
@@ -56,8 +57,8 @@ struct own_call {
 };
 
 /* `size` zeroed bytes that begin with a call on the inode of *a, with one user.  May be NULL. */
-void *own_call_new(size_t size, enum own_call_kind kind, fuse_req_t req, const struct vfs_attr *a,
-		   uint32_t program);
+void *own_call_new(size_t size, enum own_call_kind kind, const struct fuse_glue *g,
+		   const struct vfs_attr *a, uint32_t program);
 void own_call_put(struct own_call *c);
 /* Open the inode in a new thread, and call `run` there.  ERRAND_FALSE: it cannot be reached. */
 enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call *c),

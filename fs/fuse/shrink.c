@@ -101,8 +101,8 @@ struct waiter {
 
 static struct shrink *begin_call(struct waiter *w, enum own_call_kind kind, uint32_t limit_ms)
 {
-	struct shrink *s =
-		own_call_new(sizeof *s, kind, w->req, &w->shown, fuse_ops_request()->caller);
+	struct shrink *s = own_call_new(sizeof *s, kind, fuse_glue_of(w->req), &w->shown,
+					fuse_ops_request()->caller);
 
 	if (!s)
 		return NULL;

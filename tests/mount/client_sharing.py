@@ -234,6 +234,62 @@ def read_ahead_keeps_no_old_size(a, b):
     assert get(b) == bytes([1]) * 9000
 
 
+def fstat_gives_the_size_during_a_waiting_read_ahead(a, b):
+    put(a, b"-" * 4096)
+    reader, fd, other = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR), os.open(b, os.O_RDWR)
+    fcntl.lockf(other, fcntl.LOCK_EX)
+    os.ftruncate(other, 9000)
+    os.fsync(other)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_WILLNEED)
+    unlock = threading.Timer(0.5, os.close, (other,))
+    unlock.start()
+    assert os.fstat(fd).st_size == 9000
+    unlock.join()
+    pages = libc.mmap(None, ctypes.c_size_t(9000), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    ctypes.memset(pages, 1, 9000)
+    os.fsync(fd)
+    assert get(b) == bytes([1]) * 9000
+    os.close(reader)
+
+
+def fstat_gives_the_size_during_a_waiting_store(a, b):
+    for size in 200, 9000:
+        put(f"{a}{size}", b"-" * 100)
+        reader, fd = os.open(f"{a}{size}", os.O_RDONLY), os.open(f"{a}{size}", os.O_RDWR)
+        pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        other = os.open(f"{b}{size}", os.O_RDWR)
+        fcntl.lockf(other, fcntl.LOCK_EX)
+        os.ftruncate(other, size)
+        os.fsync(other)
+        threads = [threading.Thread(target=ctypes.memset, args=(pages, 1, 1)), threading.Timer(1, os.close, (other,))]
+        for thread in threads:
+            thread.start()
+        time.sleep(0.5)
+        assert os.fstat(fd).st_size == size
+        for thread in threads:
+            thread.join()
+        ctypes.memset(pages, 1, size)
+        os.fsync(fd)
+        assert get(f"{b}{size}") == bytes([1]) * size
+        os.close(reader)
+
+
+def a_lock_gives_the_size_to_a_written_mapping(a, b):
+    """V33, by a lock on the file or on another."""
+    for size, suffix in itertools.product((200, 9000), ("", ".lock")):
+        name = f"{size}{len(suffix)}"
+        put(a + name, b"-" * 100)
+        fd, lock = os.open(a + name, os.O_RDWR), os.open(a + name + suffix, os.O_RDWR | os.O_CREAT)
+        pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.truncate(b + name, size)
+        ctypes.memset(pages, 1, 1)
+        os.fsync(fd)
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        ctypes.memset(pages, 1, size)
+        os.fsync(fd)
+        assert get(b + name) == bytes([1]) * size, name
+
+
 def read_ahead_does_not_inherit_a_mapping(a, b):
     put(a, b"x" * 65536)
     with open(a, "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
@@ -1563,7 +1619,8 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
     a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
-    a_writer_beside_a_reader_gets_the_new_size,
+    a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
+    fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,

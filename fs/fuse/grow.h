@@ -1,0 +1,18 @@
+/*
+ * grow: gives the kernel the larger size of a file that is mapped for writing (V33).
+ *
+ * Behind its size, the kernel raises SIGBUS, or leaves the stores out of a write-back.  A
+ * notification raises that size only together with a byte, which could replace a store.  So the
+ * daemon calls statx on the inode (own_call.h), and its reply sets the size.
+ *
+ * Thread rule: thread-safe; no claim may be held.
+ */
+#ifndef VS_FS_GROW_H
+#define VS_FS_GROW_H
+
+#include "fs/fuse/fuse_ops.h"
+
+/* Whether the kernel has at least the size in *a for view a->view. */
+bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a);
+
+#endif
