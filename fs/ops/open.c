@@ -214,6 +214,9 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 	/* The previous version stays if the mount ends before the writer has finished. */
 	if (h->previous && (!fs->ending || h->closed))
 		(void)aside_drop_previous(fs, h->previous);
+	/* munmap sends no FLUSH (V32).  usage_end and release_last commit in the other cases. */
+	if (h->maps && h->usage != USAGE_MAP && i->opens > 1)
+		(void)!writeback_commit_mapped(fs, i); /* or the committer does it */
 	view_close(fs, i, h);
 	mapping_end(fs, i, h);
 	handle_free(&fs->table, h);

@@ -158,11 +158,18 @@ bool writeback_catch_up(struct fs *fs)
 	return !w->is_catching_up && !w->has_overdue;
 }
 
+enum vs_err writeback_commit_mapped(struct fs *fs, struct inode *i)
+{
+	return mapping_has_any_stored(i) && writeback_commits(i) && !merge_append_is_split(fs, i)
+		       ? commit_all(fs, i, NULL)
+		       : VS_OK;
+}
+
 /* After any other failure the stores stay in the draft, so that a full disk prevents no backup. */
 static enum vs_err commit_stores(struct fs *fs, struct inode *i)
 {
 	const uint64_t since_ns = opstats_now_ns();
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	while (mapping_lacks_write_back(fs, i, since_ns)) {
 		if ((opstats_now_ns() - since_ns) / 1000000 >= question_timeout_ms(fs))
@@ -171,8 +178,7 @@ static enum vs_err commit_stores(struct fs *fs, struct inode *i)
 		fs_sleep(USAGE_POLL_MS);
 		inode_claim(&fs->table, i);
 	}
-	if (mapping_has_any_stored(i) && writeback_commits(i) && !merge_append_is_split(fs, i))
-		err = commit_all(fs, i, NULL);
+	err = writeback_commit_mapped(fs, i);
 	return is_timeout(err) ? err : VS_OK;
 }
 

@@ -22,7 +22,9 @@ enum vs_err writeback_run(struct fs *fs, bool all);
 bool writeback_catch_up(struct fs *fs);
 /* Whether writeback_run commits the inode without `all`. */
 bool writeback_commits(struct inode *i);
-/* Commit in place what this mount's mappings have written back.  VS_ERR_TIMEOUT, _NO_QUORUM. */
+/* Commit a claimed file in place if a mapping has written to it. */
+enum vs_err VS_MUST_USE writeback_commit_mapped(struct fs *fs, struct inode *i);
+/* The same for all files, once their write-backs have arrived.  VS_ERR_TIMEOUT, _NO_QUORUM. */
 enum vs_err VS_MUST_USE writeback_commit_stores(struct fs *fs);
 /* Store early until the dirty bytes are at most so many. */
 void writeback_relieve(struct fs *fs, uint64_t limit_bytes);

@@ -5,8 +5,9 @@
 . "$SRC/tests/mount/lib_client.sh"
 need python3
 
-# A second mapping puts off the RELEASE, which would commit the file.  The command's process starts
-# first, because its exec would end an inherited mapping.
+# A second mapping puts off the RELEASE, which would commit the file.  With READER set, a reader keeps
+# the file open instead.  The command's process starts first, because its exec would end an inherited
+# mapping.
 after_munmap() # FILE BYTE COMMAND...
 {
 	python3 - "$@" <<'END' || fail "${*:3}"
@@ -20,7 +21,11 @@ with subprocess.Popen(["sh", "-c", 'echo; read _; "$@" >/dev/null', "sh", *comma
     child.stdout.readline()
     fd = os.open(path, os.O_RDWR | os.O_CREAT)
     os.ftruncate(fd, size)
-    first, _ = (libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)) for _ in range(2))
+    first = libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    if os.environ.get("READER"):
+        os.open(path, os.O_RDONLY)
+    else:
+        libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
     os.close(fd)
     ctypes.memset(first, ord(byte), size)
     assert libc.munmap(ctypes.c_void_p(first), size) == 0
@@ -36,7 +41,7 @@ expect_stores() # FILE BYTE
 
 check() # MOUNT STORE
 {
-	local name=${1##*/}
+	local name=${1##*/}${READER:-}
 	echo "$*"
 	after_munmap "$1/$name" s veristore-admin -s "$2" snapshot create "$name"
 	expect_stores "$1/.snapshots/$name/$name" s
@@ -52,6 +57,7 @@ check() # MOUNT STORE
 
 vs_mount commit=1h,segment=4M
 check "$MNT" "$DATA"
+READER=r check "$MNT" "$DATA"
 vs_unmount
 
 cl_form 2 commit=1h
@@ -59,4 +65,5 @@ client_start c 1 commit=1h
 check "$T/m1" "$T/d1"
 check "$T/m2" "$T/d1"
 check "$T/c" "$T/d2"
+READER=r check "$T/c" "$T/d2"
 client_stop c

@@ -1,5 +1,6 @@
 #include "tools/server/serve_object.h"
 
+#include "fs/ops/writeback.h"
 #include "tools/common/advice.h"
 #include "tools/gateway/path.h"
 #include "tools/gateway/sink.h"
@@ -192,7 +193,11 @@ enum vs_err serve_object_get(void *arg, struct bytes request, struct admin_strea
 		return err;
 	if (!S_ISREG(v.path.attr.mode))
 		return say(why, VS_ERR_INVAL, v.text, "is neither an object nor a bucket");
-	err = source_open_content(&v.actor, v.path.dir.id, v.path.rest, true, &source);
+	/* The open asks any other mount that maps the file. */
+	err = writeback_commit_stores(v.actor.fs);
+	if (err)
+		return failed(why, err, v.text);
+	err = source_open(&v.actor, v.path.dir.id, v.path.rest, &source);
 	if (!err)
 		err = give_data(s, &source);
 	source_close(&source);
