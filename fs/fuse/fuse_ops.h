@@ -162,8 +162,6 @@ void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_entry_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_no_entry(fuse_req_t req); /* a negative entry */
-/* The node id and generation of an entry, without the rest. */
-struct fuse_entry_param fuse_identity_of(const struct fuse_glue *g, const struct vfs_attr *a);
 /* For the answer of req: what may be remembered depends on the mount. */
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e);
 

@@ -2,6 +2,7 @@
 #include "fs/fuse/fuse_ops.h"
 
 #include "engine/base/assert.h"
+#include "fs/fuse/identity.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/loss.h"
@@ -51,24 +52,6 @@ static struct cache_timeouts timeouts_of(fuse_req_t req, const struct vfs_attr *
 
 	return snapdir_owns(a->id) ? (struct cache_timeouts){ms, ms}
 				   : cache_timeouts(fuse_fs_of(req), a);
-}
-
-/*
- * It is part of a file handle.  After a rollback or a restore, the same id can be another object.
- * The kernel has 32 bits for it, and ends an inode whose generation changes.
- */
-static uint32_t generation_of(const struct vfs_attr *a)
-{
-	const uint64_t times[] = {(uint64_t)a->btime_ns, a->snapshot_ns};
-
-	/* It is shown before it has a record. */
-	return a->id == OBJECT_RECOVERED_ROOT ? 1 : checksum_crc32c(times, sizeof times) >> 1 | 1;
-}
-
-struct fuse_entry_param fuse_identity_of(const struct fuse_glue *g, const struct vfs_attr *a)
-{
-	return (struct fuse_entry_param){.ino = fuse_node_of(g, a->id, a->view),
-					 .generation = a->id == g->root ? 0 : generation_of(a)};
 }
 
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)

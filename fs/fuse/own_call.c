@@ -1,6 +1,7 @@
 #include "fs/fuse/own_call.h"
 
 #include "engine/base/thread.h"
+#include "fs/fuse/identity.h"
 
 #include <dirent.h>
 #include <sched.h>

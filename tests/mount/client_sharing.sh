@@ -3,6 +3,7 @@
 # V16: nobody changes a file in place while another mount owns it.
 # V24: a reader that has locked any file gets the present version, or an error.
 # V25: the cases with two kernel inodes open and close the views of a file in any order.
+# V33: after a lock or fstat, a writable mapping reaches the end of a file that has grown.
 # test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
