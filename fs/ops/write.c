@@ -479,11 +479,17 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 	return VS_OK;
 }
 
-/* The kernel tells only one close, which may be a reader's (filemap_check_errors). */
-static void note_failed_write_back(struct fs *fs, struct inode *i, enum vs_err err)
+/*
+ * After a device error, the writer's close must not commit a part of a new version (P2).
+ * The kernel reports a failed write-back to one close, maybe a reader's (filemap_check_errors).
+ */
+static void note_failure(struct fs *fs, struct inode *i, uint32_t flags, enum vs_err err)
 {
 	inode_claim(&fs->table, i);
-	record_note_error(fs, i, err);
+	if (vs_err_stops(err) && guard_is_new_version(i))
+		guard_give_up(fs, i, err);
+	else if (flags & VFS_WRITE_BACK)
+		record_note_error(fs, i, err);
 	inode_unclaim(&fs->table, i);
 }
 
@@ -503,7 +509,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		err = finish_write(fs, c, h, off, data, flags);
 		*written = err ? 0 : data.len;
 	}
-	if (err && (flags & VFS_WRITE_BACK))
-		note_failed_write_back(fs, h->inode, err);
+	if (err)
+		note_failure(fs, h->inode, flags, err);
 	return err;
 }
