@@ -152,12 +152,10 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 	}
 	if (!v)
 		return;
-	if (view_is_mapped(i, v)) {
-		(void)view_grow_mapped(fs, i, v, &a);
-		return;
-	}
-	if (v->has_pages && !mapping_has_no_pages(i, number))
+	if (!view_is_mapped(i, v) && v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
+	if (view_grow(fs, i, &a))
+		return;
 	while (!try_raise_size(fs, i, number))
 		;
 }

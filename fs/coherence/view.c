@@ -95,16 +95,27 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 	(void)view_end_notification(i, a->view);
 }
 
-bool view_grow_mapped(struct fs *fs, struct inode *i, const struct view *v,
-		      const struct vfs_attr *a)
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 {
+	struct view *v = view_find(i, a->view);
+	uint64_t old_size;
 	bool has_grown;
 
-	if ((a->size <= v->size && v->version) || a->size <= v->kernel.written)
+	if (!v || !mapping_can_store(i, a->view))
+		return false;
+	if (a->size <= v->kernel.confirmed || a->size <= v->kernel.written)
 		return true;
+	old_size = v->size;
+	if (a->size > old_size)
+		v->size = a->size; /* for view_grown_size */
 	inode_unclaim(&fs->table, i);
-	has_grown = notify_grow_mapped(fs, a);
+	has_grown = notify_grow(fs, a);
 	inode_claim(&fs->table, i);
+	v = view_find(i, a->view);
+	if (v && has_grown && v->size >= a->size && v->kernel.confirmed < a->size)
+		v->kernel.confirmed = a->size;
+	if (v && !has_grown && v->size == a->size && old_size < a->size)
+		v->size = old_size;
 	return has_grown;
 }
 
@@ -123,7 +134,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	struct vfs_attr raised = *a;
 	const bool was_mapped = view_is_mapped(i, v);
 	uint32_t shrinks, attempts = 0;
-	bool is_dropped, has_size = true;
+	bool is_dropped;
 
 	view_note_size(v, a->size);
 	do {
@@ -133,12 +144,13 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 		inode_claim(&fs->table, i);
 		v = view_find(i, a->view);
 	} while (v && v->kernel.shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
+	if (v && is_dropped && v->kernel.shrinks == shrinks && view_grow(fs, i, a))
+		raises_size = false;
+	v = view_find(i, a->view);
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
 		raise_size(fs, i, &raised);
-	else if (v && view_is_mapped(i, v)) /* perhaps by a fault that the drop has waited for */
-		has_size = view_grow_mapped(fs, i, v, a);
 	v = view_find(i, a->view);
-	if (v && has_size && v->kernel.shrinks == shrinks)
+	if (v && v->kernel.shrinks == shrinks)
 		v->size = raised.size;
 }
 
@@ -228,6 +240,9 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		h->view->version = 0;
 		i->refreshed_changes--;
 		fs->coherence->foreign_changes++;
+	} else if (!err && h->view->writers == 1 && !h->view->readers &&
+		   !(h->flags & VFS_OPEN_TRUNC)) {
+		h->view->kernel.confirmed = a.size;
 	}
 	/* A lookup from just before the replacement may still open the old version. */
 	if (!err && !(view_shows_older(h->view, &a) && (by_name || h->view->programs) &&
@@ -435,7 +450,7 @@ void view_replacing(struct fs *fs, struct inode *i)
 		return;
 	for (struct view *v = i->views; v; v = v->next)
 		if (!view_shows_older(v, &a))
-			v->content = v->size = v->kernel.written = 0;
+			v->content = v->size = v->kernel.written = v->kernel.confirmed = 0;
 }
 
 /* --- attributes --- */
@@ -516,6 +531,8 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	v->newest_size = a->size;
 	view_note_reply(v, a->size);
 	view_note_size(v, a->size);
+	if (request == VIEW_RESIZE)
+		v->kernel.confirmed = a->size;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the view is mapped, only local writes
@@ -574,6 +591,8 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	}
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
+	else if (request == VIEW_STAT && !err) /* a notification may overtake the reply */
+		(void)view_grow(fs, i, a);
 	/* A raise from before it would stand, because the kernel takes no size during a truncation.
 	 */
 	if (request == VIEW_RESIZE)

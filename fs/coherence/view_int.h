@@ -16,6 +16,7 @@ struct kernel_size {
 	_Atomic uint64_t largest;        /* that it may still be */
 	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
 	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
+	_Atomic uint64_t confirmed;      /* it was seen so high, and no reply has lowered it */
 	_Atomic uint64_t write_page;     /* where the first page of the last write begins */
 	_Atomic uint64_t write_end;      /* of that write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
@@ -70,9 +71,11 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
-/* Give the mapped view v the size in *a (V33).  The claim is released meanwhile. */
-bool view_grow_mapped(struct fs *fs, struct inode *i, const struct view *v,
-		      const struct vfs_attr *a);
+/*
+ * Give view a->view the size in *a, if it can be mapped for writing (V33).  It has no older pages.
+ * False: not done.  The claim is released meanwhile.
+ */
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */

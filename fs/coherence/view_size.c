@@ -36,6 +36,7 @@ void view_note_size(struct view *v, uint64_t size)
 void view_note_reply(struct view *v, uint64_t size)
 {
 	lower_to(&v->kernel.written, size);
+	lower_to(&v->kernel.confirmed, size);
 }
 
 static void note_lower_size(struct view *v, uint64_t size)
@@ -102,6 +103,32 @@ void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 	for (uint32_t ms = 0;
 	     ms < RAISE_MS && (v = view_find(i, number)) && v->kernel.notifications; ms++)
 		fs_pause_unclaimed(fs, i);
+}
+
+/* --- a larger size (V33) --- */
+
+enum vs_err view_grown_size(struct fs *fs, uint64_t id, uint32_t number, struct vfs_attr *a)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	struct view *v;
+	enum vs_err err;
+
+	if (!i)
+		return VS_ERR_CHANGED;
+	inode_claim(&fs->table, i);
+	v = view_find(i, number);
+	err = v && !i->extending ? view_stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
+	if (!err && (a->size < v->size || a->size < v->kernel.written))
+		err = VS_ERR_CHANGED;
+	if (!err) {
+		/* More would need the pages to be dropped again. */
+		a->size = v->size > v->kernel.written ? v->size : v->kernel.written;
+		v->mtime_ns = a->mtime_ns;
+		raise_to(&v->kernel.given, a->size);
+		view_note_size(v, a->size);
+	}
+	inode_give(&fs->table, i);
+	return err;
 }
 
 /* --- writes --- */

@@ -40,6 +40,9 @@ bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h);
 /* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */
 enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
 					uint64_t kernel_size, bool is_locked, struct vfs_attr *a);
+/* The attributes for the call of vfs_notify.grow.  VS_ERR_CHANGED: they could lower the size. */
+enum vs_err VS_MUST_USE view_grown_size(struct fs *fs, uint64_t id, uint32_t number,
+					struct vfs_attr *a);
 /*
  * Attributes with may_erase_write are about to be sent.  kernel_size: as it is, or will be after
  * them; UINT64_MAX: unknown.  may_zero: they may lower it without the inode's lock (zeroing.h).

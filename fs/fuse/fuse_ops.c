@@ -5,6 +5,7 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/grow.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/own_call.h"
 #include "fs/fuse/own_name.h"
@@ -324,6 +325,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		answer_getattr(req, snapdir_getattr(fuse_fs_of(req), ino, &a), &a);
 	else if (shrink_has_sent(fuse_ops_request()))
 		answer_getattr(req, shrink_getattr(req, ino, &a), &a);
+	else if (grow_has_sent(fuse_ops_request()))
+		answer_getattr(req, grow_getattr(req, ino, &a), &a);
 	else if ((err = getattr_live(req, ino, fi, &a)) || (!fi && !a.may_erase_write))
 		answer_getattr(req, err, &a);
 	else

@@ -1,16 +1,19 @@
 #include "fs/fuse/grow.h"
 
 #include "engine/base/timeouts.h"
+#include "fs/coherence/view_size.h"
 #include "fs/fuse/own_call.h"
 
 #include <unistd.h>
 
 #define CALLS_MAX 8u /* a notification or a write makes the kernel ignore a reply */
 #define RETRY_US 500u
+#define NAME_MS 200u /* for a lookup, whose directory the caller may have locked */
 
 struct growth {
 	struct own_call call;
 	_Atomic bool has_size;
+	uint64_t began_ns;
 };
 
 /* The kernel sets the size before it drops its pages, for which the caller need not wait. */
@@ -31,19 +34,43 @@ static void ask_for_size(struct own_call *c)
 	}
 }
 
+static bool has_waited_enough(void *arg)
+{
+	const struct growth *g = arg;
+
+	return (opstats_now_ns() - g->began_ns) / 1000000 >=
+	       (g->call.needs_name ? NAME_MS : TIMEOUT_FAILOVER_MS);
+}
+
 bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
 {
-	uint64_t end_ns = opstats_now_ns() + TIMEOUT_FAILOVER_MS * UINT64_C(1000000);
 	struct growth *growth =
 		own_call_new(sizeof *growth, OWN_CALL_GROW, g, a, fuse_ops_request()->caller);
 	bool has_size;
 
 	if (!growth)
 		return false;
+	growth->began_ns = opstats_now_ns();
 	(void)own_call_run(&growth->call, ask_for_size,
-			   &(struct vs_cancel){opstats_has_passed, &end_ns});
+			   &(struct vs_cancel){has_waited_enough, growth});
 	growth->call.is_wanted = false;
 	has_size = growth->has_size;
 	own_call_put(&growth->call);
 	return has_size;
+}
+
+bool grow_has_sent(const struct rawreq *raw)
+{
+	return own_call_is_made_by(raw->caller, OWN_CALL_GROW);
+}
+
+enum vs_err grow_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a)
+{
+	const struct rawreq *raw = fuse_ops_request();
+	const enum vs_err err = raw->mount_point
+					? vfs_getattr(fuse_fs_of(req), id, a)
+					: view_grown_size(fuse_fs_of(req), id, raw->view, a);
+
+	a->volatile_ = true; /* it has passed no barrier */
+	return err;
 }

@@ -214,7 +214,7 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 }
 
 /* Another thread has to serve the call, so this counts as a wait for a page. */
-static bool grow_mapped(void *arg, const struct vfs_attr *a)
+static bool grow(void *arg, const struct vfs_attr *a)
 {
 	struct fuse_glue *g = arg;
 	const bool has_grown = begin_wait(g) && grow_kernel_size(g, a);
@@ -316,7 +316,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .entry = drop_entry,
 						   .view = drop_view,
 						   .size = raise_size,
-						   .grow_mapped = grow_mapped,
+						   .grow = grow,
 						   .pages = drop_pages,
 						   .change = change,
 						   .written_back = has_written_back,

@@ -32,7 +32,7 @@ enum own_call_kind {
 	OWN_CALL_CHOWN = 2,  /* changes nothing, but does the same under the inode's lock */
 	OWN_CALL_HOLD = 4,   /* such a chown, to hold that lock (inode_lock.h) */
 	OWN_CALL_RESIZE = 8, /* such a chown, after a crash (size_doubt.h) */
-	OWN_CALL_GROW = 16,  /* a statx that is served like a program's (grow.h) */
+	OWN_CALL_GROW = 16,  /* a statx for a larger size (grow.h) */
 };
 #define OWN_CALL_ANY UINT32_MAX
 

@@ -290,6 +290,35 @@ def a_lock_gives_the_size_to_a_written_mapping(a, b):
         assert get(b + name) == bytes([1]) * size, name
 
 
+def stores_to_a_new_end_outlast_other_calls(a, b):
+    """V33: another thread's call neither keeps the size from the kernel nor raises it with an old byte."""
+    def lock(fd):
+        fcntl.flock(fd, fcntl.LOCK_SH)
+
+    def call(start, function, fd):
+        start.wait()
+        function(fd)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for n in range(200 // SLOWNESS):
+            own, other, flags = [(lock, os.fstat, os.O_RDWR), (os.fstat, lock, os.O_RDWR),
+                                 (os.fstat, os.fstat, os.O_RDONLY)][n % 3]
+            put(f"{b}{n}", b"o" * 5000)
+            fd, second = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", flags)
+            pages = libc.mmap(None, ctypes.c_size_t(8192), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+            with open(f"{b}{n}", "ab") as file:
+                file.write(b"g" * 9)
+            start = threading.Barrier(2)
+            work = pool.submit(call, start, other, second)
+            call(start, own, fd)
+            ctypes.memset(pages + 5000, ord("n"), 9)
+            work.result()
+            libc.munmap(ctypes.c_void_p(pages), ctypes.c_size_t(8192))
+            os.close(second)
+            os.close(fd)
+            assert get(f"{b}{n}")[4999:] == b"o" + b"n" * 9, n
+
+
 def read_ahead_does_not_inherit_a_mapping(a, b):
     put(a, b"x" * 65536)
     with open(a, "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
@@ -1621,6 +1650,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
+    stores_to_a_new_end_outlast_other_calls,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
