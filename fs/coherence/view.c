@@ -92,7 +92,9 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 	inode_unclaim(&fs->table, i);
 	notify_view(fs, &u);
 	inode_claim(&fs->table, i);
-	(void)view_end_notification(i, a->view);
+	v = view_end_notification(i, a->view);
+	if (v && v->kernel.confirmed < u.size && u.size <= v->newest_size)
+		v->kernel.confirmed = u.size;
 }
 
 bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
@@ -114,7 +116,8 @@ bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 	v = view_find(i, a->view);
 	if (v && has_grown && v->size >= a->size && v->kernel.confirmed < a->size)
 		v->kernel.confirmed = a->size;
-	if (v && !has_grown && v->size == a->size && old_size < a->size)
+	if (v && !has_grown && v->size == a->size && old_size < a->size &&
+	    v->kernel.confirmed < a->size)
 		v->size = old_size;
 	return has_grown;
 }
@@ -133,6 +136,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr raised = *a;
 	const bool was_mapped = view_is_mapped(i, v);
+	const uint64_t old_size = v->size;
 	uint32_t shrinks, attempts = 0;
 	bool is_dropped;
 
@@ -150,7 +154,8 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
 		raise_size(fs, i, &raised);
 	v = view_find(i, a->view);
-	if (v && v->kernel.shrinks == shrinks)
+	/* A later caller may have given the kernel a larger size meanwhile. */
+	if (v && v->kernel.shrinks == shrinks && (v->size <= old_size || v->size < raised.size))
 		v->size = raised.size;
 }
 
@@ -568,6 +573,20 @@ static bool postpone_growth(struct fs *fs, const struct inode *i, struct view *v
 	return true;
 }
 
+/*
+ * The reply alone may not raise the size, because another caller's drop can have overtaken it.
+ * The claim is released meanwhile.
+ */
+static bool needs_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+{
+	const struct view *v;
+
+	if (view_grow(fs, i, a))
+		return false;
+	v = view_find(i, a->view);
+	return v && v->readers && mapping_can_store(i, a->view) && !view_is_mapped(i, v);
+}
+
 static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 					      enum view_request request, struct vfs_attr *a)
 {
@@ -589,10 +608,10 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 			err = adjust(fs, i, v, request == VIEW_SCAN ? VIEW_READ : request, a,
 				     &drop);
 	}
+	if (!err && !drop && request != VIEW_LOOKUP && request < VIEW_SETATTR)
+		drop = needs_last_byte(fs, i, a);
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
-	else if (request == VIEW_STAT && !err) /* a notification may overtake the reply */
-		(void)view_grow(fs, i, a);
 	/* A raise from before it would stand, because the kernel takes no size during a truncation.
 	 */
 	if (request == VIEW_RESIZE)

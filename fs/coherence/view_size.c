@@ -117,7 +117,7 @@ enum vs_err view_grown_size(struct fs *fs, uint64_t id, uint32_t number, struct 
 		return VS_ERR_CHANGED;
 	inode_claim(&fs->table, i);
 	v = view_find(i, number);
-	err = v && !i->extending ? view_stat_shown(fs, i, v, a) : VS_ERR_CHANGED;
+	err = !v ? VS_ERR_CHANGED : i->extending ? VS_ERR_BUSY : view_stat_shown(fs, i, v, a);
 	if (!err && (a->size < v->size || a->size < v->kernel.written))
 		err = VS_ERR_CHANGED;
 	if (!err) {

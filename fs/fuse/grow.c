@@ -6,8 +6,8 @@
 
 #include <unistd.h>
 
-#define CALLS_MAX 8u /* a notification or a write makes the kernel ignore a reply */
-#define RETRY_US 500u
+#define CALLS_MAX 100u /* a notification or a write makes the kernel ignore a reply */
+#define RETRY_US 50u
 #define NAME_MS 200u /* for a lookup, whose directory the caller may have locked */
 
 struct growth {
@@ -70,7 +70,13 @@ enum vs_err grow_getattr(fuse_req_t req, uint64_t id, struct vfs_attr *a)
 	const enum vs_err err = raw->mount_point
 					? vfs_getattr(fuse_fs_of(req), id, a)
 					: view_grown_size(fuse_fs_of(req), id, raw->view, a);
+	struct own_call *c =
+		err && err != VS_ERR_BUSY ? own_call_of(raw->caller, OWN_CALL_GROW) : NULL;
 
+	if (c) {
+		c->is_wanted = false;
+		own_call_put(c);
+	}
 	a->volatile_ = true; /* it has passed no barrier */
 	return err;
 }

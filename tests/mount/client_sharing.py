@@ -319,6 +319,25 @@ def stores_to_a_new_end_outlast_other_calls(a, b):
             assert get(f"{b}{n}")[4999:] == b"o" + b"n" * 9, n
 
 
+def a_seek_finds_the_new_end_beside_other_calls(a, b):
+    def call(start, function, *arguments):
+        start.wait()
+        return function(*arguments)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for n in range(200 // SLOWNESS):
+            put(f"{b}{n}", b"o" * 5000)
+            fd, second = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", os.O_RDWR if n % 2 else os.O_RDONLY)
+            with open(f"{b}{n}", "ab") as file:
+                file.write(b"g" * 9)
+            start = threading.Barrier(2)
+            work = pool.submit(call, start, *((fcntl.flock, second, fcntl.LOCK_SH) if n % 3 else (os.fstat, second)))
+            assert call(start, os.lseek, fd, 0, os.SEEK_END) == 5009, n
+            work.result()
+            os.close(second)
+            os.close(fd)
+
+
 def read_ahead_does_not_inherit_a_mapping(a, b):
     put(a, b"x" * 65536)
     with open(a, "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
@@ -1650,7 +1669,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
-    stores_to_a_new_end_outlast_other_calls,
+    stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
