@@ -6,7 +6,8 @@
  *
  * A view in which that thread has opened the file follows before it gets the lock, because sendfile
  * and mmap send no request for cached pages; but only if no reader shows any sign of being
- * part-way. This file only decides; restart.h moves the views.
+ * part-way.  One that can be mapped for writing follows before any lock.  This file only decides;
+ * restart.h moves the views.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim.
  */

@@ -3,6 +3,7 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/view_size.h"
 #include "fs/state/opstats.h"
 
 #include <stdlib.h>
@@ -830,7 +831,8 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 		return VS_ERR_INVAL;
 	m->written_back = m->storing = true;
 	pages_examine(&m->pages, off, data);
-	if (!err && pages_may_write_back(&m->pages, off, data)) { /* V12 */
+	if (!err && pages_may_write_back(&m->pages, off, data) && /* V12 */
+	    !view_cuts_write_back(h, off + data.len)) {           /* V33 */
 		*out = &m->pages;
 		return VS_OK;
 	}

@@ -146,7 +146,8 @@ void mapping_changing(struct inode *i, uint32_t view);
 void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait);
 /*
  * data is written back through h, of a claimed inode; the claim may be released meanwhile.
- * *out tells which parts to store.  VS_ERR_LOST: it could undo another node's change.
+ * *out tells which parts to store.  VS_ERR_LOST: it could undo another node's change, or lack
+ * stores.
  */
 enum vs_err VS_MUST_USE mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off,
 					   struct bytes data, const struct pages **out);

@@ -114,12 +114,18 @@ bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 	has_grown = notify_grow(fs, a);
 	inode_claim(&fs->table, i);
 	v = view_find(i, a->view);
-	if (v && has_grown && v->size >= a->size && v->kernel.confirmed < a->size)
+	/* The file may have been shortened meanwhile, or another caller may have succeeded. */
+	if (!v || v->size < a->size || v->kernel.confirmed >= a->size)
+		return has_grown;
+	if (has_grown) {
 		v->kernel.confirmed = a->size;
-	if (v && !has_grown && v->size == a->size && old_size < a->size &&
-	    v->kernel.confirmed < a->size)
+		return true;
+	}
+	if (v->kernel.unconfirmed < a->size)
+		v->kernel.unconfirmed = a->size;
+	if (v->size == a->size && old_size < a->size)
 		v->size = old_size;
-	return has_grown;
+	return false;
 }
 
 /*
@@ -454,8 +460,10 @@ void view_replacing(struct fs *fs, struct inode *i)
 	if (!i->views || draft_stat(fs, i, &a))
 		return;
 	for (struct view *v = i->views; v; v = v->next)
-		if (!view_shows_older(v, &a))
-			v->content = v->size = v->kernel.written = v->kernel.confirmed = 0;
+		if (!view_shows_older(v, &a)) {
+			v->content = v->size = 0;
+			view_note_reply(v, 0);
+		}
 }
 
 /* --- attributes --- */

@@ -37,6 +37,7 @@ void view_note_reply(struct view *v, uint64_t size)
 {
 	lower_to(&v->kernel.written, size);
 	lower_to(&v->kernel.confirmed, size);
+	lower_to(&v->kernel.unconfirmed, size);
 }
 
 static void note_lower_size(struct view *v, uint64_t size)
@@ -129,6 +130,12 @@ enum vs_err view_grown_size(struct fs *fs, uint64_t id, uint32_t number, struct 
 	}
 	inode_give(&fs->table, i);
 	return err;
+}
+
+/* Only the kernel's size ends a write-back within a page (fuse_send_writepage). */
+bool view_cuts_write_back(const struct vfs_handle *h, uint64_t end)
+{
+	return h->view && end % (uint64_t)getpagesize() && end < h->view->kernel.unconfirmed;
 }
 
 /* --- writes --- */

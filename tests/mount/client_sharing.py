@@ -290,14 +290,55 @@ def a_lock_gives_the_size_to_a_written_mapping(a, b):
         assert get(b + name) == bytes([1]) * size, name
 
 
+def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
+    """V33, although a reader of the same kernel inode is part-way."""
+    for size, is_cached in itertools.product((5009, 30000), (False, True)):
+        name = f"{size}{is_cached}"
+        put(b + name, b"o" * 5000)
+        reader, fd = os.open(a + name, os.O_RDONLY), os.open(a + name, os.O_RDWR)
+        pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        assert os.read(reader, 10) == b"o" * 10
+        if not is_cached:
+            os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)
+        with lock_file(b):
+            put(b + name, b"n" * size)
+        with lock_file(a):
+            ctypes.memset(pages + 1, ord("s"), size - 1)
+            os.fsync(fd)
+        assert get(b + name) == b"n" + b"s" * (size - 1), name
+
+
+def stores_behind_an_old_size_are_kept_or_reported(a, b):
+    """V33, for a daemon that cannot reach its inodes."""
+    for has_stored in False, True:
+        name = str(has_stored)
+        put(b + name, b"-" * 100)
+        fd = os.open(a + name, os.O_RDWR)
+        pages = libc.mmap(None, ctypes.c_size_t(200), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.truncate(b + name, 200)
+        if has_stored:
+            ctypes.memset(pages, 1, 1)
+            os.fsync(fd)
+        with lock_file(a):
+            ctypes.memset(pages, 1, 200)
+            try:
+                os.fsync(fd)
+            except OSError as error:
+                assert has_stored and error.errno == errno.EIO, error
+                assert get(b + name) == bytes([1]) + b"-" * 99 + bytes(100)
+            else:
+                assert get(b + name) == bytes([1]) * 200, name
+
+
+def call_at(start, function, *arguments):
+    start.wait()
+    return function(*arguments)
+
+
 def stores_to_a_new_end_outlast_other_calls(a, b):
     """V33: another thread's call neither keeps the size from the kernel nor raises it with an old byte."""
     def lock(fd):
         fcntl.flock(fd, fcntl.LOCK_SH)
-
-    def call(start, function, fd):
-        start.wait()
-        function(fd)
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         for n in range(200 // SLOWNESS):
@@ -309,8 +350,8 @@ def stores_to_a_new_end_outlast_other_calls(a, b):
             with open(f"{b}{n}", "ab") as file:
                 file.write(b"g" * 9)
             start = threading.Barrier(2)
-            work = pool.submit(call, start, other, second)
-            call(start, own, fd)
+            work = pool.submit(call_at, start, other, second)
+            call_at(start, own, fd)
             ctypes.memset(pages + 5000, ord("n"), 9)
             work.result()
             libc.munmap(ctypes.c_void_p(pages), ctypes.c_size_t(8192))
@@ -320,10 +361,6 @@ def stores_to_a_new_end_outlast_other_calls(a, b):
 
 
 def a_seek_finds_the_new_end_beside_other_calls(a, b):
-    def call(start, function, *arguments):
-        start.wait()
-        return function(*arguments)
-
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         for n in range(200 // SLOWNESS):
             put(f"{b}{n}", b"o" * 5000)
@@ -331,8 +368,8 @@ def a_seek_finds_the_new_end_beside_other_calls(a, b):
             with open(f"{b}{n}", "ab") as file:
                 file.write(b"g" * 9)
             start = threading.Barrier(2)
-            work = pool.submit(call, start, *((fcntl.flock, second, fcntl.LOCK_SH) if n % 3 else (os.fstat, second)))
-            assert call(start, os.lseek, fd, 0, os.SEEK_END) == 5009, n
+            work = pool.submit(call_at, start, *((fcntl.flock, second, fcntl.LOCK_SH) if n % 3 else (os.fstat, second)))
+            assert call_at(start, os.lseek, fd, 0, os.SEEK_END) == 5009, n
             work.result()
             os.close(second)
             os.close(fd)
@@ -1669,6 +1706,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
+    a_lock_file_gives_a_longer_version_to_a_mapping,
     stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
