@@ -41,6 +41,7 @@ for _ in range(12000):
         os.fsync(fds[n])
     if refusals == 60:
         break
+assert refusals or share < 0.5, "the disk has not filled"
 for n, fd in enumerate(fds):
     os.close(fd)
     assert (mount / str(n)).read_bytes() == contents[n]
