@@ -8,7 +8,7 @@
 
 #define PAGE_BYTES 65536u /* the largest of Linux */
 #define WATCHED_MAX 8u    /* pinned views of one file */
-/* Of the first page.  One read(2) may have begun before the overwrite. */
+/* Of the first page.  One call may have begun before the overwrite. */
 #define UNWATCHED_READS 3u
 #define REPEAT_MS 250u /* for the kernel to repeat the lookup of a refused open */
 
@@ -197,7 +197,8 @@ void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 	inode_claim(&fs->table, h->inode);
 	if (h->first_page == FIRST_PAGE_DROPPED)
 		h->first_page_reads = PAGE_BYTES; /* the last read was past that page */
-	h->first_page = FIRST_PAGE_DROPPED;
+	/* Without pages there is no drop to wait for another reader's first READ. */
+	h->first_page = h->view->has_pages ? FIRST_PAGE_DROPPED : FIRST_PAGE_CACHED;
 	if (!watch_view(fs, h->inode, h->view->number, 1, true))
 		h->first_page = FIRST_PAGE_CACHED;
 	inode_unclaim(&fs->table, h->inode);
@@ -212,9 +213,11 @@ enum restart restart_first_page(struct fs *fs, struct vfs_handle *h)
 	if (h->first_page == FIRST_PAGE_DROPPED) {
 		/* Each read(2) takes a byte at least, but may need several READs. */
 		starts = ++h->first_page_reads > (size < PAGE_BYTES ? size : PAGE_BYTES);
-	} else if (h->first_page == FIRST_PAGE_UNWATCHED && !h->release_until_ms) {
+	} else if (h->first_page == FIRST_PAGE_UNWATCHED && !h->release_until_ms &&
+		   fs_now_ms(fs) >= h->reading_until_ms) {
 		/*
 		 * It is sendfile or a page fault, and a mapping's descriptor is usually closed.
+		 * A read(2) from before the overwrite repeats its READ after each drop.
 		 * After a lookup, a version of one page is given up at once: no pages can mix.
 		 */
 		starts = ++h->first_page_reads > UNWATCHED_READS ||
@@ -280,7 +283,7 @@ static bool stat_shows_end(struct fs *fs, struct inode *i, struct view *v, struc
 
 	/* A reader that waits at the end with fstat makes no read, so count one for its handle. */
 	if (h && v->readers > 1 && off >= size)
-		view_count_read(h);
+		view_count_read(fs, h);
 	/* The request does not name its handle, so it tells nothing about one of several. */
 	if (!h || v->readers != 1 || (off && off < size)) {
 		v->stats = 0;

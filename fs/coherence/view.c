@@ -403,8 +403,9 @@ bool view_has_writer(const struct vfs_handle *h)
 	return h->view && h->view->writers;
 }
 
-void view_count_read(struct vfs_handle *h)
+void view_count_read(struct fs *fs, struct vfs_handle *h)
 {
+	h->reading_until_ms = fs_now_ms(fs) + VIEW_FOLLOW_MS;
 	h->empty_reads++;
 }
 

@@ -38,7 +38,7 @@ enum vs_err VS_MUST_USE view_open(struct fs *fs, struct vfs_handle *h, uint32_t 
 /* Whether h shares its view with a writable handle. */
 bool view_has_writer(const struct vfs_handle *h);
 /* Count the check before a read through h; call before view_attr with VIEW_READ. */
-void view_count_read(struct vfs_handle *h);
+void view_count_read(struct fs *fs, struct vfs_handle *h);
 /* Whether another node has made the file grow to *a while h is part-way. */
 bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a);
 /* Such a handle reads len bytes (0: unknown) at off.  True: that is a VIEW_SCAN. */

@@ -273,7 +273,7 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 		request = vfs_handle_flags(fuse_handle_of(fi)) & VFS_OPEN_WRITE ? VIEW_WRITER
 										: VIEW_READ;
 	if (request == VIEW_READ) {
-		view_count_read(fuse_handle_of(fi));
+		view_count_read(fuse_fs_of(req), fuse_handle_of(fi));
 		if (!err)
 			err = fuse_restart_read(req, fuse_handle_of(fi));
 		if (!err && is_scan(req, fuse_handle_of(fi), a))

@@ -136,6 +136,7 @@ struct vfs_handle {
 	uint64_t version;                    /* of the view at the open */
 	uint64_t lock_grants;                /* of the mount at the open */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
+	_Atomic uint64_t reading_until_ms;   /* its last read(2) may last so long */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
 	uint64_t may_have_read_ms;  /* from then on it may have read cached pages; 0: it has not */

@@ -12,6 +12,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
+#include "fs/coherence/restart.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/receipt.h"
@@ -650,6 +651,57 @@ static void a_reader_of_a_replaced_version_keeps_only_its_pages(void **state)
 		vfs_release(w.fs, readers[n]);
 }
 
+/* A sole reader in the first page of three, whose file another mount then overwrites. */
+static struct vfs_handle *open_and_overwrite(const char *name, bool sends_getattr)
+{
+	const uint64_t id = make_file(&w, OBJECT_ROOT, name, "old");
+	struct vfs_handle *reader, *writer = open_id(&w, id, VFS_OPEN_WRITE);
+	char byte;
+
+	put(&w, writer, 9000, "end");
+	close_handle(&w, writer);
+	reader = open_id(&w, id, 0);
+	OK(view_open(w.fs, reader, 0, true, &(bool){false}));
+	OK(vfs_read(w.fs, reader, 0, &byte, 1, &(size_t){0}));
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &writer));
+	OK(vfs_write(other, &w.c, writer, 0, "new", 3, false));
+	OK(vfs_flush(other, &w.c, writer));
+	vfs_release(other, writer);
+	if (sends_getattr)
+		view_count_read(w.fs, reader);
+	return reader;
+}
+
+static bool follows_after_many_reads(struct vfs_handle *reader)
+{
+	bool follows = false;
+
+	for (int n = 0; n < 20 && !follows; n++)
+		follows = restart_first_page(w.fs, reader) == RESTART_FOLLOW;
+	vfs_release(w.fs, reader);
+	return follows;
+}
+
+/* The kernel repeats the READ whenever a drop takes the page before the caller has run. */
+static void repeated_reads_of_one_call_are_no_new_start(void **state)
+{
+	(void)state;
+	assert_false(follows_after_many_reads(open_and_overwrite("read", true)));
+	assert_true(follows_after_many_reads(open_and_overwrite("sendfile", false)));
+}
+
+/* Another reader's first READ may be under way, and serve this read too. */
+static void a_read_without_a_drop_shows_no_offset(void **state)
+{
+	struct vfs_handle *reader = open_and_overwrite("f", false);
+
+	(void)state;
+	restart_watch_read(w.fs, reader);
+	view_fill(w.fs, reader);
+	restart_watch_read(w.fs, reader);
+	assert_false(follows_after_many_reads(reader));
+}
+
 static bool note_size(void *size, const struct view_update *u)
 {
 	*(uint64_t *)size = u->size;
@@ -828,6 +880,8 @@ int main(void)
 		T(an_overtaken_rename_is_not_one_between_hard_links),
 		T(an_overtaken_truncation_is_repeated),
 		T(a_reader_of_a_replaced_version_keeps_only_its_pages),
+		T(repeated_reads_of_one_call_are_no_new_start),
+		T(a_read_without_a_drop_shows_no_offset),
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
 		T(a_reader_does_not_repeat_a_size_that_was_written),
