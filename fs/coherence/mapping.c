@@ -3,6 +3,7 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
+#include "fs/coherence/view.h"
 #include "fs/coherence/view_size.h"
 #include "fs/state/opstats.h"
 
@@ -340,6 +341,8 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 
 	if (m)
 		pages_fill(&m->pages, off, off + len);
+	if (m && view_hides_draft(fs, h))
+		pages_outdate(&m->pages, off); /* they get the replaced version (V12) */
 	if (refills)
 		refills_add(refills, thread, off, off + len);
 	return m && pages_are_fragmented(&m->pages);

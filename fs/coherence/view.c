@@ -330,6 +330,18 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 		view_unbind(h);
 }
 
+void view_follow_fault(struct fs *fs, const struct vfs_handle *h)
+{
+	struct view *v = h->view;
+	struct vfs_attr a;
+
+	if (!v || !v->content || handle_reads_pages(h) || draft_stat(fs, h->inode, &a) ||
+	    !view_shows_older(v, &a))
+		return;
+	v->content = 0;
+	v->kernel.unconfirmed = a.size;
+}
+
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
 {
 	/* Reads go on without a majority. */

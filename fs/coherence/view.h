@@ -86,7 +86,7 @@ bool view_is_written(struct fs *fs, uint64_t id);
 void view_close(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /* Whether h reads through a view, and which content; 0: the present one. */
 bool view_content(const struct vfs_handle *h, uint64_t *content);
-/* Whether h, of a claimed inode with a draft, reads an older version than that. */
+/* Whether h, of a claimed inode, reads an older version than the file or its draft has. */
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);

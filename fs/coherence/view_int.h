@@ -13,13 +13,13 @@ enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
 
 /* The size in the kernel's inode (view_size.h). */
 struct kernel_size {
-	_Atomic uint64_t largest;     /* that it may still be */
-	_Atomic uint64_t given;       /* by attributes that have arrived, or a later write */
-	_Atomic uint64_t written;     /* a write has raised it so far, and no reply lowered it */
-	_Atomic uint64_t confirmed;   /* it was seen so high, and no reply has lowered it */
-	_Atomic uint64_t unconfirmed; /* programs may rely on it, although view_grow has failed */
-	_Atomic uint64_t write_page;  /* where the first page of the last write begins */
-	_Atomic uint64_t write_end;   /* of that write */
+	_Atomic uint64_t largest;        /* that it may still be */
+	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
+	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
+	_Atomic uint64_t confirmed;      /* it was seen so high, and no reply has lowered it */
+	_Atomic uint64_t unconfirmed;    /* programs may rely on it, but the kernel may lack it */
+	_Atomic uint64_t write_page;     /* where the first page of the last write begins */
+	_Atomic uint64_t write_end;      /* of that write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
 	_Atomic uint64_t zeros_from;     /* the lowest end of a READ during that write */
 	uint32_t notifications;          /* under way, to watch a reader or to raise the size */
@@ -77,6 +77,8 @@ void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
  * False: not done, so write-backs are checked.  The claim is released meanwhile.
  */
 bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
+/* h fills pages.  If it is writable, a pinned view follows, but keeps the old size (V33). */
+void view_follow_fault(struct fs *fs, const struct vfs_handle *h);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */

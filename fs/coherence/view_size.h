@@ -43,7 +43,7 @@ enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t num
 /* Attributes for vfs_notify.grow.  VS_ERR_CHANGED: the file is shorter.  VS_ERR_BUSY: ask again. */
 enum vs_err VS_MUST_USE view_grown_size(struct fs *fs, uint64_t id, uint32_t number,
 					struct vfs_attr *a);
-/* Whether a write-back through h that ends there may lack stores, because that has failed. */
+/* Whether a write-back through h that ends there may lack stores behind the kernel's size. */
 bool view_cuts_write_back(const struct vfs_handle *h, uint64_t end);
 /*
  * Attributes with may_erase_write are about to be sent.  kernel_size: as it is, or will be after

@@ -292,8 +292,13 @@ def a_lock_gives_the_size_to_a_written_mapping(a, b):
 
 def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
     """V33, although a reader of the same kernel inode is part-way."""
-    for size, is_cached in itertools.product((5009, 30000), (False, True)):
-        name = f"{size}{is_cached}"
+    def store():
+        with lock_file(a):
+            ctypes.memset(pages + 1, ord("s"), size - 1)
+            os.fsync(fd)
+
+    for size, is_cached, in_child in itertools.product((5009, 30000), (False, True), (False, True)):
+        name = f"{size}{is_cached}{in_child}"
         put(b + name, b"o" * 5000)
         reader, fd = os.open(a + name, os.O_RDONLY), os.open(a + name, os.O_RDWR)
         pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
@@ -302,10 +307,36 @@ def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
             os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)
         with lock_file(b):
             put(b + name, b"n" * size)
-        with lock_file(a):
-            ctypes.memset(pages + 1, ord("s"), size - 1)
-            os.fsync(fd)
+        if in_child:
+            subprocess.run(["flock", a + ".lock", "true"], check=True)
+            assert join(spawn(store)) == 0, name
+        else:
+            store()
         assert get(b + name) == b"n" + b"s" * (size - 1), name
+
+
+def stores_beside_a_kept_version_are_right_or_reported(a, b):
+    """V12, V33: a lock of a program that does not use the file moves no reader."""
+    for size, reads_again in itertools.product((5000, 5009), (False, True)):
+        name = f"{size}{reads_again}"
+        put(b + name, b"o" * 5000)
+        reader, fd = os.open(a + name, os.O_RDONLY), os.open(a + name, os.O_RDWR)
+        pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_RANDOM)
+        assert os.read(reader, 10) == b"o" * 10
+        put(b + name, b"n" * size)
+        if SEES_CALLERS:
+            subprocess.run(["flock", a + ".lock", "true"], check=True)
+        if reads_again:
+            assert os.read(reader, 4500) == b"o" * 4500
+        ctypes.memset(pages + size - 1, ord("s"), 1)
+        last = b"s"
+        try:
+            os.fsync(fd)
+        except OSError as error:
+            assert error.errno == errno.EIO, error
+            last = b"n"
+        assert get(b + name) == b"n" * (size - 1) + last, (name, get(b + name)[-12:])
 
 
 def stores_behind_an_old_size_are_kept_or_reported(a, b):
@@ -1706,7 +1737,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
     a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
-    a_lock_file_gives_a_longer_version_to_a_mapping,
+    a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
     stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
