@@ -263,7 +263,8 @@ bool mapping_is_shared(const struct vfs_handle *h)
 
 bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h)
 {
-	return mapping_is_fault(fs, h) && !h->usage && fs_now_ms(fs) >= h->read_only_until_ms;
+	return mapping_is_fault(fs, h) && !h->usage && h->loss < LOSS_FENCED &&
+	       fs_now_ms(fs) >= h->read_only_until_ms;
 }
 
 static bool is_watched(const struct vfs_handle *h)

@@ -5,6 +5,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/restart.h"
 #include "fs/coherence/view_int.h"
+#include "fs/draft/guard.h"
 
 #define POLL_MS 1u
 
@@ -216,6 +217,7 @@ static void collect_stores(struct refresh *r, struct inode *i)
 static void refresh_in_turn(struct refresh *r, struct inode *i)
 {
 	collect_stores(r, i);
+	guard_check_locks(r->fs, i); /* a mapping's exclusion ends with its session */
 	while (atomic_exchange(&i->is_refreshing, true))
 		fs_sleep(POLL_MS);
 	inode_claim(&r->fs->table, i);

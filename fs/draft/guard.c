@@ -13,11 +13,9 @@ static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_ki
 	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
 }
 
-/* The kernel writes mapped pages back through any handle. */
 static bool depends_on_locks(const struct inode *i, const struct vfs_handle *h)
 {
-	return h->locks || h->usage || handles_use(i, USAGE_MAP) ||
-	       (inode_draft(i) && h->written && !h->closed);
+	return h->locks || h->usage || (inode_draft(i) && h->written && !h->closed);
 }
 
 /* Needs no claim, and without one may be true while the last lock is being given up. */
@@ -35,9 +33,15 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	if (!err && i->locked)
 		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
 	if (err == VS_ERR_LOST) {
-		for (struct vfs_handle *h = i->handles; h; h = h->next)
-			if (depends_on_locks(i, h))
+		const bool was_mapped = handles_use(i, USAGE_MAP);
+
+		for (struct vfs_handle *h = i->handles; h; h = h->next) {
+			/* The kernel writes mapped pages back through any handle. */
+			if (was_mapped || depends_on_locks(i, h))
 				loss_move(h, LOSS_FENCED);
+			if (h->usage == USAGE_MAP)
+				h->usage = USAGE_NONE;
+		}
 		i->locked = false;
 	}
 	return err;

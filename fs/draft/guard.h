@@ -18,7 +18,7 @@
 
 /*
  * Add the condition that the session still has its locks.  After VS_ERR_LOST the handles with locks
- * or unsaved bytes write no more.
+ * or unsaved bytes write no more, and no mapping excludes other mounts.
  */
 enum vs_err VS_MUST_USE guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i);
 /* And the conditions of the draft, with o as the record.  VS_ERR_CHANGED: rebase it. */
