@@ -1,6 +1,5 @@
 #include "fs/coherence/locker.h"
 
-#include "fs/coherence/mapping.h"
 #include "fs/coherence/view_int.h"
 
 /* What the locks since the overwrite have shown about a reader; for vfs_handle.lock_marks. */
@@ -152,8 +151,6 @@ uint64_t locker_openers(const struct inode *i, const struct view *v)
 {
 	uint64_t bits = 0;
 
-	if (mapping_can_store(i, v->number))
-		return UINT64_MAX;
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
 		if (is_reader_of(h, v) && h->opener &&
 		    !((h->lock_marks & MARK_CHECKED) && may_be_in_use(h)))
@@ -168,22 +165,6 @@ bool locker_reads(const struct inode *i, const struct view *v, const struct lock
 		    (h->opener == l->thread || h->opener == l->opener))
 			return true;
 	return false;
-}
-
-bool locker_may_store(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l)
-{
-	bool maps;
-
-	if (!mapping_can_store(i, number))
-		return false;
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->maps && h->view_number == number &&
-		    (h->opener == l->thread || h->opener == l->opener))
-			return true;
-	inode_unclaim(&fs->table, i);
-	maps = l->maps(l->thread, i->id);
-	inode_claim(&fs->table, i);
-	return maps;
 }
 
 static const struct vfs_handle *find_unchecked(const struct inode *i, const struct view *v)

@@ -6,7 +6,7 @@
  *
  * A view in which that thread has opened the file follows before it gets the lock, because sendfile
  * and mmap send no request for cached pages; but only if no reader shows any sign of being
- * part-way, or if that thread may store to a mapping of it (V33).  This file only decides;
+ * part-way.  One that can be mapped for writing follows before any lock.  This file only decides;
  * restart.h moves the views.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim.
@@ -47,8 +47,6 @@ bool locker_has_locked(struct fs *fs, const struct view *v, uint32_t thread);
 uint64_t locker_openers(const struct inode *i, const struct view *v);
 /* Whether l has opened a reader of v. */
 bool locker_reads(const struct inode *i, const struct view *v, const struct locker *l);
-/* Whether l has opened that view for a writable mapping, or maps it.  Releases the claim. */
-bool locker_may_store(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l);
 /* Note which readers of that view are mapped.  The claim is released meanwhile. */
 void locker_find_mappings(struct fs *fs, struct inode *i, uint32_t number, const struct locker *l);
 /* Whether v then follows before the lock. */

@@ -441,16 +441,16 @@ static void follow_for_locker(struct fs *fs, struct inode *i, uint32_t number,
 			      const struct locker *l)
 {
 	struct view *v = view_find(i, number);
+	const bool is_reader = v && l && locker_reads(i, v, l);
 	struct vfs_attr a;
-	bool may_store;
 
-	if (!v || !(locker_reads(i, v, l) || mapping_can_store(i, number)))
-		return;
-	may_store = locker_may_store(fs, i, number, l);
-	locker_find_mappings(fs, i, number, l);
+	if (is_reader)
+		locker_find_mappings(fs, i, number, l);
 	v = view_find(i, number);
-	if (v && !draft_stat(fs, i, &a) && can_follow(v, &a) &&
-	    (may_store || locker_may_move(fs, i, v)))
+	if (!v || draft_stat(fs, i, &a) || !can_follow(v, &a))
+		return;
+	/* A mapping's stores need the present pages and size, and may come at any time (V33). */
+	if (mapping_can_store(i, number) || (is_reader && locker_may_move(fs, i, v)))
 		follow(fs, i, v, &a);
 }
 
@@ -461,7 +461,7 @@ uint64_t restart_before_lock(struct fs *fs, struct inode *i, const struct locker
 
 	locker_note_pinned(fs, i);
 	find_pinned(fs, i, &p);
-	for (uint32_t n = 0; l && n < p.count; n++)
+	for (uint32_t n = 0; n < p.count; n++)
 		follow_for_locker(fs, i, p.number[n], l);
 	watch(fs, i, &p, 1, true);
 	for (uint32_t n = 0; n < p.count; n++) {

@@ -291,14 +291,9 @@ def a_lock_gives_the_size_to_a_written_mapping(a, b):
 
 
 def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
-    """V33, although a reader of the same kernel inode is part-way."""
-    def store():
-        with lock_file(a):
-            ctypes.memset(pages + 1, ord("s"), size - 1)
-            os.fsync(fd)
-
-    for size, is_cached, in_child in itertools.product((5009, 30000), (False, True), (False, True)):
-        name = f"{size}{is_cached}{in_child}"
+    """V23, V33: although a reader of the same kernel inode is part-way, and another process has locked."""
+    for size, is_cached in itertools.product((5009, 30000), (False, True)):
+        name = f"{size}{is_cached}"
         put(b + name, b"o" * 5000)
         reader, fd = os.open(a + name, os.O_RDONLY), os.open(a + name, os.O_RDWR)
         pages = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
@@ -307,16 +302,17 @@ def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
             os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)
         with lock_file(b):
             put(b + name, b"n" * size)
-        if in_child:
-            subprocess.run(["flock", a + ".lock", "true"], check=True)
-            assert join(spawn(store)) == 0, name
-        else:
-            store()
+        with subprocess.Popen(["flock", a + ".lock", "sh", "-c", "echo; cat"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+            assert holder.stdout.readline() == b"\n"
+            assert ctypes.string_at(pages + 4096, size - 4096) == b"n" * (size - 4096), name
+            ctypes.memset(pages + 1, ord("s"), size - 1)
+            os.fsync(fd)
         assert get(b + name) == b"n" + b"s" * (size - 1), name
 
 
 def stores_beside_a_kept_version_are_right_or_reported(a, b):
-    """V12, V33: a lock of a program that does not use the file moves no reader."""
+    """V12, V33, without a lock."""
     for size, reads_again in itertools.product((5000, 5009), (False, True)):
         name = f"{size}{reads_again}"
         put(b + name, b"o" * 5000)
@@ -325,8 +321,6 @@ def stores_beside_a_kept_version_are_right_or_reported(a, b):
         os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_RANDOM)
         assert os.read(reader, 10) == b"o" * 10
         put(b + name, b"n" * size)
-        if SEES_CALLERS:
-            subprocess.run(["flock", a + ".lock", "true"], check=True)
         if reads_again:
             assert os.read(reader, 4500) == b"o" * 4500
         ctypes.memset(pages + size - 1, ord("s"), 1)
