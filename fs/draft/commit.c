@@ -224,7 +224,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		d->conflicts = err == VS_ERR_CHANGED ? d->conflicts + 1 : 0;
 		if (d->conflicts && d->conflicts % CONFLICTS_PER_REQUEST == 0)
 			fs->rules->request_turn(fs, i->id);
-		if (err == VS_ERR_CHANGED && i->owner) /* see owner_check */
+		if (err == VS_ERR_CHANGED && s.is_superseded)
 			data_discard(fs, i);
 		if (err == VS_ERR_CHANGED)
 			return guard_unproposed(fs, i, c, draft_rebase(fs, i));

@@ -276,6 +276,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 
 	if (!err)
 		err = require(s->fs, t, s->i, &o, s->final || !draft_is_separate(s->d));
+	s->is_superseded = err == VS_ERR_CHANGED && owner_check(s->i, &o) == VS_ERR_CHANGED;
 	if (!err && s->final && draft_replaces(s->d))
 		err = aside_txn_recover_committed(s->fs, t, s->i->id, 0, &o);
 	if (!err && s->final && draft_replaces(s->d))

@@ -40,6 +40,7 @@ struct step {
 	bool settle;   /* and the file stops being pending */
 	bool cut;      /* it also removes the extents past the end of the file */
 	bool accepted; /* programs were told that the runs are written: it may use the reserve */
+	bool is_superseded; /* a result: VS_ERR_CHANGED came from owner_check */
 	/* Private to step.c. */
 	bool overdraws;
 	uint64_t fresh;         /* a new content id; 0: none was needed */
