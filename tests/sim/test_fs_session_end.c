@@ -1,8 +1,9 @@
-/* test_fs_session_end: a client's session ends at each read of a save or a commit. */
+/* test_fs_session_end: a client's session ends at each read of a write and its commit. */
 #include "fs/background/background.h"
+#include "fs/ops/writeback.h"
 #include "tests/sim/client_group.h"
 
-enum { CHUNK = 64 << 10, DIRTY = 32 << 20, SIZE = 3 * CHUNK + 100 };
+enum { CHUNK = 64 << 10, DIRTY = 32 << 20, SIZE = 2 * CHUNK + 100, OLD_SIZE = 10 };
 
 static struct {
 	struct group g;
@@ -23,7 +24,7 @@ static void renew_session(void)
 	OK(session_end(keys, &session, SESSION_EXPIRED));
 	while (replica_incarnation(run.g.fs[A]->replica) == incarnation)
 		pass_ms(100);
-	pass_ms(1000);
+	pass_ms(100);
 }
 
 static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
@@ -34,58 +35,60 @@ static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, s
 	return keyspace_get(run.plain, k, buf, cap, len);
 }
 
-static void expect_file(uint64_t id, uint64_t size, char byte)
+static void expect_file(uint64_t id, uint64_t size, char first, char rest)
 {
 	struct vfs_handle *h = open_file(&run.g, B, id, 0);
 	struct vfs_attr a;
 
 	OK(vfs_getattr(run.g.fs[B], id, &a));
 	assert_int_equal(a.size, size);
-	for (uint64_t off = 0; off < size; off += CHUNK)
-		expect_byte(&run.g, B, h, off, byte);
+	expect_byte(&run.g, B, h, 0, first);
+	for (uint64_t off = CHUNK; off < size; off += CHUNK)
+		expect_byte(&run.g, B, h, off, rest);
 	vfs_release(run.g.fs[B], h);
 }
 
-/* False: the save or commit has fewer reads. */
-static bool replace_file(bool saves, uint32_t reads)
+/* The session ends at that read, counted from the first write.  False: there are fewer. */
+static bool change_file(uint32_t flags, bool in_background, uint32_t reads)
 {
 	static char data[SIZE];
+	const uint64_t start = flags & VFS_OPEN_APPEND ? OLD_SIZE : 0;
 	struct fs *fs = run.g.fs[A];
 	struct vfs_handle *h;
-	enum vs_err err = VS_OK;
-	char name[32];
+	enum vs_err err;
+	char name[40];
 	uint64_t id;
 	bool has_ended;
 
-	snprintf(name, sizeof name, "old%d.%u", saves, reads);
-	id = write_file(&run.g, B, OBJECT_ROOT, name, 10);
-	h = open_file(&run.g, A, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+	snprintf(name, sizeof name, "old%u.%d.%u", flags, in_background, reads);
+	id = write_file(&run.g, B, OBJECT_ROOT, name, OLD_SIZE);
+	h = open_file(&run.g, A, id, VFS_OPEN_WRITE | flags);
 	memset(data, 'n', sizeof data);
-	OK(vfs_write(fs, &run.g.c, h, 0, data, sizeof data, false));
 	run.reads_left = reads;
-	if (saves)
+	err = vfs_write(fs, &run.g.c, h, start, data, sizeof data, start);
+	if (in_background) {
+		(void)!writeback_run(fs, false);
 		(void)save_run(fs);
-	else
+	} else if (!err) {
 		err = vfs_fsync(fs, &run.g.c, h);
+	}
 	has_ended = !run.reads_left;
 	run.reads_left = 0;
 	if (!err)
-		err = vfs_write(fs, &run.g.c, h, SIZE, "n", 1, false);
+		err = vfs_write(fs, &run.g.c, h, start + SIZE, "n", 1, start);
 	if (!err)
 		err = vfs_fsync(fs, &run.g.c, h);
 	vfs_release(fs, h);
-	if (err) {
-		assert_true(has_ended);
-		pass_ms(GRACE_MS);
-		expect_file(id, 10, 'o');
-	} else {
-		expect_file(id, SIZE + 1, 'n');
-	}
+	assert_true(!err || has_ended);
+	if (!err)
+		expect_file(id, start + SIZE + 1, start ? 'o' : 'n', 'n');
+	else if (flags & VFS_OPEN_TRUNC)
+		expect_file(id, OLD_SIZE, 'o', 0);
 	return has_ended;
 }
 
-/* P1, P2.  Its full chunks are staged, and the session holds them. */
-static void a_new_version_is_whole_or_reported_lost(void **state)
+/* P1, P2.  The full chunks are staged, and the session holds them. */
+static void writes_are_stored_or_reported_lost(void **state)
 {
 	struct keyspace_ops ops;
 	struct keyspace keys;
@@ -101,10 +104,11 @@ static void a_new_version_is_whole_or_reported_lost(void **state)
 	ops.get = get;
 	keys = (struct keyspace){&ops, run.plain->self};
 	run.g.fs[A]->keys = &keys;
-	for (int saves = 0; saves < 2; saves++) {
+	for (uint32_t n = 0; n < 6; n++) {
+		const uint32_t flags[] = {VFS_OPEN_TRUNC, VFS_OPEN_APPEND, 0};
 		uint32_t reads = 1;
 
-		while (replace_file(saves, reads))
+		while (change_file(flags[n / 2], n % 2, reads))
 			reads++;
 		assert_true(reads > SIZE / CHUNK);
 	}
@@ -114,7 +118,7 @@ static void a_new_version_is_whole_or_reported_lost(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_new_version_is_whole_or_reported_lost),
+		cmocka_unit_test(writes_are_stored_or_reported_lost),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
