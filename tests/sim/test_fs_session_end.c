@@ -1,4 +1,7 @@
-/* test_fs_session_end: a client's session ends at each read of a write and its commit. */
+/*
+ * test_fs_session_end: a client's session ends at each step of a write and its commit.
+ * test-suite: long, ci
+ */
 #include "fs/background/background.h"
 #include "fs/ops/writeback.h"
 #include "tests/sim/client_group.h"
@@ -9,7 +12,7 @@ static struct {
 	struct group g;
 	struct keyspace *plain;
 	pthread_t thread;
-	uint32_t reads_left; /* 0: the session goes on */
+	uint32_t calls_left; /* 0: the session goes on */
 } run;
 
 /* As if the client had been suspended for longer than its session lasts. */
@@ -27,12 +30,29 @@ static void renew_session(void)
 	pass_ms(100);
 }
 
+static void count_call(void)
+{
+	if (pthread_equal(pthread_self(), run.thread) && run.calls_left && !--run.calls_left)
+		renew_session();
+}
+
 static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
 {
-	(void)self;
-	if (pthread_equal(pthread_self(), run.thread) && run.reads_left && !--run.reads_left)
-		renew_session();
-	return keyspace_get(run.plain, k, buf, cap, len);
+	count_call();
+	return run.plain->ops->get(self, k, buf, cap, len);
+}
+
+static enum vs_err scan(void *self, const struct key *prefix, const struct key *first,
+			keyspace_scan_fn each, void *arg)
+{
+	count_call();
+	return run.plain->ops->scan(self, prefix, first, each, arg);
+}
+
+static enum vs_err propose(void *self, const struct txn *t, struct txn_result *out)
+{
+	count_call();
+	return run.plain->ops->propose(self, t, out);
 }
 
 static void expect_file(uint64_t id, uint64_t size, char first, char rest)
@@ -48,8 +68,9 @@ static void expect_file(uint64_t id, uint64_t size, char first, char rest)
 	vfs_release(run.g.fs[B], h);
 }
 
-/* The session ends at that read, counted from the first write.  False: there are fewer. */
-static bool change_file(uint32_t flags, bool in_background, uint32_t reads)
+/* The session ends at that call of the keyspace, from the first write on.  False: there are fewer.
+ */
+static bool change_file(uint32_t flags, bool in_background, uint32_t calls)
 {
 	static char data[SIZE];
 	const uint64_t start = flags & VFS_OPEN_APPEND ? OLD_SIZE : 0;
@@ -60,11 +81,19 @@ static bool change_file(uint32_t flags, bool in_background, uint32_t reads)
 	uint64_t id;
 	bool has_ended;
 
-	snprintf(name, sizeof name, "old%u.%d.%u", flags, in_background, reads);
-	id = write_file(&run.g, B, OBJECT_ROOT, name, OLD_SIZE);
-	h = open_file(&run.g, A, id, VFS_OPEN_WRITE | flags);
+	snprintf(name, sizeof name, "old%u.%d.%u", flags, in_background, calls);
+	if (flags & VFS_OPEN_EXCL) {
+		struct vfs_attr a;
+
+		OK(vfs_create(fs, &run.g.c, OBJECT_ROOT, bytes_text(name), 0644,
+			      VFS_OPEN_WRITE | flags, &h, &a));
+	} else {
+		h = open_file(&run.g, A, write_file(&run.g, B, OBJECT_ROOT, name, OLD_SIZE),
+			      VFS_OPEN_WRITE | flags);
+	}
+	id = vfs_handle_id(h);
 	memset(data, 'n', sizeof data);
-	run.reads_left = reads;
+	run.calls_left = calls;
 	err = vfs_write(fs, &run.g.c, h, start, data, sizeof data, start);
 	if (in_background) {
 		(void)!writeback_run(fs, false);
@@ -72,8 +101,8 @@ static bool change_file(uint32_t flags, bool in_background, uint32_t reads)
 	} else if (!err) {
 		err = vfs_fsync(fs, &run.g.c, h);
 	}
-	has_ended = !run.reads_left;
-	run.reads_left = 0;
+	has_ended = !run.calls_left;
+	run.calls_left = 0;
 	if (!err)
 		err = vfs_write(fs, &run.g.c, h, start + SIZE, "n", 1, start);
 	if (!err)
@@ -82,7 +111,7 @@ static bool change_file(uint32_t flags, bool in_background, uint32_t reads)
 	assert_true(!err || has_ended);
 	if (!err)
 		expect_file(id, start + SIZE + 1, start ? 'o' : 'n', 'n');
-	else if (flags & VFS_OPEN_TRUNC)
+	else if (flags == VFS_OPEN_TRUNC)
 		expect_file(id, OLD_SIZE, 'o', 0);
 	return has_ended;
 }
@@ -102,15 +131,18 @@ static void writes_are_stored_or_reported_lost(void **state)
 	run.plain = run.g.fs[A]->keys;
 	ops = *run.plain->ops;
 	ops.get = get;
+	ops.scan = scan;
+	ops.propose = propose;
 	keys = (struct keyspace){&ops, run.plain->self};
 	run.g.fs[A]->keys = &keys;
-	for (uint32_t n = 0; n < 6; n++) {
-		const uint32_t flags[] = {VFS_OPEN_TRUNC, VFS_OPEN_APPEND, 0};
-		uint32_t reads = 1;
+	for (uint32_t n = 0; n < 8; n++) {
+		const uint32_t flags[] = {VFS_OPEN_TRUNC, VFS_OPEN_TRUNC | VFS_OPEN_EXCL,
+					  VFS_OPEN_APPEND, 0};
+		uint32_t calls = 1;
 
-		while (change_file(flags[n / 2], n % 2, reads))
-			reads++;
-		assert_true(reads > SIZE / CHUNK);
+		while (change_file(flags[n / 2], n % 2, calls))
+			calls++;
+		assert_true(calls > SIZE / CHUNK);
 	}
 	mesh_free(run.g.m);
 }
