@@ -4,7 +4,7 @@
 
 #define UPDATES (UINT64_C(1) << 63) /* added to an id in the ring */
 
-/* A handle that locks learns of a loss from its lock, and one that maps from its write-back. */
+/* A handle that locks is stopped by the loss of its lock, and one that maps by its faults. */
 static bool is_unguarded(const struct vfs_handle *h)
 {
 	return !h->locks && !h->usage;
@@ -37,22 +37,39 @@ static bool take(struct fs *fs, uint64_t entry)
 	return place && atomic_compare_exchange_strong(place, &entry, 0);
 }
 
-static void add(struct fs *fs, struct vfs_handle *h)
+static void remember(struct fs *fs, uint64_t id, bool updates)
 {
-	const uint64_t entry = h->inode->id | (updates_in_place(h) ? UPDATES : 0);
+	const uint64_t entry = id | (updates ? UPDATES : 0);
 	struct ledger_losses *r = losses(fs);
 
-	vs_assert(!(h->inode->id & UPDATES));
-	h->lost_writes = true;
+	vs_assert(!(id & UPDATES));
 	if (!find(fs, entry))
 		r->file[r->count++ % LEDGER_LOSSES] = entry;
 }
 
+static void add(struct fs *fs, struct vfs_handle *h)
+{
+	h->lost_writes = true;
+	remember(fs, h->inode->id, updates_in_place(h));
+}
+
+/* The kernel fails an msync without a request, so this must not block a program that was told. */
+void unreported_add_stores(struct fs *fs, const struct vfs_handle *h)
+{
+	if (!h->locks)
+		remember(fs, h->inode->id, false);
+}
+
 void unreported_add(struct fs *fs, struct inode *i)
 {
-	for (struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->loss && h->written && !h->closed && is_unguarded(h))
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (!h->loss || !h->written || h->closed)
+			continue;
+		if (is_unguarded(h))
 			add(fs, h);
+		else
+			unreported_add_stores(fs, h);
+	}
 }
 
 static bool take_file(struct fs *fs, uint64_t id)
@@ -72,10 +89,12 @@ void unreported_note_write(struct fs *fs, struct vfs_handle *h)
 /* The last close counts, because an earlier one may be that of a child process. */
 void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told)
 {
-	if (told)
+	if (h->lost_writes && told)
 		(void)take_file(fs, h->inode->id);
-	else
+	else if (h->lost_writes)
 		add(fs, h);
+	else if (told)
+		(void)take(fs, h->inode->id);
 }
 
 bool unreported_take(struct fs *fs, struct inode *i)

@@ -1,0 +1,58 @@
+#!/bin/bash
+# An eviction loses the stores of mappings.  Nobody must go on as if the files had them.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_client.sh"
+
+# It stores, and exits at SIGTERM.  With "locks" it keeps its descriptor, for a read lock on byte 128.
+start_writer() # NAME [locks]
+{
+	head -c 4096 /dev/zero >"$T/a/$1"
+	python3 - "$T/a/$1" "$T/$1.stored" "${2:-}" <<'END' &
+import ctypes, fcntl, mmap, os, signal, sys
+libc = ctypes.CDLL(None)  # the module mmap keeps a descriptor open
+libc.mmap.restype = ctypes.c_void_p
+fd = os.open(sys.argv[1], os.O_RDWR)
+page = libc.mmap(None, ctypes.c_size_t(4096), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+if sys.argv[3]:
+    fcntl.lockf(fd, fcntl.LOCK_SH, 1, 128)
+else:
+    os.close(fd)
+ctypes.memset(page, 1, 4096)
+os.mkdir(sys.argv[2])
+signal.pause()
+END
+	writers+=($!)
+	vs_wait 30 test -d "$T/$1.stored" || fail "the writer of $1 does not store"
+}
+
+lock_in_the_way() # FILE
+{
+	python3 - "$1" <<'END'
+import fcntl, os, struct, sys
+want = struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 128, 1, 0)
+found = struct.unpack("hhqqi4x", fcntl.fcntl(os.open(sys.argv[1], os.O_RDWR), fcntl.F_GETLK, want))[0]
+print({fcntl.F_RDLCK: "read", fcntl.F_WRLCK: "write", fcntl.F_UNLCK: "none"}[found])
+END
+}
+
+cl_form 1
+client_start a 1 commit=3600
+writers=()
+echo good >"$T/a/result"
+start_writer draft
+start_writer index locks
+
+# To SQLite, a read lock on the WAL index means that it is valid, and needs no recovery.
+vs_expect 0 read lock_in_the_way "$T/a/index"
+vs_expect 0 write lock_in_the_way "$T/m1/index"
+vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+vs_wait 30 client_is a sessions_lost 1 || fail "the client does not notice its eviction"
+kill "${writers[@]}"
+wait "${writers[@]}"
+vs_wait 30 touch "$T/a/after" 2>/dev/null || fail "the lost lock stays"
+vs_wait 30 client_is a open_files 0 || fail "the mappings stay"
+
+vs_expect 1 'Input/output error' mv "$T/a/draft" "$T/a/result"
+client_holds a result good
+vs_expect 0 '' mv "$T/a/draft" "$T/a/reported"
