@@ -4,6 +4,7 @@
 #include "fs/coherence/view_size.h"
 #include "fs/fuse/own_call.h"
 
+#include <linux/fuse.h>
 #include <unistd.h>
 
 #define CALLS_MAX 100u /* a notification or a write makes the kernel ignore a reply */
@@ -14,6 +15,7 @@ struct growth {
 	struct own_call call;
 	_Atomic bool has_size;
 	uint64_t began_ns;
+	bool may_lock_names; /* the caller may have locked a directory */
 };
 
 /* The kernel sets the size before it drops its pages, for which the caller need not wait. */
@@ -39,7 +41,12 @@ static bool has_waited_enough(void *arg)
 	const struct growth *g = arg;
 
 	return (opstats_now_ns() - g->began_ns) / 1000000 >=
-	       (g->call.needs_name ? NAME_MS : TIMEOUT_FAILOVER_MS);
+	       (g->call.needs_name && g->may_lock_names ? NAME_MS : TIMEOUT_FAILOVER_MS);
+}
+
+static bool is_through_descriptor(const struct rawreq *raw)
+{
+	return raw->handle || raw->opcode == FUSE_SETLK || raw->opcode == FUSE_SETLKW;
 }
 
 bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
@@ -51,6 +58,7 @@ bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
 	if (!growth)
 		return false;
 	growth->began_ns = opstats_now_ns();
+	growth->may_lock_names = !is_through_descriptor(fuse_ops_request());
 	(void)own_call_run(&growth->call, ask_for_size,
 			   &(struct vs_cancel){has_waited_enough, growth});
 	growth->call.is_wanted = false;

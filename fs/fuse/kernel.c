@@ -213,11 +213,12 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 								  .last_byte = last_byte});
 }
 
-/* Another thread has to serve the call, so this counts as a wait for a page. */
+/* A thread of the mount has to serve the call.  It passes every queue, and waits for no page. */
 static bool grow(void *arg, const struct vfs_attr *a)
 {
 	struct fuse_glue *g = arg;
-	const bool has_grown = begin_wait(g) && grow_kernel_size(g, a);
+	const bool has_grown =
+		atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && grow_kernel_size(g, a);
 
 	atomic_fetch_sub(&g->page_drops, 1);
 	return has_grown;
