@@ -232,6 +232,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	if (!coherence_is_shared(fs))
 		return VS_OK;
 	h->lock_grants = fs->coherence->lockers->grants;
+	h->read_changes = coherence_foreign_changes(fs, i);
 	effects = coherence_foreign_effects(fs, i);
 	if (is_readable(h) && ((h->flags & VFS_OPEN_CREATED) || !handover_may_map(fs, i->id, 0)))
 		i->unmapped_effects = effects;
@@ -250,6 +251,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	if (!err && !handle_reads_pages(h) && a.size && !alias_is_as_found(fs, &a)) {
 		h->view->version = 0;
 		i->refreshed_changes--;
+		h->read_changes--;
 		fs->coherence->foreign_changes++;
 	} else if (!err && h->view->writers == 1 && !h->view->readers &&
 		   !(h->flags & VFS_OPEN_TRUNC)) {
@@ -408,6 +410,27 @@ void view_locked(struct fs *fs, struct vfs_handle *h)
 		view_prepare_growth(fs, i, h->view, &a);
 	view_refresh(fs, i, h->view);
 	inode_unclaim(&fs->table, i);
+}
+
+void view_read_directly(struct fs *fs, struct vfs_handle *h, uint64_t end)
+{
+	struct inode *i = h->inode;
+	struct view *v = h->view;
+	const uint32_t changes = coherence_foreign_changes(fs, i);
+	/* A read can see a change just before it is counted. */
+	const bool has_grown = v && end > v->size && end > v->kernel.written;
+	struct vfs_attr a;
+
+	if (!v || !h->maps || (h->read_changes == changes && !has_grown))
+		return;
+	inode_claim(&fs->table, i);
+	/* The pages of a writable mapping may be this read's buffer, so they are not dropped. */
+	if (!view_is_mapped(i, v))
+		view_refresh(fs, i, v);
+	else if (has_grown && !view_stat_shown(fs, i, v, &a))
+		(void)view_grow(fs, i, &a);
+	inode_unclaim(&fs->table, i);
+	h->read_changes = changes;
 }
 
 bool view_has_writer(const struct vfs_handle *h)

@@ -360,6 +360,8 @@ static bool try_read(const struct standby_request *r)
 	if (!err && r->fills && got < r->size)
 		err = end_fill(fs, r, buf, &got);
 	answers = !standby_set_haste(0) || err != VS_ERR_INTR;
+	if (!err && !r->fills && r->handle && got)
+		view_read_directly(fs, r->handle, r->off + got);
 	if (answers)
 		fuse_reply_bytes(r->req, err, buf, got);
 	free(own);

@@ -135,6 +135,7 @@ struct vfs_handle {
 	_Atomic uint32_t opener;             /* the thread; 0: unknown */
 	uint64_t version;                    /* of the view at the open */
 	uint64_t lock_grants;                /* of the mount at the open */
+	_Atomic uint32_t read_changes;       /* view_read_directly */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t reading_until_ms;   /* its last read(2) may last so long */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */

@@ -333,6 +333,28 @@ def stores_beside_a_kept_version_are_right_or_reported(a, b):
         assert get(b + name) == b"n" * (size - 1) + last, (name, get(b + name)[-12:])
 
 
+def a_read_shows_its_bytes_to_a_mapping(a, b):
+    """V33: the kernel learns nothing from a read that bypasses its pages."""
+    for size, first in itertools.product((6000, 7000, 20000), ("read", "load", "store")):
+        name, is_cached = f"{size}{first}", first == "load"
+        put(b + name, b"o" * 6000)
+        fd = os.open(a + name, os.O_RDWR)
+        protection = mmap.PROT_READ if is_cached else mmap.PROT_WRITE
+        pages = libc.mmap(None, ctypes.c_size_t(size), protection, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        if is_cached:
+            assert ctypes.string_at(pages, 6000) == b"o" * 6000
+        with open(b + name, "r+b") as file:
+            file.write(b"n" * size)
+        if first == "store":
+            ctypes.memset(pages, ord("n"), 1)
+        wait_until(lambda: os.pread(fd, 99999, 0) == b"n" * size)  # reads are only close-to-open
+        assert ctypes.string_at(pages, size) == b"n" * size, name
+        if not is_cached:
+            ctypes.memset(pages + size - 1, ord("s"), 1)
+            os.fsync(fd)
+            assert get(b + name) == b"n" * (size - 1) + b"s", name
+
+
 def stores_behind_an_old_size_are_kept_or_reported(a, b):
     """V33, for a daemon that cannot reach its inodes."""
     for has_stored in False, True:
@@ -1732,7 +1754,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
     a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
-    stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
+    a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
