@@ -583,7 +583,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	merge_write_ended(h, c.thread);
 	view_note_request(h);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
-	if (err && (h->lost_writes || h->maps))
+	if (err && (h->lost_writes || h->locks || h->maps))
 		unreported_note_close(fuse_fs_of(req), h, proc_is_closing(c.thread));
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
 	refuse_unlocked_stores(fuse_fs_of(req), h);

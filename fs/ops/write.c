@@ -483,13 +483,11 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
  * After a device error, the writer's close must not commit a part of a new version (P2).
  * The kernel reports a failed write-back to one close, maybe a reader's (filemap_check_errors).
  */
-static void note_failure(struct fs *fs, const struct vfs_handle *h, uint32_t flags, enum vs_err err)
+static void note_failure(struct fs *fs, struct inode *i, uint32_t flags, enum vs_err err)
 {
-	struct inode *i = h->inode;
-
 	inode_claim(&fs->table, i);
 	if (flags & VFS_WRITE_BACK)
-		unreported_add_stores(fs, h);
+		unreported_add_stores(fs, i);
 	if (vs_err_stops(err) && guard_is_new_version(i))
 		guard_give_up(fs, i, err);
 	else if (flags & VFS_WRITE_BACK)
@@ -514,6 +512,6 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		*written = err ? 0 : data.len;
 	}
 	if (err)
-		note_failure(fs, h, flags, err);
+		note_failure(fs, h->inode, flags, err);
 	return err;
 }

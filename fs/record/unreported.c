@@ -54,10 +54,9 @@ static void add(struct fs *fs, struct vfs_handle *h)
 }
 
 /* The kernel fails an msync without a request, so this must not block a program that was told. */
-void unreported_add_stores(struct fs *fs, const struct vfs_handle *h)
+void unreported_add_stores(struct fs *fs, const struct inode *i)
 {
-	if (!h->locks)
-		remember(fs, h->inode->id, false);
+	remember(fs, i->id, false);
 }
 
 void unreported_add(struct fs *fs, struct inode *i)
@@ -68,7 +67,7 @@ void unreported_add(struct fs *fs, struct inode *i)
 		if (is_unguarded(h))
 			add(fs, h);
 		else
-			unreported_add_stores(fs, h);
+			remember(fs, i->id, false);
 	}
 }
 

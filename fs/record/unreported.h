@@ -14,14 +14,14 @@
 
 /* The unsaved writes of i are gone, and its handles have entered their loss states. */
 void unreported_add(struct fs *fs, struct inode *i);
-/* Stores to a mapping, which were written back through h, are gone.  munmap reports nothing. */
-void unreported_add_stores(struct fs *fs, const struct vfs_handle *h);
+/* The write-back of a mapping of i has failed.  munmap reports nothing. */
+void unreported_add_stores(struct fs *fs, const struct inode *i);
 /* True: the caller has to report the loss. */
 bool unreported_take(struct fs *fs, struct inode *i);
 /* A write through h has failed. */
 void unreported_note_write(struct fs *fs, struct vfs_handle *h);
-/* A close of h, which has lost writes or can map, has failed.  told: a program is known to get that
- * error. */
+/* A close of h, which has lost writes, locks or can map, has failed.  told: a program is known to
+ * get that error. */
 void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told);
 /* Whether the file has lost updates through O_RDWR. */
 bool unreported_has_updates(struct fs *fs, uint64_t id);

@@ -1,5 +1,6 @@
 #!/bin/bash
-# An eviction loses the stores of mappings.  Nobody must go on as if the files had them.
+# An eviction loses the stores of mappings, and the writes of a program that once locked.
+# Nobody must go on as if the files had them.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
@@ -42,6 +43,18 @@ writers=()
 echo good >"$T/a/result"
 start_writer draft
 start_writer index locks
+echo old >"$T/a/table"
+python3 - "$T/a/table" "$T/written" <<'END' &
+import fcntl, os, signal, sys
+fd = os.open(sys.argv[1], os.O_RDWR)
+fcntl.flock(fd, fcntl.LOCK_EX)
+fcntl.flock(fd, fcntl.LOCK_UN)
+os.write(fd, b"new")
+os.mkdir(sys.argv[2])
+signal.pause()
+END
+writers+=($!)
+vs_wait 30 test -d "$T/written" || fail "the writer of the table does not write"
 
 # To SQLite, a read lock on the WAL index means that it is valid, and needs no recovery.
 vs_expect 0 read lock_in_the_way "$T/a/index"
@@ -54,5 +67,6 @@ vs_wait 30 touch "$T/a/after" 2>/dev/null || fail "the lost lock stays"
 vs_wait 30 client_is a open_files 0 || fail "the mappings stay"
 
 vs_expect 1 'Input/output error' mv "$T/a/draft" "$T/a/result"
+vs_expect 1 'Input/output error' mv "$T/a/table" "$T/a/result"
 client_holds a result good
 vs_expect 0 '' mv "$T/a/draft" "$T/a/reported"
