@@ -2,7 +2,9 @@
 
 #include "fs/record/record_int.h"
 
-#define UPDATES (UINT64_C(1) << 63) /* added to an id in the ring */
+/* Added to an id in the ring. */
+#define UPDATES (UINT64_C(1) << 63)
+#define REPORT_ONLY (UINT64_C(1) << 62) /* it blocks no handle */
 
 /* A handle that locks is stopped by the loss of its lock, and one that maps by its faults. */
 static bool is_unguarded(const struct vfs_handle *h)
@@ -37,12 +39,12 @@ static bool take(struct fs *fs, uint64_t entry)
 	return place && atomic_compare_exchange_strong(place, &entry, 0);
 }
 
-static void remember(struct fs *fs, uint64_t id, bool updates)
+static void remember(struct fs *fs, uint64_t id, uint64_t kind)
 {
-	const uint64_t entry = id | (updates ? UPDATES : 0);
+	const uint64_t entry = id | kind;
 	struct ledger_losses *r = losses(fs);
 
-	vs_assert(!(id & UPDATES));
+	vs_assert(!(id & (UPDATES | REPORT_ONLY)));
 	if (!find(fs, entry))
 		r->file[r->count++ % LEDGER_LOSSES] = entry;
 }
@@ -50,13 +52,13 @@ static void remember(struct fs *fs, uint64_t id, bool updates)
 static void add(struct fs *fs, struct vfs_handle *h)
 {
 	h->lost_writes = true;
-	remember(fs, h->inode->id, updates_in_place(h));
+	remember(fs, h->inode->id, updates_in_place(h) ? UPDATES : 0);
 }
 
 /* The kernel fails an msync without a request, so this must not block a program that was told. */
 void unreported_add_stores(struct fs *fs, const struct inode *i)
 {
-	remember(fs, i->id, false);
+	remember(fs, i->id, REPORT_ONLY);
 }
 
 void unreported_add(struct fs *fs, struct inode *i)
@@ -67,15 +69,16 @@ void unreported_add(struct fs *fs, struct inode *i)
 		if (is_unguarded(h))
 			add(fs, h);
 		else
-			remember(fs, i->id, false);
+			remember(fs, i->id, REPORT_ONLY);
 	}
 }
 
 static bool take_file(struct fs *fs, uint64_t id)
 {
 	const bool updates = take(fs, id | UPDATES);
+	const bool report = take(fs, id | REPORT_ONLY);
 
-	return take(fs, id) || updates;
+	return take(fs, id) || updates || report;
 }
 
 /* A database would repeat only that write, so the loss of updates stays. */
@@ -93,7 +96,7 @@ void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told)
 	else if (h->lost_writes)
 		add(fs, h);
 	else if (told)
-		(void)take(fs, h->inode->id);
+		(void)take(fs, h->inode->id | REPORT_ONLY);
 }
 
 bool unreported_take(struct fs *fs, struct inode *i)

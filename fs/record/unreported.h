@@ -20,8 +20,7 @@ void unreported_add_stores(struct fs *fs, const struct inode *i);
 bool unreported_take(struct fs *fs, struct inode *i);
 /* A write through h has failed. */
 void unreported_note_write(struct fs *fs, struct vfs_handle *h);
-/* A close of h, which has lost writes, locks or can map, has failed.  told: a program is known to
- * get that error. */
+/* A close of h, which may have lost data, has failed.  told: a program is known to see that. */
 void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told);
 /* Whether the file has lost updates through O_RDWR. */
 bool unreported_has_updates(struct fs *fs, uint64_t id);
