@@ -31,6 +31,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	(void)state;
+	END_SET(&b, b.blocked = false); /* a case may have failed before it did so */
 	end_close(&a);
 	end_close(&b);
 	return 0;
