@@ -24,6 +24,7 @@ struct locks {
 	enum vs_err err;
 };
 
+enum lock_flag { FLAG_WRITE = 1, FLAG_STALE = 2 };
 enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USAGE };
 
 static enum lock_class class_of(const struct object_lock *l)
@@ -51,7 +52,7 @@ static void lock_put(struct txn *t, uint64_t object, const struct object_lock *l
 	lock_key(&k, object, l);
 	put_le64(v, l->end);
 	put_le32(v + 8, l->pid);
-	v[12] = l->write;
+	v[12] = (l->write ? FLAG_WRITE : 0) | (l->is_stale ? FLAG_STALE : 0);
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
@@ -95,7 +96,8 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 						    .start = get_be64(k + 26),
 						    .end = get_le64(v),
 						    .pid = get_le32(v + 8),
-						    .write = v[12]};
+						    .write = v[12] & FLAG_WRITE,
+						    .is_stale = v[12] & FLAG_STALE};
 	return true;
 }
 
@@ -118,6 +120,30 @@ static bool is_owner(const struct object_lock *a, const struct object_lock *b)
 static bool is_mapping(const struct object_lock *l)
 {
 	return l->usage && l->owner == USAGE_MAP;
+}
+
+static bool has_stale(const struct locks *all)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		if (all->v[i].is_stale)
+			return true;
+	return false;
+}
+
+/* The session that maps the object, or 0. */
+static uint64_t mapper_of(const struct locks *all)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		if (is_mapping(&all->v[i]))
+			return all->v[i].session;
+	return 0;
+}
+
+static bool may_map(const struct locks *all, uint64_t session)
+{
+	const uint64_t mapper = mapper_of(all);
+
+	return !has_stale(all) && (!mapper || mapper == session);
 }
 
 /*
@@ -156,6 +182,7 @@ enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct 
 	l = err ? NULL : rival(&all, want);
 	if (l) {
 		*there = *l;
+		there->write |= class_of(l) == CLASS_FCNTL && !may_map(&all, want->session);
 		err = VS_ERR_BUSY;
 	}
 	free(all.v);
@@ -328,8 +355,12 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 	uint32_t mine = 0, others = 0, left = 0;
 	bool touched = false;
 
+	/* No wait would help, because the program that maps has such a lock itself. */
+	if (!unlock && is_mapping(&want) && has_stale(all))
+		return VS_ERR_STALE;
 	if (!unlock && rival(all, &want))
 		return VS_ERR_BUSY;
+	want.is_stale = class_of(&want) == CLASS_FCNTL && has_stale(all);
 	if (!unlock)
 		merge(all, &want);
 	change(t, object, all);
@@ -392,6 +423,24 @@ void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool hol
 	mark(t, object, session, !holds, holds);
 }
 
+/* Make some fcntl locks of other sessions stale.  False: all are. */
+static bool outdate_others(struct txn *t, uint64_t object, const struct locks *all,
+			   uint64_t session)
+{
+	uint32_t changed = 0;
+
+	for (uint32_t i = 0; i < all->count && changed < SWEEP_MAX; i++) {
+		struct object_lock l = all->v[i];
+
+		if (class_of(&l) != CLASS_FCNTL || l.session == session || l.is_stale)
+			continue;
+		l.is_stale = true;
+		lock_put(t, object, &l);
+		changed++;
+	}
+	return changed;
+}
+
 static void unlock_session(struct txn *t, uint64_t object, const struct locks *all,
 			   uint64_t session, bool expired)
 {
@@ -399,13 +448,16 @@ static void unlock_session(struct txn *t, uint64_t object, const struct locks *a
 	uint8_t expiry[8];
 	struct key k;
 
+	change(t, object, all);
+	/* First, while the mapping still keeps new locks out. */
+	if (mapper_of(all) == session && outdate_others(t, object, all, session))
+		return;
 	for (uint32_t i = 0; i < all->count; i++) {
 		mine += all->v[i].session == session;
-		expired &= all->v[i].session != session || !all->v[i].usage;
+		expired &= all->v[i].session != session || !(all->v[i].usage || all->v[i].is_stale);
 	}
 	/* Only full steps remain, so the last of several leaves no expiry mark. */
 	left = mine ? (mine - 1) / SWEEP_MAX * SWEEP_MAX : 0;
-	change(t, object, all);
 	for (uint32_t i = 0, seen = 0; i < all->count; i++)
 		if (all->v[i].session == session && ++seen > left)
 			lock_del(t, object, &all->v[i]);

@@ -8,11 +8,12 @@
  * had there, as POSIX says.
  *
  *   'L' object64                                      {u64 index of the last change}
- *   'L' object64 class8 session64 owner64 start64     {u64 end, u32 pid, u8 write}
+ *   'L' object64 class8 session64 owner64 start64     {u64 end, u32 pid, u8 flags}
  *   'M' session64 object64                            the session has locks there
  *   'M' session64 0                                   {u64 its lock epoch}
  *
  * The class is 0 for fcntl, 1 for flock, and 2 for a use of the file by a whole session.
+ * The flags are 1 for a write lock and 2 for a stale one.  Earlier releases take both for 1.
  *
  * Each change is conditional on the first key, so evaluating without a lock is
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
@@ -20,6 +21,10 @@
  *
  * An expiry leaves the session's id, with the highest bit set, in place of the index.  Any later
  * change of the object's locks removes that *expiry mark*, so while it stands nobody has held them.
+ *
+ * A mapping's stores end with its session.  SQLite and LMDB rebuild such shared memory only if
+ * nobody has a lock on it.  So the fcntl locks that remain become *stale*, as do those that join
+ * them, and the object cannot be mapped until all have gone (V34).
  *
  * Thread rule: thread-safe.
  */
@@ -42,12 +47,16 @@ struct object_lock {
 	bool usage;      /* the owner is an enum object_usage */
 	bool write;      /* excludes everybody else; otherwise only writers */
 	bool is_overdue; /* of a wanted mapping: writers may be waiting for its session's locks */
+	bool is_stale;   /* of a stored fcntl lock */
 	uint64_t session, owner;
 	uint64_t start, end; /* end: the last byte */
 	uint32_t pid;        /* for whoever asks who holds it */
 };
 
-/* VS_ERR_BUSY: another owner has *there, which excludes want. */
+/*
+ * VS_ERR_BUSY: another owner has *there, which excludes want.  A read lock tells SQLite that it may
+ * share the holder's mapping, so it is reported as a write lock if want's session cannot map.
+ */
 enum vs_err VS_MUST_USE object_lock_test(struct keyspace *ks, uint64_t object,
 					 const struct object_lock *want, struct object_lock *there);
 
@@ -59,7 +68,7 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
 /*
  * Add to t what gives want to its owner, or with `unlock` takes the range from
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
- * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks).
+ * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks), VS_ERR_STALE (a mapping beside stale locks).
  * *is_partial: the unlock needs another transaction after this one.
  */
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
@@ -82,7 +91,7 @@ enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struc
 
 /*
  * Add the loss of all locks that session has on object, at most a bounded number at a time.
- * expired: leave an expiry mark, unless they are too many for one transaction or include a use.
+ * expired: leave an expiry mark, unless they are too many for one transaction, stale, or a use.
  */
 enum vs_err VS_MUST_USE object_txn_unlock_session(struct keyspace *ks, struct txn *t,
 						  uint64_t object, uint64_t session, bool expired);

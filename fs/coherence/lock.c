@@ -6,7 +6,6 @@
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/pending.h"
-#include "fs/coherence/usage.h"
 #include "fs/record/deferred.h"
 
 #define TEST_POLL_MS 5u
@@ -238,23 +237,6 @@ bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, 
 	return fate != LOCK_HELD && waited_ms < (fate == LOCK_CLOSED ? LOCK_LATE_MS : RELEASE_MS);
 }
 
-/*
- * A read lock tells a program such as SQLite that it may share its holder's mapping.  On another
- * mount it cannot, and the stores end with that session.  So that mapping is reported instead.
- */
-static enum vs_err VS_MUST_USE test_for_program(struct fs *fs, uint64_t id,
-						struct object_lock *want, struct object_lock *there)
-{
-	enum vs_err err = lock_test(fs, id, want, there);
-
-	if (err != VS_ERR_BUSY || there->write)
-		return err;
-	err = usage_find_mapping(fs, id, there);
-	if (err == VS_ERR_NOENT) /* both may have ended just now */
-		return lock_test(fs, id, want, there);
-	return err ? err : VS_ERR_BUSY;
-}
-
 enum vs_err lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *want,
 			      struct object_lock *there)
 {
@@ -262,7 +244,7 @@ enum vs_err lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *wa
 	enum vs_err err;
 
 	/* A mapping is not waited for: SQLite tests its locks all the time. */
-	while ((err = test_for_program(fs, id, want, there)) == VS_ERR_BUSY && !there->usage &&
+	while ((err = lock_test(fs, id, want, there)) == VS_ERR_BUSY && !there->usage &&
 	       lock_may_be_released(fs, id, want, fs_now_ms(fs) - began_ms))
 		fs_sleep(TEST_POLL_MS);
 	return err;

@@ -45,7 +45,7 @@ enum lock_fate lock_fate(struct fs *fs, const struct question *q);
  * program that holds the lock, on any node, may have closed the file before the request began.
  */
 bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, uint64_t waited_ms);
-/* lock_test, which waits for that, and reports another mount's mapping before a read lock. */
+/* lock_test, which waits for that. */
 enum vs_err VS_MUST_USE lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *want,
 					  struct object_lock *there);
 /* Take or give up a lock on the claimed inode, committing first where others may follow. */

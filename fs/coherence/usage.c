@@ -52,12 +52,6 @@ static bool excludes(void *arg, const struct object_lock *l)
 	       (w->usages >> l->owner & 1);
 }
 
-enum vs_err usage_find_mapping(struct fs *fs, uint64_t id, struct object_lock *out)
-{
-	return object_lock_find(fs->keys, id, excludes,
-				&(struct writing){fs->session, 1u << USAGE_MAP}, out);
-}
-
 enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 {
 	struct writing w = {fs->session, usages};

@@ -17,7 +17,7 @@
 
 /*
  * Take the lock for a use that no handle has yet.  is_overdue: as in struct object_lock.
- * VS_ERR_BUSY: another node excludes it.
+ * VS_ERR_BUSY: another node excludes it.  VS_ERR_STALE: stale locks do (object_lock.h).
  */
 enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_usage usage,
 				   bool is_overdue);
@@ -25,8 +25,6 @@ enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_u
 void usage_withdraw(struct fs *fs, struct inode *i, enum object_usage usage);
 /* h is about to be released: end its use. */
 void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
-/* The lock of another node's mapping.  VS_ERR_NOENT: there is none. */
-enum vs_err VS_MUST_USE usage_find_mapping(struct fs *fs, uint64_t id, struct object_lock *out);
 /* Fail if another node has one of these uses (a bit for each): VS_ERR_TXTBSY, VS_ERR_BUSY. */
 enum vs_err VS_MUST_USE usage_check_write(struct fs *fs, uint64_t id, uint32_t usages);
 /*
