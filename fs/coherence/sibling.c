@@ -67,7 +67,6 @@ bool sibling_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 			drop_read_only(fs, i, h->view->number);
 		mapping_drop_others(fs, i, h->view->number);
 	}
-	view_follow_fault(fs, h);
 	/* Under the same claim, so that two views do not both find the other without pages. */
 	fragmented = mapping_fill(fs, h, thread, off, len);
 	inode_unclaim(&fs->table, i);

@@ -97,37 +97,6 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 		v->kernel.confirmed = u.size;
 }
 
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
-{
-	struct view *v = view_find(i, a->view);
-	uint64_t old_size;
-	bool has_grown;
-
-	if (!v || !mapping_can_store(i, a->view))
-		return false;
-	if (a->size <= v->kernel.confirmed || a->size <= v->kernel.written)
-		return true;
-	old_size = v->size;
-	if (a->size > old_size)
-		v->size = a->size; /* for view_grown_size */
-	inode_unclaim(&fs->table, i);
-	has_grown = notify_grow(fs, a);
-	inode_claim(&fs->table, i);
-	v = view_find(i, a->view);
-	/* The file may have been shortened meanwhile, or another caller may have succeeded. */
-	if (!v || v->size < a->size || v->kernel.confirmed >= a->size)
-		return has_grown;
-	if (has_grown) {
-		v->kernel.confirmed = a->size;
-		return true;
-	}
-	if (v->kernel.unconfirmed < a->size)
-		v->kernel.unconfirmed = a->size;
-	if (v->size == a->size && old_size < a->size)
-		v->size = old_size;
-	return false;
-}
-
 /*
  * Drop the pages of view a->view, which shows *a.  The claim is released meanwhile.  If the file is
  * shortened then, a READ leaves new pages with zeros behind the end (V28).
@@ -332,18 +301,6 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 		view_unbind(h);
 }
 
-void view_follow_fault(struct fs *fs, const struct vfs_handle *h)
-{
-	struct view *v = h->view;
-	struct vfs_attr a;
-
-	if (!v || !v->content || handle_reads_pages(h) || draft_stat(fs, h->inode, &a) ||
-	    !view_shows_older(v, &a))
-		return;
-	v->content = 0;
-	v->kernel.unconfirmed = a.size;
-}
-
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end)
 {
 	/* Reads go on without a majority. */
@@ -419,7 +376,6 @@ void view_read_directly(struct fs *fs, struct vfs_handle *h, uint64_t end)
 	const uint32_t changes = coherence_foreign_changes(fs, i);
 	/* A read can see a change just before it is counted. */
 	const bool has_grown = v && end > v->size && end > v->kernel.written;
-	struct vfs_attr a;
 
 	if (!v || !h->maps || (h->read_changes == changes && !has_grown))
 		return;
@@ -427,8 +383,6 @@ void view_read_directly(struct fs *fs, struct vfs_handle *h, uint64_t end)
 	/* The pages of a writable mapping may be this read's buffer, so they are not dropped. */
 	if (!view_is_mapped(i, v))
 		view_refresh(fs, i, v);
-	else if (has_grown && !view_stat_shown(fs, i, v, &a))
-		(void)view_grow(fs, i, &a);
 	inode_unclaim(&fs->table, i);
 	h->read_changes = changes;
 }

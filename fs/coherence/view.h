@@ -63,7 +63,7 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
 bool view_catch_up_short(struct fs *fs, struct vfs_handle *h, uint64_t end);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
-/* The same before a direct read up to `end` returns, if h can be mapped for writing (V33). */
+/* The same before a direct read up to `end` returns, if h can be mapped for writing. */
 void view_read_directly(struct fs *fs, struct vfs_handle *h, uint64_t end);
 
 enum view_request {

@@ -72,13 +72,6 @@ bool view_is_mapped(const struct inode *i, const struct view *v);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
-/*
- * Give view a->view the size in *a, if it can be mapped for writing (V33).  It has no older pages.
- * False: not done, so write-backs are checked.  The claim is released meanwhile.
- */
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
-/* h fills pages.  If it is writable, a pinned view follows, but keeps the old size (V33). */
-void view_follow_fault(struct fs *fs, const struct vfs_handle *h);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
 /* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */
@@ -95,6 +88,11 @@ enum vs_err VS_MUST_USE view_stat_shown(struct fs *fs, struct inode *i, const st
 					struct vfs_attr *a);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
+/*
+ * Give view a->view the size in *a, if it can be mapped for writing (V33).  It has no older pages.
+ * False: not done, so write-backs are checked.  The claim is released meanwhile.
+ */
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* A reply or a notification may raise the kernel's size to this. */
 void view_note_size(struct view *v, uint64_t size);
 /* A reply may lower it to this. */

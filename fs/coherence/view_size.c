@@ -1,5 +1,6 @@
 #include "fs/coherence/view_size.h"
 
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
@@ -107,6 +108,62 @@ void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 }
 
 /* --- a larger size (V33) --- */
+
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+{
+	struct view *v = view_find(i, a->view);
+	uint64_t old_size;
+	bool has_grown;
+
+	if (!v || !mapping_can_store(i, a->view))
+		return false;
+	if (a->size <= v->kernel.confirmed || a->size <= v->kernel.written)
+		return true;
+	old_size = v->size;
+	raise_to(&v->size, a->size); /* for view_grown_size */
+	inode_unclaim(&fs->table, i);
+	has_grown = notify_grow(fs, a);
+	inode_claim(&fs->table, i);
+	v = view_find(i, a->view);
+	/* The file may have been shortened meanwhile, or another caller may have succeeded. */
+	if (!v || v->size < a->size || v->kernel.confirmed >= a->size)
+		return has_grown;
+	if (has_grown) {
+		v->kernel.confirmed = a->size;
+		return true;
+	}
+	raise_to(&v->kernel.unconfirmed, a->size);
+	if (v->size == a->size && old_size < a->size)
+		v->size = old_size;
+	return false;
+}
+
+/* After a failed attempt, the write-backs are checked instead. */
+static bool may_lack_size(const struct view *v, uint64_t size)
+{
+	return size > v->kernel.confirmed && size > v->kernel.written &&
+	       size > v->kernel.unconfirmed;
+}
+
+void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, bool is_short)
+{
+	struct inode *i = h->inode;
+	struct vfs_attr a;
+
+	if (!h->view || !i->mappable || !may_lack_size(h->view, end))
+		return;
+	inode_claim(&fs->table, i);
+	if (!view_stat_shown(fs, i, h->view, &a)) {
+		/* A page has zeros behind the end that the file had when it was filled. */
+		const uint64_t filled = end <= h->view->size ? h->view->size
+					: is_short           ? end
+							     : a.size;
+
+		a.size = filled < a.size ? filled : a.size;
+		(void)view_grow(fs, i, &a);
+	}
+	inode_unclaim(&fs->table, i);
+}
 
 enum vs_err view_grown_size(struct fs *fs, uint64_t id, uint32_t number, struct vfs_attr *a)
 {

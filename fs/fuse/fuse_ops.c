@@ -390,6 +390,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		op_getattr(req, ino, NULL);
 		return;
 	}
+	if (to_set & FUSE_SET_ATTR_SIZE)
+		grow_await(ino);
 	if (fi && (to_set & FUSE_SET_ATTR_SIZE))
 		s.handle = fuse_handle_of(fi);
 	for (size_t i = 0; i < sizeof map / sizeof *map; i++)
@@ -486,8 +488,10 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
 									    bytes_text(name), buf,
 									    cap, &len);
-	if (!size && is_capability) /* as a write asks for it */
+	if (!size && is_capability) { /* as a write asks for it */
 		view_await_zeroing(fuse_fs_of(req), ino);
+		grow_await(ino);
+	}
 	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;
 	answer_xattr(req, err, size, buf, len);

@@ -9,7 +9,8 @@
 
 #define CALLS_MAX 100u /* a notification or a write makes the kernel ignore a reply */
 #define RETRY_US 50u
-#define NAME_MS 200u /* for a lookup, whose directory the caller may have locked */
+#define NAME_MS 200u   /* for a lookup, whose directory the caller may have locked */
+#define CLEAR_MS 1000u /* bounded, because the call may wait for the request that waits for it */
 
 struct growth {
 	struct own_call call;
@@ -65,6 +66,12 @@ bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
 	has_size = growth->has_size;
 	own_call_put(&growth->call);
 	return has_size;
+}
+
+void grow_await(uint64_t id)
+{
+	for (uint32_t ms = 0; ms < CLEAR_MS && own_call_is_in_kernel(OWN_CALL_GROW, id); ms++)
+		fs_sleep(1);
 }
 
 bool grow_has_sent(const struct rawreq *raw)

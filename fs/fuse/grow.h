@@ -15,6 +15,11 @@
 
 /* Whether the kernel has at least the size in *a for view a->view. */
 bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a);
+/*
+ * Call before a request extends the file.  The kernel sets the size, and only then clears the pages
+ * behind it (truncate_pagecache), which would erase what has been added meanwhile.
+ */
+void grow_await(uint64_t id);
 /* Whether a request comes from such a call, and so needs no barrier. */
 bool grow_has_sent(const struct rawreq *raw);
 /* The answer to its GETATTR. */

@@ -81,12 +81,18 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
 }
 
+/* Count a thread that waits for others of the mount.  False: too few would be left. */
+static bool count_waiter(struct fuse_glue *g)
+{
+	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max;
+}
+
 static bool drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
 	const fuse_ino_t node = fuse_node_of(g, u->id, u->view);
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
-	const bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
+	const bool pages = count_waiter(g) && u->pages;
 
 	/* The drop has voided the size in the replies under way.  Only a store can raise it then.
 	 */
@@ -110,7 +116,7 @@ void kernel_serves_queue(void)
 /* Count a notification that waits for a page.  False: do without it. */
 static bool begin_wait(struct fuse_glue *g)
 {
-	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
+	return count_waiter(g) && !serves_queue;
 }
 
 /* As struct page_change. */
@@ -217,8 +223,7 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 static bool grow(void *arg, const struct vfs_attr *a)
 {
 	struct fuse_glue *g = arg;
-	const bool has_grown =
-		atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && grow_kernel_size(g, a);
+	const bool has_grown = count_waiter(g) && grow_kernel_size(g, a);
 
 	atomic_fetch_sub(&g->page_drops, 1);
 	return has_grown;

@@ -355,6 +355,26 @@ def a_read_shows_its_bytes_to_a_mapping(a, b):
             assert get(b + name) == b"n" * (size - 1) + b"s", name
 
 
+def a_fault_gives_the_size_of_its_page(a, b):
+    """V33, without a lock or fstat.  The kernel then clears the rest of that page, but no later write."""
+    for n, (size, loads) in enumerate(itertools.product((200, 4096, 9000), (False, True) * 5)):
+        put(f"{b}{n}", b"o" * 100)
+        fd, reader = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", os.O_RDONLY)
+        pages = map_without_fstat(fd, size + 2)
+        with open(f"{b}{n}", "ab") as file:
+            file.write(b"o" * (size - 100))
+        os.mkdir(f"{a}{n}.later")  # so the mount has the append
+        if loads:
+            assert map_without_fstat(reader, size)[0] == ord("o")
+        pages[150] = ord("s")
+        pages[size - 1] = ord("e")
+        if n % 10 > 1:
+            os.pwrite(fd, b"ww", size)
+            pages[size + 1] = ord("s")
+        os.fsync(fd)
+        assert get(f"{b}{n}") == b"o" * 150 + b"s" + b"o" * (size - 152) + (b"ews" if n % 10 > 1 else b"e"), n
+
+
 def stores_behind_an_old_size_are_kept_or_reported(a, b):
     """V33, for a daemon that cannot reach its inodes."""
     for has_stored in False, True:
@@ -1755,7 +1775,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
     a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
     a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls,
-    a_seek_finds_the_new_end_beside_other_calls,
+    a_seek_finds_the_new_end_beside_other_calls, a_fault_gives_the_size_of_its_page,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
