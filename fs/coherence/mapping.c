@@ -552,6 +552,30 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always)
 	inode_give(&fs->table, i);
 }
 
+static bool has_lost_handle(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->maps && handle_is_lost(h))
+			return true;
+	return false;
+}
+
+void mapping_drop_lost(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	if (i->mappable) {
+		guard_check_locks(fs, i);
+		inode_claim(&fs->table, i);
+		if (has_lost_handle(i))
+			(void)mapping_drop_stored(fs, i);
+		inode_unclaim(&fs->table, i);
+	}
+	inode_put(&fs->table, i);
+}
+
 static bool is_mappable(const void *unused, const struct inode *i)
 {
 	(void)unused;

@@ -79,7 +79,9 @@ void mapping_drop_all(struct fs *fs);
  * False: some stores may not have arrived.
  */
 bool mapping_drop_stored(struct fs *fs, struct inode *i);
-/* The same for all files, none of which is claimed, up to the first that fails. */
+/* Those of a file that is not claimed, if their write-back will fail, so that the loss is known. */
+void mapping_drop_lost(struct fs *fs, uint64_t id);
+/* mapping_drop_stored for all files, none of which is claimed, up to the first that fails. */
 enum vs_err VS_MUST_USE mapping_collect_all(struct fs *fs);
 /*
  * An open through that view has emptied the claimed file.  The kernel discards its pages only after

@@ -8,6 +8,7 @@
  */
 #include "fs/coherence/alias.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/date.h"
@@ -322,6 +323,9 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		return VS_ERR_NOENT;
 	if (to->there && to->e.object == from->e.object)
 		return between_links(r);
+	mapping_drop_lost(r->fs, from->e.object);
+	if (exchange && to->there)
+		mapping_drop_lost(r->fs, to->e.object);
 	err = begin_dirs(r, t);
 	if (!err)
 		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),
