@@ -62,8 +62,27 @@ static bool adds_owner(const struct txn_item *it, size_t key_len, size_t object_
 	       (get_be64((const uint8_t *)it->key.p + object_off) & OBJECT_OWNER_BIT);
 }
 
+static bool outdates_lock(const struct txn_item *it)
+{
+	return it->kind == TXN_PUT && object_is_stale_lock(it->key, it->value);
+}
+
+/* Only a lock that exists may become stale, or the end of its session would not find it. */
+static bool invents_lock(struct keyspace *ks, const struct txn_item *it)
+{
+	uint8_t stored[LOCK_VALUE_LEN];
+	struct key k = {.len = LOCK_KEY_LEN};
+
+	if (!outdates_lock(it))
+		return false;
+	memcpy(k.b, it->key.p, LOCK_KEY_LEN);
+	return keyspace_get(ks, &k, stored, sizeof stored, &(size_t){0}) != VS_OK;
+}
+
 static bool permits_lock(const struct txn_item *it, uint64_t session)
 {
+	if (outdates_lock(it) || (it->kind == TXN_PUT && object_is_loss_mark(it->key, it->value)))
+		return true;
 	if (it->key.len == ID_KEY_LEN)
 		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
 	return (is_own_lock(it->key, session) || adds_owner(it, LOCK_KEY_LEN, 1)) &&
@@ -293,7 +312,8 @@ static enum vs_err VS_MUST_USE permit_read_only(struct keyspace *ks, uint64_t se
 
 			if (!object && kind_of(&it) == KEY_LOCK_HOLDER)
 				continue; /* its own lock epoch */
-			if (object & OBJECT_OWNER_BIT)
+			if ((object & OBJECT_OWNER_BIT) ||
+			    (outdates_lock(&it) && !is_own_lock(it.key, session)))
 				return VS_ERR_ROFS;
 			if (!object || (locks.object && locks.object != object))
 				return VS_ERR_ACCES;
@@ -322,18 +342,21 @@ enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct byte
 	struct txn_reader r;
 	struct txn_item it;
 	size_t data_end = 0;
-	bool is_too_late = false;
+	bool is_too_late = false, is_behind = false;
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	while (!err && !(err = txn_reader_next(&r, &it))) {
 		if (!permits_item(&it, s->id, data_len, &data_end))
 			return VS_ERR_ACCES;
 		is_too_late = is_too_late || writes_superseded(ks, &it);
+		is_behind = is_behind || (!is_own_lock(it.key, s->id) && invents_lock(ks, &it));
 	}
 	if (err != VS_ERR_END)
 		return VS_ERR_ACCES;
 	if (is_too_late)
 		return VS_ERR_NOENT;
+	if (is_behind)
+		return VS_ERR_COND;
 	if (s->peer.read_only)
 		return data_len ? VS_ERR_ROFS : permit_read_only(ks, s->id, meta, t);
 	txn_append_encoded(t, meta);

@@ -2,9 +2,9 @@
  * permit: which transactions a client may propose.
  *
  * A writing client may change any file, but only with well-formed keys and values of the file
- * system.  It may add nothing in the name of another session.  A read-only client may only change
- * its locks, which the member checks against those that exist, and hold or let go of an object
- * without a name, which the member builds itself.
+ * system.  It may add nothing in the name of another session, but may make its locks stale
+ * (object_lock.h).  A read-only client may only change its locks, which the member checks against
+ * those that exist, and hold or let go of an object without a name, which the member builds itself.
  *
  * Thread rule: no shared state.
  */

@@ -14,6 +14,7 @@ enum {
 	FINAL_CHANGES = 5,
 };
 #define EXPIRY_BIT (UINT64_C(1) << 63)
+#define LOSS_MARK EXPIRY_BIT
 
 /* All locks of an object, as of one moment or not: the version tells. */
 struct locks {
@@ -298,6 +299,52 @@ static void forget(struct txn *t, uint64_t object)
 	txn_del(t, &k);
 }
 
+/* Instead of that.  The deletion of the object removes the mark, so a deleted one gets none. */
+static void mark_loss(struct keyspace *ks, struct txn *t, uint64_t object)
+{
+	uint8_t v[8];
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, object);
+	if (keyspace_get(ks, &k, v, sizeof v, &(size_t){0}) == VS_ERR_NOENT) {
+		forget(t, object);
+		return;
+	}
+	key_u64(&k, KEY_LOCK, object);
+	put_le64(v, LOSS_MARK);
+	txn_put(t, &k, bytes_of(v, sizeof v));
+}
+
+/* Make some of the fcntl locks stale.  False: all are. */
+static bool outdate_locks(struct txn *t, uint64_t object, const struct locks *all)
+{
+	uint32_t changed = 0;
+
+	for (uint32_t i = 0; i < all->count && changed < SWEEP_MAX; i++) {
+		struct object_lock l = all->v[i];
+
+		if (class_of(&l) != CLASS_FCNTL || l.is_stale)
+			continue;
+		l.is_stale = true;
+		lock_put(t, object, &l);
+		changed++;
+	}
+	return changed;
+}
+
+static enum vs_err VS_MUST_USE admit(const struct locks *all, const struct object_lock *want)
+{
+	/* No wait would help, because the program that maps has such a lock itself. */
+	if (is_mapping(want) && has_stale(all))
+		return VS_ERR_STALE;
+	if (rival(all, want))
+		return VS_ERR_BUSY;
+	if (class_of(want) == CLASS_FCNTL &&
+	    (has_stale(all) || (want->joins && get_le64(all->version) == LOSS_MARK)))
+		return VS_ERR_STALE;
+	return VS_OK;
+}
+
 /*
  * Cut [want->start, want->end] out of l, which its owner has; what it has beside
  * stays.  Returns how many locks are left of it.
@@ -347,23 +394,25 @@ static void merge(const struct locks *all, struct object_lock *want)
 	}
 }
 
-static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const struct locks *all,
-					  const struct object_lock *ask, bool unlock,
-					  uint32_t changes_max, bool *is_partial)
+static enum vs_err VS_MUST_USE lock_build(struct keyspace *ks, struct txn *t, uint64_t object,
+					  const struct locks *all, const struct object_lock *ask,
+					  bool unlock, bool *is_partial)
 {
+	const enum vs_err refusal = unlock ? VS_OK : admit(all, ask);
+	const bool loses_stores = unlock && ask->is_stale && mapper_of(all) == ask->session;
+	const uint32_t changes_max = keyspace_changes_max(ks);
 	struct object_lock want = *ask;
 	uint32_t mine = 0, others = 0, left = 0;
 	bool touched = false;
 
-	/* No wait would help, because the program that maps has such a lock itself. */
-	if (!unlock && is_mapping(&want) && has_stale(all))
-		return VS_ERR_STALE;
-	if (!unlock && rival(all, &want))
-		return VS_ERR_BUSY;
-	want.is_stale = class_of(&want) == CLASS_FCNTL && has_stale(all);
+	if (refusal)
+		return refusal;
 	if (!unlock)
 		merge(all, &want);
 	change(t, object, all);
+	*is_partial = loses_stores && outdate_locks(t, object, all);
+	if (*is_partial)
+		return VS_OK;
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct object_lock *l = &all->v[i];
 
@@ -392,7 +441,11 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 		left++;
 	}
 	mark(t, object, want.session, mine != 0, left != 0);
-	if (!left && !others)
+	if (left || others)
+		return VS_OK;
+	if (want.may_mark && (loses_stores || has_stale(all)))
+		mark_loss(ks, t, object);
+	else
 		forget(t, object);
 	return VS_OK;
 }
@@ -404,11 +457,11 @@ enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 	enum vs_err err;
 
 	vs_assert(want->start <= want->end && !t->items);
+	vs_assert(!want->is_stale || (unlock && is_mapping(want)));
 	*is_partial = false;
 	err = load(ks, object, &all);
 	if (!err)
-		err = lock_build(t, object, &all, want, unlock, keyspace_changes_max(ks),
-				 is_partial);
+		err = lock_build(ks, t, object, &all, want, unlock, is_partial);
 	free(all.v);
 	return err;
 }
@@ -423,26 +476,8 @@ void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool hol
 	mark(t, object, session, !holds, holds);
 }
 
-/* Make some fcntl locks of other sessions stale.  False: all are. */
-static bool outdate_others(struct txn *t, uint64_t object, const struct locks *all,
-			   uint64_t session)
-{
-	uint32_t changed = 0;
-
-	for (uint32_t i = 0; i < all->count && changed < SWEEP_MAX; i++) {
-		struct object_lock l = all->v[i];
-
-		if (class_of(&l) != CLASS_FCNTL || l.session == session || l.is_stale)
-			continue;
-		l.is_stale = true;
-		lock_put(t, object, &l);
-		changed++;
-	}
-	return changed;
-}
-
-static void unlock_session(struct txn *t, uint64_t object, const struct locks *all,
-			   uint64_t session, bool expired)
+static void unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
+			   const struct locks *all, uint64_t session, bool expired)
 {
 	uint32_t mine = 0, left;
 	uint8_t expiry[8];
@@ -450,7 +485,7 @@ static void unlock_session(struct txn *t, uint64_t object, const struct locks *a
 
 	change(t, object, all);
 	/* First, while the mapping still keeps new locks out. */
-	if (mapper_of(all) == session && outdate_others(t, object, all, session))
+	if (mapper_of(all) == session && outdate_locks(t, object, all))
 		return;
 	for (uint32_t i = 0; i < all->count; i++) {
 		mine += all->v[i].session == session;
@@ -466,6 +501,8 @@ static void unlock_session(struct txn *t, uint64_t object, const struct locks *a
 	put_le64(expiry, session | EXPIRY_BIT);
 	if (expired && mine && mine <= OBJECT_RECLAIM_MAX)
 		txn_put(t, &k, bytes_of(expiry, sizeof expiry));
+	else if (mine == all->count && !left && (mapper_of(all) || has_stale(all)))
+		mark_loss(ks, t, object);
 	else if (mine == all->count && !left)
 		forget(t, object);
 }
@@ -477,7 +514,7 @@ enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64
 	enum vs_err err = load(ks, object, &all);
 
 	if (!err)
-		unlock_session(t, object, &all, session, expired);
+		unlock_session(ks, t, object, &all, session, expired);
 	free(all.v);
 	return err;
 }
@@ -503,6 +540,19 @@ bool object_is_expiry_mark(struct bytes key, struct bytes value)
 {
 	return key.len == VERSION_KEY_LEN && *(const uint8_t *)key.p == KEY_LOCK &&
 	       value.len == 8 && (get_le64(value.p) & EXPIRY_BIT);
+}
+
+bool object_is_loss_mark(struct bytes key, struct bytes value)
+{
+	return object_is_expiry_mark(key, value) && get_le64(value.p) == LOSS_MARK;
+}
+
+bool object_is_stale_lock(struct bytes key, struct bytes value)
+{
+	const uint8_t *k = key.p, *v = value.p;
+
+	return key.len == LOCK_KEY_LEN && k[0] == KEY_LOCK && k[9] == CLASS_FCNTL &&
+	       value.len == LOCK_VALUE_LEN && (v[12] & FLAG_STALE);
 }
 
 enum vs_err object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t, uint64_t object)

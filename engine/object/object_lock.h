@@ -22,9 +22,10 @@
  * An expiry leaves the session's id, with the highest bit set, in place of the index.  Any later
  * change of the object's locks removes that *expiry mark*, so while it stands nobody has held them.
  *
- * A mapping's stores end with its session.  SQLite and LMDB rebuild such shared memory only if
- * nobody has a lock on it.  So the fcntl locks that remain become *stale*, as do those that join
- * them, and the object cannot be mapped until all have gone (V34).
+ * A mapping can end without its stores, as with its session.  SQLite and LMDB rebuild such shared
+ * memory only if they meet no lock on it.  So the fcntl locks that remain become *stale*, and no
+ * mapping or fcntl lock begins until all have gone (V34).  The last lock to go leaves a *loss
+ * mark*, which is the expiry mark of session 0, for those that have met a lock and still wait.
  *
  * Thread rule: thread-safe.
  */
@@ -47,7 +48,9 @@ struct object_lock {
 	bool usage;      /* the owner is an enum object_usage */
 	bool write;      /* excludes everybody else; otherwise only writers */
 	bool is_overdue; /* of a wanted mapping: writers may be waiting for its session's locks */
-	bool is_stale;   /* of a stored fcntl lock */
+	bool is_stale;   /* of a stored fcntl lock; of an unlock: the mapping has lost stores */
+	bool may_mark;   /* of an unlock: the member accepts a loss mark */
+	bool joins;      /* of a wanted read lock: its owner has just been refused a write lock */
 	uint64_t session, owner;
 	uint64_t start, end; /* end: the last byte */
 	uint32_t pid;        /* for whoever asks who holds it */
@@ -68,7 +71,7 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
 /*
  * Add to t what gives want to its owner, or with `unlock` takes the range from
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
- * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks), VS_ERR_STALE (a mapping beside stale locks).
+ * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks), VS_ERR_STALE (V34).
  * *is_partial: the unlock needs another transaction after this one.
  */
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
@@ -100,7 +103,10 @@ enum vs_err VS_MUST_USE object_txn_unlock_session(struct keyspace *ks, struct tx
 enum vs_err VS_MUST_USE object_txn_reclaim_locks(struct keyspace *ks, struct txn *t,
 						 uint64_t object, const struct object_lock *v,
 						 uint32_t count);
-/* Whether that pair is an expiry mark. */
+bool object_is_loss_mark(struct bytes key, struct bytes value);
+/* Whether that pair is a stale fcntl lock. */
+bool object_is_stale_lock(struct bytes key, struct bytes value);
+/* Whether that pair is an expiry mark, or a loss mark. */
 bool object_is_expiry_mark(struct bytes key, struct bytes value);
 /* t deletes the object: add the removal of an expiry mark that is all it has. */
 enum vs_err VS_MUST_USE object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t,

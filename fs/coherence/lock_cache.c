@@ -23,6 +23,17 @@ struct lock_cache {
 	struct spans ranges[LOCK_RANGES];
 };
 
+static bool is_mapping(const struct object_lock *l)
+{
+	return l->usage && l->owner == USAGE_MAP;
+}
+
+/* At the end of the mount, the kernel has not released the mapping, and keeps its last stores. */
+static bool has_lost_stores(const struct fs *fs, const struct inode *i)
+{
+	return fs->ending || i->err_count != i->errors_before_mapping;
+}
+
 enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want, bool unlock)
 {
 	struct vfs_call c = {0};
@@ -33,6 +44,9 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	enum vs_err err;
 
 	want->session = fs->session;
+	want->may_mark = replica_knows_owners(fs->replica) && !replica_is_read_only(fs->replica);
+	want->is_stale = unlock && is_mapping(want) && want->may_mark &&
+			 (want->is_stale || has_lost_stores(fs, i)); /* V34 */
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
@@ -49,6 +63,8 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		i->locked = false;
 	else if (!unlock && !err)
 		i->locked = true;
+	if (!unlock && !err && is_mapping(want))
+		i->errors_before_mapping = i->err_count;
 	if (!unlock && !err && !want->usage)
 		i->lock_epoch = epoch ? epoch : c.index;
 	return err;
@@ -109,6 +125,7 @@ static enum vs_err VS_MUST_USE try_to_begin(struct fs *fs, struct inode *i,
 					    const struct object_lock *want)
 {
 	struct object_lock all = {.write = true,
+				  .joins = want->joins,
 				  .owner = want->owner,
 				  .pid = LOCK_CACHE_PID,
 				  .end = UINT64_MAX};

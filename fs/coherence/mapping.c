@@ -105,14 +105,6 @@ struct mappable *mappable_find(const struct vfs_handle *h)
 	return find_in_view(h->inode, h->view_number);
 }
 
-bool mapping_can_store(const struct inode *i, uint32_t view)
-{
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->maps && h->view_number == view)
-			return true;
-	return false;
-}
-
 bool mapping_has_no_pages(const struct inode *i, uint32_t view)
 {
 	const struct mappable *m = find_in_view(i, view);

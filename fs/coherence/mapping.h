@@ -12,6 +12,7 @@
 #define VS_FS_MAPPING_H
 
 #include "fs/coherence/usage.h"
+#include "fs/record/inode.h"
 #include "fs/state/pages.h"
 
 /* h is mapped, or executed.  Otherwise as usage_lock. */
@@ -97,7 +98,14 @@ void mapping_drop_file(struct fs *fs, uint64_t id, bool always);
 enum vs_err VS_MUST_USE mapping_for_each(struct fs *fs,
 					 enum vs_err (*each)(struct fs *fs, struct inode *i));
 /* Whether a handle in that view of a claimed inode can be mapped for writing. */
-bool mapping_can_store(const struct inode *i, uint32_t view);
+static inline bool mapping_can_store(const struct inode *i, uint32_t view)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->maps && h->view_number == view)
+			return true;
+	return false;
+}
+
 /* Whether the kernel is known to have no pages in that view. */
 bool mapping_has_no_pages(const struct inode *i, uint32_t view);
 /* The pages of h's view, of a claimed inode, if a mapping may have any; else NULL. */

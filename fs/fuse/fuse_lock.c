@@ -154,6 +154,8 @@ static bool answer(struct fuse_glue *g, struct waiting_lock *w, enum vs_err err)
 		lock_close(g->fs, w->ino, w->want.owner, true);
 		err = VS_ERR_BUSY;
 	}
+	if (!w->want.flock)
+		h->was_refused = err == VS_ERR_BUSY && w->want.write;
 	if (err) {
 		fuse_reply_err(w->req, lock_errno(err));
 		return true;
@@ -409,6 +411,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		w.file_size = stored_size(g->fs, ino);
 		w.met_holder = !lock_looks_free(g->fs, ino, want);
 	}
+	want->joins = !want->write && w.handle->was_refused;
 	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
 	w.want = *want;
 	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0))

@@ -47,7 +47,8 @@ static bool has_waited_enough(void *arg)
 
 static bool is_through_descriptor(const struct rawreq *raw)
 {
-	return raw->handle || raw->opcode == FUSE_SETLK || raw->opcode == FUSE_SETLKW;
+	return raw->handle || raw->opcode == FUSE_READ || raw->opcode == FUSE_SETLK ||
+	       raw->opcode == FUSE_SETLKW;
 }
 
 bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
@@ -71,7 +72,7 @@ bool grow_kernel_size(const struct fuse_glue *g, const struct vfs_attr *a)
 void grow_await(uint64_t id)
 {
 	for (uint32_t ms = 0; ms < CLEAR_MS && own_call_is_in_kernel(OWN_CALL_GROW, id); ms++)
-		fs_sleep(1);
+		usleep(1000);
 }
 
 bool grow_has_sent(const struct rawreq *raw)

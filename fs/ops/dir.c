@@ -6,6 +6,7 @@
  */
 #include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
@@ -14,6 +15,7 @@
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
+#include "fs/record/unreported.h"
 #include "fs/state/ledger.h"
 
 static uint8_t type_of(uint32_t mode)
@@ -479,11 +481,13 @@ enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t di
 
 	if (!err)
 		err = keyspace_new_ids(fs->keys, 1, &e.cookie);
-	if (!err)
-		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	if (handles_are_incomplete(i))
+	mapping_drop_lost(fs, id);
+	err = inode_take(&fs->table, id, &i);
+	if (err)
+		return err;
+	if (handles_are_incomplete(i) || unreported_take(fs, i))
 		err = VS_ERR_LOST;
 	else if (name_is_pending(i) || i->name == NAME_TEMPORARY)
 		err = commit_all(fs, i, c);

@@ -85,10 +85,11 @@ struct inode {
 	bool drops_caps;     /* [claim] and capabilities */
 	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when its writers came */
 
-	_Atomic uint64_t index;     /* the last log index that concerns the object; 0: none */
-	_Atomic int64_t atime_ns;   /* not yet in the record; 0: none */
-	_Atomic uint32_t err_count; /* failures of commits that nobody waited for */
-	_Atomic int err;            /* the last of them (enum vs_err) */
+	_Atomic uint64_t index;         /* the last log index that concerns the object; 0: none */
+	_Atomic int64_t atime_ns;       /* not yet in the record; 0: none */
+	_Atomic uint32_t err_count;     /* failures of commits that nobody waited for */
+	uint32_t errors_before_mapping; /* [claim] err_count when this mount last began to map it */
+	_Atomic int err;                /* the last of them (enum vs_err) */
 
 	/* Private to fs/coherence. */
 	struct view *views;                  /* [claim] */
@@ -140,15 +141,16 @@ struct vfs_handle {
 	_Atomic uint64_t reading_until_ms;   /* its last read(2) may last so long */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
-	uint64_t may_have_read_ms;  /* from then on it may have read cached pages; 0: it has not */
-	uint32_t starts;            /* [claim] how often it began again since its view was pinned */
-	uint32_t first_page_reads;  /* [claim] since then, by a caller whose offset is unknown */
-	uint8_t first_page;         /* [claim] enum first_page (view_int.h) */
-	uint8_t lock_marks;         /* [claim] enum lock_mark (locker.c) */
-	struct span pinned_read;    /* [claim] its last read since then */
-	_Atomic uint64_t scan_end;  /* view_scans */
-	_Atomic bool locks;         /* a lock was requested through it */
-	_Atomic bool reads;         /* read(2) fills pages through it */
+	uint64_t may_have_read_ms; /* from then on it may have read cached pages; 0: it has not */
+	uint32_t starts;           /* [claim] how often it began again since its view was pinned */
+	uint32_t first_page_reads; /* [claim] since then, by a caller whose offset is unknown */
+	uint8_t first_page;        /* [claim] enum first_page (view_int.h) */
+	uint8_t lock_marks;        /* [claim] enum lock_mark (locker.c) */
+	struct span pinned_read;   /* [claim] its last read since then */
+	_Atomic uint64_t scan_end; /* view_scans */
+	_Atomic bool locks;        /* a lock was requested through it */
+	_Atomic bool was_refused; /* its last fcntl request was for a write lock, and met another */
+	_Atomic bool reads;       /* read(2) fills pages through it */
 	_Atomic bool needs_refresh; /* a fault that has begun its mapping has yet to return (V23) */
 	bool maps;                  /* the kernel can write mapped pages back through it */
 };

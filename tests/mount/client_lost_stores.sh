@@ -73,8 +73,10 @@ vs_expect 0 '' mv "$T/a/draft" "$T/a/reported"
 
 # The same while the program still runs, and the kernel has written nothing back.
 start_writer mapped
+start_writer linked
 vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
 vs_wait 30 client_is a sessions_lost 2 || fail "the client does not notice its second eviction"
 vs_expect 1 'Input/output error' mv "$T/a/mapped" "$T/a/result"
+vs_expect 1 'Input/output error' ln "$T/a/linked" "$T/a/published"
 client_holds a result good
-kill "${writers[-1]}"
+kill "${writers[@]: -2}"

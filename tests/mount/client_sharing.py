@@ -379,22 +379,35 @@ def stores_behind_an_old_size_are_kept_or_reported(a, b):
     """V33, for a daemon that cannot reach its inodes."""
     for has_stored in False, True:
         name = str(has_stored)
-        put(b + name, b"-" * 100)
+        put(b + name, b"-" * 4196)
         fd = os.open(a + name, os.O_RDWR)
-        pages = libc.mmap(None, ctypes.c_size_t(200), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
-        os.truncate(b + name, 200)
+        pages = ctypes.addressof(map_without_fstat(fd, 4296))
+        os.truncate(b + name, 4296)
         if has_stored:
             ctypes.memset(pages, 1, 1)
             os.fsync(fd)
         with lock_file(a):
-            ctypes.memset(pages, 1, 200)
+            ctypes.memset(pages + 4096, 1, 200)
             try:
                 os.fsync(fd)
             except OSError as error:
                 assert has_stored and error.errno == errno.EIO, error
-                assert get(b + name) == bytes([1]) + b"-" * 99 + bytes(100)
+                assert get(b + name) == bytes([1]) + b"-" * 4195 + bytes(100)
             else:
-                assert get(b + name) == bytes([1]) * 200, name
+                assert get(b + name)[4096:] == bytes([1]) * 200, name
+
+    put(b, b"-" * 100)
+    fd = os.open(a, os.O_RDWR)
+    pages = map_without_fstat(fd, 200)
+    os.truncate(b, 200)
+    os.mkdir(a + ".later")  # so the mount has the new size
+    pages[150] = 1
+    try:
+        os.fsync(fd)
+    except OSError as error:
+        assert error.errno == errno.EIO, error
+    else:
+        assert get(b)[150] == 1
 
 
 def call_at(start, function, *arguments):

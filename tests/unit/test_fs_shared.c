@@ -166,29 +166,6 @@ static void locks_end_with_session(void **state)
 	assert_int_equal(left, 1); /* the lock epoch of the session that goes on */
 }
 
-/* V34, with more locks than one transaction of a sweep changes. */
-static void locks_beside_a_lost_mapping_are_stale(void **state)
-{
-	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "x");
-	struct vfs_handle *mapped, *standby = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP);
-	struct object_lock l = {.owner = 1};
-
-	for (l.start = 0; l.start < 100; l.end = l.start += 2)
-		OK(lock_take(w.fs, &w.c, id, &l));
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_MAP, &mapped));
-	OK(mapping_begin(other, mapped, USAGE_MAP, false));
-	assert_int_equal(mapping_begin(w.fs, standby, USAGE_MAP, false), VS_ERR_BUSY);
-	OK(object_end_session(store_keyspace(w.store), replica_session(*state), NULL,
-			      SESSION_EXPIRED));
-	for (l.start = l.end = 0; l.start < 100; l.end = l.start += 2) {
-		assert_int_equal(mapping_begin(w.fs, standby, USAGE_MAP, false), VS_ERR_STALE);
-		OK(lock_drop(w.fs, &w.c, id, &l));
-	}
-	OK(mapping_begin(w.fs, standby, USAGE_MAP, false));
-	vfs_release(w.fs, standby);
-	vfs_release(other, mapped);
-}
-
 static void end_session(void)
 {
 	OK(object_sweep_session(store_keyspace(w.store), w.fs->session, NULL));
@@ -888,7 +865,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(locks_against_model),
 		T(locks_end_with_session),
-		T(locks_beside_a_lost_mapping_are_stale),
 		T(the_first_write_after_a_lost_lock_fails),
 		T(a_lost_lock_spares_the_other_descriptors_of_its_file),
 		T(writes_under_a_lost_lock_are_dropped),

@@ -1,0 +1,120 @@
+/* test_fs_stale_locks: the locks beside a mapping that ends without its stores (V34). */
+#include "fs/coherence/mapping.h"
+#include "tests/sim/client_group.h"
+
+#define RANGES 50u /* more than one transaction changes */
+
+enum ending { RELEASE, FAILED_WRITE_BACK, EXPIRY };
+
+static struct object_lock range(uint64_t n)
+{
+	return (struct object_lock){.owner = 1, .start = 2 * n, .end = 2 * n};
+}
+
+static void end_mapping(struct group *g, struct vfs_handle *h, enum ending how)
+{
+	struct keyspace *keys = g->fs[g->member]->keys;
+	struct session session;
+
+	if (how == FAILED_WRITE_BACK) {
+		inode_claim(&g->fs[A]->table, h->inode);
+		record_note_error(g->fs[A], h->inode, VS_ERR_NOSPC);
+		inode_unclaim(&g->fs[A]->table, h->inode);
+	} else if (how == EXPIRY) {
+		OK(session_get(keys, status_of(g, A).session, &session));
+		OK(session_end(keys, &session, SESSION_EXPIRED));
+		pass_ms(3000);
+	}
+	vfs_release(g->fs[A], h);
+	OK(vfs_fresh(g->fs[B]));
+}
+
+static void only_a_loss_makes_locks_stale(void **state)
+{
+	const uint32_t flags = VFS_OPEN_WRITE | VFS_OPEN_MAP;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	for (enum ending how = RELEASE; how <= EXPIRY; how++) {
+		const uint64_t file =
+			write_file(&g, B, OBJECT_ROOT, (char[]){(char)('a' + how), 0}, 10);
+		const enum vs_err refusal = how == RELEASE ? VS_OK : VS_ERR_STALE;
+		struct vfs_handle *standby = open_file(&g, B, file, flags), *mapped;
+		struct object_lock l;
+
+		for (uint32_t n = 0; n < RANGES; n++) {
+			l = range(n);
+			OK(lock_take_with(g.fs[B], &g.c, standby, &l));
+		}
+		mapped = open_file(&g, A, file, flags);
+		OK(mapping_begin(g.fs[A], mapped, USAGE_MAP, false));
+		end_mapping(&g, mapped, how);
+		for (uint32_t n = 0; n < RANGES; n++) {
+			l = range(n);
+			assert_int_equal(mapping_begin(g.fs[B], standby, USAGE_MAP, false),
+					 refusal);
+			assert_int_equal(lock_take_with(g.fs[B], &g.c, standby, &l), refusal);
+			OK(lock_drop(g.fs[B], &g.c, file, &l));
+		}
+		l.joins = true;
+		assert_int_equal(lock_take_with(g.fs[B], &g.c, standby, &l), refusal);
+		OK(mapping_begin(g.fs[B], standby, USAGE_MAP, false));
+		vfs_release(g.fs[B], standby);
+	}
+	mesh_free(g.m);
+}
+
+/* Propose a stale lock of B on the file, at that byte. */
+static enum vs_err outdate(struct group *g, uint64_t file, uint64_t start)
+{
+	uint8_t value[13] = {[12] = 2};
+	struct txn_result result;
+	enum vs_err err;
+	struct key k;
+	struct txn t;
+
+	key_u64(&k, KEY_LOCK, file);
+	k.b[9] = 0;
+	put_be64(k.b + 10, status_of(g, B).session);
+	put_be64(k.b + 18, 1);
+	put_be64(k.b + 26, start);
+	k.len = 34;
+	put_le64(value, start);
+	txn_init(&t);
+	txn_put(&t, &k, bytes_of(value, sizeof value));
+	err = replica_propose(g->fs[A]->replica, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
+static void only_a_writing_client_outdates_and_only_existing_locks(void **state)
+{
+	(void)state;
+	for (uint32_t read_only = 0; read_only < 2; read_only++) {
+		struct object_lock l = range(0);
+		struct vfs_handle *h;
+		struct group g;
+		uint64_t file;
+
+		begin_with(&g, 3, read_only);
+		file = write_file(&g, B, OBJECT_ROOT, "f", 10);
+		h = open_file(&g, B, file, 0);
+		OK(lock_take_with(g.fs[B], &g.c, h, &l));
+		pass_ms(100);
+		assert_int_equal(outdate(&g, file, 2), VS_ERR_COND);
+		assert_int_equal(outdate(&g, file, 0), read_only ? VS_ERR_ROFS : VS_OK);
+		vfs_release(g.fs[B], h);
+		mesh_free(g.m);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_a_loss_makes_locks_stale),
+		cmocka_unit_test(only_a_writing_client_outdates_and_only_existing_locks),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
