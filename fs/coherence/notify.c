@@ -248,10 +248,10 @@ bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8
 	return raised;
 }
 
-bool notify_grow(struct fs *fs, const struct vfs_attr *a)
+bool notify_grow(struct fs *fs, const struct vfs_attr *a, bool has_last_page)
 {
 	const struct vfs_notify to = begin_call(fs);
-	const bool has_grown = !to.grow || to.grow(to.arg, a);
+	const bool has_grown = !to.grow || to.grow(to.arg, a, has_last_page);
 
 	end_call(fs);
 	return has_grown;

@@ -45,8 +45,11 @@ struct vfs_notify {
 	 */
 	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
-	/* Give view a->view the size in *a without touching a page.  May be NULL. */
-	bool (*grow)(void *arg, const struct vfs_attr *a);
+	/*
+	 * Raise view a->view to the size in *a without changing a page.  has_last_page: the
+	 * caller's request has locked that.  May be NULL.
+	 */
+	bool (*grow)(void *arg, const struct vfs_attr *a, bool has_last_page);
 	/* In any thread.  False: not begun, or cancelled, in which case it goes on by itself. */
 	bool (*change)(void *arg, const struct page_change *c, const struct vs_cancel *cancel);
 	/* Directory id may have this name in place of another (reference.h).  Must not block; may
@@ -100,7 +103,7 @@ void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
-bool notify_grow(struct fs *fs, const struct vfs_attr *a);
+bool notify_grow(struct fs *fs, const struct vfs_attr *a, bool has_last_page);
 bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel);
 bool notify_await_write_backs(struct fs *fs, uint64_t id, uint32_t view);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);

@@ -571,20 +571,6 @@ static bool postpone_growth(struct fs *fs, const struct inode *i, struct view *v
 	return true;
 }
 
-/*
- * The reply alone may not raise the size, because another caller's drop can have overtaken it.
- * The claim is released meanwhile.
- */
-static bool needs_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a)
-{
-	const struct view *v;
-
-	if (view_grow(fs, i, a))
-		return false;
-	v = view_find(i, a->view);
-	return v && v->readers && mapping_can_store(i, a->view) && !view_is_mapped(i, v);
-}
-
 static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 					      enum view_request request, struct vfs_attr *a)
 {
@@ -606,8 +592,9 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 			err = adjust(fs, i, v, request == VIEW_SCAN ? VIEW_READ : request, a,
 				     &drop);
 	}
+	/* The reply alone may not raise the size, because another caller's drop can overtake it. */
 	if (!err && !drop && request != VIEW_LOOKUP && request < VIEW_SETATTR)
-		drop = needs_last_byte(fs, i, a);
+		(void)view_grow(fs, i, a);
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
 	/* A raise from before it would stand, because the kernel takes no size during a truncation.

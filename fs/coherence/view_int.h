@@ -17,7 +17,7 @@ struct kernel_size {
 	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
 	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
 	_Atomic uint64_t confirmed;      /* it was seen so high, and no reply has lowered it */
-	_Atomic uint64_t unconfirmed;    /* programs may rely on it, but the kernel may lack it */
+	_Atomic uint64_t needed;         /* programs may rely on it */
 	_Atomic uint64_t write_page;     /* where the first page of the last write begins */
 	_Atomic uint64_t write_end;      /* of that write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
@@ -90,7 +90,7 @@ enum vs_err VS_MUST_USE view_stat_shown(struct fs *fs, struct inode *i, const st
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
 /*
  * Give view a->view the size in *a, if it can be mapped for writing (V33).  It has no older pages.
- * False: not done, so write-backs are checked.  The claim is released meanwhile.
+ * False: not done.  The claim is released meanwhile.
  */
 bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* A reply or a notification may raise the kernel's size to this. */

@@ -38,7 +38,7 @@ void view_note_reply(struct view *v, uint64_t size)
 {
 	lower_to(&v->kernel.written, size);
 	lower_to(&v->kernel.confirmed, size);
-	lower_to(&v->kernel.unconfirmed, size);
+	lower_to(&v->kernel.needed, size);
 }
 
 static void note_lower_size(struct view *v, uint64_t size)
@@ -109,43 +109,42 @@ void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 
 /* --- a larger size (V33) --- */
 
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+static bool may_lack_size(const struct view *v, uint64_t size)
+{
+	return size > v->kernel.confirmed && size > v->kernel.written;
+}
+
+static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_last_page)
 {
 	struct view *v = view_find(i, a->view);
-	uint64_t old_size;
 	bool has_grown;
 
 	if (!v || !mapping_can_store(i, a->view))
 		return false;
-	if (a->size <= v->kernel.confirmed || a->size <= v->kernel.written)
+	if (!may_lack_size(v, a->size))
 		return true;
-	old_size = v->size;
-	raise_to(&v->size, a->size); /* for view_grown_size */
+	/* The notification may be late, so write-backs are checked in any case. */
+	raise_to(&v->kernel.needed, a->size);
+	raise_to(&v->kernel.given, a->size);
+	view_note_size(v, a->size);
+	view_begin_notification(v);
 	inode_unclaim(&fs->table, i);
-	has_grown = notify_grow(fs, a);
+	has_grown = notify_grow(fs, a, has_last_page);
 	inode_claim(&fs->table, i);
-	v = view_find(i, a->view);
-	/* The file may have been shortened meanwhile, or another caller may have succeeded. */
-	if (!v || v->size < a->size || v->kernel.confirmed >= a->size)
-		return has_grown;
-	if (has_grown) {
-		v->kernel.confirmed = a->size;
-		return true;
+	v = view_end_notification(i, a->view);
+	if (has_grown && v && v->kernel.needed >= a->size) { /* no reply has lowered it meanwhile */
+		raise_to(&v->kernel.confirmed, a->size);
+		raise_to(&v->size, a->size);
 	}
-	raise_to(&v->kernel.unconfirmed, a->size);
-	if (v->size == a->size && old_size < a->size)
-		v->size = old_size;
-	return false;
+	return has_grown;
 }
 
-/* After a failed attempt, the write-backs are checked instead. */
-static bool may_lack_size(const struct view *v, uint64_t size)
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 {
-	return size > v->kernel.confirmed && size > v->kernel.written &&
-	       size > v->kernel.unconfirmed;
+	return grow(fs, i, a, false);
 }
 
-void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, bool is_short)
+void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, uint64_t pages_end)
 {
 	struct inode *i = h->inode;
 	struct vfs_attr a;
@@ -156,43 +155,19 @@ void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end,
 	if (!view_stat_shown(fs, i, h->view, &a)) {
 		/* A page has zeros behind the end that the file had when it was filled. */
 		const uint64_t filled = end <= h->view->size ? h->view->size
-					: is_short           ? end
+					: end < pages_end    ? end
 							     : a.size;
 
 		a.size = filled < a.size ? filled : a.size;
-		(void)view_grow(fs, i, &a);
+		(void)grow(fs, i, &a, a.size <= pages_end);
 	}
 	inode_unclaim(&fs->table, i);
-}
-
-enum vs_err view_grown_size(struct fs *fs, uint64_t id, uint32_t number, struct vfs_attr *a)
-{
-	struct inode *i = inode_find(&fs->table, id);
-	struct view *v;
-	enum vs_err err;
-
-	if (!i)
-		return VS_ERR_CHANGED;
-	inode_claim(&fs->table, i);
-	v = view_find(i, number);
-	err = !v ? VS_ERR_CHANGED : i->extending ? VS_ERR_BUSY : view_stat_shown(fs, i, v, a);
-	if (!err && (a->size < v->size || a->size < v->kernel.written))
-		err = VS_ERR_CHANGED;
-	if (!err) {
-		/* More would need the pages to be dropped again. */
-		a->size = v->size > v->kernel.written ? v->size : v->kernel.written;
-		v->mtime_ns = a->mtime_ns;
-		raise_to(&v->kernel.given, a->size);
-		view_note_size(v, a->size);
-	}
-	inode_give(&fs->table, i);
-	return err;
 }
 
 /* Only the kernel's size ends a write-back within a page (fuse_send_writepage). */
 bool view_cuts_write_back(const struct vfs_handle *h, uint64_t end)
 {
-	return h->view && end % (uint64_t)getpagesize() && end < h->view->kernel.unconfirmed;
+	return h->view && end % (uint64_t)getpagesize() && end < h->view->kernel.needed;
 }
 
 /* --- writes --- */

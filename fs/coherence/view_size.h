@@ -40,11 +40,12 @@ bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h);
 /* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */
 enum vs_err VS_MUST_USE view_lower_size(struct fs *fs, uint64_t id, uint32_t number,
 					uint64_t kernel_size, bool is_locked, struct vfs_attr *a);
-/* A READ is about to return bytes up to `end`, to which a mapping may then store (V33). */
-void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, bool is_short);
-/* Attributes for vfs_notify.grow.  VS_ERR_CHANGED: the file is shorter.  VS_ERR_BUSY: ask again. */
-enum vs_err VS_MUST_USE view_grown_size(struct fs *fs, uint64_t id, uint32_t number,
-					struct vfs_attr *a);
+/*
+ * A READ is about to return bytes up to `end`, to which a mapping may then store (V33).
+ * pages_end: of those that it fills, or 0.
+ */
+void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end,
+			uint64_t pages_end);
 /* Whether a write-back through h that ends there may lack stores behind the kernel's size. */
 bool view_cuts_write_back(const struct vfs_handle *h, uint64_t end);
 /*

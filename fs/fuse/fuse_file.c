@@ -10,7 +10,6 @@
 #include "fs/draft/draft.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
-#include "fs/fuse/grow.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
@@ -364,7 +363,7 @@ static bool try_read(const struct standby_request *r)
 	if (!err && !r->fills && r->handle && got)
 		view_read_directly(fs, r->handle, r->off + got);
 	if (!err && r->handle && got && (r->fills || r->handle->maps))
-		view_grow_for_read(fs, r->handle, r->off + got, r->fills && got < r->size);
+		view_grow_for_read(fs, r->handle, r->off + got, r->fills ? r->off + r->size : 0);
 	if (answers)
 		fuse_reply_bytes(r->req, err, buf, got);
 	free(own);
@@ -543,8 +542,6 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 
 	if (!fi->writepage)
 		view_note_request(h);
-	if (!fuse_ops_request()->fills_pages)
-		grow_await(ino);
 	if (g->writes++ < WRITES_IN_PLACE || (fi->flags & O_APPEND) ||
 	    (vfs_handle_flags(h) & (VFS_OPEN_TRUNC | VFS_OPEN_CREATED)) ||
 	    !replica_has_tier(g->fs->replica))
@@ -634,7 +631,6 @@ void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_
 	struct vfs_call c = fuse_call_of(req);
 	enum vs_err err = VS_ERR_INVAL;
 
-	grow_await(ino);
 	if (off >= 0 && len > 0)
 		err = vfs_fallocate(fuse_fs_of(req), &c, fuse_handle_of(fi), (uint32_t)mode,
 				    (uint64_t)off, (uint64_t)len);
@@ -675,7 +671,6 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 					       : fuse_restart_uncached(req, fuse_handle_of(fi_in),
 								       (uint64_t)off_in, len);
 
-	grow_await(ino_out);
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;

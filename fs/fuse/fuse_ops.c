@@ -5,7 +5,6 @@
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/fuse/follower.h"
-#include "fs/fuse/grow.h"
 #include "fs/fuse/inode_lock.h"
 #include "fs/fuse/own_call.h"
 #include "fs/fuse/own_name.h"
@@ -325,8 +324,6 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		answer_getattr(req, snapdir_getattr(fuse_fs_of(req), ino, &a), &a);
 	else if (shrink_has_sent(fuse_ops_request()))
 		answer_getattr(req, shrink_getattr(req, ino, &a), &a);
-	else if (grow_has_sent(fuse_ops_request()))
-		answer_getattr(req, grow_getattr(req, ino, &a), &a);
 	else if ((err = getattr_live(req, ino, fi, &a)) || (!fi && !a.may_erase_write))
 		answer_getattr(req, err, &a);
 	else
@@ -390,8 +387,6 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		op_getattr(req, ino, NULL);
 		return;
 	}
-	if (to_set & FUSE_SET_ATTR_SIZE)
-		grow_await(ino);
 	if (fi && (to_set & FUSE_SET_ATTR_SIZE))
 		s.handle = fuse_handle_of(fi);
 	for (size_t i = 0; i < sizeof map / sizeof *map; i++)
@@ -488,10 +483,8 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
 									    bytes_text(name), buf,
 									    cap, &len);
-	if (!size && is_capability) { /* as a write asks for it */
+	if (!size && is_capability) /* as a write asks for it */
 		view_await_zeroing(fuse_fs_of(req), ino);
-		grow_await(ino);
-	}
 	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;
 	answer_xattr(req, err, size, buf, len);

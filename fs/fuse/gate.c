@@ -4,7 +4,6 @@
 #include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
 #include "fs/coherence/cache.h"
-#include "fs/fuse/grow.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/shrink.h"
@@ -226,8 +225,7 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	struct fs *fs = g->glue->fs;
 	enum vs_err err = VS_OK;
 
-	if (raw->needs == RAWREQ_NOTHING || reads_in_outage(g, raw) || shrink_has_sent(raw) ||
-	    grow_has_sent(raw))
+	if (raw->needs == RAWREQ_NOTHING || reads_in_outage(g, raw) || shrink_has_sent(raw))
 		return VS_OK;
 	/* Reads are close-to-open, so the check before a cached read needs no barrier. */
 	if (raw->handle &&

@@ -5,16 +5,18 @@
 #include "fs/coherence/question.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
-#include "fs/fuse/grow.h"
 #include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/inode.h"
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define SOON_MS 100u
+#define GROW_MS 1000u      /* after that, the notification can only be waiting for the page */
+#define GROW_LOCKED_MS 20u /* if it is certain to */
 #define POLL_US 50u
 #define WRITE_BACK_POLL_US 1000u
 #define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
@@ -81,18 +83,12 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
 }
 
-/* Count a thread that waits for others of the mount.  False: too few would be left. */
-static bool count_waiter(struct fuse_glue *g)
-{
-	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max;
-}
-
 static bool drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
 	const fuse_ino_t node = fuse_node_of(g, u->id, u->view);
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
-	const bool pages = count_waiter(g) && u->pages;
+	const bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
 	/* The drop has voided the size in the replies under way.  Only a store can raise it then.
 	 */
@@ -116,7 +112,7 @@ void kernel_serves_queue(void)
 /* Count a notification that waits for a page.  False: do without it. */
 static bool begin_wait(struct fuse_glue *g)
 {
-	return count_waiter(g) && !serves_queue;
+	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
 }
 
 /* As struct page_change. */
@@ -146,16 +142,23 @@ static bool change_pages(const void *arg)
 	return true;
 }
 
-static bool change_pages_until(const struct page_errand *e, const struct vs_cancel *cancel)
+/* `run` has to count down drop_threads. */
+static enum errand_result run_errand(bool (*run)(const void *arg), const struct page_errand *e,
+				     uint32_t wait_ms, const struct vs_cancel *cancel)
 {
 	const enum errand_result result =
 		atomic_fetch_add(&e->glue->drop_threads, 1) < DROP_THREADS_MAX
-			? errand_run_until(change_pages, e, sizeof *e, SOON_MS, cancel)
+			? errand_run_until(run, e, sizeof *e, wait_ms, cancel)
 			: ERRAND_NOT_RUN;
 
 	if (result == ERRAND_NOT_RUN)
 		atomic_fetch_sub(&e->glue->drop_threads, 1);
-	return result == ERRAND_TRUE;
+	return result;
+}
+
+static bool change_pages_until(const struct page_errand *e, const struct vs_cancel *cancel)
+{
+	return run_errand(change_pages, e, SOON_MS, cancel) == ERRAND_TRUE;
 }
 
 /* Wait only briefly, because the caller's own request may keep a page locked. */
@@ -219,14 +222,31 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 								  .last_byte = last_byte});
 }
 
-/* A thread of the mount has to serve the call.  It passes every queue, and waits for no page. */
-static bool grow(void *arg, const struct vfs_attr *a)
+/*
+ * A store raises the size, then locks its page, and only then fetches its data (fuse_notify_store).
+ * Without data it fails there, and so replaces no byte of a mapping.  A reply with the size would
+ * have the kernel drop all pages, even those that a direct read is filling.
+ */
+static bool store_nothing(const void *arg)
 {
-	struct fuse_glue *g = arg;
-	const bool has_grown = count_waiter(g) && grow_kernel_size(g, a);
+	const struct page_errand *e = arg;
+	uint8_t head[RAWREQ_STORE_LEN];
+	const struct iovec parts[] = {{head, sizeof head}, {NULL, 1}};
+	bool has_size;
 
-	atomic_fetch_sub(&g->page_drops, 1);
-	return has_grown;
+	rawreq_store(e->node, e->size - 1, head);
+	has_size = writev(fuse_session_fd(e->glue->se), parts, 2) < 0 && errno == EFAULT;
+	atomic_fetch_sub(&e->glue->drop_threads, 1);
+	return has_size;
+}
+
+static bool grow(void *arg, const struct vfs_attr *a, bool has_last_page)
+{
+	const struct page_errand e = {arg, fuse_node_of(arg, a->id, a->view), .size = a->size};
+	const enum errand_result result =
+		run_errand(store_nothing, &e, has_last_page ? GROW_LOCKED_MS : GROW_MS, NULL);
+
+	return result == ERRAND_TRUE || result == ERRAND_RUNNING;
 }
 
 static bool is_busy(void *arg)

@@ -88,28 +88,16 @@ bool own_call_is_made_by(uint32_t thread, uint32_t kinds)
 	return true;
 }
 
-static bool is_listed(enum own_call_kind kind, uint64_t id, bool only_in_kernel)
+bool own_call_exists(enum own_call_kind kind, uint64_t id)
 {
 	const struct own_call *c;
 
-	if (!count)
-		return false;
 	mutex_lock(&mutex);
 	c = LIST_FIRST(&calls);
-	while (c && (c->kind != kind || c->file.id != id || (only_in_kernel && !c->in_kernel)))
+	while (c && (c->kind != kind || c->file.id != id))
 		c = LIST_NEXT(c, link);
 	mutex_unlock(&mutex);
 	return c;
-}
-
-bool own_call_exists(enum own_call_kind kind, uint64_t id)
-{
-	return is_listed(kind, id, false);
-}
-
-bool own_call_is_in_kernel(enum own_call_kind kind, uint64_t id)
-{
-	return is_listed(kind, id, true);
 }
 
 /* --- opening the inode --- */
@@ -243,16 +231,11 @@ enum errand_result own_call_run(struct own_call *c, void (*run)(struct own_call 
 bool own_call_make(struct own_call *c)
 {
 	struct statx st;
-	int result;
 
 	c->caller = (uint32_t)gettid();
-	c->in_kernel++;
-	if (c->kind & (OWN_CALL_STATX | OWN_CALL_GROW))
-		result = statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
-	else
-		result = fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
-	c->in_kernel--;
-	return !result;
+	if (c->kind == OWN_CALL_STATX)
+		return !statx(c->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+	return !fchownat(c->fd, "", (uid_t)-1, (gid_t)-1, AT_EMPTY_PATH);
 }
 
 void own_call_make_until(struct own_call *c, const struct vs_cancel *cancel)

@@ -32,7 +32,6 @@ enum own_call_kind {
 	OWN_CALL_CHOWN = 2,  /* changes nothing, but does the same under the inode's lock */
 	OWN_CALL_HOLD = 4,   /* such a chown, to hold that lock (inode_lock.h) */
 	OWN_CALL_RESIZE = 8, /* such a chown, after a crash (size_doubt.h) */
-	OWN_CALL_GROW = 16,  /* a statx for a larger size (grow.h) */
 };
 #define OWN_CALL_ANY UINT32_MAX
 
@@ -49,7 +48,6 @@ struct own_call {
 	void (*run)(struct own_call *c);
 	_Atomic uint32_t users;
 	_Atomic uint32_t opener, caller; /* its threads */
-	_Atomic uint32_t in_kernel;      /* those of them that are making the call */
 	uint32_t program;                /* a thread that may have the file open */
 	dev_t device;
 	char mountpoint[PATH_MAX];
@@ -77,6 +75,5 @@ bool own_call_has_begun(const struct own_call *c);
 struct own_call *own_call_of(uint32_t thread, uint32_t kinds);
 bool own_call_is_made_by(uint32_t thread, uint32_t kinds);
 bool own_call_exists(enum own_call_kind kind, uint64_t id);
-bool own_call_is_in_kernel(enum own_call_kind kind, uint64_t id);
 
 #endif

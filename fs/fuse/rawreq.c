@@ -201,6 +201,18 @@ void rawreq_marker(uint64_t unique, uint64_t node, void *out)
 	memcpy(out, &message, sizeof message);
 }
 
+void rawreq_store(uint64_t node, uint64_t off, void *out)
+{
+	const struct {
+		struct fuse_out_header head;
+		struct fuse_notify_store_out store;
+	} message = {{.len = sizeof message + 1, .error = FUSE_NOTIFY_STORE},
+		     {.nodeid = node, .offset = off, .size = 1}};
+
+	_Static_assert(sizeof message == RAWREQ_STORE_LEN, "linux/fuse.h");
+	memcpy(out, &message, sizeof message);
+}
+
 /*
  * A copy's 64-bit count is the same bytes as the 32-bit one with its padding.  After ENOSYS for two
  * overlapping COPY_64, the kernel would send no copy again (__fuse_copy_file_range).

@@ -118,4 +118,8 @@ void rawreq_error(uint64_t unique, int eno, void *out);
 /* The notification that has the kernel queue an empty request `unique` for a regular file. */
 void rawreq_marker(uint64_t unique, uint64_t node, void *out);
 
+#define RAWREQ_STORE_LEN 40u
+/* The notification that stores one byte, without that byte. */
+void rawreq_store(uint64_t node, uint64_t off, void *out);
+
 #endif

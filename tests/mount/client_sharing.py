@@ -356,7 +356,7 @@ def a_read_shows_its_bytes_to_a_mapping(a, b):
 
 
 def a_fault_gives_the_size_of_its_page(a, b):
-    """V33, without a lock or fstat.  The kernel then clears the rest of that page, but no later write."""
+    """V33, without a lock or fstat."""
     for n, (size, loads) in enumerate(itertools.product((200, 4096, 9000), (False, True) * 5)):
         put(f"{b}{n}", b"o" * 100)
         fd, reader = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", os.O_RDONLY)
@@ -375,39 +375,36 @@ def a_fault_gives_the_size_of_its_page(a, b):
         assert get(f"{b}{n}") == b"o" * 150 + b"s" + b"o" * (size - 152) + (b"ews" if n % 10 > 1 else b"e"), n
 
 
-def stores_behind_an_old_size_are_kept_or_reported(a, b):
+def a_direct_read_into_a_new_page_is_kept(a, b):
+    """V33: the kernel would drop the page that it has pinned for the read, if a reply gave it the size."""
+    put(b, b"s" * 200)
+    source = os.open(a, os.O_RDWR | os.O_DIRECT)
+    for n in range(10):
+        put(f"{b}{n}", b"o" * 100)
+        fd = os.open(f"{a}{n}", os.O_RDWR)
+        pages = map_without_fstat(fd, 200)
+        os.truncate(f"{b}{n}", 200)
+        os.mkdir(f"{a}{n}.later")  # so the mount has the new size
+        assert os.preadv(source, [pages], 0) == 200
+        os.fsync(fd)
+        assert get(f"{b}{n}") == b"s" * 200, n
+
+
+def stores_behind_an_old_size_are_kept(a, b):
     """V33, for a daemon that cannot reach its inodes."""
     for has_stored in False, True:
         name = str(has_stored)
-        put(b + name, b"-" * 4196)
+        put(b + name, b"-" * 100)
         fd = os.open(a + name, os.O_RDWR)
-        pages = ctypes.addressof(map_without_fstat(fd, 4296))
-        os.truncate(b + name, 4296)
+        pages = map_without_fstat(fd, 200)
+        os.truncate(b + name, 200)
         if has_stored:
-            ctypes.memset(pages, 1, 1)
+            pages[0] = 1
             os.fsync(fd)
         with lock_file(a):
-            ctypes.memset(pages + 4096, 1, 200)
-            try:
-                os.fsync(fd)
-            except OSError as error:
-                assert has_stored and error.errno == errno.EIO, error
-                assert get(b + name) == bytes([1]) + b"-" * 4195 + bytes(100)
-            else:
-                assert get(b + name)[4096:] == bytes([1]) * 200, name
-
-    put(b, b"-" * 100)
-    fd = os.open(a, os.O_RDWR)
-    pages = map_without_fstat(fd, 200)
-    os.truncate(b, 200)
-    os.mkdir(a + ".later")  # so the mount has the new size
-    pages[150] = 1
-    try:
-        os.fsync(fd)
-    except OSError as error:
-        assert error.errno == errno.EIO, error
-    else:
-        assert get(b)[150] == 1
+            ctypes.memset(pages, 1, 200)
+            os.fsync(fd)
+            assert get(b + name) == bytes([1]) * 200, name
 
 
 def call_at(start, function, *arguments):
@@ -1789,6 +1786,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
     a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls,
     a_seek_finds_the_new_end_beside_other_calls, a_fault_gives_the_size_of_its_page,
+    a_direct_read_into_a_new_page_is_kept,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,

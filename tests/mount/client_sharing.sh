@@ -30,7 +30,7 @@ share unseen1 unseen2
 mkdir "$T/moved"
 mount --bind "$T/unseen1" "$T/moved" && mount --make-private "$T/unseen1" && mount -t tmpfs none "$T/unseen1" ||
 	fail "cannot cover the mount point"
-share moved unseen2 0 stores_behind_an_old_size_are_kept_or_reported
+share moved unseen2 0 stores_behind_an_old_size_are_kept
 umount "$T/unseen1" "$T/moved" || fail "cannot uncover the mount point"
 client_stop unseen1
 client_stop unseen2
