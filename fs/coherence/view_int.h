@@ -90,7 +90,7 @@ enum vs_err VS_MUST_USE view_stat_shown(struct fs *fs, struct inode *i, const st
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
 /*
  * Give view a->view the size in *a, if it can be mapped for writing (V33).  It has no older pages.
- * False: not done.  The claim is released meanwhile.
+ * False: not done, as when the file has been shortened.  The claim is released meanwhile.
  */
 bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* A reply or a notification may raise the kernel's size to this. */

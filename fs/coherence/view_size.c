@@ -117,12 +117,16 @@ static bool may_lack_size(const struct view *v, uint64_t size)
 static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_last_page)
 {
 	struct view *v = view_find(i, a->view);
+	struct vfs_attr now;
 	bool has_grown;
 
 	if (!v || !mapping_can_store(i, a->view))
 		return false;
 	if (!may_lack_size(v, a->size))
 		return true;
+	/* The caller may have released the claim since it got *a. */
+	if (view_stat_shown(fs, i, v, &now) || now.size < a->size)
+		return false;
 	/* The notification may be late, so write-backs are checked in any case. */
 	raise_to(&v->kernel.needed, a->size);
 	raise_to(&v->kernel.given, a->size);
