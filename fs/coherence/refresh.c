@@ -146,6 +146,7 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 {
 	struct vfs_attr a = {.view = number};
 	struct view *v = find_behind(fs, i, &a);
+	bool is_mapped;
 
 	if (v) {
 		view_prepare_growth(fs, i, v, &a);
@@ -153,9 +154,10 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 	}
 	if (!v)
 		return;
-	if (!view_is_mapped(i, v) && v->has_pages && !mapping_has_no_pages(i, number))
+	is_mapped = view_is_mapped(i, v);
+	if (!is_mapped && v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
-	if (view_grow(fs, i, &a))
+	if (view_grow(fs, i, &a, is_mapped))
 		return;
 	while (!try_raise_size(fs, i, number))
 		;

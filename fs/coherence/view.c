@@ -123,7 +123,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 		inode_claim(&fs->table, i);
 		v = view_find(i, a->view);
 	} while (v && v->kernel.shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
-	if (v && is_dropped && v->kernel.shrinks == shrinks && view_grow(fs, i, a))
+	if (v && is_dropped && v->kernel.shrinks == shrinks && view_grow(fs, i, a, false))
 		raises_size = false;
 	v = view_find(i, a->view);
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
@@ -544,8 +544,9 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	if (a->size > v->size && request < VIEW_SETATTR && !view_is_mapped(i, v) &&
 	    (v->readers || (v->cached_writers && v->foreign_changes != i->foreign_changes)))
 		*drop = true;
-	else
-		v->size = a->size;
+	else if (a->size < v->size || request == VIEW_LOOKUP || request >= VIEW_SETATTR ||
+		 !view_needs_size(i, v, a->size))
+		v->size = a->size; /* else view_grow follows */
 	if (v->foreign_changes != i->foreign_changes)
 		v->change = view_shows_older(v, a) ? 0 : a->change;
 	v->foreign_changes = i->foreign_changes;
@@ -594,7 +595,7 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	}
 	/* The reply alone may not raise the size, because another caller's drop can overtake it. */
 	if (!err && !drop && request != VIEW_LOOKUP && request < VIEW_SETATTR)
-		(void)view_grow(fs, i, a);
+		(void)view_grow(fs, i, a, true);
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
 	/* A raise from before it would stand, because the kernel takes no size during a truncation.

@@ -109,23 +109,21 @@ void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 
 /* --- a larger size (V33) --- */
 
-static bool may_lack_size(const struct view *v, uint64_t size)
+bool view_needs_size(const struct inode *i, const struct view *v, uint64_t size)
 {
-	return size > v->kernel.confirmed && size > v->kernel.written;
+	return size > v->kernel.confirmed && size > v->kernel.written &&
+	       mapping_can_store(i, v->number);
 }
 
+/* The view has no page from before the file had that size.  The claim is released meanwhile. */
 static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_last_page)
 {
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr now;
 	bool has_grown;
 
-	if (!v || !mapping_can_store(i, a->view))
-		return false;
-	if (!may_lack_size(v, a->size))
-		return true;
-	/* The caller may have released the claim since it got *a. */
-	if (view_stat_shown(fs, i, v, &now) || now.size < a->size)
+	/* The claim may have been released since *a was read. */
+	if (!v || view_stat_shown(fs, i, v, &now) || now.size < a->size)
 		return false;
 	/* The notification may be late, so write-backs are checked in any case. */
 	raise_to(&v->kernel.needed, a->size);
@@ -143,26 +141,42 @@ static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool 
 	return has_grown;
 }
 
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+/* The wait is short, because a page may belong to a fault that waits for another mount. */
+static void drop_soon(struct fs *fs, struct inode *i, uint32_t number, uint64_t off, uint64_t len)
 {
+	inode_unclaim(&fs->table, i);
+	(void)notify_pages(fs, i->id, number, off, len, true);
+	inode_claim(&fs->table, i);
+}
+
+bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_older_pages)
+{
+	const struct view *v = view_find(i, a->view);
+
+	if (!v || !view_needs_size(i, v, a->size))
+		return v && mapping_can_store(i, a->view);
+	if (has_older_pages && a->size > v->size)
+		drop_soon(fs, i, a->view, 0, 0);
 	return grow(fs, i, a, false);
 }
 
 void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, uint64_t pages_end)
 {
 	struct inode *i = h->inode;
+	struct view *v = h->view;
 	struct vfs_attr a;
 
-	if (!h->view || !i->mappable || !may_lack_size(h->view, end))
+	if (!v || !i->mappable || end <= v->kernel.confirmed || end <= v->kernel.written)
 		return;
 	inode_claim(&fs->table, i);
-	if (!view_stat_shown(fs, i, h->view, &a)) {
+	if (view_needs_size(i, v, end) && !view_stat_shown(fs, i, v, &a)) {
 		/* A page has zeros behind the end that the file had when it was filled. */
-		const uint64_t filled = end <= h->view->size ? h->view->size
-					: end < pages_end    ? end
-							     : a.size;
+		const uint64_t filled = end <= v->size ? v->size : end < pages_end ? end : a.size;
 
 		a.size = filled < a.size ? filled : a.size;
+		/* A fill has that page itself.  The others may be a direct read's buffer. */
+		if (!pages_end && a.size > v->size)
+			drop_soon(fs, i, a.view, v->size, 1);
 		(void)grow(fs, i, &a, a.size <= pages_end);
 	}
 	inode_unclaim(&fs->table, i);

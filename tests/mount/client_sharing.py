@@ -375,6 +375,27 @@ def a_fault_gives_the_size_of_its_page(a, b):
         assert get(f"{b}{n}") == b"o" * 150 + b"s" + b"o" * (size - 152) + (b"ews" if n % 10 > 1 else b"e"), n
 
 
+def a_larger_size_shows_no_older_page(a, b):
+    """V33: the daemon raises the size, so the kernel does not notice the change itself."""
+    calls = os.fstat, lambda fd: os.pread(fd, 9999, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_SH)
+    for n, (call, flags, has_stored) in enumerate(itertools.product(calls, (os.O_RDONLY, os.O_RDWR), (False, True))):
+        put(f"{b}{n}", b"o" * 5000)
+        fd = os.open(f"{a}{n}", os.O_RDWR)
+        reader = fd if flags == os.O_RDWR else os.open(f"{a}{n}", flags)
+        pages = libc.mmap(None, ctypes.c_size_t(6000), mmap.PROT_READ, mmap.MAP_SHARED, reader, ctypes.c_long(0))
+        libc.madvise(ctypes.c_void_p(pages), ctypes.c_size_t(6000), mmap.MADV_RANDOM)
+        assert ctypes.string_at(pages + 4999, 1) == b"o"
+        with open(f"{b}{n}", "ab") as file:
+            file.write(b"n" * 1000)
+        time.sleep(0.1)  # a mapping that was seen to be read-only is checked again after 50 ms
+        os.mkdir(f"{a}{n}.later")  # so the mount has the append
+        if has_stored:
+            map_without_fstat(fd, 1)[0] = ord("s")
+            os.fsync(fd)
+        call(fd)
+        assert ctypes.string_at(pages + 4999, 1001) == b"o" + b"n" * 1000, n
+
+
 def a_direct_read_into_a_new_page_is_kept(a, b):
     """V33: the kernel would drop the page that it has pinned for the read, if a reply gave it the size."""
     put(b, b"s" * 200)
@@ -1786,7 +1807,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
     a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls,
     a_seek_finds_the_new_end_beside_other_calls, a_fault_gives_the_size_of_its_page,
-    a_direct_read_into_a_new_page_is_kept,
+    a_direct_read_into_a_new_page_is_kept, a_larger_size_shows_no_older_page,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
