@@ -146,7 +146,6 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 {
 	struct vfs_attr a = {.view = number};
 	struct view *v = find_behind(fs, i, &a);
-	bool is_mapped;
 
 	if (v) {
 		view_prepare_growth(fs, i, v, &a);
@@ -154,10 +153,9 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 	}
 	if (!v)
 		return;
-	is_mapped = view_is_mapped(i, v);
-	if (!is_mapped && v->has_pages && !mapping_has_no_pages(i, number))
+	if (view_may_miss_change(i, v, a.size) && v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
-	if (view_grow(fs, i, &a, is_mapped))
+	if (view_grow(fs, i, &a, false))
 		return;
 	while (!try_raise_size(fs, i, number))
 		;

@@ -58,6 +58,12 @@ bool view_is_mapped(const struct inode *i, const struct view *v)
 	return false;
 }
 
+/* While it is mapped, only local writes change the file, and they drop the pages themselves. */
+bool view_may_miss_change(const struct inode *i, const struct view *v, uint64_t size)
+{
+	return !view_is_mapped(i, v) || (size > v->size && size > v->kernel.written);
+}
+
 bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
 {
 	struct view *v = view_find(i, a->view);
@@ -538,10 +544,9 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		v->kernel.confirmed = a->size;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
-	 * take the rest of the last page for zeros.  While the view is mapped, only local writes
-	 * change it, and they drop the pages themselves.
+	 * take the rest of the last page for zeros.
 	 */
-	if (a->size > v->size && request < VIEW_SETATTR && !view_is_mapped(i, v) &&
+	if (a->size > v->size && request < VIEW_SETATTR && view_may_miss_change(i, v, a->size) &&
 	    (v->readers || (v->cached_writers && v->foreign_changes != i->foreign_changes)))
 		*drop = true;
 	else if (a->size < v->size || request == VIEW_LOOKUP || request >= VIEW_SETATTR ||

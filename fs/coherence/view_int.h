@@ -69,6 +69,8 @@ uint64_t view_version_of(const struct vfs_attr *a, uint32_t number);
 void view_bind(const struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a);
 /* Whether a mapping in v excludes other mounts. */
 bool view_is_mapped(const struct inode *i, const struct view *v);
+/* Whether v's pages may be older than the file of that size, even from before it was mapped. */
+bool view_may_miss_change(const struct inode *i, const struct view *v, uint64_t size);
 /* Call before v gets the size in *a.  The claim is released meanwhile. */
 void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);

@@ -171,7 +171,8 @@ void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end,
 	inode_claim(&fs->table, i);
 	if (view_needs_size(i, v, end) && !view_stat_shown(fs, i, v, &a)) {
 		/* A page has zeros behind the end that the file had when it was filled. */
-		const uint64_t filled = end <= v->size ? v->size : end < pages_end ? end : a.size;
+		const bool is_last = !pages_end || (end == pages_end && v->kernel.largest <= end);
+		const uint64_t filled = end <= v->size ? v->size : is_last ? a.size : end;
 
 		a.size = filled < a.size ? filled : a.size;
 		/* A fill has that page itself.  The others may be a direct read's buffer. */

@@ -396,6 +396,34 @@ def a_larger_size_shows_no_older_page(a, b):
         assert ctypes.string_at(pages + 4999, 1001) == b"o" + b"n" * 1000, n
 
 
+def a_new_mapping_hides_no_append_from_readers(a, b):
+    """The last page can be older than the mapping, whatever raises the size."""
+    def read():
+        start = max(os.fstat(reader).st_size - 500, 0)
+        data = os.pread(reader, 9999, start)
+        assert b"\0" not in data, (start, data.index(0), len(data))
+
+    def append():
+        try:
+            os.write(writer, b"o" * 100)
+            os.fsync(writer)
+        except OSError as error:
+            assert error.errno == errno.EBUSY, error  # the mapping has not given way in time
+
+    put(b, b"o" * 200000)
+    reader, writer = os.open(a, os.O_RDONLY), os.open(b, os.O_WRONLY | os.O_APPEND)
+    with repeated(read, read, read, append):
+        for _ in range(300 // SLOWNESS):
+            fd = os.open(a, os.O_RDWR)
+            pages = map_without_fstat(fd, 1)
+            libc.madvise(pages, ctypes.c_size_t(1), mmap.MADV_RANDOM)
+            ctypes.memmove(ctypes.create_string_buffer(1), pages, 1)
+            os.stat(a)
+            libc.munmap(pages, ctypes.c_size_t(1))
+            os.close(fd)
+            time.sleep(0.005)
+
+
 def a_direct_read_into_a_new_page_is_kept(a, b):
     """V33: the kernel would drop the page that it has pinned for the read, if a reply gave it the size."""
     put(b, b"s" * 200)
@@ -1808,6 +1836,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls,
     a_seek_finds_the_new_end_beside_other_calls, a_fault_gives_the_size_of_its_page,
     a_direct_read_into_a_new_page_is_kept, a_larger_size_shows_no_older_page,
+    a_new_mapping_hides_no_append_from_readers,
     a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
     a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
     a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
