@@ -51,6 +51,31 @@ static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct vfs_call *c, s
 	return err == VS_ERR_ROFS && !want->write ? VS_OK : guard_outcome(fs, i, err);
 }
 
+static bool is_range(void *unused, const struct object_lock *l)
+{
+	(void)unused;
+	return !l->usage && !l->flock;
+}
+
+static bool has_stale_holders(struct fs *fs, const struct inode *i)
+{
+	return i->lacks_stores && handles_use(i, USAGE_MAP) &&
+	       object_lock_find(fs->keys, i->id, is_range, NULL, &(struct object_lock){0}) !=
+		       VS_ERR_NOENT;
+}
+
+enum vs_err lock_check_stores(struct fs *fs, struct inode *i)
+{
+	bool is_stale;
+
+	if (!i->lacks_stores)
+		return VS_OK;
+	inode_claim(&fs->table, i);
+	is_stale = has_stale_holders(fs, i);
+	inode_unclaim(&fs->table, i);
+	return is_stale ? VS_ERR_STALE : VS_OK;
+}
+
 enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 			struct object_lock *want, bool unlock)
 {
@@ -125,8 +150,12 @@ static enum vs_err VS_MUST_USE take_once(struct fs *fs, struct vfs_call *c, stru
 	enum vs_err err;
 
 	inode_claim(&fs->table, h->inode);
-	err = lock_change(fs, c, h->inode, want, false);
+	err = !want->flock && has_stale_holders(fs, h->inode)
+		      ? VS_ERR_STALE
+		      : lock_change(fs, c, h->inode, want, false);
 	if (!err) {
+		if (!want->flock) /* the first holder rebuilds shared memory */
+			h->inode->lacks_stores = false;
 		handles_unbind(h->inode);
 		err = remember(fs, h, want, h->inode->lock_epoch);
 	}

@@ -27,6 +27,11 @@ enum vs_err VS_MUST_USE lock_test(struct fs *fs, uint64_t id, struct object_lock
 /* VS_ERR_BUSY: somebody else has it.  Locks that no lock_close removes go with h: OFD locks. */
 enum vs_err VS_MUST_USE lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				       struct object_lock *want);
+/*
+ * VS_ERR_STALE: this mount still maps the file, but has lost stores that the holders of its fcntl
+ * locks rely on (V34).  lock_take_with then refuses such locks too.  Takes the claim.
+ */
+enum vs_err VS_MUST_USE lock_check_stores(struct fs *fs, struct inode *i);
 /* Whether process *pid (0: unknown) holds an fcntl lock through h.  Does not block. */
 bool lock_holds_range(struct fs *fs, const struct vfs_handle *h, uint32_t *pid);
 /* Call before h, of a claimed inode, is released. */

@@ -31,7 +31,7 @@ static bool is_mapping(const struct object_lock *l)
 /* At the end of the mount, the kernel has not released the mapping, and keeps its last stores. */
 static bool has_lost_stores(const struct fs *fs, const struct inode *i)
 {
-	return fs->ending || i->err_count != i->errors_before_mapping;
+	return fs->ending || i->lacks_stores;
 }
 
 enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want, bool unlock)
@@ -64,7 +64,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	else if (!unlock && !err)
 		i->locked = true;
 	if (!unlock && !err && is_mapping(want))
-		i->errors_before_mapping = i->err_count;
+		i->lacks_stores = false;
 	if (!unlock && !err && !want->usage)
 		i->lock_epoch = epoch ? epoch : c.index;
 	return err;

@@ -183,6 +183,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 			if (fs->config.discarding)
 				fs->config.discarding(i->id, err);
 			unreported_add(fs, i);
+			i->lacks_stores = true;
 			fs->rules->dropped(fs, i->id);
 		}
 		data_discard(fs, i);

@@ -390,8 +390,10 @@ bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *
 /* A READ that fills pages may be the first fault of a writable mapping. */
 static enum vs_err VS_MUST_USE begin_mapping(struct fs *fs, struct vfs_handle *h)
 {
-	if (!mapping_needs_lock(fs, h))
-		return VS_OK;
+	const enum vs_err err = mapping_is_fault(fs, h) ? lock_check_stores(fs, h->inode) : VS_OK;
+
+	if (err || !mapping_needs_lock(fs, h))
+		return err;
 	if (!proc_maps_read_only(fuse_ops_request()->caller, vfs_handle_id(h)))
 		return mapping_begin(fs, h, USAGE_MAP, false);
 	mapping_note_read_only(fs, h);

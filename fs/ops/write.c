@@ -486,8 +486,10 @@ static enum vs_err VS_MUST_USE write_anew(struct fs *fs, struct vfs_call *c, str
 static void note_failure(struct fs *fs, struct inode *i, uint32_t flags, enum vs_err err)
 {
 	inode_claim(&fs->table, i);
-	if (flags & VFS_WRITE_BACK)
+	if (flags & VFS_WRITE_BACK) {
 		unreported_add_stores(fs, i);
+		i->lacks_stores = true;
+	}
 	if (vs_err_stops(err) && guard_is_new_version(i))
 		guard_give_up(fs, i, err);
 	else if (flags & VFS_WRITE_BACK)

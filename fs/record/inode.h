@@ -85,11 +85,11 @@ struct inode {
 	bool drops_caps;     /* [claim] and capabilities */
 	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when its writers came */
 
-	_Atomic uint64_t index;         /* the last log index that concerns the object; 0: none */
-	_Atomic int64_t atime_ns;       /* not yet in the record; 0: none */
-	_Atomic uint32_t err_count;     /* failures of commits that nobody waited for */
-	uint32_t errors_before_mapping; /* [claim] err_count when this mount last began to map it */
-	_Atomic int err;                /* the last of them (enum vs_err) */
+	_Atomic uint64_t index;     /* the last log index that concerns the object; 0: none */
+	_Atomic int64_t atime_ns;   /* not yet in the record; 0: none */
+	_Atomic uint32_t err_count; /* failures of commits that nobody waited for */
+	_Atomic bool lacks_stores;  /* [claim] to change; a mapping may have lost some (V34) */
+	_Atomic int err;            /* the last of them (enum vs_err) */
 
 	/* Private to fs/coherence. */
 	struct view *views;                  /* [claim] */

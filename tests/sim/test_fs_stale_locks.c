@@ -1,14 +1,24 @@
 /* test_fs_stale_locks: the locks beside a mapping that ends without its stores (V34). */
 #include "fs/coherence/mapping.h"
+#include "fs/draft/guard.h"
 #include "tests/sim/client_group.h"
 
 #define RANGES 50u /* more than one transaction changes */
 
-enum ending { RELEASE, FAILED_WRITE_BACK, EXPIRY };
+enum ending { RELEASE, FAILED_COMMIT, EXPIRY };
 
 static struct object_lock range(uint64_t n)
 {
 	return (struct object_lock){.owner = 1, .start = 2 * n, .end = 2 * n};
+}
+
+/* As a commit does that gets no answer. */
+static void lose_write(struct group *g, struct vfs_handle *h)
+{
+	OK(vfs_write(g->fs[A], &g->c, h, 0, "s", 1, true));
+	inode_claim(&g->fs[A]->table, h->inode);
+	guard_give_up(g->fs[A], h->inode, VS_ERR_NO_QUORUM);
+	inode_unclaim(&g->fs[A]->table, h->inode);
 }
 
 static void end_mapping(struct group *g, struct vfs_handle *h, enum ending how)
@@ -16,10 +26,8 @@ static void end_mapping(struct group *g, struct vfs_handle *h, enum ending how)
 	struct keyspace *keys = g->fs[g->member]->keys;
 	struct session session;
 
-	if (how == FAILED_WRITE_BACK) {
-		inode_claim(&g->fs[A]->table, h->inode);
-		record_note_error(g->fs[A], h->inode, VS_ERR_NOSPC);
-		inode_unclaim(&g->fs[A]->table, h->inode);
+	if (how == FAILED_COMMIT) {
+		lose_write(g, h);
 	} else if (how == EXPIRY) {
 		OK(session_get(keys, status_of(g, A).session, &session));
 		OK(session_end(keys, &session, SESSION_EXPIRED));
@@ -62,6 +70,28 @@ static void only_a_loss_makes_locks_stale(void **state)
 		OK(mapping_begin(g.fs[B], standby, USAGE_MAP, false));
 		vfs_release(g.fs[B], standby);
 	}
+	mesh_free(g.m);
+}
+
+static void a_mapping_that_goes_on_admits_no_lock_beside_older_ones(void **state)
+{
+	struct object_lock first = range(0), second = range(1);
+	struct vfs_handle *h;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 10);
+	h = open_file(&g, A, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	OK(lock_take_with(g.fs[A], &g.c, h, &first));
+	OK(mapping_begin(g.fs[A], h, USAGE_MAP, false));
+	lose_write(&g, h);
+	assert_int_equal(lock_take_with(g.fs[A], &g.c, h, &second), VS_ERR_STALE);
+	OK(lock_drop(g.fs[A], &g.c, file, &first));
+	OK(lock_take_with(g.fs[A], &g.c, h, &first));
+	OK(lock_take_with(g.fs[A], &g.c, h, &second));
+	vfs_release(g.fs[A], h);
 	mesh_free(g.m);
 }
 
@@ -113,6 +143,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_loss_makes_locks_stale),
+		cmocka_unit_test(a_mapping_that_goes_on_admits_no_lock_beside_older_ones),
 		cmocka_unit_test(only_a_writing_client_outdates_and_only_existing_locks),
 	};
 
