@@ -78,6 +78,7 @@ TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TEST_PROGS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 MANUAL := $(B)/write-manual
 TORTURE_PROG := $(B)/veristore-torture
+PRELOADS := $(patsubst tests/preload/%.c,$(B)/%.so,$(wildcard tests/preload/*.c))
 S3_LOAD := $(B)/s3-load
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
@@ -146,10 +147,10 @@ $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
-$(B)/old_kernel.so: tests/torture/old_kernel.c
+$(PRELOADS): $(B)/%.so: tests/preload/%.c
 	@mkdir -p $(@D)
 	$(call show,CC,$<)$(CC) $(STD) $(WARN) $(WERROR) -O2 -shared -fPIC -o $@ $<
-$(TORTURE_PROG): $(call objs,$(filter-out %/old_kernel.c,$(wildcard tests/torture/*.c))) $(B)/libtest.a | $(B)/old_kernel.so
+$(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a | $(PRELOADS)
 	$(link)
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
@@ -289,7 +290,7 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 		bash tests/run.sh 'test_mount_power_loss*')
 
 .PHONY: torture torture-guest
-tests test-guest: $(TORTURE_PROG)
+tests test-guest: $(TORTURE_PROG) $(PRELOADS)
 torture: deps programs $(TORTURE_PROG) ## shared files and faults against ext4; as root; TORTURE="--seconds 600"
 	$(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
 torture-guest: deps programs $(TORTURE_PROG) ## the same on Debian's kernel, under qemu

@@ -102,7 +102,7 @@ build() # TEST...
 	for test; do
 		[ -f "tests/$test.sh" ] || goals+=("build/release/tests/$test")
 	done
-	[[ $* != *mount* ]] || goals+=(programs build/release/old_kernel.so)
+	[[ $* != *mount* ]] || goals+=(programs build/release/{old_kernel,late_size}.so)
 	mkdir -p "$dir/src"
 	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
 	mutate || return 1

@@ -239,22 +239,13 @@ bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name)
 	return begun;
 }
 
-bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
+bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size)
 {
 	struct vfs_notify to = begin_call(fs);
-	bool raised = !to.size || to.size(to.arg, id, view, size, last_byte);
+	bool raised = !to.size || to.size(to.arg, id, view, size);
 
 	end_call(fs);
 	return raised;
-}
-
-bool notify_grow(struct fs *fs, const struct vfs_attr *a, bool has_last_page)
-{
-	const struct vfs_notify to = begin_call(fs);
-	const bool has_grown = !to.grow || to.grow(to.arg, a, has_last_page);
-
-	end_call(fs);
-	return has_grown;
 }
 
 bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel)

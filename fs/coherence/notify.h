@@ -16,16 +16,13 @@ struct view_update {
 	uint32_t view;
 	bool pages;
 	bool in_reply; /* attributes are about to be sent */
-	uint64_t size; /* unless 0: only raise the kernel's size to this, after such a drop */
-	uint8_t last_byte;
 };
 
-/* Raise the kernel's size of a view to `size` and drop len bytes; or with both 0, all from off. */
+/* Drop len bytes of a view's pages; or with 0, all from off. */
 struct page_change {
 	uint64_t id;
 	uint32_t view;
-	uint64_t off, len, size;
-	uint8_t last_byte;
+	uint64_t off, len;
 };
 
 /*
@@ -39,17 +36,16 @@ struct vfs_notify {
 	/* False: this thread cannot wait for the pages.  May be NULL. */
 	bool (*view)(void *arg, const struct view_update *update);
 	/*
-	 * Raise the kernel's size; write back and drop its pages, with len 0 to the end.  Both may
-	 * be NULL.  False: this thread cannot wait for that.  soon: wait only briefly, because the
-	 * caller's request may have locked a page.
+	 * Raise the kernel's size.  It waits for no page and changes none, but may add an unread
+	 * last page, which read-ahead skips.  False: not done.  May be NULL.
 	 */
-	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
-	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
+	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size);
 	/*
-	 * Raise view a->view to the size in *a without changing a page.  has_last_page: the
-	 * caller's request has locked that.  May be NULL.
+	 * Write back and drop its pages, with len 0 to the end.  May be NULL.  False: this thread
+	 * cannot wait for that.  soon: wait only briefly for a page, because the caller's request
+	 * may have locked it.
 	 */
-	bool (*grow)(void *arg, const struct vfs_attr *a, bool has_last_page);
+	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
 	/* In any thread.  False: not begun, or cancelled, in which case it goes on by itself. */
 	bool (*change)(void *arg, const struct page_change *c, const struct vs_cancel *cancel);
 	/* Directory id may have this name in place of another (reference.h).  Must not block; may
@@ -95,15 +91,14 @@ bool notify_is_known(struct fs *fs, uint64_t id);
 bool notify_is_lowering(struct fs *fs, uint64_t id);
 /* Call vfs_notify.written_back, which waits only briefly. */
 bool notify_has_written_back(struct fs *fs, uint64_t id, uint32_t view, uint64_t since_ns);
-/* Call vfs_notify.view now; with `pages` or `size`, no claim may be held. */
+/* Call vfs_notify.view now; with `pages`, no claim may be held. */
 bool notify_view(struct fs *fs, const struct view_update *update);
 /* Drop only the attributes.  The kernel then also ignores those in the replies under way. */
 void notify_attributes(struct fs *fs, uint64_t id, uint32_t view);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);
-bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
-bool notify_grow(struct fs *fs, const struct vfs_attr *a, bool has_last_page);
+bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size);
 bool notify_change(struct fs *fs, const struct page_change *c, const struct vs_cancel *cancel);
 bool notify_await_write_backs(struct fs *fs, uint64_t id, uint32_t view);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);

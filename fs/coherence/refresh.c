@@ -122,23 +122,22 @@ static bool try_raise_size(struct fs *fs, struct inode *i, uint32_t number)
 {
 	struct vfs_attr a = {.view = number};
 	struct view *v = find_behind(fs, i, &a);
-	struct page_change c = {
-		.id = i->id, .view = number, .off = a.size - 1, .len = 1, .size = a.size};
-	const struct span awaited = mapping_next_awaited(i, number, c.off);
+	const struct page_change last = {.id = i->id, .view = number, .off = a.size - 1, .len = 1};
+	const struct span awaited = mapping_next_awaited(i, number, last.off);
 	uint32_t shrinks;
 	bool is_raised;
 
-	if (!v || (a.size == v->size && v->version) || view_is_mapped(i, v) ||
-	    (awaited.end && awaited.start <= c.off) ||
-	    !view_read_last_byte(fs, i, &a, &c.last_byte))
+	if (!v || !a.size || (a.size == v->size && v->version) || view_is_mapped(i, v) ||
+	    (awaited.end && awaited.start <= last.off))
 		return true;
 	shrinks = v->kernel.shrinks;
-	view_begin_notification(v);
-	is_raised = try_change(fs, i, &c);
-	v = view_end_notification(i, number);
+	is_raised = view_send_size(fs, i, number, a.size);
+	if (!try_change(fs, i, &last))
+		return false;
+	v = view_find(i, number);
 	if (v && is_raised && v->kernel.shrinks == shrinks)
 		v->size = a.size;
-	return is_raised;
+	return true;
 }
 
 /* The claim is released meanwhile. */

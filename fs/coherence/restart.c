@@ -39,11 +39,11 @@ static bool watch_view(struct fs *fs, struct inode *i, uint32_t number, uint64_t
 
 	if (!v || !v->has_pages)
 		return true;
-	view_begin_notification(v);
-	inode_unclaim(&fs->table, i);
-	dropped = notify_pages(fs, i->id, number, 0, len, soon);
-	inode_claim(&fs->table, i);
-	(void)view_end_notification(i, number);
+	v->kernel.watches++;
+	dropped = view_drop_pages(fs, i, number, 0, len, soon);
+	v = view_find(i, number);
+	if (v && v->kernel.watches) /* it may have been closed, and opened again */
+		v->kernel.watches--;
 	return dropped;
 }
 

@@ -64,43 +64,24 @@ bool view_may_miss_change(const struct inode *i, const struct view *v, uint64_t 
 	return !view_is_mapped(i, v) || (size > v->size && size > v->kernel.written);
 }
 
-bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out)
-{
-	struct view *v = view_find(i, a->view);
-	const bool draft = inode_draft(i) && !view_shows_older(v, a);
-	struct object_raw raw;
-	struct object o;
-
-	view_note_size(v, a->size);
-	return a->size &&
-	       !(draft ? record_get(fs, i->id, &raw, &o)
-		       : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
-	       !draft_read(fs, draft ? i : NULL, &o, a->size - 1, out, 1);
-}
-
 /*
- * Raise view a->view to the size in *a, or to a lower present one, unless a write does that: the
- * byte could land after a mapping has stored to it.  The claim is released meanwhile.
+ * Raise view a->view to the size in *a, or to a lower present one, unless a write does that.  The
+ * claim is released meanwhile.
  */
 static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 {
-	struct view_update u = {.id = a->id, .view = a->view};
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr now;
 
 	if (!view_stat_shown(fs, i, v, &now) && now.size < a->size)
 		*a = now;
 	if ((a->size <= v->kernel.written && mapping_can_store(i, a->view)) ||
-	    !view_read_last_byte(fs, i, a, &u.last_byte))
+	    !view_send_size(fs, i, a->view, a->size))
 		return;
-	u.size = a->size;
-	view_begin_notification(v);
-	inode_unclaim(&fs->table, i);
-	notify_view(fs, &u);
-	inode_claim(&fs->table, i);
-	v = view_end_notification(i, a->view);
-	if (v && v->kernel.confirmed < u.size && u.size <= v->newest_size)
-		v->kernel.confirmed = u.size;
+	v = view_find(i, a->view);
+	if (v && v->kernel.confirmed < a->size && a->size <= v->newest_size)
+		v->kernel.confirmed = a->size;
+	(void)view_drop_pages(fs, i, a->view, a->size - 1, 1, false);
 }
 
 /*
@@ -142,7 +123,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 
 /*
  * mmap does not ask for the size, and SEEK_END ignores a reply that any notification has overtaken
- * (fuse_change_attributes).  But the byte that raises the size could replace a mapping's store.
+ * (fuse_change_attributes).  A mapped view is left to view_grow, which drops no page.
  */
 static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
 {
@@ -213,6 +194,8 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		i->unmapped_effects = effects;
 	inode_claim(&fs->table, i);
 	mapping_drop_others(fs, i, number);
+	if (h->flags & VFS_OPEN_TRUNC)
+		view_await_notifications(fs, i, number);
 	if (!i->views)
 		i->refreshed_changes = coherence_foreign_changes(fs, i);
 	err = draft_stat(fs, i, &a);
@@ -324,12 +307,21 @@ enum vs_err view_announce_version(struct fs *fs, struct vfs_handle *h, struct vi
 	inode_claim(&fs->table, h->inode);
 	err = view_stat_shown(fs, h->inode, h->view, &a);
 	if (!err) {
-		*to = (struct view_version){a.size, a.size > h->view->size, 0};
-		if (!view_read_last_byte(fs, h->inode, &a, &to->last_byte))
-			*to = (struct view_version){0};
+		*to = (struct view_version){a.size, a.size > h->view->size};
+		view_note_size(h->view, a.size);
 	}
 	inode_unclaim(&fs->table, h->inode);
 	return err;
+}
+
+void view_send_version_size(struct fs *fs, struct vfs_handle *h, const struct view_version *to)
+{
+	struct vfs_attr now;
+
+	inode_claim(&fs->table, h->inode);
+	if (!view_stat_shown(fs, h->inode, h->view, &now) && now.size >= to->size)
+		(void)view_send_size(fs, h->inode, h->view->number, to->size);
+	inode_unclaim(&fs->table, h->inode);
 }
 
 void view_note_raised(struct vfs_handle *h, uint64_t size)

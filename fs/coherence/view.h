@@ -46,11 +46,12 @@ bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 struct view_version {
 	uint64_t size;
 	bool may_be_longer; /* than the kernel's size */
-	uint8_t last_byte;
 };
 /* The version that h reads, which the kernel is about to get in place of its own. */
 enum vs_err VS_MUST_USE view_announce_version(struct fs *fs, struct vfs_handle *h,
 					      struct view_version *to);
+/* Raise the kernel's size to that version's. */
+void view_send_version_size(struct fs *fs, struct vfs_handle *h, const struct view_version *to);
 /* It has got that longer size, and dropped the older pages. */
 void view_note_raised(struct vfs_handle *h, uint64_t size);
 /* The kernel is about to read pages through h. */

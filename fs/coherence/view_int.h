@@ -22,7 +22,7 @@ struct kernel_size {
 	_Atomic uint64_t write_end;      /* of that write */
 	_Atomic uint64_t write_until_ms; /* by when that has raised it */
 	_Atomic uint64_t zeros_from;     /* the lowest end of a READ during that write */
-	uint32_t notifications;          /* under way, to watch a reader or to raise the size */
+	uint32_t watches;                /* drops under way that watch a reader */
 	uint32_t shrinks;                /* counts view_begin_shrink */
 };
 
@@ -76,8 +76,6 @@ void view_prepare_growth(struct fs *fs, struct inode *i, const struct view *v,
 			 const struct vfs_attr *a);
 /* Let v follow the file, and drop its older pages.  The claim is released meanwhile. */
 void view_refresh(struct fs *fs, struct inode *i, struct view *v);
-/* The byte that is about to raise view a->view to the size in *a.  False: there is none to read. */
-bool view_read_last_byte(struct fs *fs, struct inode *i, const struct vfs_attr *a, uint8_t *out);
 /* Give view a->view, which has no stores, the size in *a.  The claim is released meanwhile. */
 void view_raise_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 
@@ -103,10 +101,19 @@ void view_note_size(struct view *v, uint64_t size);
 void view_note_reply(struct view *v, uint64_t size);
 /* The kernel sets it to 0 at the end of a truncating open. */
 void view_note_emptied(struct fs *fs, struct view *v);
-/* Call these around a notification.  The second finds the view again, which may be gone. */
-void view_begin_notification(struct view *v);
-struct view *view_end_notification(const struct inode *i, uint32_t number);
-/* Let those pass, so that they overtake no later reply.  The claim is released meanwhile. */
+/*
+ * Call vfs_notify.size.  The caller has seen that size under its present claim, so whatever
+ * shortens the file finds this call in view_await_notifications (V28).  The claim is released
+ * meanwhile.
+ */
+bool view_send_size(struct fs *fs, struct inode *i, uint32_t number, uint64_t size);
+/* notify_pages.  The claim is released meanwhile. */
+bool view_drop_pages(struct fs *fs, struct inode *i, uint32_t number, uint64_t off, uint64_t len,
+		     bool soon);
+/*
+ * Wait until the kernel has the sizes that are being sent, and briefly for that view's watches, so
+ * that they overtake no later reply.  The claim is released meanwhile.
+ */
 void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number);
 
 static inline bool handle_reads_pages(const struct vfs_handle *h)

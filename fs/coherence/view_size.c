@@ -84,26 +84,44 @@ uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct vie
 
 /* --- notifications --- */
 
-void view_begin_notification(struct view *v)
-{
-	v->kernel.notifications++;
-}
-
-struct view *view_end_notification(const struct inode *i, uint32_t number)
+bool view_send_size(struct fs *fs, struct inode *i, uint32_t number, uint64_t size)
 {
 	struct view *v = view_find(i, number);
+	bool has_size;
 
-	if (v && v->kernel.notifications) /* it may have been closed, and opened again */
-		v->kernel.notifications--;
-	return v;
+	if (!size)
+		return false;
+	if (v)
+		view_note_size(v, size);
+	i->sizes_sent++;
+	inode_unclaim(&fs->table, i);
+	has_size = notify_size(fs, i->id, number, size);
+	inode_claim(&fs->table, i);
+	vs_assert(i->sizes_sent);
+	i->sizes_sent--;
+	return has_size;
+}
+
+bool view_drop_pages(struct fs *fs, struct inode *i, uint32_t number, uint64_t off, uint64_t len,
+		     bool soon)
+{
+	bool dropped;
+
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages(fs, i->id, number, off, len, soon);
+	inode_claim(&fs->table, i);
+	return dropped;
+}
+
+static bool is_watching(const struct view *v)
+{
+	return v && v->kernel.watches;
 }
 
 void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 {
-	const struct view *v;
-
-	for (uint32_t ms = 0;
-	     ms < RAISE_MS && (v = view_find(i, number)) && v->kernel.notifications; ms++)
+	for (uint32_t ms = 0; i->sizes_sent || (ms < RAISE_MS && is_watching(view_find(i, number)));
+	     ms++)
 		fs_pause_unclaimed(fs, i);
 }
 
@@ -116,7 +134,7 @@ bool view_needs_size(const struct inode *i, const struct view *v, uint64_t size)
 }
 
 /* The view has no page from before the file had that size.  The claim is released meanwhile. */
-static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_last_page)
+static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 {
 	struct view *v = view_find(i, a->view);
 	struct vfs_attr now;
@@ -125,15 +143,11 @@ static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool 
 	/* The claim may have been released since *a was read. */
 	if (!v || view_stat_shown(fs, i, v, &now) || now.size < a->size)
 		return false;
-	/* The notification may be late, so write-backs are checked in any case. */
+	/* The notification may fail, so write-backs are checked in any case. */
 	raise_to(&v->kernel.needed, a->size);
 	raise_to(&v->kernel.given, a->size);
-	view_note_size(v, a->size);
-	view_begin_notification(v);
-	inode_unclaim(&fs->table, i);
-	has_grown = notify_grow(fs, a, has_last_page);
-	inode_claim(&fs->table, i);
-	v = view_end_notification(i, a->view);
+	has_grown = view_send_size(fs, i, a->view, a->size);
+	v = view_find(i, a->view);
 	if (has_grown && v && v->kernel.needed >= a->size) { /* no reply has lowered it meanwhile */
 		raise_to(&v->kernel.confirmed, a->size);
 		raise_to(&v->size, a->size);
@@ -141,23 +155,17 @@ static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool 
 	return has_grown;
 }
 
-/* The wait is short, because a page may belong to a fault that waits for another mount. */
-static void drop_soon(struct fs *fs, struct inode *i, uint32_t number, uint64_t off, uint64_t len)
-{
-	inode_unclaim(&fs->table, i);
-	(void)notify_pages(fs, i->id, number, off, len, true);
-	inode_claim(&fs->table, i);
-}
-
 bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_older_pages)
 {
 	const struct view *v = view_find(i, a->view);
+	const uint64_t old_size = v ? v->size : 0;
 
 	if (!v || !view_needs_size(i, v, a->size))
 		return v && mapping_can_store(i, a->view);
-	if (has_older_pages && a->size > v->size)
-		drop_soon(fs, i, a->view, 0, 0);
-	return grow(fs, i, a, false);
+	/* A fault that waits for another mount can hold up a drop.  The zeros must not wait too. */
+	if (has_older_pages && a->size > old_size && !view_drop_pages(fs, i, a->view, 0, 0, true))
+		(void)view_drop_pages(fs, i, a->view, old_size, 1, true);
+	return grow(fs, i, a);
 }
 
 void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, uint64_t pages_end)
@@ -177,8 +185,8 @@ void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end,
 		a.size = filled < a.size ? filled : a.size;
 		/* A fill has that page itself.  The others may be a direct read's buffer. */
 		if (!pages_end && a.size > v->size)
-			drop_soon(fs, i, a.view, v->size, 1);
-		(void)grow(fs, i, &a, a.size <= pages_end);
+			(void)view_drop_pages(fs, i, a.view, v->size, 1, true);
+		(void)grow(fs, i, &a);
 	}
 	inode_unclaim(&fs->table, i);
 }

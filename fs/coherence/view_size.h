@@ -3,7 +3,7 @@
  *
  * The kernel shows the zeros behind a short READ up to its own size.  fs/fuse/shrink.h lowers that
  * size before the reply.  This module says when that is needed, and orders it with what raises the
- * size: a notification, and the reply to a write.  The kernel confirms neither.
+ * size: a notification, and the reply to a write.  The kernel does not confirm the second.
  *
  * It raises the size to the end of a write as it has placed it, even if another mount has shortened
  * the file.  So that write drops the pages of the short READs that it meets.  A later READ waits

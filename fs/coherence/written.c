@@ -23,44 +23,28 @@ static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start
 /* The claim is released meanwhile.  False: not done. */
 static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t len)
 {
-	bool dropped;
-
-	inode_unclaim(&fs->table, h->inode);
-	dropped = notify_pages(fs, h->inode->id, h->view_number, start, len, false) ||
-		  notify_pages(fs, h->inode->id, h->view_number, start, len, true);
-	inode_claim(&fs->table, h->inode);
-	return dropped;
+	return view_drop_pages(fs, h->inode, h->view_number, start, len, false) ||
+	       view_drop_pages(fs, h->inode, h->view_number, start, len, true);
 }
 
 /* The same.  Nothing is raised if the file has been shortened since the write (V28). */
-static bool announce_size(struct fs *fs, const struct vfs_handle *h, uint64_t size,
-			  uint8_t last_byte)
+static bool announce_size(struct fs *fs, const struct vfs_handle *h, uint64_t size)
 {
-	struct inode *i = h->inode;
 	struct vfs_attr a;
-	bool raised;
 
-	if (!draft_stat(fs, i, &a) && a.size < size)
-		return true;
-	if (h->view)
-		view_begin_notification(h->view);
-	inode_unclaim(&fs->table, i);
-	raised = notify_size(fs, i->id, h->view_number, size, last_byte);
-	inode_claim(&fs->table, i);
-	(void)view_end_notification(i, h->view_number);
-	return raised;
+	return (!draft_stat(fs, h->inode, &a) && a.size < size) ||
+	       view_send_size(fs, h->inode, h->view_number, size);
 }
 
 /* The same.  The pages go first, or a reader would take the rest of the last one for data. */
-static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
-		       uint8_t last_byte)
+static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size)
 {
 	struct inode *i = h->inode;
 	struct mappable *m;
 	bool raised;
 
 	i->extending++;
-	raised = drop_written(fs, h, start, 0) && announce_size(fs, h, size, last_byte);
+	raised = drop_written(fs, h, start, 0) && announce_size(fs, h, size);
 	i->extending--;
 	m = mappable_of(fs, h);
 	if (m)
@@ -95,14 +79,13 @@ static void drop_bypassed(struct fs *fs, const struct vfs_handle *h, const struc
 			  bool raises_size)
 {
 	const uint64_t start = start_of(w);
-	const uint8_t last_byte = ((const uint8_t *)w->data.p)[w->data.len - 1];
 
 	/* The drop takes long, and the next worker can repeat it. */
 	if (w->progress) {
 		fs->table.check(h->inode);
 		*w->progress = LEDGER_WRITTEN;
 	}
-	if ((raises_size && !raise_size(fs, h, start, w->off + w->data.len, last_byte)) ||
+	if ((raises_size && !raise_size(fs, h, start, w->off + w->data.len)) ||
 	    !drop_written(fs, h, start, w->kernel_off == w->off ? w->data.len : 0))
 		drop_later(fs, h, start);
 }
@@ -167,9 +150,7 @@ static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct m
 	}
 	if (m)
 		pages_bypass(&m->pages, off, off + data.len);
-	inode_unclaim(&fs->table, i);
-	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
-	inode_claim(&fs->table, i);
+	dropped = view_drop_pages(fs, i, h->view_number, off, data.len, true);
 	if (dropped || !m || !(m = mappable_find(h)))
 		return;
 	pages_doubt(&m->pages, off, data);

@@ -26,19 +26,12 @@
 #include <fuse_lowlevel.h>
 
 #define FUSE_WALK_SLOTS 1024u
-#define FUSE_NODE_SLOTS 4093u
 
 /* What shows whether a caller's next OPEN follows a lookup. */
 struct fuse_path_walk {
 	_Atomic uint64_t found;   /* the node id of its last lookup; 0 once that is opened */
 	_Atomic uint64_t refused; /* the file whose OPEN the kernel is to repeat, or 0 */
 	_Atomic bool found_again; /* that file has been looked up since */
-};
-
-/* The notifications under way that store a byte (kernel.c). */
-struct fuse_stores {
-	_Atomic uint32_t count;
-	_Atomic fuse_ino_t node; /* of the latest */
 };
 
 /* The session's userdata. */
@@ -71,7 +64,6 @@ struct fuse_glue {
 	_Atomic uint64_t
 		stuck_size; /* shrink.c: the node and size at which one has given up, or 0 */
 	struct fuse_path_walk walks[FUSE_WALK_SLOTS]; /* by caller; several may share one */
-	struct fuse_stores stores[FUSE_NODE_SLOTS];   /* by node id; likewise */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;

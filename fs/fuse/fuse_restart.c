@@ -195,7 +195,7 @@ bool fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uin
 	const bool was_interrupted = *progress == LEDGER_FOLLOWING;
 	enum restart result = RESTART_KEEP;
 
-	if (restart_is_possible(fuse_fs_of(req), h) && !kernel_is_storing(fuse_glue_of(req), h)) {
+	if (restart_is_possible(fuse_fs_of(req), h)) {
 		*progress = LEDGER_FOLLOWING;
 		result = restarts(fuse_fs_of(req), h, off);
 	}

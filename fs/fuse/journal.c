@@ -534,16 +534,22 @@ struct notification {
 	int count;
 };
 
-/*
- * A killed worker's notification may wait for a page whose READ only the next worker answers.  So
- * its thread must not keep the worker's locks and sockets open.
- */
+static _Thread_local bool is_apart;
+
+void journal_close_descriptors(void)
+{
+	if (!journal)
+		return;
+	if (!close_range((unsigned)device + 1, ~0u, CLOSE_RANGE_UNSHARE))
+		(void)close_range(0, (unsigned)device - 1, 0);
+	is_apart = true;
+}
+
 static bool notify_apart(const void *arg)
 {
 	const struct notification *n = arg;
 
-	if (!close_range((unsigned)device + 1, ~0u, CLOSE_RANGE_UNSHARE))
-		(void)close_range(0, (unsigned)device - 1, 0);
+	journal_close_descriptors();
 	return writev(device, n->iov, n->count) > 0;
 }
 
@@ -553,7 +559,7 @@ static ssize_t notify(const struct fuse_out_header *head, const struct iovec *io
 	const struct notification n = {iov, count};
 	enum errand_result result = ERRAND_NOT_RUN;
 
-	if (head->error != FUSE_NOTIFY_INVAL_INODE || inode->off >= 0)
+	if (!is_apart && (head->error != FUSE_NOTIFY_INVAL_INODE || inode->off >= 0))
 		result = errand_run(notify_apart, &n, sizeof n, ERRAND_FOREVER);
 	if (result == ERRAND_NOT_RUN)
 		return writev(device, iov, count);

@@ -59,6 +59,11 @@ void journal_keep_inherited(void);
 /* For struct fuse_custom_io.  The requests to repeat are read first. */
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
+/*
+ * This thread will only send notifications.  In a killed worker, one may wait for a page whose READ
+ * only the next worker answers, so it must not keep the worker's locks and sockets open.
+ */
+void journal_close_descriptors(void);
 
 /* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(uint64_t unique);

@@ -5,6 +5,7 @@
 #include "fs/coherence/question.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/own_call.h"
 #include "fs/fuse/proc.h"
 #include "fs/record/inode.h"
@@ -15,8 +16,7 @@
 #include <unistd.h>
 
 #define SOON_MS 100u
-#define GROW_MS 1000u      /* after that, the notification can only be waiting for the page */
-#define GROW_LOCKED_MS 20u /* if it is certain to */
+#define RAISE_POLL_MS 10u
 #define POLL_US 50u
 #define WRITE_BACK_POLL_US 1000u
 #define DROP_THREADS_MAX 256u /* that wait for pages, as during an outage of the tier (P8) */
@@ -32,13 +32,6 @@ static bool has_returned(void *arg, uint32_t caller)
 static fuse_ino_t node_of(const struct fuse_glue *g, const struct vfs_handle *h)
 {
 	return fuse_node_of(g, vfs_handle_id(h), h->view_number);
-}
-
-bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h)
-{
-	const struct fuse_stores *s = &g->stores[node_of(g, h) % FUSE_NODE_SLOTS];
-
-	return s->count && s->node == node_of(g, h);
 }
 
 static bool invalidate(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
@@ -75,14 +68,6 @@ static void drop_entry(void *arg, uint64_t dir, struct bytes name)
 	(void)fuse_lowlevel_notify_inval_entry(g->se, fuse_node_of(g, dir, 0), text, name.len);
 }
 
-static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size, uint8_t byte)
-{
-	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
-
-	last.buf[0].mem = &byte;
-	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
-}
-
 static bool drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
@@ -90,14 +75,8 @@ static bool drop_view(void *arg, const struct view_update *u)
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
 	const bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
-	/* The drop has voided the size in the replies under way.  Only a store can raise it then.
-	 */
-	if (u->size) {
-		store_last_byte(g, node, u->size, u->last_byte);
-		(void)invalidate(g, node, (off_t)u->size - 1, 1);
-	} else if (pages || !u->in_reply) {
+	if (pages || !u->in_reply)
 		(void)invalidate(g, node, pages ? 0 : -1, 0);
-	}
 	atomic_fetch_sub(&g->page_drops, 1);
 	return pages;
 }
@@ -115,29 +94,20 @@ static bool begin_wait(struct fuse_glue *g)
 	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
 }
 
-/* As struct page_change. */
+/* As struct page_change, or with a size to raise. */
 struct page_errand {
 	struct fuse_glue *glue;
 	fuse_ino_t node;
 	off_t off, len;
 	uint64_t size;
-	uint8_t last_byte;
 };
 
 static bool change_pages(const void *arg)
 {
 	const struct page_errand *e = arg;
 
-	if (e->size) {
-		struct fuse_stores *s = &e->glue->stores[e->node % FUSE_NODE_SLOTS];
-
-		s->node = e->node;
-		s->count++;
-		store_last_byte(e->glue, e->node, e->size, e->last_byte);
-		s->count--;
-	}
-	if (!e->size || e->len)
-		(void)invalidate(e->glue, e->node, e->off, e->len);
+	journal_close_descriptors();
+	(void)invalidate(e->glue, e->node, e->off, e->len);
 	atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return true;
 }
@@ -148,7 +118,7 @@ static enum errand_result run_errand(bool (*run)(const void *arg), const struct 
 {
 	const enum errand_result result =
 		atomic_fetch_add(&e->glue->drop_threads, 1) < DROP_THREADS_MAX
-			? errand_run_until(run, e, sizeof *e, wait_ms, cancel)
+			? errand_run_until_blocked(run, e, sizeof *e, wait_ms, cancel)
 			: ERRAND_NOT_RUN;
 
 	if (result == ERRAND_NOT_RUN)
@@ -170,8 +140,7 @@ static bool change_pages_soon(const struct page_errand *e)
 static bool change(void *arg, const struct page_change *c, const struct vs_cancel *cancel)
 {
 	return change_pages_until(&(struct page_errand){arg, fuse_node_of(arg, c->id, c->view),
-							(off_t)c->off, (off_t)c->len, c->size,
-							c->last_byte},
+							(off_t)c->off, (off_t)c->len, 0},
 				  cancel);
 }
 
@@ -187,39 +156,23 @@ static void change_other_pages(const struct page_errand *e)
 }
 
 /* The answer to a short READ lowers the size (shrink.h). */
-void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
+void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
 			   const struct view_version *to)
 {
 	const fuse_ino_t node = node_of(g, h);
-	struct page_errand store = {g, node, .size = to->size, .last_byte = to->last_byte};
 
 	if (read.start)
 		change_other_pages(&(struct page_errand){g, node, .len = (off_t)read.start});
 	if (to->size >= read.end)
 		change_other_pages(&(struct page_errand){g, node, .off = (off_t)read.end});
 	if (to->size > read.end) {
-		/* Read-ahead would skip a page with only that byte. */
-		store.off = (off_t)to->size - 1;
-		store.len = 1;
-		change_other_pages(&store);
+		view_send_version_size(g->fs, h, to);
+		change_other_pages(&(struct page_errand){g, node, (off_t)to->size - 1, .len = 1});
 	} else if (to->may_be_longer && to->size + (uint64_t)getpagesize() > read.end) {
-		/* It sets the size, then waits for this READ.  The drop shows the next reader. */
-		store.len = (off_t)to->size;
-		(void)change_pages_soon(&store);
+		view_send_version_size(g->fs, h, to);
+		/* The drop waits for this READ, and shows the next reader. */
+		(void)change_pages_soon(&(struct page_errand){g, node, .len = (off_t)to->size});
 	}
-}
-
-static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
-{
-	struct fuse_glue *g = arg;
-	const fuse_ino_t node = fuse_node_of(g, id, view);
-	const bool allowed = begin_wait(g);
-
-	if (allowed)
-		store_last_byte(g, node, size, last_byte);
-	atomic_fetch_sub(&g->page_drops, 1);
-	return allowed || change_pages_soon(&(struct page_errand){g, node, .size = size,
-								  .last_byte = last_byte});
 }
 
 /*
@@ -234,17 +187,17 @@ static bool store_nothing(const void *arg)
 	const struct iovec parts[] = {{head, sizeof head}, {NULL, 1}};
 	bool has_size;
 
+	journal_close_descriptors();
 	rawreq_store(e->node, e->size - 1, head);
 	has_size = writev(fuse_session_fd(e->glue->se), parts, 2) < 0 && errno == EFAULT;
 	atomic_fetch_sub(&e->glue->drop_threads, 1);
 	return has_size;
 }
 
-static bool grow(void *arg, const struct vfs_attr *a, bool has_last_page)
+static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size)
 {
-	const struct page_errand e = {arg, fuse_node_of(arg, a->id, a->view), .size = a->size};
-	const enum errand_result result =
-		run_errand(store_nothing, &e, has_last_page ? GROW_LOCKED_MS : GROW_MS, NULL);
+	const struct page_errand e = {arg, fuse_node_of(arg, id, view), .size = size};
+	const enum errand_result result = run_errand(store_nothing, &e, RAISE_POLL_MS, NULL);
 
 	return result == ERRAND_TRUE || result == ERRAND_RUNNING;
 }
@@ -342,7 +295,6 @@ void kernel_attach(struct fuse_glue *g)
 						   .entry = drop_entry,
 						   .view = drop_view,
 						   .size = raise_size,
-						   .grow = grow,
 						   .pages = drop_pages,
 						   .change = change,
 						   .written_back = has_written_back,

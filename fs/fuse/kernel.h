@@ -18,15 +18,12 @@ void kernel_serves_queue(void);
 
 /* False: the kernel does not have that inode. */
 bool kernel_drop_attributes(struct fuse_glue *g, fuse_ino_t node);
-/* Whether a byte may be waiting for its page in h's kernel inode.  It would land in a newer version
- * too. */
-bool kernel_is_storing(struct fuse_glue *g, const struct vfs_handle *h);
 
 /*
  * A READ through h is about to be answered from another version of the file.  Drop the other pages,
  * and raise the kernel's size.
  */
-void kernel_change_version(struct fuse_glue *g, const struct vfs_handle *h, struct span read,
+void kernel_change_version(struct fuse_glue *g, struct vfs_handle *h, struct span read,
 			   const struct view_version *to);
 
 #endif

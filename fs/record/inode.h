@@ -93,6 +93,7 @@ struct inode {
 
 	/* Private to fs/coherence. */
 	struct view *views;                  /* [claim] */
+	uint32_t sizes_sent;                 /* [claim] calls of view_send_size under way */
 	uint8_t unknown_opens;               /* [claim] enum opens (restart.c) */
 	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
 	struct local_pages pages;

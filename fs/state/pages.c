@@ -59,7 +59,7 @@ void pages_extend(struct pages *p, uint64_t start, uint64_t end, uint64_t old_si
 {
 	p->unsized = (struct span){start, end};
 	/* A write that is repeated after a crash adds bytes only for the kernel. */
-	p->added = (struct span){old_size < end ? old_size : start, end - 1};
+	p->added = (struct span){old_size < end ? old_size : start, end};
 }
 
 static void examine_page(struct pages *p, uint64_t start, struct bytes data)

@@ -40,7 +40,7 @@ struct pages {
 	struct spans bypassed; /* by direct writes */
 	struct span unsized;   /* of those, the bytes that may lie behind the kernel's file size */
 	struct spans refilled; /* of those, the ones that were filled meanwhile */
-	struct span added;     /* behind the old size, without the byte that raises it */
+	struct span added;     /* behind the old size */
 	struct pages_doubt doubt;
 	struct pages_clock now;
 	uint64_t dropped_fills; /* now.fills when the last complete drop began */

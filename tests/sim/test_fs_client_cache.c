@@ -637,9 +637,9 @@ static bool truncate_during_drop(void *arg, uint64_t id, uint32_t view, uint64_t
 	return true;
 }
 
-static bool note_raise(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
+static bool note_raise(void *arg, uint64_t id, uint32_t view, uint64_t size)
 {
-	(void)id, (void)view, (void)last_byte;
+	(void)id, (void)view;
 	((struct raises *)arg)->size = size;
 	return true;
 }

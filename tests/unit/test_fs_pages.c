@@ -125,7 +125,7 @@ static void added_bytes_count_unless_they_were_zeroed(void **state)
 	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
 	pages_fill(&p, 0, PAGE);
 	pages_resized(&p);
-	pages_examine(&p, 0, bytes_of("pA\0E", PAGE));
+	pages_examine(&p, 0, bytes_of("pA\0\0", PAGE));
 	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
 	pages_examine(&p, 0, bytes_of("pAGE", PAGE));
 	assert_int_equal(pages_next_part(&p, 0, PAGE).end, PAGE);

@@ -702,9 +702,10 @@ static void a_read_without_a_drop_shows_no_offset(void **state)
 	assert_false(follows_after_many_reads(reader));
 }
 
-static bool note_size(void *size, const struct view_update *u)
+static bool note_size(void *told, uint64_t id, uint32_t view, uint64_t size)
 {
-	*(uint64_t *)size = u->size;
+	(void)id, (void)view;
+	*(uint64_t *)told = size;
 	return true;
 }
 
@@ -719,7 +720,7 @@ static void a_lock_tells_a_writer_the_size(void **state)
 
 	(void)state;
 	alias_choose(w.fs, &lookup, &a);
-	vfs_set_notify(w.fs, &(struct vfs_notify){.view = note_size, .arg = &told});
+	vfs_set_notify(w.fs, &(struct vfs_notify){.size = note_size, .arg = &told});
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &writer));
 	for (uint64_t size = 3; size <= 6; size += 3) { /* before the open, and after it */
 		OK(vfs_write(other, &w.c, writer, size, "new", 3, false));
@@ -734,7 +735,7 @@ static void a_lock_tells_a_writer_the_size(void **state)
 	vfs_release(w.fs, h);
 }
 
-/* The byte that raises the size could land after a mapping has stored to it. */
+/* The drop that follows would take the last page from a mapping. */
 static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
 {
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
@@ -745,7 +746,7 @@ static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
 	OK(view_open(w.fs, reader, 0, true, &(bool){false}));
 	OK(view_open(w.fs, writer, 0, true, &(bool){false}));
 	OK(mapping_open(w.fs, writer, 0, &(bool){false}));
-	vfs_set_notify(w.fs, &(struct vfs_notify){.view = note_size, .arg = &told});
+	vfs_set_notify(w.fs, &(struct vfs_notify){.size = note_size, .arg = &told});
 	put(&w, writer, 3, "new");
 	assert_int_equal(size_for(VIEW_READ, id), 6);
 	assert_int_equal(told, 0);
