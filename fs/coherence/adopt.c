@@ -122,7 +122,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	h->view->content = was->content;
 	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = was->size;
-	h->view->kernel.largest = UINT64_MAX;
+	view_note_size(h->view, UINT64_MAX);
 	view_note_reply(h->view, 0); /* nor has this worker given it any size (V33) */
 	h->view->has_pages = true;
 	h->view->version = h->view->change = h->version = 0;

@@ -157,7 +157,8 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		if (!v)
 			return VS_ERR_NOMEM;
 		v->number = number;
-		v->size = v->kernel.largest = v->kernel.given = a->size;
+		v->size = v->kernel.given = a->size;
+		view_note_size(v, a->size);
 		v->kernel.zeros_from = UINT64_MAX;
 		/* While the file has an owner, the kernel may have looked up another version. */
 		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;

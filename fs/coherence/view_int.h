@@ -13,7 +13,7 @@ enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
 
 /* The size in the kernel's inode (view_size.h). */
 struct kernel_size {
-	_Atomic uint64_t largest;        /* that it may still be */
+	struct size_bound bound;
 	_Atomic uint64_t given;          /* by attributes that have arrived, or a later write */
 	_Atomic uint64_t written;        /* a write has raised it so far, and no reply lowered it */
 	_Atomic uint64_t confirmed;      /* it was seen so high, and no reply has lowered it */

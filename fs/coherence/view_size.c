@@ -24,14 +24,20 @@ static void lower_to(_Atomic uint64_t *bound, uint64_t size)
 		*bound = size;
 }
 
-static _Atomic uint64_t *largest_size_of(const struct vfs_handle *h)
+static struct size_bound *bound_of(const struct vfs_handle *h)
 {
-	return h->view ? &h->view->kernel.largest : &h->inode->pages.largest_size;
+	return h->view ? &h->view->kernel.bound : &h->inode->pages.size;
+}
+
+static void note_size(struct size_bound *b, uint64_t size)
+{
+	raise_to(&b->largest, size);
+	raise_to(&b->given, size);
 }
 
 void view_note_size(struct view *v, uint64_t size)
 {
-	raise_to(&v->kernel.largest, size);
+	note_size(&v->kernel.bound, size);
 }
 
 void view_note_reply(struct view *v, uint64_t size)
@@ -179,7 +185,8 @@ void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end,
 	inode_claim(&fs->table, i);
 	if (view_needs_size(i, v, end) && !view_stat_shown(fs, i, v, &a)) {
 		/* A page has zeros behind the end that the file had when it was filled. */
-		const bool is_last = !pages_end || (end == pages_end && v->kernel.largest <= end);
+		const bool is_last =
+			!pages_end || (end == pages_end && view_largest_size(h) <= end);
 		const uint64_t filled = end <= v->size ? v->size : is_last ? a.size : end;
 
 		a.size = filled < a.size ? filled : a.size;
@@ -292,7 +299,7 @@ enum vs_err view_fills_short(struct fs *fs, struct vfs_handle *h, struct span pa
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
 	err = order_with_write(fs, h, pages, end);
-	raise_to(largest_size_of(h), last_page + 1); /* it asks for no page behind its size */
+	raise_to(&bound_of(h)->largest, last_page + 1); /* it asks for no page behind its size */
 	if (v && !err)
 		note_lower_size(v, end);
 	inode_unclaim(&fs->table, h->inode);
@@ -316,7 +323,7 @@ bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h)
 
 uint64_t view_largest_size(const struct vfs_handle *h)
 {
-	return *largest_size_of(h);
+	return bound_of(h)->largest;
 }
 
 void view_begin_shrink(struct fs *fs, struct vfs_handle *h)
@@ -330,17 +337,24 @@ void view_begin_shrink(struct fs *fs, struct vfs_handle *h)
 }
 
 enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
-			    struct vfs_attr *shown)
+			    uint32_t *epoch, struct vfs_attr *shown)
 {
+	struct size_bound *b = bound_of(h);
 	enum vs_err err;
 
 	inode_claim(&fs->table, h->inode);
 	err = view_stat_shown(fs, h->inode, h->view, shown);
-	if (!err && kernel_size <= shown->size && !write_may_exceed(fs, h->view, shown->size)) {
-		lower_to(largest_size_of(h), shown->size);
+	if (!err && b->given > shown->size) {
+		b->given = shown->size;
+		b->epoch++;
+	}
+	if (!err && *epoch == b->epoch && kernel_size <= shown->size &&
+	    !write_may_exceed(fs, h->view, shown->size)) {
+		lower_to(&b->largest, shown->size);
 		if (h->view)
 			lower_to(&h->view->kernel.given, shown->size);
 	}
+	*epoch = b->epoch;
 	inode_unclaim(&fs->table, h->inode);
 	return err;
 }
@@ -427,7 +441,7 @@ void view_before_resize(struct fs *fs, struct inode *i, uint32_t number)
 
 	if (draft_stat(fs, i, &a))
 		return;
-	raise_to(&i->pages.largest_size, a.size);
+	note_size(&i->pages.size, a.size);
 	for (struct view *v = i->views; v; v = v->next) {
 		view_note_size(v, a.size);
 		if (v->number == number)
@@ -440,5 +454,5 @@ void view_note_emptied(struct fs *fs, struct view *v)
 {
 	note_lower_size(v, 0);
 	v->kernel.given = 0;
-	v->kernel.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
+	v->kernel.bound.largest = write_may_exceed(fs, v, 0) ? v->kernel.write_end : 0;
 }

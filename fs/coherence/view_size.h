@@ -32,9 +32,12 @@ enum vs_err VS_MUST_USE view_fills_short(struct fs *fs, struct vfs_handle *h, st
 uint64_t view_largest_size(const struct vfs_handle *h);
 /* That size is above the file's.  Waits for the notifications that may still raise it. */
 void view_begin_shrink(struct fs *fs, struct vfs_handle *h);
-/* The kernel has just had that size (UINT64_MAX: unknown).  *shown: the version that h reads. */
+/*
+ * The kernel has had that size (UINT64_MAX: unknown) since the call that returned *epoch.  If the
+ * epoch changes, it may have got a larger one afterwards.  *shown: the version that h reads.
+ */
 enum vs_err VS_MUST_USE view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel_size,
-					struct vfs_attr *shown);
+					uint32_t *epoch, struct vfs_attr *shown);
 /* Whether a writer may use the pages of h's kernel inode.  In a cluster: O_RDWR on Linux 6.1. */
 bool view_may_write_pages(struct fs *fs, const struct vfs_handle *h);
 /* Attributes that lower kernel_size, or VS_ERR_CHANGED.  Waits for no page. */

@@ -20,6 +20,7 @@
 #define LOCK_AHEAD_MS 20u /* the same for read-ahead, which nobody misses */
 #define LOCK_ATTR_MS 100u /* the same for a stat or lookup, which can do without */
 #define GAP_MS 1000u      /* of a longer time between two polls, the daemon was suspended */
+#define ATTEMPTS 64u      /* that another truncation outdates */
 #define UNKNOWN UINT64_MAX
 /*
  * A single node's kernel gets the size from its own truncation.  A statx would discard the pages
@@ -91,6 +92,8 @@ struct waiter {
 	struct vfs_handle *handle; /* NULL: a stat or lookup */
 	struct vfs_attr shown;
 	uint64_t kernel_size;
+	uint32_t epoch;      /* of view_check_size */
+	bool is_outdated;    /* the file was shortened again, so no size seen so far counts */
 	bool is_unreachable; /* so kernel_size is what the reply should make it */
 
 	struct shrink *shrink;
@@ -167,9 +170,13 @@ static void end_wait(fuse_req_t req, enum shrink_reply reply)
 /* The file may have grown again, so what counts is its size after the kernel's was seen. */
 static bool fits(struct waiter *w, uint64_t kernel_size)
 {
+	const uint32_t epoch = w->epoch;
+	const enum vs_err err =
+		view_check_size(fuse_fs_of(w->req), w->handle, kernel_size, &w->epoch, &w->shown);
+
 	w->kernel_size = kernel_size;
-	return !view_check_size(fuse_fs_of(w->req), w->handle, kernel_size, &w->shown) &&
-	       kernel_size <= w->shown.size;
+	w->is_outdated |= w->epoch != epoch;
+	return !err && kernel_size <= w->shown.size;
 }
 
 static bool is_stuck(const struct waiter *w)
@@ -184,7 +191,8 @@ static bool has_waited_enough(void *arg)
 {
 	struct waiter *w = arg;
 
-	return fits(w, w->shrink->kernel_size) || is_stuck(w) || waited_ms(w) >= limit_ms_of(w);
+	return fits(w, w->shrink->kernel_size) || w->is_outdated || is_stuck(w) ||
+	       waited_ms(w) >= limit_ms_of(w);
 }
 
 static enum vs_err VS_MUST_USE await_size(struct waiter *w, enum shrink_reply reply,
@@ -216,6 +224,8 @@ static enum vs_err VS_MUST_USE await_size(struct waiter *w, enum shrink_reply re
 			(void)fits(w, w->is_unreachable ? s->size : s->kernel_size);
 	}
 	own_call_put(&s->call);
+	if (w->is_outdated)
+		return VS_ERR_CHANGED;
 	if (has_size)
 		g->stuck_size = 0;
 	return has_size ? VS_OK : VS_ERR_STALE;
@@ -242,19 +252,29 @@ static enum vs_err VS_MUST_USE lower_size(struct waiter *w, enum shrink_reply re
 	return await_size(w, reply, OWN_CALL_STATX, TIMEOUT_FAILOVER_MS);
 }
 
-static enum vs_err VS_MUST_USE ensure_size(struct waiter *w, uint64_t end, enum shrink_reply reply)
+static enum vs_err VS_MUST_USE try_size(struct waiter *w, uint64_t end, enum shrink_reply reply)
 {
 	enum vs_err err;
 
 	w->kernel_size = view_largest_size(w->handle);
 	if (w->kernel_size <= end)
 		return VS_OK;
-	err = view_check_size(fuse_fs_of(w->req), w->handle, UNKNOWN, &w->shown);
+	w->is_outdated = false;
+	err = view_check_size(fuse_fs_of(w->req), w->handle, UNKNOWN, &w->epoch, &w->shown);
 	if (err || w->kernel_size <= w->shown.size)
 		return err;
 	err = begin_wait(w->req, reply) || !caller_haste_ms() ? lower_size(w, reply) : VS_ERR_INTR;
 	end_wait(w->req, reply);
 	return err;
+}
+
+static enum vs_err VS_MUST_USE ensure_size(struct waiter *w, uint64_t end, enum shrink_reply reply)
+{
+	enum vs_err err = VS_ERR_CHANGED;
+
+	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
+		err = try_size(w, end, reply);
+	return err == VS_ERR_CHANGED ? VS_ERR_STALE : err;
 }
 
 enum vs_err shrink_before_read(fuse_req_t req, struct vfs_handle *h, uint64_t end,

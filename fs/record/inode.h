@@ -30,14 +30,21 @@ struct dirty_link {
 	uint64_t seq;                   /* of inodes: ascending in the list */
 };
 
+/* How large the size in a kernel inode may be (fs/coherence/view_size.h).  [claim] to change. */
+struct size_bound {
+	_Atomic uint64_t largest; /* that it may still be */
+	_Atomic uint64_t given;   /* the largest that it may have been given in this epoch */
+	uint32_t epoch;           /* ends when the file is found shorter than that */
+};
+
 /* The kernel's pages of a file on a single node (fs/coherence/written.h). */
 struct local_pages {
 	struct refills refills;   /* [claim] cleared with the last handle */
 	struct emptying emptying; /* [claim] */
 	bool hides_growth; /* [claim] replies give shown_size, until a write's pages are dropped */
-	uint64_t shown_size;           /* [claim] */
-	_Atomic uint64_t largest_size; /* [claim] to change; before a truncation (view_size.h) */
-	_Atomic bool were_dropped;     /* by a notification, since the last write */
+	uint64_t shown_size; /* [claim] */
+	struct size_bound size;
+	_Atomic bool were_dropped; /* by a notification, since the last write */
 	_Atomic bool open_drops; /* an open was told to drop them, and does so at an unknown time */
 	_Atomic bool may_miss_write; /* a crash may have prevented the drop after a direct write */
 };

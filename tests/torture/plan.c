@@ -7,9 +7,10 @@
 #define PICK(d, ...) \
 	((const int[]){__VA_ARGS__}[below(d, sizeof((const int[]){__VA_ARGS__}) / sizeof(int))])
 
-const char *const plan_setting_names[] = {"pidns", "noptrace", "clocks",    "signals",   "tier",
-					  "kill",  "restart",  "pause",     "partition", "outage",
-					  "evict", "crash",    "supervise", "pagecache", NULL};
+const char *const plan_setting_names[] = {"pidns",     "noptrace",  "clocks",  "signals",
+					  "tier",      "kill",      "restart", "pause",
+					  "partition", "outage",    "evict",   "crash",
+					  "supervise", "pagecache", "jitter",  NULL};
 const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
 				       "map",    "advise",   "name",   "opath",    "cwd",
 				       "race",   "deadlock", "s3",     "snapshot", NULL};

@@ -40,6 +40,7 @@ enum setting {
 	SET_SUPERVISE = 1 << 12,
 	SET_FAULTS = (SET_SUPERVISE << 1) - SET_KILL,
 	SET_PAGECACHE = 1 << 13,
+	SET_JITTER = 1 << 14,
 };
 
 enum kind {

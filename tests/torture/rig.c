@@ -156,13 +156,15 @@ static void preload(const char *library)
 }
 
 /* The library lies beside this program. */
-static void pretend_old_kernel(void)
+static void preload_own(const char *name)
 {
 	char self[PATH_MAX], library[PATH_MAX + 16];
 
 	if (!realpath("/proc/self/exe", self))
 		_exit(2);
-	snprintf(library, sizeof library, "%s/old_kernel.so", dirname(self));
+	snprintf(library, sizeof library, "%s/%s", dirname(self), name);
+	if (access(library, R_OK))
+		err(2, "%s", library);
 	preload(library);
 }
 
@@ -218,7 +220,9 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 		if (r->options)
 			fprintf(f, ",%s", r->options);
 		if (r->settings & SET_PAGECACHE)
-			pretend_old_kernel();
+			preload_own("old_kernel.so");
+		if (r->settings & SET_JITTER)
+			preload_own("jitter.so");
 		/* The S3 endpoint checks the time of a signature. */
 		if ((r->settings & SET_CLOCKS) && daemon != MEMBER_MOUNT)
 			skew_clock(r->seed * DAEMONS + (uint64_t)daemon);
