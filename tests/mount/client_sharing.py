@@ -363,7 +363,7 @@ def a_fault_gives_the_size_of_its_page(a, b):
         pages = map_without_fstat(fd, size + 2)
         with open(f"{b}{n}", "ab") as file:
             file.write(b"o" * (size - 100))
-        os.mkdir(f"{a}{n}.later")  # so the mount has the append
+        tell(a)
         if loads:
             assert map_without_fstat(reader, size)[0] == ord("o")
         pages[150] = ord("s")
@@ -388,7 +388,7 @@ def a_larger_size_shows_no_older_page(a, b):
         with open(f"{b}{n}", "ab") as file:
             file.write(b"n" * 1000)
         time.sleep(0.1)  # a mapping that was seen to be read-only is checked again after 50 ms
-        os.mkdir(f"{a}{n}.later")  # so the mount has the append
+        tell(a)
         if has_stored:
             map_without_fstat(fd, 1)[0] = ord("s")
             os.fsync(fd)
@@ -407,11 +407,12 @@ def a_new_mapping_hides_no_append_from_readers(a, b):
         try:
             os.write(writer, b"o" * 100)
             os.fsync(writer)
+            synced.append(100)
         except OSError as error:
             assert error.errno == errno.EBUSY, error  # the mapping has not given way in time
 
     put(b, b"o" * 200000)
-    reader, writer = os.open(a, os.O_RDONLY), os.open(b, os.O_WRONLY | os.O_APPEND)
+    reader, writer, synced = os.open(a, os.O_RDONLY), os.open(b, os.O_WRONLY | os.O_APPEND), []
     with repeated(read, read, read, append):
         for _ in range(300 // SLOWNESS):
             fd = os.open(a, os.O_RDWR)
@@ -422,6 +423,8 @@ def a_new_mapping_hides_no_append_from_readers(a, b):
             libc.munmap(pages, ctypes.c_size_t(1))
             os.close(fd)
             time.sleep(0.005)
+    data = get(b)
+    assert synced and len(data) >= 200000 + sum(synced) and set(data) == set(b"o"), (len(synced), len(data))
 
 
 def a_direct_read_into_a_new_page_is_kept(a, b):
@@ -433,7 +436,7 @@ def a_direct_read_into_a_new_page_is_kept(a, b):
         fd = os.open(f"{a}{n}", os.O_RDWR)
         pages = map_without_fstat(fd, 200)
         os.truncate(f"{b}{n}", 200)
-        os.mkdir(f"{a}{n}.later")  # so the mount has the new size
+        tell(a)
         assert os.preadv(source, [pages], 0) == 200
         os.fsync(fd)
         assert get(f"{b}{n}") == b"s" * 200, n
