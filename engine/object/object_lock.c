@@ -25,7 +25,7 @@ struct locks {
 	enum vs_err err;
 };
 
-enum lock_flag { FLAG_WRITE = 1, FLAG_STALE = 2 };
+enum lock_flag { FLAG_WRITE = 1, FLAG_STALE = 2, FLAG_MAY_MARK = 4 };
 enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USAGE };
 
 static enum lock_class class_of(const struct object_lock *l)
@@ -53,7 +53,8 @@ static void lock_put(struct txn *t, uint64_t object, const struct object_lock *l
 	lock_key(&k, object, l);
 	put_le64(v, l->end);
 	put_le32(v + 8, l->pid);
-	v[12] = (l->write ? FLAG_WRITE : 0) | (l->is_stale ? FLAG_STALE : 0);
+	v[12] = (l->write ? FLAG_WRITE : 0) | (l->is_stale ? FLAG_STALE : 0) |
+		(l->may_mark && object_lock_is_mapping(l) ? FLAG_MAY_MARK : 0);
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
@@ -98,7 +99,8 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 						    .end = get_le64(v),
 						    .pid = get_le32(v + 8),
 						    .write = v[12] & FLAG_WRITE,
-						    .is_stale = v[12] & FLAG_STALE};
+						    .is_stale = v[12] & FLAG_STALE,
+						    .may_mark = v[12] & FLAG_MAY_MARK};
 	return true;
 }
 
@@ -118,11 +120,6 @@ static bool is_owner(const struct object_lock *a, const struct object_lock *b)
 	return a->session == b->session && a->owner == b->owner && class_of(a) == class_of(b);
 }
 
-static bool is_mapping(const struct object_lock *l)
-{
-	return l->usage && l->owner == USAGE_MAP;
-}
-
 static bool has_stale(const struct locks *all)
 {
 	for (uint32_t i = 0; i < all->count; i++)
@@ -135,9 +132,18 @@ static bool has_stale(const struct locks *all)
 static uint64_t mapper_of(const struct locks *all)
 {
 	for (uint32_t i = 0; i < all->count; i++)
-		if (is_mapping(&all->v[i]))
+		if (object_lock_is_mapping(&all->v[i]))
 			return all->v[i].session;
 	return 0;
+}
+
+/* Whether a mapping ends with that session, and the cluster knows how to mark its loss. */
+static bool loses_mapping(const struct locks *all, uint64_t session)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		if (all->v[i].may_mark && all->v[i].session == session)
+			return true;
+	return false;
 }
 
 static bool may_map(const struct locks *all, uint64_t session)
@@ -163,14 +169,15 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 		if (class_of(l) == class_of(want) && !is_owner(l, want) &&
 		    (l->write || want->write) && l->start <= want->end && want->start <= l->end)
 			return l;
-		if (is_mapping(l) && l->session != want->session && class_of(want) == CLASS_FCNTL)
+		if (object_lock_is_mapping(l) && l->session != want->session &&
+		    class_of(want) == CLASS_FCNTL)
 			return l;
 		if (class_of(l) != CLASS_FCNTL)
 			continue;
 		writer = l->write ? l : writer;
 		passes |= l->session == want->session && (l->write || want->is_overdue);
 	}
-	return is_mapping(want) && !passes ? writer : NULL;
+	return object_lock_is_mapping(want) && !passes ? writer : NULL;
 }
 
 enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct object_lock *want,
@@ -335,7 +342,7 @@ static bool outdate_locks(struct txn *t, uint64_t object, const struct locks *al
 static enum vs_err VS_MUST_USE admit(const struct locks *all, const struct object_lock *want)
 {
 	/* No wait would help, because the program that maps has such a lock itself. */
-	if (is_mapping(want) && has_stale(all))
+	if (object_lock_is_mapping(want) && has_stale(all))
 		return VS_ERR_STALE;
 	if (rival(all, want))
 		return VS_ERR_BUSY;
@@ -399,7 +406,7 @@ static enum vs_err VS_MUST_USE lock_build(struct keyspace *ks, struct txn *t, ui
 					  bool unlock, bool *is_partial)
 {
 	const enum vs_err refusal = unlock ? VS_OK : admit(all, ask);
-	const bool loses_stores = unlock && ask->is_stale && mapper_of(all) == ask->session;
+	const bool loses_stores = unlock && ask->lacks_stores && mapper_of(all) == ask->session;
 	const uint32_t changes_max = keyspace_changes_max(ks);
 	struct object_lock want = *ask;
 	uint32_t mine = 0, others = 0, left = 0;
@@ -457,7 +464,7 @@ enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 	enum vs_err err;
 
 	vs_assert(want->start <= want->end && !t->items);
-	vs_assert(!want->is_stale || (unlock && is_mapping(want)));
+	vs_assert(!want->lacks_stores || (unlock && want->may_mark));
 	*is_partial = false;
 	err = load(ks, object, &all);
 	if (!err)
@@ -485,7 +492,7 @@ static void unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
 
 	change(t, object, all);
 	/* First, while the mapping still keeps new locks out. */
-	if (mapper_of(all) == session && outdate_locks(t, object, all))
+	if (loses_mapping(all, session) && outdate_locks(t, object, all))
 		return;
 	for (uint32_t i = 0; i < all->count; i++) {
 		mine += all->v[i].session == session;
@@ -501,7 +508,7 @@ static void unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
 	put_le64(expiry, session | EXPIRY_BIT);
 	if (expired && mine && mine <= OBJECT_RECLAIM_MAX)
 		txn_put(t, &k, bytes_of(expiry, sizeof expiry));
-	else if (mine == all->count && !left && (mapper_of(all) || has_stale(all)))
+	else if (mine == all->count && !left && (loses_mapping(all, session) || has_stale(all)))
 		mark_loss(ks, t, object);
 	else if (mine == all->count && !left)
 		forget(t, object);

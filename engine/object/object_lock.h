@@ -13,7 +13,8 @@
  *   'M' session64 0                                   {u64 its lock epoch}
  *
  * The class is 0 for fcntl, 1 for flock, and 2 for a use of the file by a whole session.
- * The flags are 1 for a write lock and 2 for a stale one.  Earlier releases take both for 1.
+ * The flags are 1 for a write lock, 2 for a stale one, and 4 for a mapping with may_mark.  Earlier
+ * releases take any flag for 1.
  *
  * Each change is conditional on the first key, so evaluating without a lock is
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
@@ -45,16 +46,22 @@ enum object_usage {
 
 struct object_lock {
 	bool flock;
-	bool usage;      /* the owner is an enum object_usage */
-	bool write;      /* excludes everybody else; otherwise only writers */
-	bool is_overdue; /* of a wanted mapping: writers may be waiting for its session's locks */
-	bool is_stale;   /* of a stored fcntl lock; of an unlock: the mapping has lost stores */
-	bool may_mark;   /* of an unlock: the member accepts a loss mark */
-	bool joins;      /* of a wanted read lock: its owner has just been refused a write lock */
+	bool usage;        /* the owner is an enum object_usage */
+	bool write;        /* excludes everybody else; otherwise only writers */
+	bool is_overdue;   /* of a wanted mapping: writers may be waiting for its session's locks */
+	bool is_stale;     /* of a stored fcntl lock */
+	bool lacks_stores; /* of the unlock of a mapping */
+	bool may_mark;     /* the feature level allows stale locks and loss marks */
+	bool joins;        /* of a wanted read lock: its owner has just been refused a write lock */
 	uint64_t session, owner;
 	uint64_t start, end; /* end: the last byte */
 	uint32_t pid;        /* for whoever asks who holds it */
 };
+
+static inline bool object_lock_is_mapping(const struct object_lock *l)
+{
+	return l->usage && l->owner == USAGE_MAP;
+}
 
 /*
  * VS_ERR_BUSY: another owner has *there, which excludes want.  A read lock tells SQLite that it may

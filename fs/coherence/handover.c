@@ -162,7 +162,7 @@ enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
 static bool is_mapping(void *arg, const struct object_lock *l)
 {
 	(void)arg;
-	return l->usage && l->owner == USAGE_MAP;
+	return object_lock_is_mapping(l);
 }
 
 static enum vs_err VS_MUST_USE find_mapping(struct fs *fs, uint64_t id, struct object_lock *l)

@@ -346,7 +346,7 @@ enum vs_err lock_sweep(struct fs *fs, struct inode *i)
 	while (!err && !(err = object_lock_find(fs->keys, i->id, is_left, &s, &l))) {
 		(void)!hand_on(fs, NULL, i);
 		(void)lock_cache_end(fs, i);
-		l.is_stale = true; /* the last commit of a mapping may have failed too */
+		l.lacks_stores = true; /* the last commit of a mapping may have failed too */
 		err = lock_store(fs, i, &l, true);
 	}
 	return err == VS_ERR_NOENT ? VS_OK : err;

@@ -23,11 +23,6 @@ struct lock_cache {
 	struct spans ranges[LOCK_RANGES];
 };
 
-static bool is_mapping(const struct object_lock *l)
-{
-	return l->usage && l->owner == USAGE_MAP;
-}
-
 /* At the end of the mount, the kernel has not released the mapping, and keeps its last stores. */
 static bool has_lost_stores(const struct fs *fs, const struct inode *i)
 {
@@ -45,8 +40,8 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 
 	want->session = fs->session;
 	want->may_mark = replica_knows_owners(fs->replica) && !replica_is_read_only(fs->replica);
-	want->is_stale = unlock && is_mapping(want) && want->may_mark &&
-			 (want->is_stale || has_lost_stores(fs, i)); /* V34 */
+	want->lacks_stores = unlock && object_lock_is_mapping(want) && want->may_mark &&
+			     (want->lacks_stores || has_lost_stores(fs, i)); /* V34 */
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
@@ -63,7 +58,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		i->locked = false;
 	else if (!unlock && !err)
 		i->locked = true;
-	if (!unlock && !err && is_mapping(want))
+	if (!unlock && !err && object_lock_is_mapping(want))
 		i->lacks_stores = false;
 	if (!unlock && !err && !want->usage)
 		i->lock_epoch = epoch ? epoch : c.index;

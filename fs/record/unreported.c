@@ -69,7 +69,7 @@ void unreported_add(struct fs *fs, struct inode *i)
 		if (is_unguarded(h))
 			add(fs, h);
 		else
-			remember(fs, i->id, REPORT_ONLY);
+			unreported_add_stores(fs, i);
 	}
 }
 

@@ -1,6 +1,7 @@
 /* test_fs_stale_locks: the locks beside a mapping that ends without its stores (V34). */
 #include "fs/coherence/mapping.h"
 #include "fs/draft/guard.h"
+#include "tests/fixtures/records.h"
 #include "tests/sim/client_group.h"
 
 #define RANGES 50u /* more than one transaction changes */
@@ -139,12 +140,55 @@ static void only_a_writing_client_outdates_and_only_existing_locks(void **state)
 	}
 }
 
+static void put_pair(struct keyspace *keys, struct bytes key, struct bytes value)
+{
+	struct key k;
+
+	key_set(&k, key);
+	OK(keyspace_put_from_reserve(keys, &k, value));
+}
+
+/* The lock beside that mapping, after the first step of the end of its session. */
+static void expect_after_end(struct keyspace *keys, struct bytes mapping, struct bytes expected)
+{
+	uint8_t value[sizeof RANGE_VALUE - 1];
+	struct key k;
+	struct txn t;
+
+	put_pair(keys, FIXTURE_BYTES(LOSS_MARK_4_KEY), FIXTURE_BYTES("\1\0\0\0\0\0\0\0"));
+	put_pair(keys, FIXTURE_BYTES(MAPPING_KEY), mapping);
+	put_pair(keys, FIXTURE_BYTES(RANGE_KEY), FIXTURE_BYTES(RANGE_VALUE));
+	txn_init(&t);
+	OK(object_txn_unlock_session(keys, &t, 3, 9, false));
+	OK(keyspace_propose(keys, &t, &(struct txn_result){0}));
+	txn_fini(&t);
+	key_set(&k, FIXTURE_BYTES(RANGE_KEY));
+	OK(keyspace_get(keys, &k, value, sizeof value, &(size_t){0}));
+	assert_memory_equal(value, expected.p, sizeof value);
+}
+
+static void stale_locks_keep_their_format_and_need_level_4(void **state)
+{
+	struct group g;
+	struct keyspace *keys;
+
+	(void)state;
+	begin(&g);
+	keys = g.fs[g.member]->keys;
+	expect_after_end(keys, FIXTURE_BYTES(MAPPING_3_VALUE), FIXTURE_BYTES(RANGE_VALUE));
+	expect_after_end(keys, FIXTURE_BYTES(MAPPING_4_VALUE), FIXTURE_BYTES(STALE_RANGE_4_VALUE));
+	assert_true(object_is_loss_mark(FIXTURE_BYTES(LOSS_MARK_4_KEY),
+					FIXTURE_BYTES(LOSS_MARK_4_VALUE)));
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_loss_makes_locks_stale),
 		cmocka_unit_test(a_mapping_that_goes_on_admits_no_lock_beside_older_ones),
 		cmocka_unit_test(only_a_writing_client_outdates_and_only_existing_locks),
+		cmocka_unit_test(stale_locks_keep_their_format_and_need_level_4),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
