@@ -32,7 +32,7 @@ static struct size_bound *bound_of(const struct vfs_handle *h)
 static void note_size(struct size_bound *b, uint64_t size)
 {
 	raise_to(&b->largest, size);
-	raise_to(&b->given, size);
+	raise_to(&b->recent, size);
 }
 
 void view_note_size(struct view *v, uint64_t size)
@@ -344,8 +344,8 @@ enum vs_err view_check_size(struct fs *fs, struct vfs_handle *h, uint64_t kernel
 
 	inode_claim(&fs->table, h->inode);
 	err = view_stat_shown(fs, h->inode, h->view, shown);
-	if (!err && b->given > shown->size) {
-		b->given = shown->size;
+	if (!err && b->recent > shown->size) {
+		b->recent = shown->size;
 		b->epoch++;
 	}
 	if (!err && *epoch == b->epoch && kernel_size <= shown->size &&
@@ -402,8 +402,11 @@ void view_note_lowering(struct fs *fs, const struct vfs_attr *a, uint64_t kernel
 	if (may_zero)
 		note_zeroing(fs, i, a->size);
 	if (v && kernel_size != UINT64_MAX) {
+		/* A write, a reply or a notification may have raised it since it was seen. */
 		v->kernel.given = kernel_size;
 		raise_to(&v->kernel.given, v->kernel.written);
+		raise_to(&v->kernel.given, v->newest_size);
+		raise_to(&v->kernel.given, v->kernel.needed);
 	}
 	inode_give(&fs->table, i);
 }

@@ -33,7 +33,7 @@ struct dirty_link {
 /* How large the size in a kernel inode may be (fs/coherence/view_size.h).  [claim] to change. */
 struct size_bound {
 	_Atomic uint64_t largest; /* that it may still be */
-	_Atomic uint64_t given;   /* the largest that it may have been given in this epoch */
+	_Atomic uint64_t recent;  /* the largest that it may have been given in this epoch */
 	uint32_t epoch;           /* ends when the file is found shorter than that */
 };
 

@@ -3,7 +3,6 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/sibling.h"
 #include "fs/coherence/view.h"
-#include "fs/coherence/view_size.h"
 #include "tests/sim/client_group.h"
 
 struct listing {
@@ -673,40 +672,6 @@ static void an_append_announces_no_size_that_the_file_has_lost(void **state)
 	}
 }
 
-static void resize(struct group *g, uint64_t id, uint64_t size)
-{
-	struct vfs_attr a;
-
-	OK(vfs_setattr(g->fs[A], &g->c, id,
-		       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = size}, &a));
-}
-
-/* V28: a READ would be answered before the second truncation has lowered the kernel's size. */
-static void a_size_from_before_the_last_truncation_does_not_count(void **state)
-{
-	struct group g;
-	struct vfs_handle *h;
-	struct vfs_attr shown;
-	uint32_t epoch = 0;
-	uint64_t id;
-
-	(void)state;
-	begin(&g);
-	id = write_file(&g, A, OBJECT_ROOT, "f", 10000);
-	h = open_file(&g, A, id, 0);
-	OK(view_open(g.fs[A], h, 0, true, &(bool){false}));
-	resize(&g, id, 100);
-	OK(view_check_size(g.fs[A], h, UINT64_MAX, &epoch, &shown));
-	resize(&g, id, 10000);
-	resize(&g, id, 100);
-	OK(view_check_size(g.fs[A], h, 100, &epoch, &shown));
-	assert_int_equal(view_largest_size(h), 10000);
-	OK(view_check_size(g.fs[A], h, 100, &epoch, &shown));
-	assert_int_equal(view_largest_size(h), 100);
-	vfs_release(g.fs[A], h);
-	mesh_free(g.m);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -727,7 +692,6 @@ int main(void)
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 		cmocka_unit_test(a_small_request_overtakes_queued_writes),
 		cmocka_unit_test(an_append_announces_no_size_that_the_file_has_lost),
-		cmocka_unit_test(a_size_from_before_the_last_truncation_does_not_count),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,140 @@
+/* test_fs_kernel_size: what a mount concludes about the size in its kernel when calls overlap. */
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view.h"
+#include "fs/coherence/view_size.h"
+#include "tests/sim/client_group.h"
+
+static struct group g;
+static struct vfs_handle *h; /* of A */
+static uint64_t id;
+
+static int setup(void **state)
+{
+	(void)state;
+	begin(&g);
+	id = write_file(&g, A, OBJECT_ROOT, "f", 10000);
+	return 0;
+}
+
+static void open_writer(uint32_t flags)
+{
+	h = open_file(&g, A, id, VFS_OPEN_WRITE | VFS_OPEN_MAP | flags);
+	OK(view_open(g.fs[A], h, 0, true, &(bool){false}));
+	OK(mapping_open(g.fs[A], h, 0, &(bool){false}));
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	vfs_set_notify(g.fs[A], NULL);
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+	return 0;
+}
+
+static void resize(uint32_t mount, uint64_t size)
+{
+	OK(vfs_fresh(g.fs[mount]));
+	OK(vfs_setattr(g.fs[mount], &g.c, id,
+		       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = size},
+		       &(struct vfs_attr){0}));
+	OK(vfs_fresh(g.fs[A]));
+}
+
+static struct vfs_attr reply(enum view_request request)
+{
+	struct vfs_attr a;
+
+	OK(vfs_getattr(g.fs[A], id, &a));
+	OK(view_attr(g.fs[A], request, &a));
+	return a;
+}
+
+/* V28: a READ would be answered before the second truncation has lowered the kernel's size. */
+static void a_size_from_before_the_last_truncation_does_not_count(void **state)
+{
+	struct vfs_attr shown;
+	uint32_t epoch = 0;
+
+	(void)state;
+	open_writer(0);
+	resize(A, 100);
+	OK(view_check_size(g.fs[A], h, UINT64_MAX, &epoch, &shown));
+	resize(A, 10000);
+	resize(A, 100);
+	OK(view_check_size(g.fs[A], h, 100, &epoch, &shown));
+	assert_int_equal(view_largest_size(h), 10000);
+	OK(view_check_size(g.fs[A], h, 100, &epoch, &shown));
+	assert_int_equal(view_largest_size(h), 100);
+}
+
+/* V29: the last reply lowers the kernel's size from 5000, although it was seen at 100. */
+static void a_size_from_before_a_larger_one_leaves_writes_guarded(void **state)
+{
+	struct vfs_attr slow;
+
+	(void)state;
+	open_writer(0);
+	resize(B, 100);
+	slow = reply(VIEW_STAT);
+	assert_true(slow.may_erase_write);
+	resize(B, 5000);
+	(void)reply(VIEW_STAT);
+	view_note_lowering(g.fs[A], &slow, 100, false);
+	resize(B, 200);
+	assert_true(reply(VIEW_STAT).may_erase_write);
+}
+
+struct kernel {
+	bool has_old_end;
+	uint64_t size;
+};
+
+/* A fault keeps the first page locked. */
+static bool drop_later_pages(void *arg, uint64_t file, uint32_t view, uint64_t off, uint64_t len,
+			     bool soon)
+{
+	(void)file, (void)view, (void)soon;
+	if (off >= 4096 && off <= 10000 && (!len || off + len > 10000))
+		((struct kernel *)arg)->has_old_end = false;
+	return off >= 4096;
+}
+
+static bool take_size(void *arg, uint64_t file, uint32_t view, uint64_t size)
+{
+	struct kernel *k = arg;
+
+	(void)file, (void)view;
+	assert_false(k->has_old_end);
+	k->size = size;
+	return true;
+}
+
+/* V33: a mapping would show the zeros behind the old end. */
+static void the_old_last_page_goes_before_the_size_rises(void **state)
+{
+	struct kernel k = {.has_old_end = true};
+
+	(void)state;
+	open_writer(VFS_OPEN_DIRECT);
+	resize(B, 11000);
+	vfs_set_notify(g.fs[A], &(struct vfs_notify){.pages = drop_later_pages,
+						     .size = take_size,
+						     .arg = &k});
+	(void)reply(VIEW_STAT);
+	assert_int_equal(k.size, 11000);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_size_from_before_the_last_truncation_does_not_count),
+		TEST(a_size_from_before_a_larger_one_leaves_writes_guarded),
+		TEST(the_old_last_page_goes_before_the_size_rises),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
