@@ -14,12 +14,12 @@ void merge_note_append(struct fs *fs, struct inode *i, const struct vfs_call *c,
 	i->append_until_ms = part ? fs_now_ms(fs) + APPEND_REST_MS : 0;
 }
 
-void merge_write_ended(struct vfs_handle *h, uint32_t thread)
+void merge_write_ended(struct inode *i, uint32_t thread)
 {
-	uint64_t until_ms = h->inode->append_until_ms;
+	uint64_t until_ms = i->append_until_ms;
 
-	if (until_ms && h->inode->append_thread == thread)
-		atomic_compare_exchange_strong(&h->inode->append_until_ms, &until_ms, 0);
+	if (until_ms && i->append_thread == thread)
+		atomic_compare_exchange_strong(&i->append_until_ms, &until_ms, 0);
 }
 
 bool merge_append_is_split(struct fs *fs, const struct inode *i)

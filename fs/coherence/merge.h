@@ -13,13 +13,14 @@
 
 /*
  * The kernel splits an append that goes through its page cache at the end of a page that it does
- * not have.  If the first part were stored alone, another node's append could follow it.  So that
- * waits until the next write, another request of the same thread, or for a second.
+ * not have.  If the first part were stored alone, another node's append could follow it, or a
+ * truncating open remove it.  So that waits until the next write, another request of the same
+ * thread, or for a second.
  */
 void merge_note_append(struct fs *fs, struct inode *i, const struct vfs_call *c, bool part);
 bool merge_append_is_split(struct fs *fs, const struct inode *i);
 /* This thread makes another request, so its last write is complete.  Needs no claim. */
-void merge_write_ended(struct vfs_handle *h, uint32_t thread);
+void merge_write_ended(struct inode *i, uint32_t thread);
 /* The claim is released meanwhile. */
 void merge_await_append(struct fs *fs, struct inode *i);
 

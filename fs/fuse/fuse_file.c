@@ -420,7 +420,7 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		err = VS_ERR_STALE;
 	if (!fills && (h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_WRITE)) == VFS_OPEN_DIRECT)
 		err = fuse_restart_uncached(req, h, (uint64_t)off, size);
-	merge_write_ended(h, fuse_ops_request()->caller);
+	merge_write_ended(h->inode, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
 		fuse_locks_await_mapping(req, h, size, off);
@@ -584,7 +584,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		follow_truncation(req, h);
 	mapping_drop_at_close(fuse_fs_of(req), h);
 	contest_note_close(fuse_fs_of(req), h);
-	merge_write_ended(h, c.thread);
+	merge_write_ended(h->inode, c.thread);
 	view_note_request(h);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	if (err && (h->lost_writes || h->locks || h->maps))
@@ -606,7 +606,7 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 
 	(void)ino;
 	(void)datasync;
-	merge_write_ended(fuse_handle_of(fi), c.thread);
+	merge_write_ended(fuse_handle_of(fi)->inode, c.thread);
 	view_note_request(fuse_handle_of(fi));
 	err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
 	if (err)

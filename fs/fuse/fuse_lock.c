@@ -402,7 +402,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		mapping_drop_cached(g->fs, fuse_handle_of(fi),
 				    !want->start && want->end == UINT64_MAX);
 	if (unlock) {
-		merge_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
+		merge_write_ended(fuse_handle_of(fi)->inode, fuse_ops_request()->caller);
 		err = vfs_unlock(g->fs, &c, fuse_handle_of(fi), want);
 		fuse_reply_err(req, lock_errno(err));
 		return;

@@ -812,6 +812,21 @@ def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
                     os.fsync(writer.fileno())
 
 
+def a_truncating_open_cuts_no_append(a, b):
+    """The kernel sends an append through its pages in two parts, if it crosses the end of one."""
+    def append():
+        os.write(log.fileno(), b"<" + b"x" * 2999 + b">")
+
+    with open(a, "a+b", 0) as log:
+        for n in range(60 // SLOWNESS):
+            with repeated(append):
+                time.sleep(0.003)
+                os.close(os.open(a, os.O_WRONLY | os.O_TRUNC))
+            os.fsync(log.fileno())
+            data = get(b)
+            assert data == (b"<" + b"x" * 2999 + b">") * (len(data) // 3001), (n, len(data), data[:1])
+
+
 def tell(a):
     """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
     os.mkdir(f"{a}.told")
@@ -1849,6 +1864,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
+    a_truncating_open_cuts_no_append,
     a_stat_erases_no_write, dropping_many_pages_erases_no_write,
     a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
