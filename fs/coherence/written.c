@@ -1,6 +1,7 @@
 #include "fs/coherence/written.h"
 
 #include "fs/coherence/mapping_int.h"
+#include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 #include "fs/state/ledger.h"
@@ -185,7 +186,8 @@ static void drop_misplaced(struct fs *fs, const struct vfs_handle *h, struct map
 	const uint64_t start = start_of(w);
 
 	pages_outdate(&m->pages, start);
-	if (!drop_unlocked(fs, h, w, start))
+	/* A READ that has one of these pages would wait for the rest of a split append. */
+	if (merge_append_is_split(fs, h->inode) || !drop_unlocked(fs, h, w, start))
 		drop_later(fs, h, start);
 }
 

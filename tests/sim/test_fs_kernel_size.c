@@ -126,6 +126,32 @@ static void the_old_last_page_goes_before_the_size_rises(void **state)
 	assert_int_equal(k.size, 11000);
 }
 
+static bool count_drop(void *drops, uint64_t file, uint32_t view, uint64_t off, uint64_t len,
+		       bool soon)
+{
+	(void)file, (void)view, (void)off, (void)len, (void)soon;
+	++*(uint32_t *)drops;
+	return true;
+}
+
+/* A READ that has such a page waits for the rest, and would at last commit half the append. */
+static void the_first_part_of_a_misplaced_append_waits_for_no_page(void **state)
+{
+	const uint32_t flags = VFS_OPEN_APPEND | VFS_WRITE_CACHED;
+	uint32_t drops = 0;
+
+	(void)state;
+	resize(B, 8190);
+	open_writer(VFS_OPEN_APPEND);
+	resize(B, 0);
+	vfs_set_notify(g.fs[A], &(struct vfs_notify){.pages = count_drop, .arg = &drops});
+	OK(vfs_write_with(g.fs[A], &g.c, h, 8190, bytes_text("li"), flags | VFS_WRITE_PART,
+			  &(size_t){0}));
+	assert_int_equal(drops, 0);
+	OK(vfs_write_with(g.fs[A], &g.c, h, 8192, bytes_text("ne"), flags, &(size_t){0}));
+	assert_int_equal(drops, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -134,6 +160,7 @@ int main(void)
 		TEST(a_size_from_before_the_last_truncation_does_not_count),
 		TEST(a_size_from_before_a_larger_one_leaves_writes_guarded),
 		TEST(the_old_last_page_goes_before_the_size_rises),
+		TEST(the_first_part_of_a_misplaced_append_waits_for_no_page),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
