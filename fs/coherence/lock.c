@@ -5,6 +5,7 @@
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/merge.h"
 #include "fs/coherence/pending.h"
 #include "fs/record/deferred.h"
 
@@ -79,10 +80,13 @@ enum vs_err lock_check_stores(struct fs *fs, struct inode *i)
 enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 			struct object_lock *want, bool unlock)
 {
-	enum vs_err commit_err = unlock ? VS_OK : require_file(fs, c, i, want);
-	enum vs_err err;
+	const bool hands_on = unlock || !want->write;
+	enum vs_err commit_err, err;
 
-	if (!commit_err && (unlock || !want->write))
+	if (hands_on && i->locked && !want->usage)
+		merge_await_other_append(fs, i, c);
+	commit_err = unlock ? VS_OK : require_file(fs, c, i, want);
+	if (!commit_err && hands_on)
 		commit_err = hand_on(fs, c, i);
 	err = unlock || !commit_err ? lock_cache_change(fs, i, want, unlock) : VS_OK;
 

@@ -53,7 +53,10 @@ bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, 
 /* lock_test, which waits for that. */
 enum vs_err VS_MUST_USE lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *want,
 					  struct object_lock *there);
-/* Take or give up a lock on the claimed inode, committing first where others may follow. */
+/*
+ * Take or give up a lock on the claimed inode, committing first where others may follow.  For a
+ * program's lock, the claim may be released before that.
+ */
 enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 				    struct object_lock *want, bool unlock);
 /* Whether a waiting request should try again; does not block. */

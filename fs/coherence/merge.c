@@ -33,6 +33,13 @@ void merge_await_append(struct fs *fs, struct inode *i)
 		fs_pause_unclaimed(fs, i);
 }
 
+void merge_await_other_append(struct fs *fs, struct inode *i, const struct vfs_call *c)
+{
+	if (c && c->thread)
+		merge_write_ended(i, c->thread);
+	merge_await_append(fs, i);
+}
+
 enum vs_err merge_fix_appends(struct fs *fs, struct inode *i, uint64_t end)
 {
 	const struct draft *d = inode_draft(i);

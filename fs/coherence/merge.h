@@ -23,6 +23,8 @@ bool merge_append_is_split(struct fs *fs, const struct inode *i);
 void merge_write_ended(struct inode *i, uint32_t thread);
 /* The claim is released meanwhile. */
 void merge_await_append(struct fs *fs, struct inode *i);
+/* Both, for a call that commits or empties the file without the kernel's lock.  c may be NULL. */
+void merge_await_other_append(struct fs *fs, struct inode *i, const struct vfs_call *c);
 
 /* Call before reading the draft up to `end`.  Appended bytes get their offset when they are stored.
  */

@@ -211,7 +211,12 @@ static bool is_left_to_kernel(const struct copying *k)
 /* Make both sides ready and clip the range to the source. */
 static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
-	enum vs_err err = source_draft(k) ? merge_fix_appends(k->fs, k->from, UINT64_MAX) : VS_OK;
+	enum vs_err err;
+
+	/* The kernel reads instead, and so waits for the rest without the target's claim. */
+	if (k->c->of_program && source_draft(k) && merge_append_is_split(k->fs, k->from))
+		return VS_ERR_NOTSUP;
+	err = source_draft(k) ? merge_fix_appends(k->fs, k->from, UINT64_MAX) : VS_OK;
 
 	if (!err && source_draft(k) && view_hides_draft(k->fs, k->reader))
 		err = VS_ERR_NOTSUP; /* the kernel reads and writes instead */

@@ -85,9 +85,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		return err;
 	if (open_flags & VFS_OPEN_TRUNC) {
 		mapping_drop_others(fs, i, c->view);
-		if (c->thread)
-			merge_write_ended(i, c->thread);
-		merge_await_append(fs, i); /* the kernel does not hold the inode's lock */
+		merge_await_other_append(fs, i, c);
 	}
 	err = record_get(fs, id, &raw, &o);
 	/* The link that it has just lost may be the one that was looked up. */

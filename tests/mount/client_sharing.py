@@ -827,6 +827,27 @@ def a_truncating_open_cuts_no_append(a, b):
             assert data == (b"<" + b"x" * 2999 + b">") * (len(data) // 3001), (n, len(data), data[:1])
 
 
+def other_calls_commit_no_half_append(a, b):
+    """The same for the calls that commit without the inode's lock."""
+    def append():
+        os.write(log.fileno(), b"x" * 3001)
+
+    def lock():
+        fcntl.flock(reader, fcntl.LOCK_SH)
+
+    def copy():
+        os.copy_file_range(reader.fileno(), target.fileno(), 1 << 17, 0, 0)
+
+    for call in lock, copy:
+        put(b, b"x" * 3001 * 50)
+        with open(a, "a+b", 0) as log, open(a, "rb", 0) as reader, open(f"{a}.copy", "wb") as target:
+            for _ in range(30 // SLOWNESS):
+                with repeated(append, call):
+                    time.sleep(0.003)
+                    size = os.stat(b).st_size
+                assert size % 3001 == 0, (call.__name__, size)
+
+
 def tell(a):
     """Reads are close-to-open.  A change through `a` updates its daemon, but not the size in its kernel."""
     os.mkdir(f"{a}.told")
@@ -1864,7 +1885,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
-    a_truncating_open_cuts_no_append,
+    a_truncating_open_cuts_no_append, other_calls_commit_no_half_append,
     a_stat_erases_no_write, dropping_many_pages_erases_no_write,
     a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
