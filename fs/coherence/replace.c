@@ -3,6 +3,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
 #include "fs/coherence/usage.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
@@ -107,6 +108,7 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 enum vs_err replace_prepare_change(struct fs *fs, struct inode *i, uint32_t view)
 {
 	mapping_drop_others(fs, i, view);
+	merge_await_sibling_append(fs, i, view);
 	return inode_draft(i) || name_is_pending(i) ? VS_OK : handover_await_answer(fs, i);
 }
 

@@ -214,7 +214,7 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 	enum vs_err err;
 
 	/* The kernel reads instead, and so waits for the rest without the target's claim. */
-	if (k->c->of_program && source_draft(k) && merge_append_is_split(k->fs, k->from))
+	if (k->c->of_program && source_draft(k) && merge_meets_append(k->fs, k->from, k->c))
 		return VS_ERR_NOTSUP;
 	err = source_draft(k) ? merge_fix_appends(k->fs, k->from, UINT64_MAX) : VS_OK;
 

@@ -407,6 +407,7 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	if (h->loss == LOSS_CRASHED)
 		return VS_ERR_LOST;
 	inode_claim(&fs->table, i);
+	merge_await_sibling_append(fs, i, h->view_number);
 	err = seek_claimed(fs, h, off, hole, &size, out);
 	if_dense = hole ? size : off;
 	/* A hole may have stores, because the kernel writes nothing back first (fuse_lseek). */

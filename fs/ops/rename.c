@@ -9,6 +9,7 @@
 #include "fs/coherence/alias.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/date.h"
@@ -303,6 +304,26 @@ static enum vs_err VS_MUST_USE between_links(const struct renaming *r)
 	return r->flags & VFS_RENAME_NOREPLACE ? VS_ERR_EXIST : VS_OK;
 }
 
+static bool meets_append(const struct renaming *r, const struct side *s)
+{
+	return s->i && merge_meets_append(r->fs, s->i, r->c);
+}
+
+/* The kernel may have locked only an alias, so a split append can be under way (merge.h). */
+static enum vs_err VS_MUST_USE claim_sides(struct renaming *r, bool exchange)
+{
+	for (;; fs_sleep(1)) {
+		const enum vs_err err =
+			inode_take2(&r->fs->table, claim_id(&r->from, false),
+				    claim_id(&r->to, !exchange), &r->from.i, &r->to.i);
+
+		if (err || !(meets_append(r, &r->from) || (exchange && meets_append(r, &r->to))))
+			return err;
+		unclaim(r->fs, &r->from);
+		unclaim(r->fs, &r->to);
+	}
+}
+
 /* Claim the objects, which the caller releases, and build the transaction. */
 static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 {
@@ -328,8 +349,7 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		mapping_drop_lost(r->fs, to->e.object);
 	err = begin_dirs(r, t);
 	if (!err)
-		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),
-				  &from->i, &to->i);
+		err = claim_sides(r, exchange);
 	if (!err && to->i && r->c->of_program)
 		err = lock_require(r->fs, NULL, to->i->id);
 	if (!err)

@@ -413,7 +413,7 @@ static enum vs_err VS_MUST_USE write_data(struct fs *fs, struct vfs_call *c,
 	if (err)
 		return err;
 	err = write_claimed(fs, c, h, w, flags);
-	merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
+	merge_note_append(fs, h, c, !err && (flags & VFS_WRITE_PART));
 	if (!err)
 		written_data(fs, c, h,
 			     &(struct written){w->data, w->off, kernel_off, w->old_size,

@@ -118,6 +118,7 @@ struct inode {
 	_Atomic uint32_t extending;       /* direct writes whose size the kernel is being told */
 	_Atomic uint64_t append_until_ms; /* the rest of an append may follow; or 0 */
 	_Atomic uint32_t append_thread;
+	uint32_t append_view; /* [claim] */
 };
 
 struct vfs_handle {

@@ -838,7 +838,14 @@ def other_calls_commit_no_half_append(a, b):
     def copy():
         os.copy_file_range(reader.fileno(), target.fileno(), 1 << 17, 0, 0)
 
-    for call in lock, copy:
+    def rename():
+        os.stat(a)
+        os.rename(f"{a}.link", f"{a}.moved")
+        os.rename(f"{a}.moved", f"{a}.link")
+
+    put(b, b"")
+    os.link(b, f"{b}.link")  # the kernel may get another inode for it, with another lock
+    for call in lock, copy, rename:
         put(b, b"x" * 3001 * 50)
         with open(a, "a+b", 0) as log, open(a, "rb", 0) as reader, open(f"{a}.copy", "wb") as target:
             for _ in range(30 // SLOWNESS):

@@ -152,6 +152,30 @@ static void the_first_part_of_a_misplaced_append_waits_for_no_page(void **state)
 	assert_int_equal(drops, 1);
 }
 
+/* Each kernel inode has its own lock.  The rest never comes here, so the calls wait in vain. */
+static void calls_through_another_inode_wait_for_the_rest_of_an_append(void **state)
+{
+	struct vfs_handle *other;
+
+	(void)state;
+	open_writer(VFS_OPEN_APPEND);
+	other = open_file(&g, A, id, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	OK(view_open(g.fs[A], other, 1, true, &(bool){false}));
+	other->view_number = 1;
+	for (uint32_t seeks = 0; seeks < 2; seeks++) {
+		uint64_t until_ms;
+
+		OK(vfs_write_with(g.fs[A], &g.c, h, 12286, bytes_text("li"),
+				  VFS_OPEN_APPEND | VFS_WRITE_CACHED | VFS_WRITE_PART,
+				  &(size_t){0}));
+		until_ms = h->inode->append_until_ms;
+		OK(seeks ? vfs_seek(g.fs[A], other, 0, true, &(uint64_t){0})
+			 : vfs_write(g.fs[A], &g.c, other, 0, "x", 1, false));
+		assert_true(until_ms && fs_now_ms(g.fs[A]) >= until_ms);
+	}
+	vfs_release(g.fs[A], other);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -161,6 +185,7 @@ int main(void)
 		TEST(a_size_from_before_a_larger_one_leaves_writes_guarded),
 		TEST(the_old_last_page_goes_before_the_size_rises),
 		TEST(the_first_part_of_a_misplaced_append_waits_for_no_page),
+		TEST(calls_through_another_inode_wait_for_the_rest_of_an_append),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
