@@ -261,6 +261,9 @@ static void wake_waiting(const void *what, bool all)
 
 void coop_begin(uint64_t seed, uint32_t calm_)
 {
+	int (*const volatile linked)(useconds_t) = usleep;
+
+	vs_assert(linked == __wrap_usleep); /* the program has to be in COOP of the Makefile */
 	for (uint32_t i = 1; i < fibers; i++)
 		vs_assert(!fiber[i].used);
 	rnd = rnd_of(seed);
