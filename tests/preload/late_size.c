@@ -2,9 +2,9 @@
 #include <linux/fuse.h>
 #include <string.h>
 #include <sys/uio.h>
-#include <unistd.h>
+#include <time.h>
 
-#define STALL_US 1500000u
+static const struct timespec stall = {.tv_sec = 1, .tv_nsec = 500000000};
 
 ssize_t writev(int fd, const struct iovec *parts, int count)
 {
@@ -13,6 +13,6 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
 	if (count && parts->iov_len >= sizeof head)
 		memcpy(&head, parts->iov_base, sizeof head);
 	if (!head.unique && head.error == FUSE_NOTIFY_STORE)
-		usleep(STALL_US);
+		nanosleep(&stall, NULL);
 	return pwritev2(fd, parts, count, -1, 0);
 }
