@@ -3,6 +3,7 @@
 #include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
 #include "fs/coherence/pending.h"
 #include "fs/coherence/replace.h"
 #include "fs/draft/draft.h"
@@ -130,6 +131,7 @@ static bool serve(struct fs *fs, const struct question *q)
 	if (inode_try_claim(&fs->table, i)) {
 		served = !(handles_use(i, USAGE_MAP) &&
 			   mapping_lacks_write_back(fs, i, q->queued_ns)) &&
+			 !merge_append_is_split(fs, i) &&
 			 hand_over(fs, i, q->kind) != VS_ERR_TIMEOUT;
 		inode_unclaim(&fs->table, i);
 	} else if (q->kind == QUESTION_YIELD || q->kind == QUESTION_SHARE) {

@@ -176,6 +176,40 @@ static void calls_through_another_inode_wait_for_the_rest_of_an_append(void **st
 	vfs_release(g.fs[A], other);
 }
 
+static void *append_on_b(void *arg)
+{
+	struct vfs_handle *other = arg;
+	struct vfs_call c = {0};
+
+	OK(vfs_write(g.fs[B], &c, other, 0, "x", 1, false));
+	OK(vfs_flush(g.fs[B], &c, other));
+	return NULL;
+}
+
+/* B has the owner commit before it appends. */
+static void an_owner_commits_no_half_of_an_append(void **state)
+{
+	const uint32_t flags = VFS_OPEN_APPEND | VFS_WRITE_CACHED;
+	struct vfs_handle *other = open_file(&g, B, id, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	char content[8] = "";
+	pthread_t thread;
+
+	(void)state;
+	open_writer(VFS_OPEN_APPEND | VFS_OPEN_TRUNC);
+	OK(vfs_fresh(g.fs[B]));
+	OK(vfs_write_with(g.fs[A], &g.c, h, 0, bytes_text("li"), flags | VFS_WRITE_PART,
+			  &(size_t){0}));
+	assert_int_equal(pthread_create(&thread, NULL, append_on_b, other), 0);
+	pass_ms(500);
+	OK(vfs_write_with(g.fs[A], &g.c, h, 2, bytes_text("ne"), flags, &(size_t){0}));
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	OK(vfs_fresh(g.fs[A]));
+	OK(vfs_read(g.fs[A], h, 0, content, sizeof content - 1, &(size_t){0}));
+	assert_string_equal(content, "linex");
+	vfs_release(g.fs[B], other);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -186,6 +220,7 @@ int main(void)
 		TEST(the_old_last_page_goes_before_the_size_rises),
 		TEST(the_first_part_of_a_misplaced_append_waits_for_no_page),
 		TEST(calls_through_another_inode_wait_for_the_rest_of_an_append),
+		TEST(an_owner_commits_no_half_of_an_append),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
