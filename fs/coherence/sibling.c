@@ -1,7 +1,6 @@
 #include "fs/coherence/sibling.h"
 
 #include "fs/coherence/mapping.h"
-#include "fs/coherence/notify.h"
 #include "fs/coherence/view_int.h"
 
 /* The sibling of `own` with the lowest number from `first` on, and the file's attributes. */
@@ -24,15 +23,10 @@ static void drop_read_only(struct fs *fs, struct inode *i, uint32_t own)
 	struct view *v;
 
 	for (uint32_t number = 0; (v = next_sibling(fs, i, own, number, &a)); number++) {
-		bool dropped;
-
 		number = v->number;
 		if (mapping_can_store(i, number) || !atomic_exchange(&v->has_pages, false))
 			continue;
-		inode_unclaim(&fs->table, i);
-		dropped = notify_pages(fs, i->id, number, 0, 0, true);
-		inode_claim(&fs->table, i);
-		if (!dropped && (v = view_find(i, number)))
+		if (!view_drop_pages(fs, i, number, 0, 0, true) && (v = view_find(i, number)))
 			v->has_pages = true;
 	}
 }
