@@ -151,7 +151,7 @@ $(S3_LOAD): $(OBJ)/tests/s3/load.o
 $(PRELOADS): $(B)/%.so: tests/preload/%.c
 	@mkdir -p $(@D)
 	$(call show,CC,$<)$(CC) $(STD) $(WARN) $(WERROR) -O2 -shared -fPIC -o $@ $<
-$(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a | $(PRELOADS)
+$(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a
 	$(link)
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
@@ -291,10 +291,10 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 		bash tests/run.sh 'test_mount_power_loss*')
 
 .PHONY: torture torture-guest
-tests test-guest: $(TORTURE_PROG) $(PRELOADS)
-torture: deps programs $(TORTURE_PROG) ## shared files and faults against ext4; as root; TORTURE="--seconds 600"
+tests test-guest torture torture-guest: $(TORTURE_PROG) $(PRELOADS)
+torture: deps programs ## shared files and faults against ext4; as root; TORTURE="--seconds 600"
 	$(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
-torture-guest: deps programs $(TORTURE_PROG) ## the same on Debian's kernel, under qemu
+torture-guest: deps programs ## the same on Debian's kernel, under qemu
 	bash tests/guest/run.sh $(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
 
 mutants: build/deps.mk ## mutation testing; ONLY="name..."
