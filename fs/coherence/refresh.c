@@ -154,7 +154,9 @@ static void refresh_view(struct fs *fs, struct inode *i, uint32_t number)
 		return;
 	if (view_may_miss_change(i, v, a.size) && v->has_pages && !mapping_has_no_pages(i, number))
 		drop_pages(fs, i, number);
-	if (view_grow(fs, i, &a, false))
+	/* An unfinished write may not have dropped its pages yet, so its size is left to it. */
+	if (view_needs_size(i, view_find(i, number), a.size) ? view_confirm_size(fs, i, &a)
+							     : mapping_can_store(i, number))
 		return;
 	while (!try_raise_size(fs, i, number))
 		;

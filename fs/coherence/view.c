@@ -65,8 +65,8 @@ bool view_may_miss_change(const struct inode *i, const struct view *v, uint64_t 
 }
 
 /*
- * Raise view a->view to the size in *a, or to a lower present one, unless a write does that.  The
- * claim is released meanwhile.
+ * Raise view a->view to the size in *a, or to a lower present one.  The claim is released
+ * meanwhile.
  */
 static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 {
@@ -75,8 +75,7 @@ static void raise_size(struct fs *fs, struct inode *i, struct vfs_attr *a)
 
 	if (!view_stat_shown(fs, i, v, &now) && now.size < a->size)
 		*a = now;
-	if ((a->size <= v->kernel.written && mapping_can_store(i, a->view)) ||
-	    !view_send_size(fs, i, a->view, a->size))
+	if (!view_send_size(fs, i, a->view, a->size))
 		return;
 	v = view_find(i, a->view);
 	if (v && v->kernel.confirmed < a->size && a->size <= v->newest_size)
@@ -110,7 +109,7 @@ static void update_kernel(struct fs *fs, struct inode *i, const struct vfs_attr 
 		inode_claim(&fs->table, i);
 		v = view_find(i, a->view);
 	} while (v && v->kernel.shrinks != shrinks && ++attempts < DROP_ATTEMPTS);
-	if (v && is_dropped && v->kernel.shrinks == shrinks && view_grow(fs, i, a, false))
+	if (v && is_dropped && v->kernel.shrinks == shrinks && view_confirm_size(fs, i, a))
 		raises_size = false;
 	v = view_find(i, a->view);
 	if (v && is_dropped && raises_size && (was_mapped || !view_is_mapped(i, v)))
@@ -593,7 +592,7 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	}
 	/* The reply alone may not raise the size, because another caller's drop can overtake it. */
 	if (!err && !drop && request != VIEW_LOOKUP && request < VIEW_SETATTR)
-		(void)view_grow(fs, i, a, true);
+		view_grow(fs, i, a);
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
 	/* A raise from before it would stand, because the kernel takes no size during a truncation.

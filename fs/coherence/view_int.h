@@ -88,13 +88,15 @@ enum vs_err VS_MUST_USE view_stat_shown(struct fs *fs, struct inode *i, const st
 					struct vfs_attr *a);
 /* The size of the version that v shows.  UINT64_MAX: unknown. */
 uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
-/* Whether v can be mapped for writing, and the kernel may lack that size (V33). */
+/* Whether v can be mapped for writing, and the kernel may lack that size (V33).  v may be NULL. */
 bool view_needs_size(const struct inode *i, const struct view *v, uint64_t size);
+/* Drop the older pages of view a->view and give it the size in *a, if it needs that. */
+void view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /*
- * Give view a->view the size in *a, if it can be mapped for writing.  The kernel drops no page for
- * that.  False: not done, as when the file has been shortened.  The claim is released meanwhile.
+ * Give that view, which has no older pages, that size if it can be mapped for writing.  False: not
+ * done, as when the file has been shortened.  Both release the claim meanwhile.
  */
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_older_pages);
+bool view_confirm_size(struct fs *fs, struct inode *i, const struct vfs_attr *a);
 /* A reply or a notification may raise the kernel's size to this. */
 void view_note_size(struct view *v, uint64_t size);
 /* A reply may lower it to this. */

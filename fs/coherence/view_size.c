@@ -135,7 +135,7 @@ void view_await_notifications(struct fs *fs, struct inode *i, uint32_t number)
 
 bool view_needs_size(const struct inode *i, const struct view *v, uint64_t size)
 {
-	return size > v->kernel.confirmed && size > v->kernel.written &&
+	return v && size > v->kernel.confirmed && size > v->kernel.written &&
 	       mapping_can_store(i, v->number);
 }
 
@@ -161,17 +161,26 @@ static bool grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 	return has_grown;
 }
 
-bool view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool has_older_pages)
+/* A write raises the kernel's size only when it returns, so its size does not count here. */
+bool view_confirm_size(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+{
+	const struct view *v = view_find(i, a->view);
+
+	return v && mapping_can_store(i, a->view) &&
+	       (a->size <= v->kernel.confirmed || grow(fs, i, a));
+}
+
+void view_grow(struct fs *fs, struct inode *i, const struct vfs_attr *a)
 {
 	const struct view *v = view_find(i, a->view);
 	const uint64_t old_size = v ? v->size : 0;
 
-	if (!v || !view_needs_size(i, v, a->size))
-		return v && mapping_can_store(i, a->view);
+	if (!view_needs_size(i, v, a->size))
+		return;
 	/* A fault that waits for another mount can hold up a drop.  The zeros must not wait too. */
-	if (has_older_pages && a->size > old_size && !view_drop_pages(fs, i, a->view, 0, 0, true))
+	if (a->size > old_size && !view_drop_pages(fs, i, a->view, 0, 0, true))
 		(void)view_drop_pages(fs, i, a->view, old_size, 1, true);
-	return grow(fs, i, a);
+	(void)grow(fs, i, a);
 }
 
 void view_grow_for_read(struct fs *fs, const struct vfs_handle *h, uint64_t end, uint64_t pages_end)

@@ -812,6 +812,19 @@ def a_file_that_shrinks_and_grows_shows_no_zeros(a, b):
                     os.fsync(writer.fileno())
 
 
+def a_reader_can_map_the_size_of_a_growing_log(a, b):
+    """As ripgrep does.  The kernel ignores the size in a reply while a write is under way."""
+    def append():
+        os.write(log.fileno(), b"x" * 3001)
+        time.sleep(0.001)
+
+    put(b, b"x")
+    with open(a, "a+b", 0) as log, repeated(append):
+        for _ in range(100 // SLOWNESS):
+            with open(a, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as pages:
+                assert pages[-1:] == b"x"
+
+
 def a_truncating_open_cuts_no_append(a, b):
     """The kernel sends an append through its pages in two parts, if it crosses the end of one."""
     def append():
@@ -1892,7 +1905,7 @@ CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
-    a_truncating_open_cuts_no_append, other_calls_commit_no_half_append,
+    a_truncating_open_cuts_no_append, other_calls_commit_no_half_append, a_reader_can_map_the_size_of_a_growing_log,
     a_stat_erases_no_write, dropping_many_pages_erases_no_write,
     a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
 if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked

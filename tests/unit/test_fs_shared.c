@@ -735,8 +735,8 @@ static void a_lock_tells_a_writer_the_size(void **state)
 	vfs_release(w.fs, h);
 }
 
-/* The drop that follows would take the last page from a mapping. */
-static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
+/* The kernel ignores the reply until that call has returned, and a mapping would raise SIGBUS. */
+static void a_reader_gets_the_size_of_a_write_at_once(void **state)
 {
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
 	struct vfs_handle *reader = open_id(&w, id, 0);
@@ -749,13 +749,13 @@ static void a_reader_does_not_repeat_a_size_that_was_written(void **state)
 	vfs_set_notify(w.fs, &(struct vfs_notify){.size = note_size, .arg = &told});
 	put(&w, writer, 3, "new");
 	assert_int_equal(size_for(VIEW_READ, id), 6);
-	assert_int_equal(told, 0);
+	assert_int_equal(told, 6);
 	OK(vfs_fallocate(w.fs, &w.c, writer, 0, 0, 9));
 	assert_int_equal(size_for(VIEW_READ, id), 9);
-	assert_int_equal(told, 0);
+	assert_int_equal(told, 9);
 	OK(vfs_copy(w.fs, &w.c, writer, 0, writer, 9, 3, &(uint64_t){0}));
 	assert_int_equal(size_for(VIEW_READ, id), 12);
-	assert_int_equal(told, 0);
+	assert_int_equal(told, 12);
 	vfs_set_notify(w.fs, NULL);
 	close_handle(&w, writer);
 	vfs_release(w.fs, reader);
@@ -885,7 +885,7 @@ int main(void)
 		T(a_read_without_a_drop_shows_no_offset),
 		T(a_scan_does_not_take_back_a_new_size),
 		T(a_lock_tells_a_writer_the_size),
-		T(a_reader_does_not_repeat_a_size_that_was_written),
+		T(a_reader_gets_the_size_of_a_write_at_once),
 		T(a_late_request_to_give_way_drops_no_pages),
 		T(a_queued_write_back_keeps_a_mapping_from_giving_way),
 		T(a_write_back_adds_no_zeros_to_the_file),
