@@ -940,13 +940,16 @@ def a_slow_daemon_erases_no_write(a, b):
 
 
 def a_read_without_the_lock_erases_no_write(a, b):
-    """The daemon is stopped after one write, so that the next waits in its page until that is zeroed."""
+    """The daemon is stopped after one write, so that the next waits in its page until that is zeroed.
+
+    The stop comes at the right moment in about one round of four.
+    """
     def pause():
         os.kill(int(sys.argv[3]), signal.SIGSTOP)
         threading.Timer(0.3 * SLOWNESS, os.kill, [int(sys.argv[3]), signal.SIGCONT]).start()
 
     with delayed(sys.argv[3], "fchownat", seconds=60):
-        write_while_many_pages_are_dropped(a, b, 5, lambda fd: len(os.pread(fd, 9999, 0)), pause)
+        write_while_many_pages_are_dropped(a, b, max(5, 20 // SLOWNESS), lambda fd: len(os.pread(fd, 9999, 0)), pause)
 
 
 def a_stat_without_the_lock_lowers_no_size(a, b):
