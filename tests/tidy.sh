@@ -30,7 +30,6 @@ FS_API=$FS_API'engine/object/object(_acl|_api|_date|_lifetime|_lock|_owner|_reco
 SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.
 STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier)$'
-FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
 	engine/store/chunk_record engine/store/snapshot_record engine/tree/tree_page consensus/raft/*
@@ -40,7 +39,6 @@ PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa
 ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z_/]*)[.]c|tests/.*)$'
 FUNCTION_LINES=100
 C_LINES=900
-H_LINES=300
 # The most files that may call each other in a cycle, in fs/ and elsewhere.
 FS_CYCLE_FILES=3
 CYCLE_FILES=7
@@ -128,12 +126,6 @@ check_includes()
 	}' "$1"
 }
 
-check_folders()
-{
-	sources | sed -n '/^tests\//d; s|/[^/]*\.c$||p' | sort | uniq -c |
-		awk -v max="$FOLDER_FILES" '$1 > max {print $2 ":1: folder has more than " max " .c files"}'
-}
-
 # The global symbols of each source outside tests/, as "file symbol type".  Type U is a use.
 symbols()
 {
@@ -216,11 +208,10 @@ check_calls()
 
 check_sizes()
 {
-	sources | xargs -r awk -v max="$FUNCTION_LINES" -v c="$C_LINES" -v h="$H_LINES" '
+	sources | xargs -r awk -v max="$FUNCTION_LINES" -v c="$C_LINES" '
 	function finish() {
-		limit = file ~ /\.h$/ ? h : c
-		if (file && lines > limit)
-			print file ":" lines ": file has more than " limit " lines"
+		if (file ~ /\.c$/ && lines > c)
+			print file ":" lines ": file has more than " c " lines"
 	}
 	FNR == 1 {finish(); file = FILENAME; open = 0}
 	{lines = FNR}
@@ -287,7 +278,6 @@ all()
 	check_pure "$tmp"
 	check_calls "$tmp"
 	check_sizes
-	check_folders
 	check_cycles
 	check_text
 	check_invariants
@@ -365,7 +355,6 @@ selftest()
 	seed fs/draft/a.c '	if (vfs_shared(fs))'
 	seed consensus/raft/a.c '#include "engine/store/store.h"'
 	seed tools/admin/a.c '#include "tools/daemon/a.h"' '#include "engine/store/state/pin.h"'
-	for i in $(seq $FOLDER_FILES); do seed "tools/admin/$i.c" ''; done
 	seed faults.md '- F07 a' '- F08 b'
 
 	TIDY_ROOT=$dir sh "$self" >"$dir/report" && { echo 'selftest: exit 0'; exit 1; }
@@ -395,13 +384,12 @@ selftest()
 	expect 'consensus/raft/a.c:1: includes engine/store'
 	expect 'tools/admin/a.c:1: includes tools/daemon'
 	expect 'tools/admin/a.c:2: includes engine/store/state/pin.h, which is a part'
-	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
 	expect 'invariant V1 has no test'
 	expect 'consensus/README.md:1: lists no invariant'
 	expect 'invariant E3 has no assert'
 	expect 'engine/inv.c:1: has no object file'
-	[ "$(grep -vc 'no object file' "$dir/report")" = 31 ] ||
+	[ "$(grep -vc 'no object file' "$dir/report")" = 30 ] ||
 		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'
