@@ -105,17 +105,10 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 
 /* --- reservations --- */
 
-/* Below that level a member may neither keep nor recover them. */
-static bool has_reservations(struct cluster *c)
-{
-	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_RESERVATIONS;
-}
-
 bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
 		     const struct txn *t)
 {
-	return has_reservations(c) &&
-	       witness_reserve(c->witness, LEASE_SELF, lease, slot, object, t);
+	return witness_reserve(c->witness, LEASE_SELF, lease, slot, object, t);
 }
 
 static bool has_create(void *arg, const struct roster *r, uint64_t party, uint64_t dir)
@@ -129,7 +122,7 @@ static enum vs_err recover(void *arg, const struct roster *r, const struct roste
 {
 	struct cluster *c = arg;
 	struct node_record record;
-	enum vs_err err = has_reservations(c) ? cluster_record(c, h->node, &record) : VS_ERR_NOENT;
+	enum vs_err err = cluster_record(c, h->node, &record);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -140,7 +133,6 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 {
 	struct cluster *c = arg;
 
-	cluster_old_clock_observe(c, rec->meta);
 	if (!happened) {
 		service_refused(c->service, rec->meta);
 		return;
@@ -179,7 +171,6 @@ static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_ca
 	struct cluster *c = arg;
 	struct node_record r;
 	struct node_view view;
-	uint32_t blocker;
 	enum vs_err err = barrier(c, cancel);
 
 	if (err)
@@ -189,7 +180,7 @@ static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_ca
 		if (!cluster_record(c, view.members.m[i].id, &r) &&
 		    (r.session == session || r.old_session == session))
 			return VS_ERR_ACCES;
-	return cluster_require_feature(c, CLUSTER_FEATURE_CLIENTS, &blocker);
+	return VS_OK;
 }
 
 struct session_walk {
@@ -219,11 +210,11 @@ enum vs_err cluster_each_session(struct cluster *c, struct keyspace *ks,
 	return err ? err : session_each(ks, visit_client, &(struct session_walk){each, arg});
 }
 
-static bool knows_owners(void *arg)
+static bool is_upgraded(void *arg)
 {
 	const struct cluster *c = arg;
 
-	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_OWNERS;
+	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST;
 }
 
 static bool sessions_keep_up(void *arg)
@@ -250,7 +241,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .mark = c->owner.mark,
 					  .env = c->owner.env,
 					  .admit = admit_session,
-					  .knows_owners = knows_owners,
+					  .is_upgraded = is_upgraded,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,
 					  .arg = c};
@@ -282,7 +273,6 @@ static enum vs_err make_node(struct cluster *c)
 				 .lease_request = on_lease_request,
 				 .call_request = on_call_request,
 				 .applied = node_applied,
-				 .veto = cluster_old_clock_veto,
 				 .arg = c};
 	struct lease_config lc = {.id = c->cfg.id,
 				  .store = c->store,
@@ -463,13 +453,4 @@ struct service *cluster_service(struct cluster *c)
 enum vs_err cluster_barrier(struct cluster *c)
 {
 	return barrier(c, NULL);
-}
-
-int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *member)
-{
-	struct node_record r;
-
-	if (!member->health.lacks_clock || cluster_record(c, member->id, &r))
-		return 0;
-	return cluster_old_clock_of_lanes(c, r.lanes);
 }

@@ -30,16 +30,9 @@ struct cluster;
 
 /* A feature level names the replicated formats that may be written (docs/upgrade.md). */
 enum cluster_feature {
-	CLUSTER_FEATURE_BASE = 1,
-	CLUSTER_FEATURE_SNAPSHOTS = 2,    /* named snapshots */
-	CLUSTER_FEATURE_TIER = 2,         /* data in an object store */
-	CLUSTER_FEATURE_FRAMED_PACKS = 3, /* compressed and encrypted packs */
-	CLUSTER_FEATURE_SPLIT_BLOCKS = 3, /* extents that begin or end inside a block */
-	CLUSTER_FEATURE_RESERVATIONS = 3, /* lease/witness.h */
-	CLUSTER_FEATURE_CLIENTS = 3,      /* service/session.h */
-	CLUSTER_FEATURE_OWNERS = 4,       /* owner records of files, and expired locks */
-	CLUSTER_FEATURE_S3_KEYS = 4,      /* version 2 of access keys */
-	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_OWNERS,
+	CLUSTER_FEATURE_OLDEST =
+		4, /* that of release 0.4.0; a cluster below it rises at its start */
+	CLUSTER_FEATURE_LATEST = 5,
 };
 
 typedef void cluster_receive_fn(void *receiver, uint32_t from, uint16_t kind, uint64_t token,
@@ -128,8 +121,6 @@ void cluster_tls_status(struct cluster *c, struct tls_status *out);
 uint32_t cluster_locked_out_clients(const struct cluster *c);
 /* What shows it after a restart: the cluster has had clients, and TLS fails with every caller. */
 bool cluster_refuses_all_clients(struct cluster *c);
-/* How far ahead a member that reports no clock has dated its latest change; else 0. */
-int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *member);
 /* As tls_trusts; false without TLS. */
 bool cluster_trusts(struct cluster *c, struct bytes pem);
 /* As transport_probe. */
@@ -187,11 +178,12 @@ enum vs_err VS_MUST_USE cluster_heal(const struct cluster_config *config, struct
 				     const struct vs_cancel *cancel);
 
 /*
- * Call before writing a format of this level.  VS_ERR_NOTSUP: member *blocker does not
- * support it yet, or is unreachable; and the errors of store_propose.  May block.
+ * Call before writing a format of this level.  VS_ERR_NOTSUP: the level cannot rise yet, and `why`
+ * names the member or client that holds it back; and the errors of store_propose.  May block.
  */
+#define CLUSTER_FEATURE_WHY_MAX 192u
 enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, enum cluster_feature level,
-						uint32_t *blocker);
+						char why[CLUSTER_FEATURE_WHY_MAX]);
 /* The level in force according to a member's store.  It never falls. */
 uint32_t cluster_feature_level(struct store *s);
 

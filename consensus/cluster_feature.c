@@ -1,9 +1,13 @@
 /*
  * The replicated feature level.  System key "features" holds the level in force and
  * "supports/ID" the highest level of each node, written at every start.  Both are a
- * little-endian u32; a missing key means CLUSTER_FEATURE_BASE.
+ * little-endian u32; a missing key means level 1.
+ *
+ * Level 5 also needs every client to speak protocol 3, because older clients write without owning.
  */
 #include "consensus/cluster_int.h"
+
+#include "consensus/service/session.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -30,7 +34,7 @@ static uint32_t read_level(struct store *s, const struct key *k, struct txn *t)
 		txn_if_value(t, k, bytes_of(value, sizeof value));
 	else if (t)
 		txn_if_absent(t, k);
-	return found ? get_le32(value) : CLUSTER_FEATURE_BASE;
+	return found ? get_le32(value) : 1;
 }
 
 static void put_level(struct txn *t, const struct key *k, uint32_t level)
@@ -71,8 +75,8 @@ enum vs_err cluster_feature_check(struct cluster *c)
 	return cluster_refuse(c, text);
 }
 
-/* Raise the level to the lowest that a member supports.  *blocker is that member. */
-static enum vs_err raise_level(struct cluster *c, uint32_t *blocker)
+/* Raise the level to the lowest that a member or client supports; `why` names that one. */
+static enum vs_err raise_level(struct cluster *c, char why[CLUSTER_FEATURE_WHY_MAX])
 {
 	uint32_t lowest = c->cfg.feature_level;
 	struct node_status st;
@@ -80,7 +84,7 @@ static enum vs_err raise_level(struct cluster *c, uint32_t *blocker)
 	struct txn t;
 	enum vs_err err;
 
-	*blocker = c->cfg.id;
+	snprintf(why, CLUSTER_FEATURE_WHY_MAX, "this node has the option feature-level=%u", lowest);
 	node_status(cluster_node(c), &st);
 	txn_init(&t);
 	for (uint32_t i = 0; i < st.count; i++) {
@@ -88,16 +92,27 @@ static enum vs_err raise_level(struct cluster *c, uint32_t *blocker)
 
 		supports_key(&k, st.peer[i].id);
 		/* An unreachable member may be in the middle of a downgrade. */
-		level = st.peer[i].known ? read_level(c->store, &k, &t) : CLUSTER_FEATURE_BASE;
+		level = st.peer[i].known ? read_level(c->store, &k, &t) : 1;
 		if (level < lowest) {
 			lowest = level;
-			*blocker = st.peer[i].id;
+			snprintf(why, CLUSTER_FEATURE_WHY_MAX,
+				 "node %u is unreachable, runs an older release or has the option "
+				 "feature-level=",
+				 st.peer[i].id);
 		}
 	}
+	err = lowest > CLUSTER_FEATURE_OLDEST
+		      ? session_txn_exclude_old_clients(store_keyspace(c->store), &t)
+		      : VS_OK;
+	if (err == VS_ERR_EXIST)
+		snprintf(why, CLUSTER_FEATURE_WHY_MAX,
+			 "a client runs an older release; 'veristore-admin status' names it");
+	if (err || lowest < CLUSTER_FEATURE_OLDEST)
+		lowest = CLUSTER_FEATURE_OLDEST;
 	cluster_key(&k, "features");
 	if (!st.count || lowest <= read_level(c->store, &k, &t)) {
 		txn_fini(&t);
-		return VS_OK;
+		return err == VS_ERR_EXIST ? VS_OK : err;
 	}
 	put_level(&t, &k, lowest);
 	err = cluster_propose(c, &t);
@@ -112,13 +127,13 @@ static enum vs_err raise_level(struct cluster *c, uint32_t *blocker)
 
 enum vs_err cluster_feature_tend(struct cluster *c)
 {
-	uint32_t blocker;
+	char why[CLUSTER_FEATURE_WHY_MAX];
 	enum vs_err err = cluster_feature_check(c);
 
 	if (err)
 		c->owner.failed(c->owner.arg, err);
 	else if (cluster_feature_level(c->store) < c->cfg.feature_level)
-		err = raise_level(c, &blocker);
+		err = raise_level(c, why);
 	return err;
 }
 
@@ -139,19 +154,21 @@ static bool awaits_declaration(struct cluster *c)
 enum vs_err cluster_feature_begin(struct cluster *c)
 {
 	const uint64_t now_ns = store_mono_ns(c->store) + 1;
+	char why[CLUSTER_FEATURE_WHY_MAX];
+	enum vs_err err;
 
-	if (cluster_feature_level(c->store) > CLUSTER_FEATURE_BASE)
+	if (cluster_feature_level(c->store) >= CLUSTER_FEATURE_OLDEST)
 		return VS_OK;
 	if (!c->declared_ns)
 		c->declared_ns = now_ns;
 	if ((now_ns - c->declared_ns) / 1000000 < c->cfg.timeout_ms / 4 && awaits_declaration(c))
 		return VS_ERR_BUSY;
-	(void)!raise_level(c, &(uint32_t){0}); /* or cluster_feature_tend does it */
-	return VS_OK;
+	err = raise_level(c, why);
+	return !err && cluster_feature_level(c->store) < CLUSTER_FEATURE_OLDEST ? VS_ERR_BUSY : err;
 }
 
 enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature level,
-				    uint32_t *blocker)
+				    char why[CLUSTER_FEATURE_WHY_MAX])
 {
 	uint64_t end_ns = store_mono_ns(c->store) + DECLARATION_WAIT_MS * UINT64_C(1000000);
 
@@ -159,7 +176,7 @@ enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature leve
 		enum vs_err err = cluster_barrier(c);
 
 		if (!err)
-			err = raise_level(c, blocker);
+			err = raise_level(c, why);
 		if (err || cluster_feature_level(c->store) >= level)
 			return err;
 		if (c->cfg.feature_level < level || store_mono_ns(c->store) > end_ns)

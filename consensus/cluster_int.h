@@ -65,12 +65,6 @@ struct stall {
 	uint64_t term, since_ns;
 };
 
-/* A proposer whose latest dated transaction lay in the future. */
-struct old_clock {
-	uint64_t lanes;    /* as in its node_record; 0: the place is unused */
-	uint64_t clock_ns; /* that date minus the monotonic clock here */
-};
-
 struct cluster {
 	struct cluster_config cfg;
 	struct cluster_owner owner;
@@ -108,8 +102,6 @@ struct cluster {
 	struct rebuild rebuild;
 	struct lockout *lockouts GUARDED_BY(mutex);
 	_Atomic uint32_t locked_out;
-	struct old_clock old_clock[MEMBERS_MAX] GUARDED_BY(mutex);
-	uint32_t old_clocks_seen GUARDED_BY(mutex);
 };
 
 /* What the group remembers of a node; see cluster.h. */
@@ -123,10 +115,6 @@ bool cluster_has_ended(struct cluster *c, uint64_t session);
 void cluster_lockout_begin(struct cluster *c);
 void cluster_lockout_tend(struct cluster *c);
 void cluster_lockout_free(struct cluster *c);
-/* cluster_old_clock.c: for node_config.veto, and for each transaction that has had its turn. */
-bool cluster_old_clock_veto(void *cluster, struct bytes meta, struct txn *instead);
-void cluster_old_clock_observe(struct cluster *c, struct bytes meta);
-int64_t cluster_old_clock_of_lanes(struct cluster *c, uint64_t lanes); /* seconds ahead */
 
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
 /* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
@@ -201,7 +189,8 @@ void cluster_feature_declare(const struct cluster *c, struct txn *t);
 enum vs_err VS_MUST_USE cluster_feature_tend(struct cluster *c);
 /*
  * Call before the node serves, so that a new cluster has the guarantees of its level from the
- * start.  VS_ERR_BUSY: a running founder is about to declare its level.
+ * start, and one of an old release has CLUSTER_FEATURE_OLDEST.  VS_ERR_BUSY: a running founder is
+ * about to declare its level; and the errors of store_propose.
  */
 enum vs_err VS_MUST_USE cluster_feature_begin(struct cluster *c);
 

@@ -21,7 +21,7 @@ bool cluster_member_is_revoked(struct cluster *c, uint32_t id);
 
 /*
  * Revoke r->fingerprint, unless it is revoked already, and make *r the entry in the list.  The
- * cluster has TLS and CLUSTER_FEATURE_CLIENTS.  Blocks.
+ * cluster has TLS.  Blocks.
  *   VS_ERR_PERM    this node uses the key, so it would not learn the outcome
  *   VS_ERR_BUSY    the remaining working voters would be no majority
  *   VS_ERR_RANGE   the list is full

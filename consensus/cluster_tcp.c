@@ -120,7 +120,8 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	if (recorded ? r.store_id != h->store_id
 		     : n && !h->cluster && cluster_was_removed(c, h->from))
 		return FRAME_OTHER_STORE;
-	if (c->store && h->feature_level < cluster_feature_level(c->store))
+	if (h->feature_level < CLUSTER_FEATURE_OLDEST ||
+	    (c->store && h->feature_level < cluster_feature_level(c->store)))
 		return FRAME_LOW_FEATURES;
 	verdict = cluster_check_peer(c, h, recorded, &met);
 	if (verdict || !n || !h->cluster || node_knows(n, h->from))

@@ -81,8 +81,6 @@ enum vs_err replica_allow_split_blocks(struct replica *r)
 	err = keyspace_find(&r->keyspace, &k, &pair);
 	if (err != VS_ERR_NOENT)
 		return err;
-	if (!r->ops->knows_split_blocks(r))
-		return VS_ERR_NOTSUP;
 	txn_init(&t);
 	t.use_reserve = true;
 	txn_put(&t, &k, bytes_of(NULL, 0));
@@ -93,7 +91,12 @@ enum vs_err replica_allow_split_blocks(struct replica *r)
 
 bool replica_knows_owners(struct replica *r)
 {
-	return r->ops->knows_owners(r);
+	return replica_clustered(r);
+}
+
+bool replica_is_upgraded(struct replica *r)
+{
+	return r->ops->is_upgraded(r);
 }
 
 bool replica_has_leader(struct replica *r)

@@ -43,6 +43,11 @@ uint32_t replica_interrupt_ms(const struct replica *r);
 bool replica_is_read_only(struct replica *r);
 /* Whether every member accepts owner records (object_owner.h). */
 bool replica_knows_owners(struct replica *r);
+/*
+ * Whether the formats of the latest feature level may be written, because no member or client of
+ * the last release is left.  True without a cluster.  It never turns false, and does not block.
+ */
+bool replica_is_upgraded(struct replica *r);
 /* Whether background work may discard what has expired: it is writable, and its state current. */
 bool replica_may_discard(struct replica *r);
 /* The largest chunk: a power of two that never changes. */
@@ -98,7 +103,7 @@ bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_o
  */
 enum vs_err VS_MUST_USE replica_clip_to_intact(struct replica *r, uint64_t content, uint64_t off,
 					       uint64_t *len);
-/* Allow split blocks (keys.h) for good.  As a proposal; VS_ERR_NOTSUP: a member is too old. */
+/* Allow split blocks (keys.h) for good.  Errors as of a proposal. */
 enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
 
 /* --- changes by other nodes --- */

@@ -112,13 +112,6 @@ static enum vs_err sync_index(void *self, uint64_t index)
 	return check(r, store_sync(r->store, index));
 }
 
-static bool knows_split_blocks(struct replica *replica)
-{
-	const struct local_replica *r = local_replica_of(replica);
-
-	return !r->cluster || cluster_feature_level(r->store) >= CLUSTER_FEATURE_SPLIT_BLOCKS;
-}
-
 static uint64_t local_expiries(struct replica *replica)
 {
 	const struct local_replica *r = local_replica_of(replica);
@@ -126,11 +119,11 @@ static uint64_t local_expiries(struct replica *replica)
 	return r->cluster ? cluster_expiries(r->cluster) : 0;
 }
 
-static bool knows_owners(struct replica *replica)
+static bool is_upgraded(struct replica *replica)
 {
 	const struct local_replica *r = local_replica_of(replica);
 
-	return r->cluster && cluster_feature_level(r->store) >= CLUSTER_FEATURE_OWNERS;
+	return !r->cluster || cluster_feature_level(r->store) >= CLUSTER_FEATURE_LATEST;
 }
 
 static void local_sync_async(struct replica *replica, struct sync_waiter *w)
@@ -601,6 +594,5 @@ const struct replica_ops replica_local_ops = {
 	.wait_for_space = local_wait_for_space,
 	.kick = local_kick,
 	.snapshot_close = snapshot_keyspace_close,
-	.knows_owners = knows_owners,
-	.knows_split_blocks = knows_split_blocks,
+	.is_upgraded = is_upgraded,
 };

@@ -46,11 +46,10 @@ struct replica_ops {
 	bool (*wait_for_space)(struct replica *r);
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);
-	bool (*knows_owners)(struct replica *r);
+	bool (*is_upgraded)(struct replica *r);
 	/* NULL with a store. */
 	void (*set_patience)(struct replica *r, bool (*is_patient)(void *arg), void *arg);
 	/* Whether every member can read split blocks. */
-	bool (*knows_split_blocks)(struct replica *r);
 };
 
 /* Implementations embed this as their first member.  Only the atomics change once it is open. */

@@ -212,11 +212,9 @@ static enum vs_err begin_alone(struct local_replica *r)
 
 static enum vs_err prepare_tier(void *arg)
 {
-	struct local_replica *r = arg;
-	uint32_t blocker;
-	enum vs_err err = cluster_barrier(r->cluster);
+	const struct local_replica *r = arg;
 
-	return err ? err : cluster_require_feature(r->cluster, CLUSTER_FEATURE_TIER, &blocker);
+	return cluster_barrier(r->cluster);
 }
 
 static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
@@ -238,22 +236,11 @@ static enum vs_err transfer_leadership(void *arg, uint32_t to)
 	return node_transfer_leadership(cluster_node(r->cluster), to);
 }
 
-static bool members_read_frames(void *arg)
-{
-	const struct local_replica *r = arg;
-
-	return cluster_feature_level(r->store) >= CLUSTER_FEATURE_FRAMED_PACKS;
-}
-
 static enum vs_err open_tier(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
-	const struct tier_group group = {c->cluster ? c->cluster->id : 0,
-					 prepare_tier,
-					 member_ids,
-					 r,
-					 transfer_leadership,
-					 members_read_frames};
+	const struct tier_group group = {c->cluster ? c->cluster->id : 0, prepare_tier, member_ids,
+					 r, transfer_leadership};
 
 	return c->tier ? tier_open(r->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
 }

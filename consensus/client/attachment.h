@@ -31,7 +31,6 @@ struct attachment {
 	enum attachment_state state;
 	struct wire *wire;
 	uint32_t senders;    /* use the wire without the mutex */
-	uint32_t version;    /* of the protocol on that wire */
 	enum vs_err failure; /* of receiving on that wire */
 
 	/* These outlast a connection; see service/session.h and service/history.h. */

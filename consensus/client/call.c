@@ -152,7 +152,7 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	vs_assert(!call->sequence || !a->incarnation ||
 		  (a->incarnation == replica_incarnation(&c->base) &&
 		   a->token->sequence != call->sequence)); /* C21 */
-	if (call->haste_ms && c->attachment.version > WIRE_VERSION_OLDEST)
+	if (call->haste_ms)
 		writer_le32(&m->body, call->haste_ms);
 	m->token = (uint32_t)(a->token - c->token);
 	a->token->in_flight = true;
@@ -237,8 +237,6 @@ static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, str
 		err = VS_ERR_NO_QUORUM;
 	if (!err && call->incarnation && call->incarnation != replica_incarnation(&c->base))
 		err = VS_ERR_LOST;
-	if (!err && call->kind >= WIRE_NAMESAKES && c->attachment.version == WIRE_VERSION_OLDEST)
-		err = VS_ERR_NOTSUP;
 	if (err) {
 		free(m);
 		return err;

@@ -58,22 +58,15 @@ static uint64_t last_index(struct replica *r)
 	return read_number(client_of(r), &client_of(r)->last_index);
 }
 
-/* Clients need a feature level that has them. */
-static bool knows_split_blocks(struct replica *r)
-{
-	(void)r;
-	return true;
-}
-
-static bool knows_owners(struct replica *replica)
+static bool is_upgraded(struct replica *replica)
 {
 	struct client *c = client_of(replica);
-	bool knows;
+	bool upgraded;
 
 	mutex_lock(&c->mutex);
-	knows = c->status.flags & WIRE_KNOWS_OWNERS;
+	upgraded = c->status.flags & WIRE_IS_UPGRADED;
 	mutex_unlock(&c->mutex);
-	return knows;
+	return upgraded;
 }
 
 static enum vs_err ids(struct replica *r, struct replica_ids *out)
@@ -306,8 +299,7 @@ static const struct replica_ops ops = {
 	.snapshot_close = client_snapshot_close,
 	.has_tier = has_tier,
 	.chunk_is_evicted = client_chunk_is_evicted,
-	.knows_owners = knows_owners,
-	.knows_split_blocks = knows_split_blocks,
+	.is_upgraded = is_upgraded,
 	.set_observer = set_observer,
 	.set_patience = set_patience,
 	.ask = ask,
@@ -395,8 +387,7 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 	}
 	if (err == VS_ERR_TIMEOUT && c->attachment.wire && !*why)
 		snprintf(why, CHANNEL_WHY_MAX,
-			 "%.63s: it gave no session in time; it may wait for a majority, or for "
-			 "members to be upgraded to feature level 3",
+			 "%.63s: it gave no session in time; it may wait for a majority",
 			 c->stats.address);
 	c->base.chunk_bytes = c->status.chunk_bytes;
 	mutex_unlock(&c->mutex);

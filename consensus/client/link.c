@@ -20,21 +20,20 @@ static bool handle(struct client *c, struct wire_message *m) EXCLUDES(c->mutex)
 
 /* --- attaching --- */
 
-static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
+static struct wire_message *attach_request(struct client *c, uint32_t version) REQUIRES(c->mutex)
 {
 	struct wire_message *m =
 		wire_message_new(WIRE_ATTACH, 36 + WIRE_POSITION_LEN + sizeof c->cfg.label);
 
 	if (!m)
 		return NULL;
-	writer_le32(&m->body, c->attachment.version);
+	writer_le32(&m->body, version);
 	writer_le64(&m->body, c->attachment.history);
 	writer_le64(&m->body, c->base.session);
 	writer_le64(&m->body, ++c->attachment.generation);
 	writer_le64(&m->body, c->attachment.era);
 	attachment_remember(c, false);
-	if (c->attachment.version > WIRE_VERSION_OLDEST)
-		wire_position_encode(&m->body, &c->attachment.seen);
+	wire_position_encode(&m->body, &c->attachment.seen);
 	writer_bytes(&m->body, c->cfg.label, strlen(c->cfg.label));
 	return m;
 }
@@ -42,9 +41,6 @@ static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
 static const char *refusal_text(enum vs_err status)
 {
 	switch (status) {
-	case VS_ERR_NOTSUP:
-		return "clients need feature level 3: upgrade every member, and start those that "
-		       "are down";
 	case VS_ERR_NEWER_FORMAT:
 		return "it speaks another version of the client protocol";
 	case VS_ERR_CONFIG:
@@ -122,8 +118,7 @@ static enum vs_err VS_MUST_USE request_attachment(struct client *c, struct wire 
 	enum vs_err err;
 
 	mutex_lock(&c->mutex);
-	c->attachment.version = version;
-	client_send(c, attach_request(c));
+	client_send(c, attach_request(c, version));
 	mutex_unlock(&c->mutex);
 	while (!(err = wire_receive(wire, reply)) && (*reply)->kind != WIRE_REPLY)
 		if (!handle(c, *reply))
@@ -138,8 +133,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	bool lost = false;
 	enum vs_err err = request_attachment(c, wire, WIRE_VERSION, &m);
 
-	/* A cluster that has given out a position has no older member, unless it was put back. */
-	if (!err && m->status == VS_ERR_NEWER_FORMAT && !c->attachment.seen.term) {
+	if (!err && m->status == VS_ERR_NEWER_FORMAT) {
 		free(m);
 		err = request_attachment(c, wire, WIRE_VERSION_OLDEST, &m);
 	}

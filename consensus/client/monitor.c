@@ -70,9 +70,8 @@ static bool misses_pulses(const struct client *c, uint64_t now)
 {
 	const struct monitor *m = &c->monitor;
 
-	return c->attachment.version > WIRE_VERSION_OLDEST && c->status.members.count >= 3 &&
-	       now >= m->next_quick_move_ms && m->silence_ms >= TIMEOUT_SILENCE_MS &&
-	       m->silence_ms >= 3 * m->delay_ms;
+	return c->status.members.count >= 3 && now >= m->next_quick_move_ms &&
+	       m->silence_ms >= TIMEOUT_SILENCE_MS && m->silence_ms >= 3 * m->delay_ms;
 }
 
 /* NULL: the member is to be kept. */

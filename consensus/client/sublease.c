@@ -297,8 +297,7 @@ bool sublease_reserve(struct replica *r, const struct replica_reservation *what,
 	mutex_lock(&c->mutex);
 	/* A member cannot count itself, so it needs two others. */
 	if (!t->bad && membership_voters(&c->status.members) > 2 &&
-	    find_unbroken(c, dir, what->lease) &&
-	    (!what->replaces || c->attachment.version > WIRE_VERSION_OLDEST))
+	    find_unbroken(c, dir, what->lease))
 		call.lease = c->lease.id;
 	mutex_unlock(&c->mutex);
 	if (!call.lease)

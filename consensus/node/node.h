@@ -95,12 +95,6 @@ struct node_config {
 				struct bytes body);
 	/* A transaction has had its turn.  In log order, without the node's mutex; may be NULL. */
 	void (*applied)(void *arg, const struct log_record *rec, bool happened);
-	/*
-	 * Whether a proposal of a member that reports no clock must not happen.  If so, it fills
-	 * the empty `instead` with a transaction that fails.  Without the node's mutex; may be
-	 * NULL.
-	 */
-	bool (*veto)(void *arg, struct bytes meta, struct txn *instead);
 	void *arg; /* of the functions above */
 };
 

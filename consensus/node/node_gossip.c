@@ -38,26 +38,12 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 	snprintf(out->version, sizeof out->version, "%s", n->cfg.version ? n->cfg.version : "");
 }
 
-static bool has_old_member(const struct node *n) REQUIRES(n->mutex)
-{
-	const struct membership *m = raft_members(n->raft);
-
-	for (uint32_t i = 0; i < m->count; i++) {
-		const struct node_report *r = node_reports_find(n, m->m[i].id);
-
-		if (r && !r->clock_ns)
-			return true;
-	}
-	return false;
-}
-
 static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
 {
 	uint64_t clock_ns, disputed_ns;
 
 	if (!node_reports_store(n, report))
 		return;
-	expiry_set_old_member(keyspace_expiry(store_keyspace(n->store)), has_old_member(n));
 	clock_ns = node_reports_majority_clock(n, &disputed_ns);
 	expiry_set_disputed(keyspace_expiry(store_keyspace(n->store)),
 			    disputed_ns ? disputed_ns + store_mono_ns(n->store) : 0);

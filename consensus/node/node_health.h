@@ -43,7 +43,6 @@ enum node_fault {
 /* All zero for a node of a version that does not report it. */
 struct node_health {
 	uint32_t faults;          /* enum node_fault */
-	bool lacks_clock;         /* its reports have none; added by the observer */
 	uint64_t damaged;         /* unrepaired pages, records and chunks */
 	uint64_t cert_expiry_s;   /* Unix time; 0: no TLS */
 	uint64_t client_expiry_s; /* the earliest among the certificates of its clients; 0: none */

@@ -94,36 +94,6 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 
 /* --- requests --- */
 
-static bool leads_clockless(struct node *n, uint32_t id) EXCLUDES(n->mutex)
-{
-	const struct node_report *report;
-	bool leads;
-
-	mutex_lock(&n->mutex);
-	report = node_reports_find(n, id);
-	leads = n->started && !node_has_ended(n) && n->st.role == RAFT_LEADER &&
-		!(report && report->clock_ns);
-	mutex_unlock(&n->mutex);
-	return leads;
-}
-
-/* Takes p, and returns what is to be proposed.  NULL: no memory. */
-static struct payload *apply_veto(struct node *n, uint32_t from, struct payload *p,
-				  const struct txn_reader *txn) EXCLUDES(n->mutex)
-{
-	struct txn instead;
-
-	if (!n->cfg.veto || p->e.data.len || !leads_clockless(n, from))
-		return p;
-	txn_init(&instead);
-	if (n->cfg.veto(n->cfg.arg, p->e.meta, &instead)) {
-		payload_drop(p);
-		p = instead.bad ? NULL : payload_txn(&instead, NULL, txn->session, txn->sequence);
-	}
-	txn_fini(&instead);
-	return p;
-}
-
 static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUDES(n->mutex)
 {
 	struct raft_entry e = {.term = 1,
@@ -140,9 +110,6 @@ static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUD
 		payload_drop(p);
 		return;
 	}
-	p = apply_veto(n, from, p, &txn);
-	if (!p)
-		return;
 	p->origin = from;
 	mutex_lock(&n->mutex);
 	if (n->started && body.len >= NODE_LARGE_BYTES)

@@ -225,7 +225,6 @@ void node_status(struct node *n, struct node_status *out)
 		fill_from_core(n, p);
 		p->lag = commit > p->applied ? commit - p->applied : 0;
 		add_observed_faults(n, report, p);
-		p->health.lacks_clock = report && !report->clock_ns;
 		if (clock_ns && !disputed_ns && report && report->clock_ns)
 			p->health.clock_ahead_s =
 				(int64_t)(report->clock_ns - clock_ns) / 1000000000;

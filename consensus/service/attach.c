@@ -8,8 +8,9 @@
 
 #define NAMESAKES_MAX 64u
 
-/* What a client knows of the cluster; all zero before its first attachment. */
+/* What a client knows.  Before its first attachment, that is only its version of the protocol. */
 struct knowledge {
+	uint32_t version;
 	uint64_t history;
 	struct wire_position seen;
 };
@@ -86,7 +87,7 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 					  (struct key_holder){.client = session->peer.name},
 					  session->peer.certificate, session->peer.issued_by);
 	if (!err)
-		err = session_attach(s->keys, session, era, slots);
+		err = session_attach(s->keys, session, known.version, era, slots);
 	if (err)
 		return err;
 	status_measure(s, &status);
@@ -117,7 +118,7 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 	struct service *s = c->service;
 	struct reader r = wire_reader(request);
 	const uint32_t version = reader_le32(&r);
-	struct knowledge known = {.history = reader_le64(&r)};
+	struct knowledge known = {.version = version, .history = reader_le64(&r)};
 	struct session session = {.id = reader_le64(&r),
 				  .member = s->cfg.id,
 				  .peer = c->session.peer};
@@ -127,8 +128,7 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 
 	session.generation = reader_le64(&r);
 	era = reader_le64(&r);
-	if (version > WIRE_VERSION_OLDEST)
-		known.seen = wire_position_decode(&r);
+	known.seen = wire_position_decode(&r);
 	label = wire_rest(&r);
 	if (version < WIRE_VERSION_OLDEST || version > WIRE_VERSION) {
 		reply_status(c, request, VS_ERR_NEWER_FORMAT);
@@ -151,7 +151,6 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 		c->session = session;
 		c->era = era;
 		c->attached = true;
-		c->takes_pulses = version > WIRE_VERSION_OLDEST;
 	}
 	reply_queue(c, request->token, reply, false);
 	mutex_unlock(&s->mutex);

@@ -86,7 +86,6 @@ void pulse_queue(struct connection *c)
 	const struct wire_position position = position_for(c);
 	struct wire_message *m = wire_message_new(WIRE_PULSE, WIRE_POSITION_LEN + 4 + 8);
 
-	vs_assert(c->takes_pulses);
 	if (m) {
 		wire_position_encode(&m->body, &position);
 		writer_le32(&m->body, c->slow_tokens);
@@ -106,7 +105,7 @@ void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, b
 	c->tokens &= ~(1u << token);
 	c->tick_tokens &= c->tokens;
 	c->slow_tokens &= c->tokens;
-	if (c->takes_pulses && position_for(c).index > c->told_index)
+	if (c->attached && position_for(c).index > c->told_index)
 		pulse_queue(c);
 	wire_queue(c->wire, m);
 }

@@ -43,7 +43,7 @@ static void send_pulse(struct connection *c)
 {
 	c->slow_tokens = c->tick_tokens;
 	c->tick_tokens = c->tokens;
-	if (c->takes_pulses &&
+	if (c->attached &&
 	    (c->tokens || c->progress != wire_progress(c->wire) || c->is_held_back)) {
 		pulse_queue(c);
 		wire_flush_soon(c->wire);
@@ -260,17 +260,6 @@ bool service_was_issued_by(struct service *s, const struct session *session, int
 		was = !c->closed && belongs_to(c, session) && c->session.peer.issued_by <= time_s;
 	mutex_unlock(&s->mutex);
 	return was;
-}
-
-bool service_is_old_client(struct service *s, const struct session *session)
-{
-	bool is_old = false;
-
-	mutex_lock(&s->mutex);
-	for (const struct connection *c = s->connections; c && !is_old; c = c->next)
-		is_old = c->attached && !c->closed && !c->takes_pulses && belongs_to(c, session);
-	mutex_unlock(&s->mutex);
-	return is_old;
 }
 
 void service_stop(struct service *s)

@@ -56,7 +56,7 @@ struct service_config {
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
-	bool (*knows_owners)(void *arg); /* see replica_knows_owners */
+	bool (*is_upgraded)(void *arg); /* see replica_is_upgraded */
 	bool (*sessions_keep_up)(void *arg);
 	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */
 	void *arg;
@@ -102,8 +102,6 @@ struct service_stats {
 void service_stats(struct service *s, struct service_stats *out);
 /* Whether it is attached here with a certificate that was issued by then (Unix seconds). */
 bool service_was_issued_by(struct service *s, const struct session *session, int64_t time_s);
-/* Whether it is attached here, and speaks the protocol of release 0.3.0. */
-bool service_is_old_client(struct service *s, const struct session *session);
 /* Whether its client is attached or attaching here.  If so, *silent_ms: since its last message. */
 bool service_is_connected(struct service *s, const struct session *session, uint64_t *silent_ms);
 

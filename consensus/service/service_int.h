@@ -92,7 +92,6 @@ struct connection {
 	uint64_t era;
 	uint64_t session_id, generation; /* that it has, or is attaching */
 	bool attached;
-	bool takes_pulses; /* its version of the protocol has them */
 	_Atomic bool closed;
 
 	/* connection.c */

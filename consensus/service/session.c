@@ -5,6 +5,8 @@
 #define RECORD_KEY "S" SESSION_KEYS "/"
 #define SLOT_KEY "S" SESSION_KEYS "-slot/"
 #define ERA_KEY "S" SESSION_KEYS "-era/"
+#define PROTOCOL_KEY "S" SESSION_KEYS "-protocol/"
+#define OLD_KEY "S" SESSION_KEYS "-old"
 #define ENDED_KEY "S" SESSION_KEYS "-ended/"
 #define FORMER_KEY "S" SESSION_KEYS "-former/"
 #define HISTORY_KEY "S" SESSION_KEYS "-history"
@@ -280,6 +282,8 @@ enum vs_err session_end(struct keyspace *ks, const struct session *s, enum sessi
 	txn_del(&t, &k);
 	make_key(&k, ERA_KEY, s->id);
 	txn_del(&t, &k);
+	make_key(&k, PROTOCOL_KEY, s->id);
+	txn_del(&t, &k);
 	make_key(&k, ENDED_KEY, s->id);
 	txn_put(&t, &k, bytes_of(&(uint8_t){(uint8_t)how}, 1));
 	make_key(&k, FORMER_KEY, s->id);
@@ -415,6 +419,70 @@ enum vs_err session_bequeath(struct keyspace *ks, uint64_t id)
 	return err == VS_ERR_END || err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG ? VS_OK : err;
 }
 
+/* --- clients of the last release --- */
+
+bool session_has_old_client(struct keyspace *ks, uint64_t id)
+{
+	struct key_pair pair;
+	struct key k;
+
+	make_key(&k, PROTOCOL_KEY, id);
+	return keyspace_find(ks, &k, &pair) || pair.len != 4 || get_le32(pair.value) < WIRE_VERSION;
+}
+
+static enum vs_err refuse_old_client(void *ks, const struct session *s)
+{
+	return session_has_old_client(ks, s->id) ? VS_ERR_EXIST : VS_OK;
+}
+
+/* Make t replace the value of OLD_KEY, which was read with the result `found`. */
+static void txn_replace_old(struct txn *t, const struct key *k, enum vs_err found,
+			    const struct key_pair *pair, struct bytes value)
+{
+	if (found == VS_ERR_NOENT)
+		txn_if_absent(t, k);
+	else if (found)
+		t->bad = found;
+	else
+		txn_if_value(t, k, pair_value(pair));
+	txn_put(t, k, value);
+}
+
+enum vs_err session_txn_exclude_old_clients(struct keyspace *ks, struct txn *t)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err found, err;
+
+	key_set(&k, bytes_text(OLD_KEY));
+	found = keyspace_find(ks, &k, &pair); /* first, so that it covers the walk */
+	err = session_each(ks, refuse_old_client, ks);
+	if (!err)
+		txn_replace_old(t, &k, found, &pair, bytes_of(&(uint8_t){0}, 1));
+	return err;
+}
+
+static void txn_admit_version(struct keyspace *ks, struct txn *t, const struct session *s,
+			      uint32_t version)
+{
+	struct key_pair pair;
+	uint8_t value[16];
+	struct key k;
+	enum vs_err found;
+
+	if (version < WIRE_VERSION) {
+		key_set(&k, bytes_text(OLD_KEY));
+		found = keyspace_find(ks, &k, &pair);
+		put_le64(value, s->id);
+		put_le64(value + 8, s->generation);
+		txn_replace_old(t, &k, !found && pair.len == 1 ? VS_ERR_NEWER_FORMAT : found, &pair,
+				bytes_of(value, sizeof value));
+	}
+	make_key(&k, PROTOCOL_KEY, s->id);
+	put_le32(value, version);
+	txn_put(t, &k, bytes_of(value, 4));
+}
+
 /* --- attaching --- */
 
 enum vs_err session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out)
@@ -471,7 +539,8 @@ static enum vs_err VS_MUST_USE check_limit(struct keyspace *ks, const struct ses
 		       : VS_OK;
 }
 
-static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint64_t era)
+static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint32_t version,
+					   uint64_t era)
 {
 	uint8_t value[RECORD_MAX];
 	struct session old;
@@ -506,6 +575,7 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 	make_key(&k, ERA_KEY, s->id);
 	put_le64(value, era);
 	txn_put(&t, &k, bytes_of(value, 8));
+	txn_admit_version(ks, &t, s, version);
 	return propose(ks, &t);
 }
 
@@ -519,7 +589,7 @@ static bool take_slot(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err session_attach(struct keyspace *ks, struct session *s, uint64_t era,
+enum vs_err session_attach(struct keyspace *ks, struct session *s, uint32_t version, uint64_t era,
 			   struct session_slot slots[WIRE_TOKENS])
 {
 	enum vs_err err = VS_ERR_COND;
@@ -527,7 +597,7 @@ enum vs_err session_attach(struct keyspace *ks, struct session *s, uint64_t era,
 	struct key prefix;
 
 	for (uint32_t n = 0; n < ATTEMPTS_MAX && err == VS_ERR_COND; n++)
-		err = attach_once(ks, s, era);
+		err = attach_once(ks, s, version, era);
 	memset(slots, 0, WIRE_TOKENS * sizeof *slots);
 	make_key(&prefix, SLOT_KEY, s->id);
 	if (!err)

@@ -7,6 +7,9 @@
  *                              each as u16 length and text
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     u64; reservations are conditional on it
+ *   'S' "client-protocol/" id64  u32, the version that its client speaks; missing: 2
+ *   'S' "client-old"           u8: 0 if clients of protocol 2 are excluded; or u64, the session
+ *                              of the last one that has attached, and u64, its generation
  *   'S' "client-ended/" id64   u8 enum session_ending, or empty; its holds are being released
  *   'S' "client-former/" id64  the last record of an ended session that may have left abandoned
  *                              files, so that the next mount can claim them
@@ -69,6 +72,14 @@ enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id, enum ses
  */
 enum vs_err VS_MUST_USE session_bequeath(struct keyspace *ks, uint64_t id);
 
+/* Whether its client speaks an older protocol than WIRE_VERSION. */
+bool session_has_old_client(struct keyspace *ks, uint64_t id);
+/*
+ * Make t refuse such clients from then on, on the condition that none attaches before.
+ * VS_ERR_EXIST: one has a session, and t is unchanged.
+ */
+enum vs_err VS_MUST_USE session_txn_exclude_old_clients(struct keyspace *ks, struct txn *t);
+
 /* --- for the service --- */
 
 struct session_slot {
@@ -81,10 +92,11 @@ enum vs_err VS_MUST_USE session_history(struct keyspace *ks, uint64_t fresh, uin
 /*
  * Store *s as the record, and fill in when it began.  The slots are as they stay until a proposal
  * of this attachment.  VS_ERR_ACCES: it is another client's; VS_ERR_STALE: a later attachment
- * exists; VS_ERR_MLINK: its key has SESSIONS_PER_KEY others.
+ * exists; VS_ERR_MLINK: its key has SESSIONS_PER_KEY others; VS_ERR_NEWER_FORMAT: that
+ * version of the protocol is excluded.
  */
-enum vs_err VS_MUST_USE session_attach(struct keyspace *ks, struct session *s, uint64_t era,
-				       struct session_slot slots[WIRE_TOKENS]);
+enum vs_err VS_MUST_USE session_attach(struct keyspace *ks, struct session *s, uint32_t version,
+				       uint64_t era, struct session_slot slots[WIRE_TOKENS]);
 /* Add to t its condition on the attachment, and then the change of its slot. */
 void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot, uint64_t sequence);
 /* Add the condition of a reservation. */

@@ -26,7 +26,8 @@ void status_measure(struct service *s, struct wire_status *out)
 
 	node_status(s->cfg.node, &node);
 	node_view(s->cfg.node, &view);
-	*out = (struct wire_status){.member = s->cfg.id,
+	*out = (struct wire_status){.flags = WIRE_KNOWS_OWNERS,
+				    .member = s->cfg.id,
 				    .heartbeat_ms = service_heartbeat_ms(s),
 				    .session_ms = s->cfg.session_ms,
 				    .lease_ms = lease_length_ms(s->cfg.lease),
@@ -46,8 +47,8 @@ void status_measure(struct service *s, struct wire_status *out)
 		out->flags |= WIRE_KEEPS_UP;
 	if (store_tier_active(s->cfg.store, NULL))
 		out->flags |= WIRE_HAS_TIER;
-	if (s->cfg.knows_owners(s->cfg.arg))
-		out->flags |= WIRE_KNOWS_OWNERS;
+	if (s->cfg.is_upgraded(s->cfg.arg))
+		out->flags |= WIRE_IS_UPGRADED;
 	if (node_is_impaired(s->cfg.node))
 		out->flags |= WIRE_IMPAIRED;
 	if (s->cfg.sessions_keep_up(s->cfg.arg))

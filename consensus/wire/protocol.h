@@ -13,12 +13,9 @@
 #include "consensus/raft/membership.h"
 #include "engine/store/keys.h"
 
-#define WIRE_VERSION 2u
-/*
- * It lacks positions, WIRE_PULSE, haste, the requests from WIRE_NAMESAKES on, and a second
- * WIRE_RESERVE of one object, which replaces the first.
- */
-#define WIRE_VERSION_OLDEST 1u
+#define WIRE_VERSION 3u
+/* It has the same messages, but its clients do not keep the rules of feature level 5. */
+#define WIRE_VERSION_OLDEST 2u
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
 #define WIRE_READ_MAX (1u << 20)
@@ -144,7 +141,8 @@ enum wire_status_flags {
 	WIRE_SESSIONS_KEEP_UP = 4, /* see replica_grace_ns */
 	WIRE_MAY_WRITE = 8,        /* this client */
 	WIRE_HAS_TIER = 16,        /* replica_has_tier */
-	WIRE_KNOWS_OWNERS = 128,   /* replica_knows_owners */
+	WIRE_IS_UPGRADED = 32,     /* replica_is_upgraded */
+	WIRE_KNOWS_OWNERS = 128,   /* always set; a client of protocol 2 is unsafe without it */
 };
 
 struct wire_status {
@@ -154,7 +152,7 @@ struct wire_status {
 	uint64_t ids_floor; /* lower ids are older than a snapshot, and cost it a version */
 	struct wire_space space;
 	struct membership members;
-	/* Not encoded.  Bit i: it hears from members.m[i].  Release 0.3.0 sets none. */
+	/* Not encoded.  Bit i: it hears from members.m[i]. */
 	uint32_t running;
 };
 #define WIRE_STATUS_MAX (41u + WIRE_SPACE_LEN + MEMBERSHIP_ENCODED_MAX)

@@ -29,7 +29,6 @@ struct expiry {
 	struct env *env;
 	_Atomic uint64_t majority_ns; /* its time minus the monotonic clock; 0: unknown */
 	_Atomic uint64_t disputed_ns; /* likewise */
-	_Atomic bool has_old_member;
 	struct mutex mutex;
 	struct timer *timer GUARDED_BY(mutex); /* sorted by key */
 	size_t count GUARDED_BY(mutex);
@@ -77,16 +76,6 @@ void expiry_set_majority_time(struct expiry *e, uint64_t now_ns)
 void expiry_set_disputed(struct expiry *e, uint64_t latest_ns)
 {
 	e->disputed_ns = latest_ns ? latest_ns - mono_ns(e) : 0;
-}
-
-void expiry_set_old_member(struct expiry *e, bool exists)
-{
-	e->has_old_member = exists;
-}
-
-bool expiry_has_old_member(const struct expiry *e)
-{
-	return e && e->has_old_member;
 }
 
 uint64_t expiry_majority_ns(struct expiry *e)

@@ -50,9 +50,6 @@ void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
  * Dates follow it, because programs delete what is dated too early.
  */
 void expiry_set_disputed(struct expiry *e, uint64_t latest_ns);
-/* Whether a member runs release 0.3.0, which tells neither its time nor its lifetimes. */
-void expiry_set_old_member(struct expiry *e, bool exists);
-bool expiry_has_old_member(const struct expiry *e); /* a client has NULL */
 /* The majority's time, or the wall clock if that is not known. */
 uint64_t expiry_majority_ns(struct expiry *e);
 /* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */

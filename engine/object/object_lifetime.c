@@ -27,8 +27,6 @@ enum vs_err lifetime_extend(struct keyspace *keys, const char *prefix, uint32_t 
 	struct key first, k;
 	enum vs_err err;
 
-	if (expiry_has_old_member(keyspace_expiry(keys)))
-		return VS_ERR_BUSY;
 	key_text(&first, KEY_SYSTEM, bytes_text(prefix));
 	for (k = first; !(err = object_first_key(keys, &first, &k)); key_advance(&k)) {
 		uint8_t value[VALUE_LEN];

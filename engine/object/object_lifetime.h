@@ -2,7 +2,7 @@
  * object_lifetime: how long the members of a cluster keep what expires.
  *
  * Each member declares its own setting.  The longest applies, so that none deletes what another has
- * promised to keep.  A member of release 0.3.0 declares none, so expiry is left to it.
+ * promised to keep.
  *
  * ['S' prefix, the member's id in decimal] -> u8 version 1, u32le seconds
  *

@@ -60,12 +60,6 @@ static enum vs_err attach(struct tier *t)
 	if (bucket_note(t, TIER_READING, err ? VS_ERR_TIER_REFUSED : VS_OK, why))
 		return err;
 	err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
-	if (!err && next.framed && !tier_may_frame(t))
-		err = VS_ERR_NOTSUP;
-	if (err == VS_ERR_NOTSUP)
-		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
-				  "attaching needs every node to be running and upgraded, without "
-				  "feature-level=");
 	if (!err)
 		err = refuse_own_bucket(t);
 	if (!err)

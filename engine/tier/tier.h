@@ -52,14 +52,12 @@ struct tier_config {
 /* The cluster, as far as the tier needs it. */
 struct tier_group {
 	uint32_t self;
-	/* Catch up, and check that all members know the tier's records.  VS_ERR_NOTSUP. */
+	/* Catch up with the cluster. */
 	enum vs_err (*prepare)(void *arg);
 	uint32_t (*members)(void *arg, uint32_t ids[TIER_MEMBERS_MAX]);
 	void *arg;
 	/* Make that member the leader; blocks.  May be NULL. */
 	enum vs_err (*transfer)(void *arg, uint32_t to);
-	/* Whether all members can read packs with frames; does not block.  NULL: they can. */
-	bool (*reads_frames)(void *arg);
 };
 
 /* Whether a mount has had a tier in that state, and attaches none again.  It then needs no key. */

@@ -260,18 +260,10 @@ static enum vs_err check_owner(struct tier *t, const struct tier_state *st)
 	return !err && changed ? VS_ERR_PERM : err;
 }
 
-/* A leader of an older release would delete the packs of a backup. */
-static enum vs_err check_members(struct tier *t)
-{
-	return tier_may_frame(t) ? VS_OK : VS_ERR_NOTSUP;
-}
-
 static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct catalog *c)
 {
-	enum vs_err err = check_members(t);
+	enum vs_err err = check_owner(t, st);
 
-	if (!err)
-		err = check_owner(t, st);
 	if (!err)
 		err = tier_backup_write(t, st, c);
 	if (err && err != VS_ERR_COND && err != t->backups.logged && !t->stop)
@@ -394,9 +386,7 @@ static enum vs_err store_retention(struct tier *t)
 /* A review reads every grant.  Health does not depend on it, because a status makes its own. */
 static enum vs_err review_if_due(struct tier *t, uint64_t now_ns)
 {
-	/* A follower of release 0.3.0 must see each grant while it exists. */
-	if (t->store->follows ? !t->surveyed || !expiry_has_old_member(t->store->expiry)
-			      : now_ns < t->backups.review_ns)
+	if (t->store->follows || now_ns < t->backups.review_ns)
 		return VS_OK;
 	t->backups.review_ns = now_ns + REVIEW_NS;
 	return tier_backups_review_grants(t);
@@ -440,8 +430,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	is_fenced = st.epoch && t->begun_epoch == st.epoch;
 	if (atomic_exchange(&b->doubted, false))
 		b->verify_ns = 0;
-	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t) &&
-	    (t->read_only || is_fenced))
+	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && (t->read_only || is_fenced))
 		err = verify(t, &st);
 	if (err || t->read_only || !is_fenced)
 		return err;
@@ -467,8 +456,6 @@ const char *tier_backup_error_text(enum vs_err err)
 {
 	if (err == VS_ERR_PERM)
 		return "another copy of this store may use the bucket; see 'tier take-over'";
-	if (err == VS_ERR_NOTSUP)
-		return "the cluster must reach feature level 3 first; upgrade every node";
 	if (err == VS_ERR_TIER_REFUSED)
 		return "the bucket was full or refused access";
 	if (err == VS_ERR_BAD_SNAPSHOT)
@@ -492,8 +479,6 @@ static enum vs_err request(struct tier *t, enum backup_request what, uint64_t *n
 	/* The markers are left to the leader: a follower may not know its newest one yet. */
 	if (!err)
 		err = tier_is_shared(t, &st) ? VS_ERR_PERM : tier_write_key(t, &st, &key_id);
-	if (!err && what == REQUEST_BACKUP)
-		err = check_members(t);
 	/* A later review would not know that this backup lacks what is withdrawn by now. */
 	if (!err && what == REQUEST_BACKUP)
 		err = tier_backups_review_grants(t);

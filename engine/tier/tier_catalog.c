@@ -191,7 +191,7 @@ enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct t
 	if (err)
 		return err;
 	*needed = catalog_may_name(&c, id->epoch, before ? before : c.next);
-	if (!before && (c.next || tier_may_frame(t)))
+	if (!before)
 		tier_number_put(txn, TIER_KEPT, id->nonce, c.next ? c.next : 1);
 	return VS_OK;
 }
@@ -427,12 +427,9 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->superseded = t->backups.superseded;
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
-	/* A leader of release 0.3.0 applies its own retention, and stores it. */
-	out->keep_s = t->store->follows && c.keep_s && expiry_has_old_member(t->store->expiry)
-			      ? c.keep_s
-			      : tier_backup_keep_s(t, &c);
+	out->keep_s = tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
-	if (!every_s || st->mode != TIER_ACTIVE || !tier_may_frame(t))
+	if (!every_s || st->mode != TIER_ACTIVE)
 		return;
 	out->dropped = tier_backups_are_dropped(t, &c);
 	out->overdue = tier_backup_distance_s(t, st, &c) >

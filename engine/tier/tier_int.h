@@ -71,7 +71,6 @@ struct tier_backups {
 	/* A ring of the nonces of those that this node has found damaged. */
 	_Atomic uint64_t damaged[CATALOG_ENTRIES_MAX], damaged_count;
 	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
-	_Atomic uint64_t reviewed_period; /* of service, at the last review of the grants; or 0 */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns, review_ns; /* no attempt before */
 	uint64_t replace_ns;                               /* of dropped backups; 0: not planned */
@@ -182,8 +181,6 @@ uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep
 
 /* --- tier_bucket.c: see tier_bucket_int.h; tier_keys.c --- */
 
-/* Whether new packs may be compressed or encrypted. */
-bool tier_may_frame(const struct tier *t);
 /* The key for what this node writes to the bucket; 0: none.  VS_ERR_NO_KEY: it must not write. */
 enum vs_err VS_MUST_USE tier_write_key(struct tier *t, const struct tier_state *st,
 				       uint64_t *key_id);

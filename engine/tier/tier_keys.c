@@ -32,11 +32,6 @@ enum vs_err tier_require_keys(const struct tier_state *st, const struct keyring 
 	return VS_OK;
 }
 
-bool tier_may_frame(const struct tier *t)
-{
-	return !t->group.reads_frames || t->group.reads_frames(t->group.arg);
-}
-
 /* How the first keys of the members compare with that of this node. */
 struct poll {
 	bool keyed;         /* some member has a key */
@@ -170,7 +165,7 @@ static enum vs_err rotate(struct tier *t, struct tier_state *st, const struct po
 	enum vs_err err;
 
 	if (!own || own == st->key[0].id || poll->dissenter || t->store->follows ||
-	    !tier_may_frame(t) || !tier_state_set_key(&next, own))
+	    !tier_state_set_key(&next, own))
 		return VS_OK;
 	txn_init(&txn);
 	tier_number_put(&txn, TIER_SOLE_KEY, own, UINT64_MAX);
@@ -190,16 +185,12 @@ static enum vs_err agree(struct tier *t, struct tier_state *st, char *why)
 
 	if (!err)
 		err = rotate(t, st, &poll);
-	if (err || st->key[0].id || !poll.keyed || (!poll.dissenter && tier_may_frame(t)))
+	if (err || st->key[0].id || !poll.keyed || !poll.dissenter)
 		return err;
-	if (poll.dissenter)
-		snprintf(why, OBJSTORE_WHY_MAX,
-			 "uploads wait until all members have the same tier-key=; "
-			 "node %" PRIu32 " differs from this one",
-			 poll.dissenter);
-	else
-		snprintf(why, OBJSTORE_WHY_MAX,
-			 "uploads wait for feature level 3, which tier-key= needs");
+	snprintf(why, OBJSTORE_WHY_MAX,
+		 "uploads wait until all members have the same tier-key=; "
+		 "node %" PRIu32 " differs from this one",
+		 poll.dissenter);
 	return VS_ERR_NO_KEY;
 }
 

@@ -111,36 +111,24 @@ static enum vs_err drop_if_withdrawn(void *arg, struct bytes key, struct bytes v
 	return r->txn->changes < GRANT_BATCH ? VS_OK : VS_ERR_END;
 }
 
-/* A number that changes whenever this node may have missed a state of the store; never 0. */
-static uint64_t period_of_service(struct tier *t)
-{
-	return expiry_downtime_ns(t->store->expiry) + 1;
-}
-
-/*
- * Add changes to txn if the newest backup has to be replaced.  Release 0.3.0 records no grants.
- * While it leads, its followers record those that they see.  A backup that it may have made
- * unseen is replaced.
- */
+/* Add changes to txn if the newest backup has to be replaced.  One without recorded grants has. */
 static enum vs_err find_withdrawn(struct tier *t, const struct catalog *c, struct txn *txn)
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
-	const bool has_watched =
-		t->store->follows && t->backups.reviewed_period == period_of_service(t);
 	uint64_t noted = 0;
 	struct key prefix;
 	const enum vs_err err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_NOTED, &noted);
 
 	if (err)
 		return err;
-	if (newest && (has_watched ? !noted : noted < newest->number))
+	if (newest && noted < newest->number)
 		tier_number_put(txn, TIER_REQUEST, REQUEST_NOTED, newest->number);
 	tier_key(&prefix, TIER_GRANT);
 	return store_walk(t->store, NULL, &prefix, &prefix, drop_if_withdrawn,
 			  &(struct review){t->store, txn});
 }
 
-static enum vs_err review_grants(struct tier *t)
+enum vs_err tier_backups_review_grants(struct tier *t)
 {
 	uint8_t buf[CATALOG_BYTES_MAX];
 	struct catalog c;
@@ -151,10 +139,7 @@ static enum vs_err review_grants(struct tier *t)
 	if (err || !c.next)
 		return err;
 	txn_init(&txn);
-	if (t->store->follows && expiry_has_old_member(t->store->expiry))
-		err = grant_walk_keys(store_keyspace(t->store), note_grant, t);
-	if (!err)
-		err = find_withdrawn(t, &c, &txn);
+	err = find_withdrawn(t, &c, &txn);
 	if (err || !txn.changes) {
 		txn_fini(&txn);
 		return err;
@@ -164,17 +149,6 @@ static enum vs_err review_grants(struct tier *t)
 	txn_if_value(&txn, &k, catalog_encode(&c, buf));
 	txn_outdate(&txn, &c);
 	return tier_commit(t, &txn, NULL, NULL);
-}
-
-enum vs_err tier_backups_review_grants(struct tier *t)
-{
-	/* The survey begins by catching up. */
-	const uint64_t period = t->surveyed ? period_of_service(t) : 0;
-	const enum vs_err err = review_grants(t);
-
-	if (!err)
-		t->backups.reviewed_period = period;
-	return err;
 }
 
 /* Without a complete backup, any other may be restored until a sweep has deleted its manifest. */

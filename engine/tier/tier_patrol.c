@@ -240,10 +240,10 @@ enum vs_err tier_patrol_step(struct tier *t, const struct tier_state *st)
 	enum vs_err err = VS_OK;
 
 	/*
-	 * A leader of release 0.3.0 does none of this.  A former leader goes on until its failed
+	 * A former leader goes on until its failed
 	 * checks succeed, or each handover would make the cluster healthy for a while.
 	 */
-	if (t->group.prepare && t->store->follows && !expiry_has_old_member(t->store->expiry) &&
+	if (t->group.prepare && t->store->follows &&
 	    !bucket_owes_checks(t, BUCKET_CHECK_LISTING, BUCKET_CHECK_PART))
 		return VS_OK;
 	if (!p->count && !p->metadata && p->folder < FOLDER_COUNT && now_ns >= p->list_ns)

@@ -64,9 +64,7 @@ static enum vs_err fill(struct upload *u, uint8_t *data)
 static enum vs_err choose_encoding(struct tier *t, const struct tier_state *st,
 				   struct pack_encoding *how)
 {
-	*how = (struct pack_encoding){.tier = st->id,
-				      .framed = st->key[0].id || tier_may_frame(t),
-				      .keys = t->config.keys};
+	*how = (struct pack_encoding){.tier = st->id, .framed = true, .keys = t->config.keys};
 	return tier_write_key(t, st, &how->key_id);
 }
 

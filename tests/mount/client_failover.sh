@@ -1,22 +1,10 @@
 #!/bin/bash
-# Files stay open, locked and unsaved while the client's member is upgraded, killed, paused and
-# removed.  Clients are refused until the upgrade is complete.
+# Files stay open, locked and unsaved while the client's member is stopped, killed, paused and
+# removed.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
-
-upgrade() # ID
-{
-	cl_stop "$1"
-	cl_start "$1"
-	cl_voters "$1" 3
-}
-
-is_upgraded()
-{
-	[ "$(for id in 1 2 3; do cl_number $id feature_level; done | grep -cvx 2)" = 3 ]
-}
 
 has_left() # ID
 {
@@ -39,13 +27,7 @@ remove() # ID
 }
 
 CL_NO_MOUNT=1
-cl_form 3 feature-level=2
-upgrade 1
-upgrade 2
-vs_expect 1 'feature level' veristore "veristore://$(cl_addr 1)" "$MNT" -o timeout=120
-vs_expect 1 'feature level' veristore "veristore://$(cl_addr 1)" "$MNT" -o timeout=2
-upgrade 3
-vs_wait 60 is_upgraded || fail "the feature level does not rise"
+cl_form 3
 client_start a 1 timeout=120
 client_start b 2 timeout=120
 session=$(client_field a session)

@@ -51,10 +51,6 @@ expect_healthy() # ID...
 cert 1 2 3 --client spare
 start 1
 start 2
-start 3 feature-level=2
-expect_healthy 1 2 3
-refused 1 3 "node 3 runs an older feature level" file "$PKI/client-spare.crt"
-cl_stop 3
 start 3
 expect_healthy 1 2 3
 

@@ -14,7 +14,7 @@ cases()
 CL_COUNT=3
 CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
 for id in 1 2 3; do
-	cl_start $id "s3=$CL_IP:900$id,feature-level=3"
+	cl_start $id "s3=$CL_IP:900$id"
 done
 leader=$(cl_leader)
 eval "$(cl_admin "$leader" key create test --env)"
@@ -28,7 +28,6 @@ for id in 1 2 3; do
 	cl_start $id "s3=$CL_IP:900$id,commit=1h"
 done
 leader=$(cl_leader)
-vs_wait 120 cl_admin "$leader" key create level4 --umask 077 >"$T/out" 2>&1 || fail "the level does not rise"
 cases rotated_attributes appends moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
 cases abandoned_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"

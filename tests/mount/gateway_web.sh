@@ -33,17 +33,3 @@ vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/2.backup" "$
 vs_mount s3=9000,s3-public
 cases fixture
 vs_unmount
-
-put_early() # TEXT PATH HEADER
-{
-	vs_expect 0 "$1" curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 \
-		-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
-		-H "$3" -H content-length:0 -X PUT "http://127.0.0.1:9000/$2"
-}
-
-# An endpoint of release 0.3.0 would not keep private objects out of public-read, and would drop tags.
-cl_form 1 s3=9000,s3-public,feature-level=3
-eval "$(cl_admin 1 key create owner --env)"
-put_early 'needs feature level 4' early x-amz-acl:public-read
-mkdir "$T/m1/tagged"
-put_early 'need feature level 4' tagged/key x-amz-tagging:hold=yes

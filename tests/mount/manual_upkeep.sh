@@ -190,7 +190,7 @@ has_present_key()
 
 has_risen()
 {
-	[ "$(cl_number 1 feature_level)" -gt 3 ]
+	[ "$(cl_number 1 feature_level)" -gt 4 ]
 }
 
 says() # DIRECTORY TEXT

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Named snapshots on three nodes: the feature level, failover, rebuild and a node that joins.
+# Named snapshots on three nodes: failover, rebuild and a node that joins.
 # test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -8,14 +8,9 @@
 # shellcheck source=tests/mount/lib_snapshot.sh
 . "$SRC/tests/mount/lib_snapshot.sh"
 
-cl_form 3 feature-level=1
+cl_form 3
 snap_populate "$T/m1/tree"
 snap_describe "$T/m1/tree" >"$T/one"
-vs_expect 3 'support of every member' cl_admin 1 snapshot create one
-for i in 1 2 3; do
-	cl_stop "$i"
-	cl_start "$i"
-done
 vs_expect 0 '' cl_admin 1 snapshot schedule --weekly 1
 vs_wait 60 compgen -G "$T/m2/.snapshots/weekly-*" >/dev/null || fail "no scheduled snapshot"
 

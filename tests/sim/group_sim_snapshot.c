@@ -125,11 +125,7 @@ static void expect_success(struct call *u, const struct archive_op *snapshot, en
 /* As veristore-admin begins a change.  False: it gives up. */
 static bool may_change(struct call *u)
 {
-	uint32_t blocker;
-
-	return !replica_barrier(u->fs->replica) &&
-	       !cluster_require_feature(replica_cluster(u->fs->replica), CLUSTER_FEATURE_SNAPSHOTS,
-					&blocker);
+	return !replica_barrier(u->fs->replica);
 }
 
 static void take(struct call *u)

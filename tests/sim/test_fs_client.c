@@ -738,7 +738,7 @@ static void a_read_only_client_cannot_put_locks_in_disorder(void **state)
 
 static void another_client_cannot_keep_a_session_alive(void **state)
 {
-	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
+	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36 + WIRE_POSITION_LEN);
 	_Atomic uint64_t queued_bytes = 0;
 	struct client_config config;
 	char why[CHANNEL_WHY_MAX];
@@ -755,11 +755,12 @@ static void another_client_cannot_keep_a_session_alive(void **state)
 	OK(config.dialer.dial(config.dialer.arg, config.seed[0], &channel, why));
 	OK(wire_new(channel, &queued_bytes, &wire));
 	assert_non_null(m);
-	writer_le32(&m->body, WIRE_VERSION_OLDEST);
+	writer_le32(&m->body, WIRE_VERSION);
 	writer_le64(&m->body, 0);
 	writer_le64(&m->body, id);
 	writer_le64(&m->body, 1000);
 	writer_le64(&m->body, 0);
+	wire_position_encode(&m->body, &(struct wire_position){0});
 	wire_queue(wire, m);
 	mesh_cut(g.m, A, true);
 	for (uint32_t ms = 0; ms < 3 * SESSION_MS; ms += 500) {

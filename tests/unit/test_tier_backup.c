@@ -568,8 +568,6 @@ static void a_member_without_a_retention_wants_the_stored_one(void **state)
 	a.tier->config.backup_keep_s = KEEP_S;
 	a.store->follows = true;
 	assert_int_equal(status(&a).backups.keep_s, KEEP_S);
-	expiry_set_old_member(a.store->expiry, true);
-	assert_int_equal(status(&a).backups.keep_s, 1);
 	a.store->follows = false;
 }
 

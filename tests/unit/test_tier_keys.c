@@ -10,7 +10,6 @@
 
 static struct keyring *key_a, *key_b, *b_then_a;
 static const struct vs_progress onward = {go_on, NULL};
-static bool upgraded;
 
 static void use_keys(const struct keyring *ring, const struct tier_group *group)
 {
@@ -284,15 +283,7 @@ static uint32_t two_members(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 	return 2;
 }
 
-static bool is_upgraded(void *arg)
-{
-	(void)arg;
-	return upgraded;
-}
-
-static const struct tier_group pair = {.self = 1,
-				       .members = two_members,
-				       .reads_frames = is_upgraded};
+static const struct tier_group pair = {.self = 1, .members = two_members};
 
 static void other_member_has(const struct keyring *ring)
 {
@@ -310,7 +301,7 @@ static void expect_waiting(const char *message)
 
 	rounds(&a, 4);
 	assert_non_null(strstr(status(&a).error, message));
-	assert_true(bucket_hash() == hash && !status(&a).state.framed);
+	assert_true(bucket_hash() == hash && !status(&a).state.key[0].id);
 }
 
 static void a_rotation_begins_when_the_last_member_agrees(void **state)
@@ -318,7 +309,6 @@ static void a_rotation_begins_when_the_last_member_agrees(void **state)
 	bool more;
 
 	(void)state;
-	upgraded = true;
 	use_keys(key_a, &pair);
 	rounds(&a, 1);
 	other_member_has(key_a);
@@ -336,7 +326,6 @@ static void a_rotation_begins_when_the_last_member_agrees(void **state)
 static void a_member_that_crashes_while_it_agrees_starts_with_the_new_key(void **state)
 {
 	(void)state;
-	upgraded = true;
 	use_keys(key_a, &pair);
 	rounds(&a, 1);
 	other_member_has(key_a);
@@ -395,7 +384,6 @@ static void the_stored_list_of_older_keys_is_read(void **state)
 static void spare_keys_and_absent_members_are_not_reported(void **state)
 {
 	(void)state;
-	upgraded = true;
 	use_keys(b_then_a, NULL);
 	rounds(&a, 2);
 	assert_false(tier_has_appended_key(a.store, b_then_a));
@@ -410,18 +398,12 @@ static void no_pack_is_written_that_a_member_cannot_read(void **state)
 {
 	(void)state;
 	use_text();
-	upgraded = false;
-	use_keys(key_a, &pair);
-	expect_waiting("upgraded");
 	use_keys(NULL, &pair);
 	upload_and_evict(&a);
-	assert_false(status(&a).state.framed);
 	ok(set(&a, VALUES, true));
 	other_member_has(key_a);
 	expect_waiting("node 2 differs");
 	use_keys(key_a, &pair);
-	expect_waiting("feature level 3");
-	upgraded = true;
 	other_member_has(key_b);
 	expect_waiting("node 2 differs");
 	other_member_has(key_a);

@@ -1,6 +1,8 @@
 /* Parsers and checks for node ids and network addresses. */
 #include "tools/common/config_int.h"
 
+#include "consensus/cluster.h"
+
 #include <string.h>
 
 /* Digits up to one of the characters in stop (or the end); min <= *out <= max. */
@@ -92,8 +94,8 @@ enum vs_err config_parse_members(const char *value, struct config *c, char *why)
 
 enum vs_err config_parse_feature_level(const char *value, struct config *c, char *why)
 {
-	if (!number(&value, "", 1, UINT8_MAX, &c->cluster.feature_level))
-		return config_error(why, "invalid option feature-level=%.64s: expected 1 to 255",
+	if (!number(&value, "", CLUSTER_FEATURE_OLDEST, UINT8_MAX, &c->cluster.feature_level))
+		return config_error(why, "invalid option feature-level=%.64s: expected 4 to 255",
 				    value);
 	return VS_OK;
 }

@@ -143,7 +143,7 @@ const struct config_option config_options[] = {
 	 "The highest feature level that this node agrees to. It holds the cluster at older "
 	 "formats during an upgrade.",
 	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level,
-	 .default_text = "the newest", .range_text = "1 to 255"},
+	 .default_text = "the newest", .range_text = "4 to 255"},
 	{SECTION_CLUSTER, "identity", "FILE", "this machine's file from veristore-admin cert",
 	 "The file that `veristore-admin cert --cluster` wrote for this machine. It supplies "
 	 "`node=`, `cluster=` and the three TLS files, unless they are given. A client's source "

@@ -261,12 +261,10 @@ static void check_clients_of(const struct health_facts *f, const struct node_pee
 			      tls_date((int64_t)expiry, date));
 }
 
-static void check_clock(const struct node_peer *p, int64_t old_ahead_s, struct health *h)
+static void check_clock(const struct node_peer *p, struct health *h)
 {
 	char text[SKEW_TEXT_MAX];
 
-	if (skew_of_old_member(p->id, old_ahead_s, text))
-		health_report(h, OLD_CLOCK_AHEAD, p->id, "%s", text);
 	if (skew_from_cluster(p->health.clock_ahead_s, text))
 		health_report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s", p->id, text);
 }
@@ -317,7 +315,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 			      "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
 			      p->damage.other ? "metadata, and waits for an intact copy" : "data",
 			      damaged);
-	check_clock(p, f->old_clock_ahead_s[p - f->cluster->peer], h);
+	check_clock(p, h);
 	check_trust(member(f->cluster, f->cluster->id), p, h);
 	if (has(p, NODE_FAULT_TLS_FILES) && !has(p, NODE_FAULT_STARVED))
 		health_report(h, CERT_UNUSABLE, p->id,
@@ -379,7 +377,7 @@ static bool answers_for_backups(const struct tier_status *tier)
 }
 
 /* Whether a node can make a backup changes the advice, but not what a restore would give. */
-static void check_backups(const struct tier_status *tier, bool schedules_backups, struct health *h)
+static void check_backups(const struct tier_status *tier, struct health *h)
 {
 	const enum cause cause =
 		tier->backups.read_only ? TIER_BACKUP_READ_ONLY : TIER_BACKUP_OVERDUE;
@@ -417,14 +415,14 @@ static void check_backups(const struct tier_status *tier, bool schedules_backups
 		health_report(
 			h, cause, 0,
 			"a restore would take a metadata backup that this store has not recorded");
-	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
+	else if (tier->backups.scheduled && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		health_report(h, cause, 0, "the bucket has no metadata backup%s",
 			      tier->backups.read_only
 				      ? ""
 				      : " yet; the first is due within five minutes");
 }
 
-static void check_tier(const struct tier_status *tier, bool schedules_backups, struct health *h)
+static void check_tier(const struct tier_status *tier, struct health *h)
 {
 	const enum cause shared = tier->backups.read_only ? TIER_SHARED_READ_ONLY : TIER_SHARED;
 	char marker[PACK_NAME_MAX];
@@ -460,7 +458,7 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 			"the first key in tier-key= differs between this node and node %" PRIu32,
 			tier->other_key_node);
 	if (answers_for_backups(tier))
-		check_backups(tier, schedules_backups, h);
+		check_backups(tier, h);
 }
 
 static void check_bucket(const struct health_facts *f, struct health *h)
@@ -490,12 +488,9 @@ static const char *backup_note(const struct health_facts *f)
 		return "the tier is detached: what remains in the bucket is neither renewed nor "
 		       "checked, "
 		       "also by scrub and fsck; make ordinary backups";
-	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->schedules_backups ||
+	if (!f->tier || f->tier->state.mode != TIER_ACTIVE || f->tier->backups.scheduled ||
 	    !answers_for_backups(f->tier))
 		return NULL;
-	if (f->tier->backups.scheduled)
-		return "no metadata backups are made, because they need feature level 3; until the "
-		       "cluster has it, the bucket alone cannot restore the files";
 	if (f->tier->backups.count)
 		return "this node schedules no metadata backups; a restore from the bucket lacks "
 		       "all changes since the last one";
@@ -569,7 +564,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 	else
 		check_single_node(f, out);
 	if (f->tier)
-		check_tier(f->tier, f->schedules_backups, out);
+		check_tier(f->tier, out);
 	if (f->tier && f->tier->lacks_data && f->cluster && !f->damaged)
 		health_report(out, RECOVERING, f->cluster->id,
 			      "this node is fetching file data that the tier no longer keeps");

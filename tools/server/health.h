@@ -54,7 +54,6 @@ struct health_facts {
 	bool refuses_all_clients;
 	bool serves_revoked_name;                   /* see cluster_serves_revoked_name */
 	char escaped_key[TLS_FINGERPRINT_TEXT_MAX]; /* see cluster_find_escaped_key */
-	bool schedules_backups;                     /* of metadata, and the cluster supports them */
 	bool serves_s3;
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
@@ -64,7 +63,6 @@ struct health_facts {
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
 	bool revoked[MEMBERS_MAX];         /* whether the key of each of them is */
-	int64_t old_clock_ahead_s[MEMBERS_MAX]; /* see cluster_old_clock_ahead_s */
 };
 
 struct health_problem {

@@ -200,8 +200,6 @@ static const struct {
 			"keep that node running, and run 'veristore-admin health' there"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
 			"compare the clocks of the nodes, and synchronize them with NTP"},
-	[OLD_CLOCK_AHEAD] = {"clock-skew", HEALTH_DEGRADED,
-			     "correct that node's clock, then upgrade or restart it"},
 	[LOOKS_COPIED] = {"unconfirmed-copy", HEALTH_DEGRADED,
 			  "once all other nodes run, restart this one; at its next start it has no "
 			  "vote until it has caught up"},

@@ -60,6 +60,7 @@ static void put_session(const struct session *s, struct writer *w)
 }
 
 struct listing {
+	struct keyspace *keys;
 	struct admin_stream *stream;
 	struct service *service; /* may be NULL */
 };
@@ -72,10 +73,9 @@ static enum vs_err send_session(void *arg, const struct session *s)
 	uint64_t silent_ms;
 
 	put_session(s, &row);
-	if (l->service && service_is_connected(l->service, s, &silent_ms)) {
+	if (l->service && service_is_connected(l->service, s, &silent_ms))
 		admin_put_number(&row, "contact_ms", silent_ms);
-		admin_put_number(&row, "old_release", service_is_old_client(l->service, s));
-	}
+	admin_put_number(&row, "old_release", session_has_old_client(l->keys, s->id));
 	return admin_stream_send(l->stream, bytes_of(buf, row.len));
 }
 
@@ -83,7 +83,7 @@ enum vs_err serve_client_list(void *arg, struct bytes request, struct admin_stre
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct listing l = {.stream = s};
+	struct listing l = {.keys = store_keyspace(c->store), .stream = s};
 	enum vs_err err = cluster_of(c, why) ? admin_stream_begin(s, 0) : VS_ERR_NOTSUP;
 
 	(void)request;
@@ -328,8 +328,6 @@ static enum vs_err confirm_key(const struct admin_commands *c, struct bytes requ
 static enum vs_err require_revocations(struct cluster *cluster, char *why)
 {
 	struct tls_status tls;
-	uint32_t blocker = 0;
-	enum vs_err err;
 
 	cluster_tls_status(cluster, &tls);
 	if (!tls.expires_at) {
@@ -337,16 +335,7 @@ static enum vs_err require_revocations(struct cluster *cluster, char *why)
 			 "this cluster does not use TLS, so it has no certificates");
 		return VS_ERR_PERM;
 	}
-	err = cluster_barrier(cluster);
-	if (!err)
-		err = cluster_require_feature(cluster, CLUSTER_FEATURE_CLIENTS, &blocker);
-	if (err != VS_ERR_NOTSUP)
-		return err;
-	snprintf(why, ADMIN_WHY_MAX,
-		 "revocation needs the support of every member, and node %u runs an older feature "
-		 "level or is unreachable",
-		 blocker);
-	return VS_ERR_PERM;
+	return cluster_barrier(cluster);
 }
 
 static enum vs_err revoke_key(struct cluster *cluster, struct revocation *r, char *why)

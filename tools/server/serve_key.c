@@ -52,20 +52,9 @@ static void put_reach(struct fs *fs, const struct credential *key, const char *f
 
 static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key, char *why)
 {
-	struct cluster *cluster = replica_cluster(replica);
+	const enum vs_err err = credential_create(replica_keyspace(replica), key);
 	struct credential other;
-	uint32_t blocker = 0;
-	enum vs_err err = VS_OK;
 
-	if (cluster && credential_needs_version_2(key))
-		err = cluster_require_feature(cluster, CLUSTER_FEATURE_S3_KEYS, &blocker);
-	if (err == VS_ERR_NOTSUP)
-		snprintf(why, ADMIN_WHY_MAX,
-			 "imported keys and --umask need the support of every member, and node %u "
-			 "runs an older feature level",
-			 blocker);
-	if (!err)
-		err = credential_create(replica_keyspace(replica), key);
 	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other))
 		snprintf(why, ADMIN_WHY_MAX, "key %s already exists with this access key",
 			 other.name);

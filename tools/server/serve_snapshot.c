@@ -57,23 +57,6 @@ enum vs_err serve_publish_mappings(const struct admin_commands *c, char *why)
 	return err;
 }
 
-static enum vs_err begin_change(const struct admin_commands *c, char *why)
-{
-	struct cluster *cluster = replica_cluster(c->replica);
-	uint32_t blocker = 0;
-	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
-
-	if (!err && cluster)
-		err = cluster_require_feature(cluster, CLUSTER_FEATURE_SNAPSHOTS, &blocker);
-	if (err != VS_ERR_NOTSUP)
-		return err;
-	snprintf(why, ADMIN_WHY_MAX,
-		 "named snapshots need the support of every member, and node %u runs an older "
-		 "feature level or is unreachable",
-		 blocker);
-	return VS_ERR_PERM;
-}
-
 static void put_snapshot(struct writer *w, const struct snapshot_record *n)
 {
 	admin_put_text(w, "name", n->name);
@@ -94,7 +77,7 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 	(void)progress;
 	if (invalid)
 		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
-	err = begin_change(c, why);
+	err = c->read_only ? VS_ERR_ROFS : VS_OK;
 	if (!err)
 		err = serve_publish_mappings(c, why);
 	if (!err)
@@ -118,7 +101,7 @@ enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
 	const struct admin_commands *c = arg;
 	struct snapshot_record snapshot;
 	bool more = true;
-	enum vs_err err = begin_change(c, why);
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
@@ -194,7 +177,7 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 	struct bytes path = field(request, "path");
 	struct snapshot_record snapshot;
 	struct restore_result result = {.partial = false};
-	enum vs_err err = dry_run ? VS_OK : begin_change(c, why);
+	enum vs_err err = dry_run ? VS_OK : c->read_only ? VS_ERR_ROFS : VS_OK;
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
@@ -255,7 +238,7 @@ enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
 	}
 	if (err || !change)
 		return err;
-	err = begin_change(c, why);
+	err = c->read_only ? VS_ERR_ROFS : VS_OK;
 	if (!err)
 		err = snapshot_schedule_set(c->store, &schedule);
 	if (err == VS_ERR_MLINK)

@@ -116,9 +116,6 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
-	facts->schedules_backups =
-		s->tier.backups.scheduled &&
-		(!s->clustered || cluster_feature_level(c->store) >= CLUSTER_FEATURE_FRAMED_PACKS);
 	facts->awaits_tier = s->tier.attaching && !*s->tier.error;
 	facts->tier_is_unproven = is_unproven && !*s->tier.error;
 	/* A shortage is reported as such, and makes good files seem unreadable. */
@@ -151,8 +148,6 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 
 		if (c->rebuilds && s->cluster.peer[i].id == s->cluster.id)
 			s->cluster.peer[i].health.faults |= NODE_FAULT_RECOVERING;
-		facts->old_clock_ahead_s[i] =
-			cluster_old_clock_ahead_s(cluster, &s->cluster.peer[i]);
 		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
 		facts->has_other_history[i] =
 			cluster_has_other_history(cluster, s->cluster.peer[i].id);
@@ -279,7 +274,7 @@ static void put_cluster(const struct admin_commands *c, const struct statistics 
 }
 
 struct old_clients {
-	struct service *service;
+	struct keyspace *keys;
 	struct writer *w;
 	uint32_t names_max, count;
 };
@@ -289,7 +284,7 @@ static enum vs_err put_if_old(void *arg, const struct session *s)
 	char name[ADMIN_NAME_MAX], text[2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX + 8];
 	struct old_clients *o = arg;
 
-	if (service_is_old_client(o->service, s) && ++o->count <= o->names_max) {
+	if (session_has_old_client(o->keys, s->id) && ++o->count <= o->names_max) {
 		snprintf(text, sizeof text, "%s (%s)",
 			 *s->peer.name ? s->peer.name : s->peer.address, s->label);
 		admin_put_text(o->w, numbered(name, "old_client", o->count, "name"), text);
@@ -297,13 +292,11 @@ static enum vs_err put_if_old(void *arg, const struct session *s)
 	return VS_OK;
 }
 
-/* Only the member that a client is attached to knows its release. */
 static void put_old_clients(const struct admin_commands *c, bool with_names, struct writer *w)
 {
-	struct old_clients o = {cluster_service(replica_cluster(c->replica)), w,
-				with_names ? OLD_CLIENTS_NAMED : 0, 0};
+	struct old_clients o = {store_keyspace(c->store), w, with_names ? OLD_CLIENTS_NAMED : 0, 0};
 
-	if (o.service && !session_each(store_keyspace(c->store), put_if_old, &o))
+	if (!session_each(o.keys, put_if_old, &o))
 		admin_put_number(w, "old_clients", o.count);
 }
 

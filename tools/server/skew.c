@@ -21,19 +21,6 @@ bool skew_from_cluster(int64_t ahead_s, char text[SKEW_TEXT_MAX])
 	return true;
 }
 
-bool skew_of_old_member(uint32_t id, int64_t ahead_s, char text[SKEW_TEXT_MAX])
-{
-	char skew[HUMAN_MAX];
-
-	if (!ahead_s)
-		return false;
-	snprintf(text, SKEW_TEXT_MAX,
-		 "the clock of node %u is %s ahead, and its older release expires .recovered and "
-		 "uploads by it",
-		 id, human_seconds((uint64_t)ahead_s, skew));
-	return true;
-}
-
 bool skew_from_bucket(int64_t ahead_s, char text[SKEW_TEXT_MAX])
 {
 	char skew[HUMAN_MAX];

@@ -14,8 +14,6 @@
 
 /* The text is such as "40 s behind the cluster's". */
 bool skew_from_cluster(int64_t ahead_s, char text[SKEW_TEXT_MAX]);
-/* ahead_s is that of cluster_old_clock_ahead_s. */
-bool skew_of_old_member(uint32_t id, int64_t ahead_s, char text[SKEW_TEXT_MAX]);
 /* The tier adapts to its server's time, but the clients of an endpoint expect the true one. */
 bool skew_from_bucket(int64_t ahead_s, char text[SKEW_TEXT_MAX]);
 /* Any of the clocks may be the wrong one, so the text blames none. */
