@@ -48,6 +48,11 @@ static size_t strip_line_starts(char *text, size_t len, bool *at_start)
 	return kept;
 }
 
+void tls_clean_text(char *pem)
+{
+	pem[strip_line_starts(pem, strlen(pem), &(bool){true})] = 0;
+}
+
 int tls_read_file(const char *path, BIO *to)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;

@@ -52,6 +52,8 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 
 /* Append a file to a buffer, without indentation and byte order marks.  Returns 0 or an errno. */
 int tls_read_file(const char *path, BIO *to);
+/* Remove the same from the text of a file, in place. */
+void tls_clean_text(char *pem);
 /* What in this buffer might be meant to have an effect, and has none: a static text, or NULL. */
 const char *tls_unsupported_content(BIO *buffer);
 /* All certificates of a PEM stream; NULL if there is none or one is damaged.  The caller frees. */

@@ -160,8 +160,8 @@ static void json_is_exact_and_valid(void **state)
 	json_fields(f, bytes_of(buf, w.len));
 	fclose(f);
 	assert_string_equal(out, "{\n  \"n\": 18446744073709551615,\n  \"m\": 1.005,\n"
-				 "  \"t\": \"a\\\"b\\\\c\\n\\u0001\xc3\xa4\ufffd\ufffd\ufffd"
-				 "\ufffd\ufffd\ufffdz\"\n}\n");
+				 "  \"t\": \"a\\\"b\\\\c\\n\\u0001\xc3\xa4\\\\xff\\\\xc0\\\\x80"
+				 "\\\\xed\\\\xa0\\\\x80z\"\n}\n");
 	free(out);
 	f = open_memstream(&out, &len);
 	json_fields(f, bytes_of(NULL, 0));

@@ -77,6 +77,12 @@ static enum admin_exit member_list(struct admin_client *c)
 		admin_say(ADMIN_NEEDS_MEMBER);
 		return ADMIN_UNREACHABLE;
 	}
+	if (admin_number(&f, "pid") && !admin_number(&f, "node")) {
+		admin_say("%s is not part of a cluster: its daemon was started without identity= "
+			  "or node=",
+			  c->path);
+		return ADMIN_FAILED;
+	}
 	if (c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	else

@@ -5,6 +5,7 @@
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "tools/common/advice.h"
+#include "tools/common/words.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/serve_tier.h"
 
@@ -35,8 +36,8 @@ static void device_failed(void *arg, enum vs_err err)
 	const struct admin_direct *d = arg;
 
 	if (vs_err_is_shortage(err))
-		fprintf(stderr, "veristore-admin: %s: %s%s\n", d->data_dir, vs_err_text(err),
-			advice(err));
+		words_line(stderr, "veristore-admin: %s: %s%s", d->data_dir, vs_err_text(err),
+			   advice(err));
 	else
 		fprintf(stderr,
 			"veristore-admin: the device under %s failed (%s); check the disk\n",

@@ -1,6 +1,7 @@
 /* veristore-admin key: the access keys of the S3 endpoint. */
 #include "tools/admin/admin_options.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
 #include "tools/gateway/credential.h"
 
 #include <grp.h>
@@ -114,8 +115,8 @@ static void print_buckets(const char *label, const char *field)
 {
 	struct admin_field f;
 
-	fprintf(stderr, "  %s: %s\n", label,
-		*admin_text(&answer, field, &f) ? f.text : "(none yet)");
+	words_line(stderr, "  %s: %s", label,
+		   *admin_text(&answer, field, &f) ? f.text : "(none yet)");
 }
 
 /* On standard error, because scripts read the key from standard output. */
@@ -183,7 +184,9 @@ static bool put_umask(const char *text)
 /* The secret is never an argument, which other users could see. */
 static bool put_imported(const char *access_key)
 {
-	char secret[CREDENTIAL_TEXT_MAX + 4] = "";
+	char input[4 * CREDENTIAL_TEXT_MAX] = "";
+	const char *secret;
+	bool is_whole;
 	size_t len = 0;
 
 	if (!credential_is_id(access_key)) {
@@ -192,13 +195,16 @@ static bool put_imported(const char *access_key)
 		return false;
 	}
 	if (!isatty(STDIN_FILENO))
-		len = fread(secret, 1, sizeof secret - 1, stdin);
-	else if (fputs("secret key: ", stderr) >= 0 && fgets(secret, sizeof secret, stdin))
-		len = strlen(secret);
-	len -= len && secret[len - 1] == '\n';
-	len -= len && secret[len - 1] == '\r';
-	secret[len] = 0;
-	if (strlen(secret) != len || !credential_is_secret(secret)) {
+		len = fread(input, 1, sizeof input - 1, stdin);
+	else if (fputs("secret key: ", stderr) >= 0 && fgets(input, sizeof input, stdin))
+		len = strlen(input);
+	if (words_is_utf16(input)) {
+		admin_say("invalid secret: " WORDS_UTF16);
+		return false;
+	}
+	is_whole = strlen(input) == len && len < sizeof input - 1;
+	secret = words_trim(input);
+	if (!is_whole || !credential_is_secret(secret)) {
 		admin_say("invalid secret: expected one line of %u to %u bytes on standard input",
 			  CREDENTIAL_SECRET_MIN, CREDENTIAL_TEXT_MAX);
 		return false;

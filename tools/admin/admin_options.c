@@ -4,6 +4,7 @@
 #include "tools/common/key_file.h"
 #include "tools/common/suggest.h"
 #include "tools/common/units.h"
+#include "tools/common/words.h"
 
 #include <getopt.h>
 #include <limits.h>
@@ -188,8 +189,9 @@ bool admin_confirmed(void)
 
 	fputs("Type 'yes' to continue: ", stderr);
 	if (fgets(answer, sizeof answer, stdin)) {
-		answer[strcspn(answer, "\r\n")] = 0;
-		if (!strcasecmp(answer, "yes") || !strcasecmp(answer, "y"))
+		const char *word = words_trim(answer);
+
+		if (!strcasecmp(word, "yes") || !strcasecmp(word, "y"))
 			return true;
 	} else {
 		fputc('\n', stderr);

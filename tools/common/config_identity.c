@@ -2,6 +2,7 @@
 #include "tools/common/config_identity.h"
 
 #include "tools/common/config_int.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -37,16 +38,12 @@ static const char *read_head(const char *path, char head[HEAD_MAX])
 	return cause;
 }
 
-/* The next line that is not empty, without a byte order mark and white space.  As strtok_r. */
+/* The next line that is neither empty nor a comment, trimmed.  As strtok_r. */
 static const char *next_line(char *text, char **rest)
 {
 	for (char *line; (line = strtok_r(text, "\r\n", rest)); text = NULL) {
-		size_t len;
-
-		line += strspn(line, " \t\xef\xbb\xbf");
-		for (len = strlen(line); len && strchr(" \t", line[len - 1]);)
-			line[--len] = 0;
-		if (len)
+		line = words_trim(line);
+		if (*line && *line != '#')
 			return line;
 	}
 	return NULL;
@@ -62,9 +59,12 @@ static const char *value_of(const char *line, const char *name)
 static const char *parse_head(char *head, struct identity *out)
 {
 	char *rest = NULL, unused[CONFIG_WHY_MAX];
+	const bool is_utf16 = words_is_utf16(head);
 	const char *line = next_line(head, &rest), *value;
 	struct config parsed = {0};
 
+	if (is_utf16)
+		return WORDS_UTF16;
 	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
 		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
 		       "'; create it with veristore-admin cert --cluster";

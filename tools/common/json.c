@@ -21,7 +21,7 @@ static json_t *string_from(void (*encode)(FILE *f, struct bytes input), struct b
 	return string;
 }
 
-static void replace_invalid(FILE *f, struct bytes text)
+static void escape_invalid(FILE *f, struct bytes text)
 {
 	const unsigned char *p = text.p;
 
@@ -31,14 +31,14 @@ static void replace_invalid(FILE *f, struct bytes text)
 		if (len)
 			fwrite(p + i, 1, len, f);
 		else
-			fputs(u8"\ufffd", f);
+			fprintf(f, "\\x%02x", p[i]);
 		i += len ? len : 1;
 	}
 }
 
 json_t *json_of_text(const char *text)
 {
-	return string_from(replace_invalid, bytes_of(text, strlen(text)));
+	return string_from(escape_invalid, bytes_of(text, strlen(text)));
 }
 
 static void escape_word(FILE *f, struct bytes word)
@@ -76,6 +76,12 @@ static bool is_signed(const char *name)
 	return unit && !strcmp(unit, "_ns");
 }
 
+/* Scripts give these back to a command, so they have to be reversible. */
+static bool is_file_name(const char *field)
+{
+	return !strcmp(field, "name") || !strcmp(field, "recovered");
+}
+
 /*
  * Field by field, because a json_t object cannot hold what a reply can: repeated
  * names, integers above INT64_MAX and numbers with exactly three decimals.
@@ -90,6 +96,8 @@ void json_fields(FILE *f, struct bytes payload)
 		fprintf(f, "%s  \"%s\": ", before, field.name);
 		if (field.kind == ADMIN_BYTES)
 			dump(f, json_of_bytes(field.bytes));
+		else if (field.kind == ADMIN_TEXT && is_file_name(field.name))
+			dump(f, json_of_bytes(bytes_text(field.text)));
 		else if (field.kind == ADMIN_TEXT)
 			json_text(f, field.text);
 		else if (field.kind == ADMIN_MILLI)

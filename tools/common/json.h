@@ -13,7 +13,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* A string; bytes that are not UTF-8 become U+FFFD. */
+/* A string; bytes that are not UTF-8 become \xNN. */
 json_t *json_of_text(const char *text);
 
 /* Arbitrary bytes, such as a file name, as a string in the reversible notation of words.h. */

@@ -56,10 +56,9 @@ static size_t append_visible(char *buf, size_t cap, size_t len, const char *text
 	const unsigned char *p = (const unsigned char *)text, *end = p + strlen(text);
 
 	while (p < end && len + 5 < cap) {
-		unsigned n = words_utf8(p, (size_t)(end - p));
-		bool is_c1 = n == 2 && p[0] == 0xc2 && p[1] < 0xa0;
+		unsigned n = words_printable(p, (size_t)(end - p));
 
-		if (!n || is_c1 || *p < 0x20 || *p == 0x7f) {
+		if (!n) {
 			len += (size_t)snprintf(buf + len, cap - len, "\\x%02x", *p++);
 			continue;
 		}

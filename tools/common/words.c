@@ -1,5 +1,7 @@
 #include "tools/common/words.h"
 
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
 static int hex(char c)
 {
 	if (c >= '0' && c <= '9')
@@ -100,6 +102,24 @@ enum vs_err words_unescape(char *text, struct bytes *word)
 	return err;
 }
 
+char *words_trim(char *text)
+{
+	size_t len = strlen(text);
+
+	while (len && blank(text[len - 1]))
+		text[--len] = 0;
+	if (!strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
+		text += strlen(BYTE_ORDER_MARK);
+	while (blank(*text))
+		text++;
+	return text;
+}
+
+bool words_is_utf16(const char *text)
+{
+	return !strncmp(text, "\xff\xfe", 2) || !strncmp(text, "\xfe\xff", 2);
+}
+
 /* Table 3-7 of Unicode. */
 unsigned words_utf8(const unsigned char *p, size_t left)
 {
@@ -122,8 +142,7 @@ unsigned words_utf8(const unsigned char *p, size_t left)
 	return n;
 }
 
-/* Length of the printable character at p; 0 for a control character or invalid UTF-8. */
-static unsigned printable(const unsigned char *p, size_t left)
+unsigned words_printable(const unsigned char *p, size_t left)
 {
 	unsigned len = words_utf8(p, left);
 
@@ -142,7 +161,7 @@ void words_write_escaped(FILE *f, struct bytes text, const char *special)
 	const unsigned char *p = text.p;
 
 	for (size_t i = 0; i < text.len;) {
-		unsigned len = printable(p + i, text.len - i);
+		unsigned len = words_printable(p + i, text.len - i);
 
 		if (!len)
 			fprintf(f, "\\x%02x", p[i]);

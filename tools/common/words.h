@@ -46,6 +46,19 @@ void words_write_escaped(FILE *f, struct bytes text, const char *special);
 void words_line(FILE *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void words_vline(FILE *f, const char *format, va_list ap) __attribute__((format(printf, 2, 0)));
 
+/*
+ * Text that a person has saved, without its byte order mark and the white space around it.
+ * In place; the result points into text.
+ */
+char *words_trim(char *text);
+
+/* Whether text begins as the files that Windows PowerShell writes. */
+bool words_is_utf16(const char *text);
+#define WORDS_UTF16 "it is in UTF-16; save it as UTF-8"
+
+/* Length of the character at p; 0 if words_write_escaped would escape its first byte. */
+unsigned words_printable(const unsigned char *p, size_t left);
+
 /* Length of the well-formed UTF-8 sequence at p, of at most left bytes; 0 when there is none. */
 unsigned words_utf8(const unsigned char *p, size_t left);
 

@@ -435,7 +435,8 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 	if (err)
 		return err;
 	r->curl = take_handle(r->s3);
-	if (r->curl && prepare(r, route, &credentials, &headers) && configure(r, headers)) {
+	if (r->curl && prepare(r, route, &credentials, &headers) && configure(r, headers) &&
+	    s3_proxy_configure(r->curl, route)) {
 		code = transfer(r);
 		curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
 		curl_easy_getinfo(r->curl, CURLINFO_SSL_VERIFYRESULT, &r->verify_result);

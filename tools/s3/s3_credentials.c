@@ -2,6 +2,7 @@
 #include "tools/s3/s3_int.h"
 
 #include "engine/base/checksum.h"
+#include "tools/common/words.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -12,16 +13,28 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define PROFILE_MAX 256u
 
 static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX];
 static char home_dir[PATH_MAX], start_dir[PATH_MAX];
 
-static const char *variable(const char *name, const char *fallback)
+bool s3_variable(const char *name, char *out, size_t cap)
 {
 	const char *value = getenv(name);
 
-	return value && *value ? value : fallback;
+	snprintf(out, cap, "%s", value ? value : "");
+	value = words_trim(out);
+	memmove(out, value, strlen(value) + 1);
+	return *out != 0;
+}
+
+static bool has_variable(const char *name)
+{
+	char value[S3_TOKEN_MAX];
+	const bool has = s3_variable(name, value, sizeof value);
+
+	explicit_bzero(value, sizeof value);
+	return has;
 }
 
 /* No shell has expanded a "~" in a unit's environment or in a profile. */
@@ -35,39 +48,29 @@ static void resolve(const char *path, char *out, size_t cap)
 		*out = 0;
 }
 
-static void resolve_files(void)
+static void read_environment(void)
 {
-	const char *home = variable("HOME", "");
 	struct passwd entry, *user = NULL;
-	char buf[4096];
+	char buf[PATH_MAX];
 
 	/* A system service has no HOME. */
-	if (!*home && !getpwuid_r(geteuid(), &entry, buf, sizeof buf, &user) && user)
-		home = user->pw_dir;
-	snprintf(home_dir, sizeof home_dir, "%s", home);
+	if (!s3_variable("HOME", home_dir, sizeof home_dir) &&
+	    !getpwuid_r(geteuid(), &entry, buf, sizeof buf, &user) && user)
+		snprintf(home_dir, sizeof home_dir, "%s", user->pw_dir);
 	if (!getcwd(start_dir, sizeof start_dir))
 		*start_dir = 0;
-	resolve(variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), credentials_file,
-		sizeof credentials_file);
-	resolve(variable("AWS_CONFIG_FILE", "~/.aws/config"), config_file, sizeof config_file);
+	resolve(s3_variable("AWS_SHARED_CREDENTIALS_FILE", buf, sizeof buf) ? buf
+									    : "~/.aws/credentials",
+		credentials_file, sizeof credentials_file);
+	resolve(s3_variable("AWS_CONFIG_FILE", buf, sizeof buf) ? buf : "~/.aws/config",
+		config_file, sizeof config_file);
 }
 
 void s3_read_environment(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, resolve_files);
-}
-
-static char *trim(char *text)
-{
-	size_t len = strlen(text);
-
-	while (len && isspace((unsigned char)text[len - 1]))
-		text[--len] = 0;
-	if (!strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
-		text += strlen(BYTE_ORDER_MARK);
-	return text + strspn(text, " \t");
+	pthread_once(&once, read_environment);
 }
 
 struct setting {
@@ -76,9 +79,12 @@ struct setting {
 	size_t cap;
 };
 
-static const char *profile_name(void)
+static const char *profile_name(char buf[PROFILE_MAX])
 {
-	return variable("AWS_PROFILE", variable("AWS_DEFAULT_PROFILE", "default"));
+	return s3_variable("AWS_PROFILE", buf, PROFILE_MAX) ||
+			       s3_variable("AWS_DEFAULT_PROFILE", buf, PROFILE_MAX)
+		       ? buf
+		       : "default";
 }
 
 static char *unquote(char *text)
@@ -94,10 +100,11 @@ static char *unquote(char *text)
 /* In the config file, a section other than the default one is called "profile NAME". */
 static bool is_profile(char *section, bool config)
 {
-	const char *profile = profile_name();
+	char buf[PROFILE_MAX];
+	const char *profile = profile_name(buf);
 
 	if (config && !strncmp(section, "profile", 7) && isblank((unsigned char)section[7]))
-		return !strcmp(unquote(trim(section + 7)), profile);
+		return !strcmp(unquote(words_trim(section + 7)), profile);
 	return !strcmp(section, profile) && (!config || !strcmp(profile, "default"));
 }
 
@@ -115,19 +122,19 @@ static const char *read_profile(bool config, const struct setting *settings, siz
 		return access(path, F_OK) ? NULL : "check its owner and mode";
 	while (!fault && fgets(line, sizeof line, file)) {
 		const size_t indent = strspn(line, " \t");
-		char *name = trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
+		char *name = words_trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
 
-		if (!strncmp(line, "\xff\xfe", 2) || !strncmp(line, "\xfe\xff", 2))
-			fault = "it is in UTF-16; save it as UTF-8";
+		if (words_is_utf16(line))
+			fault = WORDS_UTF16;
 		if (!mark || strchr("#;", *name) || (indent > parent_indent && *name != '['))
 			continue;
 		parent_indent = *name == '[' || mark[1] ? SIZE_MAX : indent;
 		*mark = 0;
 		if (*name == '[')
-			inside = is_profile(trim(name + 1), config);
+			inside = is_profile(words_trim(name + 1), config);
 		for (const struct setting *s = settings; inside && s < settings + count; s++)
-			if (!strcasecmp(trim(name), s->name))
-				snprintf(s->value, s->cap, "%s", trim(mark + 1));
+			if (!strcasecmp(words_trim(name), s->name))
+				snprintf(s->value, s->cap, "%s", words_trim(mark + 1));
 	}
 	fclose(file);
 	return fault;
@@ -144,13 +151,13 @@ static bool read_setting(const char *name, char *out, size_t cap)
 
 bool s3_ca_file(char *out, size_t cap)
 {
-	const char *path = variable("AWS_CA_BUNDLE", NULL);
-	char setting[PATH_MAX];
+	char path[PATH_MAX];
 
 	s3_read_environment();
-	if (!path && !read_setting("ca_bundle", setting, sizeof setting))
+	if (!s3_variable("AWS_CA_BUNDLE", path, sizeof path) &&
+	    !read_setting("ca_bundle", path, sizeof path))
 		return false;
-	resolve(path ? path : setting, out, cap);
+	resolve(path, out, cap);
 	return true;
 }
 
@@ -161,7 +168,7 @@ const char *s3_ignored_setting(void)
 	char value[64];
 
 	s3_read_environment();
-	if (variable("AWS_ACCESS_KEY_ID", NULL) || variable("AWS_SECRET_ACCESS_KEY", NULL))
+	if (has_variable("AWS_ACCESS_KEY_ID") || has_variable("AWS_SECRET_ACCESS_KEY"))
 		return NULL;
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
 		if (read_setting(names[i], value, sizeof value))
@@ -172,24 +179,13 @@ const char *s3_ignored_setting(void)
 void s3_default_region(char *out, size_t cap)
 {
 	s3_read_environment();
-	snprintf(out, cap, "%s", variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "")));
-	if (!*out)
-		read_profile(true, &(struct setting){"region", out, cap}, 1);
+	if (!s3_variable("AWS_REGION", out, cap) && !s3_variable("AWS_DEFAULT_REGION", out, cap))
+		(void)read_setting("region", out, cap);
 	/* A server names its region only in reply to a well-formed one, so no comment may follow.
 	 */
 	out[strcspn(out, " \t\r#;/,")] = 0;
 	if (!*out)
 		snprintf(out, cap, "us-east-1");
-}
-
-/* A file of variables with Windows line ends leaves a carriage return in each. */
-static void copy_variable(const char *name, char *out, size_t cap)
-{
-	const char *value;
-
-	snprintf(out, cap, "%s", variable(name, ""));
-	value = trim(out);
-	memmove(out, value, strlen(value) + 1);
 }
 
 enum vs_err s3_credentials(struct s3_credentials *out, char *why)
@@ -198,12 +194,13 @@ enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 					   {"aws_secret_access_key", out->secret,
 					    sizeof out->secret},
 					   {"aws_session_token", out->token, sizeof out->token}};
-	const char *profile = profile_name(), *fault = NULL, *file = "";
+	char buf[PROFILE_MAX];
+	const char *profile = profile_name(buf), *fault = NULL, *file = "";
 
 	s3_read_environment();
-	copy_variable("AWS_ACCESS_KEY_ID", out->key, sizeof out->key);
-	copy_variable("AWS_SECRET_ACCESS_KEY", out->secret, sizeof out->secret);
-	copy_variable("AWS_SESSION_TOKEN", out->token, sizeof out->token);
+	(void)s3_variable("AWS_ACCESS_KEY_ID", out->key, sizeof out->key);
+	(void)s3_variable("AWS_SECRET_ACCESS_KEY", out->secret, sizeof out->secret);
+	(void)s3_variable("AWS_SESSION_TOKEN", out->token, sizeof out->token);
 	out->ignored = s3_ignored_setting();
 	for (uint32_t config = 0; config < 2 && !*out->key && !*out->secret; config++) {
 		const char *cause;
@@ -240,7 +237,7 @@ bool s3_any_file(bool (*test)(const char *path, const char *arg), const char *ar
 	char ca_file[2 * PATH_MAX];
 
 	s3_read_environment();
-	if (!variable("AWS_ACCESS_KEY_ID", NULL) && test(credentials_file, arg))
+	if (!has_variable("AWS_ACCESS_KEY_ID") && test(credentials_file, arg))
 		return true;
 	return test(config_file, arg) ||
 	       (s3_ca_file(ca_file, sizeof ca_file) && test(ca_file, arg));

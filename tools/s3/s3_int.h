@@ -16,6 +16,12 @@ struct s3_credentials {
 	const char *ignored; /* a setting of their profile that asks for other ones; or NULL */
 };
 
+/*
+ * The value of an environment variable, trimmed: a file of variables with Windows line ends leaves
+ * a carriage return in each.  False: it is unset or empty.
+ */
+bool s3_variable(const char *name, char *out, size_t cap);
+
 /* From the environment, or else the profile's files.  VS_ERR_TIER_REFUSED, with why. */
 enum vs_err VS_MUST_USE s3_credentials(struct s3_credentials *out, char *why);
 /* From the environment, or else the profile.  False: use the system's authorities. */
@@ -50,6 +56,9 @@ void s3_route_init(struct s3_route *r, const struct objstore_address *address);
 void s3_route_expire(struct s3_route *r, uint64_t now_ms);
 /* True if r has changed, so that the request is worth repeating. */
 bool s3_route_correct(struct s3_route *r, const struct s3_hints *h);
+
+/* Give a libcurl handle the proxy that the aws CLI would use for r.  False: out of memory. */
+bool s3_proxy_configure(void *curl, const struct s3_route *r);
 
 /* As s3_overdue_certificate_s, for the connection of a libcurl handle during its transfer. */
 int64_t s3_chain_overdue_s(void *curl);

@@ -30,6 +30,8 @@ int handshake_read_pem(const char *path, char **out)
 	*out = calloc(1, PEM_MAX + 1);
 	if (!error && (!*out || read(fd, *out, PEM_MAX) < 0))
 		error = errno;
+	if (!error)
+		tls_clean_text(*out);
 	if (fd >= 0)
 		close(fd);
 	return error;
