@@ -171,7 +171,7 @@ static enum vs_err switch_run(struct store *s, const struct move_batch *batch, u
 
 enum vs_err mover_switch(struct store *s, const struct move_batch *batch)
 {
-	uint32_t i = 0;
+	uint32_t i = 0, flushed_at = 0;
 	bool flushed = true;
 
 	while (i < batch->count) {
@@ -183,6 +183,11 @@ enum vs_err mover_switch(struct store *s, const struct move_batch *batch)
 		rwlock_unlock(&s->lock);
 		if (err)
 			err = paging_resolve(s, err, miss, &flushed);
+		/* Small chunks can have more leaves than a full disk has free pages. */
+		if (err == VS_ERR_NOSPC && i > flushed_at) {
+			flushed_at = i;
+			err = store_checkpoint(s, NULL);
+		}
 		if (err)
 			return err;
 	}

@@ -63,19 +63,19 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 {
 	struct move_batch batch = {.segment = id};
 	uint8_t *buf = malloc(STORE_CHUNK_MAX);
-	uint64_t synced = *moved;
+	uint64_t copied = 0, synced = 0;
 	bool full = false;
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err)
 		err = list_chunks(s, &batch);
 	for (uint32_t i = 0; i < batch.count && !err && !full; i++) {
-		err = move_chunk(s, &batch.chunks[i], buf, moved);
+		err = move_chunk(s, &batch.chunks[i], buf, &copied);
 		full = err == VS_ERR_NOSPC;
 		err = full ? VS_OK : err;
-		if (!err && *moved - synced >= ENV_BACKGROUND_BYTES) {
+		if (!err && copied - synced >= ENV_BACKGROUND_BYTES) {
 			err = log_value_sync(s->log);
-			synced = *moved;
+			synced = copied;
 		}
 	}
 	/* what was moved before the disk was full stays moved: the next attempt has less to do */
@@ -83,6 +83,8 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 		err = log_value_sync(s->log);
 	if (!err)
 		err = mover_switch(s, &batch);
+	/* Without pages for the switch, the next attempt would have to copy the same again. */
+	*moved += err == VS_ERR_NOSPC ? 0 : copied;
 	free(batch.chunks);
 	free(buf);
 	return !err && full ? VS_ERR_NOSPC : err;

@@ -112,9 +112,17 @@ static uint64_t spare_segments(struct store *s)
 	return log.spare_segments;
 }
 
+static uint64_t used_segments(struct store *s)
+{
+	struct log_stats log;
+
+	log_stats(s->log, &log);
+	return log.segments;
+}
+
 /*
- * A large transaction can grow the tree without changing anything else.  The log takes the space at
- * once, or that transaction would grow the tree again.
+ * Shrink the tree file, and let the log take the space at once.  Only a new spare is progress: the
+ * waiting transaction would grow the tree again into anything less.  VS_ERR_NOSPC otherwise.
  */
 static enum vs_err take_from_tree(struct store *s)
 {
@@ -137,10 +145,9 @@ static enum vs_err take_from_tree(struct store *s)
 
 enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 {
+	const uint64_t segments = used_segments(s);
 	uint64_t freed, cleaned = 0, moved = 0;
-	struct store_checkpoint_result first;
 	struct log_position end;
-	bool shrunk = false;
 	enum vs_err err;
 
 	log_position_now(s->log, &end);
@@ -150,14 +157,16 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 	if (atomic_load(&s->reclaimer->failed_freed) == freed)
 		return shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
 	s->reclaimer->failed_take_pages = 0;
-	err = store_checkpoint(s, &first);
-	if (!err && shrink_tree)
-		err = reclaim_tree(s, true, &shrunk);
-	if (err || shrunk)
+	err = store_checkpoint(s, NULL);
+	if (err)
 		return err;
+	err = shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
+	if (err != VS_ERR_NOSPC)
+		return err;
+	s->reclaimer->failed_take_pages = 0; /* cleaning changes what is free beside the tree */
 	err = cleaner_step(s, true, &cleaned, &moved);
 	if (err == VS_ERR_NOSPC && !moved)
-		return first.bytes_freed ? VS_OK : err;
+		return used_segments(s) < segments ? VS_OK : err;
 	/* A step that ran out of space half-way leaves less for the next one. */
 	if (err == VS_ERR_NOSPC)
 		err = VS_OK;
