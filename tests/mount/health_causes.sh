@@ -17,6 +17,7 @@ certificate-revoked|mount/cluster_revoke.sh
 revocation-incomplete|mount/revoke_names.sh
 no-member|mount/client_basic.sh
 directory-removed|mount/client_subdirectory.sh
+space-low|mount/health_probes.sh
 lock-lost|mount/client_lost_flock.sh
 directory-replaced|mount/client_subdirectory.sh
 client-certificate|mount/client_access.sh

@@ -119,7 +119,7 @@ static void print_s3(const struct admin_frame *f)
 		       url.text, admin_number(f, "s3_connections"), admin_number(f, "s3_requests"),
 		       admin_number(f, "s3_denied"), admin_number(f, "s3_server_errors"));
 	if (*admin_text(f, "s3_public_buckets", &names))
-		printf("  public       %s\n", names.text);
+		words_line(stdout, "  public       %s", names.text);
 }
 
 static void print_old_clients(const struct admin_frame *f)

@@ -17,6 +17,19 @@ static bool is_full(struct replica *r, const struct fs_stats *fs)
 	       space.avail_bytes < fs->dirty_bytes + 2 * (uint64_t)replica_chunk_bytes(r);
 }
 
+/* Only a member knows what the tier adds, so it is asked once its own disk is nearly full. */
+static struct replica_capacity capacity_if_low(struct replica *r, const struct client_status *s)
+{
+	struct replica_capacity capacity;
+	struct replica_space space;
+
+	if (!s->connected || !s->has_majority || replica_space(r, &space) ||
+	    !health_is_space_low(space.total_bytes, space.avail_bytes) ||
+	    replica_capacity(r, 0, &capacity))
+		return (struct replica_capacity){0};
+	return capacity;
+}
+
 void client_report_collect(const struct admin_commands *c, bool with_names,
 			   struct client_report *out)
 {
@@ -34,6 +47,9 @@ void client_report_collect(const struct admin_commands *c, bool with_names,
 					      .tls = &out->tls,
 					      .now_s = out->now_s,
 					      .lost_lock = out->fs.lost_lock,
+					      .lost_lock_scope = fs_config(c->fs)->lost_lock,
+					      .capacity = capacity_if_low(client_replica(c->client),
+									  &out->client),
 					      .with_names = with_names,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),

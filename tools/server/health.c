@@ -510,12 +510,34 @@ static void check_services(const char *missing, struct health *h)
 		health_report(h, SERVICE_DOWN, 0, "the %s could not be started again", missing);
 }
 
-static void check_locks(const char *lost_lock, bool with_names, struct health *h)
+static void check_locks(const char *lost_lock, enum fs_lost_lock scope, bool with_names,
+			struct health *h)
 {
-	if (lost_lock && *lost_lock)
+	const char *file = with_names ? lost_lock : "a file";
+
+	if (!lost_lock || !*lost_lock)
+		return;
+	if (scope == FS_LOST_LOCK_MOUNT)
 		health_report(h, LOCK_LOST, 0,
-			      "this mount refuses changes: it has lost the lock on %s",
-			      with_names ? lost_lock : "a file");
+			      "this mount refuses changes: it has lost the lock on %s", file);
+	else
+		health_report(h, FILE_LOCK_LOST, 0,
+			      "this mount has lost the lock on %s, and refuses to change it", file);
+}
+
+bool health_is_space_low(uint64_t total_bytes, uint64_t avail_bytes)
+{
+	return avail_bytes < total_bytes / 100 * HEALTH_FREE_PERCENT_MIN;
+}
+
+static void check_capacity(const struct replica_capacity *c, struct health *h)
+{
+	char avail[HUMAN_MAX], total[HUMAN_MAX];
+
+	if (health_is_space_low(c->total_bytes, c->avail_bytes))
+		health_report(h, SPACE_LOW, 0, "the file system is nearly full: %s of %s are free",
+			      human_bytes(c->avail_bytes, avail),
+			      human_bytes(c->total_bytes, total));
 }
 
 static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, struct health *h)
@@ -575,7 +597,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		health_report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
 			      f->read_only && !f->cluster ? ": tier= needs a mount without ro"
 							  : " yet");
-	check_locks(f->lost_lock, f->with_names, out);
+	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)
 		health_report(
@@ -618,6 +640,8 @@ void health_assess(const struct health_facts *f, struct health *out)
 		health_report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
 			      f->schedule_failure);
 	check_peer_setup(f->cluster, out);
+	if (!f->full)
+		check_capacity(&f->capacity, out);
 	if (f->read_only)
 		health_report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }
@@ -658,7 +682,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 			out, ROOT_REPLACED, 0,
 			"a snapshot restore moved the mounted directory to /.recovered, where it "
 			"expires");
-	check_locks(f->lost_lock, f->with_names, out);
+	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	check_services(f->missing_service, out);
 	if (f->full && c->connected)
@@ -673,6 +697,8 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		health_report(out,
 			      f->failover.err == VS_ERR_ACCES ? CLIENT_TLS_REFUSED : CLIENT_CUT_OFF,
 			      f->failover.member, "%s", f->failover.text);
+	if (!f->full)
+		check_capacity(&f->capacity, out);
 	if (!c->may_write)
 		health_report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
 	else if (f->read_only)

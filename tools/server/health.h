@@ -22,6 +22,7 @@
 
 #define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
 #define HEALTH_REASON_MAX 256u
+#define HEALTH_FREE_PERCENT_MIN 10u /* as in the packaged alert rule */
 
 enum health_state {
 	HEALTH_HEALTHY,
@@ -35,6 +36,8 @@ struct health_facts {
 	enum vs_err device_error; /* the store has stopped */
 	enum vs_err space_error;  /* free space could not be determined */
 	const char *lost_lock;    /* as in fs_stats; may be NULL */
+	enum fs_lost_lock lost_lock_scope;
+	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;
 	enum vs_err commit_error;          /* of the most recent commit */
 	bool full;                         /* writes fail with ENOSPC */
@@ -87,6 +90,8 @@ struct health_client_facts {
 	const struct tls_status *tls;
 	uint64_t now_s;
 	const char *lost_lock; /* as in fs_stats; may be NULL */
+	enum fs_lost_lock lost_lock_scope;
+	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;
 	enum vs_err commit_error;
 	bool full, read_only;
@@ -100,6 +105,8 @@ void health_assess_client(const struct health_client_facts *facts, struct health
 /* The health of a daemon whose store is not open yet, or is being replaced.  key_problem may be "".
  */
 void health_starting(const char *key_problem, struct health *out);
+
+bool health_is_space_low(uint64_t total_bytes, uint64_t avail_bytes);
 
 const char *health_state_name(enum health_state state);
 

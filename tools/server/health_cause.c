@@ -5,6 +5,8 @@
 
 static const char raise_limits[] =
 	"raise that daemon's limits on memory, threads and open files; it continues by itself";
+static const char restart_holder[] =
+	"restart the program that has this file open; 'fuser FILE' names it";
 static const char renew_certificate[] =
 	"renew it with 'veristore-admin cert ID' in the directory that holds ca.key, and copy "
 	"node-ID.identity or node-ID.crt to that node; no restart is needed";
@@ -32,8 +34,8 @@ static const struct {
 	[CLIENT_CUT_OFF] = {"node-unreachable", HEALTH_DEGRADED,
 			    "check that node's host name and the firewall; this client could not "
 			    "move to it if its own member stopped"},
-	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
-		       "restart the program that has this file open; 'fuser FILE' names it"},
+	[LOCK_LOST] = {"lock-lost", HEALTH_READ_ONLY, restart_holder},
+	[FILE_LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED, restart_holder},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
 			  "unmount, and mount a directory that exists"},
 	[ROOT_REPLACED] =
@@ -85,6 +87,11 @@ static const struct {
 	[NO_LEADER] = {"no-leader", HEALTH_UNAVAILABLE,
 		       "an election takes a few seconds; if this lasts, start any missing nodes "
 		       "and check the network and the disks; a new cluster may need all its nodes"},
+	[SPACE_LOW] =
+		{"space-low", HEALTH_DEGRADED,
+		 "delete files, snapshots or entries of .recovered, or enlarge the disk that "
+		 "holds the data directory; in a cluster, 'veristore-admin member list' shows "
+		 "the fullest"},
 	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
 		      "delete files or snapshots, or free space on the disk that holds the data "
 		      "directory; if a member is down, start it first"},
