@@ -45,7 +45,7 @@ hints()
   kill it       kill -9 \$(cat $data/veristore.pid) && make run${S3:+ S3=$S3}    # nothing is lost
   unmount       make stop    (or: fusermount3 -u $mnt)
 END
-	[ -z "${S3:-}" ] || echo "  S3 on $S3    get a key with: $bin/veristore-admin -s $mnt key create NAME --env"
+	[ -z "${S3:-}" ] || echo "  S3 on $S3    get a key with: $bin/veristore-admin -s $mnt key create NAME --user $(id -u) --env"
 }
 
 no_fuse()

@@ -16,7 +16,7 @@ is_free()
 # The tier is the S3 endpoint of another store.
 vs_mount "s3=$CL_IP:9000"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 no_proxy='*' cl_form 1 "tier=s3://bucket/fs,tier-endpoint=http://$CL_IP:9000"
 client_start sleeper 1 timeout=120
 client_start b 1

@@ -63,7 +63,7 @@ sleep 2
 keeps 1 2 || fail "one wrong clock expires entries"
 
 # An object gets the majority's time, or a cache would take a new one for unmodified.
-eval "$(cl_admin 1 key create slow --env)"
+eval "$(cl_admin 1 key create slow --user "$UID" --env)"
 s3() # PATH CURL_OPTION...
 {
 	SHIFT=-30d cl_on_host 3 curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD \

@@ -16,7 +16,7 @@ has_rotated()
 
 vs_mount "segment=4M,s3=$(cl_addr 9)"
 mkdir "$MNT/bucket" m1
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 
 DATA=$T/d1 MNT=$T/m1
 member=segment=4M,node=1,cluster=1@$(cl_addr 1)

@@ -34,7 +34,7 @@ check() # PHASE
 head -c $((5 * dirty))M /dev/urandom >"$T/file"
 vs_mount "s3=$(cl_addr 9),segment=8M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 cl_form 3 "cache=${cache}M,dirty=${dirty}M,timeout=120,tier=s3://bucket/fs,tier-endpoint=http://$(cl_addr 9)"
 vs_wait 60 cl_admin 1 tier flush >"$T/out" 2>&1 || fail "no tier: $(cat "$T/out")"
 leader=$(cl_leader) follower=$((leader % 3 + 1))

@@ -52,7 +52,7 @@ SHIFT=+1h cl_launch 9 defaults
 mv "$T/m9/bucket/next" "$T/m9/bucket/live" || fail "cannot rename"
 cl_stop 9
 cl_launch 9 "s3=$CL_IP:9009"
-eval "$(cl_admin 9 key create test --env)"
+eval "$(cl_admin 9 key create test --user "$UID" --env)"
 expect_recent 9 live/moved
 cl_stop 9
 
@@ -62,7 +62,7 @@ cl_start 1
 cl_start 2
 SHIFT=-1h cl_start 3 "s3=$CL_IP:9003"
 mkdir "$T/m1/bucket" && echo new >"$T/m1/bucket/first" || fail "cannot write"
-vs_wait 120 cl_admin 1 key create test --umask 022 --env >"$T/key" || fail "no key"
+vs_wait 120 cl_admin 1 key create test --user "$UID" --umask 022 --env >"$T/key" || fail "no key"
 eval "$(cat "$T/key")"
 expect_recent 3 first
 expect_date 'the reply' '^Date: '

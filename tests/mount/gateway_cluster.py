@@ -598,14 +598,15 @@ def lagging_node():
         return connection
 
     node, data = 1 + LEADER % 3, f"{TOP}/d{LEADER}"
-    deleted = admin(data, "key", "create", "deleted")
+    deleted = admin(data, "key", "create", "deleted", "--user", "0")
     settled(lambda: Client(s3[node].address, deleted)("PUT", "/bucket/lag", b"old")).expect(200)
     signal_node(node, signal.SIGSTOP)
     try:
         settled(lambda: s3[LEADER]("PUT", "/lagging")).expect(200)
         s3[LEADER]("PUT", "/bucket/lag", b"next").expect(200)
         admin(data, "key", "delete", "deleted")
-        waiting = [send(deleted, "/bucket/denied"), send(admin(data, "key", "create", "added"), "/bucket/allowed"),
+        waiting = [send(deleted, "/bucket/denied"),
+                   send(admin(data, "key", "create", "added", "--user", "0"), "/bucket/allowed"),
                    send(key, "/lagging/k"), send(key, "/bucket/lag", {"if-match": etag_of(b"next")})]
     finally:
         signal_node(node, signal.SIGCONT)

@@ -17,7 +17,7 @@ for id in 1 2 3; do
 	cl_start $id "s3=$CL_IP:900$id"
 done
 leader=$(cl_leader)
-eval "$(cl_admin "$leader" key create test --env)"
+eval "$(cl_admin "$leader" key create test --user "$UID" --env)"
 mkdir "$T/m4"
 # shellcheck disable=SC2016
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h env FAKETIME=-1h DONT_FAKE_MONOTONIC=1 \

@@ -27,7 +27,7 @@ PYTHONPATH=$SRC/tests/mount python3 -B - "$S3" "$DATA" <<'END' || fail "a copied
 import sys
 from gateway_client import Client, admin
 
-s3 = Client(sys.argv[1], admin(sys.argv[2], "key", "create", "owner"))
+s3 = Client(sys.argv[1], admin(sys.argv[2], "key", "create", "owner", "--user", "0"))
 s3("PUT", "/files/whole", headers={"x-amz-copy-source": "files/bad"}).expect(500)
 s3("HEAD", "/files/whole").expect(404)
 part = {"uploadId": s3.begin_upload("/files/parts"), "partNumber": 1}

@@ -20,7 +20,7 @@ for key in keys:
 objects = "".join(f"<Object><Key>{key}</Key></Object>" for key in keys)
 pathlib.Path(sys.argv[2]).write_text(f"<Delete>{objects}</Delete>")
 END
-eval "$(vs_admin key create owner --env 2>/dev/null)"
+eval "$(vs_admin key create owner --user "$UID" --env 2>/dev/null)"
 vs_expect 0 '<Deleted>' curl -sSf --noproxy '*' -m 120 --aws-sigv4 aws:amz:us-east-1:s3 \
 	--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
 	-H "content-md5: $(openssl md5 -binary "$T/request" | base64)" -H 'content-type: application/xml' \

@@ -18,7 +18,7 @@ cl_start 2
 cl_start 3 "s3=$CL_IP:9003"
 cl_leader >/dev/null
 mkdir "$T/m3/bucket" || fail "no bucket"
-vs_wait 120 cl_admin 3 key create test --env >"$T/key" || fail "no key"
+vs_wait 120 cl_admin 3 key create test --user "$UID" --env >"$T/key" || fail "no key"
 eval "$(cat "$T/key")"
 vs_wait 120 request 3 POST 'bucket/object?uploads=' || fail "no upload"
 cl_stop 3

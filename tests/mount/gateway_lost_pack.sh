@@ -15,7 +15,7 @@ copy() # SOURCE TARGET
 
 bucket_start
 vs_mount "$(bucket_tier 9000),s3=$CL_IP:9001,timeout=2"
-eval "$(vs_admin key create owner --env 2>/dev/null)"
+eval "$(vs_admin key create owner --user "$UID" --env 2>/dev/null)"
 mkdir "$MNT/files"
 head -c 3M /dev/urandom >"$MNT/files/lost"
 vs_expect 0 evicted vs_admin tier evict /

@@ -12,7 +12,7 @@ request() # CURL OPTION...
 }
 
 CL_NO_MOUNT=1 cl_form 1 "s3=$CL_IP:9001,timeout=3"
-vs_wait 120 cl_admin 1 key create test --umask 077 --env >"$T/key" 2>"$T/out" || fail "no key"
+vs_wait 120 cl_admin 1 key create test --user "$UID" --umask 077 --env >"$T/key" 2>"$T/out" || fail "no key"
 eval "$(cat "$T/key")"
 vs_mount_client "veristore://$(cl_addr 1)" "$MNT" timeout=60
 mkdir "$MNT/bucket"

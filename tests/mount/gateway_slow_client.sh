@@ -5,7 +5,7 @@
 need python3
 
 CL_NO_MOUNT=1 cl_form 1 "s3=$CL_IP:9001,timeout=60"
-vs_wait 120 cl_admin 1 key create test --umask 077 --env >"$T/key" 2>"$T/out" || fail "no key"
+vs_wait 120 cl_admin 1 key create test --user "$UID" --umask 077 --env >"$T/key" 2>"$T/out" || fail "no key"
 eval "$(cat "$T/key")"
 python3 -B "$SRC/tests/mount/gateway_slow_client.py" relay "$CL_IP" "$T" &
 vs_wait 60 test -e "$T/listening" || fail "the relay does not start"

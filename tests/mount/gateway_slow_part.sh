@@ -16,7 +16,7 @@ for id in 1 2; do
 	cl_start $id "s3=$CL_IP:900$id,s3-upload-expiry=4"
 done
 mkdir "$T/m1/bucket" || fail "no bucket"
-vs_wait 120 cl_admin 1 key create test --env >"$T/key" || fail "no key"
+vs_wait 120 cl_admin 1 key create test --user "$UID" --env >"$T/key" || fail "no key"
 eval "$(cat "$T/key")"
 head -c 1M /dev/zero >"$T/part"
 upload=$(request uploads= -X POST | grep -oP '<UploadId>\K[^<]*') || fail "no upload"

@@ -12,7 +12,7 @@ import ctypes, mmap, os, pathlib, sys
 from gateway_client import Client, admin
 from gateway_mappings import libc
 address, data, path = sys.argv[1:]
-s3 = Client(address, admin(data, "key", "create", "main"))
+s3 = Client(address, admin(data, "key", "create", "main", "--user", "0"))
 size, step = 1 << 23, 8192
 pathlib.Path(path).write_bytes(bytes(size))
 for n in 1, 2, 3:

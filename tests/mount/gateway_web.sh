@@ -14,10 +14,10 @@ cases()
 
 vs_mount s3=9000,s3-public
 chmod 777 "$MNT"
-vs_expect 1 'invalid --umask' vs_admin key create x --umask 18
-vs_expect 1 'invalid secret' vs_admin key import minio <<<short
-vs_expect 0 'readable by all users' vs_admin key import app minio <<<'an old/secret'
-vs_expect 3 'key app already exists' vs_admin key import minio <<<'another secret'
+vs_expect 1 'invalid --umask' vs_admin key create x --user "$UID" --umask 18
+vs_expect 1 'invalid secret' vs_admin key import minio --user "$UID" <<<short
+vs_expect 0 'readable by all users' vs_admin key import app minio --user "$UID" <<<'an old/secret'
+vs_expect 3 'key app already exists' vs_admin key import minio --user "$UID" <<<'another secret'
 cases callers keys shared_uploads urls harmless forms policies copied_grants private_objects
 cases private_before_the_grant copies_open_nothing replaced_secrets public_or_refused tags minio slashes mirrors types browser
 vs_expect 0 '(umask 077)' vs_admin key list

@@ -8,7 +8,7 @@ export HOME=$T no_proxy='*'
 
 cl_launch 9 "s3=$(cl_addr 9)"
 mkdir "$T/m9/bucket"
-eval "$(cl_admin 9 key create tier --env)"
+eval "$(cl_admin 9 key create tier --user "$UID" --env)"
 tier=tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-backup=0
 library=$(vs_libfaketime)
 

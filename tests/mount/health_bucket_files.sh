@@ -19,7 +19,7 @@ cl_launch 9 "s3=$(cl_addr 9),s3-tls-cert=serverAuth.crt,s3-tls-key=serverAuth.ke
 mkdir m9/bucket
 write_credentials() # NAME [OPTION]
 (
-	eval "$(cl_admin 9 key create "$@" --env)"
+	eval "$(cl_admin 9 key create "$@" --user "$UID" --env)"
 	printf '[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n' \
 		"${AWS_ACCESS_KEY_ID:?}" "${AWS_SECRET_ACCESS_KEY:?}" >next
 	mv next credentials

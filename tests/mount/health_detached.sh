@@ -27,7 +27,7 @@ detach() # DIRECTORY
 
 vs_mount "s3=$(cl_addr 9)"
 mkdir mnt/{first,second,third} single-mnt
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 openssl rand -hex 32 >key
 quick=tier-grace=1,tier-backup=0
 server=tier-endpoint=http://$(cl_addr 9)

@@ -38,7 +38,7 @@ grep -q '"pid"' report || fail "no answer on a full disk"
 rm disk/filler*
 vs_wait 60 test -S "$DATA/admin.sock" || fail "no socket"
 await_health
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 
 DATA=$T/d1 MNT=$T/m1
 openssl rand -hex 32 | tee key >key.good
@@ -70,7 +70,7 @@ set_acl() # ACL
 }
 
 mkdir m1/web
-leaked=$(eval "$(vs_admin key create leaked --env)" && echo "${AWS_ACCESS_KEY_ID:?}:${AWS_SECRET_ACCESS_KEY:?}")
+leaked=$(eval "$(vs_admin key create leaked --user "$UID" --env)" && echo "${AWS_ACCESS_KEY_ID:?}:${AWS_SECRET_ACCESS_KEY:?}")
 set_acl public-read
 vs_expect 0 '' veristore-admin cert --client gone
 vs_expect 0 '' vs_admin revoke file client-gone.crt

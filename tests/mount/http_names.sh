@@ -33,7 +33,7 @@ shows_only_cause 8002 lock-lost
 exec 9<&-
 
 vs_mount "segment=4M,http=$CL_IP:8003,s3=$CL_IP:9000,s3-public"
-eval "$(vs_admin key create owner --env 2>/dev/null)"
+eval "$(vs_admin key create owner --user "$UID" --env 2>/dev/null)"
 vs_expect 0 '' curl -sSf --noproxy '*' -m 60 --aws-sigv4 aws:amz:us-east-1:s3 \
 	--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
 	-H 'x-amz-acl: public-read' -X PUT "http://$CL_IP:9000/secret-bucket"

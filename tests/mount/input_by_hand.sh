@@ -38,8 +38,8 @@ for form in %s '%s \n' '%s\n\n' '\t%s\r\n\r\n' "$BOM%s\r\n"; do
 	vs_expect 0 '' vs_admin key import key$((++n)) --user 0 < <(printf "$form" 'a secret')
 	vs_expect 0 200 status_of "key$n:a secret" bucket
 done
-vs_expect 1 'one line' vs_admin key import two <<<$'first-line\nsecond-line'
-vs_expect 1 UTF-16 vs_admin key import wide < <(echo a-secret | iconv -t UTF-16)
+vs_expect 1 'one line' vs_admin key import two --user "$UID" <<<$'first-line\nsecond-line'
+vs_expect 1 UTF-16 vs_admin key import wide --user "$UID" < <(echo a-secret | iconv -t UTF-16)
 
 # U+202E reverses the rest of a line.
 vs_expect 0 403 status_of unknown:unknown bucket/a%E2%80%AEtxt.exe

@@ -18,7 +18,7 @@ bucket_start()
 	VS_CLIENT='' vs_mount "s3=$CL_IP:9000,segment=8M"
 	BUCKET=$MNT/bucket
 	mkdir "$BUCKET"
-	eval "$(vs_admin key create tier --env 2>/dev/null)"
+	eval "$(vs_admin key create tier --user "$UID" --env 2>/dev/null)"
 	# shellcheck disable=SC2034
 	DATA=$T/tiered MNT=$T/tiered-mnt
 	mkdir "$MNT"
@@ -45,7 +45,7 @@ bucket_tier()
 bucket_new_credentials()
 {
 	(
-		eval "$(veristore-admin -s "$BUCKET" key create "key$RANDOM$RANDOM" --env 2>/dev/null)"
+		eval "$(veristore-admin -s "$BUCKET" key create "key$RANDOM$RANDOM" --user "$UID" --env 2>/dev/null)"
 		printf '[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n' \
 			"$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" >"$T/credentials.new"
 	)

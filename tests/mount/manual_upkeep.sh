@@ -95,7 +95,7 @@ withdraws_through_old_member() # LEADER
 withdraws_unseen()
 {
 	cl_stop 1
-	vs_expect 0 '' as_released cl_admin 3 key create unseen
+	vs_expect 0 '' as_released cl_admin 3 key create unseen --user "$UID"
 	vs_expect 0 '' as_released cl_admin 3 tier backup
 	vs_expect 0 '' as_released cl_admin 3 key delete unseen
 	start_installed 1
@@ -201,7 +201,7 @@ says() # DIRECTORY TEXT
 need openssl
 vs_mount "s3=$(cl_addr 9),segment=4M"
 mkdir "$MNT/bucket" "$T/pki" "$T/delta"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 cd "$T/pki" || exit 1
 follow tls create
 [ "$(stat -c %a ./*.identity | sort -u)" = 600 ] || fail "others can read an identity"
@@ -215,7 +215,7 @@ done
 cp client-delta.identity "$T/identity4"
 as_released vs_mount_client "veristore://$(cl_addr 1)" "$T/delta" "$(tls_files client-delta),timeout=120"
 for name in kept leaked1 leaked2; do
-	vs_expect 0 '' as_released cl_admin 1 key create $name
+	vs_expect 0 '' as_released cl_admin 1 key create $name --user "$UID"
 done
 echo 'the first file' >"$T/delta/first"
 vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"

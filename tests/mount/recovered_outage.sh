@@ -7,7 +7,7 @@
 S3=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)):9000
 vs_mount "s3=$S3,segment=4M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 server=$(vs_pid)
 
 DATA=$T/tiered MNT=$T/tiered-mnt

@@ -32,7 +32,7 @@ unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
 vs_mount "s3=$CL_IP:9000,segment=8M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 CL_COUNT=3
 CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
 vs_expect 0 '' veristore-admin cert --cluster "$CL_MEMBERS"

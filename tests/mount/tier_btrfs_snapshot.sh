@@ -13,7 +13,7 @@ mkfs.btrfs -q "$T/image" >/dev/null || fail "mkfs.btrfs"
 mount -o loop "$T/image" "$T/disk" || skip "cannot mount btrfs"
 vs_mount "s3=$CL_IP:9000,segment=8M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 options="tier=s3://bucket/files,tier-endpoint=http://$CL_IP:9000,segment=4M"
 
 DATA=$T/disk/original MNT=$T/tiered

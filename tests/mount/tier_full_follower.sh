@@ -12,7 +12,7 @@ bucket_start
 bucket_proxy 9001
 cl_form 3 "$(bucket_tier 9001),tier-grace=2,timeout=4"
 follower=$(($(cl_leader) % 3 + 1))
-vs_expect 0 '' cl_admin $follower key create old
+vs_expect 0 '' cl_admin $follower key create old --user "$UID"
 vs_wait 60 cl_admin $follower tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 
 bucket_rules 9001 'PUT / QuotaExceeded'

@@ -10,7 +10,7 @@ unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
 vs_mount "s3=$CL_IP:9000,segment=8M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 cl_form 3 "tier=s3://bucket/files,tier-endpoint=http://$CL_IP:9000,segment=1M,chunk=64K"
 
 leave_last_copy() # NAME: on node 3, and unnoticed

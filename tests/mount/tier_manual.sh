@@ -16,7 +16,7 @@ unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
 vs_mount "s3=$CL_IP:9000,segment=8M"
 mkdir "$MNT/mybucket" "$T"/node{1,2,3}
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 cd "$T/node1" || exit 1
 
 commands() # PAGE HEADING: the code in that section, with this test's paths

@@ -13,7 +13,7 @@ export HOME=$T no_proxy='*'
 vs_expect 0 '' ip address add 192.0.2.1/32 dev lo
 vs_mount "s3=0.0.0.0:9000,s3-insecure-plaintext,segment=8M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 for id in 1 2 3; do
 	mkdir -p "$T/d$id"
 	mount -t tmpfs -o size=48M small "$T/d$id" 2>/dev/null || skip "no small disk can be mounted here"

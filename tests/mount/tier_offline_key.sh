@@ -9,8 +9,8 @@
 
 bucket_start
 vs_mount "$(bucket_tier 9000)"
-vs_expect 0 '' vs_admin key create leaked
-vs_expect 0 '' vs_admin key create kept
+vs_expect 0 '' vs_admin key create leaked --user "$UID"
+vs_expect 0 '' vs_admin key create kept --user "$UID"
 vs_wait 60 vs_admin tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 vs_unmount
 vs_expect 0 'would admit this key' vs_admin key delete leaked

@@ -13,7 +13,7 @@ export HOME=$T no_proxy='*'
 DATA=$T/server
 vs_mount "s3=$CL_IP:9000,segment=4M"
 mkdir "$MNT/bucket" tiered.mnt
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 DATA=$T/tiered MNT=$T/tiered.mnt
 tier=tier-endpoint=http://$CL_IP:9000,tier-key=$T/key
 fill "tier=s3://bucket/files,$tier"

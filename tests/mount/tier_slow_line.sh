@@ -16,7 +16,7 @@ vs_expect 0 '' openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 \
 	-addext subjectAltName=IP:127.0.0.1 -keyout "$T/tls.key" -out "$T/tls.crt"
 vs_mount "s3=127.0.0.1:9000,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/tls.key,segment=4M"
 mkdir "$MNT/bucket"
-eval "$(vs_admin key create tier --env)"
+eval "$(vs_admin key create tier --user "$UID" --env)"
 
 DATA=$T/tiered MNT=$T/tiered-mnt
 mkdir "$DATA" "$MNT"

@@ -14,7 +14,7 @@ publish() # BUCKET
 	mkdir "$MNT/$1"
 	echo text >"$MNT/$1/file"
 	(
-		eval "$(vs_admin key create "$1" --env 2>/dev/null)"
+		eval "$(vs_admin key create "$1" --user "$UID" --env 2>/dev/null)"
 		curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
 			-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H 'x-amz-acl: public-read' -X PUT "http://$CL_IP:9001/$1?acl="
 	) || fail "cannot publish $1"
@@ -32,7 +32,7 @@ publish removed
 publish moved
 vs_expect 0 '' vs_admin snapshot create public
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
-vs_expect 0 '' vs_admin key create another
+vs_expect 0 '' vs_admin key create another --user "$UID"
 vs_expect 0 'lacks all changes since' vs_admin status
 rm -r "$MNT/removed"
 vs_expect 0 '' vs_admin gc

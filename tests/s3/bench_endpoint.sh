@@ -34,7 +34,7 @@ measure() # NAME ADDRESS
 veristore_one()
 {
 	veristore "$DATA" --no-mount -o s3=9000 || fail "VeriStore does not start"
-	eval "$(vs_admin key create bench --env)"
+	eval "$(vs_admin key create bench --user "$UID" --env)"
 	measure veristore1 127.0.0.1:9000
 	vs_kill
 }
@@ -49,7 +49,7 @@ veristore_three()
 		cl_start $id "s3=900$id"
 	done
 	id=$(($(cl_leader) % 3 + 1))
-	eval "$(cl_admin $id key create bench --env)"
+	eval "$(cl_admin $id key create bench --user "$UID" --env)"
 	measure veristore3 127.0.0.1:900$id
 	cl_stop 1 2 3
 }

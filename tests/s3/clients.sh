@@ -109,7 +109,7 @@ openssl req -x509 -newkey rsa:2048 -nodes -keyout "$T/key" -out "$T/crt" -subj /
 	-addext subjectAltName=IP:127.0.0.1 2>/dev/null || fail "no certificate"
 
 vs_mount "s3=9000,s3-tls-cert=$T/crt,s3-tls-key=$T/key"
-eval "$(vs_admin key create test --env)"
+eval "$(vs_admin key create test --user "$UID" --env)"
 export AWS_CA_BUNDLE=$T/crt
 URL=https://127.0.0.1:9000
 use_all "$MNT"
@@ -122,7 +122,7 @@ for id in 1 2 3; do
 done
 leader=$(cl_leader)
 follower=$((leader % 3 + 1))
-eval "$(cl_admin "$leader" key create test --env)"
+eval "$(cl_admin "$leader" key create test --user "$UID" --env)"
 URL=http://127.0.0.1:900$follower
 
 has_traffic()

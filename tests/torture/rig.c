@@ -78,13 +78,15 @@ static bool reports_only_injected(const struct rig *r)
 
 bool rig_admin(struct rig *r, int daemon, const char *command, const char *verb, const char *name)
 {
+	const bool makes_key = name && !strcmp(command, "key") && !strcmp(verb, "create");
+	const char *user_option = makes_key ? "--user=0" : NULL;
 	char program[PATH_CAP], data[PATH_CAP];
 
 	snprintf(program, sizeof program, "%s/veristore-admin", r->bin);
 	snprintf(data, sizeof data, "%s/data%d", r->top, daemon);
 	return rig_command(r, (const char *[]){program, "--json", "-s",
 					       daemon < CLIENTS ? r->mount[daemon] : data, command,
-					       verb, name, NULL}) ||
+					       verb, name, user_option, NULL}) ||
 	       reports_only_injected(r);
 }
 
@@ -350,7 +352,7 @@ void rig_partition(struct rig *r, int daemon, bool clients)
 
 static bool creates_key(struct rig *r, int daemon)
 {
-	return rig_admin(r, daemon, "key", "create", "torture");
+	return rig_admin(r, daemon, "key", "create", "torture", "--user", "0");
 }
 
 static void create_key(struct rig *r, int daemon, struct key *key)
