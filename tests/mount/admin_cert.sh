@@ -134,3 +134,29 @@ refused 3 "client-kiosk.crt: it is damaged" --client kiosk
 cert --client kiosk --read-only
 rm cluster.members
 vs_expect 0 'node-1.identity is not renewed' veristore-admin cert 1
+
+# A machine with a new disk keeps its address under a new id.
+mkdir "$T/replaced" && cd "$T/replaced" || exit 1
+cert --cluster 1@alpha:7000+2@beta:7000+3@gamma:7000
+vs_expect 0 'member remove 3' veristore-admin cert 4@gamma:7000
+grep -qx 'cluster=1@alpha:7000+2@beta:7000+4@gamma:7000' node-4.identity node-1.identity ||
+	fail "node 4 does not replace node 3: $(head -n4 node-4.identity)"
+refused 3 'two nodes have the address' 5@delta:7000 6@delta:7000
+refused 3 'two nodes have the address' 1@beta:7000
+
+# The S3 endpoint's certificate names its hosts, and cannot pass for a member's.
+cert --s3 alpha --s3 '*.s3.example.com' --s3 192.0.2.1 --s3 ::1
+for name in 'hostname alpha' 'hostname bucket.s3.example.com' 'ip 192.0.2.1' 'ip ::1'; do
+	vs_expect 0 OK openssl verify -x509_strict -purpose sslserver "-verify_${name% *}" "${name#* }" \
+		-CAfile s3/ca.crt s3/endpoint.crt
+done
+vs_expect 2 '' openssl verify -CAfile ca.crt s3/endpoint.crt
+[ "$(stat -c %a s3/*.key | sort -u)" = 600 ] || fail "others can read a key"
+before=$(cat s3/ca.crt s3/endpoint.key)
+vs_expect 0 'renewed endpoint.crt' veristore-admin cert --s3 beta
+[ "$(cat s3/ca.crt s3/endpoint.key)" = "$before" ] || fail "a renewal replaces the CA or the key"
+vs_expect 0 OK openssl verify -verify_hostname beta -CAfile s3/ca.crt s3/endpoint.crt
+for host in '' alpha:9000 https://alpha 'a,DNS:b' a..b '*' 'a.*.b'; do
+	refused 1 'invalid host' --s3 "$host"
+done
+refused 1 'a run of its own' --s3 alpha 1

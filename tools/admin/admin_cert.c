@@ -2,10 +2,12 @@
 #include "tools/admin/admin_cert.h"
 
 #include "consensus/net/tls_credentials.h"
+#include "engine/base/assert.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/certificate.h"
 #include "tools/common/config.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
 #include "tools/gateway/credential.h"
 
 #include <dirent.h>
@@ -29,6 +31,9 @@
 #define FILE_NAME_MAX (TLS_NAME_MAX + 24u)
 #define CA_CERT "ca.crt"
 #define CA_KEY "ca.key"
+#define S3_DIR "s3"
+#define S3_CERT "endpoint.crt"
+#define S3_KEY "endpoint.key"
 #define CLUSTER_FILE "cluster.members" /* holds issuer.cluster */
 #define CLUSTER_TEXT_MAX (MEMBERS_MAX * (MEMBER_ADDR_MAX + 12u) + 16u)
 
@@ -37,13 +42,16 @@ static const char usage[] =
 	"\n"
 	"Create or renew node-ID.crt and node-ID.key for each node ID. The first run\n"
 	"also creates the certificate authority, ca.crt and ca.key. An address adds\n"
-	"a node that will join to all identity files.\n"
+	"a node that will join to all identity files, in the place of any node that\n"
+	"has that address.\n"
 	"\n"
 	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
 	"  --read-only    these clients can only read\n"
 	"  --cluster ID@HOST:PORT+...\n"
 	"                 from now on also write NAME.identity, the only file that a machine\n"
 	"                 needs (option identity=); the IDs default to these members\n"
+	"  --s3 HOST      instead create or renew s3/endpoint.crt and s3/endpoint.key for the\n"
+	"                 S3 endpoint at this name or address; may be repeated\n"
 	"  --dir DIR      directory of these files (default: the current directory)\n"
 	"  --days N       lifetime of the certificates (default: 3650)\n"
 	"  --new-key      replace the keys instead of keeping them\n"
@@ -494,6 +502,22 @@ static bool has_same_ids(const struct membership *a, const struct membership *b)
 	return a->count == b->count;
 }
 
+/* A machine whose disk is replaced keeps its address, but joins the others under a new id. */
+static void drop_predecessor(const struct issuer *is, struct membership *all,
+			     const struct member *next)
+{
+	for (const struct member *m = all->m; m < all->m + all->count; m++) {
+		if (all->count == 1 || strcmp(m->addr, next->addr) != 0 ||
+		    membership_find(&is->added, m->id))
+			continue;
+		admin_say("node %" PRIu32 " takes the place of node %" PRIu32
+			  " at %s; once it has joined, run: veristore-admin member remove %" PRIu32,
+			  next->id, m->id, m->addr, m->id);
+		vs_assert(!membership_remove(all, m->id));
+		return;
+	}
+}
+
 /* Combine the addresses of the arguments with those of earlier runs. */
 static bool plan_cluster(struct issuer *is)
 {
@@ -509,7 +533,10 @@ static bool plan_cluster(struct issuer *is)
 		       fail(is, CLUSTER_FILE, "not found; name the present members with --cluster");
 	is->founded |= before.count && !has_same_ids(&before, &all);
 	for (uint32_t i = 0; i < is->added.count; i++) {
-		is->founded |= !membership_find(&all, is->added.m[i].id);
+		if (!membership_find(&all, is->added.m[i].id)) {
+			is->founded = true;
+			drop_predecessor(is, &all, &is->added.m[i]);
+		}
 		if (membership_set(&all, &is->added.m[i]))
 			return fail(is, CLUSTER_FILE,
 				    "too many nodes; name the present members with --cluster");
@@ -524,8 +551,9 @@ static bool plan_cluster(struct issuer *is)
 		snprintf(is->cluster + len, sizeof is->cluster - len, "\n" CONFIG_IDENTITY_FOUNDED);
 	for (const struct holder *h = is->holders; h < is->holders + is->holder_count; h++)
 		if (!h->client && !membership_find(&all, h->id))
-			admin_say("warning: no identity file has the address of node %" PRIu32
-				  "; add it with: cert %" PRIu32 "@HOST:PORT",
+			admin_say("no identity file has the address of node %" PRIu32
+				  "; unless it is a standby, add it with: cert %" PRIu32
+				  "@HOST:PORT",
 				  h->id, h->id);
 	return true;
 }
@@ -694,10 +722,18 @@ static bool lock_directory(struct issuer *is)
 	return false;
 }
 
+static void warn_of_ca_expiry(const struct issuer *is)
+{
+	char date[TLS_DATE_MAX];
+
+	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
+		admin_say("warning: " CA_CERT " expires earlier, on %s; %s",
+			  tls_date(expiry(is->ca), date), renewal_advice(is));
+}
+
 static bool run(struct issuer *is)
 {
 	const bool has_addresses = is->listed.count || is->added.count;
-	char date[TLS_DATE_MAX];
 
 	if (!lock_directory(is) || !plan_cluster(is))
 		return false;
@@ -715,9 +751,71 @@ static bool run(struct issuer *is)
 	if (*is->cluster && !is->json)
 		puts("copy NAME.identity to each machine that this concerns; it needs no other "
 		     "file");
-	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
-		admin_say("warning: " CA_CERT " expires earlier, on %s; %s",
-			  tls_date(expiry(is->ca), date), renewal_advice(is));
+	warn_of_ca_expiry(is);
+	return true;
+}
+
+/* --- the S3 endpoint --- */
+
+static bool issue_for_endpoint(struct issuer *is, const char *const *hosts)
+{
+	const bool renewal = exists(is, S3_CERT), new_key = is->new_key || !exists(is, S3_KEY);
+	EVP_PKEY *key = new_key ? EVP_EC_gen("P-256") : read_key(is, S3_KEY);
+	X509 *cert;
+	bool ok;
+
+	if (!key)
+		return new_key ? fail_crypto(is, S3_KEY) : false;
+	cert = certificate_new_server(hosts, key, is->ca, is->ca_key, is->days);
+	ok = (cert || fail_crypto(is, S3_CERT)) &&
+	     (!new_key || write_pem(is, S3_KEY, (struct contents){.key = key})) &&
+	     write_pem(is, S3_CERT, (struct contents){.cert = cert});
+	if (ok)
+		report(is, renewal ? "renewed" : "created", S3_CERT, new_key ? S3_KEY : NULL, cert);
+	X509_free(cert);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
+/*
+ * The endpoint has an authority of its own, in a subdirectory.  A certificate from the cluster's
+ * that names a member's host would pass for that member.
+ */
+static bool run_for_endpoint(struct issuer *is, const char *const *hosts)
+{
+	static char dir[PATH_MAX];
+
+	(void)mkdir(is->dir, 0755); /* lock_directory reports a failure */
+	snprintf(dir, sizeof dir, "%s/" S3_DIR, is->dir);
+	is->dir = dir;
+	if (!lock_directory(is) || (!expects_ca(is) && !exists(is, S3_CERT) && !create_ca(is)) ||
+	    !load_ca(is) || (is->renew_ca && !renew_ca(is)) || !issue_for_endpoint(is, hosts))
+		return false;
+	if (!is->json)
+		words_line(stdout,
+			   "the files are in %s; give " S3_CERT " as s3-tls-cert= and " S3_KEY
+			   " as s3-tls-key=, and have S3 clients trust " CA_CERT,
+			   dir);
+	warn_of_ca_expiry(is);
+	return true;
+}
+
+/* --- the command line --- */
+
+static bool check_hosts(const char *const *hosts, bool has_holders)
+{
+	if (*hosts && has_holders) {
+		admin_say("--s3 needs a run of its own, without nodes, --cluster and --client");
+		return false;
+	}
+	for (; *hosts; hosts++) {
+		if (certificate_is_host(*hosts))
+			continue;
+		admin_say("invalid host '%s': expected a DNS name such as s3.example.com or "
+			  "*.s3.example.com, or an IP address, without a port",
+			  *hosts);
+		return false;
+	}
 	return true;
 }
 
@@ -742,8 +840,9 @@ static bool parse_node(struct issuer *is, const char *text, uint32_t *id)
 		return parse_number("node ID", text, UINT32_MAX, id);
 	if (config_members(text, &one, why) || one.count != 1 ||
 	    membership_set(&is->added, &one.m[0])) {
-		admin_say("invalid node '%s': expected ID@HOST:PORT, for at most %u nodes", text,
-			  MEMBERS_MAX);
+		admin_say("invalid node '%s': expected ID@HOST:PORT, with a HOST of at most 253 "
+			  "bytes, for at most %u nodes",
+			  text, MEMBERS_MAX);
 		return false;
 	}
 	*id = one.m[0].id;
@@ -785,10 +884,12 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = ".", .days = NODE_DAYS, .dir_fd = -1};
 	const char *days = NULL, *cluster = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
+	const char *hosts[ADMIN_VALUES_MAX + 1] = {0};
 	const struct admin_option options[] = {{.name = "dir", .text = &is.dir},
 					       {.name = "client" ADMIN_REPEATED, .text = clients},
 					       {.name = "read-only", .flag = &is.read_only},
 					       {.name = "cluster", .text = &cluster},
+					       {.name = "s3" ADMIN_REPEATED, .text = hosts},
 					       {.name = "days", .text = &days},
 					       {.name = "new-key", .flag = &is.new_key},
 					       {.name = "renew-ca", .flag = &is.renew_ca},
@@ -801,7 +902,9 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 		admin_say("--read-only needs --client NAME");
 		return ADMIN_USAGE;
 	}
-	if (!argc && !*clients && !cluster && (!is.renew_ca || is.new_key)) {
+	if (!check_hosts(hosts, argc || *clients || cluster))
+		return ADMIN_USAGE;
+	if (!argc && !*clients && !cluster && !*hosts && (!is.renew_ca || is.new_key)) {
 		admin_say("no node ID or --client given; for example: veristore-admin cert 1 2 3");
 		return ADMIN_USAGE;
 	}
@@ -811,7 +914,7 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 	    !parse_holders(&is, argc, argv, clients))
 		return ADMIN_USAGE;
 	is.json = c->json ? json_object() : NULL;
-	rc = run(&is) ? ADMIN_OK : ADMIN_FAILED;
+	rc = (*hosts ? run_for_endpoint(&is, hosts) : run(&is)) ? ADMIN_OK : ADMIN_FAILED;
 	if (is.json)
 		json_line(stdout, is.json);
 	sk_X509_pop_free(is.bundle, X509_free);

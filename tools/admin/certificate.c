@@ -2,14 +2,19 @@
 
 #include "consensus/net/tls.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #define SERIAL_BITS 127
+#define DNS_NAME_MAX 253u
+#define DNS_LABEL_MAX 63u
+#define DNS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
 static bool add_to_subject(X509 *cert, int nid, const char *text)
 {
@@ -122,6 +127,61 @@ X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X5
 	if (cert && set_subject(cert, NID_organizationalUnitName, unit, key) &&
 	    add_to_subject(cert, NID_userId, name) &&
 	    sign_leaf(cert, "clientAuth", ca, ca_key, days))
+		return cert;
+	X509_free(cert);
+	return NULL;
+}
+
+static bool is_ip_address(const char *text)
+{
+	uint8_t bytes[sizeof(struct in6_addr)];
+
+	return inet_pton(AF_INET, text, bytes) == 1 || inet_pton(AF_INET6, text, bytes) == 1;
+}
+
+bool certificate_is_host(const char *text)
+{
+	if (is_ip_address(text))
+		return true;
+	if (strlen(text) > DNS_NAME_MAX)
+		return false;
+	for (const char *label = text + (strncmp(text, "*.", 2) ? 0 : 2);; label++) {
+		const size_t len = strspn(label, DNS_CHARACTERS);
+
+		if (!len || len > DNS_LABEL_MAX)
+			return false;
+		label += len;
+		if (*label != '.')
+			return !*label;
+	}
+}
+
+static bool add_hosts(X509 *cert, const char *const *hosts)
+{
+	GENERAL_NAMES *names = GENERAL_NAMES_new();
+	bool ok = names;
+
+	for (; ok && *hosts; hosts++) {
+		const int type = is_ip_address(*hosts) ? GEN_IPADD : GEN_DNS;
+		GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, type, *hosts, 0);
+
+		ok = name && sk_GENERAL_NAME_push(names, name);
+		if (!ok)
+			GENERAL_NAME_free(name);
+	}
+	ok = ok && X509_add1_ext_i2d(cert, NID_subject_alt_name, names, 0, X509V3_ADD_DEFAULT) == 1;
+	GENERAL_NAMES_free(names);
+	return ok;
+}
+
+/* A common name has at most 64 bytes, so the hosts are alternative names only. */
+X509 *certificate_new_server(const char *const *hosts, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key,
+			     uint32_t days)
+{
+	X509 *cert = X509_new();
+
+	if (cert && set_subject(cert, NID_commonName, "VeriStore S3 endpoint", key) &&
+	    add_hosts(cert, hosts) && sign_leaf(cert, "serverAuth", ca, ca_key, days))
 		return cert;
 	X509_free(cert);
 	return NULL;

@@ -24,5 +24,10 @@ X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_ke
  */
 X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X509 *ca,
 			     EVP_PKEY *ca_key, uint32_t days);
+/* Whether the text is an IP address or a DNS name, which may begin with "*.". */
+bool certificate_is_host(const char *text);
+/* A server certificate for these hosts.  The list ends with NULL. */
+X509 *certificate_new_server(const char *const *hosts, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key,
+			     uint32_t days);
 
 #endif
