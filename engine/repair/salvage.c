@@ -12,7 +12,7 @@ void salvage_say(struct salvage *s, const char *format, ...)
 	char text[512];
 	va_list ap;
 
-	if (s->shortage)
+	if (s->shortage || s->is_quiet)
 		return;
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
@@ -24,6 +24,8 @@ enum vs_err salvage_step(struct salvage *s, uint64_t bytes)
 {
 	const struct vs_progress *p = s->config->progress;
 
+	for (uint32_t i = 0; i < s->copy_count && !s->shortage; i++)
+		s->shortage = s->copy[i]->shortage;
 	if (s->shortage)
 		return s->shortage;
 	s->done += bytes;
@@ -46,7 +48,7 @@ static enum vs_err build(struct salvage *s)
 	if (!err)
 		err = salvage_tree(s);
 	if (!err)
-		err = s->shortage;
+		err = salvage_step(s, 0);
 	if (!err)
 		err = store_build_finish(s->build, s->sb.applied_index, s->sb.term,
 					 s->found ? NULL : &hard);
@@ -85,9 +87,13 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 	if (!s)
 		return err;
 	s->config = config;
+	s->from = config->from;
 	s->data = malloc(FRAME_DATA_MAX);
 	if (s->data)
+		err = config->others[0] ? salvage_copies_open(s) : VS_OK;
+	if (!err)
 		err = salvage_find(s);
+	s->r.base = s->from;
 	s->total = s->sb.counters.live_bytes + s->sb.tree.used_pages * TREE_PAGE;
 	if (!err && !s->shortage)
 		err = build(s);
@@ -99,12 +105,8 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 	if (!err && s->lacks_keys)
 		err = make_up_for_lost_pages(s);
 	*out = s->r;
-	if (s->tree)
-		config->from->ops->close(s->tree);
-	if (s->log)
-		config->from->ops->close(s->log);
-	free(s->listed);
-	free(s->segment);
+	salvage_copies_close(s);
+	salvage_close_files(s);
 	free(s->data);
 	free(s);
 	return err;

@@ -15,6 +15,9 @@
  * result is a sound store whose objects may not fit together: see
  * object_check.h.  So it counts as unfinished until store_build_release.
  *
+ * Given the stores of several members of one group, it salvages the one with
+ * the latest state, and takes what that has lost from the others.
+ *
  * What it is not: a judge.  Nothing is used whose checksum does not match.
  *
  * Thread rule: one thread.
@@ -25,16 +28,21 @@
 #include "engine/store/store.h"
 #include "engine/store/store_build.h"
 
+#define SALVAGE_OTHERS_MAX 15u
+
 struct salvage_config {
 	struct env *from; /* the damaged store; the caller has its lock; not written to */
-	struct env *to;   /* an empty directory */
+	struct env *others[SALVAGE_OTHERS_MAX];   /* likewise, more stores of its group; or NULL */
+	struct env *to;                           /* an empty directory */
 	void (*say)(void *arg, const char *text); /* one sentence for each loss */
 	void *arg;
 	const struct vs_progress *progress; /* may be NULL */
 };
 
 struct salvage_result {
-	uint64_t index; /* the state is as of this entry, but for what is lost */
+	struct env *base; /* the one of the stores that had the latest state */
+	uint64_t index;   /* the state is as of this entry, but for what is lost */
+	uint64_t borrowed_pairs, borrowed_chunks; /* from the other stores */
 	uint64_t pairs, chunks, bytes;
 	uint64_t lost_pages, lost_chunks;
 	uint64_t entries; /* of the log, applied behind the checkpoint */

@@ -18,7 +18,7 @@ static bool has_failed(struct salvage *s, enum vs_err err)
 
 static bool open_file(struct salvage *s, const char *name, struct env_file **out)
 {
-	return !has_failed(s, s->config->from->ops->open(s->config->from, name, ENV_READ, out));
+	return !has_failed(s, s->from->ops->open(s->from, name, ENV_READ, out));
 }
 
 /* Returns the number of bytes, which is 0 after an error. */
@@ -26,7 +26,7 @@ static size_t read_at(struct salvage *s, struct env_file *f, void *buf, size_t l
 {
 	size_t got = 0;
 
-	return has_failed(s, s->config->from->ops->pread(f, buf, len, off, &got)) ? 0 : got;
+	return has_failed(s, s->from->ops->pread(f, buf, len, off, &got)) ? 0 : got;
 }
 
 /* --- segments --- */
@@ -37,7 +37,7 @@ static size_t read_at(struct salvage *s, struct env_file *f, void *buf, size_t l
  */
 static bool identify(struct salvage *s, const char *name, struct record_segment *out)
 {
-	const struct env_ops *ops = s->config->from->ops;
+	const struct env_ops *ops = s->from->ops;
 	uint8_t b[RECORD_BLOCK];
 	struct env_file *f;
 	struct record r;
@@ -120,7 +120,7 @@ static bool open_segment(struct salvage *s, uint64_t id)
 	if (!segment)
 		return false;
 	if (s->log)
-		s->config->from->ops->close(s->log);
+		s->from->ops->close(s->log);
 	snprintf(name, sizeof name, "log/%08x", segment->slot);
 	s->log_id = id;
 	if (!open_file(s, name, &s->log))
@@ -196,7 +196,7 @@ enum vs_err salvage_each_leaf(struct salvage *s,
  * newest of equals. */
 static enum vs_err choose_super(struct salvage *s, bool *any)
 {
-	const struct env_ops *ops = s->config->from->ops;
+	const struct env_ops *ops = s->from->ops;
 	uint64_t best = UINT64_MAX, tried = 0;
 	struct env_file *f;
 	enum vs_err err = VS_OK;
@@ -262,7 +262,7 @@ static enum vs_err search_root(struct salvage *s)
 
 enum vs_err salvage_find(struct salvage *s)
 {
-	struct env *env = s->config->from;
+	struct env *env = s->from;
 	bool any = false;
 	uint64_t bytes = 0;
 	enum vs_err err;
@@ -295,4 +295,14 @@ enum vs_err salvage_find(struct salvage *s)
 			s->sb.chunk_bytes /= 2;
 	}
 	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+void salvage_close_files(struct salvage *s)
+{
+	if (s->tree)
+		s->from->ops->close(s->tree);
+	if (s->log)
+		s->from->ops->close(s->log);
+	free(s->listed);
+	free(s->segment);
 }

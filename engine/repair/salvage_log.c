@@ -5,6 +5,7 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/env_overlay.h"
 #include "engine/log/record.h"
 #include "engine/store/chunk_record.h"
 
@@ -17,7 +18,8 @@ typedef unsigned long long ull;
 
 struct tail {
 	struct salvage *s;
-	struct store *store;
+	struct env *env;     /* of the old store */
+	struct store *store; /* NULL: the entries are only counted */
 	uint8_t *data;
 	bool is_member;     /* so its entries may have failed at first, too */
 	uint64_t failed;    /* entries that had no effect */
@@ -113,6 +115,10 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 		t->lost_from = rec->index;
 		return VS_OK;
 	}
+	if (!t->store) {
+		t->s->r.index = rec->index;
+		return VS_OK;
+	}
 	/* damaged data is taken along: its checksums make reading it fail */
 	salvage_read(t->s, rec->data, t->data, rec->data_len);
 	if (!chunk_matches(t->data, rec->data_len, rec->table)) {
@@ -133,7 +139,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 static enum vs_err read_log(struct tail *t)
 {
 	const struct superblock *sb = &t->s->sb;
-	const struct log_config config = {.env = t->s->config->from,
+	const struct log_config config = {.env = t->env,
 					  .cluster_id = sb->cluster_id,
 					  .segment_bytes = sb->segment_bytes,
 					  .reserve_segments = 2,
@@ -171,7 +177,10 @@ static enum vs_err read_log(struct tail *t)
 enum vs_err salvage_log(struct salvage *s)
 {
 	struct store_config config = {.env = s->config->to, .member = true, .unfinished = true};
-	struct tail t = {.s = s, .data = malloc(LOG_DATA_MAX), .is_member = s->sb.member};
+	struct tail t = {.s = s,
+			 .env = s->from,
+			 .data = malloc(LOG_DATA_MAX),
+			 .is_member = s->sb.member};
 	struct store_report report;
 	enum vs_err err = t.data ? store_open(&config, &report, &t.store) : VS_ERR_NOMEM, closed;
 
@@ -187,5 +196,20 @@ enum vs_err salvage_log(struct salvage *s)
 			    "recent changes of files, names and permissions can be undone",
 			    (ull)t.failed);
 	free(t.data);
+	return err;
+}
+
+/* Opening a log may cut it, which would hide the damage from salvage_log. */
+enum vs_err salvage_log_measure(struct salvage *s)
+{
+	struct tail t = {.s = s};
+	enum vs_err err = env_overlay_open(s->from, &t.env);
+
+	if (err)
+		return err;
+	s->r.index = s->sb.applied_index;
+	err = read_log(&t);
+	s->last_index = s->r.index;
+	env_overlay_close(t.env);
 	return err;
 }

@@ -9,8 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HEIGHT_MAX 24u
-
 typedef unsigned long long ull;
 
 /* --- the walk --- */
@@ -29,7 +27,7 @@ static enum vs_err walk(struct walk *w, struct tree_ref ref, uint32_t level, str
 static void begin_gap(struct salvage *s)
 {
 	if (!s->gap_kind)
-		s->gap_kind = s->last_kind ? s->last_kind : KEY_XATTR;
+		s->gap_kind = s->last_key.len ? s->last_key.b[0] : KEY_XATTR;
 }
 
 /*
@@ -84,7 +82,7 @@ static enum vs_err walk_all(struct walk *w, struct tree_ref root, uint32_t heigh
 
 	if (!height)
 		return VS_OK;
-	if (height > HEIGHT_MAX) {
+	if (height > SALVAGE_HEIGHT_MAX) {
 		w->bad++;
 		return VS_OK;
 	}
@@ -147,25 +145,33 @@ static bool has_intact_block(const uint8_t *data, const struct chunk_record *c)
 }
 
 /* A damaged chunk keeps its checksums, so only the reads of its damaged blocks fail. */
-static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes value)
+static enum vs_err take_chunk(struct salvage *s, struct salvage *source, struct bytes key,
+			      struct bytes value)
 {
 	const uint8_t *k = key.p;
 	struct chunk_record rec;
 	struct store_chunk c;
 	enum vs_err err;
-	bool is_kept = false, good;
+	bool is_kept, good = false;
 
 	if (key.len != 13 || chunk_decode(value, &rec) || !rec.len || !rec.refs ||
 	    rec.len > STORE_CHUNK_MAX)
 		return VS_OK;
 	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
 	if (rec.place.segment) {
-		salvage_read(s, rec.place, s->data, rec.len);
-		is_kept = has_intact_block(s->data, &rec);
+		salvage_read(source, rec.place, s->data, rec.len);
+		good = chunk_matches(s->data, rec.len, rec.table);
 	}
-	good = is_kept && chunk_matches(s->data, rec.len, rec.table);
+	if (!good && s->copy_count) {
+		err = salvage_borrow_blocks(s, key, &rec);
+		if (err)
+			return err;
+		good = chunk_matches(s->data, rec.len, rec.table);
+		s->r.borrowed_chunks += good;
+	}
+	is_kept = good || (rec.place.segment && has_intact_block(s->data, &rec));
 	s->r.lost_chunks += !good;
-	s->absent_chunks += !rec.place.segment;
+	s->absent_chunks += !good && !rec.place.segment;
 	if (!good && rec.place.segment) {
 		salvage_say(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
 			    c.len);
@@ -183,37 +189,46 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }
 
-static void end_gap(struct salvage *s, uint8_t kind)
+static enum vs_err take_pair(void *arg, struct salvage *source, struct bytes key,
+			     struct bytes value)
 {
-	for (uint32_t lost = s->gap_kind; lost && lost <= kind; lost++)
+	struct salvage *s = arg;
+	enum vs_err err;
+
+	if (*(const uint8_t *)key.p == KEY_CHUNK)
+		return take_chunk(s, source, key, value);
+	s->has_tier |= *(const uint8_t *)key.p == KEY_TIER;
+	/* A new chunk with the id of a deleted one would count as uploaded (pack.h). */
+	if (s->found && key.len == 14 && !memcmp(key.p, "Yi", 2) &&
+	    get_be64((const uint8_t *)key.p + 2) > s->sb.applied_index)
+		s->sb.applied_index = get_be64((const uint8_t *)key.p + 2);
+	err = store_build_put(s->build, key, value);
+	s->r.pairs += !err;
+	return err == VS_ERR_EXIST || err == VS_ERR_CORRUPT_VALUE ? VS_OK : err;
+}
+
+/* If pages are lost before that key, which is empty at the end, ask the other stores. */
+static enum vs_err end_gap(struct salvage *s, struct bytes next)
+{
+	const uint8_t kind = next.len ? *(const uint8_t *)next.p : UINT8_MAX;
+
+	if (!s->gap_kind)
+		return VS_OK;
+	for (uint32_t lost = s->gap_kind; lost <= kind; lost++)
 		s->lost_kind[lost] = true;
 	s->gap_kind = 0;
+	return salvage_borrow(s, (struct salvage_range){key_bytes(&s->last_key), next}, take_pair);
 }
 
 static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 {
 	enum vs_err err = salvage_step(s, TREE_PAGE);
 
-	end_gap(s, *(const uint8_t *)tpage_key(page, 0).p);
-	s->last_kind = *(const uint8_t *)tpage_key(page, tpage_count(page) - 1).p;
-
-	for (uint32_t i = 0; i < tpage_count(page) && !err; i++) {
-		struct bytes key = tpage_key(page, i), value = tpage_value(page, i);
-
-		if (*(const uint8_t *)key.p == KEY_CHUNK) {
-			err = take_chunk(s, key, value);
-			continue;
-		}
-		s->has_tier |= *(const uint8_t *)key.p == KEY_TIER;
-		/* A new chunk with the id of a deleted one would count as uploaded (pack.h). */
-		if (s->found && key.len == 14 && !memcmp(key.p, "Yi", 2) &&
-		    get_be64((const uint8_t *)key.p + 2) > s->sb.applied_index)
-			s->sb.applied_index = get_be64((const uint8_t *)key.p + 2);
-		err = store_build_put(s->build, key, value);
-		s->r.pairs += !err;
-		if (err == VS_ERR_EXIST || err == VS_ERR_CORRUPT_VALUE)
-			err = VS_OK;
-	}
+	if (!err)
+		err = end_gap(s, tpage_key(page, 0));
+	key_set(&s->last_key, tpage_key(page, tpage_count(page) - 1));
+	for (uint32_t i = 0; i < tpage_count(page) && !err; i++)
+		err = take_pair(s, s, tpage_key(page, i), tpage_value(page, i));
 	return err;
 }
 
@@ -259,6 +274,8 @@ enum vs_err salvage_tree(struct salvage *s)
 	struct superblock_counters saved;
 	enum vs_err err = take_tree(s);
 
+	if (!err)
+		err = end_gap(s, bytes_of("", 0));
 	/* With a tier, a chunk without a place is evicted, not lost. */
 	if (s->has_tier)
 		s->r.lost_chunks -= s->absent_chunks;
@@ -266,14 +283,25 @@ enum vs_err salvage_tree(struct salvage *s)
 	if (err || !s->lacks_keys)
 		return err;
 	store_build_counters(s->build, &saved);
+	if (s->r.borrowed_pairs && !s->found && saved.state_hash == s->sb.counters.state_hash) {
+		salvage_say(s, "the other copies had all that was lost, and the result verifies");
+		s->lacks_keys = false;
+		return VS_OK;
+	}
+	if (s->r.borrowed_pairs)
+		salvage_say(s,
+			    "%llu lost records were taken from the other copies, but cannot be "
+			    "verified: "
+			    "names, permissions and attributes may be those of another time",
+			    (ull)s->r.borrowed_pairs);
 	if (saved.objects < s->sb.counters.objects)
 		salvage_say(s, "%llu of %llu records of files and directories were in lost pages",
 			    (ull)(s->sb.counters.objects - saved.objects),
 			    (ull)s->sb.counters.objects);
-	end_gap(s, UINT8_MAX);
 	if (s->lost_kind[KEY_SYSTEM])
 		salvage_say(
 			s,
 			"S3 keys, revocations and the snapshot schedule may be lost; check them");
-	return salvage_references(s, store_build_store(s->build));
+	err = salvage_drop_doubtful_extents(s, store_build_store(s->build));
+	return err ? err : salvage_references(s, store_build_store(s->build));
 }

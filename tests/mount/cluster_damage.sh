@@ -48,12 +48,13 @@ expect_file() # NAME ID...
 	done
 }
 
-need rsync getfattr setfattr
+need getfattr setfattr
 cl_form 3
 store blocks block-1 block-2 block-3
 store dead dead-marker
 store single single-marker
 store whole whole-marker
+store scattered scattered-{1,2,3}
 touch "$T/m1/tagged" && setfattr -n user.note -v note-marker "$T/m1/tagged" || fail "cannot set an attribute"
 # The first of these names share a leaf with the places of the chunks above.
 (cd "$T/m1" && touch name-{100..599}-"$(printf 'x%.0s' {1..200})") || fail "cannot write"
@@ -106,22 +107,17 @@ vs_wait 60 eval "cl_admin 1 health --json | grep -q metadata-damaged" || fail "$
 cl_stop 1 2 3
 damage name-100-x "$T/d1/tree"
 damage note-marker "$T/d1/tree"
-mkdir "$T/merge"
 for id in 1 2 3; do
-	vs_expect 3 '' veristore-admin repair "$T/d$id" "$T/d1$id"
-	cl_launch "1$id" ''
-	ln -s "$T/m1$id" "$T/merge/m$id"
+	damage "scattered-$id" "$T/d$id/log"
 done
-ln -s "$T/d11" "$T/merge/new1"
-ln -s merge/attributes merge/permissions "$T" # for .. behind a link
-mkdir -m 750 "$T"/m1{1,2}/kept
-mkdir -m 700 "$T/m13/kept" && touch -d @0 "$T/m13/kept" # as repair rebuilds a directory
-sed -n '/^    sed .*veristore.fsck/,/^$/p' "$SRC/docs/cluster.md" | grep . >"$T/advice" || fail "no advice"
-(cd "$T/merge" && bash "$T/advice") >"$T/merge.err" 2>&1
-cl_stop 11 12 13
+command=$(sed -n 's/^    \(veristore-admin repair .*\)/\1/p' "$SRC/docs/cluster.md")
+[ -n "$command" ] || fail "the manual has no command"
+command=${command//\/rescue\/node/$T/d}
+# shellcheck disable=SC2086
+vs_expect 3 'had the latest state' ${command/\/srv\/new/$T/d11}
 cl_launch 11 "node=11,cluster=11@$(cl_addr 11)"
 expect_file whole 11
-vs_expect 0 750 stat -c %a "$T/m11/kept"
+expect_file scattered 11
 vs_expect 0 note-marker getfattr --absolute-names -n user.note "$T/m11/tagged"
 [ "$(compgen -G "$T/m11/name-*" | wc -l)" = 500 ] || fail "names are missing after the merge"
 cl_stop 11
@@ -143,13 +139,8 @@ cl_damage 2 super
 cl_start 3
 cl_refused 1 "node=1,cluster=$CL_MEMBERS,timeout=2" force-new-cluster
 cl_stop 3
-vs_expect 0 '' veristore-admin force-new-cluster --yes "$T/d3"
-cl_start 3
-expect_file early 3
-for id in 1 2; do
-	vs_expect 3 'no superblock is valid' veristore-admin repair "$T/d$id" "$T/d2$id"
-	cl_launch "2$id" ''
-	vs_expect 0 '' rsync -aHAX --update --exclude=/lost+found "$T/m2$id/" "$T/m3/"
-done
-expect_file early 3
-expect_file late 3
+vs_expect 3 'different clusters' veristore-admin repair "$T/d3" "$T/d11" "$T/d21"
+vs_expect 3 'no superblock is valid' veristore-admin repair "$T"/d{3,1,2} "$T/d21"
+cl_launch 21 "node=21,cluster=21@$(cl_addr 21)"
+expect_file early 21
+expect_file late 21

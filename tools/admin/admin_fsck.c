@@ -30,11 +30,12 @@
 	"fsck [DATA_DIR]            check a store that no daemon has open\n" \
 	"  fsck --repair [DATA_DIR]   also repair what it can; the report\n" \
 	"                             is kept in DATA_DIR/veristore.fsck"
-#define REPAIR_USAGE                                                              \
-	"repair DATA_DIR NEW_DIR   save what verifies of a damaged store into a " \
-	"new\n"                                                                   \
-	"                            one; the report is kept in "                 \
-	"NEW_DIR/veristore.fsck"
+#define REPAIR_USAGE                                                                          \
+	"repair DATA_DIR... NEW_DIR\n\n"                                                      \
+	"Save what verifies of a damaged store into a new one. Given the directories of\n"    \
+	"several members of a cluster, save the latest, and fill its gaps from the others.\n" \
+	"The report is kept in NEW_DIR/veristore.fsck."
+#define SOURCES_MAX (SALVAGE_OTHERS_MAX + 1)
 #define REPORT "veristore.fsck"
 #define LOST_MAX 65536u
 #define CACHE_BYTES (32u << 20) /* most reads are sequential */
@@ -402,6 +403,14 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 
 /* --- repair --- */
 
+/* The damaged stores. */
+struct sources {
+	uint32_t count;
+	char **dir;
+	struct env *disk[SOURCES_MAX];
+	struct env *env[SOURCES_MAX]; /* overlays, which keep the disks unchanged */
+};
+
 static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *from)
 {
 	struct tier_config config = serve_tier_passive(w->c->keys);
@@ -445,7 +454,8 @@ static enum vs_err restore_revocations(struct work *w, struct store *s, struct e
 }
 
 /* The new store is sound by itself; make its files fit together, too. */
-static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
+static enum vs_err mend_new(struct work *w, const struct sources *from, struct env *base,
+			    struct env *env)
 {
 	const struct store_config config = {.env = env,
 					    .cache_bytes = CACHE_BYTES,
@@ -457,11 +467,11 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 
 	if (err)
 		return err;
-	err = rebuild_tier(w, s, from);
+	err = rebuild_tier(w, s, base);
 	if (!err)
 		err = cluster_forget(s);
-	if (!err)
-		err = restore_revocations(w, s, from);
+	for (uint32_t i = 0; i < from->count && !err; i++)
+		err = restore_revocations(w, s, from->env[i]);
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(s), 0);
 	if (!err)
@@ -480,31 +490,32 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 	return err ? err : closed;
 }
 
-static enum vs_err salvage_into(struct work *w, struct env *from, struct env *to,
+static enum vs_err salvage_into(struct work *w, const struct sources *from, struct env *to,
 				struct salvage_result *r)
 {
 	const struct vs_progress p = {step, w};
-	const struct salvage_config config = {
-		.from = from, .to = to, .say = say, .arg = w, .progress = &p};
-	enum vs_err err = from->ops->lock(from, "lock");
+	struct salvage_config config = {
+		.from = from->env[0], .to = to, .say = say, .arg = w, .progress = &p};
+	enum vs_err err;
 
+	memcpy(config.others, from->env + 1, sizeof config.others);
 	bar_init(&w->bar, "repair");
 	w->bar.bytes = true;
-	if (!err)
-		err = salvage(&config, r);
+	err = salvage(&config, r);
 	bar_fini(&w->bar);
 	if (!err)
-		err = mend_new(w, from, to);
+		err = mend_new(w, from, r->base, to);
 	return err ? err : store_build_release(to);
 }
 
-static enum admin_exit repaired(const struct work *w, const char *from,
+static enum admin_exit repaired(const struct work *w, const struct sources *from,
 				const struct salvage_result *r, enum vs_err err)
 {
 	char size[HUMAN_MAX];
 
 	if (err == VS_ERR_CORRUPT_SUPER) {
-		admin_say("%s: nothing in it says what belongs where; nothing can be saved", from);
+		admin_say("%s: nothing in it says what belongs where; nothing can be saved",
+			  from->dir[0]);
 		return ADMIN_FAILED;
 	}
 	if (err == VS_ERR_EXIST) {
@@ -517,7 +528,13 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 		return ADMIN_FAILED;
 	}
 	if (err)
-		return failed(err == VS_ERR_LOCKED ? from : w->dir, err);
+		return failed(w->dir, err);
+	for (uint32_t i = 0; i < from->count && from->count > 1; i++)
+		if (from->env[i] == r->base)
+			words_line(stdout,
+				   "%s had the latest state; the others gave %" PRIu64
+				   " records and %" PRIu64 " pieces of data",
+				   from->dir[i], r->borrowed_pairs, r->borrowed_chunks);
 	words_line(stdout,
 		   "%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64
 		   " pages and %" PRIu64 " pieces of data were damaged",
@@ -531,40 +548,85 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 	return ADMIN_FAILED;
 }
 
-enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
+/* Keys and chunks of different file systems have the same names. */
+static enum admin_exit check_one_cluster(const struct sources *from)
 {
-	struct salvage_result r = {.index = 0};
-	struct env *from = NULL, *overlay = NULL, *to = NULL;
-	struct work w = {.c = c};
+	struct identity id;
+	uint64_t cluster = 0;
+
+	for (uint32_t i = 0; i < from->count && from->count > 1; i++) {
+		const enum vs_err err = identity_read(from->disk[i], &id);
+
+		if (err || !id.cluster) {
+			admin_say("%s has no readable " IDENTITY_FILE
+				  ", so it is not known to be a member of the same cluster; repair "
+				  "it alone",
+				  from->dir[i]);
+			return ADMIN_FAILED;
+		}
+		if (i && id.cluster != cluster) {
+			admin_say("%s and %s belong to different clusters, and cannot be merged",
+				  from->dir[0], from->dir[i]);
+			return ADMIN_FAILED;
+		}
+		cluster = id.cluster;
+	}
+	return ADMIN_OK;
+}
+
+static enum admin_exit open_source(const struct work *w, struct sources *from, uint32_t i)
+{
+	const char *dir = from->dir[i];
 	enum admin_exit rc;
 	enum vs_err err;
 
-	if (admin_usage(c, &argc, &argv, NULL, 2, 2, REPAIR_USAGE, &rc))
-		return rc;
-	if (admin_refuses_mount(argv[0]))
+	if (admin_refuses_mount(dir))
 		return ADMIN_FAILED;
-	rc = output_check_new_store(argv[1], argv[0]);
+	rc = output_check_new_store(w->dir, dir);
 	if (rc)
 		return rc;
-	w.dir = argv[1];
-	err = env_posix_open(argv[0], false, &from);
+	err = env_posix_open(dir, false, &from->disk[i]);
 	if (err)
-		return failed(argv[0], err);
-	if (lacks_keys(c, from, argv[0])) {
-		env_posix_close(from);
+		return failed(dir, err);
+	if (lacks_keys(w->c, from->disk[i], dir))
 		return ADMIN_FAILED;
-	}
-	err = env_overlay_open(from, &overlay);
+	err = env_overlay_open(from->disk[i], &from->env[i]);
 	if (!err)
-		err = env_posix_open(argv[1], true, &to);
-	rc = err ? failed(argv[1], err) : open_report(&w);
+		err = from->env[i]->ops->lock(from->env[i], CLUSTER_STORE_LOCK);
+	return err ? failed(dir, err) : ADMIN_OK;
+}
+
+enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
+{
+	struct salvage_result r = {.index = 0};
+	struct sources from = {0};
+	struct work w = {.c = c};
+	struct env *to = NULL;
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, NULL, 2, SOURCES_MAX + 1, REPAIR_USAGE, &rc))
+		return rc;
+	from.dir = argv;
+	from.count = (uint32_t)argc - 1;
+	w.dir = argv[from.count];
+	rc = ADMIN_OK;
+	for (uint32_t i = 0; i < from.count && !rc; i++)
+		rc = open_source(&w, &from, i);
+	if (!rc)
+		rc = check_one_cluster(&from);
 	if (!rc) {
-		err = salvage_into(&w, overlay, to, &r);
-		rc = close_report(&w, repaired(&w, argv[0], &r, err));
+		err = env_posix_open(w.dir, true, &to);
+		rc = err ? failed(w.dir, err) : open_report(&w);
 	}
-	if (to)
-		env_posix_close(to);
-	env_overlay_close(overlay);
-	env_posix_close(from);
+	if (!rc) {
+		err = salvage_into(&w, &from, to, &r);
+		rc = close_report(&w, repaired(&w, &from, &r, err));
+	}
+	env_posix_close(to);
+	for (uint32_t i = 0; i < from.count; i++) {
+		env_overlay_close(from.env[i]);
+		env_posix_close(from.disk[i]);
+	}
 	return rc;
 }
