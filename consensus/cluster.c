@@ -137,6 +137,7 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 		service_refused(c->service, rec->meta);
 		return;
 	}
+	cluster_absence_applied(c, rec);
 	witness_applied(c->witness, rec);
 	service_applied(c->service, rec->term, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);
@@ -326,6 +327,7 @@ static enum vs_err set_up(struct cluster *c)
 		c->net = *c->cfg.net;
 	else
 		err = cluster_connect(c);
+	cluster_absence_begin(c);
 	if (!err)
 		err = make_node(c);
 	if (err)

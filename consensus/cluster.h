@@ -149,6 +149,12 @@ bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t 
 uint64_t cluster_session(const struct cluster *c);
 /* Whether that session is in the record of this node. */
 bool cluster_has_entered(const struct cluster *c);
+/* This life is entered, and its session is not absent (object_absence.h).  Does not block. */
+bool cluster_in_session(struct cluster *c);
+/* It rises when that absence begins and ends, and is odd in between.  Does not block. */
+uint64_t cluster_absence_phase(struct cluster *c);
+/* Add a condition that fails during the absence. */
+void cluster_txn_require_presence(const struct cluster *c, struct txn *t);
 /* As replica_expiries. */
 uint64_t cluster_expiries(struct cluster *c);
 

@@ -82,6 +82,8 @@ struct cluster {
 	uint64_t declared_ns; /* see cluster_feature_begin; 0: not yet */
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
+	struct key own_mark;  /* see cluster_absence.c */
+	_Atomic uint64_t absence_phase; /* see cluster_absence_phase */
 	bool must_join;
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	uint64_t saved_share;            /* in DISK_SHARE_FILE */
@@ -109,8 +111,6 @@ struct node_record {
 	uint64_t store_id, session, lanes, old_session, old_lanes;
 };
 
-/* Whether the others have ended this session of a member. */
-bool cluster_has_ended(struct cluster *c, uint64_t session);
 /* cluster_lockout.c; call begin before all clients are disconnected. */
 void cluster_lockout_begin(struct cluster *c);
 void cluster_lockout_tend(struct cluster *c);
@@ -138,10 +138,13 @@ void cluster_revocations_save(struct cluster *c);
 /* Record this node's key; as the leader, end the sessions of revoked keys. */
 void cluster_revocation_tend(struct cluster *c);
 
-/* This life is entered, and the others have not ended its session; needs no lock. */
-bool cluster_in_session(struct cluster *c);
 /* VS_ERR_NOENT: it never took part. */
 enum vs_err VS_MUST_USE cluster_record(struct cluster *c, uint32_t id, struct node_record *out);
+
+/* Begin t on the condition that node id has this record; NULL: none. */
+void cluster_txn_if_record(struct txn *t, uint32_t id, const struct node_record *r);
+/* The node id with which k continues the prefix. */
+uint32_t cluster_id_after(const struct key *prefix, const struct key *k);
 
 /* The system key of this name. */
 void cluster_key(struct key *k, const char *name);
@@ -150,6 +153,20 @@ enum vs_err VS_MUST_USE cluster_propose(struct cluster *c, struct txn *t);
 
 /* How many nodes have ever taken part, according to this store. */
 uint32_t cluster_record_count(struct store *s);
+
+/* --- cluster_absence.c --- */
+
+/* The mark of a member's session. */
+void cluster_absence_key(struct key *k, uint64_t session);
+/* Whether the session has that mark, in any state. */
+bool cluster_has_ended(struct cluster *c, uint64_t session);
+/* Call the first before the node applies, and the second for each transaction that takes effect. */
+void cluster_absence_begin(struct cluster *c);
+void cluster_absence_applied(struct cluster *c, const struct log_record *rec);
+/* This member's session has the mark: take back what can be, and remove it. */
+enum vs_err VS_MUST_USE cluster_return(struct cluster *c);
+/* The leader's duty: suspend and release the sessions of absent members and clients. */
+void cluster_tend_absences(struct cluster *c);
 
 /* --- cluster_identity.c --- */
 

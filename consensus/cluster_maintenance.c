@@ -10,17 +10,12 @@
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
 #include "engine/object/object_lifetime.h"
-#include "engine/object/object_session.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define RECORD_LEN 40u
 #define SWEEP_LANES 16u /* in one transaction */
-#define REPORT_LATE_MS 1500u
-#define LAGGING                                                                               \
-	(NODE_FAULT_BEHIND | NODE_FAULT_NO_LEADER | NODE_FAULT_DISK_SLOW | NODE_FAULT_LOSSY | \
-	 NODE_FAULT_CLIENT_AWAY)
 
 void cluster_key(struct key *k, const char *name)
 {
@@ -182,8 +177,7 @@ uint32_t cluster_record_count(struct store *s)
 	return count;
 }
 
-/* Begin t on the condition that node id has this record; NULL: none. */
-static void txn_if_record(struct txn *t, uint32_t id, const struct node_record *r)
+void cluster_txn_if_record(struct txn *t, uint32_t id, const struct node_record *r)
 {
 	uint8_t v[RECORD_LEN];
 	struct key k;
@@ -196,14 +190,6 @@ static void txn_if_record(struct txn *t, uint32_t id, const struct node_record *
 	} else {
 		txn_if_absent(t, &k);
 	}
-}
-
-static void ended_key(struct key *k, uint64_t session)
-{
-	char name[32];
-
-	snprintf(name, sizeof name, "ended/%016llx", (unsigned long long)session);
-	cluster_key(k, name);
 }
 
 /*
@@ -231,8 +217,7 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 	return err;
 }
 
-/* The id with which k continues the prefix. */
-static uint32_t id_after(const struct key *prefix, const struct key *k)
+uint32_t cluster_id_after(const struct key *prefix, const struct key *k)
 {
 	char id[16];
 
@@ -265,7 +250,7 @@ static void drop_lifetimes_of_former_members(struct cluster *c, const char *name
 
 		node_status(cluster_node(c), &st);
 		for (uint32_t i = 0; i < st.count; i++)
-			member |= st.peer[i].id == id_after(&prefix, &k);
+			member |= st.peer[i].id == cluster_id_after(&prefix, &k);
 		if (member || st.role != RAFT_LEADER)
 			continue;
 		txn_init(&t);
@@ -358,183 +343,15 @@ static enum vs_err enter(struct cluster *c)
 		err = sweep_lanes(c, old.old_lanes);
 	if (err)
 		return err;
-	txn_if_record(&t, c->cfg.id, old.store_id ? &old : NULL);
+	cluster_txn_if_record(&t, c->cfg.id, old.store_id ? &old : NULL);
 	record_key(&k, c->cfg.id);
 	record_encode(&new, v);
 	txn_put(&t, &k, bytes_of(v, sizeof v));
 	cluster_feature_declare(c, &t);
 	declare_lifetimes(c, &t);
-	ended_key(&k, new.old_session);
+	cluster_absence_key(&k, new.old_session);
 	txn_del(&t, &k);
 	return cluster_propose(c, &t);
-}
-
-bool cluster_has_ended(struct cluster *c, uint64_t session)
-{
-	struct key k;
-
-	ended_key(&k, session);
-	return !is_there(c, &k);
-}
-
-bool cluster_in_session(struct cluster *c)
-{
-	return atomic_load(&c->entered) && !cluster_has_ended(c, c->session);
-}
-
-/* enter_again counts before it removes the mark, so one of the two always shows. */
-uint64_t cluster_expiries(struct cluster *c)
-{
-	const bool has_ended = cluster_has_ended(c, c->session);
-
-	return atomic_load(c->owner.returns) + has_ended;
-}
-
-bool cluster_sessions_keep_up(struct cluster *c)
-{
-	struct node_status st;
-
-	node_status(cluster_node(c), &st);
-	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
-		struct node_record r;
-
-		if ((p->report_age_ms > REPORT_LATE_MS || (p->health.faults & LAGGING)) &&
-		    !cluster_record(c, p->id, &r) && !cluster_has_ended(c, r.session))
-			return false;
-	}
-	return true;
-}
-
-/* The others ended this session while the node was away.  It goes on, without what it held. */
-static enum vs_err enter_again(struct cluster *c)
-{
-	struct key k;
-	struct txn t;
-	enum vs_err err;
-
-	atomic_fetch_add(c->owner.returns, 1);
-	ended_key(&k, c->session);
-	txn_init(&t);
-	txn_del(&t, &k);
-	err = cluster_propose(c, &t);
-	if (err)
-		return err;
-	cluster_say(c, NODE_NEWS_MEMBERS,
-		    "this node was away too long: others released its locks and the files "
-		    "it was making");
-	cluster_say(
-		c, NODE_NEWS_SESSION_LOST,
-		"the session of this node has expired: unfinished new files are dropped, and so "
-		"are unsaved writes made while any file was locked; their descriptors and those "
-		"that held locks fail with EIO");
-	return VS_OK;
-}
-
-static bool majority_works(const struct node_status *st)
-{
-	uint32_t voters = 0, working = 0;
-
-	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++) {
-		voters += p->member == MEMBER_VOTER;
-		working += p->member == MEMBER_VOTER && p->known &&
-			   !(p->health.faults & NODE_FAULT_STALLED);
-	}
-	return 2 * working > voters;
-}
-
-/* A node that cannot apply entries still answers, but cannot release its locks. */
-static bool stays_stalled(struct cluster *c, const struct node_status *st, uint32_t position)
-{
-	const struct node_peer *p = &st->peer[position];
-	const uint64_t now = store_mono_ns(c->store);
-	struct stall *s = &c->stall[position];
-
-	if (!(p->health.faults & NODE_FAULT_STALLED) || !majority_works(st))
-		*s = (struct stall){0};
-	else if (s->id != p->id || s->term != st->term)
-		*s = (struct stall){p->id, st->term, now};
-	if (!s->id || now - s->since_ns < c->cfg.lease_ms * UINT64_C(1000000))
-		return false;
-	s->id = 0; /* the node may begin again before its next report */
-	return true;
-}
-
-/* The term in which this node, as the leader, finds that node id stays away; 0: it does not. */
-static uint64_t term_of_absence(struct cluster *c, uint32_t id)
-{
-	struct node_status st;
-
-	node_status(cluster_node(c), &st);
-	if (st.role != RAFT_LEADER)
-		return 0;
-	for (uint32_t i = 0; i < st.count; i++)
-		if (st.peer[i].id == id &&
-		    (id == st.id ||
-		     (st.peer[i].contact_ms < c->cfg.lease_ms && !stays_stalled(c, &st, i))))
-			return 0;
-	return st.term;
-}
-
-/* The decision lapses with the term: the next leader may well hear that node. */
-static enum vs_err end_session_if_absent(struct cluster *c, uint32_t id,
-					 const struct node_record *r)
-{
-	const uint64_t term = term_of_absence(c, id);
-	struct txn_result result;
-	enum vs_err err;
-	char text[96];
-	struct key k;
-	struct txn t;
-
-	if (!term)
-		return VS_OK;
-	ended_key(&k, r->session);
-	txn_if_record(&t, id, r);
-	txn_put(&t, &k, bytes_of(NULL, 0));
-	t.use_reserve = true;
-	err = node_propose_in_term(cluster_node(c), term, &t, &result);
-	txn_fini(&t);
-	if (err)
-		return err;
-	snprintf(text, sizeof text, "node %u stays away: its locks and open files are released",
-		 id);
-	cluster_say(c, NODE_NEWS_MEMBERS, text);
-	return VS_OK;
-}
-
-/*
- * Sweep what is over of node id.  Each time again: a leader may die half-way, and a
- * proposal of an ended session may arrive late.
- */
-static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
-{
-	struct node_record r;
-	struct key ended;
-	enum vs_err err = cluster_record(c, id, &r);
-
-	if (!err && !cluster_has_ended(c, r.session))
-		err = end_session_if_absent(c, id, &r);
-	if (!err && cluster_has_ended(c, r.session)) {
-		struct node_view view;
-
-		node_view(cluster_node(c), &view);
-		ended_key(&ended, r.session);
-		err = object_end_session(store_keyspace(c->store), r.session, &ended,
-					 membership_find(&view.members, id) ? SESSION_EXPIRED
-									    : SESSION_CLOSED);
-	}
-	return err ? err : object_sweep_session(store_keyspace(c->store), r.old_session, NULL);
-}
-
-/* The leader's duty. */
-static void tend_sessions(struct cluster *c)
-{
-	struct key prefix, k;
-
-	cluster_key(&prefix, "node/");
-	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k); key_advance(&k))
-		if (tend_sessions_of(c, id_after(&prefix, &k)))
-			return;
 }
 
 /*
@@ -592,7 +409,7 @@ void cluster_tend(struct cluster *c)
 			c->owner.failed(c->owner.arg, err);
 	}
 	if (!err && cluster_has_ended(c, c->session))
-		err = enter_again(c);
+		err = cluster_return(c);
 	if (!err)
 		err = cluster_rebuild_tend(c);
 	if (!err)
@@ -602,7 +419,7 @@ void cluster_tend(struct cluster *c)
 	if (!err)
 		extend_history(c);
 	if (!err && node_leads(n)) {
-		tend_sessions(c);
+		cluster_tend_absences(c);
 		drop_lifetimes_of_former_members(c, LIFETIMES_RECOVERED);
 		drop_lifetimes_of_former_members(c, LIFETIMES_UPLOAD);
 	}

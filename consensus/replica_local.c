@@ -53,7 +53,7 @@ static bool local_has_leader(struct replica *replica)
 
 	/* Nobody would release what background work holds for a session that is not recorded. */
 	return !r->cluster ||
-	       (cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)));
+	       (cluster_in_session(r->cluster) && node_keeps_up(cluster_node(r->cluster)));
 }
 
 static uint64_t local_mono_ns(struct replica *replica)
@@ -80,10 +80,47 @@ static enum vs_err local_ids(struct replica *replica, struct replica_ids *out)
 	return store_ids_end(r->store, &out->end);
 }
 
+/* The file system must not see or change the state while its session is absent. */
+static enum vs_err VS_MUST_USE await_presence(const struct local_replica *r, uint64_t *phase)
+{
+	enum vs_err err = VS_OK;
+
+	*phase = 0;
+	while (!err && r->cluster && (*phase = cluster_absence_phase(r->cluster)) % 2)
+		err = cluster_barrier(r->cluster);
+	return err;
+}
+
+/* The transaction's own conditions show what the session has lost in an absence. */
+static enum vs_err VS_MUST_USE propose_in_session(const struct local_replica *r,
+						  const struct txn *t, struct txn_result *out)
+{
+	struct txn fenced;
+	enum vs_err err;
+
+	txn_init(&fenced);
+	txn_append(&fenced, t, NULL);
+	cluster_txn_require_presence(r->cluster, &fenced);
+	fenced.data = t->data;
+	fenced.table = t->table;
+	fenced.lease = t->lease;
+	fenced.use_reserve = t->use_reserve;
+	fenced.lazy = t->lazy;
+	fenced.visible = t->visible;
+	do {
+		err = t->bad ? t->bad : await_presence(r, &(uint64_t){0});
+		if (!err)
+			err = store_propose(r->store, &fenced, out);
+	} while (err == VS_ERR_COND && out->failed_item == t->items);
+	txn_fini(&fenced);
+	return err;
+}
+
 static enum vs_err propose(void *self, const struct txn *t, struct txn_result *out)
 {
 	struct local_replica *r = self;
-	enum vs_err err = store_propose(r->store, t, out);
+	enum vs_err err =
+		r->cluster ? propose_in_session(r, t, out) : store_propose(r->store, t, out);
 
 	if (!err && !r->cluster) {
 		if (!t->lazy)
@@ -211,16 +248,25 @@ static enum vs_err local_clip_to_intact(struct replica *replica, uint64_t conten
 static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
 {
 	const struct local_replica *r = self;
+	uint64_t phase;
+	enum vs_err err;
 
-	return store_get(r->store, k, buf, cap, len);
+	do {
+		err = await_presence(r, &phase);
+		if (err)
+			return err;
+		err = store_get(r->store, k, buf, cap, len);
+	} while (r->cluster && cluster_absence_phase(r->cluster) != phase);
+	return err;
 }
 
 static enum vs_err scan(void *self, const struct key *prefix, const struct key *first,
 			keyspace_scan_fn each, void *arg)
 {
 	const struct local_replica *r = self;
+	const enum vs_err err = await_presence(r, &(uint64_t){0});
 
-	return store_scan(r->store, NULL, prefix, first, each, arg);
+	return err ? err : store_scan(r->store, NULL, prefix, first, each, arg);
 }
 
 static enum vs_err chunk_read(void *self, uint64_t index, uint32_t data_off, uint32_t off,

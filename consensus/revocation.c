@@ -386,6 +386,7 @@ static enum vs_err evict_if_revoked(void *arg, const struct session *s)
 enum vs_err revocation_set_evict(struct revocation_set *s, struct keyspace *ks)
 {
 	struct eviction e = {s, ks};
+	const enum vs_err err = set_count(s) ? session_each(ks, evict_if_revoked, &e) : VS_OK;
 
-	return set_count(s) ? session_each(ks, evict_if_revoked, &e) : VS_OK;
+	return err || !set_count(s) ? err : session_each_absent(ks, evict_if_revoked, &e);
 }

@@ -239,9 +239,9 @@ static bool answers(struct service *s, uint64_t session)
 	return true;
 }
 
-static enum vs_err VS_MUST_USE remove_abandoned_files(struct service *s, uint64_t session)
+static enum vs_err VS_MUST_USE end_former(struct service *s, uint64_t session)
 {
-	const enum vs_err err = session_close_former(s->keys, session);
+	const enum vs_err err = session_end_former(s->keys, session, SESSION_CLOSED);
 
 	return err ? err : session_sweep(s->keys, session);
 }
@@ -265,7 +265,7 @@ void serve_succeed(struct connection *c, const struct wire_message *request)
 	else if (!is_namesake(&old, &c->session))
 		request_deny(c, request);
 	else if (is_former)
-		reply_status(c, request, remove_abandoned_files(s, id));
+		reply_status(c, request, end_former(s, id));
 	else
 		reply_status(c, request, answers(s, id) ? VS_ERR_BUSY : end_for_good(s, &old));
 }

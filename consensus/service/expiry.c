@@ -1,5 +1,5 @@
 /*
- * expiry: ending the sessions of clients that stay away.
+ * expiry: suspending the sessions of clients that stay away.
  *
  * Each round lists the sessions that this member would have to end, and keeps from the round before
  * since when that has been so.  A new term begins anew, because clients had nobody to attach to.
@@ -105,11 +105,13 @@ static enum vs_err VS_MUST_USE end_session(struct service *s, const struct absen
 	if (!err && (session.generation != a->generation || node.term != term))
 		err = VS_ERR_COND;
 	if (!err)
-		err = session_end(s->keys, &session, SESSION_EXPIRED);
+		err = s->cfg.is_upgraded(s->cfg.arg)
+			      ? session_suspend(s->keys, &session)
+			      : session_end(s->keys, &session, SESSION_EVICTED);
 	if (err)
 		return err;
 	snprintf(text, sizeof text,
-		 "client %016llx at %s stays away: its locks and open files are released",
+		 "client %016llx at %s stays away: others may take its locks and open files",
 		 (unsigned long long)a->id, session.peer.address);
 	s->cfg.news(s->cfg.arg, text);
 	mutex_lock(&s->mutex);

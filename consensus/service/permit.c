@@ -67,21 +67,31 @@ static bool outdates_lock(const struct txn_item *it)
 	return it->kind == TXN_PUT && object_is_stale_lock(it->key, it->value);
 }
 
-/* Only a lock that exists may become stale, or the end of its session would not find it. */
+static bool takes_lock(const struct txn_item *it)
+{
+	return it->kind == TXN_PUT && object_is_taken_lock(it->key, it->value);
+}
+
+/*
+ * Only a lock that exists may become stale, or the end of its session would not find it.  Only a
+ * dormant one may be taken.
+ */
 static bool invents_lock(struct keyspace *ks, const struct txn_item *it)
 {
 	uint8_t stored[LOCK_VALUE_LEN];
 	struct key k = {.len = LOCK_KEY_LEN};
 
-	if (!outdates_lock(it))
+	if (!outdates_lock(it) && !takes_lock(it))
 		return false;
 	memcpy(k.b, it->key.p, LOCK_KEY_LEN);
-	return keyspace_get(ks, &k, stored, sizeof stored, &(size_t){0}) != VS_OK;
+	return keyspace_get(ks, &k, stored, sizeof stored, &(size_t){0}) != VS_OK ||
+	       object_is_dormant_lock(it->key, bytes_of(stored, sizeof stored)) != takes_lock(it);
 }
 
 static bool permits_lock(const struct txn_item *it, uint64_t session)
 {
-	if (outdates_lock(it) || (it->kind == TXN_PUT && object_is_loss_mark(it->key, it->value)))
+	if (outdates_lock(it) || takes_lock(it) ||
+	    (it->kind == TXN_PUT && object_is_loss_mark(it->key, it->value)))
 		return true;
 	if (it->key.len == ID_KEY_LEN)
 		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
@@ -318,7 +328,8 @@ static enum vs_err VS_MUST_USE permit_read_only(struct keyspace *ks, uint64_t se
 			if (!object || (locks.object && locks.object != object))
 				return VS_ERR_ACCES;
 			locks.object = object;
-			locks.count += it.key.len == LOCK_KEY_LEN && it.kind == TXN_PUT;
+			locks.count += it.key.len == LOCK_KEY_LEN && it.kind == TXN_PUT &&
+				       !takes_lock(&it);
 		} else if (kind_of(&it) == KEY_UNLINKED) {
 			if (hold.kind)
 				return VS_ERR_TOOBIG;

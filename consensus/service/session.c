@@ -1,6 +1,6 @@
 #include "consensus/service/session.h"
 
-#include "engine/object/object.h"
+#include "engine/object/object_absence.h"
 
 #define RECORD_KEY "S" SESSION_KEYS "/"
 #define SLOT_KEY "S" SESSION_KEYS "-slot/"
@@ -8,6 +8,7 @@
 #define PROTOCOL_KEY "S" SESSION_KEYS "-protocol/"
 #define OLD_KEY "S" SESSION_KEYS "-old"
 #define ENDED_KEY "S" SESSION_KEYS "-ended/"
+#define ABSENT_KEY "S" SESSION_KEYS "-absent/"
 #define FORMER_KEY "S" SESSION_KEYS "-former/"
 #define HISTORY_KEY "S" SESSION_KEYS "-history"
 #define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
@@ -169,6 +170,35 @@ enum vs_err session_each_former(struct keyspace *ks,
 	return visit_records(ks, (struct visit){FORMER_KEY, each, arg});
 }
 
+static enum vs_err VS_MUST_USE load_absence(struct keyspace *ks, uint64_t id, struct absence *a)
+{
+	*a = (struct absence){.session = id};
+	make_key(&a->mark, ABSENT_KEY, id);
+	return absence_load(ks, a);
+}
+
+struct absent_visit {
+	struct keyspace *ks;
+	struct visit visit;
+};
+
+static enum vs_err visit_if_absent(void *arg, const struct session *s)
+{
+	const struct absent_visit *v = arg;
+	const enum vs_err err = load_absence(v->ks, s->id, &(struct absence){0});
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return v->visit.each(v->visit.arg, s);
+}
+
+enum vs_err session_each_absent(struct keyspace *ks,
+				enum vs_err (*each)(void *arg, const struct session *s), void *arg)
+{
+	return session_each_former(ks, visit_if_absent,
+				   &(struct absent_visit){ks, {.each = each, .arg = arg}});
+}
+
 enum vs_err session_next_ended(struct keyspace *ks, uint64_t *id)
 {
 	struct key prefix, k;
@@ -243,15 +273,18 @@ static enum vs_err drop_former_if_empty(void *ks, const struct session *s)
 	struct key k;
 	struct txn t;
 
-	if (may_have_pending_files(ks, s->id))
+	if (may_have_pending_files(ks, s->id) ||
+	    load_absence(ks, s->id, &(struct absence){0}) != VS_ERR_NOENT)
 		return VS_OK;
-	make_key(&k, FORMER_KEY, s->id);
 	txn_init(&t);
+	make_key(&k, ABSENT_KEY, s->id);
+	txn_if_absent(&t, &k);
+	make_key(&k, FORMER_KEY, s->id);
 	txn_del(&t, &k);
 	return propose(ks, &t);
 }
 
-enum vs_err session_close_former(struct keyspace *ks, uint64_t id)
+enum vs_err session_end_former(struct keyspace *ks, uint64_t id, enum session_ending how)
 {
 	struct key k;
 	struct txn t;
@@ -261,10 +294,27 @@ enum vs_err session_close_former(struct keyspace *ks, uint64_t id)
 	txn_if_absent(&t, &k);
 	make_key(&k, FORMER_KEY, id);
 	txn_if_present(&t, &k);
+	if (how == SESSION_CLOSED || !may_have_pending_files(ks, id))
+		txn_del(&t, &k);
+	make_key(&k, ABSENT_KEY, id);
 	txn_del(&t, &k);
 	make_key(&k, ENDED_KEY, id);
-	txn_put(&t, &k, bytes_of(&(uint8_t){SESSION_CLOSED}, 1));
+	txn_put(&t, &k, bytes_of(&(uint8_t){(uint8_t)how}, 1));
 	return propose(ks, &t);
+}
+
+/* Begin t with the end of the attachment s, after which no proposal of it takes effect. */
+static void txn_detach(struct txn *t, const struct session *s)
+{
+	static const char *const prefixes[] = {RECORD_KEY, ERA_KEY, PROTOCOL_KEY};
+	struct key k;
+
+	txn_init(t);
+	txn_if_record(t, s);
+	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+		make_key(&k, prefixes[i], s->id);
+		txn_del(t, &k);
+	}
 }
 
 enum vs_err session_end(struct keyspace *ks, const struct session *s, enum session_ending how)
@@ -276,13 +326,8 @@ enum vs_err session_end(struct keyspace *ks, const struct session *s, enum sessi
 
 	if (abandons)
 		(void)!session_each_former(ks, drop_former_if_empty, ks); /* or the next one does */
-	txn_init(&t);
-	txn_if_record(&t, s);
-	make_key(&k, RECORD_KEY, s->id);
-	txn_del(&t, &k);
-	make_key(&k, ERA_KEY, s->id);
-	txn_del(&t, &k);
-	make_key(&k, PROTOCOL_KEY, s->id);
+	txn_detach(&t, s);
+	make_key(&k, ABSENT_KEY, s->id);
 	txn_del(&t, &k);
 	make_key(&k, ENDED_KEY, s->id);
 	txn_put(&t, &k, bytes_of(&(uint8_t){(uint8_t)how}, 1));
@@ -345,10 +390,92 @@ enum vs_err session_evict(struct keyspace *ks, uint64_t id, enum session_ending 
 		err = session_get(ks, id, &s);
 		if (!err)
 			err = session_end(ks, &s, how);
+		else if (err == VS_ERR_NOENT && !(err = load_absence(ks, id, &(struct absence){0})))
+			err = session_end_former(ks, id, how);
 	}
 	if (!err)
 		err = session_bequeath(ks, id);
 	return err ? err : session_sweep(ks, id);
+}
+
+/* --- absence --- */
+
+static enum vs_err VS_MUST_USE tend_absence(struct keyspace *ks, uint64_t id, bool is_space_short)
+{
+	struct absence a;
+	enum vs_err err = load_absence(ks, id, &a);
+
+	if (!err)
+		err = absence_tend(ks, &a, is_space_short);
+	if (!err && a.state == ABSENCE_RELEASED)
+		err = session_end_former(ks, id, SESSION_EVICTED);
+	if (!err && a.state == ABSENCE_RELEASED)
+		err = session_sweep(ks, id);
+	/* The client is returning, or its session has ended. */
+	return err == VS_ERR_NOENT || err == VS_ERR_STALE || err == VS_ERR_COND ? VS_OK : err;
+}
+
+enum vs_err session_suspend(struct keyspace *ks, const struct session *s)
+{
+	struct absence a = {.state = ABSENCE_SUSPENDED, .since_ns = keyspace_agreed_ns(ks)};
+	uint8_t value[RECORD_MAX];
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	txn_detach(&t, s);
+	make_key(&k, FORMER_KEY, s->id);
+	txn_put(&t, &k, encode(s, value));
+	make_key(&a.mark, ABSENT_KEY, s->id);
+	absence_txn_put(&t, &a);
+	err = propose(ks, &t);
+	return err ? err : tend_absence(ks, s->id, false);
+}
+
+struct tending {
+	struct keyspace *ks;
+	bool is_space_short;
+};
+
+static enum vs_err tend_mark(void *arg, struct bytes key, struct bytes value)
+{
+	const struct tending *t = arg;
+
+	(void)value;
+	return tend_absence(t->ks, id_of(key, ABSENT_KEY), t->is_space_short);
+}
+
+enum vs_err session_tend_absences(struct keyspace *ks, bool is_space_short)
+{
+	struct key prefix;
+
+	key_set(&prefix, bytes_text(ABSENT_KEY));
+	return keyspace_walk(ks, &prefix, &prefix, tend_mark,
+			     &(struct tending){ks, is_space_short});
+}
+
+/* Finish the return of an attached session, if one has begun.  VS_ERR_COND: attach again. */
+static enum vs_err VS_MUST_USE finish_return(struct keyspace *ks, const struct session *s)
+{
+	struct absence a;
+	struct txn t;
+	enum vs_err err = load_absence(ks, s->id, &a);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	/* A member that has stalled since the attachment must not undo the next suspension. */
+	if (a.state == ABSENCE_SUSPENDED)
+		return VS_ERR_STALE;
+	err = absence_return(ks, &a, &(uint32_t){0});
+	if (!err && a.state == ABSENCE_RELEASED && !(err = session_end(ks, s, SESSION_EVICTED)))
+		err = VS_ERR_COND;
+	if (err)
+		return err;
+	txn_init(&t);
+	absence_txn_require(&t, &a);
+	txn_del(&t, &a.mark);
+	err = propose(ks, &t);
+	return err == VS_ERR_COND ? VS_ERR_STALE : err;
 }
 
 /* --- holds that outlast their session --- */
@@ -539,15 +666,47 @@ static enum vs_err VS_MUST_USE check_limit(struct keyspace *ks, const struct ses
 		       : VS_OK;
 }
 
+/*
+ * *old = the last record of the session.  If that is suspended, a->state says so.  VS_ERR_NOENT:
+ * the session has ended, or never began.
+ */
+static enum vs_err VS_MUST_USE find_previous(struct keyspace *ks, uint64_t id, struct session *old,
+					     struct absence *a)
+{
+	enum vs_err err = session_get(ks, id, old);
+
+	*a = (struct absence){0};
+	if (err != VS_ERR_NOENT)
+		return err;
+	err = load_absence(ks, id, a);
+	if (!err && a->state == ABSENCE_SUSPENDED)
+		return session_get_former(ks, id, old) ? VS_ERR_COND : VS_OK;
+	if (!err)
+		err = session_end_former(ks, id, SESSION_EVICTED);
+	return err ? err : VS_ERR_COND;
+}
+
+static void txn_begin_return(struct txn *t, struct absence a)
+{
+	struct key k;
+
+	absence_txn_require(t, &a);
+	a.state = ABSENCE_RETURNING;
+	absence_txn_put(t, &a);
+	make_key(&k, FORMER_KEY, a.session);
+	txn_del(t, &k);
+}
+
 static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint32_t version,
 					   uint64_t era)
 {
 	uint8_t value[RECORD_MAX];
+	struct absence absence;
 	struct session old;
 	struct key k;
 	struct txn t;
-	enum vs_err err = session_get(ks, s->id, &old);
-	const bool begins = err == VS_ERR_NOENT;
+	enum vs_err err = find_previous(ks, s->id, &old, &absence);
+	const bool begins = err == VS_ERR_NOENT, returns = absence.state == ABSENCE_SUSPENDED;
 
 	if (begins)
 		err = session_bequeath(ks, s->id);
@@ -566,8 +725,12 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 	txn_init(&t);
 	make_key(&k, ENDED_KEY, s->id);
 	txn_if_absent(&t, &k);
-	make_key(&k, RECORD_KEY, s->id);
 	if (begins)
+		txn_if_absent(&t, &absence.mark);
+	if (returns)
+		txn_begin_return(&t, absence);
+	make_key(&k, RECORD_KEY, s->id);
+	if (begins || returns)
 		txn_if_absent(&t, &k);
 	else
 		txn_if_record(&t, &old);
@@ -576,7 +739,8 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 	put_le64(value, era);
 	txn_put(&t, &k, bytes_of(value, 8));
 	txn_admit_version(ks, &t, s, version);
-	return propose(ks, &t);
+	err = propose(ks, &t);
+	return err ? err : finish_return(ks, s);
 }
 
 static bool take_slot(void *arg, struct bytes key, struct bytes value)

@@ -11,8 +11,10 @@
  *   'S' "client-old"           u8: 0 if clients of protocol 2 are excluded; or u64, the session
  *                              of the last one that has attached, and u64, its generation
  *   'S' "client-ended/" id64   u8 enum session_ending, or empty; its holds are being released
- *   'S' "client-former/" id64  the last record of an ended session that may have left abandoned
- *                              files, so that the next mount can claim them
+ *   'S' "client-absent/" id64  the mark of object_absence.h.  A suspended session has no record,
+ *                              but keeps its slots
+ *   'S' "client-former/" id64  the last record of a suspended session, or of an ended one that may
+ *                              have left abandoned files, so that the next mount can claim them
  *   'S' "client-history"       u64, random.  A restored or forced cluster gets another, because
  *                              the object ids that its clients know may mean other files there
  *
@@ -57,11 +59,19 @@ enum vs_err VS_MUST_USE session_get_former(struct keyspace *ks, uint64_t id, str
 enum vs_err VS_MUST_USE session_each_former(struct keyspace *ks,
 					    enum vs_err (*each)(void *arg, const struct session *s),
 					    void *arg);
-/* Its mount has ended, so the next session_sweep leaves nothing.  VS_ERR_COND: it has returned. */
-enum vs_err VS_MUST_USE session_close_former(struct keyspace *ks, uint64_t id);
+/* The same for those of them that are suspended, and may return. */
+enum vs_err VS_MUST_USE session_each_absent(struct keyspace *ks,
+					    enum vs_err (*each)(void *arg, const struct session *s),
+					    void *arg);
+/* Mark a former session as ended, for session_sweep.  VS_ERR_COND: it has returned. */
+enum vs_err VS_MUST_USE session_end_former(struct keyspace *ks, uint64_t id,
+					   enum session_ending how);
+/* The leader's duty: absence_tend for each suspended session. */
+enum vs_err VS_MUST_USE session_tend_absences(struct keyspace *ks, bool is_space_short);
 /*
- * End a session now and release its locks and files.  Its client is disconnected, and begins a new
- * session if it is still let in.  VS_ERR_NOENT, and the errors of a proposal.
+ * End a session now, also a suspended one, and release its locks and files.  Its client is
+ * disconnected, and begins a new session if it is still let in.  VS_ERR_NOENT, and the errors of a
+ * proposal.
  */
 enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id, enum session_ending how);
 
@@ -90,7 +100,8 @@ struct session_slot {
 enum vs_err VS_MUST_USE session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out);
 
 /*
- * Store *s as the record, and fill in when it began.  The slots are as they stay until a proposal
+ * Store *s as the record, and fill in when it began.  A suspended session returns.
+ *  The slots are as they stay until a proposal
  * of this attachment.  VS_ERR_ACCES: it is another client's; VS_ERR_STALE: a later attachment
  * exists; VS_ERR_MLINK: its key has SESSIONS_PER_KEY others; VS_ERR_NEWER_FORMAT: that
  * version of the protocol is excluded.
@@ -102,6 +113,9 @@ void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot,
 /* Add the condition of a reservation. */
 void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era);
 
+/* Its client stays away: let others take what it holds.  VS_ERR_COND: its record is no longer *s.
+ */
+enum vs_err VS_MUST_USE session_suspend(struct keyspace *ks, const struct session *s);
 /* Mark it as ended.  VS_ERR_COND: its record is no longer *s. */
 enum vs_err VS_MUST_USE session_end(struct keyspace *ks, const struct session *s,
 				    enum session_ending how);

@@ -478,5 +478,5 @@ enum vs_err object_txn_delete(struct keyspace *ks, struct txn *t, uint64_t id,
 		err = object_txn_drop_content(ks, t, o->content);
 	if (!err && (o->flags & OBJECT_RESERVED))
 		err = object_txn_unreserve(ks, t, id);
-	return err || !S_ISREG(o->mode) ? err : object_txn_drop_expiry_mark(ks, t, id);
+	return err || !S_ISREG(o->mode) ? err : object_txn_drop_loss_mark(ks, t, id);
 }

@@ -230,7 +230,7 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 		return sweep_unlinked(ks, t, k);
 	case KEY_LOCK_HOLDER:
 		if (!(id & OBJECT_OWNER_BIT))
-			return object_txn_unlock_session(ks, t, id, session, false);
+			return object_txn_unlock_session(ks, t, id, session);
 		/* Owner records change without a version, so none may be left behind. */
 		object_txn_share(t, id, session, false);
 		return VS_OK;
@@ -250,7 +250,27 @@ enum vs_err object_find_abandoned(struct keyspace *ks, const struct key *k)
 					? object_get(ks, get_be64(k->b + 9), &raw, &o)
 					: VS_ERR_NOENT;
 
-	return err || object_is_abandoned(&o) ? err : VS_ERR_NOENT;
+	if (err)
+		return err;
+	return object_is_abandoned(&o) && (o.flags & OBJECT_EXCLUSIVE) ? VS_OK : VS_ERR_NOENT;
+}
+
+/* Whether k is the 'P' key of a file that an eviction has abandoned for good. */
+static bool stays_abandoned(struct keyspace *ks, const struct key *k)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return k->b[0] == KEY_PENDING && !object_get(ks, get_be64(k->b + 9), &raw, &o) &&
+	       object_is_abandoned(&o) && !(o.flags & OBJECT_SUSPENDED);
+}
+
+void object_abandon(struct object *o)
+{
+	vs_assert(o->session);
+	o->flags &= ~(OBJECT_SUSPENDED | OBJECT_HAD_OWNER);
+	o->flags |= OBJECT_ABANDONED | (o->saver ? OBJECT_HAD_OWNER : 0);
+	o->saver = 0;
 }
 
 /* object_txn_sweep, except for what stays after such an ending. */
@@ -258,21 +278,16 @@ static enum vs_err txn_end(struct keyspace *ks, struct txn *t, const struct key 
 			   enum session_ending how)
 {
 	const uint64_t session = get_be64(k->b + 1), id = get_be64(k->b + 9);
-	const bool may_stay = k->b[0] == KEY_PENDING
-				      ? how != SESSION_CLOSED
-				      : k->b[0] == KEY_LOCK_HOLDER && how == SESSION_EXPIRED;
+	const bool may_stay = k->b[0] == KEY_PENDING && how != SESSION_CLOSED;
 	struct object_raw raw;
 	struct object o;
 	const enum vs_err err = may_stay ? object_get(ks, id, &raw, &o) : VS_ERR_NOENT;
 
 	if (err)
 		return err == VS_ERR_NOENT ? object_txn_sweep(ks, t, k) : err;
-	if (k->b[0] == KEY_LOCK_HOLDER)
-		return object_txn_unlock_session(ks, t, id, session, o.nlink);
 	if (o.session != session || !(o.flags & OBJECT_EXCLUSIVE))
 		return object_txn_sweep(ks, t, k);
-	o.flags = (o.flags & ~(uint32_t)OBJECT_SHOWN) | OBJECT_ABANDONED;
-	o.saver = 0;
+	object_abandon(&o);
 	o.change++;
 	object_txn_put(t, id, &o, &raw);
 	return VS_OK;
@@ -396,7 +411,7 @@ static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uin
 		repeats = bytes_cmp(key_bytes(&k), key_bytes(&last)) ? 0 : repeats + 1;
 		last = k;
 		if ((keep && get_be64(k.b + 1) == keep) ||
-		    (how != SESSION_CLOSED && !object_find_abandoned(ks, &k)))
+		    (how != SESSION_CLOSED && stays_abandoned(ks, &k)))
 			key_advance(&k);
 		else if (alone && repeats > REPEATS_MAX)
 			err = drop_key(ks, &k);

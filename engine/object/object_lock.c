@@ -9,23 +9,33 @@ enum {
 	LOCK_KEY_LEN = 34,
 	LOCK_VALUE_LEN = 13,
 	/* Locks that one transaction of a sweep removes; it fits the smallest cache. */
-	SWEEP_MAX = OBJECT_RECLAIM_MAX + 1,
+	SWEEP_MAX = 16,
 	/* What an unlock can still add: a cut, the mark and the version. */
 	FINAL_CHANGES = 5,
 };
-#define EXPIRY_BIT (UINT64_C(1) << 63)
-#define LOSS_MARK EXPIRY_BIT
+#define LOSS_MARK (UINT64_C(1) << 63)
+
+struct lock_list {
+	struct object_lock *v;
+	uint32_t count, cap;
+};
 
 /* All locks of an object, as of one moment or not: the version tells. */
 struct locks {
-	struct object_lock *v;
-	uint32_t count, cap;
+	struct lock_list held;
+	struct lock_list dormant; /* including those that were taken */
 	uint8_t version[8];
 	bool any; /* there is a version */
 	enum vs_err err;
 };
 
-enum lock_flag { FLAG_WRITE = 1, FLAG_STALE = 2, FLAG_MAY_MARK = 4 };
+enum lock_flag {
+	FLAG_WRITE = 1,
+	FLAG_STALE = 2,
+	FLAG_MAY_MARK = 4,
+	FLAG_DORMANT = 8,
+	FLAG_TAKEN = 16,
+};
 enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USAGE };
 
 static enum lock_class class_of(const struct object_lock *l)
@@ -54,7 +64,8 @@ static void lock_put(struct txn *t, uint64_t object, const struct object_lock *l
 	put_le64(v, l->end);
 	put_le32(v + 8, l->pid);
 	v[12] = (l->write ? FLAG_WRITE : 0) | (l->is_stale ? FLAG_STALE : 0) |
-		(l->may_mark && object_lock_is_mapping(l) ? FLAG_MAY_MARK : 0);
+		(l->may_mark && object_lock_is_mapping(l) ? FLAG_MAY_MARK : 0) |
+		(l->is_dormant ? FLAG_DORMANT : 0) | (l->is_taken ? FLAG_TAKEN : 0);
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
@@ -70,6 +81,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 {
 	struct locks *all = arg;
 	const uint8_t *k = key.p, *v = value.p;
+	struct lock_list *list;
 
 	if (key.len == VERSION_KEY_LEN && value.len == sizeof all->version) {
 		memcpy(all->version, v, sizeof all->version);
@@ -80,31 +92,40 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 		all->err = VS_ERR_CORRUPT_VALUE;
 		return false;
 	}
-	if (all->count == all->cap) {
-		uint32_t cap = all->cap ? all->cap * 2 : 16;
-		struct object_lock *more = realloc(all->v, cap * sizeof *more);
+	list = v[12] & FLAG_DORMANT ? &all->dormant : &all->held;
+	if (list->count == list->cap) {
+		uint32_t cap = list->cap ? list->cap * 2 : 16;
+		struct object_lock *more = realloc(list->v, cap * sizeof *more);
 
 		if (!more) {
 			all->err = VS_ERR_NOMEM;
 			return false;
 		}
-		all->v = more;
-		all->cap = cap;
+		list->v = more;
+		list->cap = cap;
 	}
-	all->v[all->count++] = (struct object_lock){.flock = k[9] == CLASS_FLOCK,
-						    .usage = k[9] == CLASS_USAGE,
-						    .session = get_be64(k + 10),
-						    .owner = get_be64(k + 18),
-						    .start = get_be64(k + 26),
-						    .end = get_le64(v),
-						    .pid = get_le32(v + 8),
-						    .write = v[12] & FLAG_WRITE,
-						    .is_stale = v[12] & FLAG_STALE,
-						    .may_mark = v[12] & FLAG_MAY_MARK};
+	list->v[list->count++] = (struct object_lock){.flock = k[9] == CLASS_FLOCK,
+						      .usage = k[9] == CLASS_USAGE,
+						      .session = get_be64(k + 10),
+						      .owner = get_be64(k + 18),
+						      .start = get_be64(k + 26),
+						      .end = get_le64(v),
+						      .pid = get_le32(v + 8),
+						      .write = v[12] & FLAG_WRITE,
+						      .is_stale = v[12] & FLAG_STALE,
+						      .may_mark = v[12] & FLAG_MAY_MARK,
+						      .is_dormant = v[12] & FLAG_DORMANT,
+						      .is_taken = v[12] & FLAG_TAKEN};
 	return true;
 }
 
-/* all->v is the caller's, also after an error. */
+static void locks_free(struct locks *all)
+{
+	free(all->held.v);
+	free(all->dormant.v);
+}
+
+/* Call locks_free after an error, too. */
 static enum vs_err VS_MUST_USE load(struct keyspace *ks, uint64_t object, struct locks *all)
 {
 	struct key prefix;
@@ -120,10 +141,39 @@ static bool is_owner(const struct object_lock *a, const struct object_lock *b)
 	return a->session == b->session && a->owner == b->owner && class_of(a) == class_of(b);
 }
 
+static bool overlaps(const struct object_lock *l, const struct object_lock *want)
+{
+	return class_of(l) == class_of(want) && !is_owner(l, want) && (l->write || want->write) &&
+	       l->start <= want->end && want->start <= l->end;
+}
+
+static uint32_t count_of(const struct lock_list *list, uint64_t session)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < list->count; i++)
+		count += list->v[i].session == session;
+	return count;
+}
+
+/* Uses sort last. */
+static bool has_usage(const struct lock_list *list)
+{
+	return list->count && list->v[list->count - 1].usage;
+}
+
+static bool has_taken(const struct locks *all, uint64_t session)
+{
+	for (uint32_t i = 0; i < all->dormant.count; i++)
+		if (all->dormant.v[i].session == session && all->dormant.v[i].is_taken)
+			return true;
+	return false;
+}
+
 static bool has_stale(const struct locks *all)
 {
-	for (uint32_t i = 0; i < all->count; i++)
-		if (all->v[i].is_stale)
+	for (uint32_t i = 0; i < all->held.count; i++)
+		if (all->held.v[i].is_stale)
 			return true;
 	return false;
 }
@@ -131,17 +181,17 @@ static bool has_stale(const struct locks *all)
 /* The session that maps the object, or 0. */
 static uint64_t mapper_of(const struct locks *all)
 {
-	for (uint32_t i = 0; i < all->count; i++)
-		if (object_lock_is_mapping(&all->v[i]))
-			return all->v[i].session;
+	for (uint32_t i = 0; i < all->held.count; i++)
+		if (object_lock_is_mapping(&all->held.v[i]))
+			return all->held.v[i].session;
 	return 0;
 }
 
 /* Whether a mapping ends with that session, and the cluster knows how to mark its loss. */
 static bool loses_mapping(const struct locks *all, uint64_t session)
 {
-	for (uint32_t i = 0; i < all->count; i++)
-		if (all->v[i].may_mark && all->v[i].session == session)
+	for (uint32_t i = 0; i < all->held.count; i++)
+		if (all->held.v[i].may_mark && all->held.v[i].session == session)
 			return true;
 	return false;
 }
@@ -163,11 +213,10 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 	const struct object_lock *writer = NULL;
 	bool passes = false;
 
-	for (uint32_t i = 0; i < all->count; i++) {
-		const struct object_lock *l = &all->v[i];
+	for (uint32_t i = 0; i < all->held.count; i++) {
+		const struct object_lock *l = &all->held.v[i];
 
-		if (class_of(l) == class_of(want) && !is_owner(l, want) &&
-		    (l->write || want->write) && l->start <= want->end && want->start <= l->end)
+		if (overlaps(l, want))
 			return l;
 		if (object_lock_is_mapping(l) && l->session != want->session &&
 		    class_of(want) == CLASS_FCNTL)
@@ -193,7 +242,7 @@ enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct 
 		there->write |= class_of(l) == CLASS_FCNTL && !may_map(&all, want->session);
 		err = VS_ERR_BUSY;
 	}
-	free(all.v);
+	locks_free(&all);
 	return err;
 }
 
@@ -205,13 +254,13 @@ enum vs_err object_lock_find(struct keyspace *ks, uint64_t object,
 	uint32_t i = 0;
 	enum vs_err err = load(ks, object, &all);
 
-	while (i < all.count && !is(arg, &all.v[i]))
+	while (i < all.held.count && !is(arg, &all.held.v[i]))
 		i++;
-	if (!err && i == all.count)
+	if (!err && i == all.held.count)
 		err = VS_ERR_NOENT;
 	if (!err)
-		*out = all.v[i];
-	free(all.v);
+		*out = all.held.v[i];
+	locks_free(&all);
 	return err;
 }
 
@@ -222,14 +271,14 @@ enum vs_err object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t, ui
 	struct key k;
 
 	key_u64(&k, KEY_LOCK, object);
-	/* Uses sort last.  Without one, the traffic of other locks need not fail the condition. */
-	if (all.count && all.v[all.count - 1].usage) {
+	/* Without a use, the traffic of other locks need not fail the condition. */
+	if (has_usage(&all.held) || has_usage(&all.dormant)) {
 		txn_if_value(t, &k, bytes_of(all.version, sizeof all.version));
 	} else {
 		k.b[k.len++] = CLASS_USAGE;
 		txn_if_empty(t, &k);
 	}
-	free(all.v);
+	locks_free(&all);
 	return err;
 }
 
@@ -327,8 +376,8 @@ static bool outdate_locks(struct txn *t, uint64_t object, const struct locks *al
 {
 	uint32_t changed = 0;
 
-	for (uint32_t i = 0; i < all->count && changed < SWEEP_MAX; i++) {
-		struct object_lock l = all->v[i];
+	for (uint32_t i = 0; i < all->held.count && changed < SWEEP_MAX; i++) {
+		struct object_lock l = all->held.v[i];
 
 		if (class_of(&l) != CLASS_FCNTL || l.is_stale)
 			continue;
@@ -350,6 +399,31 @@ static enum vs_err VS_MUST_USE admit(const struct locks *all, const struct objec
 	    (has_stale(all) || (want->joins && get_le64(all->version) == LOSS_MARK)))
 		return VS_ERR_STALE;
 	return VS_OK;
+}
+
+/* Whether dormant lock l would keep want from being granted, if it were held. */
+static bool would_exclude(const struct object_lock *l, const struct object_lock *want)
+{
+	return overlaps(l, want) || (object_lock_is_mapping(l) && class_of(want) == CLASS_FCNTL) ||
+	       (object_lock_is_mapping(want) && class_of(l) == CLASS_FCNTL && l->write);
+}
+
+/* Mark some of the dormant locks in want's way, one for each session.  False: none is left. */
+static bool take_dormant(struct txn *t, uint64_t object, struct locks *all,
+			 const struct object_lock *want)
+{
+	uint32_t changed = 0;
+
+	for (uint32_t i = 0; i < all->dormant.count && changed < SWEEP_MAX; i++) {
+		struct object_lock *l = &all->dormant.v[i];
+
+		if (!would_exclude(l, want) || has_taken(all, l->session))
+			continue;
+		l->is_taken = true;
+		lock_put(t, object, l);
+		changed++;
+	}
+	return changed;
 }
 
 /*
@@ -382,8 +456,8 @@ static void merge(const struct locks *all, struct object_lock *want)
 {
 	for (bool again = true; again;) {
 		again = false;
-		for (uint32_t i = 0; i < all->count; i++) {
-			const struct object_lock *l = &all->v[i];
+		for (uint32_t i = 0; i < all->held.count; i++) {
+			const struct object_lock *l = &all->held.v[i];
 
 			if (!is_owner(l, want) || l->write != want->write ||
 			    (l->end < want->start && l->end + 1 != want->start) ||
@@ -402,7 +476,7 @@ static void merge(const struct locks *all, struct object_lock *want)
 }
 
 static enum vs_err VS_MUST_USE lock_build(struct keyspace *ks, struct txn *t, uint64_t object,
-					  const struct locks *all, const struct object_lock *ask,
+					  struct locks *all, const struct object_lock *ask,
 					  bool unlock, bool *is_partial)
 {
 	const enum vs_err refusal = unlock ? VS_OK : admit(all, ask);
@@ -417,11 +491,12 @@ static enum vs_err VS_MUST_USE lock_build(struct keyspace *ks, struct txn *t, ui
 	if (!unlock)
 		merge(all, &want);
 	change(t, object, all);
-	*is_partial = loses_stores && outdate_locks(t, object, all);
+	*is_partial = unlock ? loses_stores && outdate_locks(t, object, all)
+			     : take_dormant(t, object, all, ask);
 	if (*is_partial)
 		return VS_OK;
-	for (uint32_t i = 0; i < all->count; i++) {
-		const struct object_lock *l = &all->v[i];
+	for (uint32_t i = 0; i < all->held.count; i++) {
+		const struct object_lock *l = &all->held.v[i];
 
 		others += l->session != want.session;
 		mine += l->session == want.session;
@@ -452,7 +527,7 @@ static enum vs_err VS_MUST_USE lock_build(struct keyspace *ks, struct txn *t, ui
 		return VS_OK;
 	if (want.may_mark && (loses_stores || has_stale(all)))
 		mark_loss(ks, t, object);
-	else
+	else if (!all->dormant.count)
 		forget(t, object);
 	return VS_OK;
 }
@@ -469,7 +544,7 @@ enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 	err = load(ks, object, &all);
 	if (!err)
 		err = lock_build(ks, t, object, &all, want, unlock, is_partial);
-	free(all.v);
+	locks_free(&all);
 	return err;
 }
 
@@ -483,94 +558,185 @@ void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool hol
 	mark(t, object, session, !holds, holds);
 }
 
-static void unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
-			   const struct locks *all, uint64_t session, bool expired)
+/* --- the end and the absence of a session --- */
+
+/* Add the removal of up to *budget locks of the session, and count them off. */
+static void delete_some(struct txn *t, uint64_t object, const struct lock_list *list,
+			uint64_t session, uint32_t *budget)
 {
-	uint32_t mine = 0, left;
-	uint8_t expiry[8];
-	struct key k;
+	for (uint32_t i = 0; i < list->count && *budget; i++) {
+		if (list->v[i].session == session) {
+			lock_del(t, object, &list->v[i]);
+			--*budget;
+		}
+	}
+}
+
+static void unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
+			   const struct locks *all, uint64_t session)
+{
+	const uint32_t held = count_of(&all->held, session);
+	const uint32_t dormant = count_of(&all->dormant, session);
+	uint32_t budget = SWEEP_MAX;
 
 	change(t, object, all);
 	/* First, while the mapping still keeps new locks out. */
 	if (loses_mapping(all, session) && outdate_locks(t, object, all))
 		return;
-	for (uint32_t i = 0; i < all->count; i++) {
-		mine += all->v[i].session == session;
-		expired &= all->v[i].session != session || !(all->v[i].usage || all->v[i].is_stale);
-	}
-	/* Only full steps remain, so the last of several leaves no expiry mark. */
-	left = mine ? (mine - 1) / SWEEP_MAX * SWEEP_MAX : 0;
-	for (uint32_t i = 0, seen = 0; i < all->count; i++)
-		if (all->v[i].session == session && ++seen > left)
-			lock_del(t, object, &all->v[i]);
-	mark(t, object, session, true, left);
-	key_u64(&k, KEY_LOCK, object);
-	put_le64(expiry, session | EXPIRY_BIT);
-	if (expired && mine && mine <= OBJECT_RECLAIM_MAX)
-		txn_put(t, &k, bytes_of(expiry, sizeof expiry));
-	else if (mine == all->count && !left && (loses_mapping(all, session) || has_stale(all)))
+	delete_some(t, object, &all->dormant, session, &budget);
+	delete_some(t, object, &all->held, session, &budget);
+	mark(t, object, session, true, held + dormant > SWEEP_MAX);
+	if (held < all->held.count)
+		return;
+	if (loses_mapping(all, session) || has_stale(all) || get_le64(all->version) == LOSS_MARK)
 		mark_loss(ks, t, object);
-	else if (mine == all->count && !left)
+	else if (held + dormant <= SWEEP_MAX && dormant == all->dormant.count)
 		forget(t, object);
 }
 
 enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
-				      uint64_t session, bool expired)
+				      uint64_t session)
 {
 	struct locks all = {0};
 	enum vs_err err = load(ks, object, &all);
 
 	if (!err)
-		unlock_session(ks, t, object, &all, session, expired);
-	free(all.v);
+		unlock_session(ks, t, object, &all, session);
+	locks_free(&all);
 	return err;
 }
 
-enum vs_err object_txn_reclaim_locks(struct keyspace *ks, struct txn *t, uint64_t object,
-				     const struct object_lock *v, uint32_t count)
+/* Put some locks of the session with that state.  True: none of the list is left. */
+static bool set_dormant(struct txn *t, uint64_t object, const struct lock_list *list,
+			uint64_t session, bool is_dormant)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < list->count; i++) {
+		struct object_lock l = list->v[i];
+
+		if (l.session != session || ++count > SWEEP_MAX)
+			continue;
+		l.is_dormant = is_dormant;
+		l.is_taken = l.is_stale;
+		lock_put(t, object, &l);
+	}
+	return count <= SWEEP_MAX;
+}
+
+static bool others_hold_ranges(const struct locks *all, uint64_t session)
+{
+	for (uint32_t i = 0; i < all->held.count; i++)
+		if (class_of(&all->held.v[i]) == CLASS_FCNTL && all->held.v[i].session != session)
+			return true;
+	return false;
+}
+
+static bool suspend(struct keyspace *ks, struct txn *t, uint64_t object, const struct locks *all,
+		    uint64_t session)
+{
+	const bool maps = loses_mapping(all, session);
+
+	change(t, object, all);
+	/* Other holders go on without the mapping's stores, so it cannot return (V34). */
+	if (maps && others_hold_ranges(all, session) && outdate_locks(t, object, all))
+		return false;
+	if (!set_dormant(t, object, &all->held, session, true))
+		return false;
+	if (count_of(&all->held, session) == all->held.count && (maps || has_stale(all)))
+		mark_loss(ks, t, object);
+	return true;
+}
+
+enum vs_err object_txn_suspend_locks(struct keyspace *ks, struct txn *t, uint64_t object,
+				     uint64_t session, bool *is_complete)
 {
 	struct locks all = {0};
 	const enum vs_err err = load(ks, object, &all);
 
-	vs_assert(count && count <= OBJECT_RECLAIM_MAX);
-	change(t, object, &all);
-	free(all.v);
-	if (err || get_le64(all.version) != (v->session | EXPIRY_BIT))
-		return err ? err : VS_ERR_LOST;
-	for (uint32_t i = 0; i < count; i++)
-		lock_put(t, object, &v[i]);
-	mark(t, object, v->session, false, true);
-	return VS_OK;
+	*is_complete = !err && suspend(ks, t, object, &all, session);
+	locks_free(&all);
+	return err;
 }
 
-bool object_is_expiry_mark(struct bytes key, struct bytes value)
+static void describe(const struct lock_list *list, uint64_t session, struct object_holding *out)
 {
-	return key.len == VERSION_KEY_LEN && *(const uint8_t *)key.p == KEY_LOCK &&
-	       value.len == 8 && (get_le64(value.p) & EXPIRY_BIT);
+	for (uint32_t i = 0; i < list->count; i++) {
+		if (list->v[i].session != session)
+			continue;
+		out->locks |= !list->v[i].usage;
+		out->uses |= list->v[i].usage;
+		out->maps |= object_lock_is_mapping(&list->v[i]);
+	}
 }
+
+enum vs_err object_lock_holding(struct keyspace *ks, uint64_t object, uint64_t session,
+				struct object_holding *out)
+{
+	struct locks all = {0};
+	const enum vs_err err = load(ks, object, &all);
+
+	*out = (struct object_holding){0};
+	describe(&all.held, session, out);
+	describe(&all.dormant, session, out);
+	locks_free(&all);
+	return err;
+}
+
+enum vs_err object_txn_wake_locks(struct keyspace *ks, struct txn *t, uint64_t object,
+				  uint64_t session, bool *is_complete)
+{
+	struct locks all = {0};
+	enum vs_err err = load(ks, object, &all);
+
+	if (!err && has_taken(&all, session))
+		err = VS_ERR_LOST;
+	if (!err) {
+		change(t, object, &all);
+		*is_complete = set_dormant(t, object, &all.dormant, session, false);
+	}
+	locks_free(&all);
+	return err;
+}
+
+/* --- single pairs --- */
 
 bool object_is_loss_mark(struct bytes key, struct bytes value)
 {
-	return object_is_expiry_mark(key, value) && get_le64(value.p) == LOSS_MARK;
+	return key.len == VERSION_KEY_LEN && *(const uint8_t *)key.p == KEY_LOCK &&
+	       value.len == 8 && get_le64(value.p) == LOSS_MARK;
+}
+
+static bool has_flags(struct bytes key, struct bytes value, uint8_t flags)
+{
+	return key.len == LOCK_KEY_LEN && *(const uint8_t *)key.p == KEY_LOCK &&
+	       value.len == LOCK_VALUE_LEN && (((const uint8_t *)value.p)[12] & flags) == flags;
+}
+
+bool object_is_dormant_lock(struct bytes key, struct bytes value)
+{
+	return has_flags(key, value, FLAG_DORMANT);
+}
+
+bool object_is_taken_lock(struct bytes key, struct bytes value)
+{
+	return has_flags(key, value, FLAG_DORMANT | FLAG_TAKEN);
 }
 
 bool object_is_stale_lock(struct bytes key, struct bytes value)
 {
-	const uint8_t *k = key.p, *v = value.p;
-
-	return key.len == LOCK_KEY_LEN && k[0] == KEY_LOCK && k[9] == CLASS_FCNTL &&
-	       value.len == LOCK_VALUE_LEN && (v[12] & FLAG_STALE);
+	return has_flags(key, value, FLAG_STALE) && ((const uint8_t *)key.p)[9] == CLASS_FCNTL;
 }
 
-enum vs_err object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t, uint64_t object)
+enum vs_err object_txn_drop_loss_mark(struct keyspace *ks, struct txn *t, uint64_t object)
 {
 	struct locks all = {0};
 	const enum vs_err err = load(ks, object, &all);
 
-	if (!err && all.any && !all.count) {
+	if (!err && all.any && !all.held.count && !all.dormant.count) {
 		change(t, object, &all);
 		forget(t, object);
 	}
-	free(all.v);
+	locks_free(&all);
 	return err;
 }

@@ -13,20 +13,21 @@
  *   'M' session64 0                                   {u64 its lock epoch}
  *
  * The class is 0 for fcntl, 1 for flock, and 2 for a use of the file by a whole session.
- * The flags are 1 for a write lock, 2 for a stale one, and 4 for a mapping with may_mark.  Earlier
- * releases take any flag for 1.
+ * The flags are 1 for a write lock, 2 for a stale one, 4 for a mapping with may_mark, 8 for a
+ * dormant lock, and 16 for one that was taken.
  *
  * Each change is conditional on the first key, so evaluating without a lock is
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
  * (object_sweep_session).  Its *lock epoch* goes before them, and the next lock begins a new one.
  *
- * An expiry leaves the session's id, with the highest bit set, in place of the index.  Any later
- * change of the object's locks removes that *expiry mark*, so while it stands nobody has held them.
+ * The locks of an absent session (object_absence.h) are *dormant*: they exclude nobody, and only
+ * the functions for that session see them.  Whoever is granted a lock that one of them would
+ * exclude first marks that one as *taken*.  The session then loses all its locks on the object.
  *
  * A mapping can end without its stores, as with its session.  SQLite and LMDB rebuild such shared
  * memory only if they meet no lock on it.  So the fcntl locks that remain become *stale*, and no
  * mapping or fcntl lock begins until all have gone (V34).  The last lock to go leaves a *loss
- * mark*, which is the expiry mark of session 0, for those that have met a lock and still wait.
+ * mark*, 2^63 in place of the index, for those that have met a lock and still wait.
  *
  * Thread rule: thread-safe.
  */
@@ -50,6 +51,8 @@ struct object_lock {
 	bool write;        /* excludes everybody else; otherwise only writers */
 	bool is_overdue;   /* of a wanted mapping: writers may be waiting for its session's locks */
 	bool is_stale;     /* of a stored fcntl lock */
+	bool is_dormant;   /* of a stored lock */
+	bool is_taken;     /* of a dormant lock */
 	bool lacks_stores; /* of the unlock of a mapping */
 	bool may_mark;     /* the feature level allows stale locks and loss marks */
 	bool joins;        /* of a wanted read lock: its owner has just been refused a write lock */
@@ -79,7 +82,7 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
  * Add to t what gives want to its owner, or with `unlock` takes the range from
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
  * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks), VS_ERR_STALE (V34).
- * *is_partial: the unlock needs another transaction after this one.
+ * *is_partial: the change needs another transaction after this one.
  */
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 					const struct object_lock *want, bool unlock,
@@ -99,24 +102,34 @@ enum vs_err VS_MUST_USE object_txn_keep_lock_epoch(struct keyspace *ks, struct t
 enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t,
 						      uint64_t object);
 
-/*
- * Add the loss of all locks that session has on object, at most a bounded number at a time.
- * expired: leave an expiry mark, unless they are too many for one transaction, stale, or a use.
- */
+/* These three change a bounded number of the session's locks on the object at a time. */
+/* Add their removal.  The 'M' key goes with the last. */
 enum vs_err VS_MUST_USE object_txn_unlock_session(struct keyspace *ks, struct txn *t,
-						  uint64_t object, uint64_t session, bool expired);
-#define OBJECT_RECLAIM_MAX 15u
-/* Add the return of these locks of one session.  VS_ERR_LOST: its expiry mark is gone. */
-enum vs_err VS_MUST_USE object_txn_reclaim_locks(struct keyspace *ks, struct txn *t,
-						 uint64_t object, const struct object_lock *v,
-						 uint32_t count);
+						  uint64_t object, uint64_t session);
+/* Add what makes them dormant. */
+enum vs_err VS_MUST_USE object_txn_suspend_locks(struct keyspace *ks, struct txn *t,
+						 uint64_t object, uint64_t session,
+						 bool *is_complete);
+/* Add their return.  VS_ERR_LOST, and nothing is added: one was taken. */
+enum vs_err VS_MUST_USE object_txn_wake_locks(struct keyspace *ks, struct txn *t, uint64_t object,
+					      uint64_t session, bool *is_complete);
+
+/* What a session has on an object, dormant or not. */
+struct object_holding {
+	bool locks; /* flock or fcntl */
+	bool uses;  /* any enum object_usage */
+	bool maps;
+};
+enum vs_err VS_MUST_USE object_lock_holding(struct keyspace *ks, uint64_t object, uint64_t session,
+					    struct object_holding *out);
+
+/* What kind of pair this is. */
 bool object_is_loss_mark(struct bytes key, struct bytes value);
-/* Whether that pair is a stale fcntl lock. */
 bool object_is_stale_lock(struct bytes key, struct bytes value);
-/* Whether that pair is an expiry mark, or a loss mark. */
-bool object_is_expiry_mark(struct bytes key, struct bytes value);
-/* t deletes the object: add the removal of an expiry mark that is all it has. */
-enum vs_err VS_MUST_USE object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t,
-						    uint64_t object);
+bool object_is_dormant_lock(struct bytes key, struct bytes value);
+bool object_is_taken_lock(struct bytes key, struct bytes value);
+/* t deletes the object: add the removal of a loss mark that is all it has. */
+enum vs_err VS_MUST_USE object_txn_drop_loss_mark(struct keyspace *ks, struct txn *t,
+						  uint64_t object);
 
 #endif

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #define ASIDE_LEN 41u
+#define ASIDE_MOVED_LEN 65u
 #define DEPTH_MAX 256u
 #define SEARCH_MAX 2000000u /* entries read to find one name; bounds the restart time (P9) */
 
@@ -19,7 +20,7 @@
 enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 			     struct object_aside *out)
 {
-	uint8_t v[ASIDE_LEN];
+	uint8_t v[ASIDE_MOVED_LEN] = {0};
 	struct key k;
 	size_t len;
 	enum vs_err err;
@@ -28,20 +29,23 @@ enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 	err = keyspace_get(ks, &k, v, sizeof v, &len);
 	if (err)
 		return err;
-	if (len != sizeof v || v[0] < ASIDE_PENDING || v[0] > ASIDE_PREVIOUS)
+	if ((len != ASIDE_LEN && len != ASIDE_MOVED_LEN) || v[0] < ASIDE_PENDING ||
+	    v[0] > ASIDE_PREVIOUS)
 		return VS_ERR_CORRUPT_VALUE;
 	*out = (struct object_aside){.kind = (enum aside_kind)v[0],
 				     .file = get_le64(v + 1),
 				     .dir = get_le64(v + 9),
 				     .content = get_le64(v + 17),
 				     .size = get_le64(v + 25),
-				     .mtime_ns = (int64_t)get_le64(v + 33)};
+				     .mtime_ns = (int64_t)get_le64(v + 33),
+				     .moved = {get_le64(v + 41), get_le64(v + 49),
+					       get_le64(v + 57)}};
 	return VS_OK;
 }
 
 void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a)
 {
-	uint8_t v[ASIDE_LEN];
+	uint8_t v[ASIDE_MOVED_LEN];
 	struct key k;
 
 	key_u64_u64(&k, KEY_RECOVERED, session, id);
@@ -55,7 +59,10 @@ void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct
 	put_le64(v + 17, a->content);
 	put_le64(v + 25, a->size);
 	put_le64(v + 33, (uint64_t)a->mtime_ns);
-	txn_put(t, &k, bytes_of(v, sizeof v));
+	put_le64(v + 41, a->moved.object);
+	put_le64(v + 49, a->moved.dir);
+	put_le64(v + 57, a->moved.change);
+	txn_put(t, &k, bytes_of(v, a->moved.object ? ASIDE_MOVED_LEN : ASIDE_LEN));
 }
 
 enum vs_err object_aside_view(struct keyspace *ks, uint64_t session, const struct object_aside *a,
@@ -170,7 +177,7 @@ struct object object_recovered_root(void)
 
 /* Add a new object o under c's name in dir, with the ACL of c's object if o has the flag. */
 static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
-			      const struct component *c, struct object *o)
+			      const struct component *c, struct object *o, uint64_t *id)
 {
 	const struct bytes name = bytes_text(ACL_ACCESS);
 	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
@@ -189,6 +196,7 @@ static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 	}
 	if (err)
 		return err;
+	*id = e.object;
 	e.cookie = e.object + 1;
 	if (S_ISREG(o->mode) && !o->content)
 		o->content = e.object + 2;
@@ -224,7 +232,7 @@ static enum vs_err txn_mirror(struct keyspace *ks, struct txn *t, uint64_t paren
 	o.parent = parent;
 	o.rdev = c->id;
 	txn_add(t, &k, OBJECT_OFF_NLINK, 1);
-	return txn_create(ks, t, parent, c, &o);
+	return txn_create(ks, t, parent, c, &o, &(uint64_t){0});
 }
 
 /* Step from *dir into the directory that stands for c.  VS_ERR_EXIST: its name is taken. */
@@ -355,6 +363,7 @@ struct recovery {
 	struct object_raw file_raw, version_raw;
 	struct object file, version;
 	struct path path;
+	bool may_return; /* the session is only absent */
 };
 
 static bool add_extent(void *arg, struct bytes key, struct bytes value)
@@ -390,6 +399,12 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 		txn_del(t, &k);
 		return VS_OK;
 	}
+	if (r->aside.kind == ASIDE_PENDING && r->may_return) {
+		r->file.flags &= ~(uint32_t)OBJECT_INLINE;
+		r->file.tail = bytes_of(NULL, 0);
+		r->file.size = r->file.alloc_bytes = 0;
+		return keyspace_new_ids(ks, 1, &r->file.content);
+	}
 	if (r->aside.kind == ASIDE_PENDING) {
 		key_u64(&k, KEY_OBJECT, r->id);
 		txn_if_value(t, &k, bytes_of(r->file_raw.b, r->file_raw.len));
@@ -414,7 +429,7 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
 	struct object *o = &r->version;
-	uint64_t dir;
+	struct aside_place *place = &r->aside.moved;
 	enum vs_err err;
 
 	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
@@ -432,8 +447,9 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 		/* It is not known who else could read the old version. */
 		o->mode &= S_IFREG | S_IRWXU;
 	}
-	err = make_dirs(ks, &r->path, &dir);
-	return err ? err : txn_create(ks, t, dir, r->path.at, o);
+	place->change = o->change;
+	err = make_dirs(ks, &r->path, &place->dir);
+	return err ? err : txn_create(ks, t, place->dir, r->path.at, o, &place->object);
 }
 
 static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
@@ -460,21 +476,37 @@ enum vs_err object_txn_recover_copy(struct keyspace *ks, struct txn *t,
 	return err;
 }
 
+/* Read the 'V' key, on which t then depends, and its file.  Free *out after an error, too. */
+static enum vs_err recovery_open(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t id,
+				 struct recovery **out)
+{
+	struct recovery *r = *out = calloc(1, sizeof *r);
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_RECOVERED, session, id);
+	err = r ? keyspace_find(ks, &k, &pair) : VS_ERR_NOMEM;
+	if (err) {
+		txn_if_present(t, &k);
+		return err;
+	}
+	txn_if_value(t, &k, pair_value(&pair));
+	r->session = session;
+	r->id = id;
+	err = object_aside_get(ks, session, id, &r->aside);
+	return err ? err : object_get(ks, r->aside.file, &r->file_raw, &r->file);
+}
+
 enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t id,
 			       bool keep)
 {
-	struct recovery *r = malloc(sizeof *r);
-	enum vs_err err = r ? object_aside_get(ks, session, id, &r->aside) : VS_ERR_NOMEM;
-	struct key k;
+	struct recovery *r;
+	enum vs_err err = recovery_open(ks, t, session, id, &r);
 
-	key_u64_u64(&k, KEY_RECOVERED, session, id);
-	txn_if_present(t, &k);
-	txn_del(t, &k);
-	if (!err) {
-		r->session = session;
-		r->id = id;
-		err = object_get(ks, r->aside.file, &r->file_raw, &r->file);
-	}
+	object_txn_aside(t, session, id, NULL);
+	if (!err && r->aside.moved.object)
+		err = VS_ERR_NOENT;
 	if (!err && keep && r->file.nlink)
 		err = txn_keep(ks, t, r);
 	if (!err && r->aside.kind == ASIDE_NEXT) {
@@ -489,4 +521,110 @@ enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t sess
 	}
 	free(r);
 	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* --- the versions of an absent session --- */
+
+enum vs_err object_txn_lend_version(struct keyspace *ks, struct txn *t, uint64_t session,
+				    uint64_t id, struct object *file)
+{
+	struct recovery *r;
+	enum vs_err err = recovery_open(ks, t, session, id, &r);
+
+	if (!err && !r->aside.moved.object && file->nlink) {
+		vs_assert(r->aside.kind != ASIDE_PREVIOUS);
+		r->file = *file;
+		r->may_return = true;
+		err = txn_keep(ks, t, r);
+		*file = r->file;
+		if (r->aside.moved.object)
+			object_txn_aside(t, session, id, &r->aside);
+	}
+	free(r);
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+}
+
+/* Add the removal of the entry for object id in dir.  VS_ERR_NOENT: it is elsewhere. */
+static enum vs_err txn_unlink_from(struct keyspace *ks, struct txn *t, uint64_t dir, uint64_t id)
+{
+	struct object_entry e;
+	struct key_pair listed;
+	struct bytes name;
+	struct key k;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_DIRENT, dir, id + 1); /* the cookie that txn_create gives */
+	err = keyspace_find(ks, &k, &listed);
+	if (!err)
+		err = object_dirent_decode(key_bytes(&k), pair_value(&listed), &e, &name);
+	if (err || e.object != id)
+		return err ? err : VS_ERR_NOENT;
+	object_txn_unlink(t, dir, name, &e, (int64_t)keyspace_agreed_ns(ks));
+	return VS_OK;
+}
+
+enum vs_err object_txn_take_version_back(struct keyspace *ks, struct txn *t, uint64_t session,
+					 struct object_aside a, struct object *file,
+					 struct object_raw *raw)
+{
+	uint8_t hold[KEY_HOLD_LEN] = {0};
+	struct object lent;
+	struct key k;
+	enum vs_err err = object_get(ks, a.moved.object, raw, &lent);
+
+	if (!err && (lent.change != a.moved.change || lent.nlink != 1))
+		err = VS_ERR_NOENT;
+	if (!err)
+		err = txn_unlink_from(ks, t, a.moved.dir, a.moved.object);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
+	if (a.kind == ASIDE_PENDING) {
+		file->flags |= lent.flags & OBJECT_INLINE;
+		file->tail = lent.tail;
+		file->content = lent.content;
+		file->size = lent.size;
+		file->alloc_bytes = lent.alloc_bytes;
+	} else if (a.content) {
+		key_u64_u64(&k, KEY_PENDING_CONTENT, session, a.content);
+		put_le64(hold, a.file);
+		txn_put(t, &k, bytes_of(hold, sizeof hold));
+	}
+	lent.content = 0;
+	err = object_txn_delete(ks, t, a.moved.object, raw, &lent);
+	a.moved = (struct aside_place){0};
+	object_txn_aside(t, session, a.file, &a);
+	return err;
+}
+
+/* Remove *dir if it is an empty directory of /.recovered, and go on to its parent. */
+static enum vs_err remove_empty_dir(struct keyspace *ks, uint64_t *dir, bool is_visible)
+{
+	struct txn_result result;
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	struct txn t;
+	enum vs_err err = object_get(ks, *dir, &raw, &o);
+
+	if (err || o.entries || !(o.flags & OBJECT_IN_RECOVERED))
+		return err ? err : VS_ERR_NOTEMPTY;
+	txn_init(&t);
+	t.use_reserve = true;
+	t.visible = is_visible;
+	err = txn_unlink_from(ks, &t, o.parent, *dir);
+	key_u64(&k, KEY_OBJECT, o.parent);
+	txn_add(&t, &k, OBJECT_OFF_NLINK, -1);
+	if (!err)
+		err = object_txn_delete(ks, &t, *dir, &raw, &o);
+	if (!err)
+		err = keyspace_propose(ks, &t, &result);
+	txn_fini(&t);
+	*dir = o.parent;
+	return err;
+}
+
+void object_remove_empty_recovered_dirs(struct keyspace *ks, uint64_t dir, bool is_visible)
+{
+	while (dir != OBJECT_RECOVERED_ROOT && !remove_empty_dir(ks, &dir, is_visible))
+		;
 }

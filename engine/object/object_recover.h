@@ -4,6 +4,9 @@
  *
  *   'V' session64 id64 -> {u8 kind, u64 file, u64 dir, u64 content, u64 size, i64 mtime}
  *
+ * While the session is absent (object_absence.h), its version is *lent* to /.recovered, and the
+ * value goes on with {u64 object, u64 dir, u64 change} of the entry there.
+ *
  * id is the file, or for ASIDE_PREVIOUS the nameless object that holds the old version.
  *
  * /.recovered is object OBJECT_RECOVERED_ROOT.  No entry names it, and it is created by the
@@ -27,12 +30,19 @@ enum aside_kind {
 	ASIDE_PREVIOUS,    /* the version before a truncation whose handle is still open */
 };
 
+/* The file in /.recovered that has a lent version, as it was created. */
+struct aside_place {
+	uint64_t object; /* 0: the version is not lent */
+	uint64_t dir, change;
+};
+
 struct object_aside {
 	enum aside_kind kind;
 	uint64_t file;
 	uint64_t dir;           /* where the search for the file's name begins; 0: unknown */
 	uint64_t content, size; /* ASIDE_NEXT, as is the time */
 	int64_t mtime_ns;
+	struct aside_place moved;
 };
 
 /* VS_ERR_NOENT. */
@@ -50,6 +60,22 @@ enum vs_err VS_MUST_USE object_aside_view(struct keyspace *ks, uint64_t session,
  */
 enum vs_err VS_MUST_USE object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session,
 					   uint64_t id, bool keep);
+
+/*
+ * Add the loan of the saved version of file id to /.recovered, if it has any data.  *file is its
+ * record, which the caller puts afterwards.
+ */
+enum vs_err VS_MUST_USE object_txn_lend_version(struct keyspace *ks, struct txn *t,
+						uint64_t session, uint64_t id, struct object *file);
+/*
+ * Add the end of that loan.  file->tail may then point into raw.  VS_ERR_LOST, and nothing is
+ * added: the entry was changed, moved or removed.
+ */
+enum vs_err VS_MUST_USE object_txn_take_version_back(struct keyspace *ks, struct txn *t,
+						     uint64_t session, struct object_aside a,
+						     struct object *file, struct object_raw *raw);
+/* Afterwards, remove dir and those above it as far as they are empty.  is_visible: txn.visible. */
+void object_remove_empty_recovered_dirs(struct keyspace *ks, uint64_t dir, bool is_visible);
 
 /* Add a file to /.recovered: a copy of the record that `saved` hides, with its own content. */
 enum vs_err VS_MUST_USE object_txn_recover_copy(struct keyspace *ks, struct txn *t,

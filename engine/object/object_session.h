@@ -5,18 +5,20 @@
  * name.  So it keeps its name, and its 'P' key, as an *abandoned* file.  It may also be half a
  * copy, so it cannot be read (P2).  It goes when it is removed or replaced, or when its mount ends.
  *
+ * The other pending files of an absent session (object_absence.h) have the same flag, but no name.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_ENGINE_OBJECT_SESSION_H
 #define VS_ENGINE_OBJECT_SESSION_H
 
-#include "engine/object/object.h"
+#include "engine/object/object_owner.h"
 
 /* These numbers are stored. */
 enum session_ending {
 	SESSION_CLOSED,  /* its mount has ended: nothing stays */
 	SESSION_EVICTED, /* abandoned files stay */
-	SESSION_EXPIRED, /* and it can reclaim its locks (object_lock.h) */
+	SESSION_EXPIRED, /* the same; release 0.4.0 stored it */
 };
 
 /* As object_sweep_session, which is for SESSION_CLOSED. */
@@ -27,6 +29,12 @@ static inline bool object_is_abandoned(const struct object *o)
 {
 	return o->session && (o->flags & OBJECT_ABANDONED);
 }
+
+/* A record has no flag to spare, so these two have another meaning while a file is abandoned. */
+#define OBJECT_SUSPENDED OBJECT_SHOWN    /* it goes on when its session returns */
+#define OBJECT_HAD_OWNER OBJECT_UNFILLED /* it had a `saver` */
+/* Change the record of a pending file to that of an abandoned one. */
+void object_abandon(struct object *o);
 
 /*
  * One more of enum object_flags.  The file has lost its last name on the condition that nobody had
@@ -43,7 +51,7 @@ static inline bool object_is_abandoned(const struct object *o)
 /* The mtime of a regular file does not tell since when its name has had this content. */
 #define OBJECT_MOVED (1u << 15)
 
-/* VS_ERR_NOENT: k is not the 'P' key of an abandoned file. */
+/* VS_ERR_NOENT: k is not the 'P' key of an abandoned file that keeps its name. */
 enum vs_err VS_MUST_USE object_find_abandoned(struct keyspace *ks, const struct key *k);
 
 #endif

@@ -1,37 +1,18 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/record/aside.h"
+#include "fs/record/hold.h"
 
 #include <stdio.h>
 
 /* The locks on one file that were granted in one epoch. */
 struct expired {
 	uint64_t id, epoch;
-	uint32_t count; /* may exceed those that are kept */
-	struct object_lock v[OBJECT_RECLAIM_MAX];
 };
 
 static bool is_among(const struct expired *e, const struct holder *h)
 {
 	return h->state == HOLDER_HELD && h->id == e->id && h->epoch == e->epoch;
-}
-
-static void add_ranges(struct expired *e, const struct holder *h, uint64_t session)
-{
-	for (uint32_t write = 0; write < 2; write++) {
-		for (uint32_t n = 0; n < h->ranges[write].count; n++) {
-			const struct span s = h->ranges[write].v[n];
-
-			e->v[e->count++ % OBJECT_RECLAIM_MAX] =
-				(struct object_lock){.flock = h->flock,
-						     .write = write,
-						     .session = session,
-						     .owner = h->owner,
-						     .start = s.start,
-						     .end = lock_last_byte(s),
-						     .pid = h->pid};
-		}
-	}
 }
 
 /* Those of the oldest epoch, which fs->lock_epoch becomes.  False: no lock is held. */
@@ -49,14 +30,12 @@ static bool find_oldest(struct fs *fs, struct expired *e)
 			}
 		}
 	}
-	for (const struct holder *h = *holder_bucket(t, e->id); h; h = h->next)
-		if (is_among(e, h))
-			add_ranges(e, h, fs->session);
 	fs->lock_epoch = e->epoch;
 	mutex_unlock(&t->mutex);
 	return e->id;
 }
 
+/* A session keeps or loses all its locks on a file together (object_absence.h). */
 static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired *e)
 {
 	struct lock_table *t = fs->coherence->locks;
@@ -66,17 +45,15 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired 
 	struct update u;
 	enum vs_err err;
 
-	vs_assert(e->epoch && e->count); /* V26 */
+	vs_assert(e->epoch); /* V26 */
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
-		err = e->count > OBJECT_RECLAIM_MAX
-			      ? VS_ERR_LOST
-			      : object_txn_reclaim_locks(fs->keys, &u.txn, e->id, e->v, e->count);
+		err = hold_txn_require(fs, &u.txn, KEY_LOCK_HOLDER, e->id);
 		if (!err)
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 	} while (update_again(&u, &err));
-	if (err && err != VS_ERR_LOST && err != VS_ERR_TOOBIG)
+	if (err && err != VS_ERR_NOENT)
 		return err;
 	if (err)
 		object_describe_file(fs->keys, e->id, aside_of(fs, ASIDE_PENDING, e->id).dir, path,
@@ -112,7 +89,7 @@ enum vs_err lock_reclaim(struct fs *fs)
 
 	if (err != VS_ERR_COND)
 		return err;
-	/* The expiry marks follow the end of the epoch in the log. */
+	/* The removal of the lost locks follows the end of the epoch in the log. */
 	err = replica_barrier(fs->replica);
 	while (atomic_exchange(&fs->coherence->locks->reclaiming, true))
 		fs_sleep(1);

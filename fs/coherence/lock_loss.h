@@ -3,7 +3,7 @@
  *
  * A lock can protect any file, and any process can act for its holder.  So each change by a program
  * is conditional on the lock epoch (object_lock.h) while the mount holds a lock.  When that epoch
- * has ended, the mount reclaims the locks that nobody has held meanwhile.  The others are lost,
+ * has ended, the locks that the session still has move to a new one.  The others are lost,
  * and changes fail until their handles are released.
  *
  * Thread rule: thread-safe.  No claim is taken, so callers may hold any.

@@ -1,6 +1,6 @@
 #include "fs/draft/guard.h"
 
-#include "engine/object/object_lock.h"
+#include "engine/object/object_owner.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 #include "fs/record/unreported.h"
@@ -77,8 +77,11 @@ static bool creates_as_owner(const struct inode *i)
 
 static bool creator_has_expired(struct fs *fs, const struct inode *i)
 {
-	return creates_as_owner(i) && replica_knows_owners(fs->replica) &&
-	       i->expiries != replica_expiries(fs->replica);
+	struct key k;
+
+	/* After an absence, the session has its owner record only if it may go on. */
+	return creates_as_owner(i) && i->expiries != replica_expiries(fs->replica) &&
+	       hold_find(fs, &k, KEY_LOCK_HOLDER, i->id | OBJECT_OWNER_BIT);
 }
 
 /* While the record is pending, the end of the session removes or abandons it. */

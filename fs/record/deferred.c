@@ -203,10 +203,10 @@ static enum vs_err VS_MUST_USE propose_once(struct fs *fs, const struct create *
 	if (err != VS_ERR_LOST)
 		return err;
 	err = object_get(fs->keys, c->entry.object, &raw, &o);
-	if (c->expiries != replica_expiries(fs->replica))
-		return VS_ERR_LOST;
 	if (err != VS_ERR_NOENT)
 		return err ? err : VS_ERR_COND;
+	if (c->expiries != replica_expiries(fs->replica))
+		return VS_ERR_LOST;
 	t->lease = 0; /* it has ended without storing the create */
 	return replica_propose(fs->replica, t, out);
 }

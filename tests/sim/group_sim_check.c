@@ -90,7 +90,7 @@ static bool found(void *arg, struct bytes key, struct bytes value)
 {
 	struct leftovers *l = arg;
 
-	l->any = !(l->files_remain && object_is_expiry_mark(key, value)) &&
+	l->any = !(l->files_remain && object_is_loss_mark(key, value)) &&
 		 !is_lock_epoch_of_running_mount(l->sim, key);
 	return !l->any;
 }

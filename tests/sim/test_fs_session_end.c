@@ -15,7 +15,7 @@ static struct {
 	uint32_t calls_left; /* 0: the session goes on */
 } run;
 
-/* As if the client had been suspended for longer than its session lasts. */
+/* As if the client had been evicted. */
 static void renew_session(void)
 {
 	struct keyspace *keys = run.g.fs[run.g.member]->keys;
@@ -24,7 +24,7 @@ static void renew_session(void)
 	struct session session;
 
 	OK(session_get(keys, id, &session));
-	OK(session_end(keys, &session, SESSION_EXPIRED));
+	OK(session_end(keys, &session, SESSION_EVICTED));
 	while (replica_incarnation(run.g.fs[A]->replica) == incarnation)
 		pass_ms(100);
 	pass_ms(100);

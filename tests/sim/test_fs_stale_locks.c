@@ -31,7 +31,7 @@ static void end_mapping(struct group *g, struct vfs_handle *h, enum ending how)
 		lose_write(g, h);
 	} else if (how == EXPIRY) {
 		OK(session_get(keys, status_of(g, A).session, &session));
-		OK(session_end(keys, &session, SESSION_EXPIRED));
+		OK(session_end(keys, &session, SESSION_EVICTED));
 		pass_ms(3000);
 	}
 	vfs_release(g->fs[A], h);
@@ -159,7 +159,7 @@ static void expect_after_end(struct keyspace *keys, struct bytes mapping, struct
 	put_pair(keys, FIXTURE_BYTES(MAPPING_KEY), mapping);
 	put_pair(keys, FIXTURE_BYTES(RANGE_KEY), FIXTURE_BYTES(RANGE_VALUE));
 	txn_init(&t);
-	OK(object_txn_unlock_session(keys, &t, 3, 9, false));
+	OK(object_txn_unlock_session(keys, &t, 3, 9));
 	OK(keyspace_propose(keys, &t, &(struct txn_result){0}));
 	txn_fini(&t);
 	key_set(&k, FIXTURE_BYTES(RANGE_KEY));

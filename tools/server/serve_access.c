@@ -133,6 +133,8 @@ enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_
 	if (admin_find(request, "session", ADMIN_TEXT, &f))
 		return VS_ERR_INVAL;
 	err = session_each(store_keyspace(c->store), match_session, &m);
+	if (!err && !m.count)
+		err = session_each_absent(store_keyspace(c->store), match_session, &m);
 	if (!err && m.count > 1) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "%u clients have the name %.100s; give a session from veristore-admin "
