@@ -3,7 +3,6 @@
 
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
-#include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 #include "tools/gateway/source.h"
@@ -127,18 +126,6 @@ void group_op_look(struct call *u)
 	group_stat(u, tag ? tag : GM_ROOT);
 }
 
-/* As a mount does after a lookup and an open. */
-static enum vs_err VS_MUST_USE attach_view(struct call *u, struct vfs_handle *h)
-{
-	struct vfs_attr a;
-	bool keep_pages;
-	enum vs_err err = vfs_getattr(u->fs, vfs_handle_id(h), &a);
-
-	if (!err)
-		err = view_attr(u->fs, VIEW_LOOKUP, &a);
-	return err ? err : view_open(u->fs, h, a.view, true, &keep_pages);
-}
-
 /* As cat does: in two parts, between which another node may replace or remove it (F92, F95). */
 static enum vs_err VS_MUST_USE read_parts(struct call *u, struct vfs_handle *h, uint8_t *buf,
 					  size_t *got)
@@ -199,10 +186,7 @@ static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *
 	enum vs_err err = vfs_open(u->fs, &u->c, id, 0, &h);
 
 	if (!err) {
-		if (u->number % 3)
-			err = attach_view(u, h);
-		if (!err)
-			err = (u->number % 4 == 1 ? read_copy : read_parts)(u, h, buf, &got);
+		err = (u->number % 4 == 1 ? read_copy : read_parts)(u, h, buf, &got);
 		vfs_release(u->fs, h);
 		/* only a fault keeps a node from telling the others what it has open */
 		if (err == VS_ERR_STALE || err == VS_ERR_NOENT)

@@ -4,7 +4,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/refresh.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 
@@ -301,34 +301,20 @@ static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, boo
 
 	r->name = hash_of(name);
 	if (!err)
-		err = view_attr(k->fs, VIEW_LOOKUP, &r->attr);
+		refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
 	r->reread = r->attr.nlink != first.nlink || r->attr.ctime_ns != first.ctime_ns;
 	if (!err)
 		choose_timeouts(k, r);
 	return err;
 }
 
-static bool is_renaming(uint32_t thread)
-{
-	(void)thread;
-	return true;
-}
-
-static bool is_walking(uint32_t thread)
-{
-	(void)thread;
-	return false;
-}
-
 static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct bytes name,
 			       struct reply *r)
 {
 	struct km *k = c->k;
-	struct alias_lookup l = {caller_of(c), dir, name, is_walking};
+	struct alias_lookup l = {caller_of(c), dir, name};
 	enum vs_err err;
 
-	if (k->remover == c->pid || k->hides_callers)
-		l.may_be_renaming = is_renaming;
 	*r = (struct reply){.version = k->version};
 	if (!enter_daemon(k))
 		return VS_ERR_STOPPED;

@@ -4,7 +4,7 @@
 #include "engine/tier/tier.h"
 #include "fs/background/background.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/refresh.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/deferred.h"
 #include "tests/fixtures/records.h"
@@ -370,12 +370,6 @@ static void an_open_file_outlasts_the_session_of_its_remover(void **state)
 	}
 }
 
-static bool count_page_drops(void *count, const struct view_update *u)
-{
-	*(uint32_t *)count += u->pages;
-	return true;
-}
-
 /* A drop waits for the reads of those pages, and may do so while a listing locks the directory. */
 static void a_move_drops_only_the_pages_of_changed_files(void **state)
 {
@@ -385,16 +379,13 @@ static void a_move_drops_only_the_pages_of_changed_files(void **state)
 	for (uint32_t changes = 0; changes < 2; changes++) {
 		struct vfs_handle *reader, *writer;
 		struct vfs_attr a;
-		uint32_t drops = 0;
 		uint64_t file;
 
 		begin(&g);
 		file = write_file(&g, B, OBJECT_ROOT, "f", 10000);
 		reader = open_file(&g, A, file, 0);
-		OK(view_open(g.fs[A], reader, 0, true, &(bool){false}));
+		OK(refresh_open(g.fs[A], reader, &(bool){false}));
 		OK(vfs_getattr(g.fs[A], file, &a));
-		vfs_set_notify(g.fs[A],
-			       &(struct vfs_notify){.view = count_page_drops, .arg = &drops});
 		mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
 		if (changes) {
 			writer = open_file(&g, B, file, VFS_OPEN_WRITE);
@@ -410,9 +401,7 @@ static void a_move_drops_only_the_pages_of_changed_files(void **state)
 		pass_ms(1000);
 		assert_int_not_equal(status_of(&g, A).member, g.member);
 		OK(vfs_getattr(g.fs[A], file, &a));
-		OK(view_attr(g.fs[A], VIEW_LOOKUP, &a));
-		assert_int_equal(drops, changes);
-		vfs_set_notify(g.fs[A], NULL);
+		assert_int_equal(refresh_is_needed(g.fs[A], reader->inode), changes);
 		vfs_release(g.fs[A], reader);
 		mesh_free(g.m);
 	}

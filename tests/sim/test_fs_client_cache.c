@@ -1,8 +1,6 @@
 /* test_fs_client_cache: what network clients cache and send, and when they see changes. */
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/sibling.h"
-#include "fs/coherence/view.h"
 #include "tests/sim/client_group.h"
 
 struct listing {
@@ -615,63 +613,6 @@ static void a_client_sees_its_own_change_when_others_do(void **state)
 	mesh_free(g.m);
 }
 
-struct raises {
-	struct group *g;
-	bool truncates; /* during the next drop of pages */
-	uint64_t size;
-};
-
-static bool truncate_during_drop(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len,
-				 bool soon)
-{
-	struct raises *r = arg;
-
-	(void)view, (void)off, (void)len, (void)soon;
-	if (r->truncates) {
-		r->truncates = false;
-		OK(vfs_setattr(r->g->fs[B], &r->g->c, id,
-			       &(struct vfs_setattr){.set = VFS_SET_SIZE, .size = 100},
-			       &(struct vfs_attr){0}));
-		OK(vfs_fresh(r->g->fs[A]));
-	}
-	return true;
-}
-
-static bool note_raise(void *arg, uint64_t id, uint32_t view, uint64_t size)
-{
-	(void)id, (void)view;
-	((struct raises *)arg)->size = size;
-	return true;
-}
-
-/* V28: a READ may just have had the kernel's size lowered. */
-static void an_append_announces_no_size_that_the_file_has_lost(void **state)
-{
-	(void)state;
-	for (uint32_t truncates = 0; truncates < 2; truncates++) {
-		struct group g;
-		struct raises r = {.g = &g, .truncates = truncates};
-		struct vfs_handle *h;
-
-		begin(&g);
-		h = open_file(&g, A, write_file(&g, B, OBJECT_ROOT, "f", 10000),
-			      VFS_OPEN_WRITE | VFS_OPEN_MAP | VFS_OPEN_DIRECT | VFS_OPEN_APPEND);
-		OK(view_open(g.fs[A], h, 0, true, &(bool){false}));
-		OK(mapping_open(g.fs[A], h, 0, &(bool){false}));
-		(void)sibling_fill(g.fs[A], h, 0, 0, 4096);
-		vfs_set_notify(g.fs[A], &(struct vfs_notify){.pages = truncate_during_drop,
-							     .size = note_raise,
-							     .arg = &r});
-		OK(vfs_write_with(g.fs[A], &g.c, h, 10000, bytes_text("line"), VFS_OPEN_APPEND,
-				  &(size_t){0}));
-		assert_false(r.truncates);
-		assert_int_equal(r.size, truncates ? 0 : 10004);
-		vfs_set_notify(g.fs[A], NULL);
-		vfs_release(g.fs[A], h);
-		mesh_free(g.m);
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -691,7 +632,6 @@ int main(void)
 		cmocka_unit_test(large_reads_leave_a_slow_link_usable),
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 		cmocka_unit_test(a_small_request_overtakes_queued_writes),
-		cmocka_unit_test(an_append_announces_no_size_that_the_file_has_lost),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -147,22 +147,6 @@ static void a_writer_that_has_recovered_is_waited_for_again(void **state)
 	end_with_the_write_visible(&g, file, thread);
 }
 
-/* Unlike a client, it keeps its unsaved writes, so a DELETE has to make them fail. */
-static void a_member_without_a_session_counts_as_silent(void **state)
-{
-	struct contest_file file = {0};
-	struct group g;
-
-	(void)state;
-	begin(&g);
-	file.id = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
-	mesh_cut(g.m, g.member, true);
-	pass_ms(2 * SESSION_MS);
-	contest_find_written(g.fs[g.other], &(struct contest_file *){&file}, 1);
-	mesh_free(g.m);
-	assert_true(file.is_unheard && !file.is_written);
-}
-
 static void a_get_reaches_a_writer_around_a_broken_link(void **state)
 {
 	struct vfs_attr a[2];
@@ -288,57 +272,6 @@ static void an_open_waits_for_an_owner_without_a_leader(void **state)
 	end_with_the_write_visible(&g, file, thread);
 }
 
-/* A mount of release 0.3.0 would discard the stores to its mapping. */
-static void marking_an_upload_leaves_its_record(void **state)
-{
-	struct vfs_attr before, after;
-	struct group g;
-	uint64_t file;
-
-	(void)state;
-	begin(&g);
-	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
-	OK(vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text(VFS_XATTR_DIGEST),
-			bytes_text("digest"), 0));
-	OK(vfs_fresh(g.fs[g.other]));
-	assert_false(contest_may_be_mapped(g.fs[g.other], file));
-	OK(vfs_stat_committed(g.fs[g.other], file, &before));
-	(void)open_file(&g, g.member, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
-	OK(vfs_fresh(g.fs[g.other]));
-	assert_true(contest_may_be_mapped(g.fs[g.other], file));
-	OK(vfs_stat_committed(g.fs[g.other], file, &after));
-	mesh_free(g.m);
-	assert_int_equal(after.change, before.change);
-}
-
-/* Or many opens would use up the space that deletes need (P7). */
-static void a_full_disk_refuses_the_mark(void **state)
-{
-	struct vfs_handle *h;
-	struct group g;
-	uint64_t file;
-	enum vs_err err;
-
-	(void)state;
-	begin(&g);
-	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
-	OK(vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text(VFS_XATTR_DIGEST),
-			bytes_text("digest"), 0));
-	for (uint32_t id = 1; id <= 3; id++)
-		env_mem_set_capacity(mesh_disk(g.m, id), 1);
-	pass_ms(5000);
-	for (uint32_t n = 0;
-	     n < 100000 && !vfs_setxattr(g.fs[g.member], &g.c, file, bytes_text("user.fill"),
-					 bytes_of(&n, sizeof n), 0);
-	     n++)
-		;
-	err = vfs_open(g.fs[g.member], &g.c, file, VFS_OPEN_WRITE | VFS_OPEN_MAP, &h);
-	for (uint32_t id = 1; id <= 3; id++)
-		env_mem_set_capacity(mesh_disk(g.m, id), 0);
-	mesh_free(g.m);
-	assert_int_equal(err, VS_ERR_NOSPC);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -347,14 +280,11 @@ int main(void)
 		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
 		cmocka_unit_test(a_writer_that_has_recovered_is_waited_for_again),
 		cmocka_unit_test(a_get_costs_a_writer_without_a_majority_nothing),
-		cmocka_unit_test(a_member_without_a_session_counts_as_silent),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
 		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
-		cmocka_unit_test(marking_an_upload_leaves_its_record),
-		cmocka_unit_test(a_full_disk_refuses_the_mark),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,7 @@
 /* test-suite: long, ci */
 #include "fs/coherence/lock.h"
 #include "fs/coherence/pending.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/refresh.h"
 #include "fs/state/acl.h"
 #include "tests/lib/coop.h"
 #include "tests/sim/apart.h"
@@ -231,7 +231,7 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 	}
 	if (!err)
 		err = vfs_open(s->f->fs, &s->c, a.id, flags, &s->f->h);
-	return err || !s->mounted ? err : view_open(s->f->fs, s->f->h, a.view, true, &keep_pages);
+	return err || !s->mounted ? err : refresh_open(s->f->fs, s->f->h, &keep_pages);
 }
 
 static enum vs_err do_open(struct scene *s)
@@ -369,14 +369,10 @@ static enum vs_err do_lock(struct scene *s)
 	struct object_lock l = {.write = !strcmp(s->word[0], "lock"),
 				.owner = (uint64_t)(s->f - s->file),
 				.end = UINT64_MAX};
-	enum vs_err err;
 
 	if (!strcmp(s->word[0], "unlock"))
 		return vfs_unlock(s->f->fs, &s->c, s->f->h, &l);
-	err = lock_take_with(s->f->fs, &s->c, s->f->h, &l);
-	if (!err)
-		view_locked(s->f->fs, s->f->h);
-	return err;
+	return lock_take_with(s->f->fs, &s->c, s->f->h, &l);
 }
 
 /* put and cat: open, one call, close. */

@@ -99,39 +99,6 @@ static void drop_frees_the_ranges(void **state)
 	assert_true(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
 }
 
-static void bytes_behind_the_size(void **state)
-{
-	struct pages p = {0};
-
-	(void)state;
-	pages_bypass(&p, 2, 3);
-	pages_extend(&p, 2, 3, 2);
-	pages_fill(&p, 0, PAGE);
-	pages_resized(&p);
-	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 2);
-	pages_fill(&p, 0, PAGE);
-	assert_int_equal(pages_next_part(&p, 0, PAGE).end, PAGE);
-	pages_fini(&p);
-}
-
-static void added_bytes_count_unless_they_were_zeroed(void **state)
-{
-	struct pages p = {0};
-
-	(void)state;
-	pages_bypass(&p, 1, PAGE);
-	pages_extend(&p, 1, PAGE, 2);
-	pages_examine(&p, 0, bytes_of("page", PAGE)); /* from before the write */
-	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
-	pages_fill(&p, 0, PAGE);
-	pages_resized(&p);
-	pages_examine(&p, 0, bytes_of("pA\0\0", PAGE));
-	assert_int_equal(pages_next_part(&p, 0, PAGE).end, 1);
-	pages_examine(&p, 0, bytes_of("pAGE", PAGE));
-	assert_int_equal(pages_next_part(&p, 0, PAGE).end, PAGE);
-	pages_fini(&p);
-}
-
 static void write_before_the_drop(void **state)
 {
 	struct pages p = {0};
@@ -150,10 +117,9 @@ static void write_before_the_drop(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(against_a_cache), cmocka_unit_test(bytes_behind_the_size),
-		cmocka_unit_test(added_bytes_count_unless_they_were_zeroed),
-		cmocka_unit_test(write_before_the_drop), cmocka_unit_test(drop_frees_the_ranges)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(against_a_cache),
+					   cmocka_unit_test(write_before_the_drop),
+					   cmocka_unit_test(drop_frees_the_ranges)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,8 +12,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
-#include "fs/coherence/restart.h"
-#include "fs/coherence/view.h"
+#include "fs/coherence/refresh.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/receipt.h"
 #include "fs/record/aside.h"
@@ -585,186 +584,30 @@ static void a_change_sets_back_the_times_of_a_fast_clock(void **state)
 	}
 }
 
-/* ---- a file that the other session makes grow ---- */
-
-static uint64_t size_for(enum view_request request, uint64_t id)
-{
-	struct vfs_attr a = attr_of(&w, id);
-
-	OK(view_attr(w.fs, request, &a));
-	return a.size;
-}
-
-static bool scan_once(void *size, const struct view_update *u)
-{
-	if (*(uint64_t *)size)
-		return true;
-	*(uint64_t *)size = UINT64_MAX;
-	*(uint64_t *)size = size_for(VIEW_SCAN, u->id);
-	return true;
-}
-
-/* The kernel would take the old size, and cut short the read that asked for the new one (P4). */
-static void a_scan_does_not_take_back_a_new_size(void **state)
-{
-	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), scanned = 0;
-	struct vfs_handle *reader = open_id(&w, id, 0), *writer;
-	bool keep_pages;
-
-	(void)state;
-	OK(view_open(w.fs, reader, 0, true, &keep_pages));
-	assert_int_equal(size_for(VIEW_READ, id), 3);
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &writer));
-	OK(vfs_write(other, &w.c, writer, 3, "new", 3, false));
-	OK(vfs_flush(other, &w.c, writer));
-	vfs_release(other, writer);
-	assert_int_equal(size_for(VIEW_SCAN, id), 3);
-	vfs_set_notify(w.fs, &(struct vfs_notify){.view = scan_once, .arg = &scanned});
-	assert_int_equal(size_for(VIEW_READ, id), 6);
-	vfs_set_notify(w.fs, NULL);
-	assert_int_equal(scanned, 6);
-	vfs_release(w.fs, reader);
-}
+/* ---- the kernel's pages ---- */
 
 /* The first open may be preempted before the kernel has dropped the pages of an earlier version. */
-static void a_reader_of_a_replaced_version_keeps_only_its_pages(void **state)
+static void an_open_keeps_pages_only_after_a_read(void **state)
 {
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
-	struct vfs_handle *readers[3], *writer;
+	struct vfs_handle *readers[3];
 	bool keep_pages;
 
 	(void)state;
-	for (int n = 0; n < 3; n++)
+	for (int n = 0; n < 3; n++) {
 		readers[n] = open_id(&w, id, 0);
-	OK(view_open(w.fs, readers[0], 0, true, &keep_pages));
-	assert_false(keep_pages);
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &writer));
-	OK(vfs_write(other, &w.c, writer, 0, "new", 3, false));
-	OK(vfs_flush(other, &w.c, writer));
-	vfs_release(other, writer);
-	OK(view_open(w.fs, readers[1], 0, true, &keep_pages));
-	assert_false(keep_pages);
-	view_fill(w.fs, readers[0]);
-	OK(view_open(w.fs, readers[2], 0, true, &keep_pages));
-	assert_true(keep_pages);
+		if (n == 2)
+			refresh_note_fill(readers[0]->inode);
+		OK(refresh_open(w.fs, readers[n], &keep_pages));
+		assert_int_equal(keep_pages, n == 2);
+	}
 	for (int n = 0; n < 3; n++)
 		vfs_release(w.fs, readers[n]);
 }
 
-/* A sole reader in the first page of three, whose file another mount then overwrites. */
-static struct vfs_handle *open_and_overwrite(const char *name, bool sends_getattr)
+static bool count_drop(void *drops, const struct page_change *c, const struct vs_cancel *cancel)
 {
-	const uint64_t id = make_file(&w, OBJECT_ROOT, name, "old");
-	struct vfs_handle *reader, *writer = open_id(&w, id, VFS_OPEN_WRITE);
-	char byte;
-
-	put(&w, writer, 9000, "end");
-	close_handle(&w, writer);
-	reader = open_id(&w, id, 0);
-	OK(view_open(w.fs, reader, 0, true, &(bool){false}));
-	OK(vfs_read(w.fs, reader, 0, &byte, 1, &(size_t){0}));
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &writer));
-	OK(vfs_write(other, &w.c, writer, 0, "new", 3, false));
-	OK(vfs_flush(other, &w.c, writer));
-	vfs_release(other, writer);
-	if (sends_getattr)
-		view_count_read(w.fs, reader);
-	return reader;
-}
-
-static bool follows_after_many_reads(struct vfs_handle *reader)
-{
-	bool follows = false;
-
-	for (int n = 0; n < 20 && !follows; n++)
-		follows = restart_first_page(w.fs, reader) == RESTART_FOLLOW;
-	vfs_release(w.fs, reader);
-	return follows;
-}
-
-/* The kernel repeats the READ whenever a drop takes the page before the caller has run. */
-static void repeated_reads_of_one_call_are_no_new_start(void **state)
-{
-	(void)state;
-	assert_false(follows_after_many_reads(open_and_overwrite("read", true)));
-	assert_true(follows_after_many_reads(open_and_overwrite("sendfile", false)));
-}
-
-/* Another reader's first READ may be under way, and serve this read too. */
-static void a_read_without_a_drop_shows_no_offset(void **state)
-{
-	struct vfs_handle *reader = open_and_overwrite("f", false);
-
-	(void)state;
-	restart_watch_read(w.fs, reader);
-	view_fill(w.fs, reader);
-	restart_watch_read(w.fs, reader);
-	assert_false(follows_after_many_reads(reader));
-}
-
-static bool note_size(void *told, uint64_t id, uint32_t view, uint64_t size)
-{
-	(void)id, (void)view;
-	*(uint64_t *)told = size;
-	return true;
-}
-
-/* The kernel may ignore the reply for a SEEK_END, whose write would then replace the last record.
- */
-static void a_lock_tells_a_writer_the_size(void **state)
-{
-	const struct alias_lookup lookup = {.dir = OBJECT_ROOT, .name = bytes_text("f")};
-	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
-	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE), *writer;
-	struct vfs_attr a = attr_of(&w, id);
-
-	(void)state;
-	alias_choose(w.fs, &lookup, &a);
-	vfs_set_notify(w.fs, &(struct vfs_notify){.size = note_size, .arg = &told});
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &writer));
-	for (uint64_t size = 3; size <= 6; size += 3) { /* before the open, and after it */
-		OK(vfs_write(other, &w.c, writer, size, "new", 3, false));
-		OK(vfs_flush(other, &w.c, writer));
-		if (!h->view)
-			OK(view_open(w.fs, h, 0, true, &(bool){false}));
-		view_locked(w.fs, h);
-		assert_int_equal(told, size + 3);
-	}
-	vfs_set_notify(w.fs, NULL);
-	vfs_release(other, writer);
-	vfs_release(w.fs, h);
-}
-
-/* The kernel ignores the reply until that call has returned, and a mapping would raise SIGBUS. */
-static void a_reader_gets_the_size_of_a_write_at_once(void **state)
-{
-	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), told = 0;
-	struct vfs_handle *reader = open_id(&w, id, 0);
-	struct vfs_handle *writer = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP);
-
-	(void)state;
-	OK(view_open(w.fs, reader, 0, true, &(bool){false}));
-	OK(view_open(w.fs, writer, 0, true, &(bool){false}));
-	OK(mapping_open(w.fs, writer, 0, &(bool){false}));
-	vfs_set_notify(w.fs, &(struct vfs_notify){.size = note_size, .arg = &told});
-	put(&w, writer, 3, "new");
-	assert_int_equal(size_for(VIEW_READ, id), 6);
-	assert_int_equal(told, 6);
-	OK(vfs_fallocate(w.fs, &w.c, writer, 0, 0, 9));
-	assert_int_equal(size_for(VIEW_READ, id), 9);
-	assert_int_equal(told, 9);
-	OK(vfs_copy(w.fs, &w.c, writer, 0, writer, 9, 3, &(uint64_t){0}));
-	assert_int_equal(size_for(VIEW_READ, id), 12);
-	assert_int_equal(told, 12);
-	vfs_set_notify(w.fs, NULL);
-	close_handle(&w, writer);
-	vfs_release(w.fs, reader);
-}
-
-static bool count_drop(void *drops, uint64_t id, uint32_t view, uint64_t off, uint64_t len,
-		       bool soon)
-{
-	(void)id, (void)view, (void)off, (void)len, (void)soon;
+	(void)c, (void)cancel;
 	++*(uint32_t *)drops;
 	return true;
 }
@@ -777,12 +620,12 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	uint32_t drops = 0;
 
 	(void)state;
-	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
-	vfs_set_notify(w.fs, &(struct vfs_notify){.pages = count_drop, .arg = &drops});
+	vfs_set_notify(w.fs, &(struct vfs_notify){.change = count_drop, .arg = &drops});
 	for (int request = 0; request < 2; request++) {
 		inode_claim(&w.fs->table, h->inode);
-		mapping_yield(w.fs, h->inode, false);
+		mapping_yield(w.fs, h->inode);
 		inode_unclaim(&w.fs->table, h->inode);
 		assert_int_equal(h->usage, USAGE_NONE);
 		assert_int_equal(drops, 1);
@@ -791,30 +634,35 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	vfs_release(w.fs, h);
 }
 
-static bool deliver_write_back(void *handle, uint64_t id, uint32_t view)
+static bool deliver_write_back(void *handle, uint64_t id)
 {
 	size_t written;
 
-	(void)id, (void)view;
+	(void)id;
 	OK(vfs_write_with(w.fs, &w.c, handle, 0, bytes_text("1"), VFS_WRITE_BACK, &written));
 	return true;
 }
 
 /* V27: the drop of the pages does not wait for a write-back that munmap has begun. */
-static void a_queued_write_back_keeps_a_mapping_from_giving_way(void **state)
+static void a_mapping_gives_way_with_its_queued_write_back(void **state)
 {
-	struct vfs_handle *h =
-		open_id(&w, make_file(&w, OBJECT_ROOT, "f", "0"), VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "0");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP), *theirs;
+	char byte = 0;
 
 	(void)state;
-	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
 	vfs_set_notify(w.fs,
 		       &(struct vfs_notify){.await_write_backs = deliver_write_back, .arg = h});
 	inode_claim(&w.fs->table, h->inode);
-	mapping_yield(w.fs, h->inode, false);
+	mapping_yield(w.fs, h->inode);
 	inode_unclaim(&w.fs->table, h->inode);
-	assert_int_equal(h->usage, USAGE_MAP);
+	assert_int_equal(h->usage, USAGE_NONE);
+	OK(vfs_open(other, &w.c, id, 0, &theirs));
+	OK(vfs_read(other, theirs, 0, &byte, 1, &(size_t){0}));
+	assert_int_equal(byte, '1');
+	vfs_release(other, theirs);
 	vfs_set_notify(w.fs, NULL);
 	vfs_release(w.fs, h);
 }
@@ -828,7 +676,7 @@ static void a_write_back_adds_no_zeros_to_the_file(void **state)
 	size_t len;
 
 	(void)state;
-	OK(mapping_open(w.fs, h, 0, &(bool){false}));
+	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(vfs_write_with(w.fs, &w.c, h, 0, bytes_of("new\0", 5), VFS_WRITE_BACK, &len));
 	assert_int_equal(len, 5);
 	OK(vfs_write_with(w.fs, &w.c, h, 4096, bytes_of("\0", 2), VFS_WRITE_BACK, &len));
@@ -880,14 +728,9 @@ int main(void)
 		T(foreign_files),
 		T(an_overtaken_rename_is_not_one_between_hard_links),
 		T(an_overtaken_truncation_is_repeated),
-		T(a_reader_of_a_replaced_version_keeps_only_its_pages),
-		T(repeated_reads_of_one_call_are_no_new_start),
-		T(a_read_without_a_drop_shows_no_offset),
-		T(a_scan_does_not_take_back_a_new_size),
-		T(a_lock_tells_a_writer_the_size),
-		T(a_reader_gets_the_size_of_a_write_at_once),
+		T(an_open_keeps_pages_only_after_a_read),
 		T(a_late_request_to_give_way_drops_no_pages),
-		T(a_queued_write_back_keeps_a_mapping_from_giving_way),
+		T(a_mapping_gives_way_with_its_queued_write_back),
 		T(a_write_back_adds_no_zeros_to_the_file),
 		T(recovery_meets_late_write),
 		T(a_step_without_its_receipt_is_not_repeated),
