@@ -406,7 +406,7 @@ static void majority_full(void)
 static void rounds(void (*fault)(void))
 {
 	for (uint64_t left = (testfs_env("VS_SEEDS", 1) + 99) / 100; left; left--, seed++) {
-		witness = witness_new(NODES);
+		witness = witness_open(NODES);
 		assert_non_null(witness);
 		round_number++;
 		witness->full = was_full;
@@ -420,7 +420,7 @@ static void rounds(void (*fault)(void))
 		all_well();
 		if (!witness_join(witness, WAIT_SECONDS) || !witness_check(witness))
 			fail_msg("seed %llu: %s", (unsigned long long)seed, witness->why);
-		witness_free(witness);
+		witness_close(witness);
 		witness = NULL;
 	}
 }
@@ -521,7 +521,7 @@ static int tidy(void **state)
 	if (testfs_missing())
 		return 0;
 	(void)plug_slow(&disk, 0);
-	witness_free(witness);
+	witness_close(witness);
 	witness = NULL;
 	links_set_all(links, LINK_GOOD);
 	for (uint32_t i = 1; i <= NODES; i++) {

@@ -279,7 +279,7 @@ work(struct witness *c, uint32_t node, uint32_t who, uint64_t seed)
 
 /* --- all of them --- */
 
-struct witness *witness_new(uint32_t nodes)
+struct witness *witness_open(uint32_t nodes)
 {
 	struct witness *c =
 		/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
@@ -291,7 +291,7 @@ struct witness *witness_new(uint32_t nodes)
 	return c;
 }
 
-void witness_free(struct witness *c)
+void witness_close(struct witness *c)
 {
 	if (!c)
 		return;

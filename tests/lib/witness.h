@@ -43,8 +43,8 @@ struct witness {
 };
 
 /* NULL: no memory.  The owner fills in dir. */
-struct witness *witness_new(uint32_t nodes);
-void witness_free(struct witness *c);
+struct witness *witness_open(uint32_t nodes);
+void witness_close(struct witness *c);
 
 /* Make the directory and its registers, and begin.  False: why says it. */
 bool witness_start(struct witness *c, uint64_t seed);
