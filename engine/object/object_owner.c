@@ -1,23 +1,51 @@
 #include "engine/object/object_owner.h"
 #include "engine/base/assert.h"
 
+#define LOCK_KEY_LEN 34u
+#define LOCK_VALUE_LEN 13u
+
+void object_txn_own(struct txn *t, uint64_t file, uint64_t session, enum object_owner_kind kind)
+{
+	uint8_t value[LOCK_VALUE_LEN] = {0};
+	struct key k = {0};
+
+	object_txn_owner(t, file, session, true);
+	key_u64(&k, KEY_LOCK, file | OBJECT_OWNER_BIT);
+	put_be64(k.b + 10, session);
+	k.len = LOCK_KEY_LEN;
+	put_le32(value + 8, kind);
+	txn_put(t, &k, bytes_of(value, sizeof value));
+}
+
 void object_txn_owner(struct txn *t, uint64_t file, uint64_t session, bool owns)
 {
 	vs_assert(session && !(file & OBJECT_OWNER_BIT));
 	object_txn_share(t, file | OBJECT_OWNER_BIT, session, owns);
 }
 
-static bool is_other(void *except, const struct object_lock *l)
+/* A kind of a later release counts as the first. */
+static bool passes(void *filter, const struct object_lock *l)
 {
-	return l->session != *(const uint64_t *)except;
+	const struct object_owner_filter *f = filter;
+	const uint32_t kind = l->pid <= OBJECT_OWNER_APPENDS ? l->pid : OBJECT_OWNER_REPLACES;
+
+	return l->session != f->except && l->session > f->above && (f->kinds >> kind & 1);
+}
+
+enum vs_err object_next_owner(struct keyspace *ks, uint64_t file, struct object_owner_filter filter,
+			      uint64_t *owner)
+{
+	struct object_lock l = {0};
+	const enum vs_err err = object_lock_find(ks, file | OBJECT_OWNER_BIT, passes, &filter, &l);
+
+	*owner = err ? 0 : l.session;
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 enum vs_err object_find_owner(struct keyspace *ks, uint64_t file, uint64_t except, uint64_t *owner)
 {
-	struct object_lock l = {0};
-	const enum vs_err err =
-		object_lock_find(ks, file | OBJECT_OWNER_BIT, is_other, &except, &l);
-
-	*owner = l.session;
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	return object_next_owner(ks, file,
+				 (struct object_owner_filter){.kinds = OBJECT_OWNERS_ALL,
+							      .except = except},
+				 owner);
 }

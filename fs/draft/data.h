@@ -44,6 +44,7 @@ static const uint8_t data_transitions[DATA_STATES] = {
 
 #define DRAFT_NO_TIME INT64_MIN /* as in the record */
 
+#define CONFLICTS_PER_REQUEST 3u /* in a row, before commit_rules.request_turn */
 #define DRAFT_ENDS 32u
 #define DRAFT_BATCH_BYTES (1u << 20) /* of appends; a chunk, if that is less */
 
@@ -85,8 +86,8 @@ struct commit_rules {
 	enum vs_err (*admit)(struct fs *fs, struct inode *i);
 	/* Add conditions to a transaction that changes bytes which other sessions can read. */
 	enum vs_err (*txn_require)(struct fs *fs, struct txn *t, const struct inode *i);
-	/* Wait until no other session owns file id (owner.h).  VS_ERR_BUSY. */
-	enum vs_err (*take_over)(struct fs *fs, uint64_t id);
+	/* Wait until file id has no other owner of these kinds (owner.h).  VS_ERR_BUSY. */
+	enum vs_err (*take_over)(struct fs *fs, uint64_t id, enum object_owners kinds);
 	/* Before the first attempt to store a draft: wait if another session has lost a race. */
 	void (*await_turn)(struct fs *fs, uint64_t id);
 	/* Take back the locks that nobody has held since the session expired. */
@@ -96,6 +97,12 @@ struct commit_rules {
 	/* Changes of the file were dropped, and the kernel may have them in its pages. */
 	void (*dropped)(struct fs *fs, uint64_t id);
 };
+
+/* The owners that have to commit before d, which may be NULL. */
+static inline enum object_owners draft_rivals(const struct draft *d)
+{
+	return owner_rivals_of(d && d->state == DATA_MERGING && d->appends);
+}
 
 /* Make a transition that the table allows, between two states that have a draft. */
 void data_move(struct draft *d, enum data_state to);

@@ -42,9 +42,9 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 	if (d)
 		return draft_rebase(fs, i);
 	err = record_get(fs, i->id, &raw, &o);
-	/* The commit of another node's unfinished version would undo a change in place. */
+	/* Its bytes come first.  Appenders may go on until a commit needs them to stop. */
 	if (!err && S_ISREG(o.mode) && o.saver) {
-		err = fs->rules->take_over(fs, i->id);
+		err = fs->rules->take_over(fs, i->id, OBJECT_OWNERS_EXCLUSIVE);
 		if (!err)
 			err = record_get(fs, i->id, &raw, &o);
 	}
@@ -60,7 +60,7 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		data_end(fs, i);
 		return err;
 	}
-	i->owned_content = o.content;
+	owner_note_content(i, &o);
 	handles_unbind(i);
 	data_count(fs, i);
 	*out = d;
@@ -104,11 +104,11 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 		return err;
 	if (d->state == DATA_ONE_SHOT)
 		return VS_ERR_CHANGED;
-	if (d->written.count && !d->appends && owner_creation_is_replaced(i, &o)) {
+	if (d->written.count && !d->appends && owner_check(i, &o)) {
 		guard_give_up(fs, i, VS_ERR_LOST);
 		return VS_ERR_LOST;
 	}
-	i->owned_content = o.content;
+	owner_note_content(i, &o);
 	data_take(fs, d, &old);
 	if (d->state == DATA_LOST)
 		data_move(d, fs->rules->in_place);

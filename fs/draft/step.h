@@ -38,14 +38,15 @@ struct step {
 	uint32_t clones;
 	bool final;    /* the commit: it has all that is dirty */
 	bool settle;   /* and the file stops being pending */
+	bool disowns;  /* and this mount stops being its owner (owner.h) */
 	bool cut;      /* it also removes the extents past the end of the file */
 	bool accepted; /* programs were told that the runs are written: it may use the reserve */
-	bool is_superseded; /* a result: VS_ERR_CHANGED came from owner_check */
 	/* Private to step.c. */
 	bool overdraws;
 	uint64_t fresh;         /* a new content id; 0: none was needed */
 	uint64_t dropped_bytes; /* of the content that it replaces */
 	uint64_t change;        /* the record's, after the step */
+	uint64_t date;          /* its owner_date_of then */
 	uint64_t receipt;       /* receipt.h; 0: it has none */
 	int64_t delta;          /* of the allocated bytes */
 	uint8_t *data;          /* a copy of the runs, if they are not adjacent */

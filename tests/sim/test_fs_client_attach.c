@@ -7,6 +7,7 @@
 #include "fs/coherence/refresh.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/deferred.h"
+#include "fs/record/owner.h"
 #include "tests/fixtures/records.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/objstore_mem.h"
@@ -665,38 +666,41 @@ static void a_client_removes_the_abandoned_files_of_its_expired_predecessor(void
 	mesh_free(g.m);
 }
 
-static void a_member_knows_its_old_clients(void **state)
+static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 {
-	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
-	_Atomic uint64_t queued_bytes = 0;
-	struct client_config config;
-	char why[CHANNEL_WHY_MAX];
-	struct channel *channel;
-	struct service *service;
-	struct session session;
-	struct wire *wire;
+	struct session old = {.id = WIRE_SESSION_BIT | 7, .generation = 1};
+	struct session_slot slots[WIRE_TOKENS];
+	struct txn_result result;
+	struct keyspace *keys;
 	struct group g;
+	struct txn t;
 
 	(void)state;
 	begin(&g);
-	service = cluster_service(replica_cluster(mesh_replica(g.m, g.member)));
-	config = mesh_client_config(g.m, B, g.member);
-	OK(config.dialer.dial(config.dialer.arg, config.seed[0], &channel, why));
-	OK(wire_new(channel, &queued_bytes, &wire));
-	assert_non_null(m);
-	writer_le32(&m->body, WIRE_VERSION_OLDEST);
-	writer_le64(&m->body, 0);
-	writer_le64(&m->body, WIRE_SESSION_BIT | 7);
-	writer_le64(&m->body, 1);
-	writer_le64(&m->body, 0);
-	wire_queue(wire, m);
-	wire_flush(wire);
-	pass_ms(500);
-	OK(session_get(g.fs[g.member]->keys, WIRE_SESSION_BIT | 7, &session));
-	assert_true(service_is_old_client(service, &session));
-	OK(session_get(g.fs[g.member]->keys, status_of(&g, A).session, &session));
-	assert_false(service_is_old_client(service, &session));
-	wire_free(wire);
+	keys = g.fs[g.member]->keys;
+	assert_true(replica_is_upgraded(g.fs[g.member]->replica));
+	assert_false(session_has_old_client(keys, status_of(&g, A).session));
+	assert_int_equal(session_attach(keys, &old, WIRE_VERSION_OLDEST, 0, slots),
+			 VS_ERR_NEWER_FORMAT);
+
+	/* Back to the state before the level rose. */
+	txn_init(&t);
+	txn_del(&t, &(struct key){.b = "Sclient-old", .len = 11});
+	OK(keyspace_propose(keys, &t, &result));
+	txn_reset(&t);
+	OK(session_txn_exclude_old_clients(keys, &t));
+	OK(session_attach(keys, &old, WIRE_VERSION_OLDEST, 0, slots));
+	assert_true(session_has_old_client(keys, old.id));
+	assert_int_equal(keyspace_propose(keys, &t, &result), VS_ERR_COND);
+	txn_reset(&t);
+	assert_int_equal(session_txn_exclude_old_clients(keys, &t), VS_ERR_EXIST);
+
+	/* A supervised mount keeps its session through the upgrade. */
+	old.generation++;
+	OK(session_attach(keys, &old, WIRE_VERSION, 0, slots));
+	OK(session_txn_exclude_old_clients(keys, &t));
+	OK(keyspace_propose(keys, &t, &result));
+	txn_fini(&t);
 	mesh_free(g.m);
 }
 
@@ -712,9 +716,15 @@ static void a_silent_owner_holds_up_no_other_commit(void **state)
 	for (uint32_t n = 0; n <= OWNED; n++) {
 		const uint64_t file =
 			write_file(&g, B, OBJECT_ROOT, (char[]){(char)('a' + n), 0}, 1);
+		struct txn t;
 
-		h[n] = open_file(&g, B, file, VFS_OPEN_WRITE);
+		h[n] = open_file(&g, B, file, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
 		OK(vfs_write(g.fs[B], &g.c, h[n], 0, "x", 1, false));
+		/* As when a truncation has passed this appender over. */
+		txn_init(&t);
+		object_txn_owner(&t, file, g.fs[B]->session, false);
+		OK(record_propose(g.fs[B], &t, NULL, NULL));
+		txn_fini(&t);
 		if (n < OWNED)
 			owner[n] = open_file(&g, A, file, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
 	}
@@ -743,7 +753,7 @@ int main(void)
 		cmocka_unit_test(a_waiting_client_leaves_a_silent_member_within_a_second),
 		cmocka_unit_test(the_fixture_of_a_former_session_is_read),
 		cmocka_unit_test(a_client_removes_the_abandoned_files_of_its_expired_predecessor),
-		cmocka_unit_test(a_member_knows_its_old_clients),
+		cmocka_unit_test(an_old_client_and_its_exclusion_never_both_succeed),
 		cmocka_unit_test(distance_and_elections_cause_no_move),
 		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
 		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),

@@ -384,7 +384,7 @@ struct appender {
 static void append_line(struct group *g, uint32_t id, uint64_t file)
 {
 	struct vfs_handle *h = open_file(g, id, file, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
-	struct vfs_call c = {0};
+	struct vfs_call c = {.of_program = true};
 
 	OK(vfs_write(g->fs[id], &c, h, 0, "line\n", 5, false));
 	OK(vfs_flush(g->fs[id], &c, h));

@@ -83,7 +83,7 @@ static bool stops_delete(struct fs *fs, uint64_t id)
 	return file.is_written;
 }
 
-static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
+static void a_writer_that_stays_without_a_leader_fails_the_get(void **state)
 {
 	struct group g;
 	uint64_t file;
@@ -95,11 +95,11 @@ static void a_writer_that_stays_without_a_leader_fails_no_get(void **state)
 	OK(vfs_write(g.fs[g.member], &g.c, open_file(&g, g.member, file, VFS_OPEN_WRITE), 0, "new",
 		     3, false));
 	cut_from_leader(&g, true);
-	err = contest_collect_writes(g.fs[g.other], file);
 	assert_true(stops_delete(g.fs[g.other], file));
+	err = contest_collect_writes(g.fs[g.other], file);
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
-	OK(err);
+	assert_int_equal(err, VS_ERR_TIMEOUT);
 }
 
 /* The writer has not noticed the cut yet, and it lasts longer than a commit would wait. */
@@ -116,7 +116,7 @@ static void a_get_costs_a_writer_without_a_majority_nothing(void **state)
 	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
 	cut_from_leader(&g, true);
-	OK(contest_collect_writes(g.fs[g.other], file));
+	assert_int_equal(contest_collect_writes(g.fs[g.other], file), VS_ERR_TIMEOUT);
 	pass_ms(30000);
 	cut_from_leader(&g, false);
 	pass_ms(3000);
@@ -138,7 +138,7 @@ static void a_writer_that_has_recovered_is_waited_for_again(void **state)
 	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "n", 1, false));
 	cut_from_leader(&g, true);
-	OK(contest_collect_writes(g.fs[g.other], file));
+	assert_int_equal(contest_collect_writes(g.fs[g.other], file), VS_ERR_TIMEOUT);
 	cut_from_leader(&g, false);
 	pass_ms(3000);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
@@ -198,8 +198,9 @@ static void a_get_waits_for_a_client_that_moves(void **state)
 	OK(contest_collect_writes(g.fs[g.other], file));
 	OK(vfs_getattr(g.fs[g.other], file, &a));
 	assert_int_equal(pthread_join(thread, NULL), 0);
-	/* One that does not come back fails no request (P6). */
+	/* One that does not come back fails requests only until its session ends (P6). */
 	mesh_cut(g.m, A, true);
+	pass_ms(2 * SESSION_MS);
 	OK(contest_collect_writes(g.fs[g.other], file));
 	mesh_free(g.m);
 	assert_int_equal(a.size, 3);
@@ -277,7 +278,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_waits_for_a_writer_without_a_leader),
 		cmocka_unit_test(a_get_waits_for_its_own_mount_without_a_leader),
-		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_no_get),
+		cmocka_unit_test(a_writer_that_stays_without_a_leader_fails_the_get),
 		cmocka_unit_test(a_writer_that_has_recovered_is_waited_for_again),
 		cmocka_unit_test(a_get_costs_a_writer_without_a_majority_nothing),
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),

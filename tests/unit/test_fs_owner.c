@@ -1,5 +1,5 @@
-/* test_fs_owner: which records an owner's replacement may take the place of (V16). */
-#include "fs/record/inode.h"
+/* test_fs_owner: which records an owner's draft may be stored over (V16). */
+#include "engine/object/object_date.h"
 #include "fs/record/owner.h"
 
 #include <setjmp.h>
@@ -7,21 +7,33 @@
 
 #include <cmocka.h>
 
-/* A mount of an older release clears `saver` with each commit. */
-static void an_older_mount_keeps_its_data_but_may_truncate(void **state)
+static void an_exclusive_owner_commits_only_over_its_own_content(void **state)
 {
-	const struct inode i = {.replaces = true, .owned_content = 7};
+	struct object owned = {.mode = S_IFREG, .content = 7, .change = 3}, written, replaced;
 
 	(void)state;
-	assert_int_equal(owner_check(&i, &(struct object){.content = 7, .size = 1}), VS_ERR_LOST);
-	assert_int_equal(owner_check(&i, &(struct object){.content = 8, .size = 1}), VS_ERR_LOST);
-	assert_int_equal(owner_check(&i, &(struct object){.content = 7}), VS_OK);
+	object_set_date(&owned, 5 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	written = replaced = owned;
+	object_set_date(&written, 6 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	replaced.content = 8;
+	for (enum owner_state s = OWNER_NONE; s < OWNER_STATES; s++) {
+		const enum vs_err refusal = s >= OWNER_WRITING ? VS_ERR_LOST : VS_OK;
+		struct object with_new_mode = owned;
+		struct inode i = {0};
+
+		owner_move(&i, s);
+		owner_note_content(&i, &owned);
+		object_count_change(&with_new_mode, NULL);
+		assert_int_equal(owner_check(&i, &with_new_mode), VS_OK);
+		assert_int_equal(owner_check(&i, &written), refusal);
+		assert_int_equal(owner_check(&i, &replaced), refusal);
+	}
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_older_mount_keeps_its_data_but_may_truncate),
+		cmocka_unit_test(an_exclusive_owner_commits_only_over_its_own_content),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

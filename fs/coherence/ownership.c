@@ -1,0 +1,222 @@
+#include "fs/coherence/ownership.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
+#include "fs/coherence/turn.h"
+#include "fs/coherence/usage.h"
+#include "fs/draft/draft.h"
+#include "fs/draft/guard.h"
+
+#define TURN_MS 20u /* after giving way, so that the other mount gets the file */
+
+/* --- new files --- */
+
+static bool creates_whole(const struct fs *fs, uint32_t open_flags)
+{
+	return coherence_is_shared(fs) &&
+	       (open_flags & (VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_TRUNC;
+}
+
+static bool creates_alone(uint32_t open_flags)
+{
+	return (open_flags & VFS_OPEN_TRUNC) ||
+	       (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_APPEND)) == VFS_OPEN_WRITE;
+}
+
+void ownership_init_record(struct fs *fs, uint32_t open_flags, struct object *o)
+{
+	o->session = fs->session;
+	if (coherence_is_shared(fs))
+		o->flags |= OBJECT_SHOWN;
+	if (!replica_clustered(fs->replica))
+		return;
+	if (open_flags & VFS_OPEN_EXCL)
+		o->flags |= OBJECT_EXCLUSIVE;
+	if (coherence_is_shared(fs) && creates_alone(open_flags))
+		o->saver = OBJECT_UNSAVED;
+}
+
+enum vs_err ownership_created(struct fs *fs, struct inode *i, struct vfs_call *c,
+			      uint32_t open_flags, const struct object *o)
+{
+	const enum vs_err err = creates_whole(fs, open_flags) ? draft_replace(fs, i, c) : VS_OK;
+
+	owner_note_content(i, o);
+	if (inode_draft(i))
+		inode_draft(i)->mtime_ns = DRAFT_NO_TIME; /* nothing is written yet */
+	if (!err && o->saver)
+		owner_move(i, creates_whole(fs, open_flags) ? OWNER_REPLACING : OWNER_WRITING);
+	else if (!err && coherence_is_shared(fs))
+		owner_move(i, OWNER_APPENDING);
+	return err;
+}
+
+/* --- rivals --- */
+
+bool ownership_has_rival(struct fs *fs, const struct inode *i)
+{
+	return !draft_replaces(inode_draft(i)) && handover_has_owner(fs, i->id, OBJECT_OWNERS_ALL);
+}
+
+enum vs_err ownership_yield(struct fs *fs, struct inode *i)
+{
+	const bool was_owner = i->owner;
+	enum vs_err err = was_owner || name_is_pending(i) || draft_replaces(inode_draft(i))
+				  ? commit_all_and_disown(fs, i, NULL)
+				  : VS_OK;
+
+	if (!err)
+		err = owner_end(fs, i);
+	if (was_owner)
+		i->turn_until_ms = fs_now_ms(fs) + TURN_MS;
+	return err;
+}
+
+/* Call before waiting for all other owners with the claim held. */
+static enum vs_err VS_MUST_USE give_up_share(struct fs *fs, struct inode *i)
+{
+	return i->owner == OWNER_APPENDING && ownership_has_rival(fs, i) ? ownership_yield(fs, i)
+									 : VS_OK;
+}
+
+enum vs_err ownership_catch_up(struct fs *fs, struct inode *i, bool waits)
+{
+	const enum vs_err err = give_up_share(fs, i);
+
+	if (err || draft_replaces(inode_draft(i)))
+		return err;
+	return (waits ? handover_await : handover_try)(fs, i->id, OBJECT_OWNERS_ALL);
+}
+
+/* A file without a name keeps the state that it had while it was pending. */
+static bool needs_record(struct fs *fs, const struct inode *i)
+{
+	return replica_clustered(fs->replica) && i->name != NAME_TEMPORARY &&
+	       !(name_is_unlinked(i) && i->owner > OWNER_MAPPING);
+}
+
+enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, bool appends)
+{
+	enum vs_err err = appends ? VS_OK : give_up_share(fs, i);
+
+	while (!err && fs_now_ms(fs) < i->turn_until_ms && !ownership_has_rival(fs, i))
+		fs_pause_unclaimed(fs, i);
+	i->turn_until_ms = 0;
+	if (!err && !inode_draft(i) && !name_is_pending(i))
+		err = handover_await_answer(fs, i, owner_rivals_of(appends));
+	if (!err && !appends)
+		err = give_up_share(fs, i); /* again, because the claim was released */
+	/* The record ends with the session.  A draft notices that at its commit (draft_rebase). */
+	if (i->owner && !inode_draft(i) && !name_is_pending(i) && needs_record(fs, i) &&
+	    !owner_recorded(fs, i))
+		owner_move(i, OWNER_NONE);
+	return err;
+}
+
+/* --- becoming the owner --- */
+
+/* A truncation passes silent owners over, because it discards their bytes anyway. */
+static enum vs_err VS_MUST_USE txn_pass_over(struct fs *fs, struct txn *t, uint64_t id)
+{
+	struct object_owner_filter others = {.kinds = OBJECT_OWNERS_ALL, .except = fs->session};
+	enum vs_err err;
+
+	while (!(err = object_next_owner(fs->keys, id, others, &others.above)) && others.above)
+		object_txn_owner(t, id, others.above, false);
+	return err;
+}
+
+/* *o: the file's record after t; its tail is not valid. */
+static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const struct inode *i,
+					  enum owner_state to, struct object *o)
+{
+	const enum object_owners rivals = owner_rivals_of(to == OWNER_APPENDING);
+	struct object_raw raw;
+	uint64_t rival = 0;
+	enum vs_err err =
+		(to == OWNER_REPLACING ? handover_try : handover_await)(fs, i->id, rivals);
+	const bool passes_over = err == VS_ERR_BUSY && to == OWNER_REPLACING &&
+				 !handover_any_owner_answers(fs, i->id);
+
+	if (!err || passes_over)
+		err = usage_txn_unmapped(fs, t, i);
+	if (!err)
+		err = record_get(fs, i->id, &raw, o);
+	if (!err)
+		err = owner_find_rival(fs, i->id, o, rivals, &rival);
+	if (err || (rival && !passes_over))
+		return err ? err : VS_ERR_COND;
+	if (o->flags & OBJECT_SUPERSEDED)
+		return VS_ERR_LOST;
+	owner_txn_begin(fs, t, i, to, o, &raw);
+	if (rival) /* a creator has got its record just now */
+		object_txn_owner(t, i->id, rival, false);
+	return rival ? txn_pass_over(fs, t, i->id) : VS_OK;
+}
+
+static enum vs_err VS_MUST_USE store_record(struct fs *fs, struct inode *i, struct vfs_call *c,
+					    enum owner_state to)
+{
+	struct object o = {0};
+	struct update u;
+	enum vs_err err;
+
+	turn_await(fs, i->id);
+	update_begin(&u, fs, c, i);
+	do {
+		if (u.rounds && u.rounds % CONFLICTS_PER_REQUEST == 0)
+			turn_request(fs, i->id);
+		err = txn_become(fs, &u.txn, i, to, &o);
+	} while (update_again(&u, &err));
+	if (!err)
+		owner_note_content(i, &o);
+	return err;
+}
+
+enum vs_err ownership_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	const bool owns = replica_clustered(fs->replica) && !name_is_unlinked(i);
+	enum vs_err err = give_up_share(fs, i);
+
+	if (!err && owns)
+		err = store_record(fs, i, c, OWNER_REPLACING);
+	if (!err)
+		err = draft_replace(fs, i, c);
+	if (!err && owns)
+		owner_move(i, OWNER_REPLACING);
+	return err;
+}
+
+/* A shell writes once, and ignores the error of close. */
+bool ownership_writes_through(const struct fs *fs, const struct vfs_call *c,
+			      const struct vfs_handle *h, uint32_t flags)
+{
+	const struct inode *i = h->inode;
+
+	return coherence_is_shared(fs) && c->of_program && !h->written && !i->owner &&
+	       !inode_draft(i) && !name_is_unlinked(i) && !(flags & VFS_WRITE_BACK) &&
+	       ((flags | h->flags) & (VFS_OPEN_APPEND | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));
+}
+
+enum vs_err ownership_acquire(struct fs *fs, struct inode *i, struct vfs_call *c, bool appends)
+{
+	const enum owner_state to = appends ? OWNER_APPENDING : OWNER_WRITING;
+	enum vs_err err = VS_OK;
+
+	if (!coherence_is_shared(fs) || draft_replaces(inode_draft(i)))
+		return VS_OK;
+	i->owner_until_ms = fs_now_ms(fs) + OWNER_IDLE_MS;
+	if (i->owner >= to)
+		return VS_OK;
+	if (handles_use(i, USAGE_MAP)) {
+		owner_move(i, i->owner ? i->owner : OWNER_MAPPING);
+		return VS_OK;
+	}
+	if (needs_record(fs, i))
+		err = store_record(fs, i, c, to);
+	/* From here on, no other mount's change can come between the draft and the record. */
+	if (!err)
+		err = draft_rebase(fs, i);
+	if (!err)
+		owner_move(i, to);
+	return err;
+}
