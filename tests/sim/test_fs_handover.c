@@ -10,6 +10,8 @@ static void cut_from_leader(struct group *g, bool cut)
 {
 	const uint32_t leader = 6 - g->member - g->other;
 
+	if (cut) /* as each S3 request does first */
+		OK(vfs_fresh(g->fs[g->other]));
 	mesh_set_link(g->m, leader, g->member, &(struct mesh_link){.cut = cut});
 	mesh_set_link(g->m, g->member, leader, &(struct mesh_link){.cut = cut});
 }
@@ -162,6 +164,7 @@ static void a_get_reaches_a_writer_around_a_broken_link(void **state)
 
 		OK(vfs_write(g.fs[writer], &g.c, open_file(&g, writer, file, VFS_OPEN_WRITE), 0,
 			     "new", 3, false));
+		OK(vfs_fresh(g.fs[g.other]));
 		OK(contest_collect_writes(g.fs[g.other], file));
 		OK(vfs_fresh(g.fs[g.other]));
 		OK(vfs_getattr(g.fs[g.other], file, &a[n]));
@@ -192,6 +195,7 @@ static void a_get_waits_for_a_client_that_moves(void **state)
 	begin(&g);
 	file = write_file(&g, A, OBJECT_ROOT, "f", 1);
 	OK(vfs_write(g.fs[A], &g.c, open_file(&g, A, file, VFS_OPEN_WRITE), 0, "new", 3, false));
+	OK(vfs_fresh(g.fs[g.other]));
 	mesh_cut(g.m, A, true);
 	assert_int_equal(pthread_create(&thread, NULL, admit_client_later, &g), 0);
 	mesh_cut(g.m, g.member, true);
@@ -257,6 +261,7 @@ static void a_listing_notices_a_commit_before_its_question(void **state)
 	h = open_file(&g, A, listed.id, VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[A], &g.c, h, 0, "new", 3, false));
 	OK(vfs_flush(g.fs[A], &g.c, h));
+	OK(vfs_fresh(g.fs[g.other]));
 	assert_int_equal(check_listed(&g, &listed), VS_ERR_CHANGED);
 	mesh_free(g.m);
 }
