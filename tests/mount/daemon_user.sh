@@ -69,7 +69,7 @@ as_user fusermount3 -u "$MNT" || fail "unmount"
 vs_wait 60 vs_gone "$pid" || fail "the daemon does not end"
 
 if ! grep -qs '^ *user_allow_other' /etc/fuse.conf; then
-	vs_expect 1 'fusermount3 failed' as_user veristore "$DATA" "$MNT" -o allow_other
+	vs_expect 1 'lacks user_allow_other' as_user veristore "$DATA" "$MNT" -o allow_other
 fi
 
 # The same as a client of a cluster of one.

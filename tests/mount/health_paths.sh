@@ -1,5 +1,5 @@
 #!/bin/bash
-# Health reports paths that work now, but would not after an unmount or in a new container.
+# Health reports paths that work now, but would not after an unmount.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 [ "$(id -u)" = 0 ] || skip "only root can make bind mounts"
@@ -12,50 +12,23 @@ reports() # REASON
 }
 
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
-mkdir -p host/{volume,points/mnt,logs,links} volume points logs
-touch key
+mkdir host logs links
 mv node-1.key host/key
-mkdir links
-ln -s ../node-1.crt host/links/cert
-sources=(key links volume points logs)
-for name in "${sources[@]}"; do
-	mount --bind "host/$name" "$name" || fail "cannot make a bind mount"
-done
-ln -s volume store
-ln -s logs logging
-ln -s "$(command -v veristore)" program
-DATA=$T/volume/data MNT=$T/points/mnt
-vs_expect 0 '' ./program store/data "$MNT" \
-	-o "supervise,segment=4M,log=$T/logging/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=key"
-
-# The first rename comes before any health request.
-for name in "${sources[@]}"; do
-	mv "host/$name" host/old
-	reports ' bind'
-	vs_expect 0 '' vs_admin restart
-	reports ' bind'
-	mv host/old "host/$name"
-	vs_expect 0 healthy vs_admin health
-done
+ln -s ../node-1.crt links/cert
+vs_mount "supervise,segment=4M,log=$T/logs/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=host/key"
 
 mv logs/file logs/file.1
 vs_expect 0 healthy vs_admin health
+mv logs away
+reports 'log file'
+mv away logs
 
-ln -sfn "$MNT" logging
-reports 'this mount'
-ln -sfn logs logging
-
-ln -s missing/file logs/file
-reports 'cannot be written'
-ln -sf file.1 logs/file
-for link in links/cert store program logs/file; do
-	target=$(realpath "$link")
-	ln -sfn "$target" "$MNT/link"
-	ln -sfn "$MNT/link" "$link"
-	reports 'this mount'
-	ln -sfn "$target" "$link"
-	vs_expect 0 healthy vs_admin health
-done
+cp node-1.crt "$MNT"
+ln -sf "$MNT/node-1.crt" links/cert
+reports 'inside this mount'
+vs_expect 3 'inside this mount' vs_admin restart
+ln -sf "$T/node-1.crt" links/cert
+vs_expect 0 healthy vs_admin health
 
 mkdir "$MNT/layer" empty merged
 cp node-1.crt "$MNT/layer"
@@ -69,13 +42,7 @@ for how in "-t overlay -o lowerdir=$T/empty:$MNT/layer overlay" "-o loop,ro $MNT
 	umount merged
 done
 
-# A second name does not hide that the source was replaced.
-ln host/key host/spare
-cp host/key host/new
-mv host/new host/key
-reports 'was replaced or removed'
 vs_unmount
-umount "${sources[@]}"
 
 cl_form 2
 cl_stop 2

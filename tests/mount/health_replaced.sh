@@ -22,7 +22,7 @@ mv "$T/parent" "$T/renamed"
 vs_expect 3 "mount point's path is gone" veristore-admin -s "$T/first/data" health
 mv "$T/renamed" "$T/parent"
 rm "$T/link"
-vs_expect 3 'file of log=' veristore-admin -s "$T/first/data" health
+vs_expect 3 'log file' veristore-admin -s "$T/first/data" health
 DATA=$T/first/data MNT=$T/parent/mnt vs_unmount
 
 address=$(cl_addr 1)

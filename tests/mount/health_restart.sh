@@ -100,11 +100,11 @@ done
 vs_expect 0 damaged "${list[@]/%files/altered}"
 
 rm -r logs
-reports 'log='
+reports 'log file'
 mkdir logs
 
 rm key
-reports 'is unreadable or invalid'
+reports 'cannot read the key file'
 openssl rand -hex 32 >key
 reports 'lacks a key'
 cat key.good >>key

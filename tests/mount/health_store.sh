@@ -12,23 +12,14 @@ reports() # REASON
 }
 
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
-{ touch identity && mount --bind node-1.identity identity; } || skip "cannot make a bind mount"
-vs_mount "identity=identity,segment=4M,cluster=1@$(cl_addr 1)"
+vs_mount "identity=node-1.identity,segment=4M,cluster=1@$(cl_addr 1)"
 echo kept >"$MNT/file"
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 stamp=$(echo "$DATA"/veristore.stamp?)
 { mv "$stamp" stamp && mkdir "$stamp"; } || fail "cannot replace the stamp"
 reports 'cannot be read'
 { rmdir "$stamp" && mv stamp "$stamp"; } || fail "cannot put the stamp back"
-mv node-1.identity old
-reports 'was replaced or removed'
-mv old node-1.identity
-! vs_admin status | grep 'was replaced or removed' || fail "it stays reported"
-cp node-1.identity new
-mv new node-1.identity
-reports 'was replaced or removed'
 vs_unmount
-umount identity
 
 DATA=$T/single
 vs_mount segment=4M

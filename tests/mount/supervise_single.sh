@@ -34,7 +34,8 @@ python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" busy_log_goes_on || 
 echo text >"$MNT/file"
 exec 7<"$MNT/file"
 install /bin/false "$T/bin/veristore"
-vs_expect 3 "did not take over" vs_admin restart
+vs_expect 3 "the next start would fail" vs_admin restart
+vs_expect 3 "did not take over" vs_admin restart --force
 install /bin/false "$T/bin/veristore"
 vs_expect 3 "installed program has failed" vs_admin health
 install "$VS_BIN/veristore" "$T/bin"

@@ -230,7 +230,10 @@ static void mount_options(void **state)
 		{"user=bob,uhelper=x,setuid=bob", ""},
 		{"rw,nosuid,nodev,noatime,dev,suid,exec", "suid,dev,noatime"},
 		{"allow_other,max_read=4096", "allow_other,max_read=4096"},
-		{"context=a\\,b,ro", "context=a\\,b,ro"},
+		{"context=a\\,b,ro", "context=\"a\\,b\",ro"},
+		{"context=\"a,b\",ro", "context=\"a\\,b\",ro"},
+		{"x-note=\"a,b\",\"x-more=c,d\",ro", "ro"},
+		{"sloppy,soft,vers=4,timeo=600,ro", "ro"},
 		{",,ro,,", "ro"},
 		{"", ""},
 		{"ro,rw,noatime,atime", ""},
@@ -402,18 +405,11 @@ static void arguments(void **state)
 		{{"-oro", "a", "b", NULL}, NULL},
 		{{"a", "b", "-ofrob,cache=1", NULL}, "unknown option 'frob'"},
 		{{"a", "-otier-keyfile=k,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-oteir-kye=k,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-ordonly,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-ojion=a:1,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-osnapshot=1h,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-oold-version=root,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-oencrypt,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-odurabilty=strict,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-odurable=strict,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-osnyc,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-odirsnyc,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-os3-ssl-crt=c,s3=9000", "--no-mount", NULL}, "unknown option"},
-		{{"a", "-ofrob,node=1,cluster=1@127.0.0.1:7000", "--no-mount", NULL}, NULL},
+		{{"a", "-ofrob,node=1,cluster=1@127.0.0.1:7000", "--no-mount", NULL},
+		 "unknown option 'frob'"},
+		{{"a", "b", "-osloppy,tier-keyfile=k", NULL}, "unknown option"},
+		{{"a", "b", "-osloppy,identiy=k", NULL}, "unknown option"},
+		{{"a", "b", "-olog=\"a,ro", NULL}, "log has no closing quote"},
 		{{"-o", "ro", "-o", "cache=8M", "a", "b", NULL}, NULL},
 		{{"--", "-a", "-b", NULL}, NULL},
 		{{"-h", NULL}, NULL},
@@ -552,16 +548,64 @@ static void client_options(void **state)
 	assert_non_null(strstr(why, "option node does not apply to a client"));
 }
 
+static void a_comma_at_the_end_is_noticed(void **state)
+{
+	char why[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	assert_int_equal(parse_options("ro, ", &c, why), VS_OK);
+	assert_non_null(strstr(c.warning, "end with a comma"));
+	assert_int_equal(parse_options("ro,log=a\\,", &c, why), VS_OK);
+	assert_string_equal(c.warning, "");
+}
+
+static void changes_that_need_a_new_mount_are_named(void **state)
+{
+	static const struct {
+		const char *options;
+		bool can_reload;
+		const char *names;
+	} rows[] = {
+		{"noatime,cache=8192K,create=no", false, ""},
+		{"noatime,cache=16M,http=9470", true, ""},
+		{"noatime,cache=16M,http=9470", false, "cache, http"},
+		{"noatime,lease=1s,identity=/none", true, "lease, identity"},
+		{"cache=8M", true, "generic mount options"},
+	};
+	char why[CONFIG_WHY_MAX], names[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	assert_int_equal(parse_options("cache=8M,noatime", &c, why), VS_OK);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		assert_int_equal(config_list_changes(&c, rows[i].options, rows[i].can_reload, names,
+						     why),
+				 VS_OK);
+		assert_string_equal(names, rows[i].names);
+	}
+	assert_int_equal(config_list_changes(&c, "frob", true, names, why), VS_ERR_CONFIG);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(sizes),           cmocka_unit_test(size_limits_and_text),
-		cmocka_unit_test(defaults),        cmocka_unit_test(own_options),
-		cmocka_unit_test(mount_options),   cmocka_unit_test(wrong_options),
-		cmocka_unit_test(arguments),       cmocka_unit_test(too_long),
-		cmocka_unit_test(cluster_options), cmocka_unit_test(durations),
-		cmocka_unit_test(usual_spellings), cmocka_unit_test(remount_changes_only_flags),
-		cmocka_unit_test(client_sources),  cmocka_unit_test(client_options),
+		cmocka_unit_test(sizes),
+		cmocka_unit_test(size_limits_and_text),
+		cmocka_unit_test(defaults),
+		cmocka_unit_test(own_options),
+		cmocka_unit_test(mount_options),
+		cmocka_unit_test(wrong_options),
+		cmocka_unit_test(arguments),
+		cmocka_unit_test(too_long),
+		cmocka_unit_test(cluster_options),
+		cmocka_unit_test(durations),
+		cmocka_unit_test(usual_spellings),
+		cmocka_unit_test(remount_changes_only_flags),
+		cmocka_unit_test(client_sources),
+		cmocka_unit_test(client_options),
+		cmocka_unit_test(a_comma_at_the_end_is_noticed),
+		cmocka_unit_test(changes_that_need_a_new_mount_are_named),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -157,21 +157,70 @@ static enum admin_exit await_worker(struct admin_client *c, uint32_t limit_ms, c
 	}
 }
 
+static enum admin_exit replace_worker(struct admin_client *c, const struct admin_request *request,
+				      const struct admin_frame *before, struct admin_frame *after)
+{
+	enum admin_exit rc = admin_call(c, request, after);
+	struct admin_field version;
+
+	if (!rc)
+		rc = await_worker(c, c->restart_ms, "has not finished", after);
+	if (rc)
+		return rc;
+	if (admin_number(after, "worker_crashes") != admin_number(before, "worker_crashes") ||
+	    admin_number(after, "worker_restarts") == admin_number(before, "worker_restarts")) {
+		admin_say("the installed program did not take over %s; version %s goes on with the "
+			  "previous options, and its log has the cause",
+			  c->path, admin_text(after, "version", &version));
+		return ADMIN_FAILED;
+	}
+	if (admin_number(after, "worker_lost_files"))
+		admin_say("warning: %" PRIu64
+			  " open files have lost data or locks; the log has the cause",
+			  admin_number(after, "worker_lost_files"));
+	return ADMIN_OK;
+}
+
+/* Release 0.4.0 ignores the options of a restart, and has none in its status. */
+static bool takes_options(const struct admin_frame *status)
+{
+	struct admin_field options;
+
+	return !admin_find(bytes_of(status->buf, status->len), "options", ADMIN_TEXT, &options);
+}
+
 enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 {
+	const bool reloads = !strcmp(argv[0], "reload");
+	const char *options = NULL;
 	bool force = false;
-	const struct admin_option options[] = {{.name = "force", .flag = &force}, {0}};
+	const struct admin_option own[] = {{.name = "force", .flag = &force},
+					   {.name = reloads ? "options" : NULL, .text = &options},
+					   {0}};
 	struct admin_request request;
 	struct admin_frame before, after;
 	struct admin_field version;
 	enum admin_exit rc;
 
-	if (admin_usage(c, &argc, &argv, options, 0, 0, "restart [--force]", &rc))
+	if (admin_usage(c, &argc, &argv, own, 0, 0,
+			reloads ? "reload [-o OPTIONS] [--force]" : "restart [--force]", &rc))
 		return rc;
+	if (options && strlen(options) > ADMIN_TEXT_MAX) {
+		admin_say("the mount options are longer than %u bytes", ADMIN_TEXT_MAX);
+		return ADMIN_USAGE;
+	}
 	rc = await_worker(c, c->timeout_ms, "cannot begin", &before);
 	if (rc)
 		return rc;
+	admin_request_init(&request, "restart", false);
+	if (force)
+		admin_put_number(&request.w, "force", 1);
+	if (options)
+		admin_put_text(&request.w, "options", options);
 	if (!admin_number(&before, "supervisor_pid")) {
+		if (options && takes_options(&before))
+			return admin_call(c, &request,
+					  &after); /* its refusal names what has changed */
 		admin_say("cannot restart %s: it was not mounted with the option supervise",
 			  c->path);
 		return ADMIN_FAILED;
@@ -179,28 +228,16 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 	c->restart_ms = c->has_timeout ? c->timeout_ms : START_MS;
 	c->supervisor_fd =
 		(int)syscall(SYS_pidfd_open, (pid_t)admin_number(&before, "supervisor_pid"), 0);
-	admin_request_init(&request, "restart", false);
-	if (force)
-		admin_put_number(&request.w, "force", 1);
-	rc = admin_call(c, &request, &after);
-	if (!rc)
-		rc = await_worker(c, c->restart_ms, "has not finished", &after);
+	rc = replace_worker(c, &request, &before, &after);
+	if (!rc && options && !takes_options(&before)) {
+		before = after;
+		rc = replace_worker(c, &request, &before, &after);
+	}
 	if (c->supervisor_fd >= 0)
 		close(c->supervisor_fd);
 	if (rc)
 		return rc;
 	admin_text(&after, "version", &version);
-	if (admin_number(&after, "worker_crashes") != admin_number(&before, "worker_crashes") ||
-	    admin_number(&after, "worker_restarts") == admin_number(&before, "worker_restarts")) {
-		admin_say("the installed program did not take over %s; version %s goes on, and its "
-			  "log has the cause",
-			  c->path, version.text);
-		return ADMIN_FAILED;
-	}
-	if (admin_number(&after, "worker_lost_files"))
-		admin_say("warning: %" PRIu64
-			  " open files have lost data or locks; the log has the cause",
-			  admin_number(&after, "worker_lost_files"));
 	if (c->json)
 		json_line(stdout, json_pack("{s:b,s:s}", "ok", true, "version", version.text));
 	else

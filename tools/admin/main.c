@@ -27,6 +27,7 @@ static const struct command {
 	{"metrics", admin_metrics, "print metrics in the Prometheus text format"},
 	{"sync", admin_sync, "make the data of all open files durable"},
 	{"restart", admin_restart, "move a supervised mount to the installed program"},
+	{"reload", admin_restart, "the same, and give it other mount options"},
 	{"snapshot", admin_snapshot,
 	 "manage named snapshots; without arguments, take a checkpoint"},
 	{"gc", admin_gc, "collect garbage and compact log segments"},

@@ -3,8 +3,8 @@
 #include "engine/base/assert.h"
 #include "engine/store/store.h"
 #include "tools/common/units.h"
+#include "tools/common/words.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <sys/mount.h>
 
@@ -40,35 +40,13 @@ static enum vs_err unknown_option(const char *name, const struct config *c, char
 	return config_error(why, "unknown option '%.96s'", name);
 }
 
-/* Whether an unknown option resembles one without which data would be exposed or lost. */
-static bool may_protect_data(const char *name)
+/* Whether an unknown option is probably one of ours, rather than another file system's. */
+static bool is_misspelt(const char *name)
 {
-	static const char *const words[] = {
-		"tier",      "tls",      "ssl",        "key",          "cert",
-		"crypt",     "identity", "durability", "recovered",    "feature-level",
-		"read-only", "scrub",    "snapshot",   "old-versions", "lost-lock",
-		"commit",    "cluster",  "join",       "node",         "s3-upload-expiry",
-		"durable",   "sync",     "dirsync",    "strict"};
-	struct suggestion s = {.typed = name}, nearest = s;
+	struct suggestion s = {.typed = name};
 
-	config_options_suggest(&nearest);
-	for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-		suggest_offer(&s, words[i]);
-		if (s.best || strcasestr(name, words[i]) ||
-		    (nearest.best && strstr(nearest.best, words[i])))
-			return true;
-	}
-	return !strcasecmp(name, "r0") || !strcasecmp(name, "rdonly");
-}
-
-/* Remove surrounding white space, in place. */
-static char *trim(char *text)
-{
-	size_t len = strlen(text);
-
-	while (len && isspace((unsigned char)text[len - 1]))
-		text[--len] = 0;
-	return text + strspn(text, " \t\r\n");
+	config_options_suggest(&s);
+	return (s.best && s.distance <= 1) || may_mean_tier_key(name);
 }
 
 /* NAME or NAME=VALUE, unescaped; split in place. */
@@ -80,9 +58,9 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 
 	if (value) {
 		*value = 0;
-		value = trim(value + 1);
+		value = words_trim(value + 1);
 	}
-	name = trim(option);
+	name = words_trim(option);
 	if (!*name && !value)
 		return VS_OK;
 	/* A prefix or a path would accept it, and the data would go out unencrypted. */
@@ -97,31 +75,57 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 	err = config_options_take(name, value, c, why);
 	if (err == VS_ERR_NOENT)
 		err = config_mount_take(name, value, c, why);
-	if (err == VS_ERR_NOENT && may_protect_data(name))
+	if (err != VS_ERR_NOENT)
+		return err;
+	if (!c->sloppy || is_misspelt(name))
 		return unknown_option(name, c, why);
-	if (err == VS_ERR_NOENT && !*c->unknown)
-		(void)unknown_option(name, c, c->unknown);
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	(void)config_error(c->warning, "ignoring the unknown option '%.96s'", name);
+	return VS_OK;
+}
+
+/*
+ * Copy the option at *list without its escapes, and move *list to the comma or the end after it.
+ * As in mount(8), double quotes around an option or its value protect the commas in it.
+ */
+static enum vs_err unescape_option(const char **list, char option[OPTION_MAX], char *why)
+{
+	const char *p = *list, *value = p + strcspn(p, "=,") + 1;
+	bool is_quoted = false;
+	size_t n = 0;
+
+	for (; *p && (is_quoted || *p != ','); p++) {
+		if (*p == '"' && (is_quoted || p == *list || p == value)) {
+			is_quoted = !is_quoted;
+			continue;
+		}
+		if (*p == '\\' && p[1])
+			p++;
+		if (n + 1 >= OPTION_MAX)
+			return config_error(why, "a mount option is longer than %u bytes",
+					    OPTION_MAX - 1);
+		option[n++] = *p;
+	}
+	option[n] = 0;
+	*list = p;
+	return is_quoted ? config_error(why, "option %.*s has no closing quote",
+					(int)strcspn(option, "=,"), option)
+			 : VS_OK;
 }
 
 static enum vs_err take_options(const char *list, struct config *c, char *why)
 {
-	char option[OPTION_MAX] = "";
+	char option[OPTION_MAX];
 
 	for (const char *p = list;; p++) {
-		size_t n = 0;
-		enum vs_err err;
+		const bool follows_comma = p != list;
+		enum vs_err err = unescape_option(&p, option, why);
 
-		while (*p && *p != ',') {
-			if (*p == '\\' && p[1])
-				p++;
-			if (n + 1 >= sizeof option)
-				return config_error(why, "a mount option is longer than %u bytes",
-						    OPTION_MAX - 1);
-			option[n++] = *p++;
-		}
-		option[n] = 0;
-		err = take_option(option, c, why);
+		if (!err && follows_comma && !*p && !*words_trim(option))
+			(void)config_error(
+				c->warning,
+				"the options end with a comma; was the rest of the list cut off?");
+		if (!err)
+			err = take_option(option, c, why);
 		if (err || !*p)
 			return err;
 	}
@@ -132,9 +136,9 @@ static enum vs_err take_list(const char *list, struct config *c, char *why)
 {
 	size_t len = strlen(c->given), left = sizeof c->given - len;
 
-	if ((size_t)snprintf(c->given + len, left, "%s,", list) >= left)
+	if ((size_t)snprintf(c->given + len, left, "%s%s", len && *list ? "," : "", list) >= left)
 		return config_error(why, "the mount options are longer than %zu bytes",
-				    sizeof c->given - 2);
+				    sizeof c->given - 1);
 	return take_options(list, c, why);
 }
 
@@ -146,12 +150,11 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 	enum vs_err err;
 
 	c.mount_flags = CONFIG_MOUNT_DEFAULT;
-	*c.unknown = 0;
+	c.sloppy = false;
 	err = take_options(options, &c, why);
-	if (*c.unknown)
-		return config_error(why, "%s", c.unknown);
 	if (err)
 		return err;
+	c.create = running->create;
 	if (running->mount_flags & (MS_SYNCHRONOUS | MS_DIRSYNC))
 		c.durability = running->durability;
 	changed = config_options_difference(running, &c);
@@ -160,6 +163,48 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 				    "a remount cannot change option %s; unmount and mount again",
 				    changed);
 	*flags = c.mount_flags;
+	return VS_OK;
+}
+
+/* Only the options, without the checks of a whole command line or the file of identity=. */
+static enum vs_err parse_alone(const char *options, struct config *c, char *why)
+{
+	enum vs_err err;
+
+	*c = (struct config){.mount_flags = CONFIG_MOUNT_DEFAULT};
+	config_options_defaults(c);
+	err = take_options(options, c, why);
+	return err ? err : config_mount_finish(c, why);
+}
+
+static void append_name(char names[CONFIG_WHY_MAX], const char *name)
+{
+	const size_t len = strlen(names);
+
+	snprintf(names + len, CONFIG_WHY_MAX - len, "%s%s", len ? ", " : "", name);
+}
+
+enum vs_err config_list_changes(const struct config *running, const char *options, bool can_reload,
+				char names[CONFIG_WHY_MAX], char *why)
+{
+	struct config was, is;
+
+	*names = 0;
+	if (parse_alone(running->given, &was, why) || parse_alone(options, &is, why))
+		return VS_ERR_CONFIG;
+	was.create = is.create;
+	for (const struct config_option *o = config_options; o->name; o++) {
+		const bool differs =
+			memcmp((char *)&was + o->offset, (char *)&is + o->offset, o->size) != 0 ||
+			(o->parse == config_parse_node &&
+			 strcmp(was.cluster.addr, is.cluster.addr) != 0);
+
+		if (differs && !(can_reload && o->reloads))
+			append_name(names, o->name);
+	}
+	if (was.mount_flags != is.mount_flags || was.debug != is.debug ||
+	    strcmp(was.fuse_options, is.fuse_options) != 0)
+		append_name(names, "generic mount options");
 	return VS_OK;
 }
 
@@ -198,6 +243,10 @@ static bool take_flag(const char *arg, struct config *c)
 		c->version = true;
 	else if (!strcmp(arg, "--no-mount"))
 		c->no_mount = true;
+	else if (!strcmp(arg, "--check"))
+		c->check = CONFIG_CHECK_START;
+	else if (!strcmp(arg, "--check=worker"))
+		c->check = CONFIG_CHECK_WORKER;
 	else if (strcmp(arg, "-s") != 0) /* -s: libfuse's single thread; there is no such mode */
 		return false;
 	return true;
@@ -245,6 +294,12 @@ static enum vs_err check(struct config *c, char *why)
 
 enum vs_err config_parse(int argc, const char *const *argv, struct config *out, char *why)
 {
+	return config_parse_with(argc, argv, NULL, out, why);
+}
+
+enum vs_err config_parse_with(int argc, const char *const *argv, const char *options,
+			      struct config *out, char *why)
+{
 	struct config c = {.mount_flags = CONFIG_MOUNT_DEFAULT};
 	bool only_paths = false;
 	enum vs_err err = VS_OK;
@@ -260,17 +315,18 @@ enum vs_err config_parse(int argc, const char *const *argv, struct config *out, 
 		} else if (!strcmp(a, "--")) {
 			only_paths = true;
 		} else if (!strncmp(a, "-o", 2)) {
-			if (!a[2] && i + 1 == argc)
+			const char *list = a[2] ? a + 2 : ++i < argc ? argv[i] : NULL;
+
+			if (!list)
 				err = config_error(why, "-o needs a list of options");
-			else
-				err = take_list(a[2] ? a + 2 : argv[++i], &c, why);
+			else if (!options)
+				err = take_list(list, &c, why);
 		} else if (!take_flag(a, &c)) {
 			err = config_error(why, "unknown argument %.128s", a);
 		}
 	}
-	/* Release 0.1.0 left unknown options to libfuse, so they passed without a mount. */
-	if (*c.unknown && !c.no_mount)
-		err = config_error(why, "%s", c.unknown);
+	if (!err && options)
+		err = take_list(options, &c, why);
 	if (!err)
 		err = config_mount_finish(&c, why);
 	if (!err && !c.help && !c.version)

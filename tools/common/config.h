@@ -6,7 +6,7 @@
  *   veristore veristore://HOST:PORT[+HOST:PORT...][/PATH] MOUNTPOINT ...
  *
  * Every option is validated here, before anything is created.  A comma inside a
- * value is written \, and a backslash \\.  To add an option, add a field below and a row
+ * value is quoted or written \, and a backslash \\.  To add an option, add a field below and a row
  * in config_table.c, and run `make manual`.
  *
  * Thread rule: no globals, and no file but that of identity=; hostile input is fine.
@@ -44,6 +44,12 @@ enum config_loglevel {
 	CONFIG_LEVEL_DEBUG,
 };
 
+enum config_check {
+	CONFIG_CHECK_NONE,
+	CONFIG_CHECK_START,  /* --check */
+	CONFIG_CHECK_WORKER, /* --check=worker: only what a later worker of a mount needs */
+};
+
 #define CONFIG_S3_CONNECTIONS 256u
 #define CONFIG_S3_CONNECTIONS_MAX 4096u
 
@@ -66,6 +72,9 @@ struct config {
 	char source[CONFIG_PATH_MAX]; /* as given: DATA_DIR, or that of a client */
 	char mountpoint[CONFIG_PATH_MAX];
 	bool foreground, debug, help, version;
+	enum config_check check;
+	bool create;                 /* a missing store may be created */
+	bool sloppy;                 /* the options of other file systems are ignored */
 	bool no_mount;               /* a member of a cluster, or an S3 endpoint */
 	bool read_only;              /* ro; is among fuse_options as well */
 	bool allow_other;            /* allow_other; likewise */
@@ -93,7 +102,7 @@ struct config {
 	char fuse_options[CONFIG_FUSE_MAX]; /* comma separated, still escaped */
 	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
 	char ambiguous[CONFIG_WHY_MAX]; /* a warning about a value that may mean something else */
-	char unknown[CONFIG_WHY_MAX];   /* with no_mount: a warning about an unknown option */
+	char warning[CONFIG_WHY_MAX];   /* about the list as a whole */
 	char http[MEMBER_ADDR_MAX];     /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
 	struct config_client client;
@@ -114,6 +123,18 @@ struct config {
  */
 enum vs_err VS_MUST_USE config_parse(int argc, const char *const *argv, struct config *out,
 				     char *why);
+
+/* The same, with `options` in place of all -o arguments, unless it is NULL. */
+enum vs_err VS_MUST_USE config_parse_with(int argc, const char *const *argv, const char *options,
+					  struct config *out, char *why);
+
+/*
+ * The names of the options that would change, and that need a new mount for it: with can_reload
+ * only those that a new worker cannot apply.  "" if there are none.  VS_ERR_CONFIG: `options` is
+ * invalid.
+ */
+enum vs_err VS_MUST_USE config_list_changes(const struct config *running, const char *options,
+					    bool can_reload, char names[CONFIG_WHY_MAX], char *why);
 
 /*
  * The flags (MS_*) for the options of a remount.  VS_ERR_CONFIG: they are invalid, or

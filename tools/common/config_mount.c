@@ -79,7 +79,8 @@ static const char *const selinux[] = {"context", "fscontext", "defcontext", "roo
 static const char *const reserved[] = {"fsname",  "subtype",  "fd", "rootmode",
 				       "user_id", "group_id", NULL};
 static const char *const always_on[] = {"noacl", "nouser_xattr", "nobarrier", NULL};
-static const char *const switches[] = {"allow_other", "allow_root", "remount", "debug", NULL};
+static const char *const switches[] = {"allow_other", "allow_root", "remount",
+				       "debug",       "sloppy",     NULL};
 
 static const char *find(const char *name, const char *const *names)
 {
@@ -92,20 +93,22 @@ static const char *find(const char *name, const char *const *names)
 static enum vs_err pass_to_fuse(const char *name, const char *value, struct config *c, char *why)
 {
 	char *out = c->fuse_options;
+	/* libfuse removes the escapes, and the kernel would then split the value. */
+	const char *quote = value && strchr(value, ',') ? "\"" : "";
 	size_t len = strlen(out);
 
-	if (len + strlen(name) + (value ? 2 * strlen(value) : 0) + sizeof ",=" READ_ONLY >
+	if (len + strlen(name) + (value ? 2 * strlen(value) : 0) + sizeof ",=\"\"" READ_ONLY >
 	    CONFIG_FUSE_MAX)
 		return config_error(why, "the mount options are longer than %u bytes",
 				    CONFIG_FUSE_MAX);
-	len += (size_t)snprintf(out + len, CONFIG_FUSE_MAX - len, "%s%s%s", len ? "," : "", name,
-				value ? "=" : "");
+	len += (size_t)snprintf(out + len, CONFIG_FUSE_MAX - len, "%s%s%s%s", len ? "," : "", name,
+				value ? "=" : "", quote);
 	for (; value && *value; value++) {
 		if (*value == ',' || *value == '\\')
 			out[len++] = '\\';
 		out[len++] = *value;
 	}
-	out[len] = 0;
+	snprintf(out + len, CONFIG_FUSE_MAX - len, "%s", quote);
 	return VS_OK;
 }
 
@@ -113,6 +116,8 @@ static enum vs_err take_switch(const char *name, struct config *c, char *why)
 {
 	if (!strcmp(name, "remount")) {
 		c->remount = true;
+	} else if (!strcmp(name, "sloppy")) {
+		c->sloppy = true;
 	} else if (!strcmp(name, "debug")) {
 		c->debug = c->foreground = true;
 	} else {

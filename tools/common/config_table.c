@@ -21,6 +21,12 @@ static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
 static const char *const addressings[] = {"path", "virtual", NULL};
 
 const struct config_option config_options[] = {
+	{SECTION_STORE, "create", NULL,
+	 "create a missing store (default, except in fstab and units)",
+	 "Create a store if the data directory has none. With `create=no`, a missing store is an "
+	 "error, so that a boot without the data disk does not serve an empty file system.",
+	 FIELD(FLAG, create), .for_clients = true, .reloads = true, .initial = 1,
+	 .default_text = "on, but off under mount(8) and the systemd unit"},
 	{SECTION_STORE, "durability", "close|strict|fsync", "which calls wait for the disk",
 	 "Which calls wait for the disk. With `close`, the calls `close`, `fsync` and synchronous "
 	 "writes do. With `strict`, so does every change of a name or an attribute. With `fsync`, "
@@ -28,17 +34,19 @@ const struct config_option config_options[] = {
 	 FIELD(KEYWORD, durability), .for_clients = true, .keywords = durabilities},
 	{SECTION_STORE, "commit", "DURATION", "commit interval for open files",
 	 "Interval at which data written to open files is made durable.", FIELD(SECONDS, commit_s),
-	 .for_clients = true, .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
+	 .reloads = true, .for_clients = true, .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND,
+	 .max = UNITS_HOUR},
 	{SECTION_STORE, "scrub", "DURATION", "interval between scrubs",
 	 "Interval between background scrubs, which verify all stored data. 0 disables them.",
-	 FIELD(SECONDS, scrub_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
+	 FIELD(SECONDS, scrub_s), .reloads = true, .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
 	 .max = 365 * UNITS_DAY, .can_disable = true},
 	{SECTION_STORE, "recovered", "DURATION", "lifetime of /.recovered entries",
 	 "How long unfinished file versions are kept in `/.recovered` after a crash or a stop. "
 	 "With 0, this mount saves nothing there and expires nothing. In a cluster the longest "
 	 "of the members' other values applies; on a client only 0 has an effect.",
-	 FIELD(SECONDS, recovered_s), .for_clients = true, .initial = 7 * UNITS_DAY,
-	 .min = UNITS_SECOND, .max = 3650 * UNITS_DAY, .can_disable = true},
+	 FIELD(SECONDS, recovered_s), .reloads = true, .for_clients = true,
+	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
+	 .can_disable = true},
 	{SECTION_STORE, "old-versions", "all|root|hidden",
 	 "who can enter .snapshots and .recovered",
 	 "Who can enter `/.snapshots` and `/.recovered` on this mount: all users, only root, or "
@@ -47,11 +55,12 @@ const struct config_option config_options[] = {
 	{SECTION_STORE, "cache", "SIZE", "memory for cached metadata",
 	 "Memory for cached metadata. One transaction, or the recovery after a crash, can take "
 	 "more.",
-	 FIELD(SIZE, cache_bytes), .for_clients = true, .initial = STORE_CACHE_DEFAULT,
-	 .min = 4 * UNITS_MIB, .max = UNITS_TIB},
+	 FIELD(SIZE, cache_bytes), .reloads = true, .for_clients = true,
+	 .initial = STORE_CACHE_DEFAULT, .min = 4 * UNITS_MIB, .max = UNITS_TIB},
 	{SECTION_STORE, "dirty", "SIZE", "memory for unwritten data",
 	 "Memory for written data that is not yet stored.", FIELD(SIZE, dirty_bytes),
-	 .for_clients = true, .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
+	 .reloads = true, .for_clients = true, .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN,
+	 .max = UNITS_TIB},
 	{SECTION_STORE, "chunk", "SIZE", "chunk size of a new store (default 1M)",
 	 "Maximum size of a chunk of file data. It must be a power of two, and is fixed when the "
 	 "store is created.",
@@ -71,12 +80,12 @@ const struct config_option config_options[] = {
 	 .for_clients = true, .parse = config_parse_log,
 	 .default_text = "`DATA_DIR/veristore.log`, syslog for a client, or stderr with `-f`"},
 	{SECTION_STORE, "loglevel", "error|warning|info|debug", "how much to log",
-	 "How much to log.", FIELD(KEYWORD, loglevel), .for_clients = true,
+	 "How much to log.", FIELD(KEYWORD, loglevel), .reloads = true, .for_clients = true,
 	 .initial = CONFIG_LEVEL_INFO, .keywords = levels},
 	{SECTION_STORE, "http", "[HOST:]PORT", "serve the status page and metrics",
 	 "Serve a status page, `/health`, `/metrics` and `/status.json`. Without a host, listen on "
 	 "127.0.0.1. The server is read-only and has no authentication.",
-	 FIELD(CUSTOM, http), .for_clients = true, .parse = config_parse_http,
+	 FIELD(CUSTOM, http), .reloads = true, .for_clients = true, .parse = config_parse_http,
 	 .default_text = "off"},
 	{SECTION_STORE, "supervise", NULL,
 	 "keep the mount through a crash or restart of the daemon",
@@ -97,16 +106,16 @@ const struct config_option config_options[] = {
 	{SECTION_CLUSTER, "cluster", "ID@HOST:PORT+...", "initial members; the same list on each",
 	 "The initial members, separated by plus signs; use the same list on each. Later it only "
 	 "corrects their addresses, until a change of members stores those too.",
-	 FIELD(CUSTOM, cluster.members), .parse = config_parse_members},
+	 FIELD(CUSTOM, cluster.members), .reloads = true, .parse = config_parse_members},
 	{SECTION_CLUSTER, "join", "HOST:PORT", "join a running cluster through this member",
 	 "Join a running cluster through the member at this address. The new node votes once it "
 	 "has caught up. Used only at the first start.",
-	 FIELD(CUSTOM, cluster.join), .parse = config_parse_join},
+	 FIELD(CUSTOM, cluster.join), .reloads = true, .parse = config_parse_join},
 	{SECTION_CLUSTER, "timeout", "DURATION", "longest wait for a majority or tier",
 	 "How long a call waits for a majority, or for the object store, before it fails with "
 	 "`EIO`.",
-	 FIELD(SECONDS, cluster.timeout_s), .for_clients = true, .initial = 30 * UNITS_SECOND,
-	 .min = UNITS_SECOND, .max = UNITS_HOUR},
+	 FIELD(SECONDS, cluster.timeout_s), .reloads = true, .for_clients = true,
+	 .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
 	{SECTION_CLUSTER, "lease", "DURATION", "read lease in a cluster",
 	 "Length of the read lease, during which a node serves reads without asking the leader. A "
 	 "bare number is milliseconds. With 0, every request performs a read barrier.",
@@ -142,7 +151,7 @@ const struct config_option config_options[] = {
 	{SECTION_CLUSTER, "feature-level", "N", "hold the cluster at older formats",
 	 "The highest feature level that this node agrees to. It holds the cluster at older "
 	 "formats during an upgrade.",
-	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level,
+	 FIELD(CUSTOM, cluster.feature_level), .reloads = true, .parse = config_parse_feature_level,
 	 .default_text = "the newest", .range_text = "4 to 255"},
 	{SECTION_CLUSTER, "identity", "FILE", "this machine's file from veristore-admin cert",
 	 "The file that `veristore-admin cert --cluster` wrote for this machine. It supplies "
@@ -185,7 +194,7 @@ const struct config_option config_options[] = {
 	{SECTION_TIER, "tier-cache", "SIZE", "limit for local copies of uploaded data",
 	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment, "
 	 "and with `s3=` by new files until their MD5s are stored.",
-	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
+	 FIELD(SIZE, tier_cache_bytes), .reloads = true, .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
 	 .default_text = "leave a third of the disk free, at most 4 GiB"},
 	{SECTION_TIER, "tier-key", "FILE", "encrypt the bucket's contents with this key",
 	 "Encrypt everything that is uploaded. The file has one key a line, as `openssl rand -hex "
@@ -197,62 +206,64 @@ const struct config_option config_options[] = {
 	{SECTION_TIER, "tier-grace", "DURATION",
 	 "delay before deleting a pack (stored; at first 10m)",
 	 "How long an unreferenced pack is kept. The store remembers it.",
-	 FIELD(SECONDS, tier_grace_s), .min = UNITS_SECOND, .max = 365 * UNITS_DAY,
+	 FIELD(SECONDS, tier_grace_s), .reloads = true, .min = UNITS_SECOND, .max = 365 * UNITS_DAY,
 	 .default_text = "as stored; at first 10 minutes"},
 	{SECTION_TIER, "tier-backup", "DURATION", "time between metadata backups",
 	 "How often the leader writes the metadata to the bucket, from which "
 	 "`veristore-admin restore` brings back the file system after the loss of every node.",
-	 FIELD(SECONDS, tier_backup_s), .initial = UNITS_HOUR, .min = UNITS_SECOND,
+	 FIELD(SECONDS, tier_backup_s), .reloads = true, .initial = UNITS_HOUR, .min = UNITS_SECOND,
 	 .max = 365 * UNITS_DAY, .can_disable = true},
 	{SECTION_TIER, "tier-backup-keep", "DURATION",
 	 "retention of those backups (stored; at first 1d)",
 	 "How long a metadata backup and the packs that it names are kept. The newest backup is "
 	 "kept until the tier is detached. The store remembers the value with each backup, "
 	 "and a longer one at once.",
-	 FIELD(SECONDS, tier_backup_keep_s), .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
-	 .default_text = "as stored; at first 1 day"},
+	 FIELD(SECONDS, tier_backup_keep_s), .reloads = true, .min = UNITS_SECOND,
+	 .max = 3650 * UNITS_DAY, .default_text = "as stored; at first 1 day"},
 	{SECTION_S3, "s3", "[HOST:]PORT", "serve the files to S3 clients",
 	 "Serve the directories in the root as buckets, and their files as objects. Without a "
 	 "host, "
 	 "listen on 127.0.0.1. An address beyond loopback needs TLS or `s3-insecure-plaintext`.",
-	 FIELD(CUSTOM, s3.address), .parse = config_parse_s3, .default_text = "off"},
+	 FIELD(CUSTOM, s3.address), .reloads = true, .parse = config_parse_s3,
+	 .default_text = "off"},
 	{SECTION_S3, "s3-tls-cert", "FILE", "certificate of the S3 endpoint",
 	 "Serve HTTPS with this certificate, followed by its chain, in PEM format. The daemon "
 	 "reloads it when the files change.",
-	 FIELD(FILE, s3.cert)},
+	 FIELD(FILE, s3.cert), .reloads = true},
 	{SECTION_S3, "s3-tls-key", "FILE", "private key of the S3 endpoint",
-	 "The private key of that certificate.", FIELD(FILE, s3.key)},
+	 "The private key of that certificate.", FIELD(FILE, s3.key), .reloads = true},
 	{SECTION_S3, "s3-insecure-plaintext", NULL, "no TLS: the network can read the objects",
 	 "Serve plain HTTP beyond loopback. Anyone on the network can read the objects in transit, "
 	 "and can repeat a request for 15 minutes.",
-	 FIELD(FLAG, s3.insecure), .default_text = "off"},
+	 FIELD(FLAG, s3.insecure), .reloads = true, .default_text = "off"},
 	{SECTION_S3, "s3-public", NULL, "let owners make their buckets public",
 	 "Serve unsigned reads that the policy or the ACL of a bucket allows, and let owners set "
 	 "those.",
-	 FIELD(FLAG, s3.serves_public), .default_text = "off"},
+	 FIELD(FLAG, s3.serves_public), .reloads = true, .default_text = "off"},
 	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
 	 "A request to the host `BUCKET.NAME` is for that bucket. With any other host, the path "
 	 "begins with the bucket.",
-	 FIELD(CUSTOM, s3.domain), .parse = config_parse_s3_domain, .default_text = "`localhost`"},
+	 FIELD(CUSTOM, s3.domain), .reloads = true, .parse = config_parse_s3_domain,
+	 .default_text = "`localhost`"},
 	{SECTION_S3, "s3-connections", "N", "most open S3 connections (default 256)",
 	 "The most open connections. A further one replaces the one that has been idle longest, or "
 	 "is closed if all are in use. A new one counts as in use for two seconds.",
-	 FIELD(CUSTOM, s3.connections), .parse = config_parse_s3_connections, .default_text = "256",
-	 .range_text = "1 to 4096"},
+	 FIELD(CUSTOM, s3.connections), .reloads = true, .parse = config_parse_s3_connections,
+	 .default_text = "256", .range_text = "1 to 4096"},
 	{SECTION_S3, "s3-memory", "SIZE", "memory for the buffers of S3 requests",
 	 "Memory for the buffers of requests. When it is in use, further requests wait.",
-	 FIELD(SIZE, s3.memory_bytes), .initial = 512 * UNITS_MIB, .min = 32 * UNITS_MIB,
-	 .max = UNITS_TIB},
+	 FIELD(SIZE, s3.memory_bytes), .reloads = true, .initial = 512 * UNITS_MIB,
+	 .min = 32 * UNITS_MIB, .max = UNITS_TIB},
 	{SECTION_S3, "s3-idle", "DURATION", "longest wait for an S3 client",
 	 "How long a connection may take to present an authenticated request, and how long a "
 	 "transfer may stall.",
-	 FIELD(SECONDS, s3.idle_s), .initial = 60 * UNITS_SECOND, .min = UNITS_SECOND,
-	 .max = UNITS_HOUR},
+	 FIELD(SECONDS, s3.idle_s), .reloads = true, .initial = 60 * UNITS_SECOND,
+	 .min = UNITS_SECOND, .max = UNITS_HOUR},
 	{SECTION_S3, "s3-upload-expiry", "DURATION", "lifetime of abandoned uploads",
 	 "How long a multipart upload is kept after its last part. In a cluster, the longest "
 	 "value of any endpoint counts.",
-	 FIELD(SECONDS, s3.upload_expiry_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
-	 .max = 3650 * UNITS_DAY},
+	 FIELD(SECONDS, s3.upload_expiry_s), .reloads = true, .initial = 7 * UNITS_DAY,
+	 .min = UNITS_SECOND, .max = 3650 * UNITS_DAY},
 	{.name = NULL},
 };
 
@@ -271,6 +282,7 @@ static const struct config_term client[] = {
 	{"identity= tls-cert= tls-key= tls-ca= insecure-plaintext",
 	 "The certificate comes from `veristore-admin cert --client NAME`. A read-only certificate "
 	 "implies `ro`."},
+	{"create", "No effect, because a client has no store."},
 	{"timeout=",
 	 "How long the mount command and each later call wait for a member with a majority."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
@@ -302,6 +314,8 @@ static const struct config_term generic[] = {
 	{"defaults noauto nofail _netdev user x-*", "These and other options meant for fstab(5) or "
 						    "systemd.mount(5) are accepted and ignored."},
 	{"errors= discard iversion mand silent nonempty big_writes", "Accepted and ignored."},
+	{"sloppy", "Ignore the unknown options that follow, with a warning, unless they look like "
+		   "misspellings of VeriStore's own. `mount -s` sets it."},
 	{"fsname= subtype= auto_unmount", "Refused."},
 	{.words = NULL},
 };
@@ -312,9 +326,9 @@ const struct config_section config_sections[SECTION_COUNT] = {
 		 .terms = values,
 		 .after = "Names, keywords and units are case-insensitive, and `-` and `_` are "
 			  "interchangeable in names. If an option is repeated, the last one wins. "
-			  "Inside a value, write a comma as `\\,` and a backslash as `\\\\`. An "
-			  "unknown option is an error; with `--no-mount` it is only a warning, "
-			  "unless it resembles an option that protects data."},
+			  "Inside a value, write a comma as `\\,` and a backslash as `\\\\`. As in "
+			  "mount(8), double quotes around a value also protect its commas. An "
+			  "unknown option is an error."},
 	[SECTION_STORE] = {.title = "Store options"},
 	[SECTION_CLUSTER] =
 		{.title = "Cluster options",
@@ -343,7 +357,7 @@ const char *config_initial_text(const struct config_option *o, char buf[UNITS_TE
 {
 	if (o->type == TYPE_KEYWORD)
 		return o->keywords[o->initial];
-	if (!o->initial)
+	if (!o->initial || o->type == TYPE_FLAG)
 		return NULL;
 	return o->type == TYPE_SIZE ? units_size_text(o->initial, buf)
 				    : units_duration_text(o->initial, buf);

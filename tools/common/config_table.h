@@ -46,6 +46,7 @@ struct config_option {
 	bool can_disable;           /* 0, off, never and none are accepted */
 	bool bare_ms;               /* a number without a unit is milliseconds, not seconds */
 	bool for_clients;           /* it applies to a client too */
+	bool reloads;               /* a new worker of a running mount can apply another value */
 	const char *const *keywords;
 	config_parser *parse;
 	/* For the manual, where the numbers above do not give them. */

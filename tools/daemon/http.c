@@ -253,7 +253,7 @@ enum vs_err http_start(const char *address, struct http_server **out, char *why)
 	mutex_init(&s->lock);
 	s->address = address;
 	err = open_daemon(s, why);
-	if (err && supervised_resumes()) {
+	if (err && supervised_keeps_trying()) {
 		logfile(LOG_ID_SERVICE_DOWN, "%s; trying again", why);
 		err = VS_OK;
 	}

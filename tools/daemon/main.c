@@ -6,14 +6,15 @@
 #include "tools/common/version.h"
 #include "tools/common/words.h"
 #include "tools/daemon/background.h"
+#include "tools/daemon/check.h"
 #include "tools/daemon/client_daemon.h"
 #include "tools/daemon/crash.h"
 #include "tools/daemon/daemon.h"
 #include "tools/daemon/remount.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
-#include "tools/server/restart_check.h"
 #include "tools/server/restart_program.h"
+#include "tools/supervise/reloaded.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
 
@@ -34,6 +35,7 @@ static void print_help(void)
 	     "  -f                  stay in the foreground and log to stderr\n"
 	     "  -d                  like -f, and print every FUSE request\n"
 	     "  --no-mount          run as a cluster node without a mount\n"
+	     "  --check             run the checks of a start, change nothing, and exit\n"
 	     "  -h, --help          print this help and exit\n"
 	     "  -V, --version       print the version and exit\n"
 	     "  -o OPTION[,...]     mount options:");
@@ -61,10 +63,9 @@ static void supervisor_ending(void)
 /* Returns in the process that is to serve.  False: it cannot. */
 static bool become_daemon(struct config *c, char **argv)
 {
+	restart_note_program();
 	if (c->supervise && getenv(SUPERVISION_VARIABLE))
 		return supervised_succeed(c);
-	restart_note_program();
-	restart_note_mounts(c);
 	/* a node may have to wait for the others before its mount answers */
 	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
 	if (c->supervise && !c->no_mount) {
@@ -76,12 +77,22 @@ static bool become_daemon(struct config *c, char **argv)
 	return true;
 }
 
+static enum daemon_exit check(const struct config *c)
+{
+	char why[CONFIG_WHY_MAX];
+
+	if (!check_start(c, why))
+		return DAEMON_OK;
+	words_line(stderr, "veristore: %s", why);
+	return DAEMON_CANNOT_START;
+}
+
 int main(int argc, char **argv)
 {
 	static struct config config;
 	char why[CONFIG_WHY_MAX];
 
-	if (config_parse(argc, (const char *const *)argv, &config, why)) {
+	if (config_parse_with(argc, (const char *const *)argv, reloaded_options(), &config, why)) {
 		words_line(stderr, "veristore: %s; see veristore --help", why);
 		return DAEMON_CANNOT_START;
 	}
@@ -93,10 +104,12 @@ int main(int argc, char **argv)
 		puts("veristore " VS_VERSION);
 		return DAEMON_OK;
 	}
-	if (*config.unknown)
-		words_line(stderr, "veristore: warning: %s", config.unknown);
+	if (*config.warning)
+		words_line(stderr, "veristore: warning: %s", config.warning);
 	if (*config.ambiguous)
 		words_line(stderr, "veristore: warning: %s", config.ambiguous);
+	if (config.check)
+		return check(&config);
 	if (config.remount)
 		return remount_request(&config) ? DAEMON_OK : DAEMON_CANNOT_START;
 #ifdef M_ARENA_MAX

@@ -157,9 +157,15 @@ static enum vs_err explain(const char *given, enum vs_err err, char *why)
 	}
 }
 
-/* Make sure that path answers, is a directory, and nothing of FUSE is mounted on it. */
-static enum vs_err free_point(const char *given, struct mountpoint *out, char *why)
+static enum vs_err refuse_mounted(const struct mountinfo *m, char *why)
 {
+	return refuse(why, VS_ERR_BUSY, "%.192s is already mounted on %.192s", m->source, m->point);
+}
+
+/* Make sure that path answers, is a directory, and nothing of FUSE is mounted on it. */
+static enum vs_err free_point(const struct config *c, struct mountpoint *out, char *why)
+{
+	const char *given = c->mountpoint;
 	struct mountinfo m;
 	int is_dir = 0;
 	enum vs_err err;
@@ -170,8 +176,8 @@ static enum vs_err free_point(const char *given, struct mountpoint *out, char *w
 			abort_if_dying(out->path);
 			err = probe_stat(out->path, ANSWER_MS - FIRST_ANSWER_MS, &is_dir);
 		}
-		if (err != VS_ERR_STALE || out->stale >= STALE_MAX || !mounted_on(out->path, &m) ||
-		    !is_fuse(m.type) || !mountpoint_detach(out->path))
+		if (err != VS_ERR_STALE || c->check || out->stale >= STALE_MAX ||
+		    !mounted_on(out->path, &m) || !is_fuse(m.type) || !mountpoint_detach(out->path))
 			break;
 		out->stale++;
 	}
@@ -182,7 +188,7 @@ static enum vs_err free_point(const char *given, struct mountpoint *out, char *w
 	if (err && err != VS_ERR_ACCES)
 		return explain(given, err, why);
 	/* a mount of another user answers EACCES and is as alive as any */
-	return refuse(why, VS_ERR_BUSY, "%.192s is already mounted on %.192s", m.source, out->path);
+	return refuse_mounted(&m, why);
 }
 
 /* --- paths -------------------------------------------------------------------------- */
@@ -259,6 +265,7 @@ static enum vs_err find_log_file(const struct config *c, struct mountpoint *m, c
 
 enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, char *why)
 {
+	struct mountinfo m;
 	enum vs_err err;
 
 	vs_assert(c && out && why);
@@ -267,11 +274,14 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 		err = probe_realpath(c->mountpoint, ANSWER_MS, out->path);
 		if (err)
 			return explain(c->mountpoint, err, why);
-		err = free_point(c->mountpoint, out, why);
+		out->is_serving = c->check && mountinfo_veristore(out->path, &m);
+		err = out->is_serving ? VS_OK : free_point(c, out, why);
 		if (err)
 			return err;
 	}
 	err = find_source(c, out, why);
+	if (!err && out->is_serving && strcmp(m.source, out->source) != 0)
+		err = refuse_mounted(&m, why);
 	if (!err && c->log == CONFIG_LOG_FILE)
 		err = find_log_file(c, out, why);
 	return err ? err : preflight_check(c, out, why);

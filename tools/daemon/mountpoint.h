@@ -14,10 +14,12 @@ struct mountpoint {
 	char source[CONFIG_PATH_MAX];   /* a client's, or DATA_DIR without links; may not exist */
 	char path[CONFIG_PATH_MAX];     /* absolute, without links; "" with --no-mount */
 	char log_file[CONFIG_PATH_MAX]; /* absolute; "" when there is none */
+	bool is_serving;                /* with --check: source is mounted on path already */
 	int stale;                      /* dead mounts that were taken away */
 };
 
-/* VS_ERR_CONFIG and others: why (CONFIG_WHY_MAX bytes) is one sentence. */
+/* With --check it unmounts nothing.  VS_ERR_CONFIG and others: why (CONFIG_WHY_MAX bytes) is one
+ * sentence. */
 enum vs_err VS_MUST_USE mountpoint_prepare(const struct config *c, struct mountpoint *out,
 					   char *why);
 

@@ -1,110 +1,21 @@
 #include "tools/daemon/preflight.h"
 
 #include "consensus/net/socket.h"
-#include "tools/common/mountinfo.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
 #include "tools/daemon/tiering.h"
+#include "tools/server/start_check.h"
 
 #include <errno.h>
-#include <fnmatch.h>
-#include <libgen.h>
+#include <limits.h>
 #include <string.h>
-#include <sys/mount.h>
-#include <sys/stat.h>
 #include <unistd.h>
-
-static enum vs_err check_fuse(const struct config *c, const char *mountpoint, char *why)
-{
-	if (access("/dev/fuse", R_OK | W_OK))
-		return config_error(
-			why, "cannot open /dev/fuse: %s%s", strerror(errno),
-			errno == ENOENT
-				? "; load the fuse module, or pass the device to the container"
-				: "");
-	if (geteuid() == 0)
-		return VS_OK;
-	if (access(mountpoint, W_OK))
-		return config_error(why, "no write access to mount point %.256s", mountpoint);
-	if (c->mount_flags & MS_NOSYMFOLLOW)
-		return config_error(why, "option nosymfollow needs root");
-	return VS_OK;
-}
-
-/* tests/mount/daemon_start.sh compares this list with docs/formats.md and with the sources. */
-static bool is_store_file(const char *path, const char *data_dir)
-{
-	static const char *const patterns[] = {"/*/*",
-					       "/super",
-					       "/tree",
-					       "/log",
-					       "/lock",
-					       "/segments.*",
-					       "/creating",
-					       "/building",
-					       "/incoming",
-					       "/incoming.log",
-					       "/admin.sock",
-					       "/veristore.pid",
-					       "/veristore.fsck",
-					       "/veristore.ages*",
-					       "/veristore.ballast*",
-					       "/veristore.damage*",
-					       "/veristore.node*",
-					       "/veristore.quota*",
-					       "/veristore.reserved",
-					       "/veristore.revoked*",
-					       "/veristore.share*",
-					       "/veristore.stamp[01]",
-					       "/veristore.tier*"};
-
-	for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-		if (mountinfo_below(path, data_dir) &&
-		    !fnmatch(patterns[i], path + strlen(data_dir), 0))
-			return true;
-	return false;
-}
-
-static bool is_same_file(const struct stat *a, const char *path)
-{
-	struct stat b;
-
-	return !stat(path, &b) && a->st_dev == b.st_dev && a->st_ino == b.st_ino;
-}
-
-static enum vs_err check_log_file(const struct config *config, const struct mountpoint *place,
-				  char *why)
-{
-	const struct config_cluster *c = &config->cluster;
-	const char *path = place->log_file;
-	char copy[CONFIG_PATH_MAX];
-	struct stat st;
-	bool exists = !stat(path, &st);
-
-	snprintf(copy, sizeof copy, "%s", path);
-	if (is_store_file(path, place->source))
-		return config_error(why, "log file %.256s: that name belongs to the store", path);
-	if (exists && S_ISDIR(st.st_mode))
-		return config_error(why, "log file %.256s: is a directory", path);
-	if (exists &&
-	    (is_same_file(&st, c->cert) || is_same_file(&st, c->key) || is_same_file(&st, c->ca)))
-		return config_error(why, "log file %.256s: is one of the TLS files", path);
-	if (exists && is_same_file(&st, config->tier_key))
-		return config_error(why, "log file %.256s: is the key file of the tier", path);
-	if (access(exists ? path : dirname(copy), W_OK))
-		return config_error(why, "log file %.256s: %s", path, strerror(errno));
-	return VS_OK;
-}
 
 enum vs_err preflight_check_certificates(const struct config_cluster *c, char *why)
 {
-	char reason[TLS_WHY_MAX] = "out of memory";
-	struct tls *tls;
+	struct tls_status unused;
 
-	if (tls_new(c->cert, c->key, c->ca, &tls, reason))
-		return config_error(why, "%s", reason);
-	tls_free(tls);
-	return VS_OK;
+	return start_check_certificates(c, &unused, why);
 }
 
 static enum vs_err listen_for_peers(const struct config_cluster *c, int *fd, char *why)
@@ -127,7 +38,7 @@ static enum vs_err listen_for_peers(const struct config_cluster *c, int *fd, cha
 }
 
 /* All at once, in case two are the same port. */
-static enum vs_err check_ports(const struct config *c, char *why)
+enum vs_err preflight_check_ports(const struct config *c, char *why)
 {
 	struct endpoint s3 = {.listens = false};
 	int peers = -1, http = -1;
@@ -147,7 +58,7 @@ static enum vs_err check_ports(const struct config *c, char *why)
 
 static bool has_file(const char *data_dir, const char *name)
 {
-	char path[CONFIG_PATH_MAX + sizeof "/super"];
+	char path[CONFIG_PATH_MAX + NAME_MAX + 1];
 
 	snprintf(path, sizeof path, "%s/%s", data_dir, name);
 	return !access(path, F_OK);
@@ -159,21 +70,42 @@ static bool store_exists(const char *data_dir)
 	return has_file(data_dir, "lock") || has_file(data_dir, "super");
 }
 
+/* A damaged store counts, because opening it names the damage or repairs it. */
+static enum vs_err require_store(const char *data_dir, char *why)
+{
+	static const char *const parts[] = {"super", "tree", "veristore.node", "incoming"};
+
+	if (access(data_dir, X_OK) && errno != ENOENT)
+		return config_error(why, "data directory %.256s: %s", data_dir, strerror(errno));
+	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+		if (has_file(data_dir, parts[i]))
+			return VS_OK;
+	return config_error(
+		why,
+		"data directory %.256s holds no store; mount its disk, or give the option "
+		"create once to make a new, empty one",
+		data_dir);
+}
+
 enum vs_err preflight_check(const struct config *c, const struct mountpoint *place, char *why)
 {
-	enum vs_err err = c->no_mount ? VS_OK : check_fuse(c, place->path, why);
+	enum vs_err err = c->no_mount ? VS_OK : start_check_fuse(c, why);
 
+	if (!err && !c->no_mount && !place->is_serving && geteuid() && access(place->path, W_OK))
+		err = config_error(why, "no write access to mount point %.256s", place->path);
 	if (!err && *place->log_file)
-		err = check_log_file(c, place, why);
+		err = start_check_log_file(c, place->log_file, place->source, why);
 	/* A client creates nothing, so it can find the other mistakes as it starts. */
 	if (c->client.seed_count)
 		return err;
+	if (!err && !c->create)
+		err = require_store(place->source, why);
 	if (!err && *c->cluster.cert)
 		err = preflight_check_certificates(&c->cluster, why);
 	if (!err && !store_exists(place->source))
 		err = tiering_check_key_has_tier(c, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
 	if (!err && !store_exists(place->source))
-		err = check_ports(c, why);
+		err = preflight_check_ports(c, why);
 	return err;
 }

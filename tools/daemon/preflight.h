@@ -12,6 +12,8 @@
 /* VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) names the cause. */
 enum vs_err VS_MUST_USE preflight_check(const struct config *c, const struct mountpoint *place,
 					char *why);
+/* Only whether a member can listen on its addresses. */
+enum vs_err VS_MUST_USE preflight_check_ports(const struct config *c, char *why);
 /* Only whether the TLS files of a member can be loaded. */
 enum vs_err VS_MUST_USE preflight_check_certificates(const struct config_cluster *c, char *why);
 

@@ -55,7 +55,8 @@ static void markdown_option(const struct config_option *o)
 	printf("| `%s%s", o->name, o->argument ? "=" : "");
 	for (const char *p = o->argument; p && *p; p++)
 		printf("%s%c", *p == '|' ? "\\" : "", *p);
-	printf("` | %.*s | %s |\n", (int)len, o->help, initial ? initial : "");
+	printf("` | %.*s | %s | %s |\n", (int)len, o->help, initial ? initial : "",
+	       o->reloads ? "yes" : "no");
 }
 
 static void markdown_section(enum option_section section)
@@ -68,7 +69,8 @@ static void markdown_section(enum option_section section)
 	if (s->before)
 		printf("%s\n\n", s->before);
 	puts(s->terms ? "| Name | Meaning |\n|---|---|"
-		      : "| Option | Meaning | Default |\n|---|---|---|");
+		      : "| Option | Meaning | Default | [Reload](install.md#changing-options) "
+			"|\n|---|---|---|---|");
 	for (const struct config_term *t = s->terms; t && t->words; t++) {
 		printf("| `");
 		print_words(t->words, "`, `");
@@ -151,6 +153,8 @@ static void mdoc_option(const struct config_option *o)
 	mdoc_text(o->manual);
 	mdoc_fact("Default", default_of(o, buf));
 	mdoc_fact("Range", range_of(o, buf));
+	if (o->reloads)
+		mdoc_text("It can be reloaded.");
 }
 
 static void mdoc_section(enum option_section section)

@@ -3,19 +3,19 @@
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
 #include "fs/snapshot/restore.h"
+#include "tools/common/config.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
-#include "tools/server/restart_check.h"
 #include "tools/server/serve_access.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_key.h"
 #include "tools/server/serve_object.h"
 #include "tools/server/serve_remount.h"
+#include "tools/server/serve_restart.h"
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_status.h"
 #include "tools/server/serve_tier.h"
-#include "tools/supervise/supervised.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
 
@@ -73,72 +73,6 @@ static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_pro
 	(void)w;
 	(void)why;
 	return fs_sync(c->fs);
-}
-
-struct stall {
-	struct node *node; /* NULL: the mount is not a member's */
-	const char *cause;
-};
-
-/* Waiting helps during an election, but a stall can last until the operator acts. */
-static bool is_stalled(void *arg)
-{
-	struct stall *s = arg;
-
-	if (s->node && !s->cause)
-		s->cause = node_stall_cause(s->node);
-	return s->cause != NULL;
-}
-
-/* On success the connection ends with the process. */
-static enum vs_err restart(void *arg, struct bytes request, const struct vs_progress *progress,
-			   struct writer *w, char *why)
-{
-	const struct admin_commands *c = arg;
-	struct node *node = c->replica ? replica_node(c->replica) : NULL;
-	struct client_status client = {.connected = true};
-	struct stall stall = {.node = node};
-	char text[RESTART_TEXT_MAX];
-	struct admin_field force;
-	const char *obstacle;
-	enum vs_err err;
-
-	(void)progress;
-	(void)w;
-	if (!supervised_memory() || !c->mount)
-		return VS_ERR_NOTSUP;
-	obstacle = admin_find(request, "force", ADMIN_NUMBER, &force)
-			   ? restart_worker_obstacle(c, text)
-			   : NULL;
-	if (obstacle) {
-		snprintf(why, ADMIN_WHY_MAX,
-			 "the next start would fail: %s; the mount goes on (--force restarts "
-			 "anyway)",
-			 obstacle);
-		return VS_ERR_PERM;
-	}
-	if (!supervised_begin_restart())
-		return VS_ERR_BUSY;
-	if (node && node_leads(node) && !is_stalled(&stall))
-		(void)!node_transfer_leadership(node, 0); /* else there is an election */
-	err = mount_suspend(c->mount, &(struct vs_cancel){is_stalled, &stall});
-	if (!err) {
-		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);
-		supervised_restart();
-	}
-	supervised_cancel_restart();
-	if (is_stalled(&stall)) {
-		snprintf(why, ADMIN_WHY_MAX,
-			 "cannot restart while this node is behind: %s; the mount goes on",
-			 stall.cause);
-		return VS_ERR_BUSY;
-	}
-	if (c->client)
-		client_status(c->client, &client);
-	snprintf(why, ADMIN_WHY_MAX,
-		 "cannot save the open files for a restart: %.190s; the mount goes on",
-		 client.connected || !*client.problem ? vs_err_text(err) : client.problem);
-	return err;
 }
 
 static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -243,7 +177,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
 	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
 	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"restart", .run = restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"snapshot", .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"snapshot_create", .run = serve_snapshot_create, .lengthy = true, .changes = true},
 	{"snapshot_delete", .run = serve_snapshot_delete, .lengthy = true, .changes = true},
@@ -301,7 +235,7 @@ const struct admin_command vs_client_commands[] = {
 	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
 	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
 	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"restart", .run = restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"sync", .run = sync_all, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{.name = NULL},
 };

@@ -5,21 +5,19 @@
 #include "consensus/service/session.h"
 #include "engine/store/store_files.h"
 #include "engine/tier/tier_keys.h"
-#include "tools/common/bind_mount.h"
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
-#include "tools/common/path_walk.h"
 #include "tools/gateway/wire/handshake.h"
 #include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
 #include "tools/server/restart_program.h"
 #include "tools/server/restart_store.h"
+#include "tools/server/start_check.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,82 +28,7 @@
 
 #define LASTING_STEPS 5u   /* a shorter failure of the bucket is not worth telling the others */
 #define EARLY_STEP_MS 100u /* until the first check of uploads, for which health waits */
-#define KEYS_ON_CLIENT "a key or another file that it needs is on a client mount of this cluster"
-
-/* A pipe or terminal cannot be read again. */
-static bool is_read_once(const char *path)
-{
-	struct stat st;
-
-	return !stat(path, &st) && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode);
-}
-
-static const char *check_key_file(const char *path, const struct tier_state *tier)
-{
-	char why[CONFIG_WHY_MAX];
-	struct keyring *keys;
-	enum vs_err err;
-
-	if (is_read_once(path))
-		return NULL;
-	if (!key_file_load(path, &keys, why, sizeof why))
-		return "the file of tier-key= is unreadable or invalid";
-	err = tier_require_keys(tier, keys, NULL);
-	keyring_free(keys);
-	return err ? "the file of tier-key= lacks a key that the tier is encrypted with" : NULL;
-}
-
-static bool is_on_mount(const char *place, const char *mountpoint)
-{
-	struct mountinfo holder, own;
-
-	if (mountinfo_below(place, mountpoint))
-		return true;
-	if (mountinfo_find(place, &holder))
-		return false;
-	/* A bind mount has the same device. */
-	return mountinfo_has_layer_below(&holder, mountpoint) ||
-	       (!strcmp(holder.type, "fuse.veristore") && mountinfo_veristore(mountpoint, &own) &&
-		holder.minor == own.minor);
-}
-
-/* Whether the file exists, and it or a link on the way to it is on that mount. */
-static bool is_inside(const char *path, const char *mountpoint)
-{
-	return path_walk_any(path, is_on_mount, mountpoint) && !access(path, F_OK);
-}
-
-static bool any_key_file(const struct config *c, path_test_fn *test, const char *arg)
-{
-	const char *const files[] = {c->tier_key,    c->cluster.identity, c->cluster.cert,
-				     c->cluster.key, c->cluster.ca,       c->s3.cert,
-				     c->s3.key};
-
-	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-		if (test(files[i], arg))
-			return true;
-	return *c->tier.url && s3_any_file(test, arg);
-}
-
-static const char *parent_of(const char *path, char copy[PATH_MAX])
-{
-	snprintf(copy, PATH_MAX, "%s", path);
-	return *path ? dirname(copy) : "";
-}
-
-/* The log need not exist, but its directory must. */
-static bool any_other_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
-{
-	char copy[PATH_MAX];
-
-	return (!c->client && test(c->given->data_dir, arg)) || test(c->given->log_file, arg) ||
-	       test(parent_of(c->given->log_file, copy), arg) || test(restart_program_path(), arg);
-}
-
-static bool any_path(const struct admin_commands *c, path_test_fn *test, const char *arg)
-{
-	return any_key_file(c->config, test, arg) || any_other_path(c, test, arg);
-}
+#define KEYS_ON_CLIENT "a key that it needs is on a client mount of this cluster"
 
 struct local_client {
 	char prefix[HOST_NAME_MAX + 2]; /* of the labels of this machine's clients */
@@ -138,69 +61,11 @@ static bool has_keys_on_own_client(const struct admin_commands *c)
 	while (session_each(store_keyspace(c->store), stop_at_next_local, &l) == VS_ERR_EXIST) {
 		const char *point = l.session.label + strlen(l.prefix);
 
-		if (any_path(c, is_inside, point) && mountinfo_veristore(point, &m))
+		if (start_check_any_key_file(c->config, start_check_is_on_mount, point) &&
+		    mountinfo_veristore(point, &m))
 			return true;
 	}
 	return false;
-}
-
-static bool is_displaced(const char *path, const char *unused)
-{
-	struct stat st;
-
-	(void)unused;
-	return !stat(path, &st) && S_ISREG(st.st_mode) && bind_mount_has_moved(path);
-}
-
-static bool remember_mounts(const char *path, const char *unused)
-{
-	(void)unused;
-	bind_mount_remember(path);
-	return false;
-}
-
-void restart_note_mounts(const struct config *c)
-{
-	char copy[PATH_MAX];
-
-	(void)any_key_file(c, remember_mounts, NULL);
-	if (!c->client.seed_count)
-		bind_mount_remember(c->source);
-	bind_mount_remember(parent_of(c->mountpoint, copy));
-	bind_mount_remember(parent_of(c->log_file, copy));
-}
-
-static const char *check_bind_mounts(const struct admin_commands *c)
-{
-	char copy[PATH_MAX];
-
-	if (any_key_file(c->config, is_displaced, NULL))
-		return "a bind-mounted credentials, key or certificate file was replaced or "
-		       "removed, and the new one cannot be checked";
-	if (!c->client && bind_mount_has_moved(c->given->data_dir))
-		return "the source of the bind mount with the data directory was renamed";
-	if (bind_mount_has_moved(parent_of(c->given->mountpoint, copy)) ||
-	    bind_mount_has_moved(parent_of(c->given->log_file, copy)))
-		return "the source of the bind mount with the mount point or the log was renamed";
-	return NULL;
-}
-
-static bool cannot_create(const char *place, const char *unused)
-{
-	char copy[PATH_MAX];
-	struct stat st;
-
-	(void)unused;
-	return lstat(place, &st) && access(parent_of(place, copy), W_OK);
-}
-
-static bool can_write_file(const char *path)
-{
-	struct stat st;
-
-	if (!stat(path, &st))
-		return !S_ISDIR(st.st_mode) && !access(path, W_OK);
-	return errno == ENOENT && !path_walk_any(path, cannot_create, NULL);
 }
 
 static const char *check_identity(const struct admin_commands *c)
@@ -231,29 +96,20 @@ static const char *check_identity(const struct admin_commands *c)
 	return config_identity_obstacle(c->config, recorded, &founders);
 }
 
-static const char *check_files(const struct admin_commands *c, const struct tier_state *tier)
+/* What only the running daemon knows: the state of its store, its tier and its peers. */
+static const char *check_state(const struct admin_commands *c, const struct tier_state *tier,
+			       char text[RESTART_TEXT_MAX])
 {
 	const char *obstacle = restart_check_store(c);
 
 	if (obstacle)
 		return obstacle;
-	if (*c->mountpoint && any_key_file(c->config, is_inside, c->mountpoint))
-		return "a credentials, key or certificate file is inside this mount";
-	if (*c->mountpoint && any_other_path(c, is_inside, c->mountpoint))
-		return "the path of the data directory, the log or the program leads through this "
-		       "mount";
-	if (*c->given->log_file && !can_write_file(c->given->log_file))
-		return "the file of log= cannot be written, or its directory is missing";
-	if (c->has_lost_address)
-		return "the address of http= or s3= is not one of this machine";
 	if (restart_has_lost_member_address(c))
 		return "this member's address is not one of this machine";
 	obstacle = check_identity(c);
-	if (!obstacle && tier && *c->config->tier.url)
-		obstacle = s3_obstacle(c->config->tier.endpoint);
-	return obstacle || !tier || !*c->config->tier_key
-		       ? obstacle
-		       : check_key_file(c->config->tier_key, tier);
+	if (obstacle)
+		return obstacle;
+	return tier && start_check_tier_files(c->config, tier, text) ? text : NULL;
 }
 
 /* This sends no request to the mount, which may be waiting for the cluster. */
@@ -266,22 +122,6 @@ static bool is_no_directory(const char *path)
 	return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
 }
 
-/* As fusermount3 reads it. */
-static bool lacks_user_allow_other(void)
-{
-	FILE *file = fopen("/etc/fuse.conf", "re");
-	char line[256], word[32];
-	bool found = false;
-
-	if (!file)
-		return errno == ENOENT; /* fusermount3 may be able to read it */
-	while (!found && fgets(line, sizeof line, file))
-		found = sscanf(line, " %31[^ \t\r\n#]", word) == 1 &&
-			!strcmp(word, "user_allow_other");
-	fclose(file);
-	return !found;
-}
-
 static const char *explain(struct dial_outcome outcome, char text[RESTART_TEXT_MAX])
 {
 	snprintf(text, RESTART_TEXT_MAX, "%s", outcome.text);
@@ -289,15 +129,17 @@ static const char *explain(struct dial_outcome outcome, char text[RESTART_TEXT_M
 }
 
 /* What a new mount needs, but a new worker of this one does not. */
-static const char *check_addresses(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
+static const char *check_new_mount(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
 {
 	if (*c->given->mountpoint && is_no_directory(c->given->mountpoint))
 		return "the mount point's path is gone: a directory or link in it was changed";
-	if (*c->given->mountpoint && access("/dev/fuse", R_OK | W_OK))
-		return "/dev/fuse cannot be opened";
-	if (*c->given->mountpoint && c->config->allow_other && geteuid() &&
-	    lacks_user_allow_other())
-		return "/etc/fuse.conf lacks user_allow_other";
+	if (*c->given->mountpoint && start_check_fuse(c->config, text))
+		return text;
+	if (*c->given->log_file &&
+	    start_check_log_file(c->config, c->given->log_file, c->data_dir, text))
+		return text;
+	if (c->has_lost_address)
+		return "the address of http= or s3= is not one of this machine";
 	if (c->client && client_watch_has_moved(c->watch))
 		return "the mounted directory no longer has the path that this client mounts";
 	return c->client ? explain(restart_check_seeds(c), text) : NULL;
@@ -328,26 +170,25 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 
 	if (!c->config)
 		return NULL;
-	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
-	if (!obstacle && c->config->cluster.node && any_path(c, restart_is_on_member, c->data_dir))
-		obstacle = "a key or another file that it needs is on the mount of another member";
-	if (!obstacle)
-		obstacle = check_bind_mounts(c);
+	if (start_check_keys_outside(c->config, c->mountpoint, text))
+		return text;
+	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_state(c, tier, text);
+	if (!obstacle && c->config->cluster.node &&
+	    start_check_any_key_file(c->config, restart_is_on_member, c->data_dir))
+		obstacle = "a key that it needs is on the mount of another member";
 	if (!obstacle && tier)
 		obstacle = check_former_tier(c, tier);
-	if (!obstacle)
-		obstacle = restart_check_program();
 	if (!obstacle && supervised_program_has_failed())
 		obstacle = "the installed program has failed to take over this mount; see the log, "
 			   "then run restart again";
-	if (!obstacle && restart_program_is_older())
-		obstacle = "the installed program is of an older release than the running one";
+	if (!obstacle)
+		obstacle = restart_check_program();
 	if (!obstacle)
 		obstacle = explain(dial_failure_get(&c->worker_dials), text);
-	return obstacle ? obstacle : check_addresses(c, text);
+	return obstacle ? obstacle : check_new_mount(c, text);
 }
 
-static bool endpoint_needs_certificate(const struct config_s3 *s3, int64_t margin_s)
+static bool endpoint_needs_certificate(const struct config_s3 *s3)
 {
 	const int64_t now = time(NULL);
 	struct tls_server_status s;
@@ -355,30 +196,20 @@ static bool endpoint_needs_certificate(const struct config_s3 *s3, int64_t margi
 	if (!*s3->address || !*s3->cert)
 		return false;
 	s = handshake_status(s3->cert, s3->key);
-	return s.problem || s.valid_from > now || (s.expires_at && s.expires_at - now <= margin_s);
+	return s.problem || s.valid_from > now ||
+	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
 }
 
-/* Health has causes of its own for these. */
-static const char *check_tls_files(const struct config *c, struct cluster *cluster)
+static bool has_revoked_key(const struct admin_commands *c)
 {
-	const struct config_cluster *cc = &c->cluster;
-	char why[TLS_WHY_MAX];
+	const struct config_cluster *files = &c->config->cluster;
+	struct cluster *cluster = c->replica ? replica_cluster(c->replica) : NULL;
+	char why[CONFIG_WHY_MAX];
 	struct tls_status next;
-	struct tls *tls;
 
-	if (endpoint_needs_certificate(&c->s3, 0))
-		return "the S3 endpoint's TLS files are unusable, or not valid today";
-	if (!*cc->cert || is_read_once(cc->cert) || is_read_once(cc->key) || is_read_once(cc->ca))
-		return NULL;
-	if (tls_new(cc->cert, cc->key, cc->ca, &tls, why))
-		return "the certificate files are unusable";
-	tls_status(tls, &next);
-	tls_free(tls);
-	if (next.expires_at <= time(NULL))
-		return "the certificate has expired";
-	return cluster && cluster_is_revoked(cluster, next.fingerprint)
-		       ? "the key in the certificate files is revoked"
-		       : NULL;
+	return cluster && *files->cert && !start_check_is_read_once(files->key) &&
+	       !start_check_certificates(files, &next, why) &&
+	       cluster_is_revoked(cluster, next.fingerprint);
 }
 
 /* This worker then goes on with what it had loaded, which the next one would not have. */
@@ -403,7 +234,8 @@ static bool is_used_up(const char *path)
 {
 	char real[PATH_MAX];
 
-	return is_read_once(path) && (!realpath(path, real) || !strcmp(real, "/dev/null"));
+	return start_check_is_read_once(path) &&
+	       (!realpath(path, real) || !strcmp(real, "/dev/null"));
 }
 
 /* Whether the other voters are neither all running nor a majority. */
@@ -421,7 +253,8 @@ static bool misses_voter(const struct admin_commands *c)
 	return running + 1 < voters && running <= voters / 2;
 }
 
-const char *restart_worker_obstacle(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
+const char *restart_worker_obstacle(const struct admin_commands *c, const char *options,
+				    char text[RESTART_TEXT_MAX])
 {
 	struct tier_status tier = {.detached = true};
 	struct node_status s;
@@ -438,12 +271,11 @@ const char *restart_worker_obstacle(const struct admin_commands *c, char text[RE
 	if (c->replica && restart_loses_vote(c) && misses_voter(c))
 		return "the data directory looks like a copy, so this node needs the voter that is "
 		       "down";
-	obstacle = check_files(c, tier.detached ? NULL : &tier.state);
-	if (!obstacle)
-		obstacle = restart_check_program();
-	if (!obstacle)
-		obstacle =
-			check_tls_files(c->config, c->replica ? replica_cluster(c->replica) : NULL);
+	if (restart_run_check(c->config, c->mountpoint, options, text))
+		return text;
+	obstacle = check_state(c, tier.detached ? NULL : &tier.state, text);
+	if (!obstacle && has_revoked_key(c))
+		obstacle = "the key in the certificate files is revoked";
 	if (!obstacle && has_rejected_tls_files(c))
 		obstacle = "the certificate files are unusable";
 	return obstacle ? obstacle : explain(dial_failure_get(&c->worker_dials), text);
@@ -455,7 +287,7 @@ static struct keyring *reread_keys(const struct admin_commands *c)
 	char why[CONFIG_WHY_MAX];
 	struct keyring *keys;
 
-	if (!c->config || !c->first_key_id || is_read_once(c->config->tier_key) ||
+	if (!c->config || !c->first_key_id || start_check_is_read_once(c->config->tier_key) ||
 	    !key_file_load(c->config->tier_key, &keys, why, sizeof why))
 		return NULL;
 	return keys;
@@ -512,7 +344,7 @@ bool restart_loses_vote(const struct admin_commands *c)
 
 static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3, TLS_EXPIRY_WARNING_S) ||
+	return endpoint_needs_certificate(&c->config->s3) ||
 	       handshake_misses_domain(c->config->s3.cert, c->config->s3.domain) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
 	       restart_loses_vote(c) || c->uploads.problem || c->uploads.expires ||

@@ -9,17 +9,18 @@
 #include "tools/common/config.h"
 #include "tools/server/restart_address.h"
 
-#define RESTART_TEXT_MAX 256u
-
-/* Call before any thread or worker starts, so that a later rename of a mount's source shows. */
-void restart_note_mounts(const struct config *c);
+#define RESTART_TEXT_MAX CONFIG_WHY_MAX
 
 /* Why the next start would fail, as a static text or in `text`; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier,
 			     char text[RESTART_TEXT_MAX]);
 
-/* The same for a new worker of a supervised mount, while everything else keeps running. */
-const char *restart_worker_obstacle(const struct admin_commands *c, char text[RESTART_TEXT_MAX]);
+/*
+ * The same for a new worker of a supervised mount, with these options, while everything else keeps
+ * running.  The installed program checks the options and their files itself.
+ */
+const char *restart_worker_obstacle(const struct admin_commands *c, const char *options,
+				    char text[RESTART_TEXT_MAX]);
 
 /* Whether this member would have to catch up before it votes after its next start. */
 bool restart_loses_vote(const struct admin_commands *c);

@@ -6,15 +6,20 @@
 #ifndef VS_TOOLS_RESTART_PROGRAM_H
 #define VS_TOOLS_RESTART_PROGRAM_H
 
-#include <stdbool.h>
+#include "tools/common/config.h"
 
-/* Remember the path that was executed.  Call first, before the directory changes. */
+/* Remember the path that was executed, and the working directory.  Call before that changes. */
 void restart_note_program(void);
-/* Empty if it is unknown. */
-const char *restart_program_path(void);
-/* Why it could not be executed, as a static text; or NULL. */
+/*
+ * Why it cannot, as a static text; or NULL.  Runs each newly installed file once with --version,
+ * for up to two seconds.
+ */
 const char *restart_check_program(void);
-/* Runs each newly installed file once with --version, for up to two seconds. */
-bool restart_program_is_older(void);
+/*
+ * Have it check what a new worker with these options needs (`veristore --check=worker`).
+ * VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) has its message.
+ */
+enum vs_err VS_MUST_USE restart_run_check(const struct config *c, const char *mountpoint,
+					  const char *options, char *why);
 
 #endif

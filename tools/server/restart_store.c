@@ -5,12 +5,12 @@
 #include "engine/store/store_files.h"
 #include "tools/common/config.h"
 #include "tools/common/mountinfo.h"
-#include "tools/common/path_walk.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -180,18 +180,15 @@ static uint64_t cluster_of(const char *data_dir)
 	return err ? 0 : id.cluster;
 }
 
-static bool is_place_on_member(const char *place, const char *data_dir)
+bool restart_is_on_member(const char *path, const char *data_dir)
 {
 	struct mountinfo holder;
+	char real[PATH_MAX];
 	uint64_t cluster;
 
-	if (mountinfo_find(place, &holder) || strcmp(holder.type, "fuse.veristore") != 0)
+	if (!realpath(path, real) || mountinfo_find(real, &holder) ||
+	    strcmp(holder.type, "fuse.veristore") != 0)
 		return false;
 	cluster = cluster_of(holder.source);
 	return cluster && cluster == cluster_of(data_dir);
-}
-
-bool restart_is_on_member(const char *path, const char *data_dir)
-{
-	return path_walk_any(path, is_place_on_member, data_dir) && !access(path, F_OK);
 }

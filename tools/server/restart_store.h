@@ -10,7 +10,7 @@
 
 /* What is in its way, as a static text; or NULL. */
 const char *restart_check_store(const struct admin_commands *c);
-/* Whether the way to an existing file leads through a member's mount of data_dir's cluster. */
+/* Whether a file exists, and is on a member's mount of data_dir's cluster. */
 bool restart_is_on_member(const char *path, const char *data_dir);
 /*
  * A worker_fn for admin_commands: write to the disk, and read it past the page cache, for

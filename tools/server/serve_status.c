@@ -376,7 +376,8 @@ static void put_operations(struct fs *fs, struct writer *w)
 }
 
 /* What every daemon reports about itself. */
-static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct writer *w)
+static void put_daemon(const struct admin_commands *c, uint64_t now_s, bool with_names,
+		       struct writer *w)
 {
 	static const char *const durability[] = {"close", "strict", "fsync"};
 
@@ -392,6 +393,8 @@ static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct wr
 	admin_put_number(w, "time_s", now_s);
 	admin_put_text(w, c->client ? "source" : "data_dir", c->data_dir);
 	admin_put_text(w, "mountpoint", c->mountpoint);
+	if (with_names && c->config)
+		admin_put_text(w, "options", c->config->given);
 	admin_put_number(w, "read_ahead_bytes", mountinfo_read_ahead_bytes(c->mountpoint));
 	admin_put_text(w, "durability", durability[fs_config(c->fs)->durability]);
 	put_operations(c->fs, w);
@@ -403,7 +406,7 @@ static void put_client_status(const struct admin_commands *c, bool with_names, s
 
 	client_report_collect(c, with_names, &report);
 	put_health(&report.health, w);
-	put_daemon(c, report.now_s, w);
+	put_daemon(c, report.now_s, with_names, w);
 	client_report_put(&report, w);
 	put_slowest(c->fs, w);
 }
@@ -425,7 +428,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	facts.with_names = with_names;
 	health_assess(&facts, &health);
 	put_health(&health, w);
-	put_daemon(c, facts.now_s, w);
+	put_daemon(c, facts.now_s, with_names, w);
 	snprintf(id, sizeof id, "%016llx", (unsigned long long)s.store.cluster_id);
 	admin_put_text(w, "cluster_id", id);
 	admin_put_text(w, "role", serve_role(c->replica));

@@ -4,6 +4,7 @@
 #include "engine/base/signal_mask.h"
 #include "fs/state/redo.h"
 #include "fs/state/worker.h"
+#include "tools/supervise/reloaded.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -86,7 +87,7 @@ bool supervised_succeed(struct config *config)
 	struct stat st;
 
 	unsetenv(SUPERVISION_VARIABLE);
-	if (!fstat(SUPERVISION_FD_MEMORY, &st) && st.st_size == sizeof *memory)
+	if (!fstat(SUPERVISION_FD_MEMORY, &st) && (size_t)st.st_size >= sizeof *memory)
 		memory = supervised_map(SUPERVISION_FD_MEMORY);
 	if (!memory || memory->version != SUPERVISION_VERSION)
 		return false;
@@ -148,6 +149,11 @@ bool supervised_resumes(void)
 	return resumes;
 }
 
+bool supervised_keeps_trying(void)
+{
+	return resumes && !reloaded_is_on_trial();
+}
+
 bool supervised_is_taking_over(void)
 {
 	return resumes && !serves;
@@ -170,7 +176,7 @@ void supervised_serve(int device)
 	c->cmsg_type = SCM_RIGHTS;
 	c->cmsg_len = CMSG_LEN(fds[1] < 0 ? sizeof device : sizeof fds);
 	memcpy(CMSG_DATA(c), fds, sizeof fds);
-	if (sendmsg(to_supervisor, &m, MSG_NOSIGNAL) < 0)
+	if (!reloaded_accept() || sendmsg(to_supervisor, &m, MSG_NOSIGNAL) < 0)
 		_exit(EXIT_FAILURE);
 	if (fds[1] >= 0)
 		close(fds[1]);

@@ -28,6 +28,11 @@ const char *supervised_program(void);
 bool supervised_program_has_failed(void);
 /* Whether this is a later worker. */
 bool supervised_resumes(void);
+/*
+ * Whether it serves the mount even without a service that cannot start.  With new options it fails
+ * instead, and the previous ones return (reloaded.h).
+ */
+bool supervised_keeps_trying(void);
 /* Whether it is one that does not serve yet.  An ending signal then has to wait. */
 bool supervised_is_taking_over(void);
 

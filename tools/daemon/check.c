@@ -1,0 +1,78 @@
+#include "tools/daemon/check.h"
+
+#include "tools/common/admin_io.h"
+#include "tools/daemon/preflight.h"
+#include "tools/gateway/wire/handshake.h"
+#include "tools/server/start_check.h"
+
+#include <time.h>
+#include <unistd.h>
+
+#define CONNECT_MS 1000u
+
+static enum vs_err check_certificates(const struct config_cluster *c, char *why)
+{
+	struct tls_status tls;
+
+	if (!*c->cert || start_check_is_read_once(c->cert) || start_check_is_read_once(c->key) ||
+	    start_check_is_read_once(c->ca))
+		return VS_OK;
+	if (start_check_certificates(c, &tls, why))
+		return VS_ERR_CONFIG;
+	return tls.expires_at <= time(NULL) ? config_error(why, "the certificate has expired")
+					    : VS_OK;
+}
+
+static enum vs_err check_endpoint(const struct config_s3 *c, char *why)
+{
+	const int64_t now_s = time(NULL);
+	struct tls_server_status s;
+
+	if (!*c->address || !*c->cert)
+		return VS_OK;
+	s = handshake_status(c->cert, c->key);
+	if (s.problem)
+		return config_error(why, "the S3 endpoint's TLS files are unusable: %s", s.problem);
+	if (s.valid_from > now_s || (s.expires_at && s.expires_at <= now_s))
+		return config_error(why, "the S3 endpoint's certificate is not valid today");
+	return VS_OK;
+}
+
+/* What every worker loads. */
+static enum vs_err check_keys(const struct config *c, const char *mountpoint, char *why)
+{
+	if (start_check_keys_outside(c, mountpoint, why) || check_certificates(&c->cluster, why))
+		return VS_ERR_CONFIG;
+	return check_endpoint(&c->s3, why);
+}
+
+static bool is_running(const struct mountpoint *place)
+{
+	int fd;
+
+	if (place->is_serving)
+		return true;
+	if (admin_connect(place->source, CONNECT_MS, &fd))
+		return false;
+	close(fd);
+	return true;
+}
+
+enum vs_err check_start(const struct config *c, char *why)
+{
+	struct mountpoint place;
+	enum vs_err err;
+
+	/*
+	 * A later worker inherits the mount, whose path may be gone.  Only the running daemon knows
+	 * whether it still needs the files of the tier.
+	 */
+	if (c->check == CONFIG_CHECK_WORKER)
+		return check_keys(c, c->mountpoint, why);
+	err = mountpoint_prepare(c, &place, why);
+	if (!err)
+		err = check_keys(c, place.path, why);
+	if (!err)
+		err = start_check_tier_files(c, NULL, why);
+	return err || is_running(&place) ? err : preflight_check_ports(c, why);
+}
