@@ -11,7 +11,6 @@
 #define VS_ENGINE_TIER_H
 
 #include "engine/pack/pack.h"
-#include "engine/tier/tier_guard.h"
 
 #define TIER_MEMBERS_MAX 16u
 
@@ -46,7 +45,6 @@ struct tier_config {
 	void (*event)(void *arg, enum tier_event kind, const char *text); /* may be NULL */
 	void *arg;
 	const struct keyring *keys; /* borrowed; NULL: none */
-	struct tier_guard *guard;   /* likewise */
 };
 
 /* The cluster, as far as the tier needs it. */

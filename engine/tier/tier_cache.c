@@ -242,7 +242,6 @@ struct proof {
 	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has returned */
 	uint64_t tier;
 	struct chunk_id next; /* as in the state */
-	uint64_t last_index;  /* later chunks stay */
 	uint32_t failures;
 	bool lost;       /* the bucket lacks a pack */
 	bool listed;     /* the bucket has answered a listing */
@@ -389,8 +388,6 @@ static bool may_evict(void *arg, struct chunk_id id)
 
 	if (!p->pinned && store_chunk_is_evicted(t->store, id))
 		return true;
-	if (id.index > p->last_index)
-		return false;
 	/* The store keeps a chunk that is in no pack, but the next may be recorded at any moment.
 	 */
 	if (err || !pack_range_find(&range, id, &off))
@@ -570,11 +567,9 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	const bool writers_wait = is_recent(t->cache->data_waited_ms) ||
 				  (would_block_others && is_recent(t->cache->demand_ms));
 	const bool urgent = is_recent(t->cache->waited_ms) || would_block_others;
-	struct proof proof = {.t = t, .tier = st->id, .next = st->next, .last_index = UINT64_MAX};
+	struct proof proof = {.t = t, .tier = st->id, .next = st->next};
 	enum vs_err err;
 
-	if (t->config.guard && !urgent && !t->cache->waiting_ms && space->avail_bytes >= target / 2)
-		proof.last_index = t->config.guard->index;
 	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
 		return VS_OK;
 	collect_slow(&proof);

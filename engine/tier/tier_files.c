@@ -98,7 +98,6 @@ struct visit {
 	struct tier *t;
 	const struct vs_progress *progress;
 	enum vs_err (*each)(struct visit *v, struct chunk_id id); /* NULL: add up the sizes */
-	tier_guard_fn prepare; /* for each file while the sizes are added up; or NULL */
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
 	size_t count, cap;
@@ -153,8 +152,7 @@ static enum vs_err visit_object(struct visit *v, uint64_t id)
 	if (v->each)
 		return store_walk_id(v->t->store, NULL, KEY_EXTENT, o.content, visit_extent, v);
 	v->total += o.alloc_bytes;
-	err = v->prepare ? v->prepare(v->t->config.guard->arg, id, v->progress) : VS_OK;
-	return err ? err : report(v);
+	return report(v);
 }
 
 static enum vs_err visit_entry(void *arg, struct bytes key, struct bytes value)
@@ -250,8 +248,7 @@ enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress 
 enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
 		       uint64_t *bytes)
 {
-	const struct tier_guard *guard = t->config.guard;
-	struct visit v = {.t = t, .progress = p, .prepare = guard ? guard->prepare : NULL};
+	struct visit v = {.t = t, .progress = p};
 	struct tier_state st;
 	bool changed;
 	enum vs_err err = visit_tree(&v, object);

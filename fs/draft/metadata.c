@@ -1,16 +1,10 @@
 #include "fs/draft/metadata.h"
 
-#include "engine/object/object_date.h"
-#include "fs/draft/metadata_early.h"
+#include "fs/draft/draft.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 
-#define STAMP_MAX (TREE_VALUE_MAX / 2) /* the new value must need no chunk */
-#define NUMBER_MAX 24u                 /* with what precedes it in a stamp */
-#define DROP_BYTES (64u << 10)         /* of a transaction, which has to fit the smallest segment */
+#define DROP_BYTES (64u << 10) /* of a transaction, which has to fit the smallest segment */
 
 struct dropping {
 	struct keyspace *keys;
@@ -53,10 +47,32 @@ static bool is_word(struct bytes text, const char *word)
 	return text.len == strlen(word) && !strncasecmp(text.p, word, text.len);
 }
 
-bool metadata_is_outdated(const struct object *o)
+bool metadata_is_header(struct bytes name)
 {
-	return S_ISREG(o->mode) && (o->flags & OBJECT_HAS_XATTR) && !o->session &&
-	       object_date(o).origin == OBJECT_ORIGIN_OLD_WRITE;
+	return bytes_starts(name, bytes_text(METADATA_PREFIX)) ||
+	       !bytes_cmp(name, bytes_text(VFS_XATTR_STAMP));
+}
+
+static bool belongs_to_version(struct bytes name)
+{
+	return bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) ||
+	       !bytes_cmp(name, bytes_text(METADATA_ENCODING)) ||
+	       !bytes_cmp(name, bytes_text(VFS_XATTR_STAMP));
+}
+
+/* VS_ERR_NODATA: the object has no such attribute. */
+static enum vs_err VS_MUST_USE find(struct keyspace *keys, uint64_t id, const char *name)
+{
+	return object_xattr_get(keys, id, bytes_text(name), &(uint8_t){0}, 0, &(size_t){0});
+}
+
+enum vs_err metadata_check_current(struct keyspace *keys, uint64_t id, struct bytes name)
+{
+	const enum vs_err err = bytes_starts(name, bytes_text(VFS_XATTR_METADATA))
+					? find(keys, id, METADATA_OUTDATED)
+					: VS_ERR_NODATA;
+
+	return err == VS_ERR_NODATA ? VS_OK : err ? err : VS_ERR_NODATA;
 }
 
 bool metadata_encoding_has_magic(struct bytes encoding)
@@ -66,7 +82,7 @@ bool metadata_encoding_has_magic(struct bytes encoding)
 
 static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
 {
-	const struct bytes name = bytes_text(METADATA_XATTR_ENCODING);
+	const struct bytes name = bytes_text(METADATA_ENCODING);
 	char value[8];
 	size_t len;
 	const enum vs_err err = object_xattr_get(d->keys, d->id, name, value, sizeof value, &len);
@@ -76,8 +92,15 @@ static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
 	return object_txn_xattr(d->keys, d->txn, d->id, name, bytes_of(NULL, 0));
 }
 
-/* *is_partial: some of it did not fit. */
-static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id, bool *is_partial)
+/* VS_ERR_TOOBIG: some of it did not fit. */
+static enum vs_err VS_MUST_USE drop_user_metadata(struct dropping *d)
+{
+	const enum vs_err err = drop_all(d, VFS_XATTR_METADATA);
+
+	return err ? err : drop_all(d, METADATA_OUTDATED);
+}
+
+static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id)
 {
 	struct dropping d = dropping_of(fs, t, id);
 	enum vs_err err = drop_all(&d, VFS_XATTR_DIGEST);
@@ -85,34 +108,32 @@ static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t i
 	if (!err)
 		err = drop_encoding(&d);
 	if (!err)
-		err = drop_all(&d, VFS_XATTR_METADATA);
-	if (!err)
 		err = drop_all(&d, VFS_XATTR_STAMP);
-	*is_partial = err == VS_ERR_TOOBIG;
-	return *is_partial ? VS_OK : err;
+	if (!err)
+		err = drop_user_metadata(&d);
+	if (err != VS_ERR_TOOBIG)
+		return err;
+	return object_txn_xattr(fs->keys, t, id, bytes_text(METADATA_OUTDATED), bytes_text("1"));
 }
 
 enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
 			       const struct object *o)
 {
-	const struct bytes early = bytes_text(VFS_XATTR_EARLY);
-	size_t len = 0;
-	enum vs_err err = !i->only_reserved && (o->flags & OBJECT_HAS_XATTR)
-				  ? object_xattr_get(fs->keys, i->id, early, &(uint8_t){0}, 0, &len)
-				  : VS_ERR_NODATA;
+	enum vs_err err;
 
+	if (i->only_reserved || !(o->flags & OBJECT_HAS_XATTR))
+		return VS_OK;
+	err = find(fs->keys, i->id, VFS_XATTR_EARLY);
 	if (!err)
-		err = object_txn_xattr(fs->keys, t, i->id, early, bytes_of(NULL, 0));
+		err = object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_EARLY),
+				       bytes_of(NULL, 0));
 	if (err && err != VS_ERR_NODATA)
 		return err;
-	err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
 	/* Another node's endpoint may have described the old content since the draft began. */
-	if (err && !i->only_reserved && (o->flags & OBJECT_HAS_XATTR))
-		err = object_xattr_get(fs->keys, i->id, bytes_text(VFS_XATTR_DIGEST), &(uint8_t){0},
-				       0, &len);
+	err = i->old_metadata ? VS_OK : find(fs->keys, i->id, VFS_XATTR_DIGEST);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	return txn_drop(fs, t, i->id, &(bool){false});
+	return txn_drop(fs, t, i->id);
 }
 
 void metadata_keep(struct inode *i)
@@ -125,134 +146,47 @@ void metadata_keep(struct inode *i)
 	i->only_reserved = true;
 }
 
-/* tools/gateway/meta.h has the format. */
-enum vs_err metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
-			       const struct object *o, int64_t old_mtime_ns)
+/* *is_partial: more is left for another transaction. */
+static enum vs_err VS_MUST_USE txn_purge(struct fs *fs, struct txn *t, uint64_t id,
+					 bool *is_partial)
 {
-	const struct bytes name = bytes_text(VFS_XATTR_STAMP);
-	const struct draft *d = inode_draft(i);
-	char old[STAMP_MAX] = "", next[STAMP_MAX + 3 * NUMBER_MAX], first[NUMBER_MAX] = "", *items;
-	size_t len = 0;
-	enum vs_err err;
-
-	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR) || o->mtime_ns == old_mtime_ns ||
-	    (d && d->changed))
-		return VS_OK;
-	err = object_xattr_get(fs->keys, i->id, name, old, sizeof old - 1, &len);
-	if (err || !len || len >= sizeof old)
-		return err == VS_ERR_NODATA ? VS_OK : err;
-	if (strtoull(old, &items, 10) != o->size || strtoll(items, &items, 10) != old_mtime_ns)
-		return VS_OK;
-	if (!strchr(items, '~'))
-		snprintf(first, sizeof first, " ~%" PRId64, old_mtime_ns);
-	snprintf(next, sizeof next, "%" PRIu64 " %" PRId64 "%s%s", o->size, o->mtime_ns, items,
-		 first);
-	return object_txn_xattr(fs->keys, t, i->id, name, bytes_text(next));
-}
-
-static bool is_served(const struct inode *i, struct bytes name)
-{
-	return bytes_starts(name, bytes_text(METADATA_XATTR_PREFIX)) &&
-	       (!name_is_pending(i) || i->old_metadata);
-}
-
-static bool describes_draft(const struct vfs_call *c, const struct inode *i)
-{
-	const struct draft *d = inode_draft(i);
-
-	return c->of_program && d && d->changed && !i->only_reserved;
-}
-
-static enum vs_err VS_MUST_USE txn_set_copy(struct fs *fs, struct txn *t, uint64_t id,
-					    const struct metadata_early *copy)
-{
-	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_EARLY),
-				bytes_of(copy->value, copy->len));
-}
-
-static bool ends_with_content(struct bytes name)
-{
-	return bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) ||
-	       bytes_starts(name, bytes_text(METADATA_XATTR_ENCODING)) ||
-	       bytes_starts(name, bytes_text(VFS_XATTR_STAMP));
-}
-
-/* A copy that a crash has left still describes the committed content. */
-static enum vs_err VS_MUST_USE txn_make_copy(struct fs *fs, struct txn *t, const struct inode *i,
-					     bool replaces, struct metadata_early *copy,
-					     bool *is_partial)
-{
+	struct dropping d = dropping_of(fs, t, id);
 	struct object_raw raw;
 	struct object o;
-	bool has_copy = false;
-	enum vs_err err = record_get(fs, i->id, &raw, &o);
+	enum vs_err err = record_get(fs, id, &raw, &o);
 
+	*is_partial = false;
 	if (!err)
-		err = metadata_early_find(fs->keys, i->id, &has_copy);
-	if (!err && !has_copy)
-		err = metadata_early_make(fs->keys, i->id, copy);
-	if (!err && !has_copy)
-		err = txn_set_copy(fs, t, i->id, copy);
-	if (!err && i->old_metadata) {
-		struct dropping d = dropping_of(fs, t, i->id);
-
-		err = replaces ? txn_drop(fs, t, i->id, is_partial)
-			       : drop_all(&d, VFS_XATTR_DIGEST);
-	}
-	if (err || txn_is_empty(t))
-		return err;
-	o.flags |= OBJECT_HAS_XATTR;
-	record_txn_put(t, i->id, &o, &raw);
-	return VS_OK;
+		err = o.flags & OBJECT_HAS_XATTR ? find(fs->keys, id, METADATA_OUTDATED)
+						 : VS_ERR_NODATA;
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	err = drop_user_metadata(&d);
+	*is_partial = err == VS_ERR_TOOBIG;
+	record_txn_put(t, id, &o, &raw);
+	return *is_partial ? VS_OK : err;
 }
 
-enum vs_err metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-				   struct bytes name, struct bytes value)
+enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
+				struct bytes name)
 {
-	const bool replaces = value.p && ends_with_content(name);
-	struct metadata_early copy = {.value = NULL};
+	const struct draft *d = inode_draft(i);
 	bool is_partial;
 	struct update u;
 	enum vs_err err;
 
-	if (!is_served(i, name) || !describes_draft(c, i))
+	if (!belongs_to_version(name))
 		return VS_OK;
-	update_begin(&u, fs, c, i);
-	do {
-		metadata_early_fini(&copy);
-		is_partial = false;
-		err = txn_make_copy(fs, &u.txn, i, replaces, &copy, &is_partial);
-	} while (update_again(&u, &err) || (!err && is_partial));
-	metadata_early_fini(&copy);
-	if (!err && replaces)
+	/* A new file has no earlier version that the attribute could be taken for. */
+	if (d && d->changed && !i->only_reserved && (!name_is_pending(i) || i->old_metadata)) {
+		err = commit_draft(fs, i, c);
+		if (err)
+			return err;
 		i->old_metadata = false;
-	return err;
-}
-
-enum vs_err metadata_after_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-				  struct bytes name, struct bytes value)
-{
-	struct metadata_early copy = {.value = NULL};
-	struct object_raw raw;
-	struct object o;
-	struct update u;
-	enum vs_err err;
-
-	if (!is_served(i, name) || describes_draft(c, i))
-		return VS_OK;
+	}
 	update_begin(&u, fs, c, i);
-	do {
-		metadata_early_fini(&copy);
-		err = record_get(fs, i->id, &raw, &o);
-		if (!err)
-			err = metadata_early_load(fs->keys, i->id, &copy);
-		if (!err && copy.value)
-			err = metadata_early_set(&copy, name, value);
-		if (!err && copy.value)
-			err = txn_set_copy(fs, &u.txn, i->id, &copy);
-		if (!err && copy.value)
-			record_txn_put(&u.txn, i->id, &o, &raw);
-	} while (update_again(&u, &err));
-	metadata_early_fini(&copy);
+	do
+		err = txn_purge(fs, &u.txn, i->id, &is_partial);
+	while (update_again(&u, &err) || (!err && is_partial));
 	return err;
 }

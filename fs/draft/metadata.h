@@ -1,41 +1,46 @@
 /*
- * metadata: the user metadata of an S3 object, which ends with the content that it describes.
+ * metadata: the extended attributes that hold the headers of an S3 object.
  *
- * Clients keep times and checksums there, but also what they need to decrypt the content.  So it
- * goes in the transaction that changes the content, and survives a write that is never committed.
+ * Each header is the attribute METADATA_PREFIX + name.  Programs can get and set these by name, but
+ * listxattr omits them, so editors and backup tools do not copy them to another content.
  *
- * Thread rule: the inode is claimed.
+ * The user metadata and the encoding belong to one version of the content.  They can hold what is
+ * needed to decrypt it, so they are removed by the transaction that commits the next version, and
+ * they outlast a write that is never committed.  If that transaction cannot remove them all, it
+ * sets METADATA_OUTDATED, which hides the rest until the next one of them is set.
+ *
+ *   user.s3.outdated   "1" (the version)
+ *
+ * Thread rule: functions that take an inode need its claim; the others are thread-safe.
  */
 #ifndef VS_FS_METADATA_H
 #define VS_FS_METADATA_H
 
 #include "fs/draft/data.h"
 
-#define METADATA_XATTR_ENCODING "user.s3.content-encoding"
+#define METADATA_PREFIX "user.s3."
+#define METADATA_ENCODING METADATA_PREFIX "content-encoding"
+#define METADATA_OUTDATED METADATA_PREFIX "outdated"
+#define METADATA_PARTS "trusted.veristore.parts"
 
-/* Whether an older release has written the file since it last got metadata. */
-bool metadata_is_outdated(const struct object *o);
-/* Such an encoding is checked against the content.  Any other goes with the user metadata. */
+/* Whether the attribute is a header, or the stamp that release 0.4.0 stored beside the headers. */
+bool metadata_is_header(struct bytes name);
+/* The first bytes of a content show whether it has such an encoding, so a commit leaves it. */
 bool metadata_encoding_has_magic(struct bytes encoding);
-/*
- * Add its removal to the transaction that stores a draft, if that outdates it.  What does not fit
- * stays, and so does the stamp, which then outdates it.
- */
+/* For an attribute that object id has.  VS_ERR_NODATA: it is left from an earlier version. */
+enum vs_err VS_MUST_USE metadata_check_current(struct keyspace *keys, uint64_t id,
+					       struct bytes name);
+
+/* Add the removal to a transaction that stores the draft of i, if that makes a new version. */
 enum vs_err VS_MUST_USE metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
 					   const struct object *o);
-/* Before a change of the draft that leaves the content as it is. */
+/* Call before a change of the draft that leaves the content as it is. */
 void metadata_keep(struct inode *i);
-/* o has got a new mtime.  A stamp that matched the file follows. */
-enum vs_err VS_MUST_USE metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
-					   const struct object *o, int64_t old_mtime_ns);
 /*
- * Call around the change of an xattr; value.p is NULL for a removal.  A program's metadata for the
- * draft replaces that of the old content, which keeps a copy (metadata_early.h).  Any other change
- * applies to that copy too.
+ * Call before an attribute is set.  One that belongs to a version describes the content that the
+ * caller sees, so this commits the draft.
  */
-enum vs_err VS_MUST_USE metadata_before_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-					       struct bytes name, struct bytes value);
-enum vs_err VS_MUST_USE metadata_after_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-					      struct bytes name, struct bytes value);
+enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
+					    struct bytes name);
 
 #endif

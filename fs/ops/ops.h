@@ -115,9 +115,6 @@ enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
 /* Give object `to` the access ACL of object `from` with that mode, or with `from` 0 none. */
 enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to,
 					   uint32_t mode);
-/* As object_xattr_get, for the stamp that a file implies (metadata_stamp.h). */
-enum vs_err VS_MUST_USE xattr_read_implied(struct keyspace *ks, uint64_t id, const struct object *o,
-					   void *buf, size_t cap, size_t *len);
 /* vfs_listxattr in any keyspace.  old: leave out security.capability. */
 enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, const struct object *o,
 				   bool privileged, bool old, void *buf, size_t cap, size_t *len);
@@ -128,7 +125,7 @@ enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64
 /* If the directory was made for a key (VFS_XATTR_MADE), it no longer goes with its last one. */
 enum vs_err VS_MUST_USE xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id,
 					    const struct object *o);
-/* The content of i is to change: remove its digest in t, and its metadata with the commit. */
+/* The content of i is to change: empty its digest in t, and end its metadata with the commit. */
 enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
 						   const struct object *o);
 

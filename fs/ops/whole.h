@@ -40,6 +40,10 @@ struct vfs_name {
 enum vs_err VS_MUST_USE vfs_next_name(struct fs *fs, uint64_t dir, struct bytes from,
 				      struct vfs_name *out);
 
+/* Call `each` for the S3 headers of id (fs/draft/metadata.h) of up to VFS_PLACE_XATTR_MAX bytes. */
+typedef void vfs_header_fn(void *arg, struct bytes name, struct bytes value);
+enum vs_err VS_MUST_USE vfs_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, void *arg);
+
 /* --- permissions (access.c), as Linux checks them; uid 0 has all --- */
 
 enum vfs_access { VFS_MAY_SEARCH = 1, VFS_MAY_WRITE = 2, VFS_MAY_READ = 4 };

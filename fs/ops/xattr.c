@@ -6,7 +6,7 @@
  * record.
  */
 #include "fs/draft/former_access.h"
-#include "fs/draft/metadata_stamp.h"
+#include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
@@ -57,17 +57,6 @@ static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct byt
 		       : object_xattr_get(fs->keys, id, name, buf, cap, len);
 }
 
-enum vs_err xattr_read_implied(struct keyspace *ks, uint64_t id, const struct object *o, void *buf,
-			       size_t cap, size_t *len)
-{
-	char stamp[METADATA_STAMP_MAX];
-	const enum vs_err err = metadata_implied_stamp(ks, id, o, stamp);
-
-	if (!err && (*len = strlen(stamp)) <= cap && cap)
-		memcpy(buf, stamp, *len);
-	return err;
-}
-
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
 			 size_t *len)
 {
@@ -81,8 +70,8 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 	if (err || !may_have(name, &o))
 		return err ? err : VS_ERR_NODATA;
 	err = read_value(fs, id, name, cap ? buf : &none, cap, len);
-	if (err == VS_ERR_NODATA && is(name, VFS_XATTR_STAMP))
-		err = xattr_read_implied(fs->keys, id, &o, buf, cap, len);
+	if (!err)
+		err = metadata_check_current(fs->keys, id, name);
 	if (!err && cap && *len > cap)
 		err = VS_ERR_RANGE;
 	return err;
@@ -91,16 +80,20 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 struct listing {
 	char *buf;
 	size_t cap, len;
-	bool privileged, old;
+	bool privileged, old, is_dir;
 };
 
-/* rsync -X removes every listed attribute that its source lacks. */
-static bool is_unlisted(struct bytes name)
+/*
+ * Editors and rsync -X copy every listed attribute, and rsync removes those that its source lacks.
+ * The digest of a directory is listed, because it makes the directory an object.
+ */
+static bool is_unlisted(struct bytes name, bool is_dir)
 {
-	return is(name, OBJECT_XATTR_LINKS) || is(name, VFS_XATTR_POLICY) ||
-	       is(name, VFS_XATTR_PUBLIC) || is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS) ||
-	       is(name, VFS_XATTR_EARLY) || is(name, VFS_XATTR_FORMER) ||
-	       is(name, OBJECT_XATTR_MAPPABLE);
+	return metadata_is_header(name) || is(name, METADATA_PARTS) ||
+	       (!is_dir && is(name, VFS_XATTR_DIGEST)) || is(name, OBJECT_XATTR_LINKS) ||
+	       is(name, VFS_XATTR_POLICY) || is(name, VFS_XATTR_PUBLIC) ||
+	       is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS) || is(name, VFS_XATTR_EARLY) ||
+	       is(name, VFS_XATTR_FORMER) || is(name, OBJECT_XATTR_MAPPABLE);
 }
 
 static bool list_one(void *arg, struct bytes key, struct bytes value)
@@ -110,7 +103,7 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 
 	(void)value;
 	if ((!l->privileged && starts(name, "trusted.")) || (l->old && is(name, XATTR_CAPS)) ||
-	    is_unlisted(name))
+	    is_unlisted(name, l->is_dir))
 		return true;
 	if (l->len + name.len + 1 <= l->cap) {
 		memcpy(l->buf + l->len, name.p, name.len);
@@ -123,22 +116,14 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 enum vs_err xattr_list(struct keyspace *ks, uint64_t id, const struct object *o, bool privileged,
 		       bool old, void *buf, size_t cap, size_t *len)
 {
-	struct listing l = {buf, cap, 0, privileged, old};
+	struct listing l = {buf, cap, 0, privileged, old, S_ISDIR(o->mode)};
 	struct key k;
 	enum vs_err err;
 
 	key_u64(&k, KEY_XATTR, id);
 	err = keyspace_scan(ks, &k, &k, list_one, &l);
 	*len = l.len;
-	if (!err && cap && l.len > cap)
-		return VS_ERR_RANGE;
-	if (err || !*len || (err = xattr_read_implied(ks, id, o, NULL, 0, &(size_t){0})))
-		return err == VS_ERR_NODATA ? VS_OK : err;
-	*len += sizeof VFS_XATTR_STAMP;
-	if (*len <= cap)
-		memcpy((char *)buf + *len - sizeof VFS_XATTR_STAMP, VFS_XATTR_STAMP,
-		       sizeof VFS_XATTR_STAMP);
-	return cap && *len > cap ? VS_ERR_RANGE : VS_OK;
+	return !err && cap && l.len > cap ? VS_ERR_RANGE : err;
 }
 
 enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf, size_t cap,
@@ -153,6 +138,43 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 		return err;
 	deferred_store(fs, id);
 	return xattr_list(fs->keys, id, &o, privileged, false, buf, cap, len);
+}
+
+struct header_walk {
+	struct fs *fs;
+	uint64_t id;
+	vfs_header_fn *each;
+	void *arg;
+};
+
+static enum vs_err visit_header(void *arg, struct bytes key, struct bytes stored)
+{
+	const struct header_walk *w = arg;
+	const struct bytes name = key_name(key);
+	uint8_t value[VFS_PLACE_XATTR_MAX];
+	size_t len = 0;
+	enum vs_err err = object_xattr_get(w->fs->keys, w->id, name, value, sizeof value, &len);
+
+	(void)stored;
+	if (!err)
+		err = metadata_check_current(w->fs->keys, w->id, name);
+	if (!err && len <= sizeof value && !is(name, METADATA_OUTDATED))
+		w->each(w->arg, name, bytes_of(value, len));
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+enum vs_err vfs_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, void *arg)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	const enum vs_err err = record_get(fs, id, &raw, &o);
+
+	if (err || !(o.flags & OBJECT_HAS_XATTR))
+		return err;
+	key_u64_name(&k, KEY_XATTR, id, bytes_text(METADATA_PREFIX));
+	return keyspace_walk(fs->keys, &k, &k, visit_header,
+			     &(struct header_walk){fs, id, each, arg});
 }
 
 /* --- ACLs */
@@ -275,17 +297,12 @@ enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inod
 
 	/* A program such as tar sets the attributes of a content before it writes that. */
 	if (!err || !d || !d->changed || i->only_reserved)
-		i->old_metadata = !err || metadata_is_outdated(o) ||
-				  ((o->flags & OBJECT_HAS_XATTR) && o->size && !o->session);
+		i->old_metadata = !err || ((o->flags & OBJECT_HAS_XATTR) && o->size && !o->session);
 	i->only_reserved = false;
 	if (err || !len)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	err = value_len(fs, i->id, o, VFS_XATTR_STAMP, &len);
-	if (err && err != VS_ERR_NODATA)
-		return err;
 	t->use_reserve = true; /* a full disk must not prevent a truncation */
-	return object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_DIGEST),
-				bytes_of(err ? NULL : "", 0));
+	return object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_DIGEST), bytes_of("", 0));
 }
 
 /* --- changing */
@@ -348,26 +365,7 @@ static bool is_copyable(struct bytes name, const struct object *o)
 		return S_ISDIR(o->mode);
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
 	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS) &&
-	       !is(name, METADATA_XATTR_PARTS) && !is(name, VFS_XATTR_FORMER);
-}
-
-/* New metadata counts although an older release has written the file.  The rest stays outdated. */
-static enum vs_err VS_MUST_USE txn_renew_metadata(struct fs *fs, struct txn *t, uint64_t id,
-						  struct bytes name, struct object *o)
-{
-	const bool is_stamp = is(name, VFS_XATTR_STAMP);
-	char stamp[METADATA_STAMP_MAX];
-	enum vs_err err;
-
-	if (object_date(o).origin != OBJECT_ORIGIN_OLD_WRITE ||
-	    (!is_stamp && !starts(name, VFS_XATTR_METADATA) && !is(name, METADATA_XATTR_ENCODING)))
-		return VS_OK;
-	err = is_stamp ? VS_ERR_NODATA : metadata_outdated_stamp(fs->keys, id, o, name, stamp);
-	if (!err)
-		err = object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_STAMP),
-				       bytes_text(stamp));
-	object_set_date(o, object_date(o).time_ns, OBJECT_ORIGIN_CURRENT);
-	return err == VS_ERR_NODATA ? VS_OK : err;
+	       !is(name, METADATA_PARTS) && !is(name, VFS_XATTR_FORMER);
 }
 
 /* One that is absent or too long is empty. */
@@ -444,8 +442,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	}
 	if (value.p && (flags & VFS_XATTR_CREATE) && present)
 		return VS_ERR_EXIST;
-	/* rsync -X removes what it has listed, and its earlier changes may have removed these. */
-	if (!present && !value.p && (is(name, VFS_XATTR_STAMP) || is(name, VFS_XATTR_MADE)))
+	/* rsync -X removes what it has listed, and its earlier changes may have removed this. */
+	if (!present && !value.p && is(name, VFS_XATTR_MADE))
 		return VS_OK;
 	if (!present && (value.p ? flags & VFS_XATTR_REPLACE : !acl))
 		return VS_ERR_NODATA;
@@ -469,8 +467,6 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 			      ? txn_folder_xattr(fs, t, i->id, name, value)
 			      : object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
-	if (!err && value.p)
-		err = txn_renew_metadata(fs, t, i->id, name, &o);
 	if (err)
 		return err;
 	o.ctime_ns = fs_now(fs);
@@ -491,7 +487,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	err = metadata_before_change(fs, c, i, name, value);
+	err = value.p ? metadata_before_set(fs, c, i, name) : VS_OK;
 	if (!err) {
 		update_begin(&u, fs, c, i);
 		do {
@@ -502,8 +498,6 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 	}
 	if (!err && is(name, XATTR_CAPS))
 		i->drops_caps = false;
-	if (!err)
-		err = metadata_after_change(fs, c, i, name, value);
 	if (!err && is(name, ACL_ACCESS))
 		attr_after_permissions(fs, i);
 	inode_give(&fs->table, i);

@@ -1,6 +1,7 @@
 #include "fs/snapshot/snapdir.h"
 
 #include "engine/snapshot/snapshot_file.h"
+#include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 
 static uint64_t ino_of(uint64_t snapshot, uint64_t object)
@@ -294,8 +295,8 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		err = snapshot_file_xattr(n.view, n.file.id, name, buf, cap, len);
-	if (err == VS_ERR_NODATA && !bytes_cmp(name, bytes_text(VFS_XATTR_STAMP)))
-		err = xattr_read_implied(n.view, n.file.id, &n.file.o, buf, cap, len);
+	if (!err)
+		err = metadata_check_current(n.view, n.file.id, name);
 	replica_snapshot_close(fs->replica, n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }

@@ -4,7 +4,6 @@
 #include "tools/gateway/wire/auth.h"
 #include "tools/gateway/wire/cors.h"
 #include "tools/gateway/wire/policy.h"
-#include "tools/gateway/wire/spelling.h"
 #include "tools/gateway/wire/tags.h"
 
 #define NOW_S 1369353600 /* 20130524T000000Z */
@@ -84,20 +83,6 @@ static void as_cors(struct bytes xml, const char *origin, const char *headers)
 	text_fini(&out);
 }
 
-/* No escape may lead into another directory. */
-static void as_name(const char *name)
-{
-	char plain[KEY_NAME_MAX + 1];
-	struct text escaped = {0};
-
-	if (spelling_unescape(bytes_text(name), plain))
-		vs_assert(!strchr(plain, '/') == !strchr(name, '/') &&
-			  (strcmp(plain, "..") == 0) == (strcmp(name, "..") == 0));
-	spelling_escape(&escaped, name);
-	vs_assert(text_fits_xml(text_string(&escaped)));
-	text_fini(&escaped);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	static struct tags tags;
@@ -108,7 +93,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	input = text_bytes(&text);
 	(void)form_init(&form, input.p);
 	form_fini(&form);
-	as_name(input.p);
 	as_form(input);
 	as_form_policy(input);
 	as_cors(input, "https://app.example", "content-type, x-a");

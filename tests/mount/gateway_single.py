@@ -30,7 +30,7 @@ os.chdir(MNT)
 
 
 def new_client(*options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), *options))
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", "0", *options))
 
 
 def read(path):
@@ -50,6 +50,14 @@ def status(name):
 
 
 s3 = new_client()
+
+
+def user_metadata(path, client=s3):
+    """By name.  An mtime that is the file's own is left out."""
+    found = {h[11:]: v for h, v in client("HEAD", path).expect(200).headers.items() if h.startswith("x-amz-meta-")}
+    if found.get("mtime") == "%d.%09d" % divmod(os.stat(path[1:]).st_mtime_ns, 10**9):
+        del found["mtime"]
+    return found
 
 
 def files():
@@ -153,7 +161,8 @@ def metadata():
             s3("PUT", "/meta/copy", headers={"x-amz-copy-source": "/meta/k"}).expect(200)
             for path in "/meta/k", "/meta/copy":
                 found = s3("HEAD", path).expect(200).headers
-                assert "x-amz-meta-mtime" not in found and found["content-type"] == "text/plain"
+                assert found["x-amz-meta-mtime"] == "%d.%09d" % divmod(os.stat("meta/k").st_mtime_ns, 10**9)
+                assert found["content-type"] == ("binary/octet-stream" if change == like_an_editor else "text/plain")
     for mode in "wb", "r+b":
         s3("PUT", "/meta/k", b"old", headers=given).expect(200)
         with open("meta/k", mode, buffering=0) as f:
@@ -161,7 +170,7 @@ def metadata():
             reply = s3("GET", "/meta/k")
             assert mode != "wb" or (reply.body, reply.headers["x-amz-meta-mtime"]) == (b"old", "17")
             os.setxattr("meta/k", "user.s3.x-amz-meta-new", b"1")
-        assert [h for h in s3("HEAD", "/meta/k").headers if h.startswith("x-amz-meta-")] == ["x-amz-meta-new"]
+        assert user_metadata("/meta/k") == {"new": "1"}
     for target in "meta/k", "meta/other":
         s3("PUT", "/meta/k", b"old").expect(200)
         subprocess.check_call(["cp", "-a", "meta/k", "meta/saved"])
@@ -175,7 +184,7 @@ def metadata():
 def kept_metadata():
     """Metadata outlasts what leaves the content alone, and what a program sets is served."""
     def served():
-        return {h[11:] for h in s3("HEAD", "/kept/k").expect(200).headers if h.startswith("x-amz-meta-")}
+        return set(user_metadata("/kept/k"))
 
     def put():
         s3("PUT", "/kept/k", b"data", headers={"x-amz-meta-mtime": "17", "x-amz-meta-iv": "1"}).expect(200)
@@ -191,64 +200,62 @@ def kept_metadata():
         f.write(b"x")
     assert served() == set()
 
-    for edit, wanted in (":", {"mtime", "iv"}), ("printf x 1<>n", set()):
-        put()
-        subprocess.check_call("touch k && touch -d @1 k", shell=True, cwd="kept")
-        assert served() == {"mtime", "iv"}
-        subprocess.check_call(f"cp -a k n && {edit} && mv n k", shell=True, cwd="kept")
-        assert served() == wanted, edit
-
     put()
-    subprocess.check_call("cp -a kept/k kept/copy && mv kept/copy kept/k", shell=True)
-    assert served() == {"mtime", "iv"}
-    os.utime("kept/k")
-    assert served() == {"mtime", "iv"}
-    os.setxattr("kept/k", "user.s3-stamp", b"4 1")  # as on an editor's copy
-    os.setxattr("kept/k", "user.s3.x-amz-meta-iv", b"2")
-    assert served() == {"iv"}
+    subprocess.check_call("touch -d @1 k && chmod 600 k && ln k link && mv link n && mv -f n other", shell=True, cwd="kept")
+    assert served() == {"mtime", "iv"} and os.getxattr("kept/other", "user.s3.x-amz-meta-iv") == b"1"
 
-    # A write through an older release removes only the digest, and its PUT leaves no stamp.
-    for missing in ([], ["user.s3-stamp"]) if os.getuid() == 0 else ():
-        put()
-        for name in ["trusted.veristore.digest"] + missing:
-            os.removexattr("kept/k", name)
-        assert served() == {"iv"}
+    with open("kept/unpacked", "wb") as f:  # tar sets the attributes before it writes
+        os.setxattr(f.fileno(), "user.s3.x-amz-meta-iv", b"2")
+        f.write(b"data")
+    assert user_metadata("/kept/unpacked") == {"iv": "2"}
+
+    # The manual of release 0.4.0 asks for a stamp beside a sync tool's item.
+    os.setxattr("kept/unpacked", "user.s3.x-amz-meta-mtime", b"17")
+    assert user_metadata("/kept/unpacked") == {"iv": "2"}
+    os.setxattr("kept/unpacked", "user.s3-stamp", b"4 %d" % os.stat("kept/unpacked").st_mtime_ns)
+    assert user_metadata("/kept/unpacked") == {"iv": "2", "mtime": "17"}
 
 
-def returned_copies():
-    """A file with the size, mtime and attributes of an upload has its metadata only with its content."""
-    rclone = new_client()
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    os.mkdir("returned")
-    for client, method, size in (s3, "GET", 1), (s3, "HEAD", 1), (rclone, "HEAD", 2 * MIB), (s3, "GET", 2 * MIB):
-        for byte in b"a", b"b":
-            s3("PUT", "/returned/k", b"a" * size, headers={"x-amz-meta-mtime": "5", "x-amz-meta-sha": "5"}).expect(200)
-            write("returned/back", byte * size)
-            shutil.copystat("returned/k", "returned/back")
-            os.rename("returned/back", "returned/k")
-            listed = s3("GET", "/returned", query={"list-type": "2", "prefix": "k", "metadata": "true"}).expect(200)
-            assert listed.all("X-Amz-Meta-Sha") == listed.all("X-Amz-Meta-Mtime") == ["5"] * (byte == b"a")
-            reply = client("PUT", "/returned/copy", headers={"x-amz-copy-source": "/returned/k"}).expect(200)
-            assert reply.all("ETag") == [reply.headers["ETag"]]
-            for key in "k", "copy":
-                found = client(method, "/returned/" + key).expect(200).headers
-                assert {found["x-amz-meta-" + name] == "5" for name in ("mtime", "sha")} == {byte == b"a"}, found
+def uncopied_metadata():
+    """No program carries an object's headers to another file, or takes them from an upload."""
+    given = {"x-amz-meta-mtime": "5", "x-amz-meta-sha": "5", "content-encoding": "br", "x-amz-tagging": "a=b"}
+    os.mkdir("uncopied")
+    s3("PUT", "/uncopied/k", b"data", headers=given).expect(200)
+    put_parts("/uncopied/parts", [b"data"], given)
+    assert os.listxattr("uncopied/k") == os.listxattr("uncopied/parts") == []
+    for command in "cp -a k n", "rsync -aX k n", "cp -a k e && printf DATA 1<>e && touch -r k e && mv e n":
+        subprocess.check_call("rm -f n && " + command, shell=True, cwd="uncopied")
+        assert user_metadata("/uncopied/n") == {} and not s3("HEAD", "/uncopied/n").headers["content-encoding"]
+    subprocess.check_call("cp -a k n && rsync -aX n k", shell=True, cwd="uncopied")  # it sends no data
+    assert user_metadata("/uncopied/k") == {"mtime": "5", "sha": "5"}
+    assert s3("HEAD", "/uncopied/k").headers["etag"] == etag_of(b"data")
 
-    # Of a multipart upload or a large copy, only the tool knows the MD5.
-    write("returned/large", b"a" * 2 * MIB)
-    md5 = etag_of(read("returned/large"))[1:-1]
-    encoded = base64.b64encode(bytes.fromhex(md5)).decode()
-    for name, value in ("md5chksum", encoded), ("s3cmd-attrs", f"md5:{md5}/uid:0"):
-        given = {"x-amz-meta-" + name: value, "x-amz-meta-mtime": "5", "x-amz-meta-sha": "5"}
-        for byte in b"a", b"b":
-            s3("PUT", "/returned/k", headers={"x-amz-copy-source": "/returned/large",
-                                              "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
-            write("returned/back", byte * 2 * MIB)
-            shutil.copystat("returned/k", "returned/back")
-            os.rename("returned/back", "returned/k")
-            for method in "HEAD", "GET":
-                found = rclone(method, "/returned/k").expect(200).headers
-                assert {found[header] == text for header, text in given.items()} == {byte == b"a"}, found
+
+def one_answer():
+    """Every client gets the same headers: for a file that a mount wrote, its mtime and no MD5."""
+    def answer(agent, method):
+        client.agent = agent
+        headers = client(method, "/alike/k").expect(200).headers
+        return {h.lower(): v for h, v in headers.items() if h.lower() not in ("date", "x-amz-request-id")}
+
+    client, etags = new_client(), set()
+    agents = [{}, {"user-agent": "rclone/v1.70"}, {"user-agent": "MinIO minio-go/v7 mc/RELEASE"},
+              {"user-agent": "aws-cli/2"}, {"user-agent": "renamed", "amz-sdk-request": "attempt=1"}]
+    os.mkdir("alike")
+    s3("PUT", "/alike/k", b"old", headers={"x-amz-meta-md5chksum": "as put"}).expect(200)
+    for content in None, b"new", b"NEW":
+        if content:
+            write("alike/k", content)
+            os.utime("alike/k", ns=(0, 17123456789))
+        first, *others = [answer(agent, method) for agent in agents for method in ("HEAD", "GET")]
+        assert all(other == first for other in others), (first, others)
+        wanted = {"x-amz-meta-mtime": "17.123456789"} if content else {"x-amz-meta-md5chksum": "as put"}
+        assert {h: v for h, v in first.items() if h.startswith("x-amz-meta-")} == wanted, first
+        assert first["etag"].endswith('-1"') == bool(content) and first["etag"] not in etags
+        etags.add(first["etag"])
+    os.truncate("alike/k", 1 << 40)  # a HEAD does not read it
+    assert answer({}, "HEAD")["content-length"] == str(1 << 40)
+    os.remove("alike/k")
 
 
 def put_parts(path, parts, headers):
@@ -258,118 +265,14 @@ def put_parts(path, parts, headers):
     s3.complete(path, upload, parts).expect(200)
 
 
-def proved_copies():
-    """However an object was made, a copy of its attributes counts with its content and with no other."""
-    def check(key):
-        data = read("proved/" + key)
-        for content in data, data[:-1] + b"!", b"edited":
-            write("proved/back", content)
-            shutil.copystat("proved/" + key, "proved/back")
-            assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").expect(200).headers) == (content == data), key
-            os.remove("proved/back")
-
-    os.mkdir("proved")
-    given = {"x-amz-meta-sha": "5"}
-    s3("PUT", "/proved/plain", b"data", headers=given).expect(200)
-    for key, parts in ("parts", PARTS), ("even", PARTS[:2]), ("one", PARTS[2:]), ("empty", [b""]):
-        put_parts("/proved/" + key, parts, given)
-    for key in "copy", "even":
-        s3("PUT", "/proved/" + key,
-           headers={"x-amz-copy-source": "/proved/even", "x-amz-metadata-directive": "REPLACE", **given}).expect(200)
-    for key in "parts", "even", "one", "empty", "copy":
-        check(key)
-    for content in b"data", b"DATA":  # with a new mtime
-        write("proved/back", content)
-        subprocess.check_call(["cp", "--attributes-only", "--preserve=xattr", "proved/plain", "proved/back"])
-        assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").expect(200).headers) == (content == b"data")
-        os.remove("proved/back")
-    for key in "plain", "parts":  # as release 0.3.0 has put them
-        os.removexattr("proved/" + key, "user.s3-stamp")
-        check(key)
-        for name in os.listxattr("proved/" + key):
-            os.removexattr("proved/" + key, name)
-        assert os.listxattr("proved/" + key) == []
-    for parts in [PARTS[0], b""], [PARTS[0] + b"longer", *PARTS[1:]], [b"x"], [PARTS[0], PARTS[1] + b"longer"]:
-        put_parts("/proved/odd", parts, given)
-        check("odd")
-    for headers in {}, given, given:  # a copy onto itself, of an object without a stamp's proof and with one
-        s3("PUT", "/proved/odd",
-           headers={"x-amz-copy-source": "/proved/odd", "x-amz-metadata-directive": "REPLACE", **headers}).expect(200)
-        if headers:
-            check("odd")
-    upload = s3("POST", "/proved/joined", headers=given, query={"uploads": ""}).expect(200).all("UploadId")[0]
-    for number, data in enumerate(parts, 1):  # such parts are not read when they are copied
-        s3("PUT", "/proved/piece", data).expect(200)
-        s3("PUT", "/proved/joined", headers={"x-amz-copy-source": "/proved/piece"},
-           query={"uploadId": upload, "partNumber": number}).expect(200)
-    s3.complete("/proved/joined", upload, parts).expect(200)
-    check("joined")
-    for content in b"123456789", b"987654321":  # the stored form, with the check value of CRC-32C
-        write("proved/back", content)
-        item = os.getxattr("proved/joined", "user.s3-stamp").split()[2]
-        os.setxattr("proved/back", "user.s3.x-amz-meta-sha", b"5")
-        os.setxattr("proved/back", "user.s3-stamp", b"9 1 " + item + b" #0123456789abcdef/1=e3069283")
-        assert ("x-amz-meta-sha" in s3("HEAD", "/proved/back").headers) == (content == b"123456789")
-        os.remove("proved/back")
-    shutil.rmtree("proved")
-
-
-def stored_sums():
-    """The fixture has a file that was renamed after its MD5 was stored, and part 3 of an upload."""
-    reply = s3("PUT", "/old/copy", headers={"x-amz-copy-source": "/old/renamed"}).expect(200)
-    assert reply.headers["etag"] == etag_of(read("old/renamed"))
+def stored_upload():
+    """The fixture has part 3 of an upload."""
     upload, = s3("GET", "/old", query={"uploads": ""}).expect(200).all("UploadId")
     parts = [PARTS[0], PARTS[1] + b"longer", b"tail"]
     for number in 1, 2:
         s3.put_part("/old/parts", upload, number, parts[number - 1]).expect(200)
     s3.complete("/old/parts", upload, parts).expect(200)
-    for content in b"".join(parts), b"".join(parts)[:-1] + b"!":
-        write("old/back", content)
-        shutil.copystat("old/parts", "old/back")
-        assert ("x-amz-meta-sha" in s3("HEAD", "/old/back").expect(200).headers) == content.endswith(b"tail")
-        os.remove("old/back")
-
-
-def foreign_stamps():
-    """rsync -X copies attributes without the data, also onto uploads and onto older files."""
-    def upload(key, data, given):
-        s3("PUT", "/foreign/" + key, data, headers=given).expect(200)
-
-    def in_parts(key, data, given):
-        put_parts("/foreign/" + key, [data], given)
-
-    def copy(key, data, given):
-        write("foreign/data", data)
-        upload(key, b"", {"x-amz-copy-source": "/foreign/data", "x-amz-metadata-directive": "REPLACE", **given})
-
-    def by_mount(key, data, _):
-        write("foreign/" + key, data)
-
-    def summed(data):
-        return {"x-amz-meta-md5chksum": base64.b64encode(bytes.fromhex(etag_of(data)[1:-1])).decode()}
-
-    rclone, data = new_client(), b"a" * 2 * MIB
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    os.mkdir("foreign")
-    for make_source, own in (upload, "sha"), (in_parts, "sha"), (copy, "mtime"):
-        for make_target in upload, in_parts, copy, by_mount:
-            for content in data, b"b" * len(data):
-                make_target("target", content, summed(content))
-                make_source("source", data, {"x-amz-meta-" + own: "5", **summed(data)})
-                shutil.copystat("foreign/source", "foreign/target")
-                for client in s3, rclone:
-                    found = client("HEAD", "/foreign/target").expect(200).headers
-                    assert (found["x-amz-meta-" + own] == "5") == (content == data), (make_source, make_target, found)
-                assert found["etag"] == etag_of(content) or summed(content).items() <= dict(found).items(), found
-                os.remove("foreign/target")
-    for given in {}, {"x-amz-meta-sha": "5"}:  # from a source without a stamp
-        in_parts("target", data, given)
-        os.setxattr("foreign/target", "user.s3.x-amz-meta-md5chksum", summed(b"")["x-amz-meta-md5chksum"].encode())
-        assert summed(data).items() <= dict(rclone("HEAD", "/foreign/target").headers).items()
-    put_parts("/foreign/target", PARTS[1:], {})
-    shutil.copystat("foreign/target", "foreign/source")
-    assert "trusted.veristore.parts" not in os.listxattr("foreign/source")
-    shutil.rmtree("foreign")
+    assert read("old/parts") == b"".join(parts) and "sha" in user_metadata("/old/parts")
 
 
 def encodings():
@@ -391,7 +294,6 @@ def encodings():
     for name in "br", "deflate", "x-gzip", "gzip, br":
         for edit in "echo plain >k", "echo plain >n && cp --attributes-only --preserve=xattr k n && mv n k":
             s3("PUT", "/coded/k", b"coded", headers={"content-encoding": name}).expect(200)
-            subprocess.check_call("cp -a k n && mv n k", shell=True, cwd="coded")
             assert served() == {name}
             subprocess.check_call(edit, shell=True, cwd="coded")
             assert served() == {None}, (name, edit)
@@ -401,97 +303,29 @@ def encodings():
         assert served() == {name}
 
 
-def rclone_sync():
-    """rclone --checksum can tell an edit that keeps the size."""
-    rclone, name = new_client(), "x-amz-meta-md5chksum"
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    s3("PUT", "/summed").expect(200)
-    rclone("PUT", "/summed/k", b"old", headers={name: "as put"}).expect(200)
-    assert rclone("HEAD", "/summed/k").headers.get_all(name) == ["as put"]
-    for content in b"new", b"", os.urandom(2 * MIB + 1):
-        write("summed/k", content)
-        md5 = base64.b64encode(bytes.fromhex(etag_of(content)[1:-1])).decode()
-        assert rclone("HEAD", "/summed/k").headers.get_all(name) == [md5]
-        assert name not in s3("HEAD", "/summed/k").expect(200).headers
-    times = set()
-    for n in range(5):
-        write("summed/k", b"%d" % n)
-        times |= {rclone(method, "/summed/k").headers["x-amz-meta-mtime"] for method in ("HEAD", "GET")}
-    assert len(times) == 5, times
-    os.remove("summed/k")
-
-
-def outdated_md5s():
-    """A tool sends back the MD5 that it was shown, although a mount has changed the file since."""
-    def copy(key, given):
-        return s3("PUT", "/outdated/" + key,
-                  headers={"x-amz-copy-source": "/outdated/k", "x-amz-metadata-directive": "REPLACE", **given})
-
-    os.mkdir("outdated")
-    for name, agent in ("md5chksum", {"user-agent": "rclone/v1.60.1"}), ("s3cmd-attrs", {}):
-        tool, name = new_client(), "x-amz-meta-" + name
-        tool.agent = agent
-        for size in 5000, 2 * MIB:
-            write("outdated/k", bytes(size))
-            old = tool("HEAD", "/outdated/k").headers[name]
-            write("outdated/k", b"edit", "r+b")
-            new = tool("HEAD", "/outdated/k").headers[name]
-            for key in "copy", "k", "k":
-                copy(key, {name: old}).expect(400, "InvalidRequest")
-                copy(key, {name: new}).expect(200)
-                assert tool("HEAD", "/outdated/" + key).headers[name] == new
-    encrypted = {"x-amz-meta-s3cmd-attrs": "md5:" + "0" * 32}
-    s3("PUT", "/outdated/k", b"cipher", headers=encrypted).expect(200)
-    copy("k", encrypted).expect(200)
-
-
-def rclone_times():
-    """rclone --update takes no old file for new, and rclone bisync no rename or link for a change."""
+def mtimes():
+    """The mtime of a file that a mount wrote outlasts renames, links and server-side copies."""
     def after(command):
         subprocess.check_call(command, shell=True, cwd="timed")
-        return rclone("HEAD", "/timed/d/k").expect(200).headers.get("x-amz-meta-mtime", "")
+        return s3("HEAD", "/timed/d/k").expect(200).headers["x-amz-meta-mtime"]
 
-    rclone = new_client()
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
     os.makedirs("timed/d")
     s3("PUT", "/timed/d/k", b"a").expect(200)
-    listed = datetime.datetime.strptime(version("/timed", "d/k")[1], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
-    for edit, wanted in (":", f"{listed:.3f}000000"), ("echo a >d/k && touch -d @17.123456789 d/k", "17.123456789"):
+    for edit, wanted in (":", None), ("echo a >d/k && touch -d @17.123456789 d/k", "17.123456789"):
         after(edit)
         for command in "ln d/k link && rm link", "mv d/k k && mv k d/k", "mv d e && mv e d":
             assert after(command) == wanted, command
-    assert after("touch -d @-0.5 d/k").startswith("-0.500")
-    s3("PUT", "/timed/put", b"c").expect(200)
-    assert after("touch -d @18 put && mv put d/k").startswith("18.000")
-
-    for client, size in (rclone, 1), (s3, 1), (rclone, 2 * MIB):
-        shown = after(f"head -c {size} /dev/zero >d/k && touch -d @19 d/k")
+    assert after("touch -d @-0.5 d/k") == "-0.500000000"
+    for size in 1, 2 * MIB:
+        after(f"head -c {size} /dev/zero >d/k && touch -d @19 d/k")
         for source, target in ("d/k", "copy"), ("copy", "d/k"):
-            client("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
-        assert after(":") == shown and "mtime" not in str(s3("HEAD", "/timed/d/k").headers)
-        for agent in {}, {"user-agent": "MinIO (linux; amd64) minio-go/v7 mc/RELEASE"}:  # they replace as they copy
-            tool = new_client()
-            tool.agent = agent
-            assert tool("HEAD", "/timed/d/k").headers["x-amz-meta-mtime"] == shown
+            s3("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
+        assert after(":") == "19.000000000"
         for source in "d/k", "copy":
             s3("PUT", "/timed/d/k", headers={"x-amz-copy-source": "/timed/" + source,
                                              "x-amz-metadata-directive": "REPLACE"}).expect(200)
-            assert float(after("mv d e && mv e d")) > 20
+            assert after(":") is None
         assert float(after("printf x 1<>d/k")) > 20
-
-    put_parts("/timed/parts", PARTS[:1], {})
-    for source, target in ("parts", "copy"), ("copy", "d/k"):  # without a mount, a copy is new
-        s3("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
-    assert after("touch -d @22 copy").startswith(str(int(os.stat("timed/d/k").st_mtime)))
-    assert "user.s3.mtime" not in os.listxattr("timed/d/k") and after("mv copy d/k").startswith("22.000")
-
-    lists = {f"x-amz-meta-{tool}-attrs": "mode:420/mtime:17/uid:0" for tool in ("s3cmd", "mc")}
-    for given in {}, {"x-amz-meta-mtime": "17", **lists}:
-        for command in "touch -d @21 d/k && cp -a d/k n && mv n d/k", "cp -a d/k n && touch -d @21 n && mv n d/k", \
-                "touch d/k && touch -d @21 d/k":
-            s3("PUT", "/timed/d/k", b"c", headers=given).expect(200)
-            assert after(command).startswith("21.000"), command
-    assert {s3("HEAD", "/timed/d/k").headers[name] for name in lists} == {"mode:420/mtime:21/uid:0"}
 
 
 def private_keys():
@@ -601,65 +435,6 @@ def as_minio():
     assert listed.all("content-type") == [s3("HEAD", "/minio-like/k").headers["content-type"]]
 
 
-def s3cmd_sync():
-    """s3cmd, which sends no User-Agent, can tell an edit that keeps the size."""
-    s3cmd, attrs = new_client(), "x-amz-meta-s3cmd-attrs"
-    s3cmd.agent = {}
-    s3("PUT", "/synced").expect(200)
-    s3cmd("PUT", "/synced/k", b"old", headers={attrs: "as put"}).expect(200)
-    os.utime("synced/k")
-    assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["as put"]
-    for content in b"new", b"", os.urandom(2 * MIB + 1):
-        write("synced/k", content)
-        assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["md5:" + etag_of(content)[1:-1]]
-        assert attrs not in s3("HEAD", "/synced/k").expect(200).headers
-        assert attrs not in s3cmd.send("HEAD", s3cmd.presign("HEAD", "/synced/k", 600)).expect(200).headers
-    os.truncate("synced/k", 65 * MIB)
-    for first in b"a", b"b":
-        write("synced/k", first, "r+b")
-        os.utime("synced/k", (1, 1))
-        wanted = "md5:" + etag_of(read("synced/k"))[1:-1]
-        assert [s3cmd("HEAD", "/synced/k").headers[attrs] for _ in range(2)] == [wanted] * 2
-    assert s3cmd("GET", "/synced/k", headers={"range": "bytes=0-0"}).headers.get_all(attrs) == ["mtime:1"]
-    os.remove("synced/k")
-
-
-def any_md5():
-    """A tool gets the MD5 of a large file or a moved multipart object, which stays as it is."""
-    def base64_md5(path):
-        return base64.b64encode(bytes.fromhex(etag_of(read(path))[1:-1])).decode()
-
-    tool = new_client()
-    os.mkdir("hashed")
-    write("hashed/large", b"x")
-    os.truncate("hashed/large", 129 * MIB)
-    put_parts("/hashed/upload", PARTS, {"x-amz-meta-s3cmd-attrs": "uid:0"})
-    tool.agent = {"user-agent": "rclone/v1.60.1"}
-    assert "x-amz-meta-md5chksum" not in tool("HEAD", "/hashed/upload").expect(200).headers
-    os.rename("hashed/upload", "hashed/parts")
-    for key in "large", "parts":
-        md5, before = base64_md5("hashed/" + key), (version("/hashed", key), os.stat("hashed/" + key).st_ctime_ns)
-        for tool.agent in {"user-agent": "rclone/v1.60.1"}, {"user-agent": "renamed", "amz-sdk-request": "attempt=1"}:
-            assert tool("HEAD", "/hashed/" + key).expect(200).headers["x-amz-meta-md5chksum"] == md5
-        assert before == (version("/hashed", key), os.stat("hashed/" + key).st_ctime_ns)
-    tool.agent, etag = {}, etag_of(b"".join(PARTS))
-    assert tool("HEAD", "/hashed/parts").headers.get_all("x-amz-meta-s3cmd-attrs") == ["uid:0/md5:" + etag[1:-1]]
-    assert s3("PUT", "/hashed/copy", headers={"x-amz-copy-source": "/hashed/parts"}).all("ETag") == [etag]
-    shutil.rmtree("hashed")
-
-
-def huge_md5():
-    """With timeout=3.  A tool gets an error while an MD5 takes too long, and others do not wait."""
-    s3cmd = new_client()
-    s3cmd.agent = {}
-    write("synced/k", b"")
-    os.truncate("synced/k", 1 << 40)
-    s3cmd("HEAD", "/synced/k").expect(503)
-    s3cmd("GET", "/synced/k", headers={"range": "bytes=0-1"}).expect(206)
-    s3("HEAD", "/synced/k").expect(200)
-    os.remove("synced/k")
-
-
 def version(bucket, key):
     listed = s3("GET", bucket, query={"prefix": key}).expect(200)
     assert listed.all("ETag")[0] == s3("HEAD", f"{bucket}/{key}").headers["ETag"]
@@ -724,34 +499,17 @@ def versions():
 
 def upgraded():
     """Release 4635dde has made "copy" and edited "edited"; "dated" has a stored date and a link."""
-    def served(client, key):
-        return {h[11:] for h in client("HEAD", "/old/" + key).expect(200).headers if h.startswith("x-amz-meta-")}
-
-    rclone = new_client("--user", "0")
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
-    for _ in range(2):
-        assert served(rclone, "copy") == served(s3, "again") == {"mtime", "md5chksum", "color"}
-        assert "x-amz-meta-md5chksum" in rclone("GET", "/old/copy").headers
-        assert served(s3, "edited") == set() and served(rclone, "edited") == {"md5chksum", "mtime"}
-        assert len({rclone("HEAD", "/old/" + key).headers["x-amz-meta-mtime"] for key in ("copy", "edited")}) == 2
-        for key in "copy", "edited":
-            date = version("/old", key)[1]
-            rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
-            assert version("/old", key)[1][:19] == date[:19]
+    root = new_client("--user", "0")
+    root("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
+    for key in "copy", "again":
+        assert "color" in user_metadata("/old/" + key)
+    assert not {"mtime", "md5chksum"} & set(user_metadata("/old/edited"))
+    for key in "copy", "edited":
+        date = version("/old", key)[1]
+        root("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
+        assert version("/old", key)[1] == date
     assert version("/old", "dated") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:29.879Z")
     assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.888Z")
-
-
-def copied_over():
-    """With release 4635dde, root has run cp -a over two multipart objects, and left their MD5s."""
-    rclone = new_client("--user", "0")
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    subprocess.check_call(["cp", "-a", "old/later", "old/again"])
-    for key in "earlier", "later", "again":
-        found = rclone("HEAD", "/old/" + key).expect(200).headers
-        told = base64.b64decode(found["x-amz-meta-md5chksum"] or "").hex() or found["etag"].strip('"')
-        assert told == etag_of(b"BBBB\n").strip('"'), (key, found)
 
 
 def unfilled():
@@ -766,31 +524,12 @@ def unfilled():
 
 
 def released():
-    """Release 4635dde has stored these.  They keep what it showed, unless its mount has edited them."""
-    def shown(client, key):
-        return client("HEAD", "/old/" + key).expect(200).headers["x-amz-meta-mtime"]
-
-    rclone = new_client("--user", "0")
-    rclone.agent = {"user-agent": "rclone/v1.60.1"}
-    for _ in range(2):
-        for key in "copy", "chmodded", "summed":
-            assert shown(s3, key) == shown(rclone, key) == "5", key
-        for key in "edited", "summed-edited", "small-edited", "backdated", "written", "put-chmodded":
-            assert shown(s3, key) is None and float(shown(rclone, key)) == int(os.stat("old/" + key).st_mtime), key
-        assert version("/old", "put")[1].endswith(".000Z") and shown(rclone, "put") is None
-        for key in os.listdir("old"):
-            rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
-    rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
-    assert shown(s3, "again") == "5"
-    for key in "put", "written":
-        os.rename("old/" + key, "old/renamed")
-        assert float(shown(rclone, "renamed")) == int(os.stat("old/renamed").st_mtime), key
-    write("old/saved", b"x" * 2 * MIB)
-    shutil.copystat("old/copy", "old/saved")
-    os.rename("old/chmodded", "old/moved")
-    assert shown(s3, "moved") == "5"
-    write("old/moved", b"x", "r+b")
-    assert shown(s3, "saved") is shown(s3, "moved") is None
+    """Release 4635dde has stored these without stamps.  No edit hides behind the time of an earlier content."""
+    for key in "edited", "summed-edited", "small-edited", "backdated", "written":
+        assert "mtime" not in user_metadata("/old/" + key), key
+    for key in "copy", "chmodded", "summed":
+        assert os.getxattr("old/" + key, "user.s3.x-amz-meta-mtime") == b"5", key
+    assert s3("HEAD", "/old/put").expect(200).headers["etag"] == etag_of(read("old/put"))
 
 
 def dates():
@@ -1010,7 +749,7 @@ def kept_files():
         return reply
 
     def served():
-        return {h: v for h, v in s3("HEAD", path).expect(200).headers.items() if h.startswith("x-amz-meta-")}
+        return {"x-amz-meta-" + name: value for name, value in user_metadata(path).items()}
 
     s3("PUT", "/same").expect(200)
     write("same/k", b"")
@@ -1027,7 +766,7 @@ def kept_files():
             assert os.stat("same/k").st_ino == inode and os.stat("same/k").st_mtime == 1
             assert os.getxattr("same/k", "user.mine") == b"1" and served() == given
             os.utime("same/k", (2, 2))
-            assert served()["x-amz-meta-mtime"].startswith("2.000")
+            assert served() == given
             f.write(b"later")
         assert s3("GET", path).body == data + b"later" and not served()
 
@@ -1052,70 +791,29 @@ def linked_keys():
         os.unlink("links/k")
 
 
-def leftover_metadata():
-    """cp -a over a local file leaves the attributes of the first copy beside the stamp of the second."""
-    os.mkdir("leftover")
-    s3("PUT", "/leftover/second", b"new", headers={"x-amz-meta-author": "b"}).expect(200)
-    subprocess.run(["cp", "-a", "leftover/second", "leftover/k"], check=True)
-    os.setxattr("leftover/k", "user.s3.x-amz-meta-mtime", b"17")
-    headers = s3("HEAD", "/leftover/k").headers
-    assert (headers["x-amz-meta-author"], headers["x-amz-meta-mtime"]) == ("b", None)
-
-
 def early_metadata():
-    """What a program sets while it overwrites a file does not describe the old content."""
-    names = "x-amz-meta-a", "content-encoding", "cache-control", "x-amz-meta-b"
-
+    """What a program sets while it overwrites a file never describes the old content."""
     def shown(key):
         reply = s3("GET", "/early/" + key).expect(200)
-        return [reply.body] + [reply.headers[name] for name in names]
-
-    def tags_of(key):
-        return s3("GET", "/early/" + key, query={"tagging": ""}).expect(200).body
+        return reply.body, {name: value for name in "abcd" if (value := reply.headers["x-amz-meta-" + name])}
 
     s3("PUT", "/early").expect(200)
-    s3("PUT", "/early/put", b"old", headers={name: "old" for name in names[:3]}).expect(200)
+    s3("PUT", "/early/put", b"old", headers={"x-amz-meta-a": "old"}).expect(200)
     write("early/written", b"old")
     for key in "put", "written":
         before = shown(key)
         with open("early/" + key, "wb", 0) as f:
-            for name in reversed(names):
-                f.write(b"n")
-                os.setxattr(f.fileno(), "user.s3." + name, b"new")
-                assert shown(key) == before
-            os.setxattr(f.fileno(), "user.s3.x-amz-tagging", b"scan=clean")
-            assert b"clean" not in tags_of(key)
-            os.removexattr(f.fileno(), "user.s3.cache-control")
-            os.setxattr(f.fileno(), "user.s3-stamp", b"1" * 200)
+            f.write(b"new")
             assert shown(key) == before
-            os.removexattr(f.fileno(), "user.s3-stamp")
-            assert shown(key) == before
-            assert not any("early" in name for name in os.listxattr(f.fileno()))
-        assert shown(key) == [b"nnnn", "new", "new", None, "new"]
-        assert b"clean" in tags_of(key)
-
-    s3("PUT", "/early/stripped", b"old", headers={name: "old" for name in names}).expect(200)
-    with open("early/stripped", "wb", 0) as f:
-        f.write(b"new")
-        for name in os.listxattr(f.fileno()):
-            if name.startswith("user."):
-                os.removexattr(f.fileno(), name)
-                assert shown("stripped") == [b"old"] + ["old"] * 4
-    assert shown("stripped") == [b"new"] + [None] * 4
-
-    if os.getuid() != 0:
-        print("not checked: the metadata that a crash leaves, which only root can set")
-        return
-    # A crash leaves such a copy on the old content, as in version 1 of its format.
-    os.setxattr("early/put", "trusted.veristore.early", b"\1\x14user.s3.x-amz-meta-b\3\0old")
-    assert shown("put") == [b"nnnn", None, None, None, "old"]
-    os.setxattr("early/put", "user.s3.x-amz-meta-a", b"later")
-    assert shown("put") == [b"nnnn", "later", None, None, "old"]
-    tags = b"<Tagging><TagSet><Tag><Key>k</Key><Value>later</Value></Tag></TagSet></Tagging>"
-    s3("PUT", "/early/put", tags, query={"tagging": ""}).expect(200)
-    assert b"later" in tags_of("put")
-    s3("DELETE", "/early/put", query={"tagging": ""}).expect(204)
-    assert b"later" not in tags_of("put")
+            for name in "b", "c":
+                os.setxattr(f.fileno(), "user.s3.x-amz-meta-" + name, b"new")
+            assert shown(key) == (b"new", {"b": "new", "c": "new"})
+            os.utime(f.fileno(), (5, 5))
+        assert shown(key) == (b"new", {"b": "new", "c": "new"})
+        with open("early/" + key, "ab", 0) as f:
+            os.setxattr(f.fileno(), "user.s3.x-amz-meta-d", b"new")
+            f.write(b"er")
+        assert shown(key) == (b"newer", {})
 
 
 def open_files():
@@ -1194,13 +892,13 @@ def stand_ins():
     """What a listing shows for a name that XML cannot hold is never reported as deleted or empty."""
     s3("PUT", "/odd").expect(200)
     os.mkdir(b"odd/d\xfcr")
-    for name in b"caf\xe9", b"\1", b"\xe9t\xe9", b"d\xfcr/k", b"\xe9" * 100, "\u201bE9q".encode() + b"\xe9":
+    for name in b"caf\xe9", b"\1", b"\xe9t\xe9", b"d\xfcr/k", b"\xe9" * 100:
         write(b"odd/" + name, b"")
     shown = s3.keys("/odd")
-    assert len(shown) == 6
+    assert len(shown) == 5
     for key in "cafe", "caf\ufffds":
         s3("PUT", "/odd/" + key).expect(200)
-    for key in [*shown, "caf\u201bE9", "\u201bE9t\u201bE9", "d\u201bFCr/k", "\u201bE9" * 100]:  # rclone's too
+    for key in shown:
         for method in "GET", "DELETE":
             s3(method, "/odd/" + key).expect(409)
         for query in {"marker": key}, {"list-type": "2", "start-after": key}, {"versions": "", "key-marker": key}:
@@ -1208,56 +906,12 @@ def stand_ins():
         body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
         s3("POST", "/odd", body, query={"delete": ""}).expect(409)
     s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(409)
-    for agent, status in ("rclone/v1.70", 200), ("s3fs/1.90", 409):
-        s3("GET", "/odd", query={"prefix": ""}, headers={"user-agent": agent}).expect(status)
-    for query in {}, {"prefix": "", "max-keys": "2"}:
-        s3("GET", "/odd", query=query, headers={"user-agent": "s3fs/1.90"}).expect(200)
-    for agent, query, status in (("aws-cli/1.45", {}, 409), ("aws-cli/2.36 md/command#s3.sync", {}, 409),
-                                 ("aws-cli/1.45", {"delimiter": "/"}, 200), ("aws-cli/1.45", {"prefix": "\1"}, 200),
-                                 ("aws-cli/2.36 md/command#s3.ls", {}, 200), ("rclone/v1.70", {}, 200)):
-        reply = s3("GET", "/odd", query={"list-type": "2", "encoding-type": "url", **query},
-                   headers={"user-agent": agent}).expect(status)
-        assert status == 200 or b"(caf%E9)" in reply.body
+    for agent in "rclone/v1.70", "s3fs/1.90", "aws-cli/1.45":
+        reply = s3("GET", "/odd", query={"encoding-type": "url"}, headers={"user-agent": agent}).expect(200)
+        assert {"caf%E9", "%01", "d%FCr/k"} <= set(reply.all("Key")), reply.body
+    s3("GET", "/odd/caf\udce9").expect(200)
     for key in "caf\ufffds", "caf\ufffds", "caf\udce9", "caf\ufffd":
         s3("DELETE", "/odd/" + key).expect(204)
-
-
-def escaped_names():
-    """rclone lists and uses a name that is not UTF-8 in its own spelling."""
-    def rclone(method, key, body=b"", headers=None, **options):
-        return s3(method, "/latin" + key, body, headers={"user-agent": "rclone/v1.70", **(headers or {})}, **options)
-
-    s3("PUT", "/latin").expect(200)
-    os.mkdir(b"latin/d\xfcr")
-    names = {b"caf\xe9": "caf\u201bE9", b"d\xfcr/\xe9": "d\u201bFCr/\u201bE9", b"\xe9" * 250: "\u201bE9" * 250}
-    for name in names:
-        write(b"latin/" + name, name)
-    assert rclone("GET", "").expect(200).all("Key") == list(names.values())
-    assert rclone("GET", "", query={"prefix": "d\u201bFCr/"}).expect(200).all("Key") == ["d\u201bFCr/\u201bE9"]
-    for name, key in names.items():
-        assert rclone("GET", "/" + key).expect(200).body == name
-        rclone("PUT", "/" + key, b"new").expect(200)
-        assert read(b"latin/" + name) == b"new"
-    rclone("PUT", "/d\u201bFCr/copy", headers={"x-amz-copy-source": "/latin/caf%E2%80%9BE9"}).expect(200)
-    assert read(b"latin/d\xfcr/copy") == b"new"
-    rclone("GET", "/d\u201bFCr\u201b2Fcopy").expect(404)
-    for key in names.values():
-        rclone("DELETE", "/" + key).expect(204)
-    rclone("PUT", "/caf\u201bE9").expect(200)  # a new key is stored as it is given
-    assert sorted(os.listdir("latin")) == ["caf\u201bE9", "d\udcfcr"] and os.listdir(b"latin/d\xfcr") == [b"copy"]
-    write(b"latin/caf\xe9", b"twin")
-    twins = rclone("GET", "", query={"prefix": "c"}).all("Key")
-    assert twins == ["caf\u201b\u201bE9", "caf\u201bE9"]
-    assert [rclone("HEAD", "/" + key).expect(200).headers["content-length"] for key in twins] == ["0", "4"]
-    for key in twins:
-        for method in "GET", "PUT", "DELETE":
-            rclone(method, "/" + key).expect(409)
-    os.mkdir("latin/d\u201bFCr")
-    rclone("GET", "", query={"prefix": "d\u201bFCr/"}).expect(409)
-    s3("DELETE", "/latin/caf\u201bEF\u201bBF\u201bBD").expect(409)
-    for key in "caf\u201bE8", "caf\u201b\u201bE8":
-        rclone("PUT", "/" + key, key.encode()).expect(200)
-        assert read("latin/" + key) == key.encode()
 
 
 def bodies():
@@ -1349,7 +1003,7 @@ def late_bodies():
     def withdraw():
         admin(DATA, "key", "delete", client.key["name"])
         if returns:
-            subprocess.run(["veristore-admin", "-s", DATA, "key", "import", client.key["access_key"], "--read-only"],
+            subprocess.run(["veristore-admin", "-s", DATA, "key", "import", client.key["access_key"], "--user", "0", "--read-only"],
                            input=client.key["secret_key"].encode(), check=True, capture_output=True)
 
     os.mkdir("late")

@@ -2,7 +2,7 @@
 # The S3 endpoint of one node: its options, keys, requests (gateway_single.py), and its reports.
 # test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
-need python3 curl jq setfacl chattr openssl
+need python3 curl jq setfacl rsync chattr openssl
 
 IP=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1))
 S3=$IP:9000
@@ -46,19 +46,19 @@ refused "s3=$S3,s3-tls-cert=$T/tls.crt" 's3-tls-key= is missing'
 refused "s3=$S3,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/other.key" "not the certificate's key"
 
 vs_mount "s3=$S3,http=$IP:9001,loglevel=debug,commit=1h"
-eval "$(vs_admin key create main --env)"
-vs_expect 3 'already exists' vs_admin key create main
+eval "$(vs_admin key create main --user "$UID" --env)"
+vs_expect 3 'already exists' vs_admin key create main --user "$UID"
 vs_expect 4 'no key has the name' vs_admin key delete missing
-vs_expect 1 'invalid --bucket' vs_admin key create x --bucket .snapshots
+vs_expect 1 'invalid --bucket' vs_admin key create x --user "$UID" --bucket .snapshots
 for n in $(seq 20); do
-	vs_admin key create "k$n" >/dev/null || fail "cannot create key $n"
+	vs_admin key create "k$n" --user "$UID" >/dev/null || fail "cannot create key $n"
 done
 [ "$(vs_admin key list --json | jq '.keys | length')" = 21 ] || fail "the list of keys is incomplete"
 cases files mappings markers readers self_copies bodies signatures confinement permissions adopted
-cases renamed_at_once versions kept_files linked_keys open_files copied_parts stand_ins escaped_names empty_trees rclone_times private_keys private_copies
-cases outdated_md5s unfinished_files refusals any_md5 proved_copies late_bodies as_minio foreign_stamps private_folders touched_copies
+cases renamed_at_once versions kept_files linked_keys open_files copied_parts stand_ins empty_trees mtimes private_keys private_copies
+cases unfinished_files refusals late_bodies as_minio private_folders touched_copies
 cases restored_folders folder_snapshots early_metadata
-cases metadata leftover_metadata kept_metadata returned_copies encodings s3cmd_sync rclone_sync dates prefixes completions upload_begins
+cases metadata kept_metadata uncopied_metadata one_answer encodings dates prefixes completions upload_begins
 request 200 "http://$S3/signed/k"
 vs_expect 0 "s3           http://$S3" vs_admin status
 vs_expect 0 'veristore_s3_requests_total' curl -sS --noproxy '*' "http://$IP:9001/metrics"
@@ -74,7 +74,7 @@ cases connection_limit stop_in_flight
 vs_wait 60 vs_gone "$pid" || fail "the daemon does not stop"
 vs_expect 0 '' veristore-admin fsck "$DATA"
 vs_mount "s3=$S3,s3-memory=32M,timeout=3"
-cases memory_limit huge_md5
+cases memory_limit
 vs_remount "s3=$S3,s3-idle=1,s3-upload-expiry=1"
 cases slow_head
 vs_wait 120 grep -q VS6006 "$DATA/veristore.log" || fail "the abandoned upload does not expire"
@@ -129,13 +129,13 @@ vs_mount "s3=$S3"
 cases released
 vs_unmount
 
-# Version 1 of stored MD5s.  A large copy has an MD5 as its ETag only if one is stored.
+# Release 0.4.0 has stored MD5s, which are not read any more.
 DATA=$T/hashed
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"
 vs_mount "s3=$S3"
 eval "$(vs_admin key create main --user 0 --env)"
-request 200 -X PUT -H 'x-amz-copy-source: /old/kept' "http://$S3/old/copy"
-grep -q "$(head -c 2M /dev/zero | md5sum | cut -c-32)" "$T/out" || fail "the MD5 is gone: $(cat "$T/out")"
+request 200 -o "$T/copy" "http://$S3/old/kept"
+head -c 2M /dev/zero | cmp - "$T/copy" || fail "the object has changed"
 vs_unmount
 
 if [ "$(id -u)" != 0 ]; then
@@ -152,12 +152,13 @@ vs_unmount
 DATA=$T/copied-over
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/8.backup" "$DATA"
 vs_mount "s3=$S3"
-cases copied_over
+eval "$(vs_admin key create main --user 0 --env)"
+request 200 "http://$S3/old/later"
+grep -q BBBB "$T/out" || fail "the object has changed"
 vs_unmount
 
-# Version 1 of the MD5s of chunks, and of the CRC of a part.
 DATA=$T/chunks
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/7.backup" "$DATA"
 vs_mount "s3=$S3,s3-upload-expiry=3650d"
-cases stored_sums
+cases stored_upload
 vs_unmount

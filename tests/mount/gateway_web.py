@@ -788,8 +788,7 @@ def mirrors():
         time.sleep(0.002)
     assert dates == sorted(set(dates)), dates
     os.truncate(MNT + "/mirrored/k", 0)
-    reply = s3.send("HEAD", "/mirrored/k", headers={"user-agent": "rclone/v1.60.1"}).expect(200)
-    assert reply.headers["x-amz-meta-md5chksum"] == "1B2M2Y8AsgTpgAmY7PhCfg=="
+    assert s3.send("HEAD", "/mirrored/k").expect(200).headers["x-amz-meta-mtime"]
     for path in "/mirrored/k", "/mirrored":
         s3("DELETE", path).expect(204)
 

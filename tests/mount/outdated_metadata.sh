@@ -4,8 +4,19 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 need python3
 
+cat >"$T/items.py" <<'END'
+import errno, os
+def has(path, name):
+    try:
+        return bool(os.getxattr(path, name))
+    except OSError as e:
+        assert e.errno == errno.ENODATA, e
+        return False
+END
+export PYTHONPATH=$T PYTHONDONTWRITEBYTECODE=1
 cat >"$T/overwrite.py" <<'END'
 import os, sys
+from items import has
 path, items, most_extents = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 for extents in range(1, most_extents + 1):
     with open(path, "w") as f:
@@ -19,7 +30,7 @@ for extents in range(1, most_extents + 1):
     os.close(fd)
     with open(path, "rb") as f:
         assert f.read() == bytes(4096).join([b"x" * 4096] * extents), f"{extents} extents differ"
-    assert items > 1 or not os.listxattr(path), f"it outlasts {extents} extents"
+    assert not any(has(path, name) for name in names), f"it outlasts {extents} extents"
 END
 cl_form 1 cache=4M
 vs_expect 0 '' python3 "$T/overwrite.py" "$T/m1/file" 1 50
@@ -27,17 +38,18 @@ vs_expect 0 '' python3 "$T/overwrite.py" "$T/m1/file" 1 50
 # The items that a writer sets, as cp -a does, replace more old ones than a transaction can remove.
 vs_expect 0 '' python3 - "$T/m1/file" <<'END'
 import os, sys
+from items import has
 path = sys.argv[1]
 for n in range(100):
     os.setxattr(path, f"user.s3.x-amz-meta-{n}", b"old")
 with open(path, "wb", buffering=0) as f:
     f.write(b"new")
     os.setxattr(f.fileno(), "user.s3.x-amz-meta-new", b"new")
-names = [name for name in os.listxattr(path) if "x-amz-meta" in name]
-assert names == ["user.s3.x-amz-meta-new"], f"it has {len(names)} items"
+names = [n for n in [*range(100), "new"] if has(path, f"user.s3.x-amz-meta-{n}")]
+assert names == ["new"], f"it has {names}"
 END
 
-# Names that do not fit a transaction stay, and do not fail the commit.
+# Names that do not fit a transaction are hidden, and do not fail the commit.
 vs_mount chunk=64K,segment=256K
 vs_expect 0 '' python3 "$T/overwrite.py" "$MNT/file" 1200 1
 

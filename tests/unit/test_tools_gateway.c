@@ -682,54 +682,6 @@ static void crcs_are_right_and_combine(void **state)
 	}
 }
 
-static void open_large(struct site *s, const char *key, uint64_t size, struct source *out)
-{
-	struct vfs_handle *h;
-	struct vfs_attr attr;
-
-	OK(vfs_find(s->w.fs, s->bucket, nm(key), &attr));
-	OK(vfs_open(s->w.fs, &s->w.c, attr.id, VFS_OPEN_WRITE, &h));
-	OK(vfs_fallocate(s->w.fs, &s->w.c, h, 0, size - 1, 1));
-	vfs_release(s->w.fs, h);
-	OK(source_open(&s->a, s->bucket, nm(key), out));
-}
-
-static void a_stored_md5_ends_with_its_version_and_its_file(void **state)
-{
-	static struct md5_cache cache;
-	const struct actor_gate gate = {.timeout_ms = UINT32_MAX};
-	uint8_t md5[META_MD5_LEN], stored[META_MD5_LEN];
-	struct source first, next;
-	struct site s;
-
-	(void)state;
-	site_new(&s, 1);
-	s.a.gate = &gate;
-	md5_cache_init(&cache);
-	OK(put_if(&s, "a", 1, NULL));
-	OK(put_if(&s, "b", 1, NULL));
-	open_large(&s, "a", 1u << 20, &first);
-	OK(md5_cache_get(&cache, &first, 0, false, md5));
-	assert_false(md5_cache_find(&first, 0, stored));
-	OK(md5_cache_get(&cache, &first, 0, true, md5));
-	assert_true(md5_cache_find(&first, 0, stored));
-	assert_memory_equal(md5, stored, sizeof md5);
-	source_close(&first);
-
-	open_large(&s, "a", 2u << 20, &next);
-	assert_false(md5_cache_find(&next, 0, stored));
-	source_close(&next);
-
-	OK(change_delete(&s.a, &(struct change){.bucket = nm("bucket"), .key = nm("a")}));
-	open_large(&s, "b", 1u << 20, &next);
-	OK(md5_cache_get(&cache, &next, 0, true, md5));
-	assert_false(md5_cache_find(&first, 0, stored));
-	source_close(&next);
-	actor_leave(&s.a);
-	md5_cache_fini(&cache);
-	world_free(&s.w);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -747,7 +699,6 @@ int main(void)
 		cmocka_unit_test(a_date_of_an_unknown_version_is_void),
 		cmocka_unit_test(version_2_of_a_digest_dates_a_copy_onto_itself),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
-		cmocka_unit_test(a_stored_md5_ends_with_its_version_and_its_file),
 		cmocka_unit_test(crcs_are_right_and_combine),
 	};
 

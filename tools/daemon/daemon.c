@@ -43,8 +43,7 @@ struct daemon {
 	struct process process;
 	const struct config *config; /* that of the process */
 	const char *data_dir;        /* absolute */
-	struct tier_guard tier_guard;
-	struct keyring *keys; /* of tier-key=; NULL: none */
+	struct keyring *keys;        /* of tier-key=; NULL: none */
 	struct env *disk;
 	struct env *env;     /* waits where disk runs out of something */
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
@@ -283,7 +282,7 @@ static uint32_t retry_endpoint(void *arg, bool timed_out)
 	if (d->s3.gateway)
 		return WORKER_IDLE;
 	if (endpoint_open(&d->s3, d->config, why) ||
-	    endpoint_start(&d->s3, d->config, d->fs, &d->tier_guard, why)) {
+	    endpoint_start(&d->s3, d->config, d->fs, why)) {
 		endpoint_close(&d->s3);
 		return S3_RETRY_MS;
 	}
@@ -518,7 +517,6 @@ static bool open_replica(struct daemon *d)
 
 	tiering_config(d->config, d->keys, &tc);
 	tc.passive = d->overlay != NULL;
-	tc.guard = *d->config->s3.address ? &d->tier_guard : NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.cancel = &d->process.on_signal;
@@ -627,8 +625,7 @@ static bool set_up(struct daemon *d)
 	    !process_mount(&d->process, d->fs, OBJECT_ROOT,
 			   d->config->cluster.node || tiering_is_used(d->config, d->store)))
 		return false;
-	if (endpoint_start(&d->s3, d->config, d->fs, &d->tier_guard, why) &&
-	    !survives_endpoint(d, why))
+	if (endpoint_start(&d->s3, d->config, d->fs, why) && !survives_endpoint(d, why))
 		return false;
 	err = start_admin(d);
 	if (err)

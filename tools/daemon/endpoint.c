@@ -137,11 +137,9 @@ static uint32_t reload(void *arg, bool timed_out)
 	return RELOAD_MS;
 }
 
-enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
-			   struct tier_guard *guard, char *why)
+enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs, char *why)
 {
 	const struct gateway_config config = {.fs = fs,
-					      .guard = guard,
 					      .socket = e->socket,
 					      .cert = e->pem.cert,
 					      .key = e->pem.key,
@@ -170,7 +168,6 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 	if (err)
 		return config_error(why, "cannot start the S3 endpoint: %s",
 				    *reason ? reason : vs_err_text(err));
-	gateway_guard_commands(e->gateway);
 	logfile(LOG_ID_S3_LISTEN, "serving S3 at %s", e->url);
 	return VS_OK;
 }

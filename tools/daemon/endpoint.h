@@ -31,9 +31,9 @@ struct endpoint {
 
 /* Read the TLS files and take the address.  Call endpoint_close in any case. */
 enum vs_err VS_MUST_USE endpoint_open(struct endpoint *e, const struct config *c, char *why);
-/* c, fs and guard outlive the gateway. */
+/* c and fs outlive the gateway. */
 enum vs_err VS_MUST_USE endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
-				       struct tier_guard *guard, char *why);
+				       char *why);
 /* As gateway_stop. */
 void endpoint_stop(struct endpoint *e);
 void endpoint_close(struct endpoint *e);

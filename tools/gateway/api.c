@@ -1,7 +1,5 @@
 #include "tools/gateway/api.h"
 
-#include "tools/gateway/wire/spelling.h"
-
 #include <stdio.h>
 #include <strings.h>
 
@@ -46,30 +44,6 @@ enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr
 		return api_fault(c, err);
 	*out = p.attr;
 	return p.found && S_ISDIR(p.attr.mode) ? FAULT_NONE : FAULT_NO_BUCKET;
-}
-
-bool api_is_rclone(const struct api_call *c)
-{
-	const char *agent = request_header(&c->request, "user-agent");
-
-	return agent && strstr(agent, "rclone/");
-}
-
-enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **key,
-			    char buf[PATH_KEY_MAX + 1])
-{
-	enum vs_err err;
-
-	if (*key == buf || !strstr(*key, SPELLING_ESCAPE) || !api_is_rclone(c) ||
-	    !text_is_utf8(*key))
-		return FAULT_NONE;
-	err = path_unescape(&c->actor, bucket, *key, buf);
-	/* rclone ignores a failed HEAD, and would take the file for newer than its own. */
-	if (err == VS_ERR_ILSEQ && !strcmp(c->request.method, "HEAD"))
-		err = VS_OK;
-	if (!err)
-		*key = buf;
-	return err == VS_ERR_NAMETOOLONG ? FAULT_NONE : api_fault(c, err);
 }
 
 /* An account of AWS or MinIO is no user here, so it is ignored, as MinIO does. */

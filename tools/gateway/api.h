@@ -43,7 +43,6 @@ struct api_call {
 	struct digest digest;      /* of the body */
 	struct source source;
 	struct reply reply;
-	struct md5_cache *md5s;
 	enum vs_err cause;          /* of the fault, for the log */
 	const char *culprit;        /* the header or parameter that the fault is about, or NULL */
 	struct text detail;         /* for the message of the fault */
@@ -59,7 +58,6 @@ struct api_call {
 	struct credential credential; /* its id is empty for an anonymous reader */
 	struct upload upload;
 	struct meta_headers headers;
-	char stored_key[PATH_KEY_MAX + 1]; /* see api_unescape_key */
 };
 
 typedef enum fault api_fn(struct api_call *c);
@@ -112,16 +110,6 @@ api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_upload
 /* api_get.c */
 api_fn api_get_object, api_get_attributes, api_get_retention;
 api_fn api_open_object; /* as c->source */
-/*
- * Set c->headers to those of c->source.  A sync tool also gets withheld ones whose MD5 proves them
- * right, and with adds_md5 that of any content.
- */
-enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5);
-/* md5_cache_get for c->source.  A GET stores nothing. */
-enum vs_err VS_MUST_USE api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN]);
-/* inspect_headers for c->source, with copied metadata only if the content proves it right. */
-enum vs_err VS_MUST_USE api_inspect_headers(struct api_call *c, const char *key,
-					    struct meta_headers *out);
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;
@@ -140,10 +128,6 @@ enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Find a bucket that the access key may use. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out);
-bool api_is_rclone(const struct api_call *c);
-/* If *key has names of files in rclone's spelling, point it to their stored form in buf. */
-enum fault api_unescape_key(struct api_call *c, uint64_t bucket, const char **key,
-			    char buf[PATH_KEY_MAX + 1]);
 /* Whether that header names a user who does not own the bucket. */
 bool api_expects_other_owner(const struct api_call *c, const char *header,
 			     const struct vfs_attr *bucket);
@@ -157,9 +141,6 @@ enum fault api_page_size(struct api_call *c, const char *name, const char *value
 enum fault api_take_headers(struct api_call *c);
 /* The request's key and conditions, with c->headers. */
 struct change api_change(const struct api_call *c);
-
-/* The header in which this client looks for an MD5, so its HEAD may read the content; or NULL. */
-const char *api_md5_header(const struct api_call *c);
 
 enum api_verdict { API_PROCEED, API_NOT_MODIFIED, API_FAILED };
 /* Evaluate if-match and its like, with this before their names, as RFC 9110 does. */

@@ -115,29 +115,6 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
-/*
- * Last-Modified advances with a rename, so rclone --update would take an old file for new.  s3cmd
- * and mc replace the metadata when they copy, and pass on only what they are shown.
- */
-static void put_exact_time(struct api_call *c)
-{
-	const char *agent = request_header(&c->request, "user-agent");
-	const char *time = meta_header(&c->headers, META_FILE_TIME);
-	const bool is_mc = *c->credential.id && agent && strstr(agent, " mc");
-
-	if (time && text_is_header_value(time) && (is_mc || api_md5_header(c)) &&
-	    !meta_header(&c->headers, META_USER_TIME))
-		api_header(c, META_USER_TIME, time);
-	/* s3cmd sync gives a download this time. */
-	if (time && !agent && api_md5_header(c) && !strcmp(c->request.method, "GET") &&
-	    !meta_header(&c->headers, META_S3CMD_ATTRS)) {
-		char field[32];
-
-		snprintf(field, sizeof field, "mtime:%lld", strtoll(time, NULL, 10));
-		api_header(c, META_S3CMD_ATTRS, field);
-	}
-}
-
 /* The parameter response-NAME, or NULL.  An unsigned link must not turn an object into a page. */
 static const char *override_of(const struct api_call *c, const char *name)
 {
@@ -154,13 +131,13 @@ static const char *override_of(const struct api_call *c, const char *name)
 											    : NULL;
 }
 
-/* The headers of a 304 do not describe the content, so they need no proof. */
+/* The headers of a 304 do not describe the content, so that is not read for them. */
 static enum fault load_stored_headers(struct api_call *c)
 {
 	enum vs_err err;
 
 	if (c->reply.status != 304)
-		return api_load_headers(c, c->request.key, !strcmp(c->request.method, "HEAD"));
+		return api_fault(c, inspect_headers(&c->source, c->request.key, &c->headers));
 	err = meta_headers_load(&c->actor, c->source.version.attr.id, &c->headers);
 	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 }
@@ -196,131 +173,8 @@ static enum fault put_stored_headers(struct api_call *c)
 	}
 	if (c->reply.status == 304)
 		return FAULT_NONE;
-	put_exact_time(c);
 	if (!has_type)
 		api_header(c, "Content-Type", API_DEFAULT_TYPE);
-	return FAULT_NONE;
-}
-
-const char *api_md5_header(const struct api_call *c)
-{
-	const char *agent = request_header(&c->request, "user-agent");
-
-	if (!agent) /* s3cmd presigns only for others */
-		return request_header(&c->request, "authorization") ? META_S3CMD_ATTRS : NULL;
-	/* With --user-agent, rclone is an AWS SDK that does not give the SDK's name. */
-	if (request_header(&c->request, "amz-sdk-request") &&
-	    !request_header(&c->request, "x-amz-user-agent") && !strcasestr(agent, "aws-") &&
-	    !strcasestr(agent, "boto"))
-		return META_RCLONE_MD5;
-	return api_is_rclone(c) ? META_RCLONE_MD5 : NULL;
-}
-
-static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLACE_XATTR_MAX + 1])
-{
-	char name[KEY_NAME_MAX];
-	size_t len;
-
-	snprintf(name, sizeof name, META_HEADER_PREFIX "%s", header);
-	if (vfs_getxattr(c->actor.fs, c->source.version.attr.id, bytes_text(name), value,
-			 VFS_PLACE_XATTR_MAX, &len))
-		return false;
-	value[len] = 0;
-	return true;
-}
-
-enum vs_err api_md5(struct api_call *c, uint64_t part_size, uint8_t md5[META_MD5_LEN])
-{
-	const bool may_store = strcmp(c->request.method, "GET") != 0;
-
-	return md5_cache_get(c->md5s, &c->source, part_size, may_store, md5);
-}
-
-/* A copy that was edited on another file system may come back with its size, mtime and stamp. */
-static enum vs_err VS_MUST_USE check_proof(struct api_call *c, const struct meta_proof *proof)
-{
-	uint8_t md5[META_MD5_LEN];
-	const enum vs_err err = proof->exists ? api_md5(c, proof->part_size, md5) : VS_OK;
-
-	if (!proof->exists) /* an application may need its own items to decrypt the content */
-		c->source.version.refuted = META_REFUTED_VALIDATORS;
-	else if (!err)
-		c->source.version.refuted =
-			get_be64(md5) == proof->md5 ? META_REFUTED_NONE : proof->otherwise;
-	return err;
-}
-
-enum vs_err api_inspect_headers(struct api_call *c, const char *key, struct meta_headers *out)
-{
-	const struct version *v = &c->source.version;
-	struct meta_stamp stamp;
-	struct meta_proof proof;
-	enum vs_err err = meta_load(&c->actor, v, &stamp, out);
-
-	if (!err && meta_find_proof(v, &stamp, out, &proof))
-		err = check_proof(c, &proof);
-	if (!err)
-		err = meta_keep_current(&c->actor, v, &stamp, out);
-	if (err)
-		return err;
-	meta_follow_mtime(v, &stamp, out);
-	return inspect_headers(&c->source, key, out);
-}
-
-/* It replaces a header that holds no MD5, but for the other fields of s3cmd. */
-static void put_md5(struct api_call *c, const char *name, const char *md5)
-{
-	const char *fields = strcmp(name, META_S3CMD_ATTRS) ? NULL : meta_header(&c->headers, name);
-	char text[VFS_PLACE_XATTR_MAX + TEXT_BASE64_MAX + 1];
-
-	if (fields && text_is_header_value(fields)) {
-		snprintf(text, sizeof text, "%s/%s", fields, md5);
-		md5 = text;
-	}
-	api_header(c, name, md5);
-	meta_headers_remove(&c->headers, name);
-}
-
-/*
- * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
- * of one size for equal.  So it gets the MD5 or an error.  Others are spared the
- * reading, and an upload that no mount has changed or moved has only its own headers, as on S3.
- */
-enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
-{
-	const struct version *v = &c->source.version;
-	const char *name = api_md5_header(c);
-	char text[TEXT_BASE64_MAX], withheld[VFS_PLACE_XATTR_MAX + 1];
-	uint8_t md5[META_MD5_LEN];
-	enum vs_err err = api_inspect_headers(c, key, &c->headers);
-	bool is_withheld;
-
-	if (err == VS_ERR_BUSY)
-		return FAULT_HASHING;
-	if (err || (v->has_digest && !v->digest.parts) || !name ||
-	    meta_tool_md5(&c->headers, name, md5))
-		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
-	is_withheld = !meta_header(&c->headers, name) && has_xattr(c, name, withheld);
-	if (!is_withheld && (!adds_md5 || (v->has_digest && v->is_dated)))
-		return FAULT_NONE;
-	err = api_md5(c, 0, md5);
-	if (err)
-		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
-	if (!strcmp(name, META_S3CMD_ATTRS))
-		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),
-			 get_be64(md5 + 8));
-	else
-		(void)text_base64(md5, sizeof md5, text);
-	if (is_withheld && strstr(withheld, text)) {
-		struct meta_stamp stamp;
-
-		err = meta_load(&c->actor, v, &stamp, &c->headers);
-		if (!err)
-			meta_follow_mtime(v, &stamp, &c->headers);
-		return api_fault(c, err);
-	}
-	if (adds_md5)
-		put_md5(c, name, text);
 	return FAULT_NONE;
 }
 
@@ -395,9 +249,6 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 		return put_stored_headers(c);
 	api_header(c, "Accept-Ranges", "bytes");
 	fault = select_bytes(c);
-	if (!fault && is_changing && api_md5_header(c))
-		fault = api_fault(c, source_pin(&c->source, c->bucket.id, 0,
-						c->source.version.attr.size));
 	if (!fault)
 		fault = put_stored_headers(c);
 	return fault ? fault : api_fault(c, prepare_body(c, is_changing));

@@ -3,7 +3,6 @@
 
 #include "fs/coherence/contest.h"
 #include "tools/gateway/listing.h"
-#include "tools/gateway/wire/spelling.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -27,7 +26,7 @@ struct page {
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
 	uint32_t max, count;
-	bool url_encoded, escapes, with_owner, with_metadata, as_versions, more;
+	bool url_encoded, with_owner, with_metadata, as_versions, more;
 	enum vs_err err;      /* of an item */
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
@@ -50,19 +49,6 @@ static void put_key(const struct page *p, struct text *t, const char *element, c
 	text_printf(t, "<%s>", element);
 	text_put_url(t, key, "/");
 	text_printf(t, "</%s>", element);
-}
-
-/* For a key that the client will ask for. */
-static void put_listed_key(struct page *p, struct text *t, const char *element, const char *key)
-{
-	struct text shown = {0};
-
-	if (p->escapes && !p->err && (!text_fits_xml(key) || strstr(key, SPELLING_ESCAPE))) {
-		p->err = path_escape(&p->call->actor, p->call->bucket.id, key, &shown);
-		key = text_string(&shown);
-	}
-	put_key(p, t, element, key);
-	text_fini(&shown);
 }
 
 /* The next page must begin exactly behind the key, also if the client cannot read that. */
@@ -98,14 +84,11 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 			   .prefix = param(c, "prefix"),
 			   .delimiter = param(c, "delimiter"),
 			   .after = "",
-			   .url_encoded = *encoding,
-			   .escapes = api_is_rclone(c)};
+			   .url_encoded = *encoding};
 	(void)api_xml_begin(c, root);
 	if (*encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
-	fault = api_unescape_key(c, c->bucket.id, &p->prefix, c->stored_key);
-	if (!fault)
-		fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+	fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
 	p->with_metadata = *c->credential.id && !strcmp(param(c, "metadata"), "true");
 	if (p->with_metadata && p->max > METADATA_PAGE_MAX)
 		p->max = METADATA_PAGE_MAX;
@@ -121,7 +104,7 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 static void put_common_prefix(struct page *p, const char *key)
 {
 	text_put(&p->prefixes, "<CommonPrefixes>");
-	put_listed_key(p, &p->prefixes, "Prefix", key);
+	put_key(p, &p->prefixes, "Prefix", key);
 	text_put(&p->prefixes, "</CommonPrefixes>");
 }
 
@@ -167,7 +150,7 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 
 	c->source.version = *v; /* the file may have changed since */
 	if (!err)
-		err = api_inspect_headers(c, key, &c->headers);
+		err = inspect_headers(&c->source, key, &c->headers);
 	source_close(&c->source);
 	if (err == VS_ERR_NOENT || err == VS_ERR_STALE)
 		return VS_ERR_CHANGED;
@@ -185,25 +168,6 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 	return VS_OK;
 }
 
-/*
- * Whether a sync tool would read the key as another, and so delete or leave behind files.  The aws
- * CLI does that even with encoding-type=url, and its version 1 does not name its command.
- */
-static bool misleads_sync(const struct page *p, const char *key)
-{
-	const char *agent =
-		text_fits_xml(key) ? NULL : request_header(&p->call->request, "user-agent");
-
-	if (!agent)
-		return false;
-	if (strstr(agent, "aws-cli/"))
-		return !text_is_utf8(key) && !*p->delimiter &&
-		       (strstr(agent, "s3.sync") || !strstr(agent, "command"));
-	/* The other listings of s3fs only test for the bucket, or for a directory. */
-	return strstr(agent, "s3fs/") && !p->url_encoded && p->max > 2 &&
-	       request_param(&p->call->request, "prefix");
-}
-
 static void put_item(void *arg, struct bytes key, const struct version *v)
 {
 	struct page *p = arg;
@@ -211,11 +175,6 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 
 	p->count++;
 	memcpy(p->last, key.p, key.len + 1);
-	if (!p->err && misleads_sync(p, p->last)) {
-		p->err = VS_ERR_ILSEQ;
-		p->call->detail.len = 0;
-		text_put_url(&p->call->detail, p->last, "/");
-	}
 	if (!v) {
 		put_common_prefix(p, p->last);
 		return;
@@ -224,7 +183,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		p->written->file[p->written->count++] =
 			(struct contest_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
-	put_listed_key(p, t, "Key", p->last);
+	put_key(p, t, "Key", p->last);
 	if (p->as_versions)
 		text_put(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
 	text_xml_time(t, "LastModified", v->modified_ns);
@@ -301,7 +260,7 @@ static enum fault put_objects(struct page *p)
 		text_fini(&p->prefixes);
 		return FAULT_SLASH_PREFIX;
 	}
-	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
+	return api_fault(c, err);
 }
 
 enum fault api_list_objects(struct api_call *c)
@@ -321,25 +280,8 @@ enum fault api_list_objects(struct api_call *c)
 }
 
 /*
- * Whether release 0.3.0, whose tokens are bare keys, can have ended a page there.  The token of
- * another server must not pass for a key, or the listing would skip some.
- */
-static bool may_be_old_token(const struct page *p)
-{
-	struct api_call *c = p->call;
-	const struct bytes key = bytes_text(p->after), prefix = bytes_text(p->prefix);
-	struct path path;
-
-	if (!meta_all_upgraded(&c->actor))
-		return true;
-	return bytes_starts(key, prefix) &&
-	       (listing_common_prefix(key, prefix, bytes_text(p->delimiter)) == key.len ||
-		(!path_resolve(&c->actor, c->bucket.id, key, &path) && path.found));
-}
-
-/*
  * A continuation token is the last key, percent-encoded.  Its first byte is always escaped, so that
- * no client takes it for a number or a boolean.
+ * no client takes it for a number or a boolean, and the token of another server is refused.
  */
 enum fault api_list_objects_v2(struct api_call *c)
 {
@@ -351,8 +293,7 @@ enum fault api_list_objects_v2(struct api_call *c)
 
 	if (strcmp(param(c, "list-type"), "2") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "list-type");
-	if (!decode_after(&p, token ? token : "") ||
-	    (token && *token && *token != '%' && !may_be_old_token(&p)))
+	if (!decode_after(&p, token ? token : "") || (token && *token && *token != '%'))
 		return api_refuse(c, FAULT_ARGUMENT, "continuation-token");
 	if (!*p.after && start)
 		p.after = start;
@@ -446,7 +387,7 @@ static void put_upload(struct page *p, const struct upload *u)
 		return;
 	}
 	text_put(t, "<Upload>");
-	put_listed_key(p, t, "Key", u->key);
+	put_key(p, t, "Key", u->key);
 	text_xml(t, "UploadId", u->id);
 	api_xml_user(p->call, "Initiator", u->dir.uid);
 	api_xml_user(p->call, "Owner", u->dir.uid);
@@ -478,7 +419,7 @@ static enum vs_err VS_MUST_USE put_uploads(struct page *p, const char *after_id)
 		text_xml(&c->reply.body, "NextUploadIdMarker", s->item[s->order[p->max - 1]].id);
 	}
 	free(s);
-	return err == VS_ERR_NOENT ? VS_ERR_STALE : err ? err : p->err;
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
 
 enum fault api_list_uploads(struct api_call *c)

@@ -6,7 +6,6 @@
 #include "tools/gateway/inspect.h"
 #include "tools/gateway/wire/media_type.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,8 +24,8 @@ static enum fault check_put(struct api_call *c)
 {
 	const struct change change = api_change(c);
 	uint64_t dir = 0;
-	const bool came_as_utf8 = c->request.key == c->stored_key || text_is_utf8(c->request.key);
-	enum vs_err err = came_as_utf8 ? change_check_put(&c->actor, &change, &dir) : VS_ERR_INVAL;
+	enum vs_err err = text_is_utf8(c->request.key) ? change_check_put(&c->actor, &change, &dir)
+						       : VS_ERR_INVAL;
 
 	sink_init(&c->sink, &c->actor, dir);
 	return err ? api_fault(c, err)
@@ -227,10 +226,9 @@ enum fault api_put_part(struct api_call *c)
 struct copy {
 	struct vfs_attr bucket;
 	const char *bucket_name, *key;
-	char stored_key[PATH_KEY_MAX + 1];
 	bool onto_itself, keeps_file;
-	bool is_marked;                       /* the copy is to have META_PRIVATE */
-	bool keeps_headers, replaces_headers; /* a part does neither */
+	bool is_marked; /* the copy is to have META_PRIVATE */
+	bool keeps_headers;
 	struct upload_origin origin;
 	api_fn *take_tags; /* or NULL */
 	struct vfs_mode_change mode;
@@ -249,8 +247,6 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	k->key = request_trim_key(given);
 	slashes = (size_t)(k->key - given);
 	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
-	if (!fault)
-		fault = api_unescape_key(c, k->bucket.id, &k->key, k->stored_key);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
 	/* A client that takes them for two objects may be moving one, and would delete it next. */
 	if (k->onto_itself && slashes != c->request.key_slashes)
@@ -260,7 +256,7 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
 }
 
-/* Tags are compared apart.  rclone sets the others on every file whose time differs. */
+/* Tags are compared apart.  Links share their mtime, so a new one is no reason to part them. */
 static bool has_all_of(const struct meta_headers *m, const struct meta_headers *wanted)
 {
 	for (uint32_t n = 0; n < wanted->count; n++) {
@@ -268,9 +264,7 @@ static bool has_all_of(const struct meta_headers *m, const struct meta_headers *
 
 		if (!value && !strcmp(name, "content-type"))
 			value = API_DEFAULT_TYPE;
-		if (!request_word_in(API_TAGS_HEADER " " META_FILE_TIME " " META_PRIVATE
-						     " " META_USER_TIME " x-amz-meta-md5chksum ",
-				     name) &&
+		if (!request_word_in(API_TAGS_HEADER " " META_PRIVATE " " META_MTIME " ", name) &&
 		    (!value || strcmp(value, wanted->xattr[n].value.p) != 0))
 			return false;
 	}
@@ -283,84 +277,12 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 {
 	const uint32_t mode = c->source.version.attr.mode;
 	struct meta_headers now;
-	const enum vs_err err = api_inspect_headers(c, k->key, &now);
+	const enum vs_err err = inspect_headers(&c->source, k->key, &now);
 
 	*suits = !err && !k->keeps_headers && k->take_tags == api_copy_tags &&
 		 vfs_changed_mode(mode, k->mode) == mode && !(k->is_marked && k->mode.set) &&
 		 has_all_of(&now, &c->headers) && has_all_of(&c->headers, &now);
 	return err;
-}
-
-/* The file keeps its mtime, but the object is new. */
-static void renew_file_time(struct api_call *c)
-{
-	const int64_t now_ns = actor_change_ns(&c->actor);
-	char time[32];
-
-	snprintf(time, sizeof time, "%" PRId64 ".%09" PRId64, now_ns / 1000000000,
-		 now_ns % 1000000000);
-	if (!meta_header(&c->headers, META_USER_TIME))
-		(void)meta_headers_add(&c->headers, META_FILE_TIME, bytes_text(time));
-}
-
-/* A tool sends the MD5 that a HEAD has shown it, and the source may have changed since. */
-static enum fault check_tool_md5(struct api_call *c, const struct copy *k, const char *name)
-{
-	const struct version *v = &c->source.version;
-	uint8_t claimed[META_MD5_LEN], md5[META_MD5_LEN];
-	struct meta_headers now;
-	enum vs_err err;
-
-	if (!meta_tool_md5(&c->headers, name, claimed))
-		return FAULT_NONE;
-	err = api_inspect_headers(c, k->key, &now);
-	if (!err && meta_tool_md5(&now, name, md5) && !memcmp(md5, claimed, sizeof md5))
-		return FAULT_NONE;
-	if (v->has_digest && !v->digest.parts)
-		memcpy(md5, v->digest.md5, sizeof md5);
-	else if (!err)
-		err = api_md5(c, 0, md5);
-	if (err)
-		return err == VS_ERR_BUSY ? FAULT_HASHING
-					  : api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
-	return memcmp(md5, claimed, sizeof md5) ? api_refuse(c, FAULT_SOURCE_MD5, name)
-						: FAULT_NONE;
-}
-
-/* For a large copy.  An application's metadata needs the MD5 in its stamp to outlast cp -a. */
-static enum fault find_md5(struct api_call *c, bool *found)
-{
-	enum vs_err err;
-
-	c->digest = (struct digest){.parts = 0};
-	*found = md5_cache_find(&c->source, 0, c->digest.md5);
-	if (*found || !meta_has_opaque_items(&c->headers) ||
-	    c->source.version.attr.size > API_CONTENT_MAX)
-		return FAULT_NONE;
-	err = api_md5(c, 0, c->digest.md5);
-	*found = !err;
-	return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
-}
-
-/* For a copy onto itself that keeps a digest whose parts vary. */
-static enum fault find_crc(struct api_call *c)
-{
-	const struct version *v = &c->source.version;
-	uint8_t value[META_MD5_LEN];
-	struct meta_stamp stamp;
-	struct meta_proof proof;
-	enum vs_err err = meta_load_stamp(&c->actor, v, &stamp);
-
-	if (!err && stamp.is_own && meta_stamp_proof(v, &stamp, &proof) &&
-	    proof.part_size == META_WHOLE_CRC)
-		put_be64(value, proof.md5);
-	else if (err || !meta_has_opaque_items(&c->headers))
-		return api_fault(c, err);
-	else if ((err = api_md5(c, META_WHOLE_CRC, value)))
-		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
-	c->digest.has_crc = true;
-	c->digest.crc = (uint32_t)get_be64(value);
-	return FAULT_NONE;
 }
 
 /* The bucket may have lost evicted data unnoticed, which must not take an intact object's place. */
@@ -382,15 +304,13 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	const struct version *v = &c->source.version;
 	uint64_t off = 0, len;
 	enum range_result result;
-	enum fault fault;
 	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
 					      &c->source);
 
 	if (!err)
 		err = api_find_private_mark(&c->actor, v->attr.id, &k->is_marked);
-	if (!err && k->keeps_file && v->attr.nlink > 1 &&
-	    (err = suits_other_links(c, k, &k->keeps_file)) == VS_ERR_BUSY)
-		return FAULT_HASHING;
+	if (!err && k->keeps_file && v->attr.nlink > 1)
+		err = suits_other_links(c, k, &k->keeps_file);
 	if (err)
 		return api_fault(c, err);
 	if (api_preconditions(c, "x-amz-copy-source-", v) != API_PROCEED)
@@ -406,29 +326,18 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	c->digest = v->digest;
 	*has_digest = v->has_digest && (!v->digest.parts || (k->keeps_file && !k->kind)) &&
 		      len == v->attr.size && (!k->kind || k->kind == v->digest.sum.kind);
-	if (*has_digest && v->digest.parts)
-		err = metadata_load_part_size(replica_keyspace(actor_replica(&c->actor)),
-					      v->attr.id, &c->digest.part_size);
-	if (!err && k->is_changing)
+	if (k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
-	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))
-		return fault;
-	if (!err && k->replaces_headers &&
-	    ((fault = check_tool_md5(c, k, META_RCLONE_MD5)) ||
-	     (fault = check_tool_md5(c, k, META_S3CMD_ATTRS))))
-		return fault;
+	if (!err && k->keeps_headers)
+		err = inspect_headers(&c->source, k->key, &c->headers);
 	if (!err && !k->onto_itself)
 		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key, &k->is_marked);
 	if (!err && !k->onto_itself)
 		err = verify_if_replacing(c, off, len);
 	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
-	if (!err && *has_digest && meta_parts_vary(&c->digest))
-		return find_crc(c);
-	if (err || *has_digest)
+	if (err || *has_digest || (!needs_digest && len > API_PIECE_BYTES))
 		return api_fault(c, err);
-	if (!needs_digest && len > API_PIECE_BYTES)
-		return find_md5(c, has_digest);
 	*has_digest = true;
 	return api_fault(c, inspect_digest(&c->source, k->kind, off, len, &c->digest));
 }
@@ -493,7 +402,6 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
-	k.replaces_headers = !k.keeps_headers;
 	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
 	if (k.onto_itself && k.keeps_headers && !k.kind)
 		return FAULT_COPY_TO_SELF;
@@ -508,8 +416,6 @@ enum fault api_copy_object(struct api_call *c)
 		fault = take_acl(c, &change.mode);
 	if (!fault && k.is_marked)
 		fault = api_mark_private(c, "private", change.mode);
-	if (!fault && k.keeps_file && !k.keeps_headers)
-		renew_file_time(c);
 	change.digest = has_digest ? &c->digest : NULL;
 	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
 	if (!fault)

@@ -59,9 +59,6 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
-	/* An endpoint of release 0.3.0 accepts private objects without changing their modes. */
-	if (document.len && which == BUCKET_ACL && !meta_all_upgraded(&c->actor))
-		return FAULT_ACL_NEEDS_UPGRADE;
 	return api_fault_or_repeat(c, buckets_is_grant(which)
 					      ? set_grant(c, which, document)
 					      : buckets_set(&c->actor, c->bucket.id,

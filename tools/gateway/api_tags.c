@@ -19,11 +19,8 @@ static enum fault put_tagging(struct api_call *c, const char *stored)
 
 /* --- objects --- */
 
-/* An endpoint of release 0.3.0 would show no tags, and drop them with the metadata. */
-static enum fault encode(struct api_call *c, const struct tags *tags, struct text *stored)
+static enum fault encode(const struct tags *tags, struct text *stored)
 {
-	if (tags->count && !meta_all_upgraded(&c->actor))
-		return FAULT_TAGS_NEED_UPGRADE;
 	tags_put_query(tags, stored);
 	if (stored->bad)
 		return FAULT_UNAVAILABLE;
@@ -59,7 +56,7 @@ enum fault api_take_tags(struct api_call *c)
 				: tags_from_query(query ? query : "", &tags);
 
 	if (!fault)
-		fault = encode(c, &tags, &stored);
+		fault = encode(&tags, &stored);
 	if (!fault)
 		fault = set_header(c, text_bytes(&stored));
 	text_fini(&stored);
@@ -162,7 +159,7 @@ enum fault api_put_tags(struct api_call *c)
 	enum fault fault = tags_from_xml(text_bytes(&c->document), &tags);
 
 	if (!fault)
-		fault = encode(c, &tags, &stored);
+		fault = encode(&tags, &stored);
 	if (!fault)
 		fault = store(c, text_bytes(&stored));
 	text_fini(&stored);

@@ -228,37 +228,10 @@ static enum fault assemble(struct api_call *c, struct assembly *a,
 		c->digest.sum.composite = true;
 	else
 		c->digest.sum = a->crc;
-	c->digest.part_size = metadata_first_part_size(bytes_of(a->table.p, a->table.len));
-	c->digest.has_crc = false; /* it is not that of the content */
 	(void)text_from_hex(c->upload.id, c->digest.upload, sizeof c->digest.upload);
 	summer_fini(&a->md5s);
 	summer_fini(&a->sums);
 	return fault;
-}
-
-/* A stamp has no room for the sizes of all parts, so it proves the content by this instead. */
-static enum fault combine_crcs(struct api_call *c, const struct document_parts *parts)
-{
-	struct sum whole = {.kind = SUM_CRC32C}, part = whole;
-	enum vs_err err = VS_OK;
-
-	for (uint32_t n = 0; n < parts->count && !err; n++) {
-		uint32_t crc = 0;
-
-		err = upload_open_part(&c->actor, &c->upload, parts->part[n].number, &c->source);
-		/* It may have been replaced since it was added. */
-		if (!err && check_part(&parts->part[n], &c->source.version, true))
-			err = VS_ERR_NOENT;
-		if (!err)
-			err = upload_part_crc(&c->source, &crc);
-		put_be32(part.value, crc);
-		if (!err)
-			sum_append_crc(&whole, &part, c->source.version.attr.size);
-		source_close(&c->source);
-	}
-	c->digest.has_crc = !err;
-	c->digest.crc = get_be32(whole.value);
-	return err == VS_ERR_NOENT ? FAULT_PART : api_fault(c, err);
 }
 
 /* What the headers say about the whole object.  A composite checksum may lack its suffix. */
@@ -338,8 +311,6 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	}
 	if (!fault)
 		fault = check_whole(c, &c->digest, c->sink.size);
-	if (!fault && meta_parts_vary(&c->digest) && meta_describes_content(&c->headers))
-		fault = combine_crcs(c, parts);
 	if (!fault)
 		fault = store(c, &a, out);
 	free(table);

@@ -33,7 +33,6 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
-	x->call.md5s = &host->md5s;
 	x->call.is_tls = host->is_tls;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
@@ -179,12 +178,10 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault check_time(struct exchange *x)
 {
 	const struct actor *a = &x->call.actor;
-	enum fault fault = auth_check_time(&x->auth, actor_now_ns(a) / 1000000000);
+	const enum fault fault = auth_check_time(&x->auth, actor_now_ns(a) / 1000000000);
 
-	if (fault == FAULT_SKEWED)
-		fault = auth_check_time(&x->auth, actor_change_ns(a) / 1000000000);
-	/* The client may share this machine's clock, the only one that release 0.3.0 accepts. */
-	return fault == FAULT_SKEWED ? auth_check_time(&x->auth, time(NULL)) : fault;
+	return fault == FAULT_SKEWED ? auth_check_time(&x->auth, actor_change_ns(a) / 1000000000)
+				     : fault;
 }
 
 static enum fault admit(struct exchange *x)
@@ -285,8 +282,7 @@ static enum fault authorize(struct exchange *x)
 		return FAULT_OTHER_OWNER;
 	if (fault || x->route->scope != ROUTE_OBJECT)
 		return fault;
-	fault = api_unescape_key(c, c->bucket.id, &c->request.key, c->stored_key);
-	return fault ? fault : check_key(x);
+	return check_key(x);
 }
 
 static enum fault expect_body(struct exchange *x)
@@ -327,8 +323,7 @@ static uint64_t buffer_bytes(const struct exchange *x)
 	if (x->route->flags & ROUTE_CONTENT) /* a sink doubles its buffer */
 		return 2 * len < chunk ? 2 * len : chunk;
 	len *= DOCUMENT_FACTOR;
-	if ((!strcmp(r->method, "HEAD") && !api_md5_header(&x->call)) ||
-	    x->route->run == api_delete_object)
+	if (!strcmp(r->method, "HEAD") || x->route->run == api_delete_object)
 		return len;
 	if (x->route->run == api_get_object)
 		return len + API_PIECE_BYTES + range_bytes(x);

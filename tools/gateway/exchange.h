@@ -26,7 +26,6 @@ struct exchange_host {
 	struct actor_gate gate;
 	struct budget budget;
 	struct gateway_stats stats;
-	struct md5_cache md5s;
 	_Atomic uint64_t next_id;
 	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */
 	_Atomic int64_t date_offset_ns; /* from opstats_now_ns to the Date of replies */

@@ -5,7 +5,6 @@
 #include "engine/object/object_lifetime.h"
 #include "fs/state/worker.h"
 #include "tools/common/logfile.h"
-#include "tools/gateway/hasher.h"
 #include "tools/gateway/slow.h"
 #include "tools/gateway/wire/handshake.h"
 
@@ -50,8 +49,7 @@ struct gateway {
 	struct gateway_config config;
 	struct exchange_host host;
 	struct server *server;
-	struct hasher hasher;
-	struct worker watcher, sweeper, syncer, hashing;
+	struct worker watcher, sweeper, syncer;
 	_Atomic uint32_t busy; /* clients without a deadline */
 	struct mutex lock;
 	struct client *clients GUARDED_BY(lock);
@@ -551,17 +549,11 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
 	exchange_note_date(&g->host, (int64_t)g->host.next_id); /* until the first request */
 	g->host.serves_public = config->serves_public;
-	md5_cache_init(&g->host.md5s);
-	g->hasher = (struct hasher){.fs = config->fs,
-				    .gate = &g->host.gate,
-				    .md5s = &g->host.md5s,
-				    .guard = config->guard};
 	budget_init(&g->host.budget, config->memory_bytes);
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
 	worker_init(&g->sweeper);
 	worker_init(&g->syncer);
-	worker_init(&g->hashing);
 	err = gateway_renew(g, config->cert, config->key, why, why_cap);
 	if (!err)
 		err = worker_start(&g->watcher, watch, g);
@@ -569,8 +561,6 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 		err = worker_start(&g->sweeper, sweep, g);
 	if (!err)
 		err = worker_start(&g->syncer, sync_ahead, g);
-	if (!err)
-		err = worker_start(&g->hashing, hasher_step, &g->hasher);
 	if (err) {
 		gateway_free(g);
 		return err;
@@ -594,7 +584,6 @@ void gateway_stop(struct gateway *g)
 	(void)worker_stop(&g->watcher);
 	(void)worker_stop(&g->sweeper);
 	(void)worker_stop(&g->syncer);
-	(void)worker_stop(&g->hashing);
 }
 
 void gateway_free(struct gateway *g)
@@ -605,17 +594,9 @@ void gateway_free(struct gateway *g)
 	worker_fini(&g->watcher);
 	worker_fini(&g->sweeper);
 	worker_fini(&g->syncer);
-	worker_fini(&g->hashing);
 	mutex_fini(&g->lock);
-	md5_cache_fini(&g->host.md5s);
 	budget_fini(&g->host.budget);
 	free(g);
-}
-
-void gateway_guard_commands(struct gateway *g)
-{
-	g->config.guard->arg = &g->hasher;
-	g->config.guard->prepare = hasher_prepare;
 }
 
 const struct gateway_stats *gateway_stats(const struct gateway *g)

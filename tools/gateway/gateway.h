@@ -4,21 +4,19 @@
  * Each connection has a thread, which serves one request at a time and blocks while it does.  At
  * the limit of connections, a new one takes the place of the one that has been idle longest.  One
  * that takes too long to present an admitted request is closed.  Further threads sync while large
- * bodies arrive, delete the multipart uploads that have ended or expired, and run the hasher.
+ * bodies arrive, and delete the multipart uploads that have ended or expired.
  *
  * Thread rule: start, renew, stop and free by one thread at a time; the statistics from any.
  */
 #ifndef VS_TOOLS_GATEWAY_H
 #define VS_TOOLS_GATEWAY_H
 
-#include "engine/tier/tier_guard.h"
 #include "fs/fs.h"
 
 #include <stdatomic.h>
 
 struct gateway_config {
 	struct fs *fs;
-	struct tier_guard *guard; /* that of the tier */
 	int socket; /* it listens, and becomes the gateway's even if that does not start */
 	const char *cert, *key; /* PEM text, read at the start; NULL: no TLS */
 	const char *domain;     /* a host BUCKET.domain names a bucket */
@@ -53,9 +51,6 @@ enum vs_err VS_MUST_USE gateway_renew(struct gateway *g, const char *cert, const
  */
 void gateway_stop(struct gateway *g);
 void gateway_free(struct gateway *g);
-
-/* Have tier_evict store MD5s first.  No such call may begin or run from gateway_free on. */
-void gateway_guard_commands(struct gateway *g);
 
 const struct gateway_stats *gateway_stats(const struct gateway *g);
 

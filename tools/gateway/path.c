@@ -1,8 +1,11 @@
 #include "tools/gateway/path.h"
 
-#include "tools/gateway/wire/spelling.h"
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD, for what XML cannot hold */
 
-#include <stdio.h>
+static const char *find_replacement(struct bytes text)
+{
+	return memmem(text.p, text.len, REPLACEMENT, strlen(REPLACEMENT));
+}
 
 static bool is_dots(struct bytes name)
 {
@@ -32,7 +35,7 @@ enum vs_err path_check_key(struct bytes key)
 
 bool path_is_overgrown(struct bytes key)
 {
-	return path_check_key(key) == VS_ERR_NAMETOOLONG && spelling_has_mark(key);
+	return path_check_key(key) == VS_ERR_NAMETOOLONG && find_replacement(key);
 }
 
 static struct bytes without_final_slashes(struct bytes names)
@@ -50,22 +53,22 @@ struct bytes path_parent(struct bytes key)
 	return key;
 }
 
-/*
- * Go from directory `at` to the entry that rclone is shown as `name`, and put its own name in buf.
- * That is one which XML cannot hold, or whose own name would lead to another entry in turn.
- */
-static enum vs_err VS_MUST_USE find_unescaped(struct actor *a, struct vfs_attr *at,
-					      struct bytes name, char buf[KEY_NAME_MAX + 1])
+static bool is_printable_ascii(char c)
 {
-	struct vfs_attr dir = *at;
-	char next[KEY_NAME_MAX + 1];
-	enum vs_err err =
-		S_ISDIR(dir.mode) && name.len ? actor_may(a, &dir, VFS_MAY_SEARCH) : VS_ERR_NOTDIR;
+	return c >= ' ' && c <= '~';
+}
 
-	if (err || !spelling_unescape(name, buf) || strlen(buf) == name.len)
-		return err ? err : VS_ERR_NOENT;
-	err = vfs_find(a->fs, dir.id, bytes_text(buf), at);
-	return err || !text_fits_xml(buf) ? err : find_unescaped(a, &dir, bytes_text(buf), next);
+/* Decoders differ in how many bytes they replace by one U+FFFD, so only ASCII is compared. */
+static bool may_stand_for(struct bytes shown, const char *name)
+{
+	for (const char *p = shown.p, *end = p + shown.len;; p++, name++) {
+		while (p < end && !is_printable_ascii(*p))
+			p++;
+		while (*name && !is_printable_ascii(*name))
+			name++;
+		if (p == end || *p != *name)
+			return p == end && !*name;
+	}
 }
 
 /*
@@ -75,33 +78,24 @@ static enum vs_err VS_MUST_USE find_unescaped(struct actor *a, struct vfs_attr *
 static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
 					    struct bytes name)
 {
-	const char *mark;
-	char text[KEY_NAME_MAX + 1], shown[KEY_NAME_MAX + 1];
+	const char *mark = find_replacement(name);
+	char text[KEY_NAME_MAX + 1];
 	struct bytes head, from;
-	struct vfs_attr other = *dir;
 	struct vfs_name next;
 	enum vs_err err;
 
-	if (!spelling_has_mark(name) || actor_may(a, dir, VFS_MAY_READ))
+	if (!mark || actor_may(a, dir, VFS_MAY_READ))
 		return VS_ERR_NOENT;
-	err = find_unescaped(a, &other, name, text);
-	/* rclone escapes U+FFFD too. */
-	if (!memmem(name.p, name.len, SPELLING_REPLACEMENT, strlen(SPELLING_REPLACEMENT)) &&
-	    spelling_unescape(name, shown))
-		name = bytes_text(shown);
-	mark = memmem(name.p, name.len, SPELLING_REPLACEMENT, strlen(SPELLING_REPLACEMENT));
-	if (err != VS_ERR_NOENT || !mark)
-		return err ? err : VS_ERR_ILSEQ;
 	from = head = bytes_of(name.p, (size_t)(mark - (const char *)name.p));
 	while (!(err = vfs_next_name(a->fs, dir->id, from, &next)) &&
 	       bytes_starts(bytes_of(next.text, next.len), head)) {
 		memcpy(text, next.text, next.len);
 		text[next.len] = 0;
 		from = bytes_of(text, next.len + 1u);
-		if (spelling_is_plain(text[head.len])) { /* skip all of those */
+		if (is_printable_ascii(text[head.len])) { /* skip all of those */
 			text[head.len] = '~' + 1;
 			from.len = head.len + 1;
-		} else if (!text_fits_xml(text) && spelling_may_stand_for(name, text)) {
+		} else if (!text_fits_xml(text) && may_stand_for(name, text)) {
 			return VS_ERR_ILSEQ;
 		}
 	}
@@ -145,83 +139,6 @@ bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key)
 {
 	struct path p;
 
-	return key.len && spelling_has_mark(key) &&
+	return key.len && find_replacement(key) &&
 	       (path_is_overgrown(key) || path_resolve(a, top, key, &p) == VS_ERR_ILSEQ);
-}
-
-/* The rest of such a key stays as it is.  The operation meets the refusal again, and reports it. */
-static enum vs_err VS_MUST_USE unless_refused(enum vs_err err)
-{
-	return err && vs_err_class(err) != VS_CLASS_USER ? err : VS_OK;
-}
-
-enum vs_err path_escape(struct actor *a, uint64_t top, const char *key, struct text *out)
-{
-	char buf[KEY_NAME_MAX + 1];
-	struct vfs_attr at = {0};
-	enum vs_err err = vfs_stat_committed(a->fs, top, &at);
-
-	do {
-		const struct bytes name = bytes_of(key, strcspn(key, "/"));
-		const uint64_t dir = at.id;
-		const enum vs_err other = err ? err : find_unescaped(a, &at, name, buf);
-
-		if (!err)
-			err = other && other != VS_ERR_NOENT ? other
-							     : vfs_find(a->fs, dir, name, &at);
-		snprintf(buf, sizeof buf, "%.*s", (int)name.len, key);
-		if (other && text_fits_xml(buf))
-			text_add(out, name);
-		else
-			spelling_escape(out, buf);
-		key += name.len;
-		text_put(out, *key ? "/" : "");
-	} while (*key++);
-	return out->bad ? VS_ERR_NOMEM : unless_refused(err);
-}
-
-/* Go from directory `at` to the entry that *name spells, in buf, or else to *name itself. */
-static enum vs_err VS_MUST_USE find_entry(struct actor *a, struct vfs_attr *at, struct bytes *name,
-					  char buf[KEY_NAME_MAX + 1])
-{
-	const uint64_t dir = at->id;
-	const enum vs_err err = find_unescaped(a, at, *name, buf);
-	struct vfs_attr twin;
-	enum vs_err exact;
-
-	if (err && err != VS_ERR_NOENT)
-		return err;
-	exact = name->len > KEY_NAME_MAX ? VS_ERR_NOENT
-					 : vfs_find(a->fs, dir, *name, err ? at : &twin);
-	if (err || (exact && exact != VS_ERR_NOENT))
-		return exact;
-	*name = bytes_text(buf);
-	return !exact || text_fits_xml(buf) ? VS_ERR_ILSEQ : VS_OK;
-}
-
-enum vs_err path_unescape(struct actor *a, uint64_t top, const char *key,
-			  char out[PATH_KEY_MAX + 1])
-{
-	char buf[KEY_NAME_MAX + 1];
-	struct vfs_attr at;
-	enum vs_err err = vfs_stat_committed(a->fs, top, &at);
-	bool is_ambiguous = false;
-	size_t len = 0;
-
-	do {
-		struct bytes name = bytes_of(key, strcspn(key, "/"));
-
-		key += name.len;
-		if (!err && (err = find_entry(a, &at, &name, buf)) == VS_ERR_ILSEQ) {
-			is_ambiguous = true;
-			err = VS_OK;
-		}
-		if (len + name.len > PATH_KEY_MAX)
-			return VS_ERR_NAMETOOLONG;
-		memcpy(out + len, name.p, name.len);
-		len += name.len;
-		out[len++] = *key;
-	} while (*key++);
-	err = unless_refused(err);
-	return !err && is_ambiguous ? VS_ERR_ILSEQ : err;
 }

@@ -37,29 +37,14 @@ struct bytes path_parent(struct bytes key);
 /*
  * Follow the names from directory `top` as far as they exist; extra slashes are ignored.
  * VS_ERR_NXIO: top is gone.  VS_ERR_NOTDIR: a name before the last is not a directory; see attr.
- * VS_ERR_ILSEQ: a missing name may be how a client spells one that XML cannot hold.
+ * VS_ERR_ILSEQ: a missing name has U+FFFD, and a listing shows another name that way.
  * VS_ERR_ACCES, _INVAL, _NAMETOOLONG.
  */
 enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes names,
 				     struct path *out);
-/* Whether the key is too long, but may be a client's spelling of a shorter one that is not UTF-8.
- */
+/* Whether the key is too long, but may be how a listing shows a shorter one. */
 bool path_is_overgrown(struct bytes key);
-/* Whether the key, of any length, may be such a spelling, which sorts elsewhere than its file. */
+/* Whether the key, of any length, stands for one that sorts elsewhere, as above. */
 bool path_is_respelt(struct actor *a, uint64_t top, struct bytes key);
-
-/*
- * Append the key for rclone.  A name is escaped if XML cannot hold it.  So is its twin, which has
- * the escaped form as its own name, or rclone would ignore one of them as a duplicate.
- */
-enum vs_err VS_MUST_USE path_escape(struct actor *a, uint64_t top, const char *key,
-				    struct text *out);
-/*
- * Undo the escapes of path_escape in the names of the key that exist below directory `top`.
- * VS_ERR_NAMETOOLONG: the result does not fit.  VS_ERR_ILSEQ: the key could mean either of twins;
- * out is the one that is listed under it.
- */
-enum vs_err VS_MUST_USE path_unescape(struct actor *a, uint64_t top, const char *key,
-				      char out[PATH_KEY_MAX + 1]);
 
 #endif

@@ -159,8 +159,6 @@ void summer_add(struct summer *s, struct bytes data)
 		s->crc = checksum_crc32c_more((uint32_t)s->crc, data.p, data.len);
 	else if (s->kind == SUM_CRC64NVME)
 		s->crc = crc64_nvme(s->crc, data.p, data.len);
-	if (s->md5)
-		s->crc32c = checksum_crc32c_more(s->crc32c, data.p, data.len);
 	s->failed = (s->sha && !EVP_DigestUpdate(s->sha, data.p, data.len)) ||
 		    (s->md5 && !EVP_DigestUpdate(s->md5, data.p, data.len));
 }
@@ -175,8 +173,6 @@ bool summer_take(struct summer *s, struct digest *out)
 	out->sum = (struct sum){.kind = s->kind};
 	if (sum_is_crc(s->kind))
 		set_crc(&out->sum, s->crc);
-	out->has_crc = s->md5;
-	out->crc = s->crc32c;
-	s->crc = s->crc32c = 0;
+	s->crc = 0;
 	return !s->failed && take_hash(s->sha, out->sum.value) && take_hash(s->md5, out->md5);
 }

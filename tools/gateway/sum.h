@@ -35,7 +35,6 @@ void sum_append_crc(struct sum *whole, const struct sum *part, uint64_t len);
 struct summer {
 	enum sum_kind kind;
 	uint64_t crc;
-	uint32_t crc32c; /* with the MD5 */
 	EVP_MD_CTX *sha, *md5;
 	bool failed;
 };

@@ -8,8 +8,6 @@
 
 #define XATTR_UPLOAD "trusted.veristore.upload"
 #define XATTR_ORIGIN "trusted.veristore.origin"
-#define XATTR_CRC "trusted.veristore.crc"
-#define CRC_LEN 5u
 #define ORIGIN_FIXED 8u
 #define RECORD_VERSION 1u
 #define RECORD_FIXED 3u
@@ -233,8 +231,7 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 	uint8_t buf[META_DIGEST_MAX], from[ORIGIN_FIXED + META_ETAG_MAX] = {0};
 	char name[PART_NAME_MAX];
 	const int64_t now_ns = actor_now_ns(a);
-	uint8_t crc[CRC_LEN] = {RECORD_VERSION};
-	struct vfs_xattr xattrs[3] = {{bytes_text(VFS_XATTR_DIGEST),
+	struct vfs_xattr xattrs[2] = {{bytes_text(VFS_XATTR_DIGEST),
 				       meta_digest_encode(digest, content->size, now_ns, buf)}};
 	struct vfs_placement p = {.dir = u->dir.id,
 				  .path = part_name(number, name),
@@ -252,10 +249,6 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 		xattrs[p.xattr_count++] =
 			(struct vfs_xattr){bytes_text(XATTR_ORIGIN),
 					   bytes_of(from, ORIGIN_FIXED + strlen(origin->etag))};
-	put_le32(crc + 1, digest->crc);
-	if (digest->has_crc)
-		xattrs[p.xattr_count++] =
-			(struct vfs_xattr){bytes_text(XATTR_CRC), bytes_of(crc, sizeof crc)};
 	if (!err)
 		err = actor_place(a, &p);
 	/* A part that came after the end is swept away with the others. */
@@ -273,22 +266,6 @@ enum vs_err upload_open_part(struct actor *a, const struct upload *u, uint32_t n
 	enum vs_err err = source_open(a, u->dir.id, part_name(number, name), out);
 
 	return err == VS_ERR_NXIO ? VS_ERR_NOENT : err;
-}
-
-enum vs_err upload_part_crc(struct source *part, uint32_t *out)
-{
-	const struct vfs_attr *file = &part->version.attr;
-	uint8_t value[CRC_LEN];
-	struct digest d;
-	size_t len;
-	enum vs_err err = vfs_getxattr(part->actor->fs, file->id, bytes_text(XATTR_CRC), value,
-				       sizeof value, &len);
-
-	if (!err && len == CRC_LEN && *value == RECORD_VERSION)
-		*out = get_le32(value + 1);
-	else if (!(err = inspect_digest(part, SUM_NONE, 0, file->size, &d)))
-		*out = d.crc;
-	return err;
 }
 
 enum vs_err upload_next_part(struct actor *a, const struct upload *u, uint32_t *number,

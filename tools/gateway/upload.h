@@ -9,7 +9,6 @@
  * private key as two more, and trusted.veristore.upload: u8 version (1) | u8 checksum kind | u8
  * composite | key.  The upload ends when that attribute is removed; upload_sweep deletes the rest.
  *
- * A part whose bytes were read has trusted.veristore.crc: u8 version (1) | u32 CRC-32C.
  * A part that was copied from the upload's own key has trusted.veristore.origin: u64 offset | ETag.
  *
  * Thread rule: that of the actor.
@@ -77,8 +76,6 @@ enum vs_err VS_MUST_USE upload_put_part(struct actor *a, const struct upload *u,
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE upload_open_part(struct actor *a, const struct upload *u, uint32_t number,
 					 struct source *out);
-/* The CRC-32C of an open part, which is read if none is stored. */
-enum vs_err VS_MUST_USE upload_part_crc(struct source *part, uint32_t *out);
 /* Raise *number to that of the next part.  VS_ERR_END. */
 enum vs_err VS_MUST_USE upload_next_part(struct actor *a, const struct upload *u, uint32_t *number,
 					 struct version *out);

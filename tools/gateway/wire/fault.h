@@ -44,7 +44,6 @@
 	X(PAYLOAD_HASH, 400, "XAmzContentSHA256Mismatch", "The body does not match x-amz-content-sha256.") \
 	X(BAD_MD5, 400, "InvalidDigest", "Content-MD5 is not an MD5 in base64.") \
 	X(DIGEST, 400, "BadDigest", "The content does not match its checksum.") \
-	X(SOURCE_MD5, 400, "InvalidRequest", "The MD5 in the new metadata is not that of the copy's source.") \
 	X(SUM_KIND, 400, "InvalidRequest", "The checksum algorithms or types do not agree.") \
 	X(XML, 400, "MalformedXML", "The XML is not well-formed, or not what this operation takes.") \
 	X(METADATA, 400, "MetadataTooLarge", "User metadata may have 2 KiB, a name 247 bytes, and another stored header 4 KiB.") \
@@ -56,7 +55,7 @@
 	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, directories that the user may not remove, or special or unfinished files, which only a mount shows.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
-	X(SPELLING, 409, "KeyConflict", "A file's name is not UTF-8 or has control characters, and this client changes such names or confuses it with another. Rename it on a mount.") \
+	X(SPELLING, 409, "KeyConflict", "A file's name has control characters or bytes that are not UTF-8, and this key has U+FFFD in their place. List with encoding-type=url, or rename the file on a mount.") \
 	X(KEY_TOO_LONG, 400, "KeyTooLongError", "A key may have 1024 bytes, and 255 between two slashes.") \
 	X(TOO_MUCH, 400, "InvalidRequest", "The new directories and the metadata do not fit one transaction.") \
 	X(NO_KEY, 404, "NoSuchKey", "The key does not exist.") \
@@ -78,8 +77,6 @@
 	X(OBJECT_SIZE, 400, "InvalidRequest", "The parts do not add up to x-amz-mp-object-size.") \
 	/* settings */ \
 	X(NOT_OWNER, 403, "AccessDenied", "Only the owner may change this setting.") \
-	X(TAGS_NEED_UPGRADE, 501, "NotImplemented", "Object tags need feature level 4. Upgrade every node.") \
-	X(ACL_NEEDS_UPGRADE, 403, "AccessDenied", "The ACL public-read needs feature level 4. Upgrade every node, or use a policy.") \
 	X(PUBLIC_IS_OFF, 403, "AccessDenied", "Public reading needs the daemon's option s3-public.") \
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
 	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
@@ -111,7 +108,6 @@
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
 	X(SLOW_DOWN, 503, "SlowDown", "Other requests are using all the memory that the option s3-memory allows.") \
-	X(HASHING, 503, "SlowDown", "The MD5 of this file is still being computed. Repeat the request.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
 	X(STOPPING, 503, "ServiceUnavailable", "This node is shutting down.") \
 	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")
