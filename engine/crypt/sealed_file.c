@@ -166,6 +166,17 @@ enum vs_err sealed_read(struct sealed_reader *r, struct bytes *out)
 	return VS_OK;
 }
 
+uint64_t sealed_skip_to_end(struct sealed_reader *r, uint64_t file_len)
+{
+	const uint64_t head = r->opener ? MAGIC_LEN + CIPHER_HEADER_LEN : 0;
+	const uint64_t whole_frames = file_len > head ? (file_len - head) / STORED_BYTES : 0;
+
+	r->frames = whole_frames ? whole_frames - 1 : 0;
+	r->ended = false;
+	r->len = 0;
+	return head + r->frames * STORED_BYTES;
+}
+
 void sealed_reader_close(struct sealed_reader *r)
 {
 	if (r)

@@ -39,6 +39,11 @@ bool sealed_is_encrypted(const struct sealed_reader *r);
  * encrypted file was altered, cut off or extended.
  */
 enum vs_err VS_MUST_USE sealed_read(struct sealed_reader *r, struct bytes *out);
+/*
+ * Skip to the last frames of a file of that length, which hold at least its last
+ * SEALED_FRAME_BYTES. Returns the offset in the file at which the source must go on.
+ */
+uint64_t sealed_skip_to_end(struct sealed_reader *r, uint64_t file_len);
 void sealed_reader_close(struct sealed_reader *r);
 
 #endif

@@ -38,12 +38,10 @@ static enum vs_err append(struct chunk_list *l, const struct listed_chunk *c)
 		l->cap = cap;
 	}
 	l->chunks[l->count++] = *c;
-	l->lost += c->lost;
 	return VS_OK;
 }
 
-static enum vs_err take_chunk(struct chunk_list *l, const struct chunk_list *base,
-			      const struct frame *f)
+static enum vs_err take_chunk(struct chunk_list *l, const struct frame *f)
 {
 	struct listed_chunk entry;
 	struct store_chunk c;
@@ -53,13 +51,6 @@ static enum vs_err take_chunk(struct chunk_list *l, const struct chunk_list *bas
 		return err;
 	entry = listed(&c);
 	entry.lost = f->type == FRAME_LOST;
-	if (f->type == FRAME_BASE && base) {
-		const struct listed_chunk *found = chunk_list_find(base, &c);
-
-		if (!found)
-			return VS_ERR_NOENT;
-		entry.lost = found->lost;
-	}
 	l->totals.chunks += f->type == FRAME_CHUNK;
 	l->totals.based += f->type == FRAME_BASE;
 	l->totals.lost += f->type == FRAME_LOST;
@@ -78,8 +69,7 @@ static enum vs_err take_pairs(struct chunk_list *l, struct bytes meta)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err chunk_list_take(struct chunk_list *l, const struct chunk_list *base,
-			    const struct frame *f)
+enum vs_err chunk_list_take(struct chunk_list *l, const struct frame *f)
 {
 	struct frame_totals totals;
 
@@ -91,7 +81,7 @@ enum vs_err chunk_list_take(struct chunk_list *l, const struct chunk_list *base,
 	case FRAME_CHUNK:
 	case FRAME_LOST:
 	case FRAME_BASE:
-		return take_chunk(l, base, f);
+		return take_chunk(l, f);
 	case FRAME_TAIL:
 		l->complete = !frame_totals_decode(f->meta, &totals) &&
 			      !memcmp(&totals, &l->totals, sizeof totals);

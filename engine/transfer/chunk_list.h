@@ -22,18 +22,13 @@ struct listed_chunk {
 struct chunk_list {
 	struct listed_chunk *chunks; /* in ascending order */
 	size_t count, cap;
-	uint64_t lost;
 	struct frame_totals totals;
 	bool complete; /* the TAIL frame has come, and agrees with the others */
 };
 
 void chunk_list_fini(struct chunk_list *l);
-/*
- * Take the next frame behind HEAD.  base is the list of the backup that this one builds on; NULL:
- * it is not checked.  VS_ERR_NOENT: base lacks a chunk; VS_ERR_BAD_SNAPSHOT, _NOMEM.
- */
-enum vs_err VS_MUST_USE chunk_list_take(struct chunk_list *l, const struct chunk_list *base,
-					const struct frame *f);
+/* Take the next frame behind the head and the index.  VS_ERR_BAD_SNAPSHOT, _NOMEM. */
+enum vs_err VS_MUST_USE chunk_list_take(struct chunk_list *l, const struct frame *f);
 /* The entry with the same name and content; NULL: none. */
 const struct listed_chunk *chunk_list_find(const struct chunk_list *l, const struct store_chunk *c);
 

@@ -33,8 +33,8 @@
 #define VS_ENGINE_TRANSFER_H
 
 #include "engine/store/last_copy.h"
+#include "engine/transfer/backup_stream.h"
 #include "engine/transfer/snapshot_source.h"
-#include "engine/transfer/transfer_format.h"
 
 /* --- writing --------------------------------------------------------------- */
 
@@ -69,6 +69,11 @@ struct transfer_export_config {
 	 */
 	bool keep_tier;
 	uint32_t part_bytes; /* for transfer_export_part: the average length of a part's keys */
+	/*
+	 * The index to write (range_plan.h), which must be complete before the first read; or NULL.
+	 * Not with keep_tier or snapshot.
+	 */
+	const struct ranges *ranges;
 	/* Write only this named snapshot of the pin; it sets the base. */
 	struct snapshot_source *snapshot;
 	/*
@@ -107,6 +112,9 @@ enum vs_err VS_MUST_USE transfer_export_read(struct transfer_export *x, void *bu
 enum vs_err VS_MUST_USE transfer_export_skip(struct transfer_export *x, uint64_t off);
 /* In place of those two: the next part.  buf has TRANSFER_PART_MAX bytes; *len is 0 at the end. */
 enum vs_err VS_MUST_USE transfer_export_part(struct transfer_export *x, void *buf, size_t *len);
+/* Or the frames of range i of the index as one part.  Those of a thinned range have no data. */
+enum vs_err VS_MUST_USE transfer_export_range(struct transfer_export *x, size_t i, void *buf,
+					      size_t *len);
 
 /* --- reading --------------------------------------------------------------- */
 
@@ -169,6 +177,9 @@ enum vs_err VS_MUST_USE transfer_import_write(struct transfer_import *im, const 
 					      size_t len);
 /* The same for one whole part. */
 enum vs_err VS_MUST_USE transfer_import_part(struct transfer_import *im, struct bytes part);
+/* In place of those two: take a whole backup.  Also the errors of the stream. */
+enum vs_err VS_MUST_USE transfer_import_backup(struct transfer_import *im,
+					       const struct backup_stream *stream);
 /*
  * Everything was written: compare, make the store durable and valid.  Its
  * applied index is that of the transfer and its log goes on behind it.

@@ -12,7 +12,7 @@
 
 _Static_assert(STORE_CHUNK_MAX <= FRAME_DATA_MAX, "a chunk is the data of one frame");
 
-enum stage { AT_HEAD, AT_KEYS, AT_TAIL, AT_END };
+enum stage { AT_HEAD, AT_INDEX, AT_KEYS, AT_TAIL, AT_END };
 
 struct transfer_export {
 	struct store *s;
@@ -21,7 +21,10 @@ struct transfer_export {
 	struct frame_head head;
 	struct frame_totals totals;
 	enum stage stage;
-	struct key next; /* the first key that no frame has yet */
+	struct key next;  /* the first key that no frame has yet */
+	struct bytes end; /* of the keys to write now: those of a range, or all */
+	size_t next_range, index_off;
+	bool omits_data; /* of the chunks before end */
 	struct frame_chain chain;
 
 	/* the frame under way: header and meta in buf, its data, how much was given out */
@@ -92,9 +95,14 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 	}
 	if (x->config.features && has_split_blocks(s, pin))
 		x->head.features |= FRAME_SPLIT_BLOCKS;
+	if (x->config.ranges) {
+		vs_assert(!x->config.keep_tier && !x->config.snapshot);
+		x->head.features |= FRAME_INDEXED;
+	}
 	if (x->config.snapshot)
 		snapshot_source_head(x->config.snapshot, &x->head);
 	x->skip_uploaded = x->config.keep_tier && store_tier_active(s, pin);
+	x->end = bytes_of("", 0);
 	x->next.len = 1; /* the zero byte: no key is before it */
 	x->data = malloc(STORE_CHUNK_MAX);
 	if (!x->data) {
@@ -163,6 +171,8 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 	bool chunk = *(const uint8_t *)key.p == KEY_CHUNK;
 	bool first = !x->meta.len;
 
+	if (x->config.ranges && bytes_cmp(key, x->end) >= 0)
+		return false;
 	if (!key_replicated(key) || (*(const uint8_t *)key.p == KEY_TIER && !x->config.keep_tier))
 		return true;
 	if (!first && (chunk || x->meta.cap - x->meta.len < 4 + key.len + value.len))
@@ -248,7 +258,7 @@ static enum vs_err finish_chunk(struct transfer_export *x)
 
 	if (x->meta.bad || frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
 		return VS_ERR_CORRUPT_VALUE;
-	if (is_in_base(&x->config, &c)) {
+	if (x->omits_data || is_in_base(&x->config, &c)) {
 		x->type = FRAME_BASE;
 		x->totals.based++;
 	} else if (x->skip_uploaded &&
@@ -273,7 +283,8 @@ static enum vs_err finish_chunk(struct transfer_export *x)
 	return err;
 }
 
-static enum vs_err next_keys(struct transfer_export *x)
+/* The frame stays empty if no key is left. */
+static enum vs_err scan_keys(struct transfer_export *x)
 {
 	struct key all = {.len = 0}, first = x->next;
 	enum vs_err err;
@@ -281,11 +292,52 @@ static enum vs_err next_keys(struct transfer_export *x)
 	begin_frame(x, FRAME_PAIRS);
 	err = x->config.snapshot ? snapshot_source_scan(x->config.snapshot, &first, take, x)
 				 : store_scan(x->s, x->pin, &all, &first, take, x);
-	if (!err && x->type == FRAME_CHUNK)
-		err = finish_chunk(x);
-	else if (!err && !x->meta.len)
+	return !err && x->type == FRAME_CHUNK ? finish_chunk(x) : err;
+}
+
+static void enter_range(struct transfer_export *x, const struct range *r)
+{
+	key_set(&x->next, r->start);
+	x->end = r->end;
+}
+
+static bool enter_next_range(struct transfer_export *x)
+{
+	while (x->config.ranges && x->next_range < x->config.ranges->count) {
+		const struct range r = ranges_get(x->config.ranges, x->next_range++);
+
+		if (range_is_written(&r)) {
+			enter_range(x, &r);
+			return true;
+		}
+	}
+	return false;
+}
+
+static enum vs_err next_keys(struct transfer_export *x)
+{
+	enum vs_err err;
+
+	do
+		err = scan_keys(x);
+	while (!err && !x->meta.len && enter_next_range(x));
+	if (!err && !x->meta.len)
 		x->stage = AT_TAIL;
 	return err;
+}
+
+static void next_index_piece(struct transfer_export *x)
+{
+	const struct ranges *index = x->config.ranges;
+	const size_t left = index->len - x->index_off;
+
+	vs_assert(ranges_are_complete(index));
+	begin_frame(x, FRAME_RANGES);
+	writer_bytes(&x->meta, index->buf + x->index_off,
+		     left < FRAME_META_MAX ? left : FRAME_META_MAX);
+	x->index_off += x->meta.len;
+	if (x->index_off == index->len)
+		x->stage = AT_KEYS;
 }
 
 static enum vs_err next_frame(struct transfer_export *x)
@@ -297,8 +349,10 @@ static enum vs_err next_frame(struct transfer_export *x)
 			err = transfer_uncount_tier(x->s, x->pin, &x->head.counters);
 		begin_frame(x, FRAME_HEAD);
 		frame_head_encode(&x->head, writer_take(&x->meta, FRAME_HEAD_LEN));
-		x->stage = AT_KEYS;
+		x->stage = x->config.ranges ? AT_INDEX : AT_KEYS;
 		x->ends_part = true; /* the head differs in every transfer */
+	} else if (x->stage == AT_INDEX) {
+		next_index_piece(x);
 	} else if (x->stage == AT_KEYS) {
 		err = next_keys(x);
 	}
@@ -365,6 +419,17 @@ enum vs_err transfer_export_skip(struct transfer_export *x, uint64_t off)
 	return VS_OK;
 }
 
+static enum vs_err copy_frame(struct transfer_export *x, struct writer *w)
+{
+	const enum vs_err err = x->data_len && !x->loaded ? load_data(x) : VS_OK;
+
+	if (err)
+		return err;
+	writer_bytes(w, x->buf, x->buf_len);
+	writer_bytes(w, x->data, x->data_len);
+	return VS_OK;
+}
+
 enum vs_err transfer_export_part(struct transfer_export *x, void *buf, size_t *len)
 {
 	struct writer w = writer_of(buf, TRANSFER_PART_MAX);
@@ -374,14 +439,32 @@ enum vs_err transfer_export_part(struct transfer_export *x, void *buf, size_t *l
 	while (x->stage != AT_END && !x->ends_part && w.len < TRANSFER_PART_FULL) {
 		enum vs_err err = next_frame(x);
 
-		if (!err && x->data_len && !x->loaded)
-			err = load_data(x);
+		if (!err)
+			err = copy_frame(x, &w);
 		if (err)
 			return err;
-		writer_bytes(&w, x->buf, x->buf_len);
-		writer_bytes(&w, x->data, x->data_len);
 	}
 	vs_assert(!w.bad);
 	*len = w.len;
 	return VS_OK;
+}
+
+enum vs_err transfer_export_range(struct transfer_export *x, size_t i, void *buf, size_t *len)
+{
+	const struct range r = ranges_get(x->config.ranges, i);
+	struct writer w = writer_of(buf, TRANSFER_PART_MAX);
+	enum vs_err err;
+
+	x->chain = (struct frame_chain){0, 0};
+	x->omits_data = r.flags & RANGE_THINNED;
+	enter_range(x, &r);
+	while (!(err = scan_keys(x)) && x->meta.len) {
+		end_frame(x);
+		err = copy_frame(x, &w);
+		if (err)
+			break;
+	}
+	vs_assert(!w.bad);
+	*len = w.len;
+	return err;
 }

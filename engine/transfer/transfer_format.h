@@ -14,6 +14,7 @@
  *
  * Frames in order:
  *   HEAD    struct frame_head
+ *   RANGES  with FRAME_INDEXED: the index (ranges.h), in pieces
  *   PAIRS   runs of u16 key length, u16 value length, key, value
  *   CHUNK   u64 index, u32 data offset, u32 length, u32 references, one CRC32C
  *           for each 4096 bytes of data; data
@@ -22,7 +23,8 @@
  *   TAIL    struct frame_totals
  * PAIRS and chunks are in key order, a chunk standing where its 'C' key would.
  * The place of a chunk in the log is no part of it: it differs between
- * replicas.
+ * replicas.  A transfer with an index has no frames for the ranges that are kept
+ * from its base, and no frame spans two ranges.
  *
  * Thread rule: pure.
  */
@@ -38,6 +40,7 @@
 #define FRAME_FORMAT 1u
 #define FRAME_FEATURES 1u     /* 1: may hold named snapshots, recovered files, leases, file flags */
 #define FRAME_SPLIT_BLOCKS 2u /* a feature that is set only if the store uses it (keys.h) */
+#define FRAME_INDEXED 4u      /* a feature of backups that have an index */
 
 enum frame_type {
 	FRAME_HEAD = 1,
@@ -46,6 +49,7 @@ enum frame_type {
 	FRAME_LOST = 4,
 	FRAME_BASE = 5,
 	FRAME_TAIL = 6,
+	FRAME_RANGES = 7,
 };
 
 /*

@@ -79,14 +79,12 @@ void transfer_import_close(struct transfer_import *im)
 	free(im);
 }
 
-static enum vs_err take_head(struct transfer_import *im, struct bytes meta)
+static enum vs_err begin(struct transfer_import *im)
 {
 	struct store_build_config bc = {.env = im->config.env,
 					.cache_bytes = im->config.cache_bytes};
-	enum vs_err err = frame_head_decode(meta, &im->head);
+	enum vs_err err;
 
-	if (err)
-		return err;
 	if (!im->head.cluster_id || !im->head.chunk_bytes || !im->head.segment_bytes ||
 	    im->head.chunk_bytes > FRAME_DATA_MAX ||
 	    (im->head.base_index > im->base && !im->config.base))
@@ -227,11 +225,14 @@ static enum vs_err take_tail(struct transfer_import *im, struct bytes meta)
 
 static enum vs_err take(struct transfer_import *im, const struct frame *f)
 {
+	enum vs_err err;
+
 	if (im->ended || (f->type == FRAME_HEAD) != !im->data)
 		return VS_ERR_BAD_SNAPSHOT;
 	switch (f->type) {
 	case FRAME_HEAD:
-		return take_head(im, f->meta);
+		err = frame_head_decode(f->meta, &im->head);
+		return err ? err : begin(im);
 	case FRAME_PAIRS:
 		return take_pairs(im, f->meta);
 	case FRAME_CHUNK:
@@ -243,6 +244,14 @@ static enum vs_err take(struct transfer_import *im, const struct frame *f)
 	default:
 		return VS_ERR_BAD_SNAPSHOT;
 	}
+}
+
+/* What the store calls an impossible pair is damage of the transfer here. */
+static enum vs_err conclude(struct transfer_import *im)
+{
+	if (im->build && (im->failed == VS_ERR_EXIST || im->failed == VS_ERR_CORRUPT_VALUE))
+		im->failed = VS_ERR_BAD_SNAPSHOT;
+	return im->failed;
 }
 
 enum vs_err transfer_import_write(struct transfer_import *im, const void *buf, size_t len)
@@ -258,10 +267,7 @@ enum vs_err transfer_import_write(struct transfer_import *im, const void *buf, s
 		if (!im->failed && whole)
 			im->failed = take(im, &f);
 	}
-	/* what the store calls an impossible pair is damage of the transfer here */
-	if (im->build && (im->failed == VS_ERR_EXIST || im->failed == VS_ERR_CORRUPT_VALUE))
-		im->failed = VS_ERR_BAD_SNAPSHOT;
-	return im->failed;
+	return conclude(im);
 }
 
 enum vs_err transfer_import_part(struct transfer_import *im, struct bytes part)
@@ -271,6 +277,25 @@ enum vs_err transfer_import_part(struct transfer_import *im, struct bytes part)
 	if (!transfer_import_write(im, part.p, part.len) && !frame_parser_idle(&im->parser))
 		im->failed = VS_ERR_BAD_SNAPSHOT;
 	return im->failed;
+}
+
+static enum vs_err take_from_backup(void *im, const struct frame *f)
+{
+	return take(im, f);
+}
+
+enum vs_err transfer_import_backup(struct transfer_import *im, const struct backup_stream *stream)
+{
+	const struct backup_sink sink = {.take = take_from_backup, .arg = im};
+
+	vs_assert(!im->failed && !im->data && !im->config.resume);
+	im->head = stream->head;
+	im->head.base_index = 0;
+	im->failed = begin(im);
+	if (!im->failed)
+		im->failed = stream->read(stream->self, &sink);
+	im->ended = !im->failed;
+	return conclude(im);
 }
 
 enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_import_result *out)

@@ -56,7 +56,7 @@ for store in copy data; do
 done
 # Opening a store for the backup adds entries that are not kept, so they must not count.
 last=$(veristore-admin dump data | sed -n 's/.*, index [0-9]* to //p' | sort -n | tail -n1)
-vs_expect 0 "as of index $last" vs_admin backup data.vsb
+vs_expect 0 "as of index $last" vs_admin backup --force data.vsb
 vs_expect 0 '' vs_admin object put more data.file
 vs_expect 3 'does not belong to the history' vs_admin backup --since copy.vsb refused
 [ ! -e refused ] || fail "a refused backup left a file"
@@ -69,10 +69,10 @@ vs_expect 0 '' vs_admin object put marked marked
 vs_expect 0 '' vs_admin backup nightly
 vs_expect 0 '' vs_admin object put newer data.file
 patch_store evil
-vs_expect 3 'nightly is kept' vs_admin backup nightly
+vs_expect 3 'nightly is kept' vs_admin backup --force nightly
 expect_restored marked marked nightly
 vs_expect 3 'were damaged' veristore-admin backup --verify nightly.damaged
-vs_expect 3 'nightly.damaged.1' vs_admin backup --since nightly.damaged nightly
+vs_expect 3 'nightly.damaged.1' vs_admin backup --force --since nightly.damaged nightly
 vs_expect 3 'were damaged' veristore-admin backup --verify nightly.damaged.1 nightly.damaged
 vs_expect 3 'left out' vs_admin backup damaged.0
 vs_expect 3 'left out' vs_admin backup --since damaged.0 damaged.1
@@ -82,9 +82,9 @@ vs_expect 0 '' vs_admin backup --since damaged.1 damaged.2
 vs_expect 0 '' vs_admin object put more copy.file
 vs_expect 0 '' vs_admin backup --since damaged.2 damaged.3
 expect_restored marked marked damaged.*
-! grep -q warning <(vs_admin backup --since damaged.3 next.vsb 2>&1) || fail "a warning for a whole chain"
+! grep -q warning <(vs_admin backup --force --since damaged.3 next.vsb 2>&1) || fail "a warning for a whole chain"
 rm damaged.0 nightly*
-vs_expect 0 'not all in its directory' vs_admin backup --since damaged.3 next.vsb
+vs_expect 0 'not all in its directory' vs_admin backup --force --since damaged.3 next.vsb
 
 # A file with the name of the mark of an unfinished restore does not give a directory away.
 mkdir -p foreign/log

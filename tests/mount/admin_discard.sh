@@ -47,7 +47,7 @@ collect()
 
 create_over_store()
 {
-	vs_expect 0 '' vs_admin backup --snapshot empty "$T/empty.vsb"
+	vs_expect 0 '' vs_admin backup --force --snapshot empty "$T/empty.vsb"
 	vs_unmount
 	cp -a "$DATA" "$T/source"
 	mv "$DATA/super" "$T/super"
@@ -67,7 +67,7 @@ repair_into_itself()
 
 restore_over_store()
 {
-	vs_expect 0 '' vs_admin backup --snapshot empty "$T/empty.vsb"
+	vs_expect 0 '' vs_admin backup --force --snapshot empty "$T/empty.vsb"
 	vs_unmount
 	vs_expect 3 'holds a store' veristore-admin restore "$T/empty.vsb" "$DATA"
 	vs_mount "$OPTIONS"
@@ -88,7 +88,7 @@ backup_of_damage()
 	vs_unmount
 	IFS=: read -r file at _ < <(grep -aboH precious "$DATA"/log/*) || fail "no data in the log"
 	printf X | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-	vs_expect 3 'left out' vs_admin backup "$T/nightly"
+	vs_expect 3 'left out' vs_admin backup --force "$T/nightly"
 	DATA=$T/restored
 	vs_expect 0 '' veristore-admin restore "$T/nightly" "$DATA"
 	vs_mount

@@ -30,7 +30,7 @@ next_backup retired
 next_backup full
 next_backup --since full first
 next_backup --since first second
-next_backup --since second retired # a rotation may reuse the names of an older chain
+next_backup --force --since second retired # a rotation may reuse the names of an older chain
 
 # Backups of named snapshots form chains too.
 for name in a b c; do vs_expect 0 '' vs_admin snapshot create $name; done
@@ -72,13 +72,13 @@ echo finding >>data/veristore.fsck
 checksums >before
 ln full hard && ln -s full soft && ln -s . here && ln -s data/tree tree-link
 for name in full ./full "$T/full" mnt/../full hard soft here/full; do
-	vs_expect 3 'would overwrite' vs_admin backup --since full "$name"
-	vs_expect 3 'would overwrite' vs_admin backup --since "$name" full
+	vs_expect 3 'would overwrite' vs_admin backup --force --since full "$name"
+	vs_expect 3 'would overwrite' vs_admin backup --force --since "$name" full
 done
-vs_expect 3 'would overwrite' vs_admin backup --since - full < <(cat full)
+vs_expect 3 'would overwrite' vs_admin backup --force --since - full < <(cat full)
 vs_expect 3 'would overwrite' append_to full vs_admin backup --since full -
-vs_expect 3 'would overwrite' vs_admin backup --since second first
-vs_expect 3 'would overwrite' vs_admin backup --since second full
+vs_expect 3 'would overwrite' vs_admin backup --force --since second first
+vs_expect 3 'would overwrite' vs_admin backup --force --since second full
 
 for name in data/* data/log/00000000 data/log/new data/building here/data/super tree-link; do
 	vs_expect 3 'part of the store' vs_admin backup "$name"

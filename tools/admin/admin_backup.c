@@ -11,29 +11,39 @@
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
+#include "tools/server/serve_backup.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define USAGE                                                                                    \
-	"backup FILE              write a full backup (-: to standard output)\n"                 \
-	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n" \
-	"  backup --snapshot NAME FILE back up a named snapshot instead of the present state\n"  \
-	"  backup --list FILE          verify a backup and list its files\n"                     \
-	"  backup --verify FILE...     verify that a chain of backups can be restored\n"         \
-	"  backup --key KEY_FILE ...   encrypt the backup, and decrypt those that are read"
+#define USAGE                                                                                      \
+	"backup FILE              write a full backup (-: to standard output)\n"                   \
+	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n"   \
+	"  backup --snapshot NAME FILE back up a named snapshot instead of the present state\n"    \
+	"  backup --force ... FILE     overwrite FILE if it exists\n"                              \
+	"  backup --key KEY_FILE ...   encrypt the backup, and decrypt those that are read\n"      \
+	"  backup --no-encrypt ...     do not encrypt the backup, even if the tier is encrypted\n" \
+	"  backup --list FILE...       verify a backup and list its files\n"                       \
+	"  backup --verify FILE...     verify that a chain of backups can be restored"
 
 #define LOST_MAX 4096u /* chunks whose keys fit a request */
 #define PEM_HEAD_MAX 65536u
 
+struct backup_options {
+	const char *snapshot; /* NULL: the present state */
+	bool force, is_plain;
+};
+
 /* The backup that an incremental one builds on. */
 struct base {
-	const char *name; /* NULL: none */
-	struct chunk_list chunks;
+	const char *name;           /* NULL: none */
+	struct ranges index;        /* empty if it has none */
+	struct chunk_list chunks;   /* empty if its index says enough */
 	struct frame_parser parser; /* of the new backup */
 };
 
@@ -48,10 +58,13 @@ static enum admin_exit no_backup(const char *name, enum vs_err err)
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 }
 
+/* Only a base that has no index, lacks chunks or was cut off is read to its end. */
 static enum admin_exit read_base(const struct admin_client *c, struct zreader *z, struct base *b)
 {
-	enum vs_err err = backup_read_chunks(z, NULL, c->stop, &b->chunks);
+	enum vs_err err = zreader_index(z, &b->index);
 
+	if (!err && !(b->index.count && zreader_can_reopen(z) && zfile_is_whole(b->name, c->keys)))
+		err = backup_read_chunks(z, c->stop, &b->chunks);
 	if (err == VS_ERR_INTR)
 		return ADMIN_INTERRUPTED;
 	if (err != VS_ERR_BAD_SNAPSHOT)
@@ -110,19 +123,33 @@ static enum admin_exit put_base(const struct admin_client *c, struct admin_reque
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
 	admin_put_number(&r->w, "base_term", zreader_head(z)->term);
+	admin_put_number(&r->w, "base_indexed", b->index.count > 0);
 	zreader_close(z);
 	return rc ? rc : put_lost(r, b);
 }
 
+/* If the daemon has given up, its answer says why. */
+static void send_index(const struct admin_client *c, const struct ranges *index)
+{
+	enum vs_err err = VS_OK;
+
+	for (size_t off = 0, len = index->len; !err && len; off += len) {
+		len = index->len - off < ADMIN_PAYLOAD_MAX ? index->len - off : ADMIN_PAYLOAD_MAX;
+		err = admin_send_until(c->fd, ADMIN_DATA, bytes_of(index->buf + off, len),
+				       c->timeout_ms, c->stop);
+	}
+}
+
 /*
  * The base must have every chunk that the new backup leaves out.  Its id does not prove that: a
- * copied or rolled-back store keeps the id, and writes other data under the same indexes.
+ * copied or rolled-back store keeps the id, and writes other data under the same indexes.  The
+ * daemon checks that if it has the index of the base.
  */
 static enum admin_exit check_against_base(struct admin_client *c, struct base *b, struct bytes data)
 {
 	enum vs_err err = VS_OK;
 
-	for (bool whole = true; b->name && !err && whole;) {
+	for (bool whole = true; b->name && !b->index.count && !err && whole;) {
 		const struct listed_chunk *found;
 		struct store_chunk chunk;
 		struct frame f;
@@ -138,9 +165,7 @@ static enum admin_exit check_against_base(struct admin_client *c, struct base *b
 		return ADMIN_OK;
 	admin_break(c);
 	if (err == VS_ERR_NOENT)
-		admin_say("%s does not belong to the history of this store: it lacks data that the "
-			  "store had at its index; make a backup without --since",
-			  b->name);
+		admin_say("%s " SERVE_BACKUP_OTHER_HISTORY, b->name);
 	else
 		admin_say("cannot check the backup: %s", vs_err_text(err));
 	return ADMIN_FAILED;
@@ -154,8 +179,8 @@ static enum admin_exit write_failed(struct admin_client *c, const struct target 
 
 /* What the daemon sends, through zstd to the file; *out is its answer. */
 static enum admin_exit receive(struct admin_client *c, const struct admin_request *r,
-			       struct base *base, const struct target *t, uint64_t total,
-			       struct admin_frame *out)
+			       struct base *base, const struct target *t,
+			       const struct keyring *keys, uint64_t total, struct admin_frame *out)
 {
 	enum admin_exit rc = ADMIN_OK;
 	uint64_t done = 0;
@@ -164,8 +189,9 @@ static enum admin_exit receive(struct admin_client *c, const struct admin_reques
 	bool last = false;
 
 	errno = ENOMEM; /* unless a write fails */
-	if (zwriter_open(t->fd, c->keys, &z))
+	if (zwriter_open(t->fd, keys, &z))
 		return write_failed(c, t);
+	send_index(c, &base->index);
 	out->len = 0;
 	bar_init(&bar, "backup");
 	bar.bytes = true;
@@ -180,7 +206,7 @@ static enum admin_exit receive(struct admin_client *c, const struct admin_reques
 		bar_update(&bar, done, total);
 	}
 	bar_fini(&bar);
-	if (!rc && zwriter_finish(z))
+	if (!rc && zwriter_finish(z, !admin_number(out, "lost")))
 		rc = target_cannot("written", t->name ? t->name : "standard output");
 	zwriter_close(z);
 	return rc;
@@ -258,18 +284,41 @@ static enum admin_exit keep_earlier(const char *name)
 	return ADMIN_OK;
 }
 
-static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
-			      const char *snapshot)
+/* Load the key file of an encrypted tier, as --key would. */
+static enum admin_exit use_tier_key(struct admin_client *c)
 {
-	char aside[PATH_MAX + sizeof ".damaged"];
+	static struct admin_field path; /* c keeps it */
+	struct admin_field id;
 	struct admin_request r;
 	struct admin_frame f;
-	struct target t;
-	struct stat st;
+	char why[PATH_MAX + 256];
+	bool is_answer = false;
 	uint64_t total;
-	bool is_file, may_print, may_say;
 	enum admin_exit rc;
+	struct stat st;
 
+	admin_request_init(&r, "backup", true);
+	r.reads = true;
+	admin_put_number(&r.w, "asks_key", 1);
+	rc = admin_begin(c, &r, &total);
+	if (!rc)
+		rc = admin_take(c, &r, &f, &is_answer);
+	admin_break(c);
+	if (rc || !is_answer || !*admin_text(&f, "tier_key_id", &id))
+		return rc;
+	c->key_path = admin_text(&f, "tier_key_file", &path);
+	if (!stat(c->key_path, &st) && S_ISREG(st.st_mode) &&
+	    key_file_load(c->key_path, &c->keys, why, sizeof why) &&
+	    keyring_has(c->keys, strtoull(id.text, NULL, 16)))
+		return ADMIN_OK;
+	admin_say("the tier is encrypted with key %s, so the backup must be too; name the key "
+		  "file with --key, or add --no-encrypt",
+		  id.text);
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit check_output(const char *name)
+{
 	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
 		admin_say("refusing to write a backup to a terminal; name a file or a pipe");
 		return ADMIN_USAGE;
@@ -278,12 +327,42 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 		admin_say("%s is a key file; choose another name for the backup", name);
 		return ADMIN_FAILED;
 	}
+	return output_check_file(name);
+}
+
+static enum admin_exit check_unused(const char *name)
+{
+	if (!target_would_overwrite(name))
+		return ADMIN_OK;
+	admin_say("%s exists; choose another name, or add --force to overwrite it", name);
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
+			      const struct backup_options *o)
+{
+	char aside[PATH_MAX + sizeof ".damaged"];
+	struct admin_request r;
+	struct admin_frame f;
+	struct target t;
+	struct stat st;
+	uint64_t total;
+	bool is_file, may_print, may_say;
+	enum admin_exit rc = check_output(name);
+
+	if (!rc && !c->keys && !o->is_plain)
+		rc = use_tier_key(c);
+	if (rc)
+		return rc;
 	admin_request_init(&r, "backup", true);
 	r.reads = true;
-	if (snapshot)
+	admin_put_number(&r.w, "indexed", 1);
+	if (o->snapshot)
 		admin_put_bytes(&r.w, "snapshot",
-				bytes_of(snapshot, strnlen(snapshot, KEY_NAME_MAX + 1)));
+				bytes_of(o->snapshot, strnlen(o->snapshot, KEY_NAME_MAX + 1)));
 	rc = base->name ? put_base(c, &r, base, output_path(name)) : ADMIN_OK;
+	if (!rc && !o->force)
+		rc = check_unused(name);
 	if (!rc)
 		rc = admin_begin(c, &r, &total);
 	if (rc)
@@ -294,17 +373,18 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 		admin_break(c);
 		return rc;
 	}
+	t.keeps_existing = !o->force;
 	/* A file that the shell opened for us has the mode of the umask. */
 	is_file = !fstat(t.fd, &st) && S_ISREG(st.st_mode);
 	if (is_file)
 		(void)fchmod(t.fd, st.st_mode & 0600);
-	rc = receive(c, &r, base, &t, total, &f);
+	rc = receive(c, &r, base, &t, o->is_plain ? NULL : c->keys, total, &f);
 	/* It may also have been longer, and a backup with a tail counts as damaged. */
 	if (!rc && is_file && lseek(t.fd, 0, SEEK_CUR) < st.st_size &&
 	    ftruncate(t.fd, lseek(t.fd, 0, SEEK_CUR)))
 		rc = target_cannot("written", name);
 	/* The file that would be replaced may have the last good copy. */
-	if (!rc && admin_number(&f, "lost") && t.part[0] && !access(name, F_OK)) {
+	if (!rc && o->force && admin_number(&f, "lost") && t.part[0] && !access(name, F_OK)) {
 		snprintf(aside, sizeof aside, "%s.damaged", name);
 		admin_say("%s is kept, because the new backup lacks data", name);
 		name = t.name = aside;
@@ -324,32 +404,44 @@ static enum admin_exit exit_of(enum vs_err err)
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err ? ADMIN_FAILED : ADMIN_OK;
 }
 
-static enum admin_exit list_files(const struct admin_client *c, const char *name)
-{
-	enum vs_err err = backup_list(name, c->keys, c->stop, stdout);
+struct reading {
+	const struct admin_client *client;
+	struct bar bar;
+};
 
-	if (err == VS_ERR_NO_KEY)
-		return no_backup(name, err);
-	if (err && err != VS_ERR_INTR)
-		admin_say("%s: %s", name, vs_err_text(err));
-	return exit_of(err);
+static bool show_progress(void *arg, uint64_t done, uint64_t total)
+{
+	struct reading *r = arg;
+
+	bar_update(&r->bar, done, total);
+	return !atomic_load(r->client->stop);
 }
 
-static enum admin_exit verify_chain(const struct admin_client *c, char **names, int count)
+static enum admin_exit read_backup(const struct admin_client *c, char **names, int count,
+				   bool lists)
 {
-	struct backup_chain *chain;
+	struct reading reading = {.client = c};
 	char why[2 * PATH_MAX] = "";
+	const struct vs_progress progress = {show_progress, &reading};
+	const struct backup_chain_config config = {
+		c->keys, &progress, why, sizeof why, .verifies = !lists, .finds_bases = lists};
+	struct backup_chain *chain;
 	uint64_t index = 0, lost = 0;
-	enum vs_err err = backup_chain_open(names, count, c->keys, why, sizeof why, &chain);
+	enum vs_err err = backup_chain_open(names, count, &config, &chain);
 
 	if (!err) {
-		index = zreader_head(backup_chain_last(chain))->index;
-		err = backup_chain_verify(chain, c->stop, &lost, why, sizeof why);
+		const struct backup_stream stream = backup_chain_stream(chain);
+
+		index = stream.head.index;
+		bar_init(&reading.bar, "verify");
+		reading.bar.bytes = true;
+		err = lists ? backup_list(&stream, stdout) : backup_stream_verify(&stream, &lost);
+		bar_fini(&reading.bar);
 		backup_chain_close(chain);
 	}
 	if (err && err != VS_ERR_INTR)
-		admin_say("%s", why);
-	if (err)
+		admin_say("%s", *why ? why : vs_err_text(err));
+	if (err || lists)
 		return exit_of(err);
 	if (c->json)
 		json_line(stdout, json_pack("{s:i, s:I, s:I}", "backups", count, "index",
@@ -367,10 +459,12 @@ static enum admin_exit verify_chain(const struct admin_client *c, char **names, 
 enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 {
 	struct base base = {.name = NULL};
-	const char *snapshot = NULL;
+	struct backup_options o = {.snapshot = NULL};
 	bool list = false, verify = false;
 	const struct admin_option own[] = {{"since", NULL, &base.name},
-					   {"snapshot", NULL, &snapshot},
+					   {"snapshot", NULL, &o.snapshot},
+					   {"force", &o.force, NULL},
+					   {"no-encrypt", &o.is_plain, NULL},
 					   {"list", &list, NULL},
 					   {"verify", &verify, NULL},
 					   {NULL, NULL, NULL}};
@@ -378,19 +472,18 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 
 	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
 		return rc;
-	if (verify && (list || snapshot || base.name)) {
+	if (verify && (list || o.snapshot || base.name)) {
 		admin_say("--verify cannot be combined with --list, --since or --snapshot");
 		return ADMIN_USAGE;
 	}
-	if (verify)
-		return verify_chain(c, argv, argc);
+	if (verify || list)
+		return read_backup(c, argv, argc, list);
 	if (argc > 1) {
 		admin_say("backup: too many arguments; see veristore-admin backup --help");
 		return ADMIN_USAGE;
 	}
-	if (list)
-		return list_files(c, argv[0]);
-	rc = backup(c, argv[0], &base, snapshot);
+	rc = backup(c, argv[0], &base, &o);
+	ranges_fini(&base.index);
 	chunk_list_fini(&base.chunks);
 	frame_parser_fini(&base.parser);
 	return rc;

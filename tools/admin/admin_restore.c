@@ -110,20 +110,12 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 
 static enum vs_err push_all(struct restore *r, struct transfer_import *im)
 {
-	struct zreader *z = backup_chain_last(r->chain);
+	const struct backup_stream stream = backup_chain_stream(r->chain);
 	struct transfer_import_result result;
-	struct bytes piece = bytes_of("", 1);
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	r->bar.bytes = true;
-	while (!err && piece.len) {
-		uint64_t done, total;
-
-		zreader_progress(z, &done, &total);
-		err = step(r, done, total) ? zreader_read(z, &piece) : VS_ERR_INTR;
-		if (!err && piece.len)
-			err = transfer_import_write(im, piece.p, piece.len);
-	}
+	err = transfer_import_backup(im, &stream);
 	if (!err)
 		err = transfer_import_finish(im, &result);
 	if (!err)
@@ -139,8 +131,6 @@ static enum vs_err import_files(struct restore *r, struct transfer_import_config
 	uint64_t left;
 
 	config->lacks_packs = true;
-	config->base = backup_chain_chunk;
-	config->arg = r->chain;
 	if (*r->tier.address.url)
 		err = tier_import_open(&r->tier, r->why, config, &upload);
 	if (!err)
@@ -281,6 +271,11 @@ static enum admin_exit report(const struct restore *r)
 
 static enum admin_exit from_files(struct restore *r, char *const *names, int count)
 {
+	const struct vs_progress progress = {step, r};
+	const struct backup_chain_config config = {.keys = r->client->keys,
+						   .progress = &progress,
+						   .why = r->why,
+						   .why_cap = sizeof r->why};
 	enum vs_err err;
 
 	for (int i = 0; i < count; i++) {
@@ -289,7 +284,7 @@ static enum admin_exit from_files(struct restore *r, char *const *names, int cou
 		if (rc)
 			return rc;
 	}
-	err = backup_chain_open(names, count, r->client->keys, r->why, sizeof r->why, &r->chain);
+	err = backup_chain_open(names, count, &config, &r->chain);
 	if (err) {
 		admin_say("%s", r->why);
 		return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;

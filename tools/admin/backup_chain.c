@@ -2,7 +2,6 @@
 
 #include "engine/base/assert.h"
 #include "tools/admin/admin_client.h"
-#include "tools/common/file_limit.h"
 #include "tools/common/progress_bar.h"
 
 #include <dirent.h>
@@ -13,236 +12,27 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#define BASE_PATH_MAX (PATH_MAX + NAME_MAX + 1)
+
 struct link {
-	const char *name;
-	const struct keyring *keys;
+	char *name;
 	struct frame_head head;
-	struct zreader *z; /* NULL: closed */
-	struct frame frame;
-	struct store_chunk chunk; /* of frame */
-	bool has;                 /* a chunk that was not asked for yet */
+	struct zreader *z;  /* NULL: closed */
+	struct frame frame; /* the first one that was not passed yet */
+	struct key key;     /* of that frame; RANGES_END at the end of the file */
+	uint64_t read_bytes;
 };
 
 struct backup_chain {
-	int count;
-	int first;          /* the links before it are too old for the chunks still to come */
-	struct link link[]; /* the complete one first */
+	struct backup_chain_config config;
+	struct link *link; /* the full backup first */
+	size_t count;
+	struct ranges index; /* of the last one; a single range if it has none */
+	size_t *source;      /* for each range, the link that has its frames */
+	struct link *active; /* the only one with a descriptor, apart from pipes */
+	size_t first;        /* the links before it are too old for the chunks still to come */
+	uint64_t done_bytes, total_bytes;
 };
-
-static int by_index(const void *a, const void *b)
-{
-	const struct frame_head *x = &((const struct link *)a)->head;
-	const struct frame_head *y = &((const struct link *)b)->head;
-
-	if (x->index != y->index)
-		return x->index > y->index ? 1 : -1;
-	/* An incremental backup of an idle store has the index of its base. */
-	return (x->base_index > y->base_index) - (x->base_index < y->base_index);
-}
-
-static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
-{
-	for (int i = 0; i < c->count; i++) {
-		const struct frame_head *h = &c->link[i].head;
-		const struct frame_head *b = i ? &c->link[i - 1].head : NULL;
-
-		if (h->base_index == (b ? b->index : 0) && (!b || b->cluster_id == h->cluster_id))
-			continue;
-		if (h->base_index)
-			snprintf(why, cap,
-				 "%s builds on the backup of store %016" PRIx64
-				 " as of index %" PRIu64 "; add that backup to the command",
-				 c->link[i].name, h->cluster_id, h->base_index);
-		else
-			snprintf(why, cap, "%s does not build on %s; restore only one of them",
-				 c->link[i].name, c->link[i - 1].name);
-		return VS_ERR_INVAL;
-	}
-	return VS_OK;
-}
-
-static enum vs_err open_link(struct link *l)
-{
-	return l->z ? VS_OK : zreader_open(l->name, l->keys, &l->z);
-}
-
-static void close_link(struct link *l)
-{
-	zreader_close(l->z);
-	l->z = NULL;
-}
-
-static enum vs_err blame(const struct link *l, enum vs_err err, char *why, size_t cap)
-{
-	if (err == VS_ERR_NO_KEY)
-		snprintf(why, cap, "%s " ZREADER_NEEDS_KEY, l->name);
-	else
-		snprintf(why, cap, "%s: %s", l->name,
-			 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
-						    : vs_err_text(err));
-	return err;
-}
-
-/* A pipe cannot be opened again, so it stays open. */
-static enum vs_err peek(struct link *l)
-{
-	struct stat st;
-	enum vs_err err = open_link(l);
-
-	if (err)
-		return err;
-	l->head = *zreader_head(l->z);
-	if (l->keys && !zreader_is_encrypted(l->z))
-		admin_say("warning: %s is not encrypted, so the key does not authenticate it",
-			  l->name);
-	if (strcmp(l->name, "-") != 0 && !stat(l->name, &st) && S_ISREG(st.st_mode))
-		close_link(l);
-	return VS_OK;
-}
-
-enum vs_err backup_chain_open(char *const *names, int count, const struct keyring *keys, char *why,
-			      size_t cap, struct backup_chain **out)
-{
-	struct backup_chain *c = calloc(1, sizeof *c + (size_t)count * sizeof *c->link);
-	enum vs_err err = c ? VS_OK : VS_ERR_NOMEM;
-
-	vs_assert(count > 0);
-	/* The search for a chunk that an early backup lacks opens all later ones. */
-	file_limit_raise();
-	if (err)
-		snprintf(why, cap, "%s", vs_err_text(err));
-	for (int i = 0; !err && i < count; i++) {
-		c->link[c->count++] = (struct link){.name = names[i], .keys = keys};
-		err = peek(&c->link[i]);
-		if (err)
-			blame(&c->link[i], err, why, cap);
-	}
-	if (!err) {
-		qsort(c->link, (size_t)c->count, sizeof *c->link, by_index);
-		err = fit(c, why, cap);
-	}
-	if (!err && (err = open_link(&c->link[count - 1])))
-		blame(&c->link[count - 1], err, why, cap);
-	if (err)
-		backup_chain_close(c);
-	else
-		*out = c;
-	return err;
-}
-
-void backup_chain_close(struct backup_chain *c)
-{
-	for (int i = 0; c && i < c->count; i++)
-		zreader_close(c->link[i].z);
-	free(c);
-}
-
-struct zreader *backup_chain_last(struct backup_chain *c)
-{
-	return c->link[c->count - 1].z;
-}
-
-static int compare(const struct store_chunk *a, const struct store_chunk *b)
-{
-	if (a->index != b->index)
-		return a->index > b->index ? 1 : -1;
-	return (a->data_off > b->data_off) - (a->data_off < b->data_off);
-}
-
-/* Go on to the next chunk of a backup, or to its TAIL frame. */
-static enum vs_err advance(struct link *l)
-{
-	l->has = false;
-	do {
-		enum vs_err err = zreader_next(l->z, &l->frame);
-
-		if (err || l->frame.type == FRAME_TAIL)
-			return err == VS_ERR_END ? VS_ERR_BAD_SNAPSHOT : err;
-	} while (l->frame.type != FRAME_CHUNK && l->frame.type != FRAME_LOST &&
-		 l->frame.type != FRAME_BASE);
-	l->has = true;
-	return frame_chunk_decode(l->frame.meta, &l->chunk);
-}
-
-/* The oldest backup that is new enough has the chunk, unless it was damaged at that time. */
-enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf)
-{
-	struct backup_chain *c = arg;
-	bool lost = false;
-
-	while (c->first < c->count - 1 && c->link[c->first].head.index < want->index)
-		close_link(&c->link[c->first++]);
-	for (struct link *l = c->link + c->first; l < c->link + c->count - 1; l++) {
-		enum vs_err err = open_link(l);
-
-		while (!err && l->frame.type != FRAME_TAIL &&
-		       (!l->has || compare(&l->chunk, want) < 0))
-			err = advance(l);
-		/* To the caller, VS_ERR_NOENT is a lost chunk. */
-		if (err)
-			return err == VS_ERR_NOENT ? VS_ERR_IO_OPEN : err;
-		if (!l->has || compare(&l->chunk, want) > 0 || l->chunk.len != want->len)
-			continue;
-		if (l->frame.type == FRAME_CHUNK) {
-			memcpy(buf, l->frame.data.p, want->len);
-			return VS_OK;
-		}
-		lost |= l->frame.type == FRAME_LOST;
-	}
-	return lost ? VS_ERR_NOENT : VS_ERR_BAD_SNAPSHOT;
-}
-
-enum vs_err backup_read_chunks(struct zreader *z, const struct chunk_list *base,
-			       const atomic_int *stop, struct chunk_list *out)
-{
-	enum vs_err err = VS_OK;
-	struct bar bar;
-
-	bar_init(&bar, "verify");
-	bar.bytes = true;
-	while (!err) {
-		uint64_t done, total;
-		struct frame f;
-
-		err = atomic_load(stop) ? VS_ERR_INTR : zreader_next(z, &f);
-		if (!err)
-			err = chunk_list_take(out, base, &f);
-		zreader_progress(z, &done, &total);
-		bar_update(&bar, done, total);
-	}
-	bar_fini(&bar);
-	if (err == VS_ERR_END)
-		return out->complete ? VS_OK : VS_ERR_BAD_SNAPSHOT;
-	return err;
-}
-
-enum vs_err backup_chain_verify(struct backup_chain *c, const atomic_int *stop, uint64_t *lost,
-				char *why, size_t cap)
-{
-	struct chunk_list base = {.chunks = NULL};
-	enum vs_err err = VS_OK;
-
-	for (struct link *l = c->link; !err && l < c->link + c->count; l++) {
-		struct chunk_list list = {.chunks = NULL};
-
-		err = open_link(l);
-		if (!err)
-			err = backup_read_chunks(l->z, &base, stop, &list);
-		if (err == VS_ERR_NOENT && l->z) {
-			snprintf(why, cap, "%s needs data that the backup before it does not have",
-				 l->name);
-			err = VS_ERR_INVAL;
-		} else if (err) {
-			blame(l, err, why, cap);
-		}
-		close_link(l);
-		chunk_list_fini(&base);
-		base = list;
-	}
-	*lost = base.lost;
-	chunk_list_fini(&base);
-	return err;
-}
 
 /* VS_OK if name is a regular file that holds a backup of this store. */
 static enum vs_err read_head(const struct keyring *keys, const char *name, uint64_t cluster_id,
@@ -263,9 +53,10 @@ static enum vs_err read_head(const struct keyring *keys, const char *name, uint6
 }
 
 /* Replace *head by that of its base, if the base is in the same directory as the file sibling. */
-static bool find_base(const struct keyring *keys, const char *sibling, struct frame_head *head)
+static bool find_base(const struct keyring *keys, const char *sibling, struct frame_head *head,
+		      char path[BASE_PATH_MAX])
 {
-	char copy[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
+	char copy[PATH_MAX];
 	const struct dirent *entry;
 	struct frame_head other;
 	const char *parent;
@@ -278,7 +69,7 @@ static bool find_base(const struct keyring *keys, const char *sibling, struct fr
 	if (!dir)
 		return false;
 	while (!found && (entry = readdir(dir))) {
-		snprintf(path, sizeof path, "%s/%s", parent, entry->d_name);
+		snprintf(path, BASE_PATH_MAX, "%s/%s", parent, entry->d_name);
 		found = !read_head(keys, path, head->cluster_id, &other) &&
 			other.index == head->base_index && other.base_index < other.index;
 	}
@@ -288,10 +79,370 @@ static bool find_base(const struct keyring *keys, const char *sibling, struct fr
 	return found;
 }
 
+static int by_index(const void *a, const void *b)
+{
+	const struct frame_head *x = &((const struct link *)a)->head;
+	const struct frame_head *y = &((const struct link *)b)->head;
+
+	if (x->index != y->index)
+		return x->index > y->index ? 1 : -1;
+	/* An incremental backup of an idle store has the index of its base. */
+	return (x->base_index > y->base_index) - (x->base_index < y->base_index);
+}
+
+static enum vs_err fit(const struct backup_chain *c)
+{
+	for (size_t i = 0; i < c->count; i++) {
+		const struct frame_head *h = &c->link[i].head;
+		const struct frame_head *b = i ? &c->link[i - 1].head : NULL;
+
+		if (h->base_index == (b ? b->index : 0) && (!b || b->cluster_id == h->cluster_id))
+			continue;
+		if (!i && c->config.finds_bases && !(h->features & FRAME_INDEXED))
+			continue;
+		if (h->base_index)
+			snprintf(c->config.why, c->config.why_cap,
+				 "%s builds on the backup of store %016" PRIx64
+				 " as of index %" PRIu64 "; add that backup to the command",
+				 c->link[i].name, h->cluster_id, h->base_index);
+		else
+			snprintf(c->config.why, c->config.why_cap,
+				 "%s does not build on %s; restore only one of them",
+				 c->link[i].name, c->link[i - 1].name);
+		return VS_ERR_INVAL;
+	}
+	return VS_OK;
+}
+
+static enum vs_err blame(const struct backup_chain *c, const char *name, enum vs_err err)
+{
+	if (err == VS_ERR_NO_KEY)
+		snprintf(c->config.why, c->config.why_cap, "%s " ZREADER_NEEDS_KEY, name);
+	else if (err)
+		snprintf(c->config.why, c->config.why_cap, "%s: %s", name,
+			 err == VS_ERR_BAD_SNAPSHOT
+				 ? "not a VeriStore backup, or damaged or incomplete"
+				 : vs_err_text(err));
+	return err;
+}
+
+static enum vs_err lacks_data(const struct backup_chain *c, const struct link *l)
+{
+	snprintf(c->config.why, c->config.why_cap,
+		 "%s needs data that the backups before it do not have", l->name);
+	return VS_ERR_INVAL;
+}
+
+static enum vs_err open_link(const struct backup_chain *c, struct link *l)
+{
+	return l->z ? VS_OK : zreader_open(l->name, c->config.keys, &l->z);
+}
+
+/* A pipe cannot be opened again, so it stays open. */
+static void rewind_link(struct link *l)
+{
+	if (l->z && zreader_can_reopen(l->z)) {
+		zreader_close(l->z);
+		l->z = NULL;
+	}
+}
+
+/* --- opening --- */
+
+static enum vs_err add_link(struct backup_chain *c, const char *name)
+{
+	struct link *l = realloc(c->link, (c->count + 1) * sizeof *l);
+	uint64_t done, total;
+	enum vs_err err;
+
+	if (!l)
+		return blame(c, name, VS_ERR_NOMEM);
+	c->link = l;
+	l += c->count++;
+	*l = (struct link){.name = strdup(name)};
+	err = l->name ? open_link(c, l) : VS_ERR_NOMEM;
+	if (err)
+		return blame(c, name, err);
+	l->head = *zreader_head(l->z);
+	if (c->config.keys && !zreader_is_encrypted(l->z))
+		admin_say("warning: %s is not encrypted, so the key does not authenticate it",
+			  name);
+	if (c->config.reads_again && !zreader_can_reopen(l->z)) {
+		snprintf(c->config.why, c->config.why_cap,
+			 "%s must be a regular file, because it is read twice", name);
+		return VS_ERR_INVAL;
+	}
+	zreader_progress(l->z, &done, &total);
+	c->total_bytes += total;
+	rewind_link(l);
+	return VS_OK;
+}
+
+/* A backup without an index has all metadata itself. */
+static enum vs_err add_bases(struct backup_chain *c)
+{
+	struct frame_head head = c->link->head;
+	const char *sibling = c->link->name;
+	enum vs_err err = VS_OK;
+	char path[BASE_PATH_MAX];
+
+	while (!err && head.base_index && head.features & FRAME_INDEXED &&
+	       find_base(c->config.keys, sibling, &head, path))
+		err = add_link(c, path);
+	qsort(c->link, c->count, sizeof *c->link, by_index);
+	return err;
+}
+
+/* Make link n the source of the ranges that have none yet, and that it has written. */
+static void claim_ranges(struct backup_chain *c, size_t n, const struct ranges *index)
+{
+	for (size_t i = 0; i < index->count; i++) {
+		const struct range has = ranges_get(index, i);
+		struct range wanted;
+		size_t at;
+
+		if (!range_is_written(&has))
+			continue;
+		at = ranges_find(&c->index, has.start);
+		wanted = ranges_get(&c->index, at);
+		if (c->source[at] == c->count && has.content == wanted.content &&
+		    !bytes_cmp(has.start, wanted.start) && !bytes_cmp(has.end, wanted.end))
+			c->source[at] = n;
+	}
+}
+
+static enum vs_err read_index(const struct backup_chain *c, struct link *l, struct ranges *out)
+{
+	enum vs_err err = open_link(c, l);
+
+	if (!err)
+		err = zreader_index(l->z, out);
+	rewind_link(l);
+	return blame(c, l->name, err);
+}
+
+static enum vs_err find_sources(struct backup_chain *c)
+{
+	const struct range everything = {.end = bytes_text(RANGES_END), .size_kib = 1};
+	struct link *last = &c->link[c->count - 1];
+	enum vs_err err = read_index(c, last, &c->index);
+
+	if (!err && !c->index.count)
+		err = blame(c, last->name, ranges_append(&c->index, &everything));
+	if (err)
+		return err;
+	c->source = malloc(c->index.count * sizeof *c->source);
+	if (!c->source)
+		return blame(c, last->name, VS_ERR_NOMEM);
+	for (size_t i = 0; i < c->index.count; i++)
+		c->source[i] = c->count;
+	claim_ranges(c, c->count - 1, &c->index);
+	for (size_t n = c->count - 1; !err && n-- > 0;) {
+		struct ranges index = {.buf = NULL};
+
+		err = read_index(c, &c->link[n], &index);
+		if (!err)
+			claim_ranges(c, n, &index);
+		ranges_fini(&index);
+	}
+	for (size_t i = 0; !err && i < c->index.count; i++)
+		if (c->source[i] == c->count && ranges_get(&c->index, i).size_kib)
+			err = lacks_data(c, last);
+	return err;
+}
+
+enum vs_err backup_chain_open(char *const *names, int count,
+			      const struct backup_chain_config *config, struct backup_chain **out)
+{
+	struct backup_chain *c = calloc(1, sizeof *c);
+	enum vs_err err = VS_OK;
+
+	vs_assert(count > 0);
+	if (!c) {
+		snprintf(config->why, config->why_cap, "%s", vs_err_text(VS_ERR_NOMEM));
+		return VS_ERR_NOMEM;
+	}
+	c->config = *config;
+	for (int i = 0; !err && i < count; i++)
+		err = add_link(c, names[i]);
+	if (!err)
+		qsort(c->link, c->count, sizeof *c->link, by_index);
+	if (!err && config->finds_bases)
+		err = add_bases(c);
+	if (!err)
+		err = fit(c);
+	if (!err)
+		err = find_sources(c);
+	if (err)
+		backup_chain_close(c);
+	else
+		*out = c;
+	return err;
+}
+
+void backup_chain_close(struct backup_chain *c)
+{
+	if (!c)
+		return;
+	for (size_t i = 0; i < c->count; i++) {
+		zreader_close(c->link[i].z);
+		free(c->link[i].name);
+	}
+	ranges_fini(&c->index);
+	free(c->source);
+	free(c->link);
+	free(c);
+}
+
+/* --- reading --- */
+
+static enum vs_err read_frame(struct link *l)
+{
+	enum vs_err err;
+
+	do
+		err = zreader_next(l->z, &l->frame);
+	while (!err && l->frame.type == FRAME_RANGES);
+	if (err)
+		return err == VS_ERR_END ? VS_ERR_BAD_SNAPSHOT : err;
+	if (l->frame.type != FRAME_TAIL)
+		return backup_frame_key(&l->frame, &l->key);
+	key_set(&l->key, bytes_text(RANGES_END));
+	err = zreader_next(l->z, &l->frame);
+	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_BAD_SNAPSHOT;
+}
+
+static bool has_ended(const struct link *l)
+{
+	return bytes_cmp(key_bytes(&l->key), bytes_text(RANGES_END)) >= 0;
+}
+
+static enum vs_err advance(struct backup_chain *c, struct link *l)
+{
+	const struct vs_progress *p = c->config.progress;
+	uint64_t done, total;
+	enum vs_err err;
+
+	if (c->active && c->active != l && c->active->z)
+		zreader_pause(c->active->z);
+	c->active = l;
+	err = open_link(c, l);
+	if (!err)
+		err = read_frame(l);
+	if (err)
+		return blame(c, l->name, err);
+	zreader_progress(l->z, &done, &total);
+	c->done_bytes += done - l->read_bytes;
+	l->read_bytes = done;
+	if (has_ended(l))
+		rewind_link(l);
+	return p->step(p->arg, c->done_bytes, c->total_bytes) ? VS_OK : VS_ERR_INTR;
+}
+
+/* Pass the frames that begin before key. */
+static enum vs_err seek(struct backup_chain *c, struct link *l, struct bytes key)
+{
+	enum vs_err err = VS_OK;
+
+	while (!err && bytes_cmp(key_bytes(&l->key), key) < 0)
+		err = advance(c, l);
+	return err;
+}
+
+/* The oldest backup that is new enough has the chunk, unless it was damaged at that time. */
+static enum vs_err find_data(struct backup_chain *c, const struct link *based, struct frame *out)
+{
+	const struct bytes key = key_bytes(&based->key);
+
+	while (c->link + c->first < based && c->link[c->first].head.index < key_id(key))
+		c->first++;
+	for (struct link *l = c->link + c->first; l < based && out->type != FRAME_CHUNK; l++) {
+		const enum vs_err err = seek(c, l, key);
+
+		if (err)
+			return err;
+		if (!has_ended(l) && l->frame.type != FRAME_BASE &&
+		    backup_frames_match(&l->frame, &based->frame))
+			*out = (struct frame){l->frame.type, based->frame.meta, l->frame.data};
+	}
+	return out->type == FRAME_BASE ? lacks_data(c, based) : VS_OK;
+}
+
+static enum vs_err read_range(struct backup_chain *c, struct link *l, const struct range *r,
+			      const struct backup_sink *sink)
+{
+	enum vs_err err = seek(c, l, r->start);
+
+	while (!err && bytes_cmp(key_bytes(&l->key), r->end) < 0) {
+		struct frame f = l->frame;
+
+		if (f.type == FRAME_BASE && !sink->skips_data)
+			err = find_data(c, l, &f);
+		if (!err)
+			err = sink->take(sink->arg, &f);
+		if (!err)
+			err = advance(c, l);
+	}
+	return err;
+}
+
+static enum vs_err read_chain(void *self, const struct backup_sink *sink)
+{
+	struct backup_chain *c = self;
+	enum vs_err err = VS_OK;
+
+	c->first = c->done_bytes = 0;
+	for (struct link *l = c->link; l < c->link + c->count; l++) {
+		rewind_link(l);
+		l->key.len = 0;
+		l->read_bytes = 0;
+	}
+	for (size_t i = 0; !err && i < c->index.count; i++) {
+		const struct range r = ranges_get(&c->index, i);
+
+		if (r.size_kib && (!sink->wants || sink->wants(sink->arg, &r)))
+			err = read_range(c, &c->link[c->source[i]], &r, sink);
+	}
+	for (size_t n = c->config.verifies ? 0 : c->count - 1; !err && n < c->count; n++)
+		err = seek(c, &c->link[n], bytes_text(RANGES_END));
+	return err;
+}
+
+struct backup_stream backup_chain_stream(struct backup_chain *c)
+{
+	return (struct backup_stream){c->link[c->count - 1].head, read_chain, c};
+}
+
+/* --- choosing a base --- */
+
+enum vs_err backup_read_chunks(struct zreader *z, const atomic_int *stop, struct chunk_list *out)
+{
+	enum vs_err err = VS_OK;
+	struct bar bar;
+
+	bar_init(&bar, "verify");
+	bar.bytes = true;
+	while (!err) {
+		uint64_t done, total;
+		struct frame f;
+
+		err = atomic_load(stop) ? VS_ERR_INTR : zreader_next(z, &f);
+		if (!err)
+			err = chunk_list_take(out, &f);
+		zreader_progress(z, &done, &total);
+		bar_update(&bar, done, total);
+	}
+	bar_fini(&bar);
+	if (err == VS_ERR_END)
+		return out->complete ? VS_OK : VS_ERR_BAD_SNAPSHOT;
+	return err;
+}
+
 bool backup_chain_needs(const struct keyring *keys, const char *last_name,
 			const struct frame_head *last, const char *name)
 {
 	struct frame_head head, link = *last;
+	char path[BASE_PATH_MAX];
 	enum vs_err err = read_head(keys, name, last->cluster_id, &head);
 
 	if (err)
@@ -299,9 +450,9 @@ bool backup_chain_needs(const struct keyring *keys, const char *last_name,
 	if (head.index == last->index && head.base_index == last->base_index)
 		return true;
 	while (head.index < link.base_index)
-		if (!find_base(keys, last_name, &link) && !find_base(keys, name, &link))
+		if (!find_base(keys, last_name, &link, path) && !find_base(keys, name, &link, path))
 			return true;
-	return head.index == link.base_index && head.base_index < head.index;
+	return head.index == link.base_index;
 }
 
 struct indexes {

@@ -1,9 +1,10 @@
 /*
- * backup_chain: a complete backup and those that build on it, read as one.
+ * backup_chain: a full backup file and those that build on it, read as one.
  *
- * Each holds its chunks in ascending order, and what a later one takes from an
- * earlier one is asked for in that order, too: every file is read once, from
- * front to back.  A file is open only while it is needed, so a chain may have any length.
+ * The index of the last backup lists the ranges of keys (ranges.h).  Each comes from the newest
+ * backup that has written it, and the data of a BASE frame from the backup that first had the
+ * chunk.  All of that is in key order, so every file is read once, from front to back.  Only one
+ * regular file is open at a time, so a chain may have any length.
  *
  * Thread rule: one thread.
  */
@@ -17,29 +18,31 @@
 
 struct backup_chain;
 
-/*
- * Open names[0..count), in any order.  An error is said in why (cap bytes), with
- * the file concerned.  VS_ERR_INVAL: they do not belong together; those of
- * zreader_open.  With keys, each file that is not encrypted gets a warning.
- */
-enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count, const struct keyring *keys,
-					  char *why, size_t cap, struct backup_chain **out);
-void backup_chain_close(struct backup_chain *c);
-/* The last one: what is restored. */
-struct zreader *backup_chain_last(struct backup_chain *c);
-/* For transfer_import_config.base; arg is the chain. */
-enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf);
+struct backup_chain_config {
+	const struct keyring *keys;         /* may be NULL */
+	const struct vs_progress *progress; /* in bytes of the files */
+	char *why;                          /* gets each error, with the file concerned */
+	size_t why_cap;
+	bool verifies;    /* read each file to its end, even if nothing more of it is needed */
+	bool finds_bases; /* look for missing backups in the directory of the oldest one */
+	bool reads_again; /* the stream is read more than once, so pipes are refused */
+};
 
 /*
- * Read all files to their end, and check that each has what the next takes from it.  *lost counts
- * the chunks that a restore would lack.  An error is said in why; VS_ERR_INTR: *stop became
- * nonzero.
+ * Open names[0..count), in any order; they and what config points to outlive the chain.
+ * VS_ERR_INVAL: they do not belong together; those of zreader_open.  With keys, each file that is
+ * not encrypted gets a warning.
  */
-enum vs_err VS_MUST_USE backup_chain_verify(struct backup_chain *c, const atomic_int *stop,
-					    uint64_t *lost, char *why, size_t cap);
+enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count,
+					  const struct backup_chain_config *config,
+					  struct backup_chain **out);
+void backup_chain_close(struct backup_chain *c); /* may be NULL */
+/* The state that the last backup has.  Reading it can also fail with VS_ERR_INVAL. */
+struct backup_stream backup_chain_stream(struct backup_chain *c);
+
 /* Read the rest of one backup into *out, with a progress bar.  As chunk_list_take; VS_ERR_INTR. */
-enum vs_err VS_MUST_USE backup_read_chunks(struct zreader *z, const struct chunk_list *base,
-					   const atomic_int *stop, struct chunk_list *out);
+enum vs_err VS_MUST_USE backup_read_chunks(struct zreader *z, const atomic_int *stop,
+					   struct chunk_list *out);
 
 /*
  * Whether restoring the backup last_name, whose head is last, may need the file name.

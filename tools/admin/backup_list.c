@@ -1,7 +1,6 @@
 #include "tools/admin/backup_list.h"
 
 #include "engine/object/object_names.h"
-#include "tools/admin/zfile.h"
 #include "tools/common/human.h"
 #include "tools/common/words.h"
 
@@ -302,30 +301,25 @@ static enum vs_err print_all(struct contents *c, const struct frame_head *h)
 	return print_tree(c);
 }
 
-enum vs_err backup_list(const char *name, const struct keyring *keys, const atomic_int *stop,
-			FILE *out)
+static enum vs_err take_frame(void *contents, const struct frame *f)
+{
+	if (f->type == FRAME_PAIRS)
+		return take_pairs(contents, f->meta);
+	return f->type == FRAME_LOST ? take_lost(contents, f->meta) : VS_OK;
+}
+
+enum vs_err backup_list(const struct backup_stream *backup, FILE *out)
 {
 	struct contents c = {.out = out};
-	struct zreader *z;
-	struct frame f = {.type = 0};
-	enum vs_err err = zreader_open(name, keys, &z);
+	const struct backup_sink sink = {.take = take_frame, .arg = &c, .skips_data = true};
+	enum vs_err err = backup->read(backup->self, &sink);
 
-	if (err)
-		return err;
-	while (!err && f.type != FRAME_TAIL) {
-		err = atomic_load(stop) ? VS_ERR_INTR : zreader_next(z, &f);
-		if (!err && f.type == FRAME_PAIRS)
-			err = take_pairs(&c, f.meta);
-		else if (!err && f.type == FRAME_LOST)
-			err = take_lost(&c, f.meta);
-	}
 	if (!err)
-		err = print_all(&c, zreader_head(z));
-	zreader_close(z);
+		err = print_all(&c, &backup->head);
 	free(c.entry);
 	free(c.file);
 	free(c.lost);
 	free(c.damaged);
 	free(c.names);
-	return err == VS_ERR_END ? VS_ERR_BAD_SNAPSHOT : err;
+	return err;
 }

@@ -10,13 +10,11 @@
 #ifndef VS_TOOLS_BACKUP_LIST_H
 #define VS_TOOLS_BACKUP_LIST_H
 
-#include "engine/crypt/keyring.h"
+#include "engine/transfer/backup_stream.h"
 
-#include <stdatomic.h>
 #include <stdio.h>
 
-/* The errors of zreader_open and zreader_next; VS_ERR_INTR: *stop became nonzero. */
-enum vs_err VS_MUST_USE backup_list(const char *name, const struct keyring *keys,
-				    const atomic_int *stop, FILE *out);
+/* The errors of the stream; VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE backup_list(const struct backup_stream *backup, FILE *out);
 
 #endif

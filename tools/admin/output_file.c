@@ -84,6 +84,7 @@ enum admin_exit target_open(struct target *t, const char *name)
 	t->name = name && strcmp(name, "-") != 0 ? name : NULL;
 	t->part[0] = 0;
 	t->fd = STDOUT_FILENO;
+	t->keeps_existing = false;
 	if (rc || !t->name)
 		return rc;
 	fd = descriptor_of(t->name);
@@ -94,6 +95,16 @@ enum admin_exit target_open(struct target *t, const char *name)
 	else
 		t->fd = create_part(t);
 	return t->fd < 0 ? target_cannot("written", t->name) : ADMIN_OK;
+}
+
+bool target_would_overwrite(const char *name)
+{
+	struct stat st;
+
+	if (!strcmp(name, "-") || descriptor_of(name) >= 0)
+		return false;
+	/* A symbolic link that leads nowhere would be replaced, too. */
+	return stat(name, &st) ? !lstat(name, &st) : S_ISREG(st.st_mode) || S_ISBLK(st.st_mode);
 }
 
 bool target_is_file_of(const struct target *t, int fd)
@@ -149,6 +160,27 @@ static bool sync_dir_of(const char *name)
 	return rc == 0;
 }
 
+int target_rename_new(int from_dir, const char *from, int to_dir, const char *to)
+{
+	struct stat st;
+
+	if (!renameat2(from_dir, from, to_dir, to, RENAME_NOREPLACE))
+		return 0;
+	if (errno != EINVAL)
+		return -1;
+	/* NFS does not know the flag. */
+	if (fstatat(to_dir, to, &st, AT_SYMLINK_NOFOLLOW))
+		return renameat(from_dir, from, to_dir, to);
+	errno = EEXIST;
+	return -1;
+}
+
+static int give_name(const struct target *t)
+{
+	return t->keeps_existing ? target_rename_new(AT_FDCWD, t->part, AT_FDCWD, t->name)
+				 : rename(t->part, t->name);
+}
+
 enum admin_exit target_close(struct target *t, enum admin_exit rc, bool durable)
 {
 	if (!t->name)
@@ -157,8 +189,7 @@ enum admin_exit target_close(struct target *t, enum admin_exit rc, bool durable)
 		rc = target_cannot("written", t->name);
 	if (close(t->fd) < 0 && !rc)
 		rc = target_cannot("written", t->name);
-	if (t->part[0] && !rc &&
-	    (rename(t->part, t->name) < 0 || (durable && !sync_dir_of(t->name))))
+	if (t->part[0] && !rc && (give_name(t) < 0 || (durable && !sync_dir_of(t->name))))
 		rc = target_cannot("written", t->name);
 	if (t->part[0] && rc)
 		unlink(t->part);

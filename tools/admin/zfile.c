@@ -14,6 +14,8 @@
 
 #define LEVEL 3
 
+static const uint8_t whole_mark[8] = {0x5b, 0x2a, 0x4d, 0x18}; /* RFC 8878, section 3.1.2 */
+
 /* --- writing --- */
 
 struct zwriter {
@@ -98,16 +100,19 @@ enum vs_err zwriter_put(struct zwriter *z, struct bytes data)
 	return compress(z, data, ZSTD_e_continue);
 }
 
-enum vs_err zwriter_finish(struct zwriter *z)
+enum vs_err zwriter_finish(struct zwriter *z, bool is_whole)
 {
 	enum vs_err err = compress(z, bytes_of(NULL, 0), ZSTD_e_end);
 
+	if (!err && is_whole)
+		err = sealed_write(z->file, bytes_of(whole_mark, sizeof whole_mark));
 	return err ? err : sealed_finish(z->file);
 }
 
 /* --- reading --- */
 
 struct zreader {
+	const char *name; /* NULL: it cannot be opened again */
 	int fd;
 	ZSTD_DCtx *ctx;
 	struct sealed_reader *file;
@@ -116,8 +121,7 @@ struct zreader {
 	ZSTD_inBuffer in;
 	bool end, middle; /* of the file; within a compressed frame */
 	uint64_t done, total;
-	struct bytes first; /* what was read to find the head: given out again */
-	struct bytes rest;  /* not parsed yet */
+	struct bytes rest; /* not parsed yet */
 	struct frame_parser parser;
 	struct frame_head head;
 };
@@ -125,8 +129,14 @@ struct zreader {
 static enum vs_err read_in(void *arg, void *buf, size_t cap, size_t *len)
 {
 	struct zreader *z = arg;
-	ssize_t n = read(z->fd, buf, cap);
+	ssize_t n;
 
+	if (z->fd < 0) {
+		z->fd = open(z->name, O_RDONLY | O_CLOEXEC);
+		if (z->fd < 0 || lseek(z->fd, (off_t)z->done, SEEK_SET) < 0)
+			return VS_ERR_IO_OPEN;
+	}
+	n = read(z->fd, buf, cap);
 	/* a pipe may be silent for ever: whoever sent the signal wants it to end */
 	if (n < 0)
 		return errno == EINTR ? VS_ERR_INTR : env_posix_error(errno, VS_ERR_IO_READ);
@@ -152,12 +162,12 @@ static enum vs_err fill(struct zreader *z)
 	return VS_OK;
 }
 
-/* At least min bytes, unless it ends. */
-static enum vs_err decompress(struct zreader *z, size_t min, struct bytes *out)
+/* Empty only at the end. */
+static enum vs_err decompress(struct zreader *z, struct bytes *out)
 {
 	ZSTD_outBuffer buf = {z->out_buf, z->out_cap, 0};
 
-	while (buf.pos < min) {
+	while (!buf.pos) {
 		size_t more;
 
 		if (z->in.pos == z->in.size) {
@@ -181,24 +191,14 @@ static enum vs_err decompress(struct zreader *z, size_t min, struct bytes *out)
 	return VS_OK;
 }
 
-enum vs_err zreader_read(struct zreader *z, struct bytes *out)
-{
-	if (!z->first.len)
-		return decompress(z, 1, out);
-	*out = z->first;
-	z->first.len = 0;
-	return VS_OK;
-}
-
 enum vs_err zreader_next(struct zreader *z, struct frame *out)
 {
 	bool whole = false;
 	enum vs_err err = VS_OK;
 
-	z->first.len = 0;
 	while (!err && !whole) {
 		if (!z->rest.len) {
-			err = zreader_read(z, &z->rest);
+			err = decompress(z, &z->rest);
 			if (!err && !z->rest.len)
 				err = frame_parser_idle(&z->parser) ? VS_ERR_END
 								    : VS_ERR_BAD_SNAPSHOT;
@@ -209,6 +209,20 @@ enum vs_err zreader_next(struct zreader *z, struct frame *out)
 	return err;
 }
 
+enum vs_err zreader_index(struct zreader *z, struct ranges *out)
+{
+	enum vs_err err = VS_OK;
+
+	while (!err && z->head.features & FRAME_INDEXED && !ranges_are_complete(out)) {
+		struct frame f;
+
+		err = zreader_next(z, &f);
+		if (!err)
+			err = f.type == FRAME_RANGES ? ranges_take(out, f.meta) : VS_ERR_END;
+	}
+	return err == VS_ERR_END ? VS_ERR_BAD_SNAPSHOT : err;
+}
+
 static enum vs_err open_fd(struct zreader *z, const char *name)
 {
 	struct stat st;
@@ -216,25 +230,22 @@ static enum vs_err open_fd(struct zreader *z, const char *name)
 	z->fd = strcmp(name, "-") != 0 ? open(name, O_RDONLY | O_CLOEXEC) : dup(STDIN_FILENO);
 	if (z->fd < 0)
 		return env_posix_error(errno, VS_ERR_IO_OPEN);
-	if (!fstat(z->fd, &st) && S_ISREG(st.st_mode))
+	if (!fstat(z->fd, &st) && S_ISREG(st.st_mode)) {
 		z->total = (uint64_t)st.st_size;
+		z->name = strcmp(name, "-") != 0 ? name : NULL;
+	}
 	return VS_OK;
 }
 
 static enum vs_err read_head(struct zreader *z)
 {
 	struct frame f = {.type = 0};
-	struct bytes first;
-	enum vs_err err = decompress(z, FRAME_HEADER + FRAME_HEAD_LEN, &first);
+	enum vs_err err = zreader_next(z, &f);
 
-	z->rest = first;
-	if (!err)
-		err = zreader_next(z, &f);
 	if (err == VS_ERR_END || (!err && f.type != FRAME_HEAD))
 		err = VS_ERR_BAD_SNAPSHOT;
 	if (!err)
 		err = frame_head_decode(f.meta, &z->head);
-	z->first = first;
 	return err;
 }
 
@@ -275,6 +286,19 @@ void zreader_close(struct zreader *z)
 	free(z);
 }
 
+bool zreader_can_reopen(const struct zreader *z)
+{
+	return z->name != NULL;
+}
+
+void zreader_pause(struct zreader *z)
+{
+	if (!z->name || z->fd < 0)
+		return;
+	close(z->fd);
+	z->fd = -1;
+}
+
 bool zreader_is_encrypted(const struct zreader *z)
 {
 	return sealed_is_encrypted(z->file);
@@ -289,4 +313,26 @@ void zreader_progress(const struct zreader *z, uint64_t *done, uint64_t *total)
 {
 	*done = z->done;
 	*total = z->total;
+}
+
+bool zfile_is_whole(const char *name, const struct keyring *keys)
+{
+	uint8_t last[sizeof whole_mark] = {0};
+	struct bytes piece = bytes_of("", 1);
+	struct zreader *z;
+	enum vs_err err = zreader_open(name, keys, &z);
+
+	if (err)
+		return false;
+	vs_assert(z->name || !z->total);
+	zreader_pause(z);
+	z->done = sealed_skip_to_end(z->file, z->total);
+	while (piece.len && !(err = sealed_read(z->file, &piece))) {
+		const size_t n = piece.len < sizeof last ? piece.len : sizeof last;
+
+		memmove(last, last + n, sizeof last - n);
+		memcpy(last + sizeof last - n, (const uint8_t *)piece.p + piece.len - n, n);
+	}
+	zreader_close(z);
+	return !err && !memcmp(last, whole_mark, sizeof last);
 }

@@ -1,10 +1,13 @@
 #include "tools/server/serve_backup.h"
 
 #include "engine/object/object_names.h"
+#include "engine/transfer/range_plan.h"
 #include "engine/transfer/transfer.h"
+#include "tools/common/config.h"
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_tier.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -67,16 +70,59 @@ static uint64_t expected(const struct frame_head *h)
 	return h->base_index ? 0 : h->counters.live_bytes + h->counters.keys * 128;
 }
 
-static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
-			      const struct transfer_export_config *config, struct admin_stream *s,
-			      struct losses *l)
+static enum vs_err receive_index(struct admin_stream *s, struct bytes again, struct ranges *out)
 {
-	struct transfer_export *x;
-	enum vs_err err = transfer_export_open(store, pin, config, &x);
+	struct admin_frame *f = malloc(sizeof *f);
+	enum vs_err err = f ? VS_OK : VS_ERR_NOMEM;
 
+	while (!err && !(err = admin_stream_receive(s, f)) && f->len)
+		err = ranges_take(out, bytes_of(f->buf, f->len));
+	free(f);
+	if (err || !ranges_are_complete(out))
+		return err && err != VS_ERR_BAD_SNAPSHOT ? err : VS_ERR_INVAL;
+	for (size_t off = 0; off + TRANSFER_CHUNK_KEY_LEN <= again.len;
+	     off += TRANSFER_CHUNK_KEY_LEN) {
+		const size_t i = ranges_find(out, bytes_of((const uint8_t *)again.p + off,
+							   TRANSFER_CHUNK_KEY_LEN));
+
+		if (i == out->count)
+			return VS_ERR_INVAL;
+		ranges_add_flags(out, i, RANGE_LACKING);
+	}
+	return VS_OK;
+}
+
+static enum vs_err make_index(struct store *store, const struct store_pin *pin,
+			      const struct transfer_export_config *config, struct bytes request,
+			      struct admin_stream *s, struct ranges *out)
+{
+	const struct vs_progress progress = serve_keep_alive(s);
+	struct ranges base = {.buf = NULL};
+	const struct range_plan plan = {store, pin, &base, config->base_index, &progress};
+	enum vs_err err =
+		number(request, "base_indexed") ? receive_index(s, config->again, &base) : VS_OK;
+
+	if (!err)
+		err = range_plan_make(&plan, out);
+	ranges_fini(&base);
+	return err;
+}
+
+static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
+			      struct transfer_export_config config, struct bytes request,
+			      struct admin_stream *s, struct losses *l)
+{
+	struct ranges index = {.buf = NULL};
+	struct transfer_export *x;
+	enum vs_err err;
+
+	config.ranges = number(request, "indexed") && !config.snapshot ? &index : NULL;
+	err = transfer_export_open(store, pin, &config, &x);
 	if (err)
 		return err;
 	err = admin_stream_begin(s, expected(transfer_export_head(x)));
+	if (!err && config.ranges)
+		err = make_index(store, pin, &config, request, s, &index);
 	if (!err)
 		err = send_all(x, s);
 	/* the client waits for the names */
@@ -86,6 +132,7 @@ static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
 		err = object_names(store, pin, l->chunk, l->count, put_path, l);
 	admin_put_number(l->w, "index", transfer_export_head(x)->index);
 	transfer_export_close(x);
+	ranges_fini(&index);
 	return err;
 }
 
@@ -181,10 +228,9 @@ static enum vs_err open_named(const struct admin_commands *c, const struct store
 	return err ? err : snapshot_source_open(c->store, pin, snapshot.id, base, progress, out);
 }
 
-enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s, struct writer *w,
-			 char *why)
+static enum vs_err send_backup(const struct admin_commands *c, struct bytes request,
+			       struct admin_stream *s, struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
 	struct losses *l = calloc(1, sizeof *l);
 	struct transfer_export_config config = {.base_index = number(request, "base_index"),
 						.as_of = backup_end(c,
@@ -214,8 +260,10 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 		err = open_named(c, pin, name.bytes, config.base_index, &progress, &config.snapshot,
 				 why);
 	if (!err)
-		err = backup_pin(c->store, pin, &config, s, l);
+		err = backup_pin(c->store, pin, config, request, s, l);
 	snapshot_source_close(config.snapshot);
+	if (err == VS_ERR_DIVERGED)
+		snprintf(why, ADMIN_WHY_MAX, "the earlier backup " SERVE_BACKUP_OTHER_HISTORY);
 	if (vs_err_class(err) == VS_CLASS_DAMAGE && !why[0])
 		snprintf(why, ADMIN_WHY_MAX,
 			 "names or attributes in %s are damaged (%s); see veristore-admin fsck and "
@@ -226,4 +274,26 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	admin_put_number(w, "unnamed", l->unnamed);
 	free(l);
 	return serve_tier_explain(replica_tier(c->replica), err, why);
+}
+
+static enum vs_err name_tier_key(const struct admin_commands *c, struct admin_stream *s,
+				 struct writer *w)
+{
+	struct tier_state tier;
+	char id[17];
+	const enum vs_err err = tier_state_get(c->store, NULL, &tier);
+
+	if (!err && tier.mode != TIER_NONE && tier.key[0].id) {
+		snprintf(id, sizeof id, "%016" PRIx64, tier.key[0].id);
+		admin_put_text(w, "tier_key_id", id);
+		admin_put_text(w, "tier_key_file", c->config ? c->config->tier_key : "");
+	}
+	return err ? err : admin_stream_begin(s, 0);
+}
+
+enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s, struct writer *w,
+			 char *why)
+{
+	return number(request, "asks_key") ? name_tier_key(arg, s, w)
+					   : send_backup(arg, request, s, w, why);
 }
