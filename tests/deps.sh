@@ -25,7 +25,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs strace
 	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2 procps'
-S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
+S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-dev'
 APT_FAILED=100 # sudo fails with 1

@@ -53,7 +53,7 @@ def visible():
 
 
 def race(path, condition, mount):
-    """All write at once.  One wins, unless an outcome is unknown; then at most one is told so."""
+    """All write at once.  No node fails meanwhile, so exactly one wins and the others are refused."""
     start = threading.Barrier(WRITERS + bool(mount))
 
     def by_s3(n):
@@ -65,18 +65,16 @@ def race(path, condition, mount):
         try:
             with open(f"{TOP}/m{mount}{path}", "xb") as f:
                 f.write(b"%s %d" % (tag, WRITERS))
-        except OSError as e:
-            return 412 if isinstance(e, FileExistsError) else 503
+        except FileExistsError:
+            return 412
         return 200
 
     tag = os.urandom(4).hex().encode()
     with concurrent.futures.ThreadPoolExecutor(WRITERS + 1) as pool:
         jobs = [pool.submit(by_s3, n) for n in range(WRITERS)] + ([pool.submit(by_mount)] if mount else [])
     results = [job.result() for job in jobs]
-    assert set(results) <= {200, 409, 412, 503} and results.count(200) <= 1, results
-    assert 200 in results or 503 in results, results
-    if 200 in results:
-        assert {read(node, path) for node in NODES} == {b"%s %d" % (tag, results.index(200))}, results
+    assert set(results) <= {200, 409, 412} and results.count(200) == 1, results
+    assert {read(node, path) for node in NODES} == {b"%s %d" % (tag, results.index(200))}, results
 
 
 def races():
@@ -85,9 +83,7 @@ def races():
         if n % 2:
             os.makedirs(os.path.dirname(f"{TOP}/m1{path}"), exist_ok=True)
         race(path, {"if-none-match": "*"}, 1 + n % 3 if n % 2 else None)
-        reply = settled(lambda: s3[1]("HEAD", path))
-        if reply.status == 200:
-            race(path, {"if-match": reply.headers["ETag"]}, None)
+        race(path, {"if-match": s3[1]("HEAD", path).expect(200).headers["ETag"]}, None)
 
 
 def buffered_writes():
@@ -165,27 +161,27 @@ def open_writers():
 
 
 def silent_writer():
-    """A mount that does not answer stops no DELETE, but its program is told of the loss, and no other."""
+    """No request passes over a writer on a mount that does not answer."""
     node, path = 1 + LEADER % 3, "/bucket/unheard"
-    with open(f"{TOP}/m{LEADER}{path}", "wb") as f:
-        f.write(b"head")
-    bystander = os.open(f"{TOP}/m{LEADER}{path}", os.O_RDWR | os.O_APPEND)
-    try:
-        with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
-            f.write(b"rows")
+    for mode in "ab", "r+b":
+        etag = settled(lambda: s3[LEADER]("PUT", path, b"head")).expect(200).headers["ETag"]
+        requests = [(503, "GET", path, {}), (503, "HEAD", path, {}),
+                    (503, "GET", "/bucket", {"query": {"prefix": "unheard"}}),
+                    (503, "PUT", path + "-copy", {"headers": {"x-amz-copy-source": path}}),
+                    (409, "DELETE", path, {}), (409, "PUT", path, {"headers": {"if-match": "*"}})]
+        with open(f"{TOP}/m{node}{path}", mode, buffering=0) as f:
+            f.seek(4)
+            f.write(b"ro")  # the first append commits at once
+            f.write(b"ws")
             signal_node(node, signal.SIGSTOP)
             try:
-                settled(lambda: s3[LEADER]("DELETE", path)).expect(204)
+                with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+                    found = list(pool.map(lambda r: s3[LEADER](r[1], r[2], **r[3]).status, requests))
             finally:
                 signal_node(node, signal.SIGCONT)
-    except OSError as e:
-        assert e.errno == errno.EIO, e
-    else:
-        raise AssertionError("the write has vanished")
-    os.write(bystander, b"tail")
-    os.fsync(bystander)
-    assert os.pread(bystander, 99, 0) == b"headtail"
-    os.close(bystander)
+            assert found == [r[0] for r in requests], (mode, found)
+        reply = settled(lambda: s3[LEADER]("GET", path)).expect(200)
+        assert reply.body == b"headrows" and reply.headers["ETag"] != etag
 
 
 def silent_mapper():
@@ -229,12 +225,14 @@ def many_writers():
 
 
 def listed_writers():
-    """A listing shows the size that a GET then sends."""
-    for node in *NODES, 4:
-        with open(f"{TOP}/m{node}/bucket/listed{node}", "ab", buffering=0) as f:
+    """A listing shows the sizes that GETs then send."""
+    with contextlib.ExitStack() as files:
+        for node in *NODES, 4:
+            f = files.enter_context(open(f"{TOP}/m{node}/bucket/listed{node}", "ab", buffering=0))
+            f.write(b"r")
             os.fsync(f.fileno())
-            f.write(b"row")
-            assert s3[LEADER]("GET", "/bucket", query={"prefix": f"listed{node}"}).expect(200).all("Size") == ["3"]
+            f.write(b"ow")
+        assert s3[LEADER]("GET", "/bucket", query={"prefix": "listed"}).expect(200).all("Size") == ["3"] * 4
 
 
 def shared_new_files():

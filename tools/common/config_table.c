@@ -192,8 +192,7 @@ const struct config_option config_options[] = {
 	 "Put the bucket in the path or in the host name.", FIELD(KEYWORD, tier.virtual_host),
 	 .keywords = addressings},
 	{SECTION_TIER, "tier-cache", "SIZE", "limit for local copies of uploaded data",
-	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment, "
-	 "and with `s3=` by new files until their MD5s are stored.",
+	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment.",
 	 FIELD(SIZE, tier_cache_bytes), .reloads = true, .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
 	 .default_text = "leave a third of the disk free, at most 4 GiB"},
 	{SECTION_TIER, "tier-key", "FILE", "encrypt the bucket's contents with this key",
