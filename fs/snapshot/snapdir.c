@@ -72,6 +72,9 @@ static void attr_of(const struct opened *n, struct vfs_attr *out)
 		out->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
 	out->rdev = 0;
 	out->snapshot_ns = n->created_ns;
+	/* People choose a snapshot by the date that ls -l or a file manager shows. */
+	if (n->file.id == OBJECT_ROOT)
+		out->mtime_ns = out->ctime_ns = out->btime_ns = (int64_t)n->created_ns;
 	/* A snapshot can be deleted, and its name used again, without the kernel's knowledge. */
 	out->volatile_ = n->file.id == OBJECT_ROOT;
 }

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Health warns before the disk is full, and probes fail at once where requests would.
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
@@ -49,3 +50,12 @@ for client in a:8002:503 b:8003:200; do
 	{ exec 9>&-; } 2>/dev/null
 	vs_wait 60 answers 200 "$port" /health || fail "$name stays unhealthy"
 done
+
+# Requests would wait ten minutes for the majority.
+answers 200 9000 /minio/health/ready || fail "a working node is not ready"
+cl_kill 2
+cl_await_health d1 unavailable
+for path in ready cluster; do
+	vs_wait 60 answers 503 9000 /minio/health/$path || fail "$path does not fail at once"
+done
+answers 503 8001 /health && answers 200 9000 /minio/health/live || fail "wrong answers without a majority"

@@ -18,7 +18,10 @@ snap_describe "$MNT/tree" >"$T/one"
 vs_expect 0 'checkpoint at index' vs_admin snapshot
 expect_json '.snapshots == []' snapshot list
 [ ! -e "$S/one" ] || fail "a snapshot exists before it is taken"
+touch -d 2020-01-01 "$MNT"
 expect_json '.name == "one" and .index > 0' snapshot create one
+[ "$(stat -c %.9Y "$S/one" | tr -d .)" = "$(sed -n 's/.*"created_ns": \([0-9]*\).*/\1/p' "$T/out")" ] ||
+	fail "the snapshot is dated $(stat -c %y "$S/one")"
 [ "$(ls -A "$MNT")" = tree ] || fail ".snapshots is listed"
 
 echo more >>"$MNT/tree/small"

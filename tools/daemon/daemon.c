@@ -266,7 +266,7 @@ static void remove_pid(const struct daemon *d)
 /* Programs use the mount of a resumed worker, so that goes on without the endpoint. */
 static bool survives_endpoint(struct daemon *d, const char *why)
 {
-	if (!supervised_resumes())
+	if (!supervised_keeps_trying())
 		return process_cannot_start("%s", why);
 	logfile(LOG_ID_SERVICE_DOWN, "%s; trying again", why);
 	endpoint_close(&d->s3);

@@ -1,5 +1,6 @@
 #include "tools/gateway/exchange.h"
 
+#include "consensus/replica_host.h"
 #include "tools/common/logfile.h"
 #include "tools/gateway/capture.h"
 #include "tools/gateway/document.h"
@@ -413,6 +414,23 @@ static bool is_probe(const struct request *r)
 			       r->key);
 }
 
+/* A load balancer cannot wait for a barrier, so this goes by what the node knows. */
+static enum fault check_readiness(struct exchange *x)
+{
+	struct fs *fs = x->call.actor.fs;
+	struct node *node;
+	bool is_ready;
+
+	if (atomic_load(&x->host->gate.closed))
+		return FAULT_STOPPING;
+	if (!fs_enter(fs))
+		return FAULT_UNAVAILABLE;
+	node = replica_node(actor_replica(&x->call.actor));
+	is_ready = !node || node_keeps_up(node);
+	fs_leave(fs);
+	return is_ready ? FAULT_NONE : FAULT_UNAVAILABLE;
+}
+
 /* A form has its signature in the body, so its operation begins when the fields have arrived. */
 static enum fault begin_request(struct exchange *x)
 {
@@ -428,7 +446,7 @@ static enum fault begin_request(struct exchange *x)
 	}
 	x->is_probe = is_probe(r) && auth_parse(r, &x->auth) == FAULT_ANONYMOUS;
 	if (x->is_probe)
-		return strcmp(r->key, "health/live") ? enter(x) : FAULT_NONE;
+		return strcmp(r->key, "health/live") ? check_readiness(x) : FAULT_NONE;
 	fault = check_head(x);
 	return fault ? fault : expect_body(x);
 }
