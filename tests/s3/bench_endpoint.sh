@@ -1,11 +1,14 @@
 # shellcheck shell=bash
 # The S3 endpoint beside MinIO (one node) and Garage (three nodes), with one client (load.c).
 # The programs minio and garage come from PATH.  SECONDS_EACH (5) is the length of a measurement.
+# With BASELINE=DIRECTORY, it is compared with the VeriStore programs in that directory instead.
 #
 # Every system syncs before it answers a PUT: Garage is told to, and the others do by default.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
-need minio garage s3-load
+need s3-load
+[ -z "${BASELINE:-}" ] || [ -x "$BASELINE/veristore" ] || fail "$BASELINE has no veristore"
+[ -n "${BASELINE:-}" ] || need minio garage
 
 LARGE=$((64 << 20))
 : "${SECONDS_EACH:=5}"
@@ -31,16 +34,17 @@ measure() # NAME ADDRESS
 	done >"$T/$1.rates"
 }
 
-veristore_one()
+veristore_one() # NAME
 {
 	veristore "$DATA" --no-mount -o s3=9000 || fail "VeriStore does not start"
 	eval "$(vs_admin key create bench --user "$UID" --env)"
-	measure veristore1 127.0.0.1:9000
+	measure "$1" 127.0.0.1:9000
 	vs_kill
+	rm -r "$DATA"
 }
 
 # Through a follower, which is the slower way.
-veristore_three()
+veristore_three() # NAME
 {
 	local id
 	CL_COUNT=3
@@ -50,8 +54,9 @@ veristore_three()
 	done
 	id=$(($(cl_leader) % 3 + 1))
 	eval "$(cl_admin $id key create bench --user "$UID" --env)"
-	measure veristore3 127.0.0.1:900$id
+	measure "$1" 127.0.0.1:900$id
 	cl_stop 1 2 3
+	rm -r "$T"/d[123]
 }
 
 minio_one()
@@ -102,18 +107,26 @@ garage_three()
 	kill "${pids[@]}"
 }
 
-veristore_one
-minio_one
-veristore_three
-garage_three
+veristore_one veristore1
+if [ -n "${BASELINE:-}" ]; then
+	rivals=(baseline1 baseline3) titles=(Baseline Baseline)
+	PATH=$BASELINE:$PATH veristore_one baseline1
+	veristore_three veristore3
+	PATH=$BASELINE:$PATH veristore_three baseline3
+else
+	rivals=(minio garage) titles=(MinIO Garage)
+	minio_one
+	veristore_three veristore3
+	garage_three
+fi
 
-echo '| Workload | VeriStore, 1 node | MinIO | Ratio | VeriStore, 3 nodes | Garage | Ratio |'
+echo "| Workload | VeriStore, 1 node | ${titles[0]} | Ratio | VeriStore, 3 nodes | ${titles[1]} | Ratio |"
 echo '|---|---:|---:|---:|---:|---:|---:|'
 printf '%s\n' 'PUT 4 KiB, 1 connection, per second' 'PUT 4 KiB, 16 connections, per second' \
 	'GET 4 KiB, 1 connection, per second' 'GET 4 KiB, 16 connections, per second' \
 	'PUT 64 MiB, MiB/s' 'GET 64 MiB, MiB/s' |
-	paste - "$T"/{veristore1,minio,veristore3,garage}.rates | awk -F'\t' '{
+	paste - "$T"/{veristore1,"${rivals[0]}",veristore3,"${rivals[1]}"}.rates | awk -F'\t' '{
 		unit = $1 ~ /MiB/ ? 64 : 1
-		printf "| %s | %.0f | %.0f | %.1f | %.0f | %.0f | %.1f |\n", $1, unit * $2, unit * $3,
+		printf "| %s | %.0f | %.0f | %.2f | %.0f | %.0f | %.2f |\n", $1, unit * $2, unit * $3,
 			$2 / $3, unit * $4, unit * $5, $4 / $5
 	}'
