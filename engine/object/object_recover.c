@@ -333,6 +333,16 @@ enum vs_err object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t
 	return VS_OK;
 }
 
+enum vs_err object_recover_subdir(struct keyspace *ks, uint64_t dir, struct bytes name,
+				  uint64_t *mirror)
+{
+	struct component c = {.id = dir, .len = (uint16_t)name.len};
+
+	vs_assert(name.len && name.len <= sizeof c.name);
+	memcpy(c.name, name.p, name.len);
+	return enter_mirror(ks, mirror, &c);
+}
+
 enum vs_err object_txn_seal_begin(struct keyspace *ks, struct txn *t)
 {
 	struct object_raw raw;
@@ -368,12 +378,21 @@ struct recovery {
 
 static bool add_extent(void *arg, struct bytes key, struct bytes value)
 {
-	struct object *o = arg;
+	uint64_t *bytes = arg;
 	struct object_extent e;
 
 	if (!object_extent_decode(key, value, &e))
-		o->alloc_bytes += e.end - e.start;
+		*bytes += e.end - e.start;
 	return true;
+}
+
+enum vs_err object_count_allocated(struct keyspace *ks, uint64_t content, uint64_t *bytes)
+{
+	struct key k;
+
+	*bytes = 0;
+	key_u64(&k, KEY_EXTENT, content);
+	return keyspace_scan(ks, &k, &k, add_extent, bytes);
 }
 
 /* Take r->version's content away from what holds it.  VS_ERR_NOENT: nothing to recover. */
@@ -421,8 +440,7 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 		return err ? err : VS_ERR_CORRUPT_VALUE;
 	txn_if_value(t, &k, bytes_of(hold, len));
 	txn_del(t, &k);
-	key_u64(&k, KEY_EXTENT, r->aside.content);
-	return keyspace_scan(ks, &k, &k, add_extent, &r->version);
+	return object_count_allocated(ks, r->aside.content, &r->version.alloc_bytes);
 }
 
 /* Give r->version a name in /.recovered. */

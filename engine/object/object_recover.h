@@ -14,8 +14,9 @@
  * Each directory below it has the owner, mode and ACL of the one it stands for, and that
  * one's id in rdev.  So it gives no user more access than the original path did.
  *
- * A snapshot restore moves what it replaces there.  Those directories are the originals; they are
- * sealed with the flag OBJECT_IN_RECOVERED, so that no entry can be added.
+ * A snapshot restore moves what it replaces there.  Those files and directories are the originals.
+ * They are *sealed* with the flag OBJECT_IN_RECOVERED, so that a program which still uses one gets
+ * an error when it writes to it or adds an entry.
  *
  * Thread rule: thread-safe.
  */
@@ -95,12 +96,22 @@ void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char
 enum vs_err VS_MUST_USE object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t dir,
 					    char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out);
 /*
+ * Step from *mirror, which stands for the parent of dir, to a directory that stands for dir, which
+ * is created if need be.  VS_ERR_EXIST: the name is taken there; VS_ERR_COND: try again.
+ */
+enum vs_err VS_MUST_USE object_recover_subdir(struct keyspace *ks, uint64_t dir, struct bytes name,
+					      uint64_t *mirror);
+/*
  * A seal adds to the record instead of replacing it, so that a program that keeps changing the
- * directory cannot hold it off.  It must be added only once: object_txn_seal_begin orders t among
+ * object cannot hold it off.  It must be added only once: object_txn_seal_begin orders t among
  * the transactions that seal, and each record o is read after that.
  */
 enum vs_err VS_MUST_USE object_txn_seal_begin(struct keyspace *ks, struct txn *t);
 void object_txn_seal(struct txn *t, uint64_t id, const struct object *o);
+
+/* *bytes = the sum of the content's extents. */
+enum vs_err VS_MUST_USE object_count_allocated(struct keyspace *ks, uint64_t content,
+					       uint64_t *bytes);
 
 /* The record of /.recovered before its first entry. */
 struct object object_recovered_root(void);

@@ -14,6 +14,8 @@
 
 #include "engine/object/object_owner.h"
 
+#include <sys/stat.h>
+
 /* These numbers are stored. */
 enum session_ending {
 	SESSION_CLOSED,  /* its mount has ended: nothing stays */
@@ -50,6 +52,12 @@ void object_abandon(struct object *o);
 #define OBJECT_LINK_EPOCH_ONE (1u << 16)
 /* The mtime of a regular file does not tell since when its name has had this content. */
 #define OBJECT_MOVED (1u << 15)
+
+/* Whether an S3 request or a snapshot restore has replaced the file, so that writes must fail. */
+static inline bool object_is_replaced(const struct object *o)
+{
+	return S_ISREG(o->mode) && (o->flags & (OBJECT_SUPERSEDED | OBJECT_IN_RECOVERED));
+}
 
 /* VS_ERR_NOENT: k is not the 'P' key of an abandoned file that keeps its name. */
 enum vs_err VS_MUST_USE object_find_abandoned(struct keyspace *ks, const struct key *k);

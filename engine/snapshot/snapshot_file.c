@@ -1,6 +1,7 @@
 #include "engine/snapshot/snapshot_file.h"
 
 #include "engine/object/object_owner.h"
+#include "engine/object/object_saved.h"
 #include "engine/store/snapshot_catalog.h"
 
 #include <sys/stat.h>
@@ -43,8 +44,10 @@ enum vs_err snapshot_file_get(struct keyspace *view, uint64_t id, struct snapsho
 	err = keyspace_find(view, &k, &out->record);
 	if (!err)
 		err = object_decode(pair_value(&out->record), &out->o);
-	if (err || out->o.session)
-		return err ? err : VS_ERR_NOENT;
+	if (!err)
+		err = object_show_saved(view, id, &out->o);
+	if (err)
+		return err;
 	if (out->o.tail.len > OBJECT_TARGET_MAX)
 		return VS_ERR_CORRUPT_VALUE;
 	if (S_ISREG(out->o.mode) && object_is_unfilled(&out->o))

@@ -1,9 +1,9 @@
 /*
  * snapshot_file: listing named snapshots, and reading and comparing their files.
  *
- * A `view` is the keyspace of a snapshot, or the live one.  Files that were created but not yet
- * committed are hidden.  Reads return the errors of keyspace_scan, and VS_ERR_STALE once the
- * snapshot is deleted.
+ * A `view` is the keyspace of a snapshot, or the live one.  It shows the saved version of an open
+ * file (object_saved.h), and hides a pending file without one.  Reads return the errors of
+ * keyspace_scan, and VS_ERR_STALE once the snapshot is deleted.
  *
  * Thread rule: thread-safe.
  */

@@ -1,6 +1,8 @@
 /* Taking and deleting named snapshots, by hand and on a schedule. */
 #include "engine/snapshot/snapshots.h"
 
+#include "engine/object/object_recover.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -61,6 +63,18 @@ struct creation {
 	uint32_t candidates;
 };
 
+/* Whether the content that this 'N' pair holds is the saved version of its file. */
+static bool is_saved(struct store *s, struct bytes key, struct bytes value)
+{
+	struct object_aside saved;
+	const enum vs_err err = value.len == KEY_HOLD_LEN
+					? object_aside_get(store_keyspace(s), key_id(key),
+							   get_le64(value.p), &saved)
+					: VS_ERR_NOENT;
+
+	return err ? err != VS_ERR_NOENT : saved.content == get_be64((const uint8_t *)key.p + 9);
+}
+
 /*
  * A large file that was just removed or replaced still has extents.  List its content as unused,
  * or the snapshot would hold data that it does not show.
@@ -79,6 +93,9 @@ static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
 		return VS_ERR_END;
 	key_set(&proof, key);
 	content = get_be64(proof.b + key.len - 8);
+	if (proof.b[0] == KEY_PENDING_CONTENT && c->snapshot->has_saved &&
+	    is_saved(c->s, key, value))
+		return VS_OK;
 	if (proof.b[0] == KEY_UNLINKED) {
 		err = object_get(store_keyspace(c->s), content, &raw, &o);
 		if (err || o.nlink)
@@ -123,14 +140,14 @@ static enum vs_err create_once(struct creation *c, struct bytes name, uint32_t a
 }
 
 enum vs_err snapshot_create(struct store *s, struct bytes name, enum snapshot_period period,
-			    struct snapshot_record *out)
+			    bool has_saved, struct snapshot_record *out)
 {
 	struct creation c = {.s = s, .snapshot = out};
 	enum vs_err err = VS_ERR_COND;
 
 	if (snapshot_name_invalid(name))
 		return VS_ERR_INVAL;
-	*out = (struct snapshot_record){.period = (uint8_t)period};
+	*out = (struct snapshot_record){.period = (uint8_t)period, .has_saved = has_saved};
 	memcpy(out->name, name.p, name.len);
 	txn_init(&c.txn);
 	for (uint32_t attempt = 0; err == VS_ERR_COND; attempt++)
@@ -271,7 +288,7 @@ enum vs_err snapshot_schedule_missing(struct store *s, bool *missing)
 	return VS_OK;
 }
 
-static enum vs_err take_due(struct store *s, enum snapshot_period period)
+static enum vs_err take_due(struct store *s, enum snapshot_period period, bool has_saved)
 {
 	struct snapshot_record snapshot;
 	char name[DUE_NAME_MAX];
@@ -279,7 +296,7 @@ static enum vs_err take_due(struct store *s, enum snapshot_period period)
 
 	if (!due_name(s, period, name))
 		return VS_ERR_RANGE;
-	err = snapshot_create(s, bytes_of(name, strlen(name)), period, &snapshot);
+	err = snapshot_create(s, bytes_of(name, strlen(name)), period, has_saved, &snapshot);
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }
 
@@ -339,7 +356,7 @@ static enum vs_err expire(struct store *s, enum snapshot_period period, uint32_t
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err snapshot_schedule_run(struct store *s)
+enum vs_err snapshot_schedule_run(struct store *s, bool has_saved)
 {
 	struct snapshot_schedule schedule;
 	enum vs_err err = snapshot_schedule_get(s, &schedule), not_taken = VS_OK;
@@ -348,7 +365,7 @@ enum vs_err snapshot_schedule_run(struct store *s)
 		if (!schedule.keep[p])
 			continue;
 		if (!not_taken)
-			not_taken = take_due(s, p);
+			not_taken = take_due(s, p, has_saved);
 		err = expire(s, p, schedule.keep[p]);
 	}
 	return err ? err : not_taken;

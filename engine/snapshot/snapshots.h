@@ -23,9 +23,13 @@ const char *snapshot_period_name(uint32_t period);
 
 /* Why name cannot be the name of a snapshot; NULL if it can. */
 const char *snapshot_name_invalid(struct bytes name);
-/* VS_ERR_INVAL, VS_ERR_EXIST and the errors of snapshot_txn_add. */
+/*
+ * has_saved: it shows the saved versions of open files, which every member must understand.
+ * VS_ERR_INVAL, VS_ERR_EXIST and the errors of snapshot_txn_add.
+ */
 enum vs_err VS_MUST_USE snapshot_create(struct store *s, struct bytes name,
-					enum snapshot_period period, struct snapshot_record *out);
+					enum snapshot_period period, bool has_saved,
+					struct snapshot_record *out);
 /* VS_ERR_NOENT.  The space is freed later, by maintenance or store_gc. */
 enum vs_err VS_MUST_USE snapshot_delete(struct store *s, struct bytes name);
 /* VS_ERR_NOENT. */
@@ -43,8 +47,8 @@ enum vs_err VS_MUST_USE snapshot_schedule_set(struct store *s,
 enum vs_err VS_MUST_USE snapshot_schedule_missing(struct store *s, bool *missing);
 /* Only run the timers of the scheduled snapshots, on a node that may have to take over. */
 enum vs_err VS_MUST_USE snapshot_schedule_follow(struct store *s);
-/* Take the snapshots that are due and delete the expired ones. */
-enum vs_err VS_MUST_USE snapshot_schedule_run(struct store *s);
+/* Take the snapshots that are due and delete the expired ones.  has_saved: as above. */
+enum vs_err VS_MUST_USE snapshot_schedule_run(struct store *s, bool has_saved);
 
 /*
  * Open snapshot id as a read-only keyspace.  It holds no space: once the snapshot is deleted,

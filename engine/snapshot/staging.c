@@ -110,12 +110,17 @@ static enum vs_err copy_pair(void *arg, struct bytes key, struct bytes value)
 
 	key_set(&k, key);
 	put_be64(k.b + 1, k.b[0] == KEY_EXTENT ? g->o.content : g->id);
-	txn_put(&g->txn, &k, value);
 	if (k.b[0] == KEY_EXTENT) {
 		if (object_extent_decode(key, value, &e))
 			return VS_ERR_CORRUPT_VALUE;
+		/* A saved version may have more (object_saved.h). */
+		if (e.start >= g->o.size)
+			return VS_ERR_END;
+		e.end = e.end < g->o.size ? e.end : g->o.size;
+		put_be64(k.b + 9, e.end);
 		g->o.alloc_bytes += e.end - e.start;
 	}
+	txn_put(&g->txn, &k, value);
 	if (key_references(key, value, &chunk)) {
 		key_chunk(&k, chunk.index, chunk.data_off);
 		txn_ref(&g->txn, &k, 1);
@@ -132,7 +137,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 	if (err)
 		return err;
 	g->o = from->o;
-	g->o.flags &= ~(uint32_t)OBJECT_RESERVED;
+	g->o.flags &= ~(uint32_t)(OBJECT_RESERVED | OBJECT_IN_RECOVERED);
 	g->o.flags |= S_ISREG(g->o.mode) ? OBJECT_MOVED : 0;
 	g->o.nlink = is_dir ? 2 : 1;
 	g->o.parent = is_dir ? *dir : 0;
@@ -228,14 +233,6 @@ void staging_txn_check(const struct staging *g, struct txn *t)
 	txn_if_value(t, &k, bytes_of(g->mark, sizeof g->mark));
 }
 
-void staging_txn_release(const struct staging *g, struct txn *t)
-{
-	struct key k;
-
-	key_u64(&k, KEY_STAGING, g->top);
-	txn_put(t, &k, bytes_of("", 0));
-}
-
 /* --- moving entries --- */
 
 enum vs_err staging_txn_move(struct keyspace *live, struct txn *t, struct staging_move *m,
@@ -260,8 +257,6 @@ enum vs_err staging_txn_move(struct keyspace *live, struct txn *t, struct stagin
 		err = object_get(live, e.object, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
-	if (o.session)
-		return VS_ERR_BUSY;
 	if (m->to_recovered && (o.flags & OBJECT_PROTECTED))
 		return VS_ERR_PERM;
 	txn_del(t, &k);

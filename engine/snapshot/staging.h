@@ -47,8 +47,6 @@ enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, u
 enum vs_err VS_MUST_USE staging_finish(struct staging *g);
 /* Add to t the condition that the directory is still ours. */
 void staging_txn_check(const struct staging *g, struct txn *t);
-/* Add to t the release of the directory for removal. */
-void staging_txn_release(const struct staging *g, struct txn *t);
 
 /* --- moving entries, for the transaction that puts the copy in place --- */
 
@@ -59,7 +57,7 @@ struct staging_move {
 };
 
 /*
- * Add the move of one entry, which keeps its cookie.  VS_ERR_NOENT; _BUSY: the file is pending;
+ * Add the move of one entry, which keeps its cookie.  VS_ERR_NOENT;
  * _PERM: it is protected; _COND: it changed meanwhile.
  */
 enum vs_err VS_MUST_USE staging_txn_move(struct keyspace *live, struct txn *t,

@@ -10,7 +10,7 @@
  * on new files saves nothing.  After a snapshot is deleted, a background pass prunes the versions
  * that no remaining snapshot reads (E31).
  *
- *   'T' id64          u64 id, u64 log index, u64 time, u64 ids_end, u8 period,
+ *   'T' id64          u64 id, u64 log index, u64 time, u64 ids_end, u8 period | has_saved << 7,
  *                     u8 n, n * u64 unused content, name
  *   'T'               the head, in the same format: the newest snapshot (id 0: none), with the
  *                     index of the last catalog change, and the last id issued as its time

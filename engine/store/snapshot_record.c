@@ -2,6 +2,8 @@
 
 #include "engine/base/assert.h"
 
+#define HAS_SAVED 0x80u /* in the byte of the period */
+
 struct bytes snapshot_record_encode(const struct snapshot_record *n,
 				    uint8_t out[SNAPSHOT_RECORD_MAX])
 {
@@ -11,7 +13,7 @@ struct bytes snapshot_record_encode(const struct snapshot_record *n,
 	writer_le64(&w, n->index);
 	writer_le64(&w, n->created_ns);
 	writer_le64(&w, n->ids_end);
-	writer_u8(&w, n->period);
+	writer_u8(&w, n->period | (n->has_saved ? HAS_SAVED : 0));
 	writer_u8(&w, n->unused_count);
 	for (uint32_t i = 0; i < n->unused_count; i++)
 		writer_le64(&w, n->unused[i]);
@@ -29,6 +31,8 @@ enum vs_err snapshot_record_decode(struct bytes value, struct snapshot_record *o
 	out->created_ns = reader_le64(&r);
 	out->ids_end = reader_le64(&r);
 	out->period = reader_u8(&r);
+	out->has_saved = out->period & HAS_SAVED;
+	out->period &= ~HAS_SAVED;
 	out->unused_count = reader_u8(&r);
 	if (out->unused_count > SNAPSHOT_UNUSED_MAX || out->id >> SNAPSHOT_ID_BITS)
 		return VS_ERR_CORRUPT_VALUE;
@@ -62,6 +66,8 @@ bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
 	case KEY_PENDING_CONTENT:
 	case KEY_UNLINKED:
 		return key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
+	case KEY_RECOVERED:
+		return snapshot->has_saved && key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
 	default:
 		return false;
 	}

@@ -21,6 +21,7 @@ struct snapshot_record {
 	uint64_t created_ns; /* since 1970 */
 	uint64_t ids_end;    /* ids from here on were allocated later */
 	uint8_t period;      /* of the schedule that took it; 0: taken by hand */
+	bool has_saved;      /* it has the saved versions of open files; from feature level 5 on */
 	uint8_t unused_count;
 	uint64_t unused[SNAPSHOT_UNUSED_MAX]; /* contents that belonged to no named file */
 	char name[KEY_NAME_MAX + 1];

@@ -145,7 +145,7 @@ static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const st
 		err = owner_find_rival(fs, i->id, o, rivals, &rival);
 	if (err || (rival && !passes_over))
 		return err ? err : VS_ERR_COND;
-	if (o->flags & OBJECT_SUPERSEDED)
+	if (object_is_replaced(o))
 		return VS_ERR_LOST;
 	owner_txn_begin(fs, t, i, to, o, &raw);
 	if (rival) /* a creator has got its record just now */

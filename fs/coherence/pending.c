@@ -78,8 +78,8 @@ enum vs_err pending_reread(struct fs *fs, uint64_t dir, struct bytes name, struc
 void pending_txn_show(struct fs *fs, struct txn *t, uint64_t id, struct object *o,
 		      const struct object_raw *raw)
 {
-	if (coherence_is_shared(fs))
-		record_txn_put(t, id, o, raw);
+	(void)fs;
+	record_txn_put(t, id, o, raw);
 }
 
 enum vs_err pending_remove(struct fs *fs, uint64_t id)

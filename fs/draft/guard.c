@@ -126,7 +126,7 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	if (!err)
 		err = guard_check_creator(fs, i, o);
 	if (!err)
-		err = o->flags & OBJECT_SUPERSEDED ? VS_ERR_LOST : require_session(fs, t, i);
+		err = object_is_replaced(o) ? VS_ERR_LOST : require_session(fs, t, i);
 	if (!err && d->changed && (o->flags & OBJECT_LINK_EPOCH) != i->link_epoch)
 		return VS_ERR_LOST;
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */

@@ -1,12 +1,13 @@
 /*
  * restore: puts a file or a tree of a named snapshot back in its place, and keeps what it replaces.
  *
- * The copy is built in a hidden directory (engine/snapshot/staging.h).  One transaction gives it
- * the name, and moves what had the name to /.recovered/TIME/PATH.  That tree is then sealed, so
- * that a program which still works in it gets an error when it creates a file.
+ * The copy is built in a hidden directory (engine/snapshot/staging.h).  A directory that exists at
+ * the same path keeps its identity, because any mount may have it as a bind mount or a working
+ * directory (V35).  It gets the entries and attributes of the copy.  What those entries replace
+ * moves to /.recovered/TIME/PATH and is sealed, so that a program which still uses it gets an error
+ * when it writes.
  *
- * The root cannot be exchanged itself, so its entries are.  If they do not fit one transaction,
- * they go in several, and each entry is all or nothing.
+ * If the entries do not fit one transaction, they go in several, and each is all or nothing.
  *
  * Thread rule: thread-safe; not from a thread that serves a FUSE request (see vfs_changed).
  */
@@ -20,10 +21,9 @@ struct restore_result {
 	uint64_t files, bytes;
 	uint64_t replaced_files; /* counted before the restore */
 	bool replaced;           /* something had the name */
-	bool partial;       /* set on errors, too: only some entries of the root are restored */
-	char recovered[64]; /* the directory that stands for the root, if replaced */
-	bool space_short;   /* the next write would delete what is there */
-	char busy[KEY_NAME_MAX + 1]; /* for VS_ERR_BUSY: the name of the file, if it is known */
+	bool partial;            /* set on errors, too: only some entries are restored */
+	char recovered[64];      /* the directory that stands for the root, if replaced */
+	bool space_short;        /* the next write would delete what is there */
 };
 
 /*
@@ -31,7 +31,7 @@ struct restore_result {
  * return.  progress may be NULL.  Besides the errors of replica_propose:
  *   NOENT   the snapshot has no such path    NOTDIR  a name above it is not a directory
  *   INVAL   the path has "." or ".."         PERM    an immutable or append-only file is in the way
- *   BUSY    the file is being created        STALE   the snapshot was deleted
+ *   BUSY    a missing parent has appeared    STALE   the snapshot was deleted
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct vs_progress *progress, struct restore_result *out);
@@ -42,7 +42,7 @@ enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struc
 					 struct restore_result *out);
 
 /*
- * Seal the directories below dir, which is in /.recovered, and take away what gives privileges:
+ * Seal all that is below dir, which is in /.recovered, and take away what gives privileges:
  * set-id bits, capabilities and devices (restore_seal.c).  VS_ERR_INTR; _BUSY: it keeps changing.
  */
 enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,

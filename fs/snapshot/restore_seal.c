@@ -1,17 +1,36 @@
 /* Sealing the tree that a restore has moved to /.recovered. */
-#include "fs/snapshot/restore.h"
-
-#include "engine/snapshot/snapshot_file.h"
+#include "engine/base/tally.h"
 #include "fs/ops/ops.h"
+#include "fs/snapshot/restore_int.h"
 
 #define PASSES_MAX 100u
-#define BATCH_DIRS 64u
+#define BATCH_CHANGES 64u
 
 struct sealing {
 	struct fs *fs;
 	struct txn txn;
-	bool changed; /* in this pass */
+	struct snapshot_walk walk;
+	bool changed, has_links; /* in this pass */
+	struct tally links;
 };
+
+enum vs_err restore_txn_seal_file(struct fs *fs, struct txn *t, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+	const enum vs_err err = object_get(fs->keys, id, &raw, &o);
+
+	if (err || !S_ISREG(o.mode) || o.nlink != 1)
+		return err;
+	if (!o.session) {
+		object_txn_seal(t, id, &o);
+		return VS_OK;
+	}
+	record_txn_settle(fs, t, id, &o);
+	o.flags |= OBJECT_IN_RECOVERED;
+	record_txn_put(t, id, &o, &raw);
+	return VS_OK;
+}
 
 static enum vs_err flush(struct sealing *s)
 {
@@ -23,8 +42,8 @@ static enum vs_err flush(struct sealing *s)
 	return err;
 }
 
-/* The seal depends on the entry, so a directory that a program has just moved out gets none. */
-static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes name)
+/* The seal depends on the entry, so what a program has just moved out gets none. */
+static enum vs_err seal_named(struct sealing *s, uint64_t parent, struct bytes name)
 {
 	struct keyspace *keys = s->fs->keys;
 	struct object_entry e = {0};
@@ -41,25 +60,32 @@ static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes nam
 		err = object_entry_decode(pair_value(&entry), &e);
 	if (!err)
 		err = object_get(keys, e.object, &raw, &o);
-	if (err || !S_ISDIR(o.mode))
-		return err ? err : VS_ERR_COND;
+	if (!err && !S_ISDIR(o.mode))
+		err = restore_txn_seal_file(s->fs, &s->txn, e.object);
+	if (err)
+		return err;
 	txn_if_value(&s->txn, &k, pair_value(&entry));
-	object_txn_seal(&s->txn, e.object, &o);
-	return s->txn.changes >= BATCH_DIRS || s->txn.changes >= keyspace_changes_max(keys) / 2
+	if (S_ISDIR(o.mode))
+		object_txn_seal(&s->txn, e.object, &o);
+	s->changed = true;
+	return s->txn.changes >= BATCH_CHANGES || s->txn.changes >= keyspace_changes_max(keys) / 2
 		       ? flush(s)
 		       : VS_OK;
 }
 
-/* Whether it is an unsealed directory, or a file that gives privileges. */
-static enum vs_err needs_seal(struct fs *fs, const struct snapshot_file *f, bool *out)
+static enum vs_err gives_privileges(struct fs *fs, const struct snapshot_file *f, bool *out)
 {
 	const uint32_t mode = f->o.mode;
 
 	if (S_ISREG(mode) && !(mode & (S_ISUID | S_ISGID)))
 		return xattr_find_caps(fs, f->id, &f->o, out);
-	*out = S_ISDIR(mode) ? !(f->o.flags & OBJECT_IN_RECOVERED)
-			     : S_ISREG(mode) || S_ISCHR(mode) || S_ISBLK(mode);
+	*out = S_ISREG(mode) || S_ISCHR(mode) || S_ISBLK(mode);
 	return VS_OK;
+}
+
+static bool is_unsealed_link(const struct object *o)
+{
+	return S_ISREG(o->mode) && o->nlink > 1 && !(o->flags & OBJECT_IN_RECOVERED);
 }
 
 /* A file with a second name may be a live one, which must not change; it loses this name. */
@@ -88,42 +114,124 @@ static enum vs_err seal_entry(void *arg, struct snapshot_visit *v)
 	struct sealing *s = arg;
 	const struct snapshot_file *f = &v->file[0];
 	uint64_t dir = v->tag;
-	bool is_needed;
-	enum vs_err err = needs_seal(s->fs, f, &is_needed);
+	bool is_privileged;
+	enum vs_err err = gives_privileges(s->fs, f, &is_privileged);
 
 	v->tag = f->id;
-	if (err || !is_needed)
+	if (err)
 		return err;
-	s->changed = true;
-	if (S_ISDIR(f->o.mode))
-		return seal_dir(s, dir, v->name);
-	/* Once the directories above it are sealed, they cannot be moved back among live files. */
-	err = flush(s);
-	return err ? err : drop_privileges(s->fs, dir, v);
+	if (is_privileged) {
+		s->changed = true;
+		/* Once the directories above it are sealed, they cannot be moved among live files.
+		 */
+		err = flush(s);
+		return err ? err : drop_privileges(s->fs, dir, v);
+	}
+	s->has_links |= is_unsealed_link(&f->o);
+	if (f->o.flags & OBJECT_IN_RECOVERED)
+		return VS_OK;
+	return S_ISDIR(f->o.mode) || (S_ISREG(f->o.mode) && f->o.nlink == 1)
+		       ? seal_named(s, dir, v->name)
+		       : VS_OK;
+}
+
+/* The walk does not show a pending file that is not saved.  A 'P' value: directory, cookie, name.
+ */
+static enum vs_err seal_pending(void *arg, struct bytes key, struct bytes value)
+{
+	enum { NAME_OFF = 16 };
+	const uint8_t *v = value.p;
+	struct sealing *s = arg;
+	struct object_entry e;
+	struct object_raw raw;
+	struct object dir;
+	struct bytes name;
+
+	if (value.len <= NAME_OFF || value.len > NAME_OFF + KEY_NAME_MAX ||
+	    object_get(s->fs->keys, get_le64(v), &raw, &dir) || !(dir.flags & OBJECT_IN_RECOVERED))
+		return VS_OK;
+	name = bytes_of(v + NAME_OFF, value.len - NAME_OFF);
+	return !object_lookup(s->fs->keys, get_le64(v), name, &e) &&
+			       e.object == get_be64((const uint8_t *)key.p + 9)
+		       ? seal_named(s, get_le64(v), name)
+		       : VS_OK;
+}
+
+static enum vs_err seal_pass(struct sealing *s)
+{
+	enum vs_err err;
+
+	s->changed = s->has_links = false;
+	txn_reset(&s->txn);
+	err = snapshot_walk(&s->walk);
+	if (!err)
+		err = flush(s);
+	if (!err)
+		err = keyspace_walk_kind(s->fs->keys, KEY_PENDING, seal_pending, s);
+	if (!err)
+		err = flush(s);
+	s->changed |= err != VS_OK;
+	return err == VS_ERR_COND || err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* --- files with several names are sealed if none of those is a live one --- */
+
+static enum vs_err count_link(void *links, struct snapshot_visit *v)
+{
+	return is_unsealed_link(&v->file[0].o)
+		       ? tally_add(links, (struct tally_item){.id = v->file[0].id, .count = 1})
+		       : VS_OK;
+}
+
+static enum vs_err count_links(void *arg, struct tally *links)
+{
+	struct snapshot_walk w = ((const struct sealing *)arg)->walk;
+
+	w.visit = count_link;
+	w.arg = links;
+	return snapshot_walk(&w);
+}
+
+static enum vs_err seal_if_all_links(void *arg, const struct tally_item *names)
+{
+	struct sealing *s = arg;
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, s->fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		err = object_get(s->fs->keys, names->id, &raw, &o);
+		if (!err && o.nlink == (uint64_t)names->count &&
+		    !(err = object_txn_seal_begin(s->fs->keys, &u.txn))) {
+			o.flags |= OBJECT_IN_RECOVERED;
+			record_txn_put(&u.txn, names->id, &o, &raw);
+		}
+	} while (update_again(&u, &err));
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 /* Programs may add to a directory until it is sealed, so the last pass must find nothing to do. */
 enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progress *progress)
 {
-	struct sealing s = {.fs = fs, .changed = true};
-	const struct snapshot_walk w = {.view = {fs->keys},
-					.dir = {dir},
-					.tag = dir,
-					.visit = seal_entry,
-					.arg = &s,
-					.progress = progress};
+	struct sealing s = {.fs = fs,
+			    .changed = true,
+			    .walk = {.view = {fs->keys},
+				     .dir = {dir},
+				     .tag = dir,
+				     .visit = seal_entry,
+				     .arg = &s,
+				     .progress = progress},
+			    .links = {.source = count_links, .arg = &s}};
 	enum vs_err err = VS_OK;
 
 	txn_init(&s.txn);
-	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++) {
-		s.changed = false;
-		txn_reset(&s.txn);
-		err = snapshot_walk(&w);
-		if (!err)
-			err = flush(&s);
-		if (err == VS_ERR_COND || err == VS_ERR_NOENT)
-			err = VS_OK;
-	}
+	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++)
+		err = seal_pass(&s);
 	txn_fini(&s.txn);
-	return err ? err : s.changed ? VS_ERR_BUSY : VS_OK;
+	if (err || s.changed)
+		return err ? err : VS_ERR_BUSY;
+	return s.has_links ? tally_each(&s.links, seal_if_all_links, &s) : VS_OK;
 }

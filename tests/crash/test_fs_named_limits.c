@@ -40,7 +40,7 @@ static uint64_t take(const char *name)
 {
 	struct snapshot_record snapshot;
 
-	OK(snapshot_create(w.store, nm(name), SNAPSHOT_MANUAL, &snapshot));
+	OK(snapshot_create(w.store, nm(name), SNAPSHOT_MANUAL, true, &snapshot));
 	return snapshot.id;
 }
 
@@ -213,12 +213,22 @@ static enum vs_err try_mkdir(uint64_t dir)
 	return vfs_make(w.fs, &w.c, dir, nm("late"), S_IFDIR | 0755, 0, &(struct vfs_attr){0});
 }
 
+static enum vs_err try_write(uint64_t file)
+{
+	struct vfs_handle *h;
+	const enum vs_err err = vfs_open(w.fs, &w.c, file, VFS_OPEN_WRITE, &h);
+
+	if (!err)
+		vfs_release(w.fs, h);
+	return err;
+}
+
 /* Ends the restore as soon as the exchange has happened. */
 static bool until_exchanged(void *arg, uint64_t done, uint64_t total)
 {
 	(void)done;
 	(void)total;
-	return id_of(&w, OBJECT_ROOT, "top") == *(const uint64_t *)arg;
+	return !vfs_lookup(w.fs, *(const uint64_t *)arg, nm("d"), &(struct vfs_attr){0});
 }
 
 static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
@@ -233,14 +243,16 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 		bottom = make_dir(&w, bottom, "d");
 	file = make_file(&w, bottom, "work", "text");
 	OK(vfs_restore(w.fs, id, nm("top"), &progress, &result));
-	assert_int_equal(id_of(&w, recovered_root_of(&result), "top"), top);
-	assert_int_equal(try_mkdir(top), VS_ERR_PERM);
+	assert_int_equal(id_of(&w, OBJECT_ROOT, "top"), top);
+	assert_int_equal(try_mkdir(id_of(&w, id_of(&w, recovered_root_of(&result), "top"), "d")),
+			 VS_ERR_PERM);
 
 	world_crash(&w, ENV_MEM_LOSE);
 	OK(try_mkdir(bottom));
 	OK(vfs_restore_sweep(w.fs, NULL));
 	assert_int_equal(try_mkdir(id_of(&w, bottom, "late")), VS_ERR_PERM);
 	assert_int_equal(id_of(&w, bottom, "work"), file);
+	assert_int_equal(try_write(file), VS_ERR_ROFS);
 	OK(try_mkdir(id_of(&w, OBJECT_ROOT, "top")));
 	while (recovered_evict(w.fs))
 		;
@@ -285,7 +297,10 @@ static void a_write_under_a_slow_clock_delays_expiry(void **state)
 	uint64_t objects;
 
 	(void)state;
+	/* A file with a live name is not sealed. */
+	OK(vfs_link(w.fs, &w.c, id, OBJECT_ROOT, nm("live"), &(struct vfs_attr){0}));
 	OK(vfs_restore(w.fs, snapshot, nm("top"), NULL, &result));
+	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("live")));
 	objects = after_gc().objects;
 	expiry_set_majority_time(keyspace_expiry(store_keyspace(w.store)), store_now_ns(w.store));
 	env_mem_set_skew(w.env, -86400);
@@ -302,6 +317,90 @@ static void a_write_under_a_slow_clock_delays_expiry(void **state)
 	env_mem_advance(w.env, 4 * HOUR_NS);
 	recovered_expire(w.fs);
 	assert_true(after_gc().objects < objects);
+}
+
+/* V35, with more directories and entries than one transaction takes. */
+static void directories_keep_their_identity(void **state)
+{
+	enum { DEPTH = 40, WIDTH = 30 };
+	uint64_t dirs[DEPTH + 1] = {make_dir(&w, OBJECT_ROOT, "top")}, side[DEPTH], snapshot;
+	struct vfs_attr before, now;
+	struct restore_result result;
+	char value[8];
+	size_t len;
+
+	(void)state;
+	for (uint32_t d = 0; d < DEPTH; d++) {
+		dirs[d + 1] = make_dir(&w, dirs[d], "1down");
+		side[d] = make_dir(&w, dirs[d], "side");
+		for (uint32_t n = 0; n < WIDTH; n++)
+			make_file(&w, dirs[d], number(n), "old");
+	}
+	OK(vfs_setxattr(w.fs, &w.c, dirs[1], nm("user.old"), nm("1"), 0));
+	OK(vfs_getattr(w.fs, dirs[1], &before));
+	snapshot = take("s");
+	env_mem_advance(w.env, HOUR_NS);
+	for (uint32_t d = 0; d < DEPTH; d++) {
+		make_file(&w, side[d], "new", "text");
+		OK(vfs_unlink(w.fs, &w.c, dirs[d], nm(number(d % WIDTH))));
+	}
+	OK(vfs_removexattr(w.fs, &w.c, dirs[1], nm("user.old")));
+	OK(vfs_setxattr(w.fs, &w.c, dirs[1], nm("user.new"), nm("2"), 0));
+	OK(vfs_setattr(
+		w.fs, &w.c, dirs[1],
+		&(struct vfs_setattr){.set = VFS_SET_MODE | VFS_SET_UID, .mode = 0701, .uid = 7},
+		&now));
+	OK(vfs_restore(w.fs, snapshot, nm("top"), NULL, &result));
+	assert_int_equal(id_of(&w, OBJECT_ROOT, "top"), dirs[0]);
+	for (uint32_t d = 0; d < DEPTH; d++) {
+		assert_int_equal(id_of(&w, dirs[d], "1down"), dirs[d + 1]);
+		assert_int_equal(id_of(&w, dirs[d], "side"), side[d]);
+		OK(vfs_getattr(w.fs, side[d], &now));
+		assert_int_equal(now.size, 0);
+		for (uint32_t n = 0; n < WIDTH; n++)
+			expect_text(&w, id_of(&w, dirs[d], number(n)), "old");
+	}
+	OK(vfs_getattr(w.fs, dirs[1], &now));
+	assert_true(now.mode == before.mode && now.uid == before.uid &&
+		    now.mtime_ns == before.mtime_ns && now.nlink == before.nlink);
+	OK(vfs_getxattr(w.fs, dirs[1], nm("user.old"), value, sizeof value, &len));
+	assert_int_equal(vfs_getxattr(w.fs, dirs[1], nm("user.new"), value, sizeof value, &len),
+			 VS_ERR_NODATA);
+}
+
+static void expect_write_to_fail(struct vfs_handle *h)
+{
+	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "late", 4, false), VS_ERR_LOST);
+	vfs_release(w.fs, h);
+}
+
+/* V35: new files, and those in a directory that the snapshot lacks, too. */
+static void writes_to_replaced_files_fail(void **state)
+{
+	const uint64_t top = make_dir(&w, OBJECT_ROOT, "top"), old = make_file(&w, top, "old", "a");
+	const uint64_t snapshot = take("s"), later = make_dir(&w, top, "later");
+	const uint64_t linked = make_file(&w, later, "linked", "b");
+	struct vfs_handle *h[] = {open_id(&w, old, VFS_OPEN_WRITE), create(&w, top, "pending"),
+				  create(&w, later, "pending"), open_id(&w, linked, VFS_OPEN_WRITE),
+				  open_id(&w, make_file(&w, later, "f", "c"), VFS_OPEN_WRITE)};
+	struct vfs_handle *buffered = open_id(&w, make_file(&w, top, "b", "d"), VFS_OPEN_WRITE);
+	struct restore_result result;
+	struct vfs_attr a;
+
+	(void)state;
+	OK(vfs_link(w.fs, &w.c, linked, top, nm("link"), &a));
+	put(&w, buffered, 0, "e");
+	OK(vfs_restore(w.fs, snapshot, nm("top"), NULL, &result));
+	for (size_t i = 0; i < sizeof h / sizeof *h; i++)
+		expect_write_to_fail(h[i]);
+	assert_int_equal(vfs_fsync(w.fs, &w.c, buffered), VS_ERR_LOST);
+	vfs_release(w.fs, buffered);
+	OK(vfs_getattr(w.fs, top, &a));
+	assert_int_equal(a.size, 1);
+	assert_int_equal(try_write(old), VS_ERR_ROFS);
+	OK(vfs_rename(w.fs, &w.c, id_of(&w, recovered_root_of(&result), "top"), nm("old"), top,
+		      nm("back"), 0));
+	OK(try_write(old));
 }
 
 static void a_root_of_any_size_is_restored(void **state)
@@ -383,17 +482,17 @@ static void the_number_is_limited(void **state)
 	(void)state;
 	for (uint32_t i = 0; i < SNAPSHOTS_MAX; i++)
 		take(number(i));
-	assert_int_equal(snapshot_create(w.store, nm("more"), SNAPSHOT_MANUAL, &snapshot),
+	assert_int_equal(snapshot_create(w.store, nm("more"), SNAPSHOT_MANUAL, true, &snapshot),
 			 VS_ERR_MLINK);
 	OK(snapshot_delete(w.store, nm("7")));
 	take("more");
 
 	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 0, 1, 0}}));
-	assert_int_equal(snapshot_schedule_run(w.store), VS_ERR_MLINK);
+	assert_int_equal(snapshot_schedule_run(w.store, true), VS_ERR_MLINK);
 	OK(snapshot_schedule_missing(w.store, &missing));
 	assert_true(missing);
 	OK(snapshot_delete(w.store, nm("more")));
-	OK(snapshot_schedule_run(w.store));
+	OK(snapshot_schedule_run(w.store, true));
 	OK(snapshot_schedule_missing(w.store, &missing));
 	assert_false(missing);
 }
@@ -416,7 +515,7 @@ static void the_schedule_keeps_its_counts(void **state)
 	world_crash(&w, ENV_MEM_LOSE);
 	for (uint32_t i = 0; i < 2 * 240; i++) {
 		env_mem_advance(w.env, HOUR_NS / 2);
-		OK(snapshot_schedule_run(w.store));
+		OK(snapshot_schedule_run(w.store, true));
 	}
 	OK(snapshot_catalog_load(w.store, NULL, &catalog));
 	assert_int_equal(catalog.count, sizeof kept / sizeof *kept);
@@ -430,7 +529,7 @@ static uint32_t count_after_schedule(void)
 	struct snapshot_catalog catalog;
 	uint32_t count;
 
-	OK(snapshot_schedule_run(w.store));
+	OK(snapshot_schedule_run(w.store, true));
 	OK(snapshot_catalog_load(w.store, NULL, &catalog));
 	count = catalog.count;
 	snapshot_catalog_free(&catalog);
@@ -514,6 +613,8 @@ int main(void)
 		TEST(a_deep_tree_is_kept_sealed_and_evicted),
 		TEST(the_stored_lifetime_of_a_member_applies),
 		TEST(a_write_under_a_slow_clock_delays_expiry),
+		TEST(directories_keep_their_identity),
+		TEST(writes_to_replaced_files_fail),
 		TEST(a_root_of_any_size_is_restored),
 		TEST(a_chunk_is_named_in_every_snapshot),
 		TEST(the_number_is_limited),

@@ -81,7 +81,7 @@ if [ "$(id -u)" = 0 ]; then
 fi
 vs_expect 0 clean veristore-admin fsck "$DATA"
 
-# Programs on another node keep creating files in the tree while it is replaced.
+# Programs on another node keep creating files in a tree that the snapshot lacks.
 create_until_refused() # DIRECTORY LIST
 {
 	local i=0
@@ -92,19 +92,20 @@ create_until_refused() # DIRECTORY LIST
 	done
 }
 cl_form 3
-mkdir -p "$T/m1/tree/sub/deep"
+mkdir "$T/m1/top"
 vs_wait 60 cl_admin 1 snapshot create empty >"$T/out" 2>&1 || fail "no snapshot: $(cat "$T/out")"
+mkdir -p "$T/m1/top/tree/sub/deep"
 for dir in . sub/deep; do
-	create_until_refused "$T/m2/tree/$dir" "$T/closed${dir#*/}" 2>>"$T/writers.err" &
+	create_until_refused "$T/m2/top/tree/$dir" "$T/closed${dir#*/}" 2>>"$T/writers.err" &
 	writers+=($!)
 	vs_wait 60 test -s "$T/closed${dir#*/}" || fail "the writer does not start"
 done
-vs_expect 0 restored cl_admin 3 snapshot restore empty tree
+vs_expect 0 restored cl_admin 3 snapshot restore empty top
 for writer in "${writers[@]}"; do
 	vs_wait 60 vs_gone "$writer" || fail "a program still creates files in the replaced tree"
 done
 for dir in . sub/deep; do
-	(cd "$T"/m1/.recovered/*/tree/"$dir" && xargs cat) <"$T/closed${dir#*/}" >"$T/out" ||
+	(cd "$T"/m1/.recovered/*/top/tree/"$dir" && xargs cat) <"$T/closed${dir#*/}" >"$T/out" ||
 		fail "closed files are lost in $dir"
 	[ "$(wc -l <"$T/out")" = "$(wc -l <"$T/closed${dir#*/}")" ] || fail "closed files are empty"
 done

@@ -133,8 +133,9 @@ static void take(struct call *u)
 	struct archive_op *op = archive_begin(u, ARCHIVE_SNAPSHOT, 0);
 	struct snapshot_record record;
 	char name[ARCHIVE_NAME_MAX];
-	enum vs_err err = snapshot_create(replica_store(u->fs->replica),
-					  archive_name(u->number, name), SNAPSHOT_MANUAL, &record);
+	enum vs_err err =
+		snapshot_create(replica_store(u->fs->replica), archive_name(u->number, name),
+				SNAPSHOT_MANUAL, true, &record);
 
 	u->s->counts.snapshots += archive_end(u, op, "snapshot create", err);
 	/* A transaction that keeps losing races gives up. */

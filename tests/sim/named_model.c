@@ -147,7 +147,7 @@ static enum vs_err change_snapshots(struct op *o)
 	if (!o->m->snapshot[n].exists) {
 		o->m->snapshot[n] = o->m->live;
 		return snapshot_create(replica_store(o->fs->replica), name_of(n), SNAPSHOT_MANUAL,
-				       &snapshot);
+				       true, &snapshot);
 	}
 	if (rnd_chance(o->rnd, 1, 2))
 		return restore(o, n);

@@ -148,7 +148,7 @@ static void end_session(struct group *g, uint32_t failing)
 {
 	struct vfs_handle *h = create_lock_file(g);
 	struct keyspace *keys = with_failure(g->fs[g->other]->keys, KEY_OBJECT, failing);
-	const enum vs_err err = object_end_session(keys, g->fs[A]->session, NULL, SESSION_EXPIRED);
+	const enum vs_err err = object_end_session(keys, g->fs[A]->session, NULL, SESSION_EVICTED);
 
 	assert_true(!err || err == VS_ERR_NOMEM);
 	expect_lock_file(g);
@@ -161,12 +161,12 @@ static void a_lock_file_outlasts_its_session(void **state)
 	fail_each_read(end_session);
 }
 
-static void sweep_after_expiry(struct group *g, uint32_t failing)
+static void sweep_after_eviction(struct group *g, uint32_t failing)
 {
 	struct vfs_handle *h = create_lock_file(g);
 
-	coop_pause(A, 60000 * MS);
-	pass_ms(65000);
+	OK(session_evict(g->fs[g->other]->keys, g->fs[A]->session, SESSION_EVICTED));
+	pass_ms(5000);
 	vfs_release(g->fs[A], h);
 	expect_lock_file(g);
 	g->fs[A]->keys = with_failure(g->fs[A]->keys, KEY_OBJECT, failing);
@@ -177,7 +177,7 @@ static void sweep_after_expiry(struct group *g, uint32_t failing)
 static void the_sweep_leaves_an_abandoned_lock_file(void **state)
 {
 	(void)state;
-	fail_each_read(sweep_after_expiry);
+	fail_each_read(sweep_after_eviction);
 }
 
 int main(void)

@@ -264,11 +264,6 @@ static void a_new_file_that_ended_with_the_session_reads_as_lost(void **state)
 
 static struct vfs_call program = {.of_program = true};
 
-static void expire_session(void)
-{
-	OK(object_end_session(store_keyspace(w.store), w.fs->session, NULL, SESSION_EXPIRED));
-}
-
 /* Each kind of change of a file in the root, which stays there. */
 static void expect_changes(const char *name, enum vs_err want)
 {
@@ -307,7 +302,7 @@ static void a_lost_lock_stops_all_changes_until_its_descriptor_is_closed(void **
 	struct vfs_attr a;
 
 	(void)state;
-	expire_session();
+	end_session();
 	OK(lock_take(other, &w.c, db, &theirs));
 	lock_close(other, db, 9, false);
 	lock_close(w.fs, db, 7, false); /* of another descriptor */
@@ -350,29 +345,6 @@ static void a_released_or_refused_lock_cannot_be_lost(void **state)
 	assert_int_equal(lock_take_with(w.fs, &w.c, h, &mine), VS_ERR_BUSY);
 	end_session();
 	expect_changes("db", VS_OK);
-	vfs_release(w.fs, h);
-}
-
-static void locks_that_nobody_held_meanwhile_are_reclaimed(void **state)
-{
-	struct object_lock shared = {.owner = 7, .start = 5, .end = 6}, l = {.owner = 9}, there;
-	const uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
-	struct vfs_handle *h = hold_lock(db, 7);
-
-	(void)state;
-	OK(lock_take_with(w.fs, &w.c, h, &shared));
-	for (uint32_t n = 0; n < 2; n++) {
-		expire_session();
-		expect_changes("db", VS_OK);
-	}
-	for (uint32_t n = 0; n < 16; n++) {
-		l.start = l.end = n / 2;
-		l.write = n % 2;
-		assert_int_equal(lock_test(other, db, &l, &there),
-				 !l.start || (l.write && l.start >= 5 && l.start <= 6) ? VS_ERR_BUSY
-										       : VS_OK);
-	}
-	OK(vfs_read(w.fs, h, 0, &(char){0}, 1, &(size_t){0}));
 	vfs_release(w.fs, h);
 }
 
@@ -721,7 +693,6 @@ int main(void)
 		T(a_lost_lock_stops_all_changes_until_its_descriptor_is_closed),
 		T(an_option_limits_the_refusal_to_the_locked_file),
 		T(a_released_or_refused_lock_cannot_be_lost),
-		T(locks_that_nobody_held_meanwhile_are_reclaimed),
 		T(a_change_sets_back_the_times_of_a_fast_clock),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),

@@ -107,7 +107,7 @@ static void test_a_deleted_snapshot_takes_no_live_data(void **state)
 
 	(void)state;
 	write_blocks(s, id, 0, 2);
-	assert_int_equal(snapshot_create(s, bytes_text("s"), 0, &(struct snapshot_record){0}),
+	assert_int_equal(snapshot_create(s, bytes_text("s"), 0, true, &(struct snapshot_record){0}),
 			 VS_OK);
 	take_checkpoints(s);
 	write_blocks(s, id, 0, 1);

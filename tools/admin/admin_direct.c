@@ -4,6 +4,8 @@
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
+#include "engine/object/object_saved.h"
+#include "engine/store/last_copy.h"
 #include "tools/common/advice.h"
 #include "tools/common/words.h"
 #include "tools/server/admin_commands.h"
@@ -110,6 +112,16 @@ static enum vs_err start(struct admin_direct *d, const struct keyring *keys)
 	return admin_server_start(&sc, &d->server);
 }
 
+/* The mounts that use a stopped member's files may be running, so those files have not crashed. */
+static enum vs_err show_open_files(struct store *store)
+{
+	const enum vs_err err =
+		store_member_end(store).index ? object_commit_saved(store_keyspace(store)) : VS_OK;
+
+	/* The commands must be able to report damage, and to run on a full disk. */
+	return vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_NOSPC ? VS_OK : err;
+}
+
 bool admin_direct_reads(const struct admin_direct *d)
 {
 	return d->overlay;
@@ -135,6 +147,8 @@ enum vs_err admin_direct_open(const char *data_dir, bool reads, const struct key
 	sc.env = reads ? d->overlay : d->env;
 	if (!err)
 		err = store_open(&sc, &report, &d->store);
+	if (!err && reads)
+		err = show_open_files(d->store);
 	if (!err)
 		err = start(d, keys);
 	if (err) {

@@ -129,7 +129,7 @@ static const char *schedule_error_text(enum vs_err err)
 
 static void run_schedule(struct keeper *k)
 {
-	enum vs_err err = snapshot_schedule_run(k->store);
+	enum vs_err err = snapshot_schedule_run(k->store, replica_is_upgraded(k->replica));
 
 	k->snapshots_ns = mono_ns();
 	if (err && err != k->schedule_err)

@@ -81,7 +81,8 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 	if (!err)
 		err = serve_publish_mappings(c, why);
 	if (!err)
-		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL, &snapshot);
+		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL,
+				      replica_is_upgraded(c->replica), &snapshot);
 	if (!err)
 		put_snapshot(w, &snapshot);
 	else if (err == VS_ERR_EXIST)
@@ -142,7 +143,7 @@ static const char *restore_failure(enum vs_err err)
 	case VS_ERR_PERM:
 		return "an immutable or append-only file or directory is in the way";
 	case VS_ERR_BUSY:
-		return "a program is creating a file in its place; try again when that is closed";
+		return "one of its missing parents was created meanwhile; try again";
 	case VS_ERR_STALE:
 		return "the snapshot was deleted, or the restore stalled";
 	default:
@@ -156,13 +157,7 @@ static enum vs_err explain_restore(char *why, enum vs_err err, struct bytes path
 	char reason[212]; /* what fits beside the path */
 	size_t len;
 
-	if (err == VS_ERR_BUSY && *r->busy)
-		snprintf(
-			reason, sizeof reason,
-			"a program is creating '%.48s' in its place; try again when that is closed",
-			r->busy);
-	else
-		snprintf(reason, sizeof reason, "%s", restore_failure(err));
+	snprintf(reason, sizeof reason, "%s", restore_failure(err));
 	len = strlen(reason);
 	if (r->partial && r->replaced)
 		snprintf(reason + len, sizeof reason - len, "; what was replaced is in %s",

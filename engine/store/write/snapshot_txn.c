@@ -6,7 +6,9 @@
 static void put_head(struct txn *t, const struct snapshot_catalog *c,
 		     const struct snapshot_record *newest, uint64_t removed)
 {
-	struct snapshot_record head = {.id = newest->id, .ids_end = newest->ids_end};
+	struct snapshot_record head = {.id = newest->id,
+				       .ids_end = newest->ids_end,
+				       .has_saved = newest->has_saved};
 	uint8_t buf[SNAPSHOT_RECORD_MAX];
 	struct key k;
 
@@ -39,6 +41,7 @@ enum vs_err snapshot_txn_add(struct store *s, struct txn *t, const struct snapsh
 		return err;
 	if (c->count >= SNAPSHOTS_MAX)
 		return VS_ERR_MLINK;
+	snapshot->has_saved |= c->head.has_saved; /* the head must cover what older ones do */
 	snapshot->id = snapshot_last_id(&c->head) + 1;
 	if (snapshot->id >> SNAPSHOT_ID_BITS || snapshot->ids_end >> SNAPSHOT_OBJECT_BITS)
 		return VS_ERR_RANGE;
