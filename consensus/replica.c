@@ -1,6 +1,9 @@
 /* The calls of replica.h: each goes to the replica's keyspace or to its implementation. */
 #include "consensus/replica_ops.h"
 #include "engine/base/timeouts.h"
+#include "engine/object/object.h"
+
+#define EXTENT_BATCH 256u
 
 uint64_t replica_session(struct replica *r)
 {
@@ -20,6 +23,11 @@ uint64_t replica_expiries(struct replica *r)
 bool replica_clustered(const struct replica *r)
 {
 	return r->clustered;
+}
+
+bool replica_is_remote(const struct replica *r)
+{
+	return r->remote;
 }
 
 uint32_t replica_interrupt_ms(const struct replica *r)
@@ -149,9 +157,38 @@ bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_o
 	return r->ops->chunk_is_evicted(r, index, data_off);
 }
 
+enum vs_err replica_describe_chunks(struct replica *r, struct chunk_status *chunks, uint32_t count)
+{
+	return r->ops->describe_chunks(r, chunks, count);
+}
+
 enum vs_err replica_clip_to_intact(struct replica *r, uint64_t content, uint64_t off, uint64_t *len)
 {
-	return r->ops->clip_to_intact ? r->ops->clip_to_intact(r, content, off, len) : VS_OK;
+	struct object_extent e[EXTENT_BATCH];
+	struct chunk_status chunks[EXTENT_BATCH];
+	bool more = true;
+
+	for (uint64_t at = off; more && at < off + *len;) {
+		uint32_t count;
+		enum vs_err err = object_extents(&r->keyspace, content, at, off + *len, e,
+						 EXTENT_BATCH, &count, &more);
+
+		if (err || !count)
+			return err;
+		for (uint32_t n = 0; n < count; n++)
+			chunks[n].id = (struct chunk_id){e[n].index, e[n].data_off};
+		err = replica_describe_chunks(r, chunks, count);
+		if (err)
+			return err == VS_ERR_NOTSUP ? VS_OK : err;
+		for (uint32_t n = 0; n < count; n++) {
+			if (chunks[n].flags & CHUNK_DAMAGED) {
+				*len = e[n].start > off ? e[n].start - off : 0;
+				return VS_OK;
+			}
+		}
+		at = e[count - 1].end;
+	}
+	return VS_OK;
 }
 
 void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg)
@@ -235,6 +272,21 @@ enum vs_err replica_capacity(struct replica *r, uint64_t reserved_bytes,
 bool replica_wait_for_space(struct replica *r)
 {
 	return r->ops->wait_for_space(r);
+}
+
+uint64_t replica_returning_bytes(struct replica *r)
+{
+	return r->ops->returning_bytes(r);
+}
+
+uint64_t replica_dead_counter(struct replica *r)
+{
+	return r->ops->dead_counter(r);
+}
+
+void replica_set_reclaimable(struct replica *r, uint64_t dead_counter, uint64_t bytes)
+{
+	atomic_store(&r->dead_floor, (int64_t)dead_counter - (int64_t)bytes);
 }
 
 void replica_kick(struct replica *r)

@@ -17,6 +17,7 @@
 #define VS_CONSENSUS_REPLICA_H
 
 #include "engine/base/callback.h"
+#include "engine/store/chunk_status.h"
 #include "engine/store/keyspace.h"
 
 #define REPLICA_DATA_MAX (8u << 20) /* bytes of txn.data */
@@ -35,6 +36,8 @@ uint64_t replica_incarnation(struct replica *r);
 /* How often the session has ended while the mount ran.  On a member it may rise by more. */
 uint64_t replica_expiries(struct replica *r);
 bool replica_clustered(const struct replica *r);
+/* Whether it is a network client, for which reading all keys is out of the question. */
+bool replica_is_remote(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);
 /* For so long a call that waits ignores handled signals.  A client outlasts a restart too. */
@@ -98,8 +101,14 @@ bool replica_has_tier(struct replica *r);
 /* Whether reading a chunk needs the object store tier. */
 bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
 /*
+ * Fill in chunks[0..count), whose ids are set.  A client gets what its member knows.
+ * VS_ERR_NOTSUP: that member may be too old to tell.
+ */
+enum vs_err VS_MUST_USE replica_describe_chunks(struct replica *r, struct chunk_status *chunks,
+						uint32_t count);
+/*
  * Shorten *len to the bytes from off of a content that precede any chunk which is known to be
- * damaged or in a lost pack.  Another copy may make up for it.  A client knows of none.
+ * damaged or in a lost pack.  Another copy may make up for it.
  */
 enum vs_err VS_MUST_USE replica_clip_to_intact(struct replica *r, uint64_t content, uint64_t off,
 					       uint64_t *len);
@@ -236,6 +245,16 @@ enum vs_err VS_MUST_USE replica_capacity(struct replica *r, uint64_t reserved_by
 
 /* Space is short.  True after a brief wait if the tier, or leaving a node out, may end that. */
 bool replica_wait_for_space(struct replica *r);
+/*
+ * An upper estimate of the space that comes back within the grace period without this mount's
+ * help: of removed files, of what other members have yet to free, and on a client of dead bytes.
+ * A removed file counts even if it is still open.  Always 0 without a cluster.
+ */
+uint64_t replica_returning_bytes(struct replica *r);
+/* It grows by at least the bytes that die inside chunks; on a client, only by its own writes. */
+uint64_t replica_dead_counter(struct replica *r);
+/* When that counter had this value, compaction could still free so many bytes.  For the clients. */
+void replica_set_reclaimable(struct replica *r, uint64_t dead_counter, uint64_t bytes);
 /* Collect garbage soon. */
 void replica_kick(struct replica *r);
 

@@ -2,6 +2,7 @@
  * replica_int: the state of a replica that has a store.  Each of these files calls only those
  * before it:
  *
+ *   replica_space.c the state of chunks, and the space that is about to come back
  *   replica_local.c the interface of the file system
  *   replica_run.c   running on one store
  *   replica_host.c  opening, closing, and going from one store to the next
@@ -24,6 +25,10 @@ struct local_replica {
 	_Atomic bool failed;
 	_Atomic uint64_t grace_ns;     /* see replica_grace_ns */
 	struct run_clock follow_clock; /* of the follow thread, which advances grace_ns */
+
+	/* store_churn.freed_bytes at the last two samples of the follow thread, the older first. */
+	_Atomic uint64_t freed_bytes[2];
+	uint64_t freed_sampled_ms;
 
 	/* These change only while the users are paused. */
 	struct store *store;
@@ -53,6 +58,15 @@ static inline struct local_replica *local_replica_of(struct replica *replica)
 {
 	return (struct local_replica *)replica;
 }
+
+/* --- replica_space.c --- */
+
+enum vs_err VS_MUST_USE replica_describe_local_chunks(struct replica *replica,
+						      struct chunk_status *chunks, uint32_t count);
+/* replica_returning_bytes for the mount with this session, which may be a client's. */
+uint64_t replica_returning_to(struct local_replica *r, uint64_t session);
+/* The follow thread of a member calls it with each step. */
+void replica_sample_freed(struct local_replica *r);
 
 /* --- replica_local.c --- */
 

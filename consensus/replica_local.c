@@ -8,9 +8,6 @@
 #include "engine/object/object_sharing.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
-#include "engine/tier/tier_readers.h"
-
-#define EXTENT_BATCH 256u
 
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
 _Static_assert(REPLICA_RESERVATIONS == WITNESS_OWN_SLOTS, "slots are passed on unchanged");
@@ -194,53 +191,6 @@ static bool local_chunk_is_evicted(struct replica *replica, uint64_t index, uint
 	struct local_replica *r = local_replica_of(replica);
 
 	return store_chunk_is_evicted(r->store, (struct chunk_id){index, data_off});
-}
-
-struct known_damage {
-	struct store *store;
-	struct tier *tier; /* or NULL */
-	bool unlisted;     /* then any local chunk may be damaged */
-	uint32_t count;
-	struct chunk_id chunk[STORE_DAMAGED_MAX];
-};
-
-static bool is_damaged(const struct known_damage *d, struct chunk_id id)
-{
-	for (uint32_t n = 0; n < d->count; n++)
-		if (!chunk_id_cmp(d->chunk[n], id))
-			return true;
-	return d->tier && store_chunk_is_evicted(d->store, id) ? tier_has_damaged_pack(d->tier, id)
-							       : d->unlisted;
-}
-
-static enum vs_err local_clip_to_intact(struct replica *replica, uint64_t content, uint64_t off,
-					uint64_t *len)
-{
-	const struct local_replica *r = local_replica_of(replica);
-	struct known_damage d = {.store = r->store,
-				 .tier = local_has_tier(replica) ? r->tier : NULL};
-	struct object_extent e[EXTENT_BATCH];
-	bool more;
-
-	d.count = store_damaged_chunks(r->store, d.chunk);
-	d.unlisted = store_damage(r->store).unlisted;
-	more = d.count || d.tier || d.unlisted;
-	for (uint64_t at = off; more && at < off + *len;) {
-		uint32_t count;
-		const enum vs_err err = object_extents(replica_keyspace(replica), content, at,
-						       off + *len, e, EXTENT_BATCH, &count, &more);
-
-		if (err || !count)
-			return err;
-		for (uint32_t n = 0; n < count; n++) {
-			if (is_damaged(&d, (struct chunk_id){e[n].index, e[n].data_off})) {
-				*len = e[n].start > off ? e[n].start - off : 0;
-				return VS_OK;
-			}
-		}
-		at = e[count - 1].end;
-	}
-	return VS_OK;
 }
 
 /* --- the keyspace: that of whichever store the replica has --- */
@@ -599,6 +549,16 @@ static bool local_wait_for_space(struct replica *replica)
 			  : store_tier_wait(r->store, true);
 }
 
+static uint64_t local_returning_bytes(struct replica *replica)
+{
+	return replica_returning_to(local_replica_of(replica), replica->session);
+}
+
+static uint64_t local_dead_counter(struct replica *replica)
+{
+	return store_churn(local_replica_of(replica)->store).dead_bytes;
+}
+
 static void local_kick(struct replica *replica)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -620,7 +580,7 @@ const struct replica_ops replica_local_ops = {
 	.snapshot_open = local_snapshot_open,
 	.has_tier = local_has_tier,
 	.chunk_is_evicted = local_chunk_is_evicted,
-	.clip_to_intact = local_clip_to_intact,
+	.describe_chunks = replica_describe_local_chunks,
 	.set_observer = local_set_observer,
 	.ask = local_ask,
 	.expiries = local_expiries,
@@ -638,6 +598,8 @@ const struct replica_ops replica_local_ops = {
 	.capacity = local_capacity,
 	.frees_space = local_frees_space,
 	.wait_for_space = local_wait_for_space,
+	.returning_bytes = local_returning_bytes,
+	.dead_counter = local_dead_counter,
 	.kick = local_kick,
 	.snapshot_close = snapshot_keyspace_close,
 	.is_upgraded = is_upgraded,

@@ -20,8 +20,8 @@ struct replica_ops {
 	enum vs_err (*snapshot_open)(struct replica *r, uint64_t id, struct keyspace **out);
 	bool (*has_tier)(struct replica *r);
 	bool (*chunk_is_evicted)(struct replica *r, uint64_t index, uint32_t data_off);
-	enum vs_err (*clip_to_intact)(struct replica *r, uint64_t content, uint64_t off,
-				      uint64_t *len); /* or NULL */
+	enum vs_err (*describe_chunks)(struct replica *r, struct chunk_status *chunks,
+				       uint32_t count);
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
 	enum vs_err (*ask)(struct replica *r, uint64_t session, struct bytes question,
 			   uint32_t alive_ms, uint8_t *answer);
@@ -44,6 +44,8 @@ struct replica_ops {
 				struct replica_capacity *out);
 	bool (*frees_space)(struct replica *r, uint64_t id);
 	bool (*wait_for_space)(struct replica *r);
+	uint64_t (*returning_bytes)(struct replica *r);
+	uint64_t (*dead_counter)(struct replica *r);
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);
 	bool (*is_upgraded)(struct replica *r);
@@ -61,6 +63,7 @@ struct replica {
 	bool clustered, remote;
 	_Atomic bool read_only;
 	_Atomic uint64_t sessions_lost;
+	_Atomic int64_t dead_floor; /* the dead counter at which nothing would be reclaimable */
 };
 
 #endif

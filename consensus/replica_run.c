@@ -48,6 +48,7 @@ void replica_step_follow(struct replica *replica)
 	if (r->cluster) {
 		node_update_free_space(cluster_node(r->cluster));
 		advance_grace_clock(r);
+		replica_sample_freed(r);
 		cluster_identity_save(r->cluster);
 		if (!cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)))
 			replica_kick(replica); /* other founders wait for this one */
@@ -163,6 +164,16 @@ static enum vs_err measure_capacity(void *arg, uint64_t reserved_bytes, struct w
 	return err;
 }
 
+static enum vs_err describe_chunks(void *arg, struct chunk_status *chunks, uint32_t count)
+{
+	return replica_describe_chunks(arg, chunks, count);
+}
+
+static uint64_t returning_bytes(void *arg, uint64_t session)
+{
+	return replica_returning_to(arg, session);
+}
+
 static enum vs_err secure_tier(void *arg, uint32_t node, bool runs, uint64_t request)
 {
 	const struct local_replica *r = arg;
@@ -182,7 +193,8 @@ static enum vs_err begin_cluster(struct local_replica *r)
 				      .rebuilds = r->config.rebuilds,
 				      .failed = fail,
 				      .kick = kick,
-				      .space = {measure_space, measure_capacity, kick, r},
+				      .space = {measure_space, measure_capacity, kick,
+						describe_chunks, returning_bytes, r},
 				      .mark = r->config.mark,
 				      .returns = &r->returns,
 				      .renew = renew,

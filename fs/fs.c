@@ -2,6 +2,7 @@
 #include "fs/fs.h"
 
 #include "fs/background/background.h"
+#include "fs/background/compact.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
@@ -46,6 +47,7 @@ static bool is_patient(void *arg)
 static void deallocate(struct fs *fs)
 {
 	replica_set_patience(fs->replica, NULL, NULL);
+	compactor_free(fs);
 	writeback_free(fs);
 	coherence_free(fs);
 	stage_free(fs);
@@ -54,6 +56,7 @@ static void deallocate(struct fs *fs)
 	worker_fini(&fs->committer);
 	worker_fini(&fs->sweeper);
 	worker_fini(&fs->handover);
+	worker_fini(&fs->compaction);
 	cond_fini(&fs->admission->idle);
 	mutex_fini(&fs->admission->mutex);
 	opstats_fini(&fs->admission->ops);
@@ -86,6 +89,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	worker_init(&fs->committer);
 	worker_init(&fs->sweeper);
 	worker_init(&fs->handover);
+	worker_init(&fs->compaction);
 	mutex_init(&fs->admission->mutex);
 	cond_init(&fs->admission->idle);
 	opstats_init(&fs->admission->ops);
@@ -97,6 +101,8 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 		err = coherence_new(fs);
 	if (!err)
 		err = writeback_new(fs);
+	if (!err)
+		err = compactor_new(fs);
 	if (!err && !config->stepped && !config->resumes)
 		err = fs_resume(fs);
 	if (err)
@@ -155,15 +161,31 @@ static uint32_t handover_step(void *arg, bool timed_out)
 	return wait_ms;
 }
 
+static uint32_t compaction_step(void *arg, bool timed_out)
+{
+	enum { PAUSED_MS = 100 };
+	struct fs *fs = arg;
+	uint32_t wait_ms = PAUSED_MS;
+
+	(void)timed_out;
+	if (fs_enter(fs)) {
+		wait_ms = compact_step(fs);
+		fs_leave(fs);
+	}
+	return wait_ms;
+}
+
 void fs_step(struct fs *fs)
 {
 	notify_run(fs);
 	(void)committer_tick(fs, true);
+	compact_pass(fs);
 }
 
 static void stop_workers(struct fs *fs)
 {
 	fs->admission->running = false;
+	(void)worker_stop(&fs->compaction);
 	(void)worker_stop(&fs->committer);
 	(void)worker_stop(&fs->handover);
 	sweeper_stop(fs);
@@ -210,6 +232,8 @@ enum vs_err fs_resume(struct fs *fs)
 	mutex_unlock(&fs->admission->mutex);
 	if (!err)
 		err = worker_start(&fs->committer, committer_step, fs);
+	if (!err)
+		err = worker_start(&fs->compaction, compaction_step, fs);
 	if (!err && fs->grace_ms)
 		err = worker_start(&fs->handover, handover_step, fs);
 	if (err)
@@ -307,6 +331,11 @@ enum vs_err fs_publish_mappings(struct fs *fs)
 	const enum vs_err err = writeback_commit_stores(fs);
 
 	return err ? err : handover_collect_all(fs);
+}
+
+enum vs_err fs_compact(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
+{
+	return compact_all(fs, progress, freed_bytes);
 }
 
 bool fs_has_unsaved_data(const struct fs *fs)

@@ -53,9 +53,13 @@ enum vs_err VS_MUST_USE fs_sync(struct fs *fs);
  */
 enum vs_err VS_MUST_USE fs_publish_mappings(struct fs *fs);
 
+/* Get back the dead bytes of all files now, adding them to *freed_bytes.  Blocks.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE fs_compact(struct fs *fs, const struct vs_progress *progress,
+				   uint64_t *freed_bytes);
+
 /*
  * What the thread does every commit_ms, once: notifications, then a commit of
- * the files updated in place.  For a stepped fs.
+ * the files updated in place; and a pass of compaction.  For a stepped fs.
  */
 void fs_step(struct fs *fs);
 

@@ -282,6 +282,64 @@ static bool wait_for_space(struct replica *r)
 	return !measure_space(client_of(r), WIRE_SPACE_WAIT);
 }
 
+static enum vs_err VS_MUST_USE describe_batch(struct client *c, struct chunk_status *chunks,
+					      uint32_t count)
+{
+	uint8_t body[WIRE_CHUNKS_MAX * 12];
+	struct call call = {.kind = WIRE_CHUNKS, .part = {{body, (size_t)count * 12}}};
+	enum vs_err err;
+
+	for (size_t n = 0; n < count; n++) {
+		put_le64(body + 12 * n, chunks[n].id.index);
+		put_le32(body + 12 * n + 8, chunks[n].id.data_off);
+	}
+	err = client_call(c, &call);
+	if (!err && call.reply->body.len != (size_t)count * WIRE_CHUNK_STATUS_LEN)
+		err = client_reject_reply(c);
+	for (size_t n = 0; !err && n < count; n++) {
+		const uint8_t *p = call.reply->body.p + WIRE_CHUNK_STATUS_LEN * n;
+
+		chunks[n] = (struct chunk_status){chunks[n].id, get_le32(p), get_le32(p + 4), p[8]};
+	}
+	free(call.reply);
+	return err;
+}
+
+static enum vs_err describe_chunks(struct replica *r, struct chunk_status *chunks, uint32_t count)
+{
+	struct client *c = client_of(r);
+	enum vs_err err = has_flag(c, WIRE_IS_UPGRADED) ? VS_OK : VS_ERR_NOTSUP;
+
+	for (uint32_t n = 0; !err && n < count; n += WIRE_CHUNKS_MAX)
+		err = describe_batch(c, chunks + n,
+				     count - n < WIRE_CHUNKS_MAX ? count - n : WIRE_CHUNKS_MAX);
+	return err;
+}
+
+static uint64_t returning_bytes(struct replica *r)
+{
+	struct client *c = client_of(r);
+	struct call call = {.kind = WIRE_RETURNING, .once = true};
+	uint64_t bytes = 0;
+
+	if (has_flag(c, WIRE_IS_UPGRADED) && !client_call(c, &call) && call.reply->body.len == 8)
+		bytes = get_le64(call.reply->body.p);
+	free(call.reply);
+	return bytes;
+}
+
+/* No more can die than it has written, apart from holes; those are left to the members. */
+static uint64_t dead_counter(struct replica *r)
+{
+	struct client *c = client_of(r);
+	uint64_t bytes;
+
+	mutex_lock(&c->mutex);
+	bytes = c->stats.bytes_written;
+	mutex_unlock(&c->mutex);
+	return bytes;
+}
+
 static void kick(struct replica *r)
 {
 	(void)measure_space(client_of(r), WIRE_SPACE_COLLECT);
@@ -316,6 +374,9 @@ static const struct replica_ops ops = {
 	.capacity = capacity,
 	.frees_space = frees_space,
 	.wait_for_space = wait_for_space,
+	.describe_chunks = describe_chunks,
+	.returning_bytes = returning_bytes,
+	.dead_counter = dead_counter,
 	.kick = kick,
 };
 

@@ -98,6 +98,36 @@ static enum vs_err serve_frees_space(struct service *s, struct reader *r, struct
 	return VS_OK;
 }
 
+static enum vs_err serve_chunks(struct service *s, struct reader *r, struct writer *w)
+{
+	struct chunk_status chunks[WIRE_CHUNKS_MAX];
+	uint32_t count = 0;
+	enum vs_err err;
+
+	for (; count < WIRE_CHUNKS_MAX && !r->bad && r->off < r->len; count++) {
+		chunks[count].id.index = reader_le64(r);
+		chunks[count].id.data_off = reader_le32(r);
+	}
+	err = reader_done(r) ? s->cfg.space.describe(s->cfg.space.arg, chunks, count)
+			     : VS_ERR_BAD_FRAME;
+	for (uint32_t n = 0; !err && n < count; n++) {
+		writer_le32(w, chunks[n].len);
+		writer_le32(w, chunks[n].refs);
+		writer_u8(w, chunks[n].flags);
+	}
+	return err;
+}
+
+static enum vs_err serve_returning(struct connection *c, struct reader *r, struct writer *w)
+{
+	const struct service_space *space = &c->service->cfg.space;
+
+	if (!reader_done(r))
+		return VS_ERR_BAD_FRAME;
+	writer_le64(w, space->returning(space->arg, c->session.id));
+	return VS_OK;
+}
+
 static enum vs_err answer(struct connection *c, const struct wire_message *request,
 			  struct writer *w)
 {
@@ -116,6 +146,10 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 		return serve_capacity(c->service, &r, w);
 	case WIRE_FREES_SPACE:
 		return serve_frees_space(c->service, &r, w);
+	case WIRE_CHUNKS:
+		return serve_chunks(c->service, &r, w);
+	case WIRE_RETURNING:
+		return serve_returning(c, &r, w);
 	default:
 		return VS_ERR_BAD_FRAME;
 	}
@@ -124,7 +158,10 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 /* An idle client measures the space, which must not keep the member's lease in use. */
 static void serve_small(struct connection *c, const struct wire_message *request)
 {
-	struct wire_message *reply = wire_message_new(WIRE_REPLY, WIRE_SPACE_LEN);
+	struct wire_message *reply =
+		wire_message_new(WIRE_REPLY, request->kind == WIRE_CHUNKS
+						     ? WIRE_CHUNKS_MAX * WIRE_CHUNK_STATUS_LEN
+						     : WIRE_SPACE_LEN);
 
 	if (reply && (reply->status = answer(c, request, &reply->body)) == VS_ERR_BAD_FRAME)
 		request_refuse(c, MALFORMED);

@@ -38,6 +38,8 @@ struct service_space {
 	enum vs_err (*measure)(void *arg, struct wire_space *out);
 	enum vs_err (*capacity)(void *arg, uint64_t reserved_bytes, struct wire_capacity *out);
 	void (*collect)(void *arg);
+	enum vs_err (*describe)(void *arg, struct chunk_status *chunks, uint32_t count);
+	uint64_t (*returning)(void *arg, uint64_t session);
 	void *arg;
 };
 

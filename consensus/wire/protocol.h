@@ -20,6 +20,8 @@
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
 #define WIRE_READ_MAX (1u << 20)
 #define WIRE_CHUNK_MAX (4u << 20)
+#define WIRE_CHUNKS_MAX 256u /* in one WIRE_CHUNKS */
+#define WIRE_CHUNK_STATUS_LEN 9u
 #define WIRE_WANTED_MAX 8u
 #define WIRE_QUESTION_MAX 64u
 #define WIRE_SESSION_BIT (UINT64_C(1) << 63) /* keeps clients' sessions apart from object ids */
@@ -56,6 +58,9 @@ enum wire_kind {
 	WIRE_SUCCEED,   /* u64 one of those: end it, unless its client answers */
 	/* u64 id -> u8 object_frees_space */
 	WIRE_FREES_SPACE,
+	/* A client sends these two only if its member's status has WIRE_IS_UPGRADED. */
+	WIRE_CHUNKS, /* {u64 index, u32 data_off} -> {u32 length, u32 references, u8 chunk_flags} */
+	WIRE_RETURNING, /* -> u64 replica_returning_bytes */
 	WIRE_REQUESTS_END,
 
 	/* From the client, without a reply. */

@@ -187,6 +187,8 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 		       const struct object_entry *old, uint64_t object, uint8_t type,
 		       int64_t now_ns);
 
+/* Put one extent where the content has a hole.  Its chunk carries the reference already. */
+void object_txn_put_extent(struct txn *t, uint64_t content, const struct object_extent *e);
 /*
  * Put extents e[0..n), ascending and apart, into a content: what stood there
  * is cut or removed, and so is everything past size (UINT64_MAX: nothing).  Each

@@ -37,7 +37,7 @@ void object_extent_encode(const struct object_extent *e, uint8_t out[OBJECT_EXTE
 	put_le32(out + 20, e->skip);
 }
 
-static void put_extent(struct txn *t, uint64_t content, const struct object_extent *e)
+void object_txn_put_extent(struct txn *t, uint64_t content, const struct object_extent *e)
 {
 	uint8_t v[OBJECT_EXTENT_BYTES];
 	struct key k;
@@ -209,7 +209,7 @@ static void keep(struct txn *t, uint64_t content, const struct object_extent *x,
 	piece.start = from;
 	piece.end = until;
 	piece.skip += (uint32_t)(from - x->start);
-	put_extent(t, content, &piece);
+	object_txn_put_extent(t, content, &piece);
 }
 
 /*
@@ -306,7 +306,7 @@ enum vs_err object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t cont
 	err = cut_all(ks, t, content, r, ranges, max_extents, alloc_delta);
 	free(r);
 	for (uint32_t i = 0; i < n && !err; i++) {
-		put_extent(t, content, &e[i]);
+		object_txn_put_extent(t, content, &e[i]);
 		*alloc_delta += (int64_t)(e[i].end - e[i].start);
 	}
 	return err ? err : t->bad;
@@ -319,7 +319,7 @@ enum vs_err object_txn_extent(struct keyspace *ks, struct txn *t, uint64_t conte
 	enum vs_err err = object_txn_hole(ks, t, content, start, end, max_extents, alloc_delta);
 
 	if (!err && e) {
-		put_extent(t, content, e);
+		object_txn_put_extent(t, content, e);
 		*alloc_delta += (int64_t)(e->end - e->start);
 	}
 	return err ? err : t->bad;

@@ -22,6 +22,7 @@
 
 #include "engine/base/env.h"
 #include "engine/log/log.h"
+#include "engine/store/chunk_status.h"
 #include "engine/store/keyspace.h"
 #include "engine/tree/tree.h"
 
@@ -180,6 +181,10 @@ void store_set_fetch(struct store *s, store_fetch_fn fn, void *arg);
 enum vs_err VS_MUST_USE store_chunk_len(struct store *s, uint64_t index, uint32_t data_off,
 					uint32_t *len);
 
+/* Fill in chunks[0..count), whose ids are set.  It knows nothing of damage in the bucket. */
+enum vs_err VS_MUST_USE store_describe_chunks(struct store *s, struct chunk_status *chunks,
+					      uint32_t count);
+
 /*
  * Pin all state as of the last checkpoint (taken now when fresh is set).  The pin holds that
  * checkpoint's pages and the segments with its data, and nothing written later.
@@ -271,6 +276,17 @@ struct store_space {
 	uint32_t segment_bytes;
 };
 enum vs_err VS_MUST_USE store_space(struct store *s, struct store_space *out);
+
+/* Counters since the store was opened. */
+struct store_churn {
+	uint64_t freed_bytes; /* of chunks and records that were deleted */
+	/*
+	 * At least the bytes that extents have let go of while their chunks lived on.  They are
+	 * dead unless another extent shares them.
+	 */
+	uint64_t dead_bytes;
+};
+struct store_churn store_churn(struct store *s);
 
 struct store_stats {
 	uint64_t cluster_id;

@@ -1,8 +1,8 @@
 /*
  * background: the work that no request waits for.
  *
- * The committer sends queued notifications, commits and saves dirty files, defragments, and expires
- * /.recovered.  The sweeper runs only where holds have a grace period (hold.h).
+ * The committer sends queued notifications, commits and saves dirty files, and expires /.recovered.
+ * The sweeper runs only where holds have a grace period (hold.h).  Compaction is in compact.h.
  *
  * Thread rule: one thread calls each function, and holds no claim.
  */
@@ -14,11 +14,9 @@
 #define COMMITTER_TICKS 8u /* in one commit_ms */
 
 struct background {
-	uint64_t tick_ms;                       /* of the committer's last tick */
-	uint64_t ticks;                         /* since the last periodic commit */
-	bool is_behind;                         /* that tick has left files out */
-	uint32_t defrag_slot;                   /* the next in fs->fragmented */
-	uint64_t defrag_off[FS_FRAGMENTED_MAX]; /* how far each was looked at */
+	uint64_t tick_ms; /* of the committer's last tick */
+	uint64_t ticks;   /* since the last periodic commit */
+	bool is_behind;   /* that tick has left files out */
 	uint64_t swept_ms;
 };
 
@@ -31,8 +29,6 @@ bool committer_tick(struct fs *fs, bool commits);
 bool committer_hand_over(struct fs *fs);
 /* Save the unfinished versions that are due (aside.h), or all at the end.  False: as above. */
 bool save_run(struct fs *fs);
-/* Store a few fragmented windows of the queued files again. */
-void defrag_run(struct fs *fs);
 
 /* VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE sweeper_start(struct fs *fs);

@@ -48,6 +48,8 @@ bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
 void recovered_expire(struct fs *fs);
 /* Space is short: delete the oldest recovered file or kept version.  False: there is none. */
 bool recovered_evict(struct fs *fs);
+/* Give up one version that a truncating handle keeps.  False: there is none. */
+bool recovered_drop_previous(struct fs *fs);
 /* Whether the files that it would delete have that much space. */
 bool recovered_can_free(struct fs *fs, int64_t bytes);
 

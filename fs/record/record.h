@@ -20,8 +20,6 @@
 
 #include <sys/stat.h>
 
-#define FS_FRAGMENTED_MAX 1024u
-
 struct fs {
 	struct fs_config config;
 	struct replica *replica;
@@ -44,8 +42,12 @@ struct fs {
 		lock_epoch; /* the oldest in which a held lock was granted; 0: none is held */
 
 	/* Events for fs/background. */
-	struct worker committer, sweeper, handover;
-	_Atomic uint64_t fragmented[FS_FRAGMENTED_MAX]; /* files to look at; 0: none */
+	struct worker committer, sweeper, handover, compaction;
+	/*
+	 * Take one step of compaction (compact.h) for a writer that is short of space.
+	 * *first_pass is 0 for a write's first step.  False: there is nothing more to gain.
+	 */
+	bool (*compact_for_writer)(struct fs *fs, uint64_t *first_pass);
 
 	_Atomic uint64_t dirty_bytes, commits, errors;
 	_Atomic(enum vs_err) last_error;
@@ -56,6 +58,7 @@ struct fs {
 	struct coherence *coherence;
 	struct writeback *writeback;
 	struct background *background;
+	struct compactor *compactor;
 	struct admission *admission;
 };
 

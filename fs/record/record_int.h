@@ -22,8 +22,9 @@ struct records {
 	_Atomic int64_t short_bytes;  /* asked for since space is short; negative: it is not */
 	_Atomic uint64_t space_budget_end_ms; /* and until when */
 	_Atomic bool space_is_ample;
-	_Atomic uint64_t expiring;   /* the entry of /.recovered that was reported last */
-	struct ledger_losses losses; /* unreported.c, without a supervisor */
+	_Atomic uint64_t stuck_bytes; /* of replica_returning_bytes: they have outlasted a wait */
+	_Atomic uint64_t expiring;    /* the entry of /.recovered that was reported last */
+	struct ledger_losses losses;  /* unreported.c, without a supervisor */
 	/* atime.c */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */

@@ -254,7 +254,7 @@ void recovered_expire(struct fs *fs)
 			break;
 }
 
-static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
+bool recovered_drop_previous(struct fs *fs)
 {
 	struct object_aside a;
 	struct key prefix, k;
@@ -264,9 +264,9 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 		uint64_t id = get_be64(k.b + 9);
 
 		if (!object_aside_get(fs->keys, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS)
-			return aside_drop_previous(fs, id);
+			return !aside_drop_previous(fs, id);
 	}
-	return VS_ERR_END;
+	return false;
 }
 
 /* The oldest file, and the empty directories before it.  False: nothing was deleted. */
@@ -282,7 +282,8 @@ static bool delete_for_space(struct fs *fs)
 
 bool recovered_evict(struct fs *fs)
 {
-	if (replica_is_read_only(fs->replica) || (!delete_for_space(fs) && drop_kept_version(fs)))
+	if (replica_is_read_only(fs->replica) ||
+	    (!delete_for_space(fs) && !recovered_drop_previous(fs)))
 		return false;
 	space_collect(fs);
 	return true;

@@ -9,6 +9,9 @@
 #define BUDGET_MS 100u            /* and the time, because others may fill the disk */
 #define EVICT_AHEAD_MAX (256u << 20)
 #define USED_SHARE 8
+#define HEADROOM_CHUNKS 8 /* with less free space, writers take part in compaction */
+#define POLL_MS 20u
+#define RETURN_MS 5000u /* after the grace period, to sweep, collect and report */
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
 struct left {
@@ -103,6 +106,14 @@ static bool may_come_to_fit(struct fs *fs, uint64_t len)
 	       (!replica_majority_space(fs->replica, &space) && len < space.total_bytes);
 }
 
+static enum vs_err VS_MUST_USE measure(struct fs *fs, struct replica_space *space,
+				       struct left *left)
+{
+	const enum vs_err err = replica_space(fs->replica, space);
+
+	return err ? err : space_left(fs, space, left);
+}
+
 /*
  * space_left, after waiting for a shortage to end.  There is no wait either if it has just ended,
  * so a measurement comes last.
@@ -111,23 +122,122 @@ static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct re
 					  struct left *left)
 {
 	for (bool may_wait = len != 0;;) {
-		enum vs_err err = replica_space(fs->replica, space);
+		const enum vs_err err = measure(fs, space, left);
 
-		if (!err)
-			err = space_left(fs, space, left);
 		if (err || !may_wait || !is_short(space, left->likely, len))
 			return err;
 		may_wait = may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica);
 	}
 }
 
-/* The same, after deleting recovered files to make room for len bytes. */
+/* What compaction may count on beside len bytes. */
+static uint64_t beyond_headroom(const struct fs *fs, const struct left *left, uint64_t len)
+{
+	const int64_t bytes =
+		left->certain - (int64_t)len - HEADROOM_CHUNKS * (int64_t)fs->chunk_bytes;
+
+	return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
+/*
+ * Inside the headroom each write takes one step, which slows the writers down to the pace of
+ * compaction.  A write that is not sure to fit takes as many as it needs.
+ */
+static enum vs_err VS_MUST_USE compact(struct fs *fs, uint64_t len, struct replica_space *space,
+				       struct left *left)
+{
+	uint64_t first_pass = 0;
+	enum vs_err err = VS_OK;
+
+	while (!err && !beyond_headroom(fs, left, len) && !replica_has_tier(fs->replica) &&
+	       len < space->total_bytes && fs->compact_for_writer(fs, &first_pass)) {
+		err = measure(fs, space, left);
+		if (left->certain >= (int64_t)len)
+			break;
+	}
+	return err;
+}
+
+struct open_removed {
+	struct fs *fs;
+	uint64_t bytes;
+};
+
+static enum vs_err add_if_removed(void *arg, struct inode *i)
+{
+	struct open_removed *sum = arg;
+	struct object_raw raw;
+	struct object o;
+
+	if (i->opens && !record_get(sum->fs, i->id, &raw, &o) && !o.nlink)
+		sum->bytes += o.alloc_bytes;
+	return VS_OK;
+}
+
+/* replica_returning_bytes, without the removed files that are open here. */
+static uint64_t returning_bytes(struct fs *fs)
+{
+	const uint64_t bytes = replica_returning_bytes(fs->replica);
+	struct open_removed open = {.fs = fs};
+
+	if (!bytes || inode_for_each(&fs->table, add_if_removed, &open))
+		return bytes;
+	return bytes > open.bytes ? bytes - open.bytes : 0;
+}
+
+/* Wait while len bytes do not fit, and what is about to come back would change that. */
+static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t len,
+					    struct replica_space *space, struct left *left)
+{
+	_Atomic uint64_t *stuck = &fs->records->stuck_bytes;
+	uint64_t least = UINT64_MAX;
+
+	for (uint32_t ms = 0; ms < fs->grace_ms + RETURN_MS; ms += POLL_MS) {
+		const uint64_t bytes = returning_bytes(fs);
+		/* After the estimate, so that what returns between the two is not missed. */
+		const enum vs_err err = measure(fs, space, left);
+
+		least = bytes < least ? bytes : least;
+		if (bytes < *stuck)
+			*stuck = bytes;
+		if (err || left->likely >= (int64_t)len || !replica_has_leader(fs->replica) ||
+		    bytes < *stuck + (uint64_t)((int64_t)len - left->likely))
+			return err;
+		if (!ms)
+			replica_kick(fs->replica);
+		fs_sleep(POLL_MS);
+	}
+	*stuck = least;
+	return VS_OK;
+}
+
+/* Steps 2 to 4 of space.h. */
+static enum vs_err VS_MUST_USE reclaim(struct fs *fs, uint64_t len, struct replica_space *space,
+				       struct left *left)
+{
+	enum vs_err err = compact(fs, len, space, left);
+
+	if (err || left->likely >= (int64_t)len || replica_is_read_only(fs->replica))
+		return err;
+	do {
+		space_collect(fs);
+		err = measure(fs, space, left);
+	} while (!err && left->likely < (int64_t)len && len < space->total_bytes &&
+		 recovered_drop_previous(fs));
+	if (err || left->likely >= (int64_t)len || !fs->grace_ms || fs->config.stepped)
+		return err;
+	return await_return(fs, len, space, left);
+}
+
+/* space_left, after doing all that can make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
 {
 	for (;;) {
 		struct replica_space space;
-		const enum vs_err err = await_room(fs, len, &space, left);
+		enum vs_err err = await_room(fs, len, &space, left);
 
+		if (!err && len)
+			err = reclaim(fs, len, &space, left);
 		if (err || !is_short(&space, left->likely, len)) {
 			fs->records->short_bytes = INT64_MIN;
 			return err;
@@ -164,7 +274,7 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	} else if (left.certain < (int64_t)len) {
 		*out = SPACE_DOUBTFUL;
 	}
-	budget = *out == SPACE_CERTAIN ? (left.certain - (int64_t)len) / 2 : 0;
+	budget = (int64_t)beyond_headroom(fs, &left, len) / 2;
 	r->space_budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
 	r->space_budget_end_ms = fs_now_ms(fs) + BUDGET_MS;
 	return VS_OK;
@@ -191,15 +301,20 @@ enum vs_err space_check_whole(struct fs *fs, uint64_t len)
 	return space_check(fs, len);
 }
 
-enum vs_err space_check_spare(struct fs *fs, uint64_t len)
+enum vs_err space_for_compaction(struct fs *fs, uint64_t *free_bytes)
 {
 	struct replica_space space;
 	struct left left;
-	enum vs_err err = replica_space(fs->replica, &space);
+	const enum vs_err err = measure(fs, &space, &left);
 
-	if (!err)
-		err = space_left(fs, &space, &left);
-	return !err && is_short(&space, left.likely, len) ? VS_ERR_NOSPC : err;
+	if (err)
+		return err;
+	if (!replica_has_tier(fs->replica)) {
+		*free_bytes = beyond_headroom(fs, &left, 0);
+		return VS_OK;
+	}
+	*free_bytes = UINT64_MAX;
+	return is_short(&space, left.likely, fs->chunk_bytes) ? VS_ERR_NOSPC : VS_OK;
 }
 
 bool space_is_ample(const struct fs *fs)

@@ -1,6 +1,19 @@
 /*
  * space: admitting writes against the free space, less what is dirty or reserved.
  *
+ * A write is refused only when nothing else can give it the space (P7).  Before that, in this
+ * order:
+ *
+ *   1. It waits for the tier to evict, or for a cluster to leave out a disk that others have
+ * filled.
+ *   2. It takes steps of compaction, which frees dead bytes (fs/background/compact.h).  That starts
+ *      a few chunks early, because a rewrite needs space before it gives some.
+ *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).
+ *   4. In a cluster it waits for what is about to come back, such as removed files in their grace
+ *      period.  What has outlasted one such wait is not waited for again.
+ *
+ * Entries of /.recovered are deleted if the space would stay short even so.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_FS_SPACE_H
@@ -28,8 +41,11 @@ bool space_is_ample(const struct fs *fs);
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
-/* For optional work: VS_ERR_NOSPC where space_check would wait or delete recovered files. */
-enum vs_err VS_MUST_USE space_check_spare(struct fs *fs, uint64_t len);
+/*
+ * The free space that compaction goes by, without waiting.  With a tier it is unlimited, or
+ * VS_ERR_NOSPC while the local disk is short: a rewrite would only add to what must be uploaded.
+ */
+enum vs_err VS_MUST_USE space_for_compaction(struct fs *fs, uint64_t *free_bytes);
 /* Whether a write of len bytes would delete recovered files. */
 bool space_evicts(struct fs *fs, uint64_t len);
 /* Free the data of deleted files now, instead of in the background. */

@@ -287,8 +287,8 @@ static void no_request(void *arg, const char *name)
 	fail_msg("a request for %s", name);
 }
 
-/* It would wait for the bucket in the thread of the periodic commits. */
-static void defragmenting_needs_no_bucket(void **state)
+/* It would wait for the bucket with the file's claim. */
+static void compaction_needs_no_bucket(void **state)
 {
 	(void)state;
 	begin(1, CHUNK);
@@ -298,8 +298,7 @@ static void defragmenting_needs_no_bucket(void **state)
 	}
 	downloads_drop(replica_tier(w.replica)->downloads);
 	bucket.hook = no_request;
-	w.fs->fragmented[0] = vfs_handle_id(file);
-	defrag_run(w.fs);
+	OK(fs_compact(w.fs, NULL, &(uint64_t){0}));
 	bucket.hook = NULL;
 	end();
 }
@@ -309,7 +308,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(appending_and_truncating_need_no_bucket),
 		cmocka_unit_test(writing_whole_pages_needs_no_bucket),
-		cmocka_unit_test(defragmenting_needs_no_bucket),
+		cmocka_unit_test(compaction_needs_no_bucket),
 		cmocka_unit_test(the_command_keeps_a_chunk_whose_pack_is_lost),
 		cmocka_unit_test(only_a_split_block_sets_the_feature_bits),
 	};

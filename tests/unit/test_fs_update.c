@@ -5,6 +5,7 @@
  * put together.
  */
 #include "fs/background/background.h"
+#include "fs/background/compact.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
@@ -248,12 +249,12 @@ static void pieces_are_joined(void **state)
 	enum { CHUNKS = 8, SIZE = CHUNKS * CHUNK, UPDATES = 600 };
 	struct rnd r = rnd_of(5);
 	struct vfs_handle *h;
-	struct world w;
+	struct world w = {.env = env_mem_new(1), .stepped = true};
 	uint8_t *want = malloc(SIZE);
 	uint64_t id;
 
 	(void)state;
-	world_new(&w, 1);
+	world_up(&w);
 	h = create(&w, ROOT, "database");
 	id = vfs_handle_id(h);
 	rnd_fill(&r, want, SIZE);
@@ -266,12 +267,11 @@ static void pieces_are_joined(void **state)
 		if (n % 7)
 			OK(vfs_fsync(w.fs, &w.c, h));
 		if (n % 100 == 50)
-			defrag_run(w.fs);
+			compact_pass(w.fs);
 	}
 	close_handle(&w, h);
 	assert_true(extents_of(&w, id) > CHUNKS * CHUNK / 8192);
-	w.fs->fragmented[0] = id;
-	defrag_run(w.fs);
+	compact_pass(w.fs);
 	assert_true(extents_of(&w, id) <= CHUNKS * CHUNK / 8192);
 	expect_bytes(&w, id, want, SIZE);
 	world_free(&w);
@@ -284,12 +284,12 @@ static void old_chunks_go(void **state)
 	struct store_stats stats;
 	struct rnd r = rnd_of(5);
 	struct vfs_handle *h;
-	struct world w;
+	struct world w = {.env = env_mem_new(1), .stepped = true};
 	uint8_t *want = malloc(CHUNK);
 	uint64_t id;
 
 	(void)state;
-	world_new(&w, 1);
+	world_up(&w);
 	h = create(&w, ROOT, "f");
 	id = vfs_handle_id(h);
 	for (uint32_t off = 0; off < CHUNK; off += 2 * BLOCK) {
@@ -300,8 +300,7 @@ static void old_chunks_go(void **state)
 	close_handle(&w, h);
 	store_stats(w.store, &stats);
 	assert_true(stats.live_bytes > 4 * CHUNK);
-	w.fs->fragmented[0] = id;
-	defrag_run(w.fs);
+	compact_pass(w.fs);
 	store_stats(w.store, &stats);
 	assert_int_equal(stats.live_bytes, CHUNK);
 	expect_bytes(&w, id, want, CHUNK);
@@ -327,54 +326,41 @@ static uint64_t make_torn_file(struct world *w, const char *name, uint64_t off)
 static void a_large_file_holds_up_no_other(void **state)
 {
 	struct vfs_handle *h;
-	struct world w;
+	struct world w = {.env = env_mem_new(1), .stepped = true};
 	uint64_t sparse, small;
 
 	(void)state;
-	world_new(&w, 1);
+	world_up(&w);
 	h = create(&w, ROOT, "large");
-	for (uint64_t n = 0; n < 600; n++) /* more windows than one round looks at */
+	for (uint64_t n = 0; n < 3000; n++) /* more windows than one step looks at */
 		put(&w, h, n * CHUNK, "x");
 	OK(vfs_fsync(w.fs, &w.c, h));
 	sparse = make_torn_file(&w, "sparse", UINT64_C(1) << 40);
 	small = make_torn_file(&w, "small", 0);
-	w.fs->fragmented[0] = vfs_handle_id(h);
-	w.fs->fragmented[1] = sparse;
-	w.fs->fragmented[2] = small;
-	defrag_run(w.fs);
+	compact_pass(w.fs);
 	assert_int_equal(extents_of(&w, sparse), 1);
 	assert_int_equal(extents_of(&w, small), 1);
 	close_handle(&w, h);
 	world_free(&w);
 }
 
-/* They are all updated between two rounds, and never again. */
+/* Each is torn once, and no restart makes it forget one. */
 static void many_files_are_joined(void **state)
 {
-	enum { FILES = 100, UPDATES = 64 };
-	static const uint8_t blocks[2 * BLOCK];
-	uint64_t ids[FILES];
+	enum { FILES = 300 }; /* more than a batch */
 	struct world w = {.env = env_mem_new(1), .stepped = true};
+	uint64_t ids[FILES];
 
 	(void)state;
 	world_up(&w);
 	for (int n = 0; n < FILES; n++) {
-		struct vfs_handle *h;
 		char name[16];
 
 		snprintf(name, sizeof name, "%d", n);
-		h = create(&w, ROOT, name);
-		ids[n] = vfs_handle_id(h);
-		OK(vfs_write(w.fs, &w.c, h, 0, blocks, sizeof blocks, false));
-		for (int k = 0; k <= UPDATES; k++) {
-			OK(vfs_fsync(w.fs, &w.c, h));
-			OK(vfs_write(w.fs, &w.c, h, BLOCK, blocks, BLOCK, false));
-		}
-		close_handle(&w, h);
-		assert_int_equal(extents_of(&w, ids[n]), 2);
+		ids[n] = make_torn_file(&w, name, 0);
 	}
-	for (int round = 0; round < FILES; round++)
-		defrag_run(w.fs);
+	world_remount(&w);
+	compact_pass(w.fs);
 	for (int n = 0; n < FILES; n++)
 		assert_int_equal(extents_of(&w, ids[n]), 1);
 	world_free(&w);
@@ -393,7 +379,6 @@ static void a_claimed_file_holds_up_no_other(void **state)
 			       VFS_OPEN_WRITE);
 		put(&w, h[n], 0, "new");
 	}
-	w.fs->fragmented[0] = vfs_handle_id(h[0]);
 	inode_claim(&w.fs->table, h[0]->inode);
 	assert_false(committer_tick(w.fs, true));
 	inode_unclaim(&w.fs->table, h[0]->inode);

@@ -1,10 +1,13 @@
-/* store_stats: the statistics of all parts. */
+/* stats: the statistics of all parts, and what they know about a chunk. */
+#include "engine/store/read/read.h"
+#include "engine/store/snapshot_catalog.h"
 #include "engine/store/space/space.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/replog_table.h"
 #include "engine/store/state/state.h"
 #include "engine/store/state/tier_hooks.h"
+#include "engine/store/store_tier.h"
 
 void store_stats(struct store *s, struct store_stats *out)
 {
@@ -41,4 +44,42 @@ void store_stats(struct store *s, struct store_stats *out)
 	log_sync_times(s->log, &out->log);
 	out->garbage_bytes = space_garbage(s, &out->log, local);
 	out->scrub = integrity_last_scrub(s);
+}
+
+struct store_churn store_churn(struct store *s)
+{
+	struct store_churn churn;
+
+	rwlock_rdlock(&s->lock);
+	churn = (struct store_churn){state_freed_bytes(s), state_dead_counter(s)};
+	rwlock_unlock(&s->lock);
+	return churn;
+}
+
+enum vs_err store_describe_chunks(struct store *s, struct chunk_status *chunks, uint32_t count)
+{
+	struct chunk_id damaged[STORE_DAMAGED_MAX];
+	const uint32_t damaged_count = store_damaged_chunks(s, damaged);
+	const bool has_unlisted_damage = store_damage(s).unlisted;
+	/* In a shortage, the file system below may keep what is overwritten. */
+	const bool is_pinned = store_data_is_pinned(s) || env_shortage(s->env);
+
+	for (struct chunk_status *c = chunks; c < chunks + count; c++) {
+		uint8_t value[CHUNK_VALUE_MAX];
+		struct chunk_record record = {.len = 0};
+		const enum vs_err err =
+			store_chunk_get(s, c->id.index, c->id.data_off, value, &record);
+
+		if (err && err != VS_ERR_NOENT)
+			return err;
+		*c = (struct chunk_status){c->id, record.len, record.refs,
+					   is_pinned ? CHUNK_PINNED : 0};
+		if (!record.place.segment && store_chunk_is_evicted(s, c->id))
+			c->flags |= CHUNK_EVICTED;
+		else if (has_unlisted_damage)
+			c->flags |= CHUNK_DAMAGED;
+		for (uint32_t n = 0; n < damaged_count; n++)
+			c->flags |= chunk_id_cmp(damaged[n], c->id) ? 0 : CHUNK_DAMAGED;
+	}
+	return VS_OK;
 }

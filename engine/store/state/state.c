@@ -2,12 +2,17 @@
 
 #include <stdlib.h>
 
+#define SMALL_EXTENT_BYTES 8192u
+#define EXTENT_METADATA_BYTES 128u
+
 struct state {
 	struct superblock_counters counters;
 	uint64_t applied;
 	struct backlog backlog;
 	uint64_t freed_bytes, absent_bytes;
 	uint32_t new_features;
+	uint64_t dead_counter;
+	int64_t dying_bytes; /* of the present entry: chunks added, less extents added */
 };
 
 struct state *state_new(void)
@@ -33,6 +38,8 @@ void state_advance(struct store *s, uint64_t index)
 {
 	vs_assert(index == s->state->applied + 1); /* E1 */
 	s->state->applied = index;
+	s->state->dead_counter += s->state->dying_bytes > 0 ? (uint64_t)s->state->dying_bytes : 0;
+	s->state->dying_bytes = 0;
 }
 
 struct backlog state_backlog(struct store *s)
@@ -73,6 +80,11 @@ uint32_t state_new_features(struct store *s)
 uint64_t state_freed_bytes(struct store *s)
 {
 	return s->state->freed_bytes;
+}
+
+uint64_t state_dead_counter(struct store *s)
+{
+	return s->state->dead_counter;
 }
 
 uint64_t state_absent_bytes(struct store *s)
@@ -131,14 +143,36 @@ static void count_key(struct store *s, struct bytes key, int d) REQUIRES(s->lock
 		s->state->counters.garbage_contents += n;
 }
 
+/*
+ * The bytes of a chunk that a pair uses, if it is an extent or a snapshot's version of one.  A
+ * small piece inside a file counts as a little less, because joining it would save its keys.
+ */
+static int64_t extent_bytes(struct bytes key, struct bytes value)
+{
+	uint64_t start, len;
+
+	if (version_key(key).len) {
+		key = version_key(key);
+		value = version_value(value);
+	}
+	if (*(const uint8_t *)key.p != KEY_EXTENT || key.len != 17 || value.len != 24)
+		return 0;
+	start = get_le64(value.p);
+	len = (uint32_t)(get_be64((const uint8_t *)key.p + 9) - start);
+	return (int64_t)len - (start && len < SMALL_EXTENT_BYTES ? EXTENT_METADATA_BYTES : 0);
+}
+
 void state_put(struct store *s, struct bytes key, struct bytes value)
 {
 	struct bytes old;
 
-	if (state_get(s, key, &old))
+	if (state_get(s, key, &old)) {
 		s->state->counters.state_hash -= state_pair_hash(key, old);
-	else
+		s->state->dying_bytes += extent_bytes(key, old);
+	} else {
 		count_key(s, key, 1);
+	}
+	s->state->dying_bytes -= extent_bytes(key, value);
 	s->state->counters.state_hash += state_pair_hash(key, value);
 	tree_put(s->tree, key, value);
 	if (key_is_split_blocks(key))
@@ -153,6 +187,7 @@ void state_del(struct store *s, struct bytes key)
 		return;
 	s->state->counters.state_hash -= state_pair_hash(key, old);
 	count_key(s, key, -1);
+	s->state->dying_bytes += extent_bytes(key, old);
 	if (strchr("AHKO", *(const char *)key.p))
 		s->state->freed_bytes += old.len;
 	vs_assert(tree_del(s->tree, key));
@@ -171,6 +206,7 @@ static void count_chunk(struct store *s, struct bytes key, int d) REQUIRES(s->lo
 	bytes = d < 0 ? -(int64_t)c.len : c.len;
 	s->state->counters.chunks += (uint64_t)d;
 	s->state->counters.live_bytes += (uint64_t)bytes;
+	s->state->dying_bytes += bytes;
 	state_count_place(s, c.place.segment, bytes);
 }
 
@@ -196,6 +232,7 @@ void state_add_chunk(struct store *s, struct chunk_id id, const struct chunk_rec
 	state_put(s, key_bytes(&k), chunk_encode(c, value));
 	s->state->counters.chunks++;
 	s->state->counters.live_bytes += c->len;
+	s->state->dying_bytes += c->len;
 	log_segment_live(s->log, c->place.segment, c->len, 1);
 }
 

@@ -44,6 +44,8 @@ struct superblock_counters state_counters(struct store *s) REQUIRES_RD(s->lock);
 uint32_t state_new_features(struct store *s) REQUIRES_RD(s->lock);
 /* The bytes of chunks and records that were deleted since the store was opened. */
 uint64_t state_freed_bytes(struct store *s) REQUIRES_RD(s->lock);
+/* See store_churn. */
+uint64_t state_dead_counter(struct store *s) REQUIRES_RD(s->lock);
 /* The bytes of live chunks without a local copy; unknown until state_set_local_bytes. */
 uint64_t state_absent_bytes(struct store *s) REQUIRES_RD(s->lock);
 void state_set_local_bytes(struct store *s, uint64_t bytes) REQUIRES(s->lock);

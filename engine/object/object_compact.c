@@ -1,0 +1,87 @@
+#include "engine/object/object_compact.h"
+
+#include "engine/base/assert.h"
+#include "engine/object/object_api.h"
+#include "engine/store/snapshot_record.h"
+
+#define EXTENT_CHANGES 4u /* its key and reference, and those of a run that it begins */
+#define OTHER_CHANGES 4u  /* of the caller */
+
+/* VS_ERR_NOENT. */
+static enum vs_err get_snapshot(struct keyspace *ks, const struct key *k,
+				struct snapshot_record *out)
+{
+	uint8_t value[SNAPSHOT_RECORD_MAX];
+	size_t len;
+	const enum vs_err err = keyspace_get(ks, k, value, sizeof value, &len);
+
+	if (err)
+		return err;
+	return len > sizeof value ? VS_ERR_CORRUPT_VALUE
+				  : snapshot_record_decode(bytes_of(value, len), out);
+}
+
+enum vs_err object_snapshot_index(struct keyspace *ks, uint64_t content, uint64_t *index)
+{
+	struct snapshot_record snapshot = {.id = 0};
+	struct key k;
+	enum vs_err err;
+
+	*index = 0;
+	key_kind(&k, KEY_SNAPSHOT);
+	err = get_snapshot(ks, &k, &snapshot);
+	if (err || !snapshot.id || !snapshot_covers_content(&snapshot, content))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	/* The head has the index of the last change of the catalog instead. */
+	key_u64(&k, KEY_SNAPSHOT, snapshot.id);
+	err = get_snapshot(ks, &k, &snapshot);
+	if (!err)
+		*index = snapshot.index;
+	return err;
+}
+
+static void put_run(struct txn *t, uint64_t content, const struct object_extent *run)
+{
+	txn_chunk(t, run->data_off, (uint32_t)(run->end - run->start), 1);
+	object_txn_put_extent(t, content, run);
+}
+
+enum vs_err object_txn_move_extents(struct keyspace *ks, struct txn *t, uint64_t content,
+				    const struct object_extent *e, uint32_t count, uint8_t *buf,
+				    uint32_t cap, uint32_t *moved)
+{
+	const uint32_t changes_max = keyspace_changes_max(ks);
+	struct object_extent run = {.start = e->start, .end = e->start};
+	uint32_t n, len = 0;
+
+	vs_assert(count && e->end - e->start <= cap && !t->data.len);
+	for (n = 0; n < count; n++) {
+		const uint32_t bytes = (uint32_t)(e[n].end - e[n].start);
+		const bool continues = e[n].start == run.end;
+		const uint32_t at = continues ? len : OBJECT_BLOCK * checksum_blocks(len);
+		struct key k;
+		enum vs_err err;
+
+		if (n &&
+		    (at + bytes > cap || t->changes + EXTENT_CHANGES + OTHER_CHANGES > changes_max))
+			break;
+		err = object_read_extent(ks, &e[n], e[n].start, buf + at, bytes);
+		if (err)
+			return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+		if (!continues) {
+			put_run(t, content, &run);
+			run = (struct object_extent){.start = e[n].start, .data_off = at};
+			memset(buf + len, 0, at - len);
+		}
+		run.end = e[n].end;
+		len = at + bytes;
+		key_u64_u64(&k, KEY_EXTENT, content, e[n].end);
+		txn_del(t, &k);
+		key_chunk(&k, e[n].index, e[n].data_off);
+		txn_ref(t, &k, -1);
+	}
+	put_run(t, content, &run);
+	t->data = bytes_of(buf, len);
+	*moved = n;
+	return t->bad;
+}

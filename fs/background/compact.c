@@ -1,0 +1,436 @@
+#include "fs/background/compact.h"
+
+#include "engine/object/object_compact.h"
+#include "fs/draft/rewrite.h"
+#include "fs/record/space.h"
+
+#include <stdlib.h>
+
+/* Shares of dead bytes. */
+#define WHOLE 1024u
+#define SHARE_CHANGING (WHOLE / 2)
+#define SHARE_IDLE (WHOLE / 4)
+#define SHARE_MIN (WHOLE / 32)
+
+#define SMALL_PIECE 8192u /* a window whose extents average less is slow to read */
+#define PIECES_MIN 8u     /* and worth a rewrite if that saves so many */
+
+/* For so long after its last change, a file counts as being changed. */
+#define CHANGING_NS INT64_C(5000000000)
+
+#define STEP_KEYS 2048u
+#define FILE_BATCH 256u
+#define CLAIM_ATTEMPTS 8u
+#define IDLE_MS 500u
+#define SCAN_PAUSE_MS 5u
+#define KEYS_PER_MS 10u   /* of the rest after a pass: it takes a few percent of the time */
+#define BYTES_PER_KEY 64u /* so much has to die before a writer pays for another pass */
+
+/* What a pass has found. */
+struct findings {
+	uint64_t dead_counter;                     /* at its beginning */
+	uint64_t keys;                             /* that it has read */
+	uint64_t wasteful_bytes;                   /* held by the windows that reach SHARE_MIN */
+	uint64_t left_held_bytes, left_dead_bytes; /* those of them below the threshold */
+	bool is_unfinished; /* a later pass can do more, even if no more bytes die */
+};
+
+struct compactor {
+	struct mutex mutex;
+	struct cond idle;
+	bool is_taken GUARDED_BY(mutex);
+
+	/* Only the thread that has taken it uses the rest. */
+	bool is_passing;
+	uint64_t passes;    /* that have begun */
+	uint64_t ended_ms;  /* the last one */
+	uint64_t exhausted; /* the last one that has left nothing for a writer */
+	uint64_t freed_bytes;
+	struct findings now, last;
+	struct shared_chunks tally[2]; /* of this pass and the last, by `passes` */
+
+	uint64_t ids[FILE_BATCH]; /* the next files */
+	uint32_t id_count, next_id;
+	uint64_t file; /* the last one that was begun */
+	bool is_in_file, is_changing, is_written_here;
+	uint64_t off;
+	struct window window;
+};
+
+static void take(struct compactor *c)
+{
+	mutex_lock(&c->mutex);
+	while (c->is_taken)
+		cond_wait(&c->idle, &c->mutex);
+	c->is_taken = true;
+	mutex_unlock(&c->mutex);
+}
+
+static void give(struct compactor *c)
+{
+	mutex_lock(&c->mutex);
+	c->is_taken = false;
+	cond_signal(&c->idle);
+	mutex_unlock(&c->mutex);
+}
+
+/* --- the files of a pass --- */
+
+static bool is_written_here(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const bool is_written = i && handles_write(i);
+
+	if (i)
+		inode_put(&fs->table, i);
+	return is_written;
+}
+
+static bool add_record(void *arg, struct bytes key, struct bytes value)
+{
+	struct compactor *c = arg;
+
+	(void)value;
+	c->ids[c->id_count++] = key_id(key);
+	return c->id_count < FILE_BATCH;
+}
+
+/* Keep the lowest ids behind the last file, in order. */
+static enum vs_err add_open_file(void *arg, struct inode *i)
+{
+	struct compactor *c = arg;
+	uint32_t n;
+
+	if (!handles_write(i) || i->id <= c->file ||
+	    (c->id_count == FILE_BATCH && i->id > c->ids[FILE_BATCH - 1]))
+		return VS_OK;
+	c->id_count += c->id_count < FILE_BATCH;
+	for (n = c->id_count - 1; n && c->ids[n - 1] > i->id; n--)
+		c->ids[n] = c->ids[n - 1];
+	c->ids[n] = i->id;
+	return VS_OK;
+}
+
+/* VS_ERR_END. */
+static enum vs_err VS_MUST_USE list_files(struct fs *fs, struct compactor *c)
+{
+	struct key prefix, first;
+	enum vs_err err;
+
+	c->id_count = c->next_id = 0;
+	key_kind(&prefix, KEY_OBJECT);
+	key_u64(&first, KEY_OBJECT, c->file + 1);
+	err = replica_is_remote(fs->replica)
+		      ? inode_for_each(&fs->table, add_open_file, c)
+		      : keyspace_scan(fs->keys, &prefix, &first, add_record, c);
+	return c->id_count ? VS_OK : err ? err : VS_ERR_END;
+}
+
+/* A file that this mount replaces has its bytes in the draft's content.  VS_ERR_END, _BUSY. */
+static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct compactor *c,
+					    const struct object *o)
+{
+	struct inode *i = inode_find(&fs->table, c->file);
+	enum vs_err err = rewrite_suits(fs, o, c->is_written_here) ? VS_OK : VS_ERR_END;
+
+	c->window.content = o->content;
+	if (!i)
+		return err;
+	if (inode_draft(i) && inode_claim_soon(&fs->table, i)) {
+		err = rewrite_content(fs, i, &c->window.content);
+		inode_unclaim(&fs->table, i);
+	} else if (inode_draft(i)) {
+		c->now.is_unfinished = true;
+	}
+	inode_put(&fs->table, i);
+	return err;
+}
+
+static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
+{
+	struct window *w = &c->window;
+	struct object_raw raw;
+	struct object o;
+	int64_t now;
+
+	c->file = id;
+	c->off = 0;
+	c->now.keys++;
+	if (record_get(fs, id, &raw, &o) || !S_ISREG(o.mode))
+		return;
+	now = fs_now(fs);
+	c->is_changing = o.ctime_ns > now - CHANGING_NS && o.ctime_ns < now + CHANGING_NS;
+	c->is_written_here = is_written_here(fs, id);
+	c->is_in_file = !find_content(fs, c, &o) &&
+			!object_snapshot_index(fs->keys, w->content, &w->snapshot_index);
+}
+
+/* --- the rule --- */
+
+struct pressure {
+	uint64_t threshold; /* before the upper limits */
+	bool is_urgent;     /* somebody may be waiting */
+};
+
+static struct pressure pressure_of(const struct compactor *c, uint64_t free_bytes)
+{
+	const struct findings *f = &c->last;
+	const uint64_t left_share =
+		f->left_held_bytes ? f->left_dead_bytes * WHOLE / f->left_held_bytes : 0;
+	uint64_t share = free_bytes ? WHOLE : 0;
+
+	if (free_bytes < f->wasteful_bytes)
+		share = 2 * free_bytes * WHOLE / f->wasteful_bytes;
+	/* However short the space is, the windows with the most dead bytes go first. */
+	if (share < left_share / 2)
+		share = left_share / 2;
+	return (struct pressure){share > SHARE_MIN ? share : SHARE_MIN, !free_bytes};
+}
+
+static bool is_in_pieces(const struct window *w)
+{
+	return w->count >= w->runs + PIECES_MIN &&
+	       w->held_bytes - w->dead_bytes < (uint64_t)(w->count - w->runs) * SMALL_PIECE;
+}
+
+/* Whether to rewrite the surveyed window now.  It notes what is left for later. */
+static bool is_worth_rewriting(struct fs *fs, struct compactor *c, struct pressure p)
+{
+	const struct window *w = &c->window;
+	const uint64_t share =
+		w->dead_bytes >= OBJECT_BLOCK ? w->dead_bytes * WHOLE / w->held_bytes : 0;
+	const bool is_plentiful = !p.is_urgent && p.threshold > SHARE_IDLE;
+	const uint64_t limit = is_plentiful && c->is_changing ? SHARE_CHANGING : SHARE_IDLE;
+	const bool is_worth =
+		share >= p.threshold || share >= limit || (is_plentiful && is_in_pieces(w));
+	/* Another mount's writer would lose its caches, or a race, with each rewrite. */
+	const bool is_for_writer =
+		!p.is_urgent && c->is_changing && fs->grace_ms && !c->is_written_here;
+
+	c->now.is_unfinished |= w->has_pinned || w->joint_bytes;
+	c->now.wasteful_bytes += share >= SHARE_MIN ? w->held_bytes : 0;
+	c->now.left_held_bytes += w->joint_bytes;
+	c->now.left_dead_bytes += w->joint_bytes;
+	if (is_worth && !is_for_writer)
+		return true;
+	c->now.is_unfinished |= is_worth || share >= SHARE_IDLE;
+	if (share >= SHARE_MIN) {
+		c->now.left_held_bytes += w->held_bytes;
+		c->now.left_dead_bytes += w->dead_bytes;
+	}
+	return false;
+}
+
+/* --- a pass --- */
+
+/* VS_ERR_BUSY: the file is claimed. */
+static enum vs_err VS_MUST_USE rewrite(struct fs *fs, struct compactor *c)
+{
+	struct inode *i;
+	bool is_claimed = false;
+	enum vs_err err = inode_get(&fs->table, c->file, &i);
+
+	if (err)
+		return err;
+	for (uint32_t n = 0; n < CLAIM_ATTEMPTS && !is_claimed; n++)
+		is_claimed = inode_claim_soon(&fs->table, i);
+	err = is_claimed ? window_rewrite(fs, i, &c->window) : VS_ERR_BUSY;
+	if (is_claimed)
+		inode_unclaim(&fs->table, i);
+	inode_put(&fs->table, i);
+	if (!err)
+		c->freed_bytes += c->window.dead_bytes;
+	return err;
+}
+
+/* Another mount is at work on the file, or a failure concerns more than one window. */
+static bool ends_file(enum vs_err err)
+{
+	return vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ &&
+	       err != VS_ERR_TOOBIG;
+}
+
+/* Deal with the next window of the file.  True: it has tried to rewrite it. */
+static bool next_window(struct fs *fs, struct compactor *c, struct pressure p)
+{
+	struct window *w = &c->window;
+	enum vs_err err = window_survey(fs, w, c->off, &c->tally[c->passes % 2]);
+
+	c->is_in_file = !err;
+	if (err)
+		return false;
+	c->now.keys += w->seen;
+	c->off = w->end;
+	if (!is_worth_rewriting(fs, c, p))
+		return false;
+	err = rewrite(fs, c);
+	if (err && ends_file(err)) {
+		c->is_in_file = false;
+		c->now.is_unfinished = true;
+	}
+	return true;
+}
+
+static void begin_pass(struct fs *fs, struct compactor *c)
+{
+	c->is_passing = true;
+	c->passes++;
+	c->now = (struct findings){.dead_counter = replica_dead_counter(fs->replica)};
+	c->file = c->id_count = c->next_id = 0;
+	shared_chunks_reset(&c->tally[c->passes % 2], c->passes);
+	c->window.known = &c->tally[(c->passes + 1) % 2];
+}
+
+static void end_pass(struct fs *fs, struct compactor *c)
+{
+	c->is_passing = false;
+	c->last = c->now;
+	c->ended_ms = fs_now_ms(fs);
+	if (!c->last.left_dead_bytes)
+		c->exhausted = c->passes;
+	replica_set_reclaimable(fs->replica, c->last.dead_counter, c->last.left_dead_bytes);
+}
+
+/* Go on until one window is rewritten or STEP_KEYS are read.  True: the former. */
+static bool advance(struct fs *fs, struct compactor *c, struct pressure p)
+{
+	if (!c->is_passing)
+		begin_pass(fs, c);
+	for (const uint64_t until = c->now.keys + STEP_KEYS; c->now.keys < until;) {
+		if (c->is_in_file && next_window(fs, c, p))
+			return true;
+		if (c->is_in_file)
+			continue;
+		if (c->next_id == c->id_count && list_files(fs, c)) {
+			end_pass(fs, c);
+			break;
+		}
+		begin_file(fs, c, c->ids[c->next_id++]);
+	}
+	return false;
+}
+
+/* The counter begins again with a new store. */
+static uint64_t died_since_last_pass(struct fs *fs, const struct compactor *c)
+{
+	const uint64_t counter = replica_dead_counter(fs->replica);
+
+	return counter < c->last.dead_counter ? UINT64_MAX : counter - c->last.dead_counter;
+}
+
+/* Whether a pass at the least threshold can be expected to gain anything. */
+static bool has_more_for_writer(struct fs *fs, const struct compactor *c)
+{
+	return !c->passes || c->exhausted != c->passes ||
+	       died_since_last_pass(fs, c) > c->last.keys * BYTES_PER_KEY;
+}
+
+static bool is_due(struct fs *fs, const struct compactor *c, uint64_t free_bytes)
+{
+	const uint64_t died = died_since_last_pass(fs, c);
+	const bool has_rested = fs->config.stepped ||
+				fs_now_ms(fs) - c->ended_ms >= IDLE_MS + c->last.keys / KEYS_PER_MS;
+
+	if (!free_bytes) /* a client's writer may be waiting */
+		return has_more_for_writer(fs, c) || (c->last.is_unfinished && has_rested);
+	if (died > free_bytes / 8 && died > c->last.keys * BYTES_PER_KEY)
+		return true;
+	return (died || c->last.is_unfinished) && has_rested;
+}
+
+uint32_t compact_step(struct fs *fs)
+{
+	struct compactor *c = fs->compactor;
+	uint32_t wait_ms = IDLE_MS;
+	uint64_t free_bytes;
+
+	if (!replica_may_discard(fs->replica))
+		return IDLE_MS;
+	take(c);
+	/* A client has to ask for the free space, so an idle one does not get that far. */
+	if ((c->is_passing || c->last.is_unfinished || has_more_for_writer(fs, c) ||
+	     died_since_last_pass(fs, c)) &&
+	    !space_for_compaction(fs, &free_bytes) &&
+	    (c->is_passing || is_due(fs, c, free_bytes))) {
+		const struct pressure p = pressure_of(c, free_bytes);
+
+		wait_ms = advance(fs, c, p) || p.threshold <= SHARE_IDLE ? 1 : SCAN_PAUSE_MS;
+	}
+	give(c);
+	return wait_ms;
+}
+
+void compact_pass(struct fs *fs)
+{
+	while (compact_step(fs) != IDLE_MS && fs->compactor->is_passing)
+		;
+}
+
+/* See fs->compact_for_writer. */
+static bool compact_for_writer(struct fs *fs, uint64_t *first_pass)
+{
+	struct compactor *c = fs->compactor;
+	bool goes_on;
+
+	if (!replica_may_discard(fs->replica))
+		return false;
+	take(c);
+	if (!*first_pass)
+		*first_pass = c->passes + 1;
+	/* Others may let bytes die all the time, so one whole pass that leaves none is enough. */
+	goes_on = c->exhausted < *first_pass && has_more_for_writer(fs, c);
+	if (goes_on)
+		(void)advance(fs, c, pressure_of(c, 0));
+	give(c);
+	return goes_on;
+}
+
+enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
+{
+	enum { PASSES_MAX = 3 }; /* the second moves shared chunks; the third is for conflicts */
+	struct compactor *c = fs->compactor;
+	uint64_t first = 0, steps = 0, free_bytes;
+
+	for (bool is_done = false; !is_done; steps++) {
+		uint64_t before;
+
+		if (progress && !progress->step(progress->arg, steps, 0))
+			return VS_ERR_INTR;
+		if (!replica_may_discard(fs->replica) || space_for_compaction(fs, &free_bytes))
+			break;
+		take(c);
+		first = first ? first : c->passes + 1;
+		before = c->freed_bytes;
+		(void)advance(fs, c, (struct pressure){SHARE_MIN, true});
+		*freed_bytes += c->freed_bytes - before;
+		is_done = c->exhausted >= first || c->passes >= first + PASSES_MAX;
+		give(c);
+	}
+	return VS_OK;
+}
+
+enum vs_err compactor_new(struct fs *fs)
+{
+	struct compactor *c = calloc(1, sizeof *c);
+
+	if (!c)
+		return VS_ERR_NOMEM;
+	mutex_init(&c->mutex);
+	cond_init(&c->idle);
+	c->last.is_unfinished = true;
+	c->ended_ms = fs_now_ms(fs);
+	fs->compactor = c;
+	fs->compact_for_writer = compact_for_writer;
+	return VS_OK;
+}
+
+void compactor_free(struct fs *fs)
+{
+	struct compactor *c = fs->compactor;
+
+	if (!c)
+		return;
+	cond_fini(&c->idle);
+	mutex_fini(&c->mutex);
+	free(c);
+}

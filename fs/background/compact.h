@@ -1,0 +1,41 @@
+/*
+ * compact: gets back the dead bytes of partly overwritten chunks, by storing windows again
+ * (rewrite.h).
+ *
+ * A *pass* goes through all files in the order of their ids, and rewrites each window whose share
+ * of dead bytes reaches a threshold.  Nothing is queued or stored, so a restart forgets nothing:
+ * the first pass finds what there is.  Later ones are due when bytes have died
+ * (replica_dead_counter).
+ *
+ * The threshold follows the free space.  It is the share at which the windows that have dead bytes
+ * would waste twice that space; on average they are half as dead, so dead bytes and free space stay
+ * about equal.  It is at most a half for a file that is being changed and a quarter for any other,
+ * and at least 1/32.  While space is plentiful, a window in very small pieces is rewritten too.
+ *
+ * A writer that finds space short takes steps itself (space.h), so no write is refused while a
+ * window has more dead bytes than that least share.
+ *
+ * Every mount with a store passes over all files, but leaves one that is being changed to its
+ * writer's mount as long as space allows.  A client has only the files that it has open for
+ * writing.
+ *
+ * Thread rule: thread-safe.  One thread takes a step at a time, and waits only briefly for a claim.
+ */
+#ifndef VS_FS_COMPACT_H
+#define VS_FS_COMPACT_H
+
+#include "fs/record/record.h"
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE compactor_new(struct fs *fs);
+void compactor_free(struct fs *fs);
+
+/* One bounded step in the background.  Returns the milliseconds until the next. */
+uint32_t compact_step(struct fs *fs);
+/* The rest of the pass that is under way or due, for a file system without threads. */
+void compact_pass(struct fs *fs);
+/* Rewrite all that reaches the least threshold.  Adds the gain to *freed_bytes.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE compact_all(struct fs *fs, const struct vs_progress *progress,
+				    uint64_t *freed_bytes);
+
+#endif

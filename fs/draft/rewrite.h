@@ -1,0 +1,64 @@
+/*
+ * rewrite: what storing one window of a file again would gain, and doing so.
+ *
+ * A window is the extents that begin in one aligned, chunk-sized range.  An extent is *movable* if
+ * its chunk is local and intact, and is freed once the window has let go of it.  So what a snapshot
+ * or a copy shares stays shared.  The exception is a chunk that is wasteful even for all its files
+ * together: each of them then moves its own part.
+ *
+ * A rewrite changes no byte, size or time of the file.  It counts as a change of the record, so
+ * whoever has read the old extents starts over.
+ *
+ * Thread rule: one thread uses a window at a time.
+ */
+#ifndef VS_FS_REWRITE_H
+#define VS_FS_REWRITE_H
+
+#include "fs/draft/data.h"
+#include "fs/state/shared_chunks.h"
+
+#define WINDOW_EXTENTS 1024u /* the largest chunk in single blocks; a window ends after so many */
+
+struct window {
+	/* What to look at. */
+	uint64_t content;
+	uint64_t snapshot_index;           /* see object_snapshot_index */
+	const struct shared_chunks *known; /* from the last pass over all files */
+
+	/* What window_survey has found. */
+	uint64_t start, end;  /* file offsets */
+	uint32_t seen;        /* extents, movable or not */
+	uint32_t count, runs; /* movable extents, and their runs without a gap */
+	uint64_t held_bytes;  /* the space that those keep in use */
+	uint64_t dead_bytes;  /* the part of it that a rewrite frees */
+	uint64_t joint_bytes; /* dead bytes of shared chunks, which the next pass can move */
+	bool has_pinned;      /* more will be movable when a pin has ended */
+	struct object_extent extent[WINDOW_EXTENTS];
+
+	/* Private to rewrite.c. */
+	uint16_t chunk_of[WINDOW_EXTENTS];
+	struct chunk_status chunk[WINDOW_EXTENTS];
+	struct chunk_use {
+		uint32_t extents;
+		uint64_t bytes;
+	} use[WINDOW_EXTENTS];
+};
+
+/*
+ * Examine the first window with data from off on, and add its shared chunks to `tally` unless that
+ * is NULL.  Needs no claim.  VS_ERR_END: there is none.
+ */
+enum vs_err VS_MUST_USE window_survey(struct fs *fs, struct window *w, uint64_t off,
+				      struct shared_chunks *tally);
+/* The content of the claimed file that this mount may rewrite.  VS_ERR_END: there is none. */
+enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, uint64_t *content);
+/*
+ * Survey the window again, and store its movable extents.  The file is claimed.  It may use the
+ * store's reserve.  VS_ERR_COND, _CHANGED, _STALE: another mount has changed the file.
+ */
+enum vs_err VS_MUST_USE window_rewrite(struct fs *fs, struct inode *i, struct window *w);
+
+/* Whether the record has extents that are of any use, and no other mount is replacing them. */
+bool rewrite_suits(const struct fs *fs, const struct object *o, bool is_written_here);
+
+#endif
