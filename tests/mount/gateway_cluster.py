@@ -147,7 +147,8 @@ def open_writers():
             files[name].write(b"rows")
             os.fsync(files[name].fileno())
         for name in unsaved:
-            files[name].write(b"rows")
+            files[name].write(b"ro")  # the first append commits at once
+            files[name].write(b"ws")
         body = "".join(f"<Object><Key>jobs/{name}</Key></Object>" for name in names)
         reply = s3[2]("POST", "/bucket", f"<Delete>{body}</Delete>".encode(), query={"delete": ""})
         for f in files.values():
@@ -185,7 +186,7 @@ def silent_writer():
 
 
 def silent_mapper():
-    """So is one whose mapping has not shown, also after its session and by a new worker."""
+    """Nor one that maps the file.  Once its session has ended, its program is told of the loss."""
     key = "/bucket/unnoticed"
     program = gateway_mappings.Program(None, key, f"{TOP}/m4{key}")
     with open(f"{TOP}/m4.pid") as f:
@@ -197,15 +198,16 @@ def silent_mapper():
         try:
             if evicts:
                 subprocess.run(["veristore-admin", "-s", f"{TOP}/d1", "client", "evict", str(session)], check=True)
-            settled(lambda: s3[LEADER]("DELETE", key)).expect(204)
+            s3[LEADER]("DELETE", key).expect(204 if evicts else 409)
         finally:
-            os.kill(worker, then)
-        assert not os.path.exists(program.path)
+            os.kill(worker, signal.SIGCONT)
+        assert os.path.exists(program.path) != evicts
 
     program.delete = delete
-    for evicts, then in (False, signal.SIGCONT), (True, signal.SIGCONT), (False, signal.SIGKILL):
+    for evicts in False, True:
         settled(lambda: s3[LEADER]("PUT", key, gateway_mappings.OLD)).expect(200)
-        assert gateway_mappings.is_told(program, "open map_unnoticed close store delete sync"), (evicts, then)
+        assert gateway_mappings.is_told(program, "open map_unnoticed close store delete sync") == evicts, evicts
+        assert evicts or s3[LEADER]("GET", key).expect(200).body == b"new" + gateway_mappings.OLD[3:]
 
 
 def many_writers():
@@ -272,7 +274,7 @@ def shared_new_files():
                     second.write(b"2")
                 assert content() == b"2", path
                 f.write(b" ends")
-            assert content() == b"first ends", path
+            assert content() == b"2\0\0\0\0 ends", path  # as on ext4
 
 
 def slow_writer():
@@ -474,7 +476,7 @@ def mappings():
 
     for node in 1, 2, 4:
         gateway_mappings.run(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", single=False)
-        gateway_mappings.moves(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped")
+        gateway_mappings.moves(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", on_endpoint=node == 2)
 
 
 def linked_writers():
@@ -498,16 +500,17 @@ def linked_writers():
 
 
 def described_drafts():
-    """Metadata that is set while another node buffers a write goes with that write."""
+    """No metadata is set while another mount owns the file, whose next commit would remove it."""
     path = "/bucket/described"
+    headers = {"x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "1"}
     with open(f"{TOP}/m1{path}", "wb") as f:
         f.write(b"first")
-    with open(f"{TOP}/m1{path}", "r+b", buffering=0) as f:
+    with open(f"{TOP}/m1{path}", "wb", buffering=0) as f:
         f.write(b"mount")
-        reply = settled(lambda: s3[2]("PUT", path, headers={
-            "x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "1"})).expect(200)
-    now = settled(lambda: s3[3]("GET", path))
-    assert now.body == b"mount" and ("x-amz-meta-a" in now.headers) == (reply.all("ETag") == [etag_of(b"mount")])
+        s3[2]("PUT", path, headers=headers).expect(409)
+    assert s3[2]("PUT", path, headers=headers).expect(200).all("ETag") == [etag_of(b"mount")]
+    now = s3[3]("GET", path).expect(200)
+    assert (now.body, now.headers["x-amz-meta-a"]) == (b"mount", "1")
 
 
 def appends():

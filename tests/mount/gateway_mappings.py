@@ -138,8 +138,8 @@ def run(s3, key, path, single):
     assert not wrong, (path, wrong)
 
 
-def moves(s3, key, path):
-    """A read has all earlier writes and stores.  Without one, the DELETE is refused."""
+def moves(s3, key, path, on_endpoint=True):
+    """A read has all earlier writes and stores.  Without one, or if another mount maps the file, the DELETE is refused."""
     def copied():
         s3("PUT", key + ".copy", headers={"x-amz-copy-source": key}).expect(200)
         return s3("GET", key + ".copy").body
@@ -164,7 +164,7 @@ def moves(s3, key, path):
             program.map()
             change()
             assert not read or read() == b"new" + OLD[3:], (change, read)
-            s3("DELETE", key).expect(204 if read else 409)
+            s3("DELETE", key).expect(204 if read and (on_endpoint or change == program.write) else 409)
             program.unmap()
             program.close()
         s3("PUT", key, OLD).expect(200)
@@ -180,7 +180,7 @@ def moves(s3, key, path):
         for step in program.open, program.map_unnoticed, program.store:
             step()
         assert not read or read() == b"new" + OLD[3:]
-        s3("DELETE", key).expect(204 if read else 409)
+        s3("DELETE", key).expect(204 if read and on_endpoint else 409)
         program.unmap()
         program.close()
     # A copy onto itself makes an upload of a file that is open already.
