@@ -164,7 +164,7 @@ def moves(s3, key, path, on_endpoint=True):
             program.map()
             change()
             assert not read or read() == b"new" + OLD[3:], (change, read)
-            s3("DELETE", key).expect(204 if read and (on_endpoint or change == program.write) else 409)
+            s3("DELETE", key).expect(204 if read and on_endpoint else 409)
             program.unmap()
             program.close()
         s3("PUT", key, OLD).expect(200)
