@@ -1,6 +1,7 @@
 #include "consensus/cluster_int.h"
 
 #include "consensus/disk_share.h"
+#include "consensus/lag_file.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -279,6 +280,7 @@ static enum vs_err make_node(struct cluster *c)
 				  .store = c->store,
 				  .net = c->net,
 				  .timeout_ms = c->cfg.timeout_ms,
+				  .is_standby = c->is_standby,
 				  .barrier = barrier,
 				  .recover = recover,
 				  .recall_clients = recall_clients,
@@ -296,6 +298,7 @@ static enum vs_err make_node(struct cluster *c)
 	nc.confirmed = c->identity.flags & IDENTITY_CONFIRMED;
 	mutex_unlock(&c->identity_mutex);
 	nc.disk_share = c->saved_share = disk_share_read(c->owner.env);
+	lag_file_read(c->owner.env, &nc.lags);
 	err = node_new(&nc, &lc.node);
 	if (!err) {
 		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));
@@ -319,6 +322,8 @@ static enum vs_err set_up(struct cluster *c)
 {
 	enum vs_err err = cluster_identity_begin(c);
 
+	if (!err)
+		err = cluster_standby_begin(c);
 	if (!err)
 		err = cluster_feature_check(c);
 	if (err)

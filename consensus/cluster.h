@@ -52,6 +52,8 @@ struct cluster_config {
 	struct membership members;  /* the founders; used on the first start only */
 	const char *join;           /* likewise: address of any member, or NULL */
 	struct membership contacts; /* with join: all members that may be asked, or empty */
+	bool standby;               /* with join: as a standby; later starts keep that role */
+	bool serves_files;          /* by a mount or over S3, which a standby refuses to do */
 	bool must_exist;            /* refuse a first start */
 	bool needs_all_founders;    /* for the first election on empty stores */
 	const struct cluster_marker *marker; /* may be NULL */
@@ -134,6 +136,9 @@ enum vs_err VS_MUST_USE cluster_remove_member(struct cluster *c, uint32_t id);
 /* Whether a node with this id was a member and is none any more. */
 bool cluster_was_removed(struct cluster *c, uint32_t id);
 
+/* Whether this node is a standby: it receives the log, and takes no other part (C22). */
+bool cluster_is_standby(const struct cluster *c);
+
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
 struct questions *cluster_questions(struct cluster *c);
@@ -190,6 +195,8 @@ enum vs_err VS_MUST_USE cluster_heal(const struct cluster_config *config, struct
 #define CLUSTER_FEATURE_WHY_MAX 192u
 enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, enum cluster_feature level,
 						char why[CLUSTER_FEATURE_WHY_MAX]);
+/* Whether every member and client can take this address, which needs level 5 if it is long. */
+bool cluster_allows_address(struct cluster *c, const char *addr);
 /* The level in force according to a member's store.  It never falls. */
 uint32_t cluster_feature_level(struct store *s);
 

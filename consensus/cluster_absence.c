@@ -182,6 +182,8 @@ static uint64_t term_of_absence(struct cluster *c, uint32_t id)
 	node_status(cluster_node(c), &st);
 	if (st.role != RAFT_LEADER)
 		return 0;
+	if (node_status_find(&st, id) && node_status_find(&st, id)->is_standby)
+		return 0; /* its session holds nothing */
 	for (uint32_t i = 0; i < st.count; i++)
 		if (st.peer[i].id == id &&
 		    (id == st.id ||

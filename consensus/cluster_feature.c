@@ -53,6 +53,12 @@ uint32_t cluster_feature_level(struct store *s)
 	return read_level(s, &k, NULL);
 }
 
+bool cluster_allows_address(struct cluster *c, const char *addr)
+{
+	return strlen(addr) < MEMBER_OLD_ADDR_MAX ||
+	       cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST;
+}
+
 void cluster_feature_declare(const struct cluster *c, struct txn *t)
 {
 	struct key k;
@@ -87,7 +93,7 @@ static enum vs_err raise_level(struct cluster *c, char why[CLUSTER_FEATURE_WHY_M
 	snprintf(why, CLUSTER_FEATURE_WHY_MAX, "this node has the option feature-level=%u", lowest);
 	node_status(cluster_node(c), &st);
 	txn_init(&t);
-	for (uint32_t i = 0; i < st.count; i++) {
+	for (uint32_t i = 0; i < st.count + st.standby_count; i++) {
 		uint32_t level;
 
 		supports_key(&k, st.peer[i].id);

@@ -64,6 +64,20 @@ static enum vs_err refuse_to_found(struct cluster *c)
 	return cluster_refuse(c, text);
 }
 
+/* An identity file implies join= once the members have changed. */
+static enum vs_err refuse_to_join(struct cluster *c)
+{
+	char text[MEMBER_ADDR_MAX + 256];
+
+	snprintf(text, sizeof text,
+		 "joining needs an empty data directory, and this one holds a file system of its "
+		 "own; "
+		 "to start a new cluster from it, as after a restore, use cluster=%u@%s for this "
+		 "start, without join=",
+		 c->cfg.id, c->cfg.addr);
+	return cluster_refuse(c, text);
+}
+
 static bool mark_machine(const struct cluster *c)
 {
 	return !c->cfg.marker || c->cfg.marker->set();
@@ -202,8 +216,7 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 	if (err && (first || offered || vs_err_class(err) != VS_CLASS_SPACE))
 		return err;
 	if (!id->cluster && b.last_index)
-		return cluster_refuse(c, "join= needs an empty data directory, "
-					 "and this one holds a file system of its own");
+		return refuse_to_join(c);
 	/* An existing member starts even if it cannot leave the record. */
 	if (id->cluster && !(id->flags & IDENTITY_TENTATIVE))
 		(void)mark_machine(c);
@@ -233,7 +246,7 @@ void cluster_identity_save(struct cluster *c)
 	uint32_t flags;
 
 	mutex_lock(&c->identity_mutex);
-	node_view(cluster_node(c), &view);
+	node_view_with_standbys(cluster_node(c), &view);
 	flags = id->flags & ~(uint32_t)IDENTITY_RESTORED;
 	if (view.restored || c->rolled_back)
 		flags |= IDENTITY_RESTORED;
@@ -249,6 +262,7 @@ void cluster_identity_save(struct cluster *c)
 	/* After an error, such as a full disk, the next call tries again. */
 	if (c->identity_dirty && !identity_write(c->owner.env, id))
 		c->identity_dirty = false;
+	cluster_standby_save_lags(c);
 	mutex_unlock(&c->identity_mutex);
 }
 
@@ -269,9 +283,10 @@ enum vs_err cluster_publish_addresses(struct cluster *c)
 
 	if (!moved->count)
 		return VS_OK;
-	node_view(n, &view);
+	node_view_with_standbys(n, &view);
 	stale = first_unmoved(&view.members, moved);
-	if (stale && node_leads(n)) {
+	if (stale && node_leads(n) &&
+	    cluster_allows_address(c, membership_find(moved, stale->id)->addr)) {
 		struct member m = *stale;
 
 		memcpy(m.addr, membership_find(moved, m.id)->addr, sizeof m.addr);

@@ -84,7 +84,8 @@ struct cluster {
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	struct key own_mark;  /* see cluster_absence.c */
 	_Atomic uint64_t absence_phase; /* see cluster_absence_phase */
-	bool must_join;
+	bool must_join, is_standby;
+	atomic_bool awaits_level;        /* a member has refused the join for the feature level */
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	uint64_t saved_share;            /* in DISK_SHARE_FILE */
 	struct stall stall[MEMBERS_MAX]; /* used by cluster_tend only */
@@ -93,7 +94,9 @@ struct cluster {
 	struct mutex identity_mutex;
 	struct identity identity;
 	bool identity_dirty;
-	bool rolled_back; /* a peer said so; the node is about to restart */
+	uint64_t lags_saved_ms;    /* the time of the measurement in LAG_FILE, by store_mono_ns */
+	uint32_t lags_saved_shape; /* changes when a standby comes, goes or has first caught up */
+	bool rolled_back;          /* a peer said so; the node is about to restart */
 
 	struct mutex mutex;
 	struct cond cond;
@@ -185,6 +188,14 @@ enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hell
 /* Record what a peer found.  A node that was rolled back restarts. */
 void cluster_mark_rolled_back(struct cluster *c);
 void cluster_mark_fenced(struct cluster *c);
+
+/* --- cluster_standby.c --- */
+
+/* Set is_standby from the identity, or at the first start from the options.  VS_ERR_CONFIG, logged.
+ */
+enum vs_err VS_MUST_USE cluster_standby_begin(struct cluster *c);
+/* Write LAG_FILE if that is due.  Call under identity_mutex. */
+void cluster_standby_save_lags(struct cluster *c);
 
 /* --- cluster_rebuild.c --- */
 

@@ -10,6 +10,7 @@
  *      of all voters, it commits the system key "rebuild", which admits one node at a time, and
  *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
  *   4. The node restarts with an empty store, catches up without a vote and removes the key.
+ * A standby needs no key, and so never keeps a voter waiting.
  * A read-only node does not ask.  It keeps its store, and reports NODE_FAULT_REBUILD_HELD.
  */
 #include "consensus/cluster_int.h"
@@ -86,7 +87,7 @@ enum vs_err cluster_rebuild(struct cluster *c)
 {
 	enum vs_err err = cluster_barrier(c);
 
-	if (!err)
+	if (!err && !c->is_standby)
 		err = claim_rebuild(c, c->cfg.id);
 	return err ? err : node_rebuild(cluster_node(c));
 }
@@ -192,11 +193,9 @@ static void take_result(struct cluster *c, const struct node_peer *p)
 static const struct node_peer *asker_of(const struct node_status *st, uint32_t id)
 {
 	static const struct node_peer unknown;
+	const struct node_peer *p = node_status_find(st, id);
 
-	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
-		if (p->id == id)
-			return p;
-	return &unknown;
+	return p ? p : &unknown;
 }
 
 /* A new leader counts every node as known at first, so this goes by their reports too. */
@@ -289,7 +288,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	err = lacks_majority ? VS_ERR_NO_QUORUM : check_copies(c, st);
 	if (!err && c->owner.secure)
 		err = c->owner.secure(c->owner.arg, fresh.node, runs, r->check.scrub);
-	if (!err)
+	if (!err && !asker_of(st, fresh.node)->is_standby)
 		err = claim_rebuild(c, fresh.node);
 	mutex_lock(&c->mutex);
 	r->hopeful = !err || err == VS_ERR_BUSY;

@@ -3,6 +3,9 @@
 #include "consensus/cluster_int.h"
 #include "consensus/net/transport.h"
 #include "consensus/service/session.h"
+#include "engine/object/object.h"
+
+#include <stdio.h>
 
 /* A member records its key a moment after it has started. */
 enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
@@ -51,7 +54,7 @@ static struct impact assess(struct cluster *c, const uint8_t *fingerprint, uint3
 	struct node_status st;
 
 	node_status(cluster_node(c), &st);
-	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+	for (const struct node_peer *p = st.peer; p < node_status_end(&st); p++) {
 		const bool reachable = !(p->health.faults & NODE_FAULT_UNREACHABLE);
 		uint8_t used[TLS_FINGERPRINT_LEN];
 		const bool recorded = !cluster_member_key(c, p->id, used);
@@ -226,6 +229,72 @@ enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
 	}
 	return err;
 }
+
+/* --- removed members --- */
+
+#define REMOVAL_KEYS \
+	"removed/revoke/" /* cluster_forget drops them with the other "removed/" keys */
+
+static void removal_key(struct key *k, uint32_t id)
+{
+	char name[32];
+
+	snprintf(name, sizeof name, REMOVAL_KEYS "%u", id);
+	cluster_key(k, name);
+}
+
+enum vs_err cluster_revoke_when_removed(struct cluster *c, uint32_t id)
+{
+	struct key k;
+
+	removal_key(&k, id);
+	return c->revoked
+		       ? keyspace_put_from_reserve(store_keyspace(c->store), &k, bytes_of(NULL, 0))
+		       : VS_OK;
+}
+
+enum vs_err cluster_revoke_removed(struct cluster *c, uint32_t id, struct other_keys *out)
+{
+	struct revocation r = {.node = id};
+	struct holder_sweep w = {c, {.node = id}, &r, out};
+	struct key k;
+	struct txn t;
+	enum vs_err err = cluster_member_key(c, id, r.fingerprint);
+
+	*out = (struct other_keys){0};
+	snprintf(r.name, sizeof r.name, "node-%u", id);
+	if (!err)
+		err = key_holder_mark_revoked(store_keyspace(c->store), w.holder);
+	if (!err)
+		err = sweep_holder(&w);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	removal_key(&k, id);
+	txn_init(&t);
+	txn_del(&t, &k);
+	return cluster_propose(c, &t);
+}
+
+/* The key was written while the node was a member, so this node's view is not from before its join.
+ */
+void cluster_revoke_all_removed(struct cluster *c)
+{
+	struct key prefix, k;
+
+	cluster_key(&prefix, REMOVAL_KEYS);
+	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
+	     key_advance(&k)) {
+		const uint32_t id = cluster_id_after(&prefix, &k);
+		struct node_view view;
+
+		node_view_with_standbys(cluster_node(c), &view);
+		if (view.committed && !membership_find(&view.members, id) &&
+		    membership_find(&view.members, c->cfg.id))
+			(void)!cluster_revoke_removed(c, id, &(struct other_keys){0});
+	}
+}
+
+/* --- keys that a revocation has missed --- */
 
 static enum vs_err stop_at_revoked_name(void *cluster, const struct session *s)
 {

@@ -45,6 +45,18 @@ enum vs_err VS_MUST_USE cluster_revoke_holder(struct cluster *c, struct key_hold
 					      const struct revocation *first,
 					      const struct vs_progress *progress,
 					      struct other_keys *out);
+
+/*
+ * Call before removing a member.  The others then revoke its keys once it is removed, also if this
+ * node fails meanwhile, or is the one that leaves.  The errors of a proposal.
+ */
+enum vs_err VS_MUST_USE cluster_revoke_when_removed(struct cluster *c, uint32_t id);
+/* Do that now, for a node that is removed; the cluster has TLS.  Errors as of cluster_revoke. */
+enum vs_err VS_MUST_USE cluster_revoke_removed(struct cluster *c, uint32_t id,
+					       struct other_keys *out);
+/* The same for all removals that still need it.  After an error, the next call tries again. */
+void cluster_revoke_all_removed(struct cluster *c);
+
 /*
  * Whether this member or one of its clients has a certificate that is dated before the revocation
  * of its name. Only wall clocks tell it from one that was let in again, so it is reported but not

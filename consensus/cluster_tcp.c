@@ -13,6 +13,9 @@
 
 #define JOIN_STEP_MS 200u
 #define JOIN_TURN_MS 2000u
+#define LEVEL_WAIT_MS                                                              \
+	5000u /* a cluster that has just started or been upgraded raises its level \
+	       */
 
 static void on_message(void *arg, const struct raft_msg *m, struct bytes payload)
 {
@@ -68,7 +71,7 @@ static enum frame_verdict admit_unknown(struct cluster *c, const struct frame_he
 	struct node *n = cluster_node(c);
 	struct node_view view;
 
-	node_view(n, &view);
+	node_view_with_standbys(n, &view);
 	/* A sole member adds every other one itself: this directory has replaced the real one. */
 	if (!met && !view.restored && !view.index && view.members.count == 1 && node_is_whole(n)) {
 		expel(c, CLUSTER_FOREIGN);
@@ -107,12 +110,27 @@ static bool on_excludes(void *arg, struct frame_position p)
 	       history_excludes(c->store, &(struct wire_position){p.term, p.nonce, p.index});
 }
 
+/* Members and clients of release 0.4.0 would take a standby for a member that serves. */
+static enum frame_verdict admit_joiner(struct cluster *c, const struct frame_hello *h)
+{
+	struct node_view view;
+
+	if (!cluster_allows_address(c, h->addr) ||
+	    (h->is_standby && cluster_feature_level(c->store) < CLUSTER_FEATURE_LATEST))
+		return FRAME_NEEDS_LEVEL;
+	node_view_with_standbys(cluster_node(c), &view);
+	if (membership_find(&view.members, h->from) &&
+	    membership_is_standby(&view.members, h->from) != h->is_standby)
+		return FRAME_OTHER_ROLE;
+	return FRAME_WELCOME;
+}
+
 static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 {
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 	struct node_record r;
-	bool met, recorded = c->store && !cluster_record(c, h->from, &r);
+	bool met = false, recorded = c->store && !cluster_record(c, h->from, &r);
 	enum frame_verdict verdict;
 
 	if (is_other_cluster(c, h->cluster))
@@ -123,7 +141,13 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	if (h->feature_level < CLUSTER_FEATURE_OLDEST ||
 	    (c->store && h->feature_level < cluster_feature_level(c->store)))
 		return FRAME_LOW_FEATURES;
-	verdict = cluster_check_peer(c, h, recorded, &met);
+	if (!n && c->is_standby && h->feature_level < CLUSTER_FEATURE_LATEST) {
+		atomic_store(&c->awaits_level, true);
+		return FRAME_LOW_FEATURES;
+	}
+	verdict = n && !h->cluster ? admit_joiner(c, h) : FRAME_WELCOME;
+	if (!verdict)
+		verdict = cluster_check_peer(c, h, recorded, &met);
 	if (verdict || !n || !h->cluster || node_knows(n, h->from))
 		return verdict;
 	return recorded ? FRAME_STRANGER : admit_unknown(c, h, met);
@@ -207,6 +231,8 @@ void cluster_revocation_tend(struct cluster *c)
 	/* The revoking node may have failed, or a lagging one may have admitted the client. */
 	if (node_leads(cluster_node(c)))
 		(void)!revocation_set_evict(c->revoked, ks);
+	if (!c->is_standby)
+		cluster_revoke_all_removed(c);
 }
 
 static bool on_revoked(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])
@@ -218,6 +244,8 @@ static enum frame_client_verdict on_admit_client(void *arg, const struct channel
 {
 	if (has_revoked_key(arg, peer))
 		return FRAME_CLIENT_REVOKED;
+	if (cluster_is_standby(arg))
+		return FRAME_CLIENT_STANDBY;
 	return cluster_service(arg) ? FRAME_CLIENT_WELCOME : FRAME_CLIENT_NOT_READY;
 }
 
@@ -285,6 +313,12 @@ static void on_refused(void *arg, enum frame_verdict why)
 	} else if (why == FRAME_LOW_FEATURES) {
 		expel(c, "the cluster uses a feature level that this node does not support; "
 			 "upgrade it or remove the option feature-level=");
+	} else if (why == FRAME_NEEDS_LEVEL) {
+		atomic_store(&c->awaits_level, true);
+	} else if (why == FRAME_OTHER_ROLE) {
+		expel(c, c->is_standby
+				 ? "this id was added as a voter; use a new id for the standby"
+				 : "this id was added as a standby; add the option standby");
 	} else if (why == FRAME_FENCED) {
 		cluster_mark_fenced(c);
 		expel(c, CLUSTER_FENCED);
@@ -370,6 +404,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .fenced_cluster = c->identity.fenced_cluster,
 				      .listed_cluster = node_cluster_of(&c->cfg.members),
 				      .feature_level = (uint8_t)c->cfg.feature_level,
+				      .is_standby = c->is_standby,
 				      .tls_cert = c->cfg.cert,
 				      .tls_key = c->cfg.key,
 				      .tls_ca = c->cfg.ca,
@@ -440,6 +475,25 @@ static enum vs_err turn_to_contact(struct cluster *c, uint32_t turn, uint32_t *s
 	return transport_peer(c->transport, 0, all->m[turn % all->count].addr);
 }
 
+static enum vs_err refuse_join(struct cluster *c)
+{
+	char text[256];
+
+	if (atomic_load(&c->awaits_level)) {
+		snprintf(text, sizeof text,
+			 "%s needs feature level 5; first upgrade all members and clients, start "
+			 "those members that are down, and remove the option feature-level=",
+			 c->is_standby ? "a standby" : "an address of more than 63 bytes");
+		return cluster_refuse(c, text);
+	}
+	cluster_say(c, NODE_NEWS_REFUSED,
+		    strlen(c->cfg.addr) < MEMBER_OLD_ADDR_MAX
+			    ? "timed out joining the cluster"
+			    : "timed out joining the cluster; members of release 0.4.0 refuse an "
+			      "address of more than 63 bytes");
+	return VS_ERR_TIMEOUT;
+}
+
 /* Ask a member to be taken in until one says that this node belongs. */
 static enum vs_err join(struct cluster *c)
 {
@@ -453,12 +507,16 @@ static enum vs_err join(struct cluster *c)
 			cluster_say(c, NODE_NEWS_REFUSED, "interrupted while joining the cluster");
 			return VS_ERR_INTR;
 		}
-		(void)transport_send_request(c->transport, 0, NODE_JOIN, 0, &body, 1);
+		(void)transport_send_request(c->transport, 0,
+					     c->is_standby ? NODE_JOIN_STANDBY : NODE_JOIN, 0,
+					     &body, 1);
 		mutex_lock(&c->mutex);
 		if (!c->welcome)
 			(void)cond_wait_ms(&c->cond, &c->mutex, JOIN_STEP_MS);
 		in = c->welcome;
 		mutex_unlock(&c->mutex);
+		if (atomic_load(&c->awaits_level) && left > LEVEL_WAIT_MS / JOIN_STEP_MS)
+			left = LEVEL_WAIT_MS / JOIN_STEP_MS;
 		if (!in && !--steps)
 			err = turn_to_contact(c, ++turn, &steps);
 	}
@@ -466,10 +524,8 @@ static enum vs_err join(struct cluster *c)
 		return err;
 	if (atomic_load(&c->expelled))
 		return VS_ERR_CONFIG;
-	if (!in) {
-		cluster_say(c, NODE_NEWS_REFUSED, "timed out joining the cluster");
-		return VS_ERR_TIMEOUT;
-	}
+	if (!in)
+		return refuse_join(c);
 	err = save_welcome(c);
 	if (err)
 		return err;

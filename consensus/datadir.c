@@ -1,6 +1,7 @@
 #include "consensus/datadir.h"
 
 #include "consensus/cluster_int.h"
+#include "consensus/lag_file.h"
 #include "engine/base/env_overlay.h"
 #include "engine/store/superblock.h"
 #include "engine/tier/tier.h"
@@ -37,6 +38,22 @@ static enum vs_err read_members(struct store *s, struct datadir_info *info)
 	return membership_decode(&info->members, bytes_of(value + 8, len - 8));
 }
 
+/* The file outlasts a rebuild, after which the store has less than it says. */
+static void read_age(struct env *env, struct datadir_info *info)
+{
+	struct node_lags lags;
+
+	info->is_standby = membership_is_standby(&info->members, info->identity.node);
+	info->has_age = false;
+	lag_file_read(env, &lags);
+	for (const struct node_lag *l = lags.lag; l < lags.lag + lags.count; l++) {
+		if (l->id != info->identity.node || !l->is_dated || l->index > info->last_index)
+			continue;
+		info->has_age = true;
+		info->age_ms = lags.age_ms + l->ms;
+	}
+}
+
 enum vs_err datadir_inspect(struct env *env, struct datadir_info *out)
 {
 	struct store_config config = {0};
@@ -52,6 +69,7 @@ enum vs_err datadir_inspect(struct env *env, struct datadir_info *out)
 	if (!err) {
 		out->last_index = report.log.last_index;
 		err = read_members(s, out);
+		read_age(env, out);
 		(void)store_close(s); /* writes only to the overlay */
 	}
 	env_overlay_close(config.env);
@@ -144,6 +162,7 @@ static enum vs_err finish_forcing(struct env *env, struct identity *id,
 	/* Run twice in a row, the command must go on fencing the original cluster. */
 	if (id->fenced_cluster && old->count == 1)
 		next.fenced_cluster = id->fenced_cluster;
+	(void)!env->ops->unlink(env, LAG_FILE); /* a leader drops what is not of its standbys */
 	while (!next.cluster)
 		env->ops->random(env, &next.cluster, sizeof next.cluster);
 	return identity_write(env, &next);

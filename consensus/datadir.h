@@ -14,6 +14,10 @@ struct datadir_info {
 	struct identity identity;
 	struct membership members; /* the newest configuration; empty if unknown */
 	uint64_t last_index;
+	bool is_standby;
+	/* Of a standby: it has all that was committed age_ms ago, unless it has never caught up. */
+	bool has_age;
+	uint64_t age_ms;
 };
 
 /* Writes nothing.  VS_ERR_NOENT: not a member's directory; and the errors of store_open. */

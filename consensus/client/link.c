@@ -233,7 +233,7 @@ static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 	if (!err)
 		err = wire_new(channel, &c->queued_bytes, &wire);
 	if (err) {
-		snprintf(why, CHANNEL_WHY_MAX, "%.63s: %.190s", address, cause);
+		snprintf(why, CHANNEL_WHY_MAX, "%.260s: %.376s", address, cause);
 		return err;
 	}
 	begin_connection(c, wire, address, dialed_ms);

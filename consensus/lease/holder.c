@@ -425,6 +425,8 @@ enum vs_err lease_start(struct lease *l)
 void lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg)
 {
 	vs_assert(lease_ms && recall);
+	if (l->cfg.is_standby)
+		return;
 	mutex_lock(&l->mutex);
 	l->lease_ms = lease_ms;
 	l->recall = recall;

@@ -41,6 +41,7 @@ struct lease_config {
 	struct store *store;
 	struct node_net net;
 	uint32_t timeout_ms;
+	bool is_standby; /* it takes no lease, because writers would wait for it */
 	enum vs_err (*barrier)(void *arg, const struct vs_cancel *cancel);
 	/* Keep the promises of a revoked holder, which is removed next (witness.h). */
 	enum vs_err (*recover)(void *arg, const struct roster *r, const struct roster_holder *h);

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #define CHANNEL_TEXT_MAX 64u /* bytes of a name or an address, with the NUL */
-#define CHANNEL_WHY_MAX 256u
+#define CHANNEL_WHY_MAX 640u
 #define CHANNEL_CERTIFICATE_LEN 32u
 
 struct channel;

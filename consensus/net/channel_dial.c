@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-_Static_assert(CHANNEL_WHY_MAX == TLS_WHY_MAX, "one buffer serves both");
+_Static_assert(CHANNEL_WHY_MAX >= TLS_WHY_MAX, "one buffer serves both");
 
 struct dialer {
 	struct tls *tls; /* NULL: plain */

@@ -11,6 +11,7 @@
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
 #define MAGIC_ANSWER 0x43525356u  /* "VSRC" */
 
+#define HELLO_STANDBY 2u
 #define HELLO_TAKES_POSITION 1u
 #define CLIENT_ECHO 1u
 
@@ -81,7 +82,8 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	writer_le32(&w, hello->format);
 	writer_u8(&w, FRAME_PROTOCOL_MAX);
 	writer_u8(&w, hello->feature_level);
-	writer_le16(&w, hello->takes_position ? HELLO_TAKES_POSITION : 0);
+	writer_le16(&w, (hello->takes_position ? HELLO_TAKES_POSITION : 0) |
+				(hello->is_standby ? HELLO_STANDBY : 0));
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		writer_le64(&w, hello->incarnations[i]);
 	writer_le64(&w, hello->origin);
@@ -133,7 +135,7 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	struct frame_hello hello = {0};
 	struct reader r = reader_of(b.p, FRAME_HEADER_LEN);
 	struct bytes body;
-	uint16_t verdict;
+	uint16_t verdict, flags;
 	uint8_t lane;
 	enum vs_err err = frame_split(b, MAGIC_HELLO, &body);
 
@@ -154,7 +156,9 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	hello.format = reader_le32(&r);
 	reader_u8(&r);
 	hello.feature_level = reader_u8(&r);
-	hello.takes_position = reader_le16(&r) & HELLO_TAKES_POSITION;
+	flags = reader_le16(&r);
+	hello.takes_position = flags & HELLO_TAKES_POSITION;
+	hello.is_standby = flags & HELLO_STANDBY;
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		hello.incarnations[i] = reader_le64(&r);
 	hello.origin = reader_le64(&r);
@@ -232,6 +236,8 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_OTHER_HISTORY] =
 			("has another history, because data directories were put back; "
 			 "remove the nodes of one history, and join them anew"),
+		[FRAME_NEEDS_LEVEL] = "cannot join before the cluster has feature level 5",
+		[FRAME_OTHER_ROLE] = "was added with another role",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";
@@ -310,6 +316,7 @@ const char *frame_client_verdict_text(enum frame_client_verdict v)
 		[FRAME_CLIENT_NEEDS_TLS] =
 			"the member requires TLS; give the client tls-cert, tls-key and tls-ca",
 		[FRAME_CLIENT_REVOKED] = "the client's certificate is revoked",
+		[FRAME_CLIENT_STANDBY] = "it is a standby, and serves no clients",
 	};
 
 	return v < FRAME_CLIENT_VERDICTS ? text[v] : "?";

@@ -14,7 +14,8 @@
  *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
  *    body: the address it listens at.  One for a node that has sent flag 1 may add a zero byte and
- *          a position: u64 term, u64 nonce, u64 index.  Other flags are ignored.
+ *          a position: u64 term, u64 nonce, u64 index.  Flag 2: the sender is a standby, or
+ *          joins as one.  Other flags are ignored.
  * Request:
  *     0 u32 magic "VSRQ"   4 u8 protocol     5 u8 zero    6 u16 kind
  *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
@@ -75,6 +76,8 @@ enum frame_verdict {
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
 	FRAME_REVOKED,       /* its key is; only from feature level 3, as older nodes lack this */
 	FRAME_OTHER_HISTORY, /* only for a hello with a position */
+	FRAME_NEEDS_LEVEL, /* it joins as a standby or with a long address, below feature level 5 */
+	FRAME_OTHER_ROLE,  /* it joins as a standby but was added as a voter, or the reverse */
 	FRAME_VERDICTS,
 };
 
@@ -85,6 +88,7 @@ enum frame_client_verdict {
 	FRAME_CLIENT_OTHER_VERSION,
 	FRAME_CLIENT_NEEDS_TLS,
 	FRAME_CLIENT_REVOKED,
+	FRAME_CLIENT_STANDBY,
 	FRAME_CLIENT_VERDICTS,
 };
 
@@ -112,6 +116,7 @@ struct frame_hello {
 	uint8_t feature_level; /* the highest it supports */
 	bool dialed;           /* set for admit(): it answered at the address known for its id */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/identity.h */
+	bool is_standby;
 	bool takes_position;
 	struct frame_position position; /* only for a node that takes it */
 	enum frame_lane lane;

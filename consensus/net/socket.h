@@ -19,7 +19,7 @@
 #include <sys/uio.h>
 
 #define SOCKET_PACKET_BYTES 9216 /* fills even a jumbo frame */
-#define SOCKET_HOST_MAX 64u
+#define SOCKET_HOST_MAX 264u
 #define SOCKET_NEEDS_TLS \
 	"a non-loopback address needs tls-cert, tls-key and tls-ca, or insecure-plaintext"
 

@@ -93,6 +93,7 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 				.store_id = t->config.store_id,
 				.format = SUPERBLOCK_FORMAT,
 				.feature_level = t->config.feature_level,
+				.is_standby = t->config.is_standby,
 				.takes_position = true,
 				.lane = lane};
 

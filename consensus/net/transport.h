@@ -62,6 +62,7 @@ struct transport_config {
 	uint64_t listed_cluster; /* likewise FRAME_MUST_JOIN: the id that cluster= would give */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* see frame_hello */
 	uint8_t feature_level;
+	bool is_standby;
 	/*
 	 * Where others reach this node: HOST:PORT or [IPv6]:PORT, port 0 any free
 	 * one.  A host name other than localhost only says it to the others, then

@@ -14,6 +14,7 @@
 #include "consensus/node/node_scrub.h"
 #include "consensus/node/node_slots.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_standby.h"
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_transfer_in.h"
 #include "consensus/node/node_transfer_out.h"
@@ -55,6 +56,7 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 	n->reports = node_reports_new();
 	n->links = node_links_new();
 	n->space = node_space_new();
+	n->standbys = node_standby_new(&n->cfg);
 	n->queue = node_queue_new();
 	n->slots = node_slots_new(random_bits(n->cfg.env));
 	n->reads = node_reads_new();
@@ -71,7 +73,7 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 	return n->rpc && n->members && n->log && n->reports && n->links && n->space && n->queue &&
 	       n->slots && n->reads && n->apply && n->writer && n->repair && n->scrubs &&
 	       n->health && n->transfer_out && n->stepper && n->transfer_in && n->compare &&
-	       n->retention;
+	       n->retention && n->standbys;
 }
 
 static enum vs_err load(struct node *n) REQUIRES(n->mutex)
@@ -117,6 +119,7 @@ void node_free(struct node *n)
 	free(n->reports);
 	free(n->links);
 	free(n->space);
+	free(n->standbys);
 	node_queue_free(n->queue);
 	free(n->slots);
 	free(n->reads);
@@ -180,6 +183,7 @@ static void tick(struct node *n) REQUIRES(n->mutex)
 
 	node_health_tick(n);
 	(void)node_step(n, &ev, NULL);
+	node_standby_tick(n);
 	hand_over_if_unfit(n);
 	if (node_reports_is_due(n))
 		cond_signal(&n->cond.report);
@@ -276,7 +280,8 @@ static void *transfer_main(void *arg)
 	mutex_lock(&n->mutex);
 	while (!node_has_ended(n))
 		if (!node_repair_serve(n) && !node_transfer_in_work(n) &&
-		    !node_transfer_out_work(n) && !node_transfer_in_clean_up(n))
+		    !node_transfer_out_work(n) && !node_log_send_deferred(n) &&
+		    !node_transfer_in_clean_up(n))
 			cond_wait(&n->cond.transfer, &n->mutex);
 	mutex_unlock(&n->mutex);
 	return NULL;

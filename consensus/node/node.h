@@ -50,6 +50,31 @@ enum node_news {
 	NODE_NEWS_SESSION_LOST, /* the others ended its session while it was away */
 };
 
+/* How far a standby is behind the committed log. */
+struct node_lag {
+	uint32_t id;
+	bool is_dated;  /* false: it has yet to catch up, and may be further behind than `ms` */
+	uint64_t index; /* it has the log up to here on its disk */
+	uint64_t ms;    /* the age of the oldest entry that it lacks; 0: it lacks none */
+	uint64_t bytes; /* of those entries */
+};
+
+/* The lag of all standbys, as the leader measured it age_ms ago. */
+struct node_lags {
+	uint64_t age_ms;
+	uint32_t count;
+	struct node_lag lag[MEMBERS_MAX];
+};
+
+/*
+ * Without age_ms, little-endian: u8 count, and that many times
+ *   u32 id | u8 is_dated | u64 index | u64 ms | u64 bytes
+ * Decoding takes hostile input, and sets r->bad if it is malformed.
+ */
+#define NODE_LAGS_LEN_MAX (1u + 29u * MEMBERS_MAX)
+void node_lags_encode(const struct node_lags *lags, struct writer *w);
+void node_lags_decode(struct reader *r, struct node_lags *out);
+
 struct node_config {
 	uint32_t id;
 	struct store *store; /* member = true; outlives the node */
@@ -64,6 +89,7 @@ struct node_config {
 	struct membership seeds;
 	uint64_t seeds_index;
 	struct membership moved;  /* addresses that override those in the log */
+	struct node_lags lags;    /* node_lags of the last run */
 	bool restored, confirmed; /* see raft_boot */
 	bool rebuilds; /* after a damaged page, keep the log until the rebuild; else fail */
 	struct node_net net;
@@ -224,13 +250,18 @@ void node_add_peer(struct node *n, uint32_t id, const char *addr);
 /* The log has the addresses of node_config.moved now. */
 void node_clear_moved(struct node *n);
 
-/* The configuration in force, and this node's standing in it. */
+/*
+ * The configuration in force, and this node's standing in it.  node_view leaves out the standbys:
+ * nothing is asked of them, and nobody is sent to them.
+ */
 struct node_view {
 	struct membership members;
 	uint64_t index;
 	bool committed, restored;
 };
 void node_view(struct node *n, struct node_view *out);
+void node_view_with_standbys(struct node *n, struct node_view *out);
+void node_lags(struct node *n, struct node_lags *out);
 bool node_leads(struct node *n);
 /*
  * For how long the leader has had no sign of life from a member; 0 on other nodes.  A barrier that
@@ -248,6 +279,8 @@ struct node_peer {
 	uint32_t id;
 	char addr[MEMBER_ADDR_MAX];
 	enum member_role member;
+	bool is_standby;
+	struct node_lag standby_lag; /* of a standby, as of now */
 	enum raft_role role;
 	bool known;    /* it was heard of lately; else the figures are old or 0 */
 	bool reported; /* a report has arrived since this node started */
@@ -268,7 +301,8 @@ struct node_status {
 	uint64_t cluster, term, commit, applied, last;
 	uint64_t base; /* entries that can be sent begin behind it */
 	enum raft_role role;
-	uint32_t count;
+	/* The first `count` peers are the members that serve, and the standbys follow them. */
+	uint32_t count, standby_count;
 	struct node_peer peer[MEMBERS_MAX]; /* this node included */
 	/* If no majority of the clocks agrees: the two members whose clocks differ most. */
 	struct node_dispute {
@@ -278,5 +312,20 @@ struct node_status {
 };
 
 void node_status(struct node *n, struct node_status *out);
+
+/* The end of st->peer with the standbys. */
+static inline const struct node_peer *node_status_end(const struct node_status *st)
+{
+	return st->peer + st->count + st->standby_count;
+}
+
+/* The member or standby with that id, or NULL. */
+static inline const struct node_peer *node_status_find(const struct node_status *st, uint32_t id)
+{
+	for (const struct node_peer *p = st->peer; p < node_status_end(st); p++)
+		if (p->id == id)
+			return p;
+	return NULL;
+}
 
 #endif

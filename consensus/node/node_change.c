@@ -65,6 +65,10 @@ static enum vs_err perform(struct node *n, enum node_request_kind kind, struct b
 	if (r.bad || membership_decode(&m, bytes_of(r.p + r.off, r.len - r.off)) || m.count != 1)
 		return VS_ERR_INVAL;
 	ev.u.change.node = m.m[0];
+	/* A standby stays one (C22). */
+	if (!ev.u.change.remove && !member_is_standby(&m.m[0]) &&
+	    membership_is_standby(raft_members(n->raft), m.m[0].id))
+		return VS_ERR_INVAL;
 	/* A request is repeated until its sender has seen the commit. */
 	if (is_in_effect(n, ev.u.change.remove, &m.m[0]))
 		return VS_OK;
@@ -121,17 +125,18 @@ static void request_addition(struct node *n, const struct member *m) REQUIRES(n-
 	node_settle(n);
 }
 
-void node_change_on_join(struct node *n, uint32_t from, struct bytes addr)
+void node_change_on_join(struct node *n, uint32_t from, bool as_standby, struct bytes addr)
 {
 	const struct member *have = membership_find(raft_members(n->raft), from);
-	struct member m = {.id = from, .role = MEMBER_LEARNER, .promote = true};
+	struct member m = {.id = from, .role = MEMBER_LEARNER, .promote = !as_standby};
 
 	if (!addr.len || addr.len >= sizeof m.addr)
 		return;
 	memcpy(m.addr, addr.p, addr.len);
 	if (!have)
 		request_addition(n, &m);
-	else if (!strcmp(have->addr, m.addr) && !n->st.config_pending)
+	else if (!strcmp(have->addr, m.addr) && member_is_standby(have) == as_standby &&
+		 !n->st.config_pending)
 		send_welcome(n, from);
 }
 
@@ -169,6 +174,8 @@ static enum vs_err await_retry(struct node *n, uint64_t until_ms) REQUIRES(n->mu
 static bool is_committed(const struct node *n, bool remove, const struct member *want)
 	REQUIRES(n->mutex)
 {
+	if (remove && want->id == n->cfg.id && n->is_removed)
+		return true;
 	return !n->st.config_pending && is_in_effect(n, remove, want);
 }
 

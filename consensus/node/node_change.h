@@ -13,7 +13,8 @@
 void node_change_on_request(struct node *n, uint32_t from, enum node_request_kind kind,
 			    uint64_t token, struct bytes body) REQUIRES(n->mutex);
 /* Handle NODE_JOIN: welcome a node that is a member, or else ask the leader to add it. */
-void node_change_on_join(struct node *n, uint32_t from, struct bytes addr) REQUIRES(n->mutex);
+void node_change_on_join(struct node *n, uint32_t from, bool as_standby, struct bytes addr)
+	REQUIRES(n->mutex);
 /* If this node leads, hand over before it stops, which spares the others an election timeout. */
 void node_change_step_down(struct node *n) REQUIRES(n->mutex);
 

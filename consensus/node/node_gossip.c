@@ -8,12 +8,13 @@
 #include "consensus/node/node_retention.h"
 #include "consensus/node/node_scrub.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_standby.h"
 #include "consensus/node/node_writer.h"
 #include "engine/base/assert.h"
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (229 + NODE_VERSION_MAX + 16 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (229 + NODE_VERSION_MAX + 16 * MEMBERS_MAX + NODE_LAGS_LEN_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -135,6 +136,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	write_echoes(n, &w);
 	writer_le32(&w, own->health.undialable);
 	writer_le64(&w, own->live_bytes);
+	node_standby_publish(n, &w);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -238,4 +240,5 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	if (r.bad)
 		report.live_bytes = UINT64_MAX;
 	store_report(n, &report);
+	node_standby_on_report(n, &report, &r);
 }

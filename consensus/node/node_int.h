@@ -51,6 +51,7 @@ struct node {
 	bool started, stop;
 	enum vs_err failed;
 	bool retired;         /* failed is set only because another store replaces this one */
+	bool is_removed;      /* the leader has said so */
 	bool suspect;         /* the state differs from the leader's, so the node does not serve */
 	uint64_t handover_ms; /* when it last tried to give up leadership as unfit; 0: never */
 	pthread_t thread[NODE_THREADS];
@@ -66,6 +67,7 @@ struct node {
 	struct node_reports *reports;
 	struct node_links *links;
 	struct node_space *space;
+	struct node_standbys *standbys;
 	struct node_queue *queue;
 	struct node_slots *slots;
 	struct node_reads *reads;

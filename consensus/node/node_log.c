@@ -6,6 +6,15 @@
 
 #define WINDOW_BYTES (64u << 20)
 #define BACKLOG_MAX 4096u /* entries; a node that lags more is not keeping up anyway */
+#define DEFERRED_MAX 256u /* a message beyond this is lost, and sent again */
+
+/* The entries of an APPEND that is being sent. */
+struct append {
+	uint32_t count;
+	struct payload *payload[MESSAGE_ENTRIES_MAX];
+	struct raft_entry table[MESSAGE_ENTRIES_MAX];
+	struct iovec iov[MESSAGE_ENTRIES_MAX];
+};
 
 struct node_log {
 	struct window window;
@@ -15,9 +24,9 @@ struct node_log {
 	uint64_t damage_found;    /* an entry of which the core has not been told; 0: none */
 	uint64_t damage_reported; /* the last of which it was told, until that is repaired */
 	bool hole;
-	/* The APPEND that is being sent. */
-	struct raft_entry table[MESSAGE_ENTRIES_MAX];
-	struct iovec iov[MESSAGE_ENTRIES_MAX];
+	struct append append, deferred_append;
+	struct raft_msg deferred[DEFERRED_MAX]; /* a ring, for the transfer thread */
+	uint32_t deferred_first, deferred_count;
 };
 
 struct node_log *node_log_new(uint64_t last_index, uint64_t window_bytes)
@@ -73,63 +82,124 @@ void node_log_set_memory_limit(struct node *n, uint64_t bytes)
 	n->log->window.bytes_max = bytes;
 }
 
-/* Read an entry that has left the window.  NULL: that failed. */
-static struct payload *read_entry(struct node *n, uint64_t index, uint64_t *term) REQUIRES(n->mutex)
+/* --- sending --- */
+
+/* Read an entry that has left the window.  It needs no mutex. */
+static enum vs_err read_entry(struct store *s, uint64_t index, uint64_t *term, struct payload **out)
 {
 	struct payload *p;
 	uint32_t len;
-	enum vs_err err;
 	uint8_t type;
+	enum vs_err err;
 
-	if (replog_info(n->store, index, term, &type, &len))
-		return NULL;
+	if (replog_info(s, index, term, &type, &len))
+		return VS_ERR_NOENT;
 	p = malloc(sizeof *p + len);
 	if (!p)
-		return NULL;
+		return VS_ERR_NOMEM;
 	*p = (struct payload){.len = len};
 	atomic_init(&p->refs, 1);
 	p->type = type == LOG_NOOP     ? RAFT_ENTRY_NOOP
 		  : type == LOG_CONFIG ? RAFT_ENTRY_CONFIG
 				       : RAFT_ENTRY_DATA;
-	err = replog_read(n->store, index, p->bytes, len, &len);
-	if (err == VS_ERR_CORRUPT_RECORD || err == VS_ERR_IO_READ)
-		node_log_note_damage(n, index);
-	if (err) {
+	err = replog_read(s, index, p->bytes, len, &len);
+	if (err)
 		payload_drop(p);
-		return NULL;
+	else
+		*out = p;
+	return err;
+}
+
+static bool leads_in(const struct node *n, uint64_t term) REQUIRES(n->mutex)
+{
+	return n->st.role == RAFT_LEADER && n->st.hard.term == term && !node_has_ended(n);
+}
+
+/* Add the next entry of m.  A leader's log does not change while the mutex is released (C6). */
+static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a, bool unlocks)
+	REQUIRES(n->mutex)
+{
+	const uint64_t index = m->index + 1 + a->count;
+	const struct window_slot *s = window_get(&n->log->window, index);
+	struct payload *p = s ? s->p : NULL;
+	uint64_t term = s ? s->term : 0;
+	enum vs_err err = VS_OK;
+	uint32_t skip;
+
+	if (s) {
+		payload_take(p);
+	} else if (unlocks) {
+		mutex_unlock(&n->mutex);
+		err = read_entry(n->store, index, &term, &p);
+		mutex_lock(&n->mutex);
+	} else {
+		err = read_entry(n->store, index, &term, &p);
 	}
-	return p;
+	if ((err == VS_ERR_CORRUPT_RECORD || err == VS_ERR_IO_READ) && index > n->st.base &&
+	    (!unlocks || leads_in(n, m->term)))
+		node_log_note_damage(n, index);
+	if (err)
+		return false;
+	/* The core's own entries have no header on the wire. */
+	skip = s || p->type == RAFT_ENTRY_DATA ? 0 : REPLOG_HEADER;
+	a->payload[a->count] = p;
+	a->table[a->count] =
+		(struct raft_entry){.term = term, .len = p->len - skip, .type = p->type};
+	a->iov[a->count++] = (struct iovec){p->bytes + skip, p->len - skip};
+	return true;
+}
+
+static void send_append(struct node *n, struct raft_msg *m, bool unlocks) REQUIRES(n->mutex)
+{
+	struct append *a = unlocks ? &n->log->deferred_append : &n->log->append;
+
+	while (a->count < m->count && add_entry(n, m, a, unlocks))
+		;
+	m->entries = a->table;
+	if (a->count == m->count && (!unlocks || leads_in(n, m->term)))
+		(void)n->cfg.net.message(n->cfg.net.arg, m, a->iov, (int)m->count);
+	while (a->count)
+		payload_drop(a->payload[--a->count]);
+}
+
+/* An APPEND must not overtake a deferred one, or the standby would reject it. */
+static bool must_defer(const struct node *n, const struct raft_msg *m) REQUIRES(n->mutex)
+{
+	const struct node_log *log = n->log;
+
+	if (!membership_is_standby(raft_members(n->raft), m->to))
+		return false;
+	for (uint32_t i = 0; i < log->deferred_count; i++)
+		if (log->deferred[(log->deferred_first + i) % DEFERRED_MAX].to == m->to)
+			return true;
+	return m->count && !window_get(&log->window, m->index + 1);
 }
 
 void node_log_send(struct node *n, struct raft_msg *m)
 {
 	struct node_log *log = n->log;
-	struct payload *read[MESSAGE_ENTRIES_MAX];
-	uint32_t read_count = 0, i;
 
 	vs_assert(m->type == MESSAGE_APPEND && m->count <= MESSAGE_ENTRIES_MAX);
-	for (i = 0; i < m->count; i++) {
-		const struct window_slot *s = window_get(&log->window, m->index + 1 + i);
-		uint64_t term = s ? s->term : 0;
-		struct payload *p = s ? s->p : read_entry(n, m->index + 1 + i, &term);
-		uint32_t skip = 0;
-
-		if (!p)
-			break;
-		if (!s) {
-			read[read_count++] = p;
-			/* The core's own entries have no header on the wire. */
-			skip = p->type == RAFT_ENTRY_DATA ? 0 : REPLOG_HEADER;
-		}
-		log->table[i] =
-			(struct raft_entry){.term = term, .len = p->len - skip, .type = p->type};
-		log->iov[i] = (struct iovec){p->bytes + skip, p->len - skip};
+	if (!must_defer(n, m)) {
+		send_append(n, m, false);
+	} else if (log->deferred_count < DEFERRED_MAX) {
+		log->deferred[(log->deferred_first + log->deferred_count++) % DEFERRED_MAX] = *m;
+		cond_signal(&n->cond.transfer);
 	}
-	m->entries = log->table;
-	if (i == m->count)
-		(void)n->cfg.net.message(n->cfg.net.arg, m, log->iov, (int)m->count);
-	while (read_count)
-		payload_drop(read[--read_count]);
+}
+
+bool node_log_send_deferred(struct node *n)
+{
+	struct node_log *log = n->log;
+	struct raft_msg *m = &log->deferred[log->deferred_first];
+
+	if (!log->deferred_count)
+		return false;
+	if (leads_in(n, m->term))
+		send_append(n, m, true);
+	log->deferred_first = (log->deferred_first + 1) % DEFERRED_MAX;
+	log->deferred_count--;
+	return true;
 }
 
 /* --- entries in the store --- */

@@ -7,6 +7,7 @@
  * peer (node_repair.h) or from the next leader (raft.h, "Damage").
  *
  * Thread rule: the node's mutex, which node_log_send holds even while it reads from the disk.
+ * That would hold up writers, so it leaves such reads for a standby to the transfer thread (C22).
  */
 #ifndef VS_CONSENSUS_NODE_LOG_H
 #define VS_CONSENSUS_NODE_LOG_H
@@ -39,6 +40,8 @@ void node_log_trim(struct node *n) REQUIRES(n->mutex);
 void node_log_set_memory_limit(struct node *n, uint64_t bytes) REQUIRES(n->mutex);
 /* Add its entries to an APPEND and send it.  If one cannot be read, the message is lost. */
 void node_log_send(struct node *n, struct raft_msg *m) REQUIRES(n->mutex);
+/* For the transfer thread.  It releases the mutex.  False: there was nothing to send. */
+bool node_log_send_deferred(struct node *n) REQUIRES(n->mutex);
 
 /* --- entries in the store --- */
 

@@ -74,7 +74,7 @@ bool node_knows(struct node *n, uint32_t id)
 	return known;
 }
 
-void node_view(struct node *n, struct node_view *out)
+void node_view_with_standbys(struct node *n, struct node_view *out)
 {
 	mutex_lock(&n->mutex);
 	*out = (struct node_view){.members = *raft_members(n->raft),
@@ -82,6 +82,16 @@ void node_view(struct node *n, struct node_view *out)
 				  .committed = !n->st.config_pending,
 				  .restored = n->st.restored};
 	mutex_unlock(&n->mutex);
+}
+
+void node_view(struct node *n, struct node_view *out)
+{
+	struct membership *m = &out->members;
+
+	node_view_with_standbys(n, out);
+	for (uint32_t i = m->count; i-- > 0;)
+		if (member_is_standby(&m->m[i]))
+			vs_assert(!membership_remove(m, m->m[i].id));
 }
 
 /* --- peers --- */
@@ -159,8 +169,22 @@ void node_members_update_peers(struct node *n)
 
 uint32_t node_members_peers(const struct node *n, uint32_t ids[NODE_PEERS_MAX])
 {
-	memcpy(ids, n->members->peer, sizeof n->members->peer);
-	return n->members->peer_count;
+	const struct node_members *ms = n->members;
+	uint32_t near = 0, far = ms->peer_count;
+
+	for (uint32_t i = 0; i < ms->peer_count; i++)
+		ids[membership_is_standby(raft_members(n->raft), ms->peer[i]) ? --far : near++] =
+			ms->peer[i];
+	return ms->peer_count;
+}
+
+void node_members_dismiss(struct node *n)
+{
+	const struct node_members *ms = n->members;
+
+	for (uint32_t i = 0; i < ms->peer_count; i++)
+		if (!membership_find(raft_members(n->raft), ms->peer[i]))
+			(void)node_send(n, ms->peer[i], NODE_REMOVED, 0, bytes_of(NULL, 0));
 }
 
 void node_members_broadcast(struct node *n, enum node_request_kind kind, uint64_t token,

@@ -34,6 +34,11 @@ uint64_t node_members_index(const struct node *n) REQUIRES(n->mutex);
 void node_members_update_peers(struct node *n) REQUIRES(n->mutex);
 /* The peers that the network knows; returns their count. */
 uint32_t node_members_peers(const struct node *n, uint32_t ids[NODE_PEERS_MAX]) REQUIRES(n->mutex);
+/*
+ * As the leader that has committed a change, tell the node that it removed.  The log cannot: the
+ * commit needs no answer from that node, and ends the replication to it.
+ */
+void node_members_dismiss(struct node *n) REQUIRES(n->mutex);
 /* Send a request to all of them. */
 void node_members_broadcast(struct node *n, enum node_request_kind kind, uint64_t token,
 			    struct bytes body) REQUIRES(n->mutex);

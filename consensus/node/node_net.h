@@ -55,6 +55,8 @@ enum node_request_kind {
 	NODE_COLLECT,
 	NODE_QUESTION,
 	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */
+	NODE_JOIN_STANDBY,     /* as NODE_JOIN */
+	NODE_REMOVED,          /* from the leader: the receiver's removal is committed */
 };
 
 #endif

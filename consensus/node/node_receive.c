@@ -144,7 +144,11 @@ static void dispatch(struct node *n, uint32_t from, uint16_t kind, uint64_t toke
 		node_rpc_on_answer(n, token, body);
 		break;
 	case NODE_JOIN:
-		node_change_on_join(n, from, body);
+	case NODE_JOIN_STANDBY:
+		node_change_on_join(n, from, kind == NODE_JOIN_STANDBY, body);
+		break;
+	case NODE_REMOVED:
+		n->is_removed |= from == n->st.leader;
 		break;
 	case NODE_FETCH:
 	case NODE_FETCH_ENTRY:

@@ -3,6 +3,7 @@
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_standby.h"
 #include "consensus/node/node_step.h"
 #include "engine/base/assert.h"
 
@@ -11,6 +12,7 @@
 #define KEEP_ENTRIES (1u << 19) /* at most; half of what the core can hold */
 #define KEEP_BYTES (4ull << 30) /* a larger log is not kept for any peer */
 #define DROP_MS 2000u           /* between checkpoints for an overfull peer */
+#define STANDBY_DROP_MS 60000u  /* the same for a standby, which must cost the writers little */
 
 struct node_retention {
 	uint64_t floor;
@@ -55,32 +57,70 @@ static void find_overfull(const struct node *n, struct membership *out) REQUIRES
 /* Whether to drop the log now: an overfull peer needs the present state, not an earlier one. */
 static bool drop_is_due(struct node *n) REQUIRES(n->mutex)
 {
+	uint32_t interval_ms = STANDBY_DROP_MS;
 	struct membership overfull;
 
 	find_overfull(n, &overfull);
+	for (uint32_t i = 0; i < overfull.count; i++)
+		if (!member_is_standby(&overfull.m[i]))
+			interval_ms = DROP_MS;
 	if (n->st.role != RAFT_LEADER || !overfull.count || n->retention->floor <= n->st.base ||
-	    n->now_ms - n->retention->dropped_ms < DROP_MS)
+	    n->now_ms - n->retention->dropped_ms < interval_ms)
 		return false;
 	n->retention->dropped_ms = n->now_ms;
 	return true;
+}
+
+/*
+ * A standby's link makes a state transfer expensive, so its log is kept however long it is away.
+ * But once space is short, it is kept only for a standby that keeps up (C22).
+ */
+static uint64_t needless_for_standby(const struct node *n, uint32_t id, bool is_short)
+	REQUIRES(n->mutex)
+{
+	const struct node_report *report = node_reports_find(n, id);
+	const bool is_present = report && n->now_ms - report->heard_ms <= n->cfg.absent_ms;
+	const struct node_lag lag = node_standby_lag(n, id);
+
+	if (is_short && (lag.ms > NODE_ELECTION_MS || !lag.is_dated))
+		return UINT64_MAX;
+	/* One that needs a transfer anyway needs the log only while that is under way. */
+	return lag.index >= n->st.base || is_present ? lag.index : UINT64_MAX;
+}
+
+/* On the leader: the index up to which no peer needs the log. */
+static uint64_t needless(struct node *n, bool is_short) REQUIRES(n->mutex)
+{
+	const struct membership *m = raft_members(n->raft);
+	const uint32_t absent_ms = is_short && n->cfg.absent_ms > NODE_ELECTION_MS
+					   ? NODE_ELECTION_MS
+					   : n->cfg.absent_ms;
+	uint64_t least = UINT64_MAX, index;
+	struct membership except;
+
+	find_overfull(n, &except);
+	for (const struct member *p = m->m; p < m->m + m->count; p++) {
+		if (!member_is_standby(p) || membership_find(&except, p->id))
+			continue;
+		vs_assert(!membership_set(&except, p));
+		index = needless_for_standby(n, p->id, is_short);
+		least = index < least ? index : least;
+	}
+	index = raft_needless(n->raft, node_now(n), absent_ms, &except);
+	return index < least ? index : least;
 }
 
 uint64_t node_retention_decide(struct node *n, uint64_t log_bytes)
 {
 	struct node_retention *r = n->retention;
 	uint64_t keep = node_apply_index(n);
-	uint32_t absent_ms = n->cfg.absent_ms;
-	struct membership overfull;
 
 	/* A node that cannot write loses its leader, and so would never be told to drop the log. */
 	if (log_bytes > KEEP_BYTES || node_space_is_blocked(n))
 		return keep;
 	/* A retained log cannot be cleaned, so it must not take the last free space. */
-	if (log_bytes > node_space_ready(n) / 2 && absent_ms > NODE_ELECTION_MS)
-		absent_ms = NODE_ELECTION_MS;
-	find_overfull(n, &overfull);
 	if (n->st.role == RAFT_LEADER)
-		keep = r->floor = raft_needless(n->raft, node_now(n), absent_ms, &overfull);
+		keep = r->floor = needless(n, log_bytes > node_space_ready(n) / 2);
 	else if (r->floor < keep)
 		keep = r->floor;
 	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;

@@ -121,6 +121,15 @@ bool node_wait_for_space(struct node *n)
 	return waits || store_tier_wait(n->store, true);
 }
 
+static uint32_t proposer_count(const struct membership *m)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < m->count; i++)
+		count += !member_is_standby(&m->m[i]);
+	return count;
+}
+
 bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 {
 	if (until_ms > n->now_ms + CLEAN_MS)
@@ -130,7 +139,7 @@ bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 		struct node_capacity least = least_capacity(n, &fullest);
 
 		/* Each other member may have as much in flight as this one. */
-		if (cost + n->space->reserved * raft_members(n->raft)->count <=
+		if (cost + n->space->reserved * proposer_count(raft_members(n->raft)) <=
 		    ready_bytes(n, least))
 			break;
 		if ((cost > least.bytes && !is_undecided(n)) || node_now(n) >= until_ms)

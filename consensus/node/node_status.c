@@ -6,6 +6,7 @@
 #include "consensus/node/node_log.h"
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_standby.h"
 #include "consensus/node/node_transfer_in.h"
 
 #define OVERDUE_MS (2 * NODE_REPORT_MS + NODE_REPORT_MS / 2) /* two reports were missed */
@@ -97,7 +98,9 @@ static void fill_from_report(const struct node *n, const struct member *m,
 {
 	uint64_t heard_ms = report ? report->heard_ms : 0;
 
-	*p = (struct node_peer){.id = m->id, .member = m->role};
+	*p = (struct node_peer){.id = m->id, .member = m->role, .is_standby = member_is_standby(m)};
+	if (p->is_standby)
+		p->standby_lag = node_standby_lag(n, m->id);
 	memcpy(p->addr, m->addr, sizeof p->addr);
 	/* A node that has just started has not missed any report yet. */
 	p->report_age_ms = n->now_ms - (heard_ms > n->start_ms ? heard_ms : n->start_ms);
@@ -181,7 +184,7 @@ static struct node_dispute find_dispute(const struct node *n) REQUIRES(n->mutex)
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct node_report *r = node_reports_find(n, m->m[i].id);
 
-		if (!r || !r->bounds.is_bounded)
+		if (!r || !r->bounds.is_bounded || member_is_standby(&m->m[i]))
 			continue;
 		if (!ahead || (int64_t)(r->clock_ns - ahead->clock_ns) > 0)
 			ahead = r;
@@ -216,10 +219,13 @@ void node_status(struct node *n, struct node_status *out)
 	out->last = n->st.last;
 	out->base = n->st.base;
 	out->role = n->st.role;
-	out->count = m->count;
+	for (uint32_t i = 0; i < m->count; i++)
+		out->count += !member_is_standby(&m->m[i]);
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct node_report *report = node_reports_find(n, m->m[i].id);
-		struct node_peer *p = &out->peer[i];
+		struct node_peer *p =
+			&out->peer[member_is_standby(&m->m[i]) ? out->count + out->standby_count++
+							       : i - out->standby_count];
 
 		fill_from_report(n, &m->m[i], report, p);
 		fill_from_core(n, p);

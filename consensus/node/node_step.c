@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+_Static_assert(MEMBERSHIP_ENCODED_MAX <= REPLOG_MEMBERS_MAX, "the store keeps any membership");
+
 #define HEARTBEAT_MS (2 * NODE_TICK_MS)
 #define DISK_MS 10000u
 #define APPEND_BYTES (1u << 20)
@@ -182,6 +184,9 @@ static void distribute_update(struct node *n, const struct node_entries *entries
 	/* The node waits for a full disk, but not for one that hangs (F57). */
 	if (up->disk_hung && !node_space_is_blocked(n))
 		node_fail(n, VS_ERR_IO_SYNC);
+	if (was.role == RAFT_LEADER && was.config_pending && !n->st.config_pending &&
+	    was.hard.term == n->st.hard.term)
+		node_members_dismiss(n);
 	note_role(n, &was);
 }
 

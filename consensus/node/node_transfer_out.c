@@ -26,10 +26,11 @@ struct stream {
 struct node_transfer_out {
 	bool requested;
 	struct raft_msg request;
-	struct membership members; /* of the request */
-	uint64_t advanced_ms;      /* when the peer last asked for a new piece */
-	bool contested;            /* another peer has had to wait since then */
-	uint32_t base_peer;        /* the last NODE_TRANSFER_BASE */
+	struct membership members;  /* of the request */
+	uint64_t advanced_ms;       /* when the peer last asked for a new piece */
+	bool contested;             /* another peer has had to wait since then */
+	uint64_t reserved_until_ms; /* no standby has a turn before then */
+	uint32_t base_peer;         /* the last NODE_TRANSFER_BASE */
 	uint64_t base_index;
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
 	bool unfit;           /* a retry will not help, so another node has to lead */
@@ -159,8 +160,21 @@ void node_transfer_out_close_idle(struct node *n)
  */
 static bool has_turn(struct node *n, const struct raft_msg *m) REQUIRES(n->mutex)
 {
+	const struct membership *members = raft_members(n->raft);
 	struct node_transfer_out *t = n->transfer_out;
 
+	/* A standby may need days, and goes on later with the data that it has (C22). */
+	if (membership_is_standby(members, m->to)) {
+		if (n->now_ms < t->reserved_until_ms) {
+			if (!t->requested && t->stream.to == m->to)
+				stream_close(&t->stream);
+			return false;
+		}
+	} else {
+		t->reserved_until_ms = n->now_ms + NODE_TRANSFER_IDLE_MS;
+		if (!t->requested && membership_is_standby(members, t->stream.to))
+			stream_close(&t->stream);
+	}
 	if (t->requested || (t->stream.to && t->stream.to != m->to)) {
 		t->contested |= t->request.to != m->to;
 		return false;

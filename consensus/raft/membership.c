@@ -3,6 +3,8 @@
 #include "engine/base/assert.h"
 
 #define MEMBERSHIP_VERSION 1u
+#define HEAD_LEN 4u
+#define MEMBER_HEAD_LEN 8u
 
 const struct member *membership_find(const struct membership *m, uint32_t id)
 {
@@ -19,6 +21,13 @@ bool membership_is_voter(const struct membership *m, uint32_t id)
 	const struct member *found = membership_find(m, id);
 
 	return found && found->role == MEMBER_VOTER;
+}
+
+bool membership_is_standby(const struct membership *m, uint32_t id)
+{
+	const struct member *found = membership_find(m, id);
+
+	return found && member_is_standby(found);
 }
 
 uint32_t membership_voters(const struct membership *m)
@@ -46,12 +55,24 @@ static void member_copy(struct member *to, const struct member *from)
 	*to = clean;
 }
 
+static size_t encoded_len_with(const struct membership *m, const struct member *node)
+{
+	size_t len = HEAD_LEN + MEMBER_HEAD_LEN + strlen(node->addr);
+
+	for (uint32_t i = 0; i < m->count; i++)
+		if (m->m[i].id != node->id)
+			len += MEMBER_HEAD_LEN + strlen(m->m[i].addr);
+	return len;
+}
+
 enum vs_err membership_set(struct membership *m, const struct member *node)
 {
 	uint32_t at = 0;
 
 	if (!member_valid(node))
 		return VS_ERR_INVAL;
+	if (encoded_len_with(m, node) > MEMBERSHIP_ENCODED_MAX)
+		return VS_ERR_RANGE;
 	while (at < m->count && m->m[at].id < node->id)
 		at++;
 	if (at == m->count || m->m[at].id != node->id) {
@@ -140,7 +161,7 @@ enum vs_err membership_decode(struct membership *out, struct bytes b)
 	struct membership m = {0};
 	uint32_t last_id = 0, count;
 
-	if (reader_u8(&r) != MEMBERSHIP_VERSION)
+	if (b.len > MEMBERSHIP_ENCODED_MAX || reader_u8(&r) != MEMBERSHIP_VERSION)
 		return VS_ERR_BAD_FRAME;
 	count = reader_u8(&r);
 	if (reader_le16(&r) != 0 || count > MEMBERS_MAX)

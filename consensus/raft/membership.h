@@ -5,7 +5,8 @@
  * MEMBERS_MAX.  Voters elect and commit; learners receive the log and count
  * for nothing (Ongaro thesis 4.2.1).  One change touches one member, so any
  * majority of the old voters meets any majority of the new ones (thesis 4.1);
- * membership_one_step says whether that holds for two memberships.
+ * membership_one_step says whether that holds for two memberships.  A standby
+ * is a learner that is not to be promoted.
  *
  * Id 0 is no node: it is refused here, so a vote for "none" cannot be mistaken
  * for a vote for a node (F09).
@@ -27,7 +28,11 @@
 #include <stdint.h>
 
 #define MEMBERS_MAX 16u
-#define MEMBER_ADDR_MAX 64u /* bytes with the final zero */
+#define MEMBER_HOST_MAX 253u /* bytes of a DNS name */
+/* Bytes of HOST:PORT, with a final dot of the name and the final zero. */
+#define MEMBER_ADDR_MAX (MEMBER_HOST_MAX + 8u)
+/* The same before feature level 5. */
+#define MEMBER_OLD_ADDR_MAX 64u
 
 enum member_role {
 	MEMBER_LEARNER = 1,
@@ -46,7 +51,13 @@ struct membership {
 	struct member m[MEMBERS_MAX];
 };
 
-#define MEMBERSHIP_ENCODED_MAX (4u + MEMBERS_MAX * (8u + MEMBER_ADDR_MAX))
+/* It fits 7 members with the longest addresses, and MEMBERS_MAX with 119 bytes each. */
+#define MEMBERSHIP_ENCODED_MAX 2048u
+
+static inline bool member_is_standby(const struct member *m)
+{
+	return m->role == MEMBER_LEARNER && !m->promote;
+}
 
 /* The member with that id, or NULL; borrowed from m. */
 const struct member *membership_find(const struct membership *m, uint32_t id);
@@ -54,11 +65,13 @@ const struct member *membership_find(const struct membership *m, uint32_t id);
 /* True when id is a voter of m; false for strangers and learners. */
 bool membership_is_voter(const struct membership *m, uint32_t id);
 
+bool membership_is_standby(const struct membership *m, uint32_t id);
+
 uint32_t membership_voters(const struct membership *m);
 
 /*
  * Add or replace one member.  VS_ERR_INVAL (id 0, bad role, unterminated
- * address), VS_ERR_RANGE (MEMBERS_MAX reached); m is unchanged on error.
+ * address), VS_ERR_RANGE (beyond MEMBERS_MAX or MEMBERSHIP_ENCODED_MAX); m is unchanged on error.
  */
 enum vs_err VS_MUST_USE membership_set(struct membership *m, const struct member *node);
 

@@ -42,16 +42,17 @@ struct progress {
 	uint64_t match; /* durable there, as far as it told us */
 	uint64_t next;  /* first entry to send */
 	uint64_t commit_sent;
-	uint64_t wanted;     /* it waits for the commit of entries up to here */
-	uint64_t ack_sent;   /* it was told that the leader's disk has entries up to here */
-	bool probe_sent;     /* PROBE: one is on its way */
-	bool active;         /* answered since the last quorum check */
-	bool heard;          /* answered in this term */
-	uint64_t contact_ms; /* last answer or read request */
-	uint64_t nudge_ms;   /* last time a possibly stalled pipeline was probed */
-	uint64_t read_ctx;   /* highest heartbeat round it answered in this term */
-	uint64_t level_ctx;  /* the same, while its commit index was not ahead of the leader's */
-	uint32_t era;        /* see raft.h, "Damage" */
+	uint64_t wanted;       /* it waits for the commit of entries up to here */
+	uint64_t ack_sent;     /* it was told that the leader's disk has entries up to here */
+	bool probe_sent;       /* PROBE: one is on its way */
+	bool active;           /* answered since the last quorum check */
+	bool heard;            /* answered in this term */
+	uint64_t contact_ms;   /* last answer or read request */
+	uint64_t heartbeat_ms; /* when it was last sent a heartbeat that asks for an answer */
+	uint64_t nudge_ms;     /* last time a possibly stalled pipeline was probed */
+	uint64_t read_ctx;     /* highest heartbeat round it answered in this term */
+	uint64_t level_ctx;    /* the same, while its commit index was not ahead of the leader's */
+	uint32_t era;          /* see raft.h, "Damage" */
 
 	uint32_t fl_head, fl_count;
 	uint64_t fl_bytes;

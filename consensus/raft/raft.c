@@ -459,6 +459,7 @@ static void on_tick(struct raft *r, struct raft_update *up, bool busy)
 	elect_tick(r, up, busy);
 	if (r->role == RAFT_LEADER) {
 		repl_end_batch(r);
+		r->standby_due = r->trail.last;
 		member_transfer_step(r, up);
 		member_promote(r, up);
 		if (r->now_ms >= r->heartbeat_due_ms)
@@ -693,6 +694,16 @@ bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term)
 		return false;
 	*term = trail_term(&r->trail, index);
 	return true;
+}
+
+uint64_t raft_bytes_between(const struct raft *r, uint64_t after, uint64_t last)
+{
+	uint64_t bytes = 0;
+
+	vs_assert(after >= r->trail.base_index && last <= r->trail.last);
+	while (after < last)
+		bytes += trail_len(&r->trail, ++after);
+	return bytes;
 }
 
 uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms,

@@ -193,6 +193,9 @@ const struct membership *raft_members(const struct raft *r);
 /* Term of an entry of the log; false when it is not known. */
 bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term);
 
+/* The length of the entries behind `after`, up to `last`.  The log has them all. */
+uint64_t raft_bytes_between(const struct raft *r, uint64_t after, uint64_t last);
+
 /*
  * Entries up to this index are applied, and not needed by any peer that answered within
  * within_ms and is not in except (may be NULL); compaction beyond it sends the others a

@@ -84,7 +84,8 @@ struct raft {
 	/* Leader. */
 	struct progress peers[RAFT_PEERS_MAX];
 	uint32_t peer_count;
-	uint64_t term_first; /* index of this term's NOOP */
+	uint64_t term_first;  /* index of this term's NOOP */
+	uint64_t standby_due; /* standbys are sent the entries up to here */
 	uint64_t uncommitted_bytes;
 	uint64_t wanted; /* others wait for the commit of entries up to here */
 	struct raft_batch {

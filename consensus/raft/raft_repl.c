@@ -14,6 +14,9 @@
  * proposals in turn.  The follower then commits them itself, a round trip before the leader
  * could tell it (C16).  Nobody waits for the other peers then, so they get small entries in
  * batches, at the latest with the next tick.
+ *
+ * Nobody ever waits for a standby.  It gets entries once a tick, and no extra heartbeats, so its
+ * messages do not grow in number with the load.
  */
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft_int.h"
@@ -73,6 +76,8 @@ static void add_to_batch(struct raft *r, uint32_t origin, uint64_t first, uint64
 
 static bool awaits_batch(const struct raft *r, const struct progress *p)
 {
+	if (membership_is_standby(&r->members, p->id))
+		return p->state == PROGRESS_REPLICATE && p->next > r->standby_due;
 	return r->batch.origin && r->batch.origin != p->id && p->next >= r->batch.first &&
 	       p->next > r->wanted && p->state == PROGRESS_REPLICATE && !r->transfer_to &&
 	       !r->read_count;
@@ -107,6 +112,7 @@ void repl_lead(struct raft *r, struct raft_update *up)
 	r->heartbeat_due_ms = r->now_ms + r->cfg.heartbeat_ms;
 	r->quorum_due_ms = r->now_ms + r->cfg.election_ms;
 	r->term_first = r->trail.last + 1;
+	r->standby_due = r->trail.last;
 	r->uncommitted_bytes = 0;
 	for (uint64_t i = r->commit + 1; i <= r->trail.last; i++)
 		r->uncommitted_bytes += trail_len(&r->trail, i);
@@ -252,8 +258,13 @@ static void heartbeat_to(struct raft *r, struct raft_update *up, struct progress
 void repl_heartbeat(struct raft *r, struct raft_update *up)
 {
 	vs_assert(r->role == RAFT_LEADER);
-	for (uint32_t i = 0; i < r->peer_count; i++)
-		heartbeat_to(r, up, &r->peers[i], 0);
+	for (struct progress *p = r->peers; p < r->peers + r->peer_count; p++) {
+		if (membership_is_standby(&r->members, p->id) &&
+		    r->now_ms - p->heartbeat_ms < r->cfg.heartbeat_ms)
+			continue;
+		p->heartbeat_ms = r->now_ms;
+		heartbeat_to(r, up, p, 0);
+	}
 	r->heartbeat_due_ms = r->now_ms + r->cfg.heartbeat_ms;
 }
 
@@ -287,6 +298,7 @@ static void flush_peer(struct raft *r, struct raft_update *up, struct progress *
 	ack_proposals(r, up, p);
 	/* A commit that no entry carries goes at once when somebody there waits for it. */
 	if (min_u64(r->commit, p->match) > p->commit_sent &&
+	    !membership_is_standby(&r->members, p->id) &&
 	    p->commit_sent < max_u64(r->wanted, p->wanted > p->ack_sent ? p->wanted : 0))
 		heartbeat_to(r, up, p, MESSAGE_NOTICE);
 }

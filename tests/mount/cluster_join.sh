@@ -55,12 +55,10 @@ cl_kill 1
 echo after >"$T/m2/after" || fail "the new cluster does not survive its founder"
 
 # --- the leader removes itself
-cl_start 1 timeout=10
+cl_start 1
 vs_wait 120 healthy 1 || fail "not healthy with the founder: $(cat "$T/out")"
 vs_expect 0 '' cl_admin 1 transfer-leader 1
-# It may be cut off before it learns of the commit, and must then say so.
-cl_admin 1 member remove 1 >"$T/out" 2>&1 || grep -q "check 'member list' on another node" "$T/out" ||
-	fail "$(cat "$T/out")"
+vs_expect 0 '' cl_admin 1 member remove 1
 vs_wait 120 healthy 2 || fail "not healthy after the removal: $(cat "$T/out")"
 ! cl_admin 2 member list | grep -qF "$(cl_addr 1)" || fail "node 1 is still a member"
 exit 0

@@ -131,7 +131,7 @@ start $b
 expect_healthy 1 2 3
 [ "$(cl_number $a revoked_keys)" = 2 ] || fail "the rebuilt node lacks the list"
 
-# A removed member's certificate needs a revocation of its own.
-vs_expect 0 "revoke node $gone" cl_admin $a member remove "$gone"
-vs_expect 0 "of node-$gone" cl_admin $a revoke node "$gone"
+# A removal revokes the member's key, and the revocation of earlier releases' manual still works.
+vs_expect 0 "certificate of node $gone is revoked" cl_admin $a member remove "$gone"
 [ "$(cl_number $a revoked_keys)" = 3 ] || fail "the removed member's new key is not revoked"
+vs_expect 0 "of node-$gone" cl_admin $a revoke node "$gone"

@@ -12,8 +12,9 @@
 . "$SRC/tests/mount/lib_client.sh"
 # shellcheck source=tests/mount/lib_release.sh
 . "$SRC/tests/mount/lib_release.sh"
+# shellcheck source=tests/mount/lib_manual.sh
+. "$SRC/tests/mount/lib_manual.sh"
 
-declare -A MACHINE=([root@alpha]=1 [root@beta]=2 [root@gamma]=3 [root@delta]=4)
 ENDPOINT=tier-endpoint=http://$(cl_addr 9)
 unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
@@ -47,16 +48,9 @@ mount_client()
 	vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
 }
 
-scp() # FILE HOST:PATH
-{
-	cp "$1" "$T/identity${MACHINE[${2%%:*}]}"
-}
-
 ssh() # HOST COMMAND...
 {
-	local id=${MACHINE[$1]} command=${*:2}
-	command=${command//\/etc\/veristore\/identity/$T/identity$id}
-	as_installed "$id" eval "${command//\/srv\/veristore/$T/d$id}"
+	as_installed "${MACHINE[$1]}" eval "$(on_machine "$@")"
 }
 
 apt-get()
@@ -109,17 +103,6 @@ restore_when_healthy() # NAME
 	cl_same 1 2 3
 	await_health
 	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
-}
-
-follow() # PAGE BLOCK
-{
-	local text
-	text=$(awk -v mark="<!-- $2 -->" '$0 == mark {on = 1; next} on && /^    / {print; seen = 1; next}
-		on && seen {exit}' "$SRC/docs/$1.md" |
-		sed "s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/
-			/; do\$/!s/\$/ || fail 'a command of $2 fails'/")
-	[ -n "$text" ] || fail "$1.md has no block $2"
-	eval "$text"
 }
 
 await_health()

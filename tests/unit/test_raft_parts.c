@@ -160,6 +160,25 @@ static void membership_table(void **state)
 	assert_true(membership_equal(&full, &n));
 }
 
+static void membership_of_long_names(void **state)
+{
+	struct member a = {.role = MEMBER_VOTER};
+	uint8_t buf[MEMBERSHIP_ENCODED_MAX];
+	struct membership m = {0}, n;
+
+	(void)state;
+	memset(a.addr, 'x', sizeof a.addr - 1);
+	for (a.id = 1; a.id <= 7; a.id++)
+		assert_int_equal(membership_set(&m, &a), VS_OK);
+	assert_int_equal(membership_set(&m, &a), VS_ERR_RANGE);
+	a.id = 7;
+	assert_int_equal(membership_set(&m, &a), VS_OK);
+	assert_int_equal(membership_decode(&n,
+					   bytes_of(buf, membership_encode(&m, buf, sizeof buf))),
+			 VS_OK);
+	assert_true(membership_equal(&m, &n));
+}
+
 static void membership_hostile(void **state)
 {
 	struct membership m = {0}, n;
@@ -417,11 +436,11 @@ static void codec_noise(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(quorum_table),     cmocka_unit_test(trail_against_model),
-		cmocka_unit_test(membership_table), cmocka_unit_test(membership_hostile),
-		cmocka_unit_test(progress_windows), cmocka_unit_test(codec_round_trip),
-		cmocka_unit_test(codec_damaged),    cmocka_unit_test(codec_hostile),
-		cmocka_unit_test(codec_noise),
+		cmocka_unit_test(quorum_table),       cmocka_unit_test(trail_against_model),
+		cmocka_unit_test(membership_table),   cmocka_unit_test(membership_of_long_names),
+		cmocka_unit_test(membership_hostile), cmocka_unit_test(progress_windows),
+		cmocka_unit_test(codec_round_trip),   cmocka_unit_test(codec_damaged),
+		cmocka_unit_test(codec_hostile),      cmocka_unit_test(codec_noise),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,8 @@
 
 #include <cmocka.h>
 
+#define LABEL "a123456789b123456789c123456789d123456789e123456789f123456789."
+
 #define ARGS_MAX 12
 
 static enum vs_err parse(const char *const *args, struct config *c, char *why)
@@ -486,8 +488,7 @@ static void client_sources(void **state)
 		{"veristore://a:1:/dir", "[IPV6]:PORT"},
 		{"veristore://a:1,b:1", "not with commas"},
 		{"veristore://1@a:1", "no node id"},
-		{"veristore://a123456789b123456789c123456789d123456789e123456789f123456789:7000",
-		 "longer than 63"},
+		{"veristore://" LABEL LABEL LABEL LABEL LABEL ":7000", "at most 253"},
 		{"veristore://a:1+a:2+a:3+a:4+a:5+a:6+a:7+a:8+a:9+b:1+b:2+b:3+b:4+b:5+b:6+b:7+b:8",
 		 "more than"},
 		{"veristore://a:1/x/../y", "'..'"},

@@ -133,7 +133,7 @@ static void F86_slow_peer(void **state)
 static void peer_restarts(void **state)
 {
 	struct transport_config c = end_config(&b, 2);
-	char addr[FRAME_ADDR_MAX], text[160];
+	char addr[FRAME_ADDR_MAX], text[FRAME_ADDR_MAX + 96];
 	int held;
 
 	(void)state;

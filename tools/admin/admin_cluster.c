@@ -48,6 +48,31 @@ static void print_node(const struct admin_frame *f, const char *id)
 	       admin_cluster_number(f, id, "clients"));
 }
 
+static void print_lag(FILE *out, const struct admin_frame *f, const char *id)
+{
+	char bytes[HUMAN_MAX];
+	struct admin_field role;
+
+	if (strcmp(admin_cluster_text(f, id, "role", &role), "standby") != 0)
+		return;
+	fprintf(out, "  standby %s: lag %.1f s, %s%s\n", id,
+		(double)admin_cluster_number(f, id, "lag_ms") / 1000,
+		human_bytes(admin_cluster_number(f, id, "lag_bytes"), bytes),
+		admin_cluster_number(f, id, "has_caught_up") ? ""
+							     : "; it has no complete copy yet");
+}
+
+void admin_cluster_print_standbys(FILE *out, const struct admin_frame *f)
+{
+	static struct admin_field ids;
+	char *at;
+
+	if (!*admin_text(f, "node_ids", &ids))
+		return;
+	for (const char *id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at))
+		print_lag(out, f, id);
+}
+
 void admin_cluster_print(const struct admin_frame *f)
 {
 	static struct admin_field ids;
@@ -59,6 +84,7 @@ void admin_cluster_print(const struct admin_frame *f)
 	       "match", "applied", "lag", "heard", "free", "fsync p99", "clients");
 	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at))
 		print_node(f, id);
+	admin_cluster_print_standbys(stdout, f);
 }
 
 /* --- commands --- */
@@ -90,24 +116,51 @@ static enum admin_exit member_list(struct admin_client *c)
 	return ADMIN_OK;
 }
 
+static void report_removal(const struct admin_frame *f, const char *id)
+{
+	struct admin_field field;
+	const char *certificate = admin_text(f, "certificate", &field);
+
+	if (admin_number(f, "unchecked"))
+		admin_say("node %s did not answer, so it was not checked for last copies; keep its "
+			  "data directory until 'veristore-admin scrub' is clean",
+			  id);
+	if (!strcmp(certificate, "revoked"))
+		admin_say("the certificate of node %s is revoked", id);
+	else if (!strcmp(certificate, "revoking"))
+		admin_say("the other members now revoke the certificate of node %s", id);
+	else if (!strcmp(certificate, "shared"))
+		admin_say("a key of node %s stays valid, because another member uses it", id);
+	else if (!strcmp(certificate, "unknown"))
+		admin_say("the cluster knows no key of node %s; if it has a certificate, use "
+			  "'veristore-admin revoke file'",
+			  id);
+	if (admin_number(f, "backup_failed"))
+		admin_say("the metadata backup in the bucket lacks this revocation; run "
+			  "'veristore-admin tier backup'");
+}
+
 enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
 {
-	static const char use[] = "member list | add ID@HOST:PORT | promote ID | remove ID";
+	static const char use[] =
+		"member list | add [--standby] ID@HOST:PORT | promote ID | remove ID";
+	bool standby = false;
+	const struct admin_option options[] = {{"standby", &standby, NULL}, {0}};
 	struct admin_request r;
 	struct admin_frame f;
 	enum admin_exit rc;
 	char *addr = NULL;
 	uint64_t id;
 
-	if (admin_usage(c, &argc, &argv, NULL, 1, 2, use, &rc))
+	if (admin_usage(c, &argc, &argv, options, 1, 2, use, &rc))
 		return rc;
-	if (argc == 1 && !strcmp(argv[0], "list"))
+	if (argc == 1 && !standby && !strcmp(argv[0], "list"))
 		return member_list(c);
 	if (argc == 2 && !strcmp(argv[0], "add"))
 		addr = strchr(argv[1], '@');
 	if (addr)
 		*addr++ = 0;
-	if (argc != 2 ||
+	if (argc != 2 || (standby && !addr) ||
 	    (!strcmp(argv[0], "add")
 		     ? !addr
 		     : strcmp(argv[0], "promote") != 0 && strcmp(argv[0], "remove") != 0) ||
@@ -116,20 +169,13 @@ enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, "member", false);
-	admin_put_text(&r.w, "op", argv[0]);
+	admin_put_text(&r.w, "op", standby ? "add-standby" : argv[0]);
 	admin_put_number(&r.w, "id", id);
 	if (addr)
 		admin_put_text(&r.w, "addr", addr);
 	rc = admin_call(c, &r, &f);
-	if (!rc && admin_number(&f, "unchecked"))
-		admin_say("node %s did not answer, so it was not checked for last copies; keep its "
-			  "data directory until 'veristore-admin scrub' is clean",
-			  argv[1]);
-	if (!rc && admin_number(&f, "uses_tls"))
-		admin_say(
-			"removal does not revoke a certificate: until 'veristore-admin revoke node "
-			"%s', its holder can still mount as a client",
-			argv[1]);
+	if (!rc)
+		report_removal(&f, argv[1]);
 	return rc;
 }
 

@@ -8,8 +8,12 @@
 
 #include "tools/admin/admin_client.h"
 
+#include <stdio.h>
+
 /* One line a node, from an answer of "status"; nothing when it has none. */
 void admin_cluster_print(const struct admin_frame *f);
+/* Only its lines about the lag of standbys. */
+void admin_cluster_print_standbys(FILE *out, const struct admin_frame *f);
 
 /* The field nodeID_what of an answer; 0 and "" when it has none. */
 uint64_t admin_cluster_number(const struct admin_frame *f, const char *id, const char *what);

@@ -4,11 +4,13 @@
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/config.h"
+#include "tools/common/human.h"
 #include "tools/common/json.h"
 #include "tools/common/words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 
 struct target {
 	const char *dir;
@@ -54,8 +56,30 @@ static enum admin_exit finish(const struct admin_client *c, struct target *t, en
 	return vs_err_class(err) == VS_CLASS_USER ? ADMIN_UNREACHABLE : ADMIN_FAILED;
 }
 
+static void tell_age(const struct datadir_info *info)
+{
+	const time_t then = time(NULL) - (time_t)((info->age_ms + 999) / 1000);
+	char age[HUMAN_MAX], date[32];
+	struct tm tm;
+
+	if (!info->has_age) {
+		fputs("The age of this standby's state is unknown: it has not caught up with its\n"
+		      "cluster since it joined or was rebuilt, and may lack any or all of the "
+		      "files.\n",
+		      stderr);
+		return;
+	}
+	strftime(date, sizeof date, "%F %T UTC", gmtime_r(&then, &tm));
+	fprintf(stderr,
+		"The state of this standby is %s old: it has all that was written before\n"
+		"%s. Later writes may be missing.\n",
+		human_seconds((info->age_ms + 999) / 1000, age), date);
+}
+
 static void warn_of_force(const struct datadir_info *info)
 {
+	if (info->is_standby)
+		tell_age(info);
 	fprintf(stderr,
 		"Node %u will become the only member of a new cluster.\n"
 		"Its log ends at index %" PRIu64 ". Acknowledged writes that it had not received\n"
@@ -86,8 +110,12 @@ enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char *
 		warn_of_force(&t.info);
 		err = yes || admin_confirmed() ? datadir_force_new_cluster(t.env) : VS_ERR_INVAL;
 	}
-	return finish(c, &t, err,
-		      "is now a cluster of one; start it as before and add nodes with join=");
+	return finish(
+		c, &t, err,
+		t.info.is_standby
+			? "is now a cluster of one; start it without the option standby, "
+			  "and add nodes with join="
+			: "is now a cluster of one; start it as before and add nodes with join=");
 }
 
 enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv)
@@ -115,6 +143,14 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 		      "is old; in that case confirm it once more");
 }
 
+static bool still_fit(struct membership members, const struct membership *addresses)
+{
+	for (uint32_t i = 0; i < addresses->count; i++)
+		if (membership_set(&members, &addresses->m[i]))
+			return false;
+	return true;
+}
+
 enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
 {
 	char why[CONFIG_WHY_MAX];
@@ -140,6 +176,10 @@ enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
 		if (membership_find(&t.info.members, addresses.m[i].id))
 			continue;
 		admin_say("%s: there is no node %u in this cluster", t.dir, addresses.m[i].id);
+		err = VS_ERR_INVAL;
+	}
+	if (!err && !still_fit(t.info.members, &addresses)) {
+		admin_say("the addresses of all members together are too long");
 		err = VS_ERR_INVAL;
 	}
 	if (!err)

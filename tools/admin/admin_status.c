@@ -366,5 +366,7 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 	/* Scripts compare the output, and cron mails what goes to stderr. */
 	if (!c->json && isatty(STDERR_FILENO) && *admin_text(&f, "note", &note) && !fflush(stdout))
 		words_line(stderr, "note: %s", note.text);
+	if (!c->json && isatty(STDERR_FILENO) && !fflush(stdout))
+		admin_cluster_print_standbys(stderr, &f);
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }

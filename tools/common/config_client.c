@@ -19,7 +19,7 @@ static const char *take_seed(const char *text, size_t len, char out[MEMBER_ADDR_
 	size_t host_len = colon ? (size_t)(colon - text) : len;
 
 	if (len >= MEMBER_ADDR_MAX)
-		return "it is longer than 63 bytes";
+		return "it is too long: a host name has at most 253 bytes";
 	if (memchr(text, ',', len))
 		return "separate addresses with '+', not with commas";
 	if (memchr(text, '@', len))

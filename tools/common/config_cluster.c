@@ -48,8 +48,8 @@ enum vs_err config_parse_node(const char *value, struct config *config, char *wh
 	    (*p && !config_address(p + 1, strlen(p + 1), c->addr)))
 		return config_error(why,
 				    "invalid option node=%.64s: expected ID or ID@HOST:PORT, with "
-				    "an id of 1 or more",
-				    value);
+				    "an id of 1 or more and a host of at most %u bytes",
+				    value, MEMBER_HOST_MAX);
 	return VS_OK;
 }
 
@@ -64,6 +64,12 @@ enum vs_err config_members(const char *value, struct membership *out, char *why)
 
 		if (number(&p, "@", 1, UINT32_MAX, &m.id) && *p == '@')
 			len = strcspn(++p, "+");
+		if (len >= MEMBER_ADDR_MAX)
+			return config_error(
+				why,
+				"option cluster=: the address of node %u is too long; a "
+				"host name has at most %u bytes",
+				m.id, MEMBER_HOST_MAX);
 		if (!len || !config_address(p, len, m.addr))
 			return config_error(why,
 					    "invalid option cluster=%.128s: expected "
@@ -77,9 +83,15 @@ enum vs_err config_members(const char *value, struct membership *out, char *why)
 				return config_error(
 					why, "option cluster=: two nodes have the address %s",
 					m.addr);
-		if (membership_set(out, &m))
+		if (out->count == MEMBERS_MAX)
 			return config_error(why, "option cluster=: more than %u nodes",
 					    MEMBERS_MAX);
+		if (membership_set(out, &m))
+			return config_error(why,
+					    "option cluster=: the addresses are too long; together "
+					    "with 8 bytes "
+					    "for each node they may have %u bytes",
+					    MEMBERSHIP_ENCODED_MAX - 4);
 		p += len;
 		if (!*p)
 			return VS_OK;
@@ -151,11 +163,16 @@ enum vs_err config_cluster_check(struct config_cluster *c, char *why)
 	bool tls = *c->cert || *c->key || *c->ca;
 
 	if (!c->node) {
-		if (c->members.count || *c->join || tls || c->insecure || c->feature_level)
+		if (c->members.count || *c->join || c->standby || tls || c->insecure ||
+		    c->feature_level)
 			return config_error(why, "option node= is missing: cluster options need "
 						 "the id of this node");
 		return VS_OK;
 	}
+	if (c->standby && c->members.count > 1)
+		return config_error(why,
+				    "option standby needs join= instead of cluster=: a standby "
+				    "joins a running cluster");
 	if (!c->members.count == !*c->join)
 		return config_error(why, "option node= needs exactly one of cluster= (the initial "
 					 "members) and join= (a member of a running cluster)");

@@ -1,7 +1,7 @@
 /*
  * config_cluster: the options that make a daemon one node of a cluster.
  *
- *   node=ID[@HOST:PORT]  cluster=ID@HOST:PORT+ID@HOST:PORT...  join=HOST:PORT
+ *   node=ID[@HOST:PORT]  cluster=ID@HOST:PORT+ID@HOST:PORT...  join=HOST:PORT  standby
  *   timeout=DURATION  tls-cert= tls-key= tls-ca=FILE  insecure-plaintext
  *
  * identity=FILE supplies what is not given of these.  The file begins with the lines
@@ -30,7 +30,8 @@ struct config_cluster {
 	struct membership members;  /* of cluster=; empty: join */
 	char join[MEMBER_ADDR_MAX];
 	struct membership contacts; /* of identity=: the members to join through */
-	bool must_exist;            /* the options do not allow creating the cluster */
+	bool standby;
+	bool must_exist; /* the options do not allow creating the cluster */
 	bool members_from_identity;
 	uint32_t timeout_s;
 	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */

@@ -111,6 +111,11 @@ const struct config_option config_options[] = {
 	 "Join a running cluster through the member at this address. The new node votes once it "
 	 "has caught up. Used only at the first start.",
 	 FIELD(CUSTOM, cluster.join), .reloads = true, .parse = config_parse_join},
+	{SECTION_CLUSTER, "standby", NULL, "join as a standby, which only receives the log",
+	 "Join as a standby for a second site. It receives the log, but never votes, serves no "
+	 "files and delays no write. It needs `--no-mount`, and stays a standby until "
+	 "`veristore-admin force-new-cluster`.",
+	 FIELD(FLAG, cluster.standby), .default_text = "off"},
 	{SECTION_CLUSTER, "timeout", "DURATION", "longest wait for a majority or tier",
 	 "How long a call waits for a majority, or for the object store, before it fails with "
 	 "`EIO`.",
@@ -272,7 +277,8 @@ static const struct config_term values[] = {
 		     "seconds, except in `lease=`. The unit `m` is minutes. The words `off`, "
 		     "`never` and `none` mean 0. The values of `commit=`, `scrub=`, `recovered=` "
 		     "and `timeout=` are rounded down to whole seconds."},
-	{"HOST:PORT", "Written like `alpha:7000` or `[::1]:7000`, in at most 63 bytes."},
+	{"HOST:PORT",
+	 "Written like `alpha:7000` or `[::1]:7000`, with a host of at most 253 bytes."},
 	{.words = NULL},
 };
 

@@ -72,6 +72,8 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .members = cc->members,
 				       .join = *cc->join ? cc->join : NULL,
 				       .contacts = cc->contacts,
+				       .standby = cc->standby,
+				       .serves_files = !c->no_mount || *c->s3.address,
 				       .must_exist = cc->must_exist,
 				       .needs_all_founders = cc->members_from_identity,
 				       .marker = member_file_marker(cc),

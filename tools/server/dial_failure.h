@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DIAL_TEXT_MAX 256u
+#define DIAL_TEXT_MAX 512u
 
 struct dial_outcome {
 	enum vs_err err;

@@ -58,21 +58,12 @@ static bool has(const struct node_peer *p, uint32_t fault)
 	return p->health.faults & fault;
 }
 
-static const struct node_peer *member(const struct node_status *s, uint32_t id)
-{
-	for (uint32_t i = 0; i < s->count; i++)
-		if (s->peer[i].id == id)
-			return &s->peer[i];
-	return NULL;
-}
-
 /* Report the certificates that have expired, or else those that soon will. */
 static void check_certificates(const struct health_facts *f, bool expired, struct health *h)
 {
 	uint64_t reported_ca = 0;
 
-	for (uint32_t i = 0; i < f->cluster->count; i++) {
-		const struct node_peer *p = &f->cluster->peer[i];
+	for (const struct node_peer *p = f->cluster->peer; p < node_status_end(f->cluster); p++) {
 		uint64_t expiry = p->health.cert_expiry_s;
 		const char *verb = expired ? "expired" : "expires";
 		char date[TLS_DATE_MAX];
@@ -102,10 +93,11 @@ static bool is_kept_out_by_tls(const struct health_facts *f, uint32_t i)
 /* True if there is such a member. */
 static bool check_tls(const struct health_facts *f, struct health *h)
 {
+	const uint32_t count = f->cluster->count + f->cluster->standby_count;
 	bool any = false;
 
 	/* First, because this node's own revocation makes all others refuse it. */
-	for (uint32_t i = 0; i < f->cluster->count; i++) {
+	for (uint32_t i = 0; i < count; i++) {
 		const struct node_peer *p = &f->cluster->peer[i];
 
 		if (f->revoked[i])
@@ -113,7 +105,7 @@ static bool check_tls(const struct health_facts *f, struct health *h)
 				      "the certificate of node %u (%s) is revoked", p->id, p->addr);
 		any |= f->revoked[i];
 	}
-	for (uint32_t i = 0; i < f->cluster->count; i++) {
+	for (uint32_t i = 0; i < count; i++) {
 		const struct node_peer *p = &f->cluster->peer[i];
 
 		if (f->revoked[i] || !is_kept_out_by_tls(f, i))
@@ -127,7 +119,7 @@ static bool check_tls(const struct health_facts *f, struct health *h)
 
 static void check_majority(const struct node_status *s, bool tls_fails, struct health *h)
 {
-	const struct node_peer *leader = member(s, s->leader);
+	const struct node_peer *leader = node_status_find(s, s->leader);
 	bool led = leader && !has(leader, NODE_FAULT_UNREACHABLE);
 	uint32_t voters = 0, reachable = 0, copied = 0, damaged = 0, needed;
 
@@ -316,10 +308,28 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 			      p->damage.other ? "metadata, and waits for an intact copy" : "data",
 			      damaged);
 	check_clock(p, h);
-	check_trust(member(f->cluster, f->cluster->id), p, h);
+	check_trust(node_status_find(f->cluster, f->cluster->id), p, h);
 	if (has(p, NODE_FAULT_TLS_FILES) && !has(p, NODE_FAULT_STARVED))
 		health_report(h, CERT_UNUSABLE, p->id,
 			      "node %u cannot use the certificate files on its disk", p->id);
+}
+
+/* Its link and disk are expected to be slow, so only their effect on the lag is reported. */
+static void check_standby(const struct health_facts *f, const struct node_peer *p, struct health *h)
+{
+	const struct node_lag *lag = &p->standby_lag;
+	const bool is_unreachable = has(p, NODE_FAULT_UNREACHABLE);
+	char age[HUMAN_MAX], bytes[HUMAN_MAX];
+
+	if (!is_unreachable)
+		check_member(f, p, NODE_FAULT_BEHIND | NODE_FAULT_LOSSY | NODE_FAULT_DISK_SLOW, h);
+	if (!is_unreachable && lag->is_dated && lag->ms < HEALTH_STANDBY_LAG_S * UINT64_C(1000))
+		return;
+	health_report(h, is_unreachable ? STANDBY_UNREACHABLE : STANDBY_BEHIND, p->id,
+		      "standby %u (%s) %s%s %s and %s behind", p->id, p->addr,
+		      is_unreachable ? "is unreachable, and " : "",
+		      lag->is_dated ? "is" : "has no complete copy yet: it is at least",
+		      human_seconds(lag->ms / 1000, age), human_bytes(lag->bytes, bytes));
 }
 
 static void check_cluster(const struct health_facts *f, struct health *h)
@@ -332,14 +342,16 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 		health_report(h, STARTING, s->id, "node %u is joining the cluster", s->id);
 		return;
 	}
-	if (!member(s, s->id)) {
+	if (!node_status_find(s, s->id)) {
 		health_report(h, NOT_MEMBER, s->id, "node %u is not a member of the cluster",
 			      s->id);
 		return;
 	}
+	if (node_status_find(s, s->id)->is_standby && !majority_awaits_space(s))
+		full = 0; /* its own disk stops no writer */
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
-	for (uint32_t i = 0; i < s->count; i++)
+	for (uint32_t i = 0; i < s->count + s->standby_count; i++)
 		if (f->has_other_history[i])
 			health_report(h, OTHER_HISTORY, s->peer[i].id,
 				      "node %u (%s) has another history than this node",
@@ -354,6 +366,8 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 		if (!is_kept_out_by_tls(f, i) && !f->has_other_history[i])
 			check_member(f, &s->peer[i],
 				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
+	for (const struct node_peer *p = s->peer + s->count; p < node_status_end(s); p++)
+		check_standby(f, p, h);
 	if (skew_in_dispute(&s->dispute, f->serves_s3, skew))
 		health_report(h, CLOCK_SKEW, 0, "%s", skew);
 	check_certificates(f, false, h);
@@ -557,14 +571,22 @@ static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, st
 			      tls_date(s3->expires_at, date));
 }
 
+/* A busy link to a standby delays the probes. */
+static bool involves_standby(const struct node_status *s, const struct node_peer *p)
+{
+	const struct node_peer *other = node_status_find(s, p->health.undialable);
+
+	return p->is_standby || (other && other->is_standby);
+}
+
 /* Only if nothing else is wrong: the others often have the same problem, and this names no cause.
  */
 static void check_peer_setup(const struct node_status *s, struct health *h)
 {
 	if (!s || h->count)
 		return;
-	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
-		if (p->health.undialable)
+	for (const struct node_peer *p = s->peer; p < node_status_end(s); p++)
+		if (p->health.undialable && !involves_standby(s, p))
 			health_report(h, PEER_SETUP, p->id,
 				      "node %u cannot open a new connection to node %u, or misses "
 				      "its messages",

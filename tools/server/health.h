@@ -21,7 +21,8 @@
 #include "tools/server/dial_failure.h"
 
 #define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
-#define HEALTH_REASON_MAX 256u
+#define HEALTH_REASON_MAX 500u
+#define HEALTH_STANDBY_LAG_S 30u    /* a standby that is so far behind is reported */
 #define HEALTH_FREE_PERCENT_MIN 10u /* as in the packaged alert rule */
 
 enum health_state {

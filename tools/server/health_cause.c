@@ -134,6 +134,14 @@ static const struct {
 	[BEHIND] = {"node-behind", HEALTH_DEGRADED,
 		    "wait if it is catching up or receiving a snapshot; otherwise check its disk "
 		    "and its log, and restart it"},
+	[STANDBY_UNREACHABLE] = {"standby-unreachable", HEALTH_DEGRADED,
+				 "writes go on, but have no copy at the second site; start the "
+				 "standby or repair its link, "
+				 "or remove it with 'veristore-admin member remove'"},
+	[STANDBY_BEHIND] = {"standby-behind", HEALTH_DEGRADED,
+			    "wait if its lag in 'veristore-admin member list' falls; otherwise its "
+			    "link or its disk "
+			    "is too slow for the rate of writes"},
 	[REPLICA_DAMAGE] = {"replica-damaged", HEALTH_DEGRADED,
 			    "keep all nodes running and run 'veristore-admin scrub': the node "
 			    "repairs or rebuilds itself from intact peers; then check its disk"},

@@ -201,7 +201,7 @@ bool restart_has_lost_member_address(const struct admin_commands *c)
 
 	if (!c->replica || !replica_cluster_status(c->replica, &s))
 		return false;
-	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
+	for (const struct node_peer *p = s.peer; p < node_status_end(&s); p++)
 		if (p->id == s.id && !socket_split(p->addr, host, &port) && socket_is_exact(host))
 			return is_foreign_address(p->addr);
 	return false;

@@ -1,5 +1,6 @@
 #include "tools/server/serve_cluster.h"
 
+#include "consensus/cluster_revocation.h"
 #include "engine/base/assert.h"
 #include "tools/server/admin_commands.h"
 
@@ -29,9 +30,30 @@ static void put_text(struct writer *w, uint32_t id, const char *what, const char
 
 static const char *role_of(const struct node_peer *p)
 {
+	if (p->is_standby)
+		return "standby";
 	if (!p->known)
 		return "silent";
 	return p->member == MEMBER_LEARNER ? "learner" : raft_role_name(p->role);
+}
+
+/* The fields without an id are those of the standby that is furthest behind. */
+static void put_standbys(const struct node_status *st, struct writer *w)
+{
+	struct node_lag worst = {0};
+
+	for (const struct node_peer *p = st->peer + st->count; p < node_status_end(st); p++) {
+		put_number(w, p->id, "lag_ms", p->standby_lag.ms);
+		put_number(w, p->id, "lag_bytes", p->standby_lag.bytes);
+		put_number(w, p->id, "has_caught_up", p->standby_lag.is_dated);
+		if (!worst.id || p->standby_lag.ms > worst.ms)
+			worst = p->standby_lag;
+	}
+	admin_put_number(w, "standbys", st->standby_count);
+	if (!worst.id)
+		return;
+	admin_put_number(w, "standby_lag_ms", worst.ms);
+	admin_put_number(w, "standby_lag_bytes", worst.bytes);
 }
 
 void serve_put_cluster(struct replica *r, const struct node_status *st, struct writer *w)
@@ -43,7 +65,8 @@ void serve_put_cluster(struct replica *r, const struct node_status *st, struct w
 	admin_put_number(w, "leader", st->leader);
 	admin_put_number(w, "feature_level", cluster_feature_level(replica_store(r)));
 	admin_put_number(w, "nodes", st->count);
-	for (uint32_t i = 0; i < st->count; i++) {
+	put_standbys(st, w);
+	for (uint32_t i = 0; i < st->count + st->standby_count; i++) {
 		const struct node_peer *p = &st->peer[i];
 
 		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
@@ -93,7 +116,9 @@ const char *serve_role(struct replica *r)
 {
 	struct node_status st;
 
-	return replica_cluster_status(r, &st) ? raft_role_name(st.role) : "single";
+	if (!replica_cluster_status(r, &st))
+		return "single";
+	return cluster_is_standby(replica_cluster(r)) ? "standby" : raft_role_name(st.role);
 }
 
 const char *serve_peer_obstacle(const struct node_peer *p)
@@ -132,9 +157,8 @@ static uint32_t collect_scrubs(struct node *n, struct node_status *st, uint64_t 
 		if (p->id == st->id || p->scrub == scrub)
 			continue;
 		p->known = false;
-		for (uint32_t k = 0; k < now.count; k++)
-			if (now.peer[k].id == p->id)
-				*p = now.peer[k];
+		if (node_status_find(&now, p->id))
+			*p = *node_status_find(&now, p->id);
 		if (can_work(p) && p->scrub != scrub) {
 			node_scrub_ask(n, p->id, scrub);
 			count++;
@@ -153,6 +177,7 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 
 	node_scrub_done(n, scrub, own->errors, own->mended);
 	node_status(n, &st);
+	st.count += st.standby_count;
 	for (;;) {
 		left = collect_scrubs(n, &st, scrub);
 		if (!progress->step(progress->arg, st.count - left, st.count))
@@ -202,18 +227,30 @@ static uint64_t number_of(struct bytes request, const char *name)
 /* The member as the group knows it; false with a sentence when there is none. */
 static bool find(struct node *n, uint32_t id, struct member *out, char *why)
 {
-	struct node_status st;
+	const struct member *m;
+	struct node_view view;
 
-	node_status(n, &st);
-	for (uint32_t i = 0; i < st.count; i++) {
-		if (st.peer[i].id != id)
-			continue;
-		*out = (struct member){.id = id, .role = st.peer[i].member};
-		memcpy(out->addr, st.peer[i].addr, sizeof out->addr);
-		return true;
-	}
-	snprintf(why, ADMIN_WHY_MAX, "there is no node %u in this cluster", id);
-	return false;
+	node_view_with_standbys(n, &view);
+	m = membership_find(&view.members, id);
+	if (m)
+		*out = *m;
+	else
+		snprintf(why, ADMIN_WHY_MAX, "there is no node %u in this cluster", id);
+	return m;
+}
+
+/* As find, for a node that may vote. */
+static enum vs_err find_candidate(struct node *n, uint32_t id, struct member *out, char *why)
+{
+	if (!find(n, id, out, why))
+		return VS_ERR_NOENT;
+	if (!member_is_standby(out))
+		return VS_OK;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "node %u is a standby, which never votes or leads; see veristore-admin "
+		 "force-new-cluster if it is to take over",
+		 id);
+	return VS_ERR_PERM;
 }
 
 /* Wait until the other voters that can work have applied what is committed now. */
@@ -246,9 +283,8 @@ static bool has_sufficient_copy(struct node *n, const struct node_status *copies
 	struct node_status now;
 
 	node_status(n, &now);
-	for (uint32_t i = 0; i < now.count; i++)
-		if (now.peer[i].id == leaving)
-			gone = now.peer[i];
+	if (node_status_find(&now, leaving))
+		gone = *node_status_find(&now, leaving);
 	for (const struct node_peer *c = copies->peer; c < copies->peer + copies->count; c++)
 		for (const struct node_peer *p = now.peer; p < now.peer + now.count; p++)
 			if (p->id == c->id && c->scrub == scrub &&
@@ -416,12 +452,43 @@ static bool can_supply_data(struct node *n, uint32_t id)
 	bool reachable = false;
 
 	node_status(n, &st);
-	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+	for (const struct node_peer *p = st.peer; p < node_status_end(&st); p++) {
 		voters += p->id != id && p->member == MEMBER_VOTER;
 		reachable |=
 			p->id == id && p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE);
 	}
 	return reachable && voters;
+}
+
+/* A node that has removed itself can propose nothing, so it leaves this to the others. */
+static enum vs_err revoke_removed(struct replica *r, uint32_t id, bool is_self,
+				  const struct vs_progress *progress, struct writer *out, char *why)
+{
+	struct cluster *c = replica_cluster(r);
+	uint8_t key[TLS_FINGERPRINT_LEN];
+	struct other_keys keys = {0};
+	struct tls_status tls;
+	enum vs_err err;
+
+	cluster_tls_status(c, &tls);
+	if (!tls.expires_at)
+		return VS_OK;
+	err = is_self ? VS_OK : cluster_revoke_removed(c, id, &keys);
+	if (err) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "node %u is removed, but its certificate is not revoked yet (%s); the "
+			 "members keep trying, see veristore-admin revoke list",
+			 id, vs_err_text(err));
+		return err;
+	}
+	admin_put_text(out, "certificate",
+		       cluster_member_key(c, id, key) ? "unknown"
+		       : keys.kept                    ? "shared"
+		       : is_self                      ? "revoking"
+						      : "revoked");
+	if (!is_self && replica_back_up_access(r, progress))
+		admin_put_number(out, "backup_failed", 1);
+	return VS_OK;
 }
 
 static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs_progress *progress,
@@ -436,6 +503,8 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 		err = verify_other_copy(r, id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
 		err = check_majority(r, id, "removing", false, why);
+	if (!err)
+		err = cluster_revoke_when_removed(replica_cluster(r), id);
 	if (err)
 		return err;
 	err = cluster_remove_member(replica_cluster(r), id);
@@ -444,36 +513,62 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 		snprintf(why, ADMIN_WHY_MAX,
 			 "this node was cut off before it learned whether it is removed; check "
 			 "'member list' on another node");
-	return err;
+	return err ? err : revoke_removed(r, id, id == st.id, progress, out, why);
 }
 
-static enum vs_err check_room(struct node *n, char *why)
+static enum vs_err check_room(struct node *n, const struct member *m, char *why)
 {
-	struct node_status st;
+	struct node_view view;
 
-	node_status(n, &st);
-	if (st.count < MEMBERS_MAX)
+	node_view_with_standbys(n, &view);
+	if (!membership_set(&view.members, m))
 		return VS_OK;
-	snprintf(why, ADMIN_WHY_MAX, "a cluster can have at most %u members", MEMBERS_MAX);
+	if (view.members.count == MEMBERS_MAX)
+		snprintf(why, ADMIN_WHY_MAX, "a cluster can have at most %u members", MEMBERS_MAX);
+	else
+		snprintf(why, ADMIN_WHY_MAX, "the addresses of all members together are too long");
 	return VS_ERR_INVAL;
 }
 
-static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
+static enum vs_err check_level(struct cluster *c, const struct member *m, char *why)
+{
+	char cause[CLUSTER_FEATURE_WHY_MAX];
+	const enum vs_err err = member_is_standby(m) || !cluster_allows_address(c, m->addr)
+					? cluster_require_feature(c, CLUSTER_FEATURE_LATEST, cause)
+					: VS_OK;
+
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX, "%s needs feature level 5, but %s",
+		 member_is_standby(m) ? "a standby" : "an address of more than 63 bytes", cause);
+	return VS_ERR_PERM;
+}
+
+/* For a member it changes the address, and a standby stays one. */
+static enum vs_err add_member(struct replica *r, struct member m, char *why)
 {
 	char unused[ADMIN_WHY_MAX];
 	struct member have;
 	enum vs_err err = replica_barrier(r);
+	const bool exists = !err && find(replica_node(r), m.id, &have, unused);
 
-	if (err)
-		return err;
-	if (!find(replica_node(r), m->id, &have, unused))
-		err = check_room(replica_node(r), why);
-	else if (strcmp(have.addr, m->addr) != 0) /* it is a learner until it has caught up there */
-		err = check_majority(r, m->id, "moving", false, why);
-	if (err || !cluster_was_removed(replica_cluster(r), m->id))
-		return err ? err : node_member_set(replica_node(r), m);
+	if (exists && member_is_standby(&m) && !member_is_standby(&have)) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "node %u is a voter, and cannot become a standby; choose a new id", m.id);
+		return VS_ERR_EXIST;
+	}
+	m.promote &= !(exists && member_is_standby(&have));
+	if (!err)
+		err = check_room(replica_node(r), &m, why);
+	if (!err)
+		err = check_level(replica_cluster(r), &m, why);
+	/* It is a learner until it has caught up there. */
+	if (!err && exists && strcmp(have.addr, m.addr) != 0)
+		err = check_majority(r, m.id, "moving", false, why);
+	if (err || !cluster_was_removed(replica_cluster(r), m.id))
+		return err ? err : node_member_set(replica_node(r), &m);
 	snprintf(why, ADMIN_WHY_MAX,
-		 "node %u was removed, and its id cannot be used again; choose a new id", m->id);
+		 "node %u was removed, and its id cannot be used again; choose a new id", m.id);
 	return VS_ERR_EXIST;
 }
 
@@ -487,29 +582,25 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 
 	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
 		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
-	if (!strcmp(op.text, "remove")) {
-		struct tls_status tls;
-
-		cluster_tls_status(replica_cluster(r), &tls);
-		admin_put_number(out, "uses_tls", tls.expires_at != 0);
+	if (!strcmp(op.text, "remove"))
 		return find(n, m.id, &m, why) ? remove_member(r, m.id, progress, out, why)
 					      : VS_ERR_NOENT;
-	}
 	if (!strcmp(op.text, "promote")) {
-		const enum vs_err err = find(n, m.id, &m, why)
-						? check_majority(r, m.id, "promoting", true, why)
-						: VS_ERR_NOENT;
+		enum vs_err err = find_candidate(n, m.id, &m, why);
 
+		if (!err)
+			err = check_majority(r, m.id, "promoting", true, why);
 		m.role = MEMBER_VOTER;
+		m.promote = false;
 		return err ? err : node_member_set(n, &m);
 	}
-	if (strcmp(op.text, "add") != 0 || admin_find(request, "addr", ADMIN_TEXT, &addr) ||
-	    strlen(addr.text) >= sizeof m.addr)
+	m.promote = !strcmp(op.text, "add");
+	if ((!m.promote && strcmp(op.text, "add-standby") != 0) ||
+	    admin_find(request, "addr", ADMIN_TEXT, &addr) || strlen(addr.text) >= sizeof m.addr)
 		return VS_ERR_INVAL;
 	memcpy(m.addr, addr.text, strlen(addr.text));
 	m.role = MEMBER_LEARNER;
-	m.promote = true;
-	return add_member(r, &m, why);
+	return add_member(r, m, why);
 }
 
 enum vs_err serve_transfer(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -522,9 +613,11 @@ enum vs_err serve_transfer(void *arg, struct bytes request, const struct vs_prog
 	enum vs_err err;
 
 	(void)progress;
-	if (!n || (to && !find(n, to, &m, why)))
-		return n ? VS_ERR_NOENT : VS_ERR_NOTSUP;
-	err = node_transfer_leadership(n, to);
+	if (!n)
+		return VS_ERR_NOTSUP;
+	err = to ? find_candidate(n, to, &m, why) : VS_OK;
+	if (!err)
+		err = node_transfer_leadership(n, to);
 	if (err)
 		return err;
 	node_status(n, &st);

@@ -1,7 +1,7 @@
 /*
  * serve_cluster: what the daemon answers about its cluster.
  *
- * member     "op" add (with "id", "addr"), promote, remove (with "id")
+ * member     "op" add, add-standby (with "id", "addr"), promote, remove (with "id")
  * transfer   "to": the node that is to lead; 0: the best one
  * rebuild    this node takes a new copy of the state from the others
  * wait       "index": until this node has applied it

@@ -146,7 +146,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	if (facts->serves_s3 && !facts->s3.problem &&
 	    handshake_misses_domain(c->config->s3.cert, c->config->s3.domain))
 		facts->s3.problem = "the certificate has no name at or below s3-domain=";
-	for (uint32_t i = 0; i < s->cluster.count; i++) {
+	for (uint32_t i = 0; i < s->cluster.count + s->cluster.standby_count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 
 		if (c->rebuilds && s->cluster.peer[i].id == s->cluster.id)
@@ -218,6 +218,11 @@ void serve_print_health_json(FILE *out, struct bytes status)
 		json_object_set_new(json, "note", json_of_text(field.text));
 	if (!admin_find(status, "clients", ADMIN_NUMBER, &field))
 		json_object_set_new(json, "clients", json_integer((json_int_t)field.number));
+	if (!admin_find(status, "standby_lag_ms", ADMIN_NUMBER, &field))
+		json_object_set_new(json, "standby_lag_ms", json_integer((json_int_t)field.number));
+	if (!admin_find(status, "standby_lag_bytes", ADMIN_NUMBER, &field))
+		json_object_set_new(json, "standby_lag_bytes",
+				    json_integer((json_int_t)field.number));
 	json_line(out, json);
 }
 
@@ -257,7 +262,7 @@ static void put_cluster(const struct admin_commands *c, const struct statistics 
 
 	serve_put_cluster(c->replica, &s->cluster, w);
 	CLUSTER_STATISTICS(PUT_FIELD, PUT_METRIC)
-	for (uint32_t i = 0; i < s->cluster.count; i++) {
+	for (uint32_t i = 0; i < s->cluster.count + s->cluster.standby_count; i++) {
 		const struct node_health *h = &s->cluster.peer[i].health;
 		uint32_t id = s->cluster.peer[i].id;
 
