@@ -145,7 +145,7 @@ $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore: LINK_FLAGS += -rdynamic # function names in backtraces
 $(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
-$(B)/veristore-bench: $(OBJ)/tools/bench/main.o
+$(B)/veristore-bench: $(call objs,$(wildcard tests/bench/*.c))
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
 $(PRELOADS): $(B)/%.so: tests/preload/%.c
