@@ -16,15 +16,15 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
-	engine/object engine/snapshot engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/tier
+	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus consensus/client
 	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/gateway/wire tools/gateway
-	tools/supervise tools/server tools/daemon,tools/admin,tools/bench,tools/manual
+	tools/supervise tools/server tools/daemon,tools/admin,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
-FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys)|'
+FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
 FS_API=$FS_API'engine/object/object(_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/snapshot/(snapshot_file|staging))[.]h$'
 # A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
 SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'

@@ -11,6 +11,7 @@
 #include "engine/store/manage/gc.h"
 #include "engine/store/read/read.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/volume/volume_count.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -41,6 +42,9 @@ struct check {
 	struct sums sums;
 	uint64_t content, end, index; /* of the previous extent */
 	struct tally tally;
+	keyspace_walk_fn each; /* of the walk under way */
+	uint64_t block;        /* of ids, plus one, that is_unfinished describes */
+	bool is_unfinished;    /* it belongs to a volume that is being created or deleted */
 };
 
 static void __attribute__((format(printf, 3, 4)))
@@ -403,12 +407,36 @@ static enum vs_err book_pair(void *arg, struct bytes key, struct bytes value)
 	return go_on(c);
 }
 
+/* The keys of a volume fit together only while it is ready.  Its reservations always count. */
+static enum vs_err visit_if_finished(void *arg, struct bytes key, struct bytes value)
+{
+	struct check *c = arg;
+	struct keyspace *ks = store_keyspace(c->s);
+	struct reserve reserve;
+	struct volume v;
+
+	if (!volume_charges(key))
+		return c->each(c, key, value);
+	if (c->block != key_id(key) / VOLUME_ID_BLOCK + 1) {
+		c->block = key_id(key) / VOLUME_ID_BLOCK + 1;
+		c->is_unfinished = exists(c, volume_of(ks, key_id(key), &v.id)) && v.id &&
+				   exists(c, volume_get(ks, v.id, &v)) && v.state != VOLUME_READY;
+	}
+	if (!c->is_unfinished)
+		return c->each(c, key, value);
+	if (c->each == check_pair && *(const uint8_t *)key.p == KEY_RESERVE &&
+	    !reserve_decode(value, &reserve))
+		c->reserved += reserve.held;
+	return go_on(c);
+}
+
 static enum vs_err walk_all(struct check *c, keyspace_walk_fn each)
 {
 	const struct key all = {.len = 0}, first = {.len = 1};
 
-	c->content = 0;
-	return store_walk(c->s, NULL, &all, &first, each, c);
+	c->content = c->block = 0;
+	c->each = each;
+	return store_walk(c->s, NULL, &all, &first, visit_if_finished, c);
 }
 
 static enum vs_err book_all(void *arg, struct tally *t)
@@ -453,6 +481,34 @@ static enum vs_err report_refs(void *arg, const struct tally_item *sum)
 	return go_on(c);
 }
 
+static void report_usage(void *arg, const struct key *k, struct bytes value)
+{
+	struct flaw f = {.mend = MEND_USAGE, .off = (uint16_t)value.len, .k = *k};
+	uint8_t right[VOLUME_USAGE_LEN] = {0};
+
+	if (value.p)
+		memcpy(right, value.p, value.len);
+	f.a = get_le64(right);
+	f.b = get_le64(right + 8);
+	if (value.len == VOLUME_USAGE_LEN)
+		found(arg, &f, "the usage of volume %llu should be %llu bytes and %llu files",
+		      (ull)key_id(key_bytes(k)), (ull)f.a, (ull)f.b);
+	else
+		found(arg, &f, "volume %llu should have %u references to chunk %llu/%u",
+		      (ull)key_id(key_bytes(k)), get_le32(right), (ull)get_be64(k->b + 9),
+		      get_be32(k->b + 17));
+}
+
+static enum vs_err check_volume(void *arg, struct bytes key, struct bytes value)
+{
+	struct check *c = arg;
+	struct volume v;
+
+	if (volume_decode(key_id(key), value, &v))
+		found(c, NULL, "the record of volume %llu does not decode", (ull)key_id(key));
+	return volume_recount(store_keyspace(c->s), key_id(key), report_usage, c);
+}
+
 static void check_totals(struct check *c)
 {
 	struct snapshot_catalog catalog;
@@ -482,6 +538,8 @@ static enum vs_err run_pass(struct check *c)
 		err = tally_each(&c->tally, report_imbalance, c);
 	if (!err)
 		err = store_check_refs(c->s, NULL, c->config->progress, report_refs, c);
+	if (!err)
+		err = store_walk_kind(c->s, NULL, KEY_VOLUME, check_volume, c);
 	if (!err)
 		check_totals(c);
 	return err ? err : c->err;

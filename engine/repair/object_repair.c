@@ -420,6 +420,21 @@ static enum vs_err mend_reserved(struct store *s, uint64_t bytes)
 	return object_mend_propose(s, &t);
 }
 
+static enum vs_err mend_usage(struct store *s, const struct flaw *f)
+{
+	uint8_t value[16];
+	struct txn t;
+
+	put_le64(value, f->a);
+	put_le64(value + 8, f->b);
+	txn_init(&t);
+	if (f->off)
+		txn_put(&t, &f->k, bytes_of(value, f->off));
+	else
+		txn_del(&t, &f->k);
+	return object_mend_propose(s, &t);
+}
+
 enum vs_err object_mend(struct store *s, const struct object_check_config *config,
 			const struct flaw *f)
 {
@@ -444,6 +459,8 @@ enum vs_err object_mend(struct store *s, const struct object_check_config *confi
 		return mend_pending(s, f->a);
 	case MEND_RESERVED:
 		return mend_reserved(s, f->a);
+	case MEND_USAGE:
+		return mend_usage(s, f);
 	case MEND_NOTHING:
 		break;
 	}

@@ -24,6 +24,7 @@
  *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (snapshot_catalog.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
  *   'Y' ...                 the object store tier        (engine/pack/pack.h)
+ *   'W', 'I', 'F'           volumes, their ids and their usage (volume_record.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
  *   'S' text                system values, among them the access keys of the S3 endpoint
@@ -67,6 +68,9 @@ enum key_kind {
 	KEY_PRUNE = 'J',
 	KEY_STAGING = 'B',
 	KEY_TIER = 'Y',
+	KEY_VOLUME = 'W',
+	KEY_ID_OWNER = 'I',
+	KEY_USAGE = 'F',
 	KEY_SESSION = 'Z',
 	KEY_KV = 'K',
 	KEY_SYSTEM = 'S',

@@ -30,6 +30,8 @@ struct keyspace_ops {
 	enum vs_err (*propose)(void *self, const struct txn *t, struct txn_result *out);
 	enum vs_err (*sync)(void *self, uint64_t index);
 	enum vs_err (*new_ids)(void *self, uint32_t count, uint64_t *first);
+	enum vs_err (*new_volume_ids)(void *self, uint64_t volume, uint32_t count, uint64_t *first);
+	bool (*may_have_volumes)(void *self);
 	uint32_t (*changes_max)(void *self);
 	uint64_t (*now_ns)(void *self);
 	struct expiry *(*expiry)(void *self); /* only with a store */
@@ -103,6 +105,20 @@ static inline enum vs_err VS_MUST_USE keyspace_new_ids(struct keyspace *ks, uint
 						       uint64_t *first)
 {
 	return ks->ops->new_ids(ks->self, count, first);
+}
+
+/* The same for ids of a volume (volume_record.h).  VS_ERR_STALE: it is being deleted, or gone. */
+static inline enum vs_err VS_MUST_USE keyspace_new_volume_ids(struct keyspace *ks, uint64_t volume,
+							      uint32_t count, uint64_t *first)
+{
+	return volume ? ks->ops->new_volume_ids(ks->self, volume, count, first)
+		      : keyspace_new_ids(ks, count, first);
+}
+
+/* False if no id has ever belonged to a volume.  Does not block. */
+static inline bool keyspace_may_have_volumes(struct keyspace *ks)
+{
+	return !ks->ops->may_have_volumes || ks->ops->may_have_volumes(ks->self);
 }
 
 /* The most changes (txn.changes) that one transaction may have. */

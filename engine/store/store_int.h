@@ -40,11 +40,13 @@ struct store {
 
 	struct rwlock lock;
 	_Atomic enum vs_err stopped;
-	_Atomic bool follows; /* another member is the leader, and collects the garbage */
+	_Atomic bool follows;     /* another member is the leader, and collects the garbage */
+	_Atomic bool had_volumes; /* SUPERBLOCK_VOLUMES */
 
 	struct state *state;
 	struct tier_hooks *tier;
 	struct snapshot_saver *snapshot_saver;
+	struct usage_plan *usage_plan;
 	struct replog *replog; /* NULL unless the store is a member of a group */
 	struct pins *pins;
 	struct integrity *integrity;

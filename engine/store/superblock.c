@@ -153,7 +153,7 @@ void superblock_encode(const struct superblock *sb, uint8_t out[SUPERBLOCK_BYTES
 	memset(out, 0, SUPERBLOCK_BYTES);
 	writer_bytes(&w, magic, sizeof magic);
 	writer_le32(&w, SUPERBLOCK_FORMAT);
-	writer_le32(&w, SUPERBLOCK_FEATURES | (sb->features & SUPERBLOCK_SPLIT_BLOCKS));
+	writer_le32(&w, SUPERBLOCK_FEATURES | (sb->features & SUPERBLOCK_OPTIONAL));
 	writer_le64(&w, sb->cluster_id);
 	writer_le32(&w, sb->chunk_bytes);
 	writer_le32(&w, sb->segment_bytes);
@@ -190,8 +190,7 @@ enum vs_err superblock_decode(const uint8_t in[SUPERBLOCK_BYTES], struct superbl
 		return VS_ERR_CORRUPT_SUPER;
 	format = reader_le32(&r);
 	features = reader_le32(&r);
-	if (format != SUPERBLOCK_FORMAT ||
-	    features & ~(SUPERBLOCK_FEATURES | SUPERBLOCK_SPLIT_BLOCKS))
+	if (format != SUPERBLOCK_FORMAT || features & ~(SUPERBLOCK_FEATURES | SUPERBLOCK_OPTIONAL))
 		return VS_ERR_NEWER_FORMAT;
 	memset(out, 0, sizeof *out);
 	out->features = features;

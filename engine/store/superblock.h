@@ -44,6 +44,8 @@
 /* 1: log records of version 2; 2: named snapshots, recovered files, leases, file flags, the tier */
 #define SUPERBLOCK_FEATURES 3u
 #define SUPERBLOCK_SPLIT_BLOCKS 4u /* a feature that is set only once it is used (keys.h) */
+#define SUPERBLOCK_VOLUMES 8u      /* likewise (volume_record.h) */
+#define SUPERBLOCK_OPTIONAL (SUPERBLOCK_SPLIT_BLOCKS | SUPERBLOCK_VOLUMES)
 #define SUPERBLOCK_FILE "super"
 
 /* Replicated counters; every replica has the same at the same index. */

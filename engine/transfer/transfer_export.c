@@ -95,6 +95,8 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 	}
 	if (x->config.features && has_split_blocks(s, pin))
 		x->head.features |= FRAME_SPLIT_BLOCKS;
+	if (x->config.features && keyspace_may_have_volumes(store_keyspace(s)))
+		x->head.features |= FRAME_VOLUMES;
 	if (x->config.ranges) {
 		vs_assert(!x->config.keep_tier && !x->config.snapshot);
 		x->head.features |= FRAME_INDEXED;

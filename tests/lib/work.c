@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/store/space/cleaner.h"
+#include "engine/store/store_volume.h"
 #include "tests/lib/verify.h"
 
 #include <stdarg.h>
@@ -191,7 +192,7 @@ bool work_open(struct work *w, bool exact, enum vs_err *err)
 
 enum vs_err work_ids(struct work *w, uint32_t count, uint64_t *first)
 {
-	enum vs_err err = store_new_ids(w->s, count, first);
+	enum vs_err err = store_new_volume_ids(w->s, w->volume, count, first);
 
 	if (err)
 		return err;
@@ -290,7 +291,7 @@ static enum vs_err background(struct work *w, enum work_op op)
 		err = cleaner_step(w->s, true, &a, &b);
 		return noted(w, store_stop_if_fatal(w->s, err));
 	case WORK_IDS:
-		return work_ids(w, 40000, &a);
+		return work_ids(w, w->volume ? 2500 : 40000, &a);
 	default:
 		for (int i = 0; i < 20 && store_maintain(w->s); i++)
 			;

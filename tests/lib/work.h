@@ -77,6 +77,7 @@ struct work {
 	struct model now;
 	struct rnd rnd;
 	int64_t clock;
+	uint64_t volume;        /* of the ids that it takes */
 	uint64_t id_max;        /* no id at or below it comes again */
 	uint64_t acked, synced; /* highest index answered OK by propose, by sync */
 	enum vs_err stopped;    /* first error that ends the process */

@@ -16,6 +16,7 @@
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 #include "engine/store/state/tier_hooks.h"
+#include "engine/store/state/usage.h"
 #include "engine/store/store_build.h"
 #include "engine/store/write/collect.h"
 #include "engine/store/write/commit.h"
@@ -33,6 +34,7 @@ static bool parts_new(struct store *s)
 	s->state = state_new();
 	s->tier = tier_hooks_new();
 	s->snapshot_saver = snapshot_saver_new();
+	s->usage_plan = usage_plan_new();
 	s->pins = pins_new();
 	s->integrity = integrity_new();
 	s->checkpointer = checkpointer_new(s->started_ns);
@@ -44,9 +46,9 @@ static bool parts_new(struct store *s)
 	s->collector = collector_new();
 	s->ids = ids_new();
 	s->expiry = expiry_new(s->env);
-	return s->state && s->tier && s->snapshot_saver && s->pins && s->integrity &&
-	       s->checkpointer && s->mover && s->chunk_reader && s->space && s->reclaimer &&
-	       s->committer && s->collector && s->ids && s->expiry;
+	return s->state && s->tier && s->snapshot_saver && s->usage_plan && s->pins &&
+	       s->integrity && s->checkpointer && s->mover && s->chunk_reader && s->space &&
+	       s->reclaimer && s->committer && s->collector && s->ids && s->expiry;
 }
 
 static void parts_free(struct store *s)
@@ -63,6 +65,7 @@ static void parts_free(struct store *s)
 	integrity_free(s->integrity);
 	free(s->pins);
 	replog_free(s);
+	usage_plan_free(s->usage_plan);
 	free(s->snapshot_saver);
 	free(s->tier);
 	free(s->state);

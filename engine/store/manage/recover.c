@@ -130,6 +130,7 @@ static void restore(struct store *s, const struct superblock *sb)
 	s->term = sb->term;
 	rwlock_wrlock(&s->lock);
 	state_restore(s, sb->applied_index, sb->counters);
+	s->had_volumes = sb->features & SUPERBLOCK_VOLUMES;
 	snapshot_forget_head(s);
 	pins_set_checkpoint(s, sb);
 	rwlock_unlock(&s->lock);

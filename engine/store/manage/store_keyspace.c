@@ -1,6 +1,7 @@
 /* The store as a keyspace. */
 #include "engine/store/manage/store_keyspace.h"
 #include "engine/store/store_int.h"
+#include "engine/store/store_volume.h"
 
 static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
 {
@@ -39,6 +40,18 @@ static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
 	return store_new_ids(self, count, first);
 }
 
+static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)
+{
+	return store_new_volume_ids(self, volume, count, first);
+}
+
+static bool may_have_volumes(void *self)
+{
+	const struct store *s = self;
+
+	return s->had_volumes;
+}
+
 static uint32_t changes_max(void *self)
 {
 	return store_changes_max(self);
@@ -64,6 +77,8 @@ const struct keyspace_ops store_keyspace_ops = {
 	.propose = propose,
 	.sync = sync_index,
 	.new_ids = new_ids,
+	.new_volume_ids = new_volume_ids,
+	.may_have_volumes = may_have_volumes,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
 	.expiry = expiry,

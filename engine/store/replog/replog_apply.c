@@ -62,7 +62,7 @@ static void advance(struct store *s, const struct log_record *rec) REQUIRES(s->l
 static bool is_outcome(enum vs_err err)
 {
 	return err == VS_OK || err == VS_ERR_COND || err == VS_ERR_EXIST || err == VS_ERR_STALE ||
-	       err == VS_ERR_CORRUPT_VALUE;
+	       err == VS_ERR_DQUOT || err == VS_ERR_CORRUPT_VALUE;
 }
 
 /* One attempt under the lock: an outcome, or what is missing. */
@@ -72,7 +72,7 @@ static enum vs_err txn_once(struct store *s, const struct log_record *rec, uint3
 	enum vs_err err = apply_evaluate(s, rec->meta, rec->index, rec->data_len, true, failed,
 					 misses, first);
 
-	if (err == VS_ERR_COND) {
+	if (err == VS_ERR_COND || err == VS_ERR_DQUOT) {
 		const enum vs_err room = apply_refuse(s, rec, *failed);
 
 		if (room)
@@ -108,7 +108,7 @@ static enum vs_err apply_txn(struct store *s, const struct log_record *rec,
 			*happened = err == VS_OK;
 			/* a repeated one gets the answer of the first */
 			if (err == VS_ERR_EXIST)
-				err = failed == STORE_DONE ? VS_OK : VS_ERR_COND;
+				err = apply_outcome(failed);
 			out->err = err;
 			out->index = first;
 			out->failed_item = err == VS_ERR_COND ? failed : 0;

@@ -2,6 +2,7 @@
 
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
+#include "engine/store/state/usage.h"
 
 /* --- evaluation --- */
 
@@ -138,7 +139,11 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 			break;
 	}
 	*failed = n;
-	if (err != VS_ERR_END)
+	if (err == VS_ERR_END)
+		err = usage_evaluate(s, meta, index, &inserts, &deletes, miss);
+	if (err == VS_ERR_DQUOT)
+		*failed = STORE_OVER_QUOTA;
+	if (err)
 		return err;
 	/*
 	 * An insert may split a leaf.  A delete costs a page only if it removes a leaf and a later
@@ -295,6 +300,7 @@ void apply_commit(struct store *s, const struct log_record *rec)
 	vs_assert(err == VS_ERR_END);
 	state_edit_end(s, &edit);
 	snapshot_apply(s, items, tag, false);
+	usage_apply(s);
 	apply_session(s, &r, rec->index, STORE_DONE);
 }
 

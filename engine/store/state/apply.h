@@ -11,7 +11,17 @@
 
 #include "engine/store/store_int.h"
 
+/* These stand in place of the item that has failed. */
 #define STORE_DONE UINT32_MAX
+#define STORE_OVER_QUOTA (UINT32_MAX - 1)
+
+/* The outcome of a transaction, from what its session remembers. */
+static inline enum vs_err apply_outcome(uint32_t failed)
+{
+	return failed == STORE_DONE         ? VS_OK
+	       : failed == STORE_OVER_QUOTA ? VS_ERR_DQUOT
+					    : VS_ERR_COND;
+}
 
 /* Zero before the first attempt at a transaction. */
 struct apply_misses {
@@ -23,9 +33,9 @@ struct apply_misses {
 /*
  * Check the conditions of a transaction that would become entry index, and bring all its keys
  * into the cache, which grows if it cannot hold them (E9).  VS_ERR_COND (*failed is the item),
- * _MISS (misses->last), _BUSY, _NOSPC, _NOMEM, _CORRUPT_VALUE.
+ * _DQUOT, _MISS (misses->last), _BUSY, _NOSPC, _NOMEM, _CORRUPT_VALUE.
  * VS_ERR_EXIST: this session and sequence were applied as entry *first_index, and *failed is
- * STORE_DONE or the item that failed then.  VS_ERR_STALE: a later sequence was applied.
+ * for apply_outcome.  VS_ERR_STALE: a later sequence was applied.
  */
 enum vs_err VS_MUST_USE apply_evaluate(struct store *s, struct bytes meta, uint64_t index,
 				       uint32_t data_len, bool use_reserve, uint32_t *failed,

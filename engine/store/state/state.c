@@ -177,6 +177,10 @@ void state_put(struct store *s, struct bytes key, struct bytes value)
 	tree_put(s->tree, key, value);
 	if (key_is_split_blocks(key))
 		s->state->new_features |= SUPERBLOCK_SPLIT_BLOCKS;
+	if (*(const uint8_t *)key.p == KEY_ID_OWNER) {
+		s->state->new_features |= SUPERBLOCK_VOLUMES;
+		s->had_volumes = true;
+	}
 }
 
 void state_del(struct store *s, struct bytes key)

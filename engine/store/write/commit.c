@@ -175,7 +175,7 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 			return err ? store_stop(s, err) : VS_OK;
 		}
 		if (err == VS_ERR_EXIST) /* applied before: the first answer */
-			return out->failed_item == STORE_DONE ? VS_OK : VS_ERR_COND;
+			return apply_outcome(out->failed_item);
 		if (err == VS_ERR_FBIG) /* a limit that this commit cannot lift */
 			return VS_ERR_NOSPC;
 		if (err != VS_ERR_MISS && err != VS_ERR_BUSY && err != VS_ERR_NOSPC)

@@ -1,0 +1,345 @@
+#include "engine/store/state/usage.h"
+
+#include "engine/store/state/state.h"
+#include "engine/store/volume_record.h"
+
+#include <stdlib.h>
+
+/* A put or a deletion of a charged key. */
+struct change {
+	uint64_t volume;
+	struct bytes key, value; /* value.p is NULL for a deletion */
+	uint32_t item;
+	int32_t self_off; /* of PUT_SELF; else -1 */
+};
+
+/* What a transaction does to the references of one volume to one chunk. */
+struct chunk_change {
+	uint64_t volume;
+	struct chunk_id id;
+	int64_t refs; /* the difference; after the evaluation, the new number */
+	uint32_t len;
+};
+
+struct volume_change {
+	uint64_t volume;
+	struct volume_usage usage; /* the difference; after the evaluation, the new usage */
+};
+
+struct new_chunk {
+	uint32_t data_off, len;
+};
+
+struct tables {
+	struct change change[TXN_ITEMS_MAX];
+	struct chunk_change chunk[2 * TXN_ITEMS_MAX];
+	struct volume_change volume[TXN_ITEMS_MAX];
+	struct new_chunk new_chunk[TXN_ITEMS_MAX];
+};
+
+struct usage_plan {
+	struct tables *t; /* NULL until the store has a volume */
+	uint32_t change_count, chunk_count, volume_count, new_chunk_count;
+};
+
+struct usage_plan *usage_plan_new(void)
+{
+	return calloc(1, sizeof(struct usage_plan));
+}
+
+void usage_plan_free(struct usage_plan *p)
+{
+	if (p)
+		free(p->t);
+	free(p);
+}
+
+/* value->p is NULL if the key is missing. */
+static enum vs_err look_up(struct store *s, struct bytes key, struct bytes *value,
+			   struct tree_ref *miss) REQUIRES(s->lock)
+{
+	const enum vs_err err = tree_look(s->tree, key, value, miss);
+
+	if (err == VS_ERR_NOENT)
+		*value = bytes_of(NULL, 0);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static int compare(uint64_t a, uint64_t b)
+{
+	return (a > b) - (a < b);
+}
+
+/* --- the items --- */
+
+static int by_key_and_item(const void *a, const void *b)
+{
+	const struct change *x = a, *y = b;
+	const int order =
+		x->volume != y->volume ? compare(x->volume, y->volume) : bytes_cmp(x->key, y->key);
+
+	return order ? order : compare(x->item, y->item);
+}
+
+static int by_data_off(const void *a, const void *b)
+{
+	return compare(((const struct new_chunk *)a)->data_off,
+		       ((const struct new_chunk *)b)->data_off);
+}
+
+static enum vs_err collect_changes(struct store *s, struct bytes meta, struct tree_ref *miss)
+	REQUIRES(s->lock)
+{
+	struct usage_plan *p = s->usage_plan;
+	uint64_t block = UINT64_MAX, volume = 0;
+	struct txn_reader r;
+	struct txn_item it;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	for (uint32_t n = 0; !err && !(err = txn_reader_next(&r, &it)); n++) {
+		if (n >= TXN_ITEMS_MAX)
+			return VS_ERR_CORRUPT_VALUE;
+		if (it.kind == TXN_CHUNK)
+			p->t->new_chunk[p->new_chunk_count++] =
+				(struct new_chunk){it.data_off, it.len};
+		if ((it.kind != TXN_PUT && it.kind != TXN_PUT_SELF && it.kind != TXN_DEL) ||
+		    !volume_charges(it.key))
+			continue;
+		if (block != key_id(it.key) / VOLUME_ID_BLOCK) {
+			struct bytes owner;
+			struct key k;
+
+			volume_owner_key(&k, key_id(it.key));
+			err = look_up(s, key_bytes(&k), &owner, miss);
+			block = key_id(it.key) / VOLUME_ID_BLOCK;
+			volume = !err && owner.len == 8 ? get_le64(owner.p) : 0;
+		}
+		if (volume)
+			p->t->change[p->change_count++] =
+				(struct change){volume, it.key,
+						it.kind == TXN_DEL ? bytes_of(NULL, 0) : it.value,
+						n, it.kind == TXN_PUT_SELF ? it.off : -1};
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+/* --- the pairs --- */
+
+/* Add (1) or subtract (-1) a pair of the volume that the plan lists last. */
+static void count_pair(struct usage_plan *p, struct bytes key, struct bytes value, int sign)
+{
+	struct volume_change *v = &p->t->volume[p->volume_count - 1];
+	const struct volume_usage cost = volume_pair_cost(key, value);
+	struct chunk_id chunk;
+
+	v->usage.bytes += (uint64_t)sign * cost.bytes;
+	v->usage.files += (uint64_t)sign * cost.files;
+	if (key_references(key, value, &chunk))
+		p->t->chunk[p->chunk_count++] = (struct chunk_change){v->volume, chunk, sign, 0};
+}
+
+/* Only the last change of a key counts. */
+static enum vs_err count_changes(struct store *s, uint64_t index, struct tree_ref *miss)
+	REQUIRES(s->lock)
+{
+	struct usage_plan *p = s->usage_plan;
+	const struct change *end = p->t->change + p->change_count;
+
+	qsort(p->t->change, p->change_count, sizeof *end, by_key_and_item);
+	for (const struct change *c = p->t->change; c < end; c++) {
+		uint8_t own[TREE_VALUE_MAX];
+		struct bytes old, value = c->value;
+		enum vs_err err;
+
+		if (c + 1 < end && !bytes_cmp(c->key, c[1].key))
+			continue;
+		if (!p->volume_count || p->t->volume[p->volume_count - 1].volume != c->volume)
+			p->t->volume[p->volume_count++] =
+				(struct volume_change){.volume = c->volume};
+		err = look_up(s, c->key, &old, miss);
+		if (err)
+			return err;
+		if (old.p)
+			count_pair(p, c->key, old, -1);
+		if (c->self_off >= 0) {
+			memcpy(own, value.p, value.len);
+			put_le64(own + c->self_off, index);
+			value.p = own;
+		}
+		if (value.p)
+			count_pair(p, c->key, value, 1);
+	}
+	return VS_OK;
+}
+
+/* --- the chunks --- */
+
+static int by_chunk(const void *a, const void *b)
+{
+	const struct chunk_change *x = a, *y = b;
+
+	return x->volume != y->volume ? compare(x->volume, y->volume) : chunk_id_cmp(x->id, y->id);
+}
+
+/* Leave one change for each chunk whose references differ. */
+static void merge_chunks(struct usage_plan *p)
+{
+	struct chunk_change *c = p->t->chunk;
+	uint32_t kept = 0;
+
+	qsort(c, p->chunk_count, sizeof *c, by_chunk);
+	for (uint32_t i = 0; i < p->chunk_count; i++) {
+		if (i + 1 < p->chunk_count && !by_chunk(&c[i], &c[i + 1]))
+			c[i + 1].refs += c[i].refs;
+		else if (c[i].refs)
+			c[kept++] = c[i];
+	}
+	p->chunk_count = kept;
+}
+
+/* A chunk that does not exist has the length 0. */
+static enum vs_err find_length(struct store *s, uint64_t index, struct chunk_change *c,
+			       struct tree_ref *miss) REQUIRES(s->lock)
+{
+	const struct usage_plan *p = s->usage_plan;
+	struct chunk_record record;
+	struct bytes value;
+	struct key k;
+	enum vs_err err;
+
+	if (c->id.index == index) {
+		const struct new_chunk *own =
+			bsearch(&(struct new_chunk){.data_off = c->id.data_off}, p->t->new_chunk,
+				p->new_chunk_count, sizeof *own, by_data_off);
+
+		c->len = own ? own->len : 0;
+		return VS_OK;
+	}
+	key_chunk(&k, c->id.index, c->id.data_off);
+	err = look_up(s, key_bytes(&k), &value, miss);
+	c->len = !err && value.p && !chunk_decode(value, &record) ? record.len : 0;
+	return err;
+}
+
+/* The first reference charges the chunk, and the last one releases it. */
+static enum vs_err count_chunk(struct store *s, uint64_t index, struct chunk_change *c,
+			       struct volume_usage *usage, struct tree_ref *miss) REQUIRES(s->lock)
+{
+	struct bytes old;
+	struct key k;
+	enum vs_err err;
+
+	volume_chunk_key(&k, c->volume, c->id);
+	err = tree_touch(s->tree, key_bytes(&k), miss);
+	if (!err)
+		err = look_up(s, key_bytes(&k), &old, miss);
+	if (err)
+		return err;
+	if (old.len == VOLUME_CHUNK_LEN) {
+		c->refs += get_le32(old.p);
+		c->len = get_le32((const uint8_t *)old.p + 4);
+		usage->bytes -= c->refs <= 0 ? c->len : 0;
+	} else if (c->refs > 0) {
+		err = find_length(s, index, c, miss);
+		usage->bytes += c->len;
+	}
+	return err;
+}
+
+/* --- the limits --- */
+
+/* Turn the difference *figure into the new figure.  False: it rises, and ends above the limit. */
+static bool settle(uint64_t *figure, uint64_t before, uint64_t limit)
+{
+	const int64_t difference = (int64_t)*figure;
+
+	/* Only a damaged store can have less than is subtracted. */
+	*figure = difference < 0 && 0 - *figure > before ? 0 : before + *figure;
+	return difference <= 0 || (*figure <= limit && *figure > before);
+}
+
+static enum vs_err check_limits(struct store *s, struct volume_change *v, struct tree_ref *miss)
+	REQUIRES(s->lock)
+{
+	struct volume_usage before;
+	struct volume volume;
+	struct bytes value;
+	struct key k;
+	bool fits;
+	enum vs_err err;
+
+	key_u64(&k, KEY_VOLUME, v->volume);
+	err = look_up(s, key_bytes(&k), &value, miss);
+	if (err)
+		return err;
+	if (volume_decode(v->volume, value, &volume) || volume.state == VOLUME_DELETING)
+		volume.limit = (struct volume_usage){0, 0};
+	key_u64(&k, KEY_USAGE, v->volume);
+	err = tree_touch(s->tree, key_bytes(&k), miss);
+	if (!err)
+		err = look_up(s, key_bytes(&k), &value, miss);
+	if (err)
+		return err;
+	before = volume_usage_decode(value);
+	fits = settle(&v->usage.bytes, before.bytes, volume.limit.bytes);
+	fits &= settle(&v->usage.files, before.files, volume.limit.files);
+	return fits ? VS_OK : VS_ERR_DQUOT; /* E61 */
+}
+
+enum vs_err usage_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t *inserts,
+			   uint32_t *deletes, struct tree_ref *miss)
+{
+	struct usage_plan *p = s->usage_plan;
+	struct chunk_change *c;
+	enum vs_err err;
+
+	*p = (struct usage_plan){.t = p->t};
+	if (!s->had_volumes)
+		return VS_OK;
+	if (!p->t && !(p->t = malloc(sizeof *p->t)))
+		return VS_ERR_NOMEM;
+	err = collect_changes(s, meta, miss);
+	if (!err)
+		err = count_changes(s, index, miss);
+	if (err || !p->volume_count)
+		return err;
+	merge_chunks(p);
+	qsort(p->t->new_chunk, p->new_chunk_count, sizeof *p->t->new_chunk, by_data_off);
+	c = p->t->chunk;
+	for (struct volume_change *v = p->t->volume; !err && v < p->t->volume + p->volume_count;
+	     v++) {
+		for (; !err && c < p->t->chunk + p->chunk_count && c->volume == v->volume; c++) {
+			err = count_chunk(s, index, c, &v->usage, miss);
+			++*(c->refs > 0 ? inserts : deletes);
+		}
+		if (!err)
+			err = check_limits(s, v, miss);
+		++*inserts;
+	}
+	return err;
+}
+
+/* E60 */
+void usage_apply(struct store *s)
+{
+	struct usage_plan *p = s->usage_plan;
+	uint8_t value[VOLUME_USAGE_LEN];
+	struct key k;
+
+	for (uint32_t i = 0; i < p->volume_count; i++) {
+		key_u64(&k, KEY_USAGE, p->t->volume[i].volume);
+		state_put(s, key_bytes(&k), volume_usage_encode(p->t->volume[i].usage, value));
+	}
+	for (uint32_t i = 0; i < p->chunk_count; i++) {
+		const struct chunk_change *c = &p->t->chunk[i];
+
+		volume_chunk_key(&k, c->volume, c->id);
+		put_le32(value, (uint32_t)c->refs);
+		put_le32(value + 4, c->len);
+		if (c->refs > 0)
+			state_put(s, key_bytes(&k), bytes_of(value, VOLUME_CHUNK_LEN));
+		else
+			state_del(s, key_bytes(&k));
+	}
+	*p = (struct usage_plan){.t = p->t};
+}

@@ -1,0 +1,90 @@
+/*
+ * volume_record: the keys that describe volumes, and what a pair costs its volume.
+ *
+ * A volume is a directory in the root with its own limits.  Its id is that of this directory.  It
+ * takes ids in aligned blocks, and a block belongs to it for as long as it exists.  So the id in a
+ * key of the file system reveals the key's volume.  Every other id belongs to volume 0, which has
+ * no record and no limits.
+ *
+ *   'W' volume64                u8 version 1, u8 state, u64 byte limit, u64 file limit,
+ *                               u64 time of creation, name
+ *   'S' "volume/" name          u64 volume
+ *   'I' block64                 u64 volume that owns the VOLUME_ID_BLOCK ids from there on
+ *   'F' volume64                u64 bytes, u64 files; missing: none
+ *   'F' volume64 index64 off32  u32 live references of the volume to that chunk, u32 its length
+ *
+ * Apply derives the 'F' keys from the others (state/usage.h), so they may not be cached.
+ * Values are little-endian.
+ *
+ * Thread rule: pure, but for the functions that take a keyspace, which are thread-safe.
+ */
+#ifndef VS_ENGINE_VOLUME_RECORD_H
+#define VS_ENGINE_VOLUME_RECORD_H
+
+#include "engine/store/keyspace.h"
+
+#define VOLUME_ID_BLOCK 4096u
+#define VOLUME_NAME_MAX 63u /* a volume is also an S3 bucket */
+#define VOLUME_NAME_KEYS "Svolume/"
+#define VOLUME_RECORD_MAX (26u + VOLUME_NAME_MAX)
+#define VOLUME_USAGE_LEN 16u
+#define VOLUME_CHUNK_LEN 8u
+
+/* A volume passes through these in order, and can skip the second. */
+enum volume_state {
+	VOLUME_CREATING = 1, /* its directory has no name yet */
+	VOLUME_READY = 2,
+	VOLUME_DELETING = 3, /* it has no name any more, and nothing can be added */
+};
+
+struct volume_usage {
+	uint64_t bytes, files;
+};
+
+struct volume {
+	uint64_t id;
+	enum volume_state state;
+	struct volume_usage limit; /* UINT64_MAX: none */
+	uint64_t created_ns;
+	char name[VOLUME_NAME_MAX + 1];
+};
+
+/* --- formats --- */
+
+static inline void volume_owner_key(struct key *k, uint64_t id)
+{
+	key_u64(k, KEY_ID_OWNER, id - id % VOLUME_ID_BLOCK);
+}
+
+void volume_name_key(struct key *k, const char *name);
+void volume_chunk_key(struct key *k, uint64_t volume, struct chunk_id chunk);
+struct bytes volume_encode(const struct volume *v, uint8_t out[VOLUME_RECORD_MAX]);
+/* VS_ERR_CORRUPT_VALUE, VS_ERR_NEWER_FORMAT. */
+enum vs_err VS_MUST_USE volume_decode(uint64_t id, struct bytes value, struct volume *out);
+struct bytes volume_usage_encode(struct volume_usage usage, uint8_t out[VOLUME_USAGE_LEN]);
+/* A malformed value counts as zero; fsck corrects it. */
+struct volume_usage volume_usage_decode(struct bytes value);
+
+/* The kinds of keys that are charged to the volume of their id.  The marks of sessions are free. */
+#define VOLUME_CHARGED_KINDS "ADEORX"
+bool volume_charges(struct bytes key);
+/* What such a pair costs, without the chunk that it may refer to. */
+struct volume_usage volume_pair_cost(struct bytes key, struct bytes value);
+
+/* --- reading --- */
+
+/* The volume of an object, content or cookie id. */
+enum vs_err VS_MUST_USE volume_of(struct keyspace *ks, uint64_t id, uint64_t *volume);
+/* As keyspace_new_volume_ids, for the volume of id. */
+enum vs_err VS_MUST_USE volume_new_ids_beside(struct keyspace *ks, uint64_t id, uint32_t count,
+					      uint64_t *first);
+/* VS_ERR_NOENT; the errors of volume_decode. */
+enum vs_err VS_MUST_USE volume_get(struct keyspace *ks, uint64_t id, struct volume *out);
+enum vs_err VS_MUST_USE volume_find(struct keyspace *ks, const char *name, struct volume *out);
+enum vs_err VS_MUST_USE volume_get_usage(struct keyspace *ks, uint64_t id,
+					 struct volume_usage *out);
+/* Call each for every volume, oldest first, as keyspace_walk does. */
+typedef enum vs_err (*volume_fn)(void *arg, const struct volume *v);
+enum vs_err VS_MUST_USE volume_each(struct keyspace *ks, volume_fn each, void *arg);
+
+#endif

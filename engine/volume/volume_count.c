@@ -1,0 +1,95 @@
+#include "engine/volume/volume_count.h"
+
+#include "engine/base/tally.h"
+#include "engine/volume/volume.h"
+
+#define CHUNK_KEY_LEN 21u
+
+struct recount {
+	struct keyspace *ks;
+	uint64_t volume;
+	volume_miscount_fn wrong;
+	void *arg;
+	struct volume_usage usage;
+	struct tally references; /* those that exist, less those that are recorded */
+};
+
+static enum vs_err count_pair(void *arg, struct bytes key, struct bytes value)
+{
+	struct recount *r = arg;
+	const struct volume_usage cost = volume_pair_cost(key, value);
+	struct chunk_id chunk;
+
+	r->usage.bytes += cost.bytes;
+	r->usage.files += cost.files;
+	return key_references(key, value, &chunk)
+		       ? tally_add(&r->references, (struct tally_item){.id = chunk.index,
+								       .sub = chunk.data_off,
+								       .count = 1})
+		       : VS_OK;
+}
+
+static enum vs_err count_record(void *arg, struct bytes key, struct bytes value)
+{
+	struct recount *r = arg;
+	const uint8_t *k = key.p, *v = value.p;
+
+	if (key.len != CHUNK_KEY_LEN || value.len != VOLUME_CHUNK_LEN)
+		return VS_OK;
+	r->usage.bytes += get_le32(v + 4);
+	return tally_add(&r->references, (struct tally_item){.id = get_be64(k + 9),
+							     .sub = get_be32(k + 17),
+							     .count = -(int64_t)get_le32(v)});
+}
+
+static enum vs_err count_all(void *arg, struct tally *t)
+{
+	struct recount *r = arg;
+	enum vs_err err;
+
+	(void)t;
+	r->usage = (struct volume_usage){0, 0};
+	err = volume_walk(r->ks, r->volume, VOLUME_CHARGED_KINDS, count_pair, r);
+	return err ? err : keyspace_walk_id(r->ks, KEY_USAGE, r->volume, count_record, r);
+}
+
+static enum vs_err report_chunk(void *arg, const struct tally_item *difference)
+{
+	const struct recount *r = arg;
+	uint8_t value[VOLUME_CHUNK_LEN] = {0};
+	uint32_t len = 0, refs;
+	struct key k;
+	enum vs_err err;
+
+	volume_chunk_key(&k, r->volume, (struct chunk_id){difference->id, difference->sub});
+	err = keyspace_get(r->ks, &k, value, sizeof value, &(size_t){0});
+	if (!err || err == VS_ERR_NOENT)
+		err = keyspace_chunk_len(r->ks, difference->id, difference->sub, &len);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	refs = (uint32_t)(get_le32(value) + difference->count);
+	put_le32(value, refs);
+	put_le32(value + 4, len);
+	r->wrong(r->arg, &k, refs ? bytes_of(value, sizeof value) : bytes_of(NULL, 0));
+	return VS_OK;
+}
+
+enum vs_err volume_recount(struct keyspace *ks, uint64_t volume, volume_miscount_fn wrong,
+			   void *arg)
+{
+	struct recount r = {.ks = ks, .volume = volume, .wrong = wrong, .arg = arg};
+	uint8_t value[VOLUME_USAGE_LEN];
+	struct volume_usage stored;
+	struct key k;
+	enum vs_err err;
+
+	r.references = (struct tally){.source = count_all, .arg = &r, .nonzero = true};
+	err = tally_each(&r.references, report_chunk, &r);
+	if (!err)
+		err = volume_get_usage(ks, volume, &stored);
+	if (err || (stored.bytes == r.usage.bytes && stored.files == r.usage.files))
+		return err;
+	key_u64(&k, KEY_USAGE, volume);
+	wrong(arg, &k, volume_usage_encode(r.usage, value));
+	return VS_OK;
+}

@@ -1,0 +1,21 @@
+/*
+ * volume_count: counting what a volume uses, and comparing that with its 'F' keys (E60).
+ *
+ * Thread rule: the keyspace must not change meanwhile.
+ */
+#ifndef VS_ENGINE_VOLUME_COUNT_H
+#define VS_ENGINE_VOLUME_COUNT_H
+
+#include "engine/store/volume_record.h"
+
+/* Key k should have that value, or should be absent if value.p is NULL. */
+typedef void (*volume_miscount_fn)(void *arg, const struct key *k, struct bytes value);
+
+/*
+ * Call wrong for each 'F' key of the volume that differs from a recount.  The sum is right once the
+ * chunks are.  It takes bounded memory.  VS_ERR_NOMEM, and the errors of reading.
+ */
+enum vs_err VS_MUST_USE volume_recount(struct keyspace *ks, uint64_t volume,
+				       volume_miscount_fn wrong, void *arg);
+
+#endif
