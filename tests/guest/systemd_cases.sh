@@ -75,7 +75,7 @@ expect_protected() # DIR
 # describe NAME MOUNTPOINT [OPTIONS]: the steps of docs/install.md, up to the start.
 describe()
 {
-	printf 'DATA_DIR=/srv/disk/%s\nMOUNTPOINT="%s"\nOPTIONS=segment=8M,cache=16M%s\n' \
+	printf 'DATA_DIR=/srv/disk/%s\nMOUNTPOINT="%s"\nOPTIONS=create,segment=8M,cache=16M%s\n' \
 		"$1" "$2" "${3:+,$3}" >"/etc/veristore/$1.conf"
 	must mkdir -m 700 "/srv/disk/$1"
 	must mkdir -p "$2"
@@ -168,6 +168,21 @@ crash_restarts_dependants()
 	await log_ends $FILES/job.log start start
 }
 
+reload_applies_options()
+{
+	local conf=/etc/veristore/files.conf
+	must sed -i s/cache=16M/cache=24M/ $conf
+	must systemctl reload veristore@files
+	veristore-admin -s $FILES status --json | grep -q cache=24M || fail "the option was not applied"
+	must cp $conf /run/good.conf
+	for mistake in 's/cache=24M/&,lease=1s/' 's/,cache=24M/,\ncache=24M/' 's|disk/files|disk/other|'; do
+		must sed -i "$mistake" $conf
+		! systemctl reload veristore@files 2>/dev/null || fail "the reload has ignored $mistake"
+		must cp /run/good.conf $conf
+	done
+	must has_property veristore@files ActiveState active
+}
+
 # The default limit is five starts in ten seconds.
 trouble_is_outlasted()
 {
@@ -234,6 +249,10 @@ fstab_line()
 	must mkdir /mnt/fstab
 	must chattr +i /mnt/fstab
 	echo "/srv/disk/fstab /mnt/fstab veristore nofail,x-systemd.requires-mounts-for=/srv/disk,segment=8M 0 0" >>/etc/fstab
+	! mount /mnt/fstab 2>/dev/null || fail "the line has created a store"
+	must mount -o create /mnt/fstab
+	must umount /mnt/fstab
+	await test ! -e /srv/disk/fstab/veristore.pid
 	dependant fstab-job /mnt/fstab
 	must systemctl start fstab-job
 	must is_mounted /mnt/fstab
@@ -266,7 +285,7 @@ cluster_restart_keeps_open_files()
 client_beside_member()
 {
 	printf 'DATA_DIR=/srv/disk/member\nMOUNTPOINT=--no-mount\nOPTIONS=%s\n' \
-		node=1,cluster=1@$MEMBER,segment=8M,cache=16M >/etc/veristore/member.conf
+		create,node=1,cluster=1@$MEMBER,segment=8M,cache=16M >/etc/veristore/member.conf
 	printf 'DATA_DIR=veristore://%s\nMOUNTPOINT=/mnt/client\nOPTIONS=timeout=600\n' $MEMBER >/etc/veristore/client.conf
 	must mkdir -m 700 /srv/disk/member
 	must mkdir /mnt/client
@@ -306,7 +325,7 @@ upgrade_while_running()
 first_boot()
 {
 	run_cases install_package dependant_starts_the_mount restart_keeps_open_files \
-		crash_restarts_dependants trouble_is_outlasted missing_disk_fails_dependants \
+		reload_applies_options crash_restarts_dependants trouble_is_outlasted missing_disk_fails_dependants \
 		failed_disk_leaves_no_mount nested_mount_with_odd_name fstab_line form_cluster \
 		cluster_restart_keeps_open_files client_beside_member client_outlasts_its_member \
 		upgrade_while_running

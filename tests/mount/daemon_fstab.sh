@@ -10,6 +10,14 @@ mkdir "$T/local"
 cp "$VS_BIN/veristore" "$VS_BIN/veristore-admin" "$T/local/"
 mount --bind "$T/local" /usr/local/bin 2>/dev/null || skip "nothing can be mounted over /usr/local/bin"
 
+# Only this helper, whatever is installed.
+helper=$SRC/tools/packaging/mount.veristore
+mkdir "$T/sbin"
+cp -aL /sbin/mount.fuse* "$T/sbin/"
+cp "$helper" "$T/sbin/mount.veristore"
+cp "$helper" "$T/sbin/mount.fuse.veristore"
+mount --bind "$T/sbin" /sbin || skip "nothing can be mounted over /sbin"
+
 mounted_with() # OPTION...: all of them in the mount's options
 {
 	local o
@@ -27,7 +35,16 @@ off()
 	vs_wait 60 vs_gone "$pid" || fail "the daemon does not end"
 }
 
-mount -t fuse.veristore "$DATA" "$MNT" || fail "mount -t fuse.veristore"
+# Without its disk, a line of fstab creates no store.
+for type in veristore fuse.veristore; do
+	echo "$DATA $MNT $type nofail 0 0" >"$T/fstab"
+	vs_expect 1 'holds no store' mount -T "$T/fstab" "$MNT"
+	[ ! -e "$DATA" ] || fail "$type has created the data directory"
+	mkdir "$DATA"
+	vs_expect 1 'holds no store' mount -T "$T/fstab" "$MNT"
+	rmdir "$DATA" || fail "$type has created a store"
+done
+mount -T "$T/fstab" -o create "$MNT" || fail "mount -t fuse.veristore"
 vs_mounted || fail "not mounted"
 echo one >"$MNT/f"
 off
@@ -80,20 +97,15 @@ kill "$pid" && vs_wait 60 vs_gone "$pid" || fail "the member does not end"
 DATA=$T/second
 
 # the helper
-helper=$SRC/tools/packaging/mount.veristore
-"$helper" "$DATA" "$MNT" -o rw,nodev,noatime || fail "mount.veristore"
+mount -t veristore "$DATA" "$MNT" -o create,nodev,noatime || fail "mount -t veristore"
 mounted_with nodev noatime
+mount -o remount,ro "$MNT" || fail "remount"
+mounted_with ro
 off
 "$helper" "$DATA" "$MNT" -f && vs_mounted && fail "--fake mounts"
-mkdir "$T/sbin"
-if mount -t tmpfs none "$T/sbin" 2>/dev/null && cp -a /sbin/mount* "$T/sbin/" 2>/dev/null &&
-	cp "$helper" "$T/sbin/mount.veristore" && mount --bind "$T/sbin" /sbin 2>/dev/null; then
-	if [ -x /sbin/mount.veristore ]; then
-		mount -t veristore "$DATA" "$MNT" -o noatime || fail "mount -t veristore"
-		mounted_with noatime
-		umount "$MNT" || fail "umount"
-		vs_wait 60 test ! -e "$DATA/veristore.pid" || fail "the daemon does not end"
-	fi
-	umount -l /sbin
-fi
-exit 0
+for type in veristore fuse.veristore; do
+	vs_expect 1 "unknown option 'soft'" mount -t $type "$DATA" "$MNT" -o soft
+	vs_expect 0 "ignoring the unknown option 'soft'" mount -s -t $type "$DATA" "$MNT" -o "soft,log=\"$T/$type,log\""
+	[ -s "$T/$type,log" ] || fail "$type: the quotes do not protect a comma"
+	off
+done

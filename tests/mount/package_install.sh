@@ -24,15 +24,15 @@ expect_daemon() # PROGRAM
 # Run the unit's command lines $1 with the variables and specifiers that systemd would expand.
 unit_command()
 {
-	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults SUPERVISE=supervise sh -ec "$(
-		sed -n "s|%S|/var/lib|; s|%i|files|; s|\${[A-Z_]*}|\"&\"|g; s|^$1=||p" /lib/systemd/system/veristore@.service)"
+	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=${OPTIONS:-defaults} SUPERVISE=supervise sh -ec "$(
+		sed -n "s|%S|/var/lib|; s|%i|files|g; s|\${[A-Z_]*}|\"&\"|g; s|^$1=||p" /lib/systemd/system/veristore@.service)"
 }
 
 prefix="$T/my r&d prefix"
 system_changes >"$T/before"
 make_built install prefix="$prefix"
 system_changes | diff "$T/before" - || fail "make install wrote outside its prefix"
-vs_expect 0 '' env -i "$prefix/sbin/mount.veristore" "$DATA" "$MNT" -o segment=4M
+vs_expect 0 '' env -i "$prefix/sbin/mount.veristore" "$DATA" "$MNT" -o create,segment=4M
 expect_daemon "$prefix/bin/veristore"
 echo kept >"$MNT/file"
 vs_unmount
@@ -49,6 +49,10 @@ vs_expect 0 "+deb$(cut -d. -f1 /etc/debian_version)" dpkg-query -W veristore
 vs_expect 0 '' lintian --fail-on error,warning "$T"/veristore_*.deb
 for type in veristore fuse.veristore; do
 	echo "$DATA $MNT $type defaults,nofail,_netdev,x-systemd.requires-mounts-for=$T 0 0" >/etc/fstab
+	mv "$DATA" "$T/away"
+	mount -a >"$T/out" 2>&1
+	grep -q 'holds no store' "$T/out" && [ ! -e "$DATA" ] || fail "$type mounts without its store"
+	mv "$T/away" "$DATA"
 	vs_expect 0 '' mount -a
 	expect_daemon /usr/bin/veristore
 	vs_expect 0 '' dpkg --no-triggers --install "$T"/veristore_*.deb # an upgrade while mounted
@@ -61,6 +65,7 @@ vs_expect 0 '' /lib/systemd/system-generators/veristore-generator /run/systemd/s
 SYSTEMD_LOG_LEVEL=debug vs_expect 0 'RequiresMountsFor: /srv/disk 1/store' \
 	systemd-analyze verify --man=no veristore@files.service
 grep -q 'After: network-online.target' "$T/out" || fail "the unit does not wait for the network"
+grep -q 'Before: remote-fs.target' "$T/out" || fail "remote-fs.target does not wait for the unit"
 grep -q 'TimeoutStartSec: infinity' "$T/out" || fail "the unit limits the time of a join"
 grep -q 'StartLimitIntervalSec=0' /lib/systemd/system/veristore@.service || fail "the unit gives up restarting"
 
@@ -102,13 +107,19 @@ DATA=$T/disk/store
 vs_expect 1 'does not exist' unit_command ExecStartPre
 mkdir -p "$DATA"
 vs_expect 0 '' unit_command ExecStartPre
-unit_command ExecStart 2>"$T/daemon.err" &
+vs_expect 1 'holds no store' unit_command ExecStart
+OPTIONS=create unit_command ExecStart 2>"$T/daemon.err" &
 vs_wait 60 vs_mounted || fail "the unit does not mount"
 vs_expect 0 '' unit_command ExecStartPost
 EXIT_STATUS=0 vs_expect 0 '' unit_command ExecStopPost
 vs_mounted || fail "the unit takes away a mount after a clean exit"
 vs_wait 60 vs_admin status >/dev/null 2>&1 || fail "the unit's daemon does not answer"
-vs_expect 0 restarted unit_command ExecReload
+MAINPID=$(vs_admin status --json | jq .supervisor_pid)
+export MAINPID
+OPTIONS=dirty=48M vs_expect 0 restarted unit_command ExecReload
+vs_expect 0 "\"dirty_limit_bytes\": $((48 << 20))" vs_admin status --json
+OPTIONS=lease=1s vs_expect 3 'or a new mount: lease' unit_command ExecReload
+DATA=$T/other AWS_REGION=other vs_expect 1 'restart of the service: AWS_REGION DATA_DIR' unit_command ExecReload
 kill -KILL "$(vs_admin status --json | jq .supervisor_pid)"
 vs_kill
 EXIT_STATUS=KILL vs_expect 0 '' unit_command ExecStopPost
