@@ -181,14 +181,6 @@ static enum admin_exit replace_worker(struct admin_client *c, const struct admin
 	return ADMIN_OK;
 }
 
-/* Release 0.4.0 ignores the options of a restart, and has none in its status. */
-static bool takes_options(const struct admin_frame *status)
-{
-	struct admin_field options;
-
-	return !admin_find(bytes_of(status->buf, status->len), "options", ADMIN_TEXT, &options);
-}
-
 enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 {
 	const bool reloads = !strcmp(argv[0], "reload");
@@ -218,7 +210,7 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 	if (options)
 		admin_put_text(&request.w, "options", options);
 	if (!admin_number(&before, "supervisor_pid")) {
-		if (options && takes_options(&before))
+		if (options)
 			return admin_call(c, &request,
 					  &after); /* its refusal names what has changed */
 		admin_say("cannot restart %s: it was not mounted with the option supervise",
@@ -229,10 +221,6 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 	c->supervisor_fd =
 		(int)syscall(SYS_pidfd_open, (pid_t)admin_number(&before, "supervisor_pid"), 0);
 	rc = replace_worker(c, &request, &before, &after);
-	if (!rc && options && !takes_options(&before)) {
-		before = after;
-		rc = replace_worker(c, &request, &before, &after);
-	}
 	if (c->supervisor_fd >= 0)
 		close(c->supervisor_fd);
 	if (rc)

@@ -14,7 +14,6 @@
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
 #include "tools/server/restart_program.h"
-#include "tools/supervise/reloaded.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
 
@@ -64,7 +63,7 @@ static void supervisor_ending(void)
 static bool become_daemon(struct config *c, char **argv)
 {
 	restart_note_program();
-	if (c->supervise && getenv(SUPERVISION_VARIABLE))
+	if (supervised_resumes())
 		return supervised_succeed(c);
 	/* a node may have to wait for the others before its mount answers */
 	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
@@ -75,6 +74,13 @@ static bool become_daemon(struct config *c, char **argv)
 							   mountpoint_detach});
 	}
 	return true;
+}
+
+static enum daemon_exit cannot_take_over(void)
+{
+	words_line(stderr, "veristore: version " VS_VERSION
+			   " cannot take over this mount; unmount it and mount again");
+	return DAEMON_CANNOT_START;
 }
 
 static enum daemon_exit check(const struct config *c)
@@ -92,7 +98,10 @@ int main(int argc, char **argv)
 	static struct config config;
 	char why[CONFIG_WHY_MAX];
 
-	if (config_parse_with(argc, (const char *const *)argv, reloaded_options(), &config, why)) {
+	if (!supervised_attach())
+		return cannot_take_over();
+	if (config_parse_with(argc, (const char *const *)argv, supervised_options(), &config,
+			      why)) {
 		words_line(stderr, "veristore: %s; see veristore --help", why);
 		return DAEMON_CANNOT_START;
 	}
@@ -117,11 +126,8 @@ int main(int argc, char **argv)
 	mallopt(M_ARENA_MAX, 2);
 #endif
 	shortage_keep_freed_memory(&config);
-	if (!become_daemon(&config, argv)) {
-		words_line(stderr, "veristore: version " VS_VERSION
-				   " cannot take over this mount; unmount it and mount again");
-		return DAEMON_CANNOT_START;
-	}
+	if (!become_daemon(&config, argv))
+		return cannot_take_over();
 	crash_handler_install();
 	return (int)(config.client.seed_count ? client_daemon_run(&config) : daemon_run(&config));
 }

@@ -3,7 +3,6 @@
 #include "fs/fuse/mount.h"
 #include "tools/common/logfile.h"
 #include "tools/server/restart_check.h"
-#include "tools/supervise/reloaded.h"
 #include "tools/supervise/supervised.h"
 
 #include <string.h>
@@ -83,16 +82,12 @@ enum vs_err serve_restart(void *arg, struct bytes request, const struct vs_progr
 		return err;
 	if (!supervised_begin_restart())
 		return VS_ERR_BUSY;
-	if (!reloaded_propose(options)) {
-		supervised_cancel_restart();
-		return VS_ERR_NOMEM;
-	}
 	if (node && node_leads(node) && !is_stalled(&stall))
 		(void)!node_transfer_leadership(node, 0); /* else there is an election */
 	err = mount_suspend(c->mount, &(struct vs_cancel){is_stalled, &stall});
 	if (!err) {
 		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);
-		supervised_restart();
+		supervised_restart(options);
 	}
 	supervised_cancel_restart();
 	if (is_stalled(&stall)) {

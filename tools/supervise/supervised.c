@@ -1,15 +1,16 @@
 #include "tools/supervise/supervised.h"
 
+#include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "engine/base/signal_mask.h"
 #include "fs/state/redo.h"
 #include "fs/state/worker.h"
-#include "tools/supervise/reloaded.h"
 
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
@@ -81,22 +82,40 @@ static bool start_stand_in(void)
 	return !err;
 }
 
-bool supervised_succeed(struct config *config)
+bool supervised_attach(void)
 {
 	struct supervision *memory = NULL;
 	struct stat st;
 
+	if (!getenv(SUPERVISION_VARIABLE))
+		return true;
 	unsetenv(SUPERVISION_VARIABLE);
-	if (!fstat(SUPERVISION_FD_MEMORY, &st) && (size_t)st.st_size >= sizeof *memory)
+	if (!fstat(SUPERVISION_FD_MEMORY, &st) && st.st_size == sizeof *memory)
 		memory = supervised_map(SUPERVISION_FD_MEMORY);
 	if (!memory || memory->version != SUPERVISION_VERSION)
 		return false;
+	if (memory->crashes != memory->crashes_before)
+		memory->options.proposed = 0;
+	supervised_begin(memory, SUPERVISION_FD_SOCKET);
+	resumes = true;
+	return true;
+}
+
+const char *supervised_options(void)
+{
+	const struct supervision_options *o = resumes ? &shared->options : NULL;
+	const uint32_t slot = !o ? 0 : o->proposed ? o->proposed : o->working;
+
+	return slot ? o->text[slot - 1] : NULL;
+}
+
+bool supervised_succeed(struct config *config)
+{
+	vs_assert(resumes);
 	for (int fd = SUPERVISION_FD_DEVICE; fd < SUPERVISION_FDS; fd++)
 		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
 	(void)fcntl(SUPERVISION_FD_DEVICE, F_SETFL, 0); /* see journal_refuse */
 	(void)prctl(PR_SET_NAME, "veristore");          /* fexecve names it after a descriptor */
-	supervised_begin(memory, SUPERVISION_FD_SOCKET);
-	resumes = true;
 	journal_open(&shared->journal, SUPERVISION_FD_DEVICE);
 	config->mount_flags = shared->mount_flags;
 	config->read_only = config->mount_flags & MS_RDONLY;
@@ -151,7 +170,7 @@ bool supervised_resumes(void)
 
 bool supervised_keeps_trying(void)
 {
-	return resumes && !reloaded_is_on_trial();
+	return resumes && !shared->options.proposed;
 }
 
 bool supervised_is_taking_over(void)
@@ -176,12 +195,15 @@ void supervised_serve(int device)
 	c->cmsg_type = SCM_RIGHTS;
 	c->cmsg_len = CMSG_LEN(fds[1] < 0 ? sizeof device : sizeof fds);
 	memcpy(CMSG_DATA(c), fds, sizeof fds);
-	if (!reloaded_accept() || sendmsg(to_supervisor, &m, MSG_NOSIGNAL) < 0)
+	if (sendmsg(to_supervisor, &m, MSG_NOSIGNAL) < 0)
 		_exit(EXIT_FAILURE);
 	if (fds[1] >= 0)
 		close(fds[1]);
 	if (shared->crashes == shared->crashes_before)
 		shared->tried_program = 0;
+	if (shared->options.proposed)
+		shared->options.working = shared->options.proposed;
+	shared->options.proposed = 0;
 	serves = true;
 }
 
@@ -222,8 +244,14 @@ void supervised_cancel_restart(void)
 	course = RUNNING;
 }
 
-void supervised_restart(void)
+void supervised_restart(const char *options)
 {
+	struct supervision_options *o = &shared->options;
+
+	if (options) {
+		o->proposed = o->working == 1 ? 2 : 1;
+		snprintf(o->text[o->proposed - 1], CONFIG_GIVEN_MAX, "%s", options);
+	}
 	shared->tried_program = identify_file(supervised_program());
 	shared->crashes_before = shared->crashes;
 	shared->restarts++;

@@ -12,10 +12,13 @@
 struct supervision *supervised_map(int fd);
 /* In the first worker. */
 void supervised_begin(struct supervision *memory, int socket);
+/* Call first.  A later worker maps the memory.  False: that has another version. */
+bool supervised_attach(void);
+/* What replaces the -o arguments of this process since a reload; or NULL. */
+const char *supervised_options(void);
 /*
  * In a later worker: take over, and bring the mount flags in *config up to date.  If
- * supervised_stand_down has not followed after timeout=, requests fail.  False: the memory has
- * another version.
+ * supervised_stand_down has not followed after timeout=, requests fail.  False: it has no thread.
  */
 bool supervised_succeed(struct config *config);
 void supervised_stand_down(void);
@@ -30,7 +33,7 @@ bool supervised_program_has_failed(void);
 bool supervised_resumes(void);
 /*
  * Whether it serves the mount even without a service that cannot start.  With new options it fails
- * instead, and the previous ones return (reloaded.h).
+ * instead, and the previous ones return.
  */
 bool supervised_keeps_trying(void);
 /* Whether it is one that does not serve yet.  An ending signal then has to wait. */
@@ -45,7 +48,7 @@ void supervised_end(void);
 /* False: the worker is restarting or ending already.  Else one of the next two has to follow. */
 bool supervised_begin_restart(void);
 void supervised_cancel_restart(void);
-/* Exit, and have the installed program follow. */
-_Noreturn void supervised_restart(void);
+/* Exit, and have the installed program follow.  options is NULL if they stay. */
+_Noreturn void supervised_restart(const char *options);
 
 #endif

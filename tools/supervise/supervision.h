@@ -23,7 +23,7 @@
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
 #define SUPERVISION_PROGRAM "VERISTORE_PROGRAM" /* in every worker: what a restart executes */
-#define SUPERVISION_VERSION (5u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+#define SUPERVISION_VERSION (6u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
 
 enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
 
@@ -31,6 +31,16 @@ enum supervision_event {
 	SUPERVISION_SERVING = 'S',   /* carries /dev/fuse and the worker's program */
 	SUPERVISION_ENDING = 'E',    /* the mount ends, so no worker is to follow */
 	SUPERVISION_SIGNALLED = 'T', /* as SIGTERM to the supervisor */
+};
+
+/*
+ * The supervisor gives each worker the first arguments, so the options of a reload wait here.  They
+ * are on trial until a worker serves with them: after a crash, the last that have worked return.
+ */
+struct supervision_options {
+	uint32_t working,
+		proposed; /* 0: the arguments, and no proposal; else 1 + index in `text` */
+	char text[2][CONFIG_GIVEN_MAX];
 };
 
 struct supervision {
@@ -46,6 +56,7 @@ struct supervision {
 	/* The file that the last restart was to execute, or 0 once that serves; `crashes` by then.
 	 */
 	uint64_t tried_program, crashes_before;
+	struct supervision_options options;
 	struct history_mark history;
 	struct client_memory client;
 	struct journal journal;

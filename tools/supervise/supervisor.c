@@ -5,7 +5,6 @@
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/presence.h"
-#include "tools/supervise/reloaded.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>
@@ -316,7 +315,7 @@ void supervisor_run(const struct supervisor_config *config)
 	if (fork_worker(&s)) {
 		sigprocmask(SIG_SETMASK, &s.old_mask, NULL);
 		close(s.signals);
-		reloaded_begin(s.memory);
+		close(s.memory);
 		supervised_begin(s.shared, s.socket);
 		return;
 	}
