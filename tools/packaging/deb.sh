@@ -32,7 +32,9 @@ install -m 755 "$source"/{postinst,prerm,postrm} "$root/DEBIAN/"
 install -m 644 "$source/copyright" "$work/debian/changelog" "$doc/"
 strip --remove-section=.comment "$root"/usr/bin/*
 gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
-ln -s veristore.8.gz "$root/usr/share/man/man8/mount.veristore.8.gz"
+for type in veristore fuse.veristore; do
+	ln -s veristore.8.gz "$root/usr/share/man/man8/mount.$type.8.gz"
+done
 
 cd "$work"
 (cd "$root" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
