@@ -185,31 +185,9 @@ static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_ca
 	return VS_OK;
 }
 
-struct session_walk {
-	enum vs_err (*each)(void *arg, uint64_t session);
-	void *arg;
-};
-
-static enum vs_err visit_client(void *arg, const struct session *s)
+static enum vs_err each_mount(void *c, uint64_t except, replica_mount_fn each, void *arg)
 {
-	const struct session_walk *w = arg;
-
-	return w->each(w->arg, s->id);
-}
-
-enum vs_err cluster_each_session(struct cluster *c, struct keyspace *ks,
-				 enum vs_err (*each)(void *arg, uint64_t session), void *arg)
-{
-	enum vs_err err = VS_OK;
-	struct node_record r;
-	struct node_view view;
-
-	node_view(cluster_node(c), &view);
-	for (uint32_t i = 0; i < view.members.count && !err; i++)
-		if (!cluster_record(c, view.members.m[i].id, &r) && r.session &&
-		    r.session != c->session)
-			err = each(arg, cluster_has_ended(c, r.session) ? 0 : r.session);
-	return err ? err : session_each(ks, visit_client, &(struct session_walk){each, arg});
+	return cluster_each_mount(c, except, each, arg);
 }
 
 static bool is_upgraded(void *arg)
@@ -243,6 +221,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .mark = c->owner.mark,
 					  .env = c->owner.env,
 					  .admit = admit_session,
+					  .each_mount = each_mount,
 					  .is_upgraded = is_upgraded,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,

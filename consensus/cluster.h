@@ -142,10 +142,9 @@ bool cluster_is_standby(const struct cluster *c);
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
 struct questions *cluster_questions(struct cluster *c);
-/* As replica_each_session. */
-enum vs_err VS_MUST_USE cluster_each_session(struct cluster *c, struct keyspace *ks,
-					     enum vs_err (*each)(void *arg, uint64_t session),
-					     void *arg);
+/* As replica_each_mount, for the mount with session `except`. */
+enum vs_err VS_MUST_USE cluster_each_mount(struct cluster *c, uint64_t except,
+					   replica_mount_fn each, void *arg);
 /* NULL while the node is joining. */
 struct service *cluster_service(struct cluster *c);
 /* witness_reserve, if this node still has that lease. */

@@ -130,6 +130,62 @@ enum vs_err cluster_return(struct cluster *c)
 
 /* --- the sessions of the others --- */
 
+struct mount_walk {
+	replica_mount_fn each;
+	void *arg;
+	uint64_t except;
+	bool is_absent;
+	enum vs_err err; /* of each, which may be VS_ERR_END */
+};
+
+static enum vs_err visit_client(void *arg, const struct session *s)
+{
+	struct mount_walk *w = arg;
+	struct replica_mount m = {.session = s->id, .is_absent = w->is_absent};
+
+	snprintf(m.name, sizeof m.name, "client %016llx (%s%sat %s, %.150s)",
+		 (unsigned long long)s->id, s->peer.name, *s->peer.name ? " " : "", s->peer.address,
+		 s->label);
+	return w->err = s->id == w->except ? VS_OK : w->each(w->arg, &m);
+}
+
+static enum vs_err VS_MUST_USE visit_member(struct cluster *c, const struct member *member,
+					    const struct mount_walk *w)
+{
+	struct replica_mount m = {0};
+	struct node_record r;
+	struct absence a;
+	enum vs_err err = cluster_record(c, member->id, &r);
+
+	if (err || r.session == w->except)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = load_absence(c, r.session, &a);
+	if (err ? err != VS_ERR_NOENT : a.state == ABSENCE_RELEASED)
+		return err;
+	m.session = r.session;
+	m.is_absent = !err && a.state == ABSENCE_SUSPENDED;
+	snprintf(m.name, sizeof m.name, "node %u (at %s)", member->id, member->addr);
+	return w->each(w->arg, &m);
+}
+
+enum vs_err cluster_each_mount(struct cluster *c, uint64_t except, replica_mount_fn each, void *arg)
+{
+	struct mount_walk w = {.each = each, .arg = arg, .except = except, .is_absent = true};
+	enum vs_err err = VS_OK;
+	struct node_view view;
+
+	node_view(cluster_node(c), &view);
+	for (uint32_t i = 0; i < view.members.count && !err; i++)
+		err = visit_member(c, &view.members.m[i], &w);
+	/* The absent ones first, so that one which returns meanwhile is not left out. */
+	if (!err)
+		err = session_each_absent(store_keyspace(c->store), visit_client, &w);
+	w.is_absent = false;
+	if (!err && !w.err)
+		err = session_each(store_keyspace(c->store), visit_client, &w);
+	return err ? err : w.err;
+}
+
 bool cluster_sessions_keep_up(struct cluster *c)
 {
 	struct node_status st;

@@ -196,9 +196,9 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 	r->ops->set_observer(r, observe, arg);
 }
 
-enum vs_err replica_each_session(struct replica *r, replica_session_fn each, void *arg)
+enum vs_err replica_each_mount(struct replica *r, replica_mount_fn each, void *arg)
 {
-	return r->ops->each_session ? r->ops->each_session(r, each, arg) : VS_OK;
+	return r->ops->each_mount(r, each, arg);
 }
 
 enum vs_err replica_ask(struct replica *r, uint64_t session, struct bytes question,

@@ -16,6 +16,7 @@
 #ifndef VS_CONSENSUS_REPLICA_H
 #define VS_CONSENSUS_REPLICA_H
 
+#include "consensus/wire/replica_mount.h"
 #include "engine/base/callback.h"
 #include "engine/store/chunk_status.h"
 #include "engine/store/keyspace.h"
@@ -140,11 +141,11 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
 				    uint32_t alive_ms, uint8_t *answer);
 /*
- * Call each for the sessions of all other mounts, until it fails.  It gets 0 for a member whose
- * session has expired, which may still return with unsaved writes.  Nothing on a client.
+ * Call each for all other mounts, on members and on clients, and return its first error.  A client
+ * needs replica_is_upgraded.
  */
-typedef enum vs_err (*replica_session_fn)(void *arg, uint64_t session);
-enum vs_err VS_MUST_USE replica_each_session(struct replica *r, replica_session_fn each, void *arg);
+enum vs_err VS_MUST_USE replica_each_mount(struct replica *r, replica_mount_fn each, void *arg);
+
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
 typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes question);
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);

@@ -329,12 +329,11 @@ static enum vs_err local_ask(struct replica *replica, uint64_t session, struct b
 		       : err;
 }
 
-static enum vs_err local_each_session(struct replica *replica, replica_session_fn each, void *arg)
+static enum vs_err local_each_mount(struct replica *replica, replica_mount_fn each, void *arg)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	return r->cluster ? cluster_each_session(r->cluster, replica_keyspace(replica), each, arg)
-			  : VS_OK;
+	return r->cluster ? cluster_each_mount(r->cluster, replica->session, each, arg) : VS_OK;
 }
 
 static void local_set_answer(struct replica *replica, replica_answer_fn answer, void *arg)
@@ -584,7 +583,7 @@ const struct replica_ops replica_local_ops = {
 	.set_observer = local_set_observer,
 	.ask = local_ask,
 	.expiries = local_expiries,
-	.each_session = local_each_session,
+	.each_mount = local_each_mount,
 	.set_answer = local_set_answer,
 	.lease_attach = local_lease_attach,
 	.lease_detach = local_lease_detach,

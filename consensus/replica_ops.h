@@ -25,8 +25,7 @@ struct replica_ops {
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
 	enum vs_err (*ask)(struct replica *r, uint64_t session, struct bytes question,
 			   uint32_t alive_ms, uint8_t *answer);
-	enum vs_err (*each_session)(struct replica *r, replica_session_fn each,
-				    void *arg); /* or NULL */
+	enum vs_err (*each_mount)(struct replica *r, replica_mount_fn each, void *arg);
 	void (*set_answer)(struct replica *r, replica_answer_fn answer, void *arg);
 	void (*lease_attach)(struct replica *r, uint32_t lease_ms, replica_recall_fn recall,
 			     void *arg);

@@ -4,10 +4,10 @@
 #include "fs/background/background.h"
 #include "fs/background/compact.h"
 #include "fs/coherence/cache.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/rollcall.h"
 #include "fs/draft/stage.h"
 #include "fs/draft/step.h"
 #include "fs/ops/writeback.h"
@@ -175,6 +175,11 @@ static uint32_t compaction_step(void *arg, bool timed_out)
 	return wait_ms;
 }
 
+static enum vs_err store_open_files(struct fs *fs, enum question_kind what)
+{
+	return what == QUESTION_SYNC_ALL ? fs_sync(fs) : save_all(fs);
+}
+
 void fs_step(struct fs *fs)
 {
 	notify_run(fs);
@@ -186,6 +191,7 @@ static void stop_workers(struct fs *fs)
 {
 	fs->admission->running = false;
 	(void)worker_stop(&fs->compaction);
+	rollcall_stop(fs);
 	(void)worker_stop(&fs->committer);
 	(void)worker_stop(&fs->handover);
 	sweeper_stop(fs);
@@ -236,6 +242,8 @@ enum vs_err fs_resume(struct fs *fs)
 		err = worker_start(&fs->compaction, compaction_step, fs);
 	if (!err && fs->grace_ms)
 		err = worker_start(&fs->handover, handover_step, fs);
+	if (!err)
+		err = rollcall_start(fs, store_open_files);
 	if (err)
 		stop_threads(fs);
 	fs->admission->running = !err;
@@ -326,16 +334,29 @@ enum vs_err fs_sync(struct fs *fs)
 	return err ? err : sync_err;
 }
 
-enum vs_err fs_publish_mappings(struct fs *fs)
+static enum vs_err VS_MUST_USE reach_all_mounts(struct fs *fs, enum question_kind what,
+						char culprit[REPLICA_MOUNT_NAME_MAX])
 {
-	const enum vs_err err = writeback_commit_stores(fs);
+	const enum vs_err own_err = store_open_files(fs, what);
+	enum vs_err err;
 
-	return err ? err : handover_collect_all(fs);
+	*culprit = 0;
+	if (own_err == VS_ERR_NO_QUORUM)
+		return own_err;
+	err = rollcall_run(fs, what, culprit);
+	if (own_err)
+		*culprit = 0;
+	return own_err ? own_err : err;
 }
 
-enum vs_err fs_compact(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
+enum vs_err fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX])
 {
-	return compact_all(fs, progress, freed_bytes);
+	return reach_all_mounts(fs, QUESTION_SYNC_ALL, culprit);
+}
+
+enum vs_err fs_save_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX])
+{
+	return reach_all_mounts(fs, QUESTION_SAVE_ALL, culprit);
 }
 
 bool fs_has_unsaved_data(const struct fs *fs)

@@ -48,14 +48,13 @@ void fs_leave(struct fs *fs);
 /* Commit everything dirty, pending and replaced files too, and wait for durability.  Blocks. */
 enum vs_err VS_MUST_USE fs_sync(struct fs *fs);
 /*
- * Have all mounts but silent ones commit what munmap has written back (V32).  Call it before the
- * committed state is copied.  Blocks.  VS_ERR_BUSY, VS_ERR_TIMEOUT: a mount is still at work.
+ * These reach every mount, and block.  If another one fails, `culprit` names it, and is otherwise
+ * empty.  VS_ERR_BUSY: that mount does not answer, and cannot be passed over (rollcall.h).
  */
-enum vs_err VS_MUST_USE fs_publish_mappings(struct fs *fs);
-
-/* Get back the dead bytes of all files now, adding them to *freed_bytes.  Blocks.  VS_ERR_INTR. */
-enum vs_err VS_MUST_USE fs_compact(struct fs *fs, const struct vs_progress *progress,
-				   uint64_t *freed_bytes);
+/* fs_sync on all mounts. */
+enum vs_err VS_MUST_USE fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX]);
+/* Store what readers see of the open files (V32).  Call it before a snapshot or backup. */
+enum vs_err VS_MUST_USE fs_save_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX]);
 
 /*
  * What the thread does every commit_ms, once: notifications, then a commit of

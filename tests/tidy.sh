@@ -25,7 +25,7 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
-FS_API=$FS_API'engine/object/object(_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/snapshot/(snapshot_file|staging))[.]h$'
+FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/snapshot/(snapshot_file|staging))[.]h$'
 # A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
 SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.

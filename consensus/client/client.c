@@ -170,6 +170,32 @@ static enum vs_err ask(struct replica *r, uint64_t session, struct bytes questio
 	return answered ? VS_OK : VS_ERR_NOENT;
 }
 
+static enum vs_err each_mount(struct replica *replica, replica_mount_fn each, void *arg)
+{
+	struct call call = {.kind = WIRE_MOUNTS};
+	enum vs_err err =
+		is_upgraded(replica) ? client_call(client_of(replica), &call) : VS_ERR_NOTSUP;
+	struct reader r = err ? reader_of(NULL, 0) : wire_reader(call.reply);
+
+	while (!err && r.off < r.len) {
+		struct replica_mount m = {.session = reader_le64(&r)};
+		const uint8_t *name;
+		size_t len;
+
+		m.is_absent = reader_u8(&r);
+		len = reader_le16(&r);
+		name = reader_take(&r, len);
+		if (r.bad || len >= sizeof m.name) {
+			err = client_reject_reply(client_of(replica));
+		} else {
+			memcpy(m.name, name, len);
+			err = each(arg, &m);
+		}
+	}
+	free(call.reply);
+	return err;
+}
+
 /* --- space --- */
 
 /* receive.c takes the figures from the reply. */
@@ -361,6 +387,7 @@ static const struct replica_ops ops = {
 	.set_observer = set_observer,
 	.set_patience = set_patience,
 	.ask = ask,
+	.each_mount = each_mount,
 	.set_answer = set_answer,
 	.lease_attach = lease_attach,
 	.lease_detach = lease_detach,

@@ -171,6 +171,43 @@ static void serve_small(struct connection *c, const struct wire_message *request
 	wire_flush(c->wire);
 }
 
+static enum vs_err count_mount(void *count, const struct replica_mount *m)
+{
+	(void)m;
+	++*(size_t *)count;
+	return VS_OK;
+}
+
+static enum vs_err put_mount(void *w, const struct replica_mount *m)
+{
+	writer_le64(w, m->session);
+	writer_u8(w, m->is_absent);
+	writer_le16(w, (uint16_t)strlen(m->name));
+	writer_bytes(w, m->name, strlen(m->name));
+	return ((struct writer *)w)->bad ? VS_ERR_TOOBIG : VS_OK;
+}
+
+static void serve_mounts(struct connection *c, const struct wire_message *request)
+{
+	enum { NEWCOMERS = 64, MOUNT_LEN_MAX = 11 + REPLICA_MOUNT_NAME_MAX };
+	const struct service_config *cfg = &c->service->cfg;
+	size_t count = NEWCOMERS;
+	enum vs_err err = cfg->each_mount(cfg->arg, c->session.id, count_mount, &count);
+	struct wire_message *reply =
+		wire_message_new(WIRE_REPLY, count < WIRE_BODY_MAX / MOUNT_LEN_MAX
+						     ? count * MOUNT_LEN_MAX
+						     : WIRE_BODY_MAX);
+
+	if (reply && !err)
+		err = cfg->each_mount(cfg->arg, c->session.id, put_mount, &reply->body);
+	if (reply && !err) {
+		reply_send(c, request, reply);
+	} else {
+		reply_status(c, request, reply ? err : VS_ERR_NOMEM);
+		free(reply);
+	}
+}
+
 void serve_request(struct connection *c, const struct wire_message *request)
 {
 	static void (*const serve[WIRE_REQUESTS_END])(struct connection *,
@@ -180,7 +217,7 @@ void serve_request(struct connection *c, const struct wire_message *request)
 		[WIRE_PROPOSE] = serve_propose, [WIRE_BARRIER] = serve_barrier,
 		[WIRE_RENEW] = serve_renew,     [WIRE_RESERVE] = serve_reserve,
 		[WIRE_DETACH] = serve_detach,   [WIRE_NAMESAKES] = serve_namesakes,
-		[WIRE_SUCCEED] = serve_succeed,
+		[WIRE_SUCCEED] = serve_succeed, [WIRE_MOUNTS] = serve_mounts,
 	};
 
 	vs_assert(request->kind < WIRE_REQUESTS_END);

@@ -27,6 +27,7 @@
 #include "consensus/net/channel.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/protocol.h"
+#include "consensus/wire/replica_mount.h"
 
 #define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
 
@@ -58,6 +59,9 @@ struct service_config {
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
+	/* As replica_each_mount, for the mount with session `except`. */
+	enum vs_err (*each_mount)(void *arg, uint64_t except, replica_mount_fn each,
+				  void *each_arg);
 	bool (*is_upgraded)(void *arg); /* see replica_is_upgraded */
 	bool (*sessions_keep_up)(void *arg);
 	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */

@@ -58,9 +58,10 @@ enum wire_kind {
 	WIRE_SUCCEED,   /* u64 one of those: end it, unless its client answers */
 	/* u64 id -> u8 object_frees_space */
 	WIRE_FREES_SPACE,
-	/* A client sends these two only if its member's status has WIRE_IS_UPGRADED. */
+	/* A client sends these only if its member's status has WIRE_IS_UPGRADED. */
 	WIRE_CHUNKS, /* {u64 index, u32 data_off} -> {u32 length, u32 references, u8 chunk_flags} */
 	WIRE_RETURNING, /* -> u64 replica_returning_bytes */
+	WIRE_MOUNTS, /* -> {u64 session, u8 is_absent, u16 length, name} of struct replica_mount */
 	WIRE_REQUESTS_END,
 
 	/* From the client, without a reply. */

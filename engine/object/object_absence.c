@@ -561,29 +561,36 @@ enum vs_err absence_tend(struct keyspace *ks, struct absence *a, bool is_space_s
 	return needs_release(err) ? move(ks, a, ABSENCE_RELEASED) : err;
 }
 
-static enum vs_err find_writer(void *arg, struct bytes key, struct bytes value)
+struct writes {
+	struct keyspace *ks;
+	enum session_writes found;
+};
+
+static enum vs_err note_writes(void *arg, struct bytes key, struct bytes value)
 {
-	struct search *s = arg;
+	struct writes *w = arg;
 	const uint64_t id = get_be64((const uint8_t *)key.p + 9);
 	struct object_holding holding = {0};
 	enum vs_err err = VS_OK;
 
 	(void)value;
 	if (*(const uint8_t *)key.p == KEY_PENDING || (id & OBJECT_OWNER_BIT))
-		s->is_found = true;
+		w->found = SESSION_WRITES_FILES;
 	else if (id)
-		err = object_lock_holding(s->ks, id, key_id(key), &holding);
-	s->is_found |= holding.maps;
-	return !err && s->is_found ? VS_ERR_END : err;
+		err = object_lock_holding(w->ks, id, key_id(key), &holding);
+	if (err || !holding.maps)
+		return err;
+	w->found = SESSION_WRITES_MAPPINGS;
+	return VS_ERR_END;
 }
 
-enum vs_err absence_may_have_writes(struct keyspace *ks, uint64_t session, bool *out)
+enum vs_err absence_find_writes(struct keyspace *ks, uint64_t session, enum session_writes *out)
 {
-	struct search s = {.ks = ks};
-	enum vs_err err = keyspace_walk_id(ks, KEY_PENDING, session, find_writer, &s);
+	struct writes w = {ks, SESSION_WRITES_NOTHING};
+	enum vs_err err = keyspace_walk_id(ks, KEY_PENDING, session, note_writes, &w);
 
-	if (!err && !s.is_found)
-		err = keyspace_walk_id(ks, KEY_LOCK_HOLDER, session, find_writer, &s);
-	*out = s.is_found;
+	if (!err)
+		err = keyspace_walk_id(ks, KEY_LOCK_HOLDER, session, note_writes, &w);
+	*out = w.found;
 	return err;
 }

@@ -75,7 +75,13 @@ enum vs_err VS_MUST_USE absence_tend(struct keyspace *ks, struct absence *a, boo
 /* Give the session back what can be, and count what it loses.  The caller removes the mark. */
 enum vs_err VS_MUST_USE absence_return(struct keyspace *ks, struct absence *a, uint32_t *losses);
 
-/* Whether the log names the session as one that may have uncommitted bytes. */
-enum vs_err VS_MUST_USE absence_may_have_writes(struct keyspace *ks, uint64_t session, bool *out);
+/* What the log shows of a session's uncommitted bytes, whether it is absent or not. */
+enum session_writes {
+	SESSION_WRITES_NOTHING,
+	SESSION_WRITES_FILES,    /* it has pending files or owner records */
+	SESSION_WRITES_MAPPINGS, /* it has the lock for a mapping, and perhaps those too */
+};
+enum vs_err VS_MUST_USE absence_find_writes(struct keyspace *ks, uint64_t session,
+					    enum session_writes *out);
 
 #endif

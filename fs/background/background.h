@@ -29,6 +29,11 @@ bool committer_tick(struct fs *fs, bool commits);
 bool committer_hand_over(struct fs *fs);
 /* Save the unfinished versions that are due (aside.h), or all at the end.  False: as above. */
 bool save_run(struct fs *fs);
+/*
+ * Store all that a reader on this mount sees: commit what is written in place, also through
+ * mappings, and save the rest.  From any thread.  VS_ERR_NO_QUORUM, VS_ERR_TIMEOUT.
+ */
+enum vs_err VS_MUST_USE save_all(struct fs *fs);
 
 /* VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE sweeper_start(struct fs *fs);

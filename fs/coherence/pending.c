@@ -75,13 +75,6 @@ enum vs_err pending_reread(struct fs *fs, uint64_t dir, struct bytes name, struc
 	return coherence_is_shared(fs) ? record_lookup(fs, dir, name, e) : VS_OK;
 }
 
-void pending_txn_show(struct fs *fs, struct txn *t, uint64_t id, struct object *o,
-		      const struct object_raw *raw)
-{
-	(void)fs;
-	record_txn_put(t, id, o, raw);
-}
-
 enum vs_err pending_remove(struct fs *fs, uint64_t id)
 {
 	uint8_t v[16 + KEY_NAME_MAX]; /* directory, cookie, name */

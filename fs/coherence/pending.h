@@ -27,9 +27,6 @@ enum vs_err VS_MUST_USE pending_confirm_refusal(struct fs *fs, uint64_t dir, str
 /* Read the name again if another node may have changed it since *e was read. */
 enum vs_err VS_MUST_USE pending_reread(struct fs *fs, uint64_t dir, struct bytes name,
 				       struct object_entry *e);
-/* Add to t, which saves an unfinished version of the file, what shows that to other nodes. */
-void pending_txn_show(struct fs *fs, struct txn *t, uint64_t id, struct object *o,
-		      const struct object_raw *raw);
 /* Take back a pending file of this session, as if it had never been created. */
 enum vs_err VS_MUST_USE pending_remove(struct fs *fs, uint64_t id);
 

@@ -7,6 +7,7 @@
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
+#include "tools/server/serve_open_files.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -129,12 +130,19 @@ static const char *schedule_error_text(enum vs_err err)
 
 static void run_schedule(struct keeper *k)
 {
-	enum vs_err err = snapshot_schedule_run(k->store, replica_is_upgraded(k->replica));
+	char why[ADMIN_WHY_MAX] = "";
+	bool is_due = false;
+	enum vs_err err = snapshot_schedule_missing(k->store, &is_due);
 
+	/* A schedule that keeps failing must not drop the pages of all mappings every second. */
+	if (!err && is_due && k->schedule_err != VS_ERR_MLINK && k->schedule_err != VS_ERR_NOSPC)
+		err = serve_save_open_files(atomic_load(&k->fs), why);
+	if (!err)
+		err = snapshot_schedule_run(k->store, replica_is_upgraded(k->replica));
 	k->snapshots_ns = mono_ns();
 	if (err && err != k->schedule_err)
 		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
-			schedule_error_text(err));
+			*why ? why : schedule_error_text(err));
 	k->schedule_err = err;
 }
 

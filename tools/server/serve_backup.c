@@ -4,6 +4,7 @@
 #include "engine/transfer/range_plan.h"
 #include "engine/transfer/transfer.h"
 #include "tools/common/config.h"
+#include "tools/server/serve_open_files.h"
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_tier.h"
 
@@ -245,7 +246,7 @@ static enum vs_err send_backup(const struct admin_commands *c, struct bytes requ
 	enum vs_err err = l ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err && !is_named && progress.step(progress.arg, 0, 0))
-		err = serve_publish_mappings(c, why);
+		err = serve_save_open_files(c->fs, why);
 	if (!err)
 		err = store_pin(c->store, true, &pin);
 	if (err) {

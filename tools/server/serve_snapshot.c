@@ -1,6 +1,7 @@
 #include "tools/server/serve_snapshot.h"
 
 #include "fs/snapshot/restore.h"
+#include "tools/server/serve_open_files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,16 +48,6 @@ enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes nam
 				   : err;
 }
 
-enum vs_err serve_publish_mappings(const struct admin_commands *c, char *why)
-{
-	const enum vs_err err = fs_publish_mappings(c->fs);
-
-	if (err == VS_ERR_BUSY || err == VS_ERR_TIMEOUT)
-		snprintf(why, ADMIN_WHY_MAX,
-			 "a mount is still committing a mapped file; try again");
-	return err;
-}
-
 static void put_snapshot(struct writer *w, const struct snapshot_record *n)
 {
 	admin_put_text(w, "name", n->name);
@@ -79,7 +70,7 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
 	err = c->read_only ? VS_ERR_ROFS : VS_OK;
 	if (!err)
-		err = serve_publish_mappings(c, why);
+		err = serve_save_open_files(c->fs, why);
 	if (!err)
 		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL,
 				      replica_is_upgraded(c->replica), &snapshot);
@@ -176,6 +167,9 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
+	/* So that /.recovered gets all that was written to the files that are replaced. */
+	if (!err && !dry_run)
+		err = serve_save_open_files(c->fs, why);
 	if (err)
 		return err;
 	/* An unset shell variable must not roll back the whole file system. */

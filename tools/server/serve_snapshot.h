@@ -40,8 +40,6 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 /* snapshot_find, with a message in why if there is no such snapshot. */
 enum vs_err VS_MUST_USE serve_snapshot_find(const struct admin_commands *c, struct bytes name,
 					    struct snapshot_record *out, char *why);
-/* fs_publish_mappings, with a message in why. */
-enum vs_err VS_MUST_USE serve_publish_mappings(const struct admin_commands *c, char *why);
 /* Progress that keeps the client of a stream waiting, and ends the work if it is gone. */
 struct vs_progress serve_keep_alive(struct admin_stream *s);
 

@@ -4,6 +4,7 @@
 #include "tools/s3/s3.h"
 #include "tools/server/restart_check.h"
 #include "tools/server/serve_cluster.h"
+#include "tools/server/serve_open_files.h"
 #include "tools/server/serve_snapshot.h"
 
 #include <inttypes.h>
@@ -285,7 +286,7 @@ enum vs_err serve_tier_backup(void *arg, struct bytes request, const struct vs_p
 	enum vs_err err = prepare(c);
 
 	(void)request;
-	if (!err && (err = serve_publish_mappings(c, why)))
+	if (!err && (err = serve_save_open_files(c->fs, why)))
 		return err;
 	/* Data that is in no pack would go into the backup, and into a pack later. */
 	if (!err)

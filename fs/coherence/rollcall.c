@@ -1,0 +1,339 @@
+#include "fs/coherence/rollcall.h"
+
+#include "engine/base/run_clock.h"
+#include "engine/base/timeouts.h"
+#include "engine/object/object_absence.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REQUESTS_MAX 16u
+#define POLL_MS 5u
+#define OUTAGE_MS 20u
+#define GAP_MS 2000u          /* of a longer time between two polls, the daemon was suspended */
+#define IDLE_SILENCE_MS 1000u /* for a mount that the log shows as idle */
+#define HOLDERS_ASKED_MAX 32u
+#define HOLDER_MEMORY_MS 2000u /* a batch of removals asks about one directory many times */
+
+/* From ANSWER_DONE on, the answer is that plus an enum vs_err. */
+enum answer { ANSWER_NONE, ANSWER_BUSY, ANSWER_DONE };
+enum holder_answer { HOLDER_UNKNOWN, HOLDER_YES, HOLDER_NO };
+
+enum request_state { REQUEST_FINISHED, REQUEST_QUEUED, REQUEST_RUNNING };
+
+struct request {
+	uint64_t number;
+	enum question_kind what;
+	enum request_state state;
+	enum vs_err outcome;
+};
+
+struct rollcall {
+	struct worker worker;
+	rollcall_work_fn work;
+	_Atomic uint64_t asked;
+	struct mutex mutex;
+	struct request requests[REQUESTS_MAX] GUARDED_BY(mutex);
+	uint32_t next_slot GUARDED_BY(mutex);
+	/* The last directory that another mount may hold; 0: all, because one was silent. */
+	uint64_t held GUARDED_BY(mutex);
+	uint64_t held_until_ms GUARDED_BY(mutex);
+};
+
+struct rollcall *rollcall_new(void)
+{
+	struct rollcall *r = calloc(1, sizeof *r);
+
+	if (r) {
+		worker_init(&r->worker);
+		mutex_init(&r->mutex);
+	}
+	return r;
+}
+
+void rollcall_free(struct rollcall *r)
+{
+	if (!r)
+		return;
+	mutex_fini(&r->mutex);
+	worker_fini(&r->worker);
+	free(r);
+}
+
+/* --- answering --- */
+
+/* NULL: there is no room.  A request that is forgotten too early is only done again. */
+static struct request *find_or_queue(struct rollcall *r, const struct question *q)
+	REQUIRES(r->mutex)
+{
+	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++)
+		if (at->number == q->owner && at->what == q->kind)
+			return at;
+	for (uint32_t n = 0; n < REQUESTS_MAX; n++) {
+		struct request *at = &r->requests[r->next_slot++ % REQUESTS_MAX];
+
+		if (at->state == REQUEST_FINISHED) {
+			*at = (struct request){q->owner, q->kind, REQUEST_QUEUED, VS_OK};
+			worker_wake(&r->worker);
+			return at;
+		}
+	}
+	return NULL;
+}
+
+uint8_t rollcall_answer(struct fs *fs, const struct question *q)
+{
+	struct rollcall *r = fs->coherence->rollcall;
+	const struct request *request;
+	uint8_t answer = ANSWER_BUSY;
+
+	if (q->kind == QUESTION_HOLDS)
+		return notify_is_known(fs, q->id) ? HOLDER_YES : HOLDER_NO;
+	mutex_lock(&r->mutex);
+	request = find_or_queue(r, q);
+	if (request && request->state == REQUEST_FINISHED)
+		answer = (uint8_t)(ANSWER_DONE + request->outcome);
+	mutex_unlock(&r->mutex);
+	/* A mount that is cut off from the majority counts as silent. */
+	return answer == ANSWER_BUSY && !replica_has_leader(fs->replica) ? ANSWER_NONE : answer;
+}
+
+/* Returns how many requests of that kind were in state `from`. */
+static uint32_t move_requests(struct rollcall *r, enum question_kind what, enum request_state from,
+			      enum request_state to, enum vs_err outcome)
+{
+	uint32_t count = 0;
+
+	mutex_lock(&r->mutex);
+	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++) {
+		if (at->what == what && at->state == from) {
+			at->state = to;
+			at->outcome = outcome;
+			count++;
+		}
+	}
+	mutex_unlock(&r->mutex);
+	return count;
+}
+
+static uint32_t serve(void *arg, bool timed_out)
+{
+	static const enum question_kind kinds[] = {QUESTION_SAVE_ALL, QUESTION_SYNC_ALL};
+	struct fs *fs = arg;
+	struct rollcall *r = fs->coherence->rollcall;
+
+	(void)timed_out;
+	/* A commit without an answer would cost the writer its draft (V11). */
+	if (!replica_has_leader(fs->replica))
+		return OUTAGE_MS;
+	for (size_t n = 0; n < sizeof kinds / sizeof *kinds; n++)
+		if (move_requests(r, kinds[n], REQUEST_QUEUED, REQUEST_RUNNING, VS_OK))
+			(void)move_requests(r, kinds[n], REQUEST_RUNNING, REQUEST_FINISHED,
+					    r->work(fs, kinds[n]));
+	return WORKER_IDLE;
+}
+
+enum vs_err rollcall_start(struct fs *fs, rollcall_work_fn work)
+{
+	struct rollcall *r = fs->coherence->rollcall;
+
+	r->work = work;
+	return replica_clustered(fs->replica) ? worker_start(&r->worker, serve, fs) : VS_OK;
+}
+
+void rollcall_stop(struct fs *fs)
+{
+	(void)worker_stop(&fs->coherence->rollcall->worker);
+}
+
+/* --- asking --- */
+
+struct awaited {
+	uint64_t session, heard_ms;
+	bool is_absent;
+};
+
+/* The mounts that have not reported yet. */
+struct roll {
+	struct awaited *v;
+	size_t count, cap;
+};
+
+static enum vs_err add_mount(void *arg, const struct replica_mount *m)
+{
+	struct roll *roll = arg;
+
+	if (roll->count == roll->cap) {
+		struct awaited *more = realloc(roll->v, (2 * roll->cap + 8) * sizeof *more);
+
+		if (!more)
+			return VS_ERR_NOMEM;
+		roll->v = more;
+		roll->cap = 2 * roll->cap + 8;
+	}
+	roll->v[roll->count++] = (struct awaited){.session = m->session, .is_absent = m->is_absent};
+	return VS_OK;
+}
+
+static enum vs_err match_mount(void *wanted, const struct replica_mount *m)
+{
+	struct replica_mount *out = wanted;
+
+	if (m->session != out->session)
+		return VS_OK;
+	*out = *m;
+	return VS_ERR_END;
+}
+
+/* VS_ERR_NOENT: its session has ended. */
+static enum vs_err VS_MUST_USE find_mount(struct fs *fs, uint64_t session,
+					  struct replica_mount *out)
+{
+	enum vs_err err;
+
+	*out = (struct replica_mount){.session = session};
+	err = replica_each_mount(fs->replica, match_mount, out);
+	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_NOENT;
+}
+
+/* VS_OK: pass over the silent mount.  VS_ERR_BUSY: give up.  VS_ERR_TIMEOUT: go on asking. */
+static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, enum question_kind what,
+					     uint64_t session, uint64_t silent_ms)
+{
+	const bool syncs = what == QUESTION_SYNC_ALL;
+	enum session_writes writes = SESSION_WRITES_NOTHING;
+	struct replica_mount m;
+	enum vs_err err = replica_barrier(fs->replica);
+
+	if (!err)
+		err = find_mount(fs, session, &m);
+	if (!err)
+		err = absence_find_writes(fs->keys, session, &writes);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (m.is_absent)
+		return syncs && writes != SESSION_WRITES_NOTHING ? VS_ERR_BUSY : VS_OK;
+	if (!syncs && writes == SESSION_WRITES_NOTHING)
+		return VS_OK;
+	if (silent_ms < TIMEOUT_FAILOVER_MS)
+		return VS_ERR_TIMEOUT;
+	if (!syncs && writes == SESSION_WRITES_FILES)
+		return VS_OK;
+	return silent_ms < question_timeout_ms(fs) ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
+}
+
+/* *is_over: the result is that mount's outcome. */
+static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *q,
+					  struct awaited *m, struct run_clock *clock, bool *is_over)
+{
+	uint8_t answer = ANSWER_NONE;
+	const bool has_answered =
+		!m->is_absent && question_ask(fs, m->session, q, &answer) && answer;
+	const uint64_t now_ms = run_clock_read(clock, fs_now_ms(fs), GAP_MS);
+	enum vs_err err;
+
+	*is_over = has_answered && answer >= ANSWER_DONE;
+	if (*is_over)
+		return answer - ANSWER_DONE < VS_ERR_COUNT ? answer - ANSWER_DONE : VS_ERR_INTERNAL;
+	if (has_answered)
+		m->heard_ms = now_ms;
+	if (!m->is_absent && now_ms - m->heard_ms < IDLE_SILENCE_MS)
+		return VS_OK;
+	err = judge_silence(fs, q->kind, m->session, now_ms - m->heard_ms);
+	m->is_absent = false; /* if it is still awaited, it has returned */
+	*is_over = err != VS_ERR_TIMEOUT;
+	return *is_over ? err : VS_OK;
+}
+
+static void name_culprit(struct fs *fs, uint64_t session, char culprit[REPLICA_MOUNT_NAME_MAX])
+{
+	struct replica_mount m;
+
+	if (find_mount(fs, session, &m))
+		snprintf(m.name, sizeof m.name, "session %016llx", (unsigned long long)session);
+	memcpy(culprit, m.name, sizeof m.name);
+}
+
+/* All mounts get their turn, also after one has failed. */
+static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q, struct roll *roll,
+					 char culprit[REPLICA_MOUNT_NAME_MAX])
+{
+	struct run_clock clock = {.mono_ms = fs_now_ms(fs)};
+	enum vs_err first = VS_OK;
+
+	for (size_t n = 0; roll->count;) {
+		bool is_over;
+		const enum vs_err err = poll_mount(fs, q, &roll->v[n], &clock, &is_over);
+
+		if (err && !first) {
+			first = err;
+			name_culprit(fs, roll->v[n].session, culprit);
+		}
+		if (is_over)
+			roll->v[n] = roll->v[--roll->count];
+		else
+			n++;
+		if (n == roll->count && n)
+			fs_sleep(POLL_MS);
+		n = n < roll->count ? n : 0;
+	}
+	return first;
+}
+
+enum vs_err rollcall_run(struct fs *fs, enum question_kind what,
+			 char culprit[REPLICA_MOUNT_NAME_MAX])
+{
+	const uint64_t unique[] = {fs->session, (uint64_t)fs_now(fs),
+				   ++fs->coherence->rollcall->asked};
+	const struct question q = {.kind = what, .owner = checksum_xxh3(unique, sizeof unique)};
+	struct roll roll = {0};
+	enum vs_err err = replica_barrier(fs->replica);
+
+	*culprit = 0;
+	if (!err && replica_is_upgraded(fs->replica))
+		err = replica_each_mount(fs->replica, add_mount, &roll);
+	if (!err)
+		err = await_all(fs, &q, &roll, culprit);
+	free(roll.v);
+	return err ? err : replica_barrier(fs->replica);
+}
+
+static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
+{
+	const struct question q = {.kind = QUESTION_HOLDS, .id = id};
+	struct roll roll = {0};
+	uint8_t answer = !replica_is_upgraded(fs->replica) ||
+					 replica_each_mount(fs->replica, add_mount, &roll) ||
+					 roll.count > HOLDERS_ASKED_MAX
+				 ? HOLDER_UNKNOWN
+				 : HOLDER_NO;
+
+	for (size_t n = 0; n < roll.count && answer == HOLDER_NO; n++)
+		if (roll.v[n].is_absent || !question_ask(fs, roll.v[n].session, &q, &answer))
+			answer = HOLDER_UNKNOWN;
+	free(roll.v);
+	return answer;
+}
+
+bool rollcall_may_hold(struct fs *fs, uint64_t id)
+{
+	struct rollcall *r = fs->coherence->rollcall;
+	enum holder_answer answer;
+	bool is_held;
+
+	mutex_lock(&r->mutex);
+	is_held = (!r->held || r->held == id) && fs_now_ms(fs) < r->held_until_ms;
+	mutex_unlock(&r->mutex);
+	if (is_held || notify_is_known(fs, id))
+		return true;
+	answer = ask_holders(fs, id);
+	if (answer == HOLDER_NO)
+		return false;
+	mutex_lock(&r->mutex);
+	r->held = answer == HOLDER_YES ? id : 0;
+	r->held_until_ms = fs_now_ms(fs) + HOLDER_MEMORY_MS;
+	mutex_unlock(&r->mutex);
+	return true;
+}

@@ -1,0 +1,48 @@
+/*
+ * rollcall: questions to all other mounts.
+ *
+ * A snapshot, a backup and veristore-admin sync need what every mount has in memory (V32).  The
+ * asker repeats its question, with a number of its own as the `owner`, until each mount has
+ * reported the outcome.  A mount does that work in a thread of its own, because it waits for claims
+ * and for other mounts.
+ *
+ * Mounts of release 0.4.0 do not answer, so nobody is asked before the cluster is upgraded.
+ *
+ * Thread rule: thread-safe; no claim is held.
+ */
+#ifndef VS_FS_ROLLCALL_H
+#define VS_FS_ROLLCALL_H
+
+#include "fs/coherence/question.h"
+
+struct rollcall;
+
+/* Do on this mount what QUESTION_SAVE_ALL or QUESTION_SYNC_ALL asks for. */
+typedef enum vs_err (*rollcall_work_fn)(struct fs *fs, enum question_kind what);
+
+struct rollcall *rollcall_new(void);    /* NULL: out of memory */
+void rollcall_free(struct rollcall *r); /* may be NULL */
+/* Start and stop that thread.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE rollcall_start(struct fs *fs, rollcall_work_fn work);
+void rollcall_stop(struct fs *fs);
+
+/*
+ * Have all other mounts do the work, and return when this node sees the result.  If one fails,
+ * `culprit` names it.  VS_ERR_BUSY: it does not answer.
+ *
+ * QUESTION_SYNC_ALL needs an answer from every mount, except from an absent one (object_absence.h)
+ * that writes no file.  QUESTION_SAVE_ALL passes over the mounts that a reader would, so it needs
+ * only those that map a file and are not absent.
+ */
+enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what,
+				     char culprit[REPLICA_MOUNT_NAME_MAX]);
+/*
+ * Whether the kernel of any mount, including this one, has directory id.  It may then be a bind
+ * mount or a working directory (V35).  True also if that cannot be found out quickly.
+ */
+bool rollcall_may_hold(struct fs *fs, uint64_t id);
+
+/* Answer one of these questions; does not block. */
+uint8_t rollcall_answer(struct fs *fs, const struct question *q);
+
+#endif
