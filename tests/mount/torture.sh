@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Fixed seeds of the torture test (tests/torture/README.md).  They cover only the combinations below.
-# Left to `make torture`: the settings outage and crash, signals during a member's failure,
+# Left to `make torture`: the settings outage, absence and crash, signals during a member's failure,
 # and the operation deadlock.  Each fault that a line names occurs within its steps.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"

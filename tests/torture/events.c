@@ -12,8 +12,9 @@
 
 enum {
 	STRIKE_SPREAD_US = 2000,
-	SAVE_MS = 2500,   /* more than two intervals of commit= */
-	RELEASE_MS = 500, /* for the kernel's RELEASE requests, and for cached locks to end */
+	SAVE_MS = 2500,     /* more than two intervals of commit= */
+	RELEASE_MS = 500,   /* for the kernel's RELEASE requests, and for cached locks to end */
+	ABSENCE_MS = 42000, /* more than a failover and the session limit */
 	TIER_OUTAGE_MS = 2000,
 	OUTAGE_MS = (OUTAGE_TIMEOUT_SECONDS + 4) * 1000,
 };
@@ -139,6 +140,40 @@ static void outage(struct play *p)
 		kill(p->rig->pid[n], SIGCONT);
 	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
 		rig_await_member(p->rig, n);
+}
+
+/* A mount sleeps beyond its session limit with all that it has open.  Nobody takes any of it. */
+static void absence(struct play *p, const struct step *s)
+{
+	const bool is_supervised = p->rig->settings & SET_SUPERVISE;
+	/* In a PID namespace, status gives a pid that means another process here. */
+	const bool is_member =
+		s->random % 3 == 0 || (is_supervised && (p->rig->settings & SET_PIDNS));
+	const int mount = is_member ? MEMBER_MOUNT : s->process, other = (mount + 1) % MOUNTS;
+	pid_t pid = p->rig->pid[mount];
+	char session[128] = "";
+
+	if (!is_member) {
+		client_status(p, mount);
+		rig_text(p->rig, "session", session);
+		pid = is_supervised ? (pid_t)testfs_number(p->rig->output, "pid") : pid;
+	}
+	if (*p->finding)
+		return;
+	testfs_sleep_ms(s->random & 4 ? SAVE_MS : 0);
+	play_note(p, "  -- %c is absent\n", is_member ? 'M' : 'A' + mount);
+	if (pid <= 1 || kill(pid, SIGSTOP))
+		errx(2, "cannot pause daemon %d", pid);
+	testfs_sleep_ms(ABSENCE_MS);
+	play_call(p, &(struct step){A_WRITE_FILE, other, .flags = O_CREAT | O_TRUNC,
+				    .path = "/state", .len = s->len, .random = s->random});
+	admin(p, MEMBER_MOUNT + 1, "client", "list", NULL);
+	if (*session && strstr(p->rig->output, session))
+		play_fail(p, "the session of a paused client is not suspended");
+	kill(pid, SIGCONT);
+	(is_member ? rig_await_member : rig_await_client)(p->rig, mount);
+	/* The others find its new files only once it has returned. */
+	play_call(p, &(struct step){A_READ_FILE, mount, .path = "/state"});
 }
 
 static void lock_byte(struct play *p, int process, int action, int64_t off)
@@ -268,6 +303,8 @@ static void fault(struct play *p, const struct step *s)
 {
 	if (s->flags == SET_OUTAGE)
 		outage(p);
+	else if (s->flags == SET_ABSENCE)
+		absence(p, s);
 	else if (s->flags == SET_EVICT)
 		evict(p, s);
 	else if (s->flags == SET_CRASH)

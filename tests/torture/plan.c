@@ -7,10 +7,10 @@
 #define PICK(d, ...) \
 	((const int[]){__VA_ARGS__}[below(d, sizeof((const int[]){__VA_ARGS__}) / sizeof(int))])
 
-const char *const plan_setting_names[] = {"pidns",     "noptrace",  "clocks",  "signals",
-					  "tier",      "kill",      "restart", "pause",
-					  "partition", "outage",    "evict",   "crash",
-					  "supervise", "pagecache", "jitter",  NULL};
+const char *const plan_setting_names[] = {"pidns",   "noptrace", "clocks",    "signals",   "tier",
+					  "kill",    "restart",  "pause",     "partition", "outage",
+					  "evict",   "crash",    "supervise", "pagecache", "jitter",
+					  "absence", NULL};
 const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
 				       "map",    "advise",   "name",   "opath",    "cwd",
 				       "race",   "deadlock", "s3",     "snapshot", NULL};
@@ -43,6 +43,8 @@ uint32_t plan_settings(uint64_t seed)
 {
 	uint32_t bits = subset(~seed, plan_setting_names, 4);
 
+	if (seed % 2) /* an absence takes as long as many seeds */
+		bits &= ~(uint32_t)SET_ABSENCE;
 	/* An outage comes with a short timeout=, which another fault could exceed. */
 	return bits & SET_FAULTS & ~SET_OUTAGE ? bits & ~SET_OUTAGE : bits;
 }
@@ -293,7 +295,7 @@ static void draw_fault(struct draw *d)
 	memmove(&step[at + 1], &step[at], (d->plan->count - 1 - at) * sizeof *step);
 	moved.process = step[at].process % MOUNTS % CLIENTS;
 	step[at] = moved;
-	if (fault == SET_OUTAGE) /* it takes long */
+	if (fault == SET_OUTAGE || fault == SET_ABSENCE) /* it takes long */
 		d->settings &= ~fault;
 }
 

@@ -38,9 +38,10 @@ enum setting {
 	SET_EVICT = 1 << 10,
 	SET_CRASH = 1 << 11,
 	SET_SUPERVISE = 1 << 12,
-	SET_FAULTS = (SET_SUPERVISE << 1) - SET_KILL,
 	SET_PAGECACHE = 1 << 13,
 	SET_JITTER = 1 << 14,
+	SET_ABSENCE = 1 << 15,
+	SET_FAULTS = ((SET_SUPERVISE << 1) - SET_KILL) | SET_ABSENCE,
 };
 
 enum kind {
