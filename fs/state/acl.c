@@ -3,15 +3,7 @@
 
 #include "engine/base/assert.h"
 
-enum {
-	ACL_VERSION = 2,
-	TAG_USER_OBJ = 0x01,
-	TAG_USER = 0x02,
-	TAG_GROUP_OBJ = 0x04,
-	TAG_GROUP = 0x08,
-	TAG_MASK = 0x10,
-	TAG_OTHER = 0x20,
-};
+#define ACL_VERSION 2u
 
 /* Entries come in the order of their tags; each but named ones exactly once. */
 static enum vs_err VS_MUST_USE check(const struct acl *a)
@@ -20,17 +12,17 @@ static enum vs_err VS_MUST_USE check(const struct acl *a)
 
 	for (uint32_t i = 0; i < a->count; i++) {
 		const struct acl_entry *e = &a->e[i];
-		bool named = e->tag == TAG_USER || e->tag == TAG_GROUP;
+		bool named = e->tag == ACL_TAG_USER || e->tag == ACL_TAG_GROUP;
 
 		if (e->perm > 7 || e->tag < last)
 			return VS_ERR_INVAL;
 		switch (e->tag) {
-		case TAG_USER_OBJ:
-		case TAG_USER:
-		case TAG_GROUP_OBJ:
-		case TAG_GROUP:
-		case TAG_MASK:
-		case TAG_OTHER:
+		case ACL_TAG_USER_OBJ:
+		case ACL_TAG_USER:
+		case ACL_TAG_GROUP_OBJ:
+		case ACL_TAG_GROUP:
+		case ACL_TAG_MASK:
+		case ACL_TAG_OTHER:
 			break;
 		default:
 			return VS_ERR_INVAL;
@@ -40,10 +32,10 @@ static enum vs_err VS_MUST_USE check(const struct acl *a)
 		seen |= e->tag;
 		last = e->tag;
 	}
-	if ((seen & (TAG_USER_OBJ | TAG_GROUP_OBJ | TAG_OTHER)) !=
-	    (TAG_USER_OBJ | TAG_GROUP_OBJ | TAG_OTHER))
+	if ((seen & (ACL_TAG_USER_OBJ | ACL_TAG_GROUP_OBJ | ACL_TAG_OTHER)) !=
+	    (ACL_TAG_USER_OBJ | ACL_TAG_GROUP_OBJ | ACL_TAG_OTHER))
 		return VS_ERR_INVAL;
-	if ((seen & (TAG_USER | TAG_GROUP)) && !(seen & TAG_MASK))
+	if ((seen & (ACL_TAG_USER | ACL_TAG_GROUP)) && !(seen & ACL_TAG_MASK))
 		return VS_ERR_INVAL;
 	return VS_OK;
 }
@@ -95,18 +87,18 @@ uint32_t acl_mode(const struct acl *a, bool *minimal)
 
 	for (uint32_t i = 0; i < a->count; i++) {
 		switch (a->e[i].tag) {
-		case TAG_USER_OBJ:
+		case ACL_TAG_USER_OBJ:
 			mode |= (uint32_t)a->e[i].perm << 6;
 			break;
-		case TAG_GROUP_OBJ:
+		case ACL_TAG_GROUP_OBJ:
 			if (!mask)
 				group = a->e[i].perm;
 			break;
-		case TAG_MASK:
+		case ACL_TAG_MASK:
 			group = a->e[i].perm;
 			mask = true;
 			break;
-		case TAG_OTHER:
+		case ACL_TAG_OTHER:
 			mode |= a->e[i].perm;
 			break;
 		default:
@@ -119,23 +111,23 @@ uint32_t acl_mode(const struct acl *a, bool *minimal)
 
 void acl_chmod(struct acl *a, uint32_t mode)
 {
-	struct acl_entry *group = entry_of(a, TAG_MASK);
+	struct acl_entry *group = entry_of(a, ACL_TAG_MASK);
 
 	if (!group)
-		group = entry_of(a, TAG_GROUP_OBJ);
-	entry_of(a, TAG_USER_OBJ)->perm = mode >> 6 & 7;
+		group = entry_of(a, ACL_TAG_GROUP_OBJ);
+	entry_of(a, ACL_TAG_USER_OBJ)->perm = mode >> 6 & 7;
 	group->perm = mode >> 3 & 7;
-	entry_of(a, TAG_OTHER)->perm = mode & 7;
+	entry_of(a, ACL_TAG_OTHER)->perm = mode & 7;
 }
 
 uint32_t acl_create(struct acl *a, uint32_t mode, bool *minimal)
 {
-	struct acl_entry *user = entry_of(a, TAG_USER_OBJ);
-	struct acl_entry *group = entry_of(a, TAG_MASK);
-	struct acl_entry *other = entry_of(a, TAG_OTHER);
+	struct acl_entry *user = entry_of(a, ACL_TAG_USER_OBJ);
+	struct acl_entry *group = entry_of(a, ACL_TAG_MASK);
+	struct acl_entry *other = entry_of(a, ACL_TAG_OTHER);
 
 	if (!group)
-		group = entry_of(a, TAG_GROUP_OBJ);
+		group = entry_of(a, ACL_TAG_GROUP_OBJ);
 	user->perm &= mode >> 6 & 7;
 	group->perm &= mode >> 3 & 7;
 	other->perm &= mode & 7;
@@ -148,20 +140,20 @@ bool acl_permits(const struct acl *a, const struct acl_user *user, uint32_t grou
 	uint32_t mask = 7;
 
 	for (const struct acl_entry *e = a->e; e < a->e + a->count; e++)
-		if (e->tag == TAG_MASK)
+		if (e->tag == ACL_TAG_MASK)
 			mask = e->perm;
 	for (const struct acl_entry *e = a->e; e < a->e + a->count; e++) {
 		bool enough = (e->perm & mask & perm) == perm;
 
-		if (e->tag == TAG_USER && e->id == user->uid)
+		if (e->tag == ACL_TAG_USER && e->id == user->uid)
 			return enough;
-		if ((e->tag == TAG_GROUP_OBJ || e->tag == TAG_GROUP) &&
-		    user->in_group(user->arg, e->tag == TAG_GROUP ? e->id : group)) {
+		if ((e->tag == ACL_TAG_GROUP_OBJ || e->tag == ACL_TAG_GROUP) &&
+		    user->in_group(user->arg, e->tag == ACL_TAG_GROUP ? e->id : group)) {
 			if (enough)
 				return true;
 			in_a_group = true;
 		}
-		if (e->tag == TAG_OTHER)
+		if (e->tag == ACL_TAG_OTHER)
 			return !in_a_group && (e->perm & perm) == perm;
 	}
 	return false;

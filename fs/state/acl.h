@@ -22,6 +22,15 @@
 #define ACL_ENTRIES_MAX 512u /* so a value is at most 4100 bytes */
 #define ACL_BYTES_MAX (4u + 8u * ACL_ENTRIES_MAX)
 
+enum acl_tag {
+	ACL_TAG_USER_OBJ = 0x01,
+	ACL_TAG_USER = 0x02,
+	ACL_TAG_GROUP_OBJ = 0x04,
+	ACL_TAG_GROUP = 0x08,
+	ACL_TAG_MASK = 0x10,
+	ACL_TAG_OTHER = 0x20,
+};
+
 struct acl_entry {
 	uint16_t tag, perm;
 	uint32_t id;

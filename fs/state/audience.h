@@ -1,0 +1,46 @@
+/*
+ * audience: the users who could read the sources of a copy, as a limit on the copy's permissions.
+ *
+ * An audience is a list of barriers, and has the users who pass them all.  A barrier stands for the
+ * permission to read a file, or to search a directory above it:
+ *
+ *   u8 others pass | u16 count | count x { u8 is a user | u8 passes | u32 uid or gid }
+ *
+ * Nobody knows here who is in a group.  So the answers hold for every possible membership, and err
+ * on the side of fewer readers.  An owner always passes, because an owner can change the mode.
+ *
+ * Thread rule: pure; an encoded audience may be hostile.
+ */
+#ifndef VS_FS_AUDIENCE_H
+#define VS_FS_AUDIENCE_H
+
+#include "fs/state/acl.h"
+
+#define AUDIENCE_BYTES_MAX 2048u
+
+/* Zeroed, it has everybody.  One that outgrows its buffer has only root from then on. */
+struct audience {
+	size_t len;
+	uint8_t encoded[AUDIENCE_BYTES_MAX];
+};
+
+struct audience_permissions {
+	uint32_t uid, gid, mode;
+	const struct acl *acl; /* the access ACL, or NULL; the mode overrides its mask */
+};
+
+static inline struct bytes audience_bytes(const struct audience *a)
+{
+	return bytes_of(a->encoded, a->len);
+}
+
+/* Keep only the users who have this access (07) to an object with these permissions. */
+void audience_restrict(struct audience *a, const struct audience_permissions *p, uint32_t access);
+/* Keep only the users who are also in another, encoded audience. */
+void audience_intersect(struct audience *a, struct bytes other);
+
+bool audience_has_user(struct bytes audience, uint32_t uid);
+/* The mode bits, of S_IRWXG and S_IRWXO, that let users outside the audience read the object. */
+uint32_t audience_excess(struct bytes audience, const struct audience_permissions *p);
+
+#endif
