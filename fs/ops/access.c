@@ -7,19 +7,23 @@ static bool is_member(const void *call, uint32_t gid)
 	return attr_in_group(call, gid);
 }
 
+enum vs_err access_load_acl(struct fs *fs, uint64_t id, const char *name, struct acl *out)
+{
+	uint8_t value[ACL_BYTES_MAX];
+	size_t len;
+	const enum vs_err err = vfs_getxattr(fs, id, bytes_text(name), value, sizeof value, &len);
+
+	return err ? err : acl_decode(bytes_of(value, len), out);
+}
+
 /* VS_ERR_NODATA: there is none. */
 static enum vs_err VS_MUST_USE check_acl(struct fs *fs, const struct vfs_call *c,
 					 const struct vfs_attr *a, uint32_t access)
 {
 	const struct acl_user user = {c->uid, is_member, c};
-	uint8_t value[ACL_BYTES_MAX];
 	struct acl acl;
-	size_t len;
-	enum vs_err err =
-		vfs_getxattr(fs, a->id, bytes_text(ACL_ACCESS), value, sizeof value, &len);
+	const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
 
-	if (!err)
-		err = acl_decode(bytes_of(value, len), &acl);
 	return err || acl_permits(&acl, &user, a->gid, access) ? err : VS_ERR_ACCES;
 }
 
@@ -52,4 +56,19 @@ enum vs_err vfs_access_name(struct fs *fs, const struct vfs_call *c, const struc
 	if (err || !entry || !(dir->mode & S_ISVTX))
 		return err;
 	return !c->uid || c->uid == dir->uid || c->uid == entry->uid ? VS_OK : VS_ERR_PERM;
+}
+
+enum vs_err vfs_restrict_audience(struct fs *fs, const struct vfs_attr *a, uint32_t access,
+				  struct audience *audience)
+{
+	struct acl acl;
+	const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
+
+	if (err && err != VS_ERR_NODATA)
+		return err;
+	audience_restrict(audience,
+			  &(struct audience_permissions){a->uid, a->gid, a->mode,
+							 err ? NULL : &acl},
+			  access);
+	return VS_OK;
 }

@@ -138,4 +138,10 @@ struct bytes folder_digest_copied(struct fs *fs, struct bytes present, struct by
 struct bytes folder_digest_of_body(struct fs *fs, struct bytes present, struct bytes old_body,
 				   struct bytes body, uint8_t buf[STORED_DIGEST_MAX]);
 
+/* --- access.c --- */
+
+/* name is ACL_ACCESS or ACL_DEFAULT.  VS_ERR_NODATA: there is none. */
+enum vs_err VS_MUST_USE access_load_acl(struct fs *fs, uint64_t id, const char *name,
+					struct acl *out);
+
 #endif

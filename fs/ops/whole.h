@@ -11,6 +11,7 @@
 #define VS_FS_WHOLE_H
 
 #include "fs/ops/vfs.h"
+#include "fs/state/audience.h"
 
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
@@ -22,6 +23,10 @@
 /* Its other settings. */
 #define VFS_XATTR_CORS "trusted.veristore.cors"
 #define VFS_XATTR_TAGS "trusted.veristore.tags"
+#define VFS_XATTR_LIFECYCLE "trusted.veristore.lifecycle"
+#define VFS_XATTR_ACCESS_BLOCK "trusted.veristore.access-block"
+/* This makes one version of an object public. */
+#define VFS_XATTR_MARK "trusted.veristore.public"
 
 /* --- reading (committed.c); a pending file does not exist, and drafts do not show --- */
 
@@ -53,6 +58,10 @@ enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
 /* Check that the caller may add a name to dir, or take one from `entry`.  VS_ERR_ACCES, _PERM. */
 enum vs_err VS_MUST_USE vfs_access_name(struct fs *fs, const struct vfs_call *c,
 					const struct vfs_attr *dir, const struct vfs_attr *entry);
+
+/* Keep in the audience only those who have that access to the object. */
+enum vs_err VS_MUST_USE vfs_restrict_audience(struct fs *fs, const struct vfs_attr *a,
+					      uint32_t access, struct audience *audience);
 
 /* --- changing (place.c, remove.c, splice.c) --- */
 
@@ -116,7 +125,9 @@ struct vfs_placement {
 	bool has_user_data;        /* in the xattrs of a directory: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_mode_change mode_change; /* it overrides the umask, and a mode that is kept */
-	struct vfs_xattr restriction;       /* if it has a name: it is passed on like the ACL */
+	struct vfs_xattr
+		bound; /* if it has a name: one more, whose value gets the u64 id appended */
+	struct bytes audience; /* encoded; nobody else gets to read it, except by mode_change */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
 	struct vfs_attr attr;   /* out: of what has the name now */
@@ -126,8 +137,8 @@ struct vfs_placement {
 /*
  * Give a name to a complete file or an empty directory, in one transaction with the directories
  * above it and with the loss of the file that has the name.  That file passes on its owner, mode
- * and ACL, unless it is readable against the caller's umask.  Whoever has it open
- * keeps it.
+ * and ACL, unless it is readable against the caller's umask, or its owner is not in the audience.
+ * Whoever has it open keeps it.
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and
  * loses the others that begin with `obsolete`.  With keeps_file, so does whatever has the name and
@@ -136,7 +147,8 @@ struct vfs_placement {
  *
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
  * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.  VS_ERR_ACCES:
- * user data would go to a directory that is readable against the caller's umask.
+ * user data would go to a directory that is readable against the caller's umask or beyond the
+ * audience.
  */
 enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
 

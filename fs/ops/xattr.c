@@ -92,7 +92,9 @@ static bool is_unlisted(struct bytes name, bool is_dir)
 	return metadata_is_header(name) || is(name, METADATA_PARTS) ||
 	       (!is_dir && is(name, VFS_XATTR_DIGEST)) || is(name, OBJECT_XATTR_LINKS) ||
 	       is(name, VFS_XATTR_POLICY) || is(name, VFS_XATTR_PUBLIC) ||
-	       is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS) || is(name, VFS_XATTR_EARLY) ||
+	       is(name, VFS_XATTR_MARK) || is(name, VFS_XATTR_LIFECYCLE) ||
+	       is(name, VFS_XATTR_ACCESS_BLOCK) || is(name, VFS_XATTR_CORS) ||
+	       is(name, VFS_XATTR_TAGS) || is(name, VFS_XATTR_EARLY) ||
 	       is(name, VFS_XATTR_FORMER) || is(name, OBJECT_XATTR_MAPPABLE);
 }
 
@@ -364,7 +366,8 @@ static bool is_copyable(struct bytes name, const struct object *o)
 	if (is(name, VFS_XATTR_DIGEST))
 		return S_ISDIR(o->mode);
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
-	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS) &&
+	       !is(name, VFS_XATTR_PUBLIC) && !is(name, VFS_XATTR_MARK) &&
+	       !is(name, VFS_XATTR_LIFECYCLE) && !is(name, OBJECT_XATTR_LINKS) &&
 	       !is(name, METADATA_PARTS) && !is(name, VFS_XATTR_FORMER);
 }
 

@@ -30,6 +30,19 @@ static struct bytes name_of(const struct key_pair *xattr)
 	return key_name(key_bytes(&xattr->key));
 }
 
+static bool is_named(const struct pair *p, const char *name)
+{
+	return !bytes_cmp(key_bytes(&p->name), bytes_text(name));
+}
+
+/* A restore must not bring back what was revoked, lift a block, or let objects expire. */
+static bool stays_live(const struct pair *p)
+{
+	return is_named(p, VFS_XATTR_POLICY) || is_named(p, VFS_XATTR_PUBLIC) ||
+	       is_named(p, VFS_XATTR_MARK) || is_named(p, VFS_XATTR_ACCESS_BLOCK) ||
+	       is_named(p, VFS_XATTR_LIFECYCLE);
+}
+
 /* Advance p->name to the next extended attribute in which they differ.  VS_ERR_END. */
 static enum vs_err VS_MUST_USE next_difference(struct pair *p)
 {
@@ -56,13 +69,8 @@ static enum vs_err VS_MUST_USE next_difference(struct pair *p)
 		key_set(&p->name, name_of(&x[order > 0]));
 		if (order)
 			x[order < 0].len = 0;
-	} while (!bytes_cmp(pair_value(&x[0]), pair_value(&x[1])));
+	} while (stays_live(p) || !bytes_cmp(pair_value(&x[0]), pair_value(&x[1])));
 	return VS_OK;
-}
-
-static bool is_named(const struct pair *p, const char *name)
-{
-	return !bytes_cmp(key_bytes(&p->name), bytes_text(name));
 }
 
 static enum vs_err VS_MUST_USE compare_acls(struct pair *p, bool *differ)

@@ -3,6 +3,7 @@
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/auth.h"
 #include "tools/gateway/wire/cors.h"
+#include "tools/gateway/wire/lifecycle_rules.h"
 #include "tools/gateway/wire/policy.h"
 #include "tools/gateway/wire/tags.h"
 
@@ -83,6 +84,28 @@ static void as_cors(struct bytes xml, const char *origin, const char *headers)
 	text_fini(&out);
 }
 
+/* What is stored must mean the same as what was sent. */
+static void as_lifecycle(struct bytes xml)
+{
+	const struct lifecycle_object object = {"logs/k", "a=1", 100, 1000000};
+	const struct lifecycle_rule *first;
+	struct lifecycle_rules sent, again;
+	struct text stored = {0}, why = {0};
+
+	if (!lifecycle_rules_parse(xml, &sent, &why)) {
+		text_put(&stored, "<LifecycleConfiguration>");
+		lifecycle_rules_put_xml(&sent, &stored);
+		text_put(&stored, "</LifecycleConfiguration>");
+		vs_assert(!lifecycle_rules_parse(text_bytes(&stored), &again, &why));
+		vs_assert(lifecycle_rules_expiry_s(&sent, &object, &first) ==
+			  lifecycle_rules_expiry_s(&again, &object, &first));
+		lifecycle_rules_fini(&again);
+	}
+	lifecycle_rules_fini(&sent);
+	text_fini(&stored);
+	text_fini(&why);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	static struct tags tags;
@@ -108,6 +131,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!tags_from_xml(input, &tags) || !tags_from_query(input.p, &tags))
 		check_stored_form(&tags);
 	(void)document_acl(input, 0, &(bool){false});
+	(void)document_access_block(input, &(uint8_t){0});
+	as_lifecycle(input);
 	text_fini(&text);
 	return 0;
 }

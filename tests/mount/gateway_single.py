@@ -944,7 +944,7 @@ def bodies():
     s3("POST", "/bodies", bytes(3 * MIB), query={"delete": ""}).expect(400, "MaxMessageLengthExceeded")
     s3("POST", "/bodies", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).expect(400, "MalformedXML")
     for options in ({"query": {"retention": ""}}, {"query": {"newOperation": ""}}, {"query": {"partNumber": 1}},
-                    {"headers": {"x-amz-acl": "public-read"}},
+                    {"headers": {"x-amz-acl": "public-read-write"}},
                     {"headers": {"if-unmodified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}},
                     {"headers": {"x-amz-server-side-encryption": "AES256"}}):
         s3("PUT", "/bodies/k", **options).expect(501, "NotImplemented")
@@ -1293,8 +1293,10 @@ def connection_limit():
     received = status("s3_received_bytes")
     held = [begin_put() for _ in range(4)]
     until("they are busy", lambda: status("s3_received_bytes") == received + 4)
-    assert is_closed(connect()) and status("s3_refused_connections") == 1
-    for sock in held:
+    silent = [connect() for _ in range(30)]  # more than the spare threads
+    assert s3("GET", "/").expect(503, "SlowDown").headers["connection"] == "close"
+    assert status("s3_refused_connections") == 0
+    for sock in held + silent:
         sock.close()
     until("they are closed", lambda: status("s3_connections") == 0)
     s3("GET", "/").expect(200)

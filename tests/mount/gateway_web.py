@@ -20,6 +20,9 @@ CORS = (f"<CORSConfiguration><CORSRule><AllowedOrigin>{ORIGIN}</AllowedOrigin><A
         "<AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedMethod>POST</AllowedMethod>"
         "<ExposeHeader>ETag</ExposeHeader></CORSRule></CORSConfiguration>").encode()
 TAGS = b"<Tagging><TagSet><Tag><Key>a&amp;b</Key><Value>1 + 1=%</Value></Tag></TagSet></Tagging>"
+RULES = (b"<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>"
+         b"</LifecycleConfiguration>")
+BLOCK = b"<PublicAccessBlockConfiguration/>"
 PUBLIC, PRIVATE = {"x-amz-acl": "public-read"}, {"x-amz-acl": "private"}
 os.chdir(MNT)
 
@@ -68,9 +71,11 @@ def operations(bucket, acl):
                         ("ListMultipartUploads", "uploads"), ("GetBucketLocation", "location"),
                         ("GetBucketPolicyStatus", "policyStatus"), ("GetBucketConfiguration", "versioning")):
         yield row(name, "GET", b, query)
-    yield row("DeleteBucketConfiguration", "DELETE", b, "lifecycle", status=204)
+    yield row("DeleteBucketConfiguration", "DELETE", b, "website", status=204)
     for name, path, query, body, status in (("BucketCors", b, "cors", CORS, 200),
                                             ("BucketPolicy", b, "policy", policy(bucket + "/none"), 204),
+                                            ("BucketLifecycle", b, "lifecycle", RULES, 200),
+                                            ("PublicAccessBlock", b, "publicAccessBlock", BLOCK, 200),
                                             ("BucketTagging", b, "tagging", TAGS, 200),
                                             ("ObjectTagging", k, "tagging", TAGS, 200)):
         yield row("Put" + name, "PUT", path, query, body, status=status)
@@ -100,7 +105,9 @@ def callers():
         return s3.send(method, uri, body, headers)
 
     reader, elsewhere = new_client("5001:5001", "--read-only"), new_client("5001:5001", "--bucket", "other")
-    stranger = new_client("5002:5002")
+    stranger, confined = new_client("5002:5002"), new_client("5001:5001", "--prefix", "other/")
+    any_prefix = {"ListBuckets", "CreateBucket", "HeadBucket", "GetBucketLocation", "GetBucketConfiguration",
+                  "DeleteObjects"}
     open_to_all = {"GetObject", "HeadObject", "HeadBucket", "ListObjects", "ListObjectsV2", "GetBucketLocation"}
     os.chmod(".", 0o1777)
     for bucket, acl in ("closed", PRIVATE), ("open", PUBLIC):
@@ -114,6 +121,7 @@ def callers():
                     ("anonymous", attempt(None), status if acl is PUBLIC and name in open_to_all else 403),
                     ("read-only", attempt(reader), status if method in ("GET", "HEAD") else 403),
                     ("another bucket", attempt(elsewhere), 200 if name == "ListBuckets" else 403),
+                    ("another prefix", attempt(confined), 200 if name in any_prefix else 403),
                     ("another user", foreign,
                      {"ListBuckets": 200, "CreateBucket": 409, "DeleteObjects": 200}.get(name, 403)),
                     ("expired", attempt(s3, 700), 403),
@@ -206,7 +214,7 @@ def harmless():
     s3("PUT", "/asked").expect(200)
     for query, code in ("policy", "NoSuchBucketPolicy"), ("lifecycle", "NoSuchLifecycleConfiguration"):
         s3("GET", "/asked", query={query: ""}).expect(404, code)
-    for query in "versioning", "object-lock", "lifecycle", "notification":
+    for query in "versioning", "object-lock", "encryption", "notification":
         s3("PUT", "/asked", query={query: ""}).expect(501)
     for query in "uploadid", "VersionId":
         s3("DELETE", "/urls/k", query={query: "x"}).expect(501)
@@ -224,7 +232,6 @@ def harmless():
         assert s3.complete(path, upload, [b"x"]).all("Location") == [f"http://{ADDRESS}{path}"]
     token, = s3("GET", "/asked", query={"list-type": 2, "max-keys": 1}).all("NextContinuationToken")
     assert not token.isdigit() and s3.keys("/asked", **{"continuation-token": token}) == ["2"]
-    assert s3.keys("/asked", **{"continuation-token": "1"}) == ["2"]  # from release 0.3.0
     s3("GET", "/asked", query={"list-type": 2, "continuation-token": "MVttaW5pb10="}).expect(400, "InvalidArgument")
 
 
@@ -263,7 +270,7 @@ def forms():
         s3.post_form("/forms", {"key": "named", **signed}, b"").expect(status)
     s3("DELETE", "/forms/named").expect(204)
     s3.post_form("/forms", {"key": "a.svg", **s3.sign_form([{"bucket": "forms"}, {"key": "a.svg"}])}, b"").expect(204)
-    assert s3("HEAD", "/forms/a.svg").headers["content-type"] == "image/svg+xml"
+    assert s3("HEAD", "/forms/a.svg").headers["content-type"] == "binary/octet-stream"
     fields = {"key": "a b", "acl": "", "x-amz-storage-class": "",
               "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
     reply = s3.post_form("/forms", {**fields, **s3.sign_form([{"bucket": "forms"}, fields])}, b"").expect(303)
@@ -290,18 +297,15 @@ def policies():
                          ("/public?versionId=1", 403)):
         s3.send("GET", "/grants" + path).expect(status)
         s3.send("GET", "/grants" + path, headers={"x-amz-cf-id": "from a CDN"}).expect(status)
-    for query in "v=3", "1700000000", "cors=1", "session=a&location=b", "Policy=x", "metrics", "response-x=1":
+    for query in "v=3", "1700000000", "cors=1", "session=a&location=b", "Policy=x", "metrics":
         assert s3.send("GET", "/grants/pub/k?" + query).expect(200).headers["x"] is None
     s3.send("GET", "/grants/pub/k?versionId=1").expect(404, "NoSuchVersion")
-    for name, value, is_safe in (("content-type", "text/html", False), ("content-encoding", "gzip", False),
-                                 ("content-disposition", "inline", False), ("cache-control", "no-cache", True),
-                                 ("content-disposition", "attachment;filename=a", True)):
-        assert (s3.send("GET", f"/grants/pub/k?response-{name}={value}").expect(200).headers[name] == value) == is_safe
-    s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
-    s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
-    for acl, status in (PRIVATE, 501), (PUBLIC, 200):
-        s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(status)
+    for override in "content-type=text/html", "content-disposition=attachment%3Dx", "cache-control=no-cache":
+        s3.send("GET", "/grants/pub/k?response-" + override).expect(400, "InvalidRequest")
+    for acl in PUBLIC, PRIVATE:  # an ACL hides nothing from a policy, and does not show it
+        s3("PUT", "/grants/pub/k", headers=acl, query={"acl": ""}).expect(200)
         s3.send("GET", "/grants/pub/k").expect(200)
+    assert "READ" not in s3("GET", "/grants/pub/k", query={"acl": ""}).expect(200).all("Permission")
     put(policy("grants", Action="s3:ListBucket", Condition={"StringLike": {"s3:prefix": "pub/*"}})).expect(204)
     for path, status in ("?prefix=pub/", 200), ("?prefix=pub", 403), ("/pub/k", 403):
         s3.send("GET", "/grants" + path).expect(status)
@@ -322,7 +326,7 @@ def copied_grants():
         s3("PUT", "/once", headers=PUBLIC).expect(200)
     s3("PUT", "/once", headers=PRIVATE).expect(409, "BucketAlreadyOwnedByYou")
     s3("PUT", "/never", headers=PRIVATE).expect(200)
-    s3("PUT", "/once/k", headers=PUBLIC).expect(200)
+    s3("PUT", "/once/k").expect(200)
     s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
     s3("PUT", "/once", CORS, query={"cors": ""}).expect(200)
     admin(DATA, "snapshot", "create", "public")
@@ -330,278 +334,17 @@ def copied_grants():
     for name in os.listxattr("once"):  # as rsync -X does
         os.removexattr("once", name)
     assert is_public("once") and not is_public("never") and s3("GET", "/once", query={"cors": ""}).body == CORS
-    s3("PUT", "/once", headers=PRIVATE, query={"acl": ""}).expect(200)
+    before = applied_index()  # no crash can leave the ACL after the deletion of the policy
     s3("DELETE", "/once", query={"policy": ""}).expect(204)
+    assert applied_index() == before + 1
     subprocess.check_call(["cp", "-a", ".snapshots/public/once", "."])
     assert not is_public("once")
     admin(DATA, "snapshot", "restore", "public", "once")
-    assert not is_public("once") and s3("GET", "/once", query={"cors": ""}).body == CORS
+    assert not is_public("once") and s3("GET", "/once", query={"cors": ""}).expect(200).body == CORS
     s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
     assert is_public("once")
     os.rename("once", "renamed")
     assert not is_public("renamed")
-
-
-def private_objects():
-    """Under the bucket's ACL, an object is public if others can read its file."""
-    def expect(key, is_public):
-        for method in "GET", "HEAD":
-            reply = app.send(method, "/shown/" + key).expect(200 if is_public else 403)
-            assert is_public or reply.headers["etag"] is None
-        assert ("READ" in app("GET", "/shown/" + key, query={"acl": ""}).expect(200).all("Permission")) == is_public
-        assert bool(os.stat("shown/" + key).st_mode & 0o004) == is_public, key
-
-    def copy(source, key, **headers):
-        app("PUT", "/shown/" + key, headers={"x-amz-copy-source": "shown/" + source, **headers}).expect(200)
-
-    def in_parts(client, key, acl, source=None):
-        path = "/shown/" + key
-        upload = client("POST", path, headers=acl, query={"uploads": ""}).expect(200).all("UploadId")[0]
-        client.put_part(path, upload, 1, b"secret").expect(200)
-        if source:
-            client("PUT", path, headers={"x-amz-copy-source": "shown/" + source},
-                   query={"uploadId": upload, "partNumber": "1"}).expect(200)
-        client.complete(path, upload, [b"secret"]).expect(200)
-        assert not any("acl" in name for name in os.listxattr("shown/" + key))
-
-    def set_acl(client, key, acl):
-        return client("PUT", "/shown/" + key, headers=acl, query={"acl": ""})
-
-    app = new_client("5001:5001")
-    app("PUT", "/shown", headers=PUBLIC).expect(200)
-    app("PUT", "/shown/hidden", b"secret", headers=PRIVATE).expect(200)
-    subprocess.check_call("cp hidden by-cp && cp -a hidden by-sed && sed -i s/s/S/ by-sed && chown 5001 by-*",
-                          shell=True, cwd="shown")
-    for key in "by-cp", "by-sed", "hidden":
-        expect(key, False)
-    app("PUT", "/shown/plain", b"data").expect(200)
-    expect("plain", True)
-    s3("PUT", "/shown/by-umask", b"secret").expect(200)
-    expect("by-umask", False)
-    for client, keys in (app, ("put", "folder/")), (s3, ("put",)):
-        for acl in PRIVATE, PUBLIC, PRIVATE:
-            for key in keys:
-                client("PUT", "/shown/" + key, b"data", headers=acl).expect(200)
-            in_parts(client, "parts", acl)
-            fields = {"key": "form", "acl": acl["x-amz-acl"]}
-            client.post_form("/shown", {**fields, **client.sign_form([{"bucket": "shown"}, fields])}, b"").expect(204)
-            for key in *keys, "parts", "form":
-                expect(key, acl is PUBLIC)
-    app("PUT", "/shown/joined").expect(200)
-    in_parts(app, "joined", {}, "hidden")
-    expect("joined", False)
-    for directive in "COPY", "REPLACE":
-        for source, acl, is_public in ("hidden", PUBLIC, True), ("hidden", {}, False), ("plain", PRIVATE, False):
-            copy(source, "copy", **acl, **{"x-amz-metadata-directive": directive})
-            expect("copy", is_public)
-    inode = os.stat("shown/hidden").st_ino
-    for acl in PUBLIC, PRIVATE, {}:
-        copy("hidden", "hidden", **acl, **{"x-amz-metadata-directive": "REPLACE"})
-        expect("hidden", acl is PUBLIC)
-    assert os.stat("shown/hidden").st_ino == inode
-    for acl in PRIVATE, PUBLIC:
-        set_acl(app, "plain", acl).expect(200)
-        expect("plain", acl is PUBLIC)
-
-    # No request for one key opens another, or changes the mode of another user's file.
-    os.link("shown/hidden", "shown/link")
-    set_acl(app, "link", PUBLIC).expect(409)
-    copy("link", "link", **PUBLIC, **{"x-amz-metadata-directive": "REPLACE"})
-    expect("link", True)
-    expect("hidden", False)
-    colleague = new_client("5002:5001")
-    for path, mode in ("shown", 0o775), ("shown/hidden", 0o660), ("shown/folder", 0o770):
-        os.chmod(path, mode)
-    set_acl(colleague, "hidden", PUBLIC).expect(403)
-    colleague("PUT", "/shown/folder/", b"data", headers=PUBLIC).expect(403)
-    colleague("PUT", "/shown/hidden", headers={"x-amz-copy-source": "shown/hidden", **PUBLIC,
-                                               "x-amz-metadata-directive": "REPLACE"}).expect(403)
-    expect("hidden", False)
-
-    # The ACL of an empty folder object does not decide who lists its directory.
-    for mode, acl in (0o755, PRIVATE), (0o700, PUBLIC):
-        app("PUT", "/shown/marked/").expect(200)
-        os.chmod("shown/marked", mode)
-        app("PUT", "/shown/marked/", headers=acl).expect(200)
-        set_acl(app, "marked/", acl).expect(200)
-        assert os.stat("shown/marked").st_mode & 0o777 == mode
-    os.rmdir("shown/marked")
-
-    # A POSIX ACL follows the mode, whether it is inherited, passed on or kept.
-    stranger = new_client("5003:5003")
-    app("PUT", "/shown/listed/").expect(200)
-    subprocess.check_call(["setfacl", "-d", "-m", "u:5009:r,o::-", "shown/listed"])
-    for change, acl in (app, PUBLIC), (app, PRIVATE), (None, PUBLIC), (None, PRIVATE):
-        (app("PUT", "/shown/listed/k", headers=acl) if change else set_acl(app, "listed/k", acl)).expect(200)
-        stranger("GET", "/shown/listed/k").expect(200 if acl is PUBLIC else 403)
-        assert "system.posix_acl_access" in os.listxattr("shown/listed/k")
-
-    # An object that the granting user cannot reach is not reported as public.
-    root = new_client("0")
-    os.mkdir("shown/roots", 0o700)
-    root("PUT", "/shown/roots/k").expect(200)
-    set_acl(root, "", PUBLIC).expect(200)  # the grant stays the owner's
-    app.send("GET", "/shown/roots/k").expect(403)
-    assert "READ" not in root("GET", "/shown/roots/k", query={"acl": ""}).expect(200).all("Permission")
-    root("DELETE", "/shown/roots/k").expect(204)
-    os.rmdir("shown/roots")
-
-    # mc copies the policy that it is shown, which would cover private objects.  Only its deletion ends the ACL.
-    set_acl(app, "", PUBLIC).expect(200)
-    for document, status in (policy("shown/other"), 200), (None, 403):
-        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        app.send("GET", "/shown/hidden").expect(403)
-        for path in "/shown", "/shown/plain":
-            app.send("GET", path).expect(status)
-    set_acl(root, "", PUBLIC).expect(200)
-    app("GET", "/shown", query={"policy": ""}).expect(404, "NoSuchBucketPolicy")
-
-    # Root's public-read opens no directory that is closed to a user with its ids.
-    for owner, mode, status in (0, 0o700, 200), (0, 0o600, 403), (5002, 0o700, 403):
-        os.mkdir("shown/home", mode)
-        os.chown("shown/home", owner, owner)
-        root("PUT", "/shown/home/k").expect(200)
-        app.send("GET", "/shown/home/k").expect(status)
-        app.send("GET", "/shown?prefix=home/").expect(status)
-        set_acl(root, "home/k", PUBLIC).expect(status)
-        root("DELETE", "/shown/home/k").expect(204)
-        os.rmdir("shown/home")
-
-    # No crash can leave public-read after the deletion of the policy.
-    set_acl(app, "", PUBLIC).expect(200)
-    app("PUT", "/shown", policy("shown/other"), query={"policy": ""}).expect(204)
-    before = applied_index()
-    app("DELETE", "/shown", query={"policy": ""}).expect(204)
-    assert applied_index() == before + 1
-
-    # Without a grant, and under a policy alone, an upload's ACL changes no mode.
-    for document in None, policy("shown/*"):
-        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        app("PUT", "/shown/plain", headers=PRIVATE).expect(200)
-        assert os.stat("shown/plain").st_mode & 0o777 == 0o644
-        app.send("GET", "/shown/hidden").expect(200 if document else 403)
-    set_acl(app, "plain", PRIVATE).expect(501)
-    app("DELETE", "/shown", query={"policy": ""}).expect(204)
-
-    # s3cmd writes the source's ACL to each copy.
-    replayed = app("GET", "/shown/plain", query={"acl": ""}).expect(200).body
-    for document in policy("shown/*"), None:
-        app("PUT" if document else "DELETE", "/shown", document or b"", query={"policy": ""}).expect(204)
-        app("PUT", "/shown/plain", replayed, query={"acl": ""}).expect(501 if document else 200)
-        assert os.stat("shown/plain").st_mode & 0o777 == 0o644
-
-    # What is made private around the closing of a bucket stays so when it is opened again.
-    set_acl(app, "", PUBLIC).expect(200)
-    upload = app("POST", "/shown/late", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")[0]
-    app.put_part("/shown/late", upload, 1, b"secret").expect(200)
-    set_acl(app, "", PRIVATE).expect(200)
-    app.complete("/shown/late", upload, [b"secret"]).expect(200)
-    set_acl(app, "plain", PRIVATE).expect(200)
-    set_acl(app, "", PUBLIC).expect(200)
-    for key in "late", "plain":
-        expect(key, False)
-    set_acl(app, "", PRIVATE).expect(200)
-
-
-def private_before_the_grant():
-    """Such an upload keeps its mode, but a later public-read covers neither it nor its copies."""
-    def copy(key, query=None, **headers):
-        app("PUT", "/early/" + key, query=query or {},
-            headers={"x-amz-copy-source": "early/put", **headers}).expect(200)
-
-    app, replace = new_client("5001:5001"), {"x-amz-metadata-directive": "REPLACE"}
-    app("PUT", "/early").expect(200)
-    for key, acl in ("plain", {}), ("put", PRIVATE), ("edited", PRIVATE), ("folder/", PRIVATE):
-        app("PUT", "/early/" + key, b"data", headers=acl).expect(200)
-    assert os.stat("early/put").st_mode & 0o777 == 0o644 and os.getxattr("early/put", "user.s3.private") == b"1"
-    pathlib.Path("early/edited").write_bytes(b"other")
-    copy("copy")
-    for key in "replaced", "put":
-        copy(key, **replace)
-    upload = app.begin_upload("/early/joined")
-    copy("joined", {"uploadId": upload, "partNumber": 1})
-    app.complete("/early/joined", upload, [b"data"]).expect(200)
-    upload, = app("POST", "/early/parts", headers=PRIVATE, query={"uploads": ""}).expect(200).all("UploadId")
-    app.put_part("/early/parts", upload, 1, b"data").expect(200)
-    # These keep the mode of the file that they replace, but their source was closed to others.
-    for key in "closed", "over", "joined_over":
-        app("PUT", "/early/" + key, b"data").expect(200)
-    os.chmod("early/closed", 0o640)
-    closed, over = {"x-amz-copy-source": "early/closed"}, app.begin_upload("/early/joined_over")
-    copy("over", **closed)
-    copy("joined_over", {"uploadId": over, "partNumber": 1}, **closed)
-    app.complete("/early/joined_over", over, [b"data"]).expect(200)
-    # The grant will cover the first source only.
-    root = new_client("0:0")
-    os.mkdir("early/hidden", 0o700)
-    os.mkdir("elsewhere")
-    for key, source in ("open", "early/plain"), ("unreachable", "early/hidden/file"), ("foreign", "elsewhere/file"):
-        pathlib.Path(source).touch()
-        root("PUT", "/early/" + key, headers={"x-amz-copy-source": source}).expect(200)
-        os.chown("early/" + key, 5001, 5001)
-
-    app("PUT", "/early", headers=PUBLIC, query={"acl": ""}).expect(200)
-    app.complete("/early/parts", upload, [b"data"]).expect(200)
-    copy("later")
-    copy("published", **PUBLIC)
-    for key in "plain", "open", "published":
-        app.send("GET", "/early/" + key).expect(200)
-    for key in "edited folder/ copy replaced joined parts later over joined_over unreachable foreign put".split():
-        path = "/early/" + key
-        app.send("GET", path).expect(403)
-        app("PUT", path, b"data").expect(200)
-        app.send("GET", path).expect(403)
-        assert "READ" not in app("GET", path, query={"acl": ""}).expect(200).all("Permission")
-        if key == "put":
-            copy(key, **PUBLIC, **replace)
-        else:
-            app("PUT", path, headers=PUBLIC, query={"acl": ""}).expect(200)
-        app.send("GET", path).expect(200)
-    app("DELETE", "/early", query={"policy": ""}).expect(204)
-
-
-def copies_open_nothing():
-    """Without an ACL of its own, a copy is open to nobody who could not read its source."""
-    def copy(client, source, path, headers=None):
-        client("PUT", path, headers={"x-amz-copy-source": source, **(headers or {})}).expect(200)
-
-    app, root, colleague = new_client("5001:5001"), new_client("0"), new_client("5002:5001")
-    app("PUT", "/staging").expect(200)
-    app("PUT", "/staging", policy("staging/pub/*"), query={"policy": ""}).expect(204)
-    app("PUT", "/front", headers=PUBLIC).expect(200)
-    for source, status in ("staging/pub/k", 200), ("staging/k", 403):
-        app("PUT", "/" + source, b"data").expect(200)
-        for client in root, app:
-            for key in "copy", "parts":
-                app("DELETE", "/front/" + key).expect(204)
-            copy(client, source, "/front/copy")
-            upload = client.begin_upload("/front/parts")
-            client("PUT", "/front/parts", headers={"x-amz-copy-source": source},
-                   query={"uploadId": upload, "partNumber": "1"}).expect(200)
-            client.complete("/front/parts", upload, [b"data"]).expect(200)
-            for key in "copy", "parts":
-                app.send("GET", "/front/" + key).expect(status)
-    copy(app, "staging/k", "/front/copy", PUBLIC)
-    app.send("GET", "/front/copy").expect(200)
-    copy(app, "staging/k", "/staging/copy")
-    assert os.stat("staging/copy").st_mode & 0o777 == 0o644
-
-    # Another key of the user completes a private key's upload over a file that all can read.
-    app("PUT", "/staging/late").expect(200)
-    upload = s3.begin_upload("/staging/late")
-    s3.put_part("/staging/late", upload, 1, b"secret").expect(200)
-    app.complete("/staging/late", upload, [b"secret"]).expect(200)
-    assert os.stat("staging/late").st_mode & 0o777 == 0o600
-    assert not any("umask" in name for name in os.listxattr("staging/late"))
-
-    # With a POSIX ACL, the group's bits are only the mask.
-    subprocess.check_call("chmod 600 k && setfacl -m u:5003:r k && mkdir team && chown 5001 team && "
-                          "setfacl -d -m u:5003:r,g::-,o::- team", shell=True, cwd="staging")
-    for key, client, status in ("moved", colleague, 403), ("team/moved", new_client("5003:5003"), 200):
-        copy(app, "staging/k", "/staging/" + key)
-        client("GET", "/staging/" + key).expect(status)
-    for bucket in "/staging", "/front":
-        app("DELETE", bucket, query={"policy": ""}).expect(204)
 
 
 def replaced_secrets():
@@ -633,56 +376,14 @@ def replaced_secrets():
     assert os.stat("secrets/0w").st_mode & 0o777 == 0o640
 
     # But an ACL is meant for that content.
-    app("PUT", "/secrets", headers=PUBLIC, query={"acl": ""}).expect(200)
-    app("PUT", "/secrets/k", b"old", headers=PRIVATE).expect(200)
+    s3("PUT", "/secrets/k", b"old").expect(200)
     with open("secrets/k", "wb", 0) as file:
         file.write(b"next")
         os.fchmod(file.fileno(), 0o644)
         app.send("GET", "/secrets/k").expect(403)
         app("PUT", "/secrets/k", headers=PUBLIC, query={"acl": ""}).expect(200)
         assert app.send("GET", "/secrets/k").expect(200).body == b"old"
-    app("DELETE", "/secrets", query={"policy": ""}).expect(204)
-
-
-def public_or_refused():
-    """A request for public-read succeeds only if the object is then public."""
-    app, private = new_client("5001:5001"), new_client("5002:5002", "--umask", "077")
-    for bucket, document in ("by-acl", None), ("by-policy", policy("by-policy/*")):
-        app("PUT", "/" + bucket, headers={} if document else PUBLIC).expect(200)
-        if document:
-            app("PUT", "/" + bucket, document, query={"policy": ""}).expect(204)
-        os.chmod(bucket, 0o777)
-        private("PUT", f"/{bucket}/closed/old").expect(200)
-        for client, key, status in ((private, "k", 200), (private, "new/k", 403), (private, "closed/k", 403),
-                                    (new_client("5002:5001", "--umask", "077"), "in-group", 403),
-                                    (new_client("5002:5001", "--umask", "007"), "team/k", 200), (s3, "own/k", 200)):
-            client("PUT", f"/{bucket}/{key}", headers=PUBLIC).expect(status)
-            assert os.path.exists(f"{bucket}/{key}") == (status == 200)
-            if status == 200:
-                app.send("GET", f"/{bucket}/{key}").expect(200)
-        private("PUT", f"/{bucket}/closed/old", headers=PUBLIC, query={"acl": ""}).expect(403)
-        # The granting user is in the group that the replaced file, or the source, keeps out.
-        colleague, source = new_client("5002:5001"), {"x-amz-copy-source": bucket + "/shut"}
-        colleague("PUT", f"/{bucket}/shut", b"x").expect(200)
-        os.chmod(bucket + "/shut", 0o600)
-        colleague("PUT", f"/{bucket}/shut", headers=PUBLIC).expect(403)
-        path = f"/{bucket}/copy"
-        colleague("PUT", path, headers={**PUBLIC, **source}).expect(403)
-        upload, = colleague("POST", path, headers=PUBLIC, query={"uploads": ""}).expect(200).all("UploadId")
-        colleague("PUT", path, headers=source, query={"uploadId": upload, "partNumber": 1}).expect(200)
-        colleague.complete(path, upload, [b"x"]).expect(403)
-        colleague("PUT", f"/{bucket}/listed/k").expect(200)
-        for rights, status in ("-", 403), ("r", 200):
-            subprocess.check_call(f"setfacl -m u:5001:{rights} k && setfacl -d -m u:5001:{rights} .",
-                                  shell=True, cwd=bucket + "/listed")
-            for key, query in ("k", {"acl": ""}), ("new", {}):
-                colleague("PUT", f"/{bucket}/listed/{key}", headers=PUBLIC, query=query).expect(status)
-                assert (app.send("GET", f"/{bucket}/listed/{key}").status == 200) == (status == 200)
-        private("PUT", f"/{bucket}/later").expect(200)
-        app.send("GET", f"/{bucket}/later").expect(403)
-        private("PUT", f"/{bucket}/later", headers=PUBLIC, query={"acl": ""}).expect(200)
-        app.send("GET", f"/{bucket}/later").expect(200)
-        app("DELETE", "/" + bucket, query={"policy": ""}).expect(204)
+    app.send("GET", "/secrets/k").expect(403)
 
 
 def tags():
@@ -780,7 +481,7 @@ def slashes():
 
 def mirrors():
     """Versions within one second have different dates, and an anonymous rclone gets an MD5 too."""
-    s3("PUT", "/mirrored", headers=PUBLIC).expect(200)
+    s3("PUT", "/mirrored").expect(200)
     dates = []
     for _ in range(5):
         s3("PUT", "/mirrored/k", b"data", headers=PUBLIC).expect(200)
@@ -788,6 +489,7 @@ def mirrors():
         time.sleep(0.002)
     assert dates == sorted(set(dates)), dates
     os.truncate(MNT + "/mirrored/k", 0)
+    s3("PUT", "/mirrored", policy("mirrored/*"), query={"policy": ""}).expect(204)
     assert s3.send("HEAD", "/mirrored/k").expect(200).headers["x-amz-meta-mtime"]
     for path in "/mirrored/k", "/mirrored":
         s3("DELETE", path).expect(204)
@@ -882,6 +584,7 @@ def not_public():
     """Without the daemon's option, a grant has no effect, and can only be removed."""
     s3.send("GET", "/site/public/form.svg").expect(403)
     assert b"s3-public" in s3("PUT", "/site", headers=PUBLIC, query={"acl": ""}).expect(403).body
+    assert b"s3-public" in s3("PUT", "/site/k", headers=PUBLIC).expect(403).body
     s3("DELETE", "/site", query={"policy": ""}).expect(204)
 
     # Another node may have the option, and open the bucket later.

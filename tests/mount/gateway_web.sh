@@ -2,8 +2,7 @@
 # The S3 endpoint for web applications: who may do what, presigned URLs, forms, CORS, public reading,
 # tags and imported keys, and a browser that uses them.  The cases are in gateway_web.py.
 . "$(dirname "$0")/lib.sh"
-. "$SRC/tests/mount/lib_cluster.sh"
-need python3 chromium curl ip setfacl
+need python3 chromium ip setfacl
 vs_unshare --net
 export DBUS_SYSTEM_BUS_ADDRESS=disabled: DBUS_SESSION_BUS_ADDRESS=disabled:
 
@@ -18,8 +17,8 @@ vs_expect 1 'invalid --umask' vs_admin key create x --user "$UID" --umask 18
 vs_expect 1 'invalid secret' vs_admin key import minio --user "$UID" <<<short
 vs_expect 0 'readable by all users' vs_admin key import app minio --user "$UID" <<<'an old/secret'
 vs_expect 3 'key app already exists' vs_admin key import minio --user "$UID" <<<'another secret'
-cases callers keys shared_uploads urls harmless forms policies copied_grants private_objects
-cases private_before_the_grant copies_open_nothing replaced_secrets public_or_refused tags minio slashes mirrors types browser
+cases callers keys shared_uploads urls harmless forms policies copied_grants
+cases replaced_secrets tags minio slashes mirrors types browser
 vs_expect 0 '(umask 077)' vs_admin key list
 vs_admin status >"$T/status"
 grep -q '^  public  *site$' "$T/status" || fail "the public buckets are wrong: $(cat "$T/status")"

@@ -3,6 +3,7 @@
 #include "tools/common/json.h"
 #include "tools/common/words.h"
 #include "tools/gateway/credential.h"
+#include "tools/gateway/wire/text.h"
 
 #include <grp.h>
 #include <inttypes.h>
@@ -12,8 +13,11 @@
 
 #define USAGE                                                                                    \
 	"key create NAME   make an access key for the S3 endpoint, and print its secret\n"       \
-	"    --user UID[:GID]  whom it acts as (default: you)\n"                                 \
+	"    --user UID[:GID]  whom it acts as (default: you; root must name one)\n"             \
+	"    --all-groups      with all the groups that the user is in now\n"                    \
+	"    --group GROUP     with this further group; may be repeated\n"                       \
 	"    --bucket BUCKET   only for this bucket; may be repeated\n"                          \
+	"    --prefix PREFIX   only for keys that begin so, such as team/; may be repeated\n"    \
 	"    --read-only       only for reading\n"                                               \
 	"    --umask MASK      of what it creates: 077 private, 007 for the group (default: "    \
 	"022)\n"                                                                                 \
@@ -29,7 +33,8 @@ struct key_options {
 	const char *user, *umask;
 	const char *access_key; /* of an import; else NULL */
 	const char *buckets[ADMIN_VALUES_MAX + 1];
-	bool read_only, env;
+	const char *prefixes[ADMIN_VALUES_MAX + 1], *groups[ADMIN_VALUES_MAX + 1];
+	bool read_only, env, all_groups;
 };
 
 static struct admin_request request;
@@ -37,29 +42,150 @@ static struct admin_frame answer;
 
 /* --- create --- */
 
-/* Without a group, it is the user's primary one, or has the user's number. */
-static bool parse_user(const char *text, uint64_t *uid, uint64_t *gid)
-{
-	const char *group = strchr(text, ':');
-	struct passwd user_buf, *user = NULL;
-	struct group group_buf, *named = NULL;
-	static char strings[65536];
-	char name[256];
+struct key_user {
+	uint64_t uid, gid;
+	struct groups groups;
+};
 
-	snprintf(name, sizeof name, "%.*s", (int)strcspn(text, ":"), text);
-	if (admin_digits(name, ID_MAX, uid))
-		(void)getpwuid_r((uid_t)*uid, &user_buf, strings, sizeof strings, &user);
-	else if (!getpwnam_r(name, &user_buf, strings, sizeof strings, &user) && user)
-		*uid = user->pw_uid;
-	else
-		return false;
-	*gid = user ? user->pw_gid : *uid;
-	if (!group || admin_digits(group + 1, ID_MAX, gid))
+static char database_strings[65536];
+
+static bool parse_group(const char *text, uint64_t *gid)
+{
+	struct group buf, *named = NULL;
+
+	if (admin_digits(text, ID_MAX, gid))
 		return true;
-	if (getgrnam_r(group + 1, &group_buf, strings, sizeof strings, &named) || !named)
+	if (getgrnam_r(text, &buf, database_strings, sizeof database_strings, &named) || !named)
 		return false;
 	*gid = named->gr_gid;
 	return true;
+}
+
+/* NULL: the user has no entry.  The strings last until the next lookup. */
+static const struct passwd *find_user(uint64_t uid, struct passwd *buf)
+{
+	struct passwd *user = NULL;
+
+	(void)getpwuid_r((uid_t)uid, buf, database_strings, sizeof database_strings, &user);
+	return user;
+}
+
+/* Without a group, it is the user's primary one, or has the user's number. */
+static bool parse_user(const char *text, struct key_user *out)
+{
+	const char *group = strchr(text, ':');
+	struct passwd buf, *named = NULL;
+	const struct passwd *user;
+	char name[256];
+
+	snprintf(name, sizeof name, "%.*s", (int)strcspn(text, ":"), text);
+	if (admin_digits(name, ID_MAX, &out->uid))
+		user = find_user(out->uid, &buf);
+	else if (!getpwnam_r(name, &buf, database_strings, sizeof database_strings, &named) &&
+		 named)
+		out->uid = (user = named)->pw_uid;
+	else
+		return false;
+	out->gid = user ? user->pw_gid : out->uid;
+	return !group || parse_group(group + 1, &out->gid);
+}
+
+static bool add_group(struct key_user *u, uint64_t gid)
+{
+	if (gid == u->gid || groups_add(&u->groups, (uint32_t)gid))
+		return true;
+	admin_say("a key can have at most %u further groups", GROUPS_MAX);
+	return false;
+}
+
+/* They are looked up once and here, because the nodes need not know the user. */
+static bool add_all_groups(struct key_user *u)
+{
+	gid_t gids[GROUPS_MAX + 1];
+	int count = GROUPS_MAX + 1;
+	struct passwd buf;
+	const struct passwd *user = find_user(u->uid, &buf);
+
+	if (!user) {
+		admin_say("--all-groups: this machine does not know user %" PRIu64
+			  "; name the groups with --group",
+			  u->uid);
+		return false;
+	}
+	if (getgrouplist(user->pw_name, user->pw_gid, gids, &count) < 0) {
+		admin_say(
+			"--all-groups: the user is in more than %u groups; name those that the key "
+			"needs with --group",
+			GROUPS_MAX);
+		return false;
+	}
+	for (int n = 0; n < count; n++)
+		if (!add_group(u, gids[n]))
+			return false;
+	return true;
+}
+
+static bool choose_user(const struct key_options *o, struct key_user *out)
+{
+	*out = (struct key_user){.uid = geteuid(), .gid = getegid()};
+	if (!o->user && !out->uid) {
+		admin_say(
+			"root must name the key's user with --user; a key of --user 0 can read and "
+			"change every file in its buckets");
+		return false;
+	}
+	if (o->user && !parse_user(o->user, out)) {
+		admin_say("invalid --user '%s': expected UID or UID:GID, as numbers or known names",
+			  o->user);
+		return false;
+	}
+	for (const char *const *group = o->groups; *group; group++) {
+		uint64_t gid;
+
+		if (!parse_group(*group, &gid)) {
+			admin_say("invalid --group '%s': expected a number or a known name",
+				  *group);
+			return false;
+		}
+		if (!add_group(out, gid))
+			return false;
+	}
+	return !o->all_groups || add_all_groups(out);
+}
+
+/* An empty one, as from a variable that is not set, would allow everything. */
+static bool is_prefix(const char *prefix)
+{
+	for (const char *at = prefix; *at; at++)
+		if ((unsigned char)*at < ' ' || *at == 0x7f)
+			return false;
+	return *prefix && *prefix != '/' && !strchr(prefix, '*') && text_is_utf8(prefix);
+}
+
+static bool put_prefixes_and_groups(const char *const *prefixes, const struct groups *groups)
+{
+	struct text lines = {0}, gids = {0};
+	bool is_valid = true;
+
+	for (; *prefixes && is_valid; prefixes++) {
+		text_printf(&lines, "%s%s", lines.len ? "\n" : "", *prefixes);
+		is_valid = is_prefix(*prefixes) && lines.len <= CREDENTIAL_PREFIXES_MAX;
+	}
+	for (uint32_t n = 0; n < groups->count; n++)
+		text_printf(&gids, "%s%u", n ? " " : "", groups->gid[n]);
+	if (!is_valid)
+		admin_say("invalid --prefix '%.200s': expected the beginning of a key, such as "
+			  "team/, "
+			  "without a leading '/' or a '*', and up to %u bytes in all",
+			  prefixes[-1], CREDENTIAL_PREFIXES_MAX);
+	if (lines.bad || gids.bad)
+		admin_say("out of memory");
+	is_valid &= !lines.bad && !gids.bad;
+	admin_put_text(&request.w, "prefixes", is_valid ? text_string(&lines) : "");
+	admin_put_text(&request.w, "groups", text_string(&gids));
+	text_fini(&lines);
+	text_fini(&gids);
+	return is_valid;
 }
 
 static bool join_buckets(const char *const *buckets, char out[CREDENTIAL_BUCKETS_MAX + 1])
@@ -86,13 +212,14 @@ static bool join_buckets(const char *const *buckets, char out[CREDENTIAL_BUCKETS
 	return true;
 }
 
-static json_t *json_of_buckets(const char *list)
+static json_t *json_of_list(const char *list, const char *separator, bool has_numbers)
 {
 	json_t *array = json_array();
 
-	for (size_t len; *list; list += len + (list[len] == ' ')) {
-		len = strcspn(list, " ");
-		json_array_append_new(array, json_stringn(list, len));
+	for (size_t len; *list; list += len + (list[len] == *separator)) {
+		len = strcspn(list, separator);
+		json_array_append_new(array, has_numbers ? json_integer(strtoll(list, NULL, 10))
+							 : json_stringn(list, len));
 	}
 	return array;
 }
@@ -102,7 +229,11 @@ static void add_json_field(json_t *key, const struct admin_field *f)
 	json_t *value;
 
 	if (!strcmp(f->name, "buckets") || !strcmp(f->name, "reads") || !strcmp(f->name, "writes"))
-		value = json_of_buckets(f->text);
+		value = json_of_list(f->text, " ", false);
+	else if (!strcmp(f->name, "prefixes"))
+		value = json_of_list(f->text, "\n", false);
+	else if (!strcmp(f->name, "groups"))
+		value = json_of_list(f->text, " ", true);
 	else if (!strcmp(f->name, "read_only"))
 		value = json_boolean(f->number);
 	else
@@ -131,6 +262,10 @@ static void print_reach(const struct key_options *o)
 	fprintf(stderr, "The key acts as user %" PRIu64 ":%" PRIu64 " in %s, %s.\n", uid,
 		admin_number(&answer, "gid"), *o->buckets ? "the buckets named" : "all buckets",
 		uid ? "as far as modes and ACLs allow" : "and passes every mode and ACL");
+	if (*admin_text(&answer, "groups", &f))
+		fprintf(stderr, "  further groups: %s\n", f.text);
+	for (const char *const *prefix = o->prefixes; *prefix; prefix++)
+		fprintf(stderr, "  limited to keys that begin with: %s\n", *prefix);
 	print_buckets("can read in", "reads");
 	if (o->read_only)
 		return;
@@ -217,22 +352,24 @@ static bool put_imported(const char *access_key)
 static enum admin_exit create(struct admin_client *c, const char *name, const struct key_options *o)
 {
 	char buckets[CREDENTIAL_BUCKETS_MAX + 1];
-	uint64_t uid = geteuid(), gid = getegid();
+	struct key_user user;
 	enum admin_exit rc;
 
-	if (o->user && !parse_user(o->user, &uid, &gid)) {
-		admin_say("invalid --user '%s': expected UID or UID:GID, as numbers or known names",
-			  o->user);
+	if (!choose_user(o, &user) || !join_buckets(o->buckets, buckets))
 		return ADMIN_USAGE;
+	if (*o->prefixes || user.groups.count) {
+		admin_request_init(&request, "key_add_v3", true);
+		if (!put_prefixes_and_groups(o->prefixes, &user.groups))
+			return ADMIN_USAGE;
+	} else {
+		admin_request_init(&request, o->umask || o->access_key ? "key_add" : "key_create",
+				   true);
 	}
-	if (!join_buckets(o->buckets, buckets))
-		return ADMIN_USAGE;
-	admin_request_init(&request, o->umask || o->access_key ? "key_add" : "key_create", true);
 	if ((o->umask && !put_umask(o->umask)) || (o->access_key && !put_imported(o->access_key)))
 		return ADMIN_USAGE;
 	admin_put_text(&request.w, "name", name);
-	admin_put_number(&request.w, "uid", uid);
-	admin_put_number(&request.w, "gid", gid);
+	admin_put_number(&request.w, "uid", user.uid);
+	admin_put_number(&request.w, "gid", user.gid);
 	admin_put_number(&request.w, "read_only", o->read_only);
 	admin_put_text(&request.w, "buckets", buckets);
 	rc = admin_call(c, &request, &answer);
@@ -265,6 +402,8 @@ static void print_row(const json_t *key)
 {
 	const json_t *buckets = json_object_get(key, "buckets");
 	const json_t *mask = json_object_get(key, "umask");
+	const json_t *prefixes = json_object_get(key, "prefixes");
+	const json_t *groups = json_object_get(key, "groups");
 	char user[48];
 
 	snprintf(user, sizeof user, "%lld:%lld", json_integer_value(json_object_get(key, "uid")),
@@ -278,6 +417,12 @@ static void print_row(const json_t *key)
 		fputs(" (all)", stdout);
 	if (mask && json_integer_value(mask) != CREDENTIAL_UMASK)
 		printf("  (umask %03llo)", (unsigned long long)json_integer_value(mask));
+	for (size_t n = 0; n < json_array_size(prefixes); n++)
+		printf("  (prefix %s)", json_string_value(json_array_get(prefixes, n)));
+	for (size_t n = 0; n < json_array_size(groups); n++)
+		printf("%s %lld%s", n ? "" : "  (groups",
+		       json_integer_value(json_array_get(groups, n)),
+		       n + 1 == json_array_size(groups) ? ")" : "");
 	putchar('\n');
 }
 
@@ -333,6 +478,9 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 	struct key_options o = {.user = NULL};
 	const struct admin_option options[] = {{"user", NULL, &o.user},
 					       {"bucket" ADMIN_REPEATED, NULL, o.buckets},
+					       {"prefix" ADMIN_REPEATED, NULL, o.prefixes},
+					       {"group" ADMIN_REPEATED, NULL, o.groups},
+					       {"all-groups", &o.all_groups, NULL},
 					       {"read-only", &o.read_only, NULL},
 					       {"umask", NULL, &o.umask},
 					       {"env", &o.env, NULL},
@@ -350,9 +498,11 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 			"key: expected create NAME, import NAME [ACCESS_KEY], list or delete NAME");
 		return ADMIN_USAGE;
 	}
-	if (!creates && (o.user || *o.buckets || o.read_only || o.umask || o.env)) {
-		admin_say("--user, --bucket, --read-only, --umask and --env are options of key "
-			  "create");
+	if (!creates && (o.user || *o.groups || o.all_groups || *o.buckets || *o.prefixes ||
+			 o.read_only || o.umask || o.env)) {
+		admin_say("--user, --group, --all-groups, --bucket, --prefix, --read-only, --umask "
+			  "and "
+			  "--env are options of key create");
 		return ADMIN_USAGE;
 	}
 	if (o.access_key && o.env) {

@@ -120,6 +120,10 @@ static void print_s3(const struct admin_frame *f)
 		       admin_number(f, "s3_denied"), admin_number(f, "s3_server_errors"));
 	if (*admin_text(f, "s3_public_buckets", &names))
 		words_line(stdout, "  public       %s", names.text);
+	if (*admin_text(f, "s3_buckets_needing_policy", &names))
+		words_line(stdout,
+			   "  need policy  %s (public-read no longer makes their objects public)",
+			   names.text);
 }
 
 static void print_old_clients(const struct admin_frame *f)

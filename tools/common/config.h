@@ -57,6 +57,7 @@ struct config_s3 {
 	char address[MEMBER_ADDR_MAX];                  /* HOST:PORT; empty: no endpoint */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX]; /* paths; empty: no TLS */
 	char domain[256];                               /* empty: not given */
+	char access_log[CONFIG_TLS_MAX];                /* a path; empty: none */
 	bool insecure, serves_public;
 	uint32_t connections; /* 0: not given */
 	uint32_t idle_s, upload_expiry_s;

@@ -241,7 +241,7 @@ const struct config_option config_options[] = {
 	 "and can repeat a request for 15 minutes.",
 	 FIELD(FLAG, s3.insecure), .reloads = true, .default_text = "off"},
 	{SECTION_S3, "s3-public", NULL, "let owners make their buckets public",
-	 "Serve unsigned reads that the policy or the ACL of a bucket allows, and let owners set "
+	 "Serve the unsigned reads that a bucket's policy or an ACL allows, and let owners set "
 	 "those.",
 	 FIELD(FLAG, s3.serves_public), .reloads = true, .default_text = "off"},
 	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
@@ -249,13 +249,22 @@ const struct config_option config_options[] = {
 	 "begins with the bucket.",
 	 FIELD(CUSTOM, s3.domain), .reloads = true, .parse = config_parse_s3_domain,
 	 .default_text = "`localhost`"},
-	{SECTION_S3, "s3-connections", "N", "most open S3 connections (default 256)",
-	 "The most open connections. A further one replaces the one that has been idle longest, or "
-	 "is closed if all are in use. A new one counts as in use for two seconds.",
+	{SECTION_S3, "s3-access-log", "FILE", "append a line for each S3 request",
+	 "Append a line for each request to `FILE`, in the format of Amazon S3's server access "
+	 "logs. "
+	 "The daemon creates a new file when that one has been renamed.",
+	 FIELD(FILE, s3.access_log), .reloads = true, .default_text = "off"},
+	{SECTION_S3, "s3-connections", "N", "most S3 requests at once (default 256)",
+	 "The most requests that are served at once; unsigned ones may take three quarters. A "
+	 "further "
+	 "request gets 503. With this many connections open, a new one replaces the one that has "
+	 "been "
+	 "idle longest.",
 	 FIELD(CUSTOM, s3.connections), .reloads = true, .parse = config_parse_s3_connections,
 	 .default_text = "256", .range_text = "1 to 4096"},
 	{SECTION_S3, "s3-memory", "SIZE", "memory for the buffers of S3 requests",
-	 "Memory for the buffers of requests. When it is in use, further requests wait.",
+	 "Memory for the buffers of requests. When it is in use, further requests wait. "
+	 "Unsigned ones may take three quarters.",
 	 FIELD(SIZE, s3.memory_bytes), .reloads = true, .initial = 512 * UNITS_MIB,
 	 .min = 32 * UNITS_MIB, .max = UNITS_TIB},
 	{SECTION_S3, "s3-idle", "DURATION", "longest wait for an S3 client",

@@ -4,6 +4,7 @@
 #include "consensus/net/tls_credentials.h"
 #include "tools/common/logfile.h"
 #include "tools/daemon/http.h"
+#include "tools/gateway/access_log.h"
 #include "tools/gateway/wire/handshake.h"
 
 #include <stdlib.h>
@@ -90,9 +91,14 @@ static bool is_loopback(int fd)
 enum vs_err endpoint_open(struct endpoint *e, const struct config *config, char *why)
 {
 	const struct config_s3 *c = &config->s3;
+	int error;
 
 	if (!*c->address)
 		return VS_OK;
+	error = *c->access_log ? access_log_open(c->access_log, &e->access_log) : 0;
+	if (error)
+		return config_error(why, "option s3-access-log=: cannot write %.300s: %s",
+				    c->access_log, strerror(error));
 	if (*c->cert && (read_files(c, &e->pem, why) || check_pem(&e->pem, c, false, why)))
 		return VS_ERR_CONFIG;
 	if (http_listen("s3", c->address, &e->socket, why))
@@ -144,6 +150,7 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 					      .cert = e->pem.cert,
 					      .key = e->pem.key,
 					      .serves_public = c->s3.serves_public,
+					      .access_log = e->access_log,
 					      .domain = *c->s3.domain ? c->s3.domain : "localhost",
 					      .connections = c->s3.connections
 								     ? c->s3.connections
@@ -186,6 +193,7 @@ void endpoint_close(struct endpoint *e)
 {
 	endpoint_stop(e);
 	gateway_free(e->gateway);
+	access_log_close(e->access_log);
 	if (e->listens)
 		close(e->socket);
 	free(e->pem.cert);

@@ -26,6 +26,7 @@ struct endpoint {
 	struct endpoint_pem pem;        /* at the start */
 	uint64_t loaded, seen, refused; /* hashes of the TLS files */
 	char url[MEMBER_ADDR_MAX + 16];
+	struct access_log *access_log; /* or NULL */
 	struct gateway *gateway;
 };
 

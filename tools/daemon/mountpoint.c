@@ -263,6 +263,22 @@ static enum vs_err find_log_file(const struct config *c, struct mountpoint *m, c
 	return VS_OK;
 }
 
+/* The daemon would keep its own mount busy, and wait for itself. */
+static enum vs_err check_access_log(const struct config *c, const struct mountpoint *m, char *why)
+{
+	char path[CONFIG_PATH_MAX];
+	const enum vs_err err = real_of(c->s3.access_log, path);
+
+	if (err)
+		return refuse(why, err, "option s3-access-log=: %.256s: %s", c->s3.access_log,
+			      vs_err_text(err));
+	if (!c->no_mount && mountinfo_below(path, m->path))
+		return refuse(why, VS_ERR_CONFIG,
+			      "option s3-access-log=: %.192s is inside the mount point %.192s",
+			      path, m->path);
+	return VS_OK;
+}
+
 enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, char *why)
 {
 	struct mountinfo m;
@@ -284,6 +300,8 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 		err = refuse_mounted(&m, why);
 	if (!err && c->log == CONFIG_LOG_FILE)
 		err = find_log_file(c, out, why);
+	if (!err && *c->s3.access_log)
+		err = check_access_log(c, out, why);
 	return err ? err : preflight_check(c, out, why);
 }
 

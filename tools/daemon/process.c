@@ -89,6 +89,7 @@ void process_init(struct process *p, const struct config *config)
 	make_absolute(c->tier_key);
 	make_absolute(c->s3.cert);
 	make_absolute(c->s3.key);
+	make_absolute(c->s3.access_log);
 	p->on_signal = (struct vs_cancel){is_cancelled, p};
 	file_limit_raise();
 	use_small_stacks();

@@ -9,6 +9,20 @@
 #define POLL_MS 10u
 #define SECOND_NS INT64_C(1000000000)
 
+static bool is_in_group(void *actor, uint32_t gid)
+{
+	return groups_have(&((const struct actor *)actor)->groups, gid);
+}
+
+void actor_become(struct actor *a, uint32_t uid, uint32_t gid, const struct groups *groups)
+{
+	a->groups = *groups;
+	a->call.uid = uid;
+	a->call.gid = gid;
+	a->call.in_group = is_in_group;
+	a->call.caller = a;
+}
+
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns)
 {
 	/* A signature has whole seconds.  The range keeps all differences from overflowing. */

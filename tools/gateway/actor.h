@@ -12,6 +12,7 @@
 #include "engine/base/budget.h"
 #include "fs/fs.h"
 #include "fs/ops/whole.h"
+#include "tools/gateway/groups.h"
 #include "tools/gateway/wire/clock.h"
 
 #include <stdatomic.h>
@@ -27,7 +28,8 @@ struct actor {
 	struct budget *budget; /* the memory of all requests; or NULL */
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
-	struct vfs_call call;
+	struct vfs_call call;          /* after actor_become, its caller is the actor */
+	struct groups groups;
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
 	bool is_ordinary;        /* uid 0 is a user like any other */
@@ -43,6 +45,9 @@ static inline int64_t actor_now_ns(const struct actor *a)
 {
 	return (int64_t)keyspace_date_ns(replica_keyspace(actor_replica(a)));
 }
+
+/* Act as this user from now on.  The actor must not be copied afterwards. */
+void actor_become(struct actor *a, uint32_t uid, uint32_t gid, const struct groups *groups);
 
 /* The client's clock read client_s at that time of opstats_now_ns.  0: it has not told. */
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns);

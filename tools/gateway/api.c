@@ -1,12 +1,13 @@
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/wire/media_type.h"
+
 #include <stdio.h>
 #include <strings.h>
 
 #define USER_PREFIX "x-amz-meta-"
 #define USER_BYTES_MAX 2048u /* names without the prefix, and values */
 #define ACCOUNT_DIGITS 12u   /* on AWS, with leading zeros */
-#define TOKEN_CHARS "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 
 /* --- reading the request --- */
 
@@ -27,6 +28,11 @@ enum fault api_refuse(struct api_call *c, enum fault fault, const char *name)
 {
 	c->culprit = name;
 	return fault;
+}
+
+bool api_is_upgraded(const struct api_call *c)
+{
+	return replica_is_upgraded(actor_replica(&c->actor));
 }
 
 /* No name begins with a dot, so .snapshots and .recovered are no buckets. */
@@ -110,6 +116,36 @@ static bool add_encoding(struct meta_headers *m, const char *name, const char *l
 	return fits;
 }
 
+static enum fault set_header(struct meta_headers *m, const char *name, const char *value)
+{
+	meta_headers_remove(m, name);
+	return !value || meta_headers_add(m, name, bytes_text(value)) ? FAULT_NONE : FAULT_METADATA;
+}
+
+enum fault api_take_class(struct api_call *c)
+{
+	const char *class = request_header(&c->request, META_CLASS);
+
+	return set_header(&c->headers, META_CLASS,
+			  class && !strcmp(class, META_CLASS_IA) ? class : NULL);
+}
+
+/*
+ * Only the signer may make an upload a page of the endpoint's origin.  An SVG image needs its type
+ * to be shown within a page, where it runs no scripts, so it only becomes a download.  A missing
+ * type is stored too, or a write on a mount would give the file that of its extension.
+ */
+static enum fault disarm_type(struct meta_headers *m)
+{
+	const char *type = meta_header(m, "content-type");
+
+	if (type && !strcmp(type, MEDIA_TYPE_SVG))
+		return set_header(m, "content-disposition", "attachment");
+	return type && *type && !media_type_is_page(type)
+		       ? FAULT_NONE
+		       : set_header(m, "content-type", API_DEFAULT_TYPE);
+}
+
 enum fault api_take_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
@@ -129,7 +165,7 @@ enum fault api_take_headers(struct api_call *c)
 			      : add_encoding(&c->headers, h->name, h->value)))
 			return FAULT_METADATA;
 	}
-	return FAULT_NONE;
+	return c->is_type_open && disarm_type(&c->headers) ? FAULT_METADATA : api_take_class(c);
 }
 
 struct change api_change(const struct api_call *c)
@@ -185,7 +221,9 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 
 bool api_is_stored_header(const char *name, const char *value)
 {
-	return is_stored_name(name) && !name[strspn(name, TOKEN_CHARS)] &&
+	if (!strcmp(name, META_CLASS))
+		return !strcmp(value, META_CLASS_IA);
+	return is_stored_name(name) && !name[strspn(name, REQUEST_TOKEN_CHARS)] &&
 	       text_is_header_value(value);
 }
 
@@ -227,8 +265,7 @@ void api_xml_sum(struct api_call *c, const struct sum *sum, uint32_t parts)
 struct text *api_xml_begin(struct api_call *c, const char *root)
 {
 	api_header(c, "Content-Type", "application/xml");
-	text_printf(&c->reply.body,
-		    TEXT_XML_DECLARATION "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">",
+	text_printf(&c->reply.body, TEXT_XML_DECLARATION "<%s xmlns=\"" API_XML_NAMESPACE "\">",
 		    root);
 	return &c->reply.body;
 }

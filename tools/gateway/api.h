@@ -11,18 +11,22 @@
 #ifndef VS_TOOLS_API_H
 #define VS_TOOLS_API_H
 
-#include "tools/gateway/buckets.h"
 #include "tools/gateway/change.h"
 #include "tools/gateway/credential.h"
 #include "tools/gateway/inspect.h"
+#include "tools/gateway/public.h"
 #include "tools/gateway/upload.h"
 #include "tools/gateway/wire/form.h"
 #include "tools/gateway/wire/request.h"
 
 #define API_CONTENT_MAX (UINT64_C(5) << 30) /* of one request */
-#define API_TAGS_HEADER "x-amz-tagging"     /* it is stored like the others, but not sent */
-#define API_ACL_HEADER "x-amz-acl"          /* only an unfinished upload stores it */
+#define API_TAGS_HEADER META_TAGS
+#define API_ACL_HEADER "x-amz-acl" /* only an unfinished upload stores it */
 #define API_DEFAULT_TYPE "binary/octet-stream"
+#define API_XML_NAMESPACE "http://s3.amazonaws.com/doc/2006-03-01/"
+/* It is about transitions, so it has no effect here. */
+#define API_TRANSITION_HEADER "x-amz-transition-default-minimum-object-size"
+#define API_TRANSITION_DEFAULT "all_storage_classes_128K"
 #define API_PAGE_MAX 1000u
 #define API_PIECE_BYTES (1u << 20) /* a longer body is read while it is sent */
 
@@ -37,10 +41,11 @@ struct reply {
 struct api_call {
 	struct actor actor;
 	struct vfs_attr bucket;
-	struct bucket_grant grant; /* of an anonymous reader */
-	struct sink sink;          /* the body, if it is content */
-	struct text document;      /* the body otherwise */
-	struct digest digest;      /* of the body */
+	bool needs_mark;      /* of an anonymous reader: see public_admit */
+	bool is_type_open;    /* somebody else than the signer may have chosen the Content-Type */
+	struct sink sink;     /* the body, if it is content */
+	struct text document; /* the body otherwise */
+	struct digest digest; /* of the body */
 	struct source source;
 	struct reply reply;
 	enum vs_err cause;          /* of the fault, for the log */
@@ -67,31 +72,28 @@ api_fn api_list_buckets, api_create_bucket, api_delete_bucket, api_head_bucket, 
 	api_get_absent, api_delete_absent;
 /* The parameter that names a feature which those two answer for, or NULL. */
 const char *api_absent_feature(const struct request *r);
+/* api_acl.c */
+api_fn api_get_bucket_acl, api_put_bucket_acl, api_get_object_acl, api_put_object_acl,
+	api_get_access_block, api_put_access_block, api_delete_access_block;
+bool api_asks_public(const struct api_call *c);
+/* Refuse the request if c->bucket has that flag. */
+enum fault api_check_block(struct api_call *c, enum public_block flag);
+/* Refuse the values of x-amz-acl that would let others write, or all keys read. */
+api_fn api_check_canned_acl;
+/* Refuse that value of x-amz-acl, which may be NULL, if the request's key cannot get it. */
+enum fault api_check_new_acl(struct api_call *c, const char *acl);
+/* The same, and set what it means for the put and for c->headers. */
+enum fault api_apply_acl(struct api_call *c, const char *acl, struct change *change);
+/* api_lifecycle.c */
+api_fn api_get_lifecycle, api_put_lifecycle, api_delete_lifecycle;
+/* Send x-amz-expiration for the request's object.  tags are in their stored form, or NULL. */
+void api_note_expiry(struct api_call *c, const struct version *v, const char *tags,
+		     bool has_changed);
+/* Send x-amz-abort-date and its rule for c->upload. */
+void api_abort_headers(struct api_call *c);
 /* api_setting.c */
 api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_policy,
-	api_delete_policy, api_get_policy_status, api_get_bucket_acl, api_put_bucket_acl,
-	api_get_object_acl, api_put_object_acl;
-/* Refuse x-amz-acl: public-read for a key that it would not make public. */
-enum fault api_check_new_acl(struct api_call *c, const char *acl);
-/*
- * What that value of x-amz-acl, which may be NULL, does to an object's mode in c->bucket.  Without
- * one, an object is private if `denied` (see struct sink) excludes others.
- */
-enum fault api_acl_mode(struct api_call *c, const char *acl, uint32_t denied,
-			struct vfs_mode_change *out);
-/* Keep in c->headers what a private ACL asks for, unless that change of the mode does. */
-enum fault api_mark_private(struct api_call *c, const char *acl, struct vfs_mode_change change);
-enum vs_err VS_MUST_USE api_find_private_mark(struct actor *a, uint64_t id, bool *found);
-/* VS_ERR_ACCES: the file's mode or that mark hides it from the grant.  Its id may be 0. */
-enum vs_err VS_MUST_USE api_check_covered(struct actor *a, const struct bucket_grant *grant,
-					  const struct vfs_attr *file);
-/*
- * Close the copy of c->source, which has that key, to those whom more than its mode keeps out.
- * Sets *is_private if a public-read of c->bucket, now or later, must not cover the copy.
- */
-enum vs_err VS_MUST_USE api_narrow_copy(struct api_call *c, uint64_t bucket, const char *name,
-					const char *key, bool *is_private);
-bool api_asks_public(const struct api_call *c);
+	api_delete_policy, api_get_policy_status;
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */
 enum fault api_get(struct api_call *c, enum bucket_setting which, enum fault absent,
@@ -126,6 +128,8 @@ enum fault api_fault(struct api_call *c, enum vs_err err);
 enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 /* Note the culprit, and return the fault. */
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
+/* Whether no endpoint of release 0.4.0 can be serving the same files. */
+bool api_is_upgraded(const struct api_call *c);
 /* Find a bucket that the access key may use. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out);
 /* Whether that header names a user who does not own the bucket. */
@@ -139,6 +143,8 @@ enum fault api_number(struct api_call *c, const char *name, const char *value, u
 enum fault api_page_size(struct api_call *c, const char *name, const char *value, uint32_t *out);
 /* Set c->headers to those of the request that are stored. */
 enum fault api_take_headers(struct api_call *c);
+/* Give c->headers the storage class of the request, and no other. */
+enum fault api_take_class(struct api_call *c);
 /* The request's key and conditions, with c->headers. */
 struct change api_change(const struct api_call *c);
 

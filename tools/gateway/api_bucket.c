@@ -91,7 +91,7 @@ static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *locat
 static enum fault require_same_acl(struct api_call *c)
 {
 	bool is_public;
-	const enum vs_err err = buckets_has_public_acl(c->actor.fs, c->bucket.id, &is_public);
+	const enum vs_err err = public_has_acl(c->actor.fs, c->bucket.id, &is_public);
 
 	return err || is_public == api_asks_public(c) ? api_fault(c, err) : FAULT_BUCKET_OWNED;
 }
@@ -110,6 +110,8 @@ enum fault api_create_bucket(struct api_call *c)
 	if (fault == FAULT_NO_BUCKET) {
 		enum vs_err err;
 
+		if (*c->credential.prefixes)
+			return FAULT_OTHER_PREFIX;
 		if (!is_new_name(c->request.bucket))
 			return FAULT_BUCKET_NAME;
 		err = make_bucket(c, location);
@@ -118,10 +120,11 @@ enum fault api_create_bucket(struct api_call *c)
 			return api_fault(c, err);
 		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
 	}
-	if (fault == FAULT_NO_BUCKET || (!fault && actor_may_rename(&c->actor, &c->bucket, NULL)))
+	if (fault == FAULT_NO_BUCKET ||
+	    (!fault && !*c->credential.prefixes && actor_may_rename(&c->actor, &c->bucket, NULL)))
 		return FAULT_BUCKET_EXISTS;
 	if (!fault && is_new && api_asks_public(c))
-		fault = api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ));
+		fault = api_set(c, BUCKET_ACL, bytes_text(PUBLIC_ACL_LIST));
 	else if (!fault && !is_new && request_header(&c->request, API_ACL_HEADER))
 		fault = require_same_acl(c);
 	if (fault)
@@ -209,12 +212,10 @@ static const struct absent_feature {
 	 FAULT_NONE},
 	{"inventory", "ListInventoryConfigurationsResult", EMPTY_LIST, FAULT_NONE},
 	{"metrics", "ListMetricsConfigurationsResult", EMPTY_LIST, FAULT_NONE},
-	{"lifecycle", NULL, NULL, FAULT_NO_LIFECYCLE},
 	{"encryption", NULL, NULL, FAULT_NO_ENCRYPTION},
 	{"object-lock", NULL, NULL, FAULT_NO_LOCK},
 	{"replication", NULL, NULL, FAULT_NO_REPLICATION},
 	{"website", NULL, NULL, FAULT_NO_WEBSITE},
-	{"publicAccessBlock", NULL, NULL, FAULT_NO_ACCESS_BLOCK},
 	{"ownershipControls", NULL, NULL, FAULT_NO_OWNERSHIP},
 	{NULL, NULL, NULL, FAULT_NOT_IMPLEMENTED},
 };

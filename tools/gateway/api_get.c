@@ -3,11 +3,11 @@
 
 #include "tools/gateway/capture.h"
 #include "tools/gateway/inspect.h"
+#include "tools/gateway/wire/media_type.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 
@@ -115,20 +115,29 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
-/* The parameter response-NAME, or NULL.  An unsigned link must not turn an object into a page. */
+/* The parameter response-NAME, or NULL.  Only a signed request has any. */
 static const char *override_of(const struct api_call *c, const char *name)
 {
 	char param[16 + KEY_NAME_MAX];
-	const char *value;
 
 	snprintf(param, sizeof param, "response-%s", name);
-	value = request_param(&c->request, param);
-	if (!value || request_word_in("cache-control content-language expires ", name))
-		return value;
-	if (!strcmp(name, "content-disposition"))
-		return *c->credential.id || !strncasecmp(value, "attachment", 10) ? value : NULL;
-	return *c->credential.id && request_word_in("content-encoding content-type ", name) ? value
-											    : NULL;
+	return request_word_in(
+		       "cache-control content-disposition content-encoding content-language "
+		       "content-type expires ",
+		       name)
+		       ? request_param(&c->request, param)
+		       : NULL;
+}
+
+/* An SVG image that was stored as a download runs no scripts, even if a link shows it inline. */
+static void put_sandbox(struct api_call *c)
+{
+	const char *type = meta_header(&c->headers, "content-type");
+	const char *disposition = meta_header(&c->headers, "content-disposition");
+
+	if (type && disposition && !strcmp(type, MEDIA_TYPE_SVG) &&
+	    !strcmp(disposition, "attachment"))
+		api_header(c, "Content-Security-Policy", "sandbox");
 }
 
 /* The headers of a 304 do not describe the content, so that is not read for them. */
@@ -173,6 +182,10 @@ static enum fault put_stored_headers(struct api_call *c)
 	}
 	if (c->reply.status == 304)
 		return FAULT_NONE;
+	put_sandbox(c);
+	if (*c->credential.id)
+		api_note_expiry(c, &c->source.version, meta_header(&c->headers, API_TAGS_HEADER),
+				false);
 	if (!has_type)
 		api_header(c, "Content-Type", API_DEFAULT_TYPE);
 	return FAULT_NONE;
@@ -232,21 +245,28 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 {
 	enum fault fault = open_content(c);
 	enum api_verdict verdict;
+	bool is_allowed = true;
 	enum vs_err err;
 
 	if (fault)
 		return fault;
-	err = api_check_covered(&c->actor, &c->grant, &c->source.version.attr);
-	if (err)
-		return err == VS_ERR_ACCES ? FAULT_ANONYMOUS : api_fault(c, err);
+	err = c->needs_mark ? public_is_marked(&c->actor, c->bucket.id, c->request.key,
+					       &c->source.version, &is_allowed)
+			    : VS_OK;
+	if (err || !is_allowed)
+		return err ? api_fault(c, err) : FAULT_ANONYMOUS;
 	verdict = api_preconditions(c, "", &c->source.version);
 	if (verdict == API_FAILED)
 		return FAULT_PRECONDITION;
 	api_header(c, "ETag", c->source.version.etag);
 	put_modified(c);
 	c->reply.status = verdict == API_NOT_MODIFIED ? 304 : 200;
-	if (verdict == API_NOT_MODIFIED)
+	if (verdict == API_NOT_MODIFIED) {
+		/* The HTTP library always states a length, which must be that of the object. */
+		c->reply.is_range = true;
+		c->reply.len = c->source.version.attr.size;
 		return put_stored_headers(c);
+	}
 	api_header(c, "Accept-Ranges", "bytes");
 	fault = select_bytes(c);
 	if (!fault)
@@ -329,7 +349,7 @@ enum fault api_get_attributes(struct api_call *c)
 	if (strstr(wanted, "ObjectParts") && v->digest.parts)
 		fault = put_parts(c);
 	if (strstr(wanted, "StorageClass"))
-		text_xml(t, "StorageClass", "STANDARD");
+		text_xml(t, "StorageClass", meta_storage_class(&c->actor, v->attr.id));
 	if (strstr(wanted, "ObjectSize"))
 		text_xml_number(t, "ObjectSize", v->attr.size);
 	return fault ? fault : api_xml_end(c, "GetObjectAttributesResponse");

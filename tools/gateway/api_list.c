@@ -193,7 +193,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 		api_xml_user(p->call, "Owner", v->attr.uid);
 	if (p->with_metadata && !p->err)
 		p->err = put_metadata(p->call, p->last, v);
-	text_put(t, "<StorageClass>STANDARD</StorageClass>");
+	text_xml(t, "StorageClass", meta_storage_class(&p->call->actor, v->attr.id));
 	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
 }
 
@@ -391,7 +391,7 @@ static void put_upload(struct page *p, const struct upload *u)
 	text_xml(t, "UploadId", u->id);
 	api_xml_user(p->call, "Initiator", u->dir.uid);
 	api_xml_user(p->call, "Owner", u->dir.uid);
-	text_xml(t, "StorageClass", "STANDARD");
+	text_xml(t, "StorageClass", meta_storage_class(&p->call->actor, u->dir.id));
 	text_xml_time(t, "Initiated", u->dir.btime_ns);
 	text_put(t, "</Upload>");
 }

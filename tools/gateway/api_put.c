@@ -2,9 +2,9 @@
 #include "tools/gateway/api.h"
 
 #include "tools/gateway/capture.h"
+#include "tools/gateway/copy_audience.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
-#include "tools/gateway/wire/media_type.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,20 +41,20 @@ enum fault api_begin_put(struct api_call *c)
 	return fault ? fault : check_put(c);
 }
 
-static enum fault take_acl(struct api_call *c, struct vfs_mode_change *out)
+static enum fault take_acl(struct api_call *c, struct change *change)
 {
-	const char *acl = request_header(&c->request, API_ACL_HEADER);
-	enum fault fault = api_check_new_acl(c, acl);
+	return api_apply_acl(c, request_header(&c->request, API_ACL_HEADER), change);
+}
 
-	if (!fault)
-		fault = api_acl_mode(c, acl, c->sink.denied, out);
-	return fault ? fault : api_mark_private(c, acl, *out);
+static void note_expiry(struct api_call *c, const struct version *v)
+{
+	api_note_expiry(c, v, meta_header(&c->headers, API_TAGS_HEADER), true);
 }
 
 static enum fault store_object(struct api_call *c, struct version *out)
 {
 	struct change change = api_change(c);
-	const enum fault fault = take_acl(c, &change.mode);
+	const enum fault fault = take_acl(c, &change);
 	enum vs_err err;
 
 	if (fault)
@@ -64,6 +64,7 @@ static enum fault store_object(struct api_call *c, struct version *out)
 	if (err)
 		return api_fault(c, err);
 	put_headers(c, out);
+	note_expiry(c, out);
 	if (out->digest.sum.kind)
 		api_header(c, "x-amz-checksum-type", sum_type(&out->digest.sum));
 	return FAULT_NONE;
@@ -98,8 +99,6 @@ static void replace_head(struct request *r, const struct form *f)
 					  h->name))
 			request_set_header(r, h->name, h->value);
 	}
-	if (!request_header(r, "content-type") && media_type_of(r->key)) /* as on MinIO */
-		request_set_header(r, "content-type", media_type_of(r->key));
 }
 
 enum fault api_take_form(struct api_call *c)
@@ -108,9 +107,10 @@ enum fault api_take_form(struct api_call *c)
 
 	if (!*form_field(c->form, "key"))
 		return api_refuse(c, FAULT_FORM_FIELD, "key");
-	c->form_limits = (struct form_limits){0, API_CONTENT_MAX};
+	c->form_limits = (struct form_limits){.max_len = API_CONTENT_MAX};
 	fault = form_check_policy(c->form, c->request.bucket, actor_now_ns(&c->actor) / 1000000000,
 				  &c->form_limits, &c->detail);
+	c->is_type_open = !c->form_limits.allows_page;
 	replace_head(&c->request, c->form);
 	return fault ? fault : c->request.fault;
 }
@@ -227,11 +227,10 @@ struct copy {
 	struct vfs_attr bucket;
 	const char *bucket_name, *key;
 	bool onto_itself, keeps_file;
-	bool is_marked; /* the copy is to have META_PRIVATE */
 	bool keeps_headers;
 	struct upload_origin origin;
-	api_fn *take_tags; /* or NULL */
-	struct vfs_mode_change mode;
+	api_fn *take_tags;           /* or NULL */
+	const struct change *change; /* of a whole object */
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
 };
@@ -246,6 +245,8 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 		return api_refuse(c, fault, "x-amz-copy-source");
 	k->key = request_trim_key(given);
 	slashes = (size_t)(k->key - given);
+	if (!credential_allows_key(&c->credential, k->key))
+		return FAULT_OTHER_PREFIX;
 	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
 	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
 	/* A client that takes them for two objects may be moving one, and would delete it next. */
@@ -280,7 +281,7 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 	const enum vs_err err = inspect_headers(&c->source, k->key, &now);
 
 	*suits = !err && !k->keeps_headers && k->take_tags == api_copy_tags &&
-		 vfs_changed_mode(mode, k->mode) == mode && !(k->is_marked && k->mode.set) &&
+		 vfs_changed_mode(mode, k->change->mode) == mode && !k->change->public_in &&
 		 has_all_of(&now, &c->headers) && has_all_of(&c->headers, &now);
 	return err;
 }
@@ -307,8 +308,6 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
 					      &c->source);
 
-	if (!err)
-		err = api_find_private_mark(&c->actor, v->attr.id, &k->is_marked);
 	if (!err && k->keeps_file && v->attr.nlink > 1)
 		err = suits_other_links(c, k, &k->keeps_file);
 	if (err)
@@ -331,7 +330,9 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	if (!err && k->keeps_headers)
 		err = inspect_headers(&c->source, k->key, &c->headers);
 	if (!err && !k->onto_itself)
-		err = api_narrow_copy(c, k->bucket.id, k->bucket_name, k->key, &k->is_marked);
+		err = copy_audience_restrict(&c->sink, &v->attr,
+					     (struct copy_name){k->bucket.id, k->key},
+					     (struct copy_name){c->bucket.id, c->request.key});
 	if (!err && !k->onto_itself)
 		err = verify_if_replacing(c, off, len);
 	if (!err && !k->keeps_file)
@@ -354,8 +355,6 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 		sink_fini(&c->sink);
 		fault = copy_once(c, k, needs_digest, has_digest);
 	}
-	/* The copy of a closed file may keep the open mode of the file that it replaces. */
-	k->is_marked |= !k->onto_itself && (c->sink.denied & S_IROTH);
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
 	source_close(&c->source);
@@ -402,27 +401,31 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
+	k.change = &change;
 	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
-	if (k.onto_itself && k.keeps_headers && !k.kind)
+	if (k.onto_itself && k.keeps_headers && !k.kind && !request_header(&c->request, META_CLASS))
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
 	if (fault == FAULT_COLLISION && lacks_source(c, &k))
 		return FAULT_NO_KEY;
 	if (!fault)
-		fault = api_acl_mode(c, request_header(&c->request, API_ACL_HEADER), 0, &k.mode);
+		fault = take_acl(c, &change);
 	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
-	if (!fault) /* now with what the source denies */
-		fault = take_acl(c, &change.mode);
-	if (!fault && k.is_marked)
-		fault = api_mark_private(c, "private", change.mode);
+	/* The headers may be those of the source now, but neither its ACL nor its class is copied.
+	 */
+	if (!fault && k.keeps_headers && !(fault = take_acl(c, &change)))
+		fault = api_take_class(c);
 	change.digest = has_digest ? &c->digest : NULL;
 	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
 	if (!fault)
 		fault = api_fault(c, k.keeps_file ? change_describe(&c->actor, &change,
 								    bytes_of(NULL, 0), &v)
 						  : change_put(&c->actor, &change, &c->sink, &v));
-	return fault ? fault : put_copy_result(c, "CopyObjectResult", &v);
+	if (fault)
+		return fault;
+	note_expiry(c, &v);
+	return put_copy_result(c, "CopyObjectResult", &v);
 }
 
 enum fault api_copy_part(struct api_call *c)
@@ -437,8 +440,6 @@ enum fault api_copy_part(struct api_call *c)
 	fault = copy_content(c, &k, true, &(bool){false});
 	if (!fault && c->sink.size > API_CONTENT_MAX)
 		fault = FAULT_TOO_LARGE;
-	if (!fault && k.is_marked)
-		fault = api_fault(c, upload_mark_private(&c->actor, &c->upload));
 	if (!k.kind)
 		c->digest.sum.kind = SUM_NONE;
 	if (fault || (fault = store_part(c, &k.origin, &v)))
@@ -493,7 +494,9 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 		const char *version = next_string(key), *etag = next_string(version);
 
 		given[count] = key;
-		if (*version && strcmp(version, "null") != 0)
+		if (!credential_allows_key(&c->credential, request_trim_key(key)))
+			put_outcome(t, key, version, FAULT_OTHER_PREFIX);
+		else if (*version && strcmp(version, "null") != 0)
 			put_outcome(t, key, version, FAULT_NO_VERSION);
 		else if (path_check_key(bytes_text(request_trim_key(key))) == VS_ERR_INVAL)
 			put_outcome(t, key, version, fault_of(VS_ERR_INVAL));

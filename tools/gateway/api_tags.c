@@ -30,12 +30,7 @@ static enum fault encode(const struct tags *tags, struct text *stored)
 
 static enum fault load(struct api_call *c, char stored[VFS_PLACE_XATTR_MAX + 1])
 {
-	size_t len = 0;
-	const enum vs_err err = meta_get(&c->actor, c->source.version.attr.id, XATTR_TAGS, stored,
-					 VFS_PLACE_XATTR_MAX, &len);
-
-	stored[err ? 0 : len] = 0;
-	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? FAULT_NONE : api_fault(c, err);
+	return api_fault(c, meta_load_tags(&c->actor, c->source.version.attr.id, stored));
 }
 
 static enum fault set_header(struct api_call *c, struct bytes stored)
@@ -162,6 +157,8 @@ enum fault api_put_tags(struct api_call *c)
 		fault = encode(&tags, &stored);
 	if (!fault)
 		fault = store(c, text_bytes(&stored));
+	if (!fault)
+		api_note_expiry(c, &c->source.version, text_string(&stored), true);
 	text_fini(&stored);
 	return fault;
 }

@@ -28,14 +28,15 @@ static enum fault choose_sum(const struct request *r, struct sum *out)
 	return FAULT_NONE;
 }
 
+/* An endpoint of release 0.4.0 may complete the upload, so it gets META_PRIVATE as a put does. */
 static enum fault keep_acl(struct api_call *c)
 {
 	const char *acl = request_header(&c->request, API_ACL_HEADER);
-	struct vfs_mode_change change;
-	const enum fault fault = api_acl_mode(c, acl, 0, &change);
+	struct change change = api_change(c);
+	const enum fault fault = api_apply_acl(c, acl, &change);
 
-	if (fault || !(change.set | change.clear))
-		return fault ? fault : api_mark_private(c, acl, change);
+	if (fault || !acl || !*acl)
+		return fault;
 	return meta_headers_add(&c->headers, API_ACL_HEADER, bytes_text(acl)) ? FAULT_NONE
 									      : FAULT_METADATA;
 }
@@ -68,8 +69,6 @@ enum fault api_create_upload(struct api_call *c)
 	uint8_t id[META_UPLOAD_LEN];
 	enum fault fault = choose_sum(&c->request, &u->sum);
 
-	if (!fault && path_names_dir(bytes_text(c->request.key)))
-		fault = FAULT_COLLISION;
 	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)) || (fault = keep_umask(c)))
 		return fault;
 	/* The time comes first, because the uploads of one key are listed in the order of ids. */
@@ -86,7 +85,10 @@ enum fault api_create_upload(struct api_call *c)
 	text_xml(api_xml_begin(c, "InitiateMultipartUploadResult"), "UploadId", u->id);
 	put_names(c);
 	fault = api_fault(c, upload_create(&c->actor, u, &c->headers));
-	return fault ? fault : api_xml_end(c, "InitiateMultipartUploadResult");
+	if (fault)
+		return fault;
+	api_abort_headers(c);
+	return api_xml_end(c, "InitiateMultipartUploadResult");
 }
 
 enum fault api_abort_upload(struct api_call *c)
@@ -134,7 +136,8 @@ enum fault api_list_parts(struct api_call *c)
 	text_xml(t, "UploadId", c->upload.id);
 	api_xml_user(c, "Initiator", c->upload.dir.uid);
 	api_xml_user(c, "Owner", c->upload.dir.uid);
-	text_xml(t, "StorageClass", "STANDARD");
+	text_xml(t, "StorageClass", meta_storage_class(&c->actor, c->upload.dir.id));
+	api_abort_headers(c);
 	text_xml_number(t, "PartNumberMarker", after);
 	text_xml_number(t, "NextPartNumberMarker", last);
 	text_xml_number(t, "MaxParts", max);
@@ -197,6 +200,9 @@ static enum fault add_part(struct api_call *c, struct assembly *a,
 		fault = check_part(listed, v, is_last);
 	if (!fault)
 		fault = api_fault(c, note_origin(c, a));
+	if (!fault)
+		fault = api_fault(c,
+				  upload_part_audience(&c->actor, v->attr.id, &c->sink.audience));
 	if (!fault)
 		fault = api_fault(c, sink_copy(&c->sink, &c->source, 0, v->attr.size));
 	source_close(&c->source);
@@ -270,25 +276,20 @@ static enum fault store(struct api_call *c, const struct assembly *a, struct ver
 	struct path p = {.found = false};
 	enum vs_err err =
 		a->differs ? VS_OK : path_resolve(&c->actor, c->bucket.id, change.key, &p);
-	const bool keeps_file = !err && p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size;
-	enum fault fault = err ? api_fault(c, err) : api_check_new_acl(c, acl);
+	const bool keeps_file = !err && p.found && S_ISREG(p.attr.mode) && p.attr.nlink == 1 &&
+				p.attr.size == c->sink.size;
+	const enum fault fault = err ? api_fault(c, err) : api_apply_acl(c, acl, &change);
 
-	if (!fault)
-		fault = api_acl_mode(c, acl, keeps_file ? 0 : c->sink.denied, &change.mode);
 	if (fault)
 		return fault;
-	/* It was kept because it counted, and the bucket may have been closed only for now. */
-	if (acl && strcmp(acl, BUCKET_PUBLIC_READ) != 0)
-		change.mode.clear = S_IROTH;
 	meta_headers_remove(&c->headers, API_ACL_HEADER);
-	if (change.mode.set | change.mode.clear)
-		meta_headers_remove(&c->headers, META_PRIVATE);
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
 	change.source_etag = *a->source_etag ? a->source_etag : NULL;
 	if (keeps_file)
 		return api_fault(c, change_describe(&c->actor, &change, table, out));
-	err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);
+	if (!path_names_dir(change.key)) /* a folder object is too small for a second part */
+		err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);
 	return api_fault(c, err ? err : change_put(&c->actor, &change, &c->sink, out));
 }
 
@@ -313,6 +314,8 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 		fault = check_whole(c, &c->digest, c->sink.size);
 	if (!fault)
 		fault = store(c, &a, out);
+	if (!fault)
+		api_note_expiry(c, out, meta_header(&c->headers, API_TAGS_HEADER), true);
 	free(table);
 	return fault;
 }

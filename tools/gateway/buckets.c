@@ -5,16 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RECORD_VERSION 1u
 #define RECORD_FIXED 17u
 #define LIST_MAX 4096u /* bytes */
 
 static const char *const xattrs[] = {
-	[BUCKET_CORS] = VFS_XATTR_CORS,
-	[BUCKET_POLICY] = VFS_XATTR_POLICY,
-	[BUCKET_ACL] = VFS_XATTR_PUBLIC,
-	[BUCKET_TAGS] = VFS_XATTR_TAGS,
+	[BUCKET_CORS] = VFS_XATTR_CORS,           [BUCKET_POLICY] = VFS_XATTR_POLICY,
+	[BUCKET_ACL] = VFS_XATTR_PUBLIC,          [BUCKET_TAGS] = VFS_XATTR_TAGS,
+	[BUCKET_LIFECYCLE] = VFS_XATTR_LIFECYCLE, [BUCKET_ACCESS_BLOCK] = VFS_XATTR_ACCESS_BLOCK,
 };
+
+_Static_assert(RECORD_FIXED + GROUPS_BYTES_MAX + BUCKET_SETTING_MAX <= OBJECT_XATTR_MAX,
+	       "a setting is one attribute");
 
 enum vs_err buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
 			 struct vfs_attr *attr)
@@ -44,38 +45,63 @@ enum vs_err buckets_find(struct fs *fs, const char *name, struct vfs_attr *out)
 	return err || S_ISDIR(out->mode) ? err : VS_ERR_NOENT;
 }
 
+static bool acts_as_author(enum bucket_setting which)
+{
+	return buckets_is_grant(which) || which == BUCKET_LIFECYCLE;
+}
+
+/* That of a later release counts as absent, and so allows nothing. */
+static void decode(struct bytes record, uint64_t bucket, enum bucket_setting which,
+		   struct text *document, struct bucket_author *out)
+{
+	struct reader r = reader_of(record.p, record.len);
+	const uint8_t version = reader_u8(&r);
+	struct bucket_author author = {.uid = reader_le32(&r)};
+	uint64_t made_for;
+
+	author.gid = reader_le32(&r);
+	made_for = reader_le64(&r);
+	if (version == 2)
+		groups_read(&r, &author.groups);
+	if (r.bad || (version != 1 && version != 2) ||
+	    (acts_as_author(which) && made_for != bucket))
+		return;
+	text_add(document, bytes_of(r.p + r.off, r.len - r.off));
+	if (out)
+		*out = author;
+}
+
 enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
-			struct text *document, struct bucket_grant *grant)
+			struct text *document, struct bucket_author *author)
 {
 	uint8_t *record = malloc(OBJECT_XATTR_MAX);
 	size_t len = 0;
-	enum vs_err err = record ? vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), record,
-						OBJECT_XATTR_MAX, &len)
-				 : VS_ERR_NOMEM;
+	const enum vs_err err = record ? vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), record,
+						      OBJECT_XATTR_MAX, &len)
+				       : VS_ERR_NOMEM;
 
-	/* That of a later release counts as absent, and so allows nothing. */
-	if (!err && len > RECORD_FIXED && *record == RECORD_VERSION &&
-	    (!buckets_is_grant(which) || get_le64(record + 9) == bucket)) {
-		text_add(document, bytes_of(record + RECORD_FIXED, len - RECORD_FIXED));
-		if (grant)
-			*grant = (struct bucket_grant){{.uid = get_le32(record + 1),
-							.gid = get_le32(record + 5)},
-						       which == BUCKET_ACL};
-	}
+	if (!err)
+		decode(bytes_of(record, len), bucket, which, document, author);
 	free(record);
 	if (document->bad)
 		return VS_ERR_NOMEM;
 	return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err buckets_has_public_acl(struct fs *fs, uint64_t bucket, bool *out)
+static void encode(const struct bucket_author *author, uint64_t bucket, struct bytes document,
+		   struct text *record)
 {
-	struct text acl = {0};
-	const enum vs_err err = buckets_get(fs, bucket, BUCKET_ACL, &acl, NULL);
+	uint8_t head[RECORD_FIXED + GROUPS_BYTES_MAX];
+	struct writer w = writer_of(head, sizeof head);
 
-	*out = acl.len;
-	text_fini(&acl);
-	return err;
+	writer_u8(&w, author->groups.count ? 2 : 1);
+	writer_le32(&w, author->uid);
+	writer_le32(&w, author->gid);
+	writer_le64(&w, bucket);
+	if (author->groups.count)
+		groups_write(&author->groups, &w);
+	text_add(record, bytes_of(head, w.len));
+	text_add(record, document);
 }
 
 static enum vs_err check_same_bucket(void *bucket, const struct vfs_target *t)
@@ -86,7 +112,6 @@ static enum vs_err check_same_bucket(void *bucket, const struct vfs_target *t)
 enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 			enum bucket_setting which, struct bytes document)
 {
-	uint8_t fixed[RECORD_FIXED] = {RECORD_VERSION};
 	struct text record = {0};
 	struct vfs_xattr changes[] = {{.name = bytes_text(xattrs[which])},
 				      {.name = bytes_text(xattrs[BUCKET_ACL])}};
@@ -97,18 +122,14 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 				  .xattr_count = which == BUCKET_POLICY && !document.len ? 2 : 1,
 				  .keeps_file = true,
 				  .condition = {.check = check_same_bucket, .arg = &bucket}};
-	struct bucket_grant grant = {.author = a->call};
+	struct bucket_author author = {a->call.uid, a->call.gid, a->groups};
 	enum vs_err err = buckets_is_grant(which) && !a->call.uid
-				  ? buckets_get(a->fs, bucket, which, &record, &grant)
+				  ? buckets_get(a->fs, bucket, which, &record, &author)
 				  : VS_OK;
 
 	record.len = 0;
-	put_le32(fixed + 1, grant.author.uid);
-	put_le32(fixed + 5, grant.author.gid);
-	put_le64(fixed + 9, bucket);
 	if (document.len) {
-		text_add(&record, bytes_of(fixed, sizeof fixed));
-		text_add(&record, document);
+		encode(&author, bucket, document, &record);
 		changes->value = text_bytes(&record);
 	}
 	if (!err)
@@ -117,78 +138,49 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, const char *name,
 	return err == VS_ERR_NOTDIR ? VS_ERR_CHANGED : err;
 }
 
-enum vs_err buckets_find_grant(struct fs *fs, uint64_t bucket, const struct policy_query *q,
-			       struct bucket_grant *out)
-{
-	struct text policy = {0}, acl = {0};
-	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &policy, out);
-
-	if (!err && !policy_allows(text_bytes(&policy), q)) {
-		err = buckets_get(fs, bucket, BUCKET_ACL, &acl, out);
-		if (!err && strcmp(text_string(&acl), BUCKET_PUBLIC_READ) != 0)
-			err = VS_ERR_ACCES;
-	}
-	text_fini(&policy);
-	text_fini(&acl);
-	return err;
-}
-
-enum vs_err buckets_is_public(struct fs *fs, uint64_t bucket, const char *name, bool *out)
-{
-	struct text policy = {0}, acl = {0}, why = {0};
-	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &policy, NULL);
-
-	if (!err)
-		err = buckets_get(fs, bucket, BUCKET_ACL, &acl, NULL);
-	*out = acl.len || (policy.len && !policy_check(text_bytes(&policy), name, &why));
-	text_fini(&policy);
-	text_fini(&acl);
-	text_fini(&why);
-	return err;
-}
-
 static void add_name(struct text *names, const char *name)
 {
 	text_printf(names, "%s%s", names->len ? " " : "", name);
 }
 
-static bool list_goes_on(struct fs *fs, char name[KEY_NAME_MAX + 1], struct vfs_attr *attr,
-			 struct text *names)
-{
-	const enum vs_err err =
-		names->len < LIST_MAX ? buckets_next(fs, "", name, attr) : VS_ERR_RANGE;
-
-	if (err && err != VS_ERR_END)
-		add_name(names, "...");
-	return !err;
-}
-
-void buckets_list_public(struct fs *fs, struct text *names)
+void buckets_list(struct fs *fs, buckets_test_fn *test, const void *arg, struct text *names)
 {
 	char name[KEY_NAME_MAX + 1] = "";
-	struct vfs_attr attr;
-	bool is_public;
+	struct vfs_attr dir;
+	enum vs_err err;
 
-	while (list_goes_on(fs, name, &attr, names)) {
-		const enum vs_err err = buckets_is_public(fs, attr.id, name, &is_public);
-
-		if (err ? err != VS_ERR_NOENT : is_public)
+	while (!(err = names->len < LIST_MAX ? buckets_next(fs, "", name, &dir) : VS_ERR_RANGE))
+		if (test(fs, name, &dir, arg))
 			add_name(names, name);
-	}
+	if (err != VS_ERR_END)
+		add_name(names, "...");
+}
+
+struct reach {
+	const struct credential *key;
+	struct actor user;
+	uint32_t access;
+};
+
+static bool is_in_reach(struct fs *fs, const char *name, const struct vfs_attr *dir,
+			const void *arg)
+{
+	const struct reach *r = arg;
+
+	(void)fs;
+	return credential_allows(r->key, name) && !actor_may(&r->user, dir, r->access);
 }
 
 void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t access,
 			struct text *names)
 {
-	const struct vfs_call user = {.uid = key->uid, .gid = key->gid};
-	char name[KEY_NAME_MAX + 1] = "";
-	struct vfs_attr attr;
+	struct reach r = {key, {.fs = fs}, access};
+	struct vfs_attr root;
 
+	actor_become(&r.user, key->uid, key->gid, &key->groups);
 	if ((key->read_only && (access & VFS_MAY_WRITE)) ||
-	    (!vfs_stat_committed(fs, OBJECT_ROOT, &attr) &&
-	     vfs_access(fs, &user, &attr, VFS_MAY_SEARCH) == VS_ERR_ACCES))
+	    (!vfs_stat_committed(fs, OBJECT_ROOT, &root) &&
+	     actor_may(&r.user, &root, VFS_MAY_SEARCH) == VS_ERR_ACCES))
 		return;
-	while (list_goes_on(fs, name, &attr, names))
-		if (credential_allows(key, name) && !vfs_access(fs, &user, &attr, access))
-			add_name(names, name);
+	buckets_list(fs, is_in_reach, &r, names);
 }

@@ -8,10 +8,6 @@
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define ALPHANUMERIC UPPER "abcdefghijklmnopqrstuvwxyz0123456789"
 
-_Static_assert(20 + CREDENTIAL_TEXT_MAX + CREDENTIAL_NAME_MAX + 1 + CREDENTIAL_BUCKETS_MAX <=
-		       TREE_VALUE_MAX,
-	       "a credential is one value");
-
 bool credential_is_name(const char *name, size_t max)
 {
 	size_t len = strspn(name, ALPHANUMERIC "._-");
@@ -31,6 +27,18 @@ bool credential_allows(const struct credential *c, const char *bucket)
 	return !*c->buckets;
 }
 
+bool credential_allows_key(const struct credential *c, const char *key)
+{
+	for (const char *p = c->prefixes; *p; p += *p == '\n') {
+		const size_t len = strcspn(p, "\n");
+
+		if (len && !strncmp(p, key, len))
+			return true;
+		p += len;
+	}
+	return !*c->prefixes;
+}
+
 bool credential_is_id(const char *id)
 {
 	const size_t len = strspn(id, ALPHANUMERIC "._-@+");
@@ -47,10 +55,20 @@ bool credential_is_secret(const char *secret)
 	return len >= CREDENTIAL_SECRET_MIN && len <= CREDENTIAL_TEXT_MAX && !secret[len];
 }
 
-bool credential_needs_version_2(const struct credential *c)
+bool credential_needs_version_3(const struct credential *c)
 {
+	return *c->prefixes || c->groups.count;
+}
+
+/* The lowest that can hold it. */
+static uint8_t version_of(const struct credential *c)
+{
+	if (credential_needs_version_3(c))
+		return 3;
 	return c->umask != CREDENTIAL_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
-	       strlen(c->secret) != CREDENTIAL_SECRET_LEN;
+			       strlen(c->secret) != CREDENTIAL_SECRET_LEN
+		       ? 2
+		       : 1;
 }
 
 static void system_key(struct key *k, const char *prefix, const char *name)
@@ -85,23 +103,28 @@ enum vs_err credential_generate(struct credential *c)
 		       : VS_ERR_INTERNAL;
 }
 
+/* The result is empty if the key does not fit one value. */
 static struct bytes encode(const struct credential *c, uint8_t buf[TREE_VALUE_MAX])
 {
 	struct writer w = writer_of(buf, TREE_VALUE_MAX);
 
-	writer_u8(&w, credential_needs_version_2(c) ? 2 : 1);
+	writer_u8(&w, version_of(c));
 	writer_u8(&w, c->read_only);
 	writer_le32(&w, c->uid);
 	writer_le32(&w, c->gid);
 	writer_le64(&w, c->created_s);
-	if (credential_needs_version_2(c)) {
+	if (version_of(c) >= 2) {
 		writer_u8(&w, (uint8_t)c->umask);
 		writer_u8(&w, (uint8_t)strlen(c->secret));
+	}
+	if (version_of(c) >= 3) {
+		groups_write(&c->groups, &w);
+		writer_bytes(&w, c->prefixes, strlen(c->prefixes) + 1);
 	}
 	writer_bytes(&w, c->secret, strlen(c->secret));
 	writer_bytes(&w, c->name, strlen(c->name) + 1);
 	writer_bytes(&w, c->buckets, strlen(c->buckets));
-	return bytes_of(buf, w.len);
+	return bytes_of(buf, w.bad ? 0 : w.len);
 }
 
 static bool read_text(struct reader *r, size_t len, char *out, size_t cap)
@@ -115,23 +138,35 @@ static bool read_text(struct reader *r, size_t len, char *out, size_t cap)
 	return true;
 }
 
+/* A text and its NUL. */
+static bool read_string(struct reader *r, char *out, size_t cap)
+{
+	return read_text(r, strnlen((const char *)r->p + r->off, r->len - r->off), out, cap) &&
+	       reader_take(r, 1);
+}
+
 static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
 {
 	struct reader r = reader_of(value.p, value.len);
 	const uint8_t version = reader_u8(&r);
+	size_t secret_len;
 
-	if (version != 1 && version != 2)
+	if (version < 1 || version > 3)
 		return VS_ERR_NEWER_FORMAT;
 	c->read_only = reader_u8(&r);
 	c->uid = reader_le32(&r);
 	c->gid = reader_le32(&r);
 	c->created_s = reader_le64(&r);
-	c->umask = version == 2 ? reader_u8(&r) : CREDENTIAL_UMASK;
-	if (!read_text(&r, version == 2 ? reader_u8(&r) : CREDENTIAL_SECRET_LEN, c->secret,
-		       sizeof c->secret) ||
-	    !read_text(&r, strnlen((const char *)r.p + r.off, r.len - r.off), c->name,
-		       sizeof c->name) ||
-	    !reader_take(&r, 1) || !read_text(&r, r.len - r.off, c->buckets, sizeof c->buckets))
+	c->umask = version >= 2 ? reader_u8(&r) : CREDENTIAL_UMASK;
+	secret_len = version >= 2 ? reader_u8(&r) : CREDENTIAL_SECRET_LEN;
+	c->groups.count = 0;
+	*c->prefixes = 0;
+	if (version >= 3)
+		groups_read(&r, &c->groups);
+	if ((version >= 3 && !read_string(&r, c->prefixes, sizeof c->prefixes)) ||
+	    !read_text(&r, secret_len, c->secret, sizeof c->secret) ||
+	    !read_string(&r, c->name, sizeof c->name) ||
+	    !read_text(&r, r.len - r.off, c->buckets, sizeof c->buckets))
 		return VS_ERR_CORRUPT_VALUE;
 	return VS_OK;
 }
@@ -149,6 +184,7 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 {
 	uint8_t buf[TREE_VALUE_MAX];
 	struct key by_id, by_name;
+	struct bytes value;
 	struct txn t;
 	enum vs_err err;
 
@@ -156,13 +192,16 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 	    !credential_is_secret(c->secret) || c->umask > CREDENTIAL_UMASK_MAX)
 		return VS_ERR_INVAL;
 	c->created_s = keyspace_date_ns(ks) / 1000000000;
+	value = encode(c, buf);
+	if (!value.len)
+		return VS_ERR_TOOBIG;
 	system_key(&by_id, BY_ID, c->id);
 	system_key(&by_name, BY_NAME, c->name);
 	txn_init(&t);
 	txn_if_absent(&t, &by_name);
 	txn_if_absent(&t, &by_id);
 	txn_put(&t, &by_name, bytes_text(c->id));
-	txn_put(&t, &by_id, encode(c, buf));
+	txn_put(&t, &by_id, value);
 	err = propose(ks, &t);
 	return err == VS_ERR_COND ? VS_ERR_EXIST : err;
 }

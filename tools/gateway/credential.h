@@ -8,6 +8,9 @@
  * Version 2 has "u8 umask | u8 length of the secret" before the secret.  It is used only for keys
  * that version 1 cannot hold: that has umask 022, and ids and secrets of the generated lengths.
  *
+ * Version 3 adds "groups (groups.h) | prefixes, NUL" after those two bytes.  It is used only for
+ * keys that have either, and release 0.4.0 refuses every request of such a key.
+ *
  * Signature V4 needs the secret itself, so it is stored as it is.  No file, snapshot directory or
  * key of the shell leads to a system value.
  *
@@ -17,6 +20,7 @@
 #define VS_TOOLS_CREDENTIAL_H
 
 #include "engine/store/keyspace.h"
+#include "tools/gateway/groups.h"
 
 #define CREDENTIAL_ID_LEN 20u
 #define CREDENTIAL_SECRET_LEN 40u
@@ -26,7 +30,8 @@
 #define CREDENTIAL_UMASK 022u
 #define CREDENTIAL_UMASK_MAX 077u
 #define CREDENTIAL_NAME_MAX 64u
-#define CREDENTIAL_BUCKETS_MAX 4096u /* bytes */
+#define CREDENTIAL_BUCKETS_MAX 4096u  /* bytes */
+#define CREDENTIAL_PREFIXES_MAX 2048u /* bytes */
 
 struct credential {
 	char name[CREDENTIAL_NAME_MAX + 1];
@@ -34,19 +39,23 @@ struct credential {
 	uint32_t uid, gid, umask;
 	bool read_only;
 	uint64_t created_s;
-	char buckets[CREDENTIAL_BUCKETS_MAX + 1]; /* empty: all */
+	char buckets[CREDENTIAL_BUCKETS_MAX + 1];   /* empty: all */
+	char prefixes[CREDENTIAL_PREFIXES_MAX + 1]; /* with a newline between them; empty: all */
+	struct groups groups;
 };
 
 /* Letters, digits, '.', '_' and '-', of which the first is not '.': a key's or a bucket's name. */
 bool credential_is_name(const char *name, size_t max);
 bool credential_allows(const struct credential *c, const char *bucket);
+/* Whether an object's key, or the prefix of a listing, begins with one of its prefixes. */
+bool credential_allows_key(const struct credential *c, const char *key);
 bool credential_is_id(const char *id);
 bool credential_is_secret(const char *secret);
 
 /* Set a random id and secret. */
 enum vs_err VS_MUST_USE credential_generate(struct credential *c);
-bool credential_needs_version_2(const struct credential *c);
-/* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL. */
+bool credential_needs_version_3(const struct credential *c);
+/* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL, _TOOBIG. */
 enum vs_err VS_MUST_USE credential_create(struct keyspace *ks, struct credential *c);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE credential_delete(struct keyspace *ks, const char *name);

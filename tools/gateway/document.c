@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* The first member of each reader's state. */
 struct reading {
@@ -236,5 +237,42 @@ enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public)
 	const enum fault fault = read_document(xml, &a.r, acl_element);
 
 	*is_public = a.is_public;
+	return fault;
+}
+
+/* --- PublicAccessBlockConfiguration --- */
+
+const char *const document_block_names[DOCUMENT_BLOCK_FLAGS] = {"BlockPublicAcls",
+								"IgnorePublicAcls",
+								"BlockPublicPolicy",
+								"RestrictPublicBuckets"};
+
+struct block_reading {
+	struct reading r;
+	uint8_t flags;
+};
+
+static void block_element(void *arg, uint32_t depth, const char *name, const char *text)
+{
+	struct block_reading *b = arg;
+	uint32_t bit = 0;
+
+	if (depth == 1)
+		return;
+	while (bit < DOCUMENT_BLOCK_FLAGS && strcmp(name, document_block_names[bit]) != 0)
+		bit++;
+	if (depth != 2 || bit == DOCUMENT_BLOCK_FLAGS || !text ||
+	    (strcasecmp(text, "true") != 0 && strcasecmp(text, "false") != 0))
+		refuse(&b->r, FAULT_XML);
+	else if (!strcasecmp(text, "true"))
+		b->flags |= (uint8_t)(1u << bit);
+}
+
+enum fault document_access_block(struct bytes xml, uint8_t *flags)
+{
+	struct block_reading b = {.r.root = "PublicAccessBlockConfiguration"};
+	const enum fault fault = read_document(xml, &b.r, block_element);
+
+	*flags = b.flags;
 	return fault;
 }

@@ -41,4 +41,9 @@ enum fault document_parts(struct bytes xml, struct document_parts *out);
 /* AccessControlPolicy: full control for the owner, and perhaps reading for everyone. */
 enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public);
 
+/* PublicAccessBlockConfiguration: a bit for each of these that is true, as in enum public_block. */
+#define DOCUMENT_BLOCK_FLAGS 4u
+extern const char *const document_block_names[DOCUMENT_BLOCK_FLAGS];
+enum fault document_access_block(struct bytes xml, uint8_t *flags);
+
 #endif

@@ -29,9 +29,11 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 	memset(x, 0, offsetof(struct exchange, call.request));
 	x->host = host;
 	x->socket = -1;
+	x->version = "HTTP/1.1";
 	x->date_offset_ns = atomic_load(&host->date_offset_ns);
-	x->call.actor =
-		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
+	x->call.actor = (struct actor){.budget = &host->admission.all.memory,
+				       .fs = host->fs,
+				       .gate = &host->gate};
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
 	x->call.is_tls = host->is_tls;
@@ -42,10 +44,46 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 
 static void keep_memory(struct exchange *x, uint64_t bytes)
 {
-	if (x->taken_bytes <= bytes)
-		return;
-	budget_release(&x->host->budget, x->taken_bytes - bytes);
-	x->taken_bytes = bytes;
+	admission_keep_memory(&x->host->admission, &x->ticket, bytes);
+}
+
+static uint64_t object_bytes(const struct exchange *x)
+{
+	if (x->fault || !x->route || x->route->scope != ROUTE_OBJECT)
+		return ACCESS_LOG_UNKNOWN;
+	if (x->route->flags & ROUTE_CONTENT)
+		return x->payload.len;
+	return x->route->run == api_get_object ? x->call.source.version.attr.size
+					       : ACCESS_LOG_UNKNOWN;
+}
+
+/* A request that was broken off before its reply has no status. */
+static void log_access(const struct exchange *x)
+{
+	const struct api_call *c = &x->call;
+	char resource[ROUTE_RESOURCE_MAX];
+	struct access_record r = {.request = &c->request,
+				  .request_line = x->request_line.p,
+				  .address = x->address,
+				  .id = x->id,
+				  .resource = route_resource(x->route, &c->request, resource),
+				  .error_code = fault_text(x->fault)->code,
+				  .status = x->is_finished ? c->reply.status : 0,
+				  .time_s =
+					  (x->date_offset_ns + (int64_t)x->started_ns) / 1000000000,
+				  .owner = c->bucket.id ? c->bucket.uid : ACCESS_LOG_UNKNOWN,
+				  .object_bytes = object_bytes(x),
+				  .sent_bytes = x->sent_bytes,
+				  .total_ms = (opstats_now_ns() - x->started_ns) / 1000000};
+
+	if (x->authenticated) {
+		r.requester = c->credential.name;
+		r.signature_version = x->auth.v2_date ? "SigV2" : "SigV4";
+		r.authentication = c->form           ? "HtmlForm"
+				   : x->auth.expires ? "QueryString"
+						     : "AuthHeader";
+	}
+	access_log_write(x->host->access_log, &r);
 }
 
 void exchange_free(struct exchange *x)
@@ -55,6 +93,9 @@ void exchange_free(struct exchange *x)
 	source_close(&c->source);
 	sink_fini(&c->sink);
 	actor_leave(&c->actor);
+	if (x->host->access_log && x->begun)
+		log_access(x);
+	text_fini(&x->request_line);
 	payload_fini(&x->payload);
 	text_fini(&c->document);
 	text_fini(&c->detail);
@@ -64,7 +105,7 @@ void exchange_free(struct exchange *x)
 	if (c->form)
 		form_fini(c->form);
 	free(c->form);
-	keep_memory(x, 0);
+	admission_leave(&x->host->admission, &x->ticket);
 	free(x);
 }
 
@@ -101,8 +142,7 @@ static enum fault find_key(struct exchange *x, struct credential *out)
 static void act_as(struct api_call *c, const struct credential *key)
 {
 	c->credential = *key;
-	c->actor.call.uid = key->uid;
-	c->actor.call.gid = key->gid;
+	actor_become(&c->actor, key->uid, key->gid, &key->groups);
 	c->actor.call.umask = key->umask;
 }
 
@@ -152,7 +192,18 @@ static bool describe_public(const struct request *r, struct policy_query *q)
 	return route->flags & (ROUTE_PUBLIC_GET | ROUTE_PUBLIC_LIST | ROUTE_PUBLIC_LOCATE);
 }
 
-/* Act as the author of a grant of c->bucket.  The refusal does not tell which buckets exist. */
+/* No link that anybody can make may change how a browser treats an object. */
+static enum fault refuse_overrides(struct api_call *c)
+{
+	const struct request *r = &c->request;
+
+	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++)
+		if (!strncmp(p->name, "response-", strlen("response-")))
+			return api_refuse(c, FAULT_UNSIGNED_OVERRIDE, p->name);
+	return FAULT_NONE;
+}
+
+/* Act under a grant of c->bucket.  The refusal does not tell which buckets exist. */
 static enum fault admit_anonymous(struct exchange *x)
 {
 	struct api_call *c = &x->call;
@@ -161,15 +212,14 @@ static enum fault admit_anonymous(struct exchange *x)
 		c->serves_public && describe_public(&c->request, &q) ? enter(x) : FAULT_ANONYMOUS;
 	enum vs_err err;
 
-	if (fault)
+	if (fault || (fault = refuse_overrides(c)))
 		return fault;
 	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
-	if (!err)
-		err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, &c->grant);
 	if (err)
-		return err == VS_ERR_NOENT || err == VS_ERR_ACCES ? FAULT_ANONYMOUS
-								  : api_fault(c, err);
-	buckets_act_as_author(&c->actor, &c->grant);
+		return err == VS_ERR_NOENT ? FAULT_ANONYMOUS : api_fault(c, err);
+	err = public_admit(&c->actor, c->bucket.id, &q, &c->needs_mark);
+	if (err)
+		return err == VS_ERR_ACCES ? FAULT_ANONYMOUS : api_fault(c, err);
 	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
 	x->auth.payload_hash = AUTH_UNSIGNED;
 	x->admitted = true;
@@ -203,6 +253,8 @@ static enum fault admit(struct exchange *x)
 		fault = check_time(x);
 	if (fault || (fault = authenticate(x)))
 		return fault;
+	x->call.is_type_open =
+		auth_leaves_type_open(&x->auth) && !request_url_header(r, "content-type");
 	request_hoist(r);
 	return r->fault;
 }
@@ -264,6 +316,21 @@ static enum fault check_key(struct exchange *x)
 	return api_fault(&x->call, err);
 }
 
+/* The operations check the sources of copies and the keys of DeleteObjects themselves. */
+static bool is_within_prefixes(const struct exchange *x)
+{
+	const struct api_call *c = &x->call;
+	const char *prefix = request_param(&c->request, "prefix");
+
+	if (x->route->scope == ROUTE_OBJECT)
+		return credential_allows_key(&c->credential, c->request.key);
+	if (x->route->flags & ROUTE_LISTS)
+		return credential_allows_key(&c->credential,
+					     request_trim_key(prefix ? prefix : ""));
+	return !*c->credential.prefixes || x->route->scope == ROUTE_SERVICE ||
+	       (x->route->flags & ROUTE_ANY_PREFIX);
+}
+
 static enum fault authorize(struct exchange *x)
 {
 	struct api_call *c = &x->call;
@@ -274,16 +341,29 @@ static enum fault authorize(struct exchange *x)
 		return FAULT_READ_ONLY_KEY;
 	if (changes(x) && replica_is_read_only(actor_replica(&c->actor)))
 		return FAULT_READ_ONLY_NODE;
+	if (!is_within_prefixes(x))
+		return FAULT_OTHER_PREFIX;
 	if (x->route->scope == ROUTE_SERVICE || (x->route->flags & ROUTE_NEW_BUCKET))
-		return FAULT_NONE;
+		return api_check_canned_acl(c);
 	fault = api_find_bucket(c, c->request.bucket, &c->bucket);
 	if (!fault && !x->authenticated && c->bucket.id != granting_bucket)
 		return FAULT_ANONYMOUS;
 	if (!fault && api_expects_other_owner(c, "x-amz-expected-bucket-owner", &c->bucket))
 		return FAULT_OTHER_OWNER;
-	if (fault || x->route->scope != ROUTE_OBJECT)
+	if (fault || (fault = api_check_canned_acl(c)) || x->route->scope != ROUTE_OBJECT)
 		return fault;
 	return check_key(x);
+}
+
+/* An endpoint of release 0.4.0 would give an object with a newer checksum another ETag. */
+static enum fault check_sum_kind(struct exchange *x)
+{
+	const char *algorithm = request_header(&x->call.request, "x-amz-checksum-algorithm");
+	const bool stores_newer =
+		(x->payload.rules.is_content && x->payload.rules.kind > SUM_SHA256) ||
+		(algorithm && sum_kind_of(algorithm) > SUM_SHA256);
+
+	return stores_newer && !api_is_upgraded(&x->call) ? FAULT_NEEDS_UPGRADE : FAULT_NONE;
 }
 
 static enum fault expect_body(struct exchange *x)
@@ -296,12 +376,14 @@ static enum fault expect_body(struct exchange *x)
 		.needs_length = is_content && !path_names_dir(bytes_text(x->call.request.key)),
 		.foreign_sum = x->route->flags & ROUTE_FOREIGN_SUM,
 		.kind = x->call.digest.sum.kind};
+	enum fault fault;
 
 	if (x->call.form) {
 		rules.max_len = x->call.form_limits.max_len;
 		rules.too_long = FAULT_FORM_TOO_LARGE;
 	}
-	return payload_init(&x->payload, &x->call.request, &x->auth, &rules);
+	fault = payload_init(&x->payload, &x->call.request, &x->auth, &rules);
+	return fault ? fault : check_sum_kind(x);
 }
 
 static uint64_t range_bytes(const struct exchange *x)
@@ -341,16 +423,20 @@ static bool stops_waiting(void *arg)
 }
 
 /* The body is not read meanwhile, so TCP holds the client back (P8). */
-static enum fault take_memory(struct exchange *x)
+static enum fault take_ticket(struct exchange *x)
 {
 	const uint64_t bytes = buffer_bytes(x);
 
+	if (!admission_enter(&x->host->admission, !x->authenticated, &x->ticket)) {
+		x->admitted = false; /* so its connection can give way to another */
+		return FAULT_OVERLOAD;
+	}
 	if (!bytes)
 		return FAULT_NONE;
 	actor_leave(&x->call.actor);
-	if (!budget_take(&x->host->budget, bytes, &(struct vs_cancel){stops_waiting, x}))
+	if (!admission_take_memory(&x->host->admission, &x->ticket, bytes,
+				   &(struct vs_cancel){stops_waiting, x}))
 		return atomic_load(&x->host->gate.closed) ? FAULT_STOPPING : FAULT_SLOW_DOWN;
-	x->taken_bytes = bytes;
 	return enter(x);
 }
 
@@ -360,7 +446,7 @@ static enum fault begin_operation(struct exchange *x)
 	enum fault fault = route_find(&c->request, &x->route, &c->culprit);
 
 	if (!fault)
-		fault = take_memory(x);
+		fault = take_ticket(x);
 	if (!fault)
 		fault = authorize(x);
 	if (!fault && x->route->begin)
@@ -398,7 +484,7 @@ static enum fault check_head(struct exchange *x)
 			fault = begin_operation(x);
 		if (!fault || !x->is_provisional || fault_text(fault)->status == 503)
 			return fault;
-		keep_memory(x, 0);
+		admission_leave(&x->host->admission, &x->ticket);
 		x->authenticated = x->admitted = false;
 		c->cause = VS_OK;
 		c->culprit = NULL;
@@ -458,7 +544,14 @@ void exchange_begin(struct exchange *x, const char *method)
 	x->begun = true;
 	x->started_ns = opstats_now_ns();
 	request_locate(&c->request, method, x->host->domain);
-	x->fault = c->request.fault ? c->request.fault : apply_cors(x);
+	if (x->host->access_log)
+		access_log_request_line(&c->request, x->version, &x->request_line);
+	x->is_unframed = request_has_ambiguous_length(&c->request, x->version);
+	if (x->is_unframed)
+		x->fault = c->request.fault ? c->request.fault : FAULT_FRAMING;
+	else
+		x->fault = apply_cors(x);
+	text_header(&x->common_headers, "X-Content-Type-Options", "nosniff");
 	text_header(&x->common_headers, "x-amz-request-id", x->id);
 	text_header(&x->common_headers, "Vary", "Origin");
 	if (!x->fault && !is_preflight(x))
@@ -541,9 +634,9 @@ static enum fault authorize_again(struct exchange *x)
 }
 
 /* Once is enough for a half close, and a second urgent byte would put the first into the stream. */
-static bool has_given_up(void *exchange)
+static bool has_given_up(void *actor)
 {
-	struct exchange *x = exchange;
+	struct exchange *x = (void *)((char *)actor - offsetof(struct exchange, call.actor));
 
 	if (!hangup_has_closed(x->socket))
 		return false;
@@ -558,8 +651,8 @@ static enum fault attempt(struct exchange *x)
 	if (!changes(x))
 		return x->route->run(&x->call);
 	x->call.actor.call.has_given_up = has_given_up;
-	x->call.actor.call.caller = x;
-	return has_given_up(x) ? api_fault(&x->call, VS_ERR_TIMEOUT) : x->route->run(&x->call);
+	return has_given_up(&x->call.actor) ? api_fault(&x->call, VS_ERR_TIMEOUT)
+					    : x->route->run(&x->call);
 }
 
 static enum fault run(struct exchange *x)
@@ -621,12 +714,18 @@ static void log_outcome(const struct exchange *x, enum logfile_id id, const char
 	const struct api_call *c = &x->call;
 
 	logfile(id, "request %s, key %s: %s %.64s/%.512s: %s", x->id,
-		x->admitted ? c->credential.name : "unknown",
+		x->admitted || x->authenticated ? c->credential.name : "unknown",
 		x->route ? x->route->name : c->request.method, c->request.bucket, c->request.key,
 		outcome);
 }
 
-static void account(const struct exchange *x)
+static void count_sent(struct exchange *x, size_t len)
+{
+	x->sent_bytes += len;
+	atomic_fetch_add(&x->host->stats.sent_bytes, len);
+}
+
+static void account(struct exchange *x)
 {
 	const struct fault_text *f = fault_text(x->fault);
 	struct gateway_stats *s = &x->host->stats;
@@ -645,7 +744,7 @@ static void account(const struct exchange *x)
 		log_outcome(x, LOG_ID_S3_REQUEST, x->fault ? f->code : "done");
 	}
 	if (strcmp(x->call.request.method, "HEAD") != 0)
-		atomic_fetch_add(&s->sent_bytes, x->call.reply.body.len);
+		count_sent(x, x->call.reply.body.len);
 }
 
 void exchange_finish(struct exchange *x)
@@ -663,6 +762,7 @@ void exchange_finish(struct exchange *x)
 	keep_memory(x, c->reply.is_range ? range_bytes(x) : c->reply.body.cap);
 	actor_leave(&c->actor);
 	account(x);
+	x->is_finished = true;
 }
 
 bool exchange_read(struct exchange *x, uint64_t at, void *buf, size_t len)
@@ -680,6 +780,6 @@ bool exchange_read(struct exchange *x, uint64_t at, void *buf, size_t len)
 						: vs_err_text(err));
 		return false;
 	}
-	atomic_fetch_add(&x->host->stats.sent_bytes, len);
+	count_sent(x, len);
 	return true;
 }

@@ -12,6 +12,8 @@
 #ifndef VS_TOOLS_EXCHANGE_H
 #define VS_TOOLS_EXCHANGE_H
 
+#include "tools/gateway/access_log.h"
+#include "tools/gateway/admission.h"
 #include "tools/gateway/gateway.h"
 #include "tools/gateway/payload.h"
 #include "tools/gateway/route.h"
@@ -24,7 +26,8 @@ struct exchange_host {
 	const char *domain;
 	bool is_tls, serves_public;
 	struct actor_gate gate;
-	struct budget budget;
+	struct admission admission;
+	struct access_log *access_log; /* or NULL */
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;
 	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */
@@ -40,16 +43,24 @@ struct exchange {
 	int64_t date_offset_ns; /* as that of the host, but for actor_change_ns */
 	char id[17];
 	int socket;                /* of the client; -1: unknown */
+	const char *version;       /* of HTTP; it lasts until exchange_begin returns */
+	char address[48];          /* of the client, for the access log */
 	const struct route *route; /* NULL: not known */
 	enum fault fault;
 	bool begun, authenticated;
-	bool admitted;              /* it is authenticated, or a bucket allows it to everyone */
-	bool is_probe;              /* of the endpoint's health */
-	bool is_fresh;              /* it has passed the barrier */
+	bool admitted;    /* it is authenticated, or a bucket allows it to everyone */
+	bool is_unframed; /* its end is unknown, so it gets its reply at once, and none may follow
+			   */
+	bool is_probe;    /* of the endpoint's health */
+	bool is_fresh;    /* it has passed the barrier */
 	bool is_provisional;        /* it passes that only after its body */
 	struct text common_headers; /* of any reply; constant after exchange_begin */
 	struct slow *slow;          /* for the server (slow.h) */
-	uint64_t taken_bytes;       /* of the host's budget */
+	struct admission_ticket ticket;
+	/* For the access log. */
+	struct text request_line;
+	bool is_finished;
+	uint64_t sent_bytes;
 	struct auth auth;
 	struct payload payload;
 	struct api_call call;

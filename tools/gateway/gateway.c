@@ -5,11 +5,13 @@
 #include "engine/object/object_lifetime.h"
 #include "fs/state/worker.h"
 #include "tools/common/logfile.h"
+#include "tools/gateway/lifecycle.h"
 #include "tools/gateway/slow.h"
 #include "tools/gateway/wire/handshake.h"
 
 #include <fcntl.h>
 #include <microhttpd.h>
+#include <netdb.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -22,6 +24,7 @@
 #define PATIENCE_MS 5000u                /* before the reply of a slow operation begins */
 #define PATIENCE_MAX_MS 45000u           /* clients and proxies usually wait for a minute */
 #define FIRST_REQUEST_NS (2 * SECOND_NS) /* to get admitted, before it counts as idle */
+#define SPARE_CONNECTIONS_MIN 8u
 #define POLL_MS 10u
 #define WATCH_MS 500u
 #define SWEEP_MS 60000u
@@ -49,7 +52,8 @@ struct gateway {
 	struct gateway_config config;
 	struct exchange_host host;
 	struct server *server;
-	struct worker watcher, sweeper, syncer;
+	struct actor expiry_actor;
+	struct worker watcher, sweeper, syncer, expirer;
 	_Atomic uint32_t busy; /* clients without a deadline */
 	struct mutex lock;
 	struct client *clients GUARDED_BY(lock);
@@ -78,10 +82,15 @@ static void set_deadline(struct gateway *g, struct MHD_Connection *connection, u
 	atomic_fetch_sub(&g->busy, 1);
 }
 
-/* Clients expect an idle connection to be closed, and open another.  False: all are in use. */
+/*
+ * Clients expect an idle connection to be closed, and open another.  One that may be about to send
+ * its request is closed only when the spare threads are taken too.  False: all are being served.
+ */
 static bool make_room(struct gateway *g)
 {
-	uint64_t oldest_ns = opstats_now_ns();
+	const uint32_t limit = g->config.connections;
+	const uint32_t hard_limit = limit + limit / 4 + SPARE_CONNECTIONS_MIN;
+	uint64_t oldest_ns = UINT64_MAX;
 	struct client *oldest = NULL;
 	uint32_t count = 0;
 
@@ -95,12 +104,12 @@ static bool make_room(struct gateway *g)
 			oldest_ns = idle_ns;
 		}
 	}
-	if (oldest && count >= g->config.connections) {
+	if (oldest && count >= (oldest_ns <= opstats_now_ns() ? limit : hard_limit)) {
 		oldest->evicted = true;
 		shutdown(oldest->fd, SHUT_RDWR);
 	}
 	mutex_unlock(&g->lock);
-	return oldest || count < g->config.connections;
+	return oldest || count < hard_limit;
 }
 
 static enum MHD_Result on_accept(void *arg, const struct sockaddr *address, socklen_t len)
@@ -236,7 +245,8 @@ static bool add_headers(struct MHD_Response *response, const struct text *header
 static struct MHD_Response *response_of(struct exchange *x)
 {
 	const struct reply *reply = &x->call.reply;
-	const size_t piece = strcmp(x->call.request.method, "HEAD") ? EXCHANGE_SEND_BYTES : 1;
+	const bool has_body = strcmp(x->call.request.method, "HEAD") != 0 && reply->status != 304;
+	const size_t piece = has_body ? EXCHANGE_SEND_BYTES : 1;
 
 	if (reply->is_range)
 		return MHD_create_response_from_callback(reply->len, piece, on_read, x, NULL);
@@ -260,6 +270,11 @@ static uint32_t patience_ms(const struct exchange *x, const char *version)
 	return outage_ms < PATIENCE_MAX_MS ? (uint32_t)outage_ms : PATIENCE_MAX_MS;
 }
 
+static bool ends_connection(const struct exchange *x)
+{
+	return x->is_unframed || x->fault == FAULT_OVERLOAD;
+}
+
 /* The exchange outlives the response. */
 static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x,
 			       const char *version)
@@ -277,6 +292,8 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 		return MHD_NO;
 	if (MHD_add_response_header(response, "Date", text_http_time(now_ns / 1000000000, date)) ==
 		    MHD_YES &&
+	    (!finished || !ends_connection(x) ||
+	     MHD_add_response_header(response, "Connection", "close") == MHD_YES) &&
 	    add_headers(response, &x->common_headers) &&
 	    (finished ? add_headers(response, &x->call.reply.headers)
 		      : MHD_add_response_header(response, "Content-Type", "application/xml") ==
@@ -293,7 +310,8 @@ static bool refuses_at_once(const struct exchange *x, struct MHD_Connection *con
 	const char *len =
 		MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Content-Length");
 
-	return x->fault && (MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Expect") ||
+	return x->fault && (x->is_unframed ||
+			    MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Expect") ||
 			    (len && !text_number(len, DISCARD_MAX, &(uint64_t){0})));
 }
 
@@ -326,6 +344,18 @@ static void restart_timeout(const struct gateway *g, struct MHD_Connection *conn
 	MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, g->config.idle_s);
 }
 
+static void note_address(struct exchange *x, struct MHD_Connection *connection)
+{
+	const struct sockaddr *peer =
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)
+			->client_addr;
+	const socklen_t len = peer->sa_family == AF_INET ? sizeof(struct sockaddr_in)
+							 : sizeof(struct sockaddr_in6);
+
+	if (getnameinfo(peer, len, x->address, sizeof x->address, NULL, 0, NI_NUMERICHOST))
+		*x->address = 0;
+}
+
 /* It is called for the head, for each piece of the body, and at the end. */
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, const char *path,
 				  const char *method, const char *version, const char *body,
@@ -346,6 +376,9 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, &x->call.request);
 		x->call.growing_upload = &client_of(connection)->upload;
 		x->socket = client_of(connection)->fd;
+		x->version = version;
+		if (g->host.access_log)
+			note_address(x, connection);
 		exchange_begin(x, method);
 		if (refuses_at_once(x, connection))
 			result = respond(connection, x, version);
@@ -462,8 +495,9 @@ static struct MHD_Daemon *start_daemon(struct gateway *g, int socket, const char
 					MHD_USE_ITC | MHD_USE_ERROR_LOG | (cert ? MHD_USE_TLS : 0),
 				0, on_accept, g, on_request, g, MHD_OPTION_EXTERNAL_LOGGER, on_log,
 				g, MHD_OPTION_LISTEN_SOCKET, socket, MHD_OPTION_CONNECTION_LIMIT,
-				2 * c->connections + 16, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-				CONNECTION_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, c->idle_s,
+				2 * c->connections + 4 * SPARE_CONNECTIONS_MIN,
+				MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES,
+				MHD_OPTION_CONNECTION_TIMEOUT, c->idle_s,
 				MHD_OPTION_THREAD_STACK_SIZE, STACK_BYTES,
 				MHD_OPTION_NOTIFY_CONNECTION, on_connection, g,
 				MHD_OPTION_URI_LOG_CALLBACK, on_uri, g, MHD_OPTION_NOTIFY_COMPLETED,
@@ -549,11 +583,14 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
 	exchange_note_date(&g->host, (int64_t)g->host.next_id); /* until the first request */
 	g->host.serves_public = config->serves_public;
-	budget_init(&g->host.budget, config->memory_bytes);
+	g->host.access_log = config->access_log;
+	g->expiry_actor = (struct actor){.fs = config->fs, .gate = &g->host.gate};
+	admission_init(&g->host.admission, config->connections, config->memory_bytes);
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
 	worker_init(&g->sweeper);
 	worker_init(&g->syncer);
+	worker_init(&g->expirer);
 	err = gateway_renew(g, config->cert, config->key, why, why_cap);
 	if (!err)
 		err = worker_start(&g->watcher, watch, g);
@@ -561,6 +598,8 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 		err = worker_start(&g->sweeper, sweep, g);
 	if (!err)
 		err = worker_start(&g->syncer, sync_ahead, g);
+	if (!err)
+		err = worker_start(&g->expirer, lifecycle_step, &g->expiry_actor);
 	if (err) {
 		gateway_free(g);
 		return err;
@@ -584,6 +623,7 @@ void gateway_stop(struct gateway *g)
 	(void)worker_stop(&g->watcher);
 	(void)worker_stop(&g->sweeper);
 	(void)worker_stop(&g->syncer);
+	(void)worker_stop(&g->expirer);
 }
 
 void gateway_free(struct gateway *g)
@@ -594,8 +634,9 @@ void gateway_free(struct gateway *g)
 	worker_fini(&g->watcher);
 	worker_fini(&g->sweeper);
 	worker_fini(&g->syncer);
+	worker_fini(&g->expirer);
 	mutex_fini(&g->lock);
-	budget_fini(&g->host.budget);
+	admission_fini(&g->host.admission);
 	free(g);
 }
 

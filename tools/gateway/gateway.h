@@ -2,9 +2,11 @@
  * gateway: the S3 endpoint of a daemon.
  *
  * Each connection has a thread, which serves one request at a time and blocks while it does.  At
- * the limit of connections, a new one takes the place of the one that has been idle longest.  One
- * that takes too long to present an admitted request is closed.  Further threads sync while large
- * bodies arrive, and delete the multipart uploads that have ended or expired.
+ * the limit of connections, a new one takes the place of the one that has been idle longest.  If
+ * none is idle, it gets one of a few spare threads, so that its request can be answered with 503
+ * (admission.h).  One that takes too long to present an admitted request is closed.  Further
+ * threads sync while large bodies arrive, delete the multipart uploads that have ended or expired,
+ * and apply lifecycle rules.
  *
  * Thread rule: start, renew, stop and free by one thread at a time; the statistics from any.
  */
@@ -18,10 +20,11 @@
 struct gateway_config {
 	struct fs *fs;
 	int socket; /* it listens, and becomes the gateway's even if that does not start */
-	const char *cert, *key; /* PEM text, read at the start; NULL: no TLS */
-	const char *domain;     /* a host BUCKET.domain names a bucket */
-	bool serves_public;     /* the grants of buckets count */
-	uint64_t memory_bytes;  /* for the buffers of requests */
+	const char *cert, *key;        /* PEM text, read at the start; NULL: no TLS */
+	const char *domain;            /* a host BUCKET.domain names a bucket */
+	bool serves_public;            /* the grants of buckets count */
+	struct access_log *access_log; /* or NULL */
+	uint64_t memory_bytes;         /* for the buffers of requests */
 	uint32_t connections;
 	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
 	uint32_t timeout_ms; /* for the end of a pause of the file system, and for memory */

@@ -2,7 +2,7 @@
  * meta: what an object has besides its bytes, and how that is kept in extended attributes.
  *
  *   user.s3.HEADER            a stored header, such as content-type (fs/draft/metadata.h)
- *   user.s3.private           "1": the upload asked for that ACL, which did not change the mode
+ *   user.s3.private           "1": an endpoint of release 0.4.0 must not serve it to the public
  *   trusted.veristore.digest  one of the values below
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
  *   trusted.veristore.body    the bytes of an object that is a directory
@@ -29,8 +29,10 @@
 #include "tools/gateway/actor.h"
 
 #define META_HEADER_PREFIX "user.s3."
-#define META_PRIVATE \
-	"private" /* among the headers, but not served; it hides the object from public-read */
+#define META_PRIVATE "private"    /* among the headers, but not served */
+#define META_TAGS "x-amz-tagging" /* likewise */
+#define META_CLASS "x-amz-storage-class"
+#define META_CLASS_IA "STANDARD_IA" /* the only one that is stored */
 #define META_MTIME "x-amz-meta-mtime"
 #define META_XATTR_PARTS METADATA_PARTS
 #define META_XATTR_BODY VFS_XATTR_BODY
@@ -46,7 +48,21 @@
 #define META_OWN_XATTRS 3u /* that a transaction sets besides the headers */
 
 /* The numbers are stored. */
-enum sum_kind { SUM_NONE, SUM_CRC32, SUM_CRC32C, SUM_CRC64NVME, SUM_SHA1, SUM_SHA256, SUM_KINDS };
+enum sum_kind {
+	SUM_NONE,
+	SUM_CRC32,
+	SUM_CRC32C,
+	SUM_CRC64NVME,
+	SUM_SHA1,
+	SUM_SHA256,
+	/* Release 0.4.0 cannot read a digest or an upload that has one of these. */
+	SUM_SHA512,
+	SUM_MD5,
+	SUM_XXHASH64,
+	SUM_XXHASH3,
+	SUM_XXHASH128,
+	SUM_KINDS,
+};
 
 struct sum {
 	enum sum_kind kind;
@@ -121,6 +137,11 @@ enum vs_err VS_MUST_USE meta_get(struct actor *a, uint64_t id, const char *name,
 				 size_t cap, size_t *len);
 /* Those of object id, as far as they fit. */
 enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
+/* Its tags in their stored form, which is empty if there are none. */
+enum vs_err VS_MUST_USE meta_load_tags(struct actor *a, uint64_t id,
+				       char out[VFS_PLACE_XATTR_MAX + 1]);
+/* The storage class of object id, or of the upload with that directory.  It is only a label. */
+const char *meta_storage_class(struct actor *a, uint64_t id);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 void meta_headers_remove(struct meta_headers *m, const char *name);

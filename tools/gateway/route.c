@@ -1,5 +1,6 @@
 #include "tools/gateway/route.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #define LISTING "prefix delimiter encoding-type "
@@ -9,7 +10,7 @@
 static const struct route routes[] = {
 	{"ListBuckets", "GET", ROUTE_SERVICE, 0, NULL, "prefix max-buckets continuation-token ", api_list_buckets, NULL},
 
-	{"GetBucketLocation", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LOCATE, "location", "", api_get_location, NULL},
+	{"GetBucketLocation", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LOCATE | ROUTE_ANY_PREFIX, "location", "", api_get_location, NULL},
 	{"GetBucketCors", "GET", ROUTE_BUCKET, 0, "cors", "", api_get_cors, NULL},
 	{"PutBucketCors", "PUT", ROUTE_BUCKET, 0, "cors", "", api_put_cors, NULL},
 	{"DeleteBucketCors", "DELETE", ROUTE_BUCKET, 0, "cors", "", api_delete_cors, NULL},
@@ -22,16 +23,22 @@ static const struct route routes[] = {
 	{"GetBucketTagging", "GET", ROUTE_BUCKET, 0, "tagging", "", api_get_bucket_tags, NULL},
 	{"PutBucketTagging", "PUT", ROUTE_BUCKET, 0, "tagging", "", api_put_bucket_tags, NULL},
 	{"DeleteBucketTagging", "DELETE", ROUTE_BUCKET, 0, "tagging", "", api_delete_bucket_tags, NULL},
-	{"GetBucketConfiguration", "GET", ROUTE_BUCKET, ROUTE_ABSENT, NULL, "", api_get_absent, NULL},
+	{"GetBucketLifecycle", "GET", ROUTE_BUCKET, 0, "lifecycle", "", api_get_lifecycle, NULL},
+	{"PutBucketLifecycle", "PUT", ROUTE_BUCKET, 0, "lifecycle", "", api_put_lifecycle, NULL},
+	{"DeleteBucketLifecycle", "DELETE", ROUTE_BUCKET, 0, "lifecycle", "", api_delete_lifecycle, NULL},
+	{"GetPublicAccessBlock", "GET", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_get_access_block, NULL},
+	{"PutPublicAccessBlock", "PUT", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_put_access_block, NULL},
+	{"DeletePublicAccessBlock", "DELETE", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_delete_access_block, NULL},
+	{"GetBucketConfiguration", "GET", ROUTE_BUCKET, ROUTE_ABSENT | ROUTE_ANY_PREFIX, NULL, "", api_get_absent, NULL},
 	{"DeleteBucketConfiguration", "DELETE", ROUTE_BUCKET, ROUTE_ABSENT, NULL, "", api_delete_absent, NULL},
-	{"ListMultipartUploads", "GET", ROUTE_BUCKET, 0, "uploads", LISTING "max-uploads key-marker upload-id-marker ", api_list_uploads, NULL},
-	{"ListObjectVersions", "GET", ROUTE_BUCKET, 0, "versions", LISTING "max-keys key-marker version-id-marker ", api_list_versions, NULL},
-	{"ListObjectsV2", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, "list-type", LISTING "max-keys start-after continuation-token fetch-owner ", api_list_objects_v2, NULL},
-	{"ListObjects", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, NULL, LISTING "max-keys marker ", api_list_objects, NULL},
-	{"HeadBucket", "HEAD", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, NULL, "", api_head_bucket, NULL},
-	{"CreateBucket", "PUT", ROUTE_BUCKET, ROUTE_NEW_BUCKET, NULL, "", api_create_bucket, NULL},
+	{"ListMultipartUploads", "GET", ROUTE_BUCKET, ROUTE_LISTS, "uploads", LISTING "max-uploads key-marker upload-id-marker ", api_list_uploads, NULL},
+	{"ListObjectVersions", "GET", ROUTE_BUCKET, ROUTE_LISTS, "versions", LISTING "max-keys key-marker version-id-marker ", api_list_versions, NULL},
+	{"ListObjectsV2", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST | ROUTE_LISTS, "list-type", LISTING "max-keys start-after continuation-token fetch-owner ", api_list_objects_v2, NULL},
+	{"ListObjects", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST | ROUTE_LISTS, NULL, LISTING "max-keys marker ", api_list_objects, NULL},
+	{"HeadBucket", "HEAD", ROUTE_BUCKET, ROUTE_PUBLIC_LIST | ROUTE_ANY_PREFIX, NULL, "", api_head_bucket, NULL},
+	{"CreateBucket", "PUT", ROUTE_BUCKET, ROUTE_NEW_BUCKET | ROUTE_ANY_PREFIX, NULL, "", api_create_bucket, NULL},
 	{"DeleteBucket", "DELETE", ROUTE_BUCKET, 0, NULL, "", api_delete_bucket, NULL},
-	{"DeleteObjects", "POST", ROUTE_BUCKET, ROUTE_SLOW, "delete", "", api_delete_objects, NULL},
+	{"DeleteObjects", "POST", ROUTE_BUCKET, ROUTE_SLOW | ROUTE_ANY_PREFIX, "delete", "", api_delete_objects, NULL},
 
 	{"ListParts", "GET", ROUTE_OBJECT, 0, "uploadId", "max-parts part-number-marker ", api_list_parts, NULL},
 	{"GetObjectAttributes", "GET", ROUTE_OBJECT, 0, "attributes", "versionId ", api_get_attributes, NULL},
@@ -58,19 +65,20 @@ static const struct route routes[] = {
 
 /* Without "x-amz-".  These are evaluated, or do not ask for anything. */
 static const char known_headers[] =
-	"date content-sha256 decoded-content-length trailer sdk-checksum-algorithm checksum-crc32 "
-	"checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256 copy-source "
+	"date content-sha256 decoded-content-length trailer sdk-checksum-algorithm copy-source "
 	"copy-source-range copy-source-if-match copy-source-if-none-match "
 	"copy-source-if-modified-since copy-source-if-unmodified-since expected-bucket-owner "
 	"source-expected-bucket-owner mp-object-size object-attributes max-parts "
 	"part-number-marker user-agent api-version te request-payer bypass-governance-retention "
 	"optional-object-attributes tagging confirm-remove-self-bucket-access cf-id "
-	"tagging-count mp-parts-count website-redirect-location ";
+	"tagging-count mp-parts-count website-redirect-location "
+	"transition-default-minimum-object-size ";
 
 /* These are accepted with the values that describe what happens anyway, or that are implemented. */
 static const struct s3_header restricted_headers[] = {
-	{"acl", " private public-read bucket-owner-read bucket-owner-full-control "},
-	{"storage-class", " STANDARD REDUCED_REDUNDANCY "},
+	{"acl", " private public-read bucket-owner-read bucket-owner-full-control "
+		"public-read-write authenticated-read "}, /* see api_check_canned_acl */
+	{"storage-class", " STANDARD STANDARD_IA REDUCED_REDUNDANCY "},
 	{"bucket-object-lock-enabled", "false False "},
 	{"object-lock-legal-hold", "OFF "},
 	{"server-side-encryption-bucket-key-enabled", "false False "},
@@ -115,7 +123,8 @@ static bool is_supported(const struct route *route, const struct request *r,
 			return request_word_in(restricted_headers[n].value, h->value);
 	if (!strcmp(name, "checksum-algorithm"))
 		return sum_kind_of(h->value) != SUM_NONE;
-	return !strncmp(name, "meta-", 5) || request_word_in(known_headers, name);
+	return !strncmp(name, "meta-", 5) || request_word_in(known_headers, name) ||
+	       sum_kind_of(h->name) != SUM_NONE;
 }
 
 static bool fits(const struct route *route, const struct request *r)
@@ -133,9 +142,10 @@ static bool fits(const struct route *route, const struct request *r)
 
 /* These select an operation or a version in S3, as do those of api_absent_feature. */
 static const char s3_params[] =
-	"abac acl annotation attributes cors delete events legal-hold location "
-	"metadataConfiguration metadataTable partNumber policy policyStatus renameObject restore "
-	"retention select session tagging torrent uploadId uploads versionId versions ";
+	"abac acl annotation attributes cors delete events legal-hold lifecycle location "
+	"metadataConfiguration metadataTable partNumber policy policyStatus publicAccessBlock "
+	"renameObject restore retention select session tagging torrent uploadId uploads versionId "
+	"versions ";
 
 /* In upper or lower case, or a misspelt abort of an upload would delete the object. */
 static bool is_s3_param(const char *name)
@@ -162,6 +172,36 @@ static bool takes(const struct route *route, const struct request *r, const stru
 	return !is_s3_param(p->name) && strncmp(p->name, "response-", 9) != 0 &&
 	       (*p->value || !strncmp(p->name, "x-", 2) ||
 		request_word_in("GET HEAD ", route->method));
+}
+
+const char *route_resource(const struct route *route, const struct request *r,
+			   char buf[ROUTE_RESOURCE_MAX])
+{
+	static const struct s3_header names[] = {{"uploadId", "UPLOAD"},
+						 {"delete", "MULTI_OBJECT_DELETE"},
+						 {"list-type", "BUCKET"},
+						 {"policy", "BUCKETPOLICY"},
+						 {"versions", "BUCKETVERSIONS"},
+						 {"publicAccessBlock", "PUBLIC_ACCESS_BLOCK"}};
+	const char *selector = route ? route->selector : NULL;
+	size_t len = 0;
+
+	if (route && (route->flags & ROUTE_ABSENT))
+		selector = api_absent_feature(r);
+	if (!selector)
+		return *r->key ? "OBJECT" : *r->bucket ? "BUCKET" : "SERVICE";
+	if (request_param(r, "partNumber"))
+		return "PART";
+	if (*r->key && !strcmp(selector, "tagging"))
+		return "OBJECT_TAGGING";
+	for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+		if (!strcmp(selector, names[n].name))
+			return names[n].value;
+	for (; selector[len] && len + 1 < ROUTE_RESOURCE_MAX; len++)
+		buf[len] =
+			(char)(selector[len] == '-' ? '_' : toupper((unsigned char)selector[len]));
+	buf[len] = 0;
+	return buf;
 }
 
 enum fault route_find(const struct request *r, const struct route **out, const char **culprit)

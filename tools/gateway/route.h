@@ -11,6 +11,8 @@
 
 #include "tools/gateway/api.h"
 
+#define ROUTE_RESOURCE_MAX 32u
+
 enum route_scope { ROUTE_SERVICE, ROUTE_BUCKET, ROUTE_OBJECT };
 
 enum route_flags {
@@ -24,6 +26,9 @@ enum route_flags {
 	ROUTE_PUBLIC_GET = 128, /* a bucket can allow it to everyone, as POLICY_GET */
 	ROUTE_PUBLIC_LIST = 256,
 	ROUTE_PUBLIC_LOCATE = 512,
+	ROUTE_LISTS = 1024, /* it shows only the keys that have its parameter `prefix` */
+	ROUTE_ANY_PREFIX =
+		2048, /* of a bucket: an access key that is limited to a prefix may ask */
 };
 
 struct route {
@@ -34,6 +39,10 @@ struct route {
 	const char *params;   /* those that it may have, each followed by a space */
 	api_fn *run, *begin;  /* begin may be NULL */
 };
+
+/* Its name in an access log, such as OBJECT or LIFECYCLE.  route may be NULL. */
+const char *route_resource(const struct route *route, const struct request *r,
+			   char buf[ROUTE_RESOURCE_MAX]);
 
 /* *culprit: the header or parameter that is refused, if that is the cause. */
 enum fault route_find(const struct request *r, const struct route **out, const char **culprit);

@@ -18,6 +18,7 @@ struct sink {
 	uint64_t size;           /* with what is in the buffer */
 	uint64_t synced_size;
 	uint32_t denied; /* the permissions of classes that cannot read something that was copied */
+	struct audience audience; /* who can read all that was copied */
 	uint8_t *buf;
 	size_t len, cap;
 };

@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <strings.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 const struct sum_names sum_names[SUM_KINDS] = {
 	[SUM_NONE] = {"", "", ""},
 	[SUM_CRC32] = {"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32"},
@@ -12,6 +15,11 @@ const struct sum_names sum_names[SUM_KINDS] = {
 	[SUM_CRC64NVME] = {"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME"},
 	[SUM_SHA1] = {"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1"},
 	[SUM_SHA256] = {"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256"},
+	[SUM_SHA512] = {"SHA512", "x-amz-checksum-sha512", "ChecksumSHA512"},
+	[SUM_MD5] = {"MD5", "x-amz-checksum-md5", "ChecksumMD5"},
+	[SUM_XXHASH64] = {"XXHASH64", "x-amz-checksum-xxhash64", "ChecksumXXHASH64"},
+	[SUM_XXHASH3] = {"XXHASH3", "x-amz-checksum-xxhash3", "ChecksumXXHASH3"},
+	[SUM_XXHASH128] = {"XXHASH128", "x-amz-checksum-xxhash128", "ChecksumXXHASH128"},
 };
 
 /* Reflected: the highest bit is the coefficient of x^0. */
@@ -133,18 +141,64 @@ static EVP_MD_CTX *start_hash(struct summer *s, const EVP_MD *type)
 	return md;
 }
 
+static const EVP_MD *openssl_type(enum sum_kind kind)
+{
+	switch (kind) {
+	case SUM_SHA1:
+		return EVP_sha1();
+	case SUM_SHA256:
+		return EVP_sha256();
+	case SUM_SHA512:
+		return EVP_sha512();
+	case SUM_MD5:
+		return EVP_md5();
+	default:
+		return NULL;
+	}
+}
+
+/* Both widths of XXH3 have the same state, and the same functions to reset and to update it. */
+static void reset_xxhash(struct summer *s)
+{
+	s->failed |=
+		(s->xxh64 && XXH64_reset(s->xxh64, 0)) || (s->xxh3 && XXH3_64bits_reset(s->xxh3));
+}
+
+/* S3 has them in big-endian order, which is xxHash's canonical one. */
+static void take_xxhash(struct summer *s, uint8_t *out)
+{
+	if (s->kind == SUM_XXHASH64) {
+		put_be64(out, XXH64_digest(s->xxh64));
+	} else if (s->kind == SUM_XXHASH3) {
+		put_be64(out, XXH3_64bits_digest(s->xxh3));
+	} else if (s->kind == SUM_XXHASH128) {
+		const XXH128_hash_t hash = XXH3_128bits_digest(s->xxh3);
+
+		put_be64(out, hash.high64);
+		put_be64(out + 8, hash.low64);
+	}
+	reset_xxhash(s);
+}
+
 void summer_init(struct summer *s, enum sum_kind kind, bool with_md5)
 {
 	*s = (struct summer){.kind = kind};
-	if (kind == SUM_SHA1 || kind == SUM_SHA256)
-		s->sha = start_hash(s, kind == SUM_SHA1 ? EVP_sha1() : EVP_sha256());
+	if (openssl_type(kind))
+		s->hash = start_hash(s, openssl_type(kind));
+	else if (kind == SUM_XXHASH64)
+		s->failed = !(s->xxh64 = XXH64_createState());
+	else if (kind == SUM_XXHASH3 || kind == SUM_XXHASH128)
+		s->failed = !(s->xxh3 = XXH3_createState());
+	reset_xxhash(s);
 	if (with_md5)
 		s->md5 = start_hash(s, EVP_md5());
 }
 
 void summer_fini(struct summer *s)
 {
-	EVP_MD_CTX_free(s->sha);
+	(void)XXH64_freeState(s->xxh64);
+	(void)XXH3_freeState(s->xxh3);
+	EVP_MD_CTX_free(s->hash);
 	EVP_MD_CTX_free(s->md5);
 	*s = (struct summer){.kind = SUM_NONE};
 }
@@ -159,7 +213,9 @@ void summer_add(struct summer *s, struct bytes data)
 		s->crc = checksum_crc32c_more((uint32_t)s->crc, data.p, data.len);
 	else if (s->kind == SUM_CRC64NVME)
 		s->crc = crc64_nvme(s->crc, data.p, data.len);
-	s->failed = (s->sha && !EVP_DigestUpdate(s->sha, data.p, data.len)) ||
+	s->failed = (s->xxh64 && XXH64_update(s->xxh64, data.p, data.len)) ||
+		    (s->xxh3 && XXH3_64bits_update(s->xxh3, data.p, data.len)) ||
+		    (s->hash && !EVP_DigestUpdate(s->hash, data.p, data.len)) ||
 		    (s->md5 && !EVP_DigestUpdate(s->md5, data.p, data.len));
 }
 
@@ -174,5 +230,7 @@ bool summer_take(struct summer *s, struct digest *out)
 	if (sum_is_crc(s->kind))
 		set_crc(&out->sum, s->crc);
 	s->crc = 0;
-	return !s->failed && take_hash(s->sha, out->sum.value) && take_hash(s->md5, out->md5);
+	if (!s->failed)
+		take_xxhash(s, out->sum.value);
+	return !s->failed && take_hash(s->hash, out->sum.value) && take_hash(s->md5, out->md5);
 }

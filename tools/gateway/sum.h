@@ -35,15 +35,15 @@ void sum_append_crc(struct sum *whole, const struct sum *part, uint64_t len);
 struct summer {
 	enum sum_kind kind;
 	uint64_t crc;
-	EVP_MD_CTX *sha, *md5;
+	EVP_MD_CTX *hash, *md5; /* the first is for the checksum */
+	void *xxh64, *xxh3;     /* xxHash's states, whose types are private to each file */
 	bool failed;
 };
 
 void summer_init(struct summer *s, enum sum_kind kind, bool with_md5);
 void summer_fini(struct summer *s);
 void summer_add(struct summer *s, struct bytes data);
-/* Set out->sum, and with_md5 also out->md5 and out->crc; then begin anew.  False: OpenSSL failed.
- */
+/* Set out->sum, and with_md5 also out->md5; then begin anew.  False: a library has failed. */
 bool summer_take(struct summer *s, struct digest *out);
 
 #endif

@@ -8,6 +8,7 @@
 
 #define XATTR_UPLOAD "trusted.veristore.upload"
 #define XATTR_ORIGIN "trusted.veristore.origin"
+#define XATTR_AUDIENCE "trusted.veristore.audience"
 #define ORIGIN_FIXED 8u
 #define RECORD_VERSION 1u
 #define RECORD_FIXED 3u
@@ -184,12 +185,6 @@ enum vs_err upload_may_abort(struct actor *a, const struct upload *u)
 	return err ? err : actor_may_rename(a, &dir, &u->dir);
 }
 
-enum vs_err upload_mark_private(struct actor *a, const struct upload *u)
-{
-	return vfs_setxattr(a->fs, &a->call, u->dir.id, bytes_text(META_HEADER_PREFIX META_PRIVATE),
-			    bytes_text("1"), 0);
-}
-
 void upload_keep_alive(struct actor *a, uint64_t dir)
 {
 	const struct vfs_setattr touch = {.set = VFS_SET_MTIME, .mtime_ns = actor_now_ns(a)};
@@ -224,6 +219,18 @@ enum vs_err upload_part_origin(struct actor *a, uint64_t part, struct upload_ori
 	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
+enum vs_err upload_part_audience(struct actor *a, uint64_t part, struct audience *audience)
+{
+	uint8_t value[AUDIENCE_BYTES_MAX];
+	size_t len;
+	const enum vs_err err =
+		vfs_getxattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
+
+	if (!err)
+		audience_intersect(audience, bytes_of(value, len));
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
 enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
 			    struct sink *content, const struct digest *digest,
 			    const struct upload_origin *origin, struct version *out)
@@ -231,7 +238,7 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 	uint8_t buf[META_DIGEST_MAX], from[ORIGIN_FIXED + META_ETAG_MAX] = {0};
 	char name[PART_NAME_MAX];
 	const int64_t now_ns = actor_now_ns(a);
-	struct vfs_xattr xattrs[2] = {{bytes_text(VFS_XATTR_DIGEST),
+	struct vfs_xattr xattrs[3] = {{bytes_text(VFS_XATTR_DIGEST),
 				       meta_digest_encode(digest, content->size, now_ns, buf)}};
 	struct vfs_placement p = {.dir = u->dir.id,
 				  .path = part_name(number, name),
@@ -243,6 +250,9 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 	size_t len;
 	enum vs_err err = sink_content(content, &p);
 
+	if (content->audience.len)
+		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(XATTR_AUDIENCE),
+							     audience_bytes(&content->audience)};
 	put_le64(from, origin->off);
 	memcpy(from + ORIGIN_FIXED, origin->etag, META_ETAG_MAX);
 	if (*origin->etag)

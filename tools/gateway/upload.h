@@ -10,6 +10,7 @@
  * composite | key.  The upload ends when that attribute is removed; upload_sweep deletes the rest.
  *
  * A part that was copied from the upload's own key has trusted.veristore.origin: u64 offset | ETag.
+ * One that not everybody could read has trusted.veristore.audience (fs/state/audience.h).
  *
  * Thread rule: that of the actor.
  */
@@ -52,8 +53,6 @@ enum vs_err VS_MUST_USE upload_may_list(struct actor *a, const struct upload *u,
 enum vs_err VS_MUST_USE upload_may_list_parts(struct actor *a, const struct upload *u);
 enum vs_err VS_MUST_USE upload_may_abort(struct actor *a, const struct upload *u);
 
-/* Add META_PRIVATE to its headers. */
-enum vs_err VS_MUST_USE upload_mark_private(struct actor *a, const struct upload *u);
 /* Restart the expiry of the upload with this directory.  A failure only leaves it as it was. */
 void upload_keep_alive(struct actor *a, uint64_t dir);
 /* For the put that ends it instead.  That fails with VS_ERR_NODATA if it has ended already. */
@@ -69,6 +68,9 @@ struct upload_origin {
 
 enum vs_err VS_MUST_USE upload_part_origin(struct actor *a, uint64_t part,
 					   struct upload_origin *out);
+/* Restrict an audience by that of the part. */
+enum vs_err VS_MUST_USE upload_part_audience(struct actor *a, uint64_t part,
+					     struct audience *audience);
 /* Add or replace a part.  VS_ERR_NOENT: the upload has ended. */
 enum vs_err VS_MUST_USE upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
 					struct sink *content, const struct digest *digest,

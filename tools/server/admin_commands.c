@@ -213,6 +213,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"bucket_create", .run = serve_bucket_create, .changes = true},
 	{"bucket_delete", .run = serve_bucket_delete, .changes = true},
 	{"key_add", .run = serve_key_create, .changes = true},
+	{"key_add_v3", .run = serve_key_create, .changes = true},
 	{"key_create", .run = serve_key_create, .changes = true},
 	{"key_list", .run = serve_key_list},
 	{"key_delete", .run = serve_key_delete, .lengthy = true, .changes = true},

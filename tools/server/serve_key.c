@@ -5,9 +5,12 @@
 
 #include <stdio.h>
 
-#define PAGE 16u
+#define PAGE 8u
+#define GROUPS_TEXT_MAX (11u * GROUPS_MAX + 1)
 
-_Static_assert(PAGE *(CREDENTIAL_BUCKETS_MAX + 512) < ADMIN_PAYLOAD_MAX, "a page fits a frame");
+_Static_assert(PAGE *(CREDENTIAL_BUCKETS_MAX + CREDENTIAL_PREFIXES_MAX + GROUPS_TEXT_MAX + 512) <
+		       ADMIN_PAYLOAD_MAX,
+	       "a page fits a frame");
 
 /* False: it is missing or too long. */
 static bool text_field(struct bytes request, const char *name, char *out, size_t cap)
@@ -28,8 +31,31 @@ static bool id_field(struct bytes request, const char *name, uint32_t *out)
 	return true;
 }
 
+/* A limit that is given must not be lost, so the two fields come together or not at all. */
+static bool take_prefixes_and_groups(struct bytes request, struct credential *key)
+{
+	char list[GROUPS_TEXT_MAX];
+	struct admin_field f;
+	uint64_t gid;
+
+	if (admin_find(request, "prefixes", ADMIN_TEXT, &f))
+		return true;
+	if (!text_field(request, "prefixes", key->prefixes, sizeof key->prefixes) ||
+	    !text_field(request, "groups", list, sizeof list))
+		return false;
+	for (const char *at = list; *at; at += *at == ' ')
+		if (!text_take_number(&at, UINT32_MAX - 1, &gid) ||
+		    !groups_add(&key->groups, (uint32_t)gid))
+			return false;
+	return true;
+}
+
 static void put_key(const struct credential *key, struct writer *w)
 {
+	struct text groups = {0};
+
+	for (uint32_t n = 0; n < key->groups.count; n++)
+		text_printf(&groups, "%s%u", n ? " " : "", key->groups.gid[n]);
 	admin_put_text(w, "access_key", key->id);
 	admin_put_number(w, "uid", key->uid);
 	admin_put_number(w, "gid", key->gid);
@@ -37,7 +63,10 @@ static void put_key(const struct credential *key, struct writer *w)
 	admin_put_number(w, "read_only", key->read_only);
 	admin_put_number(w, "created_s", key->created_s);
 	admin_put_text(w, "buckets", key->buckets);
+	admin_put_text(w, "prefixes", key->prefixes);
+	admin_put_text(w, "groups", text_string(&groups));
 	admin_put_text(w, "name", key->name);
+	text_fini(&groups);
 }
 
 static void put_reach(struct fs *fs, const struct credential *key, const char *field,
@@ -52,9 +81,17 @@ static void put_reach(struct fs *fs, const struct credential *key, const char *f
 
 static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key, char *why)
 {
-	const enum vs_err err = credential_create(replica_keyspace(replica), key);
+	struct cluster *cluster = replica_cluster(replica);
 	struct credential other;
+	enum vs_err err = cluster && credential_needs_version_3(key)
+				  ? cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, why)
+				  : VS_OK;
 
+	if (!err)
+		err = credential_create(replica_keyspace(replica), key);
+	if (err == VS_ERR_TOOBIG)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the buckets, prefixes and groups of a key may take about 4 KiB in all");
 	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other))
 		snprintf(why, ADMIN_WHY_MAX, "key %s already exists with this access key",
 			 other.name);
@@ -77,6 +114,7 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	    !text_field(request, "buckets", key.buckets, sizeof key.buckets) ||
 	    !id_field(request, "uid", &key.uid) || !id_field(request, "gid", &key.gid) ||
 	    !id_field(request, "read_only", &read_only) ||
+	    !take_prefixes_and_groups(request, &key) ||
 	    (imports && !text_field(request, "secret_key", key.secret, sizeof key.secret)))
 		return VS_ERR_INVAL;
 	key.read_only = read_only;

@@ -10,7 +10,7 @@
 #include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
-#include "tools/gateway/buckets.h"
+#include "tools/gateway/public.h"
 #include "tools/gateway/wire/handshake.h"
 #include "tools/server/abandoned_files.h"
 #include "tools/server/client_report.h"
@@ -241,17 +241,26 @@ static void put_statistics(const struct statistics *s, struct writer *w)
 			log->syncs ? log->batch_records_total * 1000 / log->syncs : 0);
 }
 
+static void put_buckets(const struct admin_commands *c, const char *field,
+			void (*list)(struct fs *fs, struct text *names), struct writer *w)
+{
+	struct text names = {0};
+
+	if (c->config->s3.serves_public)
+		list(c->fs, &names);
+	admin_put_text(w, field, text_string(&names));
+	text_fini(&names);
+}
+
 static void put_s3(const struct admin_commands *c, bool with_names, struct writer *w)
 {
 	const struct gateway_stats *s = c->s3;
-	struct text names = {0};
 
 	admin_put_text(w, "s3_endpoint", c->s3_url);
-	if (with_names && c->config->s3.serves_public)
-		buckets_list_public(c->fs, &names);
-	if (with_names)
-		admin_put_text(w, "s3_public_buckets", text_string(&names));
-	text_fini(&names);
+	if (with_names) {
+		put_buckets(c, "s3_public_buckets", public_list_buckets, w);
+		put_buckets(c, "s3_buckets_needing_policy", public_list_needing_policy, w);
+	}
 	S3_STATISTICS(PUT_METRIC)
 }
 

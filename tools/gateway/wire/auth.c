@@ -38,6 +38,11 @@ static bool is_signed(const struct auth *a, const char *name)
 	return false;
 }
 
+bool auth_leaves_type_open(const struct auth *a)
+{
+	return a->expires && !a->v2_date && !is_signed(a, "content-type");
+}
+
 /* --- what the request claims --- */
 
 /* KEY/DAY/REGION/s3/aws4_request, where DAY is that of the date. */

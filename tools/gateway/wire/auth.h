@@ -35,6 +35,8 @@ enum fault auth_parse(const struct request *r, struct auth *out);
 enum fault auth_check_time(const struct auth *a, int64_t now_s);
 enum fault auth_parse_form(const struct form *f, struct auth *out);
 enum fault auth_verify(struct auth *a, const struct request *r, const char *secret);
+/* Whether the holder of a presigned URL may have chosen the Content-Type, instead of its signer. */
+bool auth_leaves_type_open(const struct auth *a);
 /* Compare in constant time. */
 bool auth_same_signature(const char expected[SIGV4_HEX_MAX], const char *given);
 

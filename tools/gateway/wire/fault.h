@@ -17,6 +17,8 @@
 	X(PREFLIGHT, 400, "BadRequest", "A preflight request needs Origin and Access-Control-Request-Method.") \
 	X(CROSS_ORIGIN, 403, "AccessForbidden", "No CORS rule of the bucket allows this origin, method and headers.") \
 	X(NOT_IMPLEMENTED, 501, "NotImplemented", "This operation or option is not implemented.") \
+	X(FRAMING, 400, "BadRequest", "The length of the request is ambiguous. Send one Content-Length or Transfer-Encoding: chunked, and only valid header names.") \
+	X(NEEDS_UPGRADE, 501, "NotImplemented", "This needs feature level 5. Upgrade every node and client.") \
 	/* authentication */ \
 	X(ANONYMOUS, 403, "AccessDenied", "The request is not signed, and this is not public.") \
 	X(AUTH_HEADER, 400, "AuthorizationHeaderMalformed", "The Authorization header is malformed, or its scope is not DAY/REGION/s3/aws4_request.") \
@@ -25,12 +27,14 @@
 	X(SKEWED, 403, "RequestTimeTooSkewed", "The time of the request is more than 15 minutes from that of the server.") \
 	X(EXPIRED, 403, "AccessDenied", "Request has expired") \
 	X(UNSIGNED_HEADER, 403, "AccessDenied", "The Host header and all x-amz headers must be signed.") \
+	X(UNSIGNED_OVERRIDE, 400, "InvalidRequest", "Request specific response headers cannot be used for anonymous GET requests.") \
 	X(NO_PAYLOAD_HASH, 400, "InvalidRequest", "The header x-amz-content-sha256 is missing.") \
 	X(UNKNOWN_KEY, 403, "InvalidAccessKeyId", "There is no such access key.") \
 	X(SIGNATURE, 403, "SignatureDoesNotMatch", "The signature does not match. Check the secret key.") \
 	/* access */ \
 	X(DENIED, 403, "AccessDenied", "The permissions or flags of a file or directory forbid this.") \
 	X(OTHER_BUCKET, 403, "AccessDenied", "The access key is not for this bucket.") \
+	X(OTHER_PREFIX, 403, "AccessDenied", "The access key is limited to keys with another prefix. A listing must name that prefix too.") \
 	X(OTHER_OWNER, 403, "AccessDenied", "The bucket has another owner than expected.") \
 	X(READ_ONLY_KEY, 403, "AccessDenied", "The access key is read-only.") \
 	X(READ_ONLY_NODE, 403, "AccessDenied", "The file system is read-only on this node.") \
@@ -81,9 +85,9 @@
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
 	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
 	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
-	X(OBJECT_ACL, 501, "NotImplemented", "An object ACL cannot make an object public. The policy or ACL of the bucket must cover it.") \
-	X(HIDDEN_FROM_GRANT, 403, "AccessDenied", "The object would not be public: the user who made the bucket public could not read it. Check the umask of the key and the permissions of the directories.") \
-	X(PUBLIC_BY_POLICY, 501, "NotImplemented", "The policy of the bucket makes the object public, whatever its ACL. Change the policy, or move the object.") \
+	X(PUBLIC_IS_BLOCKED, 403, "AccessDenied", "The public access block of the bucket forbids this.") \
+	X(LIFECYCLE, 400, "InvalidArgument", "A lifecycle rule needs a distinct ID of up to 255 bytes, at least 1 day, a date at midnight UTC, and sizes that an object can have.") \
+	X(LIFECYCLE_ACTION, 400, "InvalidRequest", "A lifecycle rule needs an action, and cannot select uploads by tag or size.") \
 	X(CORS, 400, "InvalidRequest", "Each of up to 100 CORS rules needs origins with at most one '*', and methods among GET, HEAD, PUT, POST and DELETE.") \
 	X(TAG, 400, "InvalidTag", "An object may have 10 tags of 4 KiB in all, and a bucket 50. Keys are distinct and have 1 to 128 characters, values up to 256.") \
 	X(NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket policy does not exist.") \
@@ -108,6 +112,7 @@
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
 	X(SLOW_DOWN, 503, "SlowDown", "Other requests are using all the memory that the option s3-memory allows.") \
+	X(OVERLOAD, 503, "SlowDown", "The endpoint is serving as many requests as the option s3-connections allows.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
 	X(STOPPING, 503, "ServiceUnavailable", "This node is shutting down.") \
 	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")

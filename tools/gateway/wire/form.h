@@ -44,6 +44,7 @@ const char *form_field(const struct form *f, const char *name);
 
 struct form_limits {
 	uint64_t min_len, max_len;
+	bool allows_page; /* the policy itself names a Content-Type that media_type_is_page */
 };
 /* Check the fields against the field "policy", which narrows *limits.  why names a field. */
 enum fault form_check_policy(const struct form *f, const char *bucket, int64_t now_s,

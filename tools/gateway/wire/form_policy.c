@@ -1,6 +1,8 @@
 /* The policy of a form: every condition must hold, and every field must have a condition. */
 #include "tools/gateway/wire/form.h"
 
+#include "tools/gateway/wire/media_type.h"
+
 #include <jansson.h>
 #include <openssl/evp.h>
 #include <strings.h>
@@ -71,6 +73,8 @@ static bool check_field(struct checking *k, const char *name, const json_t *oper
 		value = k->bucket;
 		k->has_bucket = true;
 	}
+	if (!strcasecmp(name, "content-type"))
+		k->limits->allows_page |= media_type_is_page(wanted);
 	for (uint32_t n = 0; n < k->form->count; n++)
 		k->covered[n] |= !strcasecmp(k->form->field[n].name, name);
 	if (is_prefix ? !starts_with(name, value, wanted) : strcmp(value, wanted) != 0)

@@ -24,7 +24,7 @@ static const struct {
 	{"ogg", "audio/ogg"},
 	{"pdf", "application/pdf"},
 	{"png", "image/png"},
-	{"svg", "image/svg+xml"},
+	{"svg", MEDIA_TYPE_SVG},
 	{"txt", "text/plain"},
 	{"vtt", "text/vtt"},
 	{"wasm", "application/wasm"},
@@ -36,6 +36,26 @@ static const struct {
 	{"xml", "application/xml"},
 	{"zip", "application/zip"},
 };
+
+static bool ends_with(const char *s, size_t len, const char *end)
+{
+	return len >= strlen(end) && !strncasecmp(s + len - strlen(end), end, strlen(end));
+}
+
+/*
+ * These are the HTML and XML types of the MIME Sniffing standard, and types that can contain them.
+ * A browser takes the last type of a list.  It guesses an invalid one, but with nosniff never HTML.
+ */
+bool media_type_is_page(const char *type)
+{
+	size_t len;
+
+	type += strspn(type, " \t");
+	len = strcspn(type, "; \t(");
+	return strchr(type, ',') || !strncasecmp(type, "multipart/", strlen("multipart/")) ||
+	       ends_with(type, len, "/html") || ends_with(type, len, "/xml") ||
+	       ends_with(type, len, "+xml") || ends_with(type, len, "/xsl");
+}
 
 const char *media_type_of(const char *name)
 {

@@ -93,6 +93,30 @@ void request_add_header(struct request *r, const char *name, const char *value)
 	r->header_count += h == end;
 }
 
+/* libmicrohttpd 0.9.75 appends a folded line to the name of its header, not to the value. */
+static bool may_be_folded(const char *name, const char *framing_name)
+{
+	return !strncmp(name, framing_name, strlen(framing_name)) && name[strlen(framing_name)];
+}
+
+bool request_has_ambiguous_length(const struct request *r, const char *version)
+{
+	const char *len = request_header(r, "content-length");
+	const char *coding = request_header(r, "transfer-encoding");
+
+	if (r->fault) /* its headers are incomplete */
+		return true;
+	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++)
+		if (!*h->name || h->name[strspn(h->name, REQUEST_TOKEN_CHARS)] ||
+		    strchr(h->value, '\r') || may_be_folded(h->name, "content-length") ||
+		    may_be_folded(h->name, "transfer-encoding"))
+			return true;
+	/* The values of a repeated header have been joined, so they pass neither test. */
+	if (coding)
+		return len || strcasecmp(coding, "chunked") != 0 || !strcmp(version, "HTTP/1.0");
+	return len && !text_number(len, INT64_MAX, &(uint64_t){0});
+}
+
 /* The length of the bucket's name at the start of the host; 0: there is none. */
 static size_t bucket_in_host(const char *host, const char *domain)
 {
@@ -163,7 +187,11 @@ static bool is_default_checksum(const struct s3_header *p)
 	return !strcasecmp(p->name, "x-amz-sdk-checksum-algorithm") ||
 	       (!strncasecmp(p->name, "x-amz-checksum-", 15) &&
 		request_word_in("AAAAAA== AAAAAAAAAAA= 2jmj7l5rSw0yVb/vlWAYkK/YBwk= "
-				"47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU= ",
+				"47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU= "
+				"z4PhNX7vuL3xVChQ1m2AB9Yg5AULVxXcg/SpIdNs6c5H0NE8XYXysP+DGNKH"
+				"fuwvY7kxvUdBeoGlODJ6+SfaPg== "
+				"1B2M2Y8AsgTpgAmY7PhCfg== 70bbN1HY6Zk= LQaABTjTlMI= "
+				"maoG0wFHmNhgAcMkRo1Jfw== ",
 				p->value));
 }
 

@@ -12,6 +12,7 @@
 #define REQUEST_HEAD_MAX 16384u /* bytes of the URI and the headers */
 #define REQUEST_HEADERS_MAX 128u
 #define REQUEST_PARAMS_MAX 32u
+#define REQUEST_TOKEN_CHARS "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 
 /* All strings but the method lie in `text`, so it is not to be copied. */
 struct request {
@@ -32,6 +33,11 @@ struct request {
 void request_init(struct request *r, const char *uri);
 /* The values of a repeated header are joined with commas. */
 void request_add_header(struct request *r, const char *name, const char *value);
+/*
+ * After the last header: whether a proxy could see the request end elsewhere than the HTTP library
+ * does (RFC 9112, 5.1, 5.2, 6.1 and 6.3).  Nothing more may be read from its connection then.
+ */
+bool request_has_ambiguous_length(const struct request *r, const char *version);
 /* After the last header.  A host BUCKET.domain names the bucket.  method outlives r. */
 void request_locate(struct request *r, const char *method, const char *domain);
 /* As request_add_header, but an earlier value is replaced. */

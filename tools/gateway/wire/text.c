@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define BINARY_MAX 32u
+#define BINARY_MAX 64u
 
 /* --- the buffer --- */
 

@@ -12,7 +12,7 @@
 
 #define TEXT_XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 #define TEXT_TIME_MAX 40u
-#define TEXT_BASE64_MAX 64u /* for up to 32 bytes and a suffix */
+#define TEXT_BASE64_MAX 104u /* for up to 64 bytes and a suffix */
 
 /* Zeroed, it is empty. */
 struct text {
@@ -61,7 +61,7 @@ bool text_take_number(const char **s, uint64_t max, uint64_t *out);
 bool text_number(const char *s, uint64_t max, uint64_t *out);
 /* The value of a hexadecimal digit, or -1. */
 int text_hex_digit(char c);
-/* These two succeed if s encodes exactly len bytes, at most 32. */
+/* These two succeed if s encodes exactly len bytes, at most 64. */
 bool text_from_hex(const char *s, uint8_t *out, size_t len);
 bool text_from_base64(const char *s, uint8_t *out, size_t len);
 const char *text_base64(const uint8_t *p, size_t len, char out[TEXT_BASE64_MAX]);
