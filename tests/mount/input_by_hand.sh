@@ -20,6 +20,10 @@ vs_expect 0 '' openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -no
 for file in node-1.identity client-c.identity s3.crt s3.key; do
 	by_hand $file
 done
+by_hand cluster.members
+mv cluster.members.saved cluster.members
+vs_expect 0 '' veristore-admin cert --client later
+vs_expect 0 '' grep -x "cluster=1@$(cl_addr 1)" client-later.identity
 VS_CLIENT='' vs_mount "segment=4M,identity=node-1.identity.saved,cluster=1@$(cl_addr 1),s3=$CL_IP:9000,s3-tls-cert=s3.crt.saved,s3-tls-key=s3.key.saved"
 mkdir "$MNT/bucket" client
 vs_mount_client veristore:// "$T/client" identity=client-c.identity.saved

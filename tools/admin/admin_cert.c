@@ -480,18 +480,18 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 
 static bool load_cluster(struct issuer *is, struct membership *out)
 {
-	char why[CONFIG_WHY_MAX], line[2][CLUSTER_TEXT_MAX] = {"", ""};
+	char why[CONFIG_WHY_MAX], text[4 * CLUSTER_TEXT_MAX] = "", *rest = NULL;
 	BIO *file = open_pem(is, CLUSTER_FILE);
+	const char *members, *next;
 
 	if (!file)
 		return false;
-	for (size_t i = 0; i < 2; i++) {
-		(void)BIO_gets(file, line[i], sizeof line[i]);
-		line[i][strcspn(line[i], "\r\n")] = 0;
-	}
+	(void)BIO_read(file, text, sizeof text - 1);
 	BIO_free(file);
-	is->founded = !strcmp(line[1], CONFIG_IDENTITY_FOUNDED);
-	return !config_members(line[0], out, why) || fail(is, CLUSTER_FILE, why);
+	members = words_next_line(text, &rest);
+	next = words_next_line(NULL, &rest);
+	is->founded = next && !strcmp(next, CONFIG_IDENTITY_FOUNDED);
+	return !config_members(members ? members : "", out, why) || fail(is, CLUSTER_FILE, why);
 }
 
 static bool has_same_ids(const struct membership *a, const struct membership *b)

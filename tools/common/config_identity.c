@@ -38,17 +38,6 @@ static const char *read_head(const char *path, char head[HEAD_MAX])
 	return cause;
 }
 
-/* The next line that is neither empty nor a comment, trimmed.  As strtok_r. */
-static const char *next_line(char *text, char **rest)
-{
-	for (char *line; (line = strtok_r(text, "\r\n", rest)); text = NULL) {
-		line = words_trim(line);
-		if (*line && *line != '#')
-			return line;
-	}
-	return NULL;
-}
-
 /* NULL unless line begins with the name. */
 static const char *value_of(const char *line, const char *name)
 {
@@ -60,7 +49,7 @@ static const char *parse_head(char *head, struct identity *out)
 {
 	char *rest = NULL, unused[CONFIG_WHY_MAX];
 	const bool is_utf16 = words_is_utf16(head);
-	const char *line = next_line(head, &rest), *value;
+	const char *line = words_next_line(head, &rest), *value;
 	struct config parsed = {0};
 
 	if (is_utf16)
@@ -68,13 +57,13 @@ static const char *parse_head(char *head, struct identity *out)
 	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
 		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
 		       "'; create it with veristore-admin cert --cluster";
-	line = next_line(NULL, &rest);
+	line = words_next_line(NULL, &rest);
 	value = value_of(line, "node=");
 	if (value && config_parse_node(value, &parsed, unused))
 		return "its line node= is invalid";
 	out->node = parsed.cluster.node;
-	value = value_of(value ? next_line(NULL, &rest) : line, "cluster=");
-	line = next_line(NULL, &rest);
+	value = value_of(value ? words_next_line(NULL, &rest) : line, "cluster=");
+	line = words_next_line(NULL, &rest);
 	out->founded = line && !strcmp(line, CONFIG_IDENTITY_FOUNDED);
 	return !value || config_members(value, &out->members, unused)
 		       ? "its line cluster= is missing or invalid"

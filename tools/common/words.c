@@ -115,6 +115,16 @@ char *words_trim(char *text)
 	return text;
 }
 
+const char *words_next_line(char *text, char **rest)
+{
+	for (char *line; (line = strtok_r(text, "\r\n", rest)); text = NULL) {
+		line = words_trim(line);
+		if (*line && *line != '#')
+			return line;
+	}
+	return NULL;
+}
+
 bool words_is_utf16(const char *text)
 {
 	return !strncmp(text, "\xff\xfe", 2) || !strncmp(text, "\xfe\xff", 2);

@@ -52,6 +52,9 @@ void words_vline(FILE *f, const char *format, va_list ap) __attribute__((format(
  */
 char *words_trim(char *text);
 
+/* The next line that is neither empty nor a # comment, trimmed; or NULL.  As strtok_r. */
+const char *words_next_line(char *text, char **rest);
+
 /* Whether text begins as the files that Windows PowerShell writes. */
 bool words_is_utf16(const char *text);
 #define WORDS_UTF16 "it is in UTF-16; save it as UTF-8"
