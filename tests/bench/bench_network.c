@@ -114,6 +114,7 @@ static bool create_host(struct network *n, unsigned i)
 	const struct sockaddr_in netmask = socket_address(NETMASK);
 	struct ifreq device = {.ifr_name = "bench0"};
 	struct ifreq address = device, mask = device, mtu = device, up = device;
+	struct ifreq loopback = {.ifr_name = "lo", .ifr_flags = IFF_UP};
 
 	if (unshare(CLONE_NEWNET))
 		return false;
@@ -131,6 +132,7 @@ static bool create_host(struct network *n, unsigned i)
 	       !ioctl(n->probe[i], SIOCSIFADDR, &address) &&
 	       !ioctl(n->probe[i], SIOCSIFNETMASK, &mask) &&
 	       !ioctl(n->probe[i], SIOCSIFMTU, &mtu) && !ioctl(n->probe[i], SIOCSIFFLAGS, &up) &&
+	       !ioctl(n->probe[i], SIOCSIFFLAGS, &loopback) &&
 	       !bind(n->probe[i], (const struct sockaddr *)&at, sizeof at);
 }
 

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PORT 7100u
 #define SILENCE_MS 60000u /* the daemon says something every second */
 #define WAIT_MS 120000u   /* for a leader, and for a node that catches up */
 #define STEP_MS 10u
@@ -141,9 +140,9 @@ static bool prepare(struct nodes *n, const struct network *net, bool tls, unsign
 	return format_security(security, tls, work, "node", i + 1) &&
 	       proc_format(n->options[i], sizeof n->options[i],
 			   "node=%u,cluster=1@%s:%u+2@%s:%u+3@%s:%u%s%s%s%s", i + 1,
-			   net ? net->ip[0] : n->ip, PORT, net ? net->ip[1] : n->ip, PORT + 1,
-			   net ? net->ip[2] : n->ip, PORT + 2, net ? "," : "", net ? security : "",
-			   *options ? "," : "", options) &&
+			   net ? net->ip[0] : n->ip, NODES_PORT, net ? net->ip[1] : n->ip,
+			   NODES_PORT + 1, net ? net->ip[2] : n->ip, NODES_PORT + 2, net ? "," : "",
+			   net ? security : "", *options ? "," : "", options) &&
 	       proc_format(home, sizeof home, "%s/node%u", work, i + 1) &&
 	       (!mkdir(home, 0700) || !access(home, W_OK)) &&
 	       target_init(&n->node[i], TARGET_VERISTORE, home, n->program, n->options[i]) &&
@@ -184,7 +183,7 @@ bool nodes_up_on(struct nodes *n, const struct network *net, bool for_client, co
 bool nodes_add_client(struct nodes *n, const struct network *net, const char *work)
 {
 	if (!proc_format(n->client_source, sizeof n->client_source, "veristore://%s:%u",
-			 net ? net->ip[0] : n->ip, PORT) ||
+			 net ? net->ip[0] : n->ip, NODES_PORT) ||
 	    (net && !format_security(n->client_options, true, work, "client", 1)) ||
 	    !target_init(&n->client, TARGET_VERISTORE, work, n->program, n->client_options))
 		return fail(n, "the path is too long");
@@ -198,9 +197,14 @@ uint64_t nodes_client_requests(struct nodes *n)
 	return status_number(n, NODES, "requests");
 }
 
+uint64_t nodes_leader_number(struct nodes *n, const char *name)
+{
+	return status_number(n, n->leader, name);
+}
+
 uint64_t nodes_log_entries(struct nodes *n)
 {
-	return status_number(n, n->leader, "applied_index");
+	return nodes_leader_number(n, "applied_index");
 }
 
 /* All at once: the last ones could not end in order without the others. */

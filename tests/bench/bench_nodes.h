@@ -16,6 +16,7 @@
 #include "tests/bench/bench_target.h"
 
 #define NODES 3u
+#define NODES_PORT 7100u /* of the first */
 #define OPTIONS_MAX 2048u
 #define NODES_CLIENTS_MAX 256u
 #define NODES_VALUE_MAX (1u << 20)
@@ -58,6 +59,8 @@ bool nodes_add_client(struct nodes *n, const struct network *net, const char *wo
 /* The requests that it has sent, and the entries that the leader has applied. */
 uint64_t nodes_client_requests(struct nodes *n);
 uint64_t nodes_log_entries(struct nodes *n);
+/* A field of the leader's status; 0 if it has none. */
+uint64_t nodes_leader_number(struct nodes *n, const char *name);
 bool nodes_find_leader(struct nodes *n);
 /* Wait until every node has caught up, then transfer leadership to node[i]. */
 bool nodes_set_leader(struct nodes *n, unsigned i);

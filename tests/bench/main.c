@@ -5,6 +5,7 @@
 #include "tests/bench/bench_growth.h"
 #include "tests/bench/bench_mount.h"
 #include "tests/bench/bench_proc.h"
+#include "tests/bench/bench_standby.h"
 #include "tests/bench/bench_table.h"
 #include "tools/common/units.h"
 #include "tools/common/version.h"
@@ -75,6 +76,17 @@ static bool run_cluster(const struct arguments *a)
 	return bench_cluster(&a->c);
 }
 
+static bool run_standby(const struct arguments *a)
+{
+	return bench_standby(&a->c);
+}
+
+static const char *standby_group(size_t i, const char **what)
+{
+	*what = "puts beside a standby, and its lag";
+	return i ? NULL : "standby";
+}
+
 static bool run_everyday(const struct arguments *a)
 {
 	return bench_everyday(&a->m, &a->everyday);
@@ -97,6 +109,8 @@ static const struct suite {
 	 run_mount, bench_mount_group, "plain,pass,veristore"},
 	{"cluster", "replication on three nodes", run_cluster, bench_cluster_group,
 	 "plain,veristore"},
+	{"standby", "three nodes with a standby behind a round trip of 50 ms", run_standby,
+	 standby_group, "veristore"},
 	{"everyday", "common programs on one node and on three, also with network delay",
 	 run_everyday, bench_everyday_group, EVERYDAY_VARIANTS},
 	{"growth", "time and memory as a store grows tenfold, and the cost of snapshots",
