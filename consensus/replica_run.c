@@ -289,7 +289,7 @@ enum vs_err replica_start(struct local_replica *r)
 	if (!err)
 		err = r->config.cluster ? begin_cluster(r) : begin_alone(r);
 	if (!err)
-		replica_set_read_only(&r->base, replica_is_read_only(&r->base));
+		replica_set_read_only(&r->base, r->config.read_only);
 	if (!err && !r->config.stepped)
 		err = start_threads(r);
 	if (!err && !r->config.stepped && r->tier)
@@ -330,7 +330,10 @@ void replica_set_read_only(struct replica *replica, bool read_only)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	atomic_store(&r->base.read_only, read_only);
+	r->config.read_only = read_only;
+	/* A standby's own lack of space must not have it delete or rewrite the cluster's files. */
+	atomic_store(&r->base.read_only,
+		     read_only || (r->cluster && cluster_is_standby(r->cluster)));
 	if (r->cluster)
 		node_set_read_only(cluster_node(r->cluster), read_only);
 	else

@@ -26,11 +26,11 @@ struct stream {
 struct node_transfer_out {
 	bool requested;
 	struct raft_msg request;
-	struct membership members;  /* of the request */
-	uint64_t advanced_ms;       /* when the peer last asked for a new piece */
-	bool contested;             /* another peer has had to wait since then */
-	uint64_t reserved_until_ms; /* no standby has a turn before then */
-	uint32_t base_peer;         /* the last NODE_TRANSFER_BASE */
+	struct membership members; /* of the request */
+	uint64_t advanced_ms;      /* when the peer last asked for a new piece */
+	bool contested;            /* another peer has had to wait since then */
+	uint32_t urgent_peer;      /* the last to ask that is no standby */
+	uint32_t base_peer;        /* the last NODE_TRANSFER_BASE */
 	uint64_t base_index;
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
 	bool unfit;           /* a retry will not help, so another node has to lead */
@@ -165,13 +165,13 @@ static bool has_turn(struct node *n, const struct raft_msg *m) REQUIRES(n->mutex
 
 	/* A standby may need days, and goes on later with the data that it has (C22). */
 	if (membership_is_standby(members, m->to)) {
-		if (n->now_ms < t->reserved_until_ms) {
+		if (is_receiving(n, t->urgent_peer)) {
 			if (!t->requested && t->stream.to == m->to)
 				stream_close(&t->stream);
 			return false;
 		}
 	} else {
-		t->reserved_until_ms = n->now_ms + NODE_TRANSFER_IDLE_MS;
+		t->urgent_peer = m->to;
 		if (!t->requested && membership_is_standby(members, t->stream.to))
 			stream_close(&t->stream);
 	}

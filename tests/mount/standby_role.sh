@@ -69,6 +69,7 @@ vs_expect 0 'veristore_standby_lag_seconds{peer="4"}' cl_admin 1 metrics
 
 # The lag outlasts a change of leader and a restart of all members, and so does the log.
 cl_kill 4
+: >"$T/d4/veristore.log"
 before=$(cl_number 1 node4_lag_ms)
 [ "$before" -ge 1000 ] || fail "a lag of only $before ms"
 vs_expect 0 '' cl_admin 1 transfer-leader 2

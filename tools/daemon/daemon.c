@@ -609,7 +609,8 @@ static bool set_up(struct daemon *d)
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
-	if (report.created && *d->config->cluster.join && clustering_join(d->replica, d->data_dir))
+	if ((report.created || (d->config->cluster.standby && !report.log.last_index)) &&
+	    *d->config->cluster.join && clustering_join(d->replica, d->data_dir))
 		return false;
 	if (fc.resumes && d->config->cluster.node && replica_catch_up(d->replica))
 		return process_cannot_start("stopped while waiting for a majority");
