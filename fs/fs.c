@@ -359,6 +359,11 @@ enum vs_err fs_save_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX])
 	return reach_all_mounts(fs, QUESTION_SAVE_ALL, culprit);
 }
 
+enum vs_err fs_compact(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
+{
+	return compact_all(fs, progress, freed_bytes);
+}
+
 bool fs_has_unsaved_data(const struct fs *fs)
 {
 	return fs->dirty_bytes != 0;

@@ -56,6 +56,10 @@ enum vs_err VS_MUST_USE fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT
 /* Store what readers see of the open files (V32).  Call it before a snapshot or backup. */
 enum vs_err VS_MUST_USE fs_save_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX]);
 
+/* Get back the dead bytes of all files now, adding them to *freed_bytes.  Blocks.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE fs_compact(struct fs *fs, const struct vs_progress *progress,
+				   uint64_t *freed_bytes);
+
 /*
  * What the thread does every commit_ms, once: notifications, then a commit of
  * the files updated in place; and a pass of compaction.  For a stepped fs.

@@ -8,7 +8,7 @@
 
 /* Shares of dead bytes. */
 #define WHOLE 1024u
-#define SHARE_CHANGING (WHOLE / 2)
+#define SHARE_CHANGING (WHOLE / 3)
 #define SHARE_IDLE (WHOLE / 4)
 #define SHARE_MIN (WHOLE / 32)
 
@@ -163,6 +163,8 @@ static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
 	c->is_written_here = is_written_here(fs, id);
 	c->is_in_file = !find_content(fs, c, &o) &&
 			!object_snapshot_index(fs->keys, w->content, &w->snapshot_index);
+	/* Its owner may finish without another byte dying. */
+	c->now.is_unfinished |= !c->is_in_file && c->is_changing && o.saver && o.nlink;
 }
 
 /* --- the rule --- */
@@ -294,6 +296,9 @@ static void end_pass(struct fs *fs, struct compactor *c)
 /* Go on until one window is rewritten or STEP_KEYS are read.  True: the former. */
 static bool advance(struct fs *fs, struct compactor *c, struct pressure p)
 {
+	/* Until it is collected, a deleted content keeps its chunks shared. */
+	if (!c->is_passing && p.is_urgent)
+		space_collect(fs);
 	if (!c->is_passing)
 		begin_pass(fs, c);
 	for (const uint64_t until = c->now.keys + STEP_KEYS; c->now.keys < until;) {

@@ -9,7 +9,7 @@
  *
  * The threshold follows the free space.  It is the share at which the windows that have dead bytes
  * would waste twice that space; on average they are half as dead, so dead bytes and free space stay
- * about equal.  It is at most a half for a file that is being changed and a quarter for any other,
+ * about equal.  It is at most a third for a file that is being changed and a quarter for any other,
  * and at least 1/32.  While space is plentiful, a window in very small pieces is rewritten too.
  *
  * A writer that finds space short takes steps itself (space.h), so no write is refused while a

@@ -15,7 +15,9 @@
 
 #include "fs/draft/reserve.h"
 #include "fs/record/aside.h"
+#include "fs/record/hold.h"
 #include "fs/record/space.h"
+#include "fs/record/unreported.h"
 
 #define REBASE_BYTES (4 * WBUF_BLOCK) /* written again at a time */
 
@@ -166,6 +168,25 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	data_touch(fs, d);
 	data_count(fs, i);
 	return VS_OK;
+}
+
+bool draft_fail_replacement(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	const struct draft *d = inode_draft(i);
+	struct key k;
+
+	/* The call is repeated after the first two, and the third concerns an earlier draft. */
+	if (!draft_replaces(d) || i->name != NAME_LINKED || err == VS_ERR_INTR ||
+	    err == VS_ERR_NOTSUP || err == VS_ERR_LOST)
+		return false;
+	/* Its space is needed at once.  What fails here is left to the end of the session. */
+	if (!aside_end(fs, i, true) && !hold_find(fs, &k, KEY_PENDING_CONTENT, d->content))
+		(void)!object_sweep_key(fs->keys, &k, NULL);
+	space_freed(fs, d->alloc_bytes);
+	space_forget(fs);
+	guard_give_up(fs, i, err);
+	(void)unreported_take(fs, i); /* its writer is told, and the committed version is whole */
+	return true;
 }
 
 enum vs_err draft_read(struct fs *fs, struct inode *i, const struct object *o, uint64_t off,
@@ -425,7 +446,8 @@ enum vs_err draft_resize(struct fs *fs, struct inode *i, struct draft *d, struct
 
 	if (err)
 		return err;
-	if (size < d->size && (o.flags & OBJECT_RESERVED))
+	/* As on ext4, even a truncation to the present size frees what is reserved behind it. */
+	if (size <= d->size && (o.flags & OBJECT_RESERVED))
 		err = reserve_change(fs, i, c, block_up(size), UINT64_MAX, false);
 	if (!err && size < d->size)
 		err = shrink(fs, i, d, c, &o, size);

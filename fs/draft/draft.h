@@ -21,6 +21,11 @@ enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct draft 
 enum vs_err VS_MUST_USE draft_rebase(struct fs *fs, struct inode *i);
 /* O_TRUNC: an empty next version beside the present one. */
 enum vs_err VS_MUST_USE draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c);
+/*
+ * A write or a copy into the file has failed with err.  If it replaces a committed version, give it
+ * up, so that its close cannot commit a part of it (P2).  True: the kernel has to be told.
+ */
+bool draft_fail_replacement(struct fs *fs, struct inode *i, enum vs_err err);
 /* Bytes of the draft (or of the record o when there is none), clipped by the caller. */
 enum vs_err VS_MUST_USE draft_read(struct fs *fs, struct inode *i, const struct object *o,
 				   uint64_t off, void *buf, size_t len);
@@ -48,6 +53,12 @@ enum vs_err VS_MUST_USE draft_stat_id(struct fs *fs, uint64_t id, struct vfs_att
  */
 enum vs_err VS_MUST_USE commit_shadow(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, uint64_t off);
+/*
+ * Whether to keep bytes from off on in the buffer, although they could be stored.  They change
+ * committed ones, and a commit that has all of an update needs no shadow.
+ */
+bool commit_keeps_buffered(struct fs *fs, struct inode *i, const struct draft *d, uint64_t off,
+			   uint64_t len);
 /* Store everything in the buffer; a version beside the record stays beside it. */
 enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* Store or stage one window from the caller's bytes, or from the buffer (buf NULL: it is full

@@ -120,9 +120,11 @@ enum vs_err window_survey(struct fs *fs, struct window *w, uint64_t off,
 
 bool rewrite_suits(const struct fs *fs, const struct object *o, bool is_written_here)
 {
-	return S_ISREG(o->mode) && o->alloc_bytes && !(o->flags & OBJECT_INLINE) &&
-	       (o->nlink || is_written_here) &&
-	       (o->session ? o->session == fs->session : !o->saver);
+	if (!S_ISREG(o->mode) || !o->alloc_bytes || (o->flags & OBJECT_INLINE))
+		return false;
+	if (o->session)
+		return o->session == fs->session;
+	return is_written_here || (o->nlink && !o->saver);
 }
 
 static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct inode *i, struct object_raw *raw,

@@ -58,7 +58,8 @@ enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, uint64_t
  */
 enum vs_err VS_MUST_USE window_rewrite(struct fs *fs, struct inode *i, struct window *w);
 
-/* Whether the record has extents that are of any use, and no other mount is replacing them. */
+/* Whether the record has extents that are of any use, and the file is not another mount's to
+ * change. */
 bool rewrite_suits(const struct fs *fs, const struct object *o, bool is_written_here);
 
 #endif

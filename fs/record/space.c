@@ -10,6 +10,7 @@
 #define EVICT_AHEAD_MAX (256u << 20)
 #define USED_SHARE 8
 #define HEADROOM_CHUNKS 8 /* with less free space, writers take part in compaction */
+#define RETRIES 2u        /* of a refused call; other writers may take what it has waited for */
 #define POLL_MS 20u
 #define RETURN_MS 5000u /* after the grace period, to sweep, collect and report */
 
@@ -185,9 +186,22 @@ static uint64_t returning_bytes(struct fs *fs)
 	return bytes > open.bytes ? bytes - open.bytes : 0;
 }
 
-/* Wait while len bytes do not fit, and what is about to come back would change that. */
-static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t len,
-					    struct replica_space *space, struct left *left)
+/* A write that lacks space. */
+struct need {
+	uint64_t len;
+	bool was_refused; /* by the store, so the likely space is not to be trusted */
+	bool has_gained;  /* something was given up or waited for */
+	struct replica_space *space;
+	struct left *left;
+};
+
+static bool is_met(const struct need *n)
+{
+	return (n->was_refused ? n->left->certain : n->left->likely) >= (int64_t)n->len;
+}
+
+/* Wait while the need is not met, and what is about to come back would change that. */
+static enum vs_err VS_MUST_USE await_return(struct fs *fs, struct need *n)
 {
 	_Atomic uint64_t *stuck = &fs->records->stuck_bytes;
 	uint64_t least = UINT64_MAX;
@@ -195,38 +209,52 @@ static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t len,
 	for (uint32_t ms = 0; ms < fs->grace_ms + RETURN_MS; ms += POLL_MS) {
 		const uint64_t bytes = returning_bytes(fs);
 		/* After the estimate, so that what returns between the two is not missed. */
-		const enum vs_err err = measure(fs, space, left);
+		const enum vs_err err = measure(fs, n->space, n->left);
+		const int64_t missing = (int64_t)n->len - (n->was_refused && n->left->likely > 0
+								   ? -(int64_t)MARGIN_BYTES
+								   : n->left->likely);
 
 		least = bytes < least ? bytes : least;
 		if (bytes < *stuck)
 			*stuck = bytes;
-		if (err || left->likely >= (int64_t)len || !replica_has_leader(fs->replica) ||
-		    bytes < *stuck + (uint64_t)((int64_t)len - left->likely))
+		if (err || is_met(n) || !replica_has_leader(fs->replica) ||
+		    (int64_t)(bytes - *stuck) < missing)
 			return err;
 		if (!ms)
 			replica_kick(fs->replica);
+		n->has_gained = true;
 		fs_sleep(POLL_MS);
 	}
 	*stuck = least;
 	return VS_OK;
 }
 
-/* Steps 2 to 4 of space.h. */
-static enum vs_err VS_MUST_USE reclaim(struct fs *fs, uint64_t len, struct replica_space *space,
-				       struct left *left)
+/* Steps 3 and 4 of space.h. */
+static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 {
-	enum vs_err err = compact(fs, len, space, left);
+	if (replica_is_read_only(fs->replica))
+		return VS_OK;
+	for (;;) {
+		enum vs_err err;
 
-	if (err || left->likely >= (int64_t)len || replica_is_read_only(fs->replica))
-		return err;
-	do {
 		space_collect(fs);
-		err = measure(fs, space, left);
-	} while (!err && left->likely < (int64_t)len && len < space->total_bytes &&
-		 recovered_drop_previous(fs));
-	if (err || left->likely >= (int64_t)len || !fs->grace_ms || fs->config.stepped)
-		return err;
-	return await_return(fs, len, space, left);
+		err = measure(fs, n->space, n->left);
+		if (err || is_met(n) || n->len >= n->space->total_bytes)
+			return err;
+		if (!recovered_drop_previous(fs))
+			return fs->grace_ms && !fs->config.stepped ? await_return(fs, n) : VS_OK;
+		n->has_gained = true;
+	}
+}
+
+bool space_retry(struct fs *fs, enum vs_err err, uint64_t len, uint32_t *attempts)
+{
+	struct replica_space space;
+	struct left left;
+	struct need need = {.len = len, .was_refused = true, .space = &space, .left = &left};
+
+	return err == VS_ERR_NOSPC && fs->grace_ms && ++*attempts <= RETRIES &&
+	       !replica_has_tier(fs->replica) && !reclaim(fs, &need) && need.has_gained;
 }
 
 /* space_left, after doing all that can make room for len bytes. */
@@ -237,7 +265,10 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 		enum vs_err err = await_room(fs, len, &space, left);
 
 		if (!err && len)
-			err = reclaim(fs, len, &space, left);
+			err = compact(fs, len, &space, left);
+		if (!err && len && left->likely < (int64_t)len)
+			err = reclaim(fs,
+				      &(struct need){.len = len, .space = &space, .left = left});
 		if (err || !is_short(&space, left->likely, len)) {
 			fs->records->short_bytes = INT64_MIN;
 			return err;

@@ -2,6 +2,7 @@
 #include "tests/sim/fs_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "fs/record/loss.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
@@ -114,6 +115,43 @@ static void look_again(struct fs_sim *s, uint64_t id, struct blob *const *maybe,
 	/* the background commits such a file only if something was changed, which is not known */
 	if (n->stage == FSM_PENDING && n->append)
 		sim_maybe_committed(s, id);
+}
+
+/*
+ * P2: a write or copy through h has failed, which ends a replacement.  The file is then as a crash
+ * would leave it, and its users close it.  False: it was no replacement.
+ */
+static bool ends_replacement(struct fs_sim *s, const struct sim_handle *h)
+{
+	const uint64_t id = h->id;
+	struct fsm_node *n = fsm_node(&s->now, id);
+	struct blob *have = NULL;
+	struct vfs_attr a;
+
+	if (!handle_is_incomplete(h->h)) {
+		if (n->replace && !n->unsure && n->stage == FSM_SETTLED && n->nlink)
+			sim_wrong(s, "P2: a replacement goes on after a failed write");
+		return false;
+	}
+	sim_calm(s);
+	if (vfs_flush(s->fs, &s->call, h->h) == VS_OK)
+		sim_wrong(s, "P1: the close of a failed replacement succeeds");
+	for (struct sim_handle *user = s->handle; user < s->handle + SIM_HANDLES; user++) {
+		if (!user->h || user->id != id)
+			continue;
+		vfs_release(s->fs, user->h);
+		user->h = NULL;
+		n->opens--;
+	}
+	if (vfs_getattr(s->fs, id, &a) || read_all(s, id, &have) || !n->replace ||
+	    !fsm_may_be(n, have)) {
+		blob_drop(have);
+		return !sim_wrong(s, "P2: a failed replacement does not leave the old version");
+	}
+	fsm_write(n, have, a.mtime_ns);
+	fsm_commit(n);
+	sim_note(s, false);
+	return true;
 }
 
 /* --- open files */
@@ -360,7 +398,7 @@ void sim_op_write(struct fs_sim *s)
 		sim_commits(s, n);
 	got = vfs_write(s->fs, &s->call, h->h, off, buf, len, false);
 	end = sim_end(s, "write", VS_OK, got);
-	if (end == SIM_REFUSED) {
+	if (end == SIM_REFUSED && !ends_replacement(s, h)) {
 		look_again(s, h->id, &wrote, 1, false);
 		sim_maybe_committed(s, h->id);
 	} else if (end == SIM_DONE && h->flags & VFS_OPEN_SYNC) {
@@ -437,6 +475,7 @@ void sim_op_copy(struct fs_sim *s)
 	struct fsm_node *to = b ? fsm_node(&s->now, b->id) : NULL;
 	uint64_t from_off, to_off, len, n, size, copied = 0;
 	struct blob *maybe[2];
+	bool is_short;
 	enum vs_err want = VS_OK, got;
 
 	if (!from || !to || crowded(s, b))
@@ -467,6 +506,7 @@ void sim_op_copy(struct fs_sim *s)
 	if (!want && b->flags & VFS_OPEN_SYNC && sim_needs_commit(to))
 		sim_commits(s, to);
 	got = vfs_copy(s->fs, &s->call, a->h, from_off, b->h, to_off, len, &copied);
+	is_short = !got;
 	if (!got && copied < n && (s->full || s->mishap))
 		got = s->full ? VS_ERR_NOSPC : VS_ERR_IO_READ;
 	if (env_mem_is_off(s->env))
@@ -478,7 +518,7 @@ void sim_op_copy(struct fs_sim *s)
 		got = VS_ERR_CORRUPT_CHUNK;
 	if (s->mishap == FS_SIM_MEMORY && got == VS_ERR_IO_READ)
 		got = VS_ERR_NOMEM;
-	if (sim_end(s, "copy", want, got) == SIM_REFUSED) {
+	if (sim_end(s, "copy", want, got) == SIM_REFUSED && (is_short || !ends_replacement(s, b))) {
 		look_again(s, b->id, maybe, 2, false);
 		if (b->flags & VFS_OPEN_SYNC)
 			sim_maybe_committed(s, b->id);

@@ -9,6 +9,7 @@
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
+#include "fs/record/space.h"
 #include "tests/unit/test_fs_util.h"
 
 #define ROOT OBJECT_ROOT
@@ -19,16 +20,18 @@ enum { BLOCK = 4096 };
 struct pattern {
 	const char *what;
 	uint32_t count, len, stride;
-	bool many; /* more than one transaction takes */
+	bool has_shadow;    /* it is too large for the buffer */
+	uint32_t dirty_mib; /* 0: the least */
 };
 
 static const struct pattern updates[] = {
-	{"a few blocks", 5, BLOCK, 10 * BLOCK, false},
-	{"blocks of one chunk", 8, BLOCK, 2 * BLOCK, false},
-	{"parts of blocks", 40, 100, 3 * BLOCK + 50, false},
-	{"more ranges than fit", 300, 2000, 2 * BLOCK, true},
-	{"whole chunks", 20, CHUNK, CHUNK, true},
-	{"more bytes than fit", 70, CHUNK + BLOCK, 2 * CHUNK, true},
+	{"a few blocks", 5, BLOCK, 10 * BLOCK, false, 0},
+	{"blocks of one chunk", 8, BLOCK, 2 * BLOCK, false, 0},
+	{"parts of blocks", 40, 100, 3 * BLOCK + 50, false, 0},
+	{"more ranges than fit", 300, 2000, 2 * BLOCK, false, 0},
+	{"whole chunks", 6, CHUNK, CHUNK, false, 0},
+	{"more chunks than a step carries", 66, CHUNK, CHUNK, false, 16},
+	{"more bytes than the buffer takes", 70, CHUNK + BLOCK, 2 * CHUNK, true, 0},
 };
 
 static uint64_t size_of(const struct pattern *u)
@@ -77,6 +80,13 @@ static char version_of(struct world *w, uint64_t id, const struct pattern *u, ui
 	return v;
 }
 
+static void begin_world(struct world *w, const struct pattern *u, uint64_t seed)
+{
+	*w = (struct world){.env = env_mem_new(seed), .dirty_bytes = (uint64_t)u->dirty_mib << 20};
+	w->cache_bytes = u->dirty_mib ? 32u << 20 : 0;
+	world_up(w);
+}
+
 static uint64_t old_file(struct world *w, const struct pattern *u)
 {
 	struct vfs_handle *h = create(w, ROOT, "f");
@@ -100,7 +110,7 @@ static bool update_once(const struct pattern *u, uint32_t k, enum env_mem_crash 
 	char v;
 	uint64_t id;
 
-	world_new(&w, k);
+	begin_world(&w, u, k);
 	id = old_file(&w, u);
 	h = open_id(&w, id, VFS_OPEN_WRITE);
 	env_mem_fail_at(w.env, k, ENV_MEM_FAIL_POWER);
@@ -142,23 +152,63 @@ static void updates_wait_for_the_commit(void **state)
 		struct world w;
 		uint64_t id;
 
-		world_new(&w, n + 1);
+		begin_world(&w, &updates[n], n + 1);
 		id = old_file(&w, &updates[n]);
 		h = open_id(&w, id, VFS_OPEN_WRITE);
 		write_ranges(&w, h, &updates[n], 'n');
 		assert_int_equal(inode_draft(h->inode)->state == DATA_SHADOW,
-				 updates[n].many && updates[n].len > BLOCK);
+				 updates[n].has_shadow);
 		world_crash(&w, ENV_MEM_KEEP);
 		assert_int_equal(version_of(&w, id, &updates[n], 0), 'o');
 		world_free(&w);
 	}
 }
 
+/* The log entries of one update, with those that collect its garbage. */
+static uint64_t entries_for(uint32_t file_chunks, uint32_t chunks, bool copies)
+{
+	static const uint8_t data[CHUNK];
+	struct world w = {.env = env_mem_new(1),
+			  .cache_bytes = 64u << 20,
+			  .dirty_bytes = 16u << 20,
+			  .stepped = true};
+	struct vfs_handle *seed, *h;
+	uint64_t entries, copied;
+
+	world_up(&w);
+	seed = create(&w, ROOT, "seed");
+	for (uint64_t n = 0; n < 100; n++)
+		OK(vfs_write(w.fs, &w.c, seed, n * CHUNK, data, CHUNK, false));
+	h = create(&w, ROOT, "f");
+	for (uint64_t n = 0; n < file_chunks; n += 100)
+		OK(vfs_copy(w.fs, &w.c, seed, 0, h, n * CHUNK, 100 * CHUNK, &copied));
+	OK(vfs_fsync(w.fs, &w.c, h));
+	entries = replica_last_index(w.replica);
+	if (copies)
+		OK(vfs_copy(w.fs, &w.c, seed, 0, h, CHUNK, chunks * CHUNK, &copied));
+	for (uint64_t n = 1; n <= chunks && !copies; n++)
+		OK(vfs_write(w.fs, &w.c, h, n * CHUNK, data, CHUNK, false));
+	close_handle(&w, h);
+	space_collect(w.fs);
+	entries = replica_last_index(w.replica) - entries;
+	close_handle(&w, seed);
+	world_free(&w);
+	return entries;
+}
+
+static void an_update_costs_the_same_in_a_large_file(void **state)
+{
+	(void)state;
+	assert_int_equal(entries_for(7000, 1, false), 1);
+	assert_int_equal(entries_for(7000, 4, true), 1);
+	assert_int_equal(entries_for(7000, 80, false), entries_for(100, 80, false));
+}
+
 /* With the smallest cache a transaction takes few changes: truncating, overwriting, copying and
  * punching a file of many small extents goes on in steps. */
 static void small_cache(void **state)
 {
-	const struct pattern pieces = {"every second block", 600, BLOCK, 2 * BLOCK, true};
+	const struct pattern pieces = {"every second block", 600, BLOCK, 2 * BLOCK, false, 0};
 	struct vfs_setattr s = {.set = VFS_SET_SIZE, .size = BLOCK + 1};
 	struct vfs_handle *h, *to;
 	struct vfs_attr a;
@@ -484,6 +534,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(updates_are_atomic),
 		cmocka_unit_test(updates_wait_for_the_commit),
+		cmocka_unit_test(an_update_costs_the_same_in_a_large_file),
 		cmocka_unit_test(small_cache),
 		cmocka_unit_test(pieces_are_joined),
 		cmocka_unit_test(old_chunks_go),

@@ -29,6 +29,7 @@ struct world {
 	struct fs *fs;
 	struct vfs_call c;
 	uint64_t cache_bytes; /* 0: enough; may be changed before a start */
+	uint64_t dirty_bytes; /* 0: the least; likewise */
 	enum vs_err device;   /* what the replica reported */
 	bool stepped;         /* one thread */
 	const struct tier_config *tier;
@@ -56,7 +57,8 @@ static inline void world_up(struct world *w)
 				    .arg = w,
 				    .stepped = w->stepped,
 				    .tier = w->tier};
-	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = w->stepped};
+	struct fs_config fc = {.dirty_bytes = w->dirty_bytes ? w->dirty_bytes : FS_DIRTY_MIN,
+			       .stepped = w->stepped};
 	struct store_report report;
 
 	w->device = VS_OK;

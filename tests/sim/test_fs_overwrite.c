@@ -1,0 +1,214 @@
+/*
+ * A database on a nearly full disk (P7, V35): a file that takes 80 % of the space is overwritten at
+ * random, in pages of any size, on one node, on a member and on a client.  Every call has to
+ * succeed, and to return within CALL_MS of simulated time.  VS_SEED_FIRST and VS_SEEDS choose runs.
+ */
+#include "tests/lib/rand.h"
+#include "tests/lib/verify.h"
+#include "tests/sim/client_group.h"
+
+#include <pthread.h>
+
+#define CHUNK (64u << 10)
+#define SEGMENT (512u << 10)
+#define DISK_BYTES (24u << 20)
+#define CALL_MS 10000u
+
+enum place { ALONE, MEMBER, CLIENT, PLACES };
+
+struct run {
+	uint64_t seed;
+	enum place place;
+	struct group group;
+	struct env_mem *disk; /* these three if it is alone */
+	struct store *store;
+	struct replica *replica;
+	struct fs *fs;
+	uint8_t *want;
+	size_t size;
+	uint64_t file;
+	_Atomic uint64_t calls;
+	_Atomic bool has_ended;
+};
+
+static void *watch(void *arg)
+{
+	struct run *r = arg;
+	uint64_t calls = 0;
+
+	for (uint32_t ms = 0; !r->has_ended; ms = calls == r->calls ? ms + 100 : 0) {
+		if (ms >= CALL_MS) {
+			fprintf(stderr, "seed %llu: call %llu makes no progress\n",
+				(unsigned long long)r->seed, (unsigned long long)calls);
+			abort();
+		}
+		calls = r->calls;
+		usleep(100000);
+	}
+	return NULL;
+}
+
+static void check(struct run *r, enum vs_err err)
+{
+	if (err)
+		fail_msg("seed %llu: call %llu: %s", (unsigned long long)r->seed,
+			 (unsigned long long)r->calls, vs_err_text(err));
+	r->calls++;
+}
+
+static void start_alone(struct run *r)
+{
+	struct store_report report;
+
+	OK(store_open(&(struct store_config){.env = env_mem_env(r->disk),
+					     .cache_bytes = 32u << 20,
+					     .chunk_bytes = CHUNK,
+					     .segment_bytes = SEGMENT,
+					     .create = true},
+		      &report, &r->store));
+	OK(replica_open(&(struct replica_config){.store = r->store}, &r->replica));
+	OK(fs_new(&(struct fs_config){.replica = r->replica, .dirty_bytes = FS_DIRTY_MIN}, &r->fs));
+}
+
+static void stop_alone(struct run *r)
+{
+	char why[256] = "";
+
+	OK(fs_free(r->fs));
+	replica_close(r->replica);
+	if (!verify_accounts(r->store, why, sizeof why))
+		fail_msg("%s", why);
+	OK(store_close(r->store));
+}
+
+static uint32_t mount_of(const struct run *r)
+{
+	return r->place == CLIENT ? A : r->group.member;
+}
+
+static void start(struct run *r)
+{
+	if (r->place == ALONE) {
+		coop_begin(r->seed, 30);
+		r->disk = env_mem_new(r->seed);
+		env_mem_set_capacity(r->disk, DISK_BYTES);
+		start_alone(r);
+		return;
+	}
+	begin_from(&r->group, (struct mesh_config){.count = 3, .segment_bytes = SEGMENT}, false);
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(r->group.m, id), DISK_BYTES);
+	pass_ms(3000);
+	r->fs = r->group.fs[mount_of(r)];
+}
+
+/* What was dead before a restart has to come back after it. */
+static void restart(struct run *r)
+{
+	if (r->place == ALONE) {
+		stop_alone(r);
+		start_alone(r);
+		return;
+	}
+	mesh_stop(r->group.m, mount_of(r));
+	mesh_start(r->group.m, mount_of(r));
+	r->fs = r->group.fs[mount_of(r)];
+	check(r, vfs_fresh(r->fs));
+}
+
+static void fill(struct run *r, struct rnd *rnd)
+{
+	struct replica_capacity capacity;
+	struct vfs_handle *h;
+	struct vfs_attr a;
+
+	OK(replica_capacity(r->fs->replica, 0, &capacity));
+	r->size = capacity.total_bytes / 100 * 80;
+	assert_in_range(r->size, DISK_BYTES / 3, DISK_BYTES);
+	r->want = malloc(r->size);
+	rnd_fill(rnd, r->want, r->size);
+	OK(vfs_create(r->fs, &r->group.c, OBJECT_ROOT, bytes_text("image"), 0644, VFS_OPEN_WRITE,
+		      &h, &a));
+	r->file = a.id;
+	for (size_t off = 0; off < r->size; off += CHUNK)
+		check(r, vfs_write(r->fs, &r->group.c, h, off, r->want + off,
+				   r->size - off < CHUNK ? r->size - off : CHUNK, false));
+	check(r, vfs_flush(r->fs, &r->group.c, h));
+	vfs_release(r->fs, h);
+}
+
+/* Replace about half of the file's blocks, and compare all of it. */
+static void overwrite(struct run *r, struct rnd *rnd, uint32_t page, uint32_t batch)
+{
+	const size_t count = r->size / (page < 4096 ? 4096 : page) / 2;
+	struct vfs_handle *h;
+	uint8_t got[CHUNK];
+	size_t len;
+
+	check(r, vfs_open(r->fs, &r->group.c, r->file, VFS_OPEN_WRITE, &h));
+	for (size_t n = 1; n <= count; n++) {
+		const size_t off = rnd_below(rnd, r->size / page) * page;
+
+		rnd_fill(rnd, r->want + off, page);
+		check(r, vfs_write(r->fs, &r->group.c, h, off, r->want + off, page, false));
+		if (n % batch == 0 || n == count)
+			check(r, vfs_fsync(r->fs, &r->group.c, h));
+	}
+	for (size_t off = 0; off < r->size; off += len) {
+		check(r, vfs_read(r->fs, h, off, got, sizeof got, &len));
+		assert_true(len && !memcmp(got, r->want + off, len));
+	}
+	vfs_release(r->fs, h);
+}
+
+static void run_seed(uint64_t seed)
+{
+	static const uint32_t pages[] = {4096, 8192, 16384, 512, 6000, CHUNK, CHUNK + 4096};
+	struct run r = {.seed = seed, .place = seed % PLACES};
+	const uint32_t page = pages[seed % (sizeof pages / sizeof *pages)];
+	struct rnd rnd = rnd_of(seed);
+	const uint32_t batch = 4u << rnd_below(&rnd, 7);
+	pthread_t watchdog;
+
+	start(&r);
+	assert_false(pthread_create(&watchdog, NULL, watch, &r));
+	fill(&r, &rnd);
+	overwrite(&r, &rnd, page, batch);
+	restart(&r);
+	overwrite(&r, &rnd, page, batch);
+	overwrite(&r, &rnd, page, batch);
+	r.has_ended = true;
+	assert_false(pthread_join(watchdog, NULL));
+	if (r.place == ALONE) {
+		stop_alone(&r);
+		env_mem_free(r.disk);
+	} else {
+		mesh_free(r.group.m);
+	}
+	free(r.want);
+}
+
+static uint64_t setting(const char *name, uint64_t otherwise)
+{
+	const char *text = getenv(name);
+
+	return text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static void V35_a_file_of_80_percent_is_overwritten_without_end(void **state)
+{
+	const uint64_t first = setting("VS_SEED_FIRST", 0);
+
+	(void)state;
+	for (uint64_t seed = first; seed < first + setting("VS_SEEDS", 7); seed++)
+		run_seed(seed);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(V35_a_file_of_80_percent_is_overwritten_without_end),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
