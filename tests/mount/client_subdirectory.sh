@@ -70,13 +70,21 @@ fi
 
 vs_wait 60 cl_admin 1 snapshot create before >"$T/snapshot.err" 2>&1 || fail "cannot take a snapshot"
 
-# A restore above the directory takes the mount to /.recovered, where nothing new may be written.
-mkdir -p "$all/jobs/one" && echo first >"$all/jobs/one/log" || fail "cannot write"
+# A restore leaves the directory in place, unless the snapshot lacks it.  That takes the mount to
+# /.recovered, where nothing new may be written.
+mkdir "$all/jobs" || fail "cannot write"
+vs_expect 0 '' cl_admin 1 snapshot create empty
+mkdir -p "$all/jobs/"{one,two} && echo first >"$all/jobs/one/log" || fail "cannot write"
 vs_expect 0 '' cl_admin 1 snapshot create jobs
 client_start job 1/jobs/one
-client_start idle 1/jobs
-echo second >>"$T/job/log" || fail "cannot append"
+client_start idle 1/jobs/two
+echo undone >>"$T/job/log" || fail "cannot append"
 vs_expect 0 .recovered cl_admin 1 snapshot restore --yes jobs /jobs
+client_holds job log first
+vs_expect 0 healthy client_admin job health
+rm -r "$all"/.recovered/*
+echo second >>"$T/job/log" || fail "cannot append"
+vs_expect 0 .recovered cl_admin 1 snapshot restore --yes empty /jobs
 vs_expect 1 Read-only tee -a "$T/job/log" </dev/null
 vs_expect 1 Read-only tee "$T/job/new" </dev/null
 vs_expect 1 Read-only chmod 600 "$T/job/log"
@@ -87,6 +95,7 @@ vs_wait 60 grep -q 'VS7007.*mount again' "$T/job.err" || fail "the replacement i
 client_reports idle directory-replaced
 client_stop idle
 client_stop job
+vs_expect 0 restored cl_admin 1 snapshot restore --yes jobs /jobs/one
 client_start job 1/jobs/one
 client_holds job log first
 client_stop job
