@@ -81,25 +81,21 @@ uint64_t cluster_expiries(struct cluster *c)
 
 static void report_return(struct cluster *c, const struct absence *a, uint32_t losses)
 {
-	char text[192];
+	const bool has_lost = a->state == ABSENCE_RELEASED || losses;
+	char text[192] = "this node was away, and goes on with all its locks and open files";
 
 	if (a->state == ABSENCE_RELEASED)
 		snprintf(text, sizeof text,
-			 "this node was away, and its session has expired: its locks, unfinished "
-			 "files and unsaved writes are lost, and their descriptors fail with EIO");
+			 "this node was away too long, and its session has expired: descriptors "
+			 "with "
+			 "locks, new files or mappings fail with EIO");
 	else if (losses)
-		snprintf(text, sizeof text,
-			 "this node was away, and its session has expired in part: others have "
-			 "taken "
-			 "or changed %u of its locks and files, whose descriptors fail with EIO",
-			 losses);
-	else
-		snprintf(text, sizeof text,
-			 "this node was away, and continues with all its locks and open files");
-	cluster_say(c,
-		    a->state == ABSENCE_RELEASED || losses ? NODE_NEWS_SESSION_LOST
-							   : NODE_NEWS_MEMBERS,
-		    text);
+		snprintf(
+			text, sizeof text,
+			"this node was away too long: others have taken or changed %u of its locks "
+			"and files, whose descriptors fail with EIO",
+			losses);
+	cluster_say(c, has_lost ? NODE_NEWS_SESSION_LOST : NODE_NEWS_MEMBERS, text);
 }
 
 enum vs_err cluster_return(struct cluster *c)
