@@ -122,9 +122,9 @@ int64_t replica_grace_ns(struct replica *r)
 	return r->ops->grace_ns(r);
 }
 
-enum vs_err replica_ids(struct replica *r, struct replica_ids *out)
+enum vs_err replica_ids(struct replica *r, uint64_t volume, struct replica_ids *out)
 {
-	return r->ops->ids(r, out);
+	return r->ops->ids(r, volume, out);
 }
 
 uint64_t replica_last_index(struct replica *r)

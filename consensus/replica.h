@@ -74,7 +74,7 @@ struct replica_ids {
 	uint64_t end;                    /* above all whose node's changes are visible here */
 	uint64_t unused_from, unused_to; /* not these: this node will give them out next */
 };
-enum vs_err VS_MUST_USE replica_ids(struct replica *r, struct replica_ids *out);
+enum vs_err VS_MUST_USE replica_ids(struct replica *r, uint64_t volume, struct replica_ids *out);
 
 /* As keyspace_propose.  On VS_OK the change survives kill -9, but not yet a power loss. */
 enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,

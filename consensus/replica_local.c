@@ -8,6 +8,7 @@
 #include "engine/object/object_sharing.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
+#include "engine/store/store_volume.h"
 
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
 _Static_assert(REPLICA_RESERVATIONS == WITNESS_OWN_SLOTS, "slots are passed on unchanged");
@@ -69,11 +70,11 @@ static int64_t local_grace_ns(struct replica *replica)
 
 /* --- reading and changing --- */
 
-static enum vs_err local_ids(struct replica *replica, struct replica_ids *out)
+static enum vs_err local_ids(struct replica *replica, uint64_t volume, struct replica_ids *out)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	store_unused_ids(r->store, &out->unused_from, &out->unused_to);
+	store_unused_volume_ids(r->store, volume, &out->unused_from, &out->unused_to);
 	return store_ids_end(r->store, &out->end);
 }
 
@@ -241,6 +242,20 @@ static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
 	return store_new_ids(r->store, count, first);
 }
 
+static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)
+{
+	const struct local_replica *r = self;
+
+	return store_new_volume_ids(r->store, volume, count, first);
+}
+
+static bool may_have_volumes(void *self)
+{
+	const struct local_replica *r = self;
+
+	return keyspace_may_have_volumes(store_keyspace(r->store));
+}
+
 static uint32_t changes_max(void *self)
 {
 	const struct local_replica *r = self;
@@ -270,6 +285,8 @@ const struct keyspace_ops replica_keyspace_ops = {
 	.propose = propose,
 	.sync = sync_index,
 	.new_ids = new_ids,
+	.new_volume_ids = new_volume_ids,
+	.may_have_volumes = may_have_volumes,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
 	.expiry = expiry,

@@ -13,7 +13,7 @@ struct replica_ops {
 	bool (*has_leader)(struct replica *r);
 	uint64_t (*mono_ns)(struct replica *r);
 	int64_t (*grace_ns)(struct replica *r);
-	enum vs_err (*ids)(struct replica *r, struct replica_ids *out);
+	enum vs_err (*ids)(struct replica *r, uint64_t volume, struct replica_ids *out);
 	uint64_t (*last_index)(struct replica *r);
 	void (*sync_async)(struct replica *r, struct sync_waiter *w);
 	enum vs_err (*barrier)(struct replica *r);

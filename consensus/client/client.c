@@ -69,7 +69,7 @@ static bool is_upgraded(struct replica *replica)
 	return upgraded;
 }
 
-static enum vs_err ids(struct replica *r, struct replica_ids *out)
+static enum vs_err ids(struct replica *r, uint64_t volume, struct replica_ids *out)
 {
 	struct client *c = client_of(r);
 	uint8_t value[8] = {0};
@@ -78,8 +78,8 @@ static enum vs_err ids(struct replica *r, struct replica_ids *out)
 	enum vs_err err;
 
 	mutex_lock(&c->mutex);
-	out->unused_from = c->next_id;
-	out->unused_to = c->ids_end;
+	out->unused_from = id_ranges_get(&c->ids, volume).next;
+	out->unused_to = id_ranges_get(&c->ids, volume).end;
 	mutex_unlock(&c->mutex);
 	/* df opens the mount point, which must not wait for a member. */
 	out->end = UINT64_MAX;

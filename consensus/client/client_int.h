@@ -25,6 +25,7 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
+#include "engine/store/id_ranges.h"
 
 #define RENEWAL_TOKEN (WIRE_TOKENS - 1) /* no call takes it */
 #define UNFIT_TEXT "it has no contact with a majority of the members, or its disk cannot keep up"
@@ -125,7 +126,8 @@ struct client {
 	uint64_t last_index;
 	_Atomic uint64_t date_offset_ns; /* the member's date less the monotonic time; or 0 */
 	uint64_t pulse_offset_ns;        /* the same by the last pulse alone; of the receiver */
-	uint64_t next_id, ids_end;
+	struct id_ranges ids;
+	_Atomic bool member_knows_volumes; /* it speaks WIRE_VERSION */
 	uint64_t grace_ns;
 	struct chunk_id damaged; /* the last one that was reported */
 

@@ -354,36 +354,50 @@ static enum vs_err sync_index(void *self, uint64_t index)
 	return VS_OK;
 }
 
-static bool take_ids(struct client *c, uint32_t count, uint64_t *first) EXCLUDES(c->mutex)
+static bool take_ids(struct client *c, uint64_t volume, uint32_t count, uint64_t *first)
+	EXCLUDES(c->mutex)
 {
 	bool enough;
 
 	mutex_lock(&c->mutex);
-	enough = c->ids_end - c->next_id >= count && c->next_id >= c->status.ids_floor;
-	*first = c->next_id;
-	for (uint32_t n = 0; enough && n < count; n++, c->next_id++) {
-		key_cache_add_unused(c->cache, c->next_id);
-		client_take_grant(c, c->lease.id, c->next_id, WIRE_COVER_OBJECT | WIRE_COVER_NAMES);
+	enough = id_ranges_take(&c->ids, volume, c->status.ids_floor, count, first);
+	for (uint32_t n = 0; enough && n < count; n++) {
+		key_cache_add_unused(c->cache, *first + n);
+		client_take_grant(c, c->lease.id, *first + n, WIRE_COVER_OBJECT | WIRE_COVER_NAMES);
 	}
 	mutex_unlock(&c->mutex);
 	return enough;
 }
 
 /* receive.c takes the block from the reply, because it is valid on that connection only. */
-static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
+static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)
 {
 	struct client *c = self;
 	enum vs_err err = VS_OK;
+	uint8_t body[8];
 
+	put_le64(body, volume);
 	mutex_lock(&c->ids_mutex);
-	while (!err && !take_ids(c, count, first)) {
-		struct call call = {.kind = WIRE_IDS};
+	while (!err && !take_ids(c, volume, count, first)) {
+		struct call call = {.kind = WIRE_IDS, .part = {{body, volume ? sizeof body : 0}}};
 
 		err = client_call(c, &call);
 		free(call.reply);
 	}
 	mutex_unlock(&c->ids_mutex);
 	return err;
+}
+
+static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
+{
+	return new_volume_ids(self, 0, count, first);
+}
+
+static bool may_have_volumes(void *self)
+{
+	const struct client *c = self;
+
+	return c->member_knows_volumes;
 }
 
 static uint32_t changes_max(void *self)
@@ -421,6 +435,8 @@ const struct keyspace_ops client_keyspace_ops = {
 	.propose = propose,
 	.sync = sync_index,
 	.new_ids = new_ids,
+	.new_volume_ids = new_volume_ids,
+	.may_have_volumes = may_have_volumes,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
 	.date_ns = date_ns,

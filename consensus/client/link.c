@@ -85,7 +85,7 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	*c->refused = 0;
 	c->stats.is_refused = false;
 	key_cache_clear(c->cache);
-	c->next_id = c->ids_end = 0;
+	c->ids.count = 0;
 
 	c->stats.connections++;
 	c->base.sessions_lost += *lost;
@@ -132,13 +132,16 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	struct wire_message *m;
 	bool lost = false;
 	enum vs_err err = request_attachment(c, wire, WIRE_VERSION, &m);
+	const bool is_old = !err && m->status == VS_ERR_NEWER_FORMAT;
 
-	if (!err && m->status == VS_ERR_NEWER_FORMAT) {
+	if (is_old) {
 		free(m);
 		err = request_attachment(c, wire, WIRE_VERSION_OLDEST, &m);
 	}
 	if (err)
 		return err;
+	if (!m->status)
+		c->member_knows_volumes = !is_old;
 	mutex_lock(&c->mutex);
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */

@@ -74,8 +74,11 @@ static bool take_contents(struct client *c, enum wire_kind request, const struct
 	if (request == WIRE_FETCH || request == WIRE_BARRIER)
 		return take_ranges(c, &r);
 	if (request == WIRE_IDS) {
-		c->next_id = reader_le64(&r);
-		c->ids_end = c->next_id + reader_le32(&r);
+		struct id_range block = {.next = reader_le64(&r)};
+
+		block.end = block.next + reader_le32(&r);
+		block.volume = reader_done(&r) ? 0 : reader_le64(&r);
+		id_ranges_set(&c->ids, block);
 	} else if (request == WIRE_SPACE) {
 		c->status.space = wire_space_decode(&r);
 		c->bytes_since_status = 0;

@@ -1,6 +1,7 @@
 /* request: dispatching a client's messages, and those that neither read nor change keys. */
 #include "consensus/service/service_int.h"
 #include "engine/object/object_sharing.h"
+#include "engine/store/store_volume.h"
 
 #include "consensus/node/node_free_space.h"
 
@@ -17,22 +18,28 @@ static enum vs_err serve_announce(struct connection *c, struct reader *r)
 			      : VS_ERR_BAD_FRAME;
 }
 
-static enum vs_err serve_ids(struct connection *c, struct writer *w)
+static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writer *w)
 {
+	const uint64_t volume = reader_done(r) ? 0 : reader_le64(r);
 	struct service *s = c->service;
-	uint64_t first;
-	enum vs_err err =
-		c->session.peer.read_only ? VS_ERR_ROFS : store_new_id_block(s->cfg.store, &first);
+	struct id_range block;
+	enum vs_err err;
 
+	if (!reader_done(r))
+		return VS_ERR_BAD_FRAME;
+	err = c->session.peer.read_only ? VS_ERR_ROFS
+					: store_new_volume_block(s->cfg.store, volume, &block);
 	if (err)
 		return err;
 	mutex_lock(&s->mutex);
-	for (uint64_t id = first; id < first + STORE_ID_BLOCK; id++)
+	for (uint64_t id = block.next; id < block.end; id++)
 		if (!watch_add(c, id, WATCH_READ | WATCH_OBJECT | WATCH_NAMES))
 			break;
 	mutex_unlock(&s->mutex);
-	writer_le64(w, first);
-	writer_le32(w, STORE_ID_BLOCK);
+	writer_le64(w, block.next);
+	writer_le32(w, (uint32_t)(block.end - block.next));
+	if (volume)
+		writer_le64(w, volume);
 	return VS_OK;
 }
 
@@ -137,7 +144,7 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 	case WIRE_ANNOUNCE:
 		return serve_announce(c, &r);
 	case WIRE_IDS:
-		return serve_ids(c, w);
+		return serve_ids(c, &r, w);
 	case WIRE_ASK:
 		return serve_ask(c, &r, w);
 	case WIRE_SPACE:

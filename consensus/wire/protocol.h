@@ -46,11 +46,13 @@ enum wire_kind {
 	/* u64 sequence, u8 use_reserve, transaction, checksums; data -> u64 index, u32 failed item
 	 */
 	WIRE_PROPOSE,
-	WIRE_BARRIER,   /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
-	WIRE_RENEW,     /* u64 ids to cover */
-	WIRE_ANNOUNCE,  /* u64 id */
-	WIRE_RESERVE,   /* u64 directory, u64 object, transaction; under the lease in the header */
-	WIRE_IDS,       /* -> u64 first, u32 count; they have no keys, and are granted */
+	WIRE_BARRIER,  /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
+	WIRE_RENEW,    /* u64 ids to cover */
+	WIRE_ANNOUNCE, /* u64 id */
+	WIRE_RESERVE,  /* u64 directory, u64 object, transaction; under the lease in the header */
+	/* u64 volume unless it is 0 -> u64 first, u32 count, the same; they have no keys, and are
+	   granted */
+	WIRE_IDS,
 	WIRE_ASK,       /* u64 session, question -> u8 answer */
 	WIRE_SPACE,     /* u8 enum wire_space_action -> space */
 	WIRE_CAPACITY,  /* u64 reserved bytes -> the four numbers of struct wire_capacity */

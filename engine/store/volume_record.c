@@ -110,7 +110,7 @@ enum vs_err volume_of(struct keyspace *ks, uint64_t id, uint64_t *volume)
 	enum vs_err err;
 
 	*volume = 0;
-	if (!keyspace_may_have_volumes(ks))
+	if (id < VOLUME_ID_BLOCK || !keyspace_may_have_volumes(ks))
 		return VS_OK;
 	volume_owner_key(&k, id);
 	err = get_id(ks, &k, volume);

@@ -1,5 +1,6 @@
 #include "fs/draft/stage.h"
 
+#include "engine/store/volume_record.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
 #include "fs/state/pace.h"
@@ -248,7 +249,7 @@ enum vs_err stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64
 	struct stager *s = fs->stager;
 	uint64_t content;
 	uint8_t *bytes;
-	enum vs_err err = keyspace_new_ids(fs->keys, 1, &content);
+	enum vs_err err = volume_new_ids_beside(fs->keys, i->id, 1, &content);
 
 	if (err)
 		return err;

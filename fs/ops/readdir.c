@@ -57,7 +57,7 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 
 enum vs_err vfs_dir_end(struct fs *fs, struct replica_ids *end)
 {
-	return replica_ids(fs->replica, end);
+	return replica_ids(fs->replica, 0, end);
 }
 
 enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct replica_ids *end,

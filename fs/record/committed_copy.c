@@ -1,5 +1,6 @@
 /* committed_copy: copies a committed version to /.recovered.  The copy shares its chunks. */
 #include "engine/object/object_owner.h"
+#include "engine/store/volume_record.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
@@ -73,7 +74,7 @@ static enum vs_err VS_MUST_USE txn_batch(struct fs *fs, struct txn *t, struct co
 
 static enum vs_err VS_MUST_USE copy_extents(struct fs *fs, struct copy *c)
 {
-	enum vs_err err = keyspace_new_ids(fs->keys, 1, &c->to);
+	enum vs_err err = volume_new_ids_beside(fs->keys, c->file, 1, &c->to);
 
 	for (c->has_more = true; !err && c->has_more; c->done = c->next) {
 		struct update u;

@@ -251,7 +251,8 @@ static void a_deleted_volume_leaves_nothing(void **state)
 		key_kind(&k, (enum key_kind)kind[0]);
 		assert_int_equal(keyspace_first(ks, &k, &k, &pair), VS_ERR_END);
 	}
-	assert_int_equal(store_new_volume_ids(w->s, v.id, VOLUME_ID_BLOCK, &content), VS_ERR_STALE);
+	assert_int_equal(store_new_volume_ids(w->s, v.id, VOLUME_ID_BLOCK - 1, &content),
+			 VS_ERR_STALE);
 	assert_int_equal(check(w->s, false).errors, 0);
 	assert_true(verify_store(w->s, why, sizeof why));
 	assert_true(create(w->s, "v", UINT64_MAX, UINT64_MAX).id > v.id);

@@ -148,6 +148,7 @@ enum vs_err store_new_volume_block(struct store *s, uint64_t volume, struct id_r
 		return err;
 	out->volume = volume;
 	out->end = out->next + (volume ? VOLUME_ID_BLOCK : STORE_ID_BLOCK);
+	out->next += volume != 0; /* that id has a key: the one that names the owner */
 	/*
 	 * Durable before the first id is given out: after power loss the block
 	 * would be given out again, and a handle kept elsewhere (NFS) would name
@@ -161,7 +162,7 @@ enum vs_err store_new_volume_ids(struct store *s, uint64_t volume, uint32_t coun
 	struct id_range block = {.volume = volume};
 	struct ids *ids = s->ids;
 
-	vs_assert(count && count <= (volume ? VOLUME_ID_BLOCK : STORE_ID_BLOCK));
+	vs_assert(count && count <= (volume ? VOLUME_ID_BLOCK - 1 : STORE_ID_BLOCK));
 	for (;;) {
 		/* Drop a block from before a snapshot: each of its keys would need a version. */
 		const uint64_t floor = snapshot_ids_end(s);
