@@ -225,6 +225,7 @@ void node_maintain(struct node *n)
 	struct raft_event ev;
 
 	repair_log(n);
+	node_transfer_out_yield_space(n);
 	extent = node_retention_trim(n);
 	mutex_lock(&n->mutex);
 	if (!n->stop) {

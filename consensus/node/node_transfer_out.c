@@ -30,7 +30,9 @@ struct node_transfer_out {
 	uint64_t advanced_ms;      /* when the peer last asked for a new piece */
 	bool contested;            /* another peer has had to wait since then */
 	uint32_t urgent_peer;      /* the last to ask that is no standby */
-	uint32_t base_peer;        /* the last NODE_TRANSFER_BASE */
+	bool must_yield;           /* the stream is to be closed, to free space */
+	uint64_t yielded_ms;
+	uint32_t base_peer; /* the last NODE_TRANSFER_BASE */
 	uint64_t base_index;
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
 	bool unfit;           /* a retry will not help, so another node has to lead */
@@ -150,8 +152,43 @@ void node_transfer_out_close_idle(struct node *n)
 {
 	struct node_transfer_out *t = n->transfer_out;
 
-	if (!t->requested && t->stream.to && !is_receiving(n, t->stream.to))
+	if (t->requested)
+		return;
+	if (t->stream.to && (t->must_yield || !is_receiving(n, t->stream.to)))
 		stream_close(&t->stream);
+	t->must_yield = false;
+}
+
+/* Whether deleted data that checkpoints pin takes more than half as much as is still free. */
+static bool pins_much(struct store *s)
+{
+	struct store_space space;
+	struct store_stats st;
+
+	store_stats(s, &st);
+	return !store_space(s, &space) &&
+	       space.used_bytes > space.live_bytes + st.tree.used_pages * TREE_PAGE +
+					  space.segment_bytes + space.sure_bytes / 2;
+}
+
+void node_transfer_out_yield_space(struct node *n)
+{
+	struct node_transfer_out *t = n->transfer_out;
+	bool may_yield;
+
+	mutex_lock(&n->mutex);
+	may_yield = membership_is_standby(raft_members(n->raft), t->request.to) &&
+		    is_receiving(n, t->request.to) &&
+		    (!t->yielded_ms || n->now_ms - t->yielded_ms >= NODE_TRANSFER_IDLE_MS);
+	mutex_unlock(&n->mutex);
+	if (!may_yield || !pins_much(n->store))
+		return;
+	/* Otherwise the next piece would pin the same checkpoint again. */
+	(void)!store_checkpoint(n->store, NULL);
+	mutex_lock(&n->mutex);
+	t->must_yield = membership_is_standby(raft_members(n->raft), t->request.to);
+	t->yielded_ms = n->now_ms;
+	mutex_unlock(&n->mutex);
 }
 
 /*

@@ -34,6 +34,11 @@ bool node_transfer_out_work(struct node *n) REQUIRES(n->mutex);
 /* End a transfer that the core no longer wants, or whose peer is silent. */
 void node_transfer_out_close_idle(struct node *n) REQUIRES(n->mutex);
 /*
+ * Have that also end a transfer to a standby if writers need the space that it pins (C22).  The
+ * transfer then resumes from a later checkpoint.
+ */
+void node_transfer_out_yield_space(struct node *n) EXCLUDES(n->mutex);
+/*
  * True: step the core with *ev, which follows from a piece that could not be read, and call again.
  * Call only once a second, after the core was told of the last checkpoint: otherwise it would
  * offer the same checkpoint again and again.
