@@ -1,8 +1,8 @@
 /* veristore-admin backup: everything as of one moment into one file, while writes go on. */
 #include "engine/transfer/transfer.h"
 #include "tools/admin/admin_options.h"
-#include "tools/admin/backup_chain.h"
 #include "tools/admin/backup_list.h"
+#include "tools/admin/backup_source.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/zfile.h"
@@ -29,7 +29,9 @@
 	"  backup --key KEY_FILE ...   encrypt the backup, and decrypt those that are read\n"      \
 	"  backup --no-encrypt ...     do not encrypt the backup, even if the tier is encrypted\n" \
 	"  backup --list FILE...       verify a backup and list its files\n"                       \
-	"  backup --verify FILE...     verify that a chain of backups can be restored"
+	"  backup --verify FILE...     verify that a chain of backups can be restored\n"           \
+	"  backup schedule ...         let the daemon make backups; see backup schedule --help\n"  \
+	"      --list and --verify also take the PLACE of a schedule, with --from ID and -o"
 
 #define LOST_MAX 4096u /* chunks whose keys fit a request */
 #define PEM_HEAD_MAX 65536u
@@ -327,7 +329,12 @@ static enum admin_exit check_output(const char *name)
 		admin_say("%s is a key file; choose another name for the backup", name);
 		return ADMIN_FAILED;
 	}
-	return output_check_file(name);
+	if (output_check_file(name))
+		return ADMIN_FAILED;
+	if (!backup_source_is_place(name))
+		return ADMIN_OK;
+	admin_say("%s is no file name; 'backup schedule' writes to a directory or bucket", name);
+	return ADMIN_FAILED;
 }
 
 static enum admin_exit check_unused(const char *name)
@@ -397,52 +404,23 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 	return rc ? rc : report(c, &f, name, may_print, may_say);
 }
 
-static enum admin_exit exit_of(enum vs_err err)
+static enum admin_exit read_backup(struct backup_source *source, char **names, int count)
 {
-	if (err == VS_ERR_INTR)
-		return ADMIN_INTERRUPTED;
-	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err ? ADMIN_FAILED : ADMIN_OK;
-}
+	const struct admin_client *c = source->client;
+	enum admin_exit rc = backup_source_open(source, names, count);
+	uint64_t index, lost = 0;
 
-struct reading {
-	const struct admin_client *client;
-	struct bar bar;
-};
-
-static bool show_progress(void *arg, uint64_t done, uint64_t total)
-{
-	struct reading *r = arg;
-
-	bar_update(&r->bar, done, total);
-	return !atomic_load(r->client->stop);
-}
-
-static enum admin_exit read_backup(const struct admin_client *c, char **names, int count,
-				   bool lists)
-{
-	struct reading reading = {.client = c};
-	char why[2 * PATH_MAX] = "";
-	const struct vs_progress progress = {show_progress, &reading};
-	const struct backup_chain_config config = {
-		c->keys, &progress, why, sizeof why, .verifies = !lists, .finds_bases = lists};
-	struct backup_chain *chain;
-	uint64_t index = 0, lost = 0;
-	enum vs_err err = backup_chain_open(names, count, &config, &chain);
-
-	if (!err) {
-		const struct backup_stream stream = backup_chain_stream(chain);
-
-		index = stream.head.index;
-		bar_init(&reading.bar, "verify");
-		reading.bar.bytes = true;
-		err = lists ? backup_list(&stream, stdout) : backup_stream_verify(&stream, &lost);
-		bar_fini(&reading.bar);
-		backup_chain_close(chain);
-	}
-	if (err && err != VS_ERR_INTR)
-		admin_say("%s", *why ? why : vs_err_text(err));
-	if (err || lists)
-		return exit_of(err);
+	if (!rc)
+		rc = backup_source_choose(source);
+	if (!rc)
+		rc = backup_source_finish(source,
+					  source->use == CHAIN_LIST
+						  ? backup_list(&source->stream, stdout)
+						  : backup_stream_verify(&source->stream, &lost));
+	index = source->stream.head.index;
+	backup_source_close(source);
+	if (rc || source->use == CHAIN_LIST)
+		return rc;
 	if (c->json)
 		json_line(stdout, json_pack("{s:i, s:I, s:I}", "backups", count, "index",
 					    (json_int_t)index, "lost", (json_int_t)lost));
@@ -460,6 +438,7 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 {
 	struct base base = {.name = NULL};
 	struct backup_options o = {.snapshot = NULL};
+	struct backup_source source = {.client = c, .label = "verify"};
 	bool list = false, verify = false;
 	const struct admin_option own[] = {{"since", NULL, &base.name},
 					   {"snapshot", NULL, &o.snapshot},
@@ -467,17 +446,30 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 					   {"no-encrypt", &o.is_plain, NULL},
 					   {"list", &list, NULL},
 					   {"verify", &verify, NULL},
+					   {"from", NULL, &source.from},
+					   {"options", NULL, &source.options},
 					   {NULL, NULL, NULL}};
 	enum admin_exit rc;
 
+	if (argc > 1 && !strcmp(argv[1], "schedule"))
+		return admin_backup_schedule(c, argc - 1, argv + 1);
 	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
 		return rc;
 	if (verify && (list || o.snapshot || base.name)) {
 		admin_say("--verify cannot be combined with --list, --since or --snapshot");
 		return ADMIN_USAGE;
 	}
+	source.use = list ? CHAIN_LIST : CHAIN_VERIFY;
 	if (verify || list)
-		return read_backup(c, argv, argc, list);
+		return read_backup(&source, argv, argc);
+	if (!strcmp(argv[0], "schedule")) {
+		admin_say("put the options behind 'backup schedule'; for a file, write ./schedule");
+		return ADMIN_USAGE;
+	}
+	if (source.from || source.options) {
+		admin_say("--from and -o are options of --list and --verify");
+		return ADMIN_USAGE;
+	}
 	if (argc > 1) {
 		admin_say("backup: too many arguments; see veristore-admin backup --help");
 		return ADMIN_USAGE;

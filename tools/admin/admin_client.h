@@ -115,6 +115,7 @@ enum admin_exit admin_object(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_bucket(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_key(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv);

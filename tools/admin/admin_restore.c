@@ -2,16 +2,19 @@
 #include "consensus/cluster.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
+#include "engine/object/object_saved.h"
 #include "engine/tier/tier_restore.h"
 #include "tools/admin/admin_options.h"
-#include "tools/admin/backup_chain.h"
+#include "tools/admin/backup_source.h"
 #include "tools/admin/output_check.h"
+#include "tools/admin/restore_path.h"
 #include "tools/common/config.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/gateway/credential.h"
+#include "tools/s3/backup_place.h"
 #include "tools/s3/s3.h"
 
 #include <inttypes.h>
@@ -19,65 +22,44 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define USAGE                                                                                   \
-	"restore [-o OPTIONS] FILE... DATA_DIR\n"                                               \
-	"      create the store DATA_DIR from a full backup and its incremental backups,\n"     \
-	"      in any order; with -o tier=..., its data goes straight to that bucket\n"         \
-	"  restore -o OPTIONS [--from ID] s3://BUCKET/PREFIX DATA_DIR\n"                        \
-	"      create it from the newest metadata backup of a tier, or from the one with ID;\n" \
-	"      OPTIONS are mount options, such as tier-endpoint= and tier-key=\n"               \
-	"  restore -o OPTIONS --list s3://BUCKET/PREFIX\n"                                      \
-	"      list those backups"
-#define ID_MAX 40u
-#define TIER_ID_LEN 16u
+#define USAGE                                                                                      \
+	"restore [-o OPTIONS] FILE... DATA_DIR\n"                                                  \
+	"      create the store DATA_DIR from a full backup and its incremental backups,\n"        \
+	"      in any order; with -o tier=..., its data goes straight to that bucket\n"            \
+	"  restore [-o OPTIONS] [--from ID] PLACE DATA_DIR\n"                                      \
+	"      create it from the newest backup in PLACE, or from the one with ID; PLACE is the\n" \
+	"      directory or s3://BUCKET/PREFIX of a backup schedule, or the address of a tier;\n"  \
+	"      OPTIONS are mount options, such as tier-endpoint= and tier-key=\n"                  \
+	"  restore [-o OPTIONS] --list PLACE\n"                                                    \
+	"      list those backups\n"                                                               \
+	"  restore --path PATH [--to NEW_PATH] [--force] FILE... | [--from ID] PLACE\n"            \
+	"      bring one file or directory back into the mounted file system, or as NEW_PATH;\n"   \
+	"      with --force, what has that name is deleted"
 
 struct restore {
 	const struct admin_client *client;
 	const char *dir;
-	struct tier_config tier;  /* an empty url: the new store has none */
-	struct keyring *own_keys; /* of tier-key= */
-	struct backup_chain *chain;
+	struct tier_config tier;      /* an empty url: the new store has none */
+	struct keyring *own_keys;     /* of tier-key= */
+	struct backup_source *source; /* NULL: a metadata backup is restored */
 	struct tier_restore *bucket;
 	struct tier_restore_result result;
 	bool lacks_s3_keys; /* as the backup of a snapshot always does */
+	bool had_schedule;
 	struct bar bar;
 	char why[512];
 };
 
 /* --- options --- */
 
-/* The url goes before or after the options, which decides whose tier= counts. */
-static bool parse_options(const char *options, const char *url, bool url_last, struct config *out)
-{
-	char why[CONFIG_WHY_MAX], tier[2 * OBJSTORE_URL_MAX + 8] = "tier=";
-	const char *argv[] = {"restore", "DATA_DIR", "MOUNTPOINT", "-o", options, "-o", options};
-	size_t len = strlen(tier);
-
-	for (const char *p = url; p && *p && len + 2 < sizeof tier; p++) {
-		if (*p == ',' || *p == '\\')
-			tier[len++] = '\\';
-		tier[len++] = *p;
-	}
-	if (url)
-		argv[url_last ? 6 : 4] = tier;
-	if (!config_parse(url ? 7 : 5, argv, out, why))
-		return true;
-	admin_say("%s", why);
-	return false;
-}
-
+/* The tier of the new store is the one that the options name, or else the one at url. */
 static enum admin_exit take_options(struct restore *r, const char *options, const char *url)
 {
-	static struct config c, other;
+	static struct config c;
 	char why[PATH_MAX + 256];
 
-	if (!parse_options(options, url, true, &c) || !parse_options(options, url, false, &other))
+	if (!backup_parse_options(options, url, false, &c))
 		return ADMIN_USAGE;
-	if (strcmp(c.tier.url, other.tier.url) != 0) {
-		admin_say("option tier= names another bucket; a metadata backup needs the packs "
-			  "beside it");
-		return ADMIN_USAGE;
-	}
 	if (!*c.tier.url) {
 		admin_say("option tier= is missing: -o is for restoring into a tier");
 		return ADMIN_USAGE;
@@ -110,12 +92,11 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 
 static enum vs_err push_all(struct restore *r, struct transfer_import *im)
 {
-	const struct backup_stream stream = backup_chain_stream(r->chain);
 	struct transfer_import_result result;
 	enum vs_err err;
 
-	r->bar.bytes = true;
-	err = transfer_import_backup(im, &stream);
+	err = transfer_import_backup(im, &r->source->stream);
+	bar_fini(&r->source->bar);
 	if (!err)
 		err = transfer_import_finish(im, &result);
 	if (!err)
@@ -145,6 +126,16 @@ static enum vs_err import_files(struct restore *r, struct transfer_import_config
 	return err;
 }
 
+/* A copy that is only tried out must not expire the backups of the original. */
+static enum vs_err end_schedule(void *restore, struct backup_schedule *s)
+{
+	struct restore *r = restore;
+
+	r->had_schedule = *s->place.url != 0;
+	backup_schedule_clear(s);
+	return r->had_schedule ? VS_OK : VS_ERR_END;
+}
+
 /* The new store belongs to no group, and the sessions of the old one have ended. */
 static enum vs_err leave_group(struct restore *r, struct env *env)
 {
@@ -163,6 +154,11 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 		err = tier_open(s, &r->tier, NULL, &tier);
 	if (!err)
 		err = cluster_forget(s);
+	if (!err &&
+	    (err = backup_schedule_change(store_keyspace(s), end_schedule, r)) == VS_ERR_END)
+		err = VS_OK;
+	if (!err)
+		err = object_commit_saved(store_keyspace(s));
 	/* A named snapshot has the records of removed files that were open, but not their data. */
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(s), 0);
@@ -186,9 +182,9 @@ static enum vs_err make_store(struct restore *r)
 	while (!config.cluster_id)
 		config.env->ops->random(config.env, &config.cluster_id, sizeof config.cluster_id);
 	bar_init(&r->bar, "restore");
-	err = r->chain ? import_files(r, &config)
-		       : tier_restore_run(r->bucket, &config, &(struct vs_progress){step, r},
-					  &r->result);
+	err = r->source ? import_files(r, &config)
+			: tier_restore_run(r->bucket, &config, &(struct vs_progress){step, r},
+					   &r->result);
 	bar_fini(&r->bar);
 	if (!err)
 		err = leave_group(r, config.env);
@@ -198,6 +194,11 @@ static enum vs_err make_store(struct restore *r)
 
 static enum admin_exit failed(const struct restore *r, enum vs_err err)
 {
+	if (r->source && err != VS_ERR_INTR && (*r->source->why || *r->source->repository.why)) {
+		(void)backup_source_finish(r->source, err);
+		admin_say("%s is not usable; restore into it again, or remove it", r->dir);
+		return ADMIN_FAILED;
+	}
 	switch (err) {
 	case VS_ERR_INTR:
 		admin_say("interrupted; %s is incomplete; restore into it again, or remove it",
@@ -208,7 +209,7 @@ static enum admin_exit failed(const struct restore *r, enum vs_err err)
 		return ADMIN_FAILED;
 	case VS_ERR_BAD_SNAPSHOT:
 		admin_say("the backup is damaged or incomplete; %s is not usable%s", r->dir,
-			  r->chain ? "" : "; choose another with --list and --from");
+			  r->source ? "" : "; choose another with --list and --from");
 		return ADMIN_FAILED;
 	case VS_ERR_NOSPC:
 		admin_say("%s: the disk is full; the restore is incomplete", r->dir);
@@ -237,10 +238,13 @@ static enum admin_exit report(const struct restore *r)
 		     ? "it has no S3 keys, and knows of no access withdrawn after the backup"
 		     : "its S3 keys, public buckets and revoked certificates are those of that "
 		       "time");
+	if (r->had_schedule)
+		puts("its backup schedule is off; set it again with 'veristore-admin backup "
+		     "schedule'");
 	if (*r->tier.address.url)
 		words_line(stdout, "its data is in %s%s", r->tier.address.url,
 			   r->tier.keys ? ", encrypted; mount it with tier-key=" : "");
-	if (!r->chain)
+	if (!r->source)
 		puts("file data was not downloaded; 'veristore-admin fsck' verifies it\n"
 		     "once the original is gone for good, mount it and run 'veristore-admin tier "
 		     "take-over';\nuntil then it deletes no packs and makes no metadata backups");
@@ -259,36 +263,24 @@ static enum admin_exit report(const struct restore *r)
 	if (result->lost)
 		admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
 			  "fails; veristore-admin %s names the files%s",
-			  result->lost, r->chain ? "backup --list" : "fsck",
-			  r->chain ? ", unless only a snapshot or .recovered has them" : "");
+			  result->lost, r->source ? "backup --list" : "fsck",
+			  r->source ? ", unless only a snapshot or .recovered has them" : "");
 	return result->lost || result->missing_packs || result->altered_packs ||
 			       result->unreadable_packs
 		       ? ADMIN_FAILED
 		       : ADMIN_OK;
 }
 
-/* --- from files --- */
+/* --- from files, or from a scheduled backup --- */
 
-static enum admin_exit from_files(struct restore *r, char *const *names, int count)
+static enum admin_exit from_source(struct restore *r, struct backup_source *source)
 {
-	const struct vs_progress progress = {step, r};
-	const struct backup_chain_config config = {.keys = r->client->keys,
-						   .progress = &progress,
-						   .why = r->why,
-						   .why_cap = sizeof r->why};
-	enum vs_err err;
+	const enum admin_exit rc = backup_source_choose(source);
+	enum vs_err err = VS_OK;
 
-	for (int i = 0; i < count; i++) {
-		enum admin_exit rc = output_check_new_store(r->dir, names[i]);
-
-		if (rc)
-			return rc;
-	}
-	err = backup_chain_open(names, count, &config, &r->chain);
-	if (err) {
-		admin_say("%s", r->why);
-		return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
-	}
+	if (rc)
+		return rc;
+	r->source = source;
 	/* A wrong address or credential shows before anything is created. */
 	if (*r->tier.address.url)
 		err = tier_restore_open(&r->tier, r->why, &r->bucket);
@@ -297,13 +289,7 @@ static enum admin_exit from_files(struct restore *r, char *const *names, int cou
 	return err ? failed(r, err) : report(r);
 }
 
-/* --- from a bucket --- */
-
-static const char *id_text(const struct backup_id *id, char buf[ID_MAX])
-{
-	snprintf(buf, ID_MAX, "%016" PRIx64 "-%" PRIu64, id->tier, id->number);
-	return buf;
-}
+/* --- from a metadata backup --- */
 
 static bool goes_on(void *arg, uint64_t done, uint64_t total)
 {
@@ -317,14 +303,14 @@ static bool goes_on(void *arg, uint64_t done, uint64_t total)
 static enum admin_exit list(struct restore *r)
 {
 	const struct inventory *v = tier_restore_inventory(r->bucket);
-	char id[ID_MAX], time[HUMAN_MAX];
+	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
 	enum vs_err err = VS_OK;
 
 	printf("%-26s %s\n", "ID", "TIME");
 	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
 		if (err != VS_ERR_TIER_DOWN && err != VS_ERR_INTR)
 			err = tier_restore_check(r->bucket, b, &(struct vs_progress){goes_on, r});
-		printf("%-26s %s", id_text(&b->id, id), human_time(b->id.time_s, time));
+		printf("%-26s %s", backup_id_text(&b->id, id), human_time(b->id.time_s, time));
 		if (err == VS_ERR_BAD_SNAPSHOT)
 			printf("  damaged");
 		else if (err)
@@ -335,41 +321,12 @@ static enum admin_exit list(struct restore *r)
 	return err == VS_ERR_INTR ? ADMIN_INTERRUPTED : ADMIN_OK;
 }
 
-/* from is the id of a backup, or of a file system for its newest one, or NULL. */
-static enum admin_exit find(const struct restore *r, const char *from,
-			    const struct listed_backup **out)
-{
-	const struct inventory *v = tier_restore_inventory(r->bucket);
-	const struct listed_backup *found = NULL;
-
-	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
-		char id[ID_MAX];
-
-		id_text(&b->id, id);
-		if (from && strlen(from) == TIER_ID_LEN)
-			id[TIER_ID_LEN] = 0;
-		if (from && strcmp(from, id) != 0)
-			continue;
-		if (found && found->id.tier != b->id.tier) {
-			admin_say("%s has backups of several file systems; choose one with --list "
-				  "and --from",
-				  r->tier.address.url);
-			return ADMIN_FAILED;
-		}
-		found = b;
-	}
-	*out = found;
-	if (!found)
-		admin_say("%s has no backup %s; see --list", r->tier.address.url, from);
-	return found ? ADMIN_OK : ADMIN_NOT_FOUND;
-}
-
 static enum admin_exit choose(struct restore *r, const struct listed_backup *b)
 {
-	char id[ID_MAX], time[HUMAN_MAX];
+	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
 	enum vs_err err = tier_restore_choose(r->bucket, b);
 
-	id_text(&b->id, id);
+	backup_id_text(&b->id, id);
 	if (!err)
 		printf("restoring backup %s of %s\n", id, human_time(b->id.time_s, time));
 	else if (err == VS_ERR_NO_KEY)
@@ -394,22 +351,15 @@ static bool is_newest(const struct inventory *v, const struct listed_backup *b)
 }
 
 /* Without a directory, list the backups. */
-static enum admin_exit from_bucket(struct restore *r, const char *url, const char *from)
+static enum admin_exit from_tier(struct restore *r, const char *from)
 {
 	const struct listed_backup *b = NULL;
-	enum admin_exit rc = r->dir ? output_check_new_store(r->dir, url) : ADMIN_OK;
-	enum vs_err err = rc ? VS_OK : tier_restore_open(&r->tier, r->why, &r->bucket);
+	enum admin_exit rc;
+	enum vs_err err;
 
-	if (rc || err)
-		return rc ? rc : failed(r, err);
-	if (!tier_restore_inventory(r->bucket)->backup_count) {
-		admin_say("%s has no metadata backup; give the address exactly as in tier=",
-			  r->tier.address.url);
-		return ADMIN_NOT_FOUND;
-	}
 	if (!r->dir)
 		return list(r);
-	rc = find(r, from, &b);
+	rc = backup_find(tier_restore_inventory(r->bucket), r->tier.address.url, from, &b);
 	if (!rc)
 		rc = choose(r, b);
 	if (rc)
@@ -423,31 +373,100 @@ static enum admin_exit from_bucket(struct restore *r, const char *url, const cha
 	return err ? failed(r, err) : report(r);
 }
 
+/* --- the command --- */
+
+/* The address is that of a tier, or else that of a schedule, and then tier= names a new tier. */
+static enum admin_exit from_bucket(struct restore *r, struct backup_source *source, char *url)
+{
+	static struct config own;
+	const char *options = source->options ? source->options : "";
+	enum admin_exit rc = backup_parse_options(options, url, true, &own)
+				     ? take_options(r, options, url)
+				     : ADMIN_USAGE;
+	const bool is_own_tier = !strcmp(own.tier.url, r->tier.address.url);
+
+	if (!rc && is_own_tier) {
+		const enum vs_err err = tier_restore_open(&r->tier, r->why, &r->bucket);
+
+		if (err)
+			return failed(r, err);
+		if (tier_restore_inventory(r->bucket)->backup_count)
+			return from_tier(r, source->from);
+		r->tier.address.url[0] = 0;
+	}
+	if (!rc)
+		rc = backup_source_open(source, &url, 1);
+	if (rc)
+		return rc;
+	if (source->repository.inventory.backup_count)
+		return r->dir ? from_source(r, source) : backup_source_list(source);
+	if (!is_own_tier) {
+		admin_say("option tier= names another bucket; a metadata backup needs the packs "
+			  "beside it");
+		return ADMIN_USAGE;
+	}
+	admin_say("%s has no metadata backup and no scheduled backup; give the address exactly as "
+		  "in tier= or in 'backup schedule'",
+		  own.tier.url);
+	return ADMIN_NOT_FOUND;
+}
+
+/* Without a directory, list the backups. */
+static enum admin_exit restore_store(struct restore *r, struct backup_source *source, char **names,
+				     int count)
+{
+	enum admin_exit rc = ADMIN_OK;
+
+	for (int i = 0; !rc && r->dir && i < count; i++)
+		rc = output_check_new_store(r->dir, names[i]);
+	if (!rc && backup_place_is_bucket(names[0]))
+		return from_bucket(r, source, names[0]);
+	if (!rc && source->options)
+		rc = take_options(r, source->options, NULL);
+	if (!rc)
+		rc = backup_source_open(source, names, count);
+	if (rc)
+		return rc;
+	return r->dir ? from_source(r, source) : backup_source_list(source);
+}
+
+static enum admin_exit wrong_usage(const char *reason)
+{
+	admin_say("%s", reason);
+	fprintf(stderr, "usage: veristore-admin %s\n", USAGE);
+	return ADMIN_USAGE;
+}
+
 enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 {
-	const char *options = NULL, *from = NULL, *url;
+	struct backup_source source = {.client = c, .label = "restore"};
+	struct restore_path_options one = {.path = NULL};
 	bool listing = false;
-	const struct admin_option own[] = {{"options", NULL, &options},
-					   {"from", NULL, &from},
+	const struct admin_option own[] = {{"options", NULL, &source.options},
+					   {"from", NULL, &source.from},
 					   {"list", &listing, NULL},
+					   {"path", NULL, &one.path},
+					   {"to", NULL, &one.to},
+					   {"force", &one.force, NULL},
 					   {NULL, NULL, NULL}};
 	struct restore r = {.client = c};
 	enum admin_exit rc = ADMIN_OK;
 
 	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
 		return rc;
-	url = strncmp(argv[0], "s3://", 5) ? NULL : argv[0];
-	if (url ? argc != 2 - listing || (listing && from) : argc < 2 || listing || from) {
-		admin_say("%s", argc < 2 && !listing ? "missing argument"
-						     : "these arguments do not go together");
-		fprintf(stderr, "usage: veristore-admin %s\n", USAGE);
-		return ADMIN_USAGE;
-	}
-	r.dir = listing ? NULL : argv[argc - 1];
-	rc = url || options ? take_options(&r, options ? options : "", url) : ADMIN_OK;
-	if (!rc)
-		rc = url ? from_bucket(&r, url, from) : from_files(&r, argv, argc - 1);
-	backup_chain_close(r.chain);
+	if (!listing && !one.path)
+		r.dir = argv[--argc];
+	if (!argc)
+		return wrong_usage("missing argument");
+	if ((backup_source_is_place(argv[0]) ? argc > 1 : listing || source.from) ||
+	    (listing && (source.from || one.path)) || (!one.path && (one.to || one.force)))
+		return wrong_usage("these arguments do not go together");
+	source.use = one.path ? CHAIN_EXTRACT : CHAIN_RESTORE;
+	if (!one.path)
+		rc = restore_store(&r, &source, argv, argc);
+	else if (!(rc = backup_source_open(&source, argv, argc)))
+		rc = restore_path(c, &source, &one);
+	backup_source_close(&source);
 	tier_restore_close(r.bucket);
 	keyring_free(r.own_keys);
 	return rc;

@@ -217,6 +217,21 @@ static void print_snapshots(const struct admin_frame *f)
 	puts(admin_number(f, "snapshot_schedule_failing") ? "; the schedule is failing" : "");
 }
 
+static void print_backup(FILE *out, const struct admin_frame *f, const char *label)
+{
+	char time[HUMAN_MAX], age[HUMAN_MAX];
+	struct admin_field field;
+
+	if (admin_find(bytes_of(f->buf, f->len), "last_backup_s", ADMIN_NUMBER, &field))
+		return;
+	if (field.number)
+		fprintf(out, "%sthe last good one is from %s, %s ago\n", label,
+			human_time(field.number, time),
+			human_seconds(admin_number(f, "backup_age_s"), age));
+	else
+		fprintf(out, "%sscheduled, but there is no good one yet\n", label);
+}
+
 static void print_slowest(const struct admin_frame *f)
 {
 	for (int i = 1; i <= 3; i++) {
@@ -310,6 +325,7 @@ static enum admin_exit once(struct admin_client *c)
 		admin_damaged_print(&f, "  damaged file ");
 		print_abandoned(&f);
 		print_snapshots(&f);
+		print_backup(stdout, &f, "  backups      ");
 		if (admin_number(&f, "recovered"))
 			printf("  recovered    %" PRIu64 " in /.recovered: files saved after a "
 			       "crash or replaced by a restore\n",
@@ -372,5 +388,7 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 		words_line(stderr, "note: %s", note.text);
 	if (!c->json && isatty(STDERR_FILENO) && !fflush(stdout))
 		admin_cluster_print_standbys(stderr, &f);
+	if (!c->json && isatty(STDERR_FILENO))
+		print_backup(stderr, &f, "backups: ");
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }

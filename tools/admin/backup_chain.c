@@ -98,7 +98,7 @@ static enum vs_err fit(const struct backup_chain *c)
 
 		if (h->base_index == (b ? b->index : 0) && (!b || b->cluster_id == h->cluster_id))
 			continue;
-		if (!i && c->config.finds_bases && !(h->features & FRAME_INDEXED))
+		if (!i && c->config.use == CHAIN_LIST && !(h->features & FRAME_INDEXED))
 			continue;
 		if (h->base_index)
 			snprintf(c->config.why, c->config.why_cap,
@@ -167,7 +167,7 @@ static enum vs_err add_link(struct backup_chain *c, const char *name)
 	if (c->config.keys && !zreader_is_encrypted(l->z))
 		admin_say("warning: %s is not encrypted, so the key does not authenticate it",
 			  name);
-	if (c->config.reads_again && !zreader_can_reopen(l->z)) {
+	if (c->config.use == CHAIN_EXTRACT && !zreader_can_reopen(l->z)) {
 		snprintf(c->config.why, c->config.why_cap,
 			 "%s must be a regular file, because it is read twice", name);
 		return VS_ERR_INVAL;
@@ -267,7 +267,7 @@ enum vs_err backup_chain_open(char *const *names, int count,
 		err = add_link(c, names[i]);
 	if (!err)
 		qsort(c->link, c->count, sizeof *c->link, by_index);
-	if (!err && config->finds_bases)
+	if (!err && config->use == CHAIN_LIST)
 		err = add_bases(c);
 	if (!err)
 		err = fit(c);
@@ -403,7 +403,7 @@ static enum vs_err read_chain(void *self, const struct backup_sink *sink)
 		if (r.size_kib && (!sink->wants || sink->wants(sink->arg, &r)))
 			err = read_range(c, &c->link[c->source[i]], &r, sink);
 	}
-	for (size_t n = c->config.verifies ? 0 : c->count - 1; !err && n < c->count; n++)
+	for (size_t n = c->config.use == CHAIN_VERIFY ? 0 : c->count - 1; !err && n < c->count; n++)
 		err = seek(c, &c->link[n], bytes_text(RANGES_END));
 	return err;
 }

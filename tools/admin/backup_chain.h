@@ -18,14 +18,19 @@
 
 struct backup_chain;
 
+enum backup_chain_use {
+	CHAIN_RESTORE,
+	CHAIN_VERIFY,  /* read each file to its end, even if nothing more of it is needed */
+	CHAIN_LIST,    /* look for missing backups in the directory of the oldest one */
+	CHAIN_EXTRACT, /* the stream is read twice, so pipes are refused */
+};
+
 struct backup_chain_config {
 	const struct keyring *keys;         /* may be NULL */
 	const struct vs_progress *progress; /* in bytes of the files */
 	char *why;                          /* gets each error, with the file concerned */
 	size_t why_cap;
-	bool verifies;    /* read each file to its end, even if nothing more of it is needed */
-	bool finds_bases; /* look for missing backups in the directory of the oldest one */
-	bool reads_again; /* the stream is read more than once, so pipes are refused */
+	enum backup_chain_use use;
 };
 
 /*

@@ -19,6 +19,7 @@
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
+#include "tools/server/backup_runner.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/restart_check.h"
 #include "tools/server/restart_store.h"
@@ -335,6 +336,8 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->s3_retry, retry_endpoint, d);
 	if (!err && !d->has_pid_file)
 		err = worker_start(&d->pid_retry, retry_pid, d);
+	if (!err && !d->overlay)
+		err = backup_runner_start(&d->commands, d->keys);
 	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
@@ -347,6 +350,7 @@ static void stop_admin(struct daemon *d)
 	(void)worker_stop(&d->disk_probe);
 	(void)worker_stop(&d->pid_retry);
 	(void)worker_stop(&d->s3_retry);
+	backup_runner_stop(&d->commands);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
 	d->keeper = NULL;

@@ -8,6 +8,7 @@
 #include "tools/server/damaged_files.h"
 #include "tools/server/serve_access.h"
 #include "tools/server/serve_backup.h"
+#include "tools/server/serve_backup_schedule.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_key.h"
 #include "tools/server/serve_object.h"
@@ -220,6 +221,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"backup", .stream = serve_backup,
 	 .no_majority = "this node reaches no majority; see veristore-admin health, or back up "
 			"another node"},
+	{"backup_schedule", .run = serve_backup_schedule, .lengthy = true},
 	{"member", .run = serve_member, .lengthy = true, .changes = true, .needs = ADMIN_NO_STATE},
 	{"client_list", .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
 	{"client_evict", .run = serve_client_evict, .lengthy = true, .changes = true},

@@ -30,8 +30,9 @@ struct admin_commands {
 	struct store *store;
 	struct replica *replica;
 	struct fs *fs;
-	struct mount *mount;   /* NULL: none */
-	struct keeper *keeper; /* NULL: none */
+	struct mount *mount;           /* NULL: none */
+	struct keeper *keeper;         /* NULL: none */
+	struct backup_runner *backups; /* NULL: none */
 	const char *data_dir, *mountpoint;
 	const struct given_paths *given; /* NULL without a daemon */
 	struct env *disk;                /* a daemon's env_posix of data_dir; else NULL */

@@ -391,6 +391,24 @@ static bool answers_for_backups(const struct tier_status *tier)
 }
 
 /* Whether a node can make a backup changes the advice, but not what a restore would give. */
+/* The error may name a file, so it is for those who may see names. */
+static void check_backup_schedule(const struct health_facts *f, struct health *h)
+{
+	const struct backup_schedule *s = f->backups;
+	char age[HUMAN_MAX];
+
+	if (!s)
+		return;
+	if (*s->error)
+		health_report(h, BACKUP_FAILING, 0, "the last scheduled backup failed%s%.200s",
+			      f->with_names ? ": " : "", f->with_names ? s->error : "");
+	if (backup_schedule_is_overdue(s, f->now_s))
+		health_report(h, BACKUP_OVERDUE, 0,
+			      s->good_s ? "the last good backup is %s old"
+					: "there is no good backup after %s",
+			      human_seconds(backup_schedule_age_s(s, f->now_s), age));
+}
+
 static void check_backups(const struct tier_status *tier, struct health *h)
 {
 	const enum cause cause =
@@ -658,6 +676,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 			      vs_err_text(f->commit_error));
 	check_endpoint(&f->s3, (int64_t)f->now_s, out);
 	check_services(f->missing_service, out);
+	check_backup_schedule(f, out);
 	if (f->schedule_failure)
 		health_report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
 			      f->schedule_failure);

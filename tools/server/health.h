@@ -16,6 +16,7 @@
 #include "consensus/client/client.h"
 #include "consensus/net/tls.h"
 #include "consensus/node/node.h"
+#include "engine/repository/schedule.h"
 #include "engine/tier/tier.h"
 #include "fs/fuse/subdir.h"
 #include "tools/server/dial_failure.h"
@@ -59,9 +60,10 @@ struct health_facts {
 	bool serves_revoked_name;                   /* see cluster_serves_revoked_name */
 	char escaped_key[TLS_FINGERPRINT_TEXT_MAX]; /* see cluster_find_escaped_key */
 	bool serves_s3;
-	struct tls_server_status s3;  /* of the endpoint's certificate */
-	const char *restart_obstacle; /* why the next start would fail; or NULL */
-	const char *missing_service;  /* see restart_missing_service */
+	struct tls_server_status s3;           /* of the endpoint's certificate */
+	const char *restart_obstacle;          /* why the next start would fail; or NULL */
+	const char *missing_service;           /* see restart_missing_service */
+	const struct backup_schedule *backups; /* may be NULL */
 	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
 	bool has_other_history[MEMBERS_MAX]; /* each of cluster->peer */
 	const char

@@ -203,6 +203,12 @@ static const struct {
 				   "backup'; tier-backup=0 accepts an old one"},
 	[TIER_BACKUP_DETACHED] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				  "run 'veristore-admin tier drop-backups' on a mount without ro"},
+	[BACKUP_FAILING] =
+		{"backup-failing", HEALTH_DEGRADED,
+		 "correct that on the leader, and run 'veristore-admin backup schedule --now'"},
+	[BACKUP_OVERDUE] = {"backup-overdue", HEALTH_DEGRADED,
+			    "run 'veristore-admin backup schedule --now' on a mount without ro, "
+			    "which makes one or names the cause"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},

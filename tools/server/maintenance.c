@@ -102,7 +102,7 @@ void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct f
 }
 
 /* The leader does it, or if that is read-only the reachable writable node with the lowest id. */
-static bool manages_snapshots(const struct keeper *k)
+bool keeper_runs_schedules(const struct keeper *k)
 {
 	struct node_status st;
 	uint32_t chosen = 0;
@@ -155,7 +155,7 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 	(void)total;
 	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		look_at_tier(k);
-		if (!manages_snapshots(k))
+		if (!keeper_runs_schedules(k))
 			return false;
 		run_schedule(k);
 	}
@@ -191,7 +191,7 @@ static void manage_snapshots(struct keeper *k)
 	k->snapshots_ns = mono_ns();
 	if (!fs)
 		return;
-	if (manages_snapshots(k)) {
+	if (keeper_runs_schedules(k)) {
 		run_schedule(k);
 		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
 	} else {

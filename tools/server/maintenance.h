@@ -29,6 +29,8 @@ enum vs_err VS_MUST_USE keeper_start(struct store *s, struct node *node, uint32_
  * Both outlive k, which may be NULL.
  */
 void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs);
+/* After that call: whether this node is the one that runs the schedules now. */
+bool keeper_runs_schedules(const struct keeper *k);
 /* Ends a scrub that is under way.  k may be NULL. */
 void keeper_stop(struct keeper *k);
 

@@ -4,6 +4,7 @@
 #include "tools/common/admin_proto.h"
 #include "tools/server/client_report.h"
 #include "tools/server/health.h"
+#include "tools/server/serve_backup_schedule.h"
 #include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
 
@@ -30,8 +31,8 @@ static const struct metric node_metrics[] = {
 	{"scrub_errors", "scrub_errors", "Damaged items found by the last scrub."},
 	{"scrub_finished_s", "scrub_finished_timestamp_seconds",
 	 "When the last scrub ended, 0 for never."},
-	STATISTICS(SKIP, ROW) CLUSTER_STATISTICS(SKIP, ROW) TIER_STATISTICS(ROW) S3_STATISTICS(ROW)
-		CLIENT_REPORT(SKIP, ROW)};
+	STATISTICS(SKIP, ROW) CLUSTER_STATISTICS(SKIP, ROW) TIER_STATISTICS(ROW)
+		BACKUP_STATISTICS(ROW) S3_STATISTICS(ROW) CLIENT_REPORT(SKIP, ROW)};
 
 /* From the fields nodeID_KEY. */
 static const struct metric peer_metrics[] = {

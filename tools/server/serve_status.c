@@ -18,6 +18,7 @@
 #include "tools/server/health.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/restart_check.h"
+#include "tools/server/serve_backup_schedule.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
@@ -96,6 +97,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
 	collect_snapshots(c, s);
+	if (backup_schedule_get(store_keyspace(c->store), &s->backups))
+		s->backups = (struct backup_schedule){.error = "the schedule cannot be read"};
 	restart_tier_status(c, &s->tier);
 	s->clustered = replica_cluster_status(c->replica, &s->cluster);
 	if (s->clustered) {
@@ -111,6 +114,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .full = !c->never_writable && !s->tier.writable &&
 					       fs_is_full(c->fs),
 				       .tier = &s->tier,
+				       .backups = &s->backups,
 				       .read_only = c->read_only,
 				       .damaged = s->store.known_damage,
 				       .now_s = store_now_ns(c->store) / 1000000000,
@@ -223,6 +227,8 @@ void serve_print_health_json(FILE *out, struct bytes status)
 	if (!admin_find(status, "standby_lag_bytes", ADMIN_NUMBER, &field))
 		json_object_set_new(json, "standby_lag_bytes",
 				    json_integer((json_int_t)field.number));
+	if (!admin_find(status, "backup_age_s", ADMIN_NUMBER, &field))
+		json_object_set_new(json, "backup_age_s", json_integer((json_int_t)field.number));
 	json_line(out, json);
 }
 
@@ -448,6 +454,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	admin_put_text(w, "role", serve_role(c->replica));
 	put_statistics(&s, w);
 	serve_put_scrub(&s.store.scrub, w);
+	serve_put_backup_status(&s.backups, facts.now_s, w);
 	if (s.tier.state.mode != TIER_NONE)
 		serve_put_tier(&s.tier, w);
 	if (!s.tier.writable)

@@ -15,6 +15,7 @@
 #include "consensus/node/node.h"
 #include "consensus/replica_host.h"
 #include "consensus/service/service.h"
+#include "engine/repository/schedule.h"
 #include "fs/fs.h"
 #include "tools/gateway/gateway.h"
 #include "tools/server/restart_check.h"
@@ -25,6 +26,7 @@ struct statistics {
 	struct store_space space;
 	struct fs_stats fs;
 	struct tier_status tier;
+	struct backup_schedule backups;
 	uint64_t snapshots, newest_snapshot_s;
 	const char *schedule_failure;            /* NULL: none */
 	char restart_obstacle[RESTART_TEXT_MAX]; /* health_facts may point here */

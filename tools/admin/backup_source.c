@@ -1,0 +1,248 @@
+#include "tools/admin/backup_source.h"
+
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+#include "tools/common/key_file.h"
+#include "tools/common/words.h"
+#include "tools/s3/backup_place.h"
+#include "tools/s3/s3.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define SERIES_LEN 16u
+
+bool backup_source_is_place(const char *name)
+{
+	struct stat st;
+
+	return backup_place_is_bucket(name) || (!stat(name, &st) && S_ISDIR(st.st_mode));
+}
+
+/* --- opening --- */
+
+static bool step(void *source, uint64_t done, uint64_t total)
+{
+	struct backup_source *s = source;
+
+	if (total)
+		bar_update(&s->bar, done, total);
+	return !atomic_load(s->client->stop);
+}
+
+/* Without a bucket, the options describe the tier of a new store, and not the backup. */
+static enum admin_exit take_options(struct backup_source *s, struct objstore_address *address,
+				    uint32_t *timeout_ms)
+{
+	static struct config c;
+
+	if (!backup_parse_options(s->options ? s->options : "", s->place, true, &c))
+		return ADMIN_USAGE;
+	if (*c.tier_key && !s->keys) {
+		if (!key_file_load(c.tier_key, &s->own_keys, s->why, sizeof s->why))
+			return backup_source_finish(s, VS_ERR_CONFIG);
+		s->keys = s->own_keys;
+	}
+	*address = c.tier;
+	*timeout_ms = c.cluster.timeout_s * 1000;
+	s3_read_environment();
+	if (!*address->region)
+		s3_default_region(address->region, sizeof address->region);
+	return ADMIN_OK;
+}
+
+static enum admin_exit open_place(struct backup_source *s)
+{
+	static const atomic_bool never = false;
+	struct objstore_address address = {.virtual_host = 0};
+	enum admin_exit rc = ADMIN_OK;
+	uint32_t timeout_ms = 0;
+	enum vs_err err = VS_OK;
+
+	if (backup_place_is_bucket(s->place))
+		rc = take_options(s, &address, &timeout_ms);
+	else if (snprintf(address.url, sizeof address.url, "%s", s->place) >=
+		 (int)sizeof address.url)
+		err = VS_ERR_NAMETOOLONG;
+	if (rc)
+		return rc;
+	s->repository = (struct repository){.keys = s->keys, .progress = &s->progress};
+	if (!err)
+		err = backup_place_open(&address, timeout_ms, &never, &s->repository.objects);
+	if (!err)
+		err = repository_list(&s->repository, 0);
+	return err ? backup_source_finish(s, err) : ADMIN_OK;
+}
+
+enum admin_exit backup_source_open(struct backup_source *s, char *const *names, int count)
+{
+	const struct backup_chain_config config = {s->client->keys, &s->progress, s->why,
+						   sizeof s->why, s->use};
+	enum vs_err err;
+
+	s->keys = s->client->keys;
+	s->progress = (struct vs_progress){step, s};
+	bar_init(&s->bar, s->label);
+	s->bar.bytes = true;
+	s->place = count == 1 && backup_source_is_place(names[0]) ? names[0] : NULL;
+	if (s->place)
+		return open_place(s);
+	if (s->from) {
+		admin_say("--from needs the directory or s3:// address of scheduled backups");
+		return ADMIN_USAGE;
+	}
+	err = backup_chain_open(names, count, &config, &s->chain);
+	return err ? backup_source_finish(s, err) : ADMIN_OK;
+}
+
+static enum admin_exit check_has_backups(const struct backup_source *s)
+{
+	if (s->repository.inventory.backup_count)
+		return ADMIN_OK;
+	admin_say("%s has no scheduled backup; give the place exactly as in 'backup schedule'",
+		  s->place);
+	return ADMIN_NOT_FOUND;
+}
+
+static enum admin_exit open_stored(struct backup_source *s, const struct listed_backup *b)
+{
+	const enum vs_err err = stored_backup_open(&s->repository, b, &s->stored);
+	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
+
+	backup_id_text(&b->id, id);
+	if (err == VS_ERR_NO_KEY) {
+		admin_say("backup %s " ZREADER_NEEDS_KEY, id);
+		return ADMIN_FAILED;
+	}
+	if (err)
+		return backup_source_finish(s, err);
+	/* Whoever can write to the place could have made it. */
+	if (s->keys && !s->stored.manifest.key_id) {
+		admin_say(
+			"backup %s is not encrypted, so the key cannot vouch for it; if you trust "
+			"%s, read it without a key",
+			id, s->place);
+		return ADMIN_FAILED;
+	}
+	words_line(stderr, "reading backup %s of %s", id, human_time(b->id.time_s, time));
+	s->stream = stored_backup_stream(&s->stored);
+	return ADMIN_OK;
+}
+
+enum admin_exit backup_source_choose(struct backup_source *s)
+{
+	const struct listed_backup *b;
+	enum admin_exit rc;
+
+	if (s->chain) {
+		s->stream = backup_chain_stream(s->chain);
+		return ADMIN_OK;
+	}
+	rc = check_has_backups(s);
+	if (!rc)
+		rc = backup_find(&s->repository.inventory, s->place, s->from, &b);
+	return rc ? rc : open_stored(s, b);
+}
+
+enum admin_exit backup_source_list(struct backup_source *s)
+{
+	const struct inventory *v = &s->repository.inventory;
+	const enum admin_exit rc = check_has_backups(s);
+	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
+
+	if (!rc && !s->client->json)
+		printf("%-26s %s\n", "ID", "TIME");
+	for (size_t i = 0; i < v->backup_count; i++) {
+		const struct backup_id *b = &v->backup[i].id;
+
+		backup_id_text(b, id);
+		if (s->client->json)
+			json_line(stdout, json_pack("{s:s, s:I}", "id", id, "time_s",
+						    (json_int_t)b->time_s));
+		else
+			printf("%-26s %s\n", id, human_time(b->time_s, time));
+	}
+	return rc;
+}
+
+enum admin_exit backup_source_finish(struct backup_source *s, enum vs_err err)
+{
+	const char *cause = *s->repository.why ? s->repository.why : vs_err_text(err);
+
+	bar_fini(&s->bar);
+	if (!err || err == VS_ERR_INTR)
+		return err ? ADMIN_INTERRUPTED : ADMIN_OK;
+	if (*s->why)
+		admin_say("%s", s->why);
+	else if (s->place && err == VS_ERR_BAD_SNAPSHOT)
+		admin_say("%s: the backup is damaged: %s; see 'restore --list' for others",
+			  s->place, cause);
+	else if (s->place)
+		admin_say("cannot read %s: %s", s->place, cause);
+	else
+		admin_say("cannot read the backup: %s", cause);
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
+}
+
+void backup_source_close(struct backup_source *s)
+{
+	backup_chain_close(s->chain);
+	stored_backup_fini(&s->stored);
+	repository_fini(&s->repository);
+	keyring_free(s->own_keys);
+}
+
+/* --- shared with the metadata backups of a tier --- */
+
+bool backup_parse_options(const char *options, const char *url, bool url_last, struct config *out)
+{
+	char why[CONFIG_WHY_MAX], tier[2 * OBJSTORE_URL_MAX + 8] = "tier=";
+	const char *argv[] = {"restore", "DATA_DIR", "MOUNTPOINT", "-o", options, "-o", options};
+	size_t len = strlen(tier);
+
+	for (const char *p = url; p && *p && len + 2 < sizeof tier; p++) {
+		if (*p == ',' || *p == '\\')
+			tier[len++] = '\\';
+		tier[len++] = *p;
+	}
+	if (url)
+		argv[url_last ? 6 : 4] = tier;
+	if (!config_parse(url ? 7 : 5, argv, out, why))
+		return true;
+	admin_say("%s", why);
+	return false;
+}
+
+const char *backup_id_text(const struct backup_id *id, char buf[BACKUP_ID_TEXT_MAX])
+{
+	snprintf(buf, BACKUP_ID_TEXT_MAX, "%016" PRIx64 "-%" PRIu64, id->tier, id->number);
+	return buf;
+}
+
+enum admin_exit backup_find(const struct inventory *v, const char *place, const char *from,
+			    const struct listed_backup **out)
+{
+	const struct listed_backup *found = NULL;
+
+	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
+		char id[BACKUP_ID_TEXT_MAX];
+
+		backup_id_text(&b->id, id);
+		if (from && strlen(from) == SERIES_LEN)
+			id[SERIES_LEN] = 0;
+		if (from && strcmp(from, id) != 0)
+			continue;
+		if (found && found->id.tier != b->id.tier) {
+			admin_say("%s has backups of several file systems; choose one with --list "
+				  "and --from",
+				  place);
+			return ADMIN_FAILED;
+		}
+		found = b;
+	}
+	*out = found;
+	if (!found)
+		admin_say("%s has no backup %s; see --list", place, from);
+	return found ? ADMIN_OK : ADMIN_NOT_FOUND;
+}
