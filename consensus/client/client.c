@@ -585,7 +585,6 @@ void client_status(struct client *c, struct client_status *out)
 	*out = c->stats;
 	out->clock_ahead_s = client_is_attached(c) ? clock_ahead_s(c) : 0;
 	out->session = c->base.session;
-	out->sessions_lost = c->base.sessions_lost;
 	out->cluster = c->status.cluster;
 	out->connected = client_is_attached(c);
 	if (*c->refused) /* it says more than that another member is down */

@@ -59,18 +59,24 @@ static const char *refusal_text(enum vs_err status)
 	}
 }
 
+struct losses {
+	bool session;   /* it had ended, and a new one has begun */
+	uint32_t files; /* of a session that has returned: see absence_return */
+};
+
 /*
- * Take over the member's state: which proposals took effect, and whether the session is a new one
- * (*lost).  Nothing that was cached is known to be current, so report_attachment then has the file
- * system compare what it uses.
+ * Take over the member's state: which proposals took effect, and what was lost.  Nothing that was
+ * cached is known to be current, so report_attachment then has the file system compare what it
+ * uses.
  */
 static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire_message *reply,
-					     bool *lost) REQUIRES(c->mutex)
+					     bool is_old, struct losses *lost) REQUIRES(c->mutex)
 {
 	struct reader r = wire_reader(reply);
 	const uint64_t history = reader_le64(&r);
 	const uint64_t began = reader_le64(&r);
 
+	lost->files = is_old ? 0 : reader_le32(&r);
 	for (struct token *t = c->token; t < c->token + WIRE_TOKENS; t++) {
 		t->sequence = reader_le64(&r);
 		t->index = reader_le64(&r);
@@ -78,7 +84,7 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	if (!history || !began || began > c->attachment.generation ||
 	    !client_take_status(c, &r, true))
 		return VS_ERR_BAD_FRAME;
-	*lost = c->attachment.began && c->attachment.began != began;
+	lost->session = c->attachment.began && c->attachment.began != began;
 	c->attachment.history = history;
 	c->attachment.began = began;
 	attachment_remember(c, false);
@@ -88,22 +94,30 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	c->ids.count = 0;
 
 	c->stats.connections++;
-	c->base.sessions_lost += *lost;
+	c->base.sessions_lost += lost->session;
+	c->stats.sessions_lost += lost->session || lost->files;
 	attachment_move(c, ATTACHMENT_ATTACHED);
 	return VS_OK;
 }
 
-static void report_attachment(struct client *c, const char *address, bool lost) EXCLUDES(c->mutex)
+static void report_attachment(struct client *c, const char *address, struct losses lost)
+	EXCLUDES(c->mutex)
 {
-	char text[MEMBER_ADDR_MAX + 64];
+	char text[MEMBER_ADDR_MAX + 128];
 
 	snprintf(text, sizeof text, "connected to the member at %s", address);
 	client_tell(c, CLIENT_CONNECTED, text);
-	if (lost)
-		client_tell(
-			c, CLIENT_SESSION_LOST,
-			"the session had ended, with its locks and unsaved files; a new one has "
-			"begun");
+	if (lost.session)
+		snprintf(text, sizeof text,
+			 "the session had ended, with its locks and unsaved files; a new one has "
+			 "begun");
+	else
+		snprintf(text, sizeof text,
+			 "this client was away too long: others have taken or changed %u of its "
+			 "locks and files, whose descriptors fail with EIO",
+			 lost.files);
+	if (lost.session || lost.files)
+		client_tell(c, CLIENT_SESSION_LOST, text);
 	mutex_lock(&c->callback_mutex);
 	if (c->observe)
 		c->observe(c->observe_arg, NULL);
@@ -130,7 +144,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	EXCLUDES(c->mutex)
 {
 	struct wire_message *m;
-	bool lost = false;
+	struct losses lost = {0};
 	enum vs_err err = request_attachment(c, wire, WIRE_VERSION, &m);
 	const bool is_old = !err && m->status == VS_ERR_NEWER_FORMAT;
 
@@ -146,7 +160,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else
-		err = m->status ? m->status : resynchronize(c, m, &lost);
+		err = m->status ? m->status : resynchronize(c, m, is_old, &lost);
 	if (err)
 		client_disconnect(c, refusal_text(err));
 	mutex_unlock(&c->mutex);

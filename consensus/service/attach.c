@@ -93,6 +93,8 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	status_measure(s, &status);
 	writer_le64(&reply->body, known.history);
 	writer_le64(&reply->body, session->began);
+	if (known.version > WIRE_VERSION_OLDEST)
+		writer_le32(&reply->body, session->losses);
 	for (uint32_t i = 0; i < WIRE_TOKENS; i++) {
 		writer_le64(&reply->body, slots[i].sequence);
 		writer_le64(&reply->body, slots[i].index);
@@ -141,7 +143,7 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 		return;
 	}
 	memcpy(session.label, label.p, label.len);
-	reply = wire_message_new(WIRE_REPLY, 16 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
+	reply = wire_message_new(WIRE_REPLY, 20 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
 	if (reply)
 		reply->status = attach(c, &session, era, known, reply);
 	if (reply && reply->status == VS_ERR_NO_QUORUM)

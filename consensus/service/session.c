@@ -455,7 +455,7 @@ enum vs_err session_tend_absences(struct keyspace *ks, bool is_space_short)
 }
 
 /* Finish the return of an attached session, if one has begun.  VS_ERR_COND: attach again. */
-static enum vs_err VS_MUST_USE finish_return(struct keyspace *ks, const struct session *s)
+static enum vs_err VS_MUST_USE finish_return(struct keyspace *ks, struct session *s)
 {
 	struct absence a;
 	struct txn t;
@@ -466,7 +466,7 @@ static enum vs_err VS_MUST_USE finish_return(struct keyspace *ks, const struct s
 	/* A member that has stalled since the attachment must not undo the next suspension. */
 	if (a.state == ABSENCE_SUSPENDED)
 		return VS_ERR_STALE;
-	err = absence_return(ks, &a, &(uint32_t){0});
+	err = absence_return(ks, &a, &s->losses);
 	if (!err && a.state == ABSENCE_RELEASED && !(err = session_end(ks, s, SESSION_EVICTED)))
 		err = VS_ERR_COND;
 	if (err)

@@ -46,6 +46,7 @@ struct session {
 	uint64_t since_ns; /* when that was, on the wall clock */
 	struct channel_peer peer;
 	char label[SESSION_LABEL_MAX];
+	uint32_t losses; /* not stored: those of the return in session_attach */
 };
 
 /* VS_ERR_NOENT, VS_ERR_CORRUPT_VALUE. */

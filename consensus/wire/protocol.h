@@ -30,8 +30,9 @@
 enum wire_kind {
 	/*
 	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 era,
-	 * position, label (session.h) -> u64 history, u64 began, WIRE_TOKENS x {u64 sequence,
-	 * u64 index}, status.  After VS_ERR_NEWER_FORMAT it may be repeated in an older version.
+	 * position, label (session.h) -> u64 history, u64 began, u32 losses (not in
+	 * WIRE_VERSION_OLDEST), WIRE_TOKENS x {u64 sequence, u64 index}, status.  After
+	 * VS_ERR_NEWER_FORMAT it may be repeated in an older version.
 	 */
 	WIRE_ATTACH = 1,
 	WIRE_DETACH, /* ends the session and the connection; its token is ignored */

@@ -124,12 +124,24 @@ static enum vs_err is_of_running_client(void *sim, const struct session *session
 	return VS_ERR_BUSY;
 }
 
+/* As an operator would, instead of waiting for a day. */
+static enum vs_err evict_if_dead(void *call, const struct session *session)
+{
+	struct call *u = call;
+
+	if (is_of_running_client(u->s, session))
+		(void)!session_evict(u->fs->keys, session->id, SESSION_EVICTED);
+	return VS_ERR_BUSY;
+}
+
 /* Until the session of a dead client has ended, one of its proposals may still take effect. */
 static enum vs_err VS_MUST_USE check_sessions(struct call *u)
 {
 	uint64_t ended = 0;
 	enum vs_err err = session_each(u->fs->keys, is_of_running_client, u->s);
 
+	if (!err)
+		err = session_each_absent(u->fs->keys, evict_if_dead, u);
 	if (!err)
 		err = session_next_ended(u->fs->keys, &ended);
 	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_BUSY;

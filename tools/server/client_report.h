@@ -63,6 +63,7 @@ void client_report_put(const struct client_report *s, struct writer *w);
 	METRIC("connections", s->client.connections, "mount_connections_total",                  \
 	       "Connections of this client to members.")                                         \
 	METRIC("sessions_lost", s->client.sessions_lost, "mount_sessions_lost_total",            \
-	       "Sessions of this client that expired or were evicted.")
+	       "Times that this client lost its session, or some of its locks and files while "  \
+	       "absent.")
 
 #endif
