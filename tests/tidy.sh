@@ -16,16 +16,19 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
-	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/tier
+	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/repository engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus consensus/client
-	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
+	fs/api fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/gateway/wire tools/gateway
 	tools/supervise tools/server tools/daemon,tools/admin,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
-FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/snapshot/(snapshot_file|staging))[.]h$'
+FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging))[.]h$'
+# All that the gateway may use of the file system and the tier: one header, and the file that implements it.
+GATEWAY_HEADER=fs/api/files.h
+GATEWAY_SOURCE=fs/files.c
 # A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
 SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.
@@ -80,7 +83,7 @@ code()
 
 check_includes()
 {
-	awk -F: -v folders="$(echo $FOLDERS)" -v fs_api="$FS_API" -v shared="$SHARED_PRIVATE" \
+	awk -F: -v folders="$(echo $FOLDERS)" -v gateway_header=$GATEWAY_HEADER -v fs_api="$FS_API" -v shared="$SHARED_PRIVATE" \
 		-v friends="$STORE_FRIENDS" '
 	function folder(path) {
 		sub(/\/?[^\/]*$/, "", path)
@@ -113,6 +116,8 @@ check_includes()
 			report("include \"" q[2] "\" is not a path from the top")
 		else if ((from ~ /^fs\// || $1 ~ fs_api) && to ~ /^(engine|consensus)/ && q[2] !~ fs_api)
 			report("includes " q[2] ", which is not in FS_API")
+		else if (from ~ /^tools\/gateway/ && q[2] ~ /^(fs|engine\/tier)\// && q[2] != gateway_header)
+			report("includes " q[2] ", but may use only " gateway_header)
 		else if (to == from || from == "tests")
 			next
 		else if (rank[to] >= rank[from])
@@ -167,6 +172,19 @@ check_cycles()
 			if (size > max)
 				print file[a] ":1: call cycle of " size " files, more than " max ":" names
 		}
+	}'
+}
+
+# A header of another folder could declare what the gateway must not include.
+check_gateway_calls()
+{
+	symbols | awk -v source=$GATEWAY_SOURCE '
+	$3 != "U" && $1 ~ /^(fs|engine\/tier)\// && $1 != source {owner[$2] = $1}
+	$3 == "U" && $1 ~ /^tools\/gateway\// {user[$2] = $1}
+	END {
+		for (name in user)
+			if (name in owner)
+				print user[name] ":1: calls " name " of " owner[name] ", not through " source
 	}'
 }
 
@@ -279,6 +297,7 @@ all()
 	check_calls "$tmp"
 	check_sizes
 	check_cycles
+	check_gateway_calls
 	check_text
 	check_invariants
 	check_faults tests/FAULTS.md
@@ -326,6 +345,24 @@ selftest_cycles()
 	expect 'engine/large/1.c:1: call cycle of 8 files, more than 7'
 	expect 'tools/unbuilt.c:1: has no object file'
 	[ "$(wc -l <"$dir/report")" = 3 ] || { echo 'selftest: cycles:'; cat "$dir/report"; exit 1; }
+}
+
+selftest_gateway()
+{
+	rm -rf "${dir:?}"/*
+	seed fs/files.c 'void allowed(void) {}'
+	seed fs/ops/a.c 'void hidden(void) {}'
+	seed tools/gateway/a.c 'void allowed(void), hidden(void);' 'void f(void) { allowed(); hidden(); }'
+	for f in fs/files fs/ops/a tools/gateway/a; do
+		mkdir -p "$dir/build/release/obj/${f%/*}"
+		${CC:-cc} -c "$dir/$f.c" -o "$dir/build/release/obj/$f.o" || exit 1
+	done
+	seed tools/gateway/wire/b.c '#include "fs/api/files.h"' '#include "fs/fs.h"' '#include "engine/tier/tier.h"'
+	TIDY_ROOT=$dir TIDY_OBJECTS='' sh "$self" | grep -v 'no object file' >"$dir/report"
+	expect 'tools/gateway/a.c:1: calls hidden of fs/ops/a.c'
+	expect 'tools/gateway/wire/b.c:2: includes fs/fs.h, but may use only'
+	expect 'tools/gateway/wire/b.c:3: includes engine/tier/tier.h, but may use only'
+	[ "$(wc -l <"$dir/report")" = 3 ] || { echo 'selftest: gateway:'; cat "$dir/report"; exit 1; }
 }
 
 selftest()
@@ -395,6 +432,7 @@ selftest()
 	expect 'fault F08 has no test'
 	[ "$(wc -l <"$dir/report")" = 1 ] || { echo 'selftest: faults'; exit 1; }
 	selftest_cycles
+	selftest_gateway
 }
 
 case ${1:-all} in

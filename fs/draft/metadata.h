@@ -16,12 +16,13 @@
 #ifndef VS_FS_METADATA_H
 #define VS_FS_METADATA_H
 
+#include "fs/api/files.h"
 #include "fs/draft/data.h"
 
-#define METADATA_PREFIX "user.s3."
+#define METADATA_PREFIX VFS_XATTR_HEADER
 #define METADATA_ENCODING METADATA_PREFIX "content-encoding"
 #define METADATA_OUTDATED METADATA_PREFIX "outdated"
-#define METADATA_PARTS "trusted.veristore.parts"
+#define METADATA_PARTS VFS_XATTR_PARTS
 
 /* Whether the attribute is a header, or the stamp that release 0.4.0 stored beside the headers. */
 bool metadata_is_header(struct bytes name);

@@ -1,9 +1,9 @@
 #include "fs/fuse/follower.h"
 
+#include "engine/base/worker.h"
 #include "fs/coherence/alias.h"
 #include "fs/coherence/reference.h"
 #include "fs/fuse/errand.h"
-#include "fs/state/worker.h"
 
 #include <fcntl.h>
 #include <limits.h>

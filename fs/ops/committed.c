@@ -1,6 +1,32 @@
 /* committed: names and attributes as the records have them, in the order of names. */
 #include "fs/ops/ops.h"
 
+struct files_attr vfs_files_attr(const struct vfs_attr *a)
+{
+	return (struct files_attr){.id = a->id,
+				   .size = a->size,
+				   .nlink = a->nlink,
+				   .mode = a->mode,
+				   .uid = a->uid,
+				   .gid = a->gid,
+				   .flags = a->flags,
+				   .mtime_ns = a->mtime_ns,
+				   .ctime_ns = a->ctime_ns,
+				   .btime_ns = a->btime_ns,
+				   .date = a->date,
+				   .moved_ns = a->moved_ns,
+				   .content = a->content,
+				   .change = a->change};
+}
+
+struct files_attr committed_attr(const struct object *o, uint64_t id)
+{
+	struct vfs_attr a;
+
+	record_attr(o, id, &a);
+	return vfs_files_attr(&a);
+}
+
 enum vs_err vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct object_raw raw;

@@ -6,12 +6,12 @@
 #ifndef VS_FS_OPS_H
 #define VS_FS_OPS_H
 
+#include "engine/object/stored_digest.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
 #include "fs/draft/draft.h"
 #include "fs/ops/whole.h"
-#include "fs/record/stored_digest.h"
 
 /* --- names (dir.c, remove.c) --- */
 
@@ -128,6 +128,10 @@ enum vs_err VS_MUST_USE xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64
 /* The content of i is to change: empty its digest in t, and end its metadata with the commit. */
 enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
 						   const struct object *o);
+
+/* --- committed.c --- */
+
+struct files_attr committed_attr(const struct object *o, uint64_t id);
 
 /* --- folder.c: the digest that a directory gets in place of the present one --- */
 

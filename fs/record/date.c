@@ -83,7 +83,7 @@ static void txn_count_move(struct fs *fs, struct txn *t, uint64_t dir, const str
 
 	key_u64(&k, KEY_OBJECT, dir);
 	if (has_moved || o->btime_ns < fs_now(fs) - NEW_NS)
-		txn_add(t, &k, OBJECT_OFF_CHANGE, DATE_MOVE_CHANGES);
+		txn_add(t, &k, OBJECT_OFF_CHANGE, FILES_MOVE_CHANGES);
 }
 
 enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,

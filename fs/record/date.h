@@ -12,14 +12,10 @@
 #define VS_FS_DATE_H
 
 #include "engine/object/object_date.h"
+#include "fs/api/files.h"
 #include "fs/record/record.h"
 
 #define DATE_LINKS 32u
-/*
- * Added to the change counter of a directory into which something is moved or linked, so that a
- * listing can tell.  The first move of a new file only publishes it, and counts as its creation.
- */
-#define DATE_MOVE_CHANGES 1024u
 
 /* Call before record_txn_put, if the transaction changes the content of o. */
 void date_content(struct fs *fs, struct object *o);

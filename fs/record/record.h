@@ -14,9 +14,9 @@
 #ifndef VS_FS_RECORD_H
 #define VS_FS_RECORD_H
 
+#include "engine/base/worker.h"
 #include "engine/object/object_session.h"
 #include "fs/record/name.h"
-#include "fs/state/worker.h"
 
 #include <sys/stat.h>
 

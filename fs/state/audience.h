@@ -14,25 +14,13 @@
 #ifndef VS_FS_AUDIENCE_H
 #define VS_FS_AUDIENCE_H
 
+#include "fs/api/files.h"
 #include "fs/state/acl.h"
-
-#define AUDIENCE_BYTES_MAX 2048u
-
-/* Zeroed, it has everybody.  One that outgrows its buffer has only root from then on. */
-struct audience {
-	size_t len;
-	uint8_t encoded[AUDIENCE_BYTES_MAX];
-};
 
 struct audience_permissions {
 	uint32_t uid, gid, mode;
 	const struct acl *acl; /* the access ACL, or NULL; the mode overrides its mask */
 };
-
-static inline struct bytes audience_bytes(const struct audience *a)
-{
-	return bytes_of(a->encoded, a->len);
-}
 
 /* Keep only the users who have this access (07) to an object with these permissions. */
 void audience_restrict(struct audience *a, const struct audience_permissions *p, uint32_t access);

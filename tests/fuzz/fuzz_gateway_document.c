@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!document_parts(input, &parts))
 		vs_assert(parts.count && parts.part[parts.count - 1].number <= UPLOAD_PARTS_MAX);
 	free(parts.part);
-	meta_version_of(&(struct vfs_attr){.mode = S_IFDIR}, input, &version);
+	meta_version_of(&(struct files_attr){.mode = S_IFDIR}, input, &version);
 	vs_assert(version.attr.size <= VFS_PLACE_XATTR_MAX);
 	(void)meta_parts_get(input, SUM_CRC32, 2, &part);
 	write_as_name(input);

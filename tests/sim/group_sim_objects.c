@@ -9,6 +9,7 @@
  */
 #include "tests/sim/group_sim_int.h"
 
+#include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
 #include "tools/gateway/change.h"
 
@@ -34,10 +35,9 @@ static uint32_t words_of(uint32_t content)
 
 static struct actor actor_of(const struct call *u)
 {
-	struct actor a = {.fs = u->fs, .call = u->c, .privileged = true};
-
-	a.call.of_program = false; /* no kernel would take over a copy that is refused */
-	return a;
+	return (struct actor){.fs = u->fs,
+			      .call = {.uid = u->c.uid, .gid = u->c.gid, .umask = u->c.umask},
+			      .privileged = true};
 }
 
 enum vs_err group_objects_begin(struct call *u)

@@ -3,6 +3,7 @@
 
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
+#include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 #include "tools/gateway/source.h"
@@ -234,7 +235,9 @@ void group_op_read(struct call *u)
 /* As a GET and `veristore-admin object get` do, beside the writers of the mounts. */
 void group_op_object_get(struct call *u)
 {
-	struct actor a = {.fs = u->fs, .call = u->c, .privileged = true};
+	struct actor a = {.fs = u->fs,
+			  .call = {.uid = u->c.uid, .gid = u->c.gid, .umask = u->c.umask},
+			  .privileged = true};
 	struct gm_op op = {.kind = GM_READ};
 	struct source source;
 	uint8_t *buf;

@@ -77,14 +77,6 @@ static void a_get_waits_for_its_own_mount_without_a_leader(void **state)
 	collect(true);
 }
 
-static bool stops_delete(struct fs *fs, uint64_t id)
-{
-	struct contest_file file = {.id = id}, *files = &file;
-
-	contest_find_written(fs, &files, 1);
-	return file.is_written;
-}
-
 static void a_writer_that_stays_without_a_leader_fails_the_get(void **state)
 {
 	struct group g;
@@ -97,7 +89,7 @@ static void a_writer_that_stays_without_a_leader_fails_the_get(void **state)
 	OK(vfs_write(g.fs[g.member], &g.c, open_file(&g, g.member, file, VFS_OPEN_WRITE), 0, "new",
 		     3, false));
 	cut_from_leader(&g, true);
-	assert_true(stops_delete(g.fs[g.other], file));
+	assert_true(contest_prepare_removal(g.fs[g.other], file));
 	err = contest_collect_writes(g.fs[g.other], file);
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
@@ -242,9 +234,7 @@ static void a_get_outlasts_a_restart_of_the_writer(void **state)
 
 static enum vs_err check_listed(struct group *g, const struct vfs_attr *listed)
 {
-	struct contest_file file = {.id = listed->id, .change = listed->change};
-
-	return contest_collect_many(g->fs[g->other], &(struct contest_file *){&file}, 1);
+	return files_collect_since(g->fs[g->other], listed->id, listed->change);
 }
 
 static void a_listing_notices_a_commit_before_its_question(void **state)

@@ -4,9 +4,10 @@
  */
 #include "tests/unit/test_fs_util.h"
 
+#include "consensus/replica_capture.h"
 #include "engine/store/store_int.h"
+#include "fs/ops/whole.h"
 #include "fs/record/record.h"
-#include "tools/gateway/capture.h"
 #include "tools/gateway/change.h"
 #include "tools/gateway/inspect.h"
 #include "tools/gateway/listing.h"
@@ -33,7 +34,10 @@ static void site_new(struct site *s, uint64_t seed)
 	world_new(&s->w, seed);
 	rnd_fill(&r, data, sizeof data);
 	OK(vfs_make(s->w.fs, &s->w.c, OBJECT_ROOT, nm("bucket"), S_IFDIR | 0755, 0, &bucket));
-	s->a = (struct actor){.fs = s->w.fs, .call = s->w.c};
+	s->a = (struct actor){.fs = s->w.fs,
+			      .call = {.uid = s->w.c.uid,
+				       .gid = s->w.c.gid,
+				       .umask = s->w.c.umask}};
 	s->bucket = bucket.id;
 	OK(actor_sync(&s->a));
 }
@@ -524,9 +528,9 @@ static void version_2_of_a_digest_dates_a_copy_onto_itself(void **state)
 {
 	static const uint8_t unknown[] = {2, 0, 0, 9, 0, 0, 0, 0, 0, 0};
 	static const uint8_t known[9 + 53] = {2, [3] = 9, [9] = 1, 5, [20] = 1, [26] = 0xab};
-	const struct vfs_attr file = {.mode = S_IFREG,
-				      .size = 5,
-				      .date = {OBJECT_DATE_TICK_NS, .is_stored = true}};
+	const struct files_attr file = {.mode = S_IFREG,
+					.size = 5,
+					.date = {OBJECT_DATE_TICK_NS, .is_stored = true}};
 	const int64_t copied_ns = 9 * OBJECT_DATE_TICK_NS;
 	uint8_t buf[META_DIGEST_MAX];
 	struct version v;

@@ -2,9 +2,9 @@
 
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/env_posix.h"
+#include "engine/base/worker.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/subdir.h"
-#include "fs/state/worker.h"
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"

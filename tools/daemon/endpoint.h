@@ -9,7 +9,7 @@
 #ifndef VS_TOOLS_ENDPOINT_H
 #define VS_TOOLS_ENDPOINT_H
 
-#include "fs/state/worker.h"
+#include "engine/base/worker.h"
 #include "tools/common/config.h"
 #include "tools/gateway/gateway.h"
 

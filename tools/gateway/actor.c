@@ -1,8 +1,5 @@
 #include "tools/gateway/actor.h"
 
-#include "fs/coherence/notify.h"
-#include "fs/state/opstats.h"
-
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -37,7 +34,7 @@ int64_t actor_change_ns(const struct actor *a)
 
 	if (!a->client_clock_ns || !e)
 		return actor_now_ns(a);
-	return clock_choose(a->client_clock_ns + (int64_t)opstats_now_ns(), actor_now_ns(a),
+	return clock_choose(a->client_clock_ns + (int64_t)files_mono_ns(), actor_now_ns(a),
 			    (int64_t)expiry_majority_ns(e));
 }
 
@@ -45,7 +42,7 @@ enum vs_err actor_enter(struct actor *a)
 {
 	if (!a->gate || a->entered)
 		return VS_OK;
-	for (uint32_t ms = 0; !fs_enter(a->fs); ms += POLL_MS) {
+	for (uint32_t ms = 0; !files_enter(a->fs); ms += POLL_MS) {
 		if (ms >= a->gate->timeout_ms || atomic_load(&a->gate->closed))
 			return VS_ERR_TIMEOUT;
 		usleep(POLL_MS * 1000);
@@ -57,7 +54,7 @@ enum vs_err actor_enter(struct actor *a)
 void actor_leave(struct actor *a)
 {
 	if (a->entered)
-		fs_leave(a->fs);
+		files_leave(a->fs);
 	a->entered = false;
 }
 
@@ -69,23 +66,23 @@ enum vs_err actor_yield(struct actor *a)
 	return actor_enter(a);
 }
 
-enum vs_err actor_may(const struct actor *a, const struct vfs_attr *attr, uint32_t access)
+enum vs_err actor_may(const struct actor *a, const struct files_attr *attr, uint32_t access)
 {
-	struct vfs_call user = a->call;
-	struct vfs_attr file = *attr;
+	struct files_user user = a->call;
+	struct files_attr file = *attr;
 
 	/* An id that no user has takes the place of root's. */
 	if (a->is_ordinary && !user.uid) {
 		user.uid = UINT32_MAX;
 		file.uid = attr->uid ? attr->uid : UINT32_MAX;
 	}
-	return a->privileged ? VS_OK : vfs_access(a->fs, &user, &file, access);
+	return a->privileged ? VS_OK : files_check_access(a->fs, &user, &file, access);
 }
 
-enum vs_err actor_may_rename(const struct actor *a, const struct vfs_attr *dir,
-			     const struct vfs_attr *entry)
+enum vs_err actor_may_rename(const struct actor *a, const struct files_attr *dir,
+			     const struct files_attr *entry)
 {
-	return a->privileged ? VS_OK : vfs_access_name(a->fs, &a->call, dir, entry);
+	return a->privileged ? VS_OK : files_check_rename(a->fs, &a->call, dir, entry);
 }
 
 bool actor_enter_patiently(struct actor *a)
@@ -104,7 +101,7 @@ static enum vs_err VS_MUST_USE tell_kernel(struct actor *a, uint64_t dir, struct
 					   uint64_t id)
 {
 	actor_leave(a);
-	vfs_changed(a->fs, dir, name, id);
+	files_tell_mount(a->fs, dir, name, id);
 	return actor_enter(a);
 }
 
@@ -124,7 +121,7 @@ const struct vfs_condition actor_if_free = {.check = check_free};
 enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 {
 	struct bytes rest = p->path;
-	enum vs_err err = vfs_place(a->fs, &a->call, p);
+	enum vs_err err = files_place(a->fs, &a->call, p);
 
 	if (!err && p->keeps_file)
 		return tell_attributes(a, p->attr.id);
@@ -132,7 +129,7 @@ enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 		err = tell_kernel(a, p->dir, object_path_next(&rest),
 				  S_ISDIR(p->mode) ? p->attr.id : p->replaced);
 	if (!err)
-		vfs_let_go(a->fs, p->replaced);
+		files_let_go(a->fs, p->replaced);
 	return err;
 }
 
@@ -140,12 +137,12 @@ enum vs_err actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool 
 			 struct vfs_condition condition)
 {
 	uint64_t removed = 0;
-	enum vs_err err = vfs_remove_if(a->fs, &a->call, dir, name, is_dir, condition, &removed);
+	enum vs_err err = files_remove(a->fs, &a->call, dir, name, is_dir, condition, &removed);
 
 	if (!err)
 		err = tell_kernel(a, dir, name, removed);
 	if (!err)
-		vfs_let_go(a->fs, removed);
+		files_let_go(a->fs, removed);
 	return err;
 }
 
@@ -165,14 +162,14 @@ enum vs_err actor_remove_many(struct actor *a, struct vfs_removal **names, uint3
 		const uint32_t batch = count < VFS_REMOVALS_MAX ? count : VFS_REMOVALS_MAX;
 
 		passed = batch;
-		err = vfs_remove_many(a->fs, &a->call, names, batch);
+		err = files_remove_many(a->fs, &a->call, names, batch);
 		for (uint32_t n = 0; n < batch && !err; n++) {
 			if (!names[n]->done)
 				continue;
 			passed = n + 1; /* the rest may not have fitted */
 			err = tell_kernel(a, names[n]->dir, names[n]->name, names[n]->id);
 			if (!err)
-				vfs_let_go(a->fs, names[n]->id);
+				files_let_go(a->fs, names[n]->id);
 		}
 	}
 	return err;
@@ -183,7 +180,7 @@ enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *bucket, co
 {
 	const struct vfs_xattr x = {bytes_text(name), value.len ? value : bytes_of(NULL, 0)};
 	const enum vs_err err =
-		vfs_change_xattr_at(a->fs, &a->call, id, bytes_text(bucket), bytes_text(key), x);
+		files_change_xattr_at(a->fs, &a->call, id, bytes_text(bucket), bytes_text(key), x);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
@@ -193,8 +190,8 @@ enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *bucket, co
 enum vs_err actor_change_mode(struct actor *a, uint64_t id, const char *bucket, const char *key,
 			      struct vfs_mode_change change)
 {
-	const enum vs_err err = vfs_change_mode_at(a->fs, &a->call, id, bytes_text(bucket),
-						   bytes_text(key), change);
+	const enum vs_err err = files_change_mode_at(a->fs, &a->call, id, bytes_text(bucket),
+						     bytes_text(key), change);
 
 	return err ? err : tell_attributes(a, id);
 }
@@ -207,6 +204,6 @@ enum vs_err actor_sync(struct actor *a)
 void actor_release(struct actor *a, struct vfs_handle **h)
 {
 	if (*h && actor_enter_patiently(a))
-		vfs_release(a->fs, *h);
+		files_close(a->fs, *h);
 	*h = NULL;
 }

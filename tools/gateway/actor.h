@@ -9,9 +9,9 @@
 #ifndef VS_TOOLS_ACTOR_H
 #define VS_TOOLS_ACTOR_H
 
+#include "consensus/replica.h"
 #include "engine/base/budget.h"
-#include "fs/fs.h"
-#include "fs/ops/whole.h"
+#include "fs/api/files.h"
 #include "tools/gateway/groups.h"
 #include "tools/gateway/wire/clock.h"
 
@@ -28,7 +28,7 @@ struct actor {
 	struct budget *budget; /* the memory of all requests; or NULL */
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
-	struct vfs_call call;          /* after actor_become, its caller is the actor */
+	struct files_user call;        /* after actor_become, its caller is the actor */
 	struct groups groups;
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
@@ -38,7 +38,7 @@ struct actor {
 
 static inline struct replica *actor_replica(const struct actor *a)
 {
-	return fs_config(a->fs)->replica;
+	return files_replica(a->fs);
 }
 
 static inline int64_t actor_now_ns(const struct actor *a)
@@ -49,7 +49,7 @@ static inline int64_t actor_now_ns(const struct actor *a)
 /* Act as this user from now on.  The actor must not be copied afterwards. */
 void actor_become(struct actor *a, uint32_t uid, uint32_t gid, const struct groups *groups);
 
-/* The client's clock read client_s at that time of opstats_now_ns.  0: it has not told. */
+/* The client's clock read client_s at that time of files_mono_ns.  0: it has not told. */
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns);
 /* The date for what the request changes now; see clock_choose. */
 int64_t actor_change_ns(const struct actor *a);
@@ -62,23 +62,23 @@ void actor_leave(struct actor *a);
 /* Between steps of long work, let the replica be replaced.  VS_ERR_BUSY: the gate is closed. */
 enum vs_err VS_MUST_USE actor_yield(struct actor *a);
 
-/* vfs_access and vfs_access_name for this user. */
-enum vs_err VS_MUST_USE actor_may(const struct actor *a, const struct vfs_attr *attr,
+/* files_check_access and files_check_rename for this user. */
+enum vs_err VS_MUST_USE actor_may(const struct actor *a, const struct files_attr *attr,
 				  uint32_t access);
-enum vs_err VS_MUST_USE actor_may_rename(const struct actor *a, const struct vfs_attr *dir,
-					 const struct vfs_attr *entry);
+enum vs_err VS_MUST_USE actor_may_rename(const struct actor *a, const struct files_attr *dir,
+					 const struct files_attr *entry);
 
 /*
- * vfs_place and vfs_remove_if, after which this node's mount shows the change.  They leave and
+ * files_place and files_remove, after which this node's mount shows the change.  They leave and
  * enter again, so after VS_ERR_TIMEOUT the change may have happened, and the actor is outside.
  */
 enum vs_err VS_MUST_USE actor_place(struct actor *a, struct vfs_placement *p);
 enum vs_err VS_MUST_USE actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool is_dir,
 				     struct vfs_condition condition);
-/* vfs_remove_many for any number of names in any order.  It overwrites the array. */
+/* files_remove_many for any number of names in any order.  It overwrites the array. */
 enum vs_err VS_MUST_USE actor_remove_many(struct actor *a, struct vfs_removal **names,
 					  uint32_t count);
-/* vfs_change_xattr_at; an empty value removes the xattr, if it is there. */
+/* files_change_xattr_at; an empty value removes the xattr, if it is there. */
 enum vs_err VS_MUST_USE actor_set_xattr(struct actor *a, uint64_t id, const char *bucket,
 					const char *key, const char *name, struct bytes value);
 enum vs_err VS_MUST_USE actor_change_mode(struct actor *a, uint64_t id, const char *bucket,

@@ -36,7 +36,7 @@ bool api_is_upgraded(const struct api_call *c)
 }
 
 /* No name begins with a dot, so .snapshots and .recovered are no buckets. */
-enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out)
+enum fault api_find_bucket(struct api_call *c, const char *name, struct files_attr *out)
 {
 	struct path p;
 	enum vs_err err;
@@ -54,7 +54,7 @@ enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr
 
 /* An account of AWS or MinIO is no user here, so it is ignored, as MinIO does. */
 bool api_expects_other_owner(const struct api_call *c, const char *header,
-			     const struct vfs_attr *bucket)
+			     const struct files_attr *bucket)
 {
 	const char *owner = request_header(&c->request, header);
 	uint64_t uid;

@@ -40,7 +40,7 @@ struct reply {
 
 struct api_call {
 	struct actor actor;
-	struct vfs_attr bucket;
+	struct files_attr bucket;
 	bool needs_mark;      /* of an anonymous reader: see public_admit */
 	bool is_type_open;    /* somebody else than the signer may have chosen the Content-Type */
 	struct sink sink;     /* the body, if it is content */
@@ -94,7 +94,7 @@ void api_abort_headers(struct api_call *c);
 /* api_setting.c */
 api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_policy,
 	api_delete_policy, api_get_policy_status;
-enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
+enum fault api_check_owner(const struct api_call *c, const struct files_attr *attr);
 /* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */
 enum fault api_get(struct api_call *c, enum bucket_setting which, enum fault absent,
 		   struct text *document);
@@ -131,10 +131,10 @@ enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Whether no endpoint of release 0.4.0 can be serving the same files. */
 bool api_is_upgraded(const struct api_call *c);
 /* Find a bucket that the access key may use. */
-enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out);
+enum fault api_find_bucket(struct api_call *c, const char *name, struct files_attr *out);
 /* Whether that header names a user who does not own the bucket. */
 bool api_expects_other_owner(const struct api_call *c, const char *header,
-			     const struct vfs_attr *bucket);
+			     const struct files_attr *bucket);
 /* Set c->upload to that of the parameter uploadId. */
 enum fault api_find_upload(struct api_call *c, upload_may_fn *may);
 /* value is that of the header or parameter `name`.  If it is NULL, *out stays as it is. */

@@ -190,7 +190,7 @@ static enum fault choose_mode(struct api_call *c, bool is_public, bool is_marked
 
 enum fault api_put_object_acl(struct api_call *c)
 {
-	const struct vfs_attr *attr = &c->source.version.attr;
+	const struct files_attr *attr = &c->source.version.attr;
 	bool is_public = false, is_marked = false;
 	struct vfs_mode_change mode;
 	enum fault fault = open_and_find_mark(c, &is_marked);

@@ -14,7 +14,7 @@
 
 /* Change name to that of the next bucket that the access key may use.  VS_ERR_END. */
 static enum vs_err VS_MUST_USE next_bucket(struct api_call *c, const char *prefix,
-					   char name[KEY_NAME_MAX + 1], struct vfs_attr *attr)
+					   char name[KEY_NAME_MAX + 1], struct files_attr *attr)
 {
 	enum vs_err err;
 
@@ -30,9 +30,9 @@ enum fault api_list_buckets(struct api_call *c)
 	const char *token = request_param(&c->request, "continuation-token");
 	char name[KEY_NAME_MAX + 1], last[KEY_NAME_MAX + 1] = "";
 	uint64_t max = BUCKETS_MAX;
-	struct vfs_attr attr;
+	struct files_attr attr;
 	struct text *t;
-	enum vs_err err = vfs_stat_committed(c->actor.fs, OBJECT_ROOT, &attr);
+	enum vs_err err = files_stat(c->actor.fs, OBJECT_ROOT, &attr);
 
 	if (api_number(c, "max-buckets", request_param(&c->request, "max-buckets"), &max) || !max ||
 	    max > BUCKETS_MAX)
@@ -79,8 +79,8 @@ static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *locat
 				  .xattrs = &xattr,
 				  .xattr_count = *location != 0,
 				  .condition = actor_if_free};
-	struct vfs_attr root;
-	enum vs_err err = vfs_stat_committed(c->actor.fs, OBJECT_ROOT, &root);
+	struct files_attr root;
+	enum vs_err err = files_stat(c->actor.fs, OBJECT_ROOT, &root);
 
 	if (!err)
 		err = actor_may_rename(&c->actor, &root, NULL);
@@ -138,9 +138,9 @@ static enum vs_err check_removal(void *arg, const struct vfs_target *t)
 {
 	const struct api_call *c = arg;
 	const struct actor *a = &c->actor;
-	struct vfs_attr root;
-	enum vs_err err = t->attr.id == c->bucket.id ? vfs_stat_committed(a->fs, OBJECT_ROOT, &root)
-						     : VS_ERR_CHANGED;
+	struct files_attr root;
+	enum vs_err err =
+		t->attr.id == c->bucket.id ? files_stat(a->fs, OBJECT_ROOT, &root) : VS_ERR_CHANGED;
 
 	return err ? err : actor_may_rename(a, &root, &t->attr);
 }
@@ -167,8 +167,8 @@ static enum fault read_location(struct api_call *c, char out[DOCUMENT_LOCATION_M
 	enum vs_err err = actor_may(&c->actor, &c->bucket, VFS_MAY_SEARCH);
 
 	if (!err)
-		err = vfs_getxattr(c->actor.fs, c->bucket.id, bytes_text(XATTR_LOCATION), out,
-				   DOCUMENT_LOCATION_MAX - 1, &len);
+		err = files_get_xattr(c->actor.fs, c->bucket.id, bytes_text(XATTR_LOCATION), out,
+				      DOCUMENT_LOCATION_MAX - 1, &len);
 	out[err ? 0 : len] = 0;
 	if (!credential_is_name(out, DOCUMENT_LOCATION_MAX) || !strcmp(out, "us-east-1"))
 		*out = 0;

@@ -1,7 +1,6 @@
 /* The listings of a bucket: objects in both versions of the API, object versions, and uploads. */
 #include "tools/gateway/api.h"
 
-#include "fs/coherence/contest.h"
 #include "tools/gateway/listing.h"
 
 #include <ctype.h>
@@ -18,7 +17,9 @@
 /* The files of a page that a mount has written, and so may still be writing. */
 struct written {
 	uint32_t count;
-	struct contest_file file[API_PAGE_MAX], *order[API_PAGE_MAX];
+	struct written_file {
+		uint64_t id, change;
+	} file[API_PAGE_MAX];
 };
 
 struct page {
@@ -181,7 +182,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	}
 	if (p->written && meta_may_have_writers(&p->call->actor, v))
 		p->written->file[p->written->count++] =
-			(struct contest_file){.id = v->attr.id, .change = v->attr.change};
+			(struct written_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
 	put_key(p, t, "Key", p->last);
 	if (p->as_versions)
@@ -200,14 +201,19 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 /* A GET would commit their writes, and mc copies only as many bytes as the listing has shown. */
 static enum vs_err VS_MUST_USE collect_writes(struct page *p)
 {
-	struct written *w = p->written;
+	const struct written *w = p->written;
+	bool has_changed = false;
 
-	if (!w)
-		return VS_OK;
 	p->written = NULL;
-	for (uint32_t n = 0; n < w->count; n++)
-		w->order[n] = &w->file[n];
-	return contest_collect_many(p->call->actor.fs, w->order, w->count);
+	for (uint32_t n = 0; w && n < w->count; n++) {
+		const enum vs_err err =
+			files_collect_since(p->call->actor.fs, w->file[n].id, w->file[n].change);
+
+		if (err && err != VS_ERR_CHANGED)
+			return err;
+		has_changed |= err == VS_ERR_CHANGED;
+	}
+	return has_changed ? VS_ERR_CHANGED : VS_OK;
 }
 
 /* After a failure the page is as it was. */

@@ -1,7 +1,7 @@
 /* The operations that store content, as an object or as a part, and those that delete objects. */
 #include "tools/gateway/api.h"
 
-#include "tools/gateway/capture.h"
+#include "consensus/replica_capture.h"
 #include "tools/gateway/copy_audience.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/inspect.h"
@@ -224,7 +224,7 @@ enum fault api_put_part(struct api_call *c)
 /* --- CopyObject and UploadPartCopy --- */
 
 struct copy {
-	struct vfs_attr bucket;
+	struct files_attr bucket;
 	const char *bucket_name, *key;
 	bool onto_itself, keeps_file;
 	bool keeps_headers;
@@ -291,7 +291,7 @@ static enum vs_err VS_MUST_USE verify_if_replacing(struct api_call *c, uint64_t 
 {
 	struct path target;
 
-	if (!capture_needs_tier(&c->actor, &c->source.version.attr) ||
+	if (!capture_needs_tier(actor_replica(&c->actor), c->source.version.attr.content) ||
 	    path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &target) ||
 	    !target.found)
 		return VS_OK;

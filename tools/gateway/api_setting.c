@@ -6,7 +6,7 @@
 
 #define BACKUP_WAIT_NS UINT64_C(5000000000)
 
-enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr)
+enum fault api_check_owner(const struct api_call *c, const struct files_attr *attr)
 {
 	return !c->actor.call.uid || c->actor.call.uid == attr->uid ? FAULT_NONE : FAULT_NOT_OWNER;
 }
@@ -25,13 +25,13 @@ static bool is_before(void *deadline_ns, uint64_t done, uint64_t total)
 {
 	(void)done;
 	(void)total;
-	return opstats_now_ns() < *(const uint64_t *)deadline_ns;
+	return files_mono_ns() < *(const uint64_t *)deadline_ns;
 }
 
 /* A long backup goes on after the reply, and health reports one that fails. */
 static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
-	uint64_t deadline_ns = opstats_now_ns() + BACKUP_WAIT_NS;
+	uint64_t deadline_ns = files_mono_ns() + BACKUP_WAIT_NS;
 	struct text old = {0};
 	const bool may_withdraw =
 		buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||

@@ -130,7 +130,7 @@ enum fault api_get_tags(struct api_call *c)
 
 static enum fault store(struct api_call *c, struct bytes stored)
 {
-	const struct vfs_attr *attr = &c->source.version.attr;
+	const struct files_attr *attr = &c->source.version.attr;
 	enum fault fault = api_open_object(c);
 
 	if (!fault)

@@ -18,14 +18,15 @@ _Static_assert(RECORD_FIXED + GROUPS_BYTES_MAX + BUCKET_SETTING_MAX <= OBJECT_XA
 	       "a setting is one attribute");
 
 enum vs_err buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
-			 struct vfs_attr *attr)
+			 struct files_attr *attr)
 {
 	for (;;) {
 		struct bytes from = bytes_of(name, strlen(name) + 1);
 		struct vfs_name next;
 		enum vs_err err =
-			vfs_next_name(fs, OBJECT_ROOT,
-				      strcmp(name, prefix) < 0 ? bytes_text(prefix) : from, &next);
+			files_next_name(fs, OBJECT_ROOT,
+					strcmp(name, prefix) < 0 ? bytes_text(prefix) : from,
+					&next);
 
 		if (err || !bytes_starts(bytes_of(next.text, next.len), bytes_text(prefix)))
 			return err ? err : VS_ERR_END;
@@ -36,10 +37,10 @@ enum vs_err buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_M
 	}
 }
 
-enum vs_err buckets_find(struct fs *fs, const char *name, struct vfs_attr *out)
+enum vs_err buckets_find(struct fs *fs, const char *name, struct files_attr *out)
 {
 	enum vs_err err = credential_is_name(name, KEY_NAME_MAX)
-				  ? vfs_find(fs, OBJECT_ROOT, bytes_text(name), out)
+				  ? files_find(fs, OBJECT_ROOT, bytes_text(name), out)
 				  : VS_ERR_NOENT;
 
 	return err || S_ISDIR(out->mode) ? err : VS_ERR_NOENT;
@@ -76,8 +77,8 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 {
 	uint8_t *record = malloc(OBJECT_XATTR_MAX);
 	size_t len = 0;
-	const enum vs_err err = record ? vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), record,
-						      OBJECT_XATTR_MAX, &len)
+	const enum vs_err err = record ? files_get_xattr(fs, bucket, bytes_text(xattrs[which]),
+							 record, OBJECT_XATTR_MAX, &len)
 				       : VS_ERR_NOMEM;
 
 	if (!err)
@@ -146,7 +147,7 @@ static void add_name(struct text *names, const char *name)
 void buckets_list(struct fs *fs, buckets_test_fn *test, const void *arg, struct text *names)
 {
 	char name[KEY_NAME_MAX + 1] = "";
-	struct vfs_attr dir;
+	struct files_attr dir;
 	enum vs_err err;
 
 	while (!(err = names->len < LIST_MAX ? buckets_next(fs, "", name, &dir) : VS_ERR_RANGE))
@@ -162,7 +163,7 @@ struct reach {
 	uint32_t access;
 };
 
-static bool is_in_reach(struct fs *fs, const char *name, const struct vfs_attr *dir,
+static bool is_in_reach(struct fs *fs, const char *name, const struct files_attr *dir,
 			const void *arg)
 {
 	const struct reach *r = arg;
@@ -175,11 +176,11 @@ void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t ac
 			struct text *names)
 {
 	struct reach r = {key, {.fs = fs}, access};
-	struct vfs_attr root;
+	struct files_attr root;
 
 	actor_become(&r.user, key->uid, key->gid, &key->groups);
 	if ((key->read_only && (access & VFS_MAY_WRITE)) ||
-	    (!vfs_stat_committed(fs, OBJECT_ROOT, &root) &&
+	    (!files_stat(fs, OBJECT_ROOT, &root) &&
 	     actor_may(&r.user, &root, VFS_MAY_SEARCH) == VS_ERR_ACCES))
 		return;
 	buckets_list(fs, is_in_reach, &r, names);

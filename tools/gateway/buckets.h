@@ -43,9 +43,9 @@ struct bucket_author {
 
 /* Change name, at first "", to that of the next bucket with the prefix.  VS_ERR_END. */
 enum vs_err VS_MUST_USE buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
-				     struct vfs_attr *attr);
+				     struct files_attr *attr);
 /* Without a check of permissions.  VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs_attr *out);
+enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct files_attr *out);
 
 /* Append the document, if there is one.  author may be NULL. */
 enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
@@ -61,7 +61,7 @@ enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, const char
 
 /* Append the names of the buckets that pass the test, for people.  An incomplete list ends in
  * "...". */
-typedef bool buckets_test_fn(struct fs *fs, const char *name, const struct vfs_attr *dir,
+typedef bool buckets_test_fn(struct fs *fs, const char *name, const struct files_attr *dir,
 			     const void *arg);
 void buckets_list(struct fs *fs, buckets_test_fn *test, const void *arg, struct text *names);
 /* Those to whose directories the key has that access. */

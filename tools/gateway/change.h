@@ -30,7 +30,7 @@ struct change {
 	const struct digest *digest;          /* of a put; may be NULL for a file */
 	struct vfs_mode_change mode;          /* of a put */
 	uint64_t public_in;                   /* of a put: the bucket's id, to mark it as public */
-	const struct vfs_attr *if_same;       /* with if_match: the file that it must still be */
+	const struct files_attr *if_same;     /* with if_match: the file that it must still be */
 	struct vfs_token upload;              /* that a put completes; see upload_token */
 	const char *source_etag; /* of a copy onto itself: the version that it has read; or NULL */
 };
@@ -57,6 +57,6 @@ enum vs_err VS_MUST_USE change_delete_many(struct actor *a, const struct change 
 					   uint32_t count, enum vs_err *outcomes);
 /* Remove the directories in a bucket, if there is nothing else.  VS_ERR_NOTEMPTY, _CHANGED. */
 enum vs_err VS_MUST_USE change_prune_bucket(struct actor *a, const char *name,
-					    const struct vfs_attr *dir);
+					    const struct files_attr *dir);
 
 #endif

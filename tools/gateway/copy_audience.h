@@ -17,7 +17,7 @@ struct copy_name {
  * Restrict the sink's audience by the file, and by the directories above it that are not above the
  * copy too.  VS_ERR_STALE: the source has lost that name.
  */
-enum vs_err VS_MUST_USE copy_audience_restrict(struct sink *s, const struct vfs_attr *file,
+enum vs_err VS_MUST_USE copy_audience_restrict(struct sink *s, const struct files_attr *file,
 					       struct copy_name from, struct copy_name to);
 
 #endif

@@ -1,8 +1,8 @@
 #include "tools/gateway/exchange.h"
 
+#include "consensus/replica_capture.h"
 #include "consensus/replica_host.h"
 #include "tools/common/logfile.h"
-#include "tools/gateway/capture.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 #include "tools/gateway/wire/hangup.h"
@@ -17,7 +17,7 @@
 
 void exchange_note_date(struct exchange_host *host, int64_t now_ns)
 {
-	atomic_store(&host->date_offset_ns, now_ns - (int64_t)opstats_now_ns());
+	atomic_store(&host->date_offset_ns, now_ns - (int64_t)files_mono_ns());
 }
 
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
@@ -74,7 +74,7 @@ static void log_access(const struct exchange *x)
 				  .owner = c->bucket.id ? c->bucket.uid : ACCESS_LOG_UNKNOWN,
 				  .object_bytes = object_bytes(x),
 				  .sent_bytes = x->sent_bytes,
-				  .total_ms = (opstats_now_ns() - x->started_ns) / 1000000};
+				  .total_ms = (files_mono_ns() - x->started_ns) / 1000000};
 
 	if (x->authenticated) {
 		r.requester = c->credential.name;
@@ -124,7 +124,7 @@ static enum fault enter(struct exchange *x)
 
 	if (fault || x->is_fresh || x->is_provisional)
 		return fault;
-	fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs));
+	fault = api_fault(&x->call, files_catch_up(x->call.actor.fs));
 	x->is_fresh = !fault;
 	if (!fault)
 		atomic_store(&x->host->knows_time, true);
@@ -419,7 +419,7 @@ static bool stops_waiting(void *arg)
 	const struct exchange *x = arg;
 
 	return atomic_load(&x->host->gate.closed) ||
-	       (opstats_now_ns() - x->started_ns) / 1000000 >= x->host->gate.timeout_ms;
+	       (files_mono_ns() - x->started_ns) / 1000000 >= x->host->gate.timeout_ms;
 }
 
 /* The body is not read meanwhile, so TCP holds the client back (P8). */
@@ -509,11 +509,11 @@ static enum fault check_readiness(struct exchange *x)
 
 	if (atomic_load(&x->host->gate.closed))
 		return FAULT_STOPPING;
-	if (!fs_enter(fs))
+	if (!files_enter(fs))
 		return FAULT_UNAVAILABLE;
 	node = replica_node(actor_replica(&x->call.actor));
 	is_ready = !node || node_keeps_up(node);
-	fs_leave(fs);
+	files_leave(fs);
 	return is_ready ? FAULT_NONE : FAULT_UNAVAILABLE;
 }
 
@@ -542,7 +542,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	struct api_call *c = &x->call;
 
 	x->begun = true;
-	x->started_ns = opstats_now_ns();
+	x->started_ns = files_mono_ns();
 	request_locate(&c->request, method, x->host->domain);
 	if (x->host->access_log)
 		access_log_request_line(&c->request, x->version, &x->request_line);
@@ -559,7 +559,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	if (c->actor.entered) {
 		exchange_note_date(x->host, actor_now_ns(&c->actor));
 		/* SDKs set their clock by the Date of a reply. */
-		x->date_offset_ns = actor_change_ns(&c->actor) - (int64_t)opstats_now_ns();
+		x->date_offset_ns = actor_change_ns(&c->actor) - (int64_t)files_mono_ns();
 	}
 	actor_leave(&c->actor);
 }
@@ -623,7 +623,7 @@ void exchange_feed(struct exchange *x, struct bytes body)
 static enum fault authorize_again(struct exchange *x)
 {
 	struct credential now;
-	enum fault fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs)); /* P4 */
+	enum fault fault = api_fault(&x->call, files_catch_up(x->call.actor.fs)); /* P4 */
 
 	if (fault || (fault = find_key(x, &now)))
 		return fault;
@@ -731,7 +731,7 @@ static void account(struct exchange *x)
 	struct gateway_stats *s = &x->host->stats;
 
 	atomic_fetch_add(&s->requests, 1);
-	atomic_fetch_add(&s->request_ns, opstats_now_ns() - x->started_ns);
+	atomic_fetch_add(&s->request_ns, files_mono_ns() - x->started_ns);
 	if (f->status >= 500 && f->status != 501) {
 		atomic_fetch_add(&s->server_errors, 1);
 		log_outcome(x, LOG_ID_S3_FAILED,

@@ -2,8 +2,8 @@
 #include "tools/gateway/gateway.h"
 
 #include "engine/base/descriptors.h"
+#include "engine/base/worker.h"
 #include "engine/object/object_lifetime.h"
-#include "fs/state/worker.h"
 #include "tools/common/logfile.h"
 #include "tools/gateway/lifecycle.h"
 #include "tools/gateway/slow.h"
@@ -104,7 +104,7 @@ static bool make_room(struct gateway *g)
 			oldest_ns = idle_ns;
 		}
 	}
-	if (oldest && count >= (oldest_ns <= opstats_now_ns() ? limit : hard_limit)) {
+	if (oldest && count >= (oldest_ns <= files_mono_ns() ? limit : hard_limit)) {
 		oldest->evicted = true;
 		shutdown(oldest->fd, SHUT_RDWR);
 	}
@@ -141,8 +141,8 @@ static struct client *add_client(struct gateway *g, struct MHD_Connection *conne
 	}
 	c->fd = fd;
 	c->daemon = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON)->daemon;
-	c->idle_ns = opstats_now_ns() + FIRST_REQUEST_NS;
-	c->deadline_ns = opstats_now_ns() + g->config.idle_s * SECOND_NS;
+	c->idle_ns = files_mono_ns() + FIRST_REQUEST_NS;
+	c->deadline_ns = files_mono_ns() + g->config.idle_s * SECOND_NS;
 	atomic_fetch_add(&g->host.stats.connections, 1);
 	mutex_lock(&g->lock);
 	c->next = g->clients;
@@ -178,7 +178,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
 static uint32_t watch(void *arg, bool timed_out)
 {
 	struct gateway *g = arg;
-	const uint64_t now_ns = opstats_now_ns();
+	const uint64_t now_ns = files_mono_ns();
 
 	(void)timed_out;
 	mutex_lock(&g->lock);
@@ -200,7 +200,7 @@ static void *on_uri(void *arg, const char *uri, struct MHD_Connection *connectio
 	struct gateway *g = arg;
 
 	if (client_of(connection))
-		atomic_store(&client_of(connection)->idle_ns, opstats_now_ns() + FIRST_REQUEST_NS);
+		atomic_store(&client_of(connection)->idle_ns, files_mono_ns() + FIRST_REQUEST_NS);
 	return exchange_new(&g->host, uri ? uri : "");
 }
 
@@ -284,7 +284,7 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(slow_len(x), SLOW_BYTES, on_slow_read,
 							     x, NULL);
-	const int64_t now_ns = x->date_offset_ns + (int64_t)opstats_now_ns();
+	const int64_t now_ns = x->date_offset_ns + (int64_t)files_mono_ns();
 	enum MHD_Result result = MHD_NO;
 	char date[TEXT_TIME_MAX];
 
@@ -363,7 +363,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 {
 	struct exchange *x = *context;
 	struct gateway *g = arg;
-	const uint64_t start_ns = opstats_now_ns();
+	const uint64_t start_ns = files_mono_ns();
 	enum MHD_Result result = MHD_YES;
 	uint64_t deadline_ns = 0;
 
@@ -390,8 +390,8 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 	}
 	/* The time spent here, as without a majority, is not the client's. */
 	if (!x->admitted)
-		set_deadline(g, connection, deadline_ns + opstats_now_ns() - start_ns);
-	if (opstats_now_ns() - start_ns > SECOND_NS / 2)
+		set_deadline(g, connection, deadline_ns + files_mono_ns() - start_ns);
+	if (files_mono_ns() - start_ns > SECOND_NS / 2)
 		restart_timeout(g, connection);
 	return result;
 }
@@ -412,9 +412,9 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **co
 	if (x->call.ended_upload)
 		worker_wake(&g->sweeper);
 	if (client_of(connection))
-		atomic_store(&client_of(connection)->idle_ns, opstats_now_ns());
+		atomic_store(&client_of(connection)->idle_ns, files_mono_ns());
 	if (x->admitted)
-		set_deadline(g, connection, opstats_now_ns() + g->config.idle_s * SECOND_NS);
+		set_deadline(g, connection, files_mono_ns() + g->config.idle_s * SECOND_NS);
 	exchange_free(x);
 	*context = NULL;
 }
@@ -449,7 +449,7 @@ static uint32_t sweep(void *arg, bool timed_out)
 
 	(void)timed_out;
 	if (!err)
-		err = fs_has_leader(a.fs) ? vfs_fresh(a.fs) : VS_ERR_NO_QUORUM;
+		err = files_has_leader(a.fs) ? files_catch_up(a.fs) : VS_ERR_NO_QUORUM;
 	/* In the store, because the other endpoints expire uploads too. */
 	for (uint64_t dir = 0; !err && (dir = next_growing_upload(g, dir));)
 		upload_keep_alive(&a, dir);
@@ -580,7 +580,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.is_tls = config->cert;
 	g->host.domain = config->domain;
 	g->host.gate.timeout_ms = config->timeout_ms;
-	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
+	g->host.next_id = keyspace_now_ns(replica_keyspace(files_replica(config->fs)));
 	exchange_note_date(&g->host, (int64_t)g->host.next_id); /* until the first request */
 	g->host.serves_public = config->serves_public;
 	g->host.access_log = config->access_log;

@@ -13,7 +13,7 @@
 #ifndef VS_TOOLS_GATEWAY_H
 #define VS_TOOLS_GATEWAY_H
 
-#include "fs/fs.h"
+#include "fs/api/files.h"
 
 #include <stdatomic.h>
 

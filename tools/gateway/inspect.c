@@ -1,6 +1,5 @@
 #include "tools/gateway/inspect.h"
 
-#include "fs/draft/metadata.h"
 #include "tools/gateway/old_metadata.h"
 #include "tools/gateway/wire/media_type.h"
 
@@ -52,7 +51,7 @@ static enum vs_err VS_MUST_USE check_encoding(struct source *s, struct meta_head
 	uint8_t first[MAGIC_LEN] = {0};
 	enum vs_err err;
 
-	if (!encoding || !metadata_encoding_has_magic(bytes_text(encoding)))
+	if (!encoding || !files_commit_keeps_encoding(bytes_text(encoding)))
 		return VS_OK;
 	err = source_read(s, 0, first, size < MAGIC_LEN ? (size_t)size : MAGIC_LEN);
 	if (!err && strcasecmp(encoding, encoding_of(first)) != 0)
@@ -73,7 +72,7 @@ static void remove_sync_items(struct meta_headers *m)
 		meta_headers_remove(m, names[n]);
 }
 
-static void add_defaults(const struct vfs_attr *file, const char *key, struct meta_headers *m)
+static void add_defaults(const struct files_attr *file, const char *key, struct meta_headers *m)
 {
 	const int64_t ns = file->mtime_ns;
 	const char *type = media_type_of(key);

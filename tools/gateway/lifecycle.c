@@ -54,7 +54,7 @@ static int64_t later(int64_t a, int64_t b)
 struct lifecycle_object lifecycle_object_of(const char *key, const char *tags,
 					    const struct version *v)
 {
-	const struct vfs_attr *attr = &v->attr;
+	const struct files_attr *attr = &v->attr;
 	int64_t changed_ns =
 		later(v->modified_ns,
 		      attr->mtime_ns < attr->ctime_ns ? attr->mtime_ns : attr->ctime_ns);
@@ -94,11 +94,11 @@ static enum vs_err VS_MUST_USE confirm_rules(struct run *r)
 	const struct schedule *s = &r->lifecycle.schedule;
 	struct actor *a = r->actor;
 	struct text document = {0};
-	struct vfs_attr dir;
+	struct files_attr dir;
 	enum vs_err err = actor_yield(a);
 
 	if (!err)
-		err = vfs_fresh(a->fs);
+		err = files_catch_up(a->fs);
 	if (!err)
 		err = buckets_find(a->fs, r->name, &dir);
 	if (!err)
@@ -372,7 +372,7 @@ static enum vs_err VS_MUST_USE apply_rules(struct run *r)
 static enum vs_err VS_MUST_USE read_time(struct actor *a, int64_t *now_s)
 {
 	struct keyspace *keys = replica_keyspace(actor_replica(a));
-	const enum vs_err err = vfs_fresh(a->fs);
+	const enum vs_err err = files_catch_up(a->fs);
 	const uint64_t agreed_ns = keyspace_agreed_ns(keys);
 	const uint64_t majority_ns =
 		keyspace_expiry(keys) ? expiry_majority_ns(keyspace_expiry(keys)) : agreed_ns;
@@ -449,13 +449,13 @@ uint32_t lifecycle_step(void *actor, bool timed_out)
 {
 	struct actor *a = actor;
 	char name[KEY_NAME_MAX + 1] = "";
-	struct vfs_attr dir;
+	struct files_attr dir;
 	int64_t now_s = 0;
 	enum vs_err err = actor_enter(a);
 
 	(void)timed_out;
 	a->privileged = true;
-	if (!err && (!fs_has_leader(a->fs) || !replica_may_discard(actor_replica(a))))
+	if (!err && (!files_has_leader(a->fs) || !replica_may_discard(actor_replica(a))))
 		err = VS_ERR_NO_QUORUM;
 	while (!err && !(err = buckets_next(a->fs, "", name, &dir)))
 		err = serve_bucket(a, name, dir.id, &now_s);

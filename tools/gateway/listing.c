@@ -1,7 +1,5 @@
 #include "tools/gateway/listing.h"
 
-#include "fs/record/date.h"
-
 #include <stdlib.h>
 
 #define TEXT_MAX (PATH_KEY_MAX + KEY_NAME_MAX + 2)
@@ -66,14 +64,14 @@ static struct bytes name_of(const struct vfs_name *n)
 static enum vs_err VS_MUST_USE first_from(struct fs *fs, uint64_t dir, struct bytes from,
 					  struct vfs_name *out)
 {
-	enum vs_err err = vfs_next_name(fs, dir, from, out);
+	enum vs_err err = files_next_name(fs, dir, from, out);
 
 	while (!err && out->is_dir) {
 		char after[KEY_NAME_MAX + 1] = {0};
 		struct vfs_name next;
 
 		memcpy(after, out->text, out->len);
-		err = vfs_next_name(fs, dir, bytes_of(after, out->len + 1u), &next);
+		err = files_next_name(fs, dir, bytes_of(after, out->len + 1u), &next);
 		if (err || !precedes_dir(name_of(&next), name_of(out)))
 			return err == VS_ERR_END ? VS_OK : err;
 		*out = next;
@@ -92,14 +90,14 @@ static enum vs_err VS_MUST_USE next_entry(struct fs *fs, uint64_t dir, struct by
 	/* A directory whose name is a prefix of `from` may still be due, the longest one first. */
 	for (size_t len = from.len ? from.len - 1 : 0; len; len--) {
 		const struct bytes name = bytes_of(from.p, len);
-		struct vfs_attr attr;
+		struct files_attr attr;
 		enum vs_err find_err;
 
 		if (!err && precedes_dir(name_of(out), name))
 			break;
 		if (len > KEY_NAME_MAX || ((const uint8_t *)from.p)[len] > '/')
 			continue;
-		find_err = vfs_find(fs, dir, name, &attr);
+		find_err = files_find(fs, dir, name, &attr);
 		if (find_err && find_err != VS_ERR_NOENT)
 			return find_err;
 		if (!find_err && S_ISDIR(attr.mode)) {
@@ -177,7 +175,7 @@ static enum vs_err VS_MUST_USE emit_prefix(struct listing *l, size_t len)
 }
 
 /* Show l->key or its common prefix, if that is due.  VS_ERR_NOENT: it is no object. */
-static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_attr *attr)
+static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct files_attr *attr)
 {
 	const size_t common = common_len(l);
 	const struct level *at = &l->level[l->depth - 1];
@@ -197,7 +195,8 @@ static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_
 }
 
 /* For the directory whose key is l->key; moved_ns is that of the level above. */
-static struct level level_of(const struct listing *l, const struct vfs_attr *dir, int64_t moved_ns)
+static struct level level_of(const struct listing *l, const struct files_attr *dir,
+			     int64_t moved_ns)
 {
 	return (struct level){dir->id, l->key.len,
 			      dir->moved_ns > moved_ns ? dir->moved_ns : moved_ns};
@@ -227,7 +226,7 @@ static enum vs_err VS_MUST_USE confirm(const struct listing *l, const struct lev
 	return VS_OK;
 }
 
-static void watch(struct listing *l, const struct vfs_attr *dir)
+static void watch(struct listing *l, const struct files_attr *dir)
 {
 	const struct watched w = {dir->id, dir->change};
 
@@ -238,15 +237,15 @@ static void watch(struct listing *l, const struct vfs_attr *dir)
 /* A file that has moved from ahead of the walk to behind it is listed under neither name. */
 static enum vs_err VS_MUST_USE confirm_watched(const struct listing *l)
 {
-	const uint64_t tolerated = l->query->is_strict ? 0 : DATE_MOVE_CHANGES - 1;
+	const uint64_t tolerated = l->query->is_strict ? 0 : FILES_MOVE_CHANGES - 1;
 	enum vs_err err = l->watched.bad ? VS_ERR_NOMEM : VS_OK;
 
 	for (size_t at = 0; at < l->watched.len && !err; at += sizeof(struct watched)) {
-		struct vfs_attr now;
+		struct files_attr now;
 		struct watched w;
 
 		memcpy(&w, l->watched.p + at, sizeof w);
-		err = vfs_stat_committed(l->actor->fs, w.dir, &now);
+		err = files_stat(l->actor->fs, w.dir, &now);
 		if (err == VS_ERR_NOENT) /* it was empty */
 			err = VS_OK;
 		else if (!err && now.change - w.change > tolerated)
@@ -262,7 +261,7 @@ static enum vs_err VS_MUST_USE leave(struct listing *l)
 	return confirm(l, l->depth ? at - 1 : &bucket, *at);
 }
 
-static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir,
+static enum vs_err VS_MUST_USE enter(struct listing *l, const struct files_attr *dir,
 				     int64_t moved_ns)
 {
 	enum vs_err err = l->key.len > PATH_KEY_MAX
@@ -274,7 +273,7 @@ static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *d
 	return err;
 }
 
-static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct vfs_attr *dir)
+static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct files_attr *dir)
 {
 	const size_t common = common_len(l);
 	const struct level *at = &l->level[l->depth - 1];
@@ -297,15 +296,15 @@ static enum vs_err VS_MUST_USE visit(struct listing *l, const struct vfs_name *e
 {
 	const uint64_t parent = l->level[l->depth - 1].dir;
 	const size_t common = common_len(l);
-	struct vfs_attr attr;
+	struct files_attr attr;
 	enum vs_err err;
 
 	if (common && bytes_cmp(bytes_of(l->key.b, common), l->query->after) <= 0)
 		return pass_prefix(l, common) ? VS_OK : VS_ERR_END;
-	err = vfs_stat_committed(l->actor->fs, entry->id, &attr);
+	err = files_stat(l->actor->fs, entry->id, &attr);
 	do {
 		if (err == VS_ERR_NOENT) /* it may have been replaced just now */
-			err = vfs_find(l->actor->fs, parent, name_of(entry), &attr);
+			err = files_find(l->actor->fs, parent, name_of(entry), &attr);
 		if (err || (entry->is_dir ? !S_ISDIR(attr.mode) : !S_ISREG(attr.mode)))
 			return err ? err : VS_ERR_NOENT;
 		if (entry->is_dir)

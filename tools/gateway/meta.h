@@ -13,7 +13,7 @@
  *   absent          a mount wrote it
  *   empty           a request stored it, and a mount has begun a write that is not committed
  *   one zero byte   a request stored it without reading it, so its MD5 is unknown
- *   version 1       a request stored it (fs/record/stored_digest.h); the time is the mtime
+ *   version 1       a request stored it (engine/object/stored_digest.h); the time is the mtime
  *   version 2       a copy onto itself: u8 version | i64 time of the copy | one zero byte, or a
  *                   version 1 whose time is the date of the content
  *
@@ -25,16 +25,15 @@
 #ifndef VS_TOOLS_META_H
 #define VS_TOOLS_META_H
 
-#include "fs/draft/metadata.h"
 #include "tools/gateway/actor.h"
 
-#define META_HEADER_PREFIX "user.s3."
+#define META_HEADER_PREFIX VFS_XATTR_HEADER
 #define META_PRIVATE "private"    /* among the headers, but not served */
 #define META_TAGS "x-amz-tagging" /* likewise */
 #define META_CLASS "x-amz-storage-class"
 #define META_CLASS_IA "STANDARD_IA" /* the only one that is stored */
 #define META_MTIME "x-amz-meta-mtime"
-#define META_XATTR_PARTS METADATA_PARTS
+#define META_XATTR_PARTS VFS_XATTR_PARTS
 #define META_XATTR_BODY VFS_XATTR_BODY
 
 #define META_PART_MIN (5u << 20) /* bytes of each but the last */
@@ -81,10 +80,10 @@ struct digest {
 
 /* One version of an object. */
 struct version {
-	struct vfs_attr attr; /* the size of a directory is that of its body */
-	int64_t modified_ns;  /* Last-Modified */
-	bool is_dated;        /* a PUT has set that time, so no earlier version has a later one */
-	bool is_upload;       /* a request stored the content, and no mount has committed another */
+	struct files_attr attr; /* the size of a directory is that of its body */
+	int64_t modified_ns;    /* Last-Modified */
+	bool is_dated;          /* a PUT has set that time, so no earlier version has a later one */
+	bool is_upload; /* a request stored the content, and no mount has committed another */
 	bool has_digest;
 	struct digest digest;
 	char etag[META_ETAG_MAX];
@@ -94,12 +93,12 @@ struct version {
 struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t mtime_ns,
 				uint8_t buf[META_DIGEST_MAX]);
 /* The same for a file that keeps its content, and counts as modified at now_ns.  d may be NULL. */
-struct bytes meta_digest_redated(const struct digest *d, const struct vfs_attr *file,
+struct bytes meta_digest_redated(const struct digest *d, const struct files_attr *file,
 				 int64_t now_ns, uint8_t buf[META_DIGEST_MAX]);
 /* Describe attr with that value, which is untrusted and may be empty. */
-void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
+void meta_version_of(const struct files_attr *attr, struct bytes digest, struct version *out);
 /* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
-enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
+enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct files_attr *attr,
 					  struct version *out);
 /* Whether a mount may have uncommitted changes.  The first write ends the digest, a store not. */
 bool meta_may_have_writers(const struct actor *a, const struct version *v);
@@ -132,7 +131,7 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 
 /* False: the name, the value or all together are too long. */
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
-/* vfs_getxattr for the actor. */
+/* files_get_xattr for the actor. */
 enum vs_err VS_MUST_USE meta_get(struct actor *a, uint64_t id, const char *name, void *buf,
 				 size_t cap, size_t *len);
 /* Those of object id, as far as they fit. */

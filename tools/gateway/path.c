@@ -75,7 +75,7 @@ static bool may_stand_for(struct bytes shown, const char *name)
  * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_ILSEQ if a listing shows it in place of one
  * that XML cannot hold.  To call that absent would fake a deletion or an empty directory.
  */
-static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
+static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct files_attr *dir,
 					    struct bytes name)
 {
 	const char *mark = find_replacement(name);
@@ -87,7 +87,7 @@ static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_at
 	if (!mark || actor_may(a, dir, VFS_MAY_READ))
 		return VS_ERR_NOENT;
 	from = head = bytes_of(name.p, (size_t)(mark - (const char *)name.p));
-	while (!(err = vfs_next_name(a->fs, dir->id, from, &next)) &&
+	while (!(err = files_next_name(a->fs, dir->id, from, &next)) &&
 	       bytes_starts(bytes_of(next.text, next.len), head)) {
 		memcpy(text, next.text, next.len);
 		text[next.len] = 0;
@@ -108,7 +108,7 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 
 	*out = (struct path){.found = true, .has_parent = true};
 	names = without_final_slashes(names);
-	err = vfs_stat_committed(a->fs, top, &out->attr);
+	err = files_stat(a->fs, top, &out->attr);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
 	while (names.len && out->found) {
@@ -125,7 +125,7 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 		out->has_parent = !names.len;
 		err = actor_may(a, &out->dir, VFS_MAY_SEARCH);
 		if (!err)
-			err = vfs_find(a->fs, out->dir.id, name, &out->attr);
+			err = files_find(a->fs, out->dir.id, name, &out->attr);
 		if (err == VS_ERR_NOENT)
 			err = check_absent(a, &out->dir, name);
 		if (err && err != VS_ERR_NOENT)

@@ -15,12 +15,13 @@
 #define PATH_KEY_MAX 1024u /* bytes */
 
 struct path {
-	struct vfs_attr dir; /* the last directory on the way that exists; id 0 for an empty path */
-	struct bytes rest;   /* the names from there on, without a final '/' */
-	bool has_parent;     /* rest is one name */
-	bool found;          /* and it exists */
-	struct vfs_attr attr; /* if found */
-	int64_t moved_ns;     /* the latest of the directories from the top to dir */
+	struct files_attr
+		dir;       /* the last directory on the way that exists; id 0 for an empty path */
+	struct bytes rest; /* the names from there on, without a final '/' */
+	bool has_parent;   /* rest is one name */
+	bool found;        /* and it exists */
+	struct files_attr attr; /* if found */
+	int64_t moved_ns;       /* the latest of the directories from the top to dir */
 };
 
 /* VS_ERR_NAMETOOLONG: the key or one name in it.  VS_ERR_INVAL: an empty name, "." or "..". */

@@ -72,7 +72,7 @@ struct bytes public_mark_encode(uint64_t bucket, struct bytes key, int64_t date_
 	return bytes_of(buf, PUBLIC_MARK_LEN);
 }
 
-static struct bytes mark_of(uint64_t bucket, const char *key, const struct vfs_attr *object,
+static struct bytes mark_of(uint64_t bucket, const char *key, const struct files_attr *object,
 			    uint8_t buf[MARK_BOUND_LEN])
 {
 	/* The version of a folder object has the time of its put as its mtime. */
@@ -88,8 +88,8 @@ enum vs_err public_is_marked(const struct actor *a, uint64_t bucket, const char 
 {
 	uint8_t stored[MARK_BOUND_LEN], wanted[MARK_BOUND_LEN];
 	size_t len = 0;
-	const enum vs_err err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_MARK), stored,
-					     sizeof stored, &len);
+	const enum vs_err err = files_get_xattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_MARK),
+						stored, sizeof stored, &len);
 
 	*out = !err && (S_ISDIR(v->attr.mode) || (v->attr.mode & S_IROTH)) &&
 	       !bytes_cmp(bytes_of(stored, len), mark_of(bucket, key, &v->attr, wanted));
@@ -217,7 +217,7 @@ enum vs_err public_has_grant(struct fs *fs, uint64_t bucket, const char *name, b
 	return err;
 }
 
-static bool may_have_grant(struct fs *fs, const char *name, const struct vfs_attr *dir,
+static bool may_have_grant(struct fs *fs, const char *name, const struct files_attr *dir,
 			   const void *arg)
 {
 	bool has_grant;
@@ -231,7 +231,7 @@ void public_list_buckets(struct fs *fs, struct text *names)
 	buckets_list(fs, may_have_grant, NULL, names);
 }
 
-static bool needs_policy(struct fs *fs, const char *name, const struct vfs_attr *dir,
+static bool needs_policy(struct fs *fs, const char *name, const struct files_attr *dir,
 			 const void *arg)
 {
 	const struct policy_query q = {name, POLICY_GET, ANY_KEY};

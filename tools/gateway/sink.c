@@ -1,7 +1,5 @@
 #include "tools/gateway/sink.h"
 
-#include "fs/record/space.h"
-
 #include <stdlib.h>
 
 #define BUFFER_MIN 8192u
@@ -19,19 +17,18 @@ void sink_fini(struct sink *s)
 	sink_init(s, s->actor, s->dir);
 }
 
-/* The directory may have gone with its last object.  vfs_place discards what it passes on. */
+/* The directory may have gone with its last object.  files_place discards what it passes on. */
 static enum vs_err VS_MUST_USE make_file(struct sink *s)
 {
 	struct actor *a = s->actor;
-	struct vfs_attr attr;
 	/* Only a wait for the data makes the tier evict during an outage. */
-	enum vs_err err = space_check(a->fs, s->len);
+	enum vs_err err = files_await_space(a->fs, s->len);
 
 	if (!err)
-		err = vfs_tmpfile(a->fs, &a->call, s->dir, 0600, VFS_OPEN_WRITE, &s->file, &attr);
+		err = files_open_temporary(a->fs, &a->call, s->dir, 0600, &s->file);
 	if (err != VS_ERR_NOENT)
 		return err;
-	return vfs_tmpfile(a->fs, &a->call, OBJECT_ROOT, 0600, VFS_OPEN_WRITE, &s->file, &attr);
+	return files_open_temporary(a->fs, &a->call, OBJECT_ROOT, 0600, &s->file);
 }
 
 /* The file goes when this node's session ends. */
@@ -46,7 +43,8 @@ static enum vs_err VS_MUST_USE flush(struct sink *s)
 	enum vs_err err = s->file ? VS_OK : make_file(s);
 
 	if (!err)
-		err = vfs_write(a->fs, &a->call, s->file, s->size - s->len, s->buf, s->len, false);
+		err = files_write(a->fs, &a->call, s->file, s->size - s->len,
+				  bytes_of(s->buf, s->len));
 	if (err)
 		return outcome(err);
 	s->len = 0;
@@ -129,8 +127,7 @@ enum vs_err sink_set_xattr(struct sink *s, const char *name, struct bytes value)
 	enum vs_err err = flush(s);
 
 	if (!err)
-		err = vfs_setxattr(a->fs, &a->call, vfs_handle_id(s->file), bytes_text(name), value,
-				   0);
+		err = files_set_xattr(a->fs, &a->call, s->file, bytes_text(name), value);
 	return outcome(err);
 }
 

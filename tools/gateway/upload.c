@@ -42,7 +42,7 @@ enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_h
 				  .mode = S_IFDIR | 0700,
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(headers, xattrs)};
-	enum vs_err err = vfs_make_hidden_root(a->fs, &a->call);
+	enum vs_err err = files_make_hidden_root(a->fs, &a->call);
 
 	memcpy(record + RECORD_FIXED, u->key, key_len);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(XATTR_UPLOAD),
@@ -59,11 +59,11 @@ static enum vs_err VS_MUST_USE load(struct actor *a, const char *name, struct up
 	uint8_t record[RECORD_FIXED + PATH_KEY_MAX];
 	char digits[BUCKET_DIGITS + 1];
 	size_t len;
-	enum vs_err err = vfs_find(a->fs, OBJECT_HIDDEN_ROOT, bytes_text(name), &out->dir);
+	enum vs_err err = files_find(a->fs, OBJECT_HIDDEN_ROOT, bytes_text(name), &out->dir);
 
 	if (!err)
-		err = vfs_getxattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
-				   sizeof record, &len);
+		err = files_get_xattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
+				      sizeof record, &len);
 	if (err)
 		return err;
 	/* It may be that of a later release, which must not be swept away. */
@@ -100,7 +100,7 @@ static enum vs_err VS_MUST_USE next_name(struct actor *a, char name[NAME_LEN + 1
 {
 	struct vfs_name next;
 	enum vs_err err =
-		vfs_next_name(a->fs, OBJECT_HIDDEN_ROOT, bytes_of(name, strlen(name) + 1), &next);
+		files_next_name(a->fs, OBJECT_HIDDEN_ROOT, bytes_of(name, strlen(name) + 1), &next);
 
 	if (err || next.len != NAME_LEN)
 		return err ? err : VS_ERR_CORRUPT_VALUE;
@@ -130,7 +130,7 @@ enum vs_err upload_each(struct actor *a, uint64_t bucket,
 
 /* The directory that holds key, or the one that a completion would make for it. */
 static enum vs_err VS_MUST_USE find_parent(struct actor *a, const struct upload *u,
-					   struct bytes key, struct vfs_attr *out)
+					   struct bytes key, struct files_attr *out)
 {
 	char umask[8] = "022";
 	struct path p;
@@ -141,8 +141,8 @@ static enum vs_err VS_MUST_USE find_parent(struct actor *a, const struct upload 
 	*out = p.has_parent ? p.dir : u->dir;
 	if (p.has_parent)
 		return VS_OK;
-	err = vfs_getxattr(a->fs, u->dir.id, bytes_text(META_HEADER_PREFIX UPLOAD_UMASK_HEADER),
-			   umask, sizeof umask - 1, &(size_t){0});
+	err = files_get_xattr(a->fs, u->dir.id, bytes_text(META_HEADER_PREFIX UPLOAD_UMASK_HEADER),
+			      umask, sizeof umask - 1, &(size_t){0});
 	out->mode = S_IFDIR | (0777 & ~(uint32_t)strtoul(umask, NULL, 8));
 	if (p.dir.mode & S_ISGID)
 		out->gid = p.dir.gid;
@@ -159,7 +159,7 @@ enum vs_err upload_may_list(struct actor *a, const struct upload *u, const char 
 	const char *slash = strrchr(prefix, '/');
 	const size_t known = slash ? (size_t)(slash + 1 - prefix) : 0;
 	enum vs_err err = VS_OK;
-	struct vfs_attr dir;
+	struct files_attr dir;
 
 	if (!upload_may_continue(a, u))
 		return VS_OK;
@@ -176,7 +176,7 @@ enum vs_err upload_may_list_parts(struct actor *a, const struct upload *u)
 
 enum vs_err upload_may_abort(struct actor *a, const struct upload *u)
 {
-	struct vfs_attr dir;
+	struct files_attr dir;
 	enum vs_err err;
 
 	if (!upload_may_continue(a, u))
@@ -187,10 +187,7 @@ enum vs_err upload_may_abort(struct actor *a, const struct upload *u)
 
 void upload_keep_alive(struct actor *a, uint64_t dir)
 {
-	const struct vfs_setattr touch = {.set = VFS_SET_MTIME, .mtime_ns = actor_now_ns(a)};
-	struct vfs_attr attr;
-
-	(void)!vfs_setattr(a->fs, &a->call, dir, &touch, &attr);
+	(void)!files_set_mtime(a->fs, &a->call, dir, actor_now_ns(a));
 }
 
 struct vfs_token upload_token(const struct upload *u)
@@ -200,7 +197,7 @@ struct vfs_token upload_token(const struct upload *u)
 
 enum vs_err upload_end(struct actor *a, const struct upload *u)
 {
-	enum vs_err err = vfs_removexattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
+	enum vs_err err = files_remove_xattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
 
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
 }
@@ -211,8 +208,8 @@ enum vs_err upload_part_origin(struct actor *a, uint64_t part, struct upload_ori
 {
 	uint8_t value[ORIGIN_FIXED + META_ETAG_MAX] = {0};
 	size_t len;
-	const enum vs_err err =
-		vfs_getxattr(a->fs, part, bytes_text(XATTR_ORIGIN), value, sizeof value - 1, &len);
+	const enum vs_err err = files_get_xattr(a->fs, part, bytes_text(XATTR_ORIGIN), value,
+						sizeof value - 1, &len);
 
 	out->off = get_le64(value);
 	memcpy(out->etag, value + ORIGIN_FIXED, META_ETAG_MAX);
@@ -224,10 +221,10 @@ enum vs_err upload_part_audience(struct actor *a, uint64_t part, struct audience
 	uint8_t value[AUDIENCE_BYTES_MAX];
 	size_t len;
 	const enum vs_err err =
-		vfs_getxattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
+		files_get_xattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
 
 	if (!err)
-		audience_intersect(audience, bytes_of(value, len));
+		files_intersect_audience(audience, bytes_of(value, len));
 	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
@@ -263,7 +260,7 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 		err = actor_place(a, &p);
 	/* A part that came after the end is swept away with the others. */
 	if (!err)
-		err = vfs_getxattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
+		err = files_get_xattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
 	if (!err)
 		meta_version_of(&p.attr, xattrs[0].value, out);
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
@@ -283,18 +280,19 @@ enum vs_err upload_next_part(struct actor *a, const struct upload *u, uint32_t *
 {
 	char name[PART_NAME_MAX];
 	struct vfs_name next;
-	struct vfs_attr attr;
+	struct files_attr attr;
 	enum vs_err err;
 
 	do {
 		err = *number < UPLOAD_PARTS_MAX
-			      ? vfs_next_name(a->fs, u->dir.id, part_name(*number + 1, name), &next)
+			      ? files_next_name(a->fs, u->dir.id, part_name(*number + 1, name),
+						&next)
 			      : VS_ERR_END;
 		if (err)
 			return err;
 		snprintf(name, sizeof name, "%.*s", (int)next.len, next.text);
 		*number = (uint32_t)strtoul(name, NULL, 10);
-		err = vfs_find(a->fs, u->dir.id, bytes_text(name), &attr);
+		err = files_find(a->fs, u->dir.id, bytes_text(name), &attr);
 		if (!err)
 			err = meta_version_load(a, &attr, out);
 	} while (err == VS_ERR_NOENT);
@@ -315,7 +313,7 @@ static enum vs_err VS_MUST_USE delete_upload(struct actor *a, const char *name, 
 	struct vfs_name part;
 	enum vs_err err;
 
-	while (!(err = vfs_next_name(a->fs, dir, bytes_text(""), &part))) {
+	while (!(err = files_next_name(a->fs, dir, bytes_text(""), &part))) {
 		err = is_stopping(a)
 			      ? VS_ERR_INTR
 			      : actor_remove(a, dir, bytes_of(part.text, part.len), false, always);
@@ -329,11 +327,11 @@ static enum vs_err VS_MUST_USE delete_upload(struct actor *a, const char *name, 
 
 static bool is_abandoned(struct actor *a, const struct upload *u, int64_t expiry_ns)
 {
-	struct vfs_attr bucket;
+	struct files_attr bucket;
 
 	return keyspace_has_expired(replica_keyspace(actor_replica(a)), EXPIRY_UPLOAD, u->dir.id,
 				    (uint64_t)u->dir.mtime_ns, (uint64_t)expiry_ns) ||
-	       vfs_stat_committed(a->fs, u->bucket, &bucket) == VS_ERR_NOENT;
+	       files_stat(a->fs, u->bucket, &bucket) == VS_ERR_NOENT;
 }
 
 enum vs_err upload_sweep(struct actor *a, int64_t expiry_ns, uint64_t *expired)

@@ -28,8 +28,8 @@ struct upload {
 	uint64_t bucket;
 	char id[UPLOAD_ID_LEN + 1]; /* lower-case hexadecimal */
 	char key[PATH_KEY_MAX + 1];
-	struct sum sum;      /* the kind of checksum, and whether it is to be composite */
-	struct vfs_attr dir; /* owner: who began it; btime: when; mtime: its last part */
+	struct sum sum;        /* the kind of checksum, and whether it is to be composite */
+	struct files_attr dir; /* owner: who began it; btime: when; mtime: its last part */
 };
 
 /* Set all but u->dir, which this fills in. */

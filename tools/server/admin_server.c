@@ -2,7 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
-#include "fs/state/worker.h"
+#include "engine/base/worker.h"
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"

@@ -1,6 +1,6 @@
 #include "tools/server/client_watch.h"
 
-#include "fs/state/worker.h"
+#include "engine/base/worker.h"
 #include "tools/common/logfile.h"
 
 #include <stdlib.h>

@@ -61,7 +61,7 @@ static struct bytes above(struct bytes path)
 static enum vs_err VS_MUST_USE find(struct visit *v, const struct admin_commands *c,
 				    struct bytes request, char *why)
 {
-	enum vs_err err = vfs_fresh(c->fs);
+	enum vs_err err = files_catch_up(c->fs);
 
 	*v = (struct visit){.actor = {.fs = c->fs,
 				      .call = {.uid = geteuid(), .gid = getegid(), .umask = 022},
@@ -214,7 +214,7 @@ enum vs_err serve_object_head(void *arg, struct bytes request, const struct vs_p
 			      struct writer *w, char *why)
 {
 	struct visit v;
-	const struct vfs_attr *a = &v.path.attr;
+	const struct files_attr *a = &v.path.attr;
 	char mode[16];
 	enum vs_err err = find_object(&v, arg, request, why);
 
@@ -295,9 +295,8 @@ enum vs_err serve_bucket_delete(void *arg, struct bytes request, const struct vs
 static enum vs_err VS_MUST_USE put_entry(struct fs *fs, const struct vfs_name *e, bool buckets,
 					 struct writer *w)
 {
-	struct vfs_attr attr;
-	enum vs_err err =
-		buckets && !e->is_dir ? VS_ERR_NOENT : vfs_stat_committed(fs, e->id, &attr);
+	struct files_attr attr;
+	enum vs_err err = buckets && !e->is_dir ? VS_ERR_NOENT : files_stat(fs, e->id, &attr);
 
 	admin_put_bytes(w, "last", bytes_of(e->text, e->len));
 	if (err)
@@ -319,8 +318,8 @@ static enum vs_err VS_MUST_USE next_entry(const struct visit *v, struct bytes pr
 	if (prefix.len > KEY_NAME_MAX || after.len > KEY_NAME_MAX)
 		return VS_ERR_NAMETOOLONG;
 	memcpy(above_after, after.p, after.len);
-	err = vfs_next_name(v->actor.fs, v->path.attr.id,
-			    bytes_cmp(from, prefix) > 0 ? from : prefix, out);
+	err = files_next_name(v->actor.fs, v->path.attr.id,
+			      bytes_cmp(from, prefix) > 0 ? from : prefix, out);
 	return err || bytes_starts(bytes_of(out->text, out->len), prefix) ? err : VS_ERR_END;
 }
 

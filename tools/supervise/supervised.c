@@ -3,8 +3,8 @@
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "engine/base/signal_mask.h"
+#include "engine/base/worker.h"
 #include "fs/state/redo.h"
-#include "fs/state/worker.h"
 
 #include <fcntl.h>
 #include <poll.h>

@@ -1,4 +1,4 @@
-#include "fs/record/stored_digest.h"
+#include "engine/object/stored_digest.h"
 
 #define VERSION 1u
 

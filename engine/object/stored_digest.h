@@ -7,8 +7,8 @@
  *
  * Thread rule: pure.
  */
-#ifndef VS_FS_STORED_DIGEST_H
-#define VS_FS_STORED_DIGEST_H
+#ifndef VS_ENGINE_STORED_DIGEST_H
+#define VS_ENGINE_STORED_DIGEST_H
 
 #include "engine/base/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "tools/gateway/capture.h"
+#include "consensus/replica_capture.h"
 
 #include "consensus/replica_host.h"
 #include "engine/object/object_api.h"
@@ -19,7 +19,8 @@ struct piece {
 };
 
 struct capture {
-	struct actor *actor;
+	struct replica *replica;
+	struct budget *budget;
 	struct keyspace *keys;
 	uint64_t epoch;            /* of the store that has the holds */
 	size_t bytes, taken_bytes; /* of the two arrays; those from the budget */
@@ -32,18 +33,18 @@ struct capture {
 
 static struct store *store_of(const struct capture *m)
 {
-	return replica_store(actor_replica(m->actor));
+	return replica_store(m->replica);
 }
 
 static struct tier *tier_of(const struct capture *m)
 {
-	return replica_tier(actor_replica(m->actor));
+	return replica_tier(m->replica);
 }
 
 /* The request has memory already, so waiting could deadlock.  Half is left for others. */
 static bool may_grow(struct capture *m, size_t bytes)
 {
-	struct budget *b = m->actor->budget;
+	struct budget *b = m->budget;
 
 	m->bytes += bytes;
 	if (m->bytes <= CAPTURE_BYTES)
@@ -84,7 +85,7 @@ static enum vs_err VS_MUST_USE hold_pack(struct capture *m, struct piece *p)
 {
 	struct tier_pack pack, *all;
 	const enum vs_err err =
-		replica_has_tier(actor_replica(m->actor)) && tier_of(m)
+		replica_has_tier(m->replica) && tier_of(m)
 			? tier_find_pack(tier_of(m), (struct chunk_id){p->e.index, p->e.data_off},
 					 &pack, &p->pack_off)
 			: VS_ERR_NOENT;
@@ -122,16 +123,15 @@ static enum vs_err VS_MUST_USE hold_piece(struct capture *m, struct piece *p)
 }
 
 /* Every change of a file's extents also changes its record. */
-static enum vs_err VS_MUST_USE fill(struct capture *m, const struct vfs_attr *attr, uint64_t off,
-				    uint64_t end)
+static enum vs_err VS_MUST_USE fill(struct capture *m, const struct capture_range *range)
 {
 	struct object_raw raw;
 	struct object o = {0};
-	enum vs_err err = list_pieces(m, attr->content, off, end);
+	enum vs_err err = list_pieces(m, range->content, range->off, range->off + range->len);
 
 	if (!err)
-		err = object_get(m->keys, attr->id, &raw, &o);
-	if (err || o.change != attr->change)
+		err = object_get(m->keys, range->id, &raw, &o);
+	if (err || o.change != range->change)
 		return err ? err : VS_ERR_STALE;
 	if (o.flags & OBJECT_INLINE)
 		return VS_ERR_NOTSUP;
@@ -141,29 +141,29 @@ static enum vs_err VS_MUST_USE fill(struct capture *m, const struct vfs_attr *at
 	return err;
 }
 
-enum vs_err capture_take(struct actor *a, const struct vfs_attr *attr, uint64_t off, uint64_t len,
-			 struct capture **out)
+enum vs_err capture_take(struct replica *r, struct budget *budget,
+			 const struct capture_range *range, struct capture **out)
 {
 	struct capture *m = malloc(sizeof *m);
 	enum vs_err err;
 
 	if (!m)
 		return VS_ERR_NOMEM;
-	*m = (struct capture){.actor = a, .keys = replica_keyspace(actor_replica(a))};
+	*m = (struct capture){.replica = r, .budget = budget, .keys = replica_keyspace(r)};
 	m->epoch = store_trace_epoch(store_of(m));
-	err = fill(m, attr, off, off + len);
+	err = fill(m, range);
 	if (err)
-		capture_free(m);
+		capture_free(m, true);
 	else
 		*out = m;
 	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
 
-void capture_free(struct capture *m)
+void capture_free(struct capture *m, bool has_store)
 {
 	if (!m)
 		return;
-	if (actor_enter_patiently(m->actor) && m->epoch == store_trace_epoch(store_of(m))) {
+	if (has_store && m->epoch == store_trace_epoch(store_of(m))) {
 		for (uint32_t n = 0; n < m->count; n++)
 			if (m->piece[n].holds_segment)
 				store_trace_release(store_of(m), &m->piece[n].trace);
@@ -171,7 +171,7 @@ void capture_free(struct capture *m)
 			tier_release_pack(tier_of(m), &m->pack[n]);
 	}
 	if (m->taken_bytes)
-		budget_release(m->actor->budget, m->taken_bytes);
+		budget_release(m->budget, m->taken_bytes);
 	free(m->chunk);
 	free(m->pack);
 	free(m->piece);
@@ -187,12 +187,10 @@ static enum vs_err require_local(void *replica, struct bytes key, struct bytes v
 	return err || !replica_chunk_is_evicted(replica, e.index, e.data_off) ? err : VS_ERR_NODATA;
 }
 
-bool capture_needs_tier(const struct actor *a, const struct vfs_attr *attr)
+bool capture_needs_tier(struct replica *r, uint64_t content)
 {
-	struct replica *r = actor_replica(a);
-
 	return replica_has_tier(r) &&
-	       keyspace_walk_id(replica_keyspace(r), KEY_EXTENT, attr->content, require_local, r);
+	       keyspace_walk_id(replica_keyspace(r), KEY_EXTENT, content, require_local, r);
 }
 
 /* The first piece that ends after off. */

@@ -1,4 +1,4 @@
-#include "fs/state/worker.h"
+#include "engine/base/worker.h"
 
 void worker_init(struct worker *w)
 {
