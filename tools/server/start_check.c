@@ -71,6 +71,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.ages*",
 					       "/veristore.ballast*",
 					       "/veristore.damage*",
+					       "/veristore.lag*",
 					       "/veristore.node*",
 					       "/veristore.quota*",
 					       "/veristore.reserved",
