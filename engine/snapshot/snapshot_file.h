@@ -54,6 +54,8 @@ struct snapshot_visit {
 	uint64_t tag; /* in: that of the directory; out: for the entries below this one */
 };
 
+struct snapshot_changes;
+
 struct snapshot_walk {
 	struct keyspace *view[2];
 	uint64_t dir[2]; /* 0: that side is empty, and needs no view */
@@ -61,6 +63,8 @@ struct snapshot_walk {
 	enum vs_err (*visit)(void *arg, struct snapshot_visit *v);
 	void *arg;
 	const struct vs_progress *progress; /* may be NULL */
+	/* If set, only these names are visited in a directory that is the same on both sides. */
+	const struct snapshot_changes *changes;
 };
 
 /* Visit each path of two trees in name order, a directory before its entries.  VS_ERR_INTR. */
@@ -69,8 +73,12 @@ enum vs_err VS_MUST_USE snapshot_walk(const struct snapshot_walk *w);
 enum snapshot_change { SNAPSHOT_ADDED, SNAPSHOT_CHANGED, SNAPSHOT_REMOVED };
 typedef enum vs_err (*snapshot_change_fn)(void *arg, enum snapshot_change change, struct bytes path,
 					  uint32_t mode);
-/* Report each path that differs.  Access times and the times of directories are ignored. */
+/*
+ * Report each path that differs.  Access times and the times of directories are ignored.  changes
+ * are those since the older side (snapshot_changes.h); without them, every path is compared.
+ */
 enum vs_err VS_MUST_USE snapshot_diff(struct keyspace *from, struct keyspace *to,
+				      const struct snapshot_changes *changes,
 				      const struct vs_progress *progress, snapshot_change_fn each,
 				      void *arg);
 

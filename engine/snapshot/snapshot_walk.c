@@ -1,6 +1,6 @@
 /* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
 #include "engine/object/object_date.h"
-#include "engine/snapshot/snapshot_file.h"
+#include "engine/snapshot/snapshot_changes.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -50,6 +50,23 @@ static enum vs_err descend(struct walker *k, struct level level)
 	return VS_OK;
 }
 
+/* As keyspace_first, for the entries that may have changed. */
+static enum vs_err first_changed(struct keyspace *view, const struct snapshot_changes *changes,
+				 const struct key *prefix, struct key *first, struct key_pair *out)
+{
+	for (;; key_advance(first)) {
+		const struct bytes next = snapshot_changes_next(changes, key_bytes(first));
+		enum vs_err err;
+
+		if (!bytes_starts(next, key_bytes(prefix)))
+			return VS_ERR_END;
+		key_set(first, next);
+		err = keyspace_find(view, first, out);
+		if (err != VS_ERR_NOENT)
+			return err;
+	}
+}
+
 static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 {
 	struct object_entry entry = {0};
@@ -60,7 +77,12 @@ static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 	key_u64(&prefix, KEY_ENTRY, l->dir[side]);
 	key_u64_name(&first, KEY_ENTRY, l->dir[side], bytes_of(k->path + l->name_off, l->name_len));
 	key_advance(&first);
-	err = l->dir[side] ? keyspace_first(k->w->view[side], &prefix, &first, &pair) : VS_ERR_END;
+	if (!l->dir[side])
+		err = VS_ERR_END;
+	else if (k->w->changes && l->dir[0] == l->dir[1])
+		err = first_changed(k->w->view[side], k->w->changes, &prefix, &first, &pair);
+	else
+		err = keyspace_first(k->w->view[side], &prefix, &first, &pair);
 	if (!err)
 		err = object_entry_decode(pair_value(&pair), &entry);
 	l->next[side] = (struct lookahead){.valid = true};
@@ -204,6 +226,7 @@ static enum vs_err diff_path(void *arg, struct snapshot_visit *v)
 }
 
 enum vs_err snapshot_diff(struct keyspace *from, struct keyspace *to,
+			  const struct snapshot_changes *changes,
 			  const struct vs_progress *progress, snapshot_change_fn each, void *arg)
 {
 	struct diff d = {{from, to}, each, arg};
@@ -211,7 +234,8 @@ enum vs_err snapshot_diff(struct keyspace *from, struct keyspace *to,
 					.dir = {OBJECT_ROOT, OBJECT_ROOT},
 					.visit = diff_path,
 					.arg = &d,
-					.progress = progress};
+					.progress = progress,
+					.changes = changes};
 	struct snapshot_visit root = {.path = {"", 0}};
 	enum vs_err err = snapshot_file_get(from, OBJECT_ROOT, &root.file[0]);
 

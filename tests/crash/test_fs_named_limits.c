@@ -159,11 +159,12 @@ static void deleting_works_on_a_full_disk(void **state)
 	assert_int_equal(err, VS_ERR_NOSPC);
 	world_crash(&w, ENV_MEM_KEEP);
 	OK(snapshot_keyspace_open(w.store, id, &view));
-	OK(snapshot_diff(view, store_keyspace(w.store), NULL, count_change, changes));
+	OK(snapshot_diff(view, store_keyspace(w.store), NULL, NULL, count_change, changes));
 	assert_true(removed && changes[SNAPSHOT_REMOVED] == removed && !changes[SNAPSHOT_CHANGED]);
 
 	OK(snapshot_delete(w.store, nm("s")));
-	assert_int_equal(snapshot_diff(view, store_keyspace(w.store), NULL, count_change, changes),
+	assert_int_equal(snapshot_diff(view, store_keyspace(w.store), NULL, NULL, count_change,
+				       changes),
 			 VS_ERR_STALE);
 	snapshot_keyspace_close(view);
 	while (replica_step_maintain(w.replica))

@@ -1,5 +1,6 @@
 #include "tools/server/serve_snapshot.h"
 
+#include "engine/snapshot/snapshot_changes.h"
 #include "fs/snapshot/restore.h"
 #include "tools/server/serve_open_files.h"
 
@@ -294,11 +295,12 @@ static enum vs_err send_change(void *arg, enum snapshot_change change, struct by
 }
 
 static enum vs_err open_view(const struct admin_commands *c, struct bytes name,
-			     struct keyspace **out, char *why)
+			     struct keyspace **out, uint64_t *id, char *why)
 {
-	struct snapshot_record snapshot;
+	struct snapshot_record snapshot = {0};
 	enum vs_err err = serve_snapshot_find(c, name, &snapshot, why);
 
+	*id = snapshot.id;
 	return err ? err : replica_snapshot_open(c->replica, snapshot.id, out);
 }
 
@@ -308,17 +310,24 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 	const struct admin_commands *c = arg;
 	const struct vs_progress progress = serve_keep_alive(s);
 	struct keyspace *from = NULL, *to = NULL;
+	struct snapshot_changes *changes = NULL;
+	uint64_t from_id, to_id = UINT64_MAX;
 	struct admin_field f;
-	enum vs_err err = open_view(c, field(request, "name"), &from, why);
+	enum vs_err err = open_view(c, field(request, "name"), &from, &from_id, why);
 
 	(void)w;
 	if (!err && !admin_find(request, "to", ADMIN_BYTES, &f))
-		err = open_view(c, f.bytes, &to, why);
+		err = open_view(c, f.bytes, &to, &to_id, why);
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
-		err = snapshot_diff(from, to ? to : replica_keyspace(c->replica), &progress,
-				    send_change, s);
+		err = snapshot_changes_find(replica_keyspace(c->replica),
+					    from_id < to_id ? from_id : to_id,
+					    from_id < to_id ? from : to, &progress, &changes);
+	if (!err)
+		err = snapshot_diff(from, to ? to : replica_keyspace(c->replica), changes,
+				    &progress, send_change, s);
+	snapshot_changes_free(changes);
 	if (err == VS_ERR_STALE)
 		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");
 	replica_snapshot_close(c->replica, from);
