@@ -12,6 +12,7 @@
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_key.h"
 #include "tools/server/serve_object.h"
+#include "tools/server/serve_open_files.h"
 #include "tools/server/serve_remount.h"
 #include "tools/server/serve_restart.h"
 #include "tools/server/serve_snapshot.h"
@@ -62,18 +63,6 @@ static enum vs_err snapshot(void *arg, struct bytes request, const struct vs_pro
 	admin_put_number(w, "written_bytes", r.bytes_written);
 	admin_put_number(w, "freed_bytes", r.bytes_freed);
 	return VS_OK;
-}
-
-static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_progress *progress,
-			    struct writer *w, char *why)
-{
-	const struct admin_commands *c = arg;
-
-	(void)request;
-	(void)progress;
-	(void)w;
-	(void)why;
-	return fs_sync(c->fs);
 }
 
 static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -195,7 +184,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"tier_take_over", .run = serve_tier_take_over, .lengthy = true, .changes = true},
 	{"tier_backup", .run = serve_tier_backup, .lengthy = true, .changes = true},
 	{"tier_drop_backups", .run = serve_tier_drop_backups, .lengthy = true, .changes = true},
-	{"sync", .run = sync_all, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"gc", .run = gc, .lengthy = true, .exclusive = true, .changes = true,
 	 .needs = ADMIN_KNOWN_STATE},
 	{"scrub", .run = scrub, .lengthy = true, .exclusive = true, .needs = ADMIN_KNOWN_STATE},
@@ -239,7 +228,7 @@ const struct admin_command vs_client_commands[] = {
 	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
 	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"sync", .run = sync_all, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{.name = NULL},
 };
 /* clang-format on */
