@@ -3,7 +3,7 @@
  *
  * Only directories count entries, so a file's record has this in that field:
  *
- *   46 bits time, in ticks of 65536 ns | 2 bits enum object_origin | 1 bit version (0) |
+ *   46 bits time, in ticks of 65536 ns | 2 bits that are ignored | 1 bit version (0) |
  *   the low 15 bits of `change`
  *
  * Older releases keep the field but count their changes, which voids it.  The ctime stands in then,
@@ -19,7 +19,6 @@
 #include <sys/stat.h>
 
 #define OBJECT_DATE_TICK_NS INT64_C(65536)
-#define OBJECT_DATE_ORIGIN_SHIFT 16
 #define OBJECT_DATE_VERSION (UINT64_C(1) << 15)
 #define OBJECT_DATE_CHANGE ((UINT64_C(1) << 15) - 1)
 #define OBJECT_DATE_SHIFT 18
@@ -28,37 +27,26 @@
 /* Nor is this mark of a file that may be mapped (fs/coherence/contest.h).  Its value is ignored. */
 #define OBJECT_XATTR_MAPPABLE "trusted.veristore.mappable"
 
-/* Which release has stored the content.  The numbers are stored. */
-enum object_origin {
-	OBJECT_ORIGIN_CURRENT,
-	OBJECT_ORIGIN_OLD,       /* an older one, or that has changed the record since */
-	OBJECT_ORIGIN_OLD_WRITE, /* its mount wrote it, and no user metadata has been set since */
-};
-
 struct object_date {
 	int64_t time_ns;
 	bool is_stored; /* so no other content of the file has had this time */
-	enum object_origin origin;
 };
 
 static inline struct object_date object_date(const struct object *o)
 {
 	if (!S_ISREG(o->mode) || !o->entries || (o->entries & OBJECT_DATE_VERSION) ||
 	    ((o->entries ^ o->change) & OBJECT_DATE_CHANGE))
-		return (struct object_date){o->ctime_ns, false,
-					    o->mtime_ns == o->ctime_ns ? OBJECT_ORIGIN_OLD_WRITE
-								       : OBJECT_ORIGIN_OLD};
-	return (struct object_date){
-		(int64_t)(o->entries >> OBJECT_DATE_SHIFT) * OBJECT_DATE_TICK_NS, true,
-		(enum object_origin)(o->entries >> OBJECT_DATE_ORIGIN_SHIFT & 3)};
+		return (struct object_date){o->ctime_ns, false};
+	return (struct object_date){(int64_t)(o->entries >> OBJECT_DATE_SHIFT) *
+					    OBJECT_DATE_TICK_NS,
+				    true};
 }
 
 /* Only a regular file keeps it. */
-static inline void object_set_date(struct object *o, int64_t time_ns, enum object_origin origin)
+static inline void object_set_date(struct object *o, int64_t time_ns)
 {
 	if (S_ISREG(o->mode))
 		o->entries = (uint64_t)(time_ns / OBJECT_DATE_TICK_NS) << OBJECT_DATE_SHIFT |
-			     (uint64_t)origin << OBJECT_DATE_ORIGIN_SHIFT |
 			     (o->change & OBJECT_DATE_CHANGE);
 }
 
@@ -80,7 +68,7 @@ static inline void object_count_change(struct object *o, const struct object_raw
 	const struct object_date date = object_date_since(o, raw);
 
 	o->change++;
-	object_set_date(o, date.time_ns, date.origin);
+	object_set_date(o, date.time_ns);
 }
 
 #endif

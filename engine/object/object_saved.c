@@ -31,7 +31,7 @@ static enum vs_err VS_MUST_USE show(struct keyspace *ks, uint64_t session,
 	o->session = o->saver = 0;
 	if (saved->kind == ASIDE_NEXT) {
 		o->ctime_ns = o->ctime_ns > o->mtime_ns ? o->ctime_ns : o->mtime_ns;
-		object_set_date(o, o->ctime_ns, OBJECT_ORIGIN_CURRENT);
+		object_set_date(o, o->ctime_ns);
 	}
 	return VS_OK;
 }

@@ -144,7 +144,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 	g->o.content = from->o.content ? g->id + 1 : 0;
 	g->o.alloc_bytes = g->o.entries = 0;
 	g->o.ctime_ns = (int64_t)keyspace_now_ns(g->live);
-	object_set_date(&g->o, (int64_t)keyspace_date_ns(g->live), object_date(&from->o).origin);
+	object_set_date(&g->o, (int64_t)keyspace_date_ns(g->live));
 	g->bytes += S_ISREG(g->o.mode) ? g->o.size : 0;
 	err = add_entry(g, *dir, name, g->id, g->o.mode);
 	if (!err)

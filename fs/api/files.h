@@ -219,8 +219,6 @@ struct vfs_condition {
 	bool on_content; /* it is about the content: writes that are committed later must fail */
 	/* Unless top is empty: /top/below must lead to the directory, or else VS_ERR_CHANGED. */
 	struct bytes top, below;
-	bool ends_writes; /* if this is the file's last name, writes that are buffered now must fail
-			   */
 };
 
 #define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */

@@ -15,7 +15,7 @@ void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object 
 		return;
 	if (o->nlink == 1 && condition.on_content)
 		o->flags |= OBJECT_SUPERSEDED;
-	else if (condition.on_content || (o->nlink == 1 && condition.ends_writes && !o->session))
+	else if (condition.on_content)
 		o->flags = (o->flags & ~OBJECT_LINK_EPOCH) |
 			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }

@@ -20,7 +20,7 @@ static int64_t next_time(struct fs *fs, struct object_date last)
 
 void date_content(struct fs *fs, struct object *o)
 {
-	object_set_date(o, next_time(fs, object_date(o)), OBJECT_ORIGIN_CURRENT);
+	object_set_date(o, next_time(fs, object_date(o)));
 }
 
 static uint32_t hash_name(uint64_t dir, struct bytes name)

@@ -12,9 +12,9 @@ static void an_exclusive_owner_commits_only_over_its_own_content(void **state)
 	struct object owned = {.mode = S_IFREG, .content = 7, .change = 3}, written, replaced;
 
 	(void)state;
-	object_set_date(&owned, 5 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	object_set_date(&owned, 5 * OBJECT_DATE_TICK_NS);
 	written = replaced = owned;
-	object_set_date(&written, 6 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	object_set_date(&written, 6 * OBJECT_DATE_TICK_NS);
 	replaced.content = 8;
 	for (enum owner_state s = OWNER_NONE; s < OWNER_STATES; s++) {
 		const enum vs_err refusal = s >= OWNER_WRITING ? VS_ERR_LOST : VS_OK;

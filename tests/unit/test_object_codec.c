@@ -145,7 +145,7 @@ static void ending_a_hold_keeps_the_date(void **state)
 	struct txn t;
 
 	(void)state;
-	object_set_date(&o, 5 * OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	object_set_date(&o, 5 * OBJECT_DATE_TICK_NS);
 	raw.len = object_encode(&o, raw.b);
 	txn_init(&t);
 	assert_int_equal(object_txn_let_go(NULL, &t, 100, &raw, &o), VS_OK);

@@ -112,7 +112,7 @@ static inline struct env_mem *many_objects(uint32_t count, uint64_t *last)
 		struct txn t;
 
 		assert_int_equal(store_new_ids(s, 1, last), VS_OK);
-		object_set_date(&o, DATE_NS, OBJECT_ORIGIN_CURRENT);
+		object_set_date(&o, DATE_NS);
 		txn_init(&t);
 		object_txn_put(&t, *last, &o, NULL);
 		assert_int_equal(store_propose(s, &t, &result), VS_OK);

@@ -517,7 +517,7 @@ static void a_date_of_an_unknown_version_is_void(void **state)
 	struct object o = {.mode = S_IFREG, .ctime_ns = 7, .change = UINT64_MAX};
 
 	(void)state;
-	object_set_date(&o, OBJECT_DATE_TICK_NS, OBJECT_ORIGIN_CURRENT);
+	object_set_date(&o, OBJECT_DATE_TICK_NS);
 	assert_int_equal(o.entries, 0x47fff);
 	assert_int_equal(object_date(&o).time_ns, OBJECT_DATE_TICK_NS);
 	o.entries |= 0x8000;
