@@ -10,18 +10,6 @@
 #define LEASE_MS 30000u
 #define FORM_STEP_MS 20u
 
-void cluster_say(const struct cluster *c, enum node_news what, const char *text)
-{
-	if (c->cfg.news)
-		c->cfg.news(c->cfg.arg, what, text);
-}
-
-enum vs_err cluster_refuse(const struct cluster *c, const char *text)
-{
-	cluster_say(c, NODE_NEWS_REFUSED, text);
-	return VS_ERR_CONFIG;
-}
-
 /* --- what the node says --- */
 
 static void node_failed(void *arg, enum vs_err err)

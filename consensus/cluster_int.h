@@ -119,9 +119,19 @@ void cluster_lockout_begin(struct cluster *c);
 void cluster_lockout_tend(struct cluster *c);
 void cluster_lockout_free(struct cluster *c);
 
-void cluster_say(const struct cluster *c, enum node_news what, const char *text);
-/* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
-enum vs_err cluster_refuse(const struct cluster *c, const char *text);
+static inline void cluster_say(const struct cluster *c, enum node_news what, const char *text)
+{
+	if (c->cfg.news)
+		c->cfg.news(c->cfg.arg, what, text);
+}
+
+/* Log why this node may not take part. */
+static inline enum vs_err cluster_refuse(const struct cluster *c, const char *text)
+{
+	cluster_say(c, NODE_NEWS_REFUSED, text);
+	return VS_ERR_CONFIG;
+}
+
 /* Write node_disk_share if it has changed.  After an error, the next call tries again. */
 void cluster_save_disk_share(struct cluster *c);
 /* A cluster without a network or a node, for cluster_close.  NULL: out of memory. */

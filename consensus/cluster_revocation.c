@@ -281,6 +281,8 @@ void cluster_revoke_all_removed(struct cluster *c)
 {
 	struct key prefix, k;
 
+	if (!c->revoked || !cluster_in_session(c) || !node_keeps_up(cluster_node(c)))
+		return;
 	cluster_key(&prefix, REMOVAL_KEYS);
 	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
 	     key_advance(&k)) {
@@ -289,7 +291,7 @@ void cluster_revoke_all_removed(struct cluster *c)
 
 		node_view_with_standbys(cluster_node(c), &view);
 		if (view.committed && !membership_find(&view.members, id) &&
-		    membership_find(&view.members, c->cfg.id))
+		    membership_is_voter(&view.members, c->cfg.id))
 			(void)!cluster_revoke_removed(c, id, &(struct other_keys){0});
 	}
 }

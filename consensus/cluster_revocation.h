@@ -54,7 +54,7 @@ enum vs_err VS_MUST_USE cluster_revoke_when_removed(struct cluster *c, uint32_t 
 /* Do that now, for a node that is removed; the cluster has TLS.  Errors as of cluster_revoke. */
 enum vs_err VS_MUST_USE cluster_revoke_removed(struct cluster *c, uint32_t id,
 					       struct other_keys *out);
-/* The same for all removals that still need it.  After an error, the next call tries again. */
+/* The same for all removals that still need it.  Call after cluster_tend; it repeats what fails. */
 void cluster_revoke_all_removed(struct cluster *c);
 
 /*

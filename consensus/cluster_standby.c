@@ -55,7 +55,7 @@ void cluster_standby_save_lags(struct cluster *c)
 	uint64_t measured_ms;
 	uint32_t shape = 0;
 
-	node_lags(cluster_node(c), &lags);
+	node_lags(atomic_load(&c->node), &lags);
 	measured_ms = store_mono_ns(c->store) / 1000000 - lags.age_ms;
 	for (uint32_t i = 0; i < lags.count; i++)
 		shape += 1 + lags.lag[i].is_dated;

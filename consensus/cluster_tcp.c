@@ -231,8 +231,6 @@ void cluster_revocation_tend(struct cluster *c)
 	/* The revoking node may have failed, or a lagging one may have admitted the client. */
 	if (node_leads(cluster_node(c)))
 		(void)!revocation_set_evict(c->revoked, ks);
-	if (!c->is_standby)
-		cluster_revoke_all_removed(c);
 }
 
 static bool on_revoked(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])

@@ -9,6 +9,7 @@
  */
 #include "consensus/replica_int.h"
 
+#include "consensus/cluster_revocation.h"
 #include "consensus/node/node_free_space.h"
 #include "consensus/service/history.h"
 #include "engine/base/assert.h"
@@ -61,8 +62,10 @@ bool replica_step_maintain(struct replica *replica)
 	struct store_stats st;
 	bool more;
 
-	if (r->cluster)
+	if (r->cluster) {
 		cluster_tend(r->cluster);
+		cluster_revoke_all_removed(r->cluster);
+	}
 	more = store_maintain(r->store);
 	store_stats(r->store, &st);
 	/* a checkpoint that failed stops the store, whatever the reason was */

@@ -2,6 +2,7 @@
  * salvage_int: what the files of salvage share.
  *
  *   salvage.c             the order of things
+ *   salvage_report.c      losses and progress
  *   salvage_find.c        where things are: checkpoints, roots, segments
  *   salvage_copies.c      the stores of other members, and what is borrowed from them
  *   salvage_tree.c        what the tree has, into the new store
@@ -63,6 +64,8 @@ struct salvage {
 	bool lost_kind[UINT8_MAX + 1]; /* a lost page may have held such keys */
 	bool has_tier;                 /* it has keys of one */
 };
+
+/* --- salvage_report.c --- */
 
 void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Some bytes more are done.  VS_ERR_INTR, or the shortage. */
