@@ -206,12 +206,12 @@ static bool may_map(const struct locks *all, uint64_t session)
 /*
  * The lock that excludes want, or NULL.  A session with an fcntl write lock maps first: it
  * would otherwise wait for a mapping whose owner waits for that lock.  For the same reason, one
- * with a read lock does not wait for ever.
+ * with a read lock does not wait for ever.  One without a lock does not wait, because it gives way.
  */
 static const struct object_lock *rival(const struct locks *all, const struct object_lock *want)
 {
 	const struct object_lock *writer = NULL;
-	bool passes = false;
+	bool has_lock = false, passes = false;
 
 	for (uint32_t i = 0; i < all->held.count; i++) {
 		const struct object_lock *l = &all->held.v[i];
@@ -224,9 +224,10 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 		if (class_of(l) != CLASS_FCNTL)
 			continue;
 		writer = l->write ? l : writer;
+		has_lock |= l->session == want->session;
 		passes |= l->session == want->session && (l->write || want->is_overdue);
 	}
-	return object_lock_is_mapping(want) && !passes ? writer : NULL;
+	return object_lock_is_mapping(want) && has_lock && !passes ? writer : NULL;
 }
 
 enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct object_lock *want,

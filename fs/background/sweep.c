@@ -110,7 +110,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		return err;
 	if (k->b[0] == KEY_LOCK_HOLDER) {
 		err = file == id ? lock_sweep(fs, i) : owner_sweep(fs, i);
-	} else if (!orphan_is_needed(fs, i, id) && !is_aside(fs, file, id) &&
+	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&
 		   !aside_keeps_copy(fs, file, id) &&
 		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
 		if (k->b[0] == KEY_UNLINKED && file == id) {

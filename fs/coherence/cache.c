@@ -77,13 +77,6 @@ void cache_await_fences(struct fs *fs, uint64_t dir)
 		fs_sleep(1);
 }
 
-enum vs_err cache_check_owner(const struct fs *fs, const struct vfs_call *c, const struct object *o)
-{
-	bool suspect = coherence_is_shared(fs) && c->uid && c->uid != o->uid;
-
-	return suspect && c->unprivileged && c->unprivileged(c->caller) ? VS_ERR_PERM : VS_OK;
-}
-
 /* --- reading --- */
 
 bool cache_is_current(struct fs *fs, uint64_t id)
@@ -254,7 +247,7 @@ struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a)
 		t.attr_ms = timeout_ms(now, a->grant.attr_ms, fs->config.attr_timeout_ms);
 		t.name_ms = timeout_ms(now, a->grant.name_ms, fs->config.entry_timeout_ms);
 	}
-	/* A recall reaches only the first view of a file. */
+	/* A recall does not reach an alias. */
 	if (a && (a->volatile_ || a->view))
 		t.attr_ms = 0;
 	if (a && (a->volatile_name || a->view))

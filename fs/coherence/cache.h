@@ -38,12 +38,6 @@ bool cache_is_current(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch);
 /* Call after a rename has moved a name out of dir. */
 void cache_await_fences(struct fs *fs, uint64_t dir);
-/*
- * Call before a change that only the owner may make.  The kernel has checked that, but in a
- * cluster against an owner that another node may have replaced.  VS_ERR_PERM.
- */
-enum vs_err VS_MUST_USE cache_check_owner(const struct fs *fs, const struct vfs_call *c,
-					  const struct object *o);
 
 /* vfs_getattr that also sets out->grant. */
 enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);

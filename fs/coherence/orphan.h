@@ -19,7 +19,7 @@ void orphan_hold_found(struct fs *fs);
 /* Hold object id if it has no name.  It is i's file, or an old version of that. */
 enum vs_err VS_MUST_USE orphan_hold(struct fs *fs, struct inode *i, uint64_t id);
 /* Whether i needs object or content id: its file, an old version, or the next one. */
-bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id);
+bool orphan_is_needed(struct inode *i, uint64_t id);
 
 /* Changes of other nodes went unobserved: have orphan_hold_found look at every open file. */
 void orphan_missed(struct fs *fs);

@@ -1,8 +1,8 @@
 /*
  * version: which version of a file a handle reads while other nodes replace the file.
  *
- * A handle that reads from the start reads that version to its end (F95).  One that was opened
- * through the kernel reads the version of its view (view.h).
+ * A handle of the kernel reads the present version.  One of the daemon itself, as for a download,
+ * reads a version from its start to its end (F95).
  *
  * Thread rule: thread-safe.
  */
@@ -11,8 +11,6 @@
 
 #include "fs/record/record.h"
 
-/* The content that h is to read to its end; 0: none. */
-uint64_t version_bound(struct fs *fs, struct vfs_handle *h);
 /* The record of the version that h reads at off.  VS_ERR_STALE: it could not be held. */
 enum vs_err VS_MUST_USE version_get(struct fs *fs, struct vfs_handle *h, uint64_t off,
 				    struct object_raw *raw, struct object *o);

@@ -5,6 +5,9 @@
  * pages are dropped, a write-back leaves the written bytes out (pages.h).  So no program may learn
  * of the write earlier, or it could read the old page, or store to those bytes in vain.
  *
+ * A write passes through the pages on a single node, and through O_RDWR before Linux 6.6.  In a
+ * cluster those pages stay only if the mount has the lock for mappings (mapping.h).
+ *
  * A single node's kernel keeps the pages when a size changes.  The last one ends in zeros, so no
  * reply may give a larger size while that page can lack a direct write.
  *
@@ -39,7 +42,7 @@ void written_failure(struct fs *fs, const struct vfs_handle *h, uint64_t off, ui
 bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 /* Wait for that write, but briefly, because it may need this thread.  Takes the claim. */
 void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
-/* A single node, with no other thread yet, has resumed h.  Earlier READs and drops are unknown. */
+/* A worker with no other thread yet has resumed h.  Earlier READs and drops are unknown. */
 void written_resume(struct vfs_handle *h, bool has_crashed);
 
 #endif

@@ -58,11 +58,15 @@ enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct 
 {
 	const struct draft *d = inode_draft(i);
 	uint8_t value[VALUE_LEN] = {VERSION};
+	uint64_t rival;
 	enum vs_err err;
 
 	if (!S_ISREG(was->mode) || !was->size || name_is_pending(i))
 		return VS_OK;
-	if (!d || !d->changed)
+	err = owner_find_rival(fs, i->id, was, OBJECT_OWNERS_REPLACING, &rival);
+	if (err)
+		return err;
+	if (!rival && (!d || !d->changed))
 		return former_access_txn_end(fs, t, i->id, was);
 	err = may_admit_more(was, o, changes_acl) ? find(fs, i->id, was) : VS_OK;
 	if (err != VS_ERR_NODATA)

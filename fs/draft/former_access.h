@@ -3,9 +3,9 @@
  * next.
  *
  * Permissions change at once (P3), and the content at its commit (P2).  So when a program changes
- * them while its mount is changing the file, as cp -p does, the earlier ones go to
- * VFS_XATTR_FORMER. Readers of the committed content must pass both.  That ends with the next
- * commit, or with a change of permissions on a mount that is not changing the file.
+ * them while its mount is changing the file, as cp -p does, or while another mount replaces it, the
+ * earlier ones go to VFS_XATTR_FORMER.  Readers of the committed content must pass both.  That ends
+ * with the next commit, or with a change of permissions at any other time.
  *
  * Format: u8 version (1) | u32 uid | u32 gid | u32 mode, which for a POSIX ACL admits only the
  * owner

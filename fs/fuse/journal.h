@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define JOURNAL_VERSION 5u
+#define JOURNAL_VERSION 6u
 #define JOURNAL_SLOTS 65536u
 #define JOURNAL_BODIES 128u
 #define JOURNAL_BODY_BYTES (1u << 20) /* the kernel chooses the size of a write-back */
@@ -27,7 +27,8 @@ struct journal_slot {
 	uint64_t doomed_ns;   /* when a worker first found that it has to fail; or 0 */
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
 	uint16_t body;        /* its index + 1, or 0 */
-	uint8_t repeats;
+	uint8_t repeats;      /* that count against it */
+	bool is_repeated, is_unrepeatable;
 	/* enum ledger_progress.  A killed thread can still take a request, but never begins it. */
 	_Atomic uint8_t progress;
 };
@@ -67,8 +68,10 @@ void journal_close_descriptors(void);
 
 /* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(uint64_t unique);
-/* For any other request, which counts as begun from its reading. */
-void journal_note_begun(uint64_t unique, bool has_begun);
+/* Whether an earlier worker has had that request. */
+bool journal_is_repeated(uint64_t unique);
+/* That request, which would be idempotent, is about to have an effect that is not. */
+void journal_forbid_repetition(uint64_t unique);
 
 /*
  * Read no more requests, and wait until no change is unanswered.  False: that

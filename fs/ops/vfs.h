@@ -159,10 +159,6 @@ enum vs_err VS_MUST_USE vfs_open_existing(struct fs *fs, struct vfs_call *c, uin
 					  struct vfs_handle **h, struct vfs_attr *out);
 /* Ends h.  What is still dirty when the last handle goes is committed. */
 void vfs_release(struct fs *fs, struct vfs_handle *h);
-/* Whether the file is open with O_APPEND.  *opener: the thread that opened it, or 0. */
-bool vfs_find_appender(struct fs *fs, uint64_t id, uint32_t *opener);
-/* Whether appends may have come between the kernel's two steps of h's truncation (emptying.h). */
-bool vfs_has_crossed_appends(struct fs *fs, const struct vfs_handle *h);
 /*
  * The kernel has no use for id any more.  Only what a rename replaced waits for
  * it; nothing else is kept for objects that are merely known.

@@ -5,6 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
+#include "fs/coherence/cached_uid.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
@@ -432,7 +433,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (!err)
 		err = check_place(c, name, &o);
 	if (!err && acl)
-		err = cache_check_owner(fs, c, &o);
+		err = cached_uid_check(fs, c, i->id, &o);
 	if (err)
 		return err;
 	if (value.p && c->of_program && !is_copyable(name, &o))

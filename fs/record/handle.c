@@ -20,6 +20,7 @@ enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
 	i->handles = h;
 	i->opens++;
 	i->writers += (flags & VFS_OPEN_WRITE) != 0;
+	i->truncating += (flags & VFS_OPEN_TRUNC) != 0;
 	atomic_fetch_add(&t->handles, 1);
 	*out = h;
 	return VS_OK;
@@ -58,7 +59,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 	struct inode *i = h->inode;
 
 	vs_assert(i->opens > 0);
-	emptying_note_request(&i->pages.emptying, h, 0);
+	i->truncating -= (h->flags & VFS_OPEN_TRUNC) != 0;
 	if (i->truncator == h)
 		i->truncator = NULL;
 	if (h->prev)

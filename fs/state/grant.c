@@ -81,10 +81,8 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 	for (uint32_t n = g->fence_count; n--;) {
 		struct fence *f = &g->fence[n];
 
-		if (now >= f->until_ms || !g->kernel.has_returned ||
-		    (f->caller &&
-		     (f->caller == caller ||
-		      (f->dir == dir && g->kernel.has_returned(g->kernel.arg, f->caller)))))
+		if (now >= f->until_ms || !g->kernel.drop_attributes ||
+		    (f->caller && f->caller == caller))
 			*f = g->fence[--g->fence_count];
 		else
 			fenced |= f->dir == dir;

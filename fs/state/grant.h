@@ -21,12 +21,10 @@
 
 struct grants;
 
-/* Neither function may block. */
 struct grant_kernel {
-	/* Invalidate the attributes.  False: the kernel does not know the inode, or not yet. */
+	/* Invalidate the attributes, and do not block.  False: the kernel does not know the inode.
+	 */
 	bool (*drop_attributes)(void *arg, uint64_t id);
-	/* Whether a thread is certain to have finished the call that was last answered. */
-	bool (*has_returned)(void *arg, uint32_t caller);
 	void *arg;
 };
 
@@ -72,7 +70,8 @@ void grants_drop_acl(struct grants *g, uint64_t id);
 bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *c, bool own);
 /*
  * This thread has answered the kernel's own unlink, rmdir or rename.  After a success the
- * kernel drops the names itself, so their fences end when `caller` has returned; else pass 0.
+ * kernel drops the names itself, so their fences end with the next request of `caller`; else pass
+ * 0.
  */
 void grants_answered(struct grants *g, uint32_t caller);
 /* Whether a request of `caller` for dir has to wait.  If so, this waits a moment. */

@@ -1,12 +1,12 @@
 #!/bin/bash
-# V28 and V29 on a client that writes through the page cache, as on Linux 6.1.
+# V28 on a client whose O_RDWR descriptors use the page cache, as on Linux 6.1.
 # test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 
 need strace
-[ "$(id -u)" = 0 ] || skip "needs root, for file capabilities and a PID namespace"
+[ "$(id -u)" = 0 ] || skip "needs root, for file capabilities"
 [ -f "$VS_BIN/old_kernel.so" ] || fail "old_kernel.so was not built"
 
 check() # CLIENT CASE...
@@ -30,7 +30,5 @@ check seen read_ahead_erases_no_write a_stat_erases_no_write a_write_of_zeros_af
 LD_PRELOAD=$VS_BIN/old_kernel.so client_start stale 1 commit=1h,negative_timeout=1h
 check stale a_create_without_the_lock_lowers_no_size
 
-# A daemon that does not see its callers does not know that lseek holds the lock, so it needs zeroing.h.
-LD_PRELOAD=$VS_BIN/old_kernel.so client_start_unseen unseen 1 commit=1h
-check unseen a_stat_erases_no_write a_write_of_zeros_after_a_truncation_succeeds dropping_many_pages_erases_no_write \
-	read_ahead_erases_no_write a_truncation_beside_several_readers_adds_no_zeros a_file_that_shrinks_and_grows_shows_no_zeros
+LD_PRELOAD=$VS_BIN/old_kernel.so client_start turns 1 commit=1h
+python3 "$SRC/tests/mount/client_writers.py" "$T/turns" "$T/m1" || fail "writers on an old kernel"

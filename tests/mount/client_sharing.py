@@ -1,4 +1,4 @@
-"""Programs that share files between two mounts: client_sharing.py A B [PID CASE]."""
+"""Programs that share files between two mounts: client_sharing.py A B [PID CASE...]."""
 import concurrent.futures
 import contextlib
 import ctypes
@@ -9,7 +9,6 @@ import mmap
 import os
 import random
 import signal
-import socket
 import struct
 import subprocess
 import sys
@@ -18,14 +17,12 @@ import time
 import traceback
 
 import statx
-from kernel_version import HAS_COHERENT_DIRECT_IO
 from send_file import send
 from slow_calls import await_page_wait, delayed
 
 A, B = sys.argv[1:3]
 libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
 libc.mmap.restype = ctypes.c_void_p
-SEES_CALLERS = "unseen" not in A
 SLOWNESS = 10 if os.environ.get("VS_GUEST") else 1
 
 
@@ -188,7 +185,7 @@ def read_ahead_excludes_no_writer(a, b):
     os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)
     time.sleep(0.5)
     os.rename(b, b := b + ".moved")
-    os.open(a := a + ".moved", os.O_RDWR)  # an unknown caller gets another kernel inode
+    os.open(a := a + ".moved", os.O_RDWR)
     with open(b, "ab") as file:
         file.write(b"more")
     assert os.stat(a).st_size == 65540
@@ -275,7 +272,7 @@ def fstat_gives_the_size_during_a_waiting_store(a, b):
 
 
 def a_lock_gives_the_size_to_a_written_mapping(a, b):
-    """V33, by a lock on the file or on another."""
+    """V23, by a lock on the file or on another."""
     for size, suffix in itertools.product((200, 9000), ("", ".lock")):
         name = f"{size}{len(suffix)}"
         put(a + name, b"-" * 100)
@@ -291,7 +288,7 @@ def a_lock_gives_the_size_to_a_written_mapping(a, b):
 
 
 def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
-    """V23, V33: although a reader of the same kernel inode is part-way, and another process has locked."""
+    """V23: although a reader of the same kernel inode is part-way, and another process has locked."""
     for size, is_cached in itertools.product((5009, 30000), (False, True)):
         name = f"{size}{is_cached}"
         put(b + name, b"o" * 5000)
@@ -311,8 +308,8 @@ def a_lock_file_gives_a_longer_version_to_a_mapping(a, b):
         assert get(b + name) == b"n" + b"s" * (size - 1), name
 
 
-def stores_beside_a_kept_version_are_right_or_reported(a, b):
-    """V12, V33, without a lock."""
+def stores_after_an_overwrite_are_right_or_reported(a, b):
+    """V12, without a lock."""
     for size, reads_again in itertools.product((5000, 5009), (False, True)):
         name = f"{size}{reads_again}"
         put(b + name, b"o" * 5000)
@@ -322,7 +319,7 @@ def stores_beside_a_kept_version_are_right_or_reported(a, b):
         assert os.read(reader, 10) == b"o" * 10
         put(b + name, b"n" * size)
         if reads_again:
-            assert os.read(reader, 4500) == b"o" * 4500
+            assert set(os.read(reader, 4500)) <= set(b"on")
         ctypes.memset(pages + size - 1, ord("s"), 1)
         last = b"s"
         try:
@@ -334,7 +331,7 @@ def stores_beside_a_kept_version_are_right_or_reported(a, b):
 
 
 def a_read_shows_its_bytes_to_a_mapping(a, b):
-    """V33: the kernel learns nothing from a read that bypasses its pages."""
+    """V23: the kernel learns nothing from a read that bypasses its pages."""
     for size, first in itertools.product((6000, 7000, 20000), ("read", "load", "store")):
         name, is_cached = f"{size}{first}", first == "load"
         put(b + name, b"o" * 6000)
@@ -356,7 +353,7 @@ def a_read_shows_its_bytes_to_a_mapping(a, b):
 
 
 def a_fault_gives_the_size_of_its_page(a, b):
-    """V33, without a lock or fstat."""
+    """V23, without a lock or fstat."""
     for n, (size, loads) in enumerate(itertools.product((200, 4096, 9000), (False, True) * 5)):
         put(f"{b}{n}", b"o" * 100)
         fd, reader = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", os.O_RDONLY)
@@ -376,7 +373,7 @@ def a_fault_gives_the_size_of_its_page(a, b):
 
 
 def a_larger_size_shows_no_older_page(a, b):
-    """V33: the daemon raises the size, so the kernel does not notice the change itself."""
+    """V23: the daemon raises the size, so the kernel does not notice the change itself."""
     calls = os.fstat, lambda fd: os.pread(fd, 9999, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_SH)
     for n, (call, flags, has_stored) in enumerate(itertools.product(calls, (os.O_RDONLY, os.O_RDWR), (False, True))):
         put(f"{b}{n}", b"o" * 5000)
@@ -387,7 +384,6 @@ def a_larger_size_shows_no_older_page(a, b):
         assert ctypes.string_at(pages + 4999, 1) == b"o"
         with open(f"{b}{n}", "ab") as file:
             file.write(b"n" * 1000)
-        time.sleep(0.1)  # a mapping that was seen to be read-only is checked again after 50 ms
         tell(a)
         if has_stored:
             map_without_fstat(fd, 1)[0] = ord("s")
@@ -428,7 +424,7 @@ def a_new_mapping_hides_no_append_from_readers(a, b):
 
 
 def a_direct_read_into_a_new_page_is_kept(a, b):
-    """V33: the kernel would drop the page that it has pinned for the read, if a reply gave it the size."""
+    """V23: the kernel would drop the page that it has pinned for the read, if a reply gave it the size."""
     put(b, b"s" * 200)
     source = os.open(a, os.O_RDWR | os.O_DIRECT)
     for n in range(10):
@@ -443,7 +439,7 @@ def a_direct_read_into_a_new_page_is_kept(a, b):
 
 
 def stores_behind_an_old_size_are_kept(a, b):
-    """V33, for a daemon that cannot reach its inodes."""
+    """V23, for a daemon that cannot reach its inodes."""
     for has_stored in False, True:
         name = str(has_stored)
         put(b + name, b"-" * 100)
@@ -465,7 +461,7 @@ def call_at(start, function, *arguments):
 
 
 def stores_to_a_new_end_outlast_other_calls(a, b):
-    """V33: another thread's call neither keeps the size from the kernel nor raises it with an old byte."""
+    """V23: another thread's call neither keeps the size from the kernel nor raises it with an old byte."""
     def lock(fd):
         fcntl.flock(fd, fcntl.LOCK_SH)
 
@@ -515,57 +511,6 @@ def read_ahead_does_not_inherit_a_mapping(a, b):
     assert get(a) == b"y" + b"x" * 65535 + b"more"
 
 
-def a_reader_that_calls_fstat_finishes_its_version(a, b):
-    put(b, b"A" * (16 << 20))
-    with open(a, "rb", buffering=0) as file:
-        file.read(4096)
-        put(b, b"B" * 100)
-        for _ in range(8):
-            os.fstat(file.fileno())
-            time.sleep(0.25)
-        assert file.read() == b"A" * ((16 << 20) - 4096)
-
-
-def a_reader_in_the_first_page_finishes_its_version(a, b):
-    for n in range(25):
-        put(f"{b}{n}", b"A" * 200000)
-        with open(f"{a}{n}", "rb", buffering=0) as file:
-            file.read(1000)
-            put(f"{b}{n}", b"B" * 200000)
-            assert file.read(200000) == b"A" * 199000
-
-
-def a_mapping_keeps_its_version_after_a_lookup(a, b):
-    put(b, b"old" * 2000)
-    pages = mmap.mmap(os.open(a, os.O_RDONLY), 0, prot=mmap.PROT_READ)
-    assert pages[:] == b"old" * 2000
-    put(b, b"new")
-    assert get(a) == b"new"
-    assert pages[:] == b"old" * 2000
-
-
-def a_reader_that_starts_again_gets_the_new_version(a, b):
-    put(b, b"old page")
-    fd = os.open(a, os.O_RDONLY)
-    assert os.read(fd, 2) == b"ol"
-    put(b, b"a longer page")
-    assert get(a) == b"a longer page"
-    assert os.read(fd, 2) + os.read(fd, 100) == b"d page"
-    wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
-
-
-def one_sendfile_call_has_one_version(a, b):
-    put(b, b"o" * (1 << 20))
-    ours, theirs = socket.socketpair()
-    with open(a, "rb") as file:
-        sender = spawn(lambda: os.sendfile(theirs.fileno(), file.fileno(), 0, 1 << 20) != 1 << 20)
-        theirs.close()
-        first = ours.recv(4096)  # the socket holds the sender up part-way
-        put(b, b"n" * (1 << 20))
-        assert set(first + ours.makefile("rb").read()) == set(b"o")
-        assert join(sender) == 0
-
-
 def a_shorter_version_ends_without_zeros(a, b):
     for n in range(40 // SLOWNESS):
         put(b, b"")
@@ -588,7 +533,7 @@ def a_slow_drop_mixes_no_versions(a, b):
         with open(a, "rb", buffering=0) as file:
             assert file.read() == b"o" * 100000
             put(b, new)
-            assert get(a) == new  # this lookup drops the first page of the old version
+            assert get(a) == new
             with delayed(sys.argv[3], "set_robust_list"):
                 data = send(file, 1 << 20)
             assert data == new, (len(data), data.count(b"n"))
@@ -826,7 +771,6 @@ def a_reader_can_map_the_size_of_a_growing_log(a, b):
 
 
 def a_truncating_open_cuts_no_append(a, b):
-    """The kernel sends an append through its pages in two parts, if it crosses the end of one."""
     def append():
         os.write(log.fileno(), b"<" + b"x" * 2999 + b">")
 
@@ -841,7 +785,7 @@ def a_truncating_open_cuts_no_append(a, b):
 
 
 def other_calls_commit_no_half_append(a, b):
-    """The same for the calls that commit without the inode's lock."""
+    """These calls commit without the inode's lock."""
     def append():
         os.write(log.fileno(), b"x" * 3001)
 
@@ -857,7 +801,7 @@ def other_calls_commit_no_half_append(a, b):
         os.rename(f"{a}.moved", f"{a}.link")
 
     put(b, b"")
-    os.link(b, f"{b}.link")  # the kernel may get another inode for it, with another lock
+    os.link(b, f"{b}.link")
     for call in lock, copy, rename:
         put(b, b"x" * 3001 * 50)
         with open(a, "a+b", 0) as log, open(a, "rb", 0) as reader, open(f"{a}.copy", "wb") as target:
@@ -880,7 +824,7 @@ def truncate_and_tell(a, b, size):
 
 
 def write_after_a_truncation(a, b, overlap, write):
-    """V29: the write has the page in which the file now ends, while overlap(fd) makes the kernel zero its rest."""
+    """The write has the page in which the file now ends, while overlap(fd) makes the kernel zero its rest."""
     page = b"w" * mmap.PAGESIZE
     for n in range(100 // SLOWNESS):
         put(b, b"o" * 3 * len(page))
@@ -1065,7 +1009,6 @@ def earlier_stores_do_not_outlast_a_truncating_open(a, _):
 
 
 def later_stores_outlast_a_truncating_open(a, b):
-    """Also in the kernel inode that had kept an older version, while the file grows through another."""
     put(a, b"old" * 50000)
     reader = os.open(a, os.O_RDONLY)
     os.read(reader, 1)
@@ -1105,24 +1048,13 @@ def sendfile_gets_a_page_that_read_ahead_skips(a, b):
         assert send(file, 65536) == b"w" + b"o" * 99
 
 
-def a_reader_of_a_small_file_may_seek(a, b):
-    put(b, b"A" * 3000)
-    fd = os.open(a, os.O_RDONLY)
-    assert os.pread(fd, 10, 2000) == b"A" * 10
-    put(b, b"B" * 3000)
-    for offset in 2900, 100, 1000, 500:
-        assert os.pread(fd, 10, offset) == b"A" * 10, offset
-
-
-def a_small_file_is_current_at_each_start(a, b):
+def an_open_reader_follows_each_overwrite(a, b):
     put(b, b"0" * 3000)
     fd = os.open(a, os.O_RDONLY)
     assert os.read(fd, 9) == b"0" * 9
     for content in b"1" * 3000, b"2" * 10, b"3" * 9000:
         put(b, content)
-        current = os.pread(fd, 9999, 0) == content
-        # Before Linux 6.6, an unknown caller's reads within one page all look the same.
-        assert current or not HAS_COHERENT_DIRECT_IO
+        wait_until(lambda: os.pread(fd, 9999, 0) == content)  # reads are only close-to-open
 
 
 def a_new_mapping_has_one_version(a, b):
@@ -1133,43 +1065,6 @@ def a_new_mapping_has_one_version(a, b):
             with mmap.mmap(fd, 0, prot=mmap.PROT_READ) as pages:
                 assert len(set(pages[:])) == 1
             put(f"{b}{n}", content * 60000)
-
-
-def read_during_overwrites(a, b, read, count=3, size=lambda n: 5000 if n % 2 else 20000):
-    done = mmap.mmap(-1, 1)
-
-    def version(n):
-        return bytes([n]) * size(n)
-
-    def reader():
-        while not done[0]:
-            with open(a, "rb", buffering=0) as file:
-                data = read(file)
-            assert data == version(data[0]), (data[0], data[-1], len(data))
-
-    put(b, version(0))
-    readers = [spawn(reader) for _ in range(count)]
-    for n in range(200 // SLOWNESS):
-        put(b, version(n))
-    done[0] = 1
-    assert list(map(join, readers)) == [0] * count
-
-
-def an_open_under_way_spares_other_readers(a, b):
-    def read(file):
-        first = file.read(4500)
-        time.sleep(0.002)
-        return first + file.read(20000)
-
-    read_during_overwrites(a, b, read)
-
-
-def readers_in_the_first_page_spare_each_other(a, b):
-    read_during_overwrites(a, b, lambda file: b"".join(iter(lambda: file.read(500), b"")))
-
-
-def sendfile_copies_all_of_a_longer_version(a, b):
-    read_during_overwrites(a, b, lambda file: send(file, 99999), 1, lambda n: 5000 + 100 * n)
 
 
 def an_open_without_a_lookup_gets_the_new_version(a, b):
@@ -1204,17 +1099,6 @@ def a_lock_through_another_descriptor_moves_a_reader(a, b):
             fcntl.flock(lock, fcntl.LOCK_EX)
             assert int(os.pread(fd, 9, 6)) == expected, expected
             put(path, b"count %d" % (expected + 1))
-
-
-def a_lock_before_the_overwrite_spares_a_reader(a, b):
-    put(b, b"o" * 100000)
-    fd = os.open(a, os.O_RDONLY)
-    assert os.read(fd, 10000) == b"o" * 10000
-    with open(a + ".lock", "a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-    put(b, b"n" * 100000)
-    assert get(a) == b"n" * 100000
-    assert os.read(fd, 100000) == b"o" * 90000
 
 
 @contextlib.contextmanager
@@ -1281,142 +1165,6 @@ def workers_under_a_lock_file_each_read_a_header(a, b):
     put(b, b"count %08d" % 0 + bytes(1 << 18))
     assert list(map(join, [spawn(work, path) for path in (a, a, b, b)])) == [0] * 4
     assert int(get(a)[6:14]) == 40, get(a)[:14]
-
-
-def in_new_thread(function, *arguments):
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        return pool.submit(function, *arguments).result()
-
-
-def a_lock_counts_after_those_of_many_other_threads(a, b):
-    def lock_another_file():
-        with lock_file(a + ".other"):
-            pass
-
-    put(b, b"o" * 20000)
-    fd = os.open(a, os.O_RDONLY)
-    os.close(os.dup(fd))  # so that the lock itself does not move it
-    put(b, b"n" * 20000)
-    with lock_file(a):
-        for _ in range(600 // SLOWNESS):
-            in_new_thread(lock_another_file)
-        assert os.pread(fd, 3, 9000) == b"nnn"
-
-
-def a_finished_reader_holds_up_no_later_locker(a, b):
-    put(b, b"1" * 20000)
-    reader, locker = in_new_thread(os.open, a, os.O_RDONLY), os.open(a, os.O_RDONLY)
-    put(b, b"2" * 20000)
-    assert in_new_thread(os.pread, reader, 3, 9000) == b"111"
-    fcntl.flock(locker, fcntl.LOCK_SH)
-    fcntl.flock(locker, fcntl.LOCK_UN)
-    assert in_new_thread(os.pread, reader, 99999, 0) == b"2" * 20000
-    put(b, b"3" * 20000)
-    with lock_file(a):
-        assert os.pread(locker, 3, 0) == b"333"
-
-
-def a_reader_that_locks_gets_no_old_version(a, b):
-    """Both share a kernel inode, so the one that is part-way goes first."""
-    def read_in_two_parts(first_read):
-        with open(a, "rb", buffering=0) as file:
-            data = b""
-            for step in 0, 2:
-                wait_until(lambda: stage[0] == step)
-                if step == first_read:
-                    data = file.read(100000)
-                stage[0] += 1
-            wait_until(lambda: stage[0] == 4)
-            assert data + file.readall() == b"o" * size
-
-    stage, size = mmap.mmap(-1, 1), 6 << 20
-    for first_read in 0, 2:  # before the overwrite, or after it
-        put(b, b"o" * size)
-        stage[0] = 0
-        reader = spawn(read_in_two_parts, first_read)
-        wait_until(lambda: stage[0] == 1)
-        fd = os.open(a, os.O_RDONLY)
-        put(b, b"n" * size)
-        stage[0] = 2
-        wait_until(lambda: stage[0] == 3)
-        with lock_file(a):
-            try:
-                result = os.pread(fd, 3, 0)
-            except OSError as error:
-                result = error.errno
-            stage[0] = 4
-            assert join(reader) == 0
-            assert result == errno.ESTALE, result
-            assert os.pread(fd, 3, 0) == b"nnn"
-        os.close(fd)
-
-
-def a_lock_of_another_program_spares_readers(a, b):
-    def lock():
-        with lock_file(a):
-            pass
-
-    size = 6 << 20
-    for path in b, b + "2":
-        put(path, b"o" * size)
-    assert get(a) == b"o" * size  # so no READ shows where the reader is
-    fd = os.open(a, os.O_RDONLY)
-    data = os.read(fd, 100000)
-    with open(a + "2", "rb") as file:
-        pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
-    assert pages[9000:9001] == b"o"
-    for path in b, b + "2":
-        put(path, b"n" * size)
-    while len(data) < size:
-        assert join(spawn(lock)) == 0
-        assert os.fstat(fd).st_size == size
-        data += os.read(fd, 2 << 20)
-    assert data == b"o" * size
-    lock()
-    assert pages[9000:] == b"o" * (size - 9000)
-
-
-def a_lock_spares_the_mapping_of_another_program(a, b):
-    def use_library():
-        with open(a, "rb") as file, lock_file(a):
-            pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
-        assert pages[:] == b"o" * 600000
-        stage[0] = 1
-        wait_until(lambda: stage[0] == 2)
-        assert pages[:] == b"o" * 600000
-
-    stage = mmap.mmap(-1, 1)
-    put(b, b"o" * 600000)
-    program = spawn(use_library)
-    wait_until(lambda: stage[0] == 1)
-    fd = os.open(a, os.O_RDONLY)
-    put(b, b"short")
-    with lock_file(a):
-        with contextlib.suppress(OSError):
-            os.fstat(fd)
-        stage[0] = 2
-        assert join(program) == 0
-    os.close(fd)
-
-
-def a_lock_spares_the_file_of_a_child(a, b):
-    put(b, b"o" * 300000)
-    assert get(a) == b"o" * 300000
-    with open(a, "rb") as file:
-        child = subprocess.Popen(["cat"], stdin=file, stdout=subprocess.PIPE, bufsize=0)
-    data = child.stdout.read(1)
-    put(b, b"n" * 300000)
-    with lock_file(a):
-        assert data + child.communicate()[0] == b"o" * 300000
-
-
-def a_lock_spares_a_mapping_without_pages(a, b):
-    put(b, b"o" * 60000)
-    fd = os.open(a, os.O_RDONLY)
-    pages = libc.mmap(None, ctypes.c_size_t(60000), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
-    put(b, b"short")
-    with lock_file(a):
-        assert ctypes.string_at(pages + 50000, 3) == b"ooo"
 
 
 def an_attribute_spares_an_unnoticed_mapping(a, b):
@@ -1605,7 +1353,7 @@ def an_older_writer_spares_a_mapping(a, b):
         reader, writer = os.open(a, os.O_RDONLY), os.open(a, os.O_WRONLY)
         os.read(reader, 1)
         put(b := b + "x", b"------")
-        pages = mmap.mmap(os.open(a, os.O_RDWR), 0)  # in another kernel inode, because the reader is part-way
+        pages = mmap.mmap(os.open(a, os.O_RDWR), 0)
         pages[:2] = b"SS"
         change(writer)
         os.fsync(writer)
@@ -1614,84 +1362,10 @@ def an_older_writer_spares_a_mapping(a, b):
         assert get(b) == result, get(b)
 
 
-def a_lock_gives_the_size_beside_another_inode(a, b):
-    put(a, b"old")
-    older, _ = os.open(a, os.O_RDWR), os.open(a, os.O_RDONLY)
-    put(b, b"n" * 65536)
-    pages = mmap.mmap(os.open(a, os.O_RDWR), 0)  # in another kernel inode, because of the reader
-    assert pages[0] == ord("n")
-    fcntl.lockf(older, fcntl.LOCK_EX)
-    address = libc.mmap(None, ctypes.c_size_t(65536), mmap.PROT_READ, mmap.MAP_SHARED, older, ctypes.c_long(0))
-    assert ctypes.string_at(address + 65535, 1) == b"n"
-
-
-def a_reader_sees_stores_in_another_inode(a, b):
-    put(a, b"old")
-    _, mapped = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
-    put(b, b"-" * 8192)
-    later = os.open(a, os.O_RDONLY)  # in another kernel inode, because of the first reader
-    fcntl.lockf(mapped, fcntl.LOCK_EX)
-    pages = mmap.mmap(mapped, 0)
-    for byte in b"1", b"2", b"3":
-        pages[:1] = byte
-        assert (get(a)[:1] if byte == b"1" else os.pread(later, 1, 0)) == byte, byte
-
-
-def in_two_inodes(a, b, older_flags=os.O_RDWR):
-    """Two descriptors for the current version, of which a reader has kept the first in another kernel inode."""
-    put(a, b"old" * 2000)
-    older, _ = os.open(a, older_flags), os.open(a, os.O_RDONLY)
-    put(b, bytes(8192))
-    later = os.open(a, os.O_RDWR)
-    fcntl.flock(older, fcntl.LOCK_SH)
-    return older, later
-
-
 def map_without_fstat(fd, size):
     prot = mmap.PROT_READ | (mmap.PROT_WRITE if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_RDWR else 0)
     return (ctypes.c_ubyte * size).from_address(
         libc.mmap(None, ctypes.c_size_t(size), prot, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
-
-
-def mappings_in_two_inodes_take_turns(a, b):
-    fds = in_two_inodes(a, b)
-    for n, pages in enumerate([map_without_fstat(fd, 8192) for fd in fds] * 3, 1):
-        pages[0] += 1
-        assert pages[0] == n and (n < 4 or os.pread(fds[n % 2], 1, 0)[0] == n), n
-    for fd in fds:
-        os.fsync(fd)
-    assert get(b)[0] == 6
-
-
-def a_read_only_mapping_follows_another_inode(a, b):
-    older, later = in_two_inodes(a, b, os.O_RDONLY)
-    seen, stored = map_without_fstat(older, 8192), map_without_fstat(later, 8192)
-    for n in range(1, 7):
-        if n % 3:
-            stored[0] = n
-        else:
-            os.pwrite(later, bytes([n]), 0)
-        assert seen[0] == n, n
-
-
-def a_mapping_gets_the_size_from_another_inode(a, b):
-    older, later = in_two_inodes(a, b)
-    pages = map_without_fstat(later, 65536)
-    for n, extend in enumerate([os.ftruncate, lambda fd, size: os.pwrite(fd, b"x", size - 1),
-                                lambda fd, size: os.posix_fallocate(fd, 0, size),
-                                lambda fd, size: os.copy_file_range(fd, fd, 4096, 0, size - 4096)], 3):
-        extend(older, n * 4096)
-        pages[n * 4096 - 1] = n
-    os.fsync(later)
-    assert get(b)[4095::4096] == bytes([0, 0, 3, 4, 5, 6])
-
-
-def a_truncation_follows_stores_in_another_inode(a, b):
-    older, _ = in_two_inodes(a, b)
-    map_without_fstat(older, 8192)[0] = 1
-    put(a, b"new")
-    os.fsync(older)
-    assert get(b) == b"new"
 
 
 def mapped_stores_outlast_the_member(a, b):
@@ -1873,51 +1547,39 @@ def a_signal_hides_no_deadlock(a, _):
     assert join(waiter) == 0
 
 
-CASES = [globals()[sys.argv[4]]] if sys.argv[3:] else [
+CASES = [globals()[name] for name in sys.argv[4:]] or [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
-    read_ahead_fails_no_buffered_write, a_reader_that_calls_fstat_finishes_its_version,
-    a_reader_in_the_first_page_finishes_its_version, a_mapping_keeps_its_version_after_a_lookup,
-    a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
+    read_ahead_fails_no_buffered_write, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
     a_renamed_file_works_through_o_path_and_truncate, a_new_mapping_has_one_version,
-    an_open_under_way_spares_other_readers, an_open_without_a_lookup_gets_the_new_version,
-    a_lock_of_another_process_moves_a_new_reader, a_small_file_is_current_at_each_start,
-    readers_in_the_first_page_spare_each_other, sendfile_copies_all_of_a_longer_version,
-    a_reader_of_a_small_file_may_seek, an_older_descriptor_sees_unmapped_stores, a_shorter_version_ends_without_zeros,
-    a_working_directory_follows_renames_on_both_mounts, a_lock_gives_the_size_after_a_truncation_here,
-    a_creator_that_truncates_and_appends_is_an_owner, one_sendfile_call_has_one_version,
-    an_older_writer_spares_a_mapping, a_lock_gives_the_size_beside_another_inode,
-    a_reader_sees_stores_in_another_inode, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
-    a_writer_beside_a_reader_finds_the_new_end, mappings_in_two_inodes_take_turns,
-    a_writer_beside_a_reader_gets_the_new_size, fstat_gives_the_size_during_a_waiting_read_ahead,
-    fstat_gives_the_size_during_a_waiting_store, a_lock_gives_the_size_to_a_written_mapping,
-    a_lock_file_gives_a_longer_version_to_a_mapping, stores_beside_a_kept_version_are_right_or_reported,
-    a_read_shows_its_bytes_to_a_mapping, stores_to_a_new_end_outlast_other_calls,
-    a_seek_finds_the_new_end_beside_other_calls, a_fault_gives_the_size_of_its_page,
-    a_direct_read_into_a_new_page_is_kept, a_larger_size_shows_no_older_page,
-    a_new_mapping_hides_no_append_from_readers,
-    a_read_only_mapping_follows_another_inode, a_mapping_gets_the_size_from_another_inode,
-    a_truncation_follows_stores_in_another_inode, a_lock_through_another_descriptor_moves_a_reader,
-    a_lock_before_the_overwrite_spares_a_reader, a_lock_of_another_program_spares_readers,
-    a_lock_spares_the_mapping_of_another_program, a_lock_spares_the_file_of_a_child,
+    an_open_without_a_lookup_gets_the_new_version, a_lock_of_another_process_moves_a_new_reader,
+    an_open_reader_follows_each_overwrite, an_older_descriptor_sees_unmapped_stores,
+    a_shorter_version_ends_without_zeros, a_working_directory_follows_renames_on_both_mounts,
+    a_lock_gives_the_size_after_a_truncation_here, a_creator_that_truncates_and_appends_is_an_owner,
+    an_older_writer_spares_a_mapping, read_ahead_holds_up_no_owner, read_ahead_keeps_no_old_size,
+    a_writer_beside_a_reader_finds_the_new_end, a_writer_beside_a_reader_gets_the_new_size,
+    fstat_gives_the_size_during_a_waiting_read_ahead, fstat_gives_the_size_during_a_waiting_store,
+    a_lock_gives_the_size_to_a_written_mapping, a_lock_file_gives_a_longer_version_to_a_mapping,
+    stores_after_an_overwrite_are_right_or_reported, a_read_shows_its_bytes_to_a_mapping,
+    stores_to_a_new_end_outlast_other_calls, a_seek_finds_the_new_end_beside_other_calls,
+    a_fault_gives_the_size_of_its_page, a_direct_read_into_a_new_page_is_kept, a_larger_size_shows_no_older_page,
+    a_new_mapping_hides_no_append_from_readers, a_lock_through_another_descriptor_moves_a_reader,
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
     a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
     a_truncating_open_cuts_no_append, other_calls_commit_no_half_append, a_reader_can_map_the_size_of_a_growing_log,
-    a_stat_erases_no_write, dropping_many_pages_erases_no_write,
-    a_write_of_zeros_after_a_truncation_succeeds, read_ahead_removes_no_capability]
-if SEES_CALLERS and not sys.argv[3:]:  # V24 needs to know who has locked
-    CASES += [a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping, a_lock_file_moves_sendfile,
-              workers_under_a_lock_file_each_read_a_header, a_reader_that_locks_gets_no_old_version,
-              a_lock_spares_a_mapping_without_pages, a_lock_counts_after_those_of_many_other_threads,
-              a_finished_reader_holds_up_no_later_locker, sendfile_follows_each_change_of_size,
-              sendfile_behind_a_new_end_sends_nothing, sendfile_gets_a_page_that_read_ahead_skips]
+    a_stat_erases_no_write, dropping_many_pages_erases_no_write, a_write_of_zeros_after_a_truncation_succeeds,
+    read_ahead_removes_no_capability, a_lock_file_gives_the_size_with_the_bytes, a_lock_file_moves_a_new_mapping,
+    a_lock_file_moves_sendfile, workers_under_a_lock_file_each_read_a_header, sendfile_follows_each_change_of_size,
+    sendfile_behind_a_new_end_sends_nothing, sendfile_gets_a_page_that_read_ahead_skips]
+failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
     if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}")):
-        sys.exit(f"{case.__name__} failed")
+        failed.append(case.__name__)
+sys.exit(f"failed: {' '.join(failed)}" if failed else 0)

@@ -1,9 +1,7 @@
 #!/bin/bash
-# Two clients share files, both when their daemons see the callers in /proc and when they do not.
-# V16: nobody changes a file in place while another mount owns it.
-# V24: a reader that has locked any file gets the present version, or an error.
-# V25: the cases with two kernel inodes open and close the views of a file in any order.
-# V33: after a lock or fstat, a writable mapping reaches the end of a file that has grown.
+# Two clients share files.  The daemon of one cannot see its callers, as in a container.
+# V16: nobody commits a change while another mount owns the file.
+# V23: after an open or a lock, the kernel has the present pages and size.
 # test-suite: long, ci
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
@@ -21,19 +19,16 @@ share() # MOUNT MOUNT [PID CASE]
 
 cl_form 3
 # A periodic save would show the readers an empty file if a writer stalls after its truncating open.
-for n in 1 2; do
-	client_start seen$n $n commit=1h
-	client_start_unseen unseen$n $n commit=1h
-done
-share seen1 seen2
-share unseen1 unseen2
+client_start seen1 1 commit=1h
+client_start seen2 2 commit=1h
+client_start_unseen unseen 1 commit=1h
+share unseen seen2
 mkdir "$T/moved"
-mount --bind "$T/unseen1" "$T/moved" && mount --make-private "$T/unseen1" && mount -t tmpfs none "$T/unseen1" ||
+mount --bind "$T/unseen" "$T/moved" && mount --make-private "$T/unseen" && mount -t tmpfs none "$T/unseen" ||
 	fail "cannot cover the mount point"
-share moved unseen2 0 stores_behind_an_old_size_are_kept
-umount "$T/unseen1" "$T/moved" || fail "cannot uncover the mount point"
-client_stop unseen1
-client_stop unseen2
+share moved seen2 0 stores_behind_an_old_size_are_kept
+umount "$T/unseen" "$T/moved" || fail "cannot uncover the mount point"
+client_stop unseen
 
 # A writer that waits for a silent owner holds up no reader on its own mount.
 echo -n second >"$T/seen1/source"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# V28 and truncating opens on a single node, whose daemon reaches the kernel's inode by only one of
-# its three ways, or not at all.
+# V28, V30 and truncating opens on a single node, whose daemon reaches the kernel's inode by its file
+# handle, by the hidden name, or not at all.
 . "$(dirname "$0")/lib.sh"
 
 need setpriv
@@ -27,6 +27,5 @@ all="a_truncation_beside_several_readers_adds_no_zeros a_log_that_is_cut_stays_r
 unseen=(unshare --pid --fork --kill-child)
 no_handles=(setpriv --bounding-set -dac_read_search)
 check handle "$all" stays "${unseen[@]}"
-check descriptor "$all" moves "${no_handles[@]}"
 check name "$all a_stat_misplaces_no_append_to_an_emptied_log" stays "${unseen[@]}" "${no_handles[@]}"
 check none $emptied moves "${unseen[@]}" "${no_handles[@]}"

@@ -41,7 +41,6 @@ struct km {
 	struct rwlock names;       /* stands for the locks of all directories */
 	pthread_t releaser[RELEASES];
 	uint32_t releases; /* ever begun; the last RELEASES threads are not joined */
-	uint32_t remover;  /* the thread that holds it exclusively */
 	struct km_inode inode[INODES];
 	struct km_dentry dentry[DENTRIES];
 };
@@ -170,20 +169,13 @@ static bool drop_attributes(void *arg, uint64_t id)
 	return known;
 }
 
-static bool has_returned(void *arg, uint32_t caller)
-{
-	const struct km *k = arg;
-
-	return caller && k->remover != caller;
-}
-
 struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats *stats)
 {
 	struct km *k = alloc_sure(sizeof *k);
 
 	*k = (struct km){.mesh = m, .node = node, .fs = fs, .stats = stats, .speed = 100};
 	rwlock_init(&k->names);
-	cache_set_kernel(fs, &(struct grant_kernel){drop_attributes, has_returned, k});
+	cache_set_kernel(fs, &(struct grant_kernel){drop_attributes, k});
 	return k;
 }
 
@@ -301,7 +293,7 @@ static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, boo
 
 	r->name = hash_of(name);
 	if (!err)
-		refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
+		(void)refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
 	r->reread = r->attr.nlink != first.nlink || r->attr.ctime_ns != first.ctime_ns;
 	if (!err)
 		choose_timeouts(k, r);
@@ -480,7 +472,6 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 	enum vs_err err = VS_ERR_STOPPED;
 
 	rwlock_wrlock(&k->names);
-	k->remover = c->pid;
 	if (r->looks_up && finds_same_inode(c, r)) {
 		err = VS_OK;
 	} else if (enter_daemon(k)) {
@@ -495,7 +486,6 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 	}
 	if (!err)
 		apply_removal(k, r);
-	k->remover = 0;
 	rwlock_unlock(&k->names);
 	return err;
 }

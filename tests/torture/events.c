@@ -355,7 +355,7 @@ static bool may_have_draft(const struct play *p, ino_t file)
 {
 	for (int n = 0; n < PROCESSES; n++)
 		for (const struct handle *h = p->handle[n]; h < p->handle[n] + SLOTS; h++)
-			if (h->file == file && (h->to || h->stored))
+			if (h->file == file && (h->changed || h->stored))
 				return true;
 	return false;
 }

@@ -20,20 +20,16 @@ struct handle {
 	bool open, mapped;
 	bool mapped_writable; /* since the open */
 	bool stored;          /* to the mapping, since the open */
-	bool has_read;        /* since the open */
-	bool read_ahead;      /* since the open, in a way that looks like a page fault */
 	bool beside_store;    /* its mount has stored to the file, and kept it open since */
 	bool replacing;       /* has created or truncated the file, and not committed */
-	bool disturbed;    /* since the open, a call may have committed the file as a side effect */
-	bool in_place;     /* has changed the file after that, or without O_TRUNC or O_EXCL */
-	bool misplaced;    /* its offset comes from an append */
-	bool behind;       /* another mount may have committed since its open, lock or fstat */
-	bool kept;         /* may show a version that another mount has replaced */
-	bool overtaken;    /* another mount has truncated the file, ignoring its lock */
-	bool range_locked; /* since the open */
-	int locked;        /* the call that took its latest lock; 0 after an unlock */
-	int64_t from, to;  /* covers its uncommitted changes; to is 0 without any */
-	int probe;         /* our own O_PATH descriptor of the file on ext4 */
+	bool misplaced;       /* its offset comes from an append */
+	bool behind;          /* another mount may have committed since its open, lock or fstat */
+	bool resized;         /* the same, and not only by stores */
+	bool wrote, appended; /* its uncommitted changes are not only stores; include an append */
+	bool range_locked;    /* since the open */
+	int locked;           /* the call that took its latest lock; 0 after an unlock */
+	bool changed;         /* it has uncommitted changes */
+	int probe;            /* our own O_PATH descriptor of the file on ext4 */
 };
 
 struct play {
