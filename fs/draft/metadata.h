@@ -22,7 +22,6 @@
 #define METADATA_PREFIX VFS_XATTR_HEADER
 #define METADATA_ENCODING METADATA_PREFIX "content-encoding"
 #define METADATA_OUTDATED METADATA_PREFIX "outdated"
-#define METADATA_PARTS VFS_XATTR_PARTS
 
 /* Whether the attribute is a header, or the stamp that release 0.4.0 stored beside the headers. */
 bool metadata_is_header(struct bytes name);

@@ -90,7 +90,7 @@ struct listing {
  */
 static bool is_unlisted(struct bytes name, bool is_dir)
 {
-	return metadata_is_header(name) || is(name, METADATA_PARTS) ||
+	return metadata_is_header(name) || is(name, VFS_XATTR_PARTS) ||
 	       (!is_dir && is(name, VFS_XATTR_DIGEST)) || is(name, OBJECT_XATTR_LINKS) ||
 	       is(name, VFS_XATTR_POLICY) || is(name, VFS_XATTR_PUBLIC) ||
 	       is(name, VFS_XATTR_MARK) || is(name, VFS_XATTR_LIFECYCLE) ||
@@ -369,7 +369,7 @@ static bool is_copyable(struct bytes name, const struct object *o)
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
 	       !is(name, VFS_XATTR_PUBLIC) && !is(name, VFS_XATTR_MARK) &&
 	       !is(name, VFS_XATTR_LIFECYCLE) && !is(name, OBJECT_XATTR_LINKS) &&
-	       !is(name, METADATA_PARTS) && !is(name, VFS_XATTR_FORMER);
+	       !is(name, VFS_XATTR_PARTS) && !is(name, VFS_XATTR_FORMER);
 }
 
 /* One that is absent or too long is empty. */

@@ -4,7 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
-#include "fs/state/worker.h"
+#include "engine/base/worker.h"
 #include "tools/common/admin_io.h"
 #include "tools/common/advice.h"
 #include "tools/common/key_file.h"

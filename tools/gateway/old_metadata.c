@@ -61,7 +61,7 @@ static enum vs_err VS_MUST_USE compare_stamp(struct source *s, const char *stamp
 	const bool has_same_time = strtoll(end, NULL, 10) == v->attr.mtime_ns;
 	const uint64_t md5 = etag ? strtoull(etag + 1, &end, 16) : 0;
 	const bool has_md5 = etag && *end != '/';
-	bool knows_md5 = v->has_digest && !content.parts;
+	bool knows_md5 = v->has_digest && !content.parts, is_same;
 
 	if (size == v->attr.size && has_md5 && !knows_md5 && size <= READ_MAX) {
 		const enum vs_err err = inspect_digest(s, SUM_NONE, 0, size, &content);
@@ -70,14 +70,13 @@ static enum vs_err VS_MUST_USE compare_stamp(struct source *s, const char *stamp
 			return err;
 		knows_md5 = true;
 	}
-	if (size != v->attr.size)
+	is_same = etag && (v->has_digest || knows_md5) && md5 == get_be64(content.md5);
+	if (size != v->attr.size || (has_md5 && knows_md5 && !is_same))
 		*out = OTHER_CONTENT;
-	else if (etag && (v->has_digest || knows_md5) && md5 == get_be64(content.md5))
+	else if (is_same || has_same_time || (!etag && v->is_upload))
 		*out = SAME_CONTENT;
-	else if (has_md5 && knows_md5)
-		*out = OTHER_CONTENT;
 	else
-		*out = has_same_time || (!etag && v->has_digest) ? SAME_CONTENT : UNKNOWN_CONTENT;
+		*out = UNKNOWN_CONTENT;
 	return VS_OK;
 }
 

@@ -1,8 +1,8 @@
 #include "tools/server/backup_runner.h"
 
+#include "engine/base/worker.h"
 #include "engine/pack/pack.h"
 #include "engine/repository/repository.h"
-#include "fs/state/worker.h"
 #include "tools/common/config.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
