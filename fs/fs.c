@@ -7,6 +7,7 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/question.h"
 #include "fs/coherence/rollcall.h"
 #include "fs/draft/stage.h"
 #include "fs/draft/step.h"
@@ -379,9 +380,21 @@ void fs_stats(struct fs *fs, struct fs_stats *out)
 		out->recovered = recovered.entries;
 }
 
+static struct fs_stuck_call find_stuck_call(struct fs *fs)
+{
+	const struct opstats_op op = opstats_oldest_served(fs_ops(fs));
+	const uint64_t ms =
+		op.kind == OPSTATS_KINDS ? 0 : (opstats_now_ns() - op.began_ns) / 1000000;
+
+	if (ms <= question_timeout_ms(fs))
+		return (struct fs_stuck_call){0};
+	return (struct fs_stuck_call){opstats_name(op.kind), ms / 1000};
+}
+
 void fs_local_stats(struct fs *fs, struct fs_stats *out)
 {
 	*out = (struct fs_stats){
+		.stuck = find_stuck_call(fs),
 		.last_error = atomic_load(&fs->last_error),
 		.open_files = atomic_load(&fs->table.handles),
 		.inodes = atomic_load(&fs->table.count),

@@ -66,7 +66,14 @@ enum vs_err VS_MUST_USE fs_compact(struct fs *fs, const struct vs_progress *prog
  */
 void fs_step(struct fs *fs);
 
+/* A call of a program that has not returned within timeout_ms. */
+struct fs_stuck_call {
+	const char *name; /* static, such as "fsync"; NULL: there is none */
+	uint64_t seconds;
+};
+
 struct fs_stats {
+	struct fs_stuck_call stuck;
 	uint64_t open_files;  /* handles */
 	uint64_t inodes;      /* objects kept in memory: open or dirty */
 	uint64_t dirty_bytes; /* memory of data not yet stored */

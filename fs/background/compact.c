@@ -266,6 +266,8 @@ static bool next_window(struct fs *fs, struct compactor *c, struct pressure p)
 	if (!is_worth_rewriting(fs, c, p))
 		return false;
 	err = rewrite(fs, c);
+	if (!err && p.threshold <= SHARE_IDLE) /* cleaning has to keep up */
+		replica_kick(fs->replica);
 	if (err && ends_file(err)) {
 		c->is_in_file = false;
 		c->now.is_unfinished = true;

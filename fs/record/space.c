@@ -142,7 +142,7 @@ static uint64_t beyond_headroom(const struct fs *fs, const struct left *left, ui
 
 /*
  * Inside the headroom each write takes one step, which slows the writers down to the pace of
- * compaction.  A write that is not sure to fit takes as many as it needs.
+ * compaction.  A write that is not sure to fit takes as many as it needs (V36).
  */
 static enum vs_err VS_MUST_USE compact(struct fs *fs, uint64_t len, struct replica_space *space,
 				       struct left *left)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define NS_PER_S UINT64_C(1000000000)
+#define KIND_MASK UINT64_C(0xff)
 
 const char *opstats_name(enum opstats_kind kind)
 {
@@ -145,4 +146,39 @@ unsigned opstats_slowest(struct opstats *s, uint64_t now_ns, struct opstats_slow
 	mutex_unlock(&s->lock);
 	qsort(out, count, sizeof *out, slower_first);
 	return count;
+}
+
+uint32_t opstats_begin_serving(struct opstats *s, enum opstats_kind kind, uint64_t now_ns)
+{
+	static _Thread_local uint32_t slot;
+
+	for (uint32_t n = 0; kind < OPSTATS_KINDS && n < OPSTATS_SERVED; n++) {
+		uint64_t none = 0;
+
+		if (atomic_compare_exchange_strong(&s->served[slot].began, &none,
+						   (now_ns & ~KIND_MASK) | kind))
+			return slot;
+		slot = (slot + 1) % OPSTATS_SERVED;
+	}
+	return OPSTATS_SERVED;
+}
+
+void opstats_end_serving(struct opstats *s, uint32_t slot)
+{
+	if (slot < OPSTATS_SERVED)
+		atomic_store_explicit(&s->served[slot].began, 0, memory_order_relaxed);
+}
+
+struct opstats_op opstats_oldest_served(struct opstats *s)
+{
+	struct opstats_op oldest = {.kind = OPSTATS_KINDS, .began_ns = UINT64_MAX};
+
+	for (uint32_t n = 0; n < OPSTATS_SERVED; n++) {
+		const uint64_t began = s->served[n].began;
+
+		if (began && began < oldest.began_ns)
+			oldest = (struct opstats_op){.kind = (enum opstats_kind)(began & KIND_MASK),
+						     .began_ns = began & ~KIND_MASK};
+	}
+	return oldest;
 }

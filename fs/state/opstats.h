@@ -1,6 +1,6 @@
 /*
  * opstats: how many operations of each kind the kernel asked for, how long they
- * took, and the slowest of late.
+ * took, the slowest of late, and those that are being served.
  *
  * An operation lasts from the moment its request was read until its answer is
  * given, so the wait for the disk counts where the promise asks for one.
@@ -58,7 +58,14 @@ struct opstats_slow {
 	uint64_t ended_ns; /* monotonic; 0: no entry */
 };
 
+#define OPSTATS_SERVED 256u /* more at a time are not noted */
+
 struct opstats {
+	/* opstats_now_ns when serving began, with the kind in its low byte; 0: the slot is free. */
+	struct {
+		_Atomic uint64_t began;
+		uint8_t padding[56]; /* each thread keeps its cache line */
+	} served[OPSTATS_SERVED];
 	struct hist latency[OPSTATS_KINDS]; /* nanoseconds */
 	_Atomic uint64_t slow_ns;           /* shorter ones are not among the slowest */
 	_Atomic uint64_t slow_until_ns;     /* when the oldest is forgotten */
@@ -74,6 +81,11 @@ uint64_t opstats_now_ns(void);
 bool opstats_has_passed(void *end_ns);
 /* op ended at now_ns. */
 void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns);
+/* This thread begins to serve an operation.  It passes the result to opstats_end_serving. */
+uint32_t opstats_begin_serving(struct opstats *s, enum opstats_kind kind, uint64_t now_ns);
+void opstats_end_serving(struct opstats *s, uint32_t slot);
+/* The one that has been served longest.  Its kind is OPSTATS_KINDS if there is none. */
+struct opstats_op opstats_oldest_served(struct opstats *s);
 /* The slowest of the last hour, slowest first; returns how many. */
 unsigned opstats_slowest(struct opstats *s, uint64_t now_ns, struct opstats_slow out[OPSTATS_SLOW]);
 

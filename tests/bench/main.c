@@ -2,6 +2,7 @@
 #include "tests/bench/bench_cluster.h"
 #include "tests/bench/bench_engine.h"
 #include "tests/bench/bench_everyday.h"
+#include "tests/bench/bench_full.h"
 #include "tests/bench/bench_growth.h"
 #include "tests/bench/bench_mount.h"
 #include "tests/bench/bench_proc.h"
@@ -97,6 +98,11 @@ static bool run_growth(const struct arguments *a)
 	return bench_growth(&a->m);
 }
 
+static bool run_full(const struct arguments *a)
+{
+	return bench_full(&a->m);
+}
+
 static const struct suite {
 	const char *name, *what;
 	bool (*run)(const struct arguments *a);
@@ -115,6 +121,8 @@ static const struct suite {
 	 run_everyday, bench_everyday_group, EVERYDAY_VARIANTS},
 	{"growth", "time and memory as a store grows tenfold, and the cost of snapshots",
 	 run_growth, bench_growth_group, "veristore"},
+	{"full", "sustained overwrites on a disk that is 50 % and 80 % full", run_full,
+	 bench_full_group, "veristore"},
 };
 
 #define SUITES_END (suites + sizeof suites / sizeof *suites)

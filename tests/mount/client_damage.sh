@@ -24,5 +24,9 @@ client_start b 1
 vs_expect 1 'Input/output error' cp "$T/b/damaged" "$T/copy"
 vs_expect 1 'Input/output error' cp "$T/b/damaged" "$T/copy"
 [ "$(grep -c VS7006 "$T/b.err")" = 1 ] || fail "not logged once: $(cat "$T/b.err")"
+
+# Once the damage is known, a copy does not share it, and does not replace a good file.
+vs_expect 3 '' cl_admin 1 scrub
+vs_expect 1 'Input/output error' cp "$T/b/damaged" "$T/b/other"
 client_holds b other intact
 client_stop b

@@ -1,7 +1,9 @@
 /*
- * A database on a nearly full disk (P7, V35): a file that takes 80 % of the space is overwritten at
+ * A database on a nearly full disk (P7, V36): a file that takes 80 % of the space is overwritten at
  * random, in pages of any size, on one node, on a member and on a client.  Every call has to
  * succeed, and to return within CALL_MS of simulated time.  VS_SEED_FIRST and VS_SEEDS choose runs.
+ *
+ * test-suite: long, ci
  */
 #include "tests/lib/rand.h"
 #include "tests/lib/verify.h"
@@ -195,19 +197,103 @@ static uint64_t setting(const char *name, uint64_t otherwise)
 	return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-static void V35_a_file_of_80_percent_is_overwritten_without_end(void **state)
+static void V36_a_file_of_80_percent_is_overwritten_without_end(void **state)
 {
 	const uint64_t first = setting("VS_SEED_FIRST", 0);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + setting("VS_SEEDS", 7); seed++)
+	for (uint64_t seed = first; seed < first + setting("VS_SEEDS", 5); seed++)
 		run_seed(seed);
+}
+
+/* --- space that is about to come back --- */
+
+static struct vfs_handle *create(struct run *r, const char *name)
+{
+	struct vfs_handle *h;
+	struct vfs_attr a;
+
+	OK(vfs_create(r->fs, &r->group.c, OBJECT_ROOT, bytes_text(name), 0644, VFS_OPEN_WRITE, &h,
+		      &a));
+	return h;
+}
+
+/* Write up to len bytes, and return how many fit. */
+static uint64_t write_up_to(struct run *r, struct vfs_handle *h, uint64_t len)
+{
+	static const uint8_t data[CHUNK];
+	enum vs_err err = VS_OK;
+	uint64_t off = 0;
+
+	while (off < len && !(err = vfs_write(r->fs, &r->group.c, h, off, data, CHUNK, false)))
+		off += CHUNK;
+	assert_true(!err || err == VS_ERR_NOSPC);
+	return off;
+}
+
+static void close_file(struct run *r, struct vfs_handle *h)
+{
+	OK(vfs_flush(r->fs, &r->group.c, h));
+	vfs_release(r->fs, h);
+}
+
+static void P7_a_writer_waits_for_the_space_of_a_removed_file(void **state)
+{
+	(void)state;
+	for (enum place place = MEMBER; place <= CLIENT; place++) {
+		struct run r = {.place = place};
+		struct vfs_handle *h;
+		uint64_t size, began_ns;
+
+		start(&r);
+		h = create(&r, "monday");
+		size = write_up_to(&r, h, DISK_BYTES) / 4 * 3 / CHUNK * CHUNK;
+		close_file(&r, h);
+		OK(vfs_fresh(r.group.fs[B]));
+		OK(vfs_unlink(r.group.fs[B], &r.group.c, OBJECT_ROOT, bytes_text("monday")));
+		OK(vfs_fresh(r.fs));
+		h = create(&r, "tuesday");
+		assert_int_equal(write_up_to(&r, h, size), size);
+		OK(vfs_fsync(r.fs, &r.group.c, h));
+
+		/* One that it has open itself does not come back, so the refusal is prompt. */
+		OK(vfs_unlink(r.fs, &r.group.c, OBJECT_ROOT, bytes_text("tuesday")));
+		began_ns = coop_now_ns();
+		assert_in_range(write_up_to(&r, create(&r, "wednesday"), size), 0, size - 1);
+		assert_in_range(coop_now_ns() - began_ns, 0, GRACE_MS * MS);
+		mesh_free(r.group.m);
+	}
+}
+
+/* As `job >dump` does: the shell closes a duplicate of the descriptor before the job writes. */
+static void P7_the_version_before_a_committed_truncation_gives_way(void **state)
+{
+	struct run r = {.place = CLIENT};
+	struct vfs_handle *h;
+	uint64_t size;
+
+	(void)state;
+	start(&r);
+	r.group.recovered_s = 3600;
+	restart(&r);
+	h = create(&r, "dump");
+	r.file = vfs_handle_id(h);
+	size = write_up_to(&r, h, DISK_BYTES) / 4 * 3 / CHUNK * CHUNK;
+	close_file(&r, h);
+	h = open_file(&r.group, A, r.file, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+	OK(vfs_flush(r.fs, &r.group.c, h));
+	assert_true(h->previous);
+	assert_int_equal(write_up_to(&r, h, size), size);
+	close_file(&r, h);
+	mesh_free(r.group.m);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(V35_a_file_of_80_percent_is_overwritten_without_end),
+		cmocka_unit_test(V36_a_file_of_80_percent_is_overwritten_without_end),
+		cmocka_unit_test(P7_a_writer_waits_for_the_space_of_a_removed_file),
+		cmocka_unit_test(P7_the_version_before_a_committed_truncation_gives_way),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

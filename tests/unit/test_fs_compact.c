@@ -1,4 +1,4 @@
-/* Dead bytes come back (V35), what is shared stays shared, and a name keeps one whole version. */
+/* Dead bytes come back (V36), what is shared stays shared, and a name keeps one whole version. */
 #include "engine/snapshot/snapshots.h"
 #include "fs/background/compact.h"
 #include "fs/ops/ops.h"
@@ -97,7 +97,7 @@ static void compact(void)
 	OK(fs_compact(w.fs, NULL, &(uint64_t){0}));
 }
 
-static void V35_a_pass_after_a_restart_takes_what_is_worth_it(void **state)
+static void V36_a_pass_after_a_restart_takes_what_is_worth_it(void **state)
 {
 	const uint64_t much = write_file("much"), little = write_file("little");
 	struct vfs_attr before, after;
@@ -122,7 +122,7 @@ static void V35_a_pass_after_a_restart_takes_what_is_worth_it(void **state)
 	expect_content(little, 0);
 }
 
-static void V35_holes_and_a_truncation_give_their_space_back(void **state)
+static void V36_holes_and_a_truncation_give_their_space_back(void **state)
 {
 	const struct vfs_setattr cut = {.set = VFS_SET_SIZE, .size = SIZE - CHUNK + 100};
 	const uint64_t id = write_file("f");
@@ -144,7 +144,7 @@ static void V35_holes_and_a_truncation_give_their_space_back(void **state)
 	assert_int_equal(live_bytes(), (SIZE - CHUNK) / 2 + 100);
 }
 
-static void V35_a_replacement_is_compacted_before_its_commit(void **state)
+static void V36_a_replacement_is_compacted_before_its_commit(void **state)
 {
 	const uint64_t id = make_file(&w, ROOT, "f", "old");
 	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
@@ -178,7 +178,7 @@ static void what_a_copy_needs_stays_shared(void **state)
 }
 
 /* The copy's chunks also straddle its windows. */
-static void V35_what_no_copy_needs_comes_back(void **state)
+static void V36_what_no_copy_needs_comes_back(void **state)
 {
 	const uint64_t id = write_file("f"), copy = copy_file(id, "copy", 2 * BLOCK);
 
@@ -221,7 +221,7 @@ static uint64_t fill(struct vfs_handle *h)
 	return off;
 }
 
-static void V35_holes_in_a_full_disk_can_be_written(void **state)
+static void V36_holes_in_a_full_disk_can_be_written(void **state)
 {
 	struct vfs_handle *h = create(&w, ROOT, "f"), *next = create(&w, ROOT, "next");
 	const uint64_t size = fill(h);
@@ -274,13 +274,13 @@ static void truncating_to_the_present_size_frees_the_reservation(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(V35_a_pass_after_a_restart_takes_what_is_worth_it),
-		TEST(V35_holes_and_a_truncation_give_their_space_back),
-		TEST(V35_a_replacement_is_compacted_before_its_commit),
+		TEST(V36_a_pass_after_a_restart_takes_what_is_worth_it),
+		TEST(V36_holes_and_a_truncation_give_their_space_back),
+		TEST(V36_a_replacement_is_compacted_before_its_commit),
 		TEST(what_a_copy_needs_stays_shared),
-		TEST(V35_what_no_copy_needs_comes_back),
+		TEST(V36_what_no_copy_needs_comes_back),
 		TEST(what_a_snapshot_has_is_not_copied),
-		TEST(V35_holes_in_a_full_disk_can_be_written),
+		TEST(V36_holes_in_a_full_disk_can_be_written),
 		TEST(P2_a_replacement_that_does_not_fit_leaves_the_old_version),
 		TEST(truncating_to_the_present_size_frees_the_reservation),
 	};

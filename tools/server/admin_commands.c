@@ -70,6 +70,7 @@ static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress 
 {
 	const struct admin_commands *c = arg;
 	struct store_gc_result r = {0};
+	uint64_t dead_bytes = 0;
 	struct paced p = {progress, opstats_now_ns()};
 	struct vs_progress slow = {paced_step, &p};
 	enum vs_err err;
@@ -78,12 +79,14 @@ static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress 
 	(void)why;
 	err = vfs_restore_sweep(c->fs, progress);
 	if (!err || err == VS_ERR_NOSPC)
+		err = fs_compact(c->fs, &slow, &dead_bytes);
+	if (!err)
 		err = store_gc(c->store, &slow, &r);
 	if (err)
 		return err;
 	admin_put_number(w, "contents", r.contents);
 	admin_put_number(w, "chunks_freed", r.chunks_freed);
-	admin_put_number(w, "freed_bytes", r.bytes_freed);
+	admin_put_number(w, "freed_bytes", r.bytes_freed + dead_bytes);
 	admin_put_number(w, "segments_cleaned", r.segments_cleaned);
 	admin_put_number(w, "moved_bytes", r.bytes_moved);
 	admin_put_number(w, "leaked_chunks", r.leaked_chunks);

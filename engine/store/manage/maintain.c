@@ -15,8 +15,8 @@ void store_prepare(struct store *s)
 }
 
 /*
- * A store of its own cleans for the proposal that finds no room.  A member cannot refuse
- * what the group ordered, so it cleans ahead: when most of its room is garbage.
+ * A member cannot refuse what the group ordered, so it cleans ahead when most of its room is
+ * garbage.  A store of its own waits for its last segment, so that writers seldom have to clean.
  * Both clean to end a shortage of space for overwrites.
  */
 static bool cleans_ahead(struct store *s)
@@ -25,7 +25,8 @@ static bool cleans_ahead(struct store *s)
 
 	if (env_shortage(s->env))
 		return space_allows_overwrite(s, true) && space_reclaimable(s).cleanable_bytes;
-	return s->replog && !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2;
+	return !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2 &&
+	       (s->replog || space.ready_bytes < s->segment_bytes);
 }
 
 bool store_maintain(struct store *s)

@@ -120,6 +120,17 @@ static uint64_t used_segments(struct store *s)
 	return log.segments;
 }
 
+/* Shrinking takes three checkpoints.  A member gains by it anyway, as its peers count bytes. */
+static bool may_give_segment(struct store *s)
+{
+	const struct tree_stats tree = space_tree_settled(s);
+	struct env_space disk;
+
+	return s->replog || env_shortage(s->env) || tree.stray_pages ||
+	       s->env->ops->space(s->env, &disk) ||
+	       disk.free_bytes + space_surplus_pages(&tree) * TREE_PAGE >= s->segment_bytes;
+}
+
 /*
  * Shrink the tree file, and let the log take the space at once.  Only a new spare is progress: the
  * waiting transaction would grow the tree again into anything less.  VS_ERR_NOSPC otherwise.
@@ -130,7 +141,7 @@ static enum vs_err take_from_tree(struct store *s)
 	bool shrunk;
 	enum vs_err err;
 
-	if (s->reclaimer->failed_take_pages == space_tree(s).file_pages)
+	if (s->reclaimer->failed_take_pages == space_tree(s).file_pages || !may_give_segment(s))
 		return VS_ERR_NOSPC;
 	err = reclaim_tree(s, true, &shrunk);
 	if (!err && shrunk)
@@ -158,7 +169,8 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 		return shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
 	s->reclaimer->failed_take_pages = 0;
 	err = store_checkpoint(s, NULL);
-	if (err)
+	/* Segments often die by themselves, and the longer cleaning waits, the less it copies. */
+	if (err || used_segments(s) < segments)
 		return err;
 	err = shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
 	if (err != VS_ERR_NOSPC)
