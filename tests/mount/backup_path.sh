@@ -58,9 +58,19 @@ ln -s "$MNT/home/bob" "$d/bob"
 (cd "$d" && perl -e '$d = "d" x 255; mkdir $d and chdir $d or die $! for 1 .. 30') || fail "no deep tree"
 vs_expect 0 '' vs_admin backup deep
 vs_expect 0 '41 entries' restore home/ann --to "$MNT/deep" deep
+inode=$(stat -c %i "$d")
+setfacl -m u:80:r "$d"
 vs_expect 0 restored restore "$d/" --force full next
+[ "$(stat -c %i "$d")" = "$inode" ] || fail "a bind mount of the directory would show nothing"
 describe "$d" | diff expected - || fail "the replaced directory differs"
 [ "$(ls -A "$MNT/home")" = $'ann\nbob' ] && [ -e "$MNT/home/bob/later" ] || fail "$(ls -AR "$MNT/home")"
+
+echo newer >"$d/small"
+vs_expect 0 '1 entry' restore home/ann/small --force full next
+[ "$(cat "$d/small")" = small ] || fail "the file is not replaced"
+mkdir "$MNT/empty"
+vs_expect 0 '10 entries' restore home/ann --to "$MNT/empty" full next
+describe "$MNT/empty" | diff expected - || fail "the filled directory differs"
 
 # Missing parents come back with only that file.  A link in their place is not followed.
 rm -r "$d"

@@ -121,3 +121,25 @@ mv key lost.key
 vs_expect 3 'key file' schedule --now
 vs_expect 0 'no backups are scheduled' schedule --off
 vs_expect 0 healthy vs_admin health
+
+# --- a backup that lacks damaged data is not good, and nothing expires for it
+vs_expect 0 '' schedule last --every 366d --keep 1 --no-encrypt --now
+vs_expect 0 '' schedule --now
+yes 'a line that is easy to find' | head -c 300000 >"$MNT/marked"
+vs_unmount
+IFS=: read -r file at _ < <(grep -aboH 'easy to find' "$DATA"/log/* | sed -n 5000p)
+printf '\377' | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
+vs_mount
+vs_expect 3 'lacks 1 damaged chunks' schedule --now
+[ "$(ids last | wc -l)" = 3 ] || fail "a good backup has expired: $(ids last)"
+printf e | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
+vs_remount
+vs_expect 0 '' schedule --now
+expect_files "$MNT" last
+
+# --- a mount with ro makes none, so the last one becomes overdue
+vs_expect 0 '' schedule --hourly 1 --now
+vs_unmount
+LD_PRELOAD=$(vs_libfaketime) FAKETIME=+3h FAKETIME_DONT_FAKE_MONOTONIC=1 vs_mount ro
+vs_expect 3 'the last good backup is 3 h' vs_admin status
+vs_admin metrics | grep -q '^veristore_backup_overdue 1' || fail "no metric says so"

@@ -1,5 +1,6 @@
 #include "tools/admin/restore_files.h"
 
+#include "engine/object/object_acl.h"
 #include "tools/admin/pair_table.h"
 
 #include <errno.h>
@@ -436,14 +437,14 @@ static struct timespec timespec_of(int64_t ns)
 
 /* A change of the owner clears set-id bits and capabilities, and an ACL changes the mode. */
 static enum vs_err set_attributes(struct restore_files *r, const struct snapshot_file *f,
-				  const char *name)
+				  int dir_fd, const char *name)
 {
 	const struct timespec times[2] = {timespec_of(f->o.atime_ns), timespec_of(f->o.mtime_ns)};
 	char path[NAME_TEXT_MAX + 32];
 	mode_t mode = f->o.mode & 07777;
 	enum vs_err err;
 
-	snprintf(path, sizeof path, "/proc/self/fd/%d/%s", r->dir_fd, name);
+	snprintf(path, sizeof path, "/proc/self/fd/%d/%s", dir_fd, name);
 	r->file = f;
 	r->path = path;
 	if (lchown(path, f->o.uid, f->o.gid)) {
@@ -478,7 +479,7 @@ static enum vs_err give_name(struct restore_files *r, const struct name *n)
 		return VS_OK;
 	}
 	r->result.files++;
-	return set_attributes(r, &f, name);
+	return set_attributes(r, &f, r->dir_fd, name);
 }
 
 enum admin_exit restore_files_write(struct restore_files *r, uint64_t top, struct bytes below,
@@ -496,4 +497,19 @@ enum admin_exit restore_files_write(struct restore_files *r, uint64_t top, struc
 							   : give_name(r, &r->names[i]);
 	*out = r->result;
 	return finish(r, err);
+}
+
+enum admin_exit restore_files_set_directory(struct restore_files *r, uint64_t id, int fd)
+{
+	const uint64_t inexact = r->result.inexact;
+	struct snapshot_file f;
+	enum vs_err err = snapshot_file_get(r->keys, id, &f);
+
+	/* These fail if it has no ACL. */
+	(void)fremovexattr(fd, ACL_ACCESS);
+	(void)fremovexattr(fd, ACL_DEFAULT);
+	r->shown = "the restored directory";
+	if (!err)
+		err = set_attributes(r, &f, fd, ".");
+	return err || r->result.inexact == inexact ? finish(r, err) : ADMIN_FAILED;
 }

@@ -39,5 +39,7 @@ struct keyspace *restore_files_keyspace(struct restore_files *r);
  */
 enum admin_exit restore_files_write(struct restore_files *r, uint64_t top, struct bytes below,
 				    int dir_fd, struct restore_files_result *out);
+/* Afterwards: give the open directory fd the attributes of the directory with that id. */
+enum admin_exit restore_files_set_directory(struct restore_files *r, uint64_t id, int fd);
 
 #endif

@@ -1,6 +1,7 @@
 #include "tools/admin/restore_path.h"
 
 #include "engine/object/object_acl.h"
+#include "engine/store/volume_record.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/restore_files.h"
 #include "tools/common/human.h"
@@ -27,9 +28,12 @@ struct destination {
 	int parent_fd;
 	char name[NAME_MAX + 1]; /* in that directory: the last name, or the first missing one */
 	struct bytes below;      /* the rest of path behind that name */
-	bool exists;
+	bool exists;             /* something has that name */
+	bool replaces;           /* and it is not an empty directory */
+	bool fills;              /* it is a directory that stays, and parent_fd is now itself */
 	char private_name[sizeof PRIVATE_NAME];
 	int private_fd;
+	bool is_placed;
 };
 
 /* --- finding the place --- */
@@ -128,6 +132,39 @@ static enum admin_exit locate_copy(const char *to, struct destination *d)
 	return d->parent_fd < 0 ? target_cannot("created", to) : ADMIN_OK;
 }
 
+/* The stream of a directory below dir_fd; or NULL. */
+static DIR *open_entries(int dir_fd, const char *name)
+{
+	const int fd = openat(dir_fd, name, OPEN_DIRECTORY);
+	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+
+	if (!dir && fd >= 0)
+		close(fd);
+	return dir;
+}
+
+/* NULL at the end, with errno 0, and after an error. */
+static const char *next_entry(DIR *dir)
+{
+	const struct dirent *e;
+
+	do {
+		errno = 0;
+		e = readdir(dir);
+	} while (e && (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")));
+	return e ? e->d_name : NULL;
+}
+
+static bool is_empty_directory(int dir_fd, const char *name)
+{
+	DIR *dir = open_entries(dir_fd, name);
+	const bool is_empty = dir && !next_entry(dir) && !errno;
+
+	if (dir)
+		closedir(dir);
+	return is_empty;
+}
+
 static enum admin_exit locate(struct admin_client *c, const struct restore_path_options *o,
 			      struct destination *d)
 {
@@ -143,7 +180,8 @@ static enum admin_exit locate(struct admin_client *c, const struct restore_path_
 	}
 	rc = o->to ? locate_copy(o->to, d) : locate_in_mount(c, d);
 	d->exists = !rc && !fstatat(d->parent_fd, d->name, &st, AT_SYMLINK_NOFOLLOW);
-	if (!d->exists || (o->force && is_empty_path(d->below)))
+	d->replaces = d->exists && !is_empty_directory(d->parent_fd, d->name);
+	if (!d->exists || (is_empty_path(d->below) && (o->force || !d->replaces)))
 		return rc;
 	admin_say("%s exists; restore it under another name with --to, or add --force to replace "
 		  "it and all that it holds",
@@ -171,6 +209,30 @@ static enum admin_exit find_in_backup(struct keyspace *keys, const struct destin
 		  err == VS_ERR_NOENT ? "the backup has no such path; see backup --list"
 				      : vs_err_text(err));
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
+}
+
+/* A directory in place of a lost volume would silently have no limits. */
+static enum admin_exit choose_way(struct keyspace *keys, uint64_t top, bool is_copy,
+				  struct destination *d)
+{
+	struct snapshot_file f;
+	struct volume volume;
+	int fd;
+
+	if (!d->exists && !is_copy && !volume_get(keys, top, &volume)) {
+		admin_say("the volume %s no longer exists; create it, and restore again", d->name);
+		return ADMIN_FAILED;
+	}
+	if (!d->exists || snapshot_file_get(keys, top, &f) || !S_ISDIR(f.o.mode))
+		return ADMIN_OK;
+	fd = openat(d->parent_fd, d->name, OPEN_DIRECTORY);
+	if (fd < 0)
+		return errno == ENOTDIR || errno == ELOOP ? ADMIN_OK
+							  : target_cannot("restored", d->shown);
+	close(d->parent_fd);
+	d->parent_fd = fd;
+	d->fills = true;
+	return ADMIN_OK;
 }
 
 /* --- the private directory --- */
@@ -201,30 +263,39 @@ static enum admin_exit make_private(struct destination *d)
 	return ADMIN_OK;
 }
 
-/* Delete the files in a directory, and move its subdirectories to top_fd.  Returns how many went.
- */
-static uint64_t clear_directory(int top_fd, const char *name, uint64_t *moved)
+/* Delete the files and empty directories in dir, and move the other directories to top_fd. */
+static uint64_t flatten(int top_fd, const char *directory, uint64_t *moved)
 {
-	const int fd = openat(top_fd, name, OPEN_DIRECTORY);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-	const bool is_top = !strcmp(name, ".");
+	DIR *dir = open_entries(top_fd, directory);
 	uint64_t gone = 0;
 
-	for (const struct dirent *e; dir && (e = readdir(dir));) {
+	for (const char *name; dir && (name = next_entry(dir));) {
 		char fresh[32];
 
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
-			continue;
 		snprintf(fresh, sizeof fresh, "old-%" PRIu64, ++*moved);
-		if (!unlinkat(fd, e->d_name, 0) || !unlinkat(fd, e->d_name, AT_REMOVEDIR))
-			gone++;
-		else if (errno == ENOTEMPTY)
-			gone += is_top ? clear_directory(top_fd, e->d_name, moved)
-				       : !renameat(fd, e->d_name, top_fd, fresh);
+		gone += !unlinkat(dirfd(dir), name, 0) ||
+			!unlinkat(dirfd(dir), name, AT_REMOVEDIR) ||
+			!renameat(dirfd(dir), name, top_fd, fresh);
 	}
 	if (dir)
 		closedir(dir);
 	return gone;
+}
+
+/* Returns whether anything was deleted or moved. */
+static bool clear_one_level(int top_fd, uint64_t *moved)
+{
+	DIR *dir = open_entries(top_fd, ".");
+	uint64_t gone = 0;
+
+	for (const char *name; dir && (name = next_entry(dir));)
+		if (!unlinkat(top_fd, name, 0) || !unlinkat(top_fd, name, AT_REMOVEDIR))
+			gone++;
+		else if (errno == ENOTEMPTY)
+			gone += flatten(top_fd, name, moved);
+	if (dir)
+		closedir(dir);
+	return gone > 0;
 }
 
 /* Flattening the tree works at any depth, and cannot enter a file system that is mounted in it. */
@@ -232,7 +303,7 @@ static enum admin_exit remove_private(struct destination *d, enum admin_exit rc)
 {
 	uint64_t moved = 0;
 
-	while (clear_directory(d->private_fd, ".", &moved))
+	while (clear_one_level(d->private_fd, &moved))
 		continue;
 	close(d->private_fd);
 	if (!unlinkat(d->parent_fd, d->private_name, AT_REMOVEDIR))
@@ -244,14 +315,62 @@ static enum admin_exit remove_private(struct destination *d, enum admin_exit rc)
 
 /* --- restoring --- */
 
-/* What had the name ends up in the private directory. */
-static bool put_in_place(const struct destination *d)
+/* What had the name takes the place of the copy, and is deleted with the private directory. */
+static bool move_in(int from_fd, const char *from, int to_fd, const char *to, bool replaces)
+{
+	if (!target_rename_new(from_fd, from, to_fd, to))
+		return true;
+	return errno == EEXIST && replaces && !renameat2(from_fd, from, to_fd, to, RENAME_EXCHANGE);
+}
+
+/* An exchange may give a name a new place in the listing, so the backup says which names there are.
+ */
+static enum vs_err move_entry(void *destination, struct bytes key, struct bytes value)
+{
+	const struct destination *d = destination;
+	char name[NAME_MAX + 1], copy[sizeof RESTORE_FILES_TOP + NAME_MAX + 1];
+
+	(void)value;
+	snprintf(name, sizeof name, "%.*s", (int)key_name(key).len, (const char *)key_name(key).p);
+	snprintf(copy, sizeof copy, RESTORE_FILES_TOP "/%s", name);
+	/* A file that was pending or damaged has no copy. */
+	return strchr(name, '/') || move_in(d->private_fd, copy, d->parent_fd, name, d->replaces) ||
+			       errno == ENOENT
+		       ? VS_OK
+		       : VS_ERR_IO_DIR;
+}
+
+static bool move_out_others(const struct destination *d)
+{
+	DIR *dir = open_entries(d->parent_fd, ".");
+	bool is_done = dir != NULL;
+	uint64_t count = 0;
+
+	for (const char *name; is_done && (name = next_entry(dir));) {
+		char copy[sizeof RESTORE_FILES_TOP + NAME_MAX + 1], fresh[32];
+		struct stat st;
+
+		snprintf(copy, sizeof copy, RESTORE_FILES_TOP "/%s", name);
+		snprintf(fresh, sizeof fresh, "other-%" PRIu64, count++);
+		if (strcmp(name, d->private_name) != 0 &&
+		    fstatat(d->private_fd, copy, &st, AT_SYMLINK_NOFOLLOW))
+			is_done = errno == ENOENT &&
+				  (!renameat(d->parent_fd, name, d->private_fd, fresh) ||
+				   errno == ENOENT);
+	}
+	is_done = is_done && !errno;
+	if (dir)
+		closedir(dir);
+	return is_done;
+}
+
+static bool put_in_place(struct destination *d, struct keyspace *keys, uint64_t top)
 {
 	if (syncfs(d->private_fd))
 		return false;
-	if (d->exists ? renameat2(d->private_fd, RESTORE_FILES_TOP, d->parent_fd, d->name,
-				  RENAME_EXCHANGE)
-		      : target_rename_new(d->private_fd, RESTORE_FILES_TOP, d->parent_fd, d->name))
+	if (d->fills ? (d->replaces && !move_out_others(d)) ||
+			       keyspace_walk_id(keys, KEY_ENTRY, top, move_entry, d)
+		     : !move_in(d->private_fd, RESTORE_FILES_TOP, d->parent_fd, d->name, d->exists))
 		return false;
 	return !fsync(d->parent_fd);
 }
@@ -273,7 +392,7 @@ static void report(const struct admin_client *c, const struct destination *d,
 }
 
 static enum admin_exit write_copy(const struct admin_client *c, struct restore_files *files,
-				  uint64_t top, const struct destination *d)
+				  uint64_t top, struct destination *d)
 {
 	struct restore_files_result result;
 	const enum admin_exit rc =
@@ -281,13 +400,14 @@ static enum admin_exit write_copy(const struct admin_client *c, struct restore_f
 
 	if (rc)
 		return rc;
-	if (!result.files || (d->exists && (result.damaged || result.inexact))) {
+	if (!result.files || (d->replaces && (result.damaged || result.inexact))) {
 		admin_say("%s stays as it is, because the copy is not exact%s", d->shown,
 			  result.files ? "; restore it under another name with --to" : "");
 		return ADMIN_FAILED;
 	}
-	if (!put_in_place(d))
-		return target_cannot("restored", d->shown);
+	d->is_placed = put_in_place(d, restore_files_keyspace(files), top);
+	if (!d->is_placed)
+		return target_cannot(d->fills ? "restored completely" : "restored", d->shown);
 	report(c, d, &result);
 	return result.damaged || result.inexact ? ADMIN_FAILED : ADMIN_OK;
 }
@@ -310,11 +430,15 @@ enum admin_exit restore_path(struct admin_client *c, struct backup_source *sourc
 	if (!rc)
 		rc = find_in_backup(restore_files_keyspace(files), &d, o->path, &top);
 	if (!rc)
+		rc = choose_way(restore_files_keyspace(files), top, o->to != NULL, &d);
+	if (!rc)
 		rc = make_private(&d);
 	if (!rc)
 		rc = write_copy(c, files, top, &d);
 	if (d.private_fd >= 0)
 		rc = remove_private(&d, rc);
+	if (d.is_placed && d.fills && restore_files_set_directory(files, top, d.parent_fd))
+		rc = ADMIN_FAILED;
 	if (d.parent_fd >= 0)
 		close(d.parent_fd);
 	restore_files_close(files);

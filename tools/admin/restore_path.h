@@ -1,10 +1,12 @@
 /*
  * restore_path: puts one file or directory of a backup into a mounted file system.
  *
- * The copy is written to a private directory beside its place (restore_files.h), and gets its name
- * by one rename.  So it goes through the mount like any program's files: every node sees it whole,
- * and an interruption changes nothing.  No symbolic link in the file system is followed, because
- * its users could redirect the restore with one.
+ * The copy is written to a private directory (restore_files.h), and then renamed.  So it goes
+ * through the mount like any program's files, and an error or interruption before that changes
+ * nothing. A directory that exists stays, because it may be a volume or be mounted in a container;
+ * the private directory is then inside it, and its entries are replaced one by one.
+ *
+ * No symbolic link in the file system is followed, because its users could redirect the restore.
  *
  * Thread rule: one thread.
  */
