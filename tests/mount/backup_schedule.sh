@@ -140,6 +140,6 @@ expect_files "$MNT" last
 # --- a mount with ro makes none, so the last one becomes overdue
 vs_expect 0 '' schedule --hourly 1 --now
 vs_unmount
-LD_PRELOAD=$(vs_libfaketime) FAKETIME=+3h FAKETIME_DONT_FAKE_MONOTONIC=1 vs_mount ro
+LD_PRELOAD=$(vs_libfaketime) FAKETIME=+3h DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 vs_mount ro
 vs_expect 3 'the last good backup is 3 h' vs_admin status
 vs_admin metrics | grep -q '^veristore_backup_overdue 1' || fail "no metric says so"

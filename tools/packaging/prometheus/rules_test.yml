@@ -176,6 +176,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'veristore_backup_overdue{instance="a"}', values: 0x29 1x29 0x59}
+      - {series: 'veristore_backup_failing{instance="b"}', values: 0x29 1x29 0x59}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: VeriStoreBackupMissing}
+      - eval_time: 55m
+        alertname: VeriStoreBackupMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The scheduled backup of a has failed or is overdue."}
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: "The scheduled backup of b has failed or is overdue."}
+      - {eval_time: 90m, alertname: VeriStoreBackupMissing}
+
+  - interval: 1m
+    input_series:
       - {series: 'veristore_tier_backup_overdue{instance="a"}', values: 0x29 1x29 0x59}
     alert_rule_test:
       - {eval_time: 30m, alertname: VeriStoreMetadataBackupOverdue}

@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "A scheduled snapshot is missing on {{ $labels.instance }}."
 
+      - alert: VeriStoreBackupMissing
+        expr: veristore_backup_overdue == 1 or veristore_backup_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduled backup of {{ $labels.instance }} has failed or is overdue."
+
       - alert: VeriStoreMetadataBackupOverdue
         expr: veristore_tier_backup_overdue == 1
         for: 10m
