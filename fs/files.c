@@ -3,6 +3,7 @@
 
 #include "fs/coherence/contest.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/rollcall.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/fs.h"
@@ -315,6 +316,11 @@ enum vs_err files_remove_xattr(struct fs *fs, const struct files_user *user, uin
 	struct vfs_call c = call_of(user);
 
 	return vfs_removexattr(fs, &c, id, name);
+}
+
+bool files_may_be_held(struct fs *fs, uint64_t id)
+{
+	return rollcall_may_hold(fs, id);
 }
 
 void files_tell_mount(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)

@@ -325,6 +325,9 @@ enum vs_err VS_MUST_USE files_set_mtime(struct fs *fs, const struct files_user *
 enum vs_err VS_MUST_USE files_remove_xattr(struct fs *fs, const struct files_user *user,
 					   uint64_t id, struct bytes name);
 
+/* Whether any mount may have directory id as a bind mount or working directory.  It asks them. */
+bool files_may_be_held(struct fs *fs, uint64_t id);
+
 /*
  * Tell this node's kernel that the name in dir and object id (0: none) have changed.  Call it after
  * files_leave, because the kernel may be waiting for a pause to end.
