@@ -25,14 +25,16 @@ struct node {
 	struct entry_list entries;
 	uint64_t id, lookups;
 	enum known_kind kind;
+	bool is_dir;
 	struct ledger_entry *saved; /* or NULL */
 };
 
 struct known {
 	struct mutex mutex;
 	size_t bytes, limit_bytes;
-	uint64_t order;                      /* counts the lookups */
-	TAILQ_HEAD(node_queue, node) by_age; /* the latest first */
+	uint64_t order;                         /* counts the lookups */
+	TAILQ_HEAD(node_queue, node) by_age[2]; /* of files, and directories; the latest first */
+	size_t count[2];
 	LIST_HEAD(node_list, node) nodes[BUCKETS];
 	struct entry_list entries[BUCKETS];
 };
@@ -96,7 +98,8 @@ static void remove_node(struct known *k, struct node *n)
 		(void)remove_entry(k, e);
 	}
 	LIST_REMOVE(n, in_bucket);
-	TAILQ_REMOVE(&k->by_age, n, by_age);
+	TAILQ_REMOVE(&k->by_age[n->is_dir], n, by_age);
+	k->count[n->is_dir]--;
 	k->bytes -= sizeof *n;
 	ledger_remove(n->saved);
 	free(n);
@@ -120,11 +123,8 @@ static void add_entry(struct known *k, struct node *n, uint64_t dir, struct byte
 
 static void shrink(struct known *k, size_t bytes)
 {
-	for (struct node *n = TAILQ_LAST(&k->by_age, node_queue), *newer; n && k->bytes > bytes;
-	     n = newer) {
-		newer = TAILQ_PREV(n, node_queue, by_age);
-		remove_node(k, n);
-	}
+	while (k->bytes > bytes)
+		remove_node(k, TAILQ_LAST(&k->by_age[k->count[1] > k->count[0]], node_queue));
 }
 
 struct known *known_new(size_t limit_bytes)
@@ -133,7 +133,8 @@ struct known *known_new(size_t limit_bytes)
 
 	if (k) {
 		mutex_init(&k->mutex);
-		TAILQ_INIT(&k->by_age);
+		TAILQ_INIT(&k->by_age[0]);
+		TAILQ_INIT(&k->by_age[1]);
 		k->limit_bytes = limit_bytes;
 	}
 	return k;
@@ -143,22 +144,25 @@ void known_free(struct known *k)
 {
 	if (!k)
 		return;
-	for (struct node *n = TAILQ_FIRST(&k->by_age); n; n = TAILQ_NEXT(n, by_age))
-		n->saved = NULL;
+	for (uint32_t is_dir = 0; is_dir < 2; is_dir++)
+		for (struct node *n = TAILQ_FIRST(&k->by_age[is_dir]); n; n = TAILQ_NEXT(n, by_age))
+			n->saved = NULL;
 	shrink(k, 0);
 	mutex_fini(&k->mutex);
 	free(k);
 }
 
 /* Find or add the node, and make it the latest.  NULL: no memory. */
-static struct node *use_node(struct known *k, uint64_t id, struct ledger_entry *saved)
+static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct ledger_entry *saved)
 {
 	struct node *n = find_node(k, id);
 
 	if (n) {
-		TAILQ_REMOVE(&k->by_age, n, by_age);
+		TAILQ_REMOVE(&k->by_age[n->is_dir], n, by_age);
 	} else if ((n = calloc(1, sizeof *n))) {
 		n->id = id;
+		n->is_dir = is_dir;
+		k->count[is_dir]++;
 		n->saved = saved || !ledger_is_open()
 				   ? saved
 				   : ledger_add(&(struct ledger_entry){.kind = LEDGER_KNOWN,
@@ -168,7 +172,7 @@ static struct node *use_node(struct known *k, uint64_t id, struct ledger_entry *
 	} else {
 		return NULL;
 	}
-	TAILQ_INSERT_HEAD(&k->by_age, n, by_age);
+	TAILQ_INSERT_HEAD(&k->by_age[n->is_dir], n, by_age);
 	if (n->saved)
 		n->saved->known.order = ++k->order;
 	return n;
@@ -196,7 +200,7 @@ enum vs_err known_restore(struct known *k)
 	qsort(v, count, sizeof(struct ledger_entry *), by_order);
 	for (done = 0; done < count; done++) {
 		const struct ledger_known *was = &v[done]->known;
-		struct node *n = use_node(k, was->id, v[done]);
+		struct node *n = use_node(k, was->id, was->kind == KNOWN_DIR, v[done]);
 
 		if (!n)
 			break;
@@ -217,7 +221,7 @@ void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir,
 		return;
 	mutex_lock(&k->mutex);
 	(void)remove_entry(k, find_entry(k, dir, name));
-	n = use_node(k, id, NULL);
+	n = use_node(k, id, kind == KNOWN_DIR, NULL);
 	if (n) {
 		n->lookups++;
 		if (n->kind != KNOWN_VIEWS)
@@ -318,14 +322,17 @@ void known_drop_name(struct known *k, uint64_t id, const struct known_name *name
 
 uint32_t known_latest(struct known *k, uint32_t most, uint64_t *ids)
 {
-	uint32_t count = 0, files = 0, dirs = 0;
+	uint32_t count = 0;
 
 	if (!k)
 		return 0;
 	mutex_lock(&k->mutex);
-	for (const struct node *n = TAILQ_FIRST(&k->by_age); n; n = TAILQ_NEXT(n, by_age))
-		if ((n->kind == KNOWN_DIR ? dirs++ : files++) < most)
+	for (uint32_t is_dir = 0; is_dir < 2; is_dir++) {
+		const struct node *n = TAILQ_FIRST(&k->by_age[is_dir]);
+
+		for (uint32_t taken = 0; n && taken < most; n = TAILQ_NEXT(n, by_age), taken++)
 			ids[count++] = n->id;
+	}
 	mutex_unlock(&k->mutex);
 	return count;
 }

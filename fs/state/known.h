@@ -3,7 +3,8 @@
  * that it may have cached for them.
  *
  * A bind mount or a working directory shows only here, because it needs no handle.  Beyond the
- * limit, or without memory, the objects that were looked up longest ago are left out.
+ * limit, or without memory, the objects that were looked up longest ago are left out.  Files and
+ * directories each keep half of it, so a scan of many files pushes out no working directory.
  *
  * Thread rule: thread-safe.  A NULL table stays empty.
  */
@@ -47,7 +48,7 @@ enum known_kind known_find(struct known *k, uint64_t id);
 bool known_name_of(struct known *k, uint64_t id, struct known_name *out);
 /* Remove that name if it still stands for the object. */
 void known_drop_name(struct known *k, uint64_t id, const struct known_name *name);
-/* List up to `most` files and as many directories, the latest first.  Returns their number. */
+/* List up to `most` files and then as many directories, the latest first.  Returns their number. */
 uint32_t known_latest(struct known *k, uint32_t most, uint64_t *ids);
 
 #endif

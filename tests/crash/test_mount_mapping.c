@@ -180,7 +180,6 @@ static void reading_passes_a_mapping(void)
 	p = file_map(file_open("B/f", O_RDWR), PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
 	assert_ok(msync(p, PAGE, MS_SYNC));
-	assert_ok(fstat(fd, &(struct stat){0})); /* contents are close-to-open */
 	assert_ok(close(dup(fd)));
 	assert_int_equal(pread(fd, text, 1, 0), 1);
 	assert_string_equal(text, "1");

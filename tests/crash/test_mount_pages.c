@@ -163,11 +163,10 @@ static void mark_records(int reader_flags, bool grows)
 	pid_t pid;
 
 	file_put("A/f", "");
-	assert_ok(truncate("A/f", grows ? 1 : WRITES * SMALL_RECORD));
+	assert_ok(truncate("A/f", grows ? 0 : WRITES * SMALL_RECORD));
 	reader = file_open("A/f", reader_flags);
 	fd = file_open("A/f", O_RDWR);
 	p = file_map(fd, WRITES * sizeof record, PROT_READ | PROT_WRITE);
-	assert_int_equal(p[0], 0); /* only a fault shows the daemon that there is a mapping */
 	pid = spawn(write_records, "A/f");
 	memset(expected, 'x', sizeof expected);
 	for (off_t off = 0; off < (off_t)WRITES * SMALL_RECORD; off += SMALL_RECORD) {

@@ -352,7 +352,7 @@ void rig_partition(struct rig *r, int daemon, bool clients)
 
 static bool creates_key(struct rig *r, int daemon)
 {
-	return rig_admin(r, daemon, "key", "create", "torture", "--user", "0");
+	return rig_admin(r, daemon, "key", "create", "torture");
 }
 
 static void create_key(struct rig *r, int daemon, struct key *key)
