@@ -269,12 +269,19 @@ static inline bool key_references(struct bytes key, struct bytes value, struct c
 /* The extended attributes that make a bucket public. */
 #define KEY_XATTR_POLICY "trusted.veristore.policy"
 #define KEY_XATTR_PUBLIC "trusted.veristore.acl"
+/* The one that makes a single object public, and the one that lets objects expire. */
+#define KEY_XATTR_MARK "trusted.veristore.public"
+#define KEY_XATTR_LIFECYCLE "trusted.veristore.lifecycle"
+
+static inline bool key_is_xattr(struct bytes key, const char *name)
+{
+	return key.len > 9 && *(const uint8_t *)key.p == KEY_XATTR &&
+	       !bytes_cmp(key_name(key), bytes_text(name));
+}
 
 static inline bool key_makes_public(struct bytes key)
 {
-	return key.len > 9 && *(const uint8_t *)key.p == KEY_XATTR &&
-	       (!bytes_cmp(key_name(key), bytes_text(KEY_XATTR_POLICY)) ||
-		!bytes_cmp(key_name(key), bytes_text(KEY_XATTR_PUBLIC)));
+	return key_is_xattr(key, KEY_XATTR_POLICY) || key_is_xattr(key, KEY_XATTR_PUBLIC);
 }
 
 #endif

@@ -34,13 +34,20 @@ static enum vs_err step(struct snapshot_source *x)
 										     : VS_OK;
 }
 
+/* Public access and lifecycle rules may have been withdrawn since the snapshot. */
+static bool is_left_out(struct bytes key)
+{
+	return key_makes_public(key) || key_is_xattr(key, KEY_XATTR_MARK) ||
+	       key_is_xattr(key, KEY_XATTR_LIFECYCLE);
+}
+
 static enum vs_err count_reference(void *arg, struct bytes key, struct bytes value)
 {
 	struct snapshot_source *x = arg;
 	struct chunk_id id;
 	enum vs_err err = step(x);
 
-	if (err || key_makes_public(key) || !key_references(key, value, &id))
+	if (err || is_left_out(key) || !key_references(key, value, &id))
 		return err;
 	return tally_add(&x->chunks, (struct tally_item){id.index, id.data_off, 0, x->counting_base,
 							 !x->counting_base});
@@ -72,10 +79,9 @@ static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 	return x->stopped ? VS_ERR_END : step(x);
 }
 
-/* Public access may have been withdrawn since the snapshot. */
 static enum vs_err emit_private(void *arg, struct bytes key, struct bytes value)
 {
-	return key_makes_public(key) ? VS_OK : emit(arg, key, value);
+	return is_left_out(key) ? VS_OK : emit(arg, key, value);
 }
 
 static bool is_revocation(struct bytes key)

@@ -432,5 +432,10 @@ def fixture():
     set_policy("kept", 403)
 
 
+def restored_snapshot():
+    assert not is_public("/kept/public")
+    assert app("GET", "/kept/public").expect(200).headers["x-amz-expiration"] is None
+
+
 for case in sys.argv[3:]:
     globals()[case]()

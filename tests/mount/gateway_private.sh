@@ -35,4 +35,13 @@ DATA=$T/fixture
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/12.backup" "$DATA"
 vs_mount s3=9000,s3-public
 cases fixture
+
+# The backup of a snapshot has neither grants nor rules, which may have been withdrawn since.
+vs_expect 0 '' vs_admin snapshot create early
+vs_expect 0 '' vs_admin backup --snapshot early "$T/early.backup"
+vs_unmount
+DATA=$T/early
+vs_expect 0 '' veristore-admin restore "$T/early.backup" "$DATA"
+vs_mount s3=9000,s3-public
+cases restored_snapshot
 vs_unmount

@@ -440,14 +440,17 @@ static void test_lost_attributes_end_public_read(void **state)
 		struct env_mem *m = many_objects(OBJECTS, &last), *to = env_mem_new(2);
 		const struct store_config sc = {.env = env_mem_env(m), .cache_bytes = WORK_CACHE};
 		struct key_pair pair;
-		struct key grant, lost;
+		const char *const names[] = {KEY_XATTR_PUBLIC, KEY_XATTR_POLICY, KEY_XATTR_MARK};
+		struct key grant[3], lost;
 		struct store *s;
 
 		assert_int_equal(store_open(&sc, &(struct store_report){0}, &s), VS_OK);
-		key_u64_name(&grant, KEY_XATTR, OBJECT_ROOT, bytes_text(KEY_XATTR_PUBLIC));
-		assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &grant,
-							   bytes_of(value, 2)),
-				 VS_OK);
+		for (size_t n = 0; n < 3; n++) {
+			key_u64_name(&grant[n], KEY_XATTR, OBJECT_ROOT, bytes_text(names[n]));
+			assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &grant[n],
+								   bytes_of(value, 2)),
+					 VS_OK);
+		}
 		for (uint64_t id = last - 50; id <= last; id++) {
 			key_u64_name(&lost, KEY_XATTR, id, bytes_text("user.s3.private"));
 			assert_int_equal(keyspace_put_from_reserve(store_keyspace(s), &lost,
@@ -460,8 +463,9 @@ static void test_lost_attributes_end_public_read(void **state)
 			key_u64(&lost, KEY_OBJECT, last - OBJECTS / 2);
 		damage_leaf_of(m, &lost);
 		s = save(m, to, &(struct salvage_result){0});
-		assert_int_equal(keyspace_find(store_keyspace(s), &grant, &pair),
-				 loses_attributes ? VS_ERR_NOENT : VS_OK);
+		for (size_t n = 0; n < 3; n++)
+			assert_int_equal(keyspace_find(store_keyspace(s), &grant[n], &pair),
+					 loses_attributes ? VS_ERR_NOENT : VS_OK);
 		assert_int_equal(store_close(s), VS_OK);
 		env_mem_free(to);
 		env_mem_free(m);
