@@ -27,7 +27,7 @@ struct vfs_handle; /* an open file */
 
 /* The prefix of an object's headers, which are not listed, and that of its user metadata. */
 #define VFS_XATTR_HEADER "user.s3."
-#define VFS_XATTR_METADATA "user.s3.x-amz-meta-"
+#define VFS_XATTR_METADATA VFS_XATTR_HEADER "x-amz-meta-"
 /* The first change of the content empties this.  The commit removes it and the user metadata. */
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
 /* The commit also removes these two, which release 0.4.0 stored. */

@@ -49,7 +49,9 @@ def visible():
             assert read(node, "/bucket/d/k") == data and os.listdir(f"{TOP}/m{node}/bucket/d") == ["k"]
             assert settled(lambda: s3[node]("GET", "/bucket/d/k")).body == data
     settled(lambda: s3[2]("DELETE", "/bucket/d/k")).expect(204)
-    assert not any(os.path.exists(f"{TOP}/m{node}/bucket/d") for node in NODES)
+    # The mounts have used the directory, so it stays there, but is not listed.
+    assert [os.listdir(f"{TOP}/m{node}/bucket/d") for node in NODES] == [[]] * 3
+    assert not s3[3]("GET", "/bucket", query={"delimiter": "/"}).expect(200).all("CommonPrefixes")
 
 
 def race(path, condition, mount):

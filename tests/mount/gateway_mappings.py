@@ -139,7 +139,7 @@ def run(s3, key, path, single):
 
 
 def moves(s3, key, path, on_endpoint=True):
-    """A read has all earlier writes and stores.  Without one, or if another mount maps the file, the DELETE is refused."""
+    """A read has all earlier writes and stores.  Without one, or on another node, the DELETE is refused."""
     def copied():
         s3("PUT", key + ".copy", headers={"x-amz-copy-source": key}).expect(200)
         return s3("GET", key + ".copy").body

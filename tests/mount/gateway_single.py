@@ -1,8 +1,6 @@
 """The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
-import base64
 import concurrent.futures
 import contextlib
-import datetime
 import email.utils
 import errno
 import gzip
@@ -201,7 +199,8 @@ def kept_metadata():
     assert served() == set()
 
     put()
-    subprocess.check_call("touch -d @1 k && chmod 600 k && ln k link && mv link n && mv -f n other", shell=True, cwd="kept")
+    subprocess.check_call("touch -d @1 k && chmod 600 k && ln k link && mv link n && mv -f n other",
+                          shell=True, cwd="kept")
     assert served() == {"mtime", "iv"} and os.getxattr("kept/other", "user.s3.x-amz-meta-iv") == b"1"
 
     with open("kept/unpacked", "wb") as f:  # tar sets the attributes before it writes
@@ -1003,7 +1002,8 @@ def late_bodies():
     def withdraw():
         admin(DATA, "key", "delete", client.key["name"])
         if returns:
-            subprocess.run(["veristore-admin", "-s", DATA, "key", "import", client.key["access_key"], "--user", "0", "--read-only"],
+            subprocess.run(["veristore-admin", "-s", DATA, "key", "import", client.key["access_key"],
+                            "--user", "0", "--read-only"],
                            input=client.key["secret_key"].encode(), check=True, capture_output=True)
 
     os.mkdir("late")
