@@ -5,7 +5,7 @@
  * finds its file, like a hard link.  The kernel keeps that directory cached, so these lookups
  * seldom need the root's lock.
  *
- * The reply to a lookup has a size, which could erase a write (V29), or wait for the page of the
+ * The reply to a lookup has a size, which could erase a cached write, or wait for the page of the
  * READ that needs the call.  Then the kernel is made to ignore it, and with it the attributes in
  * other replies under way.
  *

@@ -1,5 +1,5 @@
 #!/bin/bash
-# V28 and V33 when the daemon's thread stalls before it raises the kernel's size.
+# V23 and V28 when the daemon's thread stalls before it raises the kernel's size.
 # test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

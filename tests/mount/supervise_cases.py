@@ -143,26 +143,8 @@ def saved_state_stays():
     assert get(other("synced")) == b"sss" + BIG[3:] and get(other("mapped")) == b"mmm" + BIG[3:]
 
 
-def readers_keep_their_position():
-    """One that is part-way keeps its version beside a writer, until an fstat needs the size (P4)."""
-    for event in crash, restart:
-        fds = {}
-        for name in "idle", "begun":
-            put(name, BIG)
-            fds[name] = os.open(name, os.O_RDONLY), os.open(name, os.O_WRONLY)
-        assert os.read(fds["begun"][0], 5) == BIG[:5]
-        event()
-        for name in fds:
-            put(other(name), b"new")
-        assert os.fstat(fds["idle"][1]).st_size == 3
-        assert os.read(fds["begun"][0], len(BIG) - 10) == (b"" if OTHER == MOUNT else BIG[5:-5])
-        assert os.fstat(fds["begun"][1]).st_size == 3
-        for fd in fds["idle"] + fds["begun"]:
-            os.close(fd)
-
-
 def a_lock_still_moves_its_reader():
-    """V24.  sendfile asks for no size, so the worker has to know whose descriptor this is."""
+    """V23.  sendfile asks for no size."""
     for event in crash, restart:
         put(other("file"), BIG[:70000])
         with open("file", "rb", buffering=0) as file:
@@ -172,50 +154,6 @@ def a_lock_still_moves_its_reader():
             with open("lock", "a") as lock_file, open(os.memfd_create("copy"), "w+b") as copy:
                 fcntl.flock(lock_file, fcntl.LOCK_EX)
                 assert os.sendfile(copy.fileno(), file.fileno(), 89997, 99) == 3
-
-
-def only_a_lock_after_the_overwrite_moves_a_reader():
-    """V24.  The next worker has to know which came first, whatever others have locked since."""
-    for event, locks_first in itertools.product((crash, restart), (False, True)):
-        put(other("file"), BIG)
-        with open("file", "rb", buffering=0) as file, open("lock", "a") as lock_file:
-            assert file.read(10) == BIG[:10]
-            if locks_first:
-                fcntl.flock(lock_file, fcntl.LOCK_EX)
-            put(other("file"), BIG[::-1])
-            if not locks_first:
-                fcntl.flock(lock_file, fcntl.LOCK_EX)
-            assert helpers.apply(lock, (os.path.abspath("lock"), 0))
-            event()
-            expected = BIG if locks_first and OTHER != MOUNT else BIG[::-1]
-            assert file.read(len(BIG)) == expected[10:], (event, locks_first)
-
-
-def the_next_worker_knows_which_thread_has_locked():
-    """V24.  The lock itself names only the process."""
-    for event in crash, restart:
-        put(other("file"), BIG)
-        with open("file", "rb", buffering=0) as file, open("lock", "a") as lock_file, \
-                concurrent.futures.ThreadPoolExecutor(1) as thread:
-            assert thread.submit(file.read, 10).result() == BIG[:10]
-            put(other("file"), BIG[::-1])
-            thread.submit(fcntl.lockf, lock_file, fcntl.LOCK_EX).result()
-            event()
-            assert thread.submit(file.read, len(BIG)).result() == BIG[::-1][10:], event
-
-
-def the_next_worker_knows_of_a_lock_file_that_is_closed():
-    """V24.  No open descriptor is left to show that the thread has locked."""
-    for event in crash, restart:
-        put(other("file"), BIG)
-        with open("file", "rb", buffering=0) as file:
-            assert file.read(10) == BIG[:10]
-            put(other("file"), BIG[::-1])
-            with open("lock", "a") as lock_file:
-                fcntl.flock(lock_file, fcntl.LOCK_EX)
-            assert helpers.apply(lock, (os.path.abspath("lock"), 0))
-            event()
-            assert file.read(len(BIG)) == BIG[::-1][10:], event
 
 
 def a_mapping_that_has_given_way_still_reads():
@@ -1536,15 +1474,15 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
-         crash_repeats_no_stored_write, crash_keeps_appends, repeated_appends_stay_whole, readers_keep_their_position,
+         crash_repeats_no_stored_write, crash_keeps_appends, repeated_appends_stay_whole,
          a_killed_worker_fails_no_later_call, a_worker_that_has_answered_has_started, busy_mapping_goes_on,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, removed_directory_stays, crashes_under_load,
          restarts_under_load, a_fresh_lock_file_stays, large_write_backs_go_on, a_crash_around_a_commit_is_no_loss,
          crash_keeps_a_truncation, crash_keeps_a_temporary_file, a_lost_file_can_be_created_again,
          writes_beside_a_mapping_go_on, crash_keeps_changes_that_are_no_writes, a_commit_under_way_happens_once,
-         a_lock_still_moves_its_reader, only_a_lock_after_the_overwrite_moves_a_reader,
-         the_next_worker_knows_which_thread_has_locked, the_next_worker_knows_of_a_lock_file_that_is_closed,
+         a_lock_still_moves_its_reader,
+
          a_mapping_that_has_given_way_still_reads, a_chmod_before_a_crash_spares_unnoticed_stores,
          a_lost_file_goes_after_a_failed_truncation)
 

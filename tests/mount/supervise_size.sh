@@ -1,5 +1,5 @@
 #!/bin/bash
-# V33: a new worker does not assume that the kernel has the size of a file that grew on another mount.
+# V23: a new worker does not assume that the kernel has the size of a file that grew on another mount.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
