@@ -91,12 +91,13 @@ void client_set_read_only(struct client *c, bool read_only);
 struct client_status {
 	uint64_t session, cluster;
 	bool connected;
-	bool is_refused;     /* no member has taken it in its last round, and one refused it */
-	bool has_majority;   /* as its member last reported */
-	bool may_write;      /* its certificate allows that */
-	uint32_t member;     /* that it is connected to, or was last */
-	uint32_t lease_ms;   /* the member's read lease; 0: none yet */
-	uint32_t session_ms; /* a session expires after so long without a member */
+	bool is_refused;          /* no member has taken it in its last round, and one refused it */
+	uint32_t foreign_replies; /* in a row, from members of another cluster or a restored one */
+	bool has_majority;        /* as its member last reported */
+	bool may_write;           /* its certificate allows that */
+	uint32_t member;          /* that it is connected to, or was last */
+	uint32_t lease_ms;        /* the member's read lease; 0: none yet */
+	uint32_t session_ms;      /* a session expires after so long without a member */
 	char address[MEMBER_ADDR_MAX];
 	char problem[CHANNEL_WHY_MAX]; /* why it is not connected */
 	int64_t clock_ahead_s;         /* of this machine, against the cluster; 0 if unknown */

@@ -157,6 +157,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	if (!m->status)
 		c->member_knows_volumes = !is_old;
 	mutex_lock(&c->mutex);
+	c->stats.foreign_replies = m->status == VS_ERR_CONFIG ? c->stats.foreign_replies + 1 : 0;
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else

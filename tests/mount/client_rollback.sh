@@ -10,7 +10,7 @@ is_refused()
 }
 
 cl_form 1 feature-level=4
-client_start a 1
+client_start a 1 timeout=300
 cl_stop 1
 cp -a "$T/d1" "$T/copy"
 cl_start 1 feature-level=4
@@ -23,3 +23,6 @@ cl_start 1 feature-level=4
 mkdir "$T"/m1/other{1..40} || fail "the copy cannot write"
 client_signal a CONT
 vs_wait 20 is_refused || fail "it attaches: $(client_admin a health)"
+vs_expect 3 'unmount it and mount again' client_admin a health --json
+vs_expect 1 'Input/output error' timeout 60 mkdir "$T/a/new"
+vs_expect 0 '' timeout 60 umount "$T/a"

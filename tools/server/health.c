@@ -711,8 +711,9 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	check_process(0, out);
 	if (!c->connected)
-		health_report(out, NO_MEMBER, 0, "no member serves this client%s%.200s",
-			      *c->problem ? ": " : "", c->problem);
+		health_report(out, c->foreign_replies ? OTHER_CLUSTER : NO_MEMBER, 0,
+			      "no member serves this client%s%.450s", *c->problem ? ": " : "",
+			      c->problem);
 	else if (!c->has_majority)
 		health_report(out, NO_MEMBER, c->member, "node %u (%s) has no majority", c->member,
 			      c->address);

@@ -24,6 +24,10 @@ static const struct {
 		       "check the network and this client's certificate, and run 'veristore-admin "
 		       "health' on the members; the mount resumes by itself, but a revoked client "
 		       "needs 'cert --new-key'"},
+	[OTHER_CLUSTER] = {"no-member", HEALTH_UNAVAILABLE,
+			   "stop the programs that use this mount, unmount it and mount again; "
+			   "what they have not "
+			   "saved is lost, unless the original cluster returns"},
 	[CLIENT_CERTIFICATE] =
 		{"client-certificate", HEALTH_DEGRADED,
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
