@@ -17,7 +17,7 @@ static struct form form;
 static enum fault read_form(struct bytes body, size_t piece_len, struct text *out)
 {
 	enum fault fault = form_init(&form, "multipart/form-data; boundary=b");
-	struct form_limits limits = {1, 1000};
+	struct form_limits limits = {.min_len = 1, .max_len = 1000};
 	struct bytes content;
 	struct auth auth;
 

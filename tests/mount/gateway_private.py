@@ -206,6 +206,12 @@ def copies():
         copy(f"copies/{folder}/a", f"/copies/{folder}/b").expect(200)
         assert readers(folder + "/a") == readers(folder + "/b") == wanted
     assert os.stat("copies/setgid/b").st_mode & 0o777 == 0o644
+    # A copy onto itself that parts a hard link must not open the file to the key's own group.
+    app("PUT", "/copies/linked", b"data").expect(200)
+    shell("cd copies && chgrp 6000 linked && chmod 640 linked && ln linked twin")
+    copy("copies/linked", "/copies/linked", {**REPLACE, "x-amz-meta-a": "1"},
+         new_client("5001:5001", "--umask", "007")).expect(200)
+    assert readers("linked") <= readers("twin") == {"5003:6000"}
     # A folder object cannot close a directory that exists.
     copy("copies/closed/k", "/copies/plain/").expect(403)
     copy("copies/closed/k", "/copies/made/").expect(200)
@@ -262,7 +268,7 @@ def framing():
     for head in ("Content-Length: 0\r\nContent-Length: @", "Content-Length: @\r\nTransfer-Encoding: chunked",
                  "Content-Length : @", "Transfer-Encoding : chunked", "Content-Length:\r\n @",
                  "Transfer-Encoding: gzip, chunked", "Transfer-Encoding: chunked\r\nTransfer-Encoding: identity",
-                 "A: b\rContent-Length: @"):
+                 "A: b\rContent-Length: @", "Content-: @\r\n Length"):
         body = ("0\r\n\r\n" if "Transfer-Encoding:" in head else "") + hidden
         with socket.create_connection(("127.0.0.1", 9000), PATIENCE_S) as sock:
             sock.sendall(f"PUT /a/k HTTP/1.1\r\nHost: a\r\n{head.replace('@', str(len(body)))}\r\n\r\n{body}".encode())

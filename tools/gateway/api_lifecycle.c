@@ -10,7 +10,7 @@
 enum fault api_get_lifecycle(struct api_call *c)
 {
 	api_header(c, "Content-Type", "application/xml");
-	/* The AWS provider of Terraform waits until it reads back the value that it has sent. */
+	/* AWS sends it, and tools that manage buckets compare it with their settings. */
 	api_header(c, API_TRANSITION_HEADER, API_TRANSITION_DEFAULT);
 	return api_get(c, BUCKET_LIFECYCLE, FAULT_NO_LIFECYCLE, &c->reply.body);
 }

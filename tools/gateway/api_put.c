@@ -329,7 +329,7 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers)
 		err = inspect_headers(&c->source, k->key, &c->headers);
-	if (!err && !k->onto_itself)
+	if (!err && !k->keeps_file)
 		err = copy_audience_restrict(&c->sink, &v->attr,
 					     (struct copy_name){k->bucket.id, k->key},
 					     (struct copy_name){c->bucket.id, c->request.key});

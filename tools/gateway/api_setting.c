@@ -29,11 +29,12 @@ static bool is_before(void *deadline_ns, uint64_t done, uint64_t total)
 }
 
 /* A long backup goes on after the reply, and health reports one that fails. */
-static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, struct bytes document)
+static enum vs_err set_access(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
 	uint64_t deadline_ns = files_mono_ns() + BACKUP_WAIT_NS;
 	struct text old = {0};
 	const bool may_withdraw =
+		(which == BUCKET_ACCESS_BLOCK && document.len) ||
 		buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
 		(which == BUCKET_POLICY && !document.len &&
 		 buckets_get(c->actor.fs, c->bucket.id, BUCKET_ACL, &old, NULL)) ||
@@ -71,8 +72,8 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && (fault = check_may_set(c, which)))
 		return fault;
-	return api_fault_or_repeat(c, buckets_is_grant(which)
-					      ? set_grant(c, which, document)
+	return api_fault_or_repeat(c, buckets_is_grant(which) || which == BUCKET_ACCESS_BLOCK
+					      ? set_access(c, which, document)
 					      : buckets_set(&c->actor, c->bucket.id,
 							    c->request.bucket, which, document));
 }

@@ -546,7 +546,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	request_locate(&c->request, method, x->host->domain);
 	if (x->host->access_log)
 		access_log_request_line(&c->request, x->version, &x->request_line);
-	x->is_unframed = request_has_ambiguous_length(&c->request, x->version);
+	x->is_unframed |= request_has_ambiguous_length(&c->request, x->version);
 	if (x->is_unframed)
 		x->fault = c->request.fault ? c->request.fault : FAULT_FRAMING;
 	else

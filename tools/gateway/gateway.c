@@ -204,11 +204,19 @@ static void *on_uri(void *arg, const char *uri, struct MHD_Connection *connectio
 	return exchange_new(&g->host, uri ? uri : "");
 }
 
-static enum MHD_Result on_header(void *request, enum MHD_ValueKind kind, const char *name,
+/*
+ * libmicrohttpd 0.9.75 appends a folded line to the name of its header instead of the value, so
+ * "Content-: 5" and " Length" give it a length that no proxy sees.  It moves such a name behind the
+ * other text of the head, which is the only trace.
+ */
+static enum MHD_Result on_header(void *exchange, enum MHD_ValueKind kind, const char *name,
 				 const char *value)
 {
+	struct exchange *x = exchange;
+
 	(void)kind;
-	request_add_header(request, name, value ? value : "");
+	x->is_unframed |= value && *value && (uintptr_t)value < (uintptr_t)name;
+	request_add_header(&x->call.request, name, value ? value : "");
 	return MHD_YES;
 }
 
@@ -373,7 +381,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 	if (!x->admitted)
 		deadline_ns = suspend_deadline(g, connection);
 	if (!x->begun) {
-		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, &x->call.request);
+		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, x);
 		x->call.growing_upload = &client_of(connection)->upload;
 		x->socket = client_of(connection)->fd;
 		x->version = version;
