@@ -11,7 +11,7 @@
 
 /* Whether it is being killed.  False in a thread that serves no read or write. */
 bool caller_is_dying(void);
-/* 0 if this thread may wait for the bucket; otherwise the age of its request (standby.h). */
+/* 0 if this thread may wait for the bucket; otherwise the age of its request (tier_queue.h). */
 uint32_t caller_haste_ms(void);
 
 #endif

@@ -1,4 +1,4 @@
-#include "fs/fuse/standby.h"
+#include "fs/fuse/tier_queue.h"
 
 #include "engine/base/thread.h"
 #include "fs/fuse/caller.h"
@@ -17,7 +17,7 @@
 
 struct entry {
 	TAILQ_ENTRY(entry) link;
-	struct standby_request request;
+	struct tier_queue_request request;
 	struct rawreq raw;
 	uint64_t since_ns, due_ms;
 	bool was_repeated;
@@ -25,7 +25,7 @@ struct entry {
 	char data[];
 };
 
-struct standby {
+struct tier_queue {
 	struct fs *fs;
 	struct mutex mutex;
 	struct cond changed;
@@ -44,7 +44,7 @@ uint32_t caller_haste_ms(void)
 	return haste_ms && !(hasty_handle && hasty_handle->inode->rebasing) ? haste_ms : 0;
 }
 
-bool standby_set_haste(uint32_t ms)
+bool tier_queue_set_haste(uint32_t ms)
 {
 	const bool was_hasty = haste_ms;
 
@@ -52,7 +52,7 @@ bool standby_set_haste(uint32_t ms)
 	return was_hasty;
 }
 
-static bool attempt(const struct standby_request *r, uint32_t ms)
+static bool attempt(const struct tier_queue_request *r, uint32_t ms)
 {
 	bool answered;
 
@@ -76,7 +76,7 @@ static uint32_t age_ms(const struct entry *e)
 }
 
 /* False: it is still unanswered. */
-static bool retry(struct standby *s, struct entry *e, bool waits)
+static bool retry(struct tier_queue *s, struct entry *e, bool waits)
 {
 	bool answered;
 
@@ -98,7 +98,7 @@ static bool retry(struct standby *s, struct entry *e, bool waits)
 	return answered;
 }
 
-static void insert(struct standby *s, struct entry *e) REQUIRES(s->mutex)
+static void insert(struct tier_queue *s, struct entry *e) REQUIRES(s->mutex)
 {
 	const uint32_t pause_ms = PAUSE_MIN_MS + age_ms(e) / 4;
 	struct entry *older = TAILQ_LAST(&s->entries, entries);
@@ -112,7 +112,7 @@ static void insert(struct standby *s, struct entry *e) REQUIRES(s->mutex)
 		TAILQ_INSERT_HEAD(&s->entries, e, link);
 }
 
-static struct entry *next_due(struct standby *s) REQUIRES(s->mutex)
+static struct entry *next_due(struct tier_queue *s) REQUIRES(s->mutex)
 {
 	struct entry *first = TAILQ_FIRST(&s->entries);
 
@@ -122,19 +122,19 @@ static struct entry *next_due(struct standby *s) REQUIRES(s->mutex)
 	return first;
 }
 
-static void *standby_main(void *arg);
+static void *tier_queue_main(void *arg);
 
 /* Have a thread look at the entries.  False: there is none at all. */
-static bool wake(struct standby *s) REQUIRES(s->mutex)
+static bool wake(struct tier_queue *s) REQUIRES(s->mutex)
 {
 	if (!s->idle && s->threads < THREADS_MAX && !s->closed &&
-	    !pthread_create(&s->thread[s->threads], NULL, standby_main, s))
+	    !pthread_create(&s->thread[s->threads], NULL, tier_queue_main, s))
 		s->threads++;
 	cond_signal(&s->changed);
 	return s->threads > 0;
 }
 
-static void serve_entry(struct standby *s, struct entry *e, bool waits) REQUIRES(s->mutex)
+static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUIRES(s->mutex)
 {
 	bool answered;
 
@@ -156,9 +156,9 @@ static void serve_entry(struct standby *s, struct entry *e, bool waits) REQUIRES
 	}
 }
 
-static void *standby_main(void *arg)
+static void *tier_queue_main(void *arg)
 {
-	struct standby *s = arg;
+	struct tier_queue *s = arg;
 
 	kernel_serves_queue();
 	mutex_lock(&s->mutex);
@@ -183,7 +183,7 @@ static void *standby_main(void *arg)
 }
 
 /* False: memory or threads are short. */
-static bool enqueue(struct standby *s, const struct standby_request *r)
+static bool enqueue(struct tier_queue *s, const struct tier_queue_request *r)
 {
 	const size_t len = r->data ? r->size : 0;
 	struct entry *e = NULL;
@@ -207,17 +207,17 @@ static bool enqueue(struct standby *s, const struct standby_request *r)
 	return e != NULL;
 }
 
-void standby_serve(const struct standby_request *r)
+void tier_queue_serve(const struct tier_queue_request *r)
 {
-	struct standby *s = fuse_glue_of(r->req)->standby;
+	struct tier_queue *s = fuse_glue_of(r->req)->tier_queue;
 
 	if (!attempt(r, 1) && !enqueue(s, r))
 		(void)attempt(r, 0);
 }
 
-enum vs_err standby_new(struct fs *fs, struct standby **out)
+enum vs_err tier_queue_new(struct fs *fs, struct tier_queue **out)
 {
-	struct standby *s = calloc(1, sizeof *s);
+	struct tier_queue *s = calloc(1, sizeof *s);
 
 	if (!s)
 		return VS_ERR_NOMEM;
@@ -229,7 +229,7 @@ enum vs_err standby_new(struct fs *fs, struct standby **out)
 	return VS_OK;
 }
 
-void standby_free(struct standby *s)
+void tier_queue_free(struct tier_queue *s)
 {
 	if (!s)
 		return;

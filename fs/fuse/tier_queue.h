@@ -1,5 +1,6 @@
 /*
- * standby: requests that wait for the bucket or for own_call.h, so that they hold no mount thread.
+ * tier_queue: requests that wait for the bucket or for own_call.h, so that they hold no mount
+ * thread.
  *
  * A request is first attempted in haste: a read of evicted data starts its download, and fails with
  * VS_ERR_INTR.  A few such requests then get a thread that waits, the oldest first.  The others are
@@ -7,14 +8,14 @@
  *
  * Thread rule: thread-safe between new and free.
  */
-#ifndef VS_FS_STANDBY_H
-#define VS_FS_STANDBY_H
+#ifndef VS_FS_TIER_QUEUE_H
+#define VS_FS_TIER_QUEUE_H
 
 #include "fs/fuse/fuse_ops.h"
 
-struct standby_request {
+struct tier_queue_request {
 	/* False: req is unanswered, which is allowed only in haste. */
-	bool (*attempt)(const struct standby_request *r);
+	bool (*attempt)(const struct tier_queue_request *r);
 	fuse_req_t req;
 	fuse_ino_t inode;
 	struct vfs_handle *handle; /* NULL: a file of a snapshot, a stat or an open */
@@ -26,12 +27,12 @@ struct standby_request {
 };
 
 /* VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE standby_new(struct fs *fs, struct standby **out);
+enum vs_err VS_MUST_USE tier_queue_new(struct fs *fs, struct tier_queue **out);
 /* Fails the requests that have no thread, and waits for the others.  s may be NULL. */
-void standby_free(struct standby *s);
+void tier_queue_free(struct tier_queue *s);
 /* Answer this thread's request now or later; r and its data are borrowed for the call. */
-void standby_serve(const struct standby_request *r);
+void tier_queue_serve(const struct tier_queue_request *r);
 /* Change caller_haste_ms for the rest of an attempt.  Returns whether it was in haste. */
-bool standby_set_haste(uint32_t ms);
+bool tier_queue_set_haste(uint32_t ms);
 
 #endif
