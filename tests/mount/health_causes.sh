@@ -16,6 +16,8 @@ s3-certificate|mount/cluster_own_ca.sh
 certificate-revoked|mount/cluster_revoke.sh
 revocation-incomplete|mount/revoke_names.sh
 no-member|mount/client_basic.sh
+standby-unreachable|mount/standby_role.sh
+standby-behind|mount/standby_role.sh
 directory-removed|mount/client_subdirectory.sh
 space-low|mount/health_probes.sh
 lock-lost|mount/client_lost_flock.sh
