@@ -118,16 +118,20 @@ enum vs_err repository_list(struct repository *r, uint64_t series)
 	return err ? err : inventory_finish(&r->inventory);
 }
 
-enum vs_err repository_probe(struct repository *r)
+enum vs_err repository_probe(struct repository *r, bool (*is_own)(void *arg), void *arg)
 {
-	static const char name[] = "probe";
+	static const char name[] = REPOSITORY_PROBE;
+	bool is_loop;
 	enum vs_err err = repository_list(r, 0);
 
 	if (!err)
 		err = repository_put(r, name, bytes_text(name));
 	if (!err)
 		err = compare(r, name, bytes_text(name));
-	return err ? err : repository_remove(r, name);
+	is_loop = !err && is_own(arg);
+	if (!err)
+		err = repository_remove(r, name);
+	return is_loop ? VS_ERR_LOOP : err;
 }
 
 void repository_fini(struct repository *r)

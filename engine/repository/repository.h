@@ -35,8 +35,13 @@ struct repository {
 
 /* Fill the inventory with the backups and parts of a series, or for 0 with the backups of all. */
 enum vs_err VS_MUST_USE repository_list(struct repository *r, uint64_t series);
-/* Write, read and delete a small object. */
-enum vs_err VS_MUST_USE repository_probe(struct repository *r);
+/*
+ * Write, read and delete the small object REPOSITORY_PROBE.  VS_ERR_LOOP: is_own, which is called
+ * while it exists, has found it in the store that is to be backed up.
+ */
+#define REPOSITORY_PROBE "probe"
+enum vs_err VS_MUST_USE repository_probe(struct repository *r, bool (*is_own)(void *arg),
+					 void *arg);
 void repository_fini(struct repository *r);
 
 /* --- reading --- */
@@ -66,7 +71,6 @@ struct repository_job {
 	struct store *store;
 	const struct store_pin *pin;
 	struct backup_id id; /* its number is above those in the inventory */
-	uint64_t history_id; /* for the head */
 	uint64_t key_id;     /* 0: do not encrypt */
 	/* Results. */
 	uint64_t written_bytes, lost_chunks;

@@ -197,8 +197,7 @@ enum vs_err repository_write(struct repository *r, struct repository_job *job)
 			    .manifest.key_id = job->key_id,
 			    .buf = malloc(TRANSFER_PART_MAX)};
 	const struct range_plan plan = {job->store, job->pin, &w.base.index, 0, r->progress};
-	const struct transfer_export_config config = {.id = job->history_id,
-						      .features = FRAME_FEATURES,
+	const struct transfer_export_config config = {.features = FRAME_FEATURES,
 						      .ranges = &w.index,
 						      .lost = count_lost,
 						      .arg = job};

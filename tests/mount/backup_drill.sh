@@ -17,6 +17,7 @@ export HOME=$T no_proxy='*'
 vs_mount "s3=$CL_IP:9000,segment=8M"
 mkdir "$MNT/mybackups" "$MNT/mytier"
 eval "$(vs_admin key create backups --user "$UID" --env)"
+vs_remount "s3=$CL_IP:9000,segment=8M" # with those credentials
 cd "$T" || exit 1
 (umask 077 && openssl rand -hex 32 >files.key)
 
@@ -51,6 +52,7 @@ for node in 1 2 3; do
 done
 
 vs_expect 3 'the tier uses that prefix' cl_admin 1 backup schedule s3://mytier/files -o "tier-endpoint=$ENDPOINT"
+vs_expect 3 'lost with it' vs_admin backup schedule s3://mybackups/own -o "tier-endpoint=$ENDPOINT"
 vs_expect 3 'cannot use' cl_admin 1 backup schedule s3://missing/files -o "tier-endpoint=$ENDPOINT"
 vs_expect 0 "with the tier's key" run 2 schedule
 vs_expect 0 'last good  2' run 3 now

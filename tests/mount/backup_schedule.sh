@@ -1,7 +1,7 @@
 #!/bin/bash
 # Scheduled backups to a directory: retention, sharing, damage, keys, failures and copies.
 # test-suite: long, ci
-# shellcheck disable=SC2317 # functions are called by vs_wait
+# shellcheck disable=SC2317,SC2119,SC2120 # functions are called by vs_wait and vs_expect
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need openssl jq

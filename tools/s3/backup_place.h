@@ -10,6 +10,8 @@
 
 #include "engine/pack/objstore.h"
 
+#define BACKUP_PLACE_FOLDER "scheduled"
+
 static inline bool backup_place_is_bucket(const char *url)
 {
 	return !strncmp(url, "s3://", 5);

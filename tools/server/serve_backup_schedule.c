@@ -1,5 +1,6 @@
 #include "tools/server/serve_backup_schedule.h"
 
+#include "engine/object/object_api.h"
 #include "engine/pack/pack.h"
 #include "engine/repository/repository.h"
 #include "tools/common/mountinfo.h"
@@ -94,6 +95,27 @@ static enum vs_err prepare_directory(const struct admin_commands *c, const char 
 			   "lost with it; name a directory on another disk");
 }
 
+struct probe {
+	const struct admin_commands *daemon;
+	const char *url;
+};
+
+/* Whatever names the endpoint has, an object on one of this file system is a file here. */
+static bool is_in_own_bucket(void *arg)
+{
+	const struct probe *p = arg;
+	char path[OBJSTORE_URL_MAX + sizeof BACKUP_PLACE_FOLDER + sizeof REPOSITORY_PROBE];
+	struct object_path found;
+
+	if (!backup_place_is_bucket(p->url))
+		return false;
+	snprintf(path, sizeof path, "%s/" BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE,
+		 p->url + strlen("s3://"));
+	return !replica_barrier(p->daemon->replica) &&
+	       !object_api_find(store_keyspace(p->daemon->store), bytes_text(path), &found) &&
+	       found.id;
+}
+
 static enum vs_err check_place(const struct admin_commands *c, const struct objstore_address *place,
 			       const struct vs_progress *progress, char *why)
 {
@@ -111,8 +133,10 @@ static enum vs_err check_place(const struct admin_commands *c, const struct objs
 		return err;
 	err = backup_place_open(place, PROBE_MS, &never, &r.objects);
 	if (!err)
-		err = repository_probe(&r);
-	if (err)
+		err = repository_probe(&r, is_in_own_bucket, &(struct probe){c, place->url});
+	if (err == VS_ERR_LOOP)
+		err = refuse(why, "that bucket is in this file system, and would be lost with it");
+	else if (err)
 		snprintf(why, ADMIN_WHY_MAX, "cannot use %.250s: %s", place->url,
 			 *r.why ? r.why : vs_err_text(err));
 	repository_fini(&r);
