@@ -394,11 +394,6 @@ void cluster_close(struct cluster *c)
 	free(c);
 }
 
-struct node *cluster_node(struct cluster *c)
-{
-	return atomic_load(&c->node);
-}
-
 uint64_t cluster_session(const struct cluster *c)
 {
 	return c->session;

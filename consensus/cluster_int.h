@@ -156,6 +156,7 @@ enum vs_err VS_MUST_USE cluster_record(struct cluster *c, uint32_t id, struct no
 
 /* Begin t on the condition that node id has this record; NULL: none. */
 void cluster_txn_if_record(struct txn *t, uint32_t id, const struct node_record *r);
+void cluster_txn_put_record(struct txn *t, uint32_t id, const struct node_record *r);
 /* The node id with which k continues the prefix. */
 uint32_t cluster_id_after(const struct key *prefix, const struct key *k);
 
@@ -178,8 +179,11 @@ void cluster_absence_begin(struct cluster *c);
 void cluster_absence_applied(struct cluster *c, const struct log_record *rec);
 /* This member's session has the mark: take back what can be, and remove it. */
 enum vs_err VS_MUST_USE cluster_return(struct cluster *c);
-/* The leader's duty: suspend and release the sessions of absent members and clients. */
-void cluster_tend_absences(struct cluster *c);
+/*
+ * The leader's duty: suspend and release the sessions of absent members and clients.  Until
+ * is_upgraded, a member is released at once.
+ */
+void cluster_tend_absences(struct cluster *c, bool is_upgraded);
 
 /* --- cluster_identity.c --- */
 
