@@ -129,13 +129,6 @@ static void put_file(struct step *s)
 	object_txn_put(&s->txn, s->id & ~OBJECT_OWNER_BIT, &s->file, &s->raw);
 }
 
-/* Give up what the key stands for, as the end of the session would. */
-static enum vs_err VS_MUST_USE lose(struct step *s)
-{
-	s->loses = true;
-	return object_txn_sweep(s->ks, &s->txn, &s->pair.key);
-}
-
 static enum vs_err VS_MUST_USE move(struct keyspace *ks, struct absence *a, enum absence_state to)
 {
 	struct step s = {.ks = ks, .absence = a};
@@ -168,8 +161,7 @@ struct stamp {
 
 static uint64_t hash_version(const struct object *o)
 {
-	const uint64_t parts[] = {o->content, o->size, (uint64_t)o->mtime_ns,
-				  (uint64_t)object_date(o).time_ns};
+	const uint64_t parts[] = {o->content, o->size, (uint64_t)object_date(o).time_ns};
 	uint8_t bytes[sizeof parts];
 
 	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
@@ -252,12 +244,16 @@ static enum vs_err VS_MUST_USE wake_locks(struct step *s, struct stamp stamp,
 					  struct object_holding holding)
 {
 	const bool owns = s->id & OBJECT_OWNER_BIT, needs_bytes = owns || holding.uses;
+	const bool appends = owns && holding.pid == OBJECT_OWNER_APPENDS;
+	const struct object_owner_filter rivals = {.kinds = appends ? OBJECT_OWNERS_EXCLUSIVE
+								    : OBJECT_OWNERS_ALL,
+						   .except = s->session};
 	uint64_t rival = 0;
 	enum vs_err err = read_stamped_file(s, stamp);
 
 	if (!err && needs_bytes)
-		err = object_find_owner(s->ks, s->id & ~OBJECT_OWNER_BIT, s->session, &rival);
-	if (!err && needs_bytes && (rival || hash_version(&s->file) != stamp.version))
+		err = object_next_owner(s->ks, s->id & ~OBJECT_OWNER_BIT, rivals, &rival);
+	if (!err && needs_bytes && (rival || (!appends && hash_version(&s->file) != stamp.version)))
 		err = VS_ERR_LOST;
 	if (!err)
 		err = object_txn_wake_locks(s->ks, &s->txn, s->id, s->session, &s->is_last);
@@ -293,8 +289,10 @@ static enum vs_err return_holder(struct step *s)
 		err = wake_locks(s, stamp, holding);
 	if (err != VS_ERR_LOST)
 		return err;
-	if (s->id & OBJECT_OWNER_BIT)
-		return lose(s);
+	if (s->id & OBJECT_OWNER_BIT) {
+		s->loses = holding.pid != OBJECT_OWNER_APPENDS; /* appends merge at any time */
+		return object_txn_sweep(s->ks, &s->txn, &s->pair.key);
+	}
 	/* The decision is stored first, because the removal may take the evidence with it. */
 	stamp.flags |= STAMP_LOST;
 	put_stamp(s, stamp);
@@ -401,14 +399,14 @@ static enum vs_err return_pending(struct step *s)
 		err = p.occupant ? VS_ERR_LOST : check_directory(s, p.dir);
 	if (!err)
 		err = restore_version(s);
-	if (err == VS_ERR_LOST && p.occupant != s->id)
-		return lose(s);
+	s->loses = err == VS_ERR_LOST;
+	if (s->loses && p.occupant != s->id)
+		return object_txn_sweep(s->ks, &s->txn, &s->pair.key);
 	if (err && err != VS_ERR_LOST)
 		return err;
 	o->flags &= ~(OBJECT_SUSPENDED | OBJECT_HAD_OWNER);
 	if (err) { /* it stays abandoned, as it may be a lock file */
 		o->saver = 0;
-		s->loses = true;
 	} else {
 		o->flags = (o->flags & ~(uint32_t)OBJECT_ABANDONED) | OBJECT_SHOWN;
 	}

@@ -9,7 +9,7 @@
  *   locks, mappings    dormant (object_lock.h)            one was taken; the file lost its last
  *                                                         name; a mapped file was written
  *   owner records      dormant                            the file was written, or has another
- *                                                         owner
+ *                                                         owner, unless both only append
  *   pending files      abandoned, and without O_EXCL      the name was taken, or its directory
  *                      nameless (object_session.h)        has gone
  *   saved versions     lent to /.recovered                that entry was changed or removed

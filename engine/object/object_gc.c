@@ -232,7 +232,7 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 		if (!(id & OBJECT_OWNER_BIT))
 			return object_txn_unlock_session(ks, t, id, session);
 		/* Owner records change without a version, so none may be left behind. */
-		object_txn_share(t, id, session, false);
+		object_txn_owner(t, id & ~OBJECT_OWNER_BIT, session, false);
 		return VS_OK;
 	case KEY_RECOVERED:
 		return object_txn_recover(ks, t, session, id, true);

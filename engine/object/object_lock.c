@@ -405,8 +405,7 @@ static enum vs_err VS_MUST_USE admit(const struct locks *all, const struct objec
 /* Whether dormant lock l would keep want from being granted, if it were held. */
 static bool would_exclude(const struct object_lock *l, const struct object_lock *want)
 {
-	return overlaps(l, want) || (object_lock_is_mapping(l) && class_of(want) == CLASS_FCNTL) ||
-	       (object_lock_is_mapping(want) && class_of(l) == CLASS_FCNTL && l->write);
+	return overlaps(l, want) || (object_lock_is_mapping(l) && class_of(want) == CLASS_FCNTL);
 }
 
 /* Mark some of the dormant locks in want's way, one for each session.  False: none is left. */
@@ -549,14 +548,12 @@ enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 	return err;
 }
 
-void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool holds)
+void object_txn_share(struct txn *t, uint64_t object, const struct object_lock *l, bool holds)
 {
-	const struct object_lock l = {.session = session};
-
-	(holds ? lock_put : lock_del)(t, object, &l);
+	(holds ? lock_put : lock_del)(t, object, l);
 	if (!holds)
 		forget(t, object);
-	mark(t, object, session, !holds, holds);
+	mark(t, object, l->session, !holds, holds);
 }
 
 /* --- the end and the absence of a session --- */
@@ -666,6 +663,7 @@ static void describe(const struct lock_list *list, uint64_t session, struct obje
 		if (list->v[i].session != session)
 			continue;
 		out->locks |= !list->v[i].usage;
+		out->pid = list->v[i].pid;
 		out->uses |= list->v[i].usage;
 		out->maps |= object_lock_is_mapping(&list->v[i]);
 	}

@@ -89,7 +89,7 @@ enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint
 					bool *is_partial);
 
 /* Add the put or the removal of a lock, without a condition, where all locks are shared ones. */
-void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool holds);
+void object_txn_share(struct txn *t, uint64_t object, const struct object_lock *l, bool holds);
 
 /* *epoch = the session's lock epoch, or 0.  Unless t is NULL, add the condition that it stays. */
 enum vs_err VS_MUST_USE object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session,
@@ -119,6 +119,7 @@ struct object_holding {
 	bool locks; /* flock or fcntl */
 	bool uses;  /* any enum object_usage */
 	bool maps;
+	uint32_t pid; /* of one of them */
 };
 enum vs_err VS_MUST_USE object_lock_holding(struct keyspace *ks, uint64_t object, uint64_t session,
 					    struct object_holding *out);

@@ -1,26 +1,20 @@
 #include "engine/object/object_owner.h"
 #include "engine/base/assert.h"
 
-#define LOCK_KEY_LEN 34u
-#define LOCK_VALUE_LEN 13u
+static void txn_record(struct txn *t, uint64_t file, struct object_lock record, bool owns)
+{
+	vs_assert(record.session && !(file & OBJECT_OWNER_BIT));
+	object_txn_share(t, file | OBJECT_OWNER_BIT, &record, owns);
+}
 
 void object_txn_own(struct txn *t, uint64_t file, uint64_t session, enum object_owner_kind kind)
 {
-	uint8_t value[LOCK_VALUE_LEN] = {0};
-	struct key k = {0};
-
-	object_txn_owner(t, file, session, true);
-	key_u64(&k, KEY_LOCK, file | OBJECT_OWNER_BIT);
-	put_be64(k.b + 10, session);
-	k.len = LOCK_KEY_LEN;
-	put_le32(value + 8, kind);
-	txn_put(t, &k, bytes_of(value, sizeof value));
+	txn_record(t, file, (struct object_lock){.session = session, .pid = kind}, true);
 }
 
 void object_txn_owner(struct txn *t, uint64_t file, uint64_t session, bool owns)
 {
-	vs_assert(session && !(file & OBJECT_OWNER_BIT));
-	object_txn_share(t, file | OBJECT_OWNER_BIT, session, owns);
+	txn_record(t, file, (struct object_lock){.session = session}, owns);
 }
 
 /* A kind of a later release counts as the first. */

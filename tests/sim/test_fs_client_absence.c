@@ -4,6 +4,8 @@
  */
 #include "engine/object/object_absence.h"
 #include "engine/repair/object_check.h"
+#include "engine/snapshot/snapshot_file.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/background/background.h"
 #include "fs/coherence/mapping.h"
 #include "tests/sim/client_group.h"
@@ -339,6 +341,77 @@ static void changed_files_are_lost(void **state)
 	assert_true(recovered_entries());
 }
 
+/* P1: an earlier write must not undo a later one, but appends merge. */
+static void only_appends_follow_the_writes_of_others(void **state)
+{
+	struct vfs_handle *updated = change("u", 0, 1), *log = change("log", VFS_OPEN_APPEND, 1);
+	struct vfs_handle *theirs;
+
+	(void)state;
+	OK(vfs_fsync(g.fs[away], &program, log));
+	OK(put(away, log, SMALL + 1, 'z', 1));
+	OK(put(away, updated, 0, 'z', 1));
+	leave();
+	overwrite_as_b("u");
+	theirs = open_file(&g, B, vfs_handle_id(log), VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	OK(put(B, theirs, SMALL + 1, 'b', 1));
+	OK(vfs_flush(g.fs[B], &program, theirs));
+	vfs_release(g.fs[B], theirs);
+	come_back();
+	assert_int_equal(finish(updated), VS_ERR_LOST);
+	OK(finish(log));
+	expect_file("u", SMALL, 'b', 'u');
+	expect_file("log", SMALL + 3, 'l', 'z');
+}
+
+/* V32 */
+static void a_snapshot_has_what_another_mount_has_not_saved(void **state)
+{
+	struct vfs_handle *h = create("f", VFS_OPEN_TRUNC, LARGE);
+	struct replica *replica = mesh_replica(g.m, g.other);
+	char culprit[REPLICA_MOUNT_NAME_MAX];
+	struct snapshot_record snapshot;
+	struct snapshot_file file;
+	struct keyspace *view;
+
+	(void)state;
+	OK(fs_save_mounts(g.fs[g.other], culprit));
+	OK(snapshot_create(replica_store(replica), bytes_text("s"), SNAPSHOT_MANUAL, true,
+			   &snapshot));
+	OK(put(away, h, LARGE, 'z', LARGE));
+	OK(finish(h));
+	OK(vfs_fresh(g.fs[g.other]));
+	OK(replica_snapshot_open(replica, snapshot.id, &view));
+	OK(snapshot_file_lookup(view, OBJECT_ROOT, bytes_text("f"), &file));
+	assert_int_equal(file.o.size, LARGE);
+	replica_snapshot_close(replica, view);
+}
+
+static void sync_names_an_absent_mount_that_writes(void **state)
+{
+	char culprit[REPLICA_MOUNT_NAME_MAX], name[32];
+
+	(void)state;
+	if (away == A)
+		snprintf(name, sizeof name, "client %016llx", (unsigned long long)g.fs[A]->session);
+	else
+		snprintf(name, sizeof name, "node %u", away);
+	for (uint32_t is_writing = 0; is_writing < 2; is_writing++) {
+		struct vfs_handle *h = is_writing ? create("f", VFS_OPEN_TRUNC, SMALL) : NULL;
+
+		OK(fs_save_mounts(g.fs[B], culprit));
+		leave();
+		OK(fs_save_mounts(g.fs[B], culprit));
+		assert_int_equal(fs_sync_mounts(g.fs[B], culprit), h ? VS_ERR_BUSY : VS_OK);
+		assert_true(!h || strstr(culprit, name));
+		come_back();
+		OK(fs_sync_mounts(g.fs[B], culprit));
+		if (h)
+			vfs_release(g.fs[away], h);
+	}
+	expect_file("f", SMALL, 'n', 'n');
+}
+
 static void a_written_file_loses_its_mapping(void **state)
 {
 	struct vfs_handle *mapped = change("m", VFS_OPEN_MAP, 1);
@@ -453,6 +526,9 @@ int main(void)
 		ON_BOTH(locks_and_mappings_return),
 		ON_BOTH(a_taken_lock_stops_all_changes),
 		ON_BOTH(changed_files_are_lost),
+		ON_BOTH(only_appends_follow_the_writes_of_others),
+		ON_BOTH(a_snapshot_has_what_another_mount_has_not_saved),
+		ON_BOTH(sync_names_an_absent_mount_that_writes),
 		ON_BOTH(a_written_file_loses_its_mapping),
 		ON_CLIENT(an_eviction_releases_a_client),
 		ON_MEMBER(the_next_start_releases_a_member),
