@@ -180,7 +180,8 @@ bool draft_fail_replacement(struct fs *fs, struct inode *i, enum vs_err err)
 	    err == VS_ERR_NOTSUP || err == VS_ERR_LOST)
 		return false;
 	/* Its space is needed at once.  What fails here is left to the end of the session. */
-	if (!aside_end(fs, i, true) && !hold_find(fs, &k, KEY_PENDING_CONTENT, d->content))
+	if (!aside_end(fs, i, vs_err_class(err) != VS_CLASS_SPACE) &&
+	    !hold_find(fs, &k, KEY_PENDING_CONTENT, d->content))
 		(void)!object_sweep_key(fs->keys, &k, NULL);
 	space_freed(fs, d->alloc_bytes);
 	space_forget(fs);

@@ -19,6 +19,7 @@ no-member|mount/client_basic.sh
 standby-unreachable|mount/standby_role.sh
 standby-behind|mount/standby_role.sh
 directory-removed|mount/client_subdirectory.sh
+call-stuck|unit/test_tools_health.c
 space-low|mount/health_probes.sh
 lock-lost|mount/client_lost_flock.sh
 directory-replaced|mount/client_subdirectory.sh

@@ -33,6 +33,8 @@ static const struct row {
 	 .facts.tier = &(struct tier_status){.backups = {.count = 1, .overdue = true}}},
 	{"degraded", "tier-shared", "its running cluster", "without ro", true,
 	 .facts.tier = &(struct tier_status){.state.rival = 1, .backups.read_only = true}},
+	{"degraded", "call-stuck", "(fsync) has not returned for 31 s", "kernel log", true,
+	 .facts.stuck = {"fsync", 31}},
 	{"read-only", "no-space", "full", "delete", true, .facts.full = true},
 	{"read-only", "mounted-read-only", "-o ro", "without ro", true, .facts.read_only = true},
 	{"degraded", "data-damaged", "errors: 2", "backup", true,

@@ -557,6 +557,14 @@ static void check_locks(const char *lost_lock, enum fs_lost_lock scope, bool wit
 			      "this mount has lost the lock on %s, and refuses to change it", file);
 }
 
+/* A node that is unavailable has a better explanation. */
+static void check_calls(struct fs_stuck_call stuck, struct health *h)
+{
+	if (stuck.name && h->state != HEALTH_UNAVAILABLE)
+		health_report(h, CALL_STUCK, 0, "a call (%s) has not returned for %llu s",
+			      stuck.name, (unsigned long long)stuck.seconds);
+}
+
 bool health_is_space_low(uint64_t total_bytes, uint64_t avail_bytes)
 {
 	return avail_bytes < total_bytes / 100 * HEALTH_FREE_PERCENT_MIN;
@@ -637,6 +645,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		health_report(out, TIER_UNAVAILABLE, 0, "the tier is not attached%s",
 			      f->read_only && !f->cluster ? ": tier= needs a mount without ro"
 							  : " yet");
+	check_calls(f->stuck, out);
 	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)
@@ -724,6 +733,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 			out, ROOT_REPLACED, 0,
 			"a snapshot restore moved the mounted directory to /.recovered, where it "
 			"expires");
+	check_calls(f->stuck, out);
 	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
 	check_restart(f->restart_obstacle, out);
 	check_services(f->missing_service, out);

@@ -18,6 +18,7 @@
 #include "consensus/node/node.h"
 #include "engine/repository/schedule.h"
 #include "engine/tier/tier.h"
+#include "fs/fs.h"
 #include "fs/fuse/subdir.h"
 #include "tools/server/dial_failure.h"
 
@@ -39,6 +40,7 @@ struct health_facts {
 	enum vs_err space_error;  /* free space could not be determined */
 	const char *lost_lock;    /* as in fs_stats; may be NULL */
 	enum fs_lost_lock lost_lock_scope;
+	struct fs_stuck_call stuck;
 	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;
 	enum vs_err commit_error;          /* of the most recent commit */
@@ -94,6 +96,7 @@ struct health_client_facts {
 	uint64_t now_s;
 	const char *lost_lock; /* as in fs_stats; may be NULL */
 	enum fs_lost_lock lost_lock_scope;
+	struct fs_stuck_call stuck;
 	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;
 	enum vs_err commit_error;

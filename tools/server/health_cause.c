@@ -111,6 +111,9 @@ static const struct {
 		 "with all of them running, stop them, run 'veristore-admin force-new-cluster "
 		 "DATA_DIR' on one whose files are right, and join the others with empty "
 		 "directories"},
+	[CALL_STUCK] = {"call-stuck", HEALTH_DEGRADED,
+			"check the disk, the kernel log and the daemon's log; if the call never "
+			"returns, kill the daemon and start it again"},
 	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
 		       "check the disk and the kernel log of that node; its daemon exits if a "
 		       "write takes 20 s, so start it again once the disk works"},
