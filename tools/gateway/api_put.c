@@ -401,6 +401,7 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
+	meta_headers_init(&c->headers); /* take_acl uses them before those of the source are read */
 	k.change = &change;
 	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
 	if (k.onto_itself && k.keeps_headers && !k.kind && !request_header(&c->request, META_CLASS))
