@@ -46,6 +46,11 @@ bool replica_is_read_only(struct replica *r)
 	return atomic_load(&r->read_only);
 }
 
+bool replica_is_stranded(struct replica *r)
+{
+	return atomic_load(&r->is_stranded);
+}
+
 bool replica_may_discard(struct replica *r)
 {
 	return !replica_is_read_only(r) && replica_has_leader(r);

@@ -41,6 +41,8 @@ bool replica_clustered(const struct replica *r);
 bool replica_is_remote(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);
+/* Whether waiting is futile, because a client finds only members of another history. */
+bool replica_is_stranded(struct replica *r);
 /* For so long a call that waits ignores handled signals.  A client outlasts a restart too. */
 uint32_t replica_interrupt_ms(const struct replica *r);
 /* Background work that adds or deletes anything asks this first. */

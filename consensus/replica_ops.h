@@ -60,7 +60,7 @@ struct replica {
 	uint64_t session;
 	uint32_t chunk_bytes;
 	bool clustered, remote;
-	_Atomic bool read_only;
+	_Atomic bool read_only, is_stranded;
 	_Atomic uint64_t sessions_lost;
 	_Atomic int64_t dead_floor; /* the dead counter at which nothing would be reclaimable */
 };

@@ -48,10 +48,7 @@ static bool is_overdue(struct client *c, struct attempt *a) REQUIRES(c->mutex)
 	/* The member's wait for the tier may have taken all of the time. */
 	if (a->call->kind == WIRE_READ && a->began_ms < c->monitor.tier_moved_ms)
 		a->began_ms = c->monitor.tier_moved_ms;
-	/* Between two such replies, no member of its own cluster has answered. */
-	if (c->stats.foreign_replies > 1)
-		return true;
-	return a->call->once || now >= a->began_ms + c->cfg.timeout_ms ||
+	return a->call->once || c->base.is_stranded || now >= a->began_ms + c->cfg.timeout_ms ||
 	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS &&
 		now >= c->hurry_ms + c->hurry_patience_ms);
 }

@@ -158,6 +158,8 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 		c->member_knows_volumes = !is_old;
 	mutex_lock(&c->mutex);
 	c->stats.foreign_replies = m->status == VS_ERR_CONFIG ? c->stats.foreign_replies + 1 : 0;
+	/* Between two such replies, no member of its own cluster has answered. */
+	c->base.is_stranded = c->stats.foreign_replies > 1;
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else

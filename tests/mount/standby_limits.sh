@@ -76,7 +76,8 @@ CL_NO_MOUNT=1 cl_join 2
 cl_logged 1 'snapshot transfer to node 2 started'
 rm "$T"/m1/[abc]
 vs_wait 40 has_space $((64 << 20)) || fail "the transfer keeps the space: $(df "$T/m1")"
-[ "$(cl_number 1 node2_lag_bytes)" != 0 ] || fail "the transfer has ended too early for this check"
+cl_await_health "$T/d1" "standby 2 ($(cl_addr 2)) is"
+vs_expect 3 standby-behind cl_admin 1 health --json
 vs_expect 0 '' tc qdisc del dev near root
 recovers 'while it is down'
 
