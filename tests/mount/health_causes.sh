@@ -17,7 +17,7 @@ certificate-revoked|mount/cluster_revoke.sh
 revocation-incomplete|mount/revoke_names.sh
 no-member|mount/client_basic.sh
 standby-unreachable|mount/standby_role.sh
-standby-behind|mount/standby_role.sh
+standby-behind|mount/standby_limits.sh
 directory-removed|mount/client_subdirectory.sh
 call-stuck|unit/test_tools_health.c
 space-low|mount/health_probes.sh
