@@ -1,5 +1,5 @@
 #!/bin/bash
-# What a restore replaces is not deleted for one node's full disk, under a writer, or in silence.
+# What a restore replaces is not deleted for one node's full disk, under a reader, or in silence.
 # test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -31,7 +31,7 @@ vs_expect 0 'space is short' vs_admin snapshot restore s f
 head -c 8M /dev/urandom 2>/dev/null >"$MNT/more"
 vs_wait 60 grep -q 'VS2010.*space is short' "$DATA/veristore.log" || fail "the deletion is not logged"
 
-# A file that is being created in the root is no obstacle, unless it has a name that is restored.
+# A file that is being created in the root is no obstacle.
 rm "$MNT"/{fill,more,f}
 perl -e 'open(F, ">", $ARGV[0]) or die $!; sleep 600' "$MNT/new" &
 vs_wait 60 test -e "$MNT/new" || fail "the writer does not start"
@@ -62,9 +62,9 @@ cl_start 3 recovered=0 &
 cl_start 2 recovered=0
 wait
 vs_wait 60 cp "$SELF" "$T/m2/q/log" || fail "cannot write"
-exec 7>>"$T/m2/q/log"
+exec 7<"$T/m2/q/log"
 vs_expect 0 '' cl_admin 1 snapshot restore s q
 vs_wait 60 is_gone "$T/m1/.recovered/*/q" || fail "nothing expires"
 cl_logged 1 'they have expired'
-echo more | dd conv=fsync status=none >&7 || fail "the open file is no longer usable"
-exec 7>&-
+cmp "$SELF" - <&7 || fail "the open file is no longer readable"
+exec 7<&-
