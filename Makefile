@@ -156,7 +156,7 @@ $(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
 $(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
-	$(link) $(FUSE_LIBS) $(LIBS)
+	$(link) $(TOOL_LIBS) $(LIBS)
 ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
 	@ln -sf ../release/veristore-sim build/bin/veristore-sim
@@ -166,7 +166,7 @@ $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/te
 $(B)/tests/unit/test_env_posix: LINK_FLAGS += -Wl,--wrap=pread64,--wrap=pwritev64
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
-	$(link) -lcmocka $(FUSE_LIBS) $(LIBS)
+	$(link) -lcmocka $(TOOL_LIBS) $(LIBS)
 $(TESTS_TOOLS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(TOOL_LIBS) $(LIBS)
 ifeq ($(VARIANT),fuzz)
