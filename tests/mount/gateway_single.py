@@ -101,7 +101,8 @@ def files():
         s3("PUT", "/files/" + key).expect(400)
     for key in "a/b", "a-b", "empty/", "k", "kept/x", "odd<&\x01\udcff", "missing":
         s3("DELETE", "/files/" + key).expect(204)
-    assert os.listdir("files") == ["kept"]
+    assert sorted(os.listdir("files")) == ["a", "kept"] and not os.listdir("files/a")  # the mount has used "a"
+    os.rmdir("files/a")
     s3("PUT", "/files/kept/left/over").expect(200)
     s3("DELETE", "/files").expect(409, "BucketNotEmpty")
     os.rename("files/kept/left", "files/left")
@@ -1118,8 +1119,9 @@ def adopted():
         s3("PUT", f"/adopted/{name}/k").expect(200)
         change("adopted/" + name)
         s3("DELETE", f"/adopted/{name}/k").expect(204)
-    assert sorted(os.listdir("adopted")) == ["acl", "mode", "owner", "xattr"]
+    assert sorted(os.listdir("adopted")) == sorted(changes)  # the mount has used them all
     if os.getuid() == 0:
+        assert [name for name in changes if "trusted.veristore.made" in os.listxattr("adopted/" + name)] == ["time"]
         os.setxattr("adopted/mode", "trusted.veristore.made", b"")
         assert os.listxattr("adopted/mode") == ["trusted.veristore.digest"]
     s3("HEAD", "/adopted/mode/").expect(404)
