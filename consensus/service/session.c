@@ -303,16 +303,16 @@ enum vs_err session_end_former(struct keyspace *ks, uint64_t id, enum session_en
 	return propose(ks, &t);
 }
 
-/* Begin t with the end of the attachment s, after which no proposal of it takes effect. */
-static void txn_detach(struct txn *t, const struct session *s)
+/* Begin t with the end of that attachment, after which no proposal of it takes effect. */
+static void txn_detach(struct txn *t, const struct session *attached)
 {
 	static const char *const prefixes[] = {RECORD_KEY, ERA_KEY, PROTOCOL_KEY};
 	struct key k;
 
 	txn_init(t);
-	txn_if_record(t, s);
+	txn_if_record(t, attached);
 	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
-		make_key(&k, prefixes[i], s->id);
+		make_key(&k, prefixes[i], attached->id);
 		txn_del(t, &k);
 	}
 }

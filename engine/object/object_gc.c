@@ -250,9 +250,9 @@ enum vs_err object_find_abandoned(struct keyspace *ks, const struct key *k)
 					? object_get(ks, get_be64(k->b + 9), &raw, &o)
 					: VS_ERR_NOENT;
 
-	if (err)
-		return err;
-	return object_is_abandoned(&o) && (o.flags & OBJECT_EXCLUSIVE) ? VS_OK : VS_ERR_NOENT;
+	if (!err && !(o.flags & OBJECT_EXCLUSIVE))
+		return VS_ERR_NOENT;
+	return err || object_is_abandoned(&o) ? err : VS_ERR_NOENT;
 }
 
 /* Whether k is the 'P' key of a file that an eviction has abandoned for good. */
