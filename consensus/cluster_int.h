@@ -95,7 +95,7 @@ struct cluster {
 	struct identity identity;
 	bool identity_dirty;
 	uint64_t lags_saved_ms;    /* the time of the measurement in LAG_FILE, by store_mono_ns */
-	uint32_t lags_saved_shape; /* changes when a standby comes, goes or has first caught up */
+	uint32_t lags_saved_shape; /* changes when a standby comes, goes, catches up or stalls */
 	bool rolled_back;          /* a peer said so; the node is about to restart */
 
 	struct mutex mutex;

@@ -8,6 +8,8 @@
 /* A standby's file says how old its state is.  The others only bridge a restart. */
 #define STANDBY_SAVE_MS 900u
 #define MEMBER_SAVE_MS 60000u
+/* With an older index, a restarted member would think that the standby is beyond its log. */
+#define STALLED_MS 2000u
 
 enum vs_err cluster_standby_begin(struct cluster *c)
 {
@@ -58,7 +60,7 @@ void cluster_standby_save_lags(struct cluster *c)
 	node_lags(atomic_load(&c->node), &lags);
 	measured_ms = store_mono_ns(c->store) / 1000000 - lags.age_ms;
 	for (uint32_t i = 0; i < lags.count; i++)
-		shape += 1 + lags.lag[i].is_dated;
+		shape = shape * 5 + 1 + lags.lag[i].is_dated + 2 * (lags.lag[i].ms > STALLED_MS);
 	if (c->is_standby && !dates_own_state(c, &lags))
 		return;
 	if (shape == c->lags_saved_shape &&
