@@ -63,7 +63,8 @@ def applied_index():
 def documents():
     """What is not understood is refused as a whole."""
     s3("PUT", "/data").expect(200)
-    abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
+    abort = ("<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
+             "</AbortIncompleteMultipartUpload>")
     for document, status, code in (
             (rule("", "<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>" + days(9)),
              501, "NotImplemented"),

@@ -194,7 +194,8 @@ def copies():
         shell(f"setfacl --set {permissions} copies/{source}")
         allowed = readers(source)
         for target in "plain/new", "inherits/new", "setgid/new", "plain/open", "plain/foreign":
-            for send in (lambda path: copy("copies/" + source, path), lambda path: in_parts(path, {}, "copies/" + source)):
+            for send in (lambda path: copy("copies/" + source, path),
+                         lambda path: in_parts(path, {}, "copies/" + source)):
                 shell("cd copies && rm -f */new && install -m 644 -o 5001 -g 5001 /dev/null plain/open && "
                       "install -m 666 -o 5004 /dev/null plain/foreign")
                 send("/copies/" + target).expect(200)
@@ -300,7 +301,8 @@ def prefixes():
     os.symlink("..", "shared/team/up")
     for key in "secret", "/secret", "team2/k", "team/../secret", "team/up/secret":
         assert team("GET", "/shared/" + key).status in (403, 404)
-        for reply in copy("shared/" + key, "/shared/team/c", client=team), in_parts("/shared/team/c", {}, "shared/" + key, team):
+        for reply in (copy("shared/" + key, "/shared/team/c", client=team),
+                      in_parts("/shared/team/c", {}, "shared/" + key, team)):
             assert reply.status in (400, 403, 404)
     assert team.keys("/shared", prefix="team/") == ["team/k"] and team.keys("/shared", prefix="team/../") == []
     for prefix in "", "team":

@@ -9,7 +9,7 @@ cd "$T" || exit 1
 
 PUBLIC=s3=$CL_IP:9001,s3-public
 
-publish() # BUCKET
+publish() # BUCKET: its listing
 {
 	mkdir "$MNT/$1"
 	echo text >"$MNT/$1/file"
@@ -53,16 +53,16 @@ vs_unmount
 
 DATA=$T/from-bucket
 vs_mount "ro,$PUBLIC"
-vs_expect 0 text curl -fsS "http://$CL_IP:9001/kept/file"
-vs_expect 22 '' curl -fsS "http://$CL_IP:9001/removed/file"
-vs_expect 22 '' curl -fsS "http://$CL_IP:9001/moved/file"
+vs_expect 0 '<Key>file</Key>' curl -fsS "http://$CL_IP:9001/kept"
+vs_expect 22 '' curl -fsS "http://$CL_IP:9001/removed"
+vs_expect 22 '' curl -fsS "http://$CL_IP:9001/moved"
 vs_unmount
 grep -q withdrawn first.out || fail "no warning for an earlier backup: $(cat first.out)"
 
 DATA=$T/from-snapshot
 vs_mount "$PUBLIC"
 vs_expect 0 text cat "$MNT/removed/file"
-vs_expect 22 403 curl -fsS "http://$CL_IP:9001/removed/file"
+vs_expect 22 403 curl -fsS "http://$CL_IP:9001/removed"
 vs_unmount
 
 # A detached tier cannot renew the backups that it retains.
