@@ -94,7 +94,7 @@ static enum vs_err VS_MUST_USE confirm_rules(struct run *r)
 	const struct schedule *s = &r->lifecycle.schedule;
 	struct actor *a = r->actor;
 	struct text document = {0};
-	struct files_attr dir;
+	struct files_attr dir = {.id = 0};
 	enum vs_err err = actor_yield(a);
 
 	if (!err)
