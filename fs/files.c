@@ -294,11 +294,11 @@ enum vs_err files_change_mode_at(struct fs *fs, const struct files_user *user, u
 	return vfs_change_mode_at(fs, &c, id, top, below, change);
 }
 
-enum vs_err files_make_hidden_root(struct fs *fs, const struct files_user *user)
+enum vs_err files_make_hidden_root(struct fs *fs, const struct files_user *user, uint64_t id)
 {
 	struct vfs_call c = call_of(user);
 
-	return vfs_make_hidden_root(fs, &c);
+	return vfs_make_hidden_root(fs, &c, id);
 }
 
 enum vs_err files_set_mtime(struct fs *fs, const struct files_user *user, uint64_t id,

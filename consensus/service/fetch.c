@@ -293,12 +293,13 @@ static void fetch_reply(struct fetch *f, const struct wire_message *request)
 	wire_flush(c->wire);
 }
 
-/* Of the keys that are not cached, clients need snapshots, the garbage queue and volumes. */
+/* Of the keys that are not cached, clients need snapshots, the garbage queue, volumes and holds. */
 static bool may_read(const struct key *prefix, uint64_t snapshot)
 {
 	return wire_cached_prefix(key_bytes(prefix)) ||
 	       (!snapshot && (prefix->b[0] == KEY_SNAPSHOT || prefix->b[0] == KEY_GARBAGE ||
-			      prefix->b[0] == KEY_VOLUME || prefix->b[0] == KEY_USAGE));
+			      prefix->b[0] == KEY_VOLUME || prefix->b[0] == KEY_USAGE ||
+			      prefix->b[0] == KEY_UNLINKED));
 }
 
 void serve_fetch(struct connection *c, const struct wire_message *request)

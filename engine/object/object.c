@@ -267,13 +267,13 @@ static void txn_new_root(struct txn *t, uint64_t id, struct object *root, int64_
 	object_txn_put(t, id, root, NULL);
 }
 
-void object_txn_hidden_root(struct txn *t, uint64_t cookie, int64_t now_ns)
+void object_txn_hidden_root(struct txn *t, uint64_t id, uint64_t cookie, int64_t now_ns)
 {
-	const struct object_entry self = {OBJECT_HIDDEN_ROOT, cookie, S_IFDIR >> 12};
+	const struct object_entry self = {id, cookie, S_IFDIR >> 12};
 	struct object root = {.mode = S_IFDIR | 0700, .nlink = 3, .entries = 1};
 
-	txn_new_root(t, OBJECT_HIDDEN_ROOT, &root, now_ns);
-	object_txn_entry(t, OBJECT_HIDDEN_ROOT, bytes_text("."), &self);
+	txn_new_root(t, id, &root, now_ns);
+	object_txn_entry(t, id, bytes_text("."), &self);
 }
 
 enum vs_err object_format(struct keyspace *ks, uint32_t uid, uint32_t gid, uint32_t mode)

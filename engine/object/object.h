@@ -31,7 +31,7 @@
 #ifndef VS_ENGINE_OBJECT_H
 #define VS_ENGINE_OBJECT_H
 
-#include "engine/store/keyspace.h"
+#include "engine/store/volume_record.h"
 
 #define OBJECT_ROOT 1u
 #define OBJECT_RECOVERED_ROOT 2u /* optional, and without an entry */
@@ -127,6 +127,12 @@ enum vs_err VS_MUST_USE object_dirent_decode(struct bytes key, struct bytes v,
 void object_extent_encode(const struct object_extent *e, uint8_t out[OBJECT_EXTENT_BYTES]);
 enum vs_err VS_MUST_USE object_extent_decode(struct bytes key, struct bytes v,
 					     struct object_extent *out);
+
+/* The directory at the top of a volume, or of the files that are in none. */
+static inline uint64_t object_top_of(uint64_t volume)
+{
+	return volume ? volume : OBJECT_ROOT;
+}
 
 /* Take the first name off a path; empty at the end. */
 struct bytes object_path_next(struct bytes *path);
@@ -294,7 +300,7 @@ enum vs_err VS_MUST_USE object_first_key(struct keyspace *ks, const struct key *
 					 struct key *k);
 
 /* Its only name is "." in itself, so the checks of every release find it in order. */
-void object_txn_hidden_root(struct txn *t, uint64_t cookie, int64_t now_ns);
+void object_txn_hidden_root(struct txn *t, uint64_t id, uint64_t cookie, int64_t now_ns);
 /* Make the root bucket (id 1) of a new store. */
 enum vs_err VS_MUST_USE object_format(struct keyspace *ks, uint32_t uid, uint32_t gid,
 				      uint32_t mode);

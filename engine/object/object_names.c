@@ -2,6 +2,7 @@
 #include "engine/object/object_names.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_recover.h"
 #include "engine/store/snapshot_catalog.h"
 
 #include <stdio.h>
@@ -243,11 +244,13 @@ enum vs_err object_path_of(struct store *s, const struct store_pin *pin, uint64_
 	path[at] = 0;
 	fits = prepend(path, &at, name, true);
 	for (int depth = 0; !err && fits && bucket != OBJECT_ROOT && depth < DEPTH_MAX; depth++) {
-		if (bucket == OBJECT_RECOVERED_ROOT) {
-			(void)prepend(path, &at, bytes_of(".recovered", 10), false);
-			break;
+		if (object_is_recovered_root(store_keyspace(s), bucket)) {
+			fits = prepend(path, &at, bytes_of(".recovered", 10), false);
+			bucket = object_recovered_root(bucket).parent;
+			continue;
 		}
-		if (bucket == OBJECT_HIDDEN_ROOT) {
+		if (bucket == OBJECT_HIDDEN_ROOT ||
+		    volume_has_at(store_keyspace(s), bucket, OBJECT_HIDDEN_ROOT)) {
 			(void)prepend(path, &at, bytes_text("(uploads)"), false);
 			break;
 		}

@@ -129,27 +129,29 @@ static bool find_name(struct keyspace *ks, uint64_t id, uint64_t dir, struct com
 	return c->len;
 }
 
-/* False: there is none, and *p names the file by its inode number. */
-static bool find_path(struct keyspace *ks, const struct object_aside *a, struct path *p)
+/* The path below directory top.  False: there is none, and *p names the file by its inode number.
+ */
+static bool find_path(struct keyspace *ks, const struct object_aside *a, uint64_t top,
+		      struct path *p)
 {
 	uint64_t id = a->file;
 	struct object dir = {.parent = a->dir};
 	struct object_raw raw;
 
-	for (p->count = 0; id != OBJECT_ROOT && p->count < DEPTH_MAX - 1; p->count++) {
+	for (p->count = 0; id != top && p->count < DEPTH_MAX - 1; p->count++) {
 		struct component *c = &p->at[p->count];
 
 		if (!find_name(ks, id, dir.parent, c) || object_get(ks, c->dir, &raw, &dir))
 			break;
 		id = c->dir;
 	}
-	if (id != OBJECT_ROOT) {
+	if (id != top) {
 		p->count = 1;
 		p->at->len = (uint16_t)snprintf(p->at->name, sizeof p->at->name, "inode-%llu",
 						(unsigned long long)a->file);
 	}
-	p->at[p->count++] = (struct component){.id = OBJECT_ROOT};
-	return id == OBJECT_ROOT;
+	p->at[p->count++] = (struct component){.id = top};
+	return id == top;
 }
 
 void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap)
@@ -158,7 +160,7 @@ void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char
 	size_t len = 0;
 
 	snprintf(text, cap, "inode %llu", (unsigned long long)file);
-	if (p && find_path(ks, &(struct object_aside){.file = file, .dir = dir}, p))
+	if (p && find_path(ks, &(struct object_aside){.file = file, .dir = dir}, OBJECT_ROOT, p))
 		for (uint32_t n = p->count - 1; n-- && len < cap;)
 			len += (size_t)snprintf(text + len, cap - len, "/%.*s", p->at[n].len,
 						p->at[n].name);
@@ -167,12 +169,12 @@ void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char
 
 /* --- directories of /.recovered --- */
 
-struct object object_recovered_root(void)
+struct object object_recovered_root(uint64_t id)
 {
 	return (struct object){.flags = OBJECT_IN_RECOVERED,
 			       .mode = S_IFDIR | 0755,
 			       .nlink = 2,
-			       .parent = OBJECT_ROOT};
+			       .parent = object_top_of(id - OBJECT_RECOVERED_ROOT)};
 }
 
 /* Add a new object o under c's name in dir, with the ACL of c's object if o has the flag. */
@@ -183,7 +185,7 @@ static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
 	uint8_t value[TREE_VALUE_MAX - 16];
 	size_t len = 0;
-	enum vs_err err = keyspace_new_ids(ks, 3, &e.object);
+	enum vs_err err = volume_new_ids_beside(ks, dir, 3, &e.object);
 
 	if (!err && (o->flags & OBJECT_HAS_ACL)) {
 		if (object_xattr_get(ks, c->id, name, value, sizeof value, &len) ||
@@ -216,8 +218,8 @@ static enum vs_err txn_mirror(struct keyspace *ks, struct txn *t, uint64_t paren
 	enum vs_err err = object_get(ks, parent, &raw, &o);
 
 	key_u64(&k, KEY_OBJECT, parent);
-	if (err == VS_ERR_NOENT && parent == OBJECT_RECOVERED_ROOT) {
-		o = object_recovered_root();
+	if (err == VS_ERR_NOENT && object_is_recovered_root(ks, parent)) {
+		o = object_recovered_root(parent);
 		txn_if_absent(t, &k);
 		object_txn_put(t, parent, &o, NULL);
 		return VS_OK;
@@ -276,7 +278,7 @@ static void name_after_time(struct component *c, time_t now, uint32_t suffix)
 }
 
 /* Create TIME/PATH without its last component.  If the path is taken, TIME gets a suffix. */
-static enum vs_err make_dirs(struct keyspace *ks, struct path *p, uint64_t *dir)
+static enum vs_err make_dirs(struct keyspace *ks, uint64_t volume, struct path *p, uint64_t *dir)
 {
 	struct component *top = &p->at[p->count - 1];
 	time_t now = (time_t)(keyspace_agreed_ns(ks) / 1000000000u);
@@ -285,7 +287,7 @@ static enum vs_err make_dirs(struct keyspace *ks, struct path *p, uint64_t *dir)
 
 	for (uint32_t suffix = 0; err == VS_ERR_EXIST; suffix++) {
 		name_after_time(top, now, suffix);
-		*dir = OBJECT_RECOVERED_ROOT;
+		*dir = volume + OBJECT_RECOVERED_ROOT;
 		err = VS_OK;
 		for (uint32_t n = p->count - 1; n && !err; n--)
 			err = enter_mirror(ks, dir, &p->at[n]);
@@ -301,12 +303,15 @@ enum vs_err object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t
 				char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out)
 {
 	time_t now = (time_t)(keyspace_agreed_ns(ks) / 1000000000u);
-	struct component c = {.id = OBJECT_ROOT};
-	uint64_t mirror = OBJECT_RECOVERED_ROOT;
+	uint64_t volume;
+	enum vs_err err = volume_of(ks, dir, &volume);
+	struct component c = {.id = object_top_of(volume)};
+	uint64_t mirror = volume + OBJECT_RECOVERED_ROOT;
 	struct object_entry e;
 	struct bytes name;
-	enum vs_err err = VS_OK;
 
+	if (volume)
+		(void)object_path_next(&path);
 	for (uint32_t suffix = 0; !err; suffix++) {
 		name_after_time(&c, now, suffix);
 		err = object_lookup(ks, mirror, bytes_of(c.name, c.len), &e);
@@ -343,16 +348,19 @@ enum vs_err object_recover_subdir(struct keyspace *ks, uint64_t dir, struct byte
 	return enter_mirror(ks, mirror, &c);
 }
 
-enum vs_err object_txn_seal_begin(struct keyspace *ks, struct txn *t)
+enum vs_err object_txn_seal_begin(struct keyspace *ks, struct txn *t, uint64_t beside)
 {
 	struct object_raw raw;
 	struct object o;
-	enum vs_err err = object_get(ks, OBJECT_RECOVERED_ROOT, &raw, &o);
+	uint64_t volume;
+	enum vs_err err = volume_of(ks, beside, &volume);
 
+	if (!err)
+		err = object_get(ks, volume + OBJECT_RECOVERED_ROOT, &raw, &o);
 	if (err)
 		return err;
 	o.change++;
-	object_txn_put(t, OBJECT_RECOVERED_ROOT, &o, &raw);
+	object_txn_put(t, volume + OBJECT_RECOVERED_ROOT, &o, &raw);
 	return VS_OK;
 }
 
@@ -422,7 +430,7 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 		r->file.flags &= ~(uint32_t)OBJECT_INLINE;
 		r->file.tail = bytes_of(NULL, 0);
 		r->file.size = r->file.alloc_bytes = 0;
-		return keyspace_new_ids(ks, 1, &r->file.content);
+		return volume_new_ids_beside(ks, r->aside.file, 1, &r->file.content);
 	}
 	if (r->aside.kind == ASIDE_PENDING) {
 		key_u64(&k, KEY_OBJECT, r->id);
@@ -448,14 +456,17 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 {
 	struct object *o = &r->version;
 	struct aside_place *place = &r->aside.moved;
-	enum vs_err err;
+	uint64_t volume;
+	enum vs_err err = volume_of(ks, r->aside.file, &volume);
 
+	if (err)
+		return err;
 	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
 	o->mode &= S_IFREG | 0777;
 	o->nlink = 1;
 	o->session = o->parent = o->saver = 0;
 	o->entries = 0; /* the old date (object_date.h) could pass for a write after the recovery */
-	if (!find_path(ks, &r->aside, &r->path)) {
+	if (!find_path(ks, &r->aside, object_top_of(volume), &r->path)) {
 		o->flags &= OBJECT_INLINE;
 		o->mode = S_IFREG | 0600;
 		o->uid = o->gid = 0;
@@ -466,13 +477,23 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 		o->mode &= S_IFREG | S_IRWXU;
 	}
 	place->change = o->change;
-	err = make_dirs(ks, &r->path, &place->dir);
+	err = make_dirs(ks, volume, &r->path, &place->dir);
 	return err ? err : txn_create(ks, t, place->dir, r->path.at, o, &place->object);
+}
+
+/* It gives out no ids any more, so a recovery there would stop the sweep. */
+static bool is_in_deleted_volume(struct keyspace *ks, uint64_t id)
+{
+	struct volume v;
+
+	return !volume_of(ks, id, &v.id) && v.id && !volume_get(ks, v.id, &v) &&
+	       v.state == VOLUME_DELETING;
 }
 
 static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
-	const enum vs_err err = txn_detach(ks, t, r);
+	const enum vs_err err =
+		is_in_deleted_volume(ks, r->aside.file) ? VS_ERR_NOENT : txn_detach(ks, t, r);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -643,6 +664,6 @@ static enum vs_err remove_empty_dir(struct keyspace *ks, uint64_t *dir, bool is_
 
 void object_remove_empty_recovered_dirs(struct keyspace *ks, uint64_t dir, bool is_visible)
 {
-	while (dir != OBJECT_RECOVERED_ROOT && !remove_empty_dir(ks, &dir, is_visible))
+	while (!object_is_recovered_root(ks, dir) && !remove_empty_dir(ks, &dir, is_visible))
 		;
 }

@@ -14,6 +14,9 @@
  * Each directory below it has the owner, mode and ACL of the one it stands for, and that
  * one's id in rdev.  So it gives no user more access than the original path did.
  *
+ * Each volume has such a directory of its own, whose entries stand for the volume's directory.  So
+ * no file leaves its volume.
+ *
  * A snapshot restore moves what it replaces there.  Those files and directories are the originals.
  * They are *sealed* with the flag OBJECT_IN_RECOVERED, so that a program which still uses one gets
  * an error when it writes to it or adds an entry.
@@ -90,7 +93,8 @@ void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char
 
 /*
  * Create a new directory /.recovered/TIME, and below it those that stand for path, which leads
- * from the root to directory dir.  *out is the last.  VS_ERR_NOTDIR: the path no longer leads
+ * from the root to directory dir.  *out is the last.  In a volume, they are in its .recovered.
+ *  VS_ERR_NOTDIR: the path no longer leads
  * there; VS_ERR_COND: try again.
  */
 enum vs_err VS_MUST_USE object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t dir,
@@ -104,16 +108,23 @@ enum vs_err VS_MUST_USE object_recover_subdir(struct keyspace *ks, uint64_t dir,
 /*
  * A seal adds to the record instead of replacing it, so that a program that keeps changing the
  * object cannot hold it off.  It must be added only once: object_txn_seal_begin orders t among
- * the transactions that seal, and each record o is read after that.
+ * the transactions that seal, and each record o is read after that.  `beside` is any id of their
+ * volume.
  */
-enum vs_err VS_MUST_USE object_txn_seal_begin(struct keyspace *ks, struct txn *t);
+enum vs_err VS_MUST_USE object_txn_seal_begin(struct keyspace *ks, struct txn *t, uint64_t beside);
 void object_txn_seal(struct txn *t, uint64_t id, const struct object *o);
 
 /* *bytes = the sum of the content's extents. */
 enum vs_err VS_MUST_USE object_count_allocated(struct keyspace *ks, uint64_t content,
 					       uint64_t *bytes);
 
-/* The record of /.recovered before its first entry. */
-struct object object_recovered_root(void);
+/* Whether id is /.recovered, or that of a volume. */
+static inline bool object_is_recovered_root(struct keyspace *ks, uint64_t id)
+{
+	return id == OBJECT_RECOVERED_ROOT || volume_has_at(ks, id, OBJECT_RECOVERED_ROOT);
+}
+
+/* The record of such a directory before its first entry. */
+struct object object_recovered_root(uint64_t id);
 
 #endif

@@ -88,8 +88,8 @@ static enum vs_err VS_MUST_USE txn_switch_content(struct keyspace *ks, struct tx
 						  const struct object *old, struct object *o)
 {
 	struct key k;
-	enum vs_err err =
-		o->content ? clip(ks, o->content, o->size) : keyspace_new_ids(ks, 1, &o->content);
+	enum vs_err err = o->content ? clip(ks, o->content, o->size)
+				     : volume_new_ids_beside(ks, saved->file, 1, &o->content);
 
 	key_u64_u64(&k, KEY_PENDING_CONTENT, session, o->content);
 	txn_del(t, &k);
@@ -144,7 +144,8 @@ static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value
 	else
 		err = txn_commit(ks, &t, session, id);
 	err = propose(ks, &t, err);
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	/* VS_ERR_STALE: its volume is being deleted. */
+	return err == VS_ERR_NOENT || err == VS_ERR_STALE ? VS_OK : err;
 }
 
 enum vs_err object_commit_saved(struct keyspace *ks)

@@ -7,6 +7,7 @@
 
 #include "engine/object/object_acl.h"
 #include "engine/object/object_names.h"
+#include "engine/object/object_recover.h"
 #include "engine/object/object_reserve.h"
 #include "engine/store/manage/gc.h"
 #include "engine/store/read/read.h"
@@ -373,9 +374,9 @@ static void book(struct check *c, enum account account, uint64_t id, int64_t cou
 		c->err = tally_add(&c->tally, (struct tally_item){id, account, 0, excused, count});
 }
 
-static int64_t names_expected(uint64_t id, const struct object *o)
+static int64_t names_expected(struct check *c, uint64_t id, const struct object *o)
 {
-	if (id == OBJECT_ROOT || id == OBJECT_RECOVERED_ROOT)
+	if (id == OBJECT_ROOT || object_is_recovered_root(store_keyspace(c->s), id))
 		return 0;
 	return S_ISDIR(o->mode) || !o->nlink ? 1
 	       : o->nlink > UINT32_MAX       ? UINT32_MAX
@@ -390,7 +391,7 @@ static enum vs_err book_pair(void *arg, struct bytes key, struct bytes value)
 	struct object o;
 
 	if (k[0] == KEY_OBJECT && !object_decode(value, &o)) {
-		book(c, NAMES, key_id(key), -names_expected(key_id(key), &o), o.session != 0);
+		book(c, NAMES, key_id(key), -names_expected(c, key_id(key), &o), o.session != 0);
 		if (o.content)
 			book(c, OWNERS, o.content, o.alloc_bytes ? -1 : 0, true);
 	} else if (k[0] == KEY_ENTRY && !object_entry_decode(value, &e)) {
@@ -456,7 +457,7 @@ static enum vs_err report_imbalance(void *arg, const struct tally_item *sum)
 		      "content %llu belongs to nothing", (ull)sum->id);
 	if (sum->high || sum->sub != NAMES || !get_object(c, sum->id, &o))
 		return go_on(c);
-	names = (uint64_t)(names_expected(sum->id, &o) + sum->count);
+	names = (uint64_t)(names_expected(c, sum->id, &o) + sum->count);
 	if (!names)
 		found(c, &(struct flaw){.mend = MEND_NAMELESS, .a = sum->id},
 		      "object %llu has no name", (ull)sum->id);

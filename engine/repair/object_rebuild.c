@@ -45,8 +45,8 @@ static enum vs_err rebuild_directory(struct rebuild *r, uint64_t id)
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	o.flags |= err ? 0 : OBJECT_HAS_DEFACL;
-	if (id == OBJECT_RECOVERED_ROOT)
-		o = object_recovered_root();
+	if (object_is_recovered_root(r->keys, id))
+		o = object_recovered_root(id);
 	txn_init(&t);
 	object_txn_put(&t, id, &o, NULL);
 	/* The access ACL means nothing without the owner. */

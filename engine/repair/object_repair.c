@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#define NAME_LEN 40u /* in lost+found */
+#define NAME_LEN (VOLUME_NAME_MAX + 1) /* in lost+found, or of a volume */
 
 enum vs_err object_mend_propose(struct store *s, struct txn *t)
 {
@@ -151,7 +151,7 @@ static enum vs_err mend_listing(struct store *s, uint64_t bucket)
 /* --- objects without a name --- */
 
 static enum vs_err make_lost_found(struct store *s, const struct object_check_config *config,
-				   struct bytes name, uint64_t *id)
+				   uint64_t top, struct bytes name, uint64_t *id)
 {
 	int64_t now = (int64_t)store_now_ns(s);
 	struct object o = {.mode = S_IFDIR | 0700,
@@ -162,12 +162,12 @@ static enum vs_err make_lost_found(struct store *s, const struct object_check_co
 			   .mtime_ns = now,
 			   .ctime_ns = now,
 			   .btime_ns = now,
-			   .parent = OBJECT_ROOT};
+			   .parent = top};
 	struct object_entry e = {.type = S_IFDIR >> 12};
 	struct key root;
 	struct txn t;
 	uint64_t first;
-	enum vs_err err = store_new_ids(s, 2, &first);
+	enum vs_err err = volume_new_ids_beside(store_keyspace(s), top, 2, &first);
 
 	if (err)
 		return err;
@@ -175,8 +175,8 @@ static enum vs_err make_lost_found(struct store *s, const struct object_check_co
 	e.cookie = first + 1;
 	txn_init(&t);
 	object_txn_put(&t, first, &o, NULL);
-	object_txn_link(&t, OBJECT_ROOT, name, &e, now);
-	key_u64(&root, KEY_OBJECT, OBJECT_ROOT);
+	object_txn_link(&t, top, name, &e, now);
+	key_u64(&root, KEY_OBJECT, top);
 	txn_add(&t, &root, OBJECT_OFF_NLINK, 1);
 	return object_mend_propose(s, &t);
 }
@@ -184,7 +184,7 @@ static enum vs_err make_lost_found(struct store *s, const struct object_check_co
 /* The files' directories may have hidden them, so a lost+found that others can enter will not do.
  */
 static enum vs_err find_lost_found(struct store *s, const struct object_check_config *config,
-				   uint64_t *id)
+				   uint64_t top, uint64_t *id)
 {
 	char name[32] = "lost+found";
 
@@ -192,12 +192,11 @@ static enum vs_err find_lost_found(struct store *s, const struct object_check_co
 		struct object_entry e;
 		struct object_raw raw;
 		struct object o;
-		enum vs_err err =
-			object_lookup(store_keyspace(s), OBJECT_ROOT, bytes_text(name), &e);
+		enum vs_err err = object_lookup(store_keyspace(s), top, bytes_text(name), &e);
 
 		if (err)
 			return err == VS_ERR_NOENT
-				       ? make_lost_found(s, config, bytes_text(name), id)
+				       ? make_lost_found(s, config, top, bytes_text(name), id)
 				       : err;
 		err = object_get(store_keyspace(s), e.object, &raw, &o);
 		*id = e.object;
@@ -221,6 +220,25 @@ static enum vs_err find_free_name(struct store *s, uint64_t dir, uint64_t id, ch
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+/* An object stays in its volume, and a volume's directory returns to the root. */
+static enum vs_err find_place(struct store *s, const struct object_check_config *config,
+			      uint64_t id, uint64_t *dir, char name[NAME_LEN])
+{
+	struct keyspace *ks = store_keyspace(s);
+	struct volume v;
+	enum vs_err err = volume_of(ks, id, &v.id);
+
+	*dir = OBJECT_ROOT;
+	if (!err && v.id == id && !(err = volume_get(ks, id, &v)) &&
+	    object_lookup(ks, *dir, bytes_text(v.name), &(struct object_entry){0})) {
+		snprintf(name, NAME_LEN, "%s", v.name);
+		return VS_OK;
+	}
+	if (!err && v.id != id)
+		err = find_lost_found(s, config, object_top_of(v.id), dir);
+	return err ? err : find_free_name(s, *dir, id, name);
+}
+
 static enum vs_err mend_nameless(struct store *s, const struct object_check_config *config,
 				 uint64_t id)
 {
@@ -230,14 +248,12 @@ static enum vs_err mend_nameless(struct store *s, const struct object_check_conf
 	char name[NAME_LEN];
 	uint64_t bucket = 0;
 	struct txn t;
-	enum vs_err err = find_lost_found(s, config, &bucket);
+	enum vs_err err = find_place(s, config, id, &bucket, name);
 
-	if (!err)
-		err = find_free_name(s, bucket, id, name);
 	if (!err)
 		err = object_get(store_keyspace(s), id, &raw, &o);
 	if (!err)
-		err = store_new_ids(s, 1, &e.cookie);
+		err = volume_new_ids_beside(store_keyspace(s), bucket, 1, &e.cookie);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	e.object = id;
@@ -356,7 +372,7 @@ static enum vs_err mend_unowned(struct store *s, const struct object_check_confi
 	enum vs_err err = store_walk_id(s, NULL, KEY_EXTENT, content, add_to_file, &o);
 
 	if (!err)
-		err = store_new_ids(s, 1, &id);
+		err = volume_new_ids_beside(store_keyspace(s), content, 1, &id);
 	if (err)
 		return err;
 	txn_init(&t);

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/transfer/transfer_format.h"
+#include "engine/volume/volume_count.h"
 
 #include <stdlib.h>
 
@@ -41,11 +42,15 @@ static enum vs_err make_up_for_lost_pages(struct salvage *s)
 	if (!err)
 		err = salvage_references(s, store);
 	if (!err)
+		err = salvage_volumes(s, store);
+	if (!err)
 		err = store_checkpoint(store, NULL);
 	if (!err)
 		err = salvage_ids(store);
 	if (!err && s->lost_kind[KEY_XATTR])
 		err = salvage_grants(s, store);
+	if (!err)
+		err = volume_rebuild_all(store_keyspace(store));
 	closed = store_close(store);
 	return err ? err : closed;
 }

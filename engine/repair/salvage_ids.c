@@ -18,7 +18,7 @@ static enum vs_err see_ids(void *highest, struct bytes key, struct bytes value)
 	struct object_entry e;
 	struct object o;
 
-	raise_to(highest, key_id(key));
+	raise_to(highest, key_id(key) + (kind == KEY_ID_OWNER ? VOLUME_ID_BLOCK - 1 : 0));
 	if (kind == KEY_OBJECT && !object_decode(value, &o))
 		raise_to(highest, o.content);
 	if (kind == KEY_ENTRY && !object_entry_decode(value, &e)) {
@@ -32,8 +32,8 @@ static enum vs_err see_ids(void *highest, struct bytes key, struct bytes value)
 
 enum vs_err salvage_ids(struct store *store)
 {
-	static const enum key_kind kinds[] = {KEY_OBJECT, KEY_ENTRY,   KEY_DIRENT, KEY_EXTENT,
-					      KEY_XATTR,  KEY_GARBAGE, KEY_STAGING};
+	static const enum key_kind kinds[] = {KEY_OBJECT, KEY_ENTRY,   KEY_DIRENT,  KEY_EXTENT,
+					      KEY_XATTR,  KEY_GARBAGE, KEY_STAGING, KEY_ID_OWNER};
 	uint64_t highest = 0, end = 0;
 	uint8_t value[8];
 	struct key k;

@@ -155,4 +155,7 @@ enum vs_err VS_MUST_USE salvage_ids(struct store *store);
 /* End the public access that a lost attribute may have limited. */
 enum vs_err VS_MUST_USE salvage_grants(struct salvage *s, struct store *store);
 
+/* Turn all volumes into plain directories, if keys that describe them are lost. */
+enum vs_err VS_MUST_USE salvage_volumes(struct salvage *s, struct store *store);
+
 #endif

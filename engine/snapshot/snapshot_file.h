@@ -50,7 +50,7 @@ enum vs_err VS_MUST_USE snapshot_file_xattr(struct keyspace *view, uint64_t id, 
 
 struct snapshot_visit {
 	struct bytes path, name;      /* relative to where the walk began */
-	struct snapshot_file file[2]; /* what each side has under that path */
+	struct snapshot_file file[2]; /* what each side has there; out: id 0 skips its entries */
 	uint64_t tag; /* in: that of the directory; out: for the entries below this one */
 };
 

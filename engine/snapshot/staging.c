@@ -62,7 +62,7 @@ static enum vs_err add_entry(struct staging *g, uint64_t dir, struct bytes name,
 			     uint32_t mode)
 {
 	struct object_entry e = {.object = id, .type = (uint8_t)((mode & S_IFMT) >> 12)};
-	enum vs_err err = keyspace_new_ids(g->live, 1, &e.cookie);
+	enum vs_err err = keyspace_new_volume_ids(g->live, g->volume, 1, &e.cookie);
 
 	if (!err)
 		object_txn_link(&g->txn, dir, name, &e, KEEP_TIMES);
@@ -76,7 +76,7 @@ static enum vs_err make_dir(struct staging *g, const char *name, uint64_t *id)
 	const struct object o = {.mode = S_IFDIR | 0700,
 				 .nlink = 2,
 				 .parent = name ? g->top : OBJECT_ROOT};
-	enum vs_err err = keyspace_new_ids(g->live, 1, id);
+	enum vs_err err = keyspace_new_volume_ids(g->live, g->volume, 1, id);
 
 	if (!err && name)
 		err = add_entry(g, g->top, bytes_of(name, strlen(name)), *id, o.mode);
@@ -132,7 +132,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 			       struct bytes name, uint64_t *dir)
 {
 	bool is_dir = S_ISDIR(from->o.mode);
-	enum vs_err err = keyspace_new_ids(g->live, 2, &g->id);
+	enum vs_err err = keyspace_new_volume_ids(g->live, g->volume, 2, &g->id);
 
 	if (err)
 		return err;
@@ -191,9 +191,43 @@ enum vs_err staging_copy(struct staging *g, const struct snapshot_file *from, st
 							   : copy_object(g, from, name, dir);
 }
 
+static enum vs_err copy_private_pair(void *arg, struct bytes key, struct bytes value)
+{
+	return key_makes_public(key) ? VS_OK : copy_pair(arg, key, value);
+}
+
+enum vs_err staging_copy_top(struct staging *g, const struct snapshot_file *from)
+{
+	enum vs_err err;
+
+	g->id = g->volume;
+	g->o = from->o;
+	g->o.nlink = 2;
+	g->o.parent = OBJECT_ROOT;
+	g->o.entries = 0;
+	g->o.ctime_ns = g->o.btime_ns = (int64_t)keyspace_now_ns(g->live);
+	err = keyspace_walk_id(g->view, KEY_XATTR, from->id, copy_private_pair, g);
+	if (!err)
+		err = flush(g);
+	g->id = 0;
+	return err;
+}
+
+bool staging_omits(const struct staging *g, struct snapshot_visit *v)
+{
+	struct object_entry e;
+
+	if (!g->omits_volumes || v->path.len != v->name.len ||
+	    object_lookup(g->live, OBJECT_ROOT, v->name, &e) ||
+	    !volume_has_at(g->live, e.object, 0))
+		return false;
+	v->file[0].id = 0;
+	return true;
+}
+
 static enum vs_err copy_visited(void *arg, struct snapshot_visit *v)
 {
-	return staging_copy(arg, &v->file[0], v->name, &v->tag);
+	return staging_omits(arg, v) ? VS_OK : staging_copy(arg, &v->file[0], v->name, &v->tag);
 }
 
 enum vs_err staging_copy_entries(struct staging *g, uint64_t from, uint64_t to)

@@ -19,6 +19,8 @@
 struct staging {
 	struct keyspace *live, *view; /* view: that of the snapshot */
 	uint64_t snapshot, session;
+	uint64_t volume;    /* that gets the copies */
+	bool omits_volumes; /* the root is copied, without the names that volumes have now */
 	const struct vs_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */
 	uint64_t top; /* the hidden directory, which holds the next two */
@@ -41,6 +43,10 @@ void staging_fini(struct staging *g);
 /* Copy one file, or a directory without its entries, into *dir, which becomes the copy's id. */
 enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct snapshot_file *from,
 				     struct bytes name, uint64_t *dir);
+/* Copy a directory without its entries as that of the new volume.  It does not become public. */
+enum vs_err VS_MUST_USE staging_copy_top(struct staging *g, const struct snapshot_file *from);
+/* Whether a walk from the root is to leave out what it visits.  It then does not descend. */
+bool staging_omits(const struct staging *g, struct snapshot_visit *v);
 /* Copy everything below directory `from` of the snapshot into `to`. */
 enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);
 /* Write what is still queued.  Calling it again shows that the directory is still in use. */

@@ -59,6 +59,8 @@ bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
 	case KEY_XATTR:
 	case KEY_GARBAGE:
 	case KEY_STAGING:
+	case KEY_VOLUME:
+	case KEY_ID_OWNER:
 		return key_id(key) < snapshot->ids_end;
 	case KEY_DIRENT:
 	/* With the marks of sessions, a backup of the snapshot recovers as after a crash. */

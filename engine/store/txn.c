@@ -6,6 +6,8 @@
 
 #define TXN_VERSION 1u
 #define TXN_HEADER 20u
+#define TXN_MAY_EXCEED_QUOTA 1u
+#define TXN_OFF_FLAGS 1u
 #define TXN_OFF_ITEMS 2u
 #define TXN_OFF_SESSION 4u
 #define TXN_OFF_SEQUENCE 12u
@@ -114,6 +116,11 @@ void txn_reset(struct txn *t)
 	t->visible = false;
 	t->effect_count = 0;
 	t->guarded = false;
+}
+
+void txn_stamp_quota(const struct txn *t)
+{
+	t->buf[TXN_OFF_FLAGS] = t->use_reserve && !t->data.len ? TXN_MAY_EXCEED_QUOTA : 0;
 }
 
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence)
@@ -365,10 +372,11 @@ enum vs_err txn_reader_init(struct txn_reader *r, struct bytes meta)
 {
 	const uint8_t *p = meta.p;
 
-	if (meta.len < TXN_HEADER || p[0] != TXN_VERSION || p[1] != 0)
+	if (meta.len < TXN_HEADER || p[0] != TXN_VERSION || p[TXN_OFF_FLAGS] > TXN_MAY_EXCEED_QUOTA)
 		return VS_ERR_CORRUPT_VALUE;
 	r->r = reader_of(p, meta.len);
 	r->r.off = TXN_HEADER;
+	r->may_exceed_quota = p[TXN_OFF_FLAGS];
 	r->items_left = get_le16(p + TXN_OFF_ITEMS);
 	r->session = get_le64(p + TXN_OFF_SESSION);
 	r->sequence = get_le64(p + TXN_OFF_SEQUENCE);

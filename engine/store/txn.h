@@ -6,7 +6,7 @@
  * operations happen, else nothing does.  Times, ids and random bits are chosen
  * by the proposer and are part of the transaction.
  *
- * Encoding (little-endian): u8 version (1) | u8 0 | u16 item count |
+ * Encoding (little-endian): u8 version (1) | u8 may exceed quota | u16 item count |
  * u64 session | u64 sequence | items.  An item is u8 kind | u16 key length |
  * key | by kind:
  *   IF_ABSENT, IF_PRESENT, IF_EMPTY (the key is a prefix), DEL   nothing
@@ -139,6 +139,11 @@ void txn_reset(struct txn *t); /* empty again, keeps the buffer */
 void txn_session(struct txn *t, uint64_t session, uint64_t sequence);
 /* The same for an encoded transaction. */
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence);
+/*
+ * Encode whether t may exceed the limits of a volume: it may if it can use the reserve and has no
+ * data.  Only a store that has had a volume does this, because release 0.4.0 cannot read the flag.
+ */
+void txn_stamp_quota(const struct txn *t);
 
 void txn_if_absent(struct txn *t, const struct key *k);
 void txn_if_present(struct txn *t, const struct key *k);
@@ -172,6 +177,7 @@ struct txn_reader {
 	struct reader r;
 	uint32_t items_left;
 	uint64_t session, sequence;
+	bool may_exceed_quota;
 };
 
 /* Hostile input is fine: VS_ERR_CORRUPT_VALUE. */

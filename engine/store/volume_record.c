@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 
 #define VERSION 1u
+#define NLINK_OFF 16u                            /* in the record of an object */
 #define HELD_MAX (INT64_MAX / 2 / TXN_ITEMS_MAX) /* so that the sum of a transaction fits */
 
 /* --- formats --- */
@@ -33,6 +34,7 @@ struct bytes volume_encode(const struct volume *v, uint8_t out[VOLUME_RECORD_MAX
 	writer_le64(&w, v->limit.bytes);
 	writer_le64(&w, v->limit.files);
 	writer_le64(&w, v->created_ns);
+	writer_le64(&w, v->origin);
 	writer_bytes(&w, v->name, strlen(v->name));
 	return bytes_of(out, w.len);
 }
@@ -49,6 +51,7 @@ enum vs_err volume_decode(uint64_t id, struct bytes value, struct volume *out)
 	v.limit.bytes = reader_le64(&r);
 	v.limit.files = reader_le64(&r);
 	v.created_ns = reader_le64(&r);
+	v.origin = reader_le64(&r);
 	name_len = r.len - r.off;
 	if (r.bad || !version || state < VOLUME_CREATING || state > VOLUME_DELETING || !name_len ||
 	    name_len > VOLUME_NAME_MAX)
@@ -84,10 +87,12 @@ struct volume_usage volume_pair_cost(struct bytes key, struct bytes value)
 	const uint8_t kind = *(const uint8_t *)key.p;
 	/* The value of a reservation begins with the bytes that it holds (object_reserve.h). */
 	const uint64_t held = kind == KEY_RESERVE && value.len >= 8 ? get_le64(value.p) : 0;
+	const bool has_links =
+		value.len >= NLINK_OFF + 8 && get_le64((const uint8_t *)value.p + NLINK_OFF);
 
 	vs_assert(volume_charges(key));
 	return (struct volume_usage){key.len + value.len + (held < HELD_MAX ? held : HELD_MAX),
-				     kind == KEY_OBJECT};
+				     kind == KEY_OBJECT && has_links};
 }
 
 /* --- reading --- */
@@ -115,6 +120,42 @@ enum vs_err volume_of(struct keyspace *ks, uint64_t id, uint64_t *volume)
 	volume_owner_key(&k, id);
 	err = get_id(ks, &k, volume);
 	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+bool volume_has_at(struct keyspace *ks, uint64_t id, uint32_t offset)
+{
+	uint64_t volume;
+
+	return id % VOLUME_ID_BLOCK == offset && !volume_of(ks, id, &volume) && volume &&
+	       volume + offset == id;
+}
+
+struct block_search {
+	uint64_t volume, found;
+};
+
+static bool is_of_other_volume(void *arg, struct bytes key, struct bytes value)
+{
+	struct block_search *s = arg;
+
+	if (value.len == 8 && get_le64(value.p) == s->volume)
+		s->found = key_id(key);
+	return !s->found;
+}
+
+enum vs_err volume_next_id(struct keyspace *ks, uint64_t volume, uint64_t *id)
+{
+	struct block_search s = {.volume = volume};
+	struct key prefix, first;
+	enum vs_err err;
+
+	key_kind(&prefix, KEY_ID_OWNER);
+	volume_owner_key(&first, *id > volume ? *id : volume);
+	err = keyspace_scan(ks, &prefix, &first, is_of_other_volume, &s);
+	if (err || !s.found)
+		return err ? err : VS_ERR_END;
+	*id = *id > s.found ? *id : s.found;
+	return VS_OK;
 }
 
 enum vs_err volume_new_ids_beside(struct keyspace *ks, uint64_t id, uint32_t count, uint64_t *first)
@@ -164,6 +205,19 @@ enum vs_err volume_get_usage(struct keyspace *ks, uint64_t id, struct volume_usa
 	return VS_OK;
 }
 
+enum vs_err volume_get_references(struct keyspace *ks, uint64_t id, struct chunk_id chunk,
+				  uint32_t *out)
+{
+	uint8_t value[VOLUME_CHUNK_LEN] = {0};
+	struct key k;
+	enum vs_err err;
+
+	volume_chunk_key(&k, id, chunk);
+	err = keyspace_get(ks, &k, value, sizeof value, &(size_t){0});
+	*out = get_le32(value);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 struct visit {
 	volume_fn each;
 	void *arg;
@@ -180,5 +234,7 @@ static enum vs_err visit_record(void *arg, struct bytes key, struct bytes value)
 
 enum vs_err volume_each(struct keyspace *ks, volume_fn each, void *arg)
 {
-	return keyspace_walk_kind(ks, KEY_VOLUME, visit_record, &(struct visit){each, arg});
+	return keyspace_may_have_volumes(ks) ? keyspace_walk_kind(ks, KEY_VOLUME, visit_record,
+								  &(struct visit){each, arg})
+					     : VS_OK;
 }

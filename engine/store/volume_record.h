@@ -6,8 +6,11 @@
  * key of the file system reveals the key's volume.  Every other id belongs to volume 0, which has
  * no record and no limits.
  *
+ * No other id of a volume's first block is given out.  Its directories without an entry are there,
+ * at the volume's id plus OBJECT_RECOVERED_ROOT and plus OBJECT_HIDDEN_ROOT.
+ *
  *   'W' volume64                u8 version 1, u8 state, u64 byte limit, u64 file limit,
- *                               u64 time of creation, name
+ *                               u64 time of creation, u64 origin, name
  *   'S' "volume/" name          u64 volume
  *   'I' block64                 u64 volume that owns the VOLUME_ID_BLOCK ids from there on
  *   'F' volume64                u64 bytes, u64 files; missing: none
@@ -26,7 +29,7 @@
 #define VOLUME_ID_BLOCK 4096u
 #define VOLUME_NAME_MAX 63u /* a volume is also an S3 bucket */
 #define VOLUME_NAME_KEYS "Svolume/"
-#define VOLUME_RECORD_MAX (26u + VOLUME_NAME_MAX)
+#define VOLUME_RECORD_MAX (34u + VOLUME_NAME_MAX)
 #define VOLUME_USAGE_LEN 16u
 #define VOLUME_CHUNK_LEN 8u
 
@@ -46,6 +49,7 @@ struct volume {
 	enum volume_state state;
 	struct volume_usage limit; /* UINT64_MAX: none */
 	uint64_t created_ns;
+	uint64_t origin; /* of a clone: a hash of how its source was named; else 0 */
 	char name[VOLUME_NAME_MAX + 1];
 };
 
@@ -68,13 +72,17 @@ struct volume_usage volume_usage_decode(struct bytes value);
 /* The kinds of keys that are charged to the volume of their id.  The marks of sessions are free. */
 #define VOLUME_CHARGED_KINDS "ADEORX"
 bool volume_charges(struct bytes key);
-/* What such a pair costs, without the chunk that it may refer to. */
+/* What such a pair costs, without the chunk that it may refer to.  A removed file is no file. */
 struct volume_usage volume_pair_cost(struct bytes key, struct bytes value);
 
 /* --- reading --- */
 
 /* The volume of an object, content or cookie id. */
 enum vs_err VS_MUST_USE volume_of(struct keyspace *ks, uint64_t id, uint64_t *volume);
+/* Whether id is `offset` more than the id of a volume other than 0.  False after an error. */
+bool volume_has_at(struct keyspace *ks, uint64_t id, uint32_t offset);
+/* Raise *id to the next one in a block of the volume.  VS_ERR_END. */
+enum vs_err VS_MUST_USE volume_next_id(struct keyspace *ks, uint64_t volume, uint64_t *id);
 /* As keyspace_new_volume_ids, for the volume of id. */
 enum vs_err VS_MUST_USE volume_new_ids_beside(struct keyspace *ks, uint64_t id, uint32_t count,
 					      uint64_t *first);
@@ -83,6 +91,9 @@ enum vs_err VS_MUST_USE volume_get(struct keyspace *ks, uint64_t id, struct volu
 enum vs_err VS_MUST_USE volume_find(struct keyspace *ks, const char *name, struct volume *out);
 enum vs_err VS_MUST_USE volume_get_usage(struct keyspace *ks, uint64_t id,
 					 struct volume_usage *out);
+/* How many references the volume has to the chunk. */
+enum vs_err VS_MUST_USE volume_get_references(struct keyspace *ks, uint64_t id,
+					      struct chunk_id chunk, uint32_t *out);
 /* Call each for every volume, oldest first, as keyspace_walk does. */
 typedef enum vs_err (*volume_fn)(void *arg, const struct volume *v);
 enum vs_err VS_MUST_USE volume_each(struct keyspace *ks, volume_fn each, void *arg);

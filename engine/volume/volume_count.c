@@ -93,3 +93,71 @@ enum vs_err volume_recount(struct keyspace *ks, uint64_t volume, volume_miscount
 	wrong(arg, &k, volume_usage_encode(r.usage, value));
 	return VS_OK;
 }
+
+/* --- rebuilding --- */
+
+#define REBUILD_CHANGES 256u /* in one transaction */
+
+struct rebuild {
+	struct keyspace *ks;
+	struct txn txn;
+	bool has_changed;
+	enum vs_err err;
+};
+
+static void commit_corrections(struct rebuild *r)
+{
+	struct txn_result result;
+
+	r->txn.use_reserve = true;
+	if (!r->err && !txn_is_empty(&r->txn))
+		r->err = keyspace_propose(r->ks, &r->txn, &result);
+	txn_reset(&r->txn);
+}
+
+static void correct(void *arg, const struct key *k, struct bytes value)
+{
+	struct rebuild *r = arg;
+
+	if (value.p)
+		txn_put(&r->txn, k, value);
+	else
+		txn_del(&r->txn, k);
+	r->has_changed = true;
+	if (r->txn.changes >= REBUILD_CHANGES || r->txn.changes >= keyspace_changes_max(r->ks) / 2)
+		commit_corrections(r);
+}
+
+static enum vs_err rebuild_volume(void *arg, const struct volume *v)
+{
+	struct rebuild *r = arg;
+	uint8_t id[8];
+	struct key k;
+
+	volume_name_key(&k, v->name);
+	put_le64(id, v->id);
+	txn_put(&r->txn, &k, bytes_of(id, sizeof id));
+	/* The first pass corrects the chunks, and the second one their sum. */
+	r->has_changed = true;
+	for (uint32_t pass = 0; pass < 2 && r->has_changed && !r->err; pass++) {
+		enum vs_err err;
+
+		r->has_changed = false;
+		err = volume_recount(r->ks, v->id, correct, r);
+		if (err)
+			return err;
+		commit_corrections(r);
+	}
+	return r->err;
+}
+
+enum vs_err volume_rebuild_all(struct keyspace *ks)
+{
+	struct rebuild r = {.ks = ks};
+	enum vs_err err;
+
+	txn_init(&r.txn);
+	err = volume_each(ks, rebuild_volume, &r);
+	txn_fini(&r.txn);
+	return err;
+}

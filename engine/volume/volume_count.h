@@ -18,4 +18,10 @@ typedef void (*volume_miscount_fn)(void *arg, const struct key *k, struct bytes 
 enum vs_err VS_MUST_USE volume_recount(struct keyspace *ks, uint64_t volume,
 				       volume_miscount_fn wrong, void *arg);
 
+/*
+ * Derive the usage and the name's key of each volume from the other keys, after a restore or a
+ * salvage.  Also the errors of proposing.
+ */
+enum vs_err VS_MUST_USE volume_rebuild_all(struct keyspace *ks);
+
 #endif

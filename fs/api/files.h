@@ -9,7 +9,7 @@
  * files_check_access, and reports its changes with files_tell_mount.
  *
  * Any operation may block, and may fail with VS_ERR_NOENT for an id that is gone, or with an error
- * of the replica.  Those that change something may also fail with VS_ERR_NOSPC or VS_ERR_ROFS.
+ * of the replica.  Those that change something may also fail with VS_ERR_NOSPC, _DQUOT or _ROFS.
  *
  * Thread rule: thread-safe.  Call between files_enter and files_leave, unless noted otherwise.
  */
@@ -281,7 +281,7 @@ struct vfs_placement {
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
  * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.  VS_ERR_ACCES:
  * user data would go to a directory that is readable against the caller's umask or beyond the
- * audience.
+ * audience.  VS_ERR_XDEV: the file was made in another volume.
  */
 enum vs_err VS_MUST_USE files_place(struct fs *fs, const struct files_user *user,
 				    struct vfs_placement *p);
@@ -317,8 +317,10 @@ enum vs_err VS_MUST_USE files_change_mode_at(struct fs *fs, const struct files_u
 					     uint64_t id, struct bytes top, struct bytes below,
 					     struct vfs_mode_change change);
 
-/* Create the directory OBJECT_HIDDEN_ROOT, which no mount shows, unless it exists. */
-enum vs_err VS_MUST_USE files_make_hidden_root(struct fs *fs, const struct files_user *user);
+/* Create directory id, which is OBJECT_HIDDEN_ROOT plus a volume and which no mount shows, unless
+ * it exists. */
+enum vs_err VS_MUST_USE files_make_hidden_root(struct fs *fs, const struct files_user *user,
+					       uint64_t id);
 /* These two have no condition, so they are for what lies below that directory. */
 enum vs_err VS_MUST_USE files_set_mtime(struct fs *fs, const struct files_user *user, uint64_t id,
 					int64_t mtime_ns);

@@ -46,6 +46,7 @@ struct compactor {
 	uint64_t ended_ms;  /* the last one */
 	uint64_t exhausted; /* the last one that has left nothing for a writer */
 	uint64_t freed_bytes;
+	uint64_t volume_bytes; /* the usage of window.volume when the last pass began */
 	struct findings now, last;
 	struct shared_chunks tally[2]; /* of this pass and the last, by `passes` */
 
@@ -114,15 +115,20 @@ static enum vs_err add_open_file(void *arg, struct inode *i)
 /* VS_ERR_END. */
 static enum vs_err VS_MUST_USE list_files(struct fs *fs, struct compactor *c)
 {
+	uint64_t next = c->file + 1;
 	struct key prefix, first;
 	enum vs_err err;
 
 	c->id_count = c->next_id = 0;
-	key_kind(&prefix, KEY_OBJECT);
-	key_u64(&first, KEY_OBJECT, c->file + 1);
-	err = replica_is_remote(fs->replica)
-		      ? inode_for_each(&fs->table, add_open_file, c)
-		      : keyspace_scan(fs->keys, &prefix, &first, add_record, c);
+	if (replica_is_remote(fs->replica)) {
+		err = inode_for_each(&fs->table, add_open_file, c);
+	} else {
+		err = c->window.volume ? volume_next_id(fs->keys, c->window.volume, &next) : VS_OK;
+		key_kind(&prefix, KEY_OBJECT);
+		key_u64(&first, KEY_OBJECT, next);
+		if (!err)
+			err = keyspace_scan(fs->keys, &prefix, &first, add_record, c);
+	}
 	return c->id_count ? VS_OK : err ? err : VS_ERR_END;
 }
 
@@ -151,11 +157,14 @@ static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
 	struct window *w = &c->window;
 	struct object_raw raw;
 	struct object o;
+	uint64_t volume;
 	int64_t now;
 
 	c->file = id;
 	c->off = 0;
 	c->now.keys++;
+	if (w->volume && (volume_of(fs->keys, id, &volume) || volume != w->volume))
+		return;
 	if (record_get(fs, id, &raw, &o) || !S_ISREG(o.mode))
 		return;
 	now = fs_now(fs);
@@ -292,7 +301,8 @@ static void end_pass(struct fs *fs, struct compactor *c)
 	c->ended_ms = fs_now_ms(fs);
 	if (!c->last.left_dead_bytes)
 		c->exhausted = c->passes;
-	replica_set_reclaimable(fs->replica, c->last.dead_counter, c->last.left_dead_bytes);
+	if (!c->window.volume)
+		replica_set_reclaimable(fs->replica, c->last.dead_counter, c->last.left_dead_bytes);
 }
 
 /* Go on until one window is rewritten or STEP_KEYS are read.  True: the former. */
@@ -392,6 +402,36 @@ static bool compact_for_writer(struct fs *fs, uint64_t *first_pass)
 	return goes_on;
 }
 
+/* See fs->compact_volume. */
+static void compact_volume(struct fs *fs, uint64_t volume, uint64_t used_bytes, uint64_t len)
+{
+	enum { PASSES_MAX = 3 }; /* as in compact_all */
+	struct compactor *c = fs->volume_compactor;
+	uint64_t first, goal;
+
+	if (!replica_may_discard(fs->replica))
+		return;
+	take(c);
+	if (c->window.volume != volume) {
+		c->window.volume = volume;
+		c->is_passing = c->is_in_file = false;
+		c->last = (struct findings){0};
+		c->exhausted = 0;
+		shared_chunks_reset(&c->tally[c->passes % 2], c->passes);
+	}
+	/* What a snapshot or a clone keeps does not die for the disk. */
+	if (used_bytes > c->volume_bytes + c->last.keys * BYTES_PER_KEY)
+		c->exhausted = 0;
+	if (used_bytes < c->volume_bytes || !c->exhausted)
+		c->volume_bytes = used_bytes;
+	first = c->passes + 1;
+	goal = c->freed_bytes + len;
+	while (c->freed_bytes < goal && c->exhausted < first && c->passes < first + PASSES_MAX &&
+	       has_more_for_writer(fs, c))
+		(void)advance(fs, c, pressure_of(c, 0));
+	give(c);
+}
+
 enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
 {
 	enum { PASSES_MAX = 3 }; /* the second moves shared chunks; the third is for conflicts */
@@ -416,28 +456,39 @@ enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint6
 	return VS_OK;
 }
 
-enum vs_err compactor_new(struct fs *fs)
+static struct compactor *make_compactor(struct fs *fs)
 {
 	struct compactor *c = calloc(1, sizeof *c);
 
 	if (!c)
-		return VS_ERR_NOMEM;
+		return NULL;
 	mutex_init(&c->mutex);
 	cond_init(&c->idle);
 	c->last.is_unfinished = true;
 	c->ended_ms = fs_now_ms(fs);
-	fs->compactor = c;
-	fs->compact_for_writer = compact_for_writer;
-	return VS_OK;
+	return c;
 }
 
-void compactor_free(struct fs *fs)
+enum vs_err compactor_new(struct fs *fs)
 {
-	struct compactor *c = fs->compactor;
+	fs->compactor = make_compactor(fs);
+	fs->volume_compactor = make_compactor(fs);
+	fs->compact_for_writer = compact_for_writer;
+	fs->compact_volume = compact_volume;
+	return fs->compactor && fs->volume_compactor ? VS_OK : VS_ERR_NOMEM;
+}
 
+static void free_compactor(struct compactor *c)
+{
 	if (!c)
 		return;
 	cond_fini(&c->idle);
 	mutex_fini(&c->mutex);
 	free(c);
+}
+
+void compactor_free(struct fs *fs)
+{
+	free_compactor(fs->compactor);
+	free_compactor(fs->volume_compactor);
 }

@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/record/deferred.h"
+#include "fs/record/quota.h"
 #include "fs/record/space.h"
 #include "fs/state/ledger.h"
 
@@ -63,7 +64,7 @@ enum vs_err cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch)
 {
 	*epoch = 0;
 	if (!fs->coherence->grants || !replica_lease_covers(fs->replica, dir).object ||
-	    space_check(fs, OBJECT_BLOCK))
+	    space_check(fs, OBJECT_BLOCK) || !quota_is_ample(fs, dir))
 		return VS_OK;
 	return replica_lease_announce(fs->replica, dir, epoch);
 }

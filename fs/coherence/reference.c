@@ -1,5 +1,6 @@
 #include "fs/coherence/reference.h"
 
+#include "engine/object/object_recover.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 
@@ -75,8 +76,8 @@ static enum vs_err VS_MUST_USE climb(struct fs *fs, struct climb *c)
 	struct key entries;
 	enum vs_err err;
 
-	if (c->child == OBJECT_RECOVERED_ROOT) {
-		c->child = OBJECT_ROOT;
+	if (object_is_recovered_root(fs->keys, c->child)) {
+		c->child = object_recovered_root(c->child).parent;
 		return prepend(c, bytes_text(".recovered"));
 	}
 	err = record_get(fs, c->child, &raw, &o);
@@ -150,7 +151,7 @@ bool reference_resync(struct fs *fs, void (*removed)(struct fs *fs, uint64_t id,
 		enum vs_err err = replica_has_leader(fs->replica) ? record_get(fs, id, &raw, &o)
 								  : VS_ERR_NO_QUORUM;
 
-		if (!err && S_ISDIR(o.mode) && id != OBJECT_RECOVERED_ROOT)
+		if (!err && S_ISDIR(o.mode) && !object_is_recovered_root(fs->keys, id))
 			err = compare_directory(fs, id);
 		else if (!err && !o.nlink)
 			removed(fs, id, id);

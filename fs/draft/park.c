@@ -44,7 +44,7 @@ enum vs_err park_and_run(struct step *s, struct run *runs, struct vfs_call *c)
 			continue;
 		}
 		if (!content) {
-			err = keyspace_new_ids(s->fs->keys, 1, &content);
+			err = volume_new_ids_beside(s->fs->keys, s->i->id, 1, &content);
 			r->staged = content;
 		}
 		if (!err)

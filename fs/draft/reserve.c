@@ -7,6 +7,7 @@
  */
 #include "fs/draft/reserve.h"
 
+#include "fs/record/quota.h"
 #include "fs/record/space.h"
 
 /* One evaluation of reserve_change. */
@@ -30,6 +31,8 @@ static enum vs_err VS_MUST_USE build(struct fs *fs, struct inode *i, struct txn 
 	else
 		reserve_cut(&now, from, to);
 	err = reserve_count_held(fs->keys, &now, draft_content(d, &o));
+	if (!err && now.held > old.held)
+		err = quota_check(fs, i->id, now.held - old.held);
 	if (!err && now.held > old.held)
 		err = space_check_whole(fs, now.held - old.held);
 	if (!err && keep && !(o.flags & OBJECT_RESERVED)) {

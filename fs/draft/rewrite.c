@@ -68,7 +68,8 @@ static uint64_t held_by(struct window *w, const struct chunk_status *chunk,
 	uint64_t used;
 
 	w->has_pinned |= (chunk->flags & CHUNK_PINNED) != 0;
-	if (chunk->flags || chunk->id.index <= w->snapshot_index || use->bytes > chunk->len)
+	if (chunk->flags || (!w->volume && chunk->id.index <= w->snapshot_index) ||
+	    use->bytes > chunk->len)
 		return 0;
 	if (use->extents == chunk->refs)
 		return chunk->len;
@@ -81,6 +82,21 @@ static uint64_t held_by(struct window *w, const struct chunk_status *chunk,
 	if (is_jointly_wasteful(chunk, used))
 		w->joint_bytes += chunk->len - used;
 	return 0;
+}
+
+/* A volume is charged for a chunk wherever it is, and until its own references are gone. */
+static enum vs_err VS_MUST_USE describe_for_volume(struct fs *fs, struct window *w, uint32_t chunks)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t c = 0; c < chunks && !err; c++) {
+		struct chunk_status *chunk = &w->chunk[c];
+
+		chunk->flags &= CHUNK_DAMAGED;
+		if (chunk->refs > w->use[c].extents && w->use[c].bytes < chunk->len)
+			err = volume_get_references(fs->keys, w->volume, chunk->id, &chunk->refs);
+	}
+	return err;
 }
 
 enum vs_err window_survey(struct fs *fs, struct window *w, uint64_t off,
@@ -97,6 +113,8 @@ enum vs_err window_survey(struct fs *fs, struct window *w, uint64_t off,
 		return err;
 	chunks = group_by_chunk(w);
 	err = replica_describe_chunks(fs->replica, w->chunk, chunks);
+	if (!err && w->volume)
+		err = describe_for_volume(fs, w, chunks);
 	if (err)
 		return err;
 	for (uint32_t c = 0; c < chunks; c++) {
@@ -152,7 +170,7 @@ enum vs_err rewrite_content(struct fs *fs, struct inode *i, uint64_t *content)
 
 /* Propose t, which moves extents.  On success, raw and o are the record as it is then. */
 static enum vs_err VS_MUST_USE propose(struct fs *fs, struct inode *i, struct txn *t,
-				       struct object_raw *raw, struct object *o)
+				       bool frees_disk, struct object_raw *raw, struct object *o)
 {
 	struct draft *d = inode_draft(i);
 	const uint64_t change = o->change;
@@ -163,7 +181,7 @@ static enum vs_err VS_MUST_USE propose(struct fs *fs, struct inode *i, struct tx
 	if (!draft_replaces(d))
 		record_txn_put(t, i->id, o, raw);
 	err = record_propose(fs, t, NULL, i);
-	if (err == VS_ERR_NOSPC) {
+	if (err == VS_ERR_NOSPC && frees_disk) {
 		t->use_reserve = true;
 		err = record_propose(fs, t, NULL, i);
 	}
@@ -213,7 +231,7 @@ enum vs_err window_rewrite(struct fs *fs, struct inode *i, struct window *w)
 		err = object_txn_move_extents(fs->keys, &t, w->content, w->extent + done,
 					      w->count - done, buf, len, &moved);
 		if (!err)
-			err = propose(fs, i, &t, &raw, &o);
+			err = propose(fs, i, &t, !w->volume, &raw, &o);
 		txn_fini(&t);
 	}
 	free(buf);

@@ -22,6 +22,7 @@
 struct window {
 	/* What to look at. */
 	uint64_t content;
+	uint64_t volume; /* not 0: the gain is for its quota, to which other users mean nothing */
 	uint64_t snapshot_index;           /* see object_snapshot_index */
 	const struct shared_chunks *known; /* from the last pass over all files */
 

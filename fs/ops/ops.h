@@ -22,7 +22,11 @@ enum vs_err VS_MUST_USE dir_check_name(struct bytes name);
  * its usual name, that is followed by ".veristore".
  */
 bool dir_is_reserved(struct fs *fs, uint64_t dir, struct bytes name, const char *reserved);
-#define DIR_RECOVERED ".recovered"
+#define DIR_RECOVERED ".recovered" /* each volume has one, too */
+/* VS_ERR_XDEV: the two objects are in different volumes. */
+enum vs_err VS_MUST_USE dir_check_same_volume(struct fs *fs, uint64_t a, uint64_t b);
+/* Before object id loses its name in dir.  VS_ERR_PERM: it is the directory of a volume. */
+enum vs_err VS_MUST_USE dir_check_no_volume(struct fs *fs, uint64_t dir, uint64_t id);
 #define DIR_DOTS 2u /* listing positions of "." and ".." */
 /* List those of the two that follow *off, and advance it.  False: the reader has enough. */
 bool dir_list_dots(uint64_t dir, uint64_t parent, uint64_t *off, vfs_dirent_fn each, void *arg);

@@ -55,9 +55,12 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	return l->each(l->arg, &d) ? VS_OK : VS_ERR_END;
 }
 
-enum vs_err vfs_dir_end(struct fs *fs, struct replica_ids *end)
+enum vs_err vfs_dir_end(struct fs *fs, uint64_t dir, struct replica_ids *end)
 {
-	return replica_ids(fs->replica, 0, end);
+	uint64_t volume;
+	const enum vs_err err = volume_of(fs->keys, dir, &volume);
+
+	return err ? err : replica_ids(fs->replica, volume, end);
 }
 
 enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct replica_ids *end,

@@ -147,6 +147,8 @@ static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct re
 				  ? VS_ERR_PERM
 				  : dir_txn_change(fs, t, r->dir, DIR_REMOVE, fs_now(fs));
 
+	if (!err)
+		err = dir_check_no_volume(fs, r->dir, r->e.object);
 	if (!err && r->o.entries)
 		err = VS_ERR_NOTEMPTY;
 	err = pending_confirm_refusal(fs, r->dir, r->name, &r->e, err);

@@ -70,7 +70,7 @@ struct vfs_dirent {
 typedef bool (*vfs_dirent_fn)(void *arg, const struct vfs_dirent *d);
 
 /* The positions that a listing which starts now has to cover.  Names made later may be left out. */
-enum vs_err VS_MUST_USE vfs_dir_end(struct fs *fs, struct replica_ids *end);
+enum vs_err VS_MUST_USE vfs_dir_end(struct fs *fs, uint64_t dir, struct replica_ids *end);
 /*
  * Call each for the entries of dir after position off (0: from the start) that *end covers (NULL:
  * all), in order, until it returns false.  It takes constant memory, and positions stay valid for
@@ -110,8 +110,11 @@ enum vs_err VS_MUST_USE vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_
 
 struct vfs_statfs {
 	uint64_t total_bytes, free_bytes, files, free_files;
+	uint64_t unused_bytes; /* more than is free if the store is too full for a volume */
 };
 enum vs_err VS_MUST_USE vfs_statfs(struct fs *fs, struct vfs_statfs *out);
+/* The same as seen from object id: in a volume, its limits, and at most what the store has free. */
+enum vs_err VS_MUST_USE vfs_statfs_at(struct fs *fs, uint64_t id, struct vfs_statfs *out);
 
 /* --- extended attributes (xattr.c) */
 

@@ -63,6 +63,6 @@ void vfs_let_go(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE vfs_splice(struct fs *fs, struct vfs_call *c, uint64_t from, uint64_t off,
 				   uint64_t len, struct vfs_handle *to, uint64_t *done);
 
-enum vs_err VS_MUST_USE vfs_make_hidden_root(struct fs *fs, struct vfs_call *c);
+enum vs_err VS_MUST_USE vfs_make_hidden_root(struct fs *fs, struct vfs_call *c, uint64_t id);
 
 #endif

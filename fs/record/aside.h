@@ -44,13 +44,15 @@ bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
 
 /* --- recovered.c; these take no claim --- */
 
+/* With a volume, they free its quota.  With 0, they free the disk, in any volume. */
+
 /* Delete what has expired. */
 void recovered_expire(struct fs *fs);
 /* Space is short: delete the oldest recovered file or kept version.  False: there is none. */
-bool recovered_evict(struct fs *fs);
+bool recovered_evict(struct fs *fs, uint64_t volume);
 /* Give up one version that a truncating handle keeps.  False: there is none. */
-bool recovered_drop_previous(struct fs *fs);
+bool recovered_drop_previous(struct fs *fs, uint64_t volume);
 /* Whether the files that it would delete have that much space. */
-bool recovered_can_free(struct fs *fs, int64_t bytes);
+bool recovered_can_free(struct fs *fs, uint64_t volume, int64_t bytes);
 
 #endif

@@ -245,7 +245,7 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	txn_fini(&t);
 	/* It is tried again only when it is certain not to have happened (V11). */
 	ends = !with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
-			 err != VS_ERR_NOMEM);
+			 err != VS_ERR_DQUOT && err != VS_ERR_NOMEM);
 	/* A revocation could otherwise store it long after the name was seen to be free. */
 	abandons = err && ends && !check_stored(fs, c) && err != VS_ERR_COND;
 	if (abandons)

@@ -48,6 +48,8 @@ struct fs {
 	 * *first_pass is 0 for a write's first step.  False: there is nothing more to gain.
 	 */
 	bool (*compact_for_writer)(struct fs *fs, uint64_t *first_pass);
+	/* Free len of the dead bytes of a volume that uses so many bytes, or else all. */
+	void (*compact_volume)(struct fs *fs, uint64_t volume, uint64_t used_bytes, uint64_t len);
 
 	_Atomic uint64_t dirty_bytes, commits, errors;
 	_Atomic(enum vs_err) last_error;
@@ -58,7 +60,7 @@ struct fs {
 	struct coherence *coherence;
 	struct writeback *writeback;
 	struct background *background;
-	struct compactor *compactor;
+	struct compactor *compactor, *volume_compactor;
 	struct admission *admission;
 };
 

@@ -14,6 +14,18 @@ struct kept_copy {
 	_Atomic uint64_t check; /* ties the content to the version that it was copied from */
 };
 
+#define QUOTA_SLOTS 251u
+
+/* What quota.c remembers.  Volumes that share a slot measure more often. */
+struct quota_slot {
+	_Atomic uint64_t dirty_bytes; /* of all those volumes */
+	_Atomic uint64_t stuck_bytes; /* a usage that has outlasted a wait for removed files */
+	/* The last measurement, under quota_mutex. */
+	uint64_t volume, epoch, end_ms;
+	uint64_t budget; /* bytes that may be written without another */
+	bool is_ample;
+};
+
 struct records {
 	struct deferred *deferred;            /* NULL: no create is deferred */
 	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
@@ -25,6 +37,10 @@ struct records {
 	_Atomic uint64_t stuck_bytes; /* of replica_returning_bytes: they have outlasted a wait */
 	_Atomic uint64_t expiring;    /* the entry of /.recovered that was reported last */
 	struct ledger_losses losses;  /* unreported.c, without a supervisor */
+	/* quota.c */
+	struct mutex quota_mutex;
+	struct quota_slot quota[QUOTA_SLOTS];
+	_Atomic uint64_t quota_epoch; /* rises when measurements become outdated */
 	/* atime.c */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */

@@ -23,11 +23,13 @@ struct victim {
 
 /* One pass over /.recovered, from its oldest entry on. */
 struct pass {
+	uint64_t root; /* /.recovered, or that of a volume */
 	bool for_space;
+	bool for_quota;      /* with for_space: what a snapshot keeps is gained, too */
 	uint32_t lifetime_s; /* unless for_space */
 	struct key from;     /* the entries before it stay */
 	struct victim top;   /* the entry of /.recovered that is being deleted */
-	struct victim last;  /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
+	struct victim last;  /* what was deleted last; at first its dir is `root` */
 };
 
 static struct bytes name_of(const struct victim *v)
@@ -120,12 +122,12 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, boo
 }
 
 /* Where to go on after v was deleted; starting at the top each time is quadratic in the depth. */
-static uint64_t next_dir(struct fs *fs, struct victim *v)
+static uint64_t next_dir(struct fs *fs, uint64_t root, struct victim *v)
 {
 	/* A directory that is not sealed yet can be moved out. */
-	if (v->dir == OBJECT_RECOVERED_ROOT || object_get(fs->keys, v->dir, &v->raw, &v->o) ||
+	if (v->dir == root || object_get(fs->keys, v->dir, &v->raw, &v->o) ||
 	    !(v->o.flags & OBJECT_IN_RECOVERED))
-		return OBJECT_RECOVERED_ROOT;
+		return root;
 	return v->o.entries ? v->dir : v->o.parent;
 }
 
@@ -134,7 +136,7 @@ static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
 {
 	enum vs_err err;
 
-	while (!(err = first_entry(fs, OBJECT_RECOVERED_ROOT, &p->from, &p->last))) {
+	while (!(err = first_entry(fs, p->root, &p->from, &p->last))) {
 		p->top = p->last;
 		if (p->for_space ||
 		    has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns, p->lifetime_s))
@@ -149,9 +151,8 @@ static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
 static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 {
 	struct victim *v = &p->last;
-	const uint64_t dir = next_dir(fs, v);
-	enum vs_err err =
-		dir == OBJECT_RECOVERED_ROOT ? find_top(fs, p) : first_entry(fs, dir, NULL, v);
+	const uint64_t dir = next_dir(fs, p->root, v);
+	enum vs_err err = dir == p->root ? find_top(fs, p) : first_entry(fs, dir, NULL, v);
 
 	while (!err && S_ISDIR(v->o.mode) && v->o.entries)
 		err = first_entry(fs, v->e.object, NULL, v);
@@ -185,7 +186,7 @@ static bool must_stay(struct fs *fs, const struct pass *p)
 
 	if (is_in_use(fs, p))
 		return true;
-	return p->for_space && !S_ISDIR(p->last.o.mode) &&
+	return p->for_space && !p->for_quota && !S_ISDIR(p->last.o.mode) &&
 	       (!replica_frees_space(fs->replica, p->last.e.object) ||
 		find_gain(fs, v.e.object, &v, &budget) != GAIN_SPACE);
 }
@@ -198,7 +199,7 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 	while (!(err = find_oldest(fs, p)) && must_stay(fs, p)) {
 		p->from = p->top.key;
 		key_advance(&p->from);
-		p->last.dir = OBJECT_RECOVERED_ROOT;
+		p->last.dir = p->root;
 	}
 	if (!err)
 		err = delete_entry(fs, &p->last, p->for_space);
@@ -229,61 +230,111 @@ static bool count_gain(struct fs *fs, struct pass *p, uint32_t depth, int64_t *m
 	return true;
 }
 
-bool recovered_can_free(struct fs *fs, int64_t bytes)
-{
-	struct pass p = {.for_space = true};
+/* --- the directories of all volumes --- */
 
-	while (bytes > 0 && !find_top(fs, &p)) {
-		(void)count_gain(fs, &p, 0, &bytes);
-		p.from = p.top.key;
-		key_advance(&p.from);
+struct job {
+	struct fs *fs;
+	struct pass pass;
+	bool (*run)(struct job *j); /* true: the job is done */
+	int64_t amount;             /* of bytes or objects that are left */
+	bool is_done;
+};
+
+static enum vs_err run_in(struct job *j, uint64_t volume)
+{
+	j->pass.root = j->pass.last.dir = volume + OBJECT_RECOVERED_ROOT;
+	j->pass.from.len = 0;
+	j->is_done = j->run(j);
+	return j->is_done ? VS_ERR_END : VS_OK;
+}
+
+static enum vs_err run_if_ready(void *job, const struct volume *v)
+{
+	return v->state == VOLUME_READY ? run_in(job, v->id) : VS_OK;
+}
+
+/* Returns whether it is done.  A client would need a round trip for each volume. */
+static bool run_job(struct job *j, uint64_t volume)
+{
+	j->pass.for_quota = volume != 0;
+	if (!run_in(j, volume) && !volume && !replica_is_remote(j->fs->replica))
+		(void)!volume_each(j->fs->keys, run_if_ready, j);
+	return j->is_done;
+}
+
+static bool count_gains(struct job *j)
+{
+	struct pass *p = &j->pass;
+
+	while (j->amount > 0 && !find_top(j->fs, p)) {
+		(void)count_gain(j->fs, p, 0, &j->amount);
+		p->from = p->top.key;
+		key_advance(&p->from);
 	}
-	return bytes <= 0;
+	return j->amount <= 0;
+}
+
+bool recovered_can_free(struct fs *fs, uint64_t volume, int64_t bytes)
+{
+	struct job j = {.fs = fs, .pass.for_space = true, .run = count_gains, .amount = bytes};
+
+	return run_job(&j, volume);
+}
+
+static bool delete_expired(struct job *j)
+{
+	for (; j->amount && j->fs->config.recovered_s && replica_may_discard(j->fs->replica);
+	     j->amount--)
+		if (delete_oldest(j->fs, &j->pass))
+			return false;
+	return true;
 }
 
 void recovered_expire(struct fs *fs)
 {
-	struct pass p = {.lifetime_s = fs->config.recovered_s, .last.dir = OBJECT_RECOVERED_ROOT};
+	struct job j = {.fs = fs,
+			.pass.lifetime_s = fs->config.recovered_s,
+			.run = delete_expired,
+			.amount = EXPIRE_MAX};
 
-	if (fs->config.leaves_expiry ||
-	    lifetime_extend(fs->keys, LIFETIMES_RECOVERED, &p.lifetime_s))
-		return;
-	for (uint32_t n = 0;
-	     n < EXPIRE_MAX && fs->config.recovered_s && replica_may_discard(fs->replica); n++)
-		if (delete_oldest(fs, &p))
-			break;
+	if (!fs->config.leaves_expiry &&
+	    !lifetime_extend(fs->keys, LIFETIMES_RECOVERED, &j.pass.lifetime_s))
+		(void)run_job(&j, 0);
 }
 
-bool recovered_drop_previous(struct fs *fs)
+bool recovered_drop_previous(struct fs *fs, uint64_t volume)
 {
 	struct object_aside a;
 	struct key prefix, k;
 
 	key_u64(&prefix, KEY_RECOVERED, fs->session);
 	for (k = prefix; !object_first_key(fs->keys, &prefix, &k); key_advance(&k)) {
-		uint64_t id = get_be64(k.b + 9);
+		uint64_t id = get_be64(k.b + 9), owner;
 
-		if (!object_aside_get(fs->keys, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS)
+		if (!object_aside_get(fs->keys, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS &&
+		    (!volume || (!volume_of(fs->keys, id, &owner) && owner == volume)))
 			return !aside_drop_previous(fs, id);
 	}
 	return false;
 }
 
 /* The oldest file, and the empty directories before it.  False: nothing was deleted. */
-static bool delete_for_space(struct fs *fs)
+static bool delete_for_space(struct job *j)
 {
-	struct pass p = {.for_space = true, .last.dir = OBJECT_RECOVERED_ROOT};
 	uint32_t n = 0;
 
-	while (n < EXPIRE_MAX && (!n || S_ISDIR(p.last.o.mode)) && !delete_oldest(fs, &p))
+	while (n < EXPIRE_MAX && (!n || S_ISDIR(j->pass.last.o.mode)) &&
+	       !delete_oldest(j->fs, &j->pass))
 		n++;
 	return n > 0;
 }
 
-bool recovered_evict(struct fs *fs)
+bool recovered_evict(struct fs *fs, uint64_t volume)
 {
+	struct job j = {.fs = fs, .pass.for_space = true, .run = delete_for_space};
+
 	if (replica_is_read_only(fs->replica) ||
-	    (!delete_for_space(fs) && !recovered_drop_previous(fs)))
+	    (!run_job(&j, volume) && !recovered_drop_previous(fs, volume)))
 		return false;
 	space_collect(fs);
 	return true;

@@ -2,6 +2,7 @@
 
 #include "engine/object/object_reserve.h"
 #include "fs/record/aside.h"
+#include "fs/record/quota.h"
 #include "fs/record/record_int.h"
 
 #define MARGIN_BYTES (256u << 10) /* kept for the commits themselves */
@@ -241,18 +242,20 @@ static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 		err = measure(fs, n->space, n->left);
 		if (err || is_met(n) || n->len >= n->space->total_bytes)
 			return err;
-		if (!recovered_drop_previous(fs))
+		if (!recovered_drop_previous(fs, 0))
 			return fs->grace_ms && !fs->config.stepped ? await_return(fs, n) : VS_OK;
 		n->has_gained = true;
 	}
 }
 
-bool space_retry(struct fs *fs, enum vs_err err, uint64_t len, uint32_t *attempts)
+bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts)
 {
 	struct replica_space space;
 	struct left left;
 	struct need need = {.len = len, .was_refused = true, .space = &space, .left = &left};
 
+	if (err == VS_ERR_DQUOT)
+		return ++*attempts <= RETRIES && quota_reclaim(fs, id, len);
 	return err == VS_ERR_NOSPC && fs->grace_ms && ++*attempts <= RETRIES &&
 	       !replica_has_tier(fs->replica) && !reclaim(fs, &need) && need.has_gained;
 }
@@ -277,7 +280,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 			fs->records->short_bytes = (int64_t)len;
 		/* Until writes use up the rest, it may be another program's passing shortage. */
 		if (fs->records->short_bytes < left->likely / USED_SHARE || !must_evict(fs, len) ||
-		    !recovered_evict(fs))
+		    !recovered_evict(fs, 0))
 			return VS_OK;
 	}
 }
@@ -325,7 +328,8 @@ enum vs_err space_check_whole(struct fs *fs, uint64_t len)
 	struct left left;
 
 	if (must_evict(fs, len) && !replica_space(fs->replica, &space) &&
-	    !space_left(fs, &space, &left) && !recovered_can_free(fs, (int64_t)len - left.likely)) {
+	    !space_left(fs, &space, &left) &&
+	    !recovered_can_free(fs, 0, (int64_t)len - left.likely)) {
 		replica_kick(fs->replica);
 		return VS_ERR_NOSPC;
 	}
@@ -356,4 +360,5 @@ bool space_is_ample(const struct fs *fs)
 void space_forget(struct fs *fs)
 {
 	atomic_store_explicit(&fs->records->space_budget, 0, memory_order_relaxed);
+	atomic_fetch_add_explicit(&fs->records->quota_epoch, 1, memory_order_relaxed);
 }

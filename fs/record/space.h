@@ -30,11 +30,12 @@ enum space_fit {
 /* How len more bytes fit, after recovered files were deleted for them. */
 enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit *out);
 /*
- * A call for len bytes has ended with err, and holds no claim.  A cluster can refuse what was
- * admitted, because its members report their space late.  True: steps 3 and 4 may have made room,
- * so repeat the call.  *attempts is 0 at first.
+ * A call for len bytes of file or directory id has ended with err, and holds no claim.  A cluster
+ * can refuse what was admitted, because its members report their space late.  True: steps 3 and 4
+ * may have made room, so repeat the call.  The same holds for a volume's refusal (quota.h).
+ * *attempts is 0 at first.
  */
-bool space_retry(struct fs *fs, enum vs_err err, uint64_t len, uint32_t *attempts);
+bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts);
 /* As space_admit, for bytes that are stored at once: VS_ERR_NOSPC for SPACE_NONE. */
 enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
 /* The same for a request of any size: it deletes no recovered file unless it then fits. */

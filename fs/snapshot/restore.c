@@ -42,9 +42,47 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 	}
 }
 
+/* Whether f of the snapshot can get its name in the root again, and in which volume. */
+static enum vs_err find_volume_of_name(struct restore *r, struct bytes name,
+				       const struct snapshot_file *f, uint64_t *volume)
+{
+	struct object_entry live;
+	struct key_pair owner;
+	struct key k;
+	enum vs_err err = object_lookup(r->fs->keys, OBJECT_ROOT, name, &live);
+
+	*volume = 0;
+	if (!err) {
+		err = volume_of(r->fs->keys, live.object, volume);
+		return !err && *volume && !S_ISDIR(f->o.mode) ? VS_ERR_ISDIR : err;
+	}
+	if (err != VS_ERR_NOENT || f->id % VOLUME_ID_BLOCK ||
+	    !keyspace_may_have_volumes(r->fs->keys))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	/* A directory in place of the volume would silently have no limits. */
+	volume_owner_key(&k, f->id);
+	err = keyspace_find(r->staging.view, &k, &owner);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NXIO;
+}
+
+static enum vs_err find_volume(struct restore *r)
+{
+	enum vs_err err;
+
+	r->staging.omits_volumes = !r->name.len && keyspace_may_have_volumes(r->fs->keys);
+	if (r->dir != OBJECT_ROOT || !r->name.len)
+		return volume_of(r->fs->keys, r->dir, &r->staging.volume);
+	err = snapshot_file_lookup(r->staging.view, OBJECT_ROOT, r->name, &r->file);
+	return err ? err : find_volume_of_name(r, r->name, &r->file, &r->staging.volume);
+}
+
 static enum vs_err count_replaced(void *arg, struct snapshot_visit *v)
 {
-	((struct restore_result *)arg)->replaced_files++;
+	struct restore *r = arg;
+
+	if (staging_omits(&r->staging, v))
+		return VS_OK;
+	r->result.replaced_files++;
 	return v->file[0].o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 }
 
@@ -53,7 +91,7 @@ static enum vs_err check_replaceable(struct restore *r)
 	struct snapshot_walk w = {.view = {r->fs->keys},
 				  .dir = {OBJECT_ROOT},
 				  .visit = count_replaced,
-				  .arg = &r->result,
+				  .arg = r,
 				  .progress = r->progress};
 
 	if (r->name.len) {
@@ -77,8 +115,15 @@ static void count_file(struct restore_result *result, const struct object *o)
 
 static enum vs_err count_visited(void *arg, struct snapshot_visit *v)
 {
-	count_file(arg, &v->file[0].o);
-	return VS_OK;
+	struct restore *r = arg;
+	const enum vs_err err =
+		r->staging.omits_volumes && v->path.len == v->name.len
+			? find_volume_of_name(r, v->name, &v->file[0], &(uint64_t){0})
+			: VS_OK;
+
+	if (!staging_omits(&r->staging, v))
+		count_file(&r->result, &v->file[0].o);
+	return err;
 }
 
 static enum vs_err count_restored(struct restore *r)
@@ -86,7 +131,7 @@ static enum vs_err count_restored(struct restore *r)
 	struct snapshot_walk w = {.view = {r->staging.view},
 				  .dir = {r->source},
 				  .visit = count_visited,
-				  .arg = &r->result,
+				  .arg = r,
 				  .progress = r->progress};
 	struct bytes rest = r->rest, name;
 
@@ -164,6 +209,8 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	if (!err)
 		err = locate(r, path);
 	if (!err)
+		err = find_volume(r);
+	if (!err)
 		err = check_replaceable(r);
 	if (!err)
 		err = count_restored(r);
@@ -178,14 +225,61 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	return err;
 }
 
+/* --- the root, with its volumes --- */
+
+struct whole {
+	struct fs *fs;
+	uint64_t snapshot;
+	bool only_plan;
+	const struct vs_progress *progress;
+	struct restore_result *sum;
+};
+
+static enum vs_err run_in_volume(void *arg, const struct volume *v)
+{
+	const struct whole *w = arg;
+	struct restore_result *sum = w->sum, part = {0};
+	const enum vs_err err = v->state == VOLUME_READY
+					? run(w->fs, w->snapshot, bytes_text(v->name), w->only_plan,
+					      w->progress, &part)
+					: VS_OK;
+
+	if (err == VS_ERR_NOENT && !part.files) /* it is newer than the snapshot */
+		return VS_OK;
+	sum->files += part.files;
+	sum->bytes += part.bytes;
+	sum->replaced_files += part.replaced_files;
+	sum->space_short |= part.space_short;
+	sum->partial = err && !w->only_plan;
+	if (part.replaced && !sum->replaced)
+		memcpy(sum->recovered, part.recovered, sizeof sum->recovered);
+	sum->replaced |= part.replaced;
+	return err;
+}
+
+static enum vs_err run_with_volumes(struct whole *w, struct bytes path)
+{
+	const enum vs_err err = run(w->fs, w->snapshot, path, w->only_plan, w->progress, w->sum);
+
+	return err || object_path_next(&path).len ? err
+						  : volume_each(w->fs->keys, run_in_volume, w);
+}
+
 enum vs_err vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 			const struct vs_progress *progress, struct restore_result *out)
 {
-	return run(fs, snapshot, path, false, progress, out);
+	struct bytes rest = path;
+	/* What stands in the way in one volume must be found before anything changes. */
+	const enum vs_err err = !object_path_next(&rest).len && keyspace_may_have_volumes(fs->keys)
+					? vfs_restore_plan(fs, snapshot, path, progress, out)
+					: VS_OK;
+
+	return err ? err
+		   : run_with_volumes(&(struct whole){fs, snapshot, false, progress, out}, path);
 }
 
 enum vs_err vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
 			     const struct vs_progress *progress, struct restore_result *out)
 {
-	return run(fs, snapshot, path, true, progress, out);
+	return run_with_volumes(&(struct whole){fs, snapshot, true, progress, out}, path);
 }

@@ -7,6 +7,10 @@
  * moves to /.recovered/TIME/PATH and is sealed, so that a program which still uses it gets an error
  * when it writes.
  *
+ * A file never leaves its volume, so what is replaced in a volume goes to that one's .recovered.  A
+ * restore of the root is one of all that is in no volume, and then one for each volume that the
+ * snapshot has a directory for.  It neither creates nor deletes a volume.
+ *
  * If the entries do not fit one transaction, they go in several, and each is all or nothing.
  *
  * Thread rule: thread-safe; not from a thread that serves a FUSE request (see vfs_changed).
@@ -22,7 +26,7 @@ struct restore_result {
 	uint64_t replaced_files; /* counted before the restore */
 	bool replaced;           /* something had the name */
 	bool partial;            /* set on errors, too: only some entries are restored */
-	char recovered[64];      /* the directory that stands for the root, if replaced */
+	char recovered[128];     /* the directory that stands for the root, if replaced */
 	bool space_short;        /* the next write would delete what is there */
 };
 
@@ -32,6 +36,7 @@ struct restore_result {
  *   NOENT   the snapshot has no such path    NOTDIR  a name above it is not a directory
  *   INVAL   the path has "." or ".."         PERM    an immutable or append-only file is in the way
  *   BUSY    a missing parent has appeared    STALE   the snapshot was deleted
+ *   NXIO    a volume was deleted since       ISDIR   the name of a file is now that of a volume
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct vs_progress *progress, struct restore_result *out);

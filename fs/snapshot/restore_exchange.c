@@ -73,19 +73,32 @@ static bool has_mirror(const struct exchange *x, size_t depth)
 	return mirror && !object_get(x->keys, mirror, &(struct object_raw){0}, &(struct object){0});
 }
 
+/* The first level that is in the volume of the copy. */
+static size_t top_depth(const struct exchange *x)
+{
+	return x->r->dir == OBJECT_ROOT && x->r->staging.volume;
+}
+
 static enum vs_err VS_MUST_USE make_top_mirror(struct exchange *x)
 {
 	struct restore *r = x->r;
+	struct level *top = &x->levels[top_depth(x)];
+	const struct bytes path = top_depth(x) ? r->name : r->above;
+	struct bytes rest = path;
+	const struct bytes volume = r->staging.volume ? object_path_next(&rest) : bytes_text("");
 	char time_name[OBJECT_TIME_NAME_MAX] = "";
 	struct object_entry e;
 	const enum vs_err err =
-		object_recover_dirs(x->keys, r->above, r->dir, time_name, &r->mirror);
+		object_recover_dirs(x->keys, path, top->live, time_name, &r->mirror);
 
-	snprintf(r->result.recovered, sizeof r->result.recovered, ".recovered%s/%s",
-		 object_lookup(x->keys, OBJECT_ROOT, bytes_text(".recovered"), &e) ? ""
-										   : ".veristore",
+	snprintf(r->result.recovered, sizeof r->result.recovered, "%.*s%s.recovered%s/%s",
+		 (int)volume.len, (const char *)volume.p, volume.len ? "/" : "",
+		 object_lookup(x->keys, object_top_of(r->staging.volume), bytes_text(".recovered"),
+			       &e)
+			 ? ""
+			 : ".veristore",
 		 time_name);
-	x->levels->mirror = r->mirror;
+	top->mirror = r->mirror;
 	return err;
 }
 
@@ -103,9 +116,10 @@ static enum vs_err VS_MUST_USE make_mirrors(struct exchange *x)
 	enum vs_err err = VS_OK;
 	size_t depth = x->next.depth;
 
-	while (depth && !has_mirror(x, depth))
+	vs_assert(depth >= top_depth(x));
+	while (depth > top_depth(x) && !has_mirror(x, depth))
 		depth--;
-	if (!depth && !has_mirror(x, 0))
+	if (depth == top_depth(x) && !has_mirror(x, depth))
 		err = make_top_mirror(x);
 	for (; !err && depth < x->next.depth; depth++) {
 		struct level *below = &x->levels[depth + 1];
@@ -129,7 +143,7 @@ static enum vs_err VS_MUST_USE keep_replaced(struct exchange *x, struct bytes na
 	if (!err && !x->replaces) {
 		key_u64(&top, KEY_OBJECT, x->r->staging.top);
 		txn_max(&x->txn, &top, OBJECT_OFF_RDEV, (int64_t)x->r->mirror);
-		err = object_txn_seal_begin(x->keys, &x->txn);
+		err = object_txn_seal_begin(x->keys, &x->txn, id);
 	}
 	if (err)
 		return err;
@@ -326,6 +340,7 @@ static bool is_missing_parent(const struct exchange *x)
 static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_depth)
 {
 	struct object_entry live, copy;
+	uint64_t volume = x->r->staging.volume;
 	struct entry_name name;
 	enum vs_err err = find_next_name(x, &name);
 
@@ -338,8 +353,16 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 		err = look_up(x, x->in.to, name_bytes(&name), &live);
 	if (!err)
 		err = look_up(x, x->in.from, name_bytes(&name), &copy);
+	if (!err && x->in.to == OBJECT_ROOT)
+		err = volume_of(x->keys, live.object, &volume);
 	if (err)
 		return err;
+	/* Each volume has a restore of its own.  One may also have been created or deleted since.
+	 */
+	if (volume != x->r->staging.volume) {
+		x->next.last = name;
+		return x->r->staging.omits_volumes ? VS_OK : VS_ERR_BUSY;
+	}
 	if (live.object && is_missing_parent(x))
 		return VS_ERR_BUSY;
 	if (live.type != S_IFDIR >> 12 || copy.type != S_IFDIR >> 12) {

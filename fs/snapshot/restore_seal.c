@@ -51,7 +51,8 @@ static enum vs_err seal_named(struct sealing *s, uint64_t parent, struct bytes n
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err = txn_is_empty(&s->txn) ? object_txn_seal_begin(keys, &s->txn) : VS_OK;
+	enum vs_err err =
+		txn_is_empty(&s->txn) ? object_txn_seal_begin(keys, &s->txn, parent) : VS_OK;
 
 	key_u64_name(&k, KEY_ENTRY, parent, name);
 	if (!err)
@@ -205,7 +206,7 @@ static enum vs_err seal_if_all_links(void *arg, const struct tally_item *names)
 		u.txn.use_reserve = true;
 		err = object_get(s->fs->keys, names->id, &raw, &o);
 		if (!err && o.nlink == (uint64_t)names->count &&
-		    !(err = object_txn_seal_begin(s->fs->keys, &u.txn))) {
+		    !(err = object_txn_seal_begin(s->fs->keys, &u.txn, names->id))) {
 			o.flags |= OBJECT_IN_RECOVERED;
 			record_txn_put(&u.txn, names->id, &o, &raw);
 		}

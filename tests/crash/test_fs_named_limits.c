@@ -255,7 +255,7 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 	assert_int_equal(id_of(&w, bottom, "work"), file);
 	assert_int_equal(try_write(file), VS_ERR_ROFS);
 	OK(try_mkdir(id_of(&w, OBJECT_ROOT, "top")));
-	while (recovered_evict(w.fs))
+	while (recovered_evict(w.fs, 0))
 		;
 	assert_int_equal(after_gc().objects, objects + 2); /* "late" and /.recovered */
 }

@@ -131,7 +131,7 @@ static enum vs_err load_node(struct fs_sim *s, struct fsm *m, uint64_t id)
 	n->nlink = (uint32_t)a.nlink;
 	err = load_xattrs(s, n);
 	if (!err && S_ISDIR(a.mode)) {
-		err = vfs_dir_end(s->fs, &end);
+		err = vfs_dir_end(s->fs, id, &end);
 		if (!err)
 			err = vfs_readdir(s->fs, id, 0, &end, false, take, &l);
 		if (!err && l.count != a.size)

@@ -300,7 +300,7 @@ static void name_unknown(struct listing *l)
 static enum vs_err VS_MUST_USE list(struct listing *l, uint64_t dir)
 {
 	struct replica_ids last;
-	enum vs_err err = vfs_dir_end(l->fs, &last);
+	enum vs_err err = vfs_dir_end(l->fs, dir, &last);
 
 	if (!err)
 		err = vfs_readdir(l->fs, dir, 0, &last, true, list_one, l);

@@ -402,7 +402,7 @@ enum vs_err km_list(struct km_call *c, uint64_t dir,
 	if (enter_daemon(k)) {
 		err = admit(c, dir);
 		if (!err)
-			err = vfs_dir_end(k->fs, &end);
+			err = vfs_dir_end(k->fs, dir, &end);
 		if (!err)
 			err = vfs_readdir(k->fs, dir, 0, &end, true, add_listed, &l);
 		err = leave_daemon(c, err, true);

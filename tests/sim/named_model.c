@@ -311,7 +311,7 @@ enum vs_err nm_delete_all(struct fs *fs)
 	}
 	if (!err)
 		err = vfs_restore_sweep(fs, NULL);
-	while (!err && recovered_evict(fs))
+	while (!err && recovered_evict(fs, 0))
 		;
 	if (!err) /* files that share their data are left */
 		err = empty_directory(fs, OBJECT_RECOVERED_ROOT);

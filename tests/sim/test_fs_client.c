@@ -413,7 +413,7 @@ static void a_directory_opens_without_a_member(void **state)
 	begin(&g);
 	mesh_cut(g.m, A, true);
 	pass_ms(5000);
-	OK(vfs_dir_end(g.fs[A], &end));
+	OK(vfs_dir_end(g.fs[A], OBJECT_ROOT, &end));
 	mesh_free(g.m);
 }
 

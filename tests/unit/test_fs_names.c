@@ -376,7 +376,7 @@ static void listing_is_stable(void **state)
 		make_dir(&w, ROOT, name);
 	}
 	memset(&s, 0, sizeof s);
-	OK(vfs_dir_end(w.fs, &end));
+	OK(vfs_dir_end(w.fs, ROOT, &end));
 	for (;;) {
 		uint32_t before = s.count;
 

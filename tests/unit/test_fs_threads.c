@@ -158,7 +158,7 @@ static void change_names(struct guest *g)
 		}
 		break;
 	case 5:
-		judge(g, vfs_dir_end(fs, &end), "dir_end");
+		judge(g, vfs_dir_end(fs, g->dir[0], &end), "dir_end");
 		judge(g, vfs_readdir(fs, g->dir[0], 0, &end, true, look, NULL), "readdir");
 		break;
 	default:

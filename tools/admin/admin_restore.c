@@ -4,6 +4,7 @@
 #include "engine/object/object.h"
 #include "engine/object/object_saved.h"
 #include "engine/tier/tier_restore.h"
+#include "engine/volume/volume_count.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_source.h"
 #include "tools/admin/output_check.h"
@@ -157,6 +158,8 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 	if (!err &&
 	    (err = backup_schedule_change(store_keyspace(s), end_schedule, r)) == VS_ERR_END)
 		err = VS_OK;
+	if (!err) /* a named snapshot has no usage */
+		err = volume_rebuild_all(store_keyspace(s));
 	if (!err)
 		err = object_commit_saved(store_keyspace(s));
 	/* A named snapshot has the records of removed files that were open, but not their data. */

@@ -21,6 +21,7 @@ void sink_fini(struct sink *s)
 static enum vs_err VS_MUST_USE make_file(struct sink *s)
 {
 	struct actor *a = s->actor;
+	uint64_t volume;
 	/* Only a wait for the data makes the tier evict during an outage. */
 	enum vs_err err = files_await_space(a->fs, s->len);
 
@@ -28,7 +29,9 @@ static enum vs_err VS_MUST_USE make_file(struct sink *s)
 		err = files_open_temporary(a->fs, &a->call, s->dir, 0600, &s->file);
 	if (err != VS_ERR_NOENT)
 		return err;
-	return files_open_temporary(a->fs, &a->call, OBJECT_ROOT, 0600, &s->file);
+	err = volume_of(replica_keyspace(actor_replica(a)), s->dir, &volume);
+	return err ? err
+		   : files_open_temporary(a->fs, &a->call, object_top_of(volume), 0600, &s->file);
 }
 
 /* The file goes when this node's session ends. */

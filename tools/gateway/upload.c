@@ -30,6 +30,13 @@ static struct bytes part_name(uint32_t number, char name[PART_NAME_MAX])
 
 /* --- uploads --- */
 
+/* The directory that has the uploads to a bucket. */
+static uint64_t root_of(struct actor *a, uint64_t bucket)
+{
+	return OBJECT_HIDDEN_ROOT +
+	       (volume_has_at(replica_keyspace(actor_replica(a)), bucket, 0) ? bucket : 0);
+}
+
 enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_headers *headers)
 {
 	uint8_t record[RECORD_FIXED + PATH_KEY_MAX] = {RECORD_VERSION, (uint8_t)u->sum.kind,
@@ -37,12 +44,12 @@ enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_h
 	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
 	const size_t key_len = strlen(u->key);
 	char name[NAME_LEN + 1];
-	struct vfs_placement p = {.dir = OBJECT_HIDDEN_ROOT,
+	struct vfs_placement p = {.dir = root_of(a, u->bucket),
 				  .path = dir_name(u->bucket, u->id, name),
 				  .mode = S_IFDIR | 0700,
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(headers, xattrs)};
-	enum vs_err err = files_make_hidden_root(a->fs, &a->call);
+	enum vs_err err = files_make_hidden_root(a->fs, &a->call, p.dir);
 
 	memcpy(record + RECORD_FIXED, u->key, key_len);
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(XATTR_UPLOAD),
@@ -54,12 +61,13 @@ enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_h
 }
 
 /* Read the upload whose directory has this name.  VS_ERR_NODATA: it has ended; out->dir is set. */
-static enum vs_err VS_MUST_USE load(struct actor *a, const char *name, struct upload *out)
+static enum vs_err VS_MUST_USE load(struct actor *a, uint64_t root, const char *name,
+				    struct upload *out)
 {
 	uint8_t record[RECORD_FIXED + PATH_KEY_MAX];
 	char digits[BUCKET_DIGITS + 1];
 	size_t len;
-	enum vs_err err = files_find(a->fs, OBJECT_HIDDEN_ROOT, bytes_text(name), &out->dir);
+	enum vs_err err = files_find(a->fs, root, bytes_text(name), &out->dir);
 
 	if (!err)
 		err = files_get_xattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
@@ -78,9 +86,10 @@ static enum vs_err VS_MUST_USE load(struct actor *a, const char *name, struct up
 	return VS_OK;
 }
 
-static enum vs_err VS_MUST_USE load_running(struct actor *a, const char *name, struct upload *out)
+static enum vs_err VS_MUST_USE load_running(struct actor *a, uint64_t root, const char *name,
+					    struct upload *out)
 {
-	const enum vs_err err = load(a, name, out);
+	const enum vs_err err = load(a, root, name, out);
 
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
 }
@@ -92,15 +101,14 @@ enum vs_err upload_open(struct actor *a, uint64_t bucket, const char *id, struct
 	if (strlen(id) != UPLOAD_ID_LEN)
 		return VS_ERR_NOENT;
 	(void)dir_name(bucket, id, name);
-	return load_running(a, name, out);
+	return load_running(a, root_of(a, bucket), name, out);
 }
 
 /* Change name, which may be a prefix of one, to that of the next upload.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE next_name(struct actor *a, char name[NAME_LEN + 1])
+static enum vs_err VS_MUST_USE next_name(struct actor *a, uint64_t root, char name[NAME_LEN + 1])
 {
 	struct vfs_name next;
-	enum vs_err err =
-		files_next_name(a->fs, OBJECT_HIDDEN_ROOT, bytes_of(name, strlen(name) + 1), &next);
+	enum vs_err err = files_next_name(a->fs, root, bytes_of(name, strlen(name) + 1), &next);
 
 	if (err || next.len != NAME_LEN)
 		return err ? err : VS_ERR_CORRUPT_VALUE;
@@ -114,12 +122,13 @@ enum vs_err upload_each(struct actor *a, uint64_t bucket,
 {
 	char name[NAME_LEN + 1], first[NAME_LEN + 1];
 	const struct bytes prefix = dir_name(bucket, "", first);
+	const uint64_t root = root_of(a, bucket);
 	struct upload u;
 	enum vs_err err;
 
 	(void)dir_name(bucket, "", name);
-	while (!(err = next_name(a, name)) && bytes_starts(bytes_text(name), prefix)) {
-		err = load_running(a, name, &u);
+	while (!(err = next_name(a, root, name)) && bytes_starts(bytes_text(name), prefix)) {
+		err = load_running(a, root, name, &u);
 		if (!err)
 			each(arg, &u);
 		else if (err != VS_ERR_NOENT)
@@ -307,7 +316,8 @@ static bool is_stopping(const struct actor *a)
 }
 
 /* Other nodes may be deleting it, too, and a late part may arrive. */
-static enum vs_err VS_MUST_USE delete_upload(struct actor *a, const char *name, uint64_t dir)
+static enum vs_err VS_MUST_USE delete_upload(struct actor *a, uint64_t root, const char *name,
+					     uint64_t dir)
 {
 	const struct vfs_condition always = {0};
 	struct vfs_name part;
@@ -321,7 +331,7 @@ static enum vs_err VS_MUST_USE delete_upload(struct actor *a, const char *name, 
 			return err;
 	}
 	if (err == VS_ERR_END)
-		err = actor_remove(a, OBJECT_HIDDEN_ROOT, bytes_text(name), true, always);
+		err = actor_remove(a, root, bytes_text(name), true, always);
 	return err == VS_ERR_NOTEMPTY ? VS_OK : err;
 }
 
@@ -334,22 +344,49 @@ static bool is_abandoned(struct actor *a, const struct upload *u, int64_t expiry
 	       files_stat(a->fs, u->bucket, &bucket) == VS_ERR_NOENT;
 }
 
-enum vs_err upload_sweep(struct actor *a, int64_t expiry_ns, uint64_t *expired)
+static enum vs_err VS_MUST_USE sweep_root(struct actor *a, uint64_t root, int64_t expiry_ns,
+					  uint64_t *expired)
 {
 	char name[NAME_LEN + 1] = "0"; /* after "." */
 	struct upload u;
 	enum vs_err err;
 
-	while (!(err = next_name(a, name))) {
-		err = load(a, name, &u);
+	while (!(err = next_name(a, root, name))) {
+		err = load(a, root, name, &u);
 		if (!err && is_abandoned(a, &u, expiry_ns) && !(err = upload_end(a, &u))) {
 			++*expired;
 			err = VS_ERR_NODATA;
 		}
 		if (err == VS_ERR_NODATA)
-			err = delete_upload(a, name, u.dir.id);
+			err = delete_upload(a, root, name, u.dir.id);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 	}
 	return err == VS_ERR_END ? VS_OK : err;
+}
+
+struct sweep {
+	struct actor *actor;
+	int64_t expiry_ns;
+	uint64_t expired;
+};
+
+static enum vs_err sweep_volume(void *arg, const struct volume *v)
+{
+	struct sweep *s = arg;
+
+	return v->state == VOLUME_READY
+		       ? sweep_root(s->actor, v->id + OBJECT_HIDDEN_ROOT, s->expiry_ns, &s->expired)
+		       : VS_OK;
+}
+
+enum vs_err upload_sweep(struct actor *a, int64_t expiry_ns, uint64_t *expired)
+{
+	struct sweep s = {a, expiry_ns, 0};
+	enum vs_err err = sweep_root(a, OBJECT_HIDDEN_ROOT, expiry_ns, expired);
+
+	if (!err)
+		err = volume_each(replica_keyspace(actor_replica(a)), sweep_volume, &s);
+	*expired += s.expired;
+	return err;
 }

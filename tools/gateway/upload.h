@@ -3,7 +3,8 @@
  *
  * An upload is a directory below OBJECT_HIDDEN_ROOT, named by its bucket's id and its own in
  * hexadecimal.  Its parts are the files in it, named by five digits.  So they are replicated, are
- * in backups and survive a crash like any file, but no mount shows them.
+ * in backups and survive a crash like any file, but no mount shows them.  A volume has such a root
+ * of its own, so that its uploads count towards its quota.
  *
  * The directory has the object's stored headers (meta.h), its x-amz-acl and the octal umask of a
  * private key as two more, and trusted.veristore.upload: u8 version (1) | u8 checksum kind | u8

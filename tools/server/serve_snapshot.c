@@ -136,6 +136,14 @@ static const char *restore_failure(enum vs_err err)
 		return "an immutable or append-only file or directory is in the way";
 	case VS_ERR_BUSY:
 		return "one of its missing parents was created meanwhile; try again";
+	case VS_ERR_NXIO:
+		return "a volume in it has been deleted since; create that volume, and restore "
+		       "again";
+	case VS_ERR_ISDIR:
+		return "a volume now has the name of a file in it";
+	case VS_ERR_DQUOT:
+		return "its volume has no room for both versions; see veristore-admin volume "
+		       "resize";
 	case VS_ERR_STALE:
 		return "the snapshot was deleted, or the restore stalled";
 	default:

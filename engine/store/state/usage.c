@@ -40,6 +40,7 @@ struct tables {
 struct usage_plan {
 	struct tables *t; /* NULL until the store has a volume */
 	uint32_t change_count, chunk_count, volume_count, new_chunk_count;
+	bool may_exceed_quota;
 };
 
 struct usage_plan *usage_plan_new(void)
@@ -96,6 +97,7 @@ static enum vs_err collect_changes(struct store *s, struct bytes meta, struct tr
 	struct txn_item it;
 	enum vs_err err = txn_reader_init(&r, meta);
 
+	p->may_exceed_quota = !err && r.may_exceed_quota;
 	for (uint32_t n = 0; !err && !(err = txn_reader_next(&r, &it)); n++) {
 		if (n >= TXN_ITEMS_MAX)
 			return VS_ERR_CORRUPT_VALUE;
@@ -283,7 +285,7 @@ static enum vs_err check_limits(struct store *s, struct volume_change *v, struct
 	before = volume_usage_decode(value);
 	fits = settle(&v->usage.bytes, before.bytes, volume.limit.bytes);
 	fits &= settle(&v->usage.files, before.files, volume.limit.files);
-	return fits ? VS_OK : VS_ERR_DQUOT; /* E61 */
+	return fits || s->usage_plan->may_exceed_quota ? VS_OK : VS_ERR_DQUOT; /* E61 */
 }
 
 enum vs_err usage_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t *inserts,

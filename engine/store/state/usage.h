@@ -7,7 +7,9 @@
  * snapshots are free.
  *
  * A transaction is refused if it raises the bytes or the files of a volume, and leaves that figure
- * above its limit (E61).  So one that frees space always passes.
+ * above its limit (E61).  So one that frees space always passes.  So does one that may use the
+ * reserve and has no data (txn_stamp_quota): a deletion, a sweep or a recovery can add a few
+ * records, and must not get stuck.
  *
  * Thread rule: both functions run under the hold of the lock in which apply.h's do.
  */

@@ -61,6 +61,8 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	err = t->use_reserve ? space_admit_delete(s, t) : VS_OK;
 	if (err)
 		return err;
+	if (s->had_volumes)
+		txn_stamp_quota(t);
 	c->txn = t;
 	c->flushed = false;
 	c->table = table_len > sizeof c->small_table ? malloc(table_len) : c->small_table;
