@@ -586,7 +586,7 @@ enum vs_err object_txn_lend_version(struct keyspace *ks, struct txn *t, uint64_t
 /* Add the removal of the entry for object id in dir.  VS_ERR_NOENT: it is elsewhere. */
 static enum vs_err txn_unlink_from(struct keyspace *ks, struct txn *t, uint64_t dir, uint64_t id)
 {
-	struct object_entry e;
+	struct object_entry e = {0};
 	struct key_pair listed;
 	struct bytes name;
 	struct key k;

@@ -39,7 +39,7 @@ static enum vs_err VS_MUST_USE show(struct keyspace *ks, uint64_t session,
 enum vs_err object_show_saved(struct keyspace *ks, uint64_t id, struct object *o)
 {
 	struct object_aside saved;
-	uint64_t session;
+	uint64_t session = 0;
 	enum vs_err err = find_saved(ks, id, o, &session, &saved);
 
 	if (!err)
@@ -109,7 +109,7 @@ static enum vs_err VS_MUST_USE txn_commit(struct keyspace *ks, struct txn *t, ui
 	struct object_aside saved;
 	struct object_raw raw;
 	struct object old, o;
-	uint64_t session;
+	uint64_t session = 0;
 	struct key k;
 	enum vs_err err = object_get(ks, id, &raw, &old);
 

@@ -97,7 +97,7 @@ static void txn_put_live(struct pair *p, struct txn *t)
 
 static enum vs_err VS_MUST_USE txn_narrow(struct pair *p, struct txn *t)
 {
-	bool acls_differ;
+	bool acls_differ = false;
 	enum vs_err err = load(p);
 	uint32_t allowed = p->copy.mode;
 
