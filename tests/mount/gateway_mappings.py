@@ -126,7 +126,8 @@ def run(s3, key, path, single):
         ("open_reader open map close fill store describe sync", False, stored),
         ("open_reader open map fill store describe describe unmap close", False, stored)]
     if single:
-        scenarios += [("open close_copy read wins read close", False, b"put"),
+        # A read that fills the page cache cannot be told from the fault of a mapping.
+        scenarios += [("open close_copy read wins read close", True, b"put"),
                       ("open_reader fill open map close wins store unmap", True, b"put")]
     wrong = []
     for steps, told, content in scenarios:
