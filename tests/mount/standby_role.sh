@@ -49,6 +49,7 @@ vs_expect 1 'it is a standby' timeout 60 veristore "veristore://$(cl_addr 4)" "$
 vs_mount_client "veristore://$(cl_addr 1)" "$MNT" ''
 vs_expect 0 "$(cl_addr 2)" veristore-admin -s "$MNT" status --json
 ! grep -F "$(cl_addr 4)" "$T/out" || fail "a client knows the standby's address"
+umount "$MNT"
 
 # A read on the standby takes no lease, which writers would have to wait for or revoke.
 echo first >"$T/m1/file"

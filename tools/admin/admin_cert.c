@@ -4,6 +4,7 @@
 #include "consensus/net/tls_credentials.h"
 #include "engine/base/assert.h"
 #include "tools/admin/admin_options.h"
+#include "tools/admin/cert_files.h"
 #include "tools/admin/certificate.h"
 #include "tools/common/config.h"
 #include "tools/common/json.h"
@@ -15,7 +16,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
@@ -28,7 +28,6 @@
 #define CA_DAYS 7300u
 #define DAYS_MAX 36500u
 #define IDS_MAX 256
-#define FILE_NAME_MAX (TLS_NAME_MAX + 24u)
 #define CA_CERT "ca.crt"
 #define CA_KEY "ca.key"
 #define S3_DIR "s3"
@@ -64,7 +63,7 @@ struct holder {
 };
 
 struct issuer {
-	const char *dir;
+	struct cert_dir dir;
 	struct holder holders[IDS_MAX + ADMIN_VALUES_MAX];
 	uint32_t days, holder_count;
 	bool new_key, renew_ca, read_only;
@@ -72,130 +71,11 @@ struct issuer {
 	bool founded;                    /* the members have changed, so the cluster exists */
 	char cluster[CLUSTER_TEXT_MAX];  /* what follows cluster= in identity files; "": none */
 
-	int dir_fd;
 	EVP_PKEY *ca_key;
 	STACK_OF(X509) * bundle; /* all of ca.crt */
 	X509 *ca;                /* the certificate in bundle that belongs to ca_key */
 	json_t *json;            /* the report; NULL without --json */
 };
-
-static bool fail(const struct issuer *is, const char *name, const char *cause)
-{
-	admin_say("%s/%s: %s", is->dir, name, cause);
-	return false;
-}
-
-static bool fail_crypto(const struct issuer *is, const char *name)
-{
-	const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-
-	return fail(is, name, reason ? reason : "OpenSSL cannot create it");
-}
-
-/* True also when in doubt, so that nothing is overwritten by mistake. */
-static bool exists(const struct issuer *is, const char *name)
-{
-	struct stat st;
-
-	return !fstatat(is->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT;
-}
-
-/* The contents as a daemon reads them. */
-static BIO *open_pem(const struct issuer *is, const char *name)
-{
-	char path[PATH_MAX + FILE_NAME_MAX];
-	BIO *pem = tls_buffer_new();
-	int error;
-
-	snprintf(path, sizeof path, "%s/%s", is->dir, name);
-	error = pem ? tls_read_file(path, pem) : ENOMEM;
-	if (!error)
-		return pem;
-	fail(is, name, strerror(error));
-	BIO_free(pem);
-	return NULL;
-}
-
-static EVP_PKEY *read_key(const struct issuer *is, const char *name)
-{
-	BIO *pem = open_pem(is, name);
-	const char *why = "";
-	EVP_PKEY *key = pem ? tls_read_key(pem, &why) : NULL;
-
-	if (pem && !key)
-		fail(is, name, why);
-	BIO_free(pem);
-	return key;
-}
-
-/* A daemon that could read the old file must be able to read its replacement. */
-static bool copy_permissions(const struct issuer *is, const char *name, int fd)
-{
-	struct stat old;
-
-	if (fstatat(is->dir_fd, name, &old, 0))
-		return errno == ENOENT;
-	return !fchown(fd, old.st_uid, old.st_gid) && !fchmod(fd, old.st_mode & 0777);
-}
-
-/* What a file holds; any part may be NULL. */
-struct contents {
-	const char *text;
-	const EVP_PKEY *key;
-	const X509 *cert;
-	const STACK_OF(X509) * bundle;
-	const char *tail;
-};
-
-static bool print_text(BIO *pem, const char *text)
-{
-	return !text || !*text || BIO_puts(pem, text) == (int)strlen(text);
-}
-
-static bool print_certificate(BIO *pem, const X509 *cert)
-{
-	const bool has_trust_settings = i2d_X509_AUX(cert, NULL) != i2d_X509(cert, NULL);
-
-	return has_trust_settings ? PEM_write_bio_X509_AUX(pem, cert)
-				  : PEM_write_bio_X509(pem, cert);
-}
-
-static bool print_pem(BIO *pem, struct contents c)
-{
-	bool ok = print_text(pem, c.text) &&
-		  (!c.key || PEM_write_bio_PrivateKey(pem, c.key, NULL, NULL, 0, NULL, NULL)) &&
-		  (!c.cert || print_certificate(pem, c.cert));
-
-	for (int i = 0; ok && i < sk_X509_num(c.bundle); i++)
-		ok = print_certificate(pem, sk_X509_value(c.bundle, i));
-	return ok && print_text(pem, c.tail);
-}
-
-/* Replace a file atomically and durably. */
-static bool write_pem(const struct issuer *is, const char *name, struct contents c)
-{
-	char temporary[FILE_NAME_MAX + 8];
-	BIO *pem;
-	bool ok;
-	int fd;
-
-	snprintf(temporary, sizeof temporary, ".%s.tmp", name);
-	unlinkat(is->dir_fd, temporary, 0);
-	fd = openat(is->dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-		    c.key || c.tail ? 0600 : 0644);
-	if (fd < 0)
-		return fail(is, name, strerror(errno));
-	pem = BIO_new_fd(fd, BIO_NOCLOSE);
-	ok = pem && copy_permissions(is, name, fd) && print_pem(pem, c) && !fsync(fd) &&
-	     !renameat(is->dir_fd, temporary, is->dir_fd, name) && !fsync(is->dir_fd);
-	if (!ok) {
-		fail(is, name, errno ? strerror(errno) : "short write; is the disk full?");
-		unlinkat(is->dir_fd, temporary, 0);
-	}
-	BIO_free(pem);
-	close(fd);
-	return ok;
-}
 
 static int64_t expiry(const X509 *cert)
 {
@@ -223,45 +103,45 @@ static uint32_t ca_days(const struct issuer *is)
 	return is->days < CA_DAYS ? CA_DAYS : is->days + 1;
 }
 
-static void holder_file(const struct holder *h, const char *suffix, char out[FILE_NAME_MAX])
+static void holder_file(const struct holder *h, const char *suffix, char out[CERT_NAME_MAX])
 {
 	if (h->client)
-		snprintf(out, FILE_NAME_MAX, "client-%s.%s", h->client, suffix);
+		snprintf(out, CERT_NAME_MAX, "client-%s.%s", h->client, suffix);
 	else
-		snprintf(out, FILE_NAME_MAX, "node-%" PRIu32 ".%s", h->id, suffix);
+		snprintf(out, CERT_NAME_MAX, "node-%" PRIu32 ".%s", h->id, suffix);
 }
 
 /* The file that has this part now: the operator may have kept only the identity file. */
 static bool find_part(const struct issuer *is, const struct holder *h, const char *suffix,
-		      char out[FILE_NAME_MAX])
+		      char out[CERT_NAME_MAX])
 {
 	holder_file(h, suffix, out);
-	if (!exists(is, out))
+	if (!cert_exists(&is->dir, out))
 		holder_file(h, "identity", out);
-	return exists(is, out);
+	return cert_exists(&is->dir, out);
 }
 
 /* Whether an authority exists, here or elsewhere.  Its nodes would not trust a new one. */
 static bool expects_ca(const struct issuer *is)
 {
-	char name[FILE_NAME_MAX];
+	char name[CERT_NAME_MAX];
 
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (find_part(is, &is->holders[i], "crt", name))
 			return true;
-	return is->renew_ca || exists(is, CA_CERT) || exists(is, CA_KEY) ||
-	       exists(is, CLUSTER_FILE);
+	return is->renew_ca || cert_exists(&is->dir, CA_CERT) || cert_exists(&is->dir, CA_KEY) ||
+	       cert_exists(&is->dir, CLUSTER_FILE);
 }
 
 static bool create_ca(struct issuer *is)
 {
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	X509 *cert = key ? certificate_new_ca(key, ca_days(is)) : NULL;
-	bool ok = cert ? write_pem(is, CA_KEY, (struct contents){.key = key})
-		       : fail_crypto(is, CA_CERT);
+	bool ok = cert ? cert_write_pem(&is->dir, CA_KEY, (struct cert_contents){.key = key})
+		       : cert_fail_crypto(&is->dir, CA_CERT);
 
-	if (ok && !write_pem(is, CA_CERT, (struct contents){.cert = cert})) {
-		unlinkat(is->dir_fd, CA_KEY, 0); /* it has signed nothing yet */
+	if (ok && !cert_write_pem(&is->dir, CA_CERT, (struct cert_contents){.cert = cert})) {
+		unlinkat(is->dir.fd, CA_KEY, 0); /* it has signed nothing yet */
 		ok = false;
 	}
 	if (ok)
@@ -303,31 +183,33 @@ static bool load_ca(struct issuer *is)
 	const char *unsupported;
 	BIO *pem;
 
-	if (!exists(is, CA_KEY))
-		return fail(is, CA_KEY, "not found; run this command where the CA's key is kept");
-	is->ca_key = read_key(is, CA_KEY);
-	pem = is->ca_key ? open_pem(is, CA_CERT) : NULL;
+	if (!cert_exists(&is->dir, CA_KEY))
+		return cert_fail(&is->dir, CA_KEY,
+				 "not found; run this command where the CA's key is kept");
+	is->ca_key = cert_read_key(&is->dir, CA_KEY);
+	pem = is->ca_key ? cert_open_pem(&is->dir, CA_CERT) : NULL;
 	if (!pem)
 		return false;
 	unsupported = tls_unsupported_content(pem);
 	is->bundle = tls_read_certificates(pem);
 	BIO_free(pem);
 	if (unsupported)
-		return fail(is, CA_CERT, unsupported);
+		return cert_fail(&is->dir, CA_CERT, unsupported);
 	if (!is->bundle)
-		return fail(is, CA_CERT, "not a complete certificate in PEM format");
+		return cert_fail(&is->dir, CA_CERT, "not a complete certificate in PEM format");
 	for (int i = 0; i < sk_X509_num(is->bundle); i++)
 		if (X509_check_private_key(sk_X509_value(is->bundle, i), is->ca_key) == 1)
 			is->ca = sk_X509_value(is->bundle, i);
 	if (!is->ca)
-		return fail(is, CA_KEY, "the key does not match " CA_CERT);
+		return cert_fail(&is->dir, CA_KEY, "the key does not match " CA_CERT);
 	if (!X509_check_ca(is->ca))
-		return fail(is, CA_CERT, "not the certificate of an authority");
+		return cert_fail(&is->dir, CA_CERT, "not the certificate of an authority");
 	if (!is->renew_ca && expiry(is->ca) <= time(NULL))
-		return fail(is, CA_CERT,
-			    X509_self_signed(is->ca, 1) == 1
-				    ? "the certificate has expired; add --renew-ca"
-				    : "the certificate has expired; ask its issuer to renew it");
+		return cert_fail(
+			&is->dir, CA_CERT,
+			X509_self_signed(is->ca, 1) == 1
+				? "the certificate has expired; add --renew-ca"
+				: "the certificate has expired; ask its issuer to renew it");
 	if (drop_possible_issuers(is))
 		admin_say("warning: " CA_CERT
 			  " has other CAs beside its intermediate one, so as tls-ca= it admits all "
@@ -338,10 +220,10 @@ static bool load_ca(struct issuer *is)
 /* Load a new certificate as a daemon would, before it replaces anything. */
 static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, const X509 *cert)
 {
-	const struct contents parts[TLS_FILES] = {{.cert = cert,
-						   .bundle = *is->cluster ? is->bundle : NULL},
-						  {.key = key},
-						  {.bundle = is->bundle}};
+	const struct cert_contents parts[TLS_FILES] = {{.cert = cert,
+							.bundle = *is->cluster ? is->bundle : NULL},
+						       {.key = key},
+						       {.bundle = is->bundle}};
 	char ca_name[] = CA_CERT, why[TLS_WHY_MAX] = "out of memory";
 	char *const path[TLS_FILES] = {name, name, ca_name};
 	struct tls_files files = {.path = path};
@@ -350,7 +232,7 @@ static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, cons
 
 	for (enum tls_file i = 0; ok && i < TLS_FILES; i++) {
 		files.content[i] = tls_buffer_new();
-		ok = files.content[i] && print_pem(files.content[i], parts[i]);
+		ok = files.content[i] && cert_print_pem(files.content[i], parts[i]);
 	}
 	ok = ok && tls_credentials_parse(&files, &c, why);
 	tls_files_fini(&files);
@@ -361,7 +243,7 @@ static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, cons
 		c.chain_error = X509_V_ERR_CERT_HAS_EXPIRED;
 	if (ok && c.chain_error == X509_V_OK)
 		return true;
-	admin_say("%s/" CA_CERT " cannot issue a working certificate: %s", is->dir,
+	admin_say("%s/" CA_CERT " cannot issue a working certificate: %s", is->dir.path,
 		  ok ? X509_verify_cert_error_string(c.chain_error) : why);
 	return false;
 }
@@ -371,7 +253,7 @@ static bool ca_works(const struct issuer *is)
 	char name[] = "a test certificate";
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	X509 *cert = key ? certificate_new_client("test", false, key, is->ca, is->ca_key, 1) : NULL;
-	bool ok = cert ? works(is, name, key, cert) : fail_crypto(is, CA_CERT);
+	bool ok = cert ? works(is, name, key, cert) : cert_fail_crypto(&is->dir, CA_CERT);
 
 	X509_free(cert);
 	EVP_PKEY_free(key);
@@ -381,7 +263,7 @@ static bool ca_works(const struct issuer *is)
 /* Replace the CA's block only: the file may also hold its key, other CAs and comments. */
 static bool rewrite_ca(const struct issuer *is)
 {
-	BIO *pem = open_pem(is, CA_CERT);
+	BIO *pem = cert_open_pem(&is->dir, CA_CERT);
 	char *text = NULL, *tail = NULL, *block = NULL;
 	bool ok = pem && BIO_write(pem, "", 1) == 1 && BIO_get_mem_data(pem, &text) > 0;
 
@@ -397,9 +279,11 @@ static bool rewrite_ca(const struct issuer *is)
 		block = p;
 	if (block)
 		*block = 0;
-	ok = block ? write_pem(is, CA_CERT,
-			       (struct contents){.text = text, .cert = is->ca, .tail = tail})
-		   : fail(is, CA_CERT, "cannot read it again");
+	ok = block ? cert_write_pem(&is->dir, CA_CERT,
+				    (struct cert_contents){.text = text,
+							   .cert = is->ca,
+							   .tail = tail})
+		   : cert_fail(&is->dir, CA_CERT, "cannot read it again");
 	BIO_free(pem);
 	return ok;
 }
@@ -407,9 +291,10 @@ static bool rewrite_ca(const struct issuer *is)
 static bool renew_ca(struct issuer *is)
 {
 	if (X509_self_signed(is->ca, 1) != 1)
-		return fail(is, CA_CERT, "not self-signed; only its issuer can renew it");
+		return cert_fail(&is->dir, CA_CERT,
+				 "not self-signed; only its issuer can renew it");
 	if (!certificate_renew_ca(is->ca, is->ca_key, ca_days(is)))
-		return fail_crypto(is, CA_CERT);
+		return cert_fail_crypto(&is->dir, CA_CERT);
 	if (!ca_works(is) || !rewrite_ca(is))
 		return false;
 	report(is, "renewed", CA_CERT, NULL, is->ca);
@@ -419,7 +304,7 @@ static bool renew_ca(struct issuer *is)
 /* One file may serve as certificate and key. */
 static bool holds_key(const struct issuer *is, const char *name)
 {
-	BIO *pem = exists(is, name) ? open_pem(is, name) : NULL;
+	BIO *pem = cert_exists(&is->dir, name) ? cert_open_pem(&is->dir, name) : NULL;
 	const char *why;
 	EVP_PKEY *key = pem ? tls_read_key(pem, &why) : NULL;
 	const bool found = key;
@@ -429,7 +314,7 @@ static bool holds_key(const struct issuer *is, const char *name)
 	return found;
 }
 
-static bool find_key(const struct issuer *is, const struct holder *h, char out[FILE_NAME_MAX])
+static bool find_key(const struct issuer *is, const struct holder *h, char out[CERT_NAME_MAX])
 {
 	return find_part(is, h, "key", out) || (find_part(is, h, "crt", out) && holds_key(is, out));
 }
@@ -437,7 +322,7 @@ static bool find_key(const struct issuer *is, const struct holder *h, char out[F
 /* NULL: the file is missing or damaged. */
 static STACK_OF(X509) * read_chain(const struct issuer *is, const char *name)
 {
-	BIO *pem = exists(is, name) ? open_pem(is, name) : NULL;
+	BIO *pem = cert_exists(&is->dir, name) ? cert_open_pem(&is->dir, name) : NULL;
 	STACK_OF(X509) *chain = pem ? tls_read_certificates(pem) : NULL;
 
 	BIO_free(pem);
@@ -456,7 +341,7 @@ static bool identify(const struct issuer *is, const char *name, struct tls_ident
 /* A forgotten option must not grant write access, and a new certificate cannot take it away. */
 static bool keeps_access(const struct issuer *is, const struct holder *h)
 {
-	char first[FILE_NAME_MAX], identity[FILE_NAME_MAX];
+	char first[CERT_NAME_MAX], identity[CERT_NAME_MAX];
 	const char *name = first;
 	struct tls_identity old;
 
@@ -466,22 +351,24 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 	if (!identify(is, first, &old)) {
 		name = identity;
 		if (!identify(is, name, &old))
-			return is->read_only || fail(is, first,
-						     "it is damaged; add --read-only, or delete it "
-						     "to allow writing");
+			return is->read_only ||
+			       cert_fail(&is->dir, first,
+					 "it is damaged; add --read-only, or delete it "
+					 "to allow writing");
 	}
 	if ((old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
 		return true;
-	return fail(is, name,
-		    is->read_only
-			    ? "it allows writing; to change that, revoke it and delete its files"
-			    : "it is read-only; add --read-only to renew it, or delete its files");
+	return cert_fail(
+		&is->dir, name,
+		is->read_only
+			? "it allows writing; to change that, revoke it and delete its files"
+			: "it is read-only; add --read-only to renew it, or delete its files");
 }
 
 static bool load_cluster(struct issuer *is, struct membership *out)
 {
 	char why[CONFIG_WHY_MAX], text[4 * CLUSTER_TEXT_MAX] = "", *rest = NULL;
-	BIO *file = open_pem(is, CLUSTER_FILE);
+	BIO *file = cert_open_pem(&is->dir, CLUSTER_FILE);
 	const char *members, *next;
 
 	if (!file)
@@ -491,7 +378,8 @@ static bool load_cluster(struct issuer *is, struct membership *out)
 	members = words_next_line(text, &rest);
 	next = words_next_line(NULL, &rest);
 	is->founded = next && !strcmp(next, CONFIG_IDENTITY_FOUNDED);
-	return !config_members(members ? members : "", out, why) || fail(is, CLUSTER_FILE, why);
+	return !config_members(members ? members : "", out, why) ||
+	       cert_fail(&is->dir, CLUSTER_FILE, why);
 }
 
 static bool has_same_ids(const struct membership *a, const struct membership *b)
@@ -525,12 +413,13 @@ static bool plan_cluster(struct issuer *is)
 	char why[CONFIG_WHY_MAX];
 	size_t len = 0;
 
-	if (exists(is, CLUSTER_FILE) && !load_cluster(is, &before))
+	if (cert_exists(&is->dir, CLUSTER_FILE) && !load_cluster(is, &before))
 		return false;
 	all = is->listed.count ? is->listed : before;
 	if (!all.count)
 		return !is->added.count ||
-		       fail(is, CLUSTER_FILE, "not found; name the present members with --cluster");
+		       cert_fail(&is->dir, CLUSTER_FILE,
+				 "not found; name the present members with --cluster");
 	is->founded |= before.count && !has_same_ids(&before, &all);
 	for (uint32_t i = 0; i < is->added.count; i++) {
 		if (!membership_find(&all, is->added.m[i].id)) {
@@ -538,15 +427,15 @@ static bool plan_cluster(struct issuer *is)
 			drop_predecessor(is, &all, &is->added.m[i]);
 		}
 		if (membership_set(&all, &is->added.m[i]))
-			return fail(is, CLUSTER_FILE,
-				    "too many nodes; name the present members with --cluster");
+			return cert_fail(&is->dir, CLUSTER_FILE,
+					 "too many nodes; name the present members with --cluster");
 	}
 	for (uint32_t i = 0; i < all.count; i++)
 		len += (size_t)snprintf(is->cluster + len, sizeof is->cluster - len,
 					"%s%" PRIu32 "@%s", i ? "+" : "", all.m[i].id,
 					all.m[i].addr);
 	if (config_members(is->cluster, &all, why))
-		return fail(is, CLUSTER_FILE, why);
+		return cert_fail(&is->dir, CLUSTER_FILE, why);
 	if (is->founded)
 		snprintf(is->cluster + len, sizeof is->cluster - len, "\n" CONFIG_IDENTITY_FOUNDED);
 	for (const struct holder *h = is->holders; h < is->holders + is->holder_count; h++)
@@ -565,18 +454,18 @@ static bool save_cluster(const struct issuer *is)
 		     "delete " CLUSTER_FILE " and use --cluster");
 	else if (is->listed.count == 1 && !is->json)
 		printf("add cluster=%s to the node's first start only\n", is->cluster);
-	return write_pem(is, CLUSTER_FILE, (struct contents){.text = is->cluster});
+	return cert_write_pem(&is->dir, CLUSTER_FILE, (struct cert_contents){.text = is->cluster});
 }
 
 /* config_cluster.h has the format. */
 static bool write_identity(const struct issuer *is, const struct holder *h, const EVP_PKEY *key,
 			   const X509 *cert)
 {
-	char name[FILE_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
+	char name[CERT_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
 
 	holder_file(h, "identity", name);
 	if (!*is->cluster) {
-		if (exists(is, name))
+		if (cert_exists(&is->dir, name))
 			admin_say("warning: %s is not renewed, because " CLUSTER_FILE " is missing",
 				  name);
 		return true;
@@ -584,7 +473,8 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	if (!h->client)
 		snprintf(node, sizeof node, "node=%" PRIu32 "\n", h->id);
 	snprintf(text, sizeof text, CONFIG_IDENTITY_MAGIC "\n%scluster=%s\n", node, is->cluster);
-	return write_pem(is, name, (struct contents){text, key, cert, is->bundle, NULL});
+	return cert_write_pem(&is->dir, name,
+			      (struct cert_contents){text, key, cert, is->bundle, NULL});
 }
 
 static bool has_issuer(const struct issuer *is, X509 *cert)
@@ -602,8 +492,8 @@ static bool has_issuer(const struct issuer *is, X509 *cert)
 static bool is_trusted(const struct issuer *is, const char *name, X509 *cert)
 {
 	if (!has_issuer(is, cert))
-		return fail(is, name,
-			    "no authority in " CA_CERT " has signed it; renew or delete it");
+		return cert_fail(&is->dir, name,
+				 "no authority in " CA_CERT " has signed it; renew or delete it");
 	if (expiry(cert) <= time(NULL))
 		admin_say("warning: %s has expired; renew it too", name);
 	return true;
@@ -625,7 +515,7 @@ static void warn_of_other_ca(const struct issuer *is, const char *name)
 static bool refresh_identity(const struct issuer *is, const char *name)
 {
 	const char *suffix = strrchr(name, '.');
-	char stem[FILE_NAME_MAX];
+	char stem[CERT_NAME_MAX];
 	struct holder h = {0};
 	STACK_OF(X509) * chain;
 	uint64_t id = 0;
@@ -642,11 +532,11 @@ static bool refresh_identity(const struct issuer *is, const char *name)
 		 !admin_digits(stem + strlen("node-"), UINT32_MAX, &id))
 		return true;
 	h.id = (uint32_t)id;
-	key = read_key(is, name);
-	pem = key ? open_pem(is, name) : NULL;
+	key = cert_read_key(&is->dir, name);
+	pem = key ? cert_open_pem(&is->dir, name) : NULL;
 	chain = pem ? tls_read_certificates(pem) : NULL;
 	if (pem && !chain)
-		fail(is, name, "not a complete certificate in PEM format");
+		cert_fail(&is->dir, name, "not a complete certificate in PEM format");
 	ok = chain && is_trusted(is, name, sk_X509_value(chain, 0)) &&
 	     write_identity(is, &h, key, sk_X509_value(chain, 0));
 	sk_X509_pop_free(chain, X509_free);
@@ -658,8 +548,8 @@ static bool refresh_identity(const struct issuer *is, const char *name)
 static bool refresh_identities(const struct issuer *is)
 {
 	struct dirent **entries = NULL;
-	const int count = scandirat(is->dir_fd, ".", &entries, NULL, alphasort);
-	bool ok = count >= 0 || fail(is, ".", strerror(errno));
+	const int count = scandirat(is->dir.fd, ".", &entries, NULL, alphasort);
+	bool ok = count >= 0 || cert_fail(&is->dir, ".", strerror(errno));
 
 	for (int i = 0; i < count; i++) {
 		ok &= refresh_identity(is, entries[i]->d_name);
@@ -672,8 +562,8 @@ static bool refresh_identities(const struct issuer *is)
 /* A renewal keeps the key by default, so that it is a single atomic rename. */
 static bool issue(struct issuer *is, const struct holder *h)
 {
-	char name[FILE_NAME_MAX], key_name[FILE_NAME_MAX], text[TLS_FINGERPRINT_TEXT_MAX];
-	char old_cert[FILE_NAME_MAX], old_key[FILE_NAME_MAX];
+	char name[CERT_NAME_MAX], key_name[CERT_NAME_MAX], text[TLS_FINGERPRINT_TEXT_MAX];
+	char old_cert[CERT_NAME_MAX], old_key[CERT_NAME_MAX];
 	bool new_key, renewal, retires_key, ok;
 	struct tls_identity old;
 	EVP_PKEY *key;
@@ -685,17 +575,18 @@ static bool issue(struct issuer *is, const struct holder *h)
 	warn_of_other_ca(is, old_cert);
 	new_key = is->new_key || !find_key(is, h, old_key);
 	retires_key = new_key && identify(is, old_cert, &old);
-	key = new_key ? EVP_EC_gen("P-256") : read_key(is, old_key);
+	key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, old_key);
 	if (!key)
-		return new_key ? fail_crypto(is, key_name) : false;
+		return new_key ? cert_fail_crypto(&is->dir, key_name) : false;
 	cert = h->client ? certificate_new_client(h->client, is->read_only, key, is->ca, is->ca_key,
 						  is->days)
 			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
-	ok = (cert || fail_crypto(is, name)) && works(is, name, key, cert) &&
-	     ((!new_key && exists(is, key_name)) ||
-	      write_pem(is, key_name, (struct contents){.key = key})) &&
-	     write_pem(is, name,
-		       (struct contents){.key = holds_key(is, name) ? key : NULL, .cert = cert}) &&
+	ok = (cert || cert_fail_crypto(&is->dir, name)) && works(is, name, key, cert) &&
+	     ((!new_key && cert_exists(&is->dir, key_name)) ||
+	      cert_write_pem(&is->dir, key_name, (struct cert_contents){.key = key})) &&
+	     cert_write_pem(&is->dir, name,
+			    (struct cert_contents){.key = holds_key(is, name) ? key : NULL,
+						   .cert = cert}) &&
 	     write_identity(is, h, key, cert);
 	if (ok)
 		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);
@@ -714,11 +605,11 @@ static bool issue(struct issuer *is, const struct holder *h)
 /* The lock keeps concurrent runs from creating two authorities. */
 static bool lock_directory(struct issuer *is)
 {
-	if (is->renew_ca || !mkdir(is->dir, 0755) || errno == EEXIST)
-		is->dir_fd = open(is->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (is->dir_fd >= 0 && !flock(is->dir_fd, LOCK_EX))
+	if (is->renew_ca || !mkdir(is->dir.path, 0755) || errno == EEXIST)
+		is->dir.fd = open(is->dir.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (is->dir.fd >= 0 && !flock(is->dir.fd, LOCK_EX))
 		return true;
-	admin_say("cannot use directory '%s': %s", is->dir, strerror(errno));
+	admin_say("cannot use directory '%s': %s", is->dir.path, strerror(errno));
 	return false;
 }
 
@@ -759,17 +650,18 @@ static bool run(struct issuer *is)
 
 static bool issue_for_endpoint(struct issuer *is, const char *const *hosts)
 {
-	const bool renewal = exists(is, S3_CERT), new_key = is->new_key || !exists(is, S3_KEY);
-	EVP_PKEY *key = new_key ? EVP_EC_gen("P-256") : read_key(is, S3_KEY);
+	const bool renewal = cert_exists(&is->dir, S3_CERT),
+		   new_key = is->new_key || !cert_exists(&is->dir, S3_KEY);
+	EVP_PKEY *key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, S3_KEY);
 	X509 *cert;
 	bool ok;
 
 	if (!key)
-		return new_key ? fail_crypto(is, S3_KEY) : false;
+		return new_key ? cert_fail_crypto(&is->dir, S3_KEY) : false;
 	cert = certificate_new_server(hosts, key, is->ca, is->ca_key, is->days);
-	ok = (cert || fail_crypto(is, S3_CERT)) &&
-	     (!new_key || write_pem(is, S3_KEY, (struct contents){.key = key})) &&
-	     write_pem(is, S3_CERT, (struct contents){.cert = cert});
+	ok = (cert || cert_fail_crypto(&is->dir, S3_CERT)) &&
+	     (!new_key || cert_write_pem(&is->dir, S3_KEY, (struct cert_contents){.key = key})) &&
+	     cert_write_pem(&is->dir, S3_CERT, (struct cert_contents){.cert = cert});
 	if (ok)
 		report(is, renewal ? "renewed" : "created", S3_CERT, new_key ? S3_KEY : NULL, cert);
 	X509_free(cert);
@@ -785,10 +677,11 @@ static bool run_for_endpoint(struct issuer *is, const char *const *hosts)
 {
 	static char dir[PATH_MAX];
 
-	(void)mkdir(is->dir, 0755); /* lock_directory reports a failure */
-	snprintf(dir, sizeof dir, "%s/" S3_DIR, is->dir);
-	is->dir = dir;
-	if (!lock_directory(is) || (!expects_ca(is) && !exists(is, S3_CERT) && !create_ca(is)) ||
+	(void)mkdir(is->dir.path, 0755); /* lock_directory reports a failure */
+	snprintf(dir, sizeof dir, "%s/" S3_DIR, is->dir.path);
+	is->dir.path = dir;
+	if (!lock_directory(is) ||
+	    (!expects_ca(is) && !cert_exists(&is->dir, S3_CERT) && !create_ca(is)) ||
 	    !load_ca(is) || (is->renew_ca && !renew_ca(is)) || !issue_for_endpoint(is, hosts))
 		return false;
 	if (!is->json)
@@ -882,10 +775,10 @@ static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
 
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
-	struct issuer is = {.dir = ".", .days = NODE_DAYS, .dir_fd = -1};
+	struct issuer is = {.dir = {".", -1}, .days = NODE_DAYS};
 	const char *days = NULL, *cluster = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
 	const char *hosts[ADMIN_VALUES_MAX + 1] = {0};
-	const struct admin_option options[] = {{.name = "dir", .text = &is.dir},
+	const struct admin_option options[] = {{.name = "dir", .text = &is.dir.path},
 					       {.name = "client" ADMIN_REPEATED, .text = clients},
 					       {.name = "read-only", .flag = &is.read_only},
 					       {.name = "cluster", .text = &cluster},
@@ -919,7 +812,7 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 		json_line(stdout, is.json);
 	sk_X509_pop_free(is.bundle, X509_free);
 	EVP_PKEY_free(is.ca_key);
-	if (is.dir_fd >= 0)
-		close(is.dir_fd);
+	if (is.dir.fd >= 0)
+		close(is.dir.fd);
 	return rc;
 }
