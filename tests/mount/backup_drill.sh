@@ -97,3 +97,5 @@ mkdir "$MNT/mytier"
 vs_expect 0 'its data is in s3://mytier/new' veristore-admin restore --key files.key \
 	-o "tier=s3://mytier/new,tier-endpoint=$ENDPOINT" s3://mybackups/files tiered
 veristore-admin -s tiered --key files.key object get large - | cmp - expected/large || fail "the tier differs"
+vs_expect 0 'its data is in s3://mytier/other' veristore-admin restore \
+	-o "tier=s3://mytier/other,tier-endpoint=$ENDPOINT,tier-key=files.key" sealed sealed.1 from-files

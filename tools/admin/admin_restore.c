@@ -426,6 +426,9 @@ static enum admin_exit restore_store(struct restore *r, struct backup_source *so
 		return from_bucket(r, source, names[0]);
 	if (!rc && source->options)
 		rc = take_options(r, source->options, NULL);
+	/* The backup files of an encrypted tier have that tier's key. */
+	if (!backup_source_is_place(names[0]))
+		source->keys = r->own_keys;
 	if (!rc)
 		rc = backup_source_open(source, names, count);
 	if (rc)

@@ -77,11 +77,12 @@ static enum admin_exit open_place(struct backup_source *s)
 
 enum admin_exit backup_source_open(struct backup_source *s, char *const *names, int count)
 {
-	const struct backup_chain_config config = {s->client->keys, &s->progress, s->why,
-						   sizeof s->why, s->use};
+	const struct keyring *keys = s->client->keys ? s->client->keys : s->keys;
+	const struct backup_chain_config config = {keys, &s->progress, s->why, sizeof s->why,
+						   s->use};
 	enum vs_err err;
 
-	s->keys = s->client->keys;
+	s->keys = keys;
 	s->progress = (struct vs_progress){step, s};
 	bar_init(&s->bar, s->label);
 	s->bar.bytes = true;

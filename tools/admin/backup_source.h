@@ -26,10 +26,10 @@ struct backup_source {
 	const char *from;    /* the id of a scheduled backup; NULL: the newest */
 	const char *label;   /* of the progress bar */
 	enum backup_chain_use use;
+	const struct keyring *keys; /* unless the client has some; may be NULL */
 
 	struct backup_stream stream; /* after backup_source_choose */
 	const char *place;           /* NULL: it is a chain of files */
-	const struct keyring *keys;
 	struct keyring *own_keys;
 	struct backup_chain *chain;
 	struct repository repository;
