@@ -167,23 +167,24 @@ static enum vs_err VS_MUST_USE txn_purge(struct fs *fs, struct txn *t, uint64_t 
 	return *is_partial ? VS_OK : err;
 }
 
+bool metadata_needs_commit(const struct inode *i, struct bytes name)
+{
+	const struct draft *d = inode_draft(i);
+
+	/* A new file has no earlier version that the attribute could be taken for. */
+	return belongs_to_version(name) && d && d->changed && !i->only_reserved &&
+	       (!name_is_pending(i) || i->old_metadata);
+}
+
 enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 				struct bytes name)
 {
-	const struct draft *d = inode_draft(i);
 	bool is_partial;
 	struct update u;
 	enum vs_err err;
 
 	if (!belongs_to_version(name))
 		return VS_OK;
-	/* A new file has no earlier version that the attribute could be taken for. */
-	if (d && d->changed && !i->only_reserved && (!name_is_pending(i) || i->old_metadata)) {
-		err = commit_draft(fs, i, c);
-		if (err)
-			return err;
-		i->old_metadata = false;
-	}
 	update_begin(&u, fs, c, i);
 	do
 		err = txn_purge(fs, &u.txn, i->id, &is_partial);

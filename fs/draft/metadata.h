@@ -37,9 +37,11 @@ enum vs_err VS_MUST_USE metadata_txn_store(struct fs *fs, struct txn *t, const s
 /* Call before a change of the draft that leaves the content as it is. */
 void metadata_keep(struct inode *i);
 /*
- * Call before an attribute is set.  One that belongs to a version describes the content that the
- * caller sees, so this commits the draft.
+ * Whether the draft has to be committed before this attribute is set: one that belongs to a version
+ * describes the content that the caller sees.  That commit ends i->old_metadata.
  */
+bool metadata_needs_commit(const struct inode *i, struct bytes name);
+/* Call after that, and before the attribute is set. */
 enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name);
 

@@ -491,7 +491,10 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	err = value.p ? metadata_before_set(fs, c, i, name) : VS_OK;
+	if (value.p && metadata_needs_commit(i, name) && !(err = commit_draft(fs, i, c)))
+		i->old_metadata = false;
+	if (!err && value.p)
+		err = metadata_before_set(fs, c, i, name);
 	if (!err) {
 		update_begin(&u, fs, c, i);
 		do {

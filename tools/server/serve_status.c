@@ -120,6 +120,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
+	facts->stuck = s->fs.stuck;
 	facts->lost_lock_scope = fs_config(c->fs)->lost_lock;
 	if (!c->never_writable && replica_capacity(c->replica, 0, &facts->capacity))
 		facts->capacity = (struct replica_capacity){0}; /* space_error has the cause */
