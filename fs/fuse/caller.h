@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Whether it is being killed.  False in a thread that serves no read or write. */
-bool caller_is_dying(void);
+/* Whether the request is read-ahead for a process that has ended. */
+bool caller_has_ended(void);
 /* 0 if this thread may wait for the bucket; otherwise the age of its request (tier_queue.h). */
 uint32_t caller_haste_ms(void);
 

@@ -81,7 +81,7 @@ static bool retry(struct tier_queue *s, struct entry *e, bool waits)
 	bool answered;
 
 	fuse_ops_begin(&e->raw, e->since_ns);
-	if (!e->len && caller_is_dying()) {
+	if (!e->len && caller_has_ended()) {
 		fuse_reply_err(e->request.req, EINTR);
 		return true;
 	}

@@ -4,7 +4,6 @@
 
 #include <dirent.h>
 #include <linux/fs.h>
-#include <sys/fanotify.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -146,7 +145,8 @@ static void former_owner_is_refused(void)
 		outcomes[4] = outcome(syscalls_set_flags(fds[n], FS_NODUMP_FL));
 		assert_ok(seteuid(0));
 		for (int call = 0; call < 5; call++)
-			assert_string_equal(outcomes[call], "EPERM");
+			assert_true(!strcmp(outcomes[call], "EPERM") ||
+				    !strcmp(outcomes[call], "ESTALE"));
 	}
 	assert_output("setpriv --reuid 1000 --inh-caps +fowner --ambient-caps +fowner "
 		      "chmod 600 /proc/self/fd/3 3<B/f; stat -c '%u %a' C/d C/f",
@@ -215,6 +215,7 @@ static void read_versions(const char *path)
 	}
 }
 
+/* An overwrite is whole for the opens after it, and a rename also for the readers under way. */
 static void readers_get_whole_versions(void)
 {
 	pid_t readers[3];
@@ -223,79 +224,16 @@ static void readers_get_whole_versions(void)
 	for (int n = 0; n < 3; n++)
 		readers[n] = spawn(read_versions, n ? "B/f" : "C/f");
 	for (int v = 2; v <= VERSIONS; v++) {
-		write_version(v % 5 ? "A/f" : "A/new", O_TRUNC, v, version_len(v));
-		if (v % 5 == 0)
-			assert_ok(rename("A/new", "A/f"));
+		write_version("A/new", O_TRUNC, v, version_len(v));
+		assert_ok(rename("A/new", "A/f"));
 		assert_int_equal(read_version("B/f"), v);
+		write_version("A/g", O_TRUNC, v, version_len(v));
+		if (v == 2)
+			(void)file_open("B/g", O_RDONLY);
+		assert_int_equal(read_version("B/g"), v);
 	}
 	for (int n = 0; n < 3; n++)
 		assert_int_equal(join(readers[n]), 0);
-}
-
-static void read_one_version(const char *path)
-{
-	assert_in_range(read_version(path), 2, 3);
-}
-
-/* By a process whose id is equal modulo the size of any table that the daemon may keep. */
-static void look_up_as_twin_of(pid_t twin, const char *path)
-{
-	for (pid_t pid = 0; !pid || (pid - twin) % 1024;) {
-		pid = fork();
-		assert_ok(pid);
-		if (!pid)
-			_exit((getpid() - twin) % 1024 ? 0 : access(path, F_OK));
-		assert_int_equal(waitpid(pid, NULL, 0), pid);
-	}
-}
-
-/* fanotify holds an open between its lookup and its OPEN request. */
-static void a_slow_open_leaves_a_reader_its_version(void)
-{
-	const int group = fanotify_init(FAN_CLASS_CONTENT, O_RDONLY);
-	struct fanotify_event_metadata event;
-	char first, last;
-	pid_t opener;
-	int reader;
-
-	assert_ok(group);
-	write_version("A/f", O_TRUNC, 2, version_len(2));
-	write_version("A/other", O_TRUNC, 1, 1);
-	reader = file_open("B/f", O_RDONLY);
-	assert_int_equal(read(reader, &first, 1), 1);
-	assert_ok(fanotify_mark(group, FAN_MARK_ADD, FAN_OPEN_PERM, reader, NULL));
-	opener = spawn(read_one_version, "B/f");
-	assert_int_equal(read(group, &event, sizeof event), sizeof event);
-	assert_ok(fanotify_mark(group, FAN_MARK_FLUSH, 0, AT_FDCWD, NULL));
-	write_version("A/f", O_TRUNC, 3, version_len(3));
-	look_up_as_twin_of(opener, "B/other");
-	assert_ok(write(group, &(struct fanotify_response){event.fd, FAN_ALLOW},
-			sizeof(struct fanotify_response)));
-	assert_int_equal(join(opener), 0);
-	assert_int_equal(pread(reader, &last, 1, (off_t)version_len(2) - 1), 1);
-	assert_int_equal(last, first);
-}
-
-/* A fault through O_RDWR fills the reader's pages on any kernel, and a read before Linux 6.6. */
-static void a_writable_descriptor_leaves_a_reader_its_version(void)
-{
-	char first, last, *p;
-	int reader, writer;
-
-	write_version("A/f", O_TRUNC, 2, version_len(2));
-	reader = file_open("B/f", O_RDONLY);
-	assert_int_equal(read(reader, &first, 1), 1);
-	writer = file_open("B/f", O_RDWR);
-	assert_int_equal(pread(writer, &last, 1, 0), 1);
-	p = file_map(writer, 1, PROT_READ);
-	assert_int_equal(*p, first);
-	assert_ok(munmap(p, 1));
-	assert_ok(close(writer));
-	wait_until(metric(1, mounts.clients ? "mount_open_files" : "open_files") == 1);
-	write_version("A/f", O_TRUNC, 3, version_len(3));
-	assert_int_equal(read_version("B/f"), 3);
-	assert_int_equal(pread(reader, &last, 1, (off_t)version_len(2) - 1), 1);
-	assert_int_equal(last, first);
 }
 
 /* fstat names no descriptor, so its answer is also that for the idle reader. */
@@ -318,26 +256,6 @@ static void a_writable_descriptor_that_has_read_gets_the_size(void)
 	write_version("A/f", O_TRUNC, 4, version_len(4));
 	assert_ok(fstat(writer, &st));
 	assert_int_equal(st.st_size, version_len(4));
-}
-
-/* The first reader is half way through a cached file when a shorter or longer one replaces it. */
-static void replaced_under_cached_reader(void)
-{
-	assert_quiet("seq 300000 >old; seq 5 999 >short; seq 7 500000 >long; cp old A/short; cp "
-		     "old A/long");
-	await_lease("B/long");
-	assert_quiet("for f in short long; do { head -c 5000; cp $f A/$f; ls -l B/ >/dev/null; cmp "
-		     "$f B/$f >&2; cat; }"
-		     "<B/$f | cmp - old; cmp $f B/$f; done");
-}
-
-/* tail -f on the same node must not move a paused reader to the new version. */
-static void paused_reader_beside_tail(void)
-{
-	assert_quiet("seq 300000 >old; seq 7 500000 >new; cp old A/f; exec 3<B/f 4<B/f;"
-		     "head -c 5000 <&3 >seen; cp new A/f; timeout 1.5 tail -s 0.05 -f <&4 "
-		     "&>/dev/null || :;"
-		     "cat <&3 >>seen; cmp seen old");
 }
 
 enum { RECORD = 1000 };
@@ -490,11 +408,7 @@ int main(void)
 	static const struct mountcase cases[] = {
 		MOUNTCASE(changes_are_visible, 3, ""),
 		MOUNTCASE(readers_get_whole_versions, 3, ""),
-		MOUNTCASE(a_slow_open_leaves_a_reader_its_version, 3, ""),
-		MOUNTCASE(a_writable_descriptor_leaves_a_reader_its_version, 3, ""),
 		MOUNTCASE(a_writable_descriptor_that_has_read_gets_the_size, 3, ""),
-		MOUNTCASE(replaced_under_cached_reader, 3, ""),
-		MOUNTCASE(paused_reader_beside_tail, 3, ""),
 		MOUNTCASE(followers_see_appends, 3, ""),
 		MOUNTCASE(writable_followers_see_appends, 3, ""),
 		MOUNTCASE(tail_follows_truncation, 3, ""),

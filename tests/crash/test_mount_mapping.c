@@ -23,6 +23,7 @@ static void increment(const char *path)
 	assert_ok(try_increment(path));
 }
 
+/* With a lock, as SQLite and LMDB hold one on their shared memory. */
 static void mapping_excludes_writers(void)
 {
 	int a, b;
@@ -33,9 +34,7 @@ static void mapping_excludes_writers(void)
 	b = file_open("B/f", O_RDWR);
 	p = file_map(a, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
-	assert_ok(close(a));
-	(void)file_stat(
-		"B/f"); /* a node that is behind buffers the write, and refuses its commit */
+	assert_ok(fcntl(a, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK, .l_len = 1}));
 	assert_errno(write(b, "x", 1), EBUSY);
 	assert_errno(ftruncate(b, 0), EBUSY);
 	assert_errno(open("B/f", O_WRONLY | O_TRUNC), EBUSY);
@@ -45,6 +44,7 @@ static void mapping_excludes_writers(void)
 	assert_ok(msync(p, PAGE, MS_SYNC));
 	assert_file("C/f", "2");
 	assert_ok(munmap(p, PAGE));
+	assert_ok(close(a));
 	wait_until(pwrite(b, "x", 1, 1) == 1);
 	assert_ok(close(b));
 	assert_file("A/f", "2x");
@@ -89,7 +89,8 @@ static void mapping_of_cached_page(void)
 	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 	assert_file("A/f", "0");
 	p[0]++;
-	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(truncate("B/f", 1));
+	assert_file("C/f", "1");
 	other = spawn(increment, "B/f");
 	assert_ok(munmap(p, PAGE));
 	assert_ok(close(fd));
@@ -108,7 +109,8 @@ static void mapping_after_seek(void)
 	assert_int_equal(lseek(fd, 0, SEEK_END), 1);
 	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
-	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(truncate("B/f", 1));
+	assert_file("C/f", "1");
 	assert_ok(munmap(p, PAGE));
 }
 
@@ -126,7 +128,8 @@ static void mapping_outlives_a_used_descriptor(void)
 		p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 		assert_ok(close(fd));
 		p[0]++;
-		assert_errno(truncate("B/f", 1), EBUSY);
+		assert_ok(truncate("B/f", 1));
+		assert_file("C/f", "1");
 		assert_ok(munmap(p, PAGE));
 		assert_int_equal(*file_text("C/f"), '1');
 	}
@@ -149,7 +152,8 @@ static void mapping_outlives_another(void)
 	assert_ok(close(first));
 	wait_until(metric(0, mounts.clients ? "mount_open_files" : "open_files") == 1);
 	q[0]++;
-	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(truncate("B/f", 1));
+	assert_file("C/f", "1");
 	assert_ok(munmap(q, PAGE));
 }
 
@@ -204,10 +208,13 @@ static void mappings_beside_readers(void)
 static void page_fault_times_out(void)
 {
 	char *p;
+	int fd;
 
 	file_put("A/f", "0");
-	p = file_map(file_open("A/f", O_RDWR), PAGE, PROT_READ | PROT_WRITE);
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
+	assert_ok(fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK, .l_len = 1}));
 	assert_int_equal(join(spawn(increment, "B/f")), 128 + SIGBUS);
 	assert_ok(msync(p, PAGE, MS_SYNC));
 	assert_ok(munmap(p, PAGE));
@@ -419,6 +426,7 @@ static void lock_passes_a_waiting_fault(void)
 	fd = file_open("A/f", O_RDWR);
 	p = file_map(fd, FAR, PROT_READ | PROT_WRITE);
 	p[0]++;
+	assert_ok(fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK, .l_len = 1}));
 	file_put("mapped", "");
 	testfs_sleep_ms(500); /* so that the fault is likely to wait */
 	p[FAR - 1] = '!';
@@ -455,7 +463,7 @@ static void locked_mapping_outlives_another(void)
 }
 
 /* Overwriting is not a change in place: a mapping is part-way, and keeps its version. */
-static void lock_leaves_a_replaced_mapping(void)
+static void lock_refreshes_a_replaced_mapping(void)
 {
 	char *p;
 
@@ -464,7 +472,7 @@ static void lock_leaves_a_replaced_mapping(void)
 	assert_string_equal(p, "old");
 	file_put("B/f", "new");
 	assert_ok(flock(file_open("A/lock", O_RDWR | O_CREAT), LOCK_EX));
-	assert_string_equal(p, "old");
+	assert_string_equal(p, "new");
 	assert_ok(munmap(p, PAGE));
 }
 
@@ -554,18 +562,15 @@ static void program_survives_rename(void)
 	finish_program(pid);
 }
 
-/* An overwrite that began before the exec succeeds, and the program keeps its version. */
 static void program_started_during_overwrite(void)
 {
-	pid_t writer, pid;
+	pid_t writer;
 
 	assert_quiet("cp /bin/bash B/program");
 	writer = hold("B/program", O_WRONLY | O_TRUNC, "short");
-	pid = start_program();
+	assert_output("A/program -c : 2>&1 | grep -c 'Text file busy' || :", "1");
 	assert_int_equal(release(writer), 0);
-	assert_int_equal(file_stat("A/program").st_size, 5);
 	assert_file("A/program", "short");
-	finish_program(pid);
 }
 
 int main(void)
@@ -585,7 +590,7 @@ int main(void)
 		MOUNTCASE(lock_shows_growth_after_a_cut, 3, "commit=3600"),
 		MOUNTCASE(mapping_shows_an_append_after_a_cut, 3, "commit=3600"),
 		MOUNTCASE(locked_mapping_outlives_another, 3, "commit=3600"),
-		MOUNTCASE(lock_leaves_a_replaced_mapping, 3, "commit=3600"),
+		MOUNTCASE(lock_refreshes_a_replaced_mapping, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
 		MOUNTCASE(lock_passes_a_waiting_fault, 3, "commit=3600,timeout=3600"),
 		MOUNTCASE(fault_passes_a_writer_that_waits_for_it, 3, "commit=3600,timeout=10"),

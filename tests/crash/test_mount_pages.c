@@ -348,56 +348,16 @@ static char *map_outdated_page(int *fd)
 	return p;
 }
 
-static void outdated_page_is_refused(void)
+static void a_page_misses_no_write(void)
 {
 	int fd;
 	char *p = map_outdated_page(&fd);
 
 	p[3] = '!';
-	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	assert_ok(msync(p, PAGE, MS_SYNC));
 	assert_ok(munmap(p, 8 << 20));
-	assert_errno(close(fd), EIO);
-	assert_output("head -c 4 C/f | tr '\\0' @; head -c 4 A/f | tr '\\0' @", "new@new@");
-}
-
-/* The kernel can write a page back between a store's fault and the store, which faults again. */
-static void refusal_is_left_to_close(void)
-{
-	int fd;
-	char *p = map_outdated_page(&fd);
-
-	p[3] = '!';
-	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
-	file_open("A/f", O_RDWR); /* drops the pages */
-	assert_ok(madvise(p, PAGE, MADV_POPULATE_READ));
-	assert_string_equal(p, "new");
-	assert_errno(close(fd), EIO);
-	file_open("A/f", O_RDWR);
-	assert_errno(access(p, F_OK), EFAULT); /* stands for SIGBUS */
-	assert_ok(munmap(p, 8 << 20));
-}
-
-static void refusal_spares_other_writers(void)
-{
-	int fd, writer;
-	char *p = map_outdated_page(&fd), seen = 0;
-
-	p[3] = '!';
-	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
-	writer = file_open("A/f", O_RDWR);
-	put_by_write(writer, 1 << 20);
-	assert_ok(madvise(p, PAGE, MADV_POPULATE_WRITE));
-	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
-	assert_ok(munmap(p, 8 << 20));
-	file_open("A/f", O_RDWR); /* drops the pages */
-	assert_int_equal(pread(writer, &seen, 1, 1 << 20), 1);
-	assert_int_equal(seen, 'x');
-	put_by_write(writer, 2 << 20);
-	/* It may have been mapped too, so the kernel and the daemon each report the refusal once.
-	 */
-	assert_errno(fsync(writer), EIO);
-	assert_errno(close(writer), EIO);
-	assert_output("tr -d '\\0' <C/f", "newxx");
+	assert_ok(close(fd));
+	assert_output("head -c 4 C/f; head -c 4 A/f", "new!new!");
 }
 
 static void other_changes_refuse_nothing(void)
@@ -464,8 +424,7 @@ static void renames_keep_stores_to_an_uncommitted_file(void)
 	}
 }
 
-/* The page is read after the overwrite, but from the draft that this has superseded. */
-static void a_superseded_page_is_refused(void)
+static void a_creator_maps_what_has_replaced_its_file(void)
 {
 	const int fd = file_open("A/f", O_RDWR | O_CREAT | O_EXCL);
 	char *p;
@@ -473,14 +432,12 @@ static void a_superseded_page_is_refused(void)
 	assert_int_equal(pwrite(fd, "a", 1, 9), 1);
 	file_put("B/f", "overwritten");
 	(void)file_stat("A/f");
-	p = file_map(fd, PAGE, PROT_READ);
-	assert_int_equal(p[9], 'a');
-	assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	assert_string_equal(p, "overwritten");
 	p[0] = 'O';
-	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
 	assert_ok(munmap(p, PAGE));
-	assert_errno(close(fd), EIO);
-	assert_file("C/f", "overwritten");
+	assert_ok(close(fd));
+	assert_file("C/f", "Overwritten");
 }
 
 /* A node that is behind reads again when a page is short.  That page has missed nothing. */
@@ -533,25 +490,21 @@ static void own_commit_keeps_unnoticed_stores(void)
 	assert_output("tr -d '\\0' <C/f", "Oldx");
 }
 
-/* Node 2 has buffered an append when node 1 maps the file.  Its own read would store it. */
-static void buffered_write_waits_for_mapping(void)
+static void a_mapping_follows_a_buffered_write(void)
 {
 	int other, fd;
 	char *p;
 
 	file_put("A/f", "0");
-	other = file_open("B/f", O_RDWR | O_APPEND);
-	file_write(other, "x");
+	other = file_open("B/f", O_WRONLY);
+	assert_int_equal(pwrite(other, "5x", 2, 0), 2);
 	fd = file_open("A/f", O_RDWR);
 	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
-	assert_int_equal(pread(other, (char[2]){0}, 2, 0), 2);
-	assert_errno(fsync(other), EBUSY);
-	assert_file("C/f", "1"); /* node 1 wrote its page back when it was asked to give way */
+	assert_ok(close(other));
 	assert_ok(munmap(p, PAGE));
 	assert_ok(close(fd));
-	wait_until(!fsync(other));
-	assert_file("C/f", "1x");
+	assert_file("C/f", "6x");
 }
 
 /* After node 2's change, node 1 remembers each page that it reads again, up to a limit. */
@@ -688,15 +641,13 @@ int main(void)
 		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(unlock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(strict_turns, 3, "commit=3600"),
-		MOUNTCASE(outdated_page_is_refused, 3, "commit=3600"),
-		MOUNTCASE(refusal_is_left_to_close, 3, "commit=3600"),
-		MOUNTCASE(refusal_spares_other_writers, 3, "commit=3600"),
+		MOUNTCASE(a_page_misses_no_write, 3, "commit=3600"),
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_unnoticed_stores, 3, "commit=3600"),
 		MOUNTCASE(renames_keep_stores_to_an_uncommitted_file, 3, "commit=3600"),
-		MOUNTCASE(a_superseded_page_is_refused, 3, "commit=3600"),
+		MOUNTCASE(a_creator_maps_what_has_replaced_its_file, 3, "commit=3600"),
 		MOUNTCASE(a_page_that_is_read_again_takes_stores, 3, "commit=3600,lease=0"),
-		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
+		MOUNTCASE(a_mapping_follows_a_buffered_write, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
 		MOUNTCASE(opening_costs_no_round, 3, "commit=3600,lease=0"),

@@ -519,11 +519,12 @@ def a_shorter_version_ends_without_zeros(a, b):
             file.read(8192)
             file.read(8192)
             put(b, b"n" * (n * 1024 + 1024))
+            os.close(os.open(a, os.O_RDONLY))
             if n % 4 == 3:
-                assert os.pread(file.fileno(), 9, 0) in (bytes(9), b"n" * 9)
+                assert os.pread(file.fileno(), 9, 0) == b"n" * 9
                 assert os.pread(file.fileno(), 9, 32 << 20) == b""
             data = send(file, 16 << 20) if n % 4 == 1 else os.pread(file.fileno(), 16 << 20, 0)
-            assert data in (bytes(16 << 20), get(b)), (n, len(data))
+            assert data == get(b), (n, len(data))
 
 
 def a_slow_drop_mixes_no_versions(a, b):
@@ -592,14 +593,18 @@ def a_truncation_beside_several_readers_adds_no_zeros(a, b):
             time.sleep(0.01)
 
 
-def a_log_that_is_cut_stays_readable(a, b):
+def a_log_that_is_cut_shows_no_zeros(a, b):
     """It grows again before the daemon has seen the lower size in the kernel.
 
     Or an earlier append waits for the page of a READ, and then restores the old size, mostly after O_TRUNC.
     """
     def read():
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        data = os.pread(file.fileno(), 1 << 20, 0)
+        try:
+            data = os.pread(file.fileno(), 1 << 20, 0)
+        except OSError as error:  # a write has the inode's lock and waits for this read's page (docs/limits.md)
+            assert error.errno == errno.ESTALE, error
+            return
         assert bytes(mmap.PAGESIZE) not in data, data.index(0)  # ext4 too can show those of a last page
 
     put(b, b"")  # a reader that opens after a writer may bypass the page cache
@@ -1338,6 +1343,7 @@ def a_renamed_file_works_through_o_path_and_truncate(a, b):
     put(b, bytes(8192))
     pages = mmap.mmap(os.open(a, os.O_RDWR), 0)
     os.rename(b, b + "1")
+    os.stat(a + "1")  # ends the rename's alias, which cannot be opened
     path = os.open(a + "1", os.O_PATH)
     assert os.fstat(path).st_size == 8192 and get(f"/proc/self/fd/{path}") == bytes(8192)
     pages[0] = 1
@@ -1569,7 +1575,7 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
     a_new_mapping_hides_no_append_from_readers, a_lock_through_another_descriptor_moves_a_reader,
     scattered_stores_all_show_after_munmap, a_lock_file_shows_unmapped_stores_to_a_mapping,
     a_repeated_lock_shows_commits_to_other_files, a_copy_in_place_shows_no_zeros, a_copy_ends_with_a_shortened_source,
-    a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_stays_readable,
+    a_truncation_beside_several_readers_adds_no_zeros, a_log_that_is_cut_shows_no_zeros,
     a_file_that_shrinks_and_grows_shows_no_zeros, earlier_stores_do_not_outlast_a_truncating_open,
     later_stores_outlast_a_truncating_open, a_log_that_is_emptied_has_only_later_lines, read_ahead_erases_no_write,
     a_truncating_open_cuts_no_append, other_calls_commit_no_half_append, a_reader_can_map_the_size_of_a_growing_log,

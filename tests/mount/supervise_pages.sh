@@ -10,8 +10,8 @@ DATA=$T/source.data MNT=$T/source vs_mount
 vs_mount supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" a_read_overtakes_a_write a_read_overtakes_a_direct_write ||
 	fail "a page has missed a write"
-python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" an_emptied_log_drops_an_earlier_append \
-	a_stat_restores_no_size_of_a_dropped_append || fail "an append is misplaced"
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" an_append_that_crosses_an_emptying_is_whole ||
+	fail "an append is misplaced"
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen a_reader_after_a_loss_gets_the_old_size \
 	an_append_after_a_loss_lands_at_the_end a_resize_outlasts_a_crash an_append_after_a_failed_copy_overwrites_nothing \
 	a_crash_clears_no_set_id_bit a_log_can_be_emptied_after_a_loss a_write_after_a_restart_costs_no_store a_slow_drop_loses_no_store_silently \

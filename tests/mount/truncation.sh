@@ -21,7 +21,7 @@ check() # NAME CASES stays|moves COMMAND THAT STARTS THE DAEMON...
 }
 
 emptied=a_log_that_is_emptied_has_only_later_lines
-all="a_truncation_beside_several_readers_adds_no_zeros a_log_that_is_cut_stays_readable $emptied
+all="a_truncation_beside_several_readers_adds_no_zeros a_log_that_is_cut_shows_no_zeros $emptied
 	emptying_a_log_reports_no_other_change a_direct_append_to_an_emptied_file_is_whole
 	an_emptied_log_can_be_freed emptying_a_log_hides_no_acl"
 unseen=(unshare --pid --fork --kill-child)

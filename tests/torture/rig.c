@@ -3,6 +3,7 @@
 #include "tests/lib/links.h"
 
 #include <err.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <libgen.h>
@@ -366,18 +367,14 @@ static void create_key(struct rig *r, int daemon, struct key *key)
 static void require_cached_writes(const char *mount)
 {
 	const size_t page = (size_t)getpagesize();
-	const int fd = open(mount, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-	void *zeros = calloc(1, page);
-	void *p = mmap(NULL, page, PROT_READ, MAP_SHARED, fd, 0);
-	unsigned char is_cached = 0;
+	const int fd = open(mount, O_RDWR | O_APPEND | O_TMPFILE | O_CLOEXEC, 0600);
 
-	if (!zeros || p == MAP_FAILED || write(fd, zeros, page) != (ssize_t)page ||
-	    mincore(p, page, &is_cached) || munmap(p, page) || close(fd))
+	if (fd < 0)
 		err(2, "cannot try the page cache of %s", mount);
-	free(zeros);
-	if (!(is_cached & 1))
+	if (mmap(NULL, page, PROT_READ, MAP_SHARED, fd, 0) != MAP_FAILED || errno != ENODEV)
 		errx(2, "the setting pagecache has no effect on %s: is old_kernel.so missing?",
 		     mount);
+	close(fd);
 }
 
 void rig_start(struct rig *r)

@@ -220,6 +220,12 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 	}
 }
 
+/* Difference D7. */
+static bool is_unmappable(const struct handle *h)
+{
+	return (h->flags & (O_RDWR | O_APPEND)) == (O_RDWR | O_APPEND);
+}
+
 /* Whether the slot allows the call.  Moves an access to a mapping inside the file. */
 static bool fit(struct step *s, const struct handle *h)
 {
@@ -228,7 +234,7 @@ static bool fit(struct step *s, const struct handle *h)
 	if (s->action == A_MSYNC || s->action == A_MUNMAP)
 		return h->mapped;
 	if (s->action != A_LOAD && s->action != A_STORE)
-		return h->open && !(s->action == A_MMAP && h->mapped);
+		return h->open && !(s->action == A_MMAP && (h->mapped || is_unmappable(h)));
 	if (!h->mapped || fstat(h->probe, &st) || !st.st_size)
 		return false;
 	s->off %= st.st_size;

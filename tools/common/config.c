@@ -29,6 +29,11 @@ static enum vs_err unknown_option(const char *name, const struct config *c, char
 			"unknown option '%.96s': separate the members in cluster= with '+', not "
 			"with commas, as in cluster=1@a:7000+2@b:7000+3@c:7000",
 			name);
+	if (!strcmp(name, "readers"))
+		return config_error(
+			why,
+			"the option readers= has been removed: open files always show the present "
+			"version, as on ext4; replace a file by rename to let its readers finish");
 	if (*c->cluster.join && strchr(name, ':'))
 		return config_error(why, "unknown option '%.96s': join= takes one address", name);
 	config_options_suggest(&s);

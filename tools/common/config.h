@@ -89,7 +89,6 @@ struct config {
 	enum fs_durability durability;
 	enum fs_old_versions old_versions;
 	enum fs_lost_lock lost_lock;
-	enum fs_readers readers;
 	uint32_t commit_s;
 	uint32_t scrub_s;     /* between two scrubs; 0: never */
 	uint32_t recovered_s; /* lifetime of /.recovered entries; 0: none are kept */

@@ -16,7 +16,6 @@ _Static_assert(FS_DIRTY_MIN >= 2 * STORE_CHUNK_MAX, "a chunk can fill while anot
 static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
 static const char *const audiences[] = {"all", "root", "hidden", NULL};
 static const char *const lock_scopes[] = {"mount", "file", NULL};
-static const char *const reader_modes[] = {"keep", "current", NULL};
 static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
 static const char *const addressings[] = {"path", "virtual", NULL};
 
@@ -132,10 +131,6 @@ const struct config_option config_options[] = {
 	 "only the locked file. With `file`, a program can overwrite other files of the next "
 	 "holder.",
 	 FIELD(KEYWORD, lost_lock), .for_clients = true, .keywords = lock_scopes},
-	{SECTION_CLUSTER, "readers", "keep|current", "what open readers see of an overwritten file",
-	 "Whether a reader that is part-way keeps its version when another mount overwrites the "
-	 "file, or reads the current one as on ext4, and so possibly a mixture.",
-	 FIELD(KEYWORD, readers), .for_clients = true, .keywords = reader_modes},
 	{SECTION_CLUSTER, "attr_timeout", "DURATION",
 	 "accepted staleness of attributes in a cluster",
 	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "
@@ -300,7 +295,7 @@ static const struct config_term client[] = {
 	{"timeout=",
 	 "How long the mount command and each later call wait for a member with a majority."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
-	{"durability= commit= recovered= old-versions= lost-lock= readers= max_read= "
+	{"durability= commit= recovered= old-versions= lost-lock= max_read= "
 	 "no_allow_other supervise allow-idmap",
 	 "As on a member, for this mount."},
 	{"lease= attr_timeout= entry_timeout= negative_timeout=",

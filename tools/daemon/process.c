@@ -131,7 +131,6 @@ struct fs_config process_fs_config(const struct process *p)
 	return (struct fs_config){.durability = c->durability,
 				  .old_versions = c->old_versions,
 				  .lost_lock = c->lost_lock,
-				  .readers = c->readers,
 				  .commit_ms = c->commit_s * 1000,
 				  .recovered_s = c->recovered_s,
 				  .lease_ms = c->lease_ms,

@@ -47,7 +47,7 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .retention_s = shortest_retention_s(c),
 				    .monitored = true,
 				    .open = s3_open,
-				    .interrupted = caller_is_dying,
+				    .interrupted = caller_has_ended,
 				    .haste_ms = caller_haste_ms,
 				    .event = log_event,
 				    .keys = keys};
