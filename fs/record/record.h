@@ -31,6 +31,7 @@ struct fs {
 
 	/* fs/coherence sets these at the start. */
 	uint32_t grace_ms;                /* see hold.h */
+	bool has_owners;                  /* the log names the writers of files (owner.h) */
 	const struct commit_rules *rules; /* see data.h */
 	/* Refuse a program's change of object id (or 0), or make t conditional on the mount's
 	 * locks. */

@@ -293,7 +293,7 @@ static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, boo
 
 	r->name = hash_of(name);
 	if (!err)
-		(void)refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
+		refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
 	r->reread = r->attr.nlink != first.nlink || r->attr.ctime_ns != first.ctime_ns;
 	if (!err)
 		choose_timeouts(k, r);
