@@ -179,6 +179,7 @@ bool bench_standby(const struct bench_cluster_settings *s)
 {
 	/* The sampler is a child process. */
 	struct bench *b =
+		/* cppcheck-suppress invalidFunctionArg */
 		mmap(NULL, sizeof *b, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	char own[PROC_PATH_MAX];
 	bool ok;
