@@ -50,7 +50,8 @@ mount_client()
 
 ssh() # HOST COMMAND...
 {
-	as_installed "${MACHINE[$1]}" eval "$(on_machine "$@")"
+	local id=${MACHINE[$1]} # apt-get and systemctl use it
+	as_installed "$id" eval "$(on_machine "$@")"
 }
 
 apt-get()
