@@ -10,6 +10,7 @@
 #define WHOLE 1024u
 #define SHARE_CHANGING (WHOLE / 3)
 #define SHARE_IDLE (WHOLE / 4)
+#define SHARE_SHORT (WHOLE / 8)
 #define SHARE_MIN (WHOLE / 32)
 
 #define SMALL_PIECE 8192u /* a window whose extents average less is slow to read */
@@ -188,6 +189,7 @@ static struct pressure pressure_of(const struct compactor *c, uint64_t free_byte
 	const struct findings *f = &c->last;
 	const uint64_t left_share =
 		f->left_held_bytes ? f->left_dead_bytes * WHOLE / f->left_held_bytes : 0;
+	const uint64_t least = free_bytes ? SHARE_SHORT : SHARE_MIN;
 	uint64_t share = free_bytes ? WHOLE : 0;
 
 	if (free_bytes < f->wasteful_bytes)
@@ -195,7 +197,7 @@ static struct pressure pressure_of(const struct compactor *c, uint64_t free_byte
 	/* However short the space is, the windows with the most dead bytes go first. */
 	if (share < left_share / 2)
 		share = left_share / 2;
-	return (struct pressure){share > SHARE_MIN ? share : SHARE_MIN, !free_bytes};
+	return (struct pressure){share > least ? share : least, !free_bytes};
 }
 
 static bool is_in_pieces(const struct window *w)
@@ -350,7 +352,7 @@ static bool is_due(struct fs *fs, const struct compactor *c, uint64_t free_bytes
 
 	if (!free_bytes) /* a client's writer may be waiting */
 		return has_more_for_writer(fs, c) || (c->last.is_unfinished && has_rested);
-	if (died > free_bytes / 8 && died > c->last.keys * BYTES_PER_KEY)
+	if (died > free_bytes / 8 + fs->chunk_bytes / 8 && died > c->last.keys * BYTES_PER_KEY)
 		return true;
 	return (died || c->last.is_unfinished) && has_rested;
 }
@@ -384,7 +386,7 @@ void compact_pass(struct fs *fs)
 }
 
 /* See fs->compact_for_writer. */
-static bool compact_for_writer(struct fs *fs, uint64_t *first_pass)
+static bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass)
 {
 	struct compactor *c = fs->compactor;
 	bool goes_on;
@@ -395,9 +397,10 @@ static bool compact_for_writer(struct fs *fs, uint64_t *first_pass)
 	if (!*first_pass)
 		*first_pass = c->passes + 1;
 	/* Others may let bytes die all the time, so one whole pass that leaves none is enough. */
-	goes_on = c->exhausted < *first_pass && has_more_for_writer(fs, c);
+	goes_on = free_bytes ? c->is_passing || is_due(fs, c, free_bytes)
+			     : c->exhausted < *first_pass && has_more_for_writer(fs, c);
 	if (goes_on)
-		(void)advance(fs, c, pressure_of(c, 0));
+		(void)advance(fs, c, pressure_of(c, free_bytes));
 	give(c);
 	return goes_on;
 }

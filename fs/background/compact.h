@@ -7,10 +7,10 @@
  * the first pass finds what there is.  Later ones are due when bytes have died
  * (replica_dead_counter).
  *
- * The threshold follows the free space.  It is the share at which the windows that have dead bytes
- * would waste twice that space; on average they are half as dead, so dead bytes and free space stay
- * about equal.  It is at most a third for a file that is being changed and a quarter for any other,
- * and at least 1/32.  While space is plentiful, a window in very small pieces is rewritten too.
+ * The threshold follows the free space, so that dead bytes and free space stay about equal; the
+ * average window is half as dead as the threshold.  It is at most a third for a file that is being
+ * changed and a quarter for any other, and at least an eighth.  Only when a write does not fit does
+ * it fall to 1/32.  While space is plentiful, a window in very small pieces is rewritten too.
  *
  * A writer that finds space short takes steps itself (space.h), so no write is refused while a
  * window has more dead bytes than that least share.

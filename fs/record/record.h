@@ -45,10 +45,10 @@ struct fs {
 	/* Events for fs/background. */
 	struct worker committer, sweeper, handover, compaction;
 	/*
-	 * Take one step of compaction (compact.h) for a writer that is short of space.
+	 * Take one step of compaction (compact.h) for a write; free_bytes is 0 if it does not fit.
 	 * *first_pass is 0 for a write's first step.  False: there is nothing more to gain.
 	 */
-	bool (*compact_for_writer)(struct fs *fs, uint64_t *first_pass);
+	bool (*compact_for_writer)(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass);
 	/* Free len of the dead bytes of a volume that uses so many bytes, or else all. */
 	void (*compact_volume)(struct fs *fs, uint64_t volume, uint64_t used_bytes, uint64_t len);
 

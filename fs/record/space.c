@@ -10,8 +10,10 @@
 #define BUDGET_MS 100u            /* and the time, because others may fill the disk */
 #define EVICT_AHEAD_MAX (256u << 20)
 #define USED_SHARE 8
-#define HEADROOM_CHUNKS 8 /* with less free space, writers take part in compaction */
-#define RETRIES 2u        /* of a refused call; other writers may take what it has waited for */
+#define HEADROOM_SHARE 12 /* with less of the space free, writers take part in compaction */
+#define HEADROOM_MAX (160u << 20)
+#define HEADROOM_BUDGET (64u << 10)
+#define RETRIES 2u /* of a refused call; other writers may take what it has waited for */
 #define POLL_MS 20u
 #define RETURN_MS 5000u /* after the grace period, to sweep, collect and report */
 
@@ -132,29 +134,66 @@ static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct re
 	}
 }
 
-/* What compaction may count on beside len bytes. */
-static uint64_t beyond_headroom(const struct fs *fs, const struct left *left, uint64_t len)
+/* The space that cleaning can really give.  A cluster's likely space has no other. */
+static int64_t usable(const struct fs *fs, const struct left *left)
 {
-	const int64_t bytes =
-		left->certain - (int64_t)len - HEADROOM_CHUNKS * (int64_t)fs->chunk_bytes;
+	return fs->grace_ms ? left->likely : left->certain;
+}
 
-	return bytes > 0 ? (uint64_t)bytes : 0;
+/* What compaction goes by: the certain space, but 0 exactly if len bytes do not fit. */
+static uint64_t usable_for(const struct fs *fs, const struct left *left, uint64_t len)
+{
+	if (usable(fs, left) < (int64_t)len)
+		return 0;
+	return left->certain > 0 ? (uint64_t)left->certain : 1;
+}
+
+/* Free space falls by whole segments, so the headroom has to be larger than one. */
+static bool is_in_headroom(const struct fs *fs, const struct replica_space *space,
+			   const struct left *left, uint64_t len)
+{
+	const uint64_t share = space->total_bytes / HEADROOM_SHARE;
+
+	return left->certain < (int64_t)len ||
+	       !usable_for(fs, left, len + (share < HEADROOM_MAX ? share : HEADROOM_MAX));
+}
+
+/* A write that may lack space. */
+struct need {
+	uint64_t len;
+	bool was_refused;       /* by the store, so the likely space is not to be trusted */
+	int64_t refused_likely; /* what it was then, but not below 0 */
+	bool has_gained;        /* something was rewritten, given up or waited for */
+	struct replica_space *space;
+	struct left *left;
+};
+
+static bool is_met(const struct need *n)
+{
+	if (!n->was_refused)
+		return n->left->likely >= (int64_t)n->len;
+	return n->left->certain >= (int64_t)n->len ||
+	       n->left->likely >= n->refused_likely + (int64_t)(n->len + 4 * MARGIN_BYTES);
 }
 
 /*
- * Inside the headroom each write takes one step, which slows the writers down to the pace of
- * compaction.  A write that is not sure to fit takes as many as it needs (V36).
+ * Inside the headroom, writers take one step for each HEADROOM_BUDGET, which slows them down to the
+ * pace of compaction.
+ *  A write that does not fit takes as many as it needs (V36).
  */
-static enum vs_err VS_MUST_USE compact(struct fs *fs, uint64_t len, struct replica_space *space,
-				       struct left *left)
+static enum vs_err VS_MUST_USE compact(struct fs *fs, struct need *n)
 {
 	uint64_t first_pass = 0;
 	enum vs_err err = VS_OK;
 
-	while (!err && !beyond_headroom(fs, left, len) && !replica_has_tier(fs->replica) &&
-	       len < space->total_bytes && fs->compact_for_writer(fs, &first_pass)) {
-		err = measure(fs, space, left);
-		if (left->certain >= (int64_t)len)
+	if (replica_has_tier(fs->replica) || n->len >= n->space->total_bytes ||
+	    (!n->was_refused && !is_in_headroom(fs, n->space, n->left, n->len)))
+		return VS_OK;
+	while (!err && fs->compact_for_writer(fs, is_met(n) ? usable_for(fs, n->left, n->len) : 0,
+					      &first_pass)) {
+		n->has_gained = true;
+		err = measure(fs, n->space, n->left);
+		if (is_met(n) && usable_for(fs, n->left, n->len))
 			break;
 	}
 	return err;
@@ -185,20 +224,6 @@ static uint64_t returning_bytes(struct fs *fs)
 	if (!bytes || inode_for_each(&fs->table, add_if_removed, &open))
 		return bytes;
 	return bytes > open.bytes ? bytes - open.bytes : 0;
-}
-
-/* A write that lacks space. */
-struct need {
-	uint64_t len;
-	bool was_refused; /* by the store, so the likely space is not to be trusted */
-	bool has_gained;  /* something was given up or waited for */
-	struct replica_space *space;
-	struct left *left;
-};
-
-static bool is_met(const struct need *n)
-{
-	return (n->was_refused ? n->left->certain : n->left->likely) >= (int64_t)n->len;
 }
 
 /* Wait while the need is not met, and what is about to come back would change that. */
@@ -256,23 +281,26 @@ bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint
 
 	if (err == VS_ERR_DQUOT)
 		return ++*attempts <= RETRIES && quota_reclaim(fs, id, len);
-	return err == VS_ERR_NOSPC && fs->grace_ms && ++*attempts <= RETRIES &&
-	       !replica_has_tier(fs->replica) && !reclaim(fs, &need) && need.has_gained;
+	if (err != VS_ERR_NOSPC || !fs->grace_ms || ++*attempts > RETRIES ||
+	    replica_has_tier(fs->replica) || measure(fs, &space, &left))
+		return false;
+	need.refused_likely = left.likely > 0 ? left.likely : 0;
+	return !compact(fs, &need) && !reclaim(fs, &need) && need.has_gained;
 }
 
 /* space_left, after doing all that can make room for len bytes. */
-static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
+static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct replica_space *space,
+					 struct left *left)
 {
 	for (;;) {
-		struct replica_space space;
-		enum vs_err err = await_room(fs, len, &space, left);
+		struct need need = {.len = len, .space = space, .left = left};
+		enum vs_err err = await_room(fs, len, space, left);
 
 		if (!err && len)
-			err = compact(fs, len, &space, left);
-		if (!err && len && left->likely < (int64_t)len)
-			err = reclaim(fs,
-				      &(struct need){.len = len, .space = &space, .left = left});
-		if (err || !is_short(&space, left->likely, len)) {
+			err = compact(fs, &need);
+		if (!err && len && !is_met(&need))
+			err = reclaim(fs, &need);
+		if (err || !is_short(space, left->likely, len)) {
 			fs->records->short_bytes = INT64_MIN;
 			return err;
 		}
@@ -288,6 +316,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct lef
 enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 {
 	struct records *r = fs->records;
+	struct replica_space space;
 	struct left left;
 	int64_t budget;
 	enum vs_err err;
@@ -298,7 +327,7 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 		    (int64_t)len &&
 	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
-	err = make_room(fs, len, &left);
+	err = make_room(fs, len, &space, &left);
 	if (err)
 		return err;
 	r->space_is_ample = left.likely > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
@@ -308,7 +337,9 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	} else if (left.certain < (int64_t)len) {
 		*out = SPACE_DOUBTFUL;
 	}
-	budget = (int64_t)beyond_headroom(fs, &left, len) / 2;
+	budget = *out == SPACE_CERTAIN ? (left.certain - (int64_t)len) / 2 : 0;
+	if (budget > HEADROOM_BUDGET && is_in_headroom(fs, &space, &left, len))
+		budget = HEADROOM_BUDGET;
 	r->space_budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
 	r->space_budget_end_ms = fs_now_ms(fs) + BUDGET_MS;
 	return VS_OK;
@@ -345,7 +376,7 @@ enum vs_err space_for_compaction(struct fs *fs, uint64_t *free_bytes)
 	if (err)
 		return err;
 	if (!replica_has_tier(fs->replica)) {
-		*free_bytes = beyond_headroom(fs, &left, 0);
+		*free_bytes = usable_for(fs, &left, fs->chunk_bytes);
 		return VS_OK;
 	}
 	*free_bytes = UINT64_MAX;

@@ -7,7 +7,7 @@
  *   1. It waits for the tier to evict, or for a cluster to leave out a disk that others have
  * filled.
  *   2. It takes steps of compaction, which frees dead bytes (fs/background/compact.h).  That starts
- *      a few chunks early, because a rewrite needs space before it gives some.
+ *      early, because a rewrite needs space before it gives some.
  *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).
  *   4. In a cluster it waits for what is about to come back, such as removed files in their grace
  *      period.  What has outlasted one such wait is not waited for again.
@@ -31,7 +31,7 @@ enum space_fit {
 enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit *out);
 /*
  * A call for len bytes of file or directory id has ended with err, and holds no claim.  A cluster
- * can refuse what was admitted, because its members report their space late.  True: steps 3 and 4
+ * can refuse what was admitted, because its members report their space late.  True: steps 2 to 4
  * may have made room, so repeat the call.  The same holds for a volume's refusal (quota.h).
  * *attempts is 0 at first.
  */
@@ -49,7 +49,8 @@ void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
 /*
- * The free space that compaction goes by, without waiting.  With a tier it is unlimited, or
+ * The free space that compaction goes by, without waiting; 0 only if a chunk would not fit.
+ * With a tier it is unlimited, or
  * VS_ERR_NOSPC while the local disk is short: a rewrite would only add to what must be uploaded.
  */
 enum vs_err VS_MUST_USE space_for_compaction(struct fs *fs, uint64_t *free_bytes);
