@@ -206,6 +206,8 @@ vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/o
 
 [ "$(readlink "/proc/$(cl_pid 1)/exe")" -ef "$RELEASE_TREE/build/release/veristore" ] || fail "node 1 is new"
 follow upgrade upgrade
+client_stop delta # a client of the last release holds the level back
+mount_client
 vs_wait 60 has_risen || fail "the feature level does not rise"
 recovers upgraded
 
