@@ -189,9 +189,17 @@ static void a_limit_refuses_only_what_raises_the_usage_above_it(void **state)
 
 	OK(volume_resize(ks, v.id, (struct volume_usage){UINT64_MAX, 1}));
 	txn_init(&t);
-	t.use_reserve = true;
-	object_txn_put(&t, content + 1, &(struct object){.mode = S_IFREG}, NULL);
+	object_txn_put(&t, content + 1, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
 	assert_int_equal(propose(w->s, &t), VS_ERR_DQUOT);
+	/* A removed file is no file, and housekeeping is never refused. */
+	for (uint64_t nlink = 0; nlink <= 1; nlink++) {
+		txn_init(&t);
+		t.use_reserve = nlink;
+		object_txn_put(&t, content + 1, &(struct object){.mode = S_IFREG, .nlink = nlink},
+			       NULL);
+		OK(propose(w->s, &t));
+		assert_int_equal(usage_of(w->s, &v).files, 1 + nlink);
+	}
 	assert_int_equal(miscounts(w->s, &v), 0);
 	work_free(w);
 }

@@ -103,6 +103,7 @@ const char *admin_text(const struct admin_frame *f, const char *name, struct adm
 
 enum admin_exit admin_status(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_sync(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_gc(struct admin_client *c, int argc, char **argv);

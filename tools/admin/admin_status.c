@@ -51,6 +51,8 @@ static void print_state(const struct admin_frame *f)
 		snprintf(prefix, sizeof prefix, "problem%u_", i);
 		print_problem(f, prefix);
 	}
+	if (*admin_text(f, "warning", &a))
+		words_line(stdout, "  warning  %s", a.text);
 	if (*admin_text(f, "note", &a))
 		words_line(stdout, "  note     %s", a.text);
 }
@@ -383,6 +385,8 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 		serve_print_health_json(stdout, bytes_of(f.buf, f.len));
 	else
 		words_line(stdout, "%s%s%s", state.text, *reason.text ? ": " : "", reason.text);
+	if (!c->json && *admin_text(&f, "warning", &note) && !fflush(stdout))
+		words_line(stderr, "warning: %s", note.text);
 	/* Scripts compare the output, and cron mails what goes to stderr. */
 	if (!c->json && isatty(STDERR_FILENO) && *admin_text(&f, "note", &note) && !fflush(stdout))
 		words_line(stderr, "note: %s", note.text);

@@ -30,6 +30,7 @@ static const struct command {
 	{"reload", admin_restart, "the same, and give it other mount options"},
 	{"snapshot", admin_snapshot,
 	 "manage named snapshots; without arguments, take a checkpoint"},
+	{"volume", admin_volume, "create, clone, list, resize or delete volumes with quotas"},
 	{"gc", admin_gc, "collect garbage and compact log segments"},
 	{"scrub", admin_scrub, "verify all stored data"},
 	{"tier", admin_tier, "object store: status, flush, warm, evict, backup, detach, ..."},

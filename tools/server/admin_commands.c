@@ -18,6 +18,7 @@
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_status.h"
 #include "tools/server/serve_tier.h"
+#include "tools/server/serve_volume.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
 
@@ -179,6 +180,10 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_schedule", .run = serve_snapshot_schedule, .lengthy = true},
 	{"snapshot_list", .stream = serve_snapshot_list},
 	{"snapshot_diff", .stream = serve_snapshot_diff},
+	{"volume_create", .run = serve_volume_create, .lengthy = true, .changes = true},
+	{"volume_resize", .run = serve_volume_resize, .lengthy = true, .changes = true},
+	{"volume_delete", .run = serve_volume_delete, .lengthy = true, .changes = true},
+	{"volume_list", .stream = serve_volume_list, .needs = ADMIN_KNOWN_STATE},
 	{"tier_status", .run = serve_tier_status, .lengthy = true, .needs = ADMIN_KNOWN_STATE},
 	{"tier_flush", .run = serve_tier_flush, .lengthy = true},
 	{"tier_warm", .run = serve_tier_warm, .lengthy = true},

@@ -7,6 +7,7 @@
 #include "tools/server/serve_backup_schedule.h"
 #include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
+#include "tools/server/volume_report.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -153,6 +154,7 @@ void metrics_write(FILE *out, struct bytes status, struct bytes ops)
 		write_node_metric(out, status, &node_metrics[i]);
 	for (size_t i = 0; i < sizeof peer_metrics / sizeof *peer_metrics; i++)
 		write_peer_metric(out, status, &peer_metrics[i]);
+	volume_report_write_metrics(out, ops);
 	write_header(out, DURATION, "histogram", "Time from a kernel request to its reply.");
 	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++)
 		write_histogram(out, ops, opstats_name(kind));

@@ -111,8 +111,7 @@ enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
 	return VS_OK;
 }
 
-/* A path may be given with the mount point in front. */
-static struct bytes below_root(const struct admin_commands *c, struct bytes path)
+struct bytes serve_below_root(const struct admin_commands *c, struct bytes path)
 {
 	size_t len = strlen(c->mountpoint);
 	const char *p = path.p;
@@ -185,9 +184,10 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 	if (!path.len)
 		err = VS_ERR_INVAL;
 	else if (dry_run)
-		err = vfs_restore_plan(c->fs, snapshot.id, below_root(c, path), progress, &result);
+		err = vfs_restore_plan(c->fs, snapshot.id, serve_below_root(c, path), progress,
+				       &result);
 	else
-		err = vfs_restore(c->fs, snapshot.id, below_root(c, path), progress, &result);
+		err = vfs_restore(c->fs, snapshot.id, serve_below_root(c, path), progress, &result);
 	if (err)
 		return explain_restore(why, err, path, &result);
 	admin_put_text(w, "name", snapshot.name);

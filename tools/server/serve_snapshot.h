@@ -43,4 +43,7 @@ enum vs_err VS_MUST_USE serve_snapshot_find(const struct admin_commands *c, stru
 /* Progress that keeps the client of a stream waiting, and ends the work if it is gone. */
 struct vs_progress serve_keep_alive(struct admin_stream *s);
 
+/* A path from the root, which may be given with the mount point in front. */
+struct bytes serve_below_root(const struct admin_commands *c, struct bytes path);
+
 #endif

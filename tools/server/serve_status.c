@@ -22,6 +22,7 @@
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
+#include "tools/server/volume_report.h"
 #include "tools/supervise/supervised.h"
 
 #include <stdio.h>
@@ -221,6 +222,8 @@ void serve_print_health_json(FILE *out, struct bytes status)
 	}
 	if (!admin_find(status, "note", ADMIN_TEXT, &field))
 		json_object_set_new(json, "note", json_of_text(field.text));
+	if (!admin_find(status, "warning", ADMIN_TEXT, &field))
+		json_object_set_new(json, "warning", json_of_text(field.text));
 	if (!admin_find(status, "clients", ADMIN_NUMBER, &field))
 		json_object_set_new(json, "clients", json_integer((json_int_t)field.number));
 	if (!admin_find(status, "standby_lag_ms", ADMIN_NUMBER, &field))
@@ -467,6 +470,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 		put_cluster(c, &s, w);
 		put_old_clients(c, with_names, w);
 	}
+	volume_report_put_status(store_keyspace(c->store), with_names, w);
 	abandoned_files_put(store_keyspace(c->store), with_names, w);
 	if (with_names)
 		put_damaged_files(c, w);
@@ -511,6 +515,8 @@ void serve_put_ops(const struct admin_commands *c, struct writer *w)
 		snprintf(name, sizeof name, "%s_sum", opstats_name((enum opstats_kind)kind));
 		admin_put_number(w, name, atomic_load(&h->sum));
 	}
+	if (c->store)
+		volume_report_put_figures(store_keyspace(c->store), w);
 }
 
 enum vs_err serve_status(void *arg, struct bytes request, const struct vs_progress *progress,

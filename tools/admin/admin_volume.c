@@ -1,0 +1,205 @@
+/* veristore-admin volume: directories of the root that have limits of their own. */
+#include "engine/volume/volume.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+#include "tools/common/units.h"
+#include "tools/common/words.h"
+#include "tools/server/serve_volume.h"
+
+#include <inttypes.h>
+
+#define SOURCE_MAX 4096u
+#define FILES_MAX (UINT64_C(1) << 40)
+#define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %s"
+
+static const char usage[] =
+	"volume SUBCOMMAND\n"
+	"  volume create NAME --size SIZE [--files COUNT] [--from SOURCE]\n"
+	"                              create the directory MOUNT/NAME with these limits;\n"
+	"                              SOURCE is VOLUME, VOLUME@SNAPSHOT or /PATH, and is\n"
+	"                              cloned without copying its data\n"
+	"  volume list                 list the volumes and what they use\n"
+	"  volume resize NAME [--size SIZE] [--files COUNT]\n"
+	"                              change the limits; --files none removes that one\n"
+	"  volume delete NAME [--yes]  delete a volume and all its files";
+
+struct options {
+	const char *size, *files, *from;
+	bool yes;
+};
+
+static void print_row(const struct admin_frame *f)
+{
+	const uint64_t size = admin_number(f, "size_bytes"), used = admin_number(f, "used_bytes");
+	char size_text[HUMAN_MAX], used_text[HUMAN_MAX], percent[24], files[24],
+		max_files[24] = "-";
+	struct admin_field name, state;
+
+	snprintf(percent, sizeof percent, "%.0f%%", size ? 100 * (double)used / (double)size : 0);
+	snprintf(files, sizeof files, "%" PRIu64, admin_number(f, "files"));
+	if (admin_number(f, "max_files"))
+		snprintf(max_files, sizeof max_files, "%" PRIu64, admin_number(f, "max_files"));
+	words_line(stdout, ROW_FORMAT, admin_text(f, "name", &name), human_bytes(size, size_text),
+		   human_bytes(used, used_text), percent, files, max_files,
+		   admin_text(f, "state", &state));
+}
+
+static enum admin_exit list(struct admin_client *c)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	uint64_t total, rows = 0;
+	bool last = false;
+	enum admin_exit rc;
+
+	admin_request_init(&r, "volume_list", true);
+	r.reads = true;
+	rc = admin_begin(c, &r, &total);
+	if (!rc && c->json)
+		puts("{\"volumes\": [");
+	else if (!rc)
+		printf(ROW_FORMAT "\n", "NAME", "SIZE", "USED", "USE%", "FILES", "MAX FILES",
+		       "STATE");
+	while (!rc && !(rc = admin_take(c, &r, &f, &last)) && !last) {
+		if (c->json && rows++)
+			putchar(',');
+		if (c->json)
+			json_fields(stdout, bytes_of(f.buf, f.len));
+		else
+			print_row(&f);
+	}
+	if (!rc && c->json)
+		puts("]}");
+	return rc;
+}
+
+/* A count may end in k, M or G, which are powers of 1000. */
+static bool parse_count(const char *text, uint64_t *out)
+{
+	static const char suffixes[] = "kKmMgG";
+	const size_t digits = strspn(text, "0123456789");
+	const char *suffix = text[digits] ? strchr(suffixes, text[digits]) : NULL;
+	uint64_t factor = 1;
+	char number[24];
+
+	*out = UINT64_MAX;
+	if (!strcmp(text, "none"))
+		return true;
+	if (digits >= sizeof number || (text[digits] && (!suffix || text[digits + 1])))
+		return false;
+	for (const char *s = suffixes; suffix && s <= suffix; s += 2)
+		factor *= 1000;
+	snprintf(number, sizeof number, "%.*s", (int)digits, text);
+	if (!admin_digits(number, FILES_MAX / factor, out))
+		return false;
+	*out *= factor;
+	return *out > 0;
+}
+
+static bool put_arguments(struct admin_request *r, const char *name, const struct options *o)
+{
+	const char *problem = volume_name_problem(name);
+	uint64_t bytes = 0, files = 0;
+
+	if (problem)
+		admin_say("invalid volume name '%.300s': %s", name, problem);
+	else if (o->size && units_size(o->size, VOLUME_SIZE_MIN, VOLUME_SIZE_MAX, &bytes))
+		admin_say("invalid size '%.300s': expected at least 1M, such as 100G", o->size);
+	else if (o->files && !parse_count(o->files, &files))
+		admin_say(
+			"invalid count '%.300s' for --files: expected a number such as 5000, 200k "
+			"or 1M, or none",
+			o->files);
+	else if (o->from && (!*o->from || strlen(o->from) > SOURCE_MAX))
+		admin_say("invalid source for --from: expected VOLUME, VOLUME@SNAPSHOT or /PATH");
+	else {
+		admin_put_text(&r->w, "name", name);
+		if (o->size)
+			admin_put_number(&r->w, "size_bytes", bytes);
+		if (o->files)
+			admin_put_number(&r->w, "max_files", files);
+		if (o->from)
+			admin_put_bytes(&r->w, "from", bytes_text(o->from));
+		return true;
+	}
+	return false;
+}
+
+enum action { LIST, CREATE, RESIZE, DELETE, ACTIONS };
+
+/* What is wrong with the words and options of a subcommand; or NULL. */
+static const char *misuse(enum action action, int names, const struct options *o)
+{
+	if (names != (action != LIST))
+		return names ? "too many arguments" : "missing NAME";
+	if ((o->size || o->files) && action != CREATE && action != RESIZE)
+		return "--size and --files are options of volume create and volume resize";
+	if (o->from && action != CREATE)
+		return "--from is an option of volume create";
+	if (o->yes && action != DELETE)
+		return "--yes is an option of volume delete";
+	return !o->size && (action == CREATE || (action == RESIZE && !o->files)) ? "missing --size"
+										 : NULL;
+}
+
+static void print_result(enum action action, const char *name, const struct admin_frame *f)
+{
+	char size[HUMAN_MAX], files[48] = "";
+
+	if (action == DELETE) {
+		printf("deleted volume %s\n", name);
+		return;
+	}
+	if (admin_number(f, "max_files"))
+		snprintf(files, sizeof files, ", %" PRIu64 " files", admin_number(f, "max_files"));
+	printf("%s volume %s: %s%s\n",
+	       action == RESIZE             ? "resized"
+	       : admin_number(f, "changed") ? "created"
+					    : "kept the existing",
+	       name, human_bytes(admin_number(f, "size_bytes"), size), files);
+}
+
+enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
+{
+	static const char *const words[] = {"list", "create", "resize", "delete"};
+	static const char *const requests[] = {NULL, "volume_create", "volume_resize",
+					       "volume_delete"};
+	struct options o = {NULL, NULL, NULL, false};
+	const struct admin_option own[] = {{"size", NULL, &o.size},
+					   {"files", NULL, &o.files},
+					   {"from", NULL, &o.from},
+					   {"yes", &o.yes, NULL},
+					   {NULL, NULL, NULL}};
+	enum action action = LIST;
+	struct admin_request r;
+	struct admin_frame f;
+	const char *problem;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, own, 1, 2, usage, &rc))
+		return rc;
+	while (action < ACTIONS && strcmp(words[action], argv[0]) != 0)
+		action++;
+	problem = action == ACTIONS ? "unknown subcommand" : misuse(action, argc - 1, &o);
+	if (problem) {
+		admin_say("volume %.300s: %s; see veristore-admin volume --help", argv[0], problem);
+		return ADMIN_USAGE;
+	}
+	if (action == LIST)
+		return list(c);
+	admin_request_init(&r, requests[action], true);
+	if (!put_arguments(&r, argv[1], &o))
+		return ADMIN_USAGE;
+	if (action == DELETE && !o.yes) {
+		words_line(stderr, "This deletes the volume %s and all its files.", argv[1]);
+		if (!admin_confirmed())
+			return ADMIN_USAGE;
+	}
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	else if (!rc)
+		print_result(action, argv[1], &f);
+	return rc;
+}
