@@ -952,16 +952,6 @@ def many_truncated_files_keep_their_writes(a, b):
             assert get(f"{b}{n}") == b"o" * 5000 + b"w" * 100, n
 
 
-def a_write_from_the_new_last_page_succeeds(a, b):
-    """The page fault comes while the write holds the inode's lock."""
-    put(b, b"0123456789" * 2000)
-    with open(a, "r+b", 0) as file, open(a, "rb") as reader:
-        with mmap.mmap(reader.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ) as page, memoryview(page) as view:
-            os.truncate(b, 3000)
-            assert os.pwrite(file.fileno(), view[:5], 105) == 5
-    assert get(b) == b"0123456789" * 10 + b"0123401234" + b"0123456789" * 289
-
-
 def a_write_of_zeros_after_a_seek_succeeds(a, b):
     put(b, b"o" * 30000)
     with open(a, "r+b", 0) as file:

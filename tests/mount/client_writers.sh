@@ -31,6 +31,22 @@ for name, make in ("file", lambda path: open(path, "w").close()), ("directory", 
     assert os.stat(b).st_mode == mode, name
 END
 
+# Permissions that change during a replacement do not open the old content.
+(umask 077 && echo secret >"$T/a/replaced")
+python3 - "$T/a" "$T/b" <<'END' || fail "new permissions open an old content"
+import os, sys
+writer = os.open(f"{sys.argv[1]}/replaced", os.O_WRONLY | os.O_TRUNC)
+os.write(writer, b"public")
+os.chdir(sys.argv[2])
+os.chmod("replaced", 0o644)
+os.seteuid(1001)
+try:
+    sys.exit(open("replaced").read())
+except PermissionError:
+    os.close(writer)
+assert open("replaced").read() == "public"
+END
+
 mount -i -o remount,bind,ro "$T/a" || fail "cannot remount"
 python3 "$SRC/tests/mount/client_writers.py" "$T/a" "$T/b" open_readers_follow_every_change \
 	a_follower_of_a_log_survives_copytruncate_beside_a_pager a_shorter_version_clears_no_page_in_a_socket ||
