@@ -117,7 +117,7 @@ void group_learn(struct group_sim *s, const struct vfs_attr *a)
 	}
 	if (!o->id && tag != GM_ROOT)
 		s->lately[tag % GROUP_LATELY] = tag;
-	*o = (struct group_object){a->id, type_of(a->mode), o->deferred};
+	*o = (struct group_object){a->id, type_of(a->mode), o->deferred, o->is_written};
 }
 
 struct gm_seen group_seen_of(const struct vfs_attr *a)

@@ -25,7 +25,8 @@ enum {
 struct group_object {
 	uint64_t id;
 	uint8_t type;
-	bool deferred; /* perhaps not stored, so other kernels need a lookup to reach it */
+	bool deferred;   /* perhaps not stored, so other kernels need a lookup to reach it */
+	bool is_written; /* a second writer would mix its version with this one, as on ext4 */
 };
 
 /* The content that one operation writes to a file. */

@@ -195,7 +195,7 @@ static void op_create(struct call *u)
 		return;
 	at = created = group_begin(u, &op);
 	begin_version(u, &op);
-	u->s->object[op.tag].deferred = true;
+	u->s->object[op.tag].deferred = u->s->object[op.tag].is_written = true;
 	err = vfs_create(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name), op.mode,
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC | (exclusive ? VFS_OPEN_EXCL : 0), &h, &a);
 	deferred = u->s->object[op.tag].deferred = !err && !u->c.index;
@@ -222,7 +222,7 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
-	u->s->object[op.tag].deferred = false;
+	u->s->object[op.tag].deferred = u->s->object[op.tag].is_written = false;
 	/* A reservation lasts unless nodes restart, or its node gives up storing the create. */
 	lasts = crashes == u->s->weather.crashes;
 	/* A client's also outlasts its member, but not its session. */
@@ -251,8 +251,9 @@ static void op_replace(struct call *u)
 	uint32_t at;
 
 	op.tag = group_pick(u, 1u << GM_FILE);
-	if (!op.tag || !group_prepare(u, &op))
+	if (!op.tag || !group_prepare(u, &op) || u->s->object[op.tag].is_written)
 		return;
+	u->s->object[op.tag].is_written = true;
 	at = group_begin(u, &op);
 	begin_version(u, &op);
 	err = vfs_open(u->fs, &u->c, group_id_of(u, op.tag), VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h);
@@ -260,6 +261,7 @@ static void op_replace(struct call *u)
 		err = write_file(u, h, at);
 	else
 		u->s->version[u->number].end = ++u->s->moment;
+	u->s->object[op.tag].is_written = false;
 	if (!group_end(u, at, err))
 		(void)group_begin(u, &(struct gm_op){.kind = GM_SETTLE, .tag = op.tag});
 }
