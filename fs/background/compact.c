@@ -33,6 +33,7 @@ struct findings {
 	uint64_t keys;                             /* that it has read */
 	uint64_t wasteful_bytes;                   /* held by the windows that reach SHARE_MIN */
 	uint64_t left_held_bytes, left_dead_bytes; /* those of them below the threshold */
+	bool has_gained, was_cut_short;            /* by some rewrite; a file, by one that failed */
 	bool is_unfinished; /* a later pass can do more, even if no more bytes die */
 };
 
@@ -279,7 +280,9 @@ static bool next_window(struct fs *fs, struct compactor *c, struct pressure p)
 	err = rewrite(fs, c);
 	if (!err && p.threshold <= SHARE_IDLE) /* cleaning has to keep up */
 		replica_kick(fs->replica);
+	c->now.has_gained |= !err;
 	if (err && ends_file(err)) {
+		c->now.was_cut_short = true;
 		c->is_in_file = false;
 		c->now.is_unfinished = true;
 	}
@@ -301,7 +304,8 @@ static void end_pass(struct fs *fs, struct compactor *c)
 	c->is_passing = false;
 	c->last = c->now;
 	c->ended_ms = fs_now_ms(fs);
-	if (!c->last.left_dead_bytes)
+	/* A rewrite that has found no space may fit once the earlier ones have been cleaned. */
+	if (!c->last.left_dead_bytes && !(c->last.was_cut_short && c->last.has_gained))
 		c->exhausted = c->passes;
 	if (!c->window.volume)
 		replica_set_reclaimable(fs->replica, c->last.dead_counter, c->last.left_dead_bytes);
@@ -437,7 +441,7 @@ static void compact_volume(struct fs *fs, uint64_t volume, uint64_t used_bytes, 
 
 enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)
 {
-	enum { PASSES_MAX = 3 }; /* the second moves shared chunks; the third is for conflicts */
+	enum { PASSES_MAX = 16 }; /* for shared chunks, and after failures */
 	struct compactor *c = fs->compactor;
 	uint64_t first = 0, steps = 0, free_bytes;
 
