@@ -190,9 +190,9 @@ demo: programs ## three nodes on this machine, a killed leader (tools/demo.sh)
 	@sh tools/demo.sh
 
 # deps comes first, so that packages are installed while the compiler runs.
-test: deps tests ## all but the long tests; ONLY="name..." selects any
+test: $(if $(ONLY),deps-long,deps) tests ## all but the long tests; ONLY="name..." selects any
 	@VARIANT=$(VARIANT) bash tests/run.sh $(or $(ONLY),short)
-test-long: deps tests ## the tests that make test leaves out
+test-long: deps-long tests ## the tests that make test leaves out
 	@VARIANT=$(VARIANT) bash tests/run.sh long
 
 GUEST_TESTS := $(or $(ONLY),$(shell sed 's/\x23.*//' tests/guest/tests.txt))
@@ -215,7 +215,7 @@ bench-s3: programs ## compare the tier with rclone and s3fs; as root
 bench-endpoint: programs $(S3_LOAD) ## compare the S3 endpoint with minio and garage from PATH, or with BASELINE=DIR; as root
 	@VS_BIN=$(CURDIR)/$(B) bash tests/s3/bench_endpoint.sh
 
-.PHONY: unit-tests test-unit test-debian test-arm64 release-check mutants-apply deps-check
+.PHONY: unit-tests test-unit test-debian test-arm64 release-check mutants-apply deps-long deps-check
 SHORT_UNITS := $(patsubst tests/%.c,%,$(shell grep -L 'test-suite: long' tests/unit/test_*.c))
 unit-tests: programs $(SHORT_UNITS:%=$(B)/tests/%) $(FUZZERS)
 test-unit: unit-tests ## the short unit tests and the fuzz corpora
@@ -333,7 +333,9 @@ deb: programs ## build a Debian package in build/
 
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount
-deps-check: deps
+deps-long: deps
+	@sh tests/deps.sh long
+deps-check: deps-long
 	@sh tests/deps.sh check
 
 format: ## clang-format every file in place

@@ -4,6 +4,7 @@
 #   deps.sh FILE    packages for building; writes FILE, the make fragment that
 #                   says which libraries there are (FILE is the stamp)
 #   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
+#   deps.sh long    a browser and packaging tools, for the long tests
 #   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh containers
 #                   podman, Samba and Ganesha, for make test-containers
@@ -23,8 +24,9 @@ set -eu
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
-MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs strace
-	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2 procps'
+MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 zstd rsync e2fsprogs strace
+	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps'
+LONG='chromium dpkg-dev lintian'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-dev'
@@ -182,12 +184,13 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|s3|containers|guest|root|arm64|kernel|libraries|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|long|s3|containers|guest|root|arm64|kernel|libraries|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
 	fetch_postgresql
 	;;
+long) once long $LONG ;;
 s3)
 	once s3 $S3
 	fetch_s3_clients

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The S3 endpoint for web applications: who may do what, presigned URLs, forms, CORS, public reading,
 # tags and imported keys, and a browser that uses them.  The cases are in gateway_web.py.
+# test-suite: long, ci
 . "$(dirname "$0")/lib.sh"
 need python3 chromium ip setfacl
 vs_unshare --net

@@ -1,5 +1,6 @@
 #!/bin/bash
 # -o http=: the endpoints, their limits, and the status page in headless Chromium.
+# test-suite: long, ci
 # test-schedule: slow
 # shellcheck disable=SC2317 # conditions are called by vs_wait
 # shellcheck source=tests/mount/lib.sh
