@@ -38,6 +38,13 @@ has_last() # TEXT
 	[ "$(cl_admin 2 --timeout 2 object get last - 2>/dev/null)" = "$1" ]
 }
 
+# The clean-up finds no pid file on another disk.
+join_standby() # [OPTIONS]
+{
+	CL_NO_MOUNT=1 cl_join 2 "$@"
+	cl_pid 2 >"$T/standby.pid"
+}
+
 recovers() # TEXT
 {
 	vs_wait 180 has_last "$1" || fail "$1: the standby stays behind: $(cl_admin 1 member list)"
@@ -56,7 +63,7 @@ done
 head -c 16M /dev/urandom >"$T/data"
 CL_OPTIONS=segment=4M,cache=16M,dirty=8M,insecure-plaintext
 cl_form 1
-CL_NO_MOUNT=1 cl_join 2 standby
+join_standby standby
 
 vs_expect 0 '' tc qdisc add dev near root tbf rate 4mbit burst 64k latency 50ms
 churn 'over a slow link'
@@ -72,7 +79,7 @@ done
 churn 'while it is down'
 : >"$T/d1/veristore.log"
 vs_expect 0 '' tc qdisc add dev near root tbf rate 4mbit burst 64k latency 50ms
-CL_NO_MOUNT=1 cl_join 2
+join_standby
 cl_logged 1 'snapshot transfer to node 2 started'
 rm "$T"/m1/[abc]
 vs_wait 40 has_space $((64 << 20)) || fail "the transfer keeps the space: $(df "$T/m1")"
