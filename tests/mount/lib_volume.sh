@@ -6,6 +6,24 @@ volume_field() # NAME FIELD
 	vs_admin volume list --json | jq -r ".volumes[] | select(.name == \"$1\") | .$2"
 }
 
+volume_overwrite() # FILE
+{
+	python3 - "$1" <<-'END' || fail "a database at 80 % cannot overwrite"
+		import os, random, sys
+		random.seed(1)
+		data = bytearray(open(sys.argv[1], "rb").read())
+		fd = os.open(sys.argv[1], os.O_RDWR)
+		for n in range(1500):
+		    off = random.randrange(len(data) // 4096) * 4096
+		    data[off:off + 4096] = page = random.randbytes(4096)
+		    assert os.pwrite(fd, page, off) == 4096
+		    if n % 100 == 0:
+		        os.fsync(fd)
+		os.close(fd)
+		assert open(sys.argv[1], "rb").read() == data
+	END
+}
+
 # The limits of the empty volume `a`, which has 8M and 20 files, beside the empty volume `b`.
 volume_check_limits()
 {
@@ -25,22 +43,8 @@ volume_check_limits()
 
 	# The room of a removed file is there for the next write, and so is that of overwritten bytes.
 	rm "$MNT"/a/* || fail "cannot delete from a full volume"
-	python3 - "$MNT/a/db" <<-'END' || fail "a database at 80 % cannot overwrite"
-		import os, random, sys
-		random.seed(1)
-		data = bytearray(random.randbytes(1640 * 4096))
-		fd = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
-		assert os.write(fd, data) == len(data)
-		os.fsync(fd)
-		for n in range(1500):
-		    off = random.randrange(1640) * 4096
-		    data[off:off + 4096] = page = random.randbytes(4096)
-		    assert os.pwrite(fd, page, off) == 4096
-		    if n % 100 == 0:
-		        os.fsync(fd)
-		os.close(fd)
-		assert open(sys.argv[1], "rb").read() == data
-	END
+	head -c $((1640 * 4096)) /dev/urandom >"$MNT/a/db" || fail "the room of a removed file is missing"
+	volume_overwrite "$MNT/a/db"
 
 	for i in $(seq 18); do
 		echo "$i" >"$MNT/a/$i" || fail "file $i is refused"
