@@ -19,6 +19,7 @@ vs_expect 4 'does not exist' vs_admin volume resize b --size 8M
 vs_expect 1 'not confirmed' vs_admin volume delete a </dev/null
 vs_expect 0 '' vs_admin volume create b --size 1M
 vs_expect 0 '16.0 MiB, 2000 files' vs_admin volume resize b --size 16M --files 2k
+vs_expect 3 'is a volume' vs_admin bucket delete b
 volume_check_limits
 volume_check_borders
 vs_unmount

@@ -142,6 +142,9 @@ static enum vs_err check_removal(void *arg, const struct vfs_target *t)
 	enum vs_err err =
 		t->attr.id == c->bucket.id ? files_stat(a->fs, OBJECT_ROOT, &root) : VS_ERR_CHANGED;
 
+	/* The removal would be refused too, but only after the bucket was pruned. */
+	if (!err && volume_has_at(replica_keyspace(files_replica(a->fs)), t->attr.id, 0))
+		return VS_ERR_PERM;
 	return err ? err : actor_may_rename(a, &root, &t->attr);
 }
 

@@ -283,6 +283,9 @@ enum vs_err serve_bucket_delete(void *arg, struct bytes request, const struct vs
 	if (!v.path.dir.id)
 		return say(why, VS_ERR_BUSY, v.text, "the root bucket cannot be deleted");
 	err = remove_found(&v, true);
+	if (err == VS_ERR_PERM &&
+	    volume_has_at(replica_keyspace(files_replica(v.actor.fs)), v.path.attr.id, 0))
+		return say(why, err, v.text, "is a volume; see veristore-admin volume delete");
 	if (err == VS_ERR_NOTEMPTY)
 		return say(why, err, v.text, "is not empty; delete its contents first");
 	if (err == VS_ERR_NOTDIR)
