@@ -163,7 +163,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, struct quota *q, uint64_
 
 bool quota_reclaim(struct fs *fs, uint64_t id, uint64_t len)
 {
-	struct quota q;
+	struct quota q = {0};
 
 	return !volume_of(fs->keys, id, &q.volume) && q.volume &&
 	       !quota_measure(fs, q.volume, &q) && !make_room(fs, &q, cost_of(len)) &&

@@ -265,7 +265,7 @@ enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs
 	char reason[160], size[HUMAN_MAX];
 	struct volume_usage used;
 	struct command m;
-	struct volume v;
+	struct volume v = {0};
 	enum vs_err err = begin(&m, arg, request, progress, why);
 
 	if (!err)
@@ -306,7 +306,7 @@ enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs
 				struct writer *w, char *why)
 {
 	struct command m;
-	struct volume v;
+	struct volume v = {0};
 	enum vs_err err = begin(&m, arg, request, progress, why);
 
 	if (!err)

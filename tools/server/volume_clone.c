@@ -67,7 +67,7 @@ enum vs_err volume_clone_open(struct volume_clone *k, struct bytes from, char *w
 	const char *text = from.p, *at;
 	const bool is_volume = *text != '/';
 	struct bytes path = is_volume ? from : serve_below_root(k->c, from);
-	struct snapshot_record snapshot;
+	struct snapshot_record snapshot = {0};
 	enum vs_err err;
 
 	if (is_volume && (at = memchr(text, '@', from.len))) {
