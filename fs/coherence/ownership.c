@@ -6,7 +6,9 @@
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
 
-#define TURN_MS 20u /* after giving way, so that the other mount gets the file */
+/* After giving way, so that the other mount gets the file.  It asks appenders one after another. */
+#define TURN_MS 20u
+#define APPENDER_TURN_MS 250u
 
 /* --- new files --- */
 
@@ -59,7 +61,7 @@ bool ownership_has_rival(struct fs *fs, const struct inode *i)
 
 enum vs_err ownership_yield(struct fs *fs, struct inode *i)
 {
-	const bool was_owner = i->owner;
+	const bool was_owner = i->owner, was_appending = i->owner == OWNER_APPENDING;
 	enum vs_err err = was_owner || name_is_pending(i) || draft_replaces(inode_draft(i))
 				  ? commit_all_and_disown(fs, i, NULL)
 				  : VS_OK;
@@ -67,15 +69,20 @@ enum vs_err ownership_yield(struct fs *fs, struct inode *i)
 	if (!err)
 		err = owner_end(fs, i);
 	if (was_owner)
-		i->turn_until_ms = fs_now_ms(fs) + TURN_MS;
+		i->turn_until_ms = fs_now_ms(fs) + (was_appending ? APPENDER_TURN_MS : TURN_MS);
 	return err;
 }
 
 /* Call before waiting for all other owners with the claim held. */
 static enum vs_err VS_MUST_USE give_up_share(struct fs *fs, struct inode *i)
 {
-	return i->owner == OWNER_APPENDING && ownership_has_rival(fs, i) ? ownership_yield(fs, i)
-									 : VS_OK;
+	enum vs_err err;
+
+	if (i->owner != OWNER_APPENDING || !ownership_has_rival(fs, i))
+		return VS_OK;
+	err = ownership_yield(fs, i);
+	i->turn_until_ms = 0; /* the turn is this mount's own */
+	return err;
 }
 
 enum vs_err ownership_catch_up(struct fs *fs, struct inode *i, bool waits)
@@ -98,7 +105,8 @@ enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, bool append
 {
 	enum vs_err err = appends ? VS_OK : give_up_share(fs, i);
 
-	while (!err && fs_now_ms(fs) < i->turn_until_ms && !ownership_has_rival(fs, i))
+	while (!err && fs_now_ms(fs) < i->turn_until_ms &&
+	       !handover_has_owner(fs, i->id, OBJECT_OWNERS_EXCLUSIVE))
 		fs_pause_unclaimed(fs, i);
 	i->turn_until_ms = 0;
 	if (!err && !inode_draft(i) && !name_is_pending(i))

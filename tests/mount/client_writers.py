@@ -209,6 +209,31 @@ def pages_of_a_reader_are_no_lock(a, b):
     os.close(other)
 
 
+@case
+def a_truncation_keeps_the_later_lines_of_busy_appenders(a, b):
+    def append(path):
+        with path.open("ab", 0) as log:
+            while not done:
+                log.write(b"line\n")
+                time.sleep(0.005)
+            log.write(b"last\n")
+
+    a.write_bytes(b"")
+    done = False
+    with concurrent.futures.ThreadPoolExecutor() as pool, a.open("r+b", 0) as rotator:
+        appenders = [pool.submit(append, path) for path in (a, b)]
+        try:
+            for _ in range(3):
+                wait_until(lambda: len(os.pread(rotator.fileno(), 99999, 0)) > 100)
+                rotator.truncate(0)
+        finally:
+            done = True
+        for appender in appenders:
+            appender.result()
+    lines = b.read_bytes().split()
+    assert set(lines) <= {b"line", b"last"} and lines.count(b"last") == 2, lines
+
+
 names = sys.argv[3:]
 for function in [globals()[name] for name in names] or CASES:
     print(time.strftime("%T"), function.__name__, flush=True)
