@@ -148,7 +148,13 @@ enum vs_err backup_schedule_change(struct keyspace *ks, backup_schedule_fn *chan
 
 void backup_schedule_clear(struct backup_schedule *s)
 {
-	*s = (struct backup_schedule){.series = s->series, .number = s->number};
+	struct backup_schedule off = {.every_s = s->every_s,
+				      .series = s->series,
+				      .number = s->number};
+
+	memcpy(off.key_file, s->key_file, sizeof off.key_file);
+	memcpy(off.keep, s->keep, sizeof off.keep);
+	*s = off;
 }
 
 /* --- time --- */

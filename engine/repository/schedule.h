@@ -53,7 +53,11 @@ enum vs_err VS_MUST_USE backup_schedule_get(struct keyspace *ks, struct backup_s
 typedef enum vs_err backup_schedule_fn(void *arg, struct backup_schedule *s);
 enum vs_err VS_MUST_USE backup_schedule_change(struct keyspace *ks, backup_schedule_fn *change,
 					       void *arg);
-/* Turn it off, and end a running backup.  The series goes on if it is turned on again. */
+/*
+ * Turn it off, and end a running backup.  The series goes on if it is turned on again, so the
+ * counts and the key file stay: the defaults would delete backups of that series, and add plain
+ * ones.
+ */
 void backup_schedule_clear(struct backup_schedule *s);
 
 /* The shortest period that has a count; 0 if none has. */

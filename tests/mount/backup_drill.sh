@@ -53,6 +53,10 @@ done
 
 vs_expect 3 'the tier uses that prefix' cl_admin 1 backup schedule s3://mytier/files -o "tier-endpoint=$ENDPOINT"
 vs_expect 3 'lost with it' vs_admin backup schedule s3://mybackups/own -o "tier-endpoint=$ENDPOINT"
+for node in 1 2; do
+	vs_expect 3 'lost with it' cl_admin $node backup schedule m2/own
+done
+[ ! -e m2/own ] || fail "a refused command made a directory"
 vs_expect 3 'cannot use' cl_admin 1 backup schedule s3://missing/files -o "tier-endpoint=$ENDPOINT"
 vs_expect 0 "with the tier's key" run 2 schedule
 vs_expect 0 'last good  2' run 3 now
@@ -71,7 +75,7 @@ diff -r "$SRC/docs" m3/projects/report || fail "another node sees other files"
 
 # The next leader goes on by itself, and adds only the change.
 leader=$(cl_leader) other=$(($(cl_leader) % 3 + 1))
-vs_expect 0 '' cl_admin $other backup schedule --every 2s --keep 2
+vs_expect 0 '' cl_admin $other backup schedule --every 2s --keep 1000 # none expires while it is read
 cl_kill "$leader"
 echo 'after the failover' >m$other/later || fail "cannot write"
 cp -a m$other expected

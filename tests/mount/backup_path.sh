@@ -72,6 +72,26 @@ mkdir "$MNT/empty"
 vs_expect 0 '10 entries' restore home/ann --to "$MNT/empty" full next
 describe "$MNT/empty" | diff expected - || fail "the filled directory differs"
 
+# --force deletes no directory that was meant as with cp, no input and no part of a store.
+mkdir safe
+vs_expect 3 'name the copy itself' restore home/ann/small --to safe full
+cp full safe/full
+vs_expect 3 'name the copy itself' restore home/ann/small --to safe/ --force full
+vs_expect 3 'name the copy itself' restore home/ann --to safe --force full
+vs_expect 3 'name the copy itself' restore home/ann --to "$DATA" --force full
+vs_expect 3 'part of the store' restore home/ann/small --to "$DATA/super" --force full
+vs_expect 3 'would delete' restore home/ann/small --to safe/full --force safe/full
+cmp full safe/full || fail "the backup is gone"
+printf '%064d\n' 1 >key
+vs_expect 3 'would delete' restore home/ann/small --to key --force --key key full
+cp full "$d/sub/full"
+vs_expect 3 'would delete' restore home/ann --force "$d/sub/full"
+rm "$d/sub/full"
+
+# These are mistakes for --list and --verify, and a new backup would look like their success.
+vs_expect 1 'backup --verify' vs_admin backup verify
+vs_expect 1 'backup --list' vs_admin backup list full
+
 # Missing parents come back with only that file.  A link in their place is not followed.
 rm -r "$d"
 ln -s bob "$d"

@@ -466,6 +466,10 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 		admin_say("put the options behind 'backup schedule'; for a file, write ./schedule");
 		return ADMIN_USAGE;
 	}
+	if (!strcmp(argv[0], "list") || !strcmp(argv[0], "verify")) {
+		admin_say("did you mean 'backup --%s'? For a file, write ./%s", argv[0], argv[0]);
+		return ADMIN_USAGE;
+	}
 	if (source.from || source.options) {
 		admin_say("--from and -o are options of --list and --verify");
 		return ADMIN_USAGE;

@@ -35,13 +35,14 @@
 	"      list those backups\n"                                                               \
 	"  restore --path PATH [--to NEW_PATH] [--force] FILE... | [--from ID] PLACE\n"            \
 	"      bring one file or directory back into the mounted file system, or as NEW_PATH;\n"   \
-	"      with --force, what has that name is deleted"
+	"      with --force, what has that name is deleted, but no directory at NEW_PATH"
 
 struct restore {
 	const struct admin_client *client;
 	const char *dir;
 	struct tier_config tier;      /* an empty url: the new store has none */
 	struct keyring *own_keys;     /* of tier-key= */
+	const char *key_path;         /* of --key, or else of tier-key=; or NULL */
 	struct backup_source *source; /* NULL: a metadata backup is restored */
 	struct tier_restore *bucket;
 	struct tier_restore_result result;
@@ -69,6 +70,8 @@ static enum admin_exit take_options(struct restore *r, const char *options, cons
 		admin_say("%s", why);
 		return ADMIN_FAILED;
 	}
+	if (*c.tier_key && !r->key_path)
+		r->key_path = c.tier_key;
 	/* --key counts too, so that an encrypted backup file never fills a plain bucket. */
 	r->tier = (struct tier_config){.address = c.tier,
 				       .timeout_ms = c.cluster.timeout_s * 1000,
@@ -127,6 +130,21 @@ static enum vs_err import_files(struct restore *r, struct transfer_import_config
 	return err;
 }
 
+/* Without the tier whose key the schedule has used, it needs a key file to go on encrypting. */
+static enum vs_err keep_encrypting(const struct restore *r, struct backup_schedule *s)
+{
+	char path[MOUNTINFO_PATH_MAX];
+	enum vs_err err;
+
+	if (!r->key_path || *r->tier.address.url || *s->key_file)
+		return VS_OK;
+	err = mountinfo_absolute(r->key_path, path);
+	if (!err &&
+	    snprintf(s->key_file, sizeof s->key_file, "%s", path) >= (int)sizeof s->key_file)
+		err = VS_ERR_NAMETOOLONG;
+	return err;
+}
+
 /* A copy that is only tried out must not expire the backups of the original. */
 static enum vs_err end_schedule(void *restore, struct backup_schedule *s)
 {
@@ -134,7 +152,7 @@ static enum vs_err end_schedule(void *restore, struct backup_schedule *s)
 
 	r->had_schedule = *s->place.url != 0;
 	backup_schedule_clear(s);
-	return r->had_schedule ? VS_OK : VS_ERR_END;
+	return r->had_schedule ? keep_encrypting(r, s) : VS_ERR_END;
 }
 
 /* The new store belongs to no group, and the sessions of the old one have ended. */
@@ -460,6 +478,7 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 
 	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
 		return rc;
+	r.key_path = c->keys ? c->key_path : NULL;
 	if (!listing && !one.path)
 		r.dir = argv[--argc];
 	if (!argc)
@@ -468,6 +487,8 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	    (listing && (source.from || one.path)) || (!one.path && (one.to || one.force)))
 		return wrong_usage("these arguments do not go together");
 	source.use = one.path ? CHAIN_EXTRACT : CHAIN_RESTORE;
+	one.inputs = argv;
+	one.input_count = argc;
 	if (!one.path)
 		rc = restore_store(&r, &source, argv, argc);
 	else if (!(rc = backup_source_open(&source, argv, argc)))

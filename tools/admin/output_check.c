@@ -78,7 +78,7 @@ enum admin_exit output_check_file(const char *name)
 	return ADMIN_FAILED;
 }
 
-static bool contains(const char *dir, const char *input)
+bool output_contains(const char *dir, const char *input)
 {
 	char path[PATH_MAX];
 
@@ -92,7 +92,7 @@ static bool contains(const char *dir, const char *input)
 
 enum admin_exit output_check_new_store(const char *dir, const char *input)
 {
-	if (contains(dir, input))
+	if (output_contains(dir, input))
 		admin_say("writing to %s would overwrite the input %s; name a new directory", dir,
 			  input);
 	else if (is_store(dir) && !has_entry(dir, "building") && !has_entry(dir, "creating"))

@@ -20,6 +20,9 @@ const char *output_path(const char *name);
 /* The file name must not be one that a data directory uses or reserves. */
 enum admin_exit output_check_file(const char *name);
 
+/* Whether the file or directory input, where "-" means standard input, is dir or lies below it. */
+bool output_contains(const char *dir, const char *input);
+
 /* dir must not be or contain input, hold a store, or be a part of a store. */
 enum admin_exit output_check_new_store(const char *dir, const char *input);
 

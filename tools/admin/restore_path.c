@@ -2,6 +2,7 @@
 
 #include "engine/object/object_acl.h"
 #include "engine/store/volume_record.h"
+#include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/restore_files.h"
 #include "tools/common/human.h"
@@ -58,19 +59,15 @@ static enum admin_exit find_mount(struct admin_client *c, struct mountinfo *m)
 	struct admin_field point;
 	struct admin_request r;
 	struct admin_frame f;
-	const char *folder;
 	enum admin_exit rc;
 
 	admin_request_init(&r, "status", false);
 	rc = admin_call(c, &r, &f);
 	if (rc)
 		return rc;
-	if (mountinfo_veristore(admin_text(&f, "mountpoint", &point), m)) {
-		folder =
-			strstr(m->source, "://") ? strchr(strstr(m->source, "://") + 3, '/') : NULL;
-		if (!strcmp(m->root, "/") && (!folder || is_empty_path(bytes_text(folder))))
-			return ADMIN_OK;
-	}
+	if (mountinfo_veristore(admin_text(&f, "mountpoint", &point), m) && !strcmp(m->root, "/") &&
+	    is_empty_path(bytes_text(mountinfo_client_directory(m))))
+		return ADMIN_OK;
 	admin_say("%s has no mount of the whole file system here; use a node or client that has "
 		  "one, or name the copy with --to",
 		  c->path);
@@ -165,6 +162,33 @@ static bool is_empty_directory(int dir_fd, const char *name)
 	return is_empty;
 }
 
+/* Whoever names a directory with --to may mean a place in it, as with cp. */
+static enum admin_exit refuse_directory(const struct destination *d)
+{
+	admin_say("%s is a directory, and --to must name the copy itself; add a new name to it",
+		  d->shown);
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit check_replaceable(const struct admin_client *c,
+					 const struct restore_path_options *o,
+					 const struct destination *d)
+{
+	char path[NAME_MAX + 32];
+	const char *input;
+
+	snprintf(path, sizeof path, "/proc/self/fd/%d/%s", d->parent_fd, d->name);
+	input = c->keys && output_contains(path, c->key_path) ? c->key_path : NULL;
+	for (int i = 0; !input && i < o->input_count; i++)
+		if (output_contains(path, o->inputs[i]))
+			input = o->inputs[i];
+	if (!input)
+		return o->to ? output_check_file(o->to) : ADMIN_OK;
+	admin_say("replacing %s would delete the input %s; restore it under another name with --to",
+		  d->shown, input);
+	return ADMIN_FAILED;
+}
+
 static enum admin_exit locate(struct admin_client *c, const struct restore_path_options *o,
 			      struct destination *d)
 {
@@ -181,6 +205,10 @@ static enum admin_exit locate(struct admin_client *c, const struct restore_path_
 	rc = o->to ? locate_copy(o->to, d) : locate_in_mount(c, d);
 	d->exists = !rc && !fstatat(d->parent_fd, d->name, &st, AT_SYMLINK_NOFOLLOW);
 	d->replaces = d->exists && !is_empty_directory(d->parent_fd, d->name);
+	if (d->replaces && o->to && S_ISDIR(st.st_mode))
+		return refuse_directory(d);
+	if (d->replaces && check_replaceable(c, o, d))
+		return ADMIN_FAILED;
 	if (!d->exists || (is_empty_path(d->below) && (o->force || !d->replaces)))
 		return rc;
 	admin_say("%s exists; restore it under another name with --to, or add --force to replace "
@@ -223,8 +251,10 @@ static enum admin_exit choose_way(struct keyspace *keys, uint64_t top, bool is_c
 		admin_say("the volume %s no longer exists; create it, and restore again", d->name);
 		return ADMIN_FAILED;
 	}
-	if (!d->exists || snapshot_file_get(keys, top, &f) || !S_ISDIR(f.o.mode))
+	if (!d->exists || snapshot_file_get(keys, top, &f))
 		return ADMIN_OK;
+	if (!S_ISDIR(f.o.mode))
+		return is_copy && !d->replaces ? refuse_directory(d) : ADMIN_OK;
 	fd = openat(d->parent_fd, d->name, OPEN_DIRECTORY);
 	if (fd < 0)
 		return errno == ENOTDIR || errno == ELOOP ? ADMIN_OK

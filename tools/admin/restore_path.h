@@ -19,6 +19,8 @@ struct restore_path_options {
 	const char *path; /* from the root of the file system, or with the mount point in front */
 	const char *to;   /* the name of the copy; NULL: path in the mount of the client's store */
 	bool force;       /* replace and delete what has that name */
+	char *const *inputs; /* the backup files or the place, which force must not delete */
+	int input_count;
 };
 
 /* source is open, and not chosen yet.  Prints the result or the error. */

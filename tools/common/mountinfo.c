@@ -135,6 +135,14 @@ bool mountinfo_veristore(const char *path, struct mountinfo *out)
 	       !strcmp(out->type, "fuse.veristore");
 }
 
+const char *mountinfo_client_directory(const struct mountinfo *m)
+{
+	const char *hosts = strstr(m->source, "://");
+	const char *directory = hosts ? strchr(hosts + 3, '/') : NULL;
+
+	return directory ? directory : "";
+}
+
 uint64_t mountinfo_read_ahead_bytes(const char *path)
 {
 	char name[64], kib[32];

@@ -41,6 +41,9 @@ enum vs_err VS_MUST_USE mountinfo_find(const char *path, struct mountinfo *out);
 /* Whether the top mount on exactly this path is a VeriStore file system. */
 bool mountinfo_veristore(const char *path, struct mountinfo *out);
 
+/* The /PATH in the source of a client's mount, which points into m; else "". */
+const char *mountinfo_client_directory(const struct mountinfo *m);
+
 /* The kernel's read-ahead for the VeriStore mount on path; 0 without that mount, or without /sys.
  */
 uint64_t mountinfo_read_ahead_bytes(const char *path);

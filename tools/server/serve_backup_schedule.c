@@ -17,6 +17,7 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 #define PROBE_MS 10000u
+#define PROBE_PATH BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE
 #define POLL_US 10000u
 
 struct change {
@@ -78,21 +79,29 @@ static bool is_below(const char *path, const char *directory)
 	return directory && *directory && realpath(directory, real) && mountinfo_below(path, real);
 }
 
-static enum vs_err prepare_directory(const struct admin_commands *c, const char *path, char *why)
+/* VS_ERR_LOOP: it would be lost with the store. */
+static enum vs_err prepare_directory(const struct admin_commands *c, const char *path, bool *is_new,
+				     char *why)
 {
-	const bool is_new = !mkdir(path, 0700);
 	char real[PATH_MAX];
 
-	if ((!is_new && errno != EEXIST) || !realpath(path, real)) {
+	*is_new = !mkdir(path, 0700);
+	if ((!*is_new && errno != EEXIST) || !realpath(path, real)) {
 		snprintf(why, ADMIN_WHY_MAX, "cannot create %.300s: %s", path, strerror(errno));
 		return VS_ERR_INVAL;
 	}
-	if (!is_below(real, c->data_dir) && !(c->mount && is_below(real, c->mountpoint)))
-		return VS_OK;
-	if (is_new)
-		rmdir(path);
-	return refuse(why, "backups in the file system itself or in its data directory would be "
-			   "lost with it; name a directory on another disk");
+	return is_below(real, c->data_dir) || (c->mount && is_below(real, c->mountpoint))
+		       ? VS_ERR_LOOP
+		       : VS_OK;
+}
+
+static void remove_directory(const char *path)
+{
+	char folder[OBJSTORE_URL_MAX + sizeof BACKUP_PLACE_FOLDER];
+
+	snprintf(folder, sizeof folder, "%s/" BACKUP_PLACE_FOLDER, path);
+	rmdir(folder);
+	rmdir(path);
 }
 
 struct probe {
@@ -100,17 +109,22 @@ struct probe {
 	const char *url;
 };
 
-/* Whatever names the endpoint has, an object on one of this file system is a file here. */
-static bool is_in_own_bucket(void *arg)
+/* Whatever the name of the endpoint or mount, a probe in this file system is a file here. */
+static bool is_in_own_store(void *arg)
 {
 	const struct probe *p = arg;
-	char path[OBJSTORE_URL_MAX + sizeof BACKUP_PLACE_FOLDER + sizeof REPOSITORY_PROBE];
+	char real[PATH_MAX], path[4 * MOUNTINFO_PATH_MAX];
 	struct object_path found;
+	struct mountinfo m;
 
-	if (!backup_place_is_bucket(p->url))
+	if (backup_place_is_bucket(p->url))
+		snprintf(path, sizeof path, "%s/" PROBE_PATH, p->url + strlen("s3://"));
+	else if (realpath(p->url, real) && !mountinfo_find(real, &m) &&
+		 !strcmp(m.type, "fuse.veristore"))
+		snprintf(path, sizeof path, "%s/%s/%s/" PROBE_PATH, mountinfo_client_directory(&m),
+			 m.root, real + strlen(m.point));
+	else
 		return false;
-	snprintf(path, sizeof path, "%s/" BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE,
-		 p->url + strlen("s3://"));
 	return !replica_barrier(p->daemon->replica) &&
 	       !object_api_find(store_keyspace(p->daemon->store), bytes_text(path), &found) &&
 	       found.id;
@@ -122,20 +136,26 @@ static enum vs_err check_place(const struct admin_commands *c, const struct objs
 	static const atomic_bool never = false;
 	struct repository r = {.progress = progress};
 	struct tier_state tier;
+	bool is_new = false;
 	enum vs_err err = tier_state_get(c->store, NULL, &tier);
 
 	if (!err && tier.mode != TIER_NONE && mountinfo_below(place->url, tier.address.url) &&
 	    !strcmp(place->endpoint, tier.address.endpoint))
 		err = refuse(why, "the tier uses that prefix; name another bucket or prefix");
 	if (!err && !backup_place_is_bucket(place->url))
-		err = prepare_directory(c, place->url, why);
-	if (err)
+		err = prepare_directory(c, place->url, &is_new, why);
+	if (err && err != VS_ERR_LOOP)
 		return err;
-	err = backup_place_open(place, PROBE_MS, &never, &r.objects);
 	if (!err)
-		err = repository_probe(&r, is_in_own_bucket, &(struct probe){c, place->url});
+		err = backup_place_open(place, PROBE_MS, &never, &r.objects);
+	if (!err)
+		err = repository_probe(&r, is_in_own_store, &(struct probe){c, place->url});
+	if (err && is_new)
+		remove_directory(place->url);
 	if (err == VS_ERR_LOOP)
-		err = refuse(why, "that bucket is in this file system, and would be lost with it");
+		err = refuse(why,
+			     "backups in the file system itself or in its data directory would "
+			     "be lost with it; name a place on other disks");
 	else if (err)
 		snprintf(why, ADMIN_WHY_MAX, "cannot use %.250s: %s", place->url,
 			 *r.why ? r.why : vs_err_text(err));
