@@ -271,7 +271,8 @@ static void mapping_shows_an_append_after_a_cut(void)
 	assert_ok(truncate("B/f", 0));
 	assert_ok(flock(fd, LOCK_EX));
 	assert_int_equal(write(fd, data, sizeof data), sizeof data);
-	p = file_map(fd, sizeof data, PROT_READ);
+	/* Linux 6.1 maps no descriptor that appends. */
+	p = file_map(file_open("A/f", O_RDONLY), sizeof data, PROT_READ);
 	assert_int_equal(memcmp(p, data, sizeof data), 0);
 	assert_ok(munmap(p, sizeof data));
 }
