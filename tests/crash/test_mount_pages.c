@@ -7,6 +7,7 @@
 
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/utsname.h>
 
 enum { PAGE = 4096, TURNS = 10, WRITES = 150, RECORD = 1500, RECORDS = 40, SMALL_RECORD = 300 };
 
@@ -25,12 +26,21 @@ static char *map_after_read(int fd)
 }
 
 /* LMDB reads through a mapping, and writes its root through a write-only descriptor. */
+/* Before Linux 6.6, a cluster cannot map a descriptor that appends. */
+static bool maps_appenders(void)
+{
+	struct utsname system;
+
+	assert_ok(uname(&system));
+	return strverscmp(system.release, "6.6") >= 0;
+}
+
 static void write_reaches_mappings(void)
 {
 	static const int readers[] = {O_RDONLY, O_RDWR, O_RDWR | O_APPEND};
 	static const int writers[] = {O_WRONLY, O_WRONLY | O_DSYNC, O_WRONLY | O_DIRECT, O_RDWR};
 
-	for (size_t r = 0; r < sizeof readers / sizeof *readers; r++) {
+	for (size_t r = 0; r < sizeof readers / sizeof *readers - !maps_appenders(); r++) {
 		char *p;
 		int fd;
 

@@ -1,4 +1,4 @@
-"""Writers and open readers of one file on two mounts, which must see what ext4 shows: client_writers.py A B [CASE...]."""
+"""Writers and open readers on two mounts must see what ext4 shows: client_writers.py A B [CASE...]."""
 import concurrent.futures
 import ctypes
 import errno
