@@ -145,6 +145,8 @@ static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const st
 	const bool passes_over = err == VS_ERR_BUSY && to == OWNER_REPLACING &&
 				 !handover_any_owner_answers(fs, i->id);
 
+	if (err == VS_ERR_BUSY && to == OWNER_REPLACING && !passes_over)
+		err = handover_await(fs, i->id, rivals); /* it is busy, not silent */
 	if (!err || passes_over)
 		err = usage_txn_unmapped(fs, t, i);
 	if (!err)

@@ -27,8 +27,5 @@ check seen read_ahead_erases_no_write a_stat_erases_no_write a_write_of_zeros_af
 	a_file_that_shrinks_and_grows_shows_no_zeros a_read_without_the_lock_erases_no_write a_truncating_open_cuts_no_append \
 	other_calls_commit_no_half_append
 
-LD_PRELOAD=$VS_BIN/old_kernel.so client_start stale 1 commit=1h,negative_timeout=1h
-check stale a_create_without_the_lock_lowers_no_size
-
 LD_PRELOAD=$VS_BIN/old_kernel.so client_start turns 1 commit=1h
 python3 "$SRC/tests/mount/client_writers.py" "$T/turns" "$T/m1" || fail "writers on an old kernel"

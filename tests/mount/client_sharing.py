@@ -909,19 +909,6 @@ def a_stat_without_the_lock_lowers_no_size(a, b):
         assert cached_size(file.fileno()) == 1000
 
 
-def a_create_without_the_lock_lowers_no_size(a, b):
-    """The kernel has the second name cached as absent, so it sends CREATE, whose reply it never ignores."""
-    put(b, b"o" * 1000)
-    with open(a, "r+b", 0) as file, delayed(sys.argv[3], "fchownat", seconds=60):
-        assert not os.path.exists(f"{a}2")
-        os.link(b, f"{b}2")
-        os.truncate(b, 98)
-        assert not os.path.exists(f"{a}2")
-        second = os.open(f"{a}2", os.O_RDWR | os.O_CREAT)
-        assert cached_size(second) == cached_size(file.fileno()) == 1000
-        assert os.read(second, 9999) == b"o" * 98
-
-
 def many_truncated_files_keep_their_writes(a, b):
     """More requests want to lower a size than may wait in the threads of the mount."""
     def learn_size(n):

@@ -19,7 +19,6 @@ import sys
 import threading
 import time
 
-import statx
 from kernel_version import HAS_COHERENT_DIRECT_IO
 from send_file import send
 from slow_calls import await_page_wait, begin_request, delayed
