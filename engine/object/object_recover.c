@@ -484,7 +484,7 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 /* It gives out no ids any more, so a recovery there would stop the sweep. */
 static bool is_in_deleted_volume(struct keyspace *ks, uint64_t id)
 {
-	struct volume v;
+	struct volume v = {0};
 
 	return !volume_of(ks, id, &v.id) && v.id && !volume_get(ks, v.id, &v) &&
 	       v.state == VOLUME_DELETING;
