@@ -1,6 +1,6 @@
 #!/bin/bash
 # A schedule that is set again, after --off or a restore, deletes no more and encrypts no less.
-# shellcheck disable=SC2317 # functions are called by vs_wait and vs_expect
+# shellcheck disable=SC2317,SC2119,SC2120 # functions are called by vs_wait and vs_expect
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need openssl jq
