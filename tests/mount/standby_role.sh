@@ -38,6 +38,7 @@ start_standby standby
 cl_join 2
 cl_voters 1 2
 
+[[ $(cl_admin 4 status | sed -n 1p) == *"/d4" ]] || fail "status names a mount: $(cl_admin 4 status)"
 vs_expect 3 'is a standby' cl_admin 1 member promote 4
 vs_expect 3 'is a standby' cl_admin 1 transfer-leader 4
 vs_expect 0 '' cl_admin 1 member add "4@$(cl_addr 4)"

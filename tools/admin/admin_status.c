@@ -39,11 +39,13 @@ static void print_state(const struct admin_frame *f)
 {
 	uint64_t problems = admin_number(f, "problems");
 	struct admin_field a, b;
+	const char *mountpoint;
 	char prefix[32];
 
 	printf("%s", admin_text(f, "state", &a));
-	words_line(stdout, "  %s on %s", admin_text(f, is_client(f) ? "source" : "data_dir", &a),
-		   admin_text(f, "mountpoint", &b));
+	mountpoint = admin_text(f, "mountpoint", &b);
+	words_line(stdout, "  %s%s%s", admin_text(f, is_client(f) ? "source" : "data_dir", &a),
+		   *mountpoint ? " on " : "", mountpoint);
 	/* An older daemon reports one problem, without a number. */
 	if (!problems)
 		print_problem(f, "");
