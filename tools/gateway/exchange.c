@@ -229,10 +229,12 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault check_time(struct exchange *x)
 {
 	const struct actor *a = &x->call.actor;
-	const enum fault fault = auth_check_time(&x->auth, actor_now_ns(a) / 1000000000);
+	enum fault fault = auth_check_time(&x->auth, actor_now_ns(a) / 1000000000);
 
-	return fault == FAULT_SKEWED ? auth_check_time(&x->auth, actor_change_ns(a) / 1000000000)
-				     : fault;
+	if (fault == FAULT_SKEWED)
+		fault = auth_check_time(&x->auth, actor_change_ns(a) / 1000000000);
+	/* This machine may have the only right clock, and must then still serve its clients. */
+	return fault == FAULT_SKEWED ? auth_check_time(&x->auth, time(NULL)) : fault;
 }
 
 static enum fault admit(struct exchange *x)
