@@ -686,6 +686,20 @@ static void crcs_are_right_and_combine(void **state)
 	}
 }
 
+static void text_is_escaped_at_any_position(void **state)
+{
+	struct text t = {0};
+
+	(void)state;
+	text_xml(&t, "a", "");
+	text_xml(&t, "b", "<x\xc3\xbc&&y\xffz>");
+	text_xml_time(&t, "c", INT64_C(86400012999999));
+	text_put_url(&t, " x/y++z", "/");
+	assert_string_equal(t.p, "<a></a><b>&lt;x\xc3\xbc&amp;&amp;y\xef\xbf\xbdz&gt;</b>"
+				 "<c>1970-01-02T00:00:00.012Z</c>%20x/y%2B%2Bz");
+	text_fini(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -704,6 +718,7 @@ int main(void)
 		cmocka_unit_test(version_2_of_a_digest_dates_a_copy_onto_itself),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
 		cmocka_unit_test(crcs_are_right_and_combine),
+		cmocka_unit_test(text_is_escaped_at_any_position),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,13 +68,19 @@ void text_printf(struct text *t, const char *format, ...)
 
 void text_put_url(struct text *t, const char *s, const char *keep)
 {
+	const char *plain = s; /* from here to s, nothing needs an escape */
+
 	for (; *s; s++) {
 		const unsigned char c = (unsigned char)*s;
 		const char escape[] = {'%', "0123456789ABCDEF"[c >> 4], "0123456789ABCDEF"[c & 15]};
 
-		text_add(t, sigv4_is_unreserved(c) || strchr(keep, c) ? bytes_of(s, 1)
-								      : bytes_of(escape, 3));
+		if (sigv4_is_unreserved(c) || strchr(keep, c))
+			continue;
+		text_add(t, bytes_of(plain, (size_t)(s - plain)));
+		text_add(t, bytes_of(escape, sizeof escape));
+		plain = s + 1;
 	}
+	text_add(t, bytes_of(plain, (size_t)(s - plain)));
 }
 
 void text_header(struct text *t, const char *name, const char *value)
@@ -135,15 +141,22 @@ static void put_tag(struct text *t, const char *open, const char *name)
 void text_xml(struct text *t, const char *name, const char *value)
 {
 	const unsigned char *p = (const unsigned char *)value, *end = p + strlen(value);
+	const unsigned char *plain = p; /* from here to p, nothing needs an escape */
 
 	put_tag(t, "<", name);
 	while (p < end) {
-		unsigned len = character_len(p, (size_t)(end - p));
+		const unsigned len = character_len(p, (size_t)(end - p));
 		const char *escape = xml_escape(p, len);
+		const unsigned char *next = p + (len ? len : 1);
 
-		text_add(t, escape ? bytes_text(escape) : bytes_of(p, len));
-		p += len ? len : 1;
+		if (escape) {
+			text_add(t, bytes_of(plain, (size_t)(p - plain)));
+			text_put(t, escape);
+			plain = next;
+		}
+		p = next;
 	}
+	text_add(t, bytes_of(plain, (size_t)(end - plain)));
 	put_tag(t, "</", name);
 }
 
@@ -164,13 +177,19 @@ void text_xml_bool(struct text *t, const char *name, bool value)
 void text_xml_time(struct text *t, const char *name, int64_t time_ns)
 {
 	const time_t time_s = time_ns / 1000000000;
+	const int ms = time_ns > 0 ? (int)(time_ns / 1000000 % 1000) : 0;
+	/* Without text_printf, which is slow enough to show in the time of a listing. */
+	const char fraction[] = {'.', (char)('0' + ms / 100), (char)('0' + ms / 10 % 10),
+				 (char)('0' + ms % 10), 'Z'};
 	char value[TEXT_TIME_MAX] = "";
 	struct tm tm;
 
 	if (gmtime_r(&time_s, &tm))
 		strftime(value, sizeof value, "%Y-%m-%dT%H:%M:%S", &tm);
-	text_printf(t, "<%s>%s.%03dZ</%s>", name, value,
-		    time_ns > 0 ? (int)(time_ns / 1000000 % 1000) : 0, name);
+	put_tag(t, "<", name);
+	text_put(t, value);
+	text_add(t, bytes_of(fraction, sizeof fraction));
+	put_tag(t, "</", name);
 }
 
 /* --- decoding --- */
