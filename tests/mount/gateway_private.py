@@ -290,7 +290,7 @@ def prefixes():
     """gateway_web.py tries every operation outside the prefix."""
     team, reader = (new_client("5001:5001", "--prefix", "team/", "--prefix", "a b", *more)
                     for more in ([], ["--read-only"]))
-    team("PUT", "/shared").expect(403)
+    assert b"settings" in team("PUT", "/shared").expect(403).body
     app("PUT", "/shared").expect(200)
     for key in "secret", "team2/k":
         app("PUT", "/shared/" + key, b"data").expect(200)
@@ -405,6 +405,7 @@ def access_log():
     url = app.presign("GET", "/marks/source", 600)
     get = fields(app.send("GET", url, headers={"user-agent": 'a" "\x1b\xe9', "referer": "http://a" + url}))
     assert get[9:13] + get[19:22] == ["200", "-", "4", "4", "SigV4", "-", "QueryString"]
+    assert fields(app("GET", "/marks/dir/c++"))[7] == "dir/c%2B%2B"  # URL decoders take a plus for a blank
     denied = fields(app.send("GET", "/marks/a%0Ab?tagging"))
     assert (denied[4], denied[7], denied[9], denied[10]) == ("-", "a%0Ab", "403", "AccessDenied")
     assert url.split("=")[-1] not in log.read_text() and log.stat().st_mode & 0o777 == 0o600

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 /* What a field may have as it is, besides letters, digits and "-._~". */
-#define PLAIN_IN_WORD "!$&'()*+,/:;=?@"
-#define PLAIN_IN_QUOTES PLAIN_IN_WORD " #%<>[]^`{|}"
+#define PLAIN_IN_WORD "!$&'()*,/:;=?@" /* a URL decoder would take "+" for a blank */
+#define PLAIN_IN_QUOTES PLAIN_IN_WORD " #%+<>[]^`{|}"
 
 struct access_log {
 	struct mutex mutex;

@@ -34,7 +34,7 @@
 	/* access */ \
 	X(DENIED, 403, "AccessDenied", "The permissions or flags of a file or directory forbid this.") \
 	X(OTHER_BUCKET, 403, "AccessDenied", "The access key is not for this bucket.") \
-	X(OTHER_PREFIX, 403, "AccessDenied", "The access key is limited to keys with another prefix. A listing must name that prefix too.") \
+	X(OTHER_PREFIX, 403, "AccessDenied", "The access key is limited to a prefix. It cannot use other keys or the settings of buckets, and a listing must name the prefix.") \
 	X(OTHER_OWNER, 403, "AccessDenied", "The bucket has another owner than expected.") \
 	X(READ_ONLY_KEY, 403, "AccessDenied", "The access key is read-only.") \
 	X(READ_ONLY_NODE, 403, "AccessDenied", "The file system is read-only on this node.") \
