@@ -42,6 +42,11 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 			if (h->usage == USAGE_MAP)
 				h->usage = USAGE_NONE;
 		}
+		/* Others may have changed the file without having those pages dropped (V23). */
+		if (was_mapped && i->mappable) {
+			i->kernel.fills++;
+			i->kernel.forced++;
+		}
 		i->locked = false;
 	}
 	return err;

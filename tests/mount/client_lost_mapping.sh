@@ -19,13 +19,22 @@ assert ctypes.string_at(page, 3) == b"old"
 os.mkdir("mapped")
 while not os.path.exists("changed"):
     time.sleep(0.05)
-fcntl.flock(os.open("a/lock", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
-if not os.fork():
-    os._exit(ctypes.string_at(page, 3) != b"new")
-assert os.waitstatus_to_exitcode(os.wait()[1]) in (0, -signal.SIGBUS), "the mapping shows old bytes"
+
+def check(content):
+    with open("a/lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.fork():
+            os._exit(ctypes.string_at(page, 3) != content)
+        assert os.waitstatus_to_exitcode(os.wait()[1]) in (0, -signal.SIGBUS), f"old bytes instead of {content}"
+
+check(b"new")
+for content in b"two", b"few":  # the page has now been fetched without the exclusion
+    with open("m1/table", "r+b") as other:
+        other.write(content)
+    check(content)
 
 fd = os.open("a/table", os.O_RDWR)
-fcntl.flock(fd, fcntl.LOCK_EX)
+fcntl.lockf(fd, fcntl.LOCK_EX)  # with a store, this keeps the mapping from giving way
 with mmap.mmap(fd, 0) as second:
     second[:1] = b"N"
     try:
