@@ -37,7 +37,7 @@ findmnt -no VFS-OPTIONS --mountpoint "$T/reader" | grep -qw ro || fail "a read-o
 client_holds reader hello hello
 vs_expect 0 '' flock "$T/reader/hello" true
 vs_expect 0 '' python3 - "$T" <<'END'
-import fcntl, sys
+import errno, fcntl, os, sys
 def gets(file, mode):
     try:
         fcntl.flock(file, mode | fcntl.LOCK_NB)
@@ -45,6 +45,11 @@ def gets(file, mode):
     except BlockingIOError:
         return False
 with open(sys.argv[1] + "/m1/new", "w") as creator, open(sys.argv[1] + "/reader/new") as reader:
+    try:
+        sys.exit(f"a lock that cannot keep the new file is not refused: {gets(reader, fcntl.LOCK_SH)}")
+    except OSError as error:
+        assert error.errno == errno.EROFS, error
+    os.fsync(creator.fileno())
     assert gets(creator, fcntl.LOCK_EX) and not gets(reader, fcntl.LOCK_SH)
     assert gets(creator, fcntl.LOCK_UN) and gets(reader, fcntl.LOCK_SH) and not gets(creator, fcntl.LOCK_EX)
 END

@@ -43,23 +43,27 @@ writers=()
 echo good >"$T/a/result"
 start_writer draft
 start_writer index locks
+
+# To SQLite, a read lock on the WAL index means that it is valid, and needs no recovery.
+vs_expect 0 read lock_in_the_way "$T/a/index"
+vs_expect 0 write lock_in_the_way "$T/m1/index"
+
+daemon=$(client_field a pid) session=$(client_field a session)
 echo old >"$T/a/table"
-python3 - "$T/a/table" "$T/written" <<'END' &
+python3 - "$T/a/table" "$T/written" "$daemon" <<'END' &
 import fcntl, os, signal, sys
 fd = os.open(sys.argv[1], os.O_RDWR)
 fcntl.flock(fd, fcntl.LOCK_EX)
 fcntl.flock(fd, fcntl.LOCK_UN)
 os.write(fd, b"new")
+os.kill(int(sys.argv[3]), signal.SIGSTOP)  # or it would commit after an idle second
 os.mkdir(sys.argv[2])
 signal.pause()
 END
 writers+=($!)
 vs_wait 30 test -d "$T/written" || fail "the writer of the table does not write"
-
-# To SQLite, a read lock on the WAL index means that it is valid, and needs no recovery.
-vs_expect 0 read lock_in_the_way "$T/a/index"
-vs_expect 0 write lock_in_the_way "$T/m1/index"
-vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+vs_expect 0 evicted cl_admin 1 client evict "$session"
+kill -CONT "$daemon"
 vs_wait 30 client_is a sessions_lost 1 || fail "the client does not notice its eviction"
 kill "${writers[@]}"
 wait "${writers[@]}"

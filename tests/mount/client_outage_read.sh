@@ -6,12 +6,13 @@
 
 cl_form 1
 client_start c 1 timeout=2,commit=600
-echo first >"$T/c/log"
+: >"$T/c/log"
 python3 - "$T/c/log" "$(cl_pid 1)" <<'END' || fail "the writer gets an error"
 import errno, os, pathlib, signal, sys, time
 path, member = sys.argv[1], int(sys.argv[2])
 writer = os.open(path, os.O_WRONLY | os.O_APPEND)
 reader = os.open(path, os.O_RDONLY)
+os.write(writer, b"first\n")  # only a descriptor's first append commits before it returns
 os.write(writer, b"second\n")
 os.kill(member, signal.SIGSTOP)
 # Its threads go on for a moment, and a commit that has begun by then has an unknown outcome.
