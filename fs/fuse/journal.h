@@ -72,6 +72,8 @@ _Atomic uint8_t *journal_progress(uint64_t unique);
 bool journal_is_repeated(uint64_t unique);
 /* That request, which would be idempotent, is about to have an effect that is not. */
 void journal_forbid_repetition(uint64_t unique);
+/* For a request that waits before it has had any effect. */
+void journal_note_begun(uint64_t unique, bool has_begun);
 
 /*
  * Read no more requests, and wait until no change is unanswered.  False: that

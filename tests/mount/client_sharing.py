@@ -603,7 +603,7 @@ def a_log_that_is_cut_shows_no_zeros(a, b):
         try:
             data = os.pread(file.fileno(), 1 << 20, 0)
         except OSError as error:  # a write has the inode's lock and waits for this read's page (docs/limits.md)
-            assert error.errno == errno.ESTALE, error
+            assert error.errno == errno.ESTALE and a != b, error  # never on a single node
             return
         assert bytes(mmap.PAGESIZE) not in data, data.index(0)  # ext4 too can show those of a last page
 
