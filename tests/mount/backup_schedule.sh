@@ -89,6 +89,7 @@ mv vault unmounted
 vs_expect 3 'No such file' schedule --now
 [ ! -e vault ] || fail "the missing directory was created"
 vs_expect 3 'last scheduled backup failed' vs_admin health
+vs_expect 3 '"backup-failing"' vs_admin health --json
 vs_remount segment=4M
 vs_admin metrics | grep -q '^veristore_backup_failing 1' || fail "the failure is forgotten"
 mv unmounted vault
@@ -142,4 +143,5 @@ vs_expect 0 '' schedule --hourly 1 --now
 vs_unmount
 LD_PRELOAD=$(vs_libfaketime) FAKETIME=+3h DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 vs_mount ro
 vs_expect 3 'the last good backup is 3 h' vs_admin status
+vs_expect 3 '"backup-overdue"' vs_admin status --json
 vs_admin metrics | grep -q '^veristore_backup_overdue 1' || fail "no metric says so"

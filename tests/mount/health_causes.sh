@@ -20,6 +20,8 @@ standby-unreachable|mount/standby_role.sh
 standby-behind|mount/standby_limits.sh
 directory-removed|mount/client_subdirectory.sh
 call-stuck|unit/test_tools_health.c
+backup-failing|mount/backup_schedule.sh
+backup-overdue|mount/backup_schedule.sh
 space-low|mount/health_probes.sh
 lock-lost|mount/client_lost_flock.sh
 directory-replaced|mount/client_subdirectory.sh
