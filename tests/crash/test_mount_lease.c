@@ -45,30 +45,43 @@ static void no_requests_for_rereading(void)
 	}
 }
 
-/* The kernel drops all pages when it sees a new size, so a scan gets that once a second. */
-static void scan_keeps_its_read_ahead(void)
+/* Opens the file on node 1 while `log` has unsaved writes.  -1: the descriptor is cached. */
+static int open_beside_writer(int log, const char *path)
+{
+	uint64_t reads;
+	char byte;
+	int fd;
+
+	assert_int_equal(pwrite(log, "x", 1, 0), 1);
+	fd = file_open(path, O_RDONLY);
+	reads = metric(1, READS);
+	for (int n = 0; n < 10; n++)
+		assert_int_equal(pread(fd, &byte, 1, 0), 1);
+	if (metric(1, READS) - reads == 10)
+		return fd;
+	assert_ok(close(fd));
+	return -1;
+}
+
+/* Each commit drops the pages, so a scan of a changing file must do without read-ahead. */
+static void scan_reads_a_growing_file_once(void)
 {
 	enum { APPENDS = 200, SIZE = 32 << 20 };
 	static char buf[32 << 10];
-	uint64_t read_ahead =
-		strtoull(shell_output("veristore-admin -s m2 status --json | jq .read_ahead_bytes"),
-			 NULL, 10);
-	uint64_t reads, began_ms, windows;
+	uint64_t reads;
 	int log, fd;
 
-	assert_true(read_ahead > sizeof buf);
-	windows = APPENDS * sizeof buf / read_ahead;
 	assert_quiet("truncate -s 32M A/log");
+	log = file_open("A/log", O_WRONLY);
+	wait_until((fd = open_beside_writer(log, "B/log")) >= 0);
+	assert_ok(close(log));
 	log = file_open("A/log", O_WRONLY | O_APPEND | O_DSYNC);
-	fd = file_open("B/log", O_RDONLY);
 	reads = metric(1, READS);
-	began_ms = testfs_now_ms();
 	for (int n = 0; n < APPENDS; n++) {
 		assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
 		file_write(log, "x");
 	}
-	assert_in_range(metric(1, READS) - reads, 1,
-			windows + 34 + (testfs_now_ms() - began_ms) / 100);
+	assert_int_equal(metric(1, READS) - reads, APPENDS);
 	/* Neither a read past the old end nor stat sees the old size. */
 	wait_until(pread(fd, buf, sizeof buf, SIZE) == APPENDS);
 	assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
@@ -297,7 +310,7 @@ int main(void)
 		MOUNTCASE(copies_keep_attributes, 3, ""),
 		MOUNTCASE(default_acl_is_removed, 3, ""),
 		MOUNTCASE(no_requests_for_rereading, 3, ""),
-		MOUNTCASE(scan_keeps_its_read_ahead, 3, ""),
+		MOUNTCASE(scan_reads_a_growing_file_once, 3, ""),
 		MOUNTCASE(stopped_lease_holder, 3, ""),
 		MOUNTCASE(stopped_creator, 3, ""),
 		MOUNTCASE(killed_under_readers, 3, ""),
