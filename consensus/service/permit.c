@@ -55,10 +55,13 @@ static bool is_own_lock(struct bytes key, uint64_t session)
 	       get_be64(k + LOCK_SESSION_OFF) == session;
 }
 
-/* Whoever ends the pending state of another session's file makes that session its owner. */
-static bool adds_owner(const struct txn_item *it, size_t key_len, size_t object_off)
+/*
+ * Whoever ends the pending state of another session's file makes that session its owner, and a
+ * truncation removes a silent owner.
+ */
+static bool changes_owner(const struct txn_item *it, size_t key_len, size_t object_off)
 {
-	return it->kind == TXN_PUT && it->key.len == key_len &&
+	return (it->kind == TXN_PUT || it->kind == TXN_DEL) && it->key.len == key_len &&
 	       (get_be64((const uint8_t *)it->key.p + object_off) & OBJECT_OWNER_BIT);
 }
 
@@ -95,7 +98,7 @@ static bool permits_lock(const struct txn_item *it, uint64_t session)
 		return true;
 	if (it->key.len == ID_KEY_LEN)
 		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
-	return (is_own_lock(it->key, session) || adds_owner(it, LOCK_KEY_LEN, 1)) &&
+	return (is_own_lock(it->key, session) || changes_owner(it, LOCK_KEY_LEN, 1)) &&
 	       (it->kind == TXN_DEL || (it->kind == TXN_PUT && it->value.len == LOCK_VALUE_LEN));
 }
 
@@ -104,7 +107,7 @@ static bool permits_session_key(const struct txn_item *it, uint64_t session)
 {
 	return it->key.len == PAIR_KEY_LEN &&
 	       (key_id(it->key) == session || (kind_of(it) == KEY_PENDING && it->kind == TXN_DEL) ||
-		(kind_of(it) == KEY_LOCK_HOLDER && adds_owner(it, PAIR_KEY_LEN, ID_KEY_LEN)));
+		(kind_of(it) == KEY_LOCK_HOLDER && changes_owner(it, PAIR_KEY_LEN, ID_KEY_LEN)));
 }
 
 static bool permits_system_key(const struct txn_item *it)

@@ -806,9 +806,33 @@ static void system_keys_and_other_sessions_are_out_of_reach(void **state)
 	mesh_free(g.m);
 }
 
+static void a_truncation_on_a_client_passes_a_silent_owner_over(void **state)
+{
+	struct vfs_handle *silent, *h;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, B, OBJECT_ROOT, "a", 1);
+	silent = open_file(&g, B, file, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[B], &g.c, silent, 0, "s", 1, false));
+	coop_pause(B, SESSION_MS / 2 * MS);
+	h = open_file(&g, A, file, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "t", 1, false));
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	pass_ms(SESSION_MS);
+	vfs_release(g.fs[B], silent);
+	OK(vfs_fresh(g.fs[A]));
+	expect_byte(&g, A, h, 0, 't');
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_truncation_on_a_client_passes_a_silent_owner_over),
 		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
