@@ -65,7 +65,7 @@ enum vs_err group_data_begin(struct call *u)
 
 static bool acknowledged(struct call *u, const char *what, uint64_t which, enum vs_err err)
 {
-	bool known = group_is_answer(u, err);
+	bool known = group_is_write_answer(u, err);
 
 	group_event(u->s, "%u node %u %s %llu, mark %u: %s%s", u->number, u->node, what,
 		    (unsigned long long)which, mark_of(u), vs_err_name(err),

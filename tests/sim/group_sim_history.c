@@ -60,6 +60,13 @@ bool group_is_answer(const struct call *u, enum vs_err err)
 	return false;
 }
 
+bool group_is_write_answer(const struct call *u, enum vs_err err)
+{
+	if (err == VS_ERR_BUSY && (u->s->o.faults || u->s->with & GROUP_DAMAGE))
+		return false;
+	return group_is_answer(u, err);
+}
+
 void group_dawdle(struct call *u)
 {
 	uint64_t most_us = rnd_chance(&u->rnd, 1, 40) ? 5000000 : 30000;
@@ -72,9 +79,10 @@ bool group_end(struct call *u, uint32_t at, enum vs_err err)
 {
 	struct group_sim *s = u->s;
 	struct linear_op *o = &s->history[at];
+	const bool writes = o->op.kind == GM_COMMIT || o->op.kind == GM_REPLACE;
 	char line[GROUP_EVENT_LEN];
 
-	if (group_is_answer(u, err)) {
+	if ((writes ? group_is_write_answer : group_is_answer)(u, err)) {
 		o->op.known = true;
 		o->op.err = err;
 		o->end = ++s->moment;
@@ -93,7 +101,7 @@ bool group_end(struct call *u, uint32_t at, enum vs_err err)
 		o->op.kind = GM_KINDS;
 	}
 	/* P7: what is refused for want of space has not happened; but a close tries again */
-	if (err == VS_ERR_NOSPC && o->op.kind != GM_COMMIT && o->op.kind != GM_REPLACE)
+	if (err == VS_ERR_NOSPC && !writes)
 		o->op.kind = GM_KINDS;
 	return o->op.known;
 }

@@ -166,6 +166,8 @@ struct bytes group_name(uint32_t name);
 struct bytes group_text(const char *s);
 /* False when a fault came between: the operation may have happened or not. */
 bool group_is_answer(const struct call *u, enum vs_err err);
+/* The same for a write, which waits in vain for an owner that a fault has silenced. */
+bool group_is_write_answer(const struct call *u, enum vs_err err);
 /* Let a moment pass between two calls, and now and then seconds. */
 void group_dawdle(struct call *u);
 

@@ -177,13 +177,53 @@ static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, u
 	return err;
 }
 
-/* The whole content, which somebody must have written. */
-static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *content)
+#define MIXTURE UINT32_MAX /* in place of a content */
+
+/* Whether a version of the file other than `except` may have been committed while u ran. */
+static bool overlaps_overwrite(const struct call *u, uint32_t tag, uint32_t except)
+{
+	for (uint32_t n = u->s->first; tag && n < u->s->next; n++) {
+		const struct group_version *v = &u->s->version[n];
+
+		if (n != except && v->tag == tag && !v->dir && v->end > u->begin)
+			return true;
+	}
+	return false;
+}
+
+/* Whether each byte is what some version of the file has at that offset. */
+static bool is_mixture(const struct group_sim *s, uint32_t tag, const uint8_t *buf, size_t len)
+{
+	uint8_t *version = alloc_sure(GM_CONTENT_MAX), *explained = alloc_sure(len + 1);
+	bool is;
+
+	memset(explained, 0, len);
+	for (uint32_t n = GM_FIRST_TAG; n < s->next; n++) {
+		const size_t size = s->version[n].tag == tag ? gm_size(n) : 0;
+
+		if (size)
+			gm_fill(n, version);
+		for (size_t at = 0; at < len && at < size; at++)
+			explained[at] |= buf[at] == version[at];
+	}
+	is = !memchr(explained, 0, len);
+	free(explained);
+	free(version);
+	return is;
+}
+
+/*
+ * The whole content, which somebody must have written.  Only a reader that overlaps an overwrite
+ * of file `tag` can get a MIXTURE, as on ext4.  Tag 0: nobody writes.
+ */
+static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t tag,
+					 uint32_t *content)
 {
 	uint8_t *buf = alloc_sure(GM_CONTENT_MAX + 1);
 	struct group_sim *s = u->s;
 	struct vfs_handle *h;
 	size_t got = 0;
+	bool is_written;
 	enum vs_err err = vfs_open(u->fs, &u->c, id, 0, &h);
 
 	if (!err) {
@@ -193,7 +233,12 @@ static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *
 		if (err == VS_ERR_STALE || err == VS_ERR_NOENT)
 			err = VS_ERR_LOST;
 	}
-	if (!err && !gm_which(buf, got, content))
+	is_written = err || gm_which(buf, got, content);
+	if (!err && (!is_written || *content & GM_PART) &&
+	    overlaps_overwrite(u, tag, is_written ? *content & ~GM_PART : 0) &&
+	    is_mixture(s, tag, buf, got))
+		*content = MIXTURE;
+	else if (!is_written)
 		group_wrong(s, "P2: object %llu has %zu bytes, as of number %u, that nobody wrote",
 			    (unsigned long long)id, got, *content & ~GM_PART);
 	free(buf);
@@ -219,9 +264,13 @@ void group_read(struct call *u, uint32_t tag)
 	if (!op.tag || !group_prepare(u, &op))
 		return;
 	at = group_begin(u, &op);
-	err = read_file(u, group_id_of(u, op.tag), &op.value);
+	err = read_file(u, group_id_of(u, op.tag), op.tag, &op.value);
 	u->s->history[at].op.value = op.value;
-	if (group_end(u, at, err) && !err && is_unfinished_content(u, op.tag, op.value)) {
+	if (!group_end(u, at, err) || err)
+		return;
+	if (op.value == MIXTURE) {
+		u->s->history[at].op.kind = GM_KINDS;
+	} else if (is_unfinished_content(u, op.tag, op.value)) {
 		u->s->history[at].op.kind = GM_KINDS;
 		u->s->counts.unfinished_reads += (op.value & GM_PART) != 0;
 	}
@@ -342,7 +391,7 @@ static enum vs_err VS_MUST_USE load_object(struct call *u, uint64_t id, struct g
 	if (o->type != GM_SYMLINK)
 		err = get_xattr(u->fs, id, &o->xattr);
 	if (!err && o->type == GM_FILE)
-		err = read_file(u, id, &o->content);
+		err = read_file(u, id, 0, &o->content);
 	return err;
 }
 
@@ -427,7 +476,7 @@ static bool check_recovered(void *arg, const struct vfs_dirent *d)
 	if (!w->err)
 		w->err = group_is_archive_file(w->u->fs->keys, d->id, &archived);
 	if (!w->err && !archived)
-		w->err = read_file(w->u, d->id, &content);
+		w->err = read_file(w->u, d->id, 0, &content);
 	if (w->err || archived)
 		return !w->err;
 	content &= ~GM_PART;
