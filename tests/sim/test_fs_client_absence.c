@@ -222,6 +222,27 @@ static void unfinished_files_go_on(void **state)
 	expect_file("appended", SMALL + 1, 'a', 'n');
 }
 
+/* As an open does that has waited for the silent mount.  The kernel then repeats the lookup. */
+static void an_open_after_an_earlier_lookup_is_stale(void **state)
+{
+	static const uint32_t flags[] = {0, VFS_OPEN_WRITE, VFS_OPEN_WRITE | VFS_OPEN_TRUNC};
+	struct vfs_handle *plain = create("plain", 0, SMALL), *h;
+	struct vfs_handle *lock_file = create("lock", VFS_OPEN_EXCL, SMALL);
+
+	(void)state;
+	pass_ms(7000);
+	leave();
+	expect_no_file("plain");
+	for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+		assert_int_equal(vfs_open(g.fs[B], &program, vfs_handle_id(plain), flags[i], &h),
+				 VS_ERR_STALE);
+	assert_int_equal(vfs_open(g.fs[B], &program, vfs_handle_id(lock_file), 0, &h), VS_ERR_LOST);
+	come_back();
+	OK(finish(plain));
+	OK(finish(lock_file));
+	expect_file("plain", SMALL, 'n', 'n');
+}
+
 static void a_file_without_a_name_stays_readable(void **state)
 {
 	struct vfs_handle *h = change("f", 0, LARGE);
@@ -522,6 +543,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		ON_BOTH(unfinished_files_go_on),
+		ON_CLIENT(an_open_after_an_earlier_lookup_is_stale),
 		ON_BOTH(a_file_without_a_name_stays_readable),
 		ON_BOTH(locks_and_mappings_return),
 		ON_BOTH(a_taken_lock_stops_all_changes),
