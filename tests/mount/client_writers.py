@@ -234,6 +234,20 @@ def a_truncation_keeps_the_later_lines_of_busy_appenders(a, b):
     assert set(lines) <= {b"line", b"last"} and lines.count(b"last") == 2, lines
 
 
+@case
+def a_truncating_open_waits_for_a_busy_owner(a, b):
+    """An owner that has the file again each time it is asked is not silent, so there is no EBUSY."""
+    def replace(path):
+        for _ in range(25):
+            with path.open("wb", 0) as file:
+                file.write(b"whole")
+
+    a.write_bytes(b"")
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        list(pool.map(replace, (a, b) * 3))
+    assert a.read_bytes() == b.read_bytes() == b"whole"
+
+
 names = sys.argv[3:]
 for function in [globals()[name] for name in names] or CASES:
     print(time.strftime("%T"), function.__name__, flush=True)
