@@ -73,6 +73,15 @@ rm -r m1/projects/report
 vs_expect 0 'restored projects/report' run 1 path
 diff -r "$SRC/docs" m3/projects/report || fail "another node sees other files"
 
+# --force does not delete its key or backup, also if they are named through another mount.
+cp files.key sealed.1 m1/projects
+vs_expect 3 'would delete' cl_admin 1 restore --path projects --force --key m2/projects/files.key sealed
+vs_expect 3 'would delete' cl_admin 1 restore --path projects --force --key files.key sealed m2/projects/sealed.1
+# The same path in another store is another file.
+mkdir "$MNT/projects"
+cp files.key "$MNT/projects"
+vs_expect 0 'restored projects' cl_admin 1 restore --path projects --force --key "$MNT/projects/files.key" sealed
+
 # The next leader goes on by itself, and adds only the change.
 leader=$(cl_leader) other=$(($(cl_leader) % 3 + 1))
 vs_expect 0 '' cl_admin $other backup schedule --every 2s --keep 1000 # none expires while it is read

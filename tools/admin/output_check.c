@@ -1,5 +1,7 @@
 #include "tools/admin/output_check.h"
 
+#include "tools/common/mountinfo.h"
+
 #include <fnmatch.h>
 #include <libgen.h>
 #include <limits.h>
@@ -78,12 +80,27 @@ enum admin_exit output_check_file(const char *name)
 	return ADMIN_FAILED;
 }
 
+/* The mounts of one VeriStore file system are different devices with the same inode numbers. */
+static bool contains_on_other_mount(const char *dir, const char *input)
+{
+	char outer[MOUNTINFO_PATH_MAX], inner[MOUNTINFO_PATH_MAX], twin[2 * MOUNTINFO_PATH_MAX];
+	struct stat x, y;
+
+	if (!mountinfo_store_path(dir, outer) || !mountinfo_store_path(input, inner) ||
+	    !mountinfo_below(inner, outer))
+		return false;
+	snprintf(twin, sizeof twin, "%s%s", dir, inner + (outer[1] ? strlen(outer) : 0));
+	return !stat(twin, &x) && !stat(input, &y) && x.st_ino == y.st_ino;
+}
+
 bool output_contains(const char *dir, const char *input)
 {
 	char path[PATH_MAX];
 
 	if (!realpath(strcmp(input, "-") != 0 ? input : "/proc/self/fd/0", path))
 		return false;
+	if (contains_on_other_mount(dir, path))
+		return true;
 	for (char *slash; (slash = strrchr(path, '/')); *slash = 0)
 		if (output_same_file(path, dir))
 			return true;

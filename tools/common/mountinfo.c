@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -141,6 +142,19 @@ const char *mountinfo_client_directory(const struct mountinfo *m)
 	const char *directory = hosts ? strchr(hosts + 3, '/') : NULL;
 
 	return directory ? directory : "";
+}
+
+bool mountinfo_store_path(const char *path, char *out)
+{
+	char real[PATH_MAX], whole[4 * MOUNTINFO_PATH_MAX];
+	struct mountinfo m;
+
+	if (!realpath(path, real) || mountinfo_find(real, &m) ||
+	    strcmp(m.type, "fuse.veristore") != 0)
+		return false;
+	snprintf(whole, sizeof whole, "%s/%s/%s", mountinfo_client_directory(&m), m.root,
+		 real + strlen(m.point));
+	return !mountinfo_absolute(whole, out);
 }
 
 uint64_t mountinfo_read_ahead_bytes(const char *path)

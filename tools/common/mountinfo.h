@@ -44,6 +44,12 @@ bool mountinfo_veristore(const char *path, struct mountinfo *out);
 /* The /PATH in the source of a client's mount, which points into m; else "". */
 const char *mountinfo_client_directory(const struct mountinfo *m);
 
+/*
+ * Whether the existing path leads into a VeriStore mount.  If so, out (MOUNTINFO_PATH_MAX bytes)
+ * is its path from the root of that file system.  This resolves links, so it does touch mounts.
+ */
+bool mountinfo_store_path(const char *path, char *out);
+
 /* The kernel's read-ahead for the VeriStore mount on path; 0 without that mount, or without /sys.
  */
 uint64_t mountinfo_read_ahead_bytes(const char *path);

@@ -113,16 +113,13 @@ struct probe {
 static bool is_in_own_store(void *arg)
 {
 	const struct probe *p = arg;
-	char real[PATH_MAX], path[4 * MOUNTINFO_PATH_MAX];
+	char directory[MOUNTINFO_PATH_MAX], path[sizeof directory + sizeof PROBE_PATH];
 	struct object_path found;
-	struct mountinfo m;
 
 	if (backup_place_is_bucket(p->url))
 		snprintf(path, sizeof path, "%s/" PROBE_PATH, p->url + strlen("s3://"));
-	else if (realpath(p->url, real) && !mountinfo_find(real, &m) &&
-		 !strcmp(m.type, "fuse.veristore"))
-		snprintf(path, sizeof path, "%s/%s/%s/" PROBE_PATH, mountinfo_client_directory(&m),
-			 m.root, real + strlen(m.point));
+	else if (mountinfo_store_path(p->url, directory))
+		snprintf(path, sizeof path, "%s/" PROBE_PATH, directory);
 	else
 		return false;
 	return !replica_barrier(p->daemon->replica) &&
