@@ -72,12 +72,16 @@ struct repository_job {
 	const struct store_pin *pin;
 	struct backup_id id; /* its number is above those in the inventory */
 	uint64_t key_id;     /* 0: do not encrypt */
+	bool is_plain;       /* it may do that although the backup before it is encrypted */
 	/* Results. */
 	uint64_t written_bytes, lost_chunks;
 	struct listed_backup listed;
 };
 
-/* Write a backup.  Damaged chunks are left out.  Also the errors of transfer_export_read. */
+/*
+ * Write a backup.  Damaged chunks are left out.  VS_ERR_NO_KEY: it would end the encryption of the
+ * series without is_plain.  Also the errors of transfer_export_read.
+ */
 enum vs_err VS_MUST_USE repository_write(struct repository *r, struct repository_job *job);
 /*
  * Delete the backups that the schedule does not keep beside `added`, and the listed parts that no

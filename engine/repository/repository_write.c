@@ -74,7 +74,11 @@ static enum vs_err load_base(struct writing *w)
 			: VS_OK;
 
 	if (err || w->base.manifest.key_id != w->job->key_id) {
+		const bool was_encrypted = err == VS_ERR_NO_KEY || w->base.manifest.key_id;
+
 		stored_backup_fini(&w->base);
+		if (was_encrypted && !w->job->key_id && !w->job->is_plain)
+			return VS_ERR_NO_KEY;
 		return is_unreadable(err) ? VS_OK : err;
 	}
 	for (size_t i = 0; !err && i < w->base.index.count; i++)

@@ -43,3 +43,11 @@ vs_mount
 expect_resumed
 vs_expect 0 'encrypted  no' schedule vault --no-encrypt --now
 vs_expect 0 'can be restored' veristore-admin backup --verify vault
+
+# A schedule that has no key any more adds no plain backup to encrypted ones, unless it is told to.
+vs_expect 0 "with $T/key" schedule sealed --key key --every 366d --now
+vs_expect 0 'encrypted  no' schedule vault --no-encrypt --now
+vs_expect 3 'are encrypted' schedule sealed --now
+vs_expect 3 'is encrypted' veristore-admin backup --verify sealed
+vs_expect 0 'encrypted  no' schedule --no-encrypt --now
+vs_expect 0 'can be restored' veristore-admin backup --verify sealed

@@ -136,7 +136,8 @@ static enum vs_err choose_key(struct attempt *a)
 		a->job.key_id = keyring_id(a->own_keys, 0);
 		return VS_OK;
 	}
-	if (a->schedule.is_plain)
+	a->job.is_plain = a->schedule.is_plain;
+	if (a->job.is_plain)
 		return VS_OK;
 	err = tier_state_get(a->job.store, NULL, &tier);
 	if (err)
@@ -204,6 +205,10 @@ static void explain(struct attempt *a, enum vs_err err)
 	if (*a->repository.why &&
 	    (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED || err == VS_ERR_BAD_SNAPSHOT))
 		snprintf(a->why, sizeof a->why, "%s", a->repository.why);
+	else if (err == VS_ERR_NO_KEY && !a->own_keys && !a->runner->tier_keys)
+		snprintf(a->why, sizeof a->why,
+			 "the backups are encrypted, but the leader has no key; give 'backup "
+			 "schedule' the option --key or --no-encrypt");
 	else if (replica_tier(c->replica))
 		(void)!serve_tier_explain(replica_tier(c->replica), err, a->why);
 	if (!*a->why)
