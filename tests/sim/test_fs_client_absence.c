@@ -123,7 +123,7 @@ static enum vs_err finish(struct vfs_handle *h)
 static void expect_file(const char *name, uint64_t size, char first, char last)
 {
 	struct vfs_handle *h;
-	struct vfs_attr a;
+	struct vfs_attr a = {0};
 
 	OK(look_up(&g, B, OBJECT_ROOT, name, &a));
 	h = open_file(&g, B, a.id, 0);
@@ -323,7 +323,7 @@ static void a_taken_lock_stops_all_changes(void **state)
 static void overwrite_as_b(const char *name)
 {
 	struct vfs_handle *h;
-	struct vfs_attr a;
+	struct vfs_attr a = {0};
 
 	OK(look_up(&g, B, OBJECT_ROOT, name, &a));
 	h = open_file(&g, B, a.id, VFS_OPEN_WRITE);
