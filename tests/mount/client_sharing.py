@@ -650,7 +650,7 @@ def a_stat_misplaces_no_append_to_an_emptied_log(a, _):
     numbers = itertools.count()
     fd = os.open(a, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     for n in range(600 // SLOWNESS):
-        ends, is_empty, has_appended, end = {}, False, threading.Event(), 0
+        ends, is_empty, has_appended, end, late = {}, False, threading.Event(), 0, 0
         with repeated(append, *[lambda: os.stat(a)] * 2, lambda: os.listdir(os.path.dirname(a))):
             time.sleep(0.001)
             with open(a, "wb") as opener:
@@ -658,9 +658,14 @@ def a_stat_misplaces_no_append_to_an_emptied_log(a, _):
                     opener.close()
                 is_empty = True
                 assert has_appended.wait(120)
-        for line in get(a).splitlines(True):
+        lines, count = get(a).splitlines(True), next(numbers)
+        assert lines == [b"%d %s\n" % (n, b"-" * (n * 37 % 100)) for n in range(count - len(lines), count)], lines[:9]
+        for line in lines:
             end += len(line)
-            assert ends.pop(int(line.split()[0]), end) == end, line
+            number = int(line.split()[0])
+            # The offset need not count the appends that overlapped the open (docs/limits.md).
+            late += len(line) if number in ends else 0
+            assert late <= ends.pop(number, end) <= end, line
         assert not ends
 
 
