@@ -3,6 +3,7 @@
  *
  * The kernel sends open(O_TRUNC) without that lock.  An append could then restore the old size,
  * under which no READ can be answered (V28), and keep the lock while it waits for that READ's page.
+ * And the truncation could come between the parts of an append that crosses a page.
  *
  * So a thread of the daemon calls chown(-1, -1) on the file (own_call.h).  Its request is answered
  * only at the release, with the new size, which the kernel cannot ignore (fuse_do_setattr).
@@ -18,7 +19,7 @@ struct inode_lock;
 
 /*
  * req has had no effect yet, so the next worker may repeat it.  Returns without the lock if the
- * file has no appender or no reader, or if it cannot get it soon.  The result may be NULL.
+ * file has no appender, or if it cannot get it soon.  The result may be NULL.
  */
 struct inode_lock *inode_lock_take(fuse_req_t req, struct inode *i);
 void inode_lock_release(struct inode_lock *l);
