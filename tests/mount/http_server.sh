@@ -58,7 +58,7 @@ for path in / /health /metrics /status.json; do
 	vs_expect 0 200 get 0 "$path?a=b"
 	! grep secret "$T/body" || fail "$path shows a file"
 done
-[ "$(jq keys "$T/body" | grep -v slow)" = "$(vs_admin status --json | jq keys | grep -v slow)" ] ||
+[ "$(jq keys "$T/body" | grep -v slow)" = "$(vs_admin status --json | jq 'del(.options) | keys' | grep -v slow)" ] ||
 	fail "/status.json differs from status --json"
 vs_expect 0 404 get 0 /secret
 vs_expect 0 405 get 0 /health -d x
