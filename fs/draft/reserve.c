@@ -7,6 +7,7 @@
  */
 #include "fs/draft/reserve.h"
 
+#include "engine/object/object_compact.h"
 #include "fs/record/quota.h"
 #include "fs/record/space.h"
 
@@ -71,6 +72,22 @@ enum vs_err reserve_change(struct fs *fs, struct inode *i, struct vfs_call *c, u
 	return err;
 }
 
+/*
+ * Overwriting a file that a snapshot has frees nothing.  It must not use up the last free space,
+ * which compaction needs to start with once the snapshot is deleted.
+ */
+static bool overwrites_snapshot(struct fs *fs, uint64_t content, uint64_t off, size_t len)
+{
+	struct object_extent extent;
+	uint64_t snapshot_index;
+	uint32_t count;
+	bool more;
+
+	return !object_snapshot_index(fs->keys, content, &snapshot_index) && snapshot_index &&
+	       !object_extents(fs->keys, content, off, off + len, &extent, 1, &count, &more) &&
+	       count;
+}
+
 bool reserve_covers(struct fs *fs, struct inode *i, const struct draft *d, uint64_t off, size_t len)
 {
 	uint64_t from = block_of(off);
@@ -84,6 +101,8 @@ bool reserve_covers(struct fs *fs, struct inode *i, const struct draft *d, uint6
 		return false;
 	if ((o.flags & OBJECT_INLINE) && off + len <= o.size)
 		return true;
+	if (overwrites_snapshot(fs, draft_content(d, &o), off, len))
+		return false;
 	if (((o.flags & OBJECT_RESERVED) && object_reserve_get(fs->keys, i->id, &r)) ||
 	    reserve_writable(fs->keys, &r, draft_content(d, &o), from, to, &bytes))
 		return false;

@@ -236,6 +236,60 @@ static void V36_holes_in_a_full_disk_can_be_written(void **state)
 	close_handle(&w, h);
 }
 
+/* Overwrite up to count random blocks among the first size bytes.  Returns how many have fitted. */
+static uint32_t scatter(struct vfs_handle *h, struct rnd *r, uint64_t size, uint32_t count)
+{
+	for (uint32_t n = 0; n < count; n++) {
+		const uint64_t off = rnd_below(r, size / BLOCK) * BLOCK;
+		const enum vs_err err = vfs_write(w.fs, &w.c, h, off, want, BLOCK, false);
+
+		if (err) {
+			assert_int_equal(err, VS_ERR_NOSPC);
+			return n;
+		}
+		if (n % 16 == 15)
+			OK(vfs_fsync(w.fs, &w.c, h));
+	}
+	return count;
+}
+
+/* Overwrite a file until a snapshot of it has filled the disk, and go on without the snapshot. */
+static void expect_overwrites_to_resume(uint64_t disk_bytes, uint32_t size, uint64_t seed)
+{
+	const uint32_t blocks = size / BLOCK;
+	struct vfs_handle *h = create(&w, ROOT, "db");
+	struct snapshot_record snapshot;
+	struct rnd r = rnd_of(seed);
+
+	env_mem_set_capacity(w.env, disk_bytes);
+	for (uint64_t off = 0; off < size; off += SIZE)
+		OK(vfs_write(w.fs, &w.c, h, off, want, SIZE, false));
+	OK(vfs_fsync(w.fs, &w.c, h));
+	for (uint32_t round = 0; round < 2; round++) {
+		assert_int_equal(scatter(h, &r, size, blocks), blocks);
+		OK(snapshot_create(w.store, nm("s"), 0, false, &snapshot));
+		assert_in_range(scatter(h, &r, size, 4 * blocks), 1, 4 * blocks - 1);
+		OK(snapshot_delete(w.store, nm("s")));
+		while (store_maintain(w.store))
+			;
+		assert_int_equal(scatter(h, &r, size, 256), 256);
+	}
+	close_handle(&w, h);
+}
+
+static void P7_overwrites_under_a_snapshot_leave_room_for_compaction(void **state)
+{
+	(void)state;
+	expect_overwrites_to_resume(DISK, 12 << 20, 2);
+}
+
+/* Among so many segments, the first rewrites leave none with an eighth of garbage. */
+static void P7_compaction_restarts_from_thinly_spread_garbage(void **state)
+{
+	(void)state;
+	expect_overwrites_to_resume(2 * DISK, 30 << 20, 4);
+}
+
 static void P2_a_replacement_that_does_not_fit_leaves_the_old_version(void **state)
 {
 	const uint64_t id = write_file("f");
@@ -281,6 +335,8 @@ int main(void)
 		TEST(V36_what_no_copy_needs_comes_back),
 		TEST(what_a_snapshot_has_is_not_copied),
 		TEST(V36_holes_in_a_full_disk_can_be_written),
+		TEST(P7_overwrites_under_a_snapshot_leave_room_for_compaction),
+		TEST(P7_compaction_restarts_from_thinly_spread_garbage),
 		TEST(P2_a_replacement_that_does_not_fit_leaves_the_old_version),
 		TEST(truncating_to_the_present_size_frees_the_reservation),
 	};

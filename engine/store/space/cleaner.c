@@ -153,6 +153,44 @@ static int by_live_bytes(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
+static uint64_t segments_in_use(struct store *s)
+{
+	struct log_stats log;
+
+	log_stats(s->log, &log);
+	return log.segments;
+}
+
+enum vs_err cleaner_scrape(struct store *s)
+{
+	const struct store_pins pins = store_pins_now(s);
+	const uint64_t before = segments_in_use(s);
+	uint64_t moved = 0;
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	enum vs_err err = VS_OK;
+
+	if (!segs)
+		return VS_ERR_NOMEM;
+	qsort(segs, n, sizeof *segs, by_live_bytes);
+	for (uint32_t i = 0; i < n && !err && segments_in_use(s) >= before; i++) {
+		const struct log_segment *g = &segs[i];
+
+		if (g->state != LOG_SEG_ADOPTED || store_pins_hold(&pins, g) ||
+		    !space_worth_scraping(s, g))
+			continue;
+		mover_begin(s);
+		err = clean_segment(s, g->id, &moved);
+		mover_end(s);
+		if (is_damage(err))
+			log_segment_spoilt(s->log, g->id);
+		if (!err || is_damage(err) || err == VS_ERR_STALE)
+			err = store_checkpoint(s, NULL);
+	}
+	free(segs);
+	return err || segments_in_use(s) < before ? err : VS_ERR_NOSPC;
+}
+
 /* It reads the segment only if a scrub has found such damage somewhere. */
 static bool has_damaged_headers(struct store *s, uint64_t id)
 {

@@ -24,5 +24,10 @@ enum vs_err VS_MUST_USE cleaner_step(struct store *s, bool force, uint64_t *clea
  */
 enum vs_err VS_MUST_USE cleaner_run(struct store *s, const struct vs_progress *p,
 				    struct store_gc_result *out);
+/*
+ * The last resort: clean segments with little garbage too, each at most once, until one is free.
+ * VS_ERR_NOSPC: they do not add up to one.
+ */
+enum vs_err VS_MUST_USE cleaner_scrape(struct store *s);
 
 #endif

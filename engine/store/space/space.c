@@ -165,6 +165,15 @@ bool space_worth_cleaning(const struct log_segment *g, bool force)
 	return needed(g) <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
 }
 
+bool space_worth_scraping(const struct store *s, const struct log_segment *g)
+{
+	const uint32_t share = s->segment_bytes / 32;
+
+	/* The copies may leave up to a chunk unused at the end of their segment. */
+	return !g->spoilt &&
+	       needed(g) + (share > s->chunk_bytes ? share : s->chunk_bytes) <= g->used_bytes;
+}
+
 struct reclaimable space_reclaimable(struct store *s)
 {
 	uint64_t epoch = checkpoint_time_ns(s) + pins_releases(s), now = store_mono_ns(s);
@@ -245,6 +254,11 @@ bool space_overdraft_begin(struct store *s, const struct txn *t)
 			break;
 	}
 	return true;
+}
+
+void space_overdraft_renew(struct store *s)
+{
+	s->space->overdrawn_bytes = 0;
 }
 
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err)

@@ -42,6 +42,8 @@ struct reclaimable {
 
 /* Whether cleaning g frees half of it, or an eighth with force. */
 bool space_worth_cleaning(const struct log_segment *g, bool force);
+/* Whether cleaning it gains anything for certain, however much that copies. */
+bool space_worth_scraping(const struct store *s, const struct log_segment *g);
 /* With many segments the result may be slightly out of date. */
 struct reclaimable space_reclaimable(struct store *s);
 /* The bytes of used segments that are neither live nor still to be written. */
@@ -56,6 +58,8 @@ uint32_t space_margin_bytes(const struct store *s);
  */
 bool space_overdraft_begin(struct store *s, const struct txn *t);
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err);
+/* Cleaning has freed a segment, which pays back the overdraft. */
+void space_overdraft_renew(struct store *s);
 
 /* Whether the file system below has space for a change inside the store's files (env_retry.h). */
 bool space_allows_overwrite(struct store *s, bool use_reserve);

@@ -1,4 +1,5 @@
 /* store_propose: a commit that waits for the collector and the tier when space is short. */
+#include "engine/store/space/cleaner.h"
 #include "engine/store/space/reclaim.h"
 #include "engine/store/space/space.h"
 #include "engine/store/store_tier.h"
@@ -43,7 +44,8 @@ static enum vs_err commit_waiting(struct store *s, const struct txn *t, struct t
 	return err;
 }
 
-enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
+static enum vs_err commit_within_overdraft(struct store *s, const struct txn *t,
+					   struct txn_result *out)
 {
 	enum vs_err err;
 
@@ -52,4 +54,19 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_resul
 	err = commit_waiting(s, t, out);
 	space_overdraft_end(s, t, err);
 	return err;
+}
+
+enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
+{
+	enum vs_err err = commit_within_overdraft(s, t, out);
+
+	if (err != VS_ERR_NOSPC || !t->use_reserve || !t->data.len || s->replog ||
+	    env_shortage(s->env))
+		return err;
+	/* Compaction spreads its gain over many segments, so it may not have made one cleanable. */
+	err = store_stop_if_fatal(s, cleaner_scrape(s));
+	if (err)
+		return err;
+	space_overdraft_renew(s);
+	return commit_within_overdraft(s, t, out);
 }
