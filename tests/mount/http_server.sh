@@ -97,6 +97,8 @@ vs_wait 120 is 1 200 healthy || fail "not healthy: $(cat "$T/body")"
 expiry=$(for crt in ca node-1; do
 	date +%s -d "$(openssl x509 -noout -enddate -in "$T/$crt.crt" | cut -d= -f2)"
 done | sort -n | head -n1)
+mkdir "$T/vault" # the series of backups exist only with a schedule
+vs_expect 0 '' cl_admin 1 backup schedule "$T/vault" --daily 1 --now
 for id in 2 1; do vs_expect 0 '' cl_admin 1 transfer-leader $id; done
 for series in 'leader [123]' 'has_leader 1' 'elections_total \([2-9]\|[0-9][0-9]\)' \
 	'peer_lag_entries{peer="3"} 0' "certificate_expiry_timestamp_seconds $expiry"; do
