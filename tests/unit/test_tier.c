@@ -565,7 +565,7 @@ static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
 	static struct objstore_mem cut_off;
 	struct rig follower = {a.disk, a.store, NULL};
 	uint32_t successor = 0;
-	struct tier_group group = {1, NULL, two_members, &successor, note_successor, NULL};
+	struct tier_group group = {1, NULL, two_members, &successor, note_successor};
 
 	(void)state;
 	rounds(&a, 2);
