@@ -133,6 +133,9 @@ def marks_end():
         shell(f"cd ends && rm -f other && {command}")
         assert is_public("/ends/k") == stays and not is_public("/ends/other"), command
     app("PUT", "/ends/k", b"data", headers=PUBLIC).expect(200)
+    copy("/ends/k", "/ends/k", {"x-amz-metadata-directive": "REPLACE", **PRIVATE}).expect(200)
+    assert not is_public("/ends/k") and not os.stat("ends/k").st_mode & 0o004, "other users still read it"
+    app("PUT", "/ends/k", b"data", headers=PUBLIC).expect(200)
     name, mark = "trusted.veristore.public", os.getxattr("ends/k", "trusted.veristore.public")
     assert name not in os.listxattr("ends/k")
     admin(DATA, "snapshot", "create", "marked")

@@ -84,6 +84,8 @@ api_fn api_check_canned_acl;
 enum fault api_check_new_acl(struct api_call *c, const char *acl);
 /* The same, and set what it means for the put and for c->headers. */
 enum fault api_apply_acl(struct api_call *c, const char *acl, struct change *change);
+/* After that, for a copy of c->source onto itself: other users lose their access with the mark. */
+enum fault api_withdraw_mark(struct api_call *c, struct change *change);
 /* api_lifecycle.c */
 api_fn api_get_lifecycle, api_put_lifecycle, api_delete_lifecycle;
 /* Send x-amz-expiration for the request's object.  tags are in their stored form, or NULL. */

@@ -88,6 +88,19 @@ enum fault api_apply_acl(struct api_call *c, const char *acl, struct change *cha
 									    : FAULT_METADATA;
 }
 
+enum fault api_withdraw_mark(struct api_call *c, struct change *change)
+{
+	bool is_marked = false;
+	const enum vs_err err = change->mode.set
+					? VS_OK
+					: public_is_marked(&c->actor, c->bucket.id, c->request.key,
+							   &c->source.version, &is_marked);
+
+	if (is_marked)
+		change->mode.clear |= S_IROTH;
+	return api_fault(c, err);
+}
+
 /* --- reading and setting an ACL --- */
 
 static enum fault read_acl(const struct api_call *c, uint32_t owner, bool *is_public)

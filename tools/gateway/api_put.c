@@ -417,6 +417,8 @@ enum fault api_copy_object(struct api_call *c)
 	 */
 	if (!fault && k.keeps_headers && !(fault = take_acl(c, &change)))
 		fault = api_take_class(c);
+	if (!fault && k.onto_itself && !path_names_dir(change.key))
+		fault = api_withdraw_mark(c, &change);
 	change.digest = has_digest ? &c->digest : NULL;
 	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
 	if (!fault)
