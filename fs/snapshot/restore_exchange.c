@@ -339,7 +339,7 @@ static bool is_missing_parent(const struct exchange *x)
 /* VS_ERR_END: the step belongs into the next transaction. */
 static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_depth)
 {
-	struct object_entry live, copy;
+	struct object_entry live = {0}, copy = {0};
 	uint64_t volume = x->r->staging.volume;
 	struct entry_name name;
 	enum vs_err err = find_next_name(x, &name);

@@ -368,10 +368,12 @@ static void require_cached_writes(const char *mount)
 {
 	const size_t page = (size_t)getpagesize();
 	const int fd = open(mount, O_RDWR | O_APPEND | O_TMPFILE | O_CLOEXEC, 0600);
+	void *mapping;
 
 	if (fd < 0)
 		err(2, "cannot try the page cache of %s", mount);
-	if (mmap(NULL, page, PROT_READ, MAP_SHARED, fd, 0) != MAP_FAILED || errno != ENODEV)
+	mapping = mmap(NULL, page, PROT_READ, MAP_SHARED, fd, 0);
+	if (mapping != MAP_FAILED || errno != ENODEV)
 		errx(2, "the setting pagecache has no effect on %s: is old_kernel.so missing?",
 		     mount);
 	close(fd);

@@ -107,6 +107,7 @@ static size_t mdoc_line_len(const char *text)
 {
 	size_t len = strcspn(text, " ");
 
+	/* cppcheck-suppress arrayIndexOutOfBoundsCond ; strcspn keeps len within the text */
 	while (text[len] && text[len - 1] != '.' && text[len + 1] != '`') {
 		size_t longer = len + 1 + strcspn(text + len + 1, " ");
 
