@@ -51,3 +51,13 @@ vs_expect 3 'are encrypted' schedule sealed --now
 vs_expect 3 'is encrypted' veristore-admin backup --verify sealed
 vs_expect 0 'encrypted  no' schedule --no-encrypt --now
 vs_expect 0 'can be restored' veristore-admin backup --verify sealed
+
+# The key of a restore counts even if the schedule was off when the backup was made.
+vs_expect 0 '' schedule --off
+vs_expect 0 '' vs_admin backup --key key file
+vs_unmount
+DATA=$T/again
+vs_expect 0 '' veristore-admin restore --key key file "$DATA"
+vs_mount
+vs_expect 0 "with $T/key" schedule elsewhere --now
+vs_expect 3 'is encrypted' veristore-admin backup --verify elsewhere

@@ -152,7 +152,7 @@ static enum vs_err end_schedule(void *restore, struct backup_schedule *s)
 
 	r->had_schedule = *s->place.url != 0;
 	backup_schedule_clear(s);
-	return r->had_schedule ? keep_encrypting(r, s) : VS_ERR_END;
+	return r->had_schedule || r->key_path ? keep_encrypting(r, s) : VS_ERR_END;
 }
 
 /* The new store belongs to no group, and the sessions of the old one have ended. */
