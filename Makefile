@@ -59,10 +59,10 @@ objs = $(patsubst %.c,$(OBJ)/%.o,$(1))
 progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 
 SRC_base := $(wildcard engine/base/*.c)
-SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c engine/store/*/*.c))
-SRC_consensus := $(wildcard consensus/*.c consensus/*/*.c)
+SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c engine/*/*/*.c))
+SRC_consensus := $(wildcard consensus/*/*.c)
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c fs/*/*.c))
-SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c tools/gateway/*/*.c))
+SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c tools/*/*/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
 ARCHIVES := base engine consensus fs tools test sim
@@ -94,7 +94,7 @@ COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mut
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
-ALL_SRC := $(wildcard engine/store/*/*.[ch] tools/gateway/*/*.[ch] consensus/*.[ch] fs/*.[ch] \
+ALL_SRC := $(wildcard engine/*/*/*.[ch] tools/*/*/*.[ch] fs/*.[ch] \
 	$(addsuffix /*/*.[ch],engine consensus fs tools tests))
 
 # --- building

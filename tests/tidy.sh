@@ -18,13 +18,13 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
 	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/repository engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
-	consensus consensus/client
+	consensus/cluster consensus/replica consensus/client
 	fs/api fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
-	tools/common tools/s3 tools/gateway/wire tools/gateway
-	tools/supervise tools/server tools/daemon,tools/admin,tools/manual
+	tools/common tools/config tools/control/wire tools/s3/common tools/s3/client,tools/s3/wire tools/s3/server
+	tools/supervise tools/health tools/control tools/daemon,tools/admin,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
-FS_API='^(consensus/(replica|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
+FS_API='^(consensus/(replica/replica|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
 FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_lifetime|_lock|_owner|_recover|_reserve|_session)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging))[.]h$'
 # All that the gateway may use of the file system and the tier: one header, and the file that implements it.
 GATEWAY_HEADER=fs/api/files.h
@@ -39,7 +39,7 @@ PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/t
 	consensus/net/frame fs/state/spans fs/state/pace'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
-ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z_/]*)[.]c|tests/.*)$'
+ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z0-9_/]*)[.]c|tests/.*)$'
 FUNCTION_LINES=100
 C_LINES=900
 # The most files that may call each other in a cycle, in fs/ and elsewhere.
@@ -104,7 +104,7 @@ check_includes()
 		report("includes libfuse outside fs/fuse")
 	}
 	$1 ~ /^fs\// && /struct (store|cluster|tier|lease) *[*{;]|struct store_[a-z]/ {
-		report("names a part of the replica; use consensus/replica.h")
+		report("names a part of the replica; use consensus/replica/replica.h")
 	}
 	$1 ~ /^fs\// && from !~ /^fs\/(coherence|fuse)$/ && /vfs_shared|replica_clustered|config[.]shared/ {
 		report("asks whether there are other nodes; that belongs in fs/coherence")
@@ -116,7 +116,7 @@ check_includes()
 			report("include \"" q[2] "\" is not a path from the top")
 		else if ((from ~ /^fs\// || $1 ~ fs_api) && to ~ /^(engine|consensus)/ && q[2] !~ fs_api)
 			report("includes " q[2] ", which is not in FS_API")
-		else if (from ~ /^tools\/gateway/ && q[2] ~ /^(fs|engine\/tier)\// && q[2] != gateway_header)
+		else if (from ~ /^tools\/s3\/(server|wire)/ && q[2] ~ /^(fs|engine\/tier)\// && q[2] != gateway_header)
 			report("includes " q[2] ", but may use only " gateway_header)
 		else if (to == from || from == "tests")
 			next
@@ -180,7 +180,7 @@ check_gateway_calls()
 {
 	symbols | awk -v source=$GATEWAY_SOURCE '
 	$3 != "U" && $1 ~ /^(fs|engine\/tier)\// && $1 != source {owner[$2] = $1}
-	$3 == "U" && $1 ~ /^tools\/gateway\// {user[$2] = $1}
+	$3 == "U" && $1 ~ /^tools\/s3\/(server|wire)\// {user[$2] = $1}
 	END {
 		for (name in user)
 			if (name in owner)
@@ -352,16 +352,16 @@ selftest_gateway()
 	rm -rf "${dir:?}"/*
 	seed fs/files.c 'void allowed(void) {}'
 	seed fs/ops/a.c 'void hidden(void) {}'
-	seed tools/gateway/a.c 'void allowed(void), hidden(void);' 'void f(void) { allowed(); hidden(); }'
-	for f in fs/files fs/ops/a tools/gateway/a; do
+	seed tools/s3/server/a.c 'void allowed(void), hidden(void);' 'void f(void) { allowed(); hidden(); }'
+	for f in fs/files fs/ops/a tools/s3/server/a; do
 		mkdir -p "$dir/build/release/obj/${f%/*}"
 		${CC:-cc} -c "$dir/$f.c" -o "$dir/build/release/obj/$f.o" || exit 1
 	done
-	seed tools/gateway/wire/b.c '#include "fs/api/files.h"' '#include "fs/fs.h"' '#include "engine/tier/tier.h"'
+	seed tools/s3/wire/b.c '#include "fs/api/files.h"' '#include "fs/fs.h"' '#include "engine/tier/tier.h"'
 	TIDY_ROOT=$dir TIDY_OBJECTS='' sh "$self" | grep -v 'no object file' >"$dir/report"
-	expect 'tools/gateway/a.c:1: calls hidden of fs/ops/a.c'
-	expect 'tools/gateway/wire/b.c:2: includes fs/fs.h, but may use only'
-	expect 'tools/gateway/wire/b.c:3: includes engine/tier/tier.h, but may use only'
+	expect 'tools/s3/server/a.c:1: calls hidden of fs/ops/a.c'
+	expect 'tools/s3/wire/b.c:2: includes fs/fs.h, but may use only'
+	expect 'tools/s3/wire/b.c:3: includes engine/tier/tier.h, but may use only'
 	[ "$(wc -l <"$dir/report")" = 3 ] || { echo 'selftest: gateway:'; cat "$dir/report"; exit 1; }
 }
 
@@ -369,11 +369,11 @@ selftest()
 {
 	dir=$(mktemp -d) || exit 2
 	trap 'rm -rf "$dir"' EXIT
-	seed engine/log/a.c '#include "consensus/b.h"' '#include "a.h"' '#include <errno.h>' \
+	seed engine/log/a.c '#include "consensus/cluster/b.h"' '#include "a.h"' '#include <errno.h>' \
 		'/* strcpy(1) */ char *s = "sprintf(";' '	strcpy(a, b);' '	system(a);' \
 		'	assert(a);' '	printf(a);' '	x->system(a); vs_assert(a); snprintf(a);'
 	seed engine/log/record.c '#include <unistd.h>' '/* TO''DO */'
-	seed consensus/b.h 'int x;'
+	seed consensus/cluster/b.h 'int x;'
 	{ echo 'int f(void)'; echo '{'; yes '	x();' | head -n $((FUNCTION_LINES + 1)); echo '}'; } \
 		>"$dir/engine/log/long.c"
 	yes '' | head -n $((C_LINES + 1)) >"$dir/engine/log/big.c"
@@ -385,17 +385,17 @@ selftest()
 	seed engine/inv.c '/* E1 E2 */'
 	seed tests/unit/t.c '/* E1 E3 F07 */'
 	seed engine/store/a.c '#include "engine/object/a.h"' '#include "engine/log/log_int.h"'
-	seed fs/ops/a.c '#include <fuse.h>' '#include "consensus/b.h"' '#include "consensus/replica.h"'
-	seed fs/ops/b.c '#include "consensus/replica_host.h"' '#include "engine/store/store.h"' \
+	seed fs/ops/a.c '#include <fuse.h>' '#include "consensus/cluster/b.h"' '#include "consensus/replica/replica.h"'
+	seed fs/ops/b.c '#include "consensus/replica/replica_host.h"' '#include "engine/store/store.h"' \
 		'#include "engine/store/keyspace.h"' 'struct store *s;' 'struct keyspace *k; /* struct store *s */'
-	seed consensus/replica.h '/* */' '#ifndef R_H' '#define R_H' '#include "consensus/cluster.h"'
+	seed consensus/replica/replica.h '/* */' '#ifndef R_H' '#define R_H' '#include "consensus/cluster/cluster.h"'
 	seed fs/draft/a.c '	if (vfs_shared(fs))'
 	seed consensus/raft/a.c '#include "engine/store/store.h"'
 	seed tools/admin/a.c '#include "tools/daemon/a.h"' '#include "engine/store/state/pin.h"'
 	seed faults.md '- F07 a' '- F08 b'
 
 	TIDY_ROOT=$dir sh "$self" >"$dir/report" && { echo 'selftest: exit 0'; exit 1; }
-	expect 'engine/log/a.c:1: includes consensus/b.h, which is not in a lower'
+	expect 'engine/log/a.c:1: includes consensus/cluster/b.h, which is not in a lower'
 	expect 'engine/log/a.c:2: include "a.h" is not a path'
 	expect 'engine/log/a.c:3: errno outside'
 	expect 'engine/log/a.c:5: banned call'
@@ -404,8 +404,8 @@ selftest()
 	expect 'engine/log/a.c:8: a library logs'
 	expect 'engine/log/record.c:1: pure file'
 	expect 'engine/log/record.c:2: unfinished'
-	expect 'consensus/b.h:1: header without'
-	expect 'consensus/b.h:1: no include guard'
+	expect 'consensus/cluster/b.h:1: header without'
+	expect 'consensus/cluster/b.h:1: no include guard'
 	expect 'engine/log/long.c:2: function has 101'
 	expect 'engine/log/big.c:901: file has more'
 	expect 'engine/inv.c:1: folder is not in'
@@ -413,11 +413,11 @@ selftest()
 	expect 'engine/store/a.c:2: includes the private'
 	expect 'fs/draft/a.c:1: asks whether there are other nodes'
 	expect 'fs/ops/a.c:1: includes libfuse'
-	expect 'fs/ops/a.c:2: includes consensus/b.h'
-	expect 'fs/ops/b.c:1: includes consensus/replica_host.h, which is not in FS_API'
+	expect 'fs/ops/a.c:2: includes consensus/cluster/b.h'
+	expect 'fs/ops/b.c:1: includes consensus/replica/replica_host.h, which is not in FS_API'
 	expect 'fs/ops/b.c:2: includes engine/store/store.h, which is not in FS_API'
 	expect 'fs/ops/b.c:4: names a part of the replica'
-	expect 'consensus/replica.h:4: includes consensus/cluster.h, which is not in FS_API'
+	expect 'consensus/replica/replica.h:4: includes consensus/cluster/cluster.h, which is not in FS_API'
 	expect 'consensus/raft/a.c:1: includes engine/store'
 	expect 'tools/admin/a.c:1: includes tools/daemon'
 	expect 'tools/admin/a.c:2: includes engine/store/state/pin.h, which is a part'

@@ -17,7 +17,7 @@
 
 #include "consensus/net/channel.h"
 #include "consensus/raft/membership.h"
-#include "consensus/replica.h"
+#include "consensus/replica/replica.h"
 #include "consensus/wire/protocol.h"
 #include "engine/base/env.h"
 

@@ -20,7 +20,7 @@
 #include "consensus/client/client.h"
 #include "consensus/client/key_cache.h"
 #include "consensus/lease/change.h"
-#include "consensus/replica_ops.h"
+#include "consensus/replica/replica_ops.h"
 #include "consensus/wire/wire.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"

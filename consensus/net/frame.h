@@ -115,7 +115,7 @@ struct frame_hello {
 	uint8_t protocol;      /* set by decoding: the one to use with this node */
 	uint8_t feature_level; /* the highest it supports */
 	bool dialed;           /* set for admit(): it answered at the address known for its id */
-	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/identity.h */
+	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/cluster/identity.h */
 	bool is_standby;
 	bool takes_position;
 	struct frame_position position; /* only for a node that takes it */

@@ -1,6 +1,6 @@
 /*
  * stored_digest: the value of VFS_XATTR_DIGEST, which holds the date and the ETag of an S3 object.
- * tools/gateway/meta.h has its meaning and its other values.
+ * tools/s3/server/meta.h has its meaning and its other values.
  *
  *   u8 version (1) | u64 size | i64 time | 16 bytes MD5 | u16 parts | 16 bytes upload id |
  *   u8 checksum kind | u8 composite | checksum

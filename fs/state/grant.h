@@ -17,7 +17,7 @@
 #ifndef VS_FS_GRANT_H
 #define VS_FS_GRANT_H
 
-#include "consensus/replica.h"
+#include "consensus/replica/replica.h"
 
 struct grants;
 

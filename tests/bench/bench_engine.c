@@ -1,5 +1,5 @@
 #include "tests/bench/bench_engine.h"
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 #include "engine/base/env_posix.h"
 #include "tests/bench/bench_machine.h"
 #include "tests/bench/bench_mount.h"

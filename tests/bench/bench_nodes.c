@@ -1,6 +1,6 @@
 #include "tests/bench/bench_nodes.h"
-#include "tools/common/admin_io.h"
 #include "tools/common/mountinfo.h"
+#include "tools/control/wire/admin_io.h"
 
 #include <signal.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * gives the same bytes.
  */
 #include "engine/base/assert.h"
-#include "tools/common/admin_proto.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/control/wire/admin_proto.c" // NOLINT(bugprone-suspicious-include)
 
 #include <stdlib.h>
 

@@ -3,17 +3,17 @@
  * after each.  Whatever is accepted is within the limits.
  */
 #include "engine/base/assert.h"
-#include "tools/common/config.c"         // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_client.c"  // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_cluster.c" // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_mount.c"   // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_options.c" // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_s3.c"      // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_table.c"   // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_text.c"    // NOLINT(bugprone-suspicious-include)
-#include "tools/common/config_tier.c"    // NOLINT(bugprone-suspicious-include)
 #include "tools/common/suggest.c"        // NOLINT(bugprone-suspicious-include)
 #include "tools/common/units.c"          // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config.c"         // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_client.c"  // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_cluster.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_mount.c"   // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_options.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_s3.c"      // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_table.c"   // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_text.c"    // NOLINT(bugprone-suspicious-include)
+#include "tools/config/config_tier.c"    // NOLINT(bugprone-suspicious-include)
 
 #include <stdlib.h>
 
@@ -31,7 +31,7 @@ static void check_accepted(const struct config *c)
 	vs_assert(c->cache_bytes >= 4 * UNITS_MIB && c->cache_bytes <= UNITS_TIB);
 	vs_assert(c->dirty_bytes >= FS_DIRTY_MIN && c->dirty_bytes <= UNITS_TIB);
 	vs_assert(c->commit_s >= 1 && c->commit_s <= 3600);
-	vs_assert(c->durability <= FS_DURABILITY_FSYNC && c->loglevel <= CONFIG_LEVEL_DEBUG);
+	vs_assert(c->durability <= FS_DURABILITY_FSYNC && c->loglevel <= LOG_LEVEL_DEBUG);
 	if (c->help || c->version)
 		return;
 	vs_assert(*c->source && !*c->mountpoint == c->no_mount);
@@ -40,7 +40,7 @@ static void check_accepted(const struct config *c)
 	vs_assert(c->client.seed_count <= CLIENT_SEEDS_MAX);
 	vs_assert(!c->client.seed_count || (!c->cluster.node && !c->no_mount));
 	vs_assert(!(chunk & (chunk - 1)) && segment >= SEGMENT_CHUNKS * chunk);
-	vs_assert(c->log != CONFIG_LOG_FILE || *c->log_file);
+	vs_assert(c->log != LOG_TARGET_FILE || *c->log_file);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)

@@ -3,9 +3,9 @@
  * mount.  And any name, written as XML, gives a well-formed document.
  */
 #include "engine/base/assert.h"
-#include "tools/gateway/document.h"
-#include "tools/gateway/upload.h"
-#include "tools/s3/xml.h"
+#include "tools/s3/common/xml.h"
+#include "tools/s3/server/document.h"
+#include "tools/s3/server/upload.h"
 
 #include <stdlib.h>
 

@@ -4,8 +4,8 @@
  * computed, but a wrong one does not stop anything.
  */
 #include "engine/base/assert.h"
-#include "tools/gateway/payload.h"
-#include "tools/gateway/route.h"
+#include "tools/s3/server/payload.h"
+#include "tools/s3/server/route.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,11 @@
 /* fuzz_gateway_web: forms and their policies, bucket policies, CORS rules, ACLs, tags and names. */
 #include "engine/base/assert.h"
-#include "tools/gateway/document.h"
-#include "tools/gateway/wire/auth.h"
-#include "tools/gateway/wire/cors.h"
-#include "tools/gateway/wire/lifecycle_rules.h"
-#include "tools/gateway/wire/policy.h"
-#include "tools/gateway/wire/tags.h"
+#include "tools/s3/server/document.h"
+#include "tools/s3/wire/auth.h"
+#include "tools/s3/wire/cors.h"
+#include "tools/s3/wire/lifecycle_rules.h"
+#include "tools/s3/wire/policy.h"
+#include "tools/s3/wire/tags.h"
 
 #define NOW_S 1369353600 /* 20130524T000000Z */
 #define PART "--b\r\nContent-Disposition: form-data; name="

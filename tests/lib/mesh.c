@@ -1,8 +1,8 @@
 #include "engine/store/write/commit.h"
 #include "tests/lib/mesh_int.h"
 
-#include "consensus/identity.h"
-#include "consensus/replica_int.h"
+#include "consensus/cluster/identity.h"
+#include "consensus/replica/replica_int.h"
 #include "engine/base/assert.h"
 #include "tests/lib/coop.h"
 

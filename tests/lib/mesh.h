@@ -9,7 +9,7 @@
 #define VS_TESTS_MESH_H
 
 #include "consensus/client/client.h"
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 #include "tests/lib/env_mem.h"
 
 #define MESH_NODES 5u

@@ -15,7 +15,7 @@ from gateway_client import PATIENCE_S, Client, Reply, admin, crc32, etag_of, que
 
 ADDRESS, ORIGIN = "127.0.0.1:9000", "http://127.0.0.1:9001"
 DATA, MNT = sys.argv[1:3]
-ROUTES = pathlib.Path(__file__).resolve().parents[2] / "tools/gateway/route.c"
+ROUTES = pathlib.Path(__file__).resolve().parents[2] / "tools/s3/server/route.c"
 CORS = (f"<CORSConfiguration><CORSRule><AllowedOrigin>{ORIGIN}</AllowedOrigin><AllowedHeader>content-*</AllowedHeader>"
         "<AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedMethod>POST</AllowedMethod>"
         "<ExposeHeader>ETag</ExposeHeader></CORSRule></CORSConfiguration>").encode()

@@ -47,7 +47,7 @@ END
 while IFS='|' read -r cause test; do
 	grep -qw -- "$cause" "$SRC/tests/$test" || fail "$test lacks $cause"
 done <"$T/elsewhere"
-grep -zoP '\] =\s*\{"\K[a-z0-9-]+(?=", HEALTH_)' "$SRC/tools/server/health_cause.c" | tr '\0' '\n' | sort -u >"$T/causes"
+grep -zoP '\] =\s*\{"\K[a-z0-9-]+(?=", HEALTH_)' "$SRC/tools/health/health_cause.c" | tr '\0' '\n' | sort -u >"$T/causes"
 {
 	cut -d'|' -f1 "$T/elsewhere"
 	awk -F'|' 'NF == 7 && $3 ~ /^(degraded|read-only|unavailable)$/ {print $4}' "$SRC"/tests/mount/health_runbook*.sh

@@ -10,7 +10,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "fs/state/opstats.h"
-#include "tools/s3/s3_int.h"
+#include "tools/s3/client/s3_int.h"
 
 #include <curl/curl.h>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 #include "tests/sim/fault_schedule.h"
 
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/log/record.h"

@@ -5,7 +5,7 @@
  */
 #include "tests/sim/group_sim_tier.h"
 
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshots.h"

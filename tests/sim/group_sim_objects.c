@@ -11,7 +11,7 @@
 
 #include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
-#include "tools/gateway/change.h"
+#include "tools/s3/server/change.h"
 
 #include <stdio.h>
 #include <stdlib.h>

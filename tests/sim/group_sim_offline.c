@@ -1,7 +1,7 @@
 /* Opening the data directory of a stopped node outside its cluster. */
 #include "tests/sim/group_sim_archive.h"
 
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 

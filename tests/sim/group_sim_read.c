@@ -6,7 +6,7 @@
 #include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
-#include "tools/gateway/source.h"
+#include "tools/s3/server/source.h"
 
 #include <stdio.h>
 #include <stdlib.h>

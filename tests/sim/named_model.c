@@ -1,5 +1,5 @@
 #include "tests/sim/named_model.h"
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 
 #include "engine/snapshot/snapshots.h"
 #include "fs/ops/whole.h"

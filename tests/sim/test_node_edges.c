@@ -2,7 +2,7 @@
  * test_node_edges: a node at the limits of its queues (P8), with peers that talk nonsense,
  * and with a disk that hangs or fails at a chosen moment.
  */
-#include "consensus/identity.h"
+#include "consensus/cluster/identity.h"
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_free_space.h"
 #include "consensus/node/node_members.h"

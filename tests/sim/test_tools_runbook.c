@@ -3,13 +3,13 @@
  * causes the fault on simulated nodes, reads the daemon's status, follows the advice with the
  * daemon's commands, and expects health and files to return.
  */
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "fs/ops/ops.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/diverge.h"
 #include "tests/lib/mesh.h"
-#include "tools/common/admin_proto.h"
-#include "tools/server/admin_commands.h"
+#include "tools/control/admin_commands.h"
+#include "tools/control/wire/admin_proto.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

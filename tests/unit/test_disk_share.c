@@ -1,5 +1,5 @@
 /* test_disk_share: the file in which a member remembers its share of the disk. */
-#include "consensus/disk_share.h"
+#include "consensus/cluster/disk_share.h"
 #include "tests/fixtures/records.h"
 #include "tests/lib/env_mem.h"
 

@@ -2,7 +2,7 @@
  * test_fs_mount: the file system under a real kernel, served by a child of this
  * process: what only the kernel's side shows.  Skipped where FUSE cannot mount.
  */
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
 #include "fs/fuse/mount.h"

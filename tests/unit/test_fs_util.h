@@ -5,7 +5,7 @@
 #ifndef VS_TESTS_FS_UTIL_H
 #define VS_TESTS_FS_UTIL_H
 
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 #include "fs/fs.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"

@@ -1,5 +1,5 @@
 /* test_identity: the identity file across crashes and copies, and the hello that presents it. */
-#include "consensus/identity.h"
+#include "consensus/cluster/identity.h"
 #include "consensus/net/frame.h"
 #include "engine/base/checksum.h"
 #include "tests/lib/env_mem.h"

@@ -1,5 +1,5 @@
 /* test_revocation: the replicated list of revoked keys, and a member's copy of it. */
-#include "consensus/revocation.h"
+#include "consensus/cluster/revocation.h"
 #include "consensus/service/key_holder.h"
 #include "consensus/service/session.h"
 #include "engine/store/store.h"

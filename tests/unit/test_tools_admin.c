@@ -3,9 +3,9 @@
  * server with made-up commands: progress, hang-up, busy, stop.
  */
 #include "tools/admin/admin_client.h"
-#include "tools/common/admin_io.h"
-#include "tools/common/json.h"
-#include "tools/server/admin_server.h"
+#include "tools/control/admin_server.h"
+#include "tools/control/wire/admin_io.h"
+#include "tools/control/wire/json.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

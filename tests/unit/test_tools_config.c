@@ -1,7 +1,7 @@
 /* test_tools_config: the daemon's command line, good, wrong and hostile (F99). */
 #include "engine/store/store.h"
-#include "tools/common/config_table.h"
 #include "tools/common/units.h"
+#include "tools/config/config_table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -141,7 +141,7 @@ static void usual_spellings(void **state)
 			 VS_OK);
 	assert_int_equal(c.commit_s, 120);
 	assert_int_equal(c.scrub_s, 0);
-	assert_int_equal(c.loglevel, CONFIG_LEVEL_WARNING);
+	assert_int_equal(c.loglevel, LOG_LEVEL_WARNING);
 	assert_int_equal(c.lease_ms, 500);
 	assert_int_equal(c.attr_timeout_ms, 500);
 	assert_int_equal(c.recovered_s, 86400);
@@ -185,8 +185,8 @@ static void defaults(void **state)
 	assert_int_equal(c.dirty_bytes, FS_DIRTY_DEFAULT);
 	assert_int_equal(c.chunk_bytes, 0);
 	assert_int_equal(c.segment_bytes, 0);
-	assert_int_equal(c.log, CONFIG_LOG_DEFAULT);
-	assert_int_equal(c.loglevel, CONFIG_LEVEL_INFO);
+	assert_int_equal(c.log, LOG_TARGET_DEFAULT);
+	assert_int_equal(c.loglevel, LOG_LEVEL_INFO);
 	assert_string_equal(c.fuse_options, "");
 }
 
@@ -206,12 +206,12 @@ static void own_options(void **state)
 	assert_int_equal(c.dirty_bytes, 16 << 20);
 	assert_int_equal(c.chunk_bytes, 256 << 10);
 	assert_int_equal(c.segment_bytes, 4 << 20);
-	assert_int_equal(c.log, CONFIG_LOG_FILE);
+	assert_int_equal(c.log, LOG_TARGET_FILE);
 	assert_string_equal(c.log_file, "/var/log/vs");
-	assert_int_equal(c.loglevel, CONFIG_LEVEL_DEBUG);
+	assert_int_equal(c.loglevel, LOG_LEVEL_DEBUG);
 	assert_string_equal(c.fuse_options, "");
 	assert_int_equal(parse_options("log=syslog,durability=fsync", &c, why), VS_OK);
-	assert_int_equal(c.log, CONFIG_LOG_SYSLOG);
+	assert_int_equal(c.log, LOG_TARGET_SYSLOG);
 	assert_int_equal(c.durability, FS_DURABILITY_FSYNC);
 	assert_int_equal(parse_options("log=/a\\,b\\\\c,ro", &c, why), VS_OK);
 	assert_string_equal(c.log_file, "/a,b\\c");

@@ -40,7 +40,7 @@ static void expect_report(void (*crash)(void), int sig, const char *text)
 	if (!child) {
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 		crash_handler_install();
-		if (!logfile_open(CONFIG_LOG_FILE, path, CONFIG_LEVEL_ERROR))
+		if (!logfile_open(LOG_TARGET_FILE, path, LOG_LEVEL_ERROR))
 			crash();
 		_exit(0);
 	}

@@ -4,14 +4,14 @@
  */
 #include "tests/unit/test_fs_util.h"
 
-#include "consensus/replica_capture.h"
+#include "consensus/replica/replica_capture.h"
 #include "engine/store/store_int.h"
 #include "fs/ops/whole.h"
 #include "fs/record/record.h"
-#include "tools/gateway/change.h"
-#include "tools/gateway/inspect.h"
-#include "tools/gateway/listing.h"
-#include "tools/gateway/sum.h"
+#include "tools/s3/server/change.h"
+#include "tools/s3/server/inspect.h"
+#include "tools/s3/server/listing.h"
+#include "tools/s3/server/sum.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* test_tools_health: for each fault, the state, cause, reason and advice. */
-#include "tools/server/health.h"
+#include "tools/health/health.h"
 
 #include "engine/base/lack.h"
 

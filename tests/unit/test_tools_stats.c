@@ -1,6 +1,6 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
 #include "fs/state/opstats.h"
-#include "tools/server/maintenance.h"
+#include "tools/control/maintenance.h"
 
 #include <linux/fuse.h>
 #include <setjmp.h>

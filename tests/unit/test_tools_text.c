@@ -53,7 +53,7 @@ static void log_rate_and_level(void **state)
 	(void)state;
 	assert_true(fd >= 0);
 	close(fd);
-	assert_int_equal(logfile_open(CONFIG_LOG_FILE, path, CONFIG_LEVEL_WARNING), VS_OK);
+	assert_int_equal(logfile_open(LOG_TARGET_FILE, path, LOG_LEVEL_WARNING), VS_OK);
 	logfile(LOG_ID_STARTED, "info is below the level");
 	for (int i = 0; i < 1000; i++)
 		logfile(LOG_ID_DAMAGE, "number %d", i);
@@ -69,9 +69,9 @@ static void log_rate_and_level(void **state)
 	logfile_close();
 	logfile(LOG_ID_DAMAGE, "nowhere");
 	unlink(path);
-	assert_int_equal(logfile_open(CONFIG_LOG_FILE, "/nonexistent/x", CONFIG_LEVEL_INFO),
+	assert_int_equal(logfile_open(LOG_TARGET_FILE, "/nonexistent/x", LOG_LEVEL_INFO),
 			 VS_ERR_NOENT);
-	assert_int_equal(logfile_open(CONFIG_LOG_FILE, "/tmp", CONFIG_LEVEL_INFO), VS_ERR_ISDIR);
+	assert_int_equal(logfile_open(LOG_TARGET_FILE, "/tmp", LOG_LEVEL_INFO), VS_ERR_ISDIR);
 }
 
 static void log_rotates(void **state)
@@ -84,7 +84,7 @@ static void log_rotates(void **state)
 	assert_int_equal(ftruncate(fd, LOGFILE_MAX), 0);
 	close(fd);
 	snprintf(old, sizeof old, "%s.1", path);
-	assert_int_equal(logfile_open(CONFIG_LOG_FILE, path, CONFIG_LEVEL_INFO), VS_OK);
+	assert_int_equal(logfile_open(LOG_TARGET_FILE, path, LOG_LEVEL_INFO), VS_OK);
 	logfile(LOG_ID_STOPPED, "first of the new file");
 	logfile(LOG_ID_STOPPED, "second");
 	logfile_close();

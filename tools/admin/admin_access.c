@@ -3,8 +3,8 @@
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <errno.h>
 #include <inttypes.h>

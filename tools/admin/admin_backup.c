@@ -7,11 +7,11 @@
 #include "tools/admin/output_file.h"
 #include "tools/admin/zfile.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
-#include "tools/server/serve_backup.h"
+#include "tools/control/serve_backup.h"
+#include "tools/control/wire/json.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -2,10 +2,10 @@
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_source.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/units.h"
 #include "tools/common/words.h"
-#include "tools/s3/backup_place.h"
+#include "tools/control/wire/json.h"
+#include "tools/s3/client/backup_place.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,10 +6,10 @@
 #include "tools/admin/admin_options.h"
 #include "tools/admin/cert_files.h"
 #include "tools/admin/certificate.h"
-#include "tools/common/config.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
-#include "tools/gateway/credential.h"
+#include "tools/config/config.h"
+#include "tools/control/wire/json.h"
+#include "tools/s3/server/credential.h"
 
 #include <dirent.h>
 #include <errno.h>

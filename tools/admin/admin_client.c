@@ -3,11 +3,11 @@
 #include "tools/admin/admin_direct.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/advice.h"
-#include "tools/common/config_client.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
+#include "tools/config/config_client.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -13,7 +13,7 @@
 #define VS_TOOLS_ADMIN_CLIENT_H
 
 #include "engine/crypt/keyring.h"
-#include "tools/common/admin_io.h"
+#include "tools/control/wire/admin_io.h"
 
 #include <stdatomic.h>
 

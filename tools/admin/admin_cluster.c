@@ -2,10 +2,10 @@
 #include "tools/admin/admin_cluster.h"
 
 #include "tools/admin/admin_options.h"
-#include "tools/common/config_client.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
-#include "tools/server/admin_server.h"
+#include "tools/config/config_client.h"
+#include "tools/control/admin_server.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>

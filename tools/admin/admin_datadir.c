@@ -1,12 +1,12 @@
 /* veristore-admin force-new-cluster, readdress and confirm-move. */
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "engine/base/env_posix.h"
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
-#include "tools/common/config.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
+#include "tools/config/config.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "tools/admin/admin_direct.h"
 
-#include "consensus/datadir.h"
+#include "consensus/cluster/datadir.h"
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
@@ -8,8 +8,8 @@
 #include "engine/store/last_copy.h"
 #include "tools/common/advice.h"
 #include "tools/common/words.h"
-#include "tools/server/admin_commands.h"
-#include "tools/server/serve_tier.h"
+#include "tools/control/admin_commands.h"
+#include "tools/control/serve_tier.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* veristore-admin fsck and repair: a store that no daemon holds, looked at,
  * mended, salvaged. */
-#include "consensus/cluster.h"
-#include "consensus/datadir.h"
-#include "consensus/revocation.h"
+#include "consensus/cluster/cluster.h"
+#include "consensus/cluster/datadir.h"
+#include "consensus/cluster/revocation.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object_names.h"
@@ -16,7 +16,7 @@
 #include "tools/common/human.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
-#include "tools/server/serve_tier.h"
+#include "tools/control/serve_tier.h"
 
 #include <errno.h>
 #include <fcntl.h>

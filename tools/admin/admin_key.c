@@ -1,9 +1,9 @@
 /* veristore-admin key: the access keys of the S3 endpoint. */
 #include "tools/admin/admin_options.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
-#include "tools/gateway/credential.h"
-#include "tools/gateway/wire/text.h"
+#include "tools/control/wire/json.h"
+#include "tools/s3/server/credential.h"
+#include "tools/s3/wire/text.h"
 
 #include <grp.h>
 #include <inttypes.h>

@@ -1,10 +1,10 @@
 /* veristore-admin kv: the key-value shell: arguments, a pipe or a terminal. */
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/lineedit.h"
 #include "tools/common/words.h"
-#include "tools/server/serve_kv.h"
+#include "tools/control/serve_kv.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <string.h>

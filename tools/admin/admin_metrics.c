@@ -1,6 +1,6 @@
 /* veristore-admin metrics: print the daemon's statistics in the Prometheus text format. */
 #include "tools/admin/admin_options.h"
-#include "tools/server/metrics.h"
+#include "tools/control/metrics.h"
 
 enum admin_exit admin_metrics(struct admin_client *c, int argc, char **argv)
 {

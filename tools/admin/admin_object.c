@@ -3,10 +3,10 @@
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
 #define VS_TOOLS_ADMIN_OPS_H
 
 #include "fs/state/opstats.h"
-#include "tools/common/admin_io.h"
+#include "tools/control/wire/admin_io.h"
 
 struct admin_ops {
 	struct hist latency[OPSTATS_KINDS]; /* nanoseconds; without max */

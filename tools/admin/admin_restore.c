@@ -1,5 +1,5 @@
 /* veristore-admin restore: a new store from backup files, or from a metadata backup in a bucket. */
-#include "consensus/cluster.h"
+#include "consensus/cluster/cluster.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
 #include "engine/object/object_saved.h"
@@ -9,14 +9,14 @@
 #include "tools/admin/backup_source.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/restore_path.h"
-#include "tools/common/config.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
-#include "tools/gateway/credential.h"
-#include "tools/s3/backup_place.h"
-#include "tools/s3/s3.h"
+#include "tools/config/config.h"
+#include "tools/s3/client/backup_place.h"
+#include "tools/s3/client/s3.h"
+#include "tools/s3/server/credential.h"
 
 #include <inttypes.h>
 #include <limits.h>

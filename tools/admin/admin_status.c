@@ -5,9 +5,9 @@
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
-#include "tools/server/serve_status.h"
+#include "tools/control/serve_status.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <string.h>

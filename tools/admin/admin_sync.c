@@ -1,7 +1,7 @@
 /* veristore-admin sync: commit all open files; Linux does not pass syncfs to a FUSE daemon. */
 #include "tools/admin/admin_options.h"
 #include "tools/admin/output_file.h"
-#include "tools/common/json.h"
+#include "tools/control/wire/json.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,9 +1,9 @@
 /* veristore-admin tier: inspect and steer the object store tier. */
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

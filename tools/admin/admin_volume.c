@@ -2,10 +2,10 @@
 #include "engine/volume/volume.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/units.h"
 #include "tools/common/words.h"
-#include "tools/server/serve_volume.h"
+#include "tools/control/serve_volume.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 #include "tools/admin/backup_source.h"
 
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/key_file.h"
 #include "tools/common/words.h"
-#include "tools/s3/backup_place.h"
-#include "tools/s3/s3.h"
+#include "tools/control/wire/json.h"
+#include "tools/s3/client/backup_place.h"
+#include "tools/s3/client/s3.h"
 
 #include <inttypes.h>
 #include <stdio.h>

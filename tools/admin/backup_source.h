@@ -12,8 +12,8 @@
 #include "engine/repository/repository.h"
 #include "tools/admin/admin_client.h"
 #include "tools/admin/backup_chain.h"
-#include "tools/common/config.h"
 #include "tools/common/progress_bar.h"
+#include "tools/config/config.h"
 
 #include <limits.h>
 

@@ -6,8 +6,8 @@
 #include "tools/admin/output_file.h"
 #include "tools/admin/restore_files.h"
 #include "tools/common/human.h"
-#include "tools/common/json.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <dirent.h>
 #include <errno.h>

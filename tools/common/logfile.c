@@ -23,10 +23,10 @@
 
 static const struct message {
 	const char *id;
-	enum config_loglevel level;
+	enum log_level level;
 	const char *component;
 } messages[] = {
-#define X(name, id, level, component) {id, CONFIG_LEVEL_##level, component},
+#define X(name, id, level, component) {id, LOG_LEVEL_##level, component},
 	LOGFILE_TABLE(X)
 #undef X
 };
@@ -40,11 +40,11 @@ struct rate {
 static struct {
 	struct mutex lock;
 	bool open, rotating;
-	enum config_log kind;
-	enum config_loglevel level;
+	enum log_target kind;
+	enum log_level level;
 	int fd; /* FILE and STDERR */
 	uint64_t bytes;
-	char path[CONFIG_PATH_MAX];
+	char path[PATH_MAX];
 	struct rate rate[LOG_ID_COUNT];
 } self = {.lock = {PTHREAD_MUTEX_INITIALIZER}, .fd = -1};
 
@@ -132,7 +132,7 @@ static int open_file(const char *path, uint64_t *bytes)
  */
 static uint64_t rotate(const char *path, int fd)
 {
-	char old[CONFIG_PATH_MAX + 2];
+	char old[PATH_MAX + 2];
 	uint64_t bytes = 0;
 	int fresh;
 
@@ -184,14 +184,14 @@ static uint64_t clock_ns(clockid_t id)
 
 /* --- public ---------------------------------------------------------------------- */
 
-enum vs_err logfile_open(enum config_log kind, const char *path, enum config_loglevel level)
+enum vs_err logfile_open(enum log_target kind, const char *path, enum log_level level)
 {
 	int fd = -1;
 	uint64_t bytes = 0;
 
-	vs_assert(kind != CONFIG_LOG_DEFAULT);
+	vs_assert(kind != LOG_TARGET_DEFAULT);
 	vs_assert(!self.open);
-	if (kind == CONFIG_LOG_FILE) {
+	if (kind == LOG_TARGET_FILE) {
 		if (strlen(path) >= sizeof self.path)
 			return VS_ERR_NAMETOOLONG;
 		fd = open_file(path, &bytes);
@@ -201,13 +201,13 @@ enum vs_err logfile_open(enum config_log kind, const char *path, enum config_log
 			       : errno == ENOSPC                 ? VS_ERR_NOSPC
 			       : errno == EISDIR                 ? VS_ERR_ISDIR
 								 : VS_ERR_IO_OPEN;
-	} else if (kind == CONFIG_LOG_SYSLOG) {
+	} else if (kind == LOG_TARGET_SYSLOG) {
 		openlog("veristore", LOG_PID, LOG_DAEMON);
 	} else {
 		fd = STDERR_FILENO;
 	}
 	mutex_lock(&self.lock);
-	if (kind == CONFIG_LOG_FILE)
+	if (kind == LOG_TARGET_FILE)
 		memcpy(self.path, path, strlen(path) + 1);
 	self.kind = kind;
 	self.level = level;
@@ -221,9 +221,9 @@ enum vs_err logfile_open(enum config_log kind, const char *path, enum config_log
 void logfile_close(void)
 {
 	mutex_lock(&self.lock);
-	if (self.open && self.kind == CONFIG_LOG_FILE)
+	if (self.open && self.kind == LOG_TARGET_FILE)
 		close(self.fd);
-	if (self.open && self.kind == CONFIG_LOG_SYSLOG)
+	if (self.open && self.kind == LOG_TARGET_SYSLOG)
 		closelog();
 	self.open = false;
 	self.fd = -1;
@@ -257,9 +257,9 @@ static bool begin(enum logfile_id id, struct job *job, uint64_t *left_out)
 	go = self.open && messages[id].level <= self.level &&
 	     allowed(id, clock_ns(CLOCK_MONOTONIC) / 1000000000, left_out);
 	job->fd = self.fd;
-	job->syslog = self.kind == CONFIG_LOG_SYSLOG;
+	job->syslog = self.kind == LOG_TARGET_SYSLOG;
 	job->rotate =
-		go && self.kind == CONFIG_LOG_FILE && self.bytes >= LOGFILE_MAX && !self.rotating;
+		go && self.kind == LOG_TARGET_FILE && self.bytes >= LOGFILE_MAX && !self.rotating;
 	self.rotating |= job->rotate;
 	mutex_unlock(&self.lock);
 	return go;
@@ -351,6 +351,6 @@ void logfile_fatal(const char *format, ...)
 	va_end(ap);
 	len = logfile_line(LOG_ID_CRASHED, clock_ns(CLOCK_REALTIME), text, line, sizeof line);
 	(void)!write(self.fd >= 0 ? self.fd : STDERR_FILENO, line, len);
-	if (self.open && self.kind == CONFIG_LOG_SYSLOG)
+	if (self.open && self.kind == LOG_TARGET_SYSLOG)
 		syslog_fatal(text);
 }

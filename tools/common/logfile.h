@@ -24,7 +24,10 @@
 #define VS_TOOLS_LOGFILE_H
 
 #include "engine/base/err.h"
-#include "tools/common/config.h"
+#include "tools/common/log_setting.h"
+
+#include <stddef.h>
+#include <stdint.h>
 
 #define LOGFILE_BURST 20u
 #define LOGFILE_MAX (8u << 20) /* bytes */
@@ -109,8 +112,7 @@ enum logfile_id {
  * directory), SYSLOG or STDERR.  Before it and after logfile_close lines go
  * nowhere.  VS_ERR_*: the file cannot be opened (for FILE only).
  */
-enum vs_err VS_MUST_USE logfile_open(enum config_log kind, const char *path,
-				     enum config_loglevel level);
+enum vs_err VS_MUST_USE logfile_open(enum log_target kind, const char *path, enum log_level level);
 void logfile_close(void);
 
 /* The descriptor of the log, -1 when it is syslog or not open.  Not the caller's to close. */

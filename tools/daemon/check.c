@@ -1,9 +1,9 @@
 #include "tools/daemon/check.h"
 
-#include "tools/common/admin_io.h"
+#include "tools/control/start_check.h"
+#include "tools/control/wire/admin_io.h"
 #include "tools/daemon/preflight.h"
-#include "tools/gateway/wire/handshake.h"
-#include "tools/server/start_check.h"
+#include "tools/s3/wire/handshake.h"
 
 #include <time.h>
 #include <unistd.h>

@@ -7,7 +7,7 @@
 #ifndef VS_TOOLS_CHECK_H
 #define VS_TOOLS_CHECK_H
 
-#include "tools/common/config.h"
+#include "tools/config/config.h"
 
 /* VS_ERR_CONFIG and others: why (CONFIG_WHY_MAX bytes) names the first obstacle. */
 enum vs_err VS_MUST_USE check_start(const struct config *c, char *why);

@@ -9,10 +9,10 @@
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/presence.h"
+#include "tools/control/admin_commands.h"
+#include "tools/control/restart_check.h"
 #include "tools/daemon/http.h"
-#include "tools/server/admin_commands.h"
-#include "tools/server/client_watch.h"
-#include "tools/server/restart_check.h"
+#include "tools/health/client_watch.h"
 #include "tools/supervise/supervised.h"
 
 #include <limits.h>

@@ -1,6 +1,6 @@
 #include "tools/daemon/clustering.h"
 
-#include "consensus/replica_host.h"
+#include "consensus/replica/replica_host.h"
 #include "engine/base/assert.h"
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"

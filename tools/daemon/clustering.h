@@ -7,8 +7,8 @@
 #ifndef VS_TOOLS_CLUSTERING_H
 #define VS_TOOLS_CLUSTERING_H
 
-#include "consensus/cluster.h"
-#include "tools/common/config.h"
+#include "consensus/cluster/cluster.h"
+#include "tools/config/config.h"
 
 /* c has node != 0 and outlives *out. */
 void clustering_config(const struct config *c, struct cluster_config *out);

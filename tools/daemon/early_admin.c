@@ -2,7 +2,7 @@
 
 #include "engine/base/signal_mask.h"
 #include "engine/base/thread.h"
-#include "tools/server/serve_status.h"
+#include "tools/control/serve_status.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #include "consensus/net/tls_credentials.h"
 #include "tools/common/logfile.h"
 #include "tools/daemon/http.h"
-#include "tools/gateway/access_log.h"
-#include "tools/gateway/wire/handshake.h"
+#include "tools/s3/server/access_log.h"
+#include "tools/s3/wire/handshake.h"
 
 #include <stdlib.h>
 #include <unistd.h>

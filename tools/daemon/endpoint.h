@@ -10,8 +10,8 @@
 #define VS_TOOLS_ENDPOINT_H
 
 #include "engine/base/worker.h"
-#include "tools/common/config.h"
-#include "tools/gateway/gateway.h"
+#include "tools/config/config.h"
+#include "tools/s3/server/gateway.h"
 
 struct endpoint_pem {
 	char *cert, *key;

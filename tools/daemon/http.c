@@ -4,8 +4,8 @@
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
 #include "tools/common/logfile.h"
+#include "tools/control/serve_status.h"
 #include "tools/daemon/http_page.h"
-#include "tools/server/serve_status.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>

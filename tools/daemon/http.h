@@ -10,8 +10,8 @@
 #ifndef VS_TOOLS_HTTP_H
 #define VS_TOOLS_HTTP_H
 
-#include "tools/common/config.h"
-#include "tools/server/admin_commands.h"
+#include "tools/config/config.h"
+#include "tools/control/admin_commands.h"
 
 struct http_server;
 

@@ -1,9 +1,9 @@
 #include "tools/daemon/http_page.h"
 
 #include "engine/base/assert.h"
-#include "tools/common/json.h"
-#include "tools/server/metrics.h"
-#include "tools/server/serve_status.h"
+#include "tools/control/metrics.h"
+#include "tools/control/serve_status.h"
+#include "tools/control/wire/json.h"
 
 #include <microhttpd.h>
 #include <stdlib.h>

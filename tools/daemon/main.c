@@ -2,9 +2,10 @@
  * veristore: mount a data directory (daemon.c) or a cluster (client_daemon.c).  This file is the
  * command line.
  */
-#include "tools/common/config_identity.h"
 #include "tools/common/version.h"
 #include "tools/common/words.h"
+#include "tools/config/config_identity.h"
+#include "tools/control/restart_program.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/check.h"
 #include "tools/daemon/client_daemon.h"
@@ -13,7 +14,6 @@
 #include "tools/daemon/remount.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
-#include "tools/server/restart_program.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
 

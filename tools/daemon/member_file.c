@@ -1,7 +1,7 @@
 #include "tools/daemon/member_file.h"
 
-#include "tools/common/config.h"
 #include "tools/common/logfile.h"
+#include "tools/config/config.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,8 +7,8 @@
 #ifndef VS_TOOLS_MEMBER_FILE_H
 #define VS_TOOLS_MEMBER_FILE_H
 
-#include "consensus/cluster.h"
-#include "tools/common/config_cluster.h"
+#include "consensus/cluster/cluster.h"
+#include "tools/config/config_cluster.h"
 
 /* Static; NULL without identity=, whose path must be absolute. */
 const struct cluster_marker *member_file_marker(const struct config_cluster *c);

@@ -1,9 +1,9 @@
 #include "tools/daemon/mountpoint.h"
 
 #include "engine/base/assert.h"
-#include "tools/common/admin_io.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
+#include "tools/control/wire/admin_io.h"
 #include "tools/daemon/preflight.h"
 
 #include <errno.h>
@@ -298,7 +298,7 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 	err = find_source(c, out, why);
 	if (!err && out->is_serving && strcmp(m.source, out->source) != 0)
 		err = refuse_mounted(&m, why);
-	if (!err && c->log == CONFIG_LOG_FILE)
+	if (!err && c->log == LOG_TARGET_FILE)
 		err = find_log_file(c, out, why);
 	if (!err && *c->s3.access_log)
 		err = check_access_log(c, out, why);

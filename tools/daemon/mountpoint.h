@@ -8,7 +8,7 @@
 #ifndef VS_TOOLS_MOUNTPOINT_H
 #define VS_TOOLS_MOUNTPOINT_H
 
-#include "tools/common/config.h"
+#include "tools/config/config.h"
 
 struct mountpoint {
 	char source[CONFIG_PATH_MAX];   /* a client's, or DATA_DIR without links; may not exist */

@@ -1,10 +1,10 @@
 #include "tools/daemon/preflight.h"
 
 #include "consensus/net/socket.h"
+#include "tools/control/start_check.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
 #include "tools/daemon/tiering.h"
-#include "tools/server/start_check.h"
 
 #include <errno.h>
 #include <limits.h>

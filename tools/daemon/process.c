@@ -3,14 +3,14 @@
 #include "engine/base/assert.h"
 #include "engine/base/lack.h"
 #include "tools/common/advice.h"
-#include "tools/common/config_client.h"
 #include "tools/common/file_limit.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
+#include "tools/config/config_client.h"
+#include "tools/control/serve_remount.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/systemd.h"
-#include "tools/server/serve_remount.h"
 #include "tools/supervise/supervised.h"
 
 #include <inttypes.h>
@@ -153,7 +153,7 @@ static bool find_place(struct process *p)
 		       process_cannot_start("%s", why);
 	memcpy(p->place.source, s->source, sizeof s->source);
 	memcpy(p->place.path, s->mountpoint, sizeof s->mountpoint);
-	if (p->config.log == CONFIG_LOG_FILE)
+	if (p->config.log == LOG_TARGET_FILE)
 		memcpy(p->place.log_file, s->log_file, sizeof p->place.log_file);
 	return process_open_log(p);
 }
@@ -191,17 +191,17 @@ void process_pause_for_keys(const char *why)
 bool process_open_log(struct process *p)
 {
 	const struct config *c = &p->config;
-	enum config_log kind = c->log;
+	enum log_target kind = c->log;
 	char path[CONFIG_PATH_MAX + 32];
 	enum vs_err err;
 
 	if (p->logging)
 		return true;
 	p->logging = true;
-	if (kind == CONFIG_LOG_DEFAULT && c->foreground)
-		kind = CONFIG_LOG_STDERR;
-	else if (kind == CONFIG_LOG_DEFAULT)
-		kind = c->client.seed_count ? CONFIG_LOG_SYSLOG : CONFIG_LOG_FILE;
+	if (kind == LOG_TARGET_DEFAULT && c->foreground)
+		kind = LOG_TARGET_STDERR;
+	else if (kind == LOG_TARGET_DEFAULT)
+		kind = c->client.seed_count ? LOG_TARGET_SYSLOG : LOG_TARGET_FILE;
 	if (*p->place.log_file)
 		snprintf(path, sizeof path, "%s", p->place.log_file);
 	else
@@ -210,12 +210,12 @@ bool process_open_log(struct process *p)
 		supervised_memory()->log = kind;
 		memcpy(supervised_memory()->log_file, path, strlen(path) + 1);
 	}
-	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
-	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC && !supervised_resumes())
+	err = logfile_open(kind, path, c->debug ? LOG_LEVEL_DEBUG : c->loglevel);
+	if (err && c->log == LOG_TARGET_FILE && err != VS_ERR_NOSPC && !supervised_resumes())
 		return process_cannot_start("log file %s: %s%s", path, vs_err_text(err),
 					    advice(err));
 	/* A full disk, or a data directory that takes no new file, must not prevent the mount. */
-	if (err && logfile_open(CONFIG_LOG_SYSLOG, "", c->loglevel))
+	if (err && logfile_open(LOG_TARGET_SYSLOG, "", c->loglevel))
 		return false;
 	if (p->place.stale)
 		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", p->place.path);

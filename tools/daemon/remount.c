@@ -1,9 +1,9 @@
 #include "tools/daemon/remount.h"
 
-#include "tools/common/admin_io.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/admin_io.h"
 
 #include <unistd.h>
 

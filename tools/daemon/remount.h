@@ -7,7 +7,7 @@
 #ifndef VS_TOOLS_REMOUNT_H
 #define VS_TOOLS_REMOUNT_H
 
-#include "tools/common/config.h"
+#include "tools/config/config.h"
 
 /* False: the reason was printed to stderr. */
 bool remount_request(const struct config *c);

@@ -2,7 +2,7 @@
 
 #include "fs/fuse/caller.h"
 #include "tools/common/logfile.h"
-#include "tools/s3/s3.h"
+#include "tools/s3/client/s3.h"
 #include "tools/supervise/supervised.h"
 
 #define CHECK_MS 3000u

@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_TIERING_H
 #define VS_TOOLS_TIERING_H
 
-#include "tools/common/config.h"
+#include "tools/config/config.h"
 
 void tiering_config(const struct config *c, const struct keyring *keys, struct tier_config *out);
 

@@ -3,7 +3,7 @@
  * with the option sections of config_table.h: a summary in Markdown, or the full text in mdoc(7).
  */
 #include "engine/base/assert.h"
-#include "tools/common/config_table.h"
+#include "tools/config/config_table.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -19,7 +19,7 @@
 #include "consensus/service/history.h"
 #include "fs/fuse/journal.h"
 #include "fs/state/ledger.h"
-#include "tools/common/config.h"
+#include "tools/config/config.h"
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
 #define SUPERVISION_PROGRAM "VERISTORE_PROGRAM" /* in every worker: what a restart executes */
@@ -46,7 +46,7 @@ struct supervision_options {
 struct supervision {
 	uint32_t version;
 	uint32_t restarts, crashes; /* ends of workers that were planned, and the others */
-	uint32_t log;               /* enum config_log */
+	uint32_t log;               /* enum log_target */
 	/* Absolute, as the first worker found them. */
 	char source[CONFIG_PATH_MAX], mountpoint[CONFIG_PATH_MAX], log_file[CONFIG_PATH_MAX + 31];
 	_Atomic uint8_t tier_attachment; /* see tier.h; release 0.3.0 leaves this byte 0 */

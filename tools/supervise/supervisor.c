@@ -53,8 +53,8 @@ struct supervisor {
 /* Workers rotate the log file, so it is opened for each line. */
 static void say(const struct supervisor *s, enum logfile_id id, const char *text)
 {
-	if (logfile_open(s->shared->log, s->shared->log_file, CONFIG_LEVEL_INFO) &&
-	    logfile_open(CONFIG_LOG_SYSLOG, "", CONFIG_LEVEL_INFO))
+	if (logfile_open(s->shared->log, s->shared->log_file, LOG_LEVEL_INFO) &&
+	    logfile_open(LOG_TARGET_SYSLOG, "", LOG_LEVEL_INFO))
 		return;
 	logfile(id, "%s: %s", s->shared->mountpoint, text);
 	logfile_close();

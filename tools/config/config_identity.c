@@ -1,0 +1,212 @@
+/* The option identity=; config_cluster.h describes its file. */
+#include "tools/config/config_identity.h"
+
+#include "tools/common/words.h"
+#include "tools/config/config_int.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define HEAD_MAX 4096u
+#define REMEMBERED "VERISTORE_IDENTITY_HEAD"
+
+struct identity {
+	uint32_t node; /* 0: a client */
+	struct membership members;
+	bool founded;
+};
+
+/* Returns the cause of a failure, or NULL. */
+static const char *read_head(const char *path, char head[HEAD_MAX])
+{
+	const char *cause = NULL;
+	struct stat st;
+	int fd;
+
+	if (!stat(path, &st) && !S_ISREG(st.st_mode))
+		return "not a regular file";
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0 || read(fd, head, HEAD_MAX - 1) < 0)
+		cause = strerror(errno);
+	if (fd >= 0)
+		close(fd);
+	return cause;
+}
+
+/* NULL unless line begins with the name. */
+static const char *value_of(const char *line, const char *name)
+{
+	return line && !strncmp(line, name, strlen(name)) ? line + strlen(name) : NULL;
+}
+
+/* Returns the cause of a failure, or NULL.  It quotes nothing, since the file holds a key. */
+static const char *parse_head(char *head, struct identity *out)
+{
+	char *rest = NULL, unused[CONFIG_WHY_MAX];
+	const bool is_utf16 = words_is_utf16(head);
+	const char *line = words_next_line(head, &rest), *value;
+	struct config parsed = {0};
+
+	if (is_utf16)
+		return WORDS_UTF16;
+	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
+		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
+		       "'; create it with veristore-admin cert --cluster";
+	line = words_next_line(NULL, &rest);
+	value = value_of(line, "node=");
+	if (value && config_parse_node(value, &parsed, unused))
+		return "its line node= is invalid";
+	out->node = parsed.cluster.node;
+	value = value_of(value ? words_next_line(NULL, &rest) : line, "cluster=");
+	line = words_next_line(NULL, &rest);
+	out->founded = line && !strcmp(line, CONFIG_IDENTITY_FOUNDED);
+	return !value || config_members(value, &out->members, unused)
+		       ? "its line cluster= is missing or invalid"
+		       : NULL;
+}
+
+/* Returns the cause of a failure, or NULL. */
+static const char *apply_to_member(const struct identity *id, struct config_cluster *c)
+{
+	const struct member *self = membership_find(&id->members, id->node);
+
+	if (!id->node)
+		return "it is a client's; give " CONFIG_SCHEME " instead of a data directory";
+	if (c->node && c->node != id->node)
+		return "it belongs to another node than node= names";
+	c->node = id->node;
+	if (c->members.count)
+		return NULL;
+	c->addr_from_identity = self && !*c->addr;
+	if (c->addr_from_identity)
+		memcpy(c->addr, self->addr, sizeof c->addr);
+	if (*c->join)
+		return NULL;
+	/* A sole member has nobody to ask whether its cluster exists, and has grown. */
+	c->must_exist = self && id->members.count == 1;
+	if (c->must_exist || (self && !id->founded)) {
+		c->members = id->members;
+		c->members_from_identity = true;
+		return NULL;
+	}
+	c->contacts.count = 0;
+	for (uint32_t i = 0; i < id->members.count; i++)
+		if (id->members.m[i].id != id->node)
+			c->contacts.m[c->contacts.count++] = id->members.m[i];
+	memcpy(c->join, c->contacts.m[0].addr, sizeof c->join);
+	return NULL;
+}
+
+/* Returns the cause of a failure, or NULL. */
+static const char *apply_head(char *head, struct config_cluster *c, bool is_client,
+			      struct identity *id)
+{
+	const char *cause = parse_head(head, id);
+
+	return cause || is_client ? cause : apply_to_member(id, c);
+}
+
+/* Returns the cause of a failure, or NULL. */
+static const char *load(struct config_cluster *c, bool is_client, struct identity *id)
+{
+	char head[HEAD_MAX] = "";
+	const char *cause = read_head(c->identity, head);
+
+	if (!cause)
+		cause = apply_head(head, c, is_client, id);
+	explicit_bzero(head, sizeof head);
+	return cause;
+}
+
+void config_identity_remember(const struct config *c)
+{
+	char head[HEAD_MAX] = "", *pem;
+
+	if (*c->cluster.identity && !read_head(c->cluster.identity, head) &&
+	    (pem = strstr(head, "-----BEGIN"))) {
+		*pem = 0;
+		(void)setenv(REMEMBERED, head, 1);
+	}
+	explicit_bzero(head, sizeof head);
+}
+
+static bool moves_any(const struct membership *file, const struct membership *founders)
+{
+	for (const struct member *m = founders->m; m < founders->m + founders->count; m++) {
+		const struct member *next = membership_find(file, m->id);
+
+		if (next && strcmp(next->addr, m->addr) != 0)
+			return true;
+	}
+	return false;
+}
+
+const char *config_identity_obstacle(const struct config *running, const char *recorded,
+				     const struct membership *founders)
+{
+	struct config_cluster copy = running->cluster;
+	struct identity id = {0};
+	const struct member *self;
+
+	if (*copy.identity && load(&copy, config_is_client_source(running->source), &id))
+		return "the file of identity= is unreadable, is another node's, or has wrong first "
+		       "lines";
+	self = membership_find(&id.members, id.node);
+	if (running->cluster.addr_from_identity &&
+	    (!self ||
+	     (recorded && strcmp(self->addr, copy.addr) != 0 && strcmp(self->addr, recorded) != 0)))
+		return "the file of identity= gives this node another address, or none";
+	if (running->cluster.members_from_identity && !id.founded &&
+	    moves_any(&id.members, founders))
+		return "the file of identity= gives a running member another address";
+	return NULL;
+}
+
+static void take_seeds(const struct identity *id, struct config_client *c)
+{
+	c->seed_count = 0;
+	for (uint32_t i = 0; i < id->members.count && i < CLIENT_SEEDS_MAX; i++)
+		memcpy(c->seed[c->seed_count++], id->members.m[i].addr, MEMBER_ADDR_MAX);
+}
+
+void config_identity_seeds(const struct config *running, struct config_client *out)
+{
+	const bool source_has_seeds = strcspn(running->source + strlen(CONFIG_SCHEME), "/");
+	struct config_cluster copy = running->cluster;
+	struct identity id = {0};
+
+	*out = running->client;
+	if (!source_has_seeds && !load(&copy, true, &id))
+		take_seeds(&id, out);
+}
+
+enum vs_err config_identity_load(struct config *c, char *why)
+{
+	char *const files[] = {c->cluster.cert, c->cluster.key, c->cluster.ca};
+	const bool is_client = config_is_client_source(c->source);
+	const char *path = c->cluster.identity, *remembered = getenv(REMEMBERED), *cause;
+	struct identity id = {0};
+
+	if (!*path)
+		return VS_OK;
+	cause = load(&c->cluster, is_client, &id);
+	if (cause && remembered) {
+		char head[HEAD_MAX];
+
+		snprintf(head, sizeof head, "%s", remembered);
+		cause = apply_head(head, &c->cluster, is_client, &id);
+	}
+	if (cause)
+		return config_error(why, "cannot use identity=%.200s: %s", path, cause);
+	if (is_client)
+		take_seeds(&id, &c->client);
+	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+		if (!*files[i])
+			memcpy(files[i], path, CONFIG_TLS_MAX);
+	return VS_OK;
+}

@@ -1,0 +1,242 @@
+#include "tools/control/admin_commands.h"
+
+#include "engine/store/store_files.h"
+#include "fs/fuse/mount.h"
+#include "fs/snapshot/restore.h"
+#include "tools/common/logfile.h"
+#include "tools/config/config.h"
+#include "tools/control/serve_access.h"
+#include "tools/control/serve_backup.h"
+#include "tools/control/serve_backup_schedule.h"
+#include "tools/control/serve_cluster.h"
+#include "tools/control/serve_key.h"
+#include "tools/control/serve_object.h"
+#include "tools/control/serve_open_files.h"
+#include "tools/control/serve_remount.h"
+#include "tools/control/serve_restart.h"
+#include "tools/control/serve_snapshot.h"
+#include "tools/control/serve_status.h"
+#include "tools/control/serve_tier.h"
+#include "tools/control/serve_volume.h"
+#include "tools/health/damaged_files.h"
+
+/* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
+
+#define REST_NS_MIN 1000000u /* a shorter sleep takes far longer than requested */
+#define REST_NS_MAX 50000000u
+#define NS_PER_S UINT64_C(1000000000)
+
+struct paced {
+	const struct vs_progress *progress;
+	uint64_t worked_from_ns;
+};
+
+static bool paced_step(void *arg, uint64_t done, uint64_t total)
+{
+	struct paced *p = arg;
+	uint64_t worked = opstats_now_ns() - p->worked_from_ns;
+	struct timespec rest = {0, (long)(worked < REST_NS_MAX ? worked : REST_NS_MAX)};
+
+	if (worked >= REST_NS_MIN) {
+		nanosleep(&rest, NULL);
+		p->worked_from_ns = opstats_now_ns();
+	}
+	return p->progress->step(p->progress->arg, done, total);
+}
+
+/* --- work ------------------------------------------------------------------------------ */
+
+static enum vs_err snapshot(void *arg, struct bytes request, const struct vs_progress *progress,
+			    struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_checkpoint_result r = {0};
+	enum vs_err err;
+
+	(void)request;
+	(void)progress;
+	(void)why;
+	err = store_checkpoint(c->store, &r);
+	if (err)
+		return err;
+	admin_put_number(w, "index", r.index);
+	admin_put_number(w, "duration_ns", r.duration_ns);
+	admin_put_number(w, "written_bytes", r.bytes_written);
+	admin_put_number(w, "freed_bytes", r.bytes_freed);
+	return VS_OK;
+}
+
+static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress *progress,
+		      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_gc_result r = {0};
+	uint64_t dead_bytes = 0;
+	struct paced p = {progress, opstats_now_ns()};
+	struct vs_progress slow = {paced_step, &p};
+	enum vs_err err;
+
+	(void)request;
+	(void)why;
+	err = vfs_restore_sweep(c->fs, progress);
+	if (!err || err == VS_ERR_NOSPC)
+		err = fs_compact(c->fs, &slow, &dead_bytes);
+	if (!err)
+		err = store_gc(c->store, &slow, &r);
+	if (err)
+		return err;
+	admin_put_number(w, "contents", r.contents);
+	admin_put_number(w, "chunks_freed", r.chunks_freed);
+	admin_put_number(w, "freed_bytes", r.bytes_freed + dead_bytes);
+	admin_put_number(w, "segments_cleaned", r.segments_cleaned);
+	admin_put_number(w, "moved_bytes", r.bytes_moved);
+	admin_put_number(w, "leaked_chunks", r.leaked_chunks);
+	return VS_OK;
+}
+
+static enum vs_err scrub(void *arg, struct bytes request, const struct vs_progress *progress,
+			 struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_scrub_result r = {0};
+	struct paced p = {progress, opstats_now_ns()};
+	struct vs_progress slow = {paced_step, &p};
+	struct node *n = replica_node(c->replica);
+	uint64_t id = store_now_ns(c->store);
+	struct damaged_files damaged;
+	enum vs_err err;
+
+	(void)request;
+	if (n)
+		node_scrub(n, id);
+	err = store_scrub(c->store, &slow, &r);
+	if (!err)
+		err = serve_tier_scrub(c, progress, &r, w, why);
+	if (err)
+		return err;
+	if (r.errors)
+		logfile(LOG_ID_DAMAGE, "scrub found %llu damaged pieces; the first: %s",
+			(unsigned long long)r.errors, r.first_error);
+	serve_put_scrub(&r, w);
+	damaged_files_find(c->store, &damaged);
+	damaged_files_put(&damaged, w);
+	return n ? serve_put_scrubs(n, id, &r, progress, w) : VS_OK;
+}
+
+/* --- the state that a command needs --- */
+
+/* A store that is new, joins or is rebuilt is empty at first. */
+static bool is_complete(struct replica *r)
+{
+	struct store_stats stats;
+
+	store_stats(replica_store(r), &stats);
+	return stats.applied_index > 0 && node_is_whole(replica_node(r));
+}
+
+bool admin_commands_is_other_mount(void *arg, uint64_t minor)
+{
+	const struct admin_commands *c = arg;
+	const uint32_t own = c->mount ? mount_minor(c->mount) : 0;
+
+	return c->config->no_mount || (own && own != minor);
+}
+
+enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct node *n = replica_node(c->replica);
+	const uint64_t start_ns = opstats_now_ns();
+	enum vs_err err;
+
+	if (!n || needs == ADMIN_NO_STATE)
+		return VS_OK;
+	if (!c->rebuilds) {
+		*stale = needs == ADMIN_KNOWN_STATE && !node_keeps_up(n) && is_complete(c->replica);
+		if (*stale)
+			return VS_OK;
+		err = replica_barrier(c->replica);
+		/* Only a node that is closing its store gives up well before the timeout. */
+		if (err != VS_ERR_NO_QUORUM ||
+		    opstats_now_ns() - start_ns >= c->config->cluster.timeout_s * NS_PER_S / 2)
+			return err;
+	}
+	snprintf(why, ADMIN_WHY_MAX,
+		 "this node is replacing or closing its store; see veristore-admin health");
+	return VS_ERR_BUSY;
+}
+
+/* clang-format off: one line a command */
+const struct admin_command vs_admin_commands[] = {
+	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
+	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot", .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot_create", .run = serve_snapshot_create, .lengthy = true, .changes = true},
+	{"snapshot_delete", .run = serve_snapshot_delete, .lengthy = true, .changes = true},
+	{"snapshot_restore", .run = serve_snapshot_restore, .lengthy = true, .changes = true},
+	{"snapshot_plan", .run = serve_snapshot_plan, .lengthy = true},
+	{"snapshot_schedule", .run = serve_snapshot_schedule, .lengthy = true},
+	{"snapshot_list", .stream = serve_snapshot_list},
+	{"snapshot_diff", .stream = serve_snapshot_diff},
+	{"volume_create", .run = serve_volume_create, .lengthy = true, .changes = true},
+	{"volume_resize", .run = serve_volume_resize, .lengthy = true, .changes = true},
+	{"volume_delete", .run = serve_volume_delete, .lengthy = true, .changes = true},
+	{"volume_list", .stream = serve_volume_list, .needs = ADMIN_KNOWN_STATE},
+	{"tier_status", .run = serve_tier_status, .lengthy = true, .needs = ADMIN_KNOWN_STATE},
+	{"tier_flush", .run = serve_tier_flush, .lengthy = true},
+	{"tier_warm", .run = serve_tier_warm, .lengthy = true},
+	{"tier_evict", .run = serve_tier_evict, .lengthy = true},
+	{"tier_detach", .run = serve_tier_detach, .lengthy = true, .changes = true},
+	{"tier_take_over", .run = serve_tier_take_over, .lengthy = true, .changes = true},
+	{"tier_backup", .run = serve_tier_backup, .lengthy = true, .changes = true},
+	{"tier_drop_backups", .run = serve_tier_drop_backups, .lengthy = true, .changes = true},
+	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"gc", .run = gc, .lengthy = true, .exclusive = true, .changes = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"scrub", .run = scrub, .lengthy = true, .exclusive = true, .needs = ADMIN_KNOWN_STATE},
+	{"kv_put", .run = serve_kv_put, .changes = true},
+	{"kv_get", .run = serve_kv_get},
+	{"kv_del", .run = serve_kv_del, .changes = true},
+	{"kv_scan", .run = serve_kv_scan},
+	{"kv_size", .run = serve_kv_size, .lengthy = true},
+	{"kv_flush", .run = serve_kv_flush, .lengthy = true},
+	{"kv_bench", .run = serve_kv_bench, .lengthy = true, .exclusive = true, .changes = true},
+	{"object_put", .stream = serve_object_put, .changes = true},
+	{"object_get", .stream = serve_object_get},
+	{"object_head", .run = serve_object_head},
+	{"object_delete", .run = serve_object_delete, .changes = true},
+	{"object_list", .run = serve_object_list},
+	{"bucket_create", .run = serve_bucket_create, .changes = true},
+	{"bucket_delete", .run = serve_bucket_delete, .changes = true},
+	{"key_add", .run = serve_key_create, .changes = true},
+	{"key_add_v3", .run = serve_key_create, .changes = true},
+	{"key_create", .run = serve_key_create, .changes = true},
+	{"key_list", .run = serve_key_list},
+	{"key_delete", .run = serve_key_delete, .lengthy = true, .changes = true},
+	{"backup", .stream = serve_backup,
+	 .no_majority = "this node reaches no majority; see veristore-admin health, or back up "
+			"another node"},
+	{"backup_schedule", .run = serve_backup_schedule, .lengthy = true},
+	{"member", .run = serve_member, .lengthy = true, .changes = true, .needs = ADMIN_NO_STATE},
+	{"client_list", .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
+	{"client_evict", .run = serve_client_evict, .lengthy = true, .changes = true},
+	{"revoke", .run = serve_revoke, .lengthy = true, .changes = true},
+	{"revoke_list", .stream = serve_revoke_list, .needs = ADMIN_KNOWN_STATE},
+	{"transfer", .run = serve_transfer, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"wait", .run = serve_wait, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"rebuild", .run = serve_rebuild, .lengthy = true, .changes = true,
+	 .needs = ADMIN_NO_STATE},
+	{.name = NULL},
+};
+
+const struct admin_command vs_client_commands[] = {
+	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
+	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{.name = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,471 @@
+#include "tools/control/maintenance.h"
+
+#include "engine/base/thread.h"
+#include "engine/pack/pack.h"
+#include "engine/snapshot/snapshots.h"
+#include "engine/store/store_files.h"
+#include "fs/snapshot/restore.h"
+#include "tools/common/logfile.h"
+#include "tools/control/serve_open_files.h"
+#include "tools/health/damaged_files.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#define NS_PER_S UINT64_C(1000000000)
+#define TICK_MS 1000u
+#define SAMPLE_S 60u
+#define DELAY_S 600u  /* a daemon that starts has other things to do */
+#define SAMPLES 61u   /* an hour */
+#define OVERDUE_S 60u /* allows for an election, and for clocks that differ */
+/* A scrub works a fifth of the time. */
+#define REST 4u
+#define REST_MS_MAX 500u
+#define DAMAGE_LOG_S 60u
+#define SAVE_TIMERS_S 600u /* a crash postpones each expiry by at most this */
+
+struct sample {
+	uint64_t mono_ns, avail_bytes;
+};
+
+struct keeper {
+	struct store *store;
+	struct node *node; /* NULL: there are no others */
+	uint32_t scrub_s;
+	uint64_t tried_ns; /* real time of the last try of ours */
+	uint64_t started_ns, timers_saved_ns;
+	uint64_t worked_ns; /* when the scrub last rested */
+	bool full;
+	bool has_seen_tier;
+	bool resume;             /* a scrub was under way when the daemon last stopped */
+	struct replica *replica; /* set before fs */
+	_Atomic(struct fs *) fs;
+	uint64_t snapshots_ns; /* when they were last attended to */
+	enum vs_err schedule_err;
+	uint64_t complete_ns; /* when no scheduled snapshot was missing */
+	_Atomic(const char *) schedule_failure;
+	uint64_t damage_hash, search_ns; /* what the paths were found for; no new search before */
+	uint64_t repaired, corrupt, logged_ns; /* the counts of chunks at the last log line */
+	pthread_t thread;
+	struct mutex lock;
+	struct cond wake;
+	bool stop;                     /* under lock */
+	struct damaged_files damaged;  /* under lock */
+	struct sample sample[SAMPLES]; /* under lock, a ring */
+	uint64_t samples;              /* under lock, taken so far */
+};
+
+static uint64_t mono_ns(void)
+{
+	struct timespec t = {0, 0};
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+/* Sleep, unless it is over; false then. */
+static bool rest(struct keeper *k, uint32_t ms)
+{
+	bool go;
+
+	if (!k->node || node_keeps_up(k->node))
+		expiry_note_service(keyspace_expiry(store_keyspace(k->store)));
+	mutex_lock(&k->lock);
+	if (!k->stop && ms)
+		(void)cond_wait_ms(&k->wake, &k->lock, ms);
+	go = !k->stop;
+	mutex_unlock(&k->lock);
+	return go;
+}
+
+/* --- the tier --- */
+
+static void look_at_tier(struct keeper *k)
+{
+	struct tier_state state;
+
+	if (!k->has_seen_tier && !tier_state_get(k->store, NULL, &state))
+		k->has_seen_tier = state.mode != TIER_NONE;
+	if (k->has_seen_tier && atomic_load(&k->fs) && replica_tier(k->replica))
+		expiry_suspend(keyspace_expiry(store_keyspace(k->store)),
+			       tier_unusable_kinds(replica_tier(k->replica)));
+}
+
+/* --- snapshots --- */
+
+void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs)
+{
+	if (!k)
+		return;
+	k->replica = replica;
+	atomic_store(&k->fs, fs);
+}
+
+/* The leader does it, or if that is read-only the reachable writable node with the lowest id. */
+bool keeper_runs_schedules(const struct keeper *k)
+{
+	struct node_status st;
+	uint32_t chosen = 0;
+
+	if (!replica_may_discard(k->replica))
+		return false;
+	if (!k->node || node_leads(k->node))
+		return true;
+	node_status(k->node, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		if (p->health.faults & NODE_FAULT_READ_ONLY)
+			continue;
+		if (p->id == st.leader)
+			return false;
+		if (!(p->health.faults & NODE_FAULT_UNREACHABLE) && (!chosen || p->id < chosen))
+			chosen = p->id;
+	}
+	return chosen == st.id;
+}
+
+static const char *schedule_error_text(enum vs_err err)
+{
+	return err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err);
+}
+
+static void run_schedule(struct keeper *k)
+{
+	char why[ADMIN_WHY_MAX] = "";
+	bool is_due = false;
+	enum vs_err err = snapshot_schedule_missing(k->store, &is_due);
+
+	/* A schedule that keeps failing must not drop the pages of all mappings every second. */
+	if (!err && is_due && k->schedule_err != VS_ERR_MLINK && k->schedule_err != VS_ERR_NOSPC)
+		err = serve_save_open_files(atomic_load(&k->fs), why);
+	if (!err)
+		err = snapshot_schedule_run(k->store, replica_is_upgraded(k->replica));
+	k->snapshots_ns = mono_ns();
+	if (err && err != k->schedule_err)
+		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
+			*why ? why : schedule_error_text(err));
+	k->schedule_err = err;
+}
+
+/* Cleaning up after a large restore must not hold up the schedule. */
+static bool sweep_step(void *arg, uint64_t done, uint64_t total)
+{
+	struct keeper *k = arg;
+
+	(void)done;
+	(void)total;
+	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
+		look_at_tier(k);
+		if (!keeper_runs_schedules(k))
+			return false;
+		run_schedule(k);
+	}
+	return rest(k, 0);
+}
+
+/* Only the node that runs the schedule knows the error; the others see that it is overdue. */
+static void watch_schedule(struct keeper *k)
+{
+	const char *failure = NULL;
+	bool missing = false;
+
+	if (replica_is_read_only(k->replica) || snapshot_schedule_missing(k->store, &missing) ||
+	    !missing)
+		k->complete_ns = mono_ns();
+	else if (k->schedule_err)
+		failure = schedule_error_text(k->schedule_err);
+	else if (mono_ns() - k->complete_ns >= OVERDUE_S * NS_PER_S)
+		failure = "it is overdue; the leader's log has the cause";
+	atomic_store(&k->schedule_failure, failure);
+}
+
+const char *keeper_schedule_failure(struct keeper *k)
+{
+	return k ? atomic_load(&k->schedule_failure) : NULL;
+}
+
+static void manage_snapshots(struct keeper *k)
+{
+	const struct vs_progress progress = {sweep_step, k};
+	struct fs *fs = atomic_load(&k->fs);
+
+	k->snapshots_ns = mono_ns();
+	if (!fs)
+		return;
+	if (keeper_runs_schedules(k)) {
+		run_schedule(k);
+		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
+	} else {
+		k->schedule_err = VS_OK;
+		(void)!snapshot_schedule_follow(k->store);
+	}
+	watch_schedule(k);
+}
+
+/* --- expiry --- */
+
+/* A failure only keeps things for longer, and a full or bad disk is reported elsewhere. */
+static void save_timers(struct keeper *k, uint32_t after_s)
+{
+	if (mono_ns() - k->timers_saved_ns < after_s * NS_PER_S || !atomic_load(&k->fs) ||
+	    replica_is_read_only(k->replica))
+		return;
+	k->timers_saved_ns = mono_ns();
+	(void)!expiry_save(keyspace_expiry(store_keyspace(k->store)));
+}
+
+static void load_timers(const struct keeper *k)
+{
+	enum vs_err err = expiry_load(keyspace_expiry(store_keyspace(k->store)));
+
+	if (err)
+		logfile(LOG_ID_TIMERS_LOST,
+			"cannot read " EXPIRY_FILE ": %s; retention periods begin again",
+			vs_err_text(err));
+}
+
+/* --- damage --- */
+
+/* A search reads all metadata, so it is repeated only for other chunks or after a scrub. */
+static void name_damaged_files(struct keeper *k)
+{
+	struct chunk_id ids[STORE_DAMAGED_MAX];
+	uint32_t count = store_damaged_chunks(k->store, ids);
+	uint64_t began = mono_ns(), hash = 0;
+	struct damaged_files found;
+	struct store_stats st;
+
+	store_stats(k->store, &st);
+	for (uint32_t i = 0; i < count; i++) {
+		const uint64_t parts[] = {ids[i].index, ids[i].data_off, st.scrub.finished_real_ns};
+
+		hash += checksum_xxh3(parts, sizeof parts);
+	}
+	if (hash == k->damage_hash || began < k->search_ns)
+		return;
+	damaged_files_find(k->store, &found);
+	k->damage_hash = hash;
+	k->search_ns = mono_ns() + (mono_ns() - began) * REST;
+	mutex_lock(&k->lock);
+	k->damaged = found;
+	mutex_unlock(&k->lock);
+}
+
+void keeper_damaged_files(struct keeper *k, struct damaged_files *out)
+{
+	out->len = out->unnamed = 0;
+	if (!k)
+		return;
+	mutex_lock(&k->lock);
+	*out = k->damaged;
+	mutex_unlock(&k->lock);
+}
+
+/* A failing disk can damage many chunks, so there is one line a minute at most. */
+static void log_damaged_chunks(struct keeper *k)
+{
+	struct store_stats st;
+
+	store_stats(k->store, &st);
+	if (st.corrupt_chunks < k->corrupt) /* a scrub has reset it */
+		k->corrupt = 0;
+	if ((st.mended_chunks == k->repaired && st.corrupt_chunks == k->corrupt) ||
+	    (k->logged_ns && mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
+		return;
+	logfile(LOG_ID_DAMAGE,
+		"damaged file data was found: %llu chunks were replaced from another copy, and "
+		"%llu reads failed; check the disk, and run veristore-admin health",
+		(unsigned long long)(st.mended_chunks - k->repaired),
+		(unsigned long long)(st.corrupt_chunks - k->corrupt));
+	k->repaired = st.mended_chunks;
+	k->corrupt = st.corrupt_chunks;
+	k->logged_ns = mono_ns();
+}
+
+/* --- scrub --- */
+
+static bool step(void *arg, uint64_t done, uint64_t total)
+{
+	struct keeper *k = arg;
+	uint64_t worked = mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
+	bool go = rest(k, ms < REST_MS_MAX ? (uint32_t)ms : REST_MS_MAX);
+
+	(void)done;
+	(void)total;
+	/* A scrub may take days. */
+	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S) {
+		look_at_tier(k);
+		manage_snapshots(k);
+		name_damaged_files(k);
+		log_damaged_chunks(k);
+		save_timers(k, SAVE_TIMERS_S);
+	}
+	if (ms)
+		k->worked_ns = mono_ns();
+	return go;
+}
+
+static bool scrub_is_due(const struct keeper *k)
+{
+	struct store_stats st;
+	uint64_t now = store_now_ns(k->store), every = k->scrub_s * NS_PER_S, last;
+	uint64_t delay = every < DELAY_S * NS_PER_S ? every : DELAY_S * NS_PER_S;
+
+	store_stats(k->store, &st);
+	last = st.scrub.finished_real_ns > k->tried_ns ? st.scrub.finished_real_ns : k->tried_ns;
+	/* after a clock was set back last lies ahead: that puts nothing off */
+	return every && mono_ns() - k->started_ns >= delay && (now < last || now - last >= every);
+}
+
+static void scrub_if_due(struct keeper *k)
+{
+	uint64_t wanted = k->node ? node_scrub_wanted(k->node) : 0;
+	struct vs_progress p = {step, k};
+	struct store_scrub_result r = {0};
+	enum vs_err err;
+
+	if (!wanted && !k->resume && !scrub_is_due(k))
+		return;
+	k->worked_ns = mono_ns();
+	if (k->resume && !wanted) {
+		logfile(LOG_ID_SCRUBBED, "resuming the interrupted scrub");
+		err = store_scrub_resume(k->store, &p, &r);
+	} else {
+		err = store_scrub(k->store, &p, &r);
+	}
+	k->resume = false;
+	k->tried_ns = store_now_ns(k->store);
+	if (err == VS_ERR_INTR)
+		return;
+	if (wanted)
+		node_scrub_done(k->node, wanted, err ? 1 : r.errors, r.mended);
+	if (err)
+		logfile(LOG_ID_SCRUBBED, "the scrub could not be done: %s", vs_err_text(err));
+	else if (r.errors)
+		logfile(LOG_ID_DAMAGE, "scrub found %llu damaged pieces; the first: %s",
+			(unsigned long long)r.errors, r.first_error);
+	else
+		logfile(LOG_ID_SCRUBBED,
+			"scrub found nothing wrong in %llu chunks; %llu were replaced from "
+			"another copy",
+			(unsigned long long)r.chunks, (unsigned long long)r.mended);
+}
+
+/* --- space --- */
+
+static void look_at_space(struct keeper *k)
+{
+	struct store_space space;
+	uint64_t now = mono_ns();
+	const struct sample *last;
+
+	if (store_space(k->store, &space))
+		return;
+	if (k->full != !space.avail_bytes) {
+		k->full = !space.avail_bytes;
+		if (k->full)
+			logfile(LOG_ID_FULL,
+				"no space left for writing; delete files or snapshots, or free "
+				"space on the file system of the data directory");
+		else
+			logfile(LOG_ID_ROOM, "space is available for writing again");
+	}
+	mutex_lock(&k->lock);
+	last = &k->sample[(k->samples + SAMPLES - 1) % SAMPLES];
+	if (!k->samples || now - last->mono_ns >= SAMPLE_S * NS_PER_S)
+		k->sample[k->samples++ % SAMPLES] = (struct sample){now, space.avail_bytes};
+	mutex_unlock(&k->lock);
+}
+
+struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
+				      uint64_t to_avail)
+{
+	struct keeper_growth g = {.known = to_ns >= from_ns + SAMPLE_S * NS_PER_S};
+	double lost = (double)from_avail - (double)to_avail;
+	double per_s = g.known ? lost / ((double)(to_ns - from_ns) / 1e9) : 0;
+
+	g.bytes_per_h = (int64_t)(per_s * 3600);
+	if (g.bytes_per_h > 0)
+		g.runway_s = (uint64_t)((double)to_avail / per_s);
+	return g;
+}
+
+void keeper_growth(struct keeper *k, struct keeper_growth *out)
+{
+	struct store_space space;
+	struct sample first = {0};
+	uint64_t samples;
+
+	*out = (struct keeper_growth){.known = false};
+	if (!k || store_space(k->store, &space))
+		return;
+	mutex_lock(&k->lock);
+	samples = k->samples;
+	if (samples)
+		first = k->sample[samples > SAMPLES ? samples % SAMPLES : 0];
+	mutex_unlock(&k->lock);
+	if (samples)
+		*out = keeper_growth_of(first.mono_ns, first.avail_bytes, mono_ns(),
+					space.avail_bytes);
+}
+
+/* --- the thread --- */
+
+static void *keep(void *arg)
+{
+	struct keeper *k = arg;
+
+	/* From here on, a wait for the majority is no age. */
+	expiry_note_service(keyspace_expiry(store_keyspace(k->store)));
+	load_timers(k);
+	do {
+		look_at_space(k);
+		look_at_tier(k);
+		manage_snapshots(k);
+		name_damaged_files(k);
+		log_damaged_chunks(k);
+		save_timers(k, SAVE_TIMERS_S);
+		scrub_if_due(k);
+	} while (rest(k, TICK_MS));
+	save_timers(k, 0);
+	return NULL;
+}
+
+static void free_keeper(struct keeper *k)
+{
+	cond_fini(&k->wake);
+	mutex_fini(&k->lock);
+	free(k);
+}
+
+enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, struct keeper **out)
+{
+	struct keeper *k = calloc(1, sizeof *k);
+
+	if (!k)
+		return VS_ERR_NOMEM;
+	k->store = s;
+	k->node = node;
+	k->scrub_s = scrub_s;
+	k->resume = scrub_s && store_scrub_interrupted(s);
+	k->started_ns = k->timers_saved_ns = k->complete_ns = mono_ns();
+	mutex_init(&k->lock);
+	cond_init(&k->wake);
+	if (pthread_create(&k->thread, NULL, keep, k)) {
+		free_keeper(k);
+		return VS_ERR_NOMEM;
+	}
+	*out = k;
+	return VS_OK;
+}
+
+void keeper_stop(struct keeper *k)
+{
+	if (!k)
+		return;
+	mutex_lock(&k->lock);
+	k->stop = true;
+	cond_signal(&k->wake);
+	mutex_unlock(&k->lock);
+	vs_assert(!pthread_join(k->thread, NULL));
+	free_keeper(k);
+}

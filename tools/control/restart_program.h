@@ -1,0 +1,25 @@
+/*
+ * restart_program: whether the installed program could take the place of the running one.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_RESTART_PROGRAM_H
+#define VS_TOOLS_RESTART_PROGRAM_H
+
+#include "tools/config/config.h"
+
+/* Remember the path that was executed, and the working directory.  Call before that changes. */
+void restart_note_program(void);
+/*
+ * Why it cannot, as a static text; or NULL.  Runs each newly installed file once with --version,
+ * for up to two seconds.
+ */
+const char *restart_check_program(void);
+/*
+ * Have it check what a new worker with these options needs (`veristore --check=worker`).
+ * VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) has its message.
+ */
+enum vs_err VS_MUST_USE restart_run_check(const struct config *c, const char *mountpoint,
+					  const char *options, char *why);
+
+#endif

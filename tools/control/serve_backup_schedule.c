@@ -1,0 +1,328 @@
+#include "tools/control/serve_backup_schedule.h"
+
+#include "engine/object/object_api.h"
+#include "engine/pack/pack.h"
+#include "engine/repository/repository.h"
+#include "tools/common/mountinfo.h"
+#include "tools/control/backup_runner.h"
+#include "tools/s3/client/backup_place.h"
+#include "tools/s3/client/s3.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NS_PER_S UINT64_C(1000000000)
+#define PROBE_MS 10000u
+#define PROBE_PATH BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE
+#define POLL_US 10000u
+
+struct change {
+	struct bytes request;
+	uint64_t now_s;
+	uint64_t number; /* of the last attempt before it */
+	char *why;
+};
+
+static bool has_number(struct bytes request, const char *name, uint32_t *out)
+{
+	struct admin_field f;
+
+	if (admin_find(request, name, ADMIN_NUMBER, &f))
+		return false;
+	*out = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
+	return true;
+}
+
+static bool has_flag(struct bytes request, const char *name)
+{
+	uint32_t value;
+
+	return has_number(request, name, &value) && value;
+}
+
+static bool has_text(struct bytes request, const char *name, char *out, size_t cap)
+{
+	struct admin_field f;
+
+	if (admin_find(request, name, ADMIN_BYTES, &f) || f.bytes.len >= cap)
+		return false;
+	memset(out, 0, cap);
+	memcpy(out, f.bytes.p, f.bytes.len);
+	return true;
+}
+
+static bool has_place(struct bytes request, struct objstore_address *out)
+{
+	*out = (struct objstore_address){.virtual_host = has_flag(request, "virtual_host")};
+	(void)has_text(request, "endpoint", out->endpoint, sizeof out->endpoint);
+	if (has_text(request, "region", out->region, sizeof out->region) && !*out->region)
+		s3_default_region(out->region, sizeof out->region);
+	return has_text(request, "place", out->url, sizeof out->url);
+}
+
+static enum vs_err refuse(char *why, const char *reason)
+{
+	snprintf(why, ADMIN_WHY_MAX, "%s", reason);
+	return VS_ERR_INVAL;
+}
+
+/* --- checking a new place --- */
+
+static bool is_below(const char *path, const char *directory)
+{
+	char real[PATH_MAX];
+
+	return directory && *directory && realpath(directory, real) && mountinfo_below(path, real);
+}
+
+/* VS_ERR_LOOP: it would be lost with the store. */
+static enum vs_err prepare_directory(const struct admin_commands *c, const char *path, bool *is_new,
+				     char *why)
+{
+	char real[PATH_MAX];
+
+	*is_new = !mkdir(path, 0700);
+	if ((!*is_new && errno != EEXIST) || !realpath(path, real)) {
+		snprintf(why, ADMIN_WHY_MAX, "cannot create %.300s: %s", path, strerror(errno));
+		return VS_ERR_INVAL;
+	}
+	return is_below(real, c->data_dir) || (c->mount && is_below(real, c->mountpoint))
+		       ? VS_ERR_LOOP
+		       : VS_OK;
+}
+
+static void remove_directory(const char *path)
+{
+	char folder[OBJSTORE_URL_MAX + sizeof BACKUP_PLACE_FOLDER];
+
+	snprintf(folder, sizeof folder, "%s/" BACKUP_PLACE_FOLDER, path);
+	rmdir(folder);
+	rmdir(path);
+}
+
+struct probe {
+	const struct admin_commands *daemon;
+	const char *url;
+};
+
+/* Whatever the name of the endpoint or mount, a probe in this file system is a file here. */
+static bool is_in_own_store(void *arg)
+{
+	const struct probe *p = arg;
+	char directory[MOUNTINFO_PATH_MAX], path[sizeof directory + sizeof PROBE_PATH];
+	struct object_path found;
+
+	if (backup_place_is_bucket(p->url))
+		snprintf(path, sizeof path, "%s/" PROBE_PATH, p->url + strlen("s3://"));
+	else if (mountinfo_store_path(p->url, directory))
+		snprintf(path, sizeof path, "%s/" PROBE_PATH, directory);
+	else
+		return false;
+	return !replica_barrier(p->daemon->replica) &&
+	       !object_api_find(store_keyspace(p->daemon->store), bytes_text(path), &found) &&
+	       found.id;
+}
+
+static enum vs_err check_place(const struct admin_commands *c, const struct objstore_address *place,
+			       const struct vs_progress *progress, char *why)
+{
+	static const atomic_bool never = false;
+	struct repository r = {.progress = progress};
+	struct tier_state tier;
+	bool is_new = false;
+	enum vs_err err = tier_state_get(c->store, NULL, &tier);
+
+	if (!err && tier.mode != TIER_NONE && mountinfo_below(place->url, tier.address.url) &&
+	    !strcmp(place->endpoint, tier.address.endpoint))
+		err = refuse(why, "the tier uses that prefix; name another bucket or prefix");
+	if (!err && !backup_place_is_bucket(place->url))
+		err = prepare_directory(c, place->url, &is_new, why);
+	if (err && err != VS_ERR_LOOP)
+		return err;
+	if (!err)
+		err = backup_place_open(place, PROBE_MS, &never, &r.objects);
+	if (!err)
+		err = repository_probe(&r, is_in_own_store, &(struct probe){c, place->url});
+	if (err && is_new)
+		remove_directory(place->url);
+	if (err == VS_ERR_LOOP)
+		err = refuse(why,
+			     "backups in the file system itself or in its data directory would "
+			     "be lost with it; name a place on other disks");
+	else if (err)
+		snprintf(why, ADMIN_WHY_MAX, "cannot use %.250s: %s", place->url,
+			 *r.why ? r.why : vs_err_text(err));
+	repository_fini(&r);
+	return err;
+}
+
+/* --- changing the schedule --- */
+
+static void apply_place(const struct change *change, struct backup_schedule *s)
+{
+	struct objstore_address place;
+
+	if (!has_place(change->request, &place))
+		return;
+	if (strcmp(place.url, s->place.url) != 0 ||
+	    strcmp(place.endpoint, s->place.endpoint) != 0) {
+		s->since_s = change->now_s;
+		s->written_s = s->good_s = 0;
+		s->is_running = s->is_plain = false;
+		s->is_requested = true;
+		s->error[0] = 0;
+	}
+	s->place = place;
+}
+
+static enum vs_err apply_counts(const struct change *change, struct backup_schedule *s)
+{
+	bool has_counts = has_number(change->request, "every_s", &s->every_s);
+
+	for (enum backup_period p = 0; p < BACKUP_PERIODS; p++) {
+		has_counts |= has_number(change->request, backup_period_name(p), &s->keep[p]);
+		if (s->keep[p] > BACKUP_KEEP_MAX)
+			return VS_ERR_INVAL;
+	}
+	if (!has_counts && !backup_schedule_interval_s(s)) {
+		s->keep[BACKUP_HOURLY] = 24;
+		s->keep[BACKUP_DAILY] = 7;
+		s->keep[BACKUP_WEEKLY] = 4;
+	}
+	if (!s->keep[BACKUP_EVERY] && !has_flag(change->request, "every_s"))
+		s->every_s = 0;
+	if (!s->every_s != !s->keep[BACKUP_EVERY])
+		return refuse(change->why, "--every and --keep need each other");
+	return backup_schedule_interval_s(s)
+		       ? VS_OK
+		       : refuse(change->why,
+				"all counts would be 0; to stop the backups, use --off");
+}
+
+static enum vs_err apply(void *arg, struct backup_schedule *s)
+{
+	struct change *change = arg;
+
+	change->number = s->number;
+	if (has_flag(change->request, "off")) {
+		backup_schedule_clear(s);
+		return VS_OK;
+	}
+	apply_place(change, s);
+	if (!*s->place.url)
+		return refuse(change->why, "there is no backup schedule; name a directory or an "
+					   "s3:// address for it");
+	if (has_text(change->request, "key_file", s->key_file, sizeof s->key_file))
+		s->is_plain = has_flag(change->request, "plain");
+	s->is_requested |= has_flag(change->request, "now");
+	return apply_counts(change, s);
+}
+
+static enum vs_err begin_change(const struct admin_commands *c, char *why)
+{
+	struct cluster *cluster = replica_cluster(c->replica);
+	char blocker[CLUSTER_FEATURE_WHY_MAX];
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
+
+	if (!err && cluster)
+		err = cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, blocker);
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX, "scheduled backups need the upgrade to be finished: %s",
+		 blocker);
+	return VS_ERR_PERM;
+}
+
+static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
+				const struct vs_progress *progress, char *why)
+{
+	struct backup_schedule s;
+	enum vs_err err;
+
+	while (!(err = backup_schedule_get(keys, &s))) {
+		if (!*s.place.url)
+			return refuse(why, "the schedule was turned off meanwhile");
+		if (s.number > after && !s.is_running)
+			break;
+		if (!progress->step(progress->arg, 0, 0))
+			return VS_ERR_INTR;
+		usleep(POLL_US);
+	}
+	if (err || !*s.error)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX, "the backup to %.200s failed: %s", s.place.url, s.error);
+	return VS_ERR_IO_WRITE;
+}
+
+static enum vs_err change_schedule(const struct admin_commands *c, struct bytes request,
+				   const struct vs_progress *progress, char *why)
+{
+	struct keyspace *keys = store_keyspace(c->store);
+	struct change change = {request, keyspace_agreed_ns(keys) / NS_PER_S, 0, why};
+	struct backup_schedule trial;
+	struct objstore_address place;
+	enum vs_err err = begin_change(c, why);
+
+	/* A refused command must not leave a new directory behind. */
+	if (!err)
+		err = backup_schedule_get(keys, &trial);
+	if (!err)
+		err = apply(&change, &trial);
+	if (!err && has_place(request, &place))
+		err = check_place(c, &place, progress, why);
+	if (!err)
+		err = backup_schedule_change(keys, apply, &change);
+	if (err)
+		return err;
+	backup_runner_wake(c->backups);
+	return has_flag(request, "now") ? await_backup(keys, change.number, progress, why) : VS_OK;
+}
+
+/* --- answering --- */
+
+void serve_put_backup_status(const struct backup_schedule *s, uint64_t now_s, struct writer *w)
+{
+	if (!*s->place.url)
+		return;
+#define PUT(key, value, name, help) admin_put_number(w, key, value);
+	BACKUP_STATISTICS(PUT)
+#undef PUT
+}
+
+static enum vs_err put_schedule(const struct admin_commands *c, struct writer *w)
+{
+	struct keyspace *keys = store_keyspace(c->store);
+	struct backup_schedule s;
+	struct tier_state tier;
+	enum vs_err err = backup_schedule_get(keys, &s);
+
+	if (!err)
+		err = tier_state_get(c->store, NULL, &tier);
+	if (err)
+		return err;
+	admin_put_text(w, "place", s.place.url);
+	admin_put_text(w, "endpoint", s.place.endpoint);
+	admin_put_text(w, "key_file", s.key_file);
+	admin_put_number(w, "encrypted",
+			 *s.key_file || (!s.is_plain && (c->first_key_id || tier.key[0].id)));
+	admin_put_number(w, "every_s", s.every_s);
+	for (enum backup_period p = 0; p < BACKUP_PERIODS; p++)
+		admin_put_number(w, backup_period_name(p), s.keep[p]);
+	admin_put_number(w, "running", s.is_running || s.is_requested);
+	admin_put_text(w, "error", s.error);
+	serve_put_backup_status(&s, keyspace_agreed_ns(keys) / NS_PER_S, w);
+	return VS_OK;
+}
+
+enum vs_err serve_backup_schedule(void *arg, struct bytes request,
+				  const struct vs_progress *progress, struct writer *w, char *why)
+{
+	const enum vs_err err =
+		has_flag(request, "changes") ? change_schedule(arg, request, progress, why) : VS_OK;
+
+	return err ? err : put_schedule(arg, w);
+}

@@ -1,0 +1,170 @@
+#include "tools/control/serve_key.h"
+
+#include "tools/s3/server/buckets.h"
+#include "tools/s3/server/credential.h"
+
+#include <stdio.h>
+
+#define PAGE 8u
+#define GROUPS_TEXT_MAX (11u * GROUPS_MAX + 1)
+
+_Static_assert(PAGE *(CREDENTIAL_BUCKETS_MAX + CREDENTIAL_PREFIXES_MAX + GROUPS_TEXT_MAX + 512) <
+		       ADMIN_PAYLOAD_MAX,
+	       "a page fits a frame");
+
+/* False: it is missing or too long. */
+static bool text_field(struct bytes request, const char *name, char *out, size_t cap)
+{
+	struct admin_field f;
+
+	return !admin_find(request, name, ADMIN_TEXT, &f) &&
+	       (size_t)snprintf(out, cap, "%s", f.text) < cap;
+}
+
+static bool id_field(struct bytes request, const char *name, uint32_t *out)
+{
+	struct admin_field f;
+
+	if (admin_find(request, name, ADMIN_NUMBER, &f) || f.number >= UINT32_MAX)
+		return false;
+	*out = (uint32_t)f.number;
+	return true;
+}
+
+/* A limit that is given must not be lost, so the two fields come together or not at all. */
+static bool take_prefixes_and_groups(struct bytes request, struct credential *key)
+{
+	char list[GROUPS_TEXT_MAX];
+	struct admin_field f;
+	uint64_t gid;
+
+	if (admin_find(request, "prefixes", ADMIN_TEXT, &f))
+		return true;
+	if (!text_field(request, "prefixes", key->prefixes, sizeof key->prefixes) ||
+	    !text_field(request, "groups", list, sizeof list))
+		return false;
+	for (const char *at = list; *at; at += *at == ' ')
+		if (!text_take_number(&at, UINT32_MAX - 1, &gid) ||
+		    !groups_add(&key->groups, (uint32_t)gid))
+			return false;
+	return true;
+}
+
+static void put_key(const struct credential *key, struct writer *w)
+{
+	struct text groups = {0};
+
+	for (uint32_t n = 0; n < key->groups.count; n++)
+		text_printf(&groups, "%s%u", n ? " " : "", key->groups.gid[n]);
+	admin_put_text(w, "access_key", key->id);
+	admin_put_number(w, "uid", key->uid);
+	admin_put_number(w, "gid", key->gid);
+	admin_put_number(w, "umask", key->umask);
+	admin_put_number(w, "read_only", key->read_only);
+	admin_put_number(w, "created_s", key->created_s);
+	admin_put_text(w, "buckets", key->buckets);
+	admin_put_text(w, "prefixes", key->prefixes);
+	admin_put_text(w, "groups", text_string(&groups));
+	admin_put_text(w, "name", key->name);
+	text_fini(&groups);
+}
+
+static void put_reach(struct fs *fs, const struct credential *key, const char *field,
+		      uint32_t access, struct writer *w)
+{
+	struct text names = {0};
+
+	buckets_list_reach(fs, key, access, &names);
+	admin_put_text(w, field, text_string(&names));
+	text_fini(&names);
+}
+
+static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key, char *why)
+{
+	struct cluster *cluster = replica_cluster(replica);
+	struct credential other;
+	enum vs_err err = cluster && credential_needs_version_3(key)
+				  ? cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, why)
+				  : VS_OK;
+
+	if (!err)
+		err = credential_create(replica_keyspace(replica), key);
+	if (err == VS_ERR_TOOBIG)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the buckets, prefixes and groups of a key may take about 4 KiB in all");
+	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other))
+		snprintf(why, ADMIN_WHY_MAX, "key %s already exists with this access key",
+			 other.name);
+	else if (err == VS_ERR_EXIST)
+		snprintf(why, ADMIN_WHY_MAX, "key %s already exists", key->name);
+	return err ? err : replica_sync(replica, replica_last_index(replica));
+}
+
+enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_progress *progress,
+			     struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct credential key = {.umask = CREDENTIAL_UMASK};
+	const bool imports = text_field(request, "access_key", key.id, sizeof key.id);
+	uint32_t read_only;
+	enum vs_err err;
+
+	(void)progress;
+	if (!text_field(request, "name", key.name, sizeof key.name) ||
+	    !text_field(request, "buckets", key.buckets, sizeof key.buckets) ||
+	    !id_field(request, "uid", &key.uid) || !id_field(request, "gid", &key.gid) ||
+	    !id_field(request, "read_only", &read_only) ||
+	    !take_prefixes_and_groups(request, &key) ||
+	    (imports && !text_field(request, "secret_key", key.secret, sizeof key.secret)))
+		return VS_ERR_INVAL;
+	key.read_only = read_only;
+	(void)id_field(request, "umask", &key.umask);
+	err = imports ? VS_OK : credential_generate(&key);
+	if (!err)
+		err = add_key(c->replica, &key, why);
+	if (err)
+		return err;
+	put_key(&key, w);
+	put_reach(c->fs, &key, "reads", VFS_MAY_SEARCH, w);
+	put_reach(c->fs, &key, "writes", VFS_MAY_SEARCH | VFS_MAY_WRITE, w);
+	if (!imports)
+		admin_put_text(w, "secret_key", key.secret);
+	return VS_OK;
+}
+
+enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_progress *progress,
+			   struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct credential key;
+	enum vs_err err =
+		text_field(request, "after", key.name, sizeof key.name) ? VS_OK : VS_ERR_INVAL;
+
+	(void)progress;
+	(void)why;
+	for (uint32_t n = 0; n < PAGE && !err; n++)
+		if (!(err = credential_next(replica_keyspace(c->replica), key.name, &key)))
+			put_key(&key, w);
+	admin_put_number(w, "more", !err);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_progress *progress,
+			     struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	char name[CREDENTIAL_NAME_MAX + 1];
+	enum vs_err err;
+
+	if (!text_field(request, "name", name, sizeof name))
+		return VS_ERR_INVAL;
+	err = credential_delete(replica_keyspace(c->replica), name);
+	if (err == VS_ERR_NOENT)
+		snprintf(why, ADMIN_WHY_MAX, "no key has the name %s; see veristore-admin key list",
+			 name);
+	if (!err)
+		err = replica_sync(c->replica, replica_last_index(c->replica));
+	if (!err && replica_back_up_access(c->replica, progress))
+		admin_put_number(w, "backup_failed", 1);
+	return err;
+}

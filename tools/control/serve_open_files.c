@@ -1,0 +1,42 @@
+#include "tools/control/serve_open_files.h"
+
+#include <stdio.h>
+
+static enum vs_err explain(enum vs_err err, const char *culprit, const char *silence, char *why)
+{
+	if (err == VS_ERR_BUSY && *culprit)
+		snprintf(why, ADMIN_WHY_MAX, "%s %s", culprit, silence);
+	else if (err && *culprit)
+		snprintf(why, ADMIN_WHY_MAX, "%s cannot store its open files: %s", culprit,
+			 vs_err_text(err));
+	else if (err == VS_ERR_TIMEOUT)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the kernel is still writing a mapped file back; try again");
+	return err;
+}
+
+enum vs_err serve_sync(void *arg, struct bytes request, const struct vs_progress *progress,
+		       struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	char culprit[REPLICA_MOUNT_NAME_MAX];
+
+	(void)request;
+	(void)progress;
+	(void)w;
+	return explain(fs_sync_mounts(c->fs, culprit), culprit,
+		       "does not answer, so its open files are not synced; if it is gone for good, "
+		       "use client evict or member remove",
+		       why);
+}
+
+enum vs_err serve_save_open_files(struct fs *fs, char *why)
+{
+	char culprit[REPLICA_MOUNT_NAME_MAX];
+
+	return explain(
+		fs_save_mounts(fs, culprit), culprit,
+		"does not answer, and may have unsaved stores to a mapped file; try again when "
+		"it is back, or has been away for 30 seconds",
+		why);
+}

@@ -1,0 +1,354 @@
+#include "tools/control/serve_volume.h"
+
+#include "consensus/cluster/cluster.h"
+#include "engine/object/object_recover.h"
+#include "engine/volume/volume.h"
+#include "fs/coherence/notify.h"
+#include "fs/ops/volume_use.h"
+#include "tools/common/human.h"
+#include "tools/control/volume_clone.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ATTEMPTS_MAX 4u   /* of a creation that meets another command for the same name */
+#define USE_WAIT_MS 3000u /* a close reaches the daemon and the log a little later */
+#define USE_POLL_MS 100u
+
+struct command {
+	const struct admin_commands *c;
+	struct keyspace *keys;
+	const struct vs_progress *progress;
+	char *why;
+	char name[VOLUME_NAME_MAX + 1];
+};
+
+static enum vs_err refuse(const struct command *m, enum vs_err err, const char *reason)
+{
+	snprintf(m->why, ADMIN_WHY_MAX, "volume '%s' %s", m->name, reason);
+	return err;
+}
+
+static uint64_t number_or(struct bytes request, const char *name, uint64_t otherwise)
+{
+	struct admin_field f;
+
+	return admin_find(request, name, ADMIN_NUMBER, &f) ? otherwise : f.number;
+}
+
+static enum vs_err begin(struct command *m, const struct admin_commands *c, struct bytes request,
+			 const struct vs_progress *progress, char *why)
+{
+	struct admin_field name;
+	const char *problem = volume_name_problem(
+		admin_find(request, "name", ADMIN_TEXT, &name) ? "" : name.text);
+
+	*m = (struct command){c, replica_keyspace(c->replica), progress, why, ""};
+	if (problem) {
+		snprintf(why, ADMIN_WHY_MAX, "invalid volume name: %s", problem);
+		return VS_ERR_INVAL;
+	}
+	memcpy(m->name, name.text, strlen(name.text));
+	return c->read_only ? VS_ERR_ROFS : VS_OK;
+}
+
+static enum vs_err find(const struct command *m, struct volume *out)
+{
+	const enum vs_err err = volume_find(m->keys, m->name, out);
+
+	return err == VS_ERR_NOENT
+		       ? refuse(m, err, "does not exist; see veristore-admin volume list")
+		       : err;
+}
+
+static enum vs_err put_row(struct keyspace *keys, const struct volume *v, struct writer *w)
+{
+	static const char *const states[] = {[VOLUME_CREATING] = "creating",
+					     [VOLUME_READY] = "ready",
+					     [VOLUME_DELETING] = "deleting"};
+	struct volume_usage used;
+	const enum vs_err err = volume_get_usage(keys, v->id, &used);
+
+	if (err)
+		return err;
+	admin_put_text(w, "name", v->name);
+	admin_put_text(w, "state", states[v->state]);
+	admin_put_number(w, "size_bytes", v->limit.bytes);
+	admin_put_number(w, "used_bytes", used.bytes);
+	admin_put_number(w, "files", used.files);
+	if (v->limit.files != UINT64_MAX)
+		admin_put_number(w, "max_files", v->limit.files);
+	admin_put_number(w, "created_ns", v->created_ns);
+	return VS_OK;
+}
+
+/* Make t, which may change the volume's name in the root, durable.  It finishes t. */
+static enum vs_err commit(const struct command *m, struct txn *t, uint64_t id, enum vs_err err)
+{
+	struct txn_result result;
+
+	if (!err)
+		err = replica_propose(m->c->replica, t, &result);
+	txn_fini(t);
+	if (err)
+		return err;
+	vfs_changed(m->c->fs, OBJECT_ROOT, bytes_text(m->name), id);
+	return replica_sync(m->c->replica, result.index);
+}
+
+/* VS_ERR_COND: its record has changed. */
+static enum vs_err destroy(const struct command *m, struct volume *v)
+{
+	enum vs_err err = VS_OK;
+	struct txn t;
+
+	if (v->state != VOLUME_DELETING) {
+		txn_init(&t);
+		err = commit(m, &t, v->id,
+			     volume_txn_retire(m->keys, &t, v, (int64_t)keyspace_now_ns(m->keys)));
+	}
+	if (err)
+		return err;
+	v->state = VOLUME_DELETING;
+	err = volume_purge(m->keys, v, m->progress);
+	replica_kick(m->c->replica);
+	return err;
+}
+
+/* --- create --- */
+
+static enum vs_err require_upgrade(const struct command *m)
+{
+	struct cluster *cluster = replica_cluster(m->c->replica);
+	char blocker[CLUSTER_FEATURE_WHY_MAX];
+	const enum vs_err err =
+		cluster ? cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, blocker) : VS_OK;
+
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(m->why, ADMIN_WHY_MAX, "volumes need the upgrade to be finished: %s", blocker);
+	return VS_ERR_PERM;
+}
+
+/* An empty volume gets a directory that belongs to the owner of the root. */
+static enum vs_err publish(const struct command *m, struct volume *v)
+{
+	const int64_t now = (int64_t)keyspace_now_ns(m->keys);
+	struct object root, dir = {.mode = S_IFDIR | 0755, .nlink = 2, .parent = OBJECT_ROOT};
+	struct object_raw raw;
+	uint64_t cookie;
+	struct txn t;
+	enum vs_err err = object_get(m->keys, OBJECT_ROOT, &raw, &root);
+
+	if (!err)
+		err = keyspace_new_ids(m->keys, 1, &cookie);
+	if (err)
+		return err;
+	dir.uid = root.uid;
+	dir.gid = root.gid;
+	dir.atime_ns = dir.mtime_ns = dir.ctime_ns = dir.btime_ns = now;
+	txn_init(&t);
+	volume_txn_publish(&t, v, v->origin ? NULL : &dir, cookie, now);
+	err = commit(m, &t, 0, VS_OK);
+	if (!err)
+		v->state = VOLUME_READY;
+	return err;
+}
+
+static bool is_same(const struct volume *a, const struct volume *b)
+{
+	return a->limit.bytes == b->limit.bytes && a->limit.files == b->limit.files &&
+	       a->origin == b->origin;
+}
+
+/* Finish a volume in creation, or else remove it.  One that has changed is left as it is. */
+static enum vs_err complete(const struct command *m, struct volume *v, struct volume_clone *clone)
+{
+	enum vs_err err = v->origin ? volume_clone_copy(clone, v->id, m->progress) : VS_OK;
+	struct command quiet = *m;
+
+	if (!err)
+		err = publish(m, v);
+	quiet.progress = NULL;
+	if (err && err != VS_ERR_NO_QUORUM)
+		(void)!destroy(&quiet, v);
+	if (err == VS_ERR_DQUOT)
+		return refuse(m, err, "would be too small for the files of its source");
+	return err == VS_ERR_STALE
+		       ? refuse(m, err, "or the snapshot of its source was deleted meanwhile")
+		       : err;
+}
+
+/* *v is what is wanted, and becomes the volume.  VS_ERR_COND: try again. */
+static enum vs_err try_create(const struct command *m, struct bytes from, struct volume *v,
+			      bool *is_new)
+{
+	struct volume_clone clone = {.c = m->c, .name = m->name};
+	struct volume old;
+	enum vs_err err = volume_find(m->keys, m->name, &old);
+
+	*is_new = err || old.state != VOLUME_READY;
+	if (!*is_new && !is_same(&old, v))
+		return refuse(m, VS_ERR_EXIST,
+			      old.origin != v->origin ? "already exists, with another source"
+						      : "already exists, with other limits; see "
+							"veristore-admin volume resize");
+	/* Another node may be creating the same empty volume just now. */
+	if (!*is_new || (!err && old.state == VOLUME_CREATING && !old.origin && is_same(&old, v))) {
+		*v = old;
+		return *is_new ? complete(m, v, &clone) : VS_OK;
+	}
+	if (err != VS_ERR_NOENT && (err || (err = destroy(m, &old))))
+		return err;
+	err = from.len ? volume_clone_open(&clone, from, m->why)
+		       : volume_clone_forget(m->c, m->name);
+	if (!err)
+		err = volume_begin(m->c->store, v);
+	if (!err)
+		err = complete(m, v, &clone);
+	volume_clone_close(&clone);
+	if (err == VS_ERR_NOTEMPTY)
+		return refuse(
+			m, VS_ERR_EXIST,
+			"cannot be created: the root directory has a file or directory of that "
+			"name; rename it, and name it with --from to keep its files");
+	return err == VS_ERR_EXIST ? VS_ERR_COND : err;
+}
+
+static enum vs_err read_limits(const struct command *m, struct bytes request,
+			       struct volume_usage *limit)
+{
+	limit->bytes = number_or(request, "size_bytes", limit->bytes);
+	limit->files = number_or(request, "max_files", limit->files);
+	return limit->bytes < VOLUME_SIZE_MIN || limit->bytes > VOLUME_SIZE_MAX || !limit->files
+		       ? refuse(m, VS_ERR_INVAL, "needs a size of at least 1M, and room for a file")
+		       : VS_OK;
+}
+
+enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
+{
+	struct volume wanted = {.limit.files = UINT64_MAX}, v;
+	struct admin_field from;
+	struct command m;
+	bool is_new = false;
+	uint32_t attempts = 0;
+	enum vs_err err = begin(&m, arg, request, progress, why);
+
+	if (!err)
+		err = read_limits(&m, request, &wanted.limit);
+	if (!err)
+		err = require_upgrade(&m);
+	if (err)
+		return err;
+	if (admin_find(request, "from", ADMIN_BYTES, &from))
+		from.bytes = bytes_text("");
+	memcpy(wanted.name, m.name, sizeof wanted.name);
+	wanted.origin = from.bytes.len ? checksum_xxh3(from.bytes.p, from.bytes.len) | 1 : 0;
+	do {
+		v = wanted;
+		err = try_create(&m, from.bytes, &v, &is_new);
+	} while (err == VS_ERR_COND && ++attempts < ATTEMPTS_MAX);
+	if (err == VS_ERR_COND)
+		return refuse(&m, VS_ERR_BUSY, "is being changed by another command; try again");
+	admin_put_number(w, "changed", is_new);
+	return err ? err : put_row(m.keys, &v, w);
+}
+
+/* --- resize and delete --- */
+
+enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
+{
+	char reason[160], size[HUMAN_MAX];
+	struct volume_usage used;
+	struct command m;
+	struct volume v = {0};
+	enum vs_err err = begin(&m, arg, request, progress, why);
+
+	if (!err)
+		err = find(&m, &v);
+	if (!err)
+		err = read_limits(&m, request, &v.limit);
+	if (err)
+		return err;
+	err = volume_resize(m.keys, v.id, v.limit);
+	if (err == VS_ERR_NOENT)
+		return refuse(&m, err, "is being created or deleted");
+	if (err != VS_ERR_DQUOT || (err = volume_get_usage(m.keys, v.id, &used)))
+		return err ? err : put_row(m.keys, &v, w);
+	snprintf(reason, sizeof reason,
+		 "uses %s and has %" PRIu64 " files; its limits cannot be lower than that",
+		 human_bytes(used.bytes, size), used.files);
+	return refuse(&m, VS_ERR_DQUOT, reason);
+}
+
+static enum vs_err require_unused(const struct command *m, uint64_t volume)
+{
+	char path[FS_PATH_TEXT_MAX], reason[FS_PATH_TEXT_MAX + 64];
+	uint64_t file;
+
+	for (uint32_t ms = 0; ms < USE_WAIT_MS; ms += USE_POLL_MS) {
+		const enum vs_err err = volume_find_use(m->c->fs, volume, &file);
+
+		if (err || !file)
+			return err;
+		usleep(USE_POLL_MS * 1000);
+	}
+	object_describe_file(m->keys, file, 0, path, sizeof path);
+	snprintf(reason, sizeof reason, "is in use: a program has %s open", path);
+	return refuse(m, VS_ERR_BUSY, reason);
+}
+
+enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
+{
+	struct command m;
+	struct volume v = {0};
+	enum vs_err err = begin(&m, arg, request, progress, why);
+
+	if (!err)
+		err = find(&m, &v);
+	if (!err && v.state == VOLUME_READY)
+		err = require_unused(&m, v.id);
+	if (!err)
+		err = volume_clone_forget(m.c, m.name);
+	if (!err)
+		err = destroy(&m, &v);
+	if (err == VS_ERR_COND)
+		return refuse(&m, VS_ERR_BUSY, "is being changed by another command; try again");
+	admin_put_text(w, "name", m.name);
+	return err;
+}
+
+/* --- list --- */
+
+struct listing {
+	struct keyspace *keys;
+	struct admin_stream *stream;
+};
+
+static enum vs_err send_row(void *arg, const struct volume *v)
+{
+	const struct listing *l = arg;
+	uint8_t buf[512];
+	struct writer row = writer_of(buf, sizeof buf);
+	const enum vs_err err = put_row(l->keys, v, &row);
+
+	return err ? err : admin_stream_send(l->stream, bytes_of(buf, row.len));
+}
+
+enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stream *s,
+			      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct listing l = {store_keyspace(c->store), s};
+	const enum vs_err err = admin_stream_begin(s, 0);
+
+	(void)request;
+	(void)w;
+	(void)why;
+	return err ? err : volume_each(l.keys, send_row, &l);
+}
