@@ -243,15 +243,23 @@ const char *frame_verdict_text(enum frame_verdict v)
 	return v < FRAME_VERDICTS ? text[v] : "?";
 }
 
-void frame_preface_encode(void *header, bool wants_echo)
+static void encode_preface(uint8_t *h, uint8_t protocol, uint8_t flags)
 {
-	uint8_t *h = header;
-
 	memset(h, 0, FRAME_HEADER_LEN);
 	put_le32(h, MAGIC_HELLO);
-	h[PROTOCOL_MIN_OFF] = h[PROTOCOL_MAX_OFF] = FRAME_CLIENT_PROTOCOL;
-	h[CLIENT_FLAGS_OFF] = wants_echo ? CLIENT_ECHO : 0;
+	h[PROTOCOL_MIN_OFF] = h[PROTOCOL_MAX_OFF] = protocol;
+	h[CLIENT_FLAGS_OFF] = flags;
 	header_seal(h, 0, checksum_crc32c(NULL, 0));
+}
+
+void frame_preface_encode(void *header, bool wants_echo)
+{
+	encode_preface(header, FRAME_CLIENT_PROTOCOL, wants_echo ? CLIENT_ECHO : 0);
+}
+
+void frame_admin_preface_encode(void *header)
+{
+	encode_preface(header, FRAME_ADMIN_PROTOCOL, 0);
 }
 
 bool frame_is_preface(const void *header)
@@ -260,6 +268,11 @@ bool frame_is_preface(const void *header)
 
 	return get_le32(h) == MAGIC_HELLO && header_ok(h) && !get_le32(h + BODY_LEN_OFF) &&
 	       h[PROTOCOL_MIN_OFF] >= FRAME_CLIENT_PROTOCOL;
+}
+
+bool frame_preface_is_admin(const void *header)
+{
+	return ((const uint8_t *)header)[PROTOCOL_MIN_OFF] == FRAME_ADMIN_PROTOCOL;
 }
 
 bool frame_preface_is_supported(const void *header)
@@ -317,6 +330,11 @@ const char *frame_client_verdict_text(enum frame_client_verdict v)
 			"the member requires TLS; give the client tls-cert, tls-key and tls-ca",
 		[FRAME_CLIENT_REVOKED] = "the client's certificate is revoked",
 		[FRAME_CLIENT_STANDBY] = "it is a standby, and serves no clients",
+		[FRAME_CLIENT_MAY_NOT_MOUNT] = "the certificate's role does not allow mounting; "
+					       "use one from cert --client",
+		[FRAME_CLIENT_MAY_NOT_ADMINISTER] =
+			("the certificate's role does not allow administration; "
+			 "use one from cert --admin or cert --provisioner"),
 	};
 
 	return v < FRAME_CLIENT_VERDICTS ? text[v] : "?";

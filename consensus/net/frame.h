@@ -28,6 +28,8 @@
  *     8 u64 cluster       16 u32 from       20 zero ...  80 to 95 as above
  * If byte 5 of both has flag 1, the client then sends SOCKET_PACKET_BYTES zeros, and gets as many.
  * That tests a link with full packets where TLS cannot pad them.  Other flags are ignored.
+ * A preface with protocol 129 asks for administration.  It gets the same answer, and admin frames
+ * follow (tools/control/wire/admin_proto.h).
  *
  * A probe is a hello whose `to` is its `from`.  Every release refuses it before it has any effect,
  * and answers with its own hello.
@@ -53,6 +55,7 @@
 #define FRAME_PROTOCOL_MIN 3u
 #define FRAME_PROTOCOL_MAX 3u
 #define FRAME_CLIENT_PROTOCOL 128u
+#define FRAME_ADMIN_PROTOCOL 129u
 #define FRAME_INCARNATIONS 4u
 
 enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
@@ -89,6 +92,8 @@ enum frame_client_verdict {
 	FRAME_CLIENT_NEEDS_TLS,
 	FRAME_CLIENT_REVOKED,
 	FRAME_CLIENT_STANDBY,
+	FRAME_CLIENT_MAY_NOT_MOUNT,
+	FRAME_CLIENT_MAY_NOT_ADMINISTER,
 	FRAME_CLIENT_VERDICTS,
 };
 
@@ -153,7 +158,9 @@ const char *frame_verdict_text(enum frame_verdict v);
 
 /* Each of these takes or fills FRAME_HEADER_LEN bytes. */
 void frame_preface_encode(void *header, bool wants_echo);
+void frame_admin_preface_encode(void *header);
 bool frame_is_preface(const void *header);
+bool frame_preface_is_admin(const void *header);
 bool frame_preface_is_supported(const void *header);
 bool frame_preface_wants_echo(const void *header);
 void frame_client_answer_encode(const struct frame_client_answer *a, void *header);

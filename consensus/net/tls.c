@@ -1,6 +1,7 @@
 #include "consensus/net/tls.h"
 
 #include "consensus/net/tls_credentials.h"
+#include "consensus/net/tls_role.h"
 #include "engine/base/thread.h"
 
 #include <errno.h>

@@ -34,12 +34,32 @@ struct tls_session; /* one connection */
 #define TLS_CLIENT_UNIT "veristore-client"
 #define TLS_READ_ONLY_UNIT TLS_CLIENT_UNIT "-read-only"
 
-/* From the most rights to the fewest. */
-enum tls_role { TLS_MEMBER, TLS_CLIENT, TLS_READ_ONLY_CLIENT };
+/* tls_role.h says how a certificate states it. */
+enum tls_role {
+	/* These may mount.  From the most rights to the fewest: */
+	TLS_MEMBER,
+	TLS_CLIENT,
+	TLS_READ_ONLY_CLIENT,
+	/* These may only send admin requests. */
+	TLS_ADMIN,
+	TLS_PROVISIONER,
+	TLS_NO_ROLE, /* one that this release cannot read; it allows nothing */
+};
+
+static inline bool tls_role_mounts(enum tls_role role)
+{
+	return role <= TLS_READ_ONLY_CLIENT;
+}
+
+static inline bool tls_role_administers(enum tls_role role)
+{
+	return role == TLS_ADMIN || role == TLS_PROVISIONER;
+}
 
 /* What a certificate says about its holder. */
 struct tls_identity {
 	enum tls_role role;
+	uint64_t volume;         /* that a client is confined to; 0: none */
 	char name[TLS_NAME_MAX]; /* the subject's user id, or else its common name; UTF-8 */
 	/* SHA-256 of the public key (RFC 7469), so a renewal that keeps the key keeps this too. */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN];

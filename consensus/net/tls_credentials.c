@@ -1,9 +1,9 @@
 #include "consensus/net/tls_credentials.h"
 
+#include "consensus/net/tls_role.h"
 #include "engine/base/bytes.h"
 #include "engine/base/checksum.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -211,54 +211,6 @@ EVP_PKEY *tls_read_key(BIO *pem, const char **why)
 	return key;
 }
 
-/* X.509 ignores case and leading spaces, and CA templates change separators.  Returns the length.
- */
-static size_t normalize_unit(unsigned char *text, size_t len)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < len; i++)
-		if (kept || text[i] != ' ')
-			text[kept++] = text[i] == ' ' || text[i] == '_'
-					       ? '-'
-					       : (unsigned char)tolower(text[i]);
-	return kept;
-}
-
-/* A unit that cannot be read, or names an unknown kind of client, gives the fewest rights. */
-static enum tls_role role_of_unit(const X509_NAME_ENTRY *unit)
-{
-	const size_t prefix_len = strlen(TLS_CLIENT_UNIT);
-	enum tls_role role = TLS_READ_ONLY_CLIENT;
-	unsigned char *text = NULL;
-	const int raw_len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(unit));
-	size_t len;
-
-	if (raw_len < 0)
-		return role;
-	len = normalize_unit(text, (size_t)raw_len);
-	if (len < prefix_len || memcmp(text, TLS_CLIENT_UNIT, prefix_len) != 0)
-		role = TLS_MEMBER;
-	else if (len == prefix_len)
-		role = TLS_CLIENT;
-	OPENSSL_free(text);
-	return role;
-}
-
-enum tls_role tls_role_of(const X509 *cert)
-{
-	const X509_NAME *subject = X509_get_subject_name(cert);
-	enum tls_role role = TLS_MEMBER;
-	int i = -1;
-
-	while ((i = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, i)) >= 0) {
-		const enum tls_role unit = role_of_unit(X509_NAME_get_entry(subject, i));
-
-		role = unit > role ? unit : role;
-	}
-	return role;
-}
-
 /* False: the subject has no such attribute.  A long value is cut between two characters. */
 static bool subject_text(const X509 *cert, int nid, char out[TLS_NAME_MAX])
 {
@@ -284,6 +236,7 @@ bool tls_identify(const X509 *cert, struct tls_identity *out)
 	bool ok;
 
 	*out = (struct tls_identity){.role = tls_role_of(cert),
+				     .volume = tls_volume_of(cert),
 				     .expires_at = tls_unix_time(X509_get0_notAfter(cert))};
 	out->issued_by = tls_unix_time(X509_get0_notBefore(cert)) + TLS_BACKDATE_DAYS * TLS_DAY_S;
 	if (!subject_text(cert, NID_userId, out->name))
@@ -369,7 +322,8 @@ static int ignore_dates(int ok, X509_STORE_CTX *verify)
 {
 	int error = X509_STORE_CTX_get_error(verify);
 
-	return ok || error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
+	return tls_role_verify(ok, verify) || error == X509_V_ERR_CERT_HAS_EXPIRED ||
+	       error == X509_V_ERR_CERT_NOT_YET_VALID;
 }
 
 static void narrow_validity(struct tls_credentials *c, const X509 *cert, bool is_ca)
@@ -659,7 +613,7 @@ static SSL_CTX *new_context(void)
 		SSL_CTX_free(ctx);
 		return NULL;
 	}
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, tls_role_verify);
 	/* An intermediate CA is trusted by itself: its root would admit all that the root has
 	 * signed. */
 	X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);

@@ -66,7 +66,6 @@ int64_t tls_peer_expiry(const SSL *ssl);
 /* Whether a CA of ctx has issued the first certificate, dates aside. */
 bool tls_is_issued_by_trusted(SSL_CTX *ctx, STACK_OF(X509) * chain);
 
-enum tls_role tls_role_of(const X509 *cert);
 /* False: out of memory. */
 bool tls_identify(const X509 *cert, struct tls_identity *out);
 

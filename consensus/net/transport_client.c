@@ -49,6 +49,8 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 		return "was refused: this node is near its limit of open files";
 	if (transport_is_revoked(t, s->tls))
 		verdict = FRAME_CLIENT_REVOKED;
+	else if (!tls_role_mounts(identity.role) || identity.volume)
+		verdict = FRAME_CLIENT_MAY_NOT_MOUNT;
 	else if (t->config.client && frame_preface_is_supported(preface))
 		verdict = t->config.admit_client(t->config.arg, peer);
 	if (!send_answer(t, s, verdict, !verdict && frame_preface_wants_echo(preface)))

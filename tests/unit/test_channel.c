@@ -3,10 +3,12 @@
  * told, and that bytes flow both ways at once.
  */
 #include "consensus/net/channel_tcp.h"
+#include "consensus/net/tls_role.h"
 #include "consensus/wire/wire.h"
 #include "tests/unit/test_tls_util.h"
 
 #define CLIENT_USAGE "extendedKeyUsage=clientAuth"
+#define ROLE(text) TLS_ROLE_OID "=critical,ASN1:UTF8String:" text
 #define STREAM_BYTES (16u << 20) /* more than the sockets hold */
 #define ATTEMPTS 30u
 #define CROWD 300u
@@ -23,6 +25,14 @@ static int group_setup(void **state)
 	issue("future", "/OU=veristore-client-x/OU=veristore-client/CN=host", CLIENT_USAGE, "ca");
 	issue("foreign", "/OU=veristore-client/UID=laptop", CLIENT_USAGE, "other");
 	issue("posing", "/OU=veristore-client/CN=node-1", "subjectAltName=DNS:node-1", "ca");
+	issue("admin", "/UID=ann", ROLE("admin"), "ca");
+	issue("provisioner", "/OU=veristore-client/UID=csi", ROLE("provisioner"), "ca");
+	issue("confined", "/OU=veristore-client/UID=web", ROLE("volume:65536"), "ca");
+	issue("no-volume", "/OU=veristore-client/UID=web", ROLE("volume:0"), "ca");
+	issue("new-role", "/OU=veristore-client/UID=web", ROLE("auditor"), "ca");
+	issue("lax", "/OU=veristore-client/UID=web", TLS_ROLE_OID "=ASN1:UTF8String:admin", "ca");
+	issue("strange", "/UID=ann", ROLE("admin") "' -addext '2.25.1=critical,ASN1:NULL", "ca");
+	issue("admin-node", "/CN=node-1", ROLE("admin"), "ca");
 	run("cp laptop.key expired.key && openssl x509 -req -in laptop.csr -days 0 -CA ca.crt "
 	    "-CAkey ca.key -out expired.crt && sleep 1"); /* it is valid during its last second */
 	return 0;
@@ -143,6 +153,14 @@ static void each_refusal_names_its_cause(void **state)
 		{"one", NULL, 0, VS_ERR_CONFIG, "the member requires TLS", "does not use TLS"},
 		{NULL, "laptop", 0, VS_ERR_ACCES, "does not use TLS", "has no certificate"},
 		{"posing", "laptop", 0, VS_ERR_ACCES, "a client's certificate", ""},
+		{"one", "admin", 0, VS_ERR_CONFIG, "does not allow mounting", "client ann"},
+		{"one", "provisioner", 0, VS_ERR_CONFIG, "does not allow mounting", "client csi"},
+		{"one", "confined", 0, VS_ERR_CONFIG, "does not allow mounting", "client web"},
+		{"one", "lax", 0, VS_ERR_CONFIG, "does not allow mounting", "client web"},
+		{"one", "no-volume", 0, VS_ERR_ACCES, "TLS handshake", "unhandled critical"},
+		{"one", "new-role", 0, VS_ERR_ACCES, "TLS handshake", "unhandled critical"},
+		{"one", "strange", 0, VS_ERR_ACCES, "TLS handshake", "unhandled critical"},
+		{"admin-node", "laptop", 0, VS_ERR_ACCES, "a client's certificate", ""},
 		{"two", "laptop", 0, VS_ERR_ACCES, "neither node-1 nor 127.0.0.1", ""},
 	};
 

@@ -252,7 +252,8 @@ static bool ca_works(const struct issuer *is)
 {
 	char name[] = "a test certificate";
 	EVP_PKEY *key = EVP_EC_gen("P-256");
-	X509 *cert = key ? certificate_new_client("test", false, key, is->ca, is->ca_key, 1) : NULL;
+	X509 *cert = key ? certificate_new_client("test", TLS_CLIENT, 0, key, is->ca, is->ca_key, 1)
+			 : NULL;
 	bool ok = cert ? works(is, name, key, cert) : cert_fail_crypto(&is->dir, CA_CERT);
 
 	X509_free(cert);
@@ -578,8 +579,9 @@ static bool issue(struct issuer *is, const struct holder *h)
 	key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, old_key);
 	if (!key)
 		return new_key ? cert_fail_crypto(&is->dir, key_name) : false;
-	cert = h->client ? certificate_new_client(h->client, is->read_only, key, is->ca, is->ca_key,
-						  is->days)
+	cert = h->client ? certificate_new_client(h->client,
+						  is->read_only ? TLS_READ_ONLY_CLIENT : TLS_CLIENT,
+						  0, key, is->ca, is->ca_key, is->days)
 			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
 	ok = (cert || cert_fail_crypto(&is->dir, name)) && works(is, name, key, cert) &&
 	     ((!new_key && cert_exists(&is->dir, key_name)) ||

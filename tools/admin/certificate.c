@@ -1,6 +1,6 @@
 #include "tools/admin/certificate.h"
 
-#include "consensus/net/tls.h"
+#include "consensus/net/tls_role.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -118,14 +118,13 @@ X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_ke
 	return NULL;
 }
 
-X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X509 *ca,
-			     EVP_PKEY *ca_key, uint32_t days)
+X509 *certificate_new_client(const char *name, enum tls_role role, uint64_t volume, EVP_PKEY *key,
+			     X509 *ca, EVP_PKEY *ca_key, uint32_t days)
 {
-	const char *unit = read_only ? TLS_READ_ONLY_UNIT : TLS_CLIENT_UNIT;
 	X509 *cert = X509_new();
 
-	if (cert && set_subject(cert, NID_organizationalUnitName, unit, key) &&
-	    add_to_subject(cert, NID_userId, name) &&
+	if (cert && tls_role_assign(cert, role, volume) &&
+	    set_subject(cert, NID_userId, name, key) &&
 	    sign_leaf(cert, "clientAuth", ca, ca_key, days))
 		return cert;
 	X509_free(cert);

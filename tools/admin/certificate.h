@@ -8,6 +8,8 @@
 #ifndef VS_TOOLS_CERTIFICATE_H
 #define VS_TOOLS_CERTIFICATE_H
 
+#include "consensus/net/tls.h"
+
 #include <openssl/x509.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -19,11 +21,12 @@ bool certificate_renew_ca(X509 *ca, EVP_PKEY *key, uint32_t days);
 /* A client and server certificate for the name "node-ID". */
 X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days);
 /*
- * A certificate for a client.  Members of every release look for a node's name in the common name
- * and the alternative names; this has neither, and cannot authenticate a server.
+ * A certificate for any role but a member's; volume confines a client, or is 0.  Members of every
+ * release look for a node's name in the common name and the alternative names; this has neither,
+ * and cannot authenticate a server.
  */
-X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X509 *ca,
-			     EVP_PKEY *ca_key, uint32_t days);
+X509 *certificate_new_client(const char *name, enum tls_role role, uint64_t volume, EVP_PKEY *key,
+			     X509 *ca, EVP_PKEY *ca_key, uint32_t days);
 /* Whether the text is an IP address or a DNS name, which may begin with "*.". */
 bool certificate_is_host(const char *text);
 /* A server certificate for these hosts.  The list ends with NULL. */
