@@ -13,6 +13,8 @@
 
 _Static_assert(CHANNEL_WHY_MAX >= TLS_WHY_MAX, "one buffer serves both");
 
+enum purpose { TO_MOUNT, TO_ADMINISTER };
+
 struct dialer {
 	struct tls *tls; /* NULL: plain */
 	bool insecure;
@@ -79,8 +81,10 @@ static enum vs_err explain_verdict(enum frame_client_verdict verdict, char why[C
 	case FRAME_CLIENT_WELCOME:
 		return VS_OK;
 	case FRAME_CLIENT_NOT_READY:
+	case FRAME_CLIENT_CROWDED:
 		return fail(VS_ERR_BUSY, text, why);
 	case FRAME_CLIENT_REVOKED:
+	case FRAME_CLIENT_MAY_NOT_ADMINISTER:
 		return fail(VS_ERR_ACCES, text, why);
 	default:
 		return fail(VS_ERR_CONFIG, text, why);
@@ -95,15 +99,19 @@ static bool echo(struct stream *s)
 	       stream_read_all(s, packet, sizeof packet);
 }
 
-static enum vs_err greet(const struct dialer *d, const char *host, struct stream *s,
-			 struct frame_client_answer *answer, char why[CHANNEL_WHY_MAX])
+static enum vs_err greet(const struct dialer *d, const char *host, enum purpose purpose,
+			 struct stream *s, struct frame_client_answer *answer,
+			 char why[CHANNEL_WHY_MAX])
 {
 	uint8_t frame[FRAME_HEADER_LEN];
 	enum vs_err err = d->tls ? tls_handshake(d->tls, s->fd, false, &s->tls, why) : VS_OK;
 
 	if (err)
 		return err;
-	frame_preface_encode(frame, !s->tls);
+	if (purpose == TO_ADMINISTER)
+		frame_admin_preface_encode(frame);
+	else
+		frame_preface_encode(frame, !s->tls);
 	if (!stream_write_padded(s, frame, sizeof frame) ||
 	    !stream_read_all(s, frame, sizeof frame)) {
 		if (s->tls && tls_rejected(s->tls, why))
@@ -124,8 +132,9 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 }
 
 /* Connect *s, and get a member's answer.  The caller closes *s, also after an error. */
-static enum vs_err call(struct dialer *d, const char *address, struct stream *s,
-			struct frame_client_answer *answer, char why[CHANNEL_WHY_MAX])
+static enum vs_err call(struct dialer *d, const char *address, enum purpose purpose,
+			struct stream *s, struct frame_client_answer *answer,
+			char why[CHANNEL_WHY_MAX])
 {
 	char host[SOCKET_HOST_MAX];
 	uint16_t port;
@@ -138,7 +147,7 @@ static enum vs_err call(struct dialer *d, const char *address, struct stream *s,
 	mutex_unlock(&d->mutex);
 	err = reach(d, host, port, s, why);
 	if (!err)
-		err = greet(d, host, s, answer, why);
+		err = greet(d, host, purpose, s, answer, why);
 	if (err || !s->tls)
 		return err;
 	mutex_lock(&d->mutex);
@@ -157,7 +166,7 @@ static enum vs_err dial(void *arg, const char *address, struct channel **out,
 	struct frame_client_answer answer;
 	struct stream s = {.fd = -1};
 	struct channel *channel = NULL;
-	enum vs_err err = call(arg, address, &s, &answer, why);
+	enum vs_err err = call(arg, address, TO_MOUNT, &s, &answer, why);
 
 	if (!err)
 		err = explain_verdict(answer.verdict, why);
@@ -175,7 +184,7 @@ enum vs_err channel_tcp_dialer_probe(const struct channel_dialer *dialer, const 
 {
 	struct frame_client_answer answer;
 	struct stream s = {.fd = -1};
-	enum vs_err err = call(dialer->arg, address, &s, &answer, why);
+	enum vs_err err = call(dialer->arg, address, TO_MOUNT, &s, &answer, why);
 
 	stream_close(&s);
 	if (!err && answer.verdict != FRAME_CLIENT_NOT_READY)
@@ -184,6 +193,22 @@ enum vs_err channel_tcp_dialer_probe(const struct channel_dialer *dialer, const 
 		err = fail(VS_ERR_CONFIG, "belongs to another cluster", why);
 	if (!err)
 		*member = answer.member;
+	return err;
+}
+
+enum vs_err channel_tcp_dialer_administer(const struct channel_dialer *dialer, const char *address,
+					  struct stream *out, char why[CHANNEL_WHY_MAX])
+{
+	struct frame_client_answer answer;
+	struct stream s = {.fd = -1};
+	enum vs_err err = call(dialer->arg, address, TO_ADMINISTER, &s, &answer, why);
+
+	if (!err)
+		err = explain_verdict(answer.verdict, why);
+	if (err)
+		stream_close(&s);
+	else
+		*out = s;
 	return err;
 }
 

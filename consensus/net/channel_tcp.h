@@ -54,6 +54,10 @@ enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, bool is_r
 enum vs_err VS_MUST_USE channel_tcp_dialer_probe(const struct channel_dialer *d,
 						 const char *address, uint64_t cluster,
 						 uint32_t *member, char why[CHANNEL_WHY_MAX]);
+/* Dial as an administrator.  The caller closes *out.  The errors of dial. */
+enum vs_err VS_MUST_USE channel_tcp_dialer_administer(const struct channel_dialer *d,
+						      const char *address, struct stream *out,
+						      char why[CHANNEL_WHY_MAX]);
 /* All zero without TLS.  Does no I/O. */
 void channel_tcp_dialer_tls_status(const struct channel_dialer *d, struct tls_status *out);
 /* See tls_client_accepts_files.  Blocks on file reads. */

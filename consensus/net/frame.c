@@ -335,6 +335,7 @@ const char *frame_client_verdict_text(enum frame_client_verdict v)
 		[FRAME_CLIENT_MAY_NOT_ADMINISTER] =
 			("the certificate's role does not allow administration; "
 			 "use one from cert --admin or cert --provisioner"),
+		[FRAME_CLIENT_CROWDED] = "the member has too many admin connections",
 	};
 
 	return v < FRAME_CLIENT_VERDICTS ? text[v] : "?";

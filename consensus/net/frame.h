@@ -94,6 +94,7 @@ enum frame_client_verdict {
 	FRAME_CLIENT_STANDBY,
 	FRAME_CLIENT_MAY_NOT_MOUNT,
 	FRAME_CLIENT_MAY_NOT_ADMINISTER,
+	FRAME_CLIENT_CROWDED, /* by administrators; dial again */
 	FRAME_CLIENT_VERDICTS,
 };
 

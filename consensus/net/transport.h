@@ -49,7 +49,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define TRANSPORT_SMALL 16384u /* bytes of a request that still goes by the control connection */
+#define TRANSPORT_SMALL 16384u   /* bytes of a request that still goes by the control connection */
+#define TRANSPORT_ADMINS_MAX 48u /* connections of administrators */
+#define TRANSPORT_ADMINS_PER_KEY 16u
 
 struct transport;
 
@@ -101,6 +103,12 @@ struct transport_config {
 	enum frame_client_verdict (*admit_client)(void *arg, const struct channel_peer *peer);
 	/* Takes the channel of a client that was admitted.  NULL: no client is. */
 	void (*client)(void *arg, struct channel *channel, const struct channel_peer *peer);
+	/*
+	 * Takes a Unix socket that the transport relays to an administrator, whose certificate has
+	 * been checked.  It ends if the key is revoked.  False: not now, and fd is not taken.  May
+	 * be NULL.
+	 */
+	bool (*admin)(void *arg, int fd, const struct tls_identity *peer, const char *address);
 	/*
 	 * Both connections to peer are up: what is sent now arrives if nothing
 	 * breaks; or one of them is down.  In order, from one thread per peer.

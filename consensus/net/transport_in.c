@@ -411,7 +411,13 @@ static void *guest_main(void *arg)
 	char text[TLS_WHY_MAX], from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 16 + TLS_NAME_MAX];
 	const char *why = open_stream(g, socket_peer(s.fd, from), &s, buf, text);
 
-	if (!why && frame_is_preface(buf)) {
+	if (!why && frame_is_preface(buf) && frame_preface_is_admin(buf)) {
+		struct tls_identity admin;
+
+		why = guest_administer(g, &s, &admin);
+		snprintf(who, sizeof who, *admin.name ? "%s, certificate %s" : "%s", from,
+			 admin.name);
+	} else if (!why && frame_is_preface(buf)) {
 		why = serve_client(g, &s, buf, &client);
 		snprintf(who, sizeof who, *client.name ? "%s, client %s" : "%s, a client", from,
 			 client.name);
@@ -491,7 +497,7 @@ static struct guest *free_slot(struct transport *t)
 		const struct guest *g = &t->guests[i];
 		const uint32_t limit_ms = slot || g->spoke ? STRANGER_MS : CROWDED_MS;
 
-		if (g->used && !g->introduced && now - g->since_ms > limit_ms)
+		if (g->used && !g->introduced && !g->administers && now - g->since_ms > limit_ms)
 			stream_cut(&g->stream);
 	}
 	mutex_unlock(&t->mutex);

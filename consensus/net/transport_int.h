@@ -92,6 +92,7 @@ struct guest {
 	/* All under transport.mutex. */
 	bool used, done;        /* done: the thread can be joined */
 	bool spoke, introduced; /* spoke: a byte has arrived */
+	bool administers;
 	uint64_t since_ms;
 	struct stream stream;       /* others only cut it */
 	struct tls_identity remote; /* set before it is checked */
@@ -171,6 +172,10 @@ bool client_answer(const struct transport *t, struct stream *s, enum frame_clien
 /* Answer this preface, and fill *peer.  NULL if the client is admitted, else why not. */
 const char *client_introduce(struct transport *t, struct stream *s, const uint8_t *preface,
 			     struct channel_peer *peer);
+
+/* transport_admin.c */
+/* Answer an admin preface, fill *peer, and relay to the end.  Returns why it was refused, or "". */
+const char *guest_administer(struct guest *g, struct stream *s, struct tls_identity *peer);
 
 /* transport_in.c */
 void *reload_main(void *arg);

@@ -309,7 +309,8 @@ static enum admin_exit use_tier_key(struct admin_client *c)
 	if (rc || !is_answer || !*admin_text(&f, "tier_key_id", &id))
 		return rc;
 	c->key_path = admin_text(&f, "tier_key_file", &path);
-	if (!stat(c->key_path, &st) && S_ISREG(st.st_mode) &&
+	/* The path is one of the member's machine. */
+	if (!c->identity && !stat(c->key_path, &st) && S_ISREG(st.st_mode) &&
 	    key_file_load(c->key_path, &c->keys, why, sizeof why) &&
 	    keyring_has(c->keys, strtoull(id.text, NULL, 16)))
 		return ADMIN_OK;

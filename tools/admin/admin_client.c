@@ -8,6 +8,7 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/config/config_client.h"
+#include "tools/control/wire/admin_remote.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -56,7 +57,8 @@ static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 	enum vs_err err = mountinfo_absolute(c->path, path);
 
 	if (config_is_client_source(c->path)) {
-		admin_say("-s takes a data directory or a mount point, not an address: %s",
+		admin_say("%s is an address, so it needs --identity FILE; create one with "
+			  "veristore-admin cert --admin NAME",
 			  c->path);
 		return ADMIN_USAGE;
 	}
@@ -272,6 +274,11 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 	uint32_t uid;
 	int pid = 0;
 
+	if (c->link && (err == VS_ERR_TIMEOUT || err == VS_ERR_END)) {
+		admin_say("the member at %s %s; the command may or may not have taken effect", dir,
+			  err == VS_ERR_END ? "closed the connection" : "does not answer in time");
+		return ADMIN_UNREACHABLE;
+	}
 	switch (err) {
 	case VS_ERR_INTR:
 		admin_say("interrupted; the operation is cancelled, but what it has done is not "
@@ -315,18 +322,14 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 static enum admin_exit refused(const struct admin_client *c, const char *command,
 			       const struct admin_frame *f)
 {
-	struct admin_field name, text;
-	enum vs_err err = VS_OK;
+	const enum vs_err err = admin_error_of(bytes_of(f->buf, f->len));
+	struct admin_field text;
 
-	admin_text(f, "name", &name);
-	while (err < VS_ERR_COUNT && strcmp(name.text, vs_err_name(err)) != 0)
-		err++;
 	admin_text(f, "text", &text);
 	if (admin_number(f, "sentence"))
 		admin_say("%s", text.text);
 	else
-		admin_say("%s of %s failed: %s%s", command, c->data_dir, text.text,
-			  err < VS_ERR_COUNT ? advice(err) : "");
+		admin_say("%s of %s failed: %s%s", command, c->data_dir, text.text, advice(err));
 	if (err == VS_ERR_NOENT)
 		return ADMIN_NOT_FOUND;
 	if (err == VS_ERR_NOTSUP || err == VS_ERR_ACCES)
@@ -338,19 +341,54 @@ void admin_request_init(struct admin_request *r, const char *command, bool direc
 {
 	r->command = command;
 	r->direct = direct;
-	r->reads = false;
+	r->reads = r->needs_one_member = false;
 	r->w = writer_of(r->buf, sizeof r->buf);
 	admin_put_text(&r->w, "command", command);
 }
 
 void admin_break(struct admin_client *c)
 {
-	close(c->fd);
+	if (c->link)
+		admin_link_close(c->link);
+	else
+		close(c->fd);
+	c->link = NULL;
 	c->fd = -1;
 	c->lacks_thread = false;
 }
 
-static enum admin_exit send_request(struct admin_client *c, const struct admin_request *r)
+static enum admin_exit send_to_member(struct admin_client *c, const struct admin_request *r,
+				      uint32_t attempt)
+{
+	const struct admin_remote_call call = {.request = bytes_of(r->buf, r->w.len),
+					       .timeout_ms = c->timeout_ms,
+					       .stop = c->stop};
+	char why[ADMIN_REMOTE_WHY_MAX];
+	enum vs_err err;
+
+	if (!c->remote && admin_remote_new(c->path, c->identity, &c->remote, why)) {
+		admin_say("%s", why);
+		return ADMIN_USAGE;
+	}
+	if (r->needs_one_member && admin_remote_member_count(c->remote) > 1) {
+		admin_say("%s concerns one member; name only that one with -s " CONFIG_SCHEME
+			  "HOST:PORT",
+			  r->command);
+		return ADMIN_USAGE;
+	}
+	err = admin_link_open(c->remote, &call, attempt, &c->link, why);
+	if (err) {
+		admin_say("%s", why);
+		return err == VS_ERR_INTR ? ADMIN_INTERRUPTED : ADMIN_UNREACHABLE;
+	}
+	c->fd = admin_link_fd(c->link);
+	snprintf(c->data_dir, sizeof c->data_dir, "%s", admin_link_address(c->link));
+	return ADMIN_OK;
+}
+
+/* waited_ms: for how long daemons have asked to send it again. */
+static enum admin_exit send_request(struct admin_client *c, const struct admin_request *r,
+				    uint32_t waited_ms)
 {
 	uint8_t payload[sizeof r->buf];
 	struct writer w = writer_of(payload, sizeof payload);
@@ -362,6 +400,8 @@ static enum admin_exit send_request(struct admin_client *c, const struct admin_r
 		admin_say("argument too long: a request has at most %u bytes", ADMIN_PAYLOAD_MAX);
 		return ADMIN_USAGE;
 	}
+	if (c->identity)
+		return send_to_member(c, r, waited_ms / LOCK_STEP_MS);
 	/* so far it was only read: open it again */
 	if (c->direct && !r->reads && admin_direct_reads(c->direct))
 		rc = admin_close(c);
@@ -405,7 +445,7 @@ enum admin_exit admin_begin(struct admin_client *c, const struct admin_request *
 	uint32_t waited = 0;
 
 	for (;;) {
-		enum admin_exit rc = send_request(c, r);
+		enum admin_exit rc = send_request(c, r, waited);
 		enum vs_err err;
 
 		if (rc)
@@ -448,7 +488,7 @@ enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r
 	enum vs_err err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
 
 	while (!err && is_to_repeat(c, out)) {
-		rc = send_request(c, r);
+		rc = send_request(c, r, c->repeated_ms);
 		*last = rc != ADMIN_OK;
 		if (rc)
 			return rc;
@@ -496,7 +536,7 @@ enum admin_exit admin_end(struct admin_client *c, const struct admin_request *r,
 enum admin_exit admin_call(struct admin_client *c, const struct admin_request *r,
 			   struct admin_frame *out)
 {
-	enum admin_exit rc = send_request(c, r);
+	enum admin_exit rc = send_request(c, r, 0);
 
 	return rc ? rc : admin_end(c, r, out);
 }
@@ -518,6 +558,10 @@ enum admin_exit admin_close(struct admin_client *c)
 	enum vs_err err = admin_direct_close(c->direct);
 
 	c->direct = NULL;
+	admin_link_close(c->link);
+	c->link = NULL;
+	admin_remote_free(c->remote);
+	c->remote = NULL;
 	if (!err)
 		return ADMIN_OK;
 	admin_say("%s: cannot close the store: %s", c->data_dir, vs_err_text(err));

@@ -5,7 +5,8 @@
  * PATH is a data directory, a mount point, or anything below a mount: the data
  * directory is then the source of that mount in /proc/self/mountinfo, so a
  * mount that hangs is not touched.  When no daemon holds the store a request
- * that allows it is answered by this process (admin_direct.h).
+ * that allows it is answered by this process (admin_direct.h).  With an identity
+ * file, PATH is the address of members instead (admin_remote.h).
  *
  * Thread rule: one thread.
  */
@@ -29,6 +30,8 @@ enum admin_exit {
 #define ADMIN_TIMEOUT_MS 10000u
 
 struct admin_direct;
+struct admin_link;
+struct admin_remote;
 
 struct admin_client {
 	const char *path;
@@ -40,19 +43,23 @@ struct admin_client {
 	bool lacks_descriptors; /* the daemon does, so it has not answered */
 	struct keyring *keys;   /* of --key; NULL: none */
 	const char *key_path;
+	const char *identity;        /* of --identity; NULL: the daemon is on this machine */
+	struct admin_remote *remote; /* made of it for the first request */
 	const atomic_int *stop;      /* set by a signal handler */
 	struct admin_direct *direct; /* the store, when this process holds it */
 	/* while a request is under way */
 	int fd;
-	bool lacks_thread;    /* the daemon does, so it cannot report progress */
-	uint32_t repeated_ms; /* for how long it has been sent again */
-	char data_dir[4096];
+	struct admin_link *link; /* owns fd, if the daemon is remote */
+	bool lacks_thread;       /* the daemon does, so it cannot report progress */
+	uint32_t repeated_ms;    /* for how long it has been sent again */
+	char data_dir[4096];     /* or the address of a remote member */
 };
 
 struct admin_request {
 	const char *command;
-	bool direct; /* may be answered without a daemon */
-	bool reads;  /* and then changes nothing on disk */
+	bool direct;           /* may be answered without a daemon */
+	bool reads;            /* and then changes nothing on disk */
+	bool needs_one_member; /* it must not go to another one if the first is down */
 	struct writer w;
 	uint8_t buf[ADMIN_PAYLOAD_MAX];
 };

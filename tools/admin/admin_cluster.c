@@ -176,6 +176,8 @@ enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
 	rc = admin_call(c, &r, &f);
 	if (!rc)
 		report_removal(&f, argv[1]);
+	if (!rc && c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
 	return rc;
 }
 
@@ -207,10 +209,18 @@ enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **a
 
 enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv)
 {
+	struct admin_request r;
 	struct admin_frame f;
-	enum admin_exit rc = admin_plain(c, argc, argv, &f);
+	enum admin_exit rc;
 
-	if (!rc && !c->help && !c->json)
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "rebuild", &rc))
+		return rc;
+	admin_request_init(&r, "rebuild", false);
+	r.needs_one_member = true;
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_line(stdout, json_pack("{s:b}", "ok", true));
+	else if (!rc)
 		puts("the node is rebuilding from its peers; see veristore-admin status");
 	return rc;
 }

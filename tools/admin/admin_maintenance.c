@@ -209,10 +209,9 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 		admin_put_number(&request.w, "force", 1);
 	if (options)
 		admin_put_text(&request.w, "options", options);
-	if (!admin_number(&before, "supervisor_pid")) {
-		if (options)
-			return admin_call(c, &request,
-					  &after); /* its refusal names what has changed */
+	if (c->identity || !admin_number(&before, "supervisor_pid")) {
+		if (options || c->identity) /* its refusal names the cause */
+			return admin_call(c, &request, &after);
 		admin_say("cannot restart %s: it was not mounted with the option supervise",
 			  c->path);
 		return ADMIN_FAILED;

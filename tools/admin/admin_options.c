@@ -5,6 +5,7 @@
 #include "tools/common/suggest.h"
 #include "tools/common/units.h"
 #include "tools/common/words.h"
+#include "tools/config/config_client.h"
 
 #include <getopt.h>
 #include <limits.h>
@@ -18,6 +19,7 @@ static const struct option common[] = {{"store", required_argument, NULL, 's'},
 				       {"json", no_argument, NULL, 'j'},
 				       {"timeout", required_argument, NULL, 't'},
 				       {"key", required_argument, NULL, 'k'},
+				       {"identity", required_argument, NULL, 'i'},
 				       {"help", no_argument, NULL, 'h'},
 				       {"version", no_argument, NULL, 'V'}};
 #define COMMON (sizeof common / sizeof *common)
@@ -94,6 +96,11 @@ static bool take_common(struct admin_client *c, int o, const char *word, const s
 		return true;
 	case 'k':
 		return load_keys(c, optarg);
+	case 'i':
+		c->identity = optarg;
+		if (!strcmp(c->path, "."))
+			c->path = CONFIG_SCHEME;
+		return *c->identity || wrong("--identity needs a file", "");
 	case 'h':
 		c->help = true;
 		return true;

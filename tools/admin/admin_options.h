@@ -1,8 +1,8 @@
 /*
  * admin_options: the options of veristore-admin and of its commands.
  *
- * The common ones (-s, --json, --timeout, --key, --help, --version) may stand before
- * and behind a command; a command adds its own in a table.
+ * The common ones (-s, --identity, --json, --timeout, --key, --help, --version) may
+ * stand before and behind a command; a command adds its own in a table.
  *
  * Thread rule: one thread (getopt).
  */

@@ -38,7 +38,7 @@ enum admin_exit admin_sync(struct admin_client *c, int argc, char **argv)
 	rc = admin_call(c, &r, &f);
 	if (rc)
 		return rc;
-	if (*admin_text(&f, "mountpoint", &mountpoint))
+	if (!c->identity && *admin_text(&f, "mountpoint", &mountpoint))
 		written = write_back(mountpoint.text);
 	admin_request_init(&r, "sync", false);
 	rc = admin_call(c, &r, &f);

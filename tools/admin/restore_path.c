@@ -65,8 +65,8 @@ static enum admin_exit find_mount(struct admin_client *c, struct mountinfo *m)
 	rc = admin_call(c, &r, &f);
 	if (rc)
 		return rc;
-	if (mountinfo_veristore(admin_text(&f, "mountpoint", &point), m) && !strcmp(m->root, "/") &&
-	    is_empty_path(bytes_text(mountinfo_client_directory(m))))
+	if (!c->identity && mountinfo_veristore(admin_text(&f, "mountpoint", &point), m) &&
+	    !strcmp(m->root, "/") && is_empty_path(bytes_text(mountinfo_client_directory(m))))
 		return ADMIN_OK;
 	admin_say("%s has no mount of the whole file system here; use a node or client that has "
 		  "one, or name the copy with --to",

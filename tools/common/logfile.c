@@ -164,6 +164,8 @@ static bool allowed(enum logfile_id id, uint64_t now_s, uint64_t *left_out) REQU
 
 	r->used -= refill < r->used ? (uint32_t)refill : r->used;
 	r->refilled_s = now_s;
+	if (id == LOG_ID_ADMIN_REMOTE)
+		r->used = 0;
 	if (r->used >= LOGFILE_BURST) {
 		r->left_out++;
 		return false;

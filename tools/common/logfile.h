@@ -10,7 +10,8 @@
  * as \xNN, so that one event is always one line.
  *
  * Rate limit: of each id at most LOGFILE_BURST lines, then one in a second; the
- * next line that gets through says how many were left out.
+ * next line that gets through says how many were left out.  ADMIN_REMOTE is an
+ * audit trail, and has no limit.
  *
  * A file is created with mode 0600 and renamed to FILE.1 (replacing the one
  * before) when it has LOGFILE_MAX bytes, so that a log never fills a disk.
@@ -79,6 +80,7 @@
 	X(ADMIN_REQUEST, "VS4003", INFO, "admin")            \
 	X(ADMIN_BAD_FRAME, "VS4004", WARNING, "admin")       \
 	X(ADMIN_UNAVAILABLE, "VS4005", WARNING, "admin")     \
+	X(ADMIN_REMOTE, "VS4006", INFO, "admin")             \
 	X(TIER, "VS5001", INFO, "tier")                      \
 	X(TIER_FAILED, "VS5002", ERROR, "tier")              \
 	X(TIER_DAMAGE, "VS5003", ERROR, "tier")              \

@@ -26,4 +26,11 @@ struct config_client {
 /* Whether a source, as given or as the kernel lists it, is that of a client. */
 bool config_is_client_source(const char *source);
 
+/*
+ * The members that an administrator names: a source without PATH, in which commas may separate the
+ * addresses.  Reads the identity file if it has none.  VS_ERR_CONFIG, with CONFIG_WHY_MAX in why.
+ */
+enum vs_err VS_MUST_USE config_admin_source(const char *source, const char *identity,
+					    struct config_client *out, char *why);
+
 #endif

@@ -210,3 +210,39 @@ enum vs_err config_identity_load(struct config *c, char *why)
 			memcpy(files[i], path, CONFIG_TLS_MAX);
 	return VS_OK;
 }
+
+enum vs_err config_admin_source(const char *source, const char *identity, struct config_client *out,
+				char *why)
+{
+	char text[CONFIG_PATH_MAX], head[HEAD_MAX] = "";
+	struct identity id = {0};
+	const char *cause = read_head(identity, head);
+
+	*out = (struct config_client){0};
+	if (!cause && !strcmp(source, CONFIG_SCHEME) && !parse_head(head, &id))
+		take_seeds(&id, out);
+	explicit_bzero(head, sizeof head);
+	if (cause)
+		return config_error(why, "cannot use the identity file %.200s: %s", identity,
+				    cause);
+	if (!strcmp(source, CONFIG_SCHEME) && !out->seed_count)
+		return config_error(
+			why,
+			"%.200s has no valid addresses of members; name them as " CONFIG_SCHEME
+			"HOST:PORT",
+			identity);
+	if (!config_is_client_source(source) ||
+	    (size_t)snprintf(text, sizeof text, "%s", source) >= sizeof text)
+		return config_error(why,
+				    "invalid source %.128s: expected " CONFIG_SCHEME
+				    "HOST:PORT[,HOST:PORT...]",
+				    source);
+	for (char *comma = text; (comma = strchr(comma, ','));)
+		*comma = '+';
+	if (config_client_parse(text, out, why))
+		return VS_ERR_CONFIG;
+	return strlen(out->subdirectory) > 1
+		       ? config_error(why, "invalid source %.128s: administration takes no PATH",
+				      source)
+		       : VS_OK;
+}

@@ -20,6 +20,15 @@
 #define THREADS_MIN 2u        /* the others start when they are needed */
 #define LISTEN_RETRY_MS 1000
 
+/* The thread of a remote caller. */
+struct remote {
+	struct admin_server *server; /* under its lock; NULL: there is no thread to join */
+	pthread_t thread;
+	atomic_bool is_done;
+	int fd;
+	struct admin_caller caller;
+};
+
 struct admin_server {
 	struct admin_server_config config;
 	char data_dir[4096]; /* "" for a client */
@@ -34,12 +43,14 @@ struct admin_server {
 	pthread_t threads[ADMIN_THREADS];
 	unsigned thread_count; /* under lock, and constant once the server stops */
 	atomic_uint busy;      /* threads that have a connection */
+	struct remote remotes[ADMIN_REMOTE_THREADS];
 };
 
 /* One request on its way. */
 struct job {
 	const struct admin_command *command;
 	const struct admin_server_config *config;
+	const struct admin_caller *caller;
 	const struct admin_frame *request;
 	struct writer out;
 	uint8_t buf[ADMIN_PAYLOAD_MAX];
@@ -141,12 +152,36 @@ static void defer_request(int fd)
 	send_error(fd, VS_ERR_BUSY, "the daemon is stopping, or replacing its store", true);
 }
 
+static bool is_remote(const struct job *j)
+{
+	return j->caller->role != ADMIN_ROLE_LOCAL;
+}
+
+static bool is_better_asked_elsewhere(const struct job *j)
+{
+	struct admin_field f;
+
+	return j->command->needs != ADMIN_NO_STATE && j->config->is_cut_off &&
+	       !admin_find(bytes_of(j->request->buf, j->request->len), ADMIN_HAS_ALTERNATIVE,
+			   ADMIN_NUMBER, &f) &&
+	       j->config->is_cut_off(j->config->arg);
+}
+
 static bool has_state(struct job *j)
 {
 	bool stale = false;
 
-	if (j->config->await_state)
+	if (is_better_asked_elsewhere(j)) {
+		j->err = VS_ERR_BUSY;
+		snprintf(j->why, sizeof j->why, "this member is not following a majority");
+	} else if (j->config->await_state) {
 		j->err = j->config->await_state(j->config->arg, j->command->needs, &stale, j->why);
+	}
+	if (is_remote(j) && j->config->is_revoked &&
+	    j->config->is_revoked(j->config->arg, &j->caller->certificate)) {
+		j->err = VS_ERR_ACCES;
+		snprintf(j->why, sizeof j->why, "the certificate is revoked");
+	}
 	if (stale)
 		admin_put_number(&j->out, ADMIN_STALE, 1);
 	if (j->err == VS_ERR_NO_QUORUM && j->command->no_majority)
@@ -276,7 +311,7 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 	mutex_init(&stream.sending);
 	worker_init(&pulse);
 	stream.lacks_thread = worker_start(&pulse, keep_alive, &stream) != VS_OK;
-	if (atomic_fetch_add(&s->streams, 1) < ADMIN_STREAMS_MAX) {
+	if (is_remote(j) || atomic_fetch_add(&s->streams, 1) < ADMIN_STREAMS_MAX) {
 		j->err = j->command->stream(j->config->arg,
 					    bytes_of(j->request->buf, j->request->len), &stream,
 					    &j->out, j->why);
@@ -288,7 +323,8 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 	(void)worker_stop(&pulse);
 	worker_fini(&pulse);
 	mutex_fini(&stream.sending);
-	atomic_fetch_sub(&s->streams, 1);
+	if (!is_remote(j))
+		atomic_fetch_sub(&s->streams, 1);
 }
 
 static void perform(struct admin_server *s, int fd, struct job *j)
@@ -319,6 +355,33 @@ static void perform(struct admin_server *s, int fd, struct job *j)
 		unclaim(s);
 }
 
+static bool is_allowed(struct job *j)
+{
+	const struct admin_command *c = j->command;
+	enum admin_role least = c->role;
+	const char *arguments =
+		c->raise_role ? c->raise_role(bytes_of(j->request->buf, j->request->len), &least)
+			      : NULL;
+
+	vs_assert(least <= c->role);
+	return admin_caller_may(j->caller, least, arguments ? arguments : c->name, j->why,
+				sizeof j->why);
+}
+
+/* The line comes first, so that a crash cannot leave a change without one. */
+static void perform_logged(struct admin_server *s, int fd, struct job *j)
+{
+	const bool is_logged = is_remote(j) && !j->command->is_unlogged;
+
+	if (is_logged)
+		admin_caller_log_request(j->caller, j->command->name,
+					 bytes_of(j->request->buf, j->request->len));
+	perform(s, fd, j);
+	if (is_logged && j->err)
+		admin_caller_log_failure(j->caller, j->command->name,
+					 j->why[0] ? j->why : vs_err_text(j->err));
+}
+
 /* The same path can be another directory, in a container or after a rename. */
 static bool is_for_other_mount(const struct admin_server *s, const struct admin_frame *request)
 {
@@ -329,7 +392,8 @@ static bool is_for_other_mount(const struct admin_server *s, const struct admin_
 	       s->config.is_other_mount(s->config.arg, f.number);
 }
 
-static void serve_request(struct admin_server *s, int fd, const struct admin_frame *request)
+static void serve_request(struct admin_server *s, int fd, const struct admin_caller *caller,
+			  const struct admin_frame *request)
 {
 	struct admin_field f;
 	struct job *j;
@@ -366,8 +430,12 @@ static void serve_request(struct admin_server *s, int fd, const struct admin_fra
 	}
 	j->config = &s->config;
 	j->request = request;
+	j->caller = caller;
 	j->out = writer_of(j->buf, sizeof j->buf);
-	perform(s, fd, j);
+	if (is_allowed(j))
+		perform_logged(s, fd, j);
+	else
+		j->err = VS_ERR_ACCES;
 	if (j->err)
 		send_error(fd, j->err, j->why, j->repeat);
 	else
@@ -376,19 +444,11 @@ out:
 	free(j);
 }
 
-void admin_server_serve(struct admin_server *s, int fd)
+static void serve_caller(struct admin_server *s, int fd, const struct admin_caller *caller)
 {
 	struct admin_frame request;
-	uint32_t uid = 0;
-	int pid = 0;
-	enum vs_err err;
+	const enum vs_err err = admin_receive(fd, ADMIN_IO_MS, &s->stop, &request);
 
-	if (!admin_peer(fd, &uid, &pid) || (uid != 0 && uid != geteuid())) {
-		logfile(LOG_ID_ADMIN_REFUSED, "process %d of user %u was refused", pid, uid);
-		answer_error(fd, VS_ERR_ACCES, "only the daemon's user and root have access");
-		return;
-	}
-	err = admin_receive(fd, ADMIN_IO_MS, &s->stop, &request);
 	if (err == VS_ERR_NOTSUP)
 		answer_error(fd, err,
 			     "the daemon (version " VS_VERSION
@@ -396,12 +456,67 @@ void admin_server_serve(struct admin_server *s, int fd)
 	else if (err == VS_ERR_BAD_FRAME)
 		answer_error(fd, err, "");
 	else if (!err)
-		serve_request(s, fd, &request);
+		serve_request(s, fd, caller, &request);
 	else if (atomic_load(&s->stop))
 		defer_request(fd);
 	if (err == VS_ERR_NOTSUP || err == VS_ERR_BAD_FRAME)
-		logfile(LOG_ID_ADMIN_BAD_FRAME, "process %d sent an invalid frame: %s", pid,
+		logfile(LOG_ID_ADMIN_BAD_FRAME, "%s sent an invalid frame: %s", caller->text,
 			vs_err_text(err));
+}
+
+void admin_server_serve(struct admin_server *s, int fd)
+{
+	struct admin_caller caller = {.role = ADMIN_ROLE_LOCAL};
+	uint32_t uid = 0;
+	int pid = 0;
+
+	if (!admin_peer(fd, &uid, &pid) || (uid != 0 && uid != geteuid())) {
+		logfile(LOG_ID_ADMIN_REFUSED, "process %d of user %u was refused", pid, uid);
+		answer_error(fd, VS_ERR_ACCES, "only the daemon's user and root have access");
+		return;
+	}
+	snprintf(caller.text, sizeof caller.text, "process %d", pid);
+	serve_caller(s, fd, &caller);
+}
+
+static void *remote_thread(void *arg)
+{
+	struct remote *r = arg;
+
+	serve_caller(r->server, r->fd, &r->caller);
+	close(r->fd);
+	atomic_store(&r->is_done, true);
+	return NULL;
+}
+
+static void join_remote(struct remote *r)
+{
+	if (r->server)
+		vs_assert(!pthread_join(r->thread, NULL));
+	r->server = NULL;
+}
+
+bool admin_server_adopt(struct admin_server *s, int fd, const struct admin_caller *caller)
+{
+	struct remote *slot = NULL;
+	bool is_taken;
+
+	vs_assert(caller->role != ADMIN_ROLE_LOCAL);
+	mutex_lock(&s->lock);
+	for (struct remote *r = s->remotes; r < s->remotes + ADMIN_REMOTE_THREADS; r++) {
+		if (atomic_load(&r->is_done))
+			join_remote(r);
+		if (!r->server)
+			slot = r;
+	}
+	if (slot) {
+		*slot = (struct remote){.server = s, .fd = fd, .caller = *caller};
+		if (pthread_create(&slot->thread, NULL, remote_thread, slot))
+			slot->server = NULL;
+	}
+	is_taken = slot && slot->server;
+	mutex_unlock(&s->lock);
+	return is_taken;
 }
 
 /* --- threads ----------------------------------------------------------------------- */
@@ -481,6 +596,8 @@ static void stop_threads(struct admin_server *s)
 		vs_assert(write(s->wake_fd, &one, sizeof one) == (ssize_t)sizeof one);
 	for (unsigned i = 0; i < s->thread_count; i++)
 		vs_assert(!pthread_join(s->threads[i], NULL));
+	for (unsigned i = 0; i < ADMIN_REMOTE_THREADS; i++)
+		join_remote(&s->remotes[i]);
 }
 
 static void close_listener(int listen_fd)

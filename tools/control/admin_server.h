@@ -9,6 +9,9 @@
  * Only the daemon's own user and root are answered (SO_PEERCRED); the socket's
  * mode 0600 keeps others out before that.
  *
+ * Callers from other machines are handed in with their role (admin_role.h).  They
+ * have threads and limits of their own, so they never keep a local one waiting.
+ *
  * Long work runs in a thread of its own while the connection's thread sends
  * PROGRESS and watches for the client going away: then, and when the server
  * stops, progress->step returns false and the work ends.
@@ -20,18 +23,20 @@
  * A program that holds the store itself, without a daemon, makes a server that
  * listens nowhere and serves its own connection (admin_direct.h).
  *
- * Thread rule: start and stop by one thread.
+ * Thread rule: start and stop by one thread, and no adopt during or after the stop.
  */
 #ifndef VS_TOOLS_ADMIN_SERVER_H
 #define VS_TOOLS_ADMIN_SERVER_H
 
 #include "engine/store/store.h"
+#include "tools/control/admin_role.h"
 #include "tools/control/wire/admin_io.h"
 
 #include <stdatomic.h>
 
 #define ADMIN_THREADS 32u
 #define ADMIN_STREAMS_MAX 24u
+#define ADMIN_REMOTE_THREADS 64u
 #define ADMIN_BACKLOG 1024
 #define ADMIN_IO_MS 5000u
 #define ADMIN_WHY_MAX 512u /* bytes of an error's text, with the NUL */
@@ -71,6 +76,13 @@ struct admin_command {
 	bool changes; /* it changes the store, so a read-only one refuses it */
 	enum admin_needs needs;
 	const char *no_majority; /* the message if that state needs one; NULL: the usual */
+	enum admin_role role;    /* the least that may send it; by default it is local only */
+	/*
+	 * If some arguments need more than that: raises *role for this request, and returns a name
+	 * for them, such as "volume create --from /PATH".  Otherwise it returns NULL.
+	 */
+	const char *(*raise_role)(struct bytes request, enum admin_role *role);
+	bool is_unlogged; /* it changes nothing and gives out no file's content */
 };
 
 struct admin_server_config {
@@ -86,6 +98,10 @@ struct admin_server_config {
 	/* Whether a mount is certainly not this daemon's, although it names data_dir; may be NULL.
 	 */
 	bool (*is_other_mount)(void *arg, uint64_t minor);
+	/* Whether await_state would have to wait for a majority now; may be NULL. */
+	bool (*is_cut_off)(void *arg);
+	/* Asked after await_state, which may have brought the revocation; may be NULL. */
+	bool (*is_revoked)(void *arg, const struct tls_identity *certificate);
 	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
 	 * only. */
 	const struct mountinfo *client_mount;
@@ -98,6 +114,8 @@ enum vs_err VS_MUST_USE admin_server_start(const struct admin_server_config *con
 					   struct admin_server **out);
 /* Serve one connection from its request to its answer, in this thread; fd stays the caller's. */
 void admin_server_serve(struct admin_server *s, int fd);
+/* Serve a remote caller in a new thread, which closes fd.  False: too many; fd is not taken. */
+bool admin_server_adopt(struct admin_server *s, int fd, const struct admin_caller *caller);
 /* End what runs, answer nothing more, remove the socket.  Blocks until the threads are gone. */
 void admin_server_stop(struct admin_server *s);
 

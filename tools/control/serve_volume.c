@@ -4,6 +4,7 @@
 #include "engine/object/object_recover.h"
 #include "engine/volume/volume.h"
 #include "fs/coherence/notify.h"
+#include "fs/ops/vfs.h"
 #include "fs/ops/volume_use.h"
 #include "tools/common/human.h"
 #include "tools/control/volume_clone.h"
@@ -223,7 +224,7 @@ static enum vs_err read_limits(const struct command *m, struct bytes request,
 	limit->bytes = number_or(request, "size_bytes", limit->bytes);
 	limit->files = number_or(request, "max_files", limit->files);
 	return limit->bytes < VOLUME_SIZE_MIN || limit->bytes > VOLUME_SIZE_MAX || !limit->files
-		       ? refuse(m, VS_ERR_INVAL, "needs a size of at least 1M, and room for a file")
+		       ? refuse(m, VS_ERR_RANGE, "needs a size of at least 1M, and room for a file")
 		       : VS_OK;
 }
 
@@ -299,7 +300,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 	}
 	object_describe_file(m->keys, file, 0, path, sizeof path);
 	snprintf(reason, sizeof reason, "is in use: a program has %s open", path);
-	return refuse(m, VS_ERR_BUSY, reason);
+	return refuse(m, VS_ERR_TXTBSY, reason);
 }
 
 enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -351,4 +352,21 @@ enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stre
 	(void)w;
 	(void)why;
 	return err ? err : volume_each(l.keys, send_row, &l);
+}
+
+enum vs_err serve_capacity(void *arg, struct bytes request, const struct vs_progress *progress,
+			   struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct vfs_statfs space;
+	const enum vs_err err = vfs_statfs(c->fs, &space);
+
+	(void)request;
+	(void)progress;
+	(void)why;
+	if (err)
+		return err;
+	admin_put_number(w, "total_bytes", space.total_bytes);
+	admin_put_number(w, "available_bytes", space.free_bytes);
+	return VS_OK;
 }

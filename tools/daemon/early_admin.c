@@ -3,6 +3,7 @@
 #include "engine/base/signal_mask.h"
 #include "engine/base/thread.h"
 #include "tools/control/serve_status.h"
+#include "tools/daemon/admin_door.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -50,12 +51,15 @@ static void start(const char *data_dir)
 	for (uint32_t i = 0; vs_admin_commands[i].name; i++) {
 		vs_assert(i + 1 < COMMANDS_MAX);
 		commands[i].name = vs_admin_commands[i].name;
+		commands[i].role = vs_admin_commands[i].role;
+		commands[i].is_unlogged = true;
 		commands[i].run = vs_admin_commands[i].run == serve_status ? status : refuse;
 	}
 	/* This may precede process_block_signals. */
 	before = signal_mask_block();
 	ended = admin_server_start(&config, &server) != VS_OK;
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	admin_door_open(server);
 }
 
 void early_admin_start(const char *data_dir)
@@ -76,6 +80,7 @@ void early_admin_report_keys(const char *problem)
 void early_admin_end(void)
 {
 	mutex_lock(&mutex);
+	admin_door_close(server);
 	admin_server_stop(server);
 	server = NULL;
 	ended = true;

@@ -139,6 +139,17 @@ enum vs_err admin_find(struct bytes payload, const char *name, enum admin_kind k
 	return err == VS_ERR_END ? VS_ERR_NOENT : err;
 }
 
+enum vs_err admin_error_of(struct bytes payload)
+{
+	struct admin_field name;
+
+	if (!admin_find(payload, "name", ADMIN_TEXT, &name))
+		for (enum vs_err err = VS_OK + 1; err < VS_ERR_COUNT; err++)
+			if (!strcmp(name.text, vs_err_name(err)))
+				return err;
+	return VS_ERR_INTERNAL;
+}
+
 enum vs_err admin_check(struct bytes payload)
 {
 	struct reader r = reader_of(payload.p, payload.len);

@@ -54,6 +54,8 @@
 
 /* A field of a request that came by way of a mount: the minor number of its device. */
 #define ADMIN_MOUNT "mount_minor"
+/* A field of a request that another member can take, if this one would have to wait. */
+#define ADMIN_HAS_ALTERNATIVE "has_alternative"
 /* A field of a result that comes from a state which may not be current. */
 #define ADMIN_STALE "may_be_stale"
 
@@ -111,6 +113,9 @@ enum vs_err VS_MUST_USE admin_next(struct reader *r, struct admin_field *out);
  */
 enum vs_err VS_MUST_USE admin_find(struct bytes payload, const char *name, enum admin_kind kind,
 				   struct admin_field *out);
+
+/* The code that the payload of an ERROR names; VS_ERR_INTERNAL if this release lacks it. */
+enum vs_err VS_MUST_USE admin_error_of(struct bytes payload);
 
 /* Whether a whole payload is well formed and within the limits. */
 enum vs_err VS_MUST_USE admin_check(struct bytes payload);
