@@ -26,6 +26,7 @@
 #define CLIENT_CACHE_DEFAULT (128u << 20)
 
 struct client;
+struct meter;
 
 enum client_event {
 	CLIENT_CONNECTED,
@@ -80,6 +81,8 @@ uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, ui
 void client_hurry(struct client *c, uint32_t patience_ms);
 /* Attach the session through a new connection.  why is for the log.  Does not block. */
 void client_reconnect(struct client *c, const char *why);
+/* Send the member what the meter has counted.  False: nothing is new, or no member can take it. */
+bool client_report_activity(struct client *c, struct meter *meter);
 /* End the session if a member answers.  No call is under way. */
 void client_close(struct client *c);
 

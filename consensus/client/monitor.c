@@ -1,5 +1,6 @@
 /* monitor: the thread that sends heartbeats and renewals, and leaves a silent or unfit member. */
 #include "consensus/client/client_int.h"
+#include "engine/base/meter.h"
 
 #define IMPAIRED_HEARTBEATS 30u /* at least, between two moves because of a slow member */
 #define FIRST_BYTES_PER_MS 500u /* a link counts as slow until it has been measured */
@@ -106,6 +107,28 @@ static void check_member(struct client *c, uint64_t now, uint64_t step_ms) REQUI
 		m->delay_ms -= m->delay_ms / DELAY_DECAY;
 		client_send(c, wire_message_new(WIRE_HEARTBEAT, 0));
 	}
+}
+
+/* A report that is lost with its connection is not repeated, so none counts twice. */
+bool client_report_activity(struct client *c, struct meter *meter)
+{
+	uint8_t report[METER_REPORT_MAX];
+	uint32_t sent = 0;
+	size_t len;
+
+	mutex_lock(&c->mutex);
+	while (sent < METER_REPORTS_MAX && client_is_attached(c) && c->member_knows_volumes &&
+	       (len = meter_take(meter, report))) {
+		struct wire_message *m = wire_message_new(WIRE_ACTIVITY, len);
+
+		if (!m)
+			break;
+		writer_bytes(&m->body, report, len);
+		client_send(c, m);
+		sent++;
+	}
+	mutex_unlock(&c->mutex);
+	return sent;
 }
 
 void *monitor_main(void *client)

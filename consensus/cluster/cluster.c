@@ -1,3 +1,4 @@
+#include "consensus/cluster/cluster_activity.h"
 #include "consensus/cluster/cluster_int.h"
 
 #include "consensus/cluster/disk_share.h"
@@ -88,6 +89,8 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 		witness_on_reserve(c->witness, from, token, body);
 	else if (kind == NODE_COLLECT)
 		witness_on_collect(c->witness, from, token, body);
+	else if (kind == NODE_ACTIVITY)
+		cluster_on_activity_request(c, from, token);
 	else
 		questions_on_request(&c->questions, cluster_node(c), from, token, body);
 }
@@ -207,6 +210,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .questions = &c->questions,
 					  .space = c->owner.space,
 					  .mark = c->owner.mark,
+					  .activity = c->cfg.activity,
 					  .env = c->owner.env,
 					  .admit = admit_session,
 					  .each_mount = each_mount,

@@ -68,6 +68,7 @@ struct cluster_config {
 	uint32_t upload_expiry_s;    /* the same for LIFETIMES_UPLOAD */
 	uint64_t session;            /* to go on with after a renewal; 0: a new one */
 	const char *version;         /* of the program; static */
+	struct activity *activity;   /* outlives the cluster; may be NULL */
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
 	void *arg;

@@ -57,6 +57,7 @@ enum node_request_kind {
 	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */
 	NODE_JOIN_STANDBY,     /* as NODE_JOIN */
 	NODE_REMOVED,          /* from the leader: the receiver's removal is committed */
+	NODE_ACTIVITY,         /* passed to node_config.call_request (cluster_activity.h) */
 };
 
 #endif

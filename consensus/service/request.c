@@ -1,4 +1,5 @@
 /* request: dispatching a client's messages, and those that neither read nor change keys. */
+#include "consensus/service/activity.h"
 #include "consensus/service/service_int.h"
 #include "engine/object/object_sharing.h"
 #include "engine/store/store_volume.h"
@@ -306,6 +307,27 @@ static void pass_answer_on(struct connection *c, const struct wire_message *m)
 		calls_reply(s->cfg.questions->calls, from, call, bytes_of(m->body.p, 1));
 }
 
+/* The client says only how much it has done.  Its connection says for whom that counts. */
+static void take_activity(struct connection *c, const struct wire_message *m)
+{
+	const struct channel_peer *peer = &c->session.peer;
+	struct service *s = c->service;
+	bool is_valid;
+
+	mutex_lock(&s->mutex);
+	is_valid = c->attached;
+	mutex_unlock(&s->mutex);
+	if (is_valid && s->cfg.activity) {
+		const struct activity_sender sender = {.client = *peer->name ? peer->name
+									     : peer->address};
+
+		is_valid = activity_add_report(s->cfg.activity, s->keys, &sender,
+					       bytes_of(m->body.p, m->body.len));
+	}
+	if (!is_valid)
+		request_refuse(c, MALFORMED);
+}
+
 void serve_notice(struct connection *c, const struct wire_message *m)
 {
 	if (m->kind == WIRE_RECALLED) {
@@ -314,6 +336,8 @@ void serve_notice(struct connection *c, const struct wire_message *m)
 		mutex_unlock(&c->service->mutex);
 	} else if (m->kind == WIRE_ANSWER && m->body.len == 1) {
 		pass_answer_on(c, m);
+	} else if (m->kind == WIRE_ACTIVITY) {
+		take_activity(c, m);
 	} else if (m->kind != WIRE_HEARTBEAT) {
 		request_refuse(c, MALFORMED);
 	}

@@ -31,6 +31,7 @@
 
 #define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
 
+struct activity;
 struct history_mark;
 struct service;
 
@@ -57,6 +58,7 @@ struct service_config {
 	struct questions *questions;
 	struct service_space space;
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
+	struct activity *activity; /* takes the reports of clients; may be NULL */
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
 	/* As replica_each_mount, for the mount with session `except`. */

@@ -253,7 +253,7 @@ void serve_succeed(struct connection *c, const struct wire_message *request);
 
 /* request.c */
 void serve_request(struct connection *c, const struct wire_message *request);
-/* A message without a reply.  Does not block. */
+/* A message without a reply.  Waits for no other node or client. */
 void serve_notice(struct connection *c, const struct wire_message *m);
 
 /* --- connection.c --- */

@@ -71,6 +71,7 @@ enum wire_kind {
 	WIRE_HEARTBEAT = 32,
 	WIRE_RECALLED, /* token of the WIRE_RECALL */
 	WIRE_ANSWER,   /* token of the WIRE_QUESTION; u8 answer */
+	WIRE_ACTIVITY, /* a report of its meter (engine/base/meter.h); not in WIRE_VERSION_OLDEST */
 
 	/* From the member. */
 	WIRE_REPLY = 64,

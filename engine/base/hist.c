@@ -4,14 +4,14 @@
 
 #define SUB 8u /* buckets for each power of two */
 
-static unsigned bucket_of(uint64_t v)
+unsigned hist_bucket_of(uint64_t value)
 {
 	unsigned e;
 
-	if (v < SUB)
-		return (unsigned)v;
-	e = 63u - (unsigned)__builtin_clzll(v);
-	return (e - 2) * SUB + (unsigned)(v >> (e - 3) & (SUB - 1));
+	if (value < SUB)
+		return (unsigned)value;
+	e = 63u - (unsigned)__builtin_clzll(value);
+	return (e - 2) * SUB + (unsigned)(value >> (e - 3) & (SUB - 1));
 }
 
 /* The middle of a bucket. */
@@ -26,7 +26,7 @@ static uint64_t value_of(unsigned b)
 
 void hist_add(struct hist *h, uint64_t value)
 {
-	unsigned b = bucket_of(value);
+	unsigned b = hist_bucket_of(value);
 	uint64_t max = atomic_load_explicit(&h->max, memory_order_relaxed);
 
 	vs_assert(b < HIST_BUCKETS);

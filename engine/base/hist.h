@@ -19,6 +19,7 @@ struct hist {
 	_Atomic uint64_t count, sum, max;
 };
 
+unsigned hist_bucket_of(uint64_t value);
 void hist_add(struct hist *h, uint64_t value);
 
 /* The value that permille thousandths of all stay below, about; 0 when empty. */

@@ -1,10 +1,14 @@
 #include "fs/state/opstats.h"
 
+#include "engine/store/keys.h"
+
 #include <linux/fuse.h>
 #include <stdlib.h>
 
 #define NS_PER_S UINT64_C(1000000000)
 #define KIND_MASK UINT64_C(0xff)
+
+_Static_assert((int)OPSTATS_KINDS == (int)METER_S3_READ, "a meter has these kinds first");
 
 const char *opstats_name(enum opstats_kind kind)
 {
@@ -62,10 +66,12 @@ enum opstats_kind opstats_kind_of(uint32_t opcode)
 void opstats_init(struct opstats *s)
 {
 	mutex_init(&s->lock);
+	meter_init(&s->meter);
 }
 
 void opstats_fini(struct opstats *s)
 {
+	meter_fini(&s->meter);
 	mutex_fini(&s->lock);
 }
 
@@ -110,6 +116,19 @@ static void remember(struct opstats *s, const struct opstats_slow *e) REQUIRES(s
 	atomic_store(&s->slow_until_ns, oldest + OPSTATS_SLOW_S * NS_PER_S);
 }
 
+/* A file in a snapshot (snapdir.h) counts for the volume that it was in. */
+static uint64_t object_of(uint64_t inode)
+{
+	return inode >> 63 ? inode & ((UINT64_C(1) << SNAPSHOT_OBJECT_BITS) - 1) : inode;
+}
+
+void opstats_add_bytes(struct opstats *s, uint64_t inode, uint64_t read_bytes,
+		       uint64_t written_bytes)
+{
+	meter_add(&s->meter, OPSTATS_OTHER, object_of(inode),
+		  &(struct meter_counts){.read_bytes = read_bytes, .written_bytes = written_bytes});
+}
+
 void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns)
 {
 	uint64_t ns = now_ns > op->began_ns ? now_ns - op->began_ns : 0;
@@ -117,6 +136,8 @@ void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns
 	if (op->kind >= OPSTATS_KINDS)
 		return;
 	hist_add(&s->latency[op->kind], ns);
+	meter_add(&s->meter, op->kind, object_of(op->inode),
+		  &(struct meter_counts){.operations = 1, .duration_ns = ns});
 	if (ns > atomic_load_explicit(&s->slow_ns, memory_order_relaxed) ||
 	    now_ns > atomic_load_explicit(&s->slow_until_ns, memory_order_relaxed)) {
 		struct opstats_slow e = {op->kind, op->inode, ns, now_ns};

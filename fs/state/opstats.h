@@ -5,15 +5,16 @@
  * An operation lasts from the moment its request was read until its answer is
  * given, so the wait for the disk counts where the promise asks for one.
  *
- * Thread rule: thread-safe; adding takes no lock unless the operation is among
- * the slowest.
+ * Thread rule: thread-safe.
  */
 #ifndef VS_FS_OPSTATS_H
 #define VS_FS_OPSTATS_H
 
 #include "engine/base/hist.h"
+#include "engine/base/meter.h"
 #include "engine/base/thread.h"
 
+/* Clients send these numbers to their members (meter.h), so the order is fixed. */
 #define OPSTATS_TABLE(X)      \
 	X(LOOKUP, "lookup")   \
 	X(GETATTR, "getattr") \
@@ -71,6 +72,7 @@ struct opstats {
 	_Atomic uint64_t slow_until_ns;     /* when the oldest is forgotten */
 	struct mutex lock;
 	struct opstats_slow slow[OPSTATS_SLOW]; /* under lock, in no order */
+	struct meter meter;                     /* the same operations, for the whole cluster */
 };
 
 void opstats_init(struct opstats *s);
@@ -81,6 +83,9 @@ uint64_t opstats_now_ns(void);
 bool opstats_has_passed(void *end_ns);
 /* op ended at now_ns. */
 void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns);
+/* A request has read or written so much of a file. */
+void opstats_add_bytes(struct opstats *s, uint64_t inode, uint64_t read_bytes,
+		       uint64_t written_bytes);
 /* This thread begins to serve an operation.  It passes the result to opstats_end_serving. */
 uint32_t opstats_begin_serving(struct opstats *s, enum opstats_kind kind, uint64_t now_ns);
 void opstats_end_serving(struct opstats *s, uint32_t slot);

@@ -8,7 +8,7 @@ need curl
 shows_only_cause() # PORT CAUSE
 {
 	local path
-	for path in / /metrics /health /status.json; do
+	for path in / /metrics /health /activity.json /status.json; do
 		curl -sS --noproxy '*' -m 60 -o "$T/body" "http://$CL_IP:$1$path" || fail "cannot get $path"
 		! grep -o '.\{0,60\}secret' "$T/body" || fail "$path names a file for $2"
 	done

@@ -53,7 +53,7 @@ mkdir -p "$MNT"
 vs_mount http=8000
 [ "$(ss -Hltn | awk '{print $4}')" = 127.0.0.1:8000 ] || fail "a bare port is not loopback only"
 echo secret >"$MNT/secret"
-for path in / /health /metrics /status.json; do
+for path in / /health /metrics /activity.json /status.json; do
 	vs_expect 0 200 get 0 $path --head
 	vs_expect 0 200 get 0 "$path?a=b"
 	! grep secret "$T/body" || fail "$path shows a file"
@@ -99,6 +99,7 @@ expiry=$(for crt in ca node-1; do
 done | sort -n | head -n1)
 mkdir "$T/vault" # the series of backups exist only with a schedule
 vs_expect 0 '' cl_admin 1 backup schedule "$T/vault" --daily 1 --now
+vs_expect 0 '' cl_admin 1 volume create ci --size 1M --files 10 # and those of volumes with one
 for id in 2 1; do vs_expect 0 '' cl_admin 1 transfer-leader $id; done
 for series in 'leader [123]' 'has_leader 1' 'elections_total \([2-9]\|[0-9][0-9]\)' \
 	'peer_lag_entries{peer="3"} 0' "certificate_expiry_timestamp_seconds $expiry"; do
@@ -111,11 +112,18 @@ while read -r name; do
 done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml" |
 	grep -v ^veristore_tier_) # those need a tier; tests/s3/restore.sh checks them
 
-vs_expect 0 '' veristore-admin cert --dir "$T" --client secret
-client_start c 1 "tls-ca=$T/ca.crt,tls-cert=$T/client-secret.crt,tls-key=$T/client-secret.key"
-has_metric 1 'clients 1' || fail "the client is not counted"
-page_shows 1 '<section id="service"><h2>Clients' '<dt>In the cluster</dt><dd>1<'
-client_stop c
+# The page names a client by its certificate, and does not show where that is mounted.
+vs_expect 0 '' veristore-admin cert --dir "$T" --client laptop
+client_start secret 2 "tls-ca=$T/ca.crt,tls-cert=$T/client-laptop.crt,tls-key=$T/client-laptop.key"
+vs_wait 60 has_metric 1 'clients 1' || fail "the client is not counted"
+page_shows 1 '<section id="service"><h2>Clients' '<dt>In the cluster</dt><dd>1<' \
+	'<section id="activity" class="wide">'
+touch "$T/secret/ci/secret"
+vs_wait 60 has_metric 2 'client_operations_total{client="laptop"} [1-9][0-9]*' || fail "the client seems idle"
+vs_expect 0 200 get 1 /activity.json
+jq -e 'any(.[]; .node == 2 and any(.client[]; .name == "laptop"))' "$T/body" >/dev/null &&
+	! grep secret "$T/body" || fail "wrong activity: $(cat "$T/body")"
+client_stop secret
 
 cl_kill 3
 echo secret >"$T/m1/secret" || fail "cannot write with two nodes"

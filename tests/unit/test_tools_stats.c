@@ -1,6 +1,7 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
 #include "fs/state/opstats.h"
 #include "tools/control/maintenance.h"
+#include "tools/control/metrics.h"
 
 #include <linux/fuse.h>
 #include <setjmp.h>
@@ -90,10 +91,29 @@ static void space_runs_out(void **state)
 	}
 }
 
+static void names_stay_label_values(void **state)
+{
+	static struct activity_table t;
+	char *text;
+	size_t len;
+	FILE *out = open_memstream(&text, &len);
+
+	(void)state;
+	activity_rows_get(&t.group[ACTIVITY_CLIENT], "a\"} 1\n\\\xff\xc3\xa9")->counts.operations =
+		7;
+	metrics_write_activity(out, &t);
+	assert_int_equal(fclose(out), 0);
+	assert_non_null(strstr(text, "\nveristore_client_operations_total"
+				     "{client=\"a\\\"} 1\\\\x0a\\\\\\\\xff\xc3\xa9\"} 7\n"));
+	free(text);
+	activity_table_clear(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(requests_have_kinds),
+		cmocka_unit_test(names_stay_label_values),
 		cmocka_unit_test(slowest_of_late),
 		cmocka_unit_test(space_runs_out),
 	};

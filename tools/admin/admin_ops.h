@@ -1,22 +1,18 @@
 /*
- * admin_ops: what the daemon's answer to "ops" says, for top and metrics.
+ * admin_ops: the requests that top and metrics share.
  *
- * Thread rule: pure.
+ * Thread rule: one thread.
  */
 #ifndef VS_TOOLS_ADMIN_OPS_H
 #define VS_TOOLS_ADMIN_OPS_H
 
-#include "fs/state/opstats.h"
-#include "tools/control/wire/admin_io.h"
+#include "tools/admin/admin_client.h"
 
-struct admin_ops {
-	struct hist latency[OPSTATS_KINDS]; /* nanoseconds; without max */
-};
+#include <stdio.h>
 
-void admin_ops_of(const struct admin_frame *f, struct admin_ops *out);
-
-/* now - before, for what happened in between. */
-void admin_ops_between(const struct admin_ops *before, const struct admin_ops *now,
-		       struct admin_ops *out);
+/* The answer to "ops" (serve_status.h). */
+enum admin_exit admin_ops_get(struct admin_client *c, struct admin_frame *out);
+/* Write the stream of a command of serve_activity.h to out. */
+enum admin_exit admin_ops_copy(struct admin_client *c, const char *command, FILE *out);
 
 #endif

@@ -23,7 +23,7 @@ static const struct command {
 } commands[] = {
 	{"status", admin_status, "show the state and statistics"},
 	{"health", admin_health, "show the state in one line; exit 0 if no action is needed"},
-	{"top", admin_top, "show live operation rates and latencies"},
+	{"top", admin_top, "show live rates and latencies, by volume, client and S3 key"},
 	{"metrics", admin_metrics, "print metrics in the Prometheus text format"},
 	{"sync", admin_sync, "make the data of all open files durable"},
 	{"restart", admin_restart, "move a supervised mount to the installed program"},

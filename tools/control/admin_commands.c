@@ -6,6 +6,7 @@
 #include "tools/common/logfile.h"
 #include "tools/config/config.h"
 #include "tools/control/serve_access.h"
+#include "tools/control/serve_activity.h"
 #include "tools/control/serve_backup.h"
 #include "tools/control/serve_backup_schedule.h"
 #include "tools/control/serve_cluster.h"
@@ -170,6 +171,8 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *
 const struct admin_command vs_admin_commands[] = {
 	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
 	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"activity", .stream = serve_activity, .needs = ADMIN_NO_STATE},
+	{"series", .stream = serve_series, .needs = ADMIN_NO_STATE},
 	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"snapshot", .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},

@@ -1,13 +1,13 @@
 #include "tools/control/metrics.h"
 
 #include "fs/state/opstats.h"
+#include "tools/common/words.h"
 #include "tools/control/client_report.h"
 #include "tools/control/serve_backup_schedule.h"
 #include "tools/control/serve_tier.h"
 #include "tools/control/statistics.h"
 #include "tools/control/wire/admin_proto.h"
 #include "tools/health/health.h"
-#include "tools/health/volume_report.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -61,7 +61,7 @@ static void write_header(FILE *out, const char *name, const char *type, const ch
 	fprintf(out, "# HELP veristore_%s %s\n# TYPE veristore_%s %s\n", name, help, name, type);
 }
 
-static void write_sample(FILE *out, const struct metric *m, const char *labels, uint64_t value)
+static void write_value(FILE *out, const struct metric *m, uint64_t value)
 {
 	unsigned per_second = ends_with(m->key, "_ms")   ? 1000
 			      : ends_with(m->key, "_us") ? 1000000
@@ -69,9 +69,15 @@ static void write_sample(FILE *out, const struct metric *m, const char *labels, 
 							 : 0;
 
 	if (per_second)
-		fprintf(out, "veristore_%s%s %.15g\n", m->name, labels, (double)value / per_second);
+		fprintf(out, " %.15g\n", (double)value / per_second);
 	else
-		fprintf(out, "veristore_%s%s %" PRIu64 "\n", m->name, labels, value);
+		fprintf(out, " %" PRIu64 "\n", value);
+}
+
+static void write_sample(FILE *out, const struct metric *m, const char *labels, uint64_t value)
+{
+	fprintf(out, "veristore_%s%s", m->name, labels);
+	write_value(out, m, value);
 }
 
 static void write_state(FILE *out, struct bytes status)
@@ -154,8 +160,61 @@ void metrics_write(FILE *out, struct bytes status, struct bytes ops)
 		write_node_metric(out, status, &node_metrics[i]);
 	for (size_t i = 0; i < sizeof peer_metrics / sizeof *peer_metrics; i++)
 		write_peer_metric(out, status, &peer_metrics[i]);
-	volume_report_write_metrics(out, ops);
 	write_header(out, DURATION, "histogram", "Time from a kernel request to its reply.");
 	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++)
 		write_histogram(out, ops, opstats_name(kind));
+}
+
+/* The format has no escape for control characters or invalid UTF-8, so they become the text \xNN.
+ */
+static void write_label_value(FILE *out, const char *text)
+{
+	const unsigned char *p = (const unsigned char *)text, *end = p + strlen(text);
+
+	for (unsigned len; p < end; p += len ? len : 1) {
+		len = words_printable(p, (size_t)(end - p));
+		if (!len)
+			fprintf(out, "\\\\x%02x", *p);
+		else if (*p == '"' || *p == '\\')
+			fprintf(out, "\\%c", *p);
+		else
+			fwrite(p, 1, len, out);
+	}
+}
+
+static void write_activity_group(FILE *out, enum activity_group group,
+				 const struct activity_rows *rows)
+{
+	static const char *const prefixes[ACTIVITY_GROUPS] = {"volume", "client", "s3_key"};
+	static const struct metric metrics[] = {{"operations", "operations_total", "Operations"},
+						{"read_bytes", "read_bytes_total", "Bytes read"},
+						{"written_bytes", "written_bytes_total",
+						 "Bytes written"},
+						{"duration_ns", "operation_seconds_total",
+						 "Time spent in operations"}};
+	const char *label = activity_group_name(group);
+
+	for (size_t m = 0; rows->count && m < sizeof metrics / sizeof *metrics; m++) {
+		char name[64], help[128];
+
+		snprintf(name, sizeof name, "%s_%s", prefixes[group], metrics[m].name);
+		snprintf(help, sizeof help, "%s, by %s. The sum of all nodes is the cluster's.",
+			 metrics[m].help, label);
+		write_header(out, name, "counter", help);
+		for (const struct activity_row *r = rows->row; r < rows->row + rows->count; r++) {
+			const uint64_t values[] = {r->counts.operations, r->counts.read_bytes,
+						   r->counts.written_bytes, r->counts.duration_ns};
+
+			fprintf(out, "veristore_%s{%s=\"", name, label);
+			write_label_value(out, r->name);
+			fputs("\"}", out);
+			write_value(out, &metrics[m], values[m]);
+		}
+	}
+}
+
+void metrics_write_activity(FILE *out, const struct activity_table *t)
+{
+	for (enum activity_group g = 0; g < ACTIVITY_GROUPS; g++)
+		write_activity_group(out, g, &t->group[g]);
 }

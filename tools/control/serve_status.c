@@ -515,8 +515,7 @@ void serve_put_ops(const struct admin_commands *c, struct writer *w)
 		snprintf(name, sizeof name, "%s_sum", opstats_name((enum opstats_kind)kind));
 		admin_put_number(w, name, atomic_load(&h->sum));
 	}
-	if (c->store)
-		volume_report_put_figures(store_keyspace(c->store), w);
+	admin_put_number(w, "has_activity", c->activity != NULL);
 }
 
 enum vs_err serve_status(void *arg, struct bytes request, const struct vs_progress *progress,

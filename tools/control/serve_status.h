@@ -4,7 +4,8 @@
  *   status  health (health.h) and statistics (statistics.h).  Field names end in their
  *           unit.  Members of a cluster appear as nodeID_..., problems as problemN_...
  *   ops     for each kind in opstats.h, a field of that name with its histogram buckets
- *           (u64 little-endian, without trailing zeros), and NAME_sum in nanoseconds
+ *           (u64 little-endian, without trailing zeros), and NAME_sum in nanoseconds;
+ *           has_activity (serve_activity.h)
  *
  * Neither waits for other nodes.
  *

@@ -11,6 +11,7 @@
 #include "tools/common/presence.h"
 #include "tools/control/admin_commands.h"
 #include "tools/control/restart_check.h"
+#include "tools/control/serve_activity.h"
 #include "tools/daemon/http.h"
 #include "tools/health/client_watch.h"
 #include "tools/supervise/supervised.h"
@@ -29,6 +30,7 @@ struct client_daemon {
 	struct channel_dialer dialer;
 	struct worker reloader; /* of renewed certificates */
 	struct worker resolver;
+	struct worker reporter; /* of its activity */
 	struct presence presence;
 	struct client *client;
 	struct fs *fs;
@@ -78,6 +80,15 @@ static uint32_t reload_certificates(void *arg, bool timed_out)
 		logfile(event == TLS_RELOADED ? LOG_ID_CLIENT_RELOADED : LOG_ID_CLIENT_CERTIFICATE,
 			"%s: %s", d->process.place.path, message);
 	return RELOAD_MS;
+}
+
+static uint32_t report_activity(void *arg, bool timed_out)
+{
+	const struct client_daemon *d = arg;
+
+	(void)timed_out;
+	return client_report_activity(d->client, &fs_ops(d->fs)->meter) ? ACTIVITY_BUSY_MS
+									: ACTIVITY_IDLE_MS;
 }
 
 static enum vs_err open_dialer(struct client_daemon *d, char why[CHANNEL_WHY_MAX])
@@ -214,7 +225,8 @@ static bool start_admin(struct client_daemon *d)
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};
 	http_attach(d->http, &d->commands);
-	if (worker_start(&d->resolver, restart_lookup_step, &d->commands))
+	if (worker_start(&d->resolver, restart_lookup_step, &d->commands) ||
+	    worker_start(&d->reporter, report_activity, d))
 		return cannot_mount(&p->config, VS_ERR_NOMEM, "");
 	if (find_mount(p, &m))
 		err = admin_server_start(&ac, &d->admin);
@@ -287,6 +299,8 @@ static enum vs_err take_down(struct client_daemon *d)
 	client_watch_stop(d->watch);
 	if (d->process.mount)
 		mount_free(d->process.mount);
+	if (worker_stop(&d->reporter))
+		(void)report_activity(d, false);
 	if (d->fs)
 		err = fs_free(d->fs);
 	(void)worker_stop(&d->reloader);
@@ -294,6 +308,7 @@ static enum vs_err take_down(struct client_daemon *d)
 	if (d->client)
 		client_close(d->client);
 	presence_end(&d->presence);
+	worker_fini(&d->reporter);
 	worker_fini(&d->resolver);
 	worker_fini(&d->reloader);
 	channel_tcp_dialer_free(&d->dialer);
@@ -309,6 +324,7 @@ enum daemon_exit client_daemon_run(const struct config *config)
 	process_init(&d.process, config);
 	worker_init(&d.reloader);
 	worker_init(&d.resolver);
+	worker_init(&d.reporter);
 	status = set_up(&d) ? process_serve(&d.process) : DAEMON_CANNOT_START;
 	return process_finish(&d.process, status, take_down(&d));
 }

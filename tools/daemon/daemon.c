@@ -1,6 +1,7 @@
 #include "tools/daemon/daemon.h"
 
 #include "consensus/cluster/datadir.h"
+#include "consensus/service/activity.h"
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
@@ -13,6 +14,7 @@
 #include "tools/control/maintenance.h"
 #include "tools/control/restart_check.h"
 #include "tools/control/restart_store.h"
+#include "tools/control/serve_activity.h"
 #include "tools/control/wire/admin_io.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
@@ -62,7 +64,8 @@ struct daemon {
 	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
 	struct keeper *keeper;
 	struct history_mark *mark; /* or NULL; see continuity.h */
-	struct worker restart_check, disk_probe, pid_retry;
+	struct activity *activity; /* it outlasts the replacement of the store */
+	struct worker restart_check, disk_probe, pid_retry, activity_update;
 	bool has_pid_file;
 	struct shutdown_guard guard;
 };
@@ -283,7 +286,7 @@ static uint32_t retry_endpoint(void *arg, bool timed_out)
 	if (d->s3.gateway)
 		return WORKER_IDLE;
 	if (endpoint_open(&d->s3, d->config, why) ||
-	    endpoint_start(&d->s3, d->config, d->fs, why)) {
+	    endpoint_start(&d->s3, d->config, d->fs, d->activity, why)) {
 		endpoint_close(&d->s3);
 		return S3_RETRY_MS;
 	}
@@ -311,6 +314,7 @@ static enum vs_err start_admin(struct daemon *d)
 	d->commands =
 		(struct admin_commands){.store = d->store,
 					.keeper = d->keeper,
+					.activity = d->activity,
 					.replica = d->replica,
 					.fs = d->fs,
 					.mount = d->process.mount,
@@ -334,6 +338,8 @@ static enum vs_err start_admin(struct daemon *d)
 		err = worker_start(&d->disk_probe, restart_probe_step, &d->commands);
 	if (!err && *d->config->s3.address && !d->s3.gateway)
 		err = worker_start(&d->s3_retry, retry_endpoint, d);
+	if (!err)
+		err = worker_start(&d->activity_update, serve_activity_step, &d->commands);
 	if (!err && !d->has_pid_file)
 		err = worker_start(&d->pid_retry, retry_pid, d);
 	if (!err && !d->overlay)
@@ -349,6 +355,7 @@ static void stop_admin(struct daemon *d)
 	(void)worker_stop(&d->restart_check);
 	(void)worker_stop(&d->disk_probe);
 	(void)worker_stop(&d->pid_retry);
+	(void)worker_stop(&d->activity_update);
 	(void)worker_stop(&d->s3_retry);
 	backup_runner_stop(&d->commands);
 	keeper_stop(d->keeper);
@@ -519,12 +526,16 @@ static bool open_replica(struct daemon *d)
 				    .users = {drain, pause_users, reopened, resume_users}};
 	enum vs_err err;
 
+	d->activity = activity_new(opstats_now_ns());
+	if (!d->activity)
+		return replica_unusable(d, VS_ERR_NOMEM);
 	tiering_config(d->config, d->keys, &tc);
 	tc.passive = d->overlay != NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.cancel = &d->process.on_signal;
 		cc.session = rc.session;
+		cc.activity = d->activity;
 		rc.cluster = &cc;
 		rc.rebuilds = true;
 	}
@@ -630,7 +641,8 @@ static bool set_up(struct daemon *d)
 	    !process_mount(&d->process, d->fs, OBJECT_ROOT,
 			   d->config->cluster.node || tiering_is_used(d->config, d->store)))
 		return false;
-	if (endpoint_start(&d->s3, d->config, d->fs, why) && !survives_endpoint(d, why))
+	if (endpoint_start(&d->s3, d->config, d->fs, d->activity, why) &&
+	    !survives_endpoint(d, why))
 		return false;
 	err = start_admin(d);
 	if (err)
@@ -667,6 +679,7 @@ static enum vs_err take_down(struct daemon *d)
 		e = store_close(d->store);
 		err = err ? err : e;
 	}
+	activity_free(d->activity);
 	env_overlay_close(d->overlay);
 	env_retry_close(d->env);
 	env_posix_close(d->disk);
@@ -686,6 +699,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	worker_init(&d.disk_probe);
 	worker_init(&d.s3_retry);
 	worker_init(&d.pid_retry);
+	worker_init(&d.activity_update);
 	process_init(&d.process, config);
 	d.config = &d.process.config;
 	d.data_dir = d.process.place.source;

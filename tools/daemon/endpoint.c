@@ -143,7 +143,8 @@ static uint32_t reload(void *arg, bool timed_out)
 	return RELOAD_MS;
 }
 
-enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs, char *why)
+enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
+			   struct activity *activity, char *why)
 {
 	const struct gateway_config config = {.fs = fs,
 					      .socket = e->socket,
@@ -151,6 +152,7 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 					      .key = e->pem.key,
 					      .serves_public = c->s3.serves_public,
 					      .access_log = e->access_log,
+					      .activity = activity,
 					      .domain = *c->s3.domain ? c->s3.domain : "localhost",
 					      .connections = c->s3.connections
 								     ? c->s3.connections

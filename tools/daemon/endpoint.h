@@ -32,9 +32,9 @@ struct endpoint {
 
 /* Read the TLS files and take the address.  Call endpoint_close in any case. */
 enum vs_err VS_MUST_USE endpoint_open(struct endpoint *e, const struct config *c, char *why);
-/* c and fs outlive the gateway. */
+/* c, fs and activity outlive the gateway. */
 enum vs_err VS_MUST_USE endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
-				       char *why);
+				       struct activity *activity, char *why);
 /* As gateway_stop. */
 void endpoint_stop(struct endpoint *e);
 void endpoint_close(struct endpoint *e);

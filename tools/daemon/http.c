@@ -67,24 +67,27 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned code,
 	return result;
 }
 
-static struct http_report take_report(struct http_server *s)
+static unsigned write_page(struct http_server *s, const struct http_page *page, FILE *out)
 {
 	struct writer status = writer_of(s->status, sizeof s->status);
 	struct writer ops = writer_of(s->ops, sizeof s->ops);
+	unsigned code;
 
 	/* Held throughout, so that http_attach waits before the store is closed. */
 	mutex_lock(&s->lock);
-	serve_put_public_status(s->source, &status);
-	if (s->source)
+	if (page->needs_status)
+		serve_put_public_status(s->source, &status);
+	if (page->needs_status && s->source)
 		serve_put_ops(s->source, &ops);
+	code = page->write(out, &(struct http_report){bytes_of(s->status, status.len),
+						      bytes_of(s->ops, ops.len), s->source});
 	mutex_unlock(&s->lock);
-	return (struct http_report){bytes_of(s->status, status.len), bytes_of(s->ops, ops.len)};
+	return code;
 }
 
 static enum MHD_Result serve_page(struct http_server *s, struct MHD_Connection *connection,
 				  const struct http_page *page)
 {
-	struct http_report report = take_report(s);
 	enum MHD_Result result = MHD_NO;
 	char *body = NULL;
 	size_t len = 0;
@@ -93,7 +96,7 @@ static enum MHD_Result serve_page(struct http_server *s, struct MHD_Connection *
 
 	if (!out)
 		return MHD_NO;
-	code = page->write(out, &report);
+	code = write_page(s, page, out);
 	if (!fclose(out) && body)
 		result = respond(connection, code, page->content_type, body);
 	free(body);

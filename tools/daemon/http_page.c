@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "tools/control/metrics.h"
+#include "tools/control/serve_activity.h"
 #include "tools/control/serve_status.h"
 #include "tools/control/wire/json.h"
 
@@ -86,7 +87,14 @@ static unsigned write_health(FILE *out, const struct http_report *report)
 static unsigned write_metrics(FILE *out, const struct http_report *report)
 {
 	metrics_write(out, report->status, report->ops);
-	return MHD_HTTP_OK;
+	return serve_write_series(report->source, out) ? MHD_HTTP_OK
+						       : MHD_HTTP_INTERNAL_SERVER_ERROR;
+}
+
+static unsigned write_activity(FILE *out, const struct http_report *report)
+{
+	return serve_write_activity_json(report->source, out) ? MHD_HTTP_OK
+							      : MHD_HTTP_INTERNAL_SERVER_ERROR;
 }
 
 static unsigned write_status(FILE *out, const struct http_report *report)
@@ -98,10 +106,11 @@ static unsigned write_status(FILE *out, const struct http_report *report)
 const struct http_page *http_page_find(const char *path)
 {
 	static const struct http_page pages[] = {
-		{"/", "text/html; charset=utf-8", write_page},
-		{"/health", "application/json", write_health},
-		{"/metrics", "text/plain; version=0.0.4; charset=utf-8", write_metrics},
-		{"/status.json", "application/json", write_status},
+		{"/", "text/html; charset=utf-8", true, write_page},
+		{"/health", "application/json", true, write_health},
+		{"/metrics", "text/plain; version=0.0.4; charset=utf-8", true, write_metrics},
+		{"/status.json", "application/json", true, write_status},
+		{"/activity.json", "application/json", false, write_activity},
 	};
 
 	for (size_t i = 0; i < sizeof pages / sizeof *pages; i++)

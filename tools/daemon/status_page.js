@@ -1,4 +1,4 @@
-// Renders status.json once a second. Text from the daemon only ever becomes text nodes.
+// Renders status.json and activity.json once a second. Text from the daemon only ever becomes text nodes.
 "use strict";
 
 const POLL_MS = 1000;
@@ -6,6 +6,9 @@ const TIMEOUT_MS = 5000;
 const WINDOW_MS = 120000;
 const PLOT = { left: 72, right: 336, top: 8, bottom: 118 };
 const NONE = "–";
+const GROUPS = { volume: "Volume", client: "Client", key: "S3 key" };
+const COUNTERS = ["ops", "read_bytes", "written_bytes", "duration_ns"];
+const ROWS_SHOWN = 10;
 const STATES = {
   healthy: ["good", "Everything works."],
   degraded: ["warn", "Files are being served, but something needs attention."],
@@ -178,6 +181,67 @@ function showEndpoint(status) {
   });
 }
 
+// --- activity
+
+let lastActivity = { members: [], seconds: 0 };
+// What the cluster has done while this page was watching; the plots show its changes.
+const totals = { cluster_seconds: 0, ...Object.fromEntries(COUNTERS.map((key) => [`cluster_${key}`, 0])) };
+
+// Pairs of a member's earlier and present counts. One that has restarted has no earlier ones.
+function pairsOf(members) {
+  const earlier = (now) => lastActivity.members.find((old) => old.node === now.node && old.epoch === now.epoch);
+  return members.filter((now) => "epoch" in now && earlier(now)).map((now) => [earlier(now), now]);
+}
+
+// The busiest first, weighed as in veristore-admin top.
+function changesOf(pairs, group) {
+  const sums = new Map();
+  for (const [before, now] of pairs) {
+    const oldRows = new Map(before[group].map((row) => [row.name, row]));
+    for (const row of now[group]) {
+      const old = oldRows.get(row.name)?.ops <= row.ops ? oldRows.get(row.name) : {};
+      const sum = sums.get(row.name) ?? { name: row.name };
+      for (const key of COUNTERS) sum[key] = (sum[key] ?? 0) + row[key] - (old[key] ?? 0);
+      sums.set(row.name, sum);
+    }
+  }
+  const weight = (row) => row.ops + (row.read_bytes + row.written_bytes) / 65536;
+  return [...sums.values()].filter((row) => weight(row) > 0).sort((a, b) => weight(b) - weight(a));
+}
+
+function activityRows(title, rows, seconds) {
+  const line = (tag, cells) => element("tr", "", ...cells.map((cell) => element(tag, "", cell)));
+  if (!rows.length) return [];
+  const heading = rows.length > ROWS_SHOWN ? `${title} (${ROWS_SHOWN} busiest of ${count(rows.length)})` : title;
+  return [
+    line("th", [heading, "Operations", "Read", "Written", "Mean latency"]),
+    ...rows.slice(0, ROWS_SHOWN).map((row) => line("td", [
+      row.name,
+      `${count(Math.round(row.ops / seconds))}/s`,
+      `${bytes(row.read_bytes / seconds)}/s`,
+      `${bytes(row.written_bytes / seconds)}/s`,
+      row.ops ? nanoseconds(row.duration_ns / row.ops) : NONE,
+    ])),
+  ];
+}
+
+function showActivity(members) {
+  const now = performance.now() / 1000;
+  const seconds = now - lastActivity.seconds;
+  const pairs = pairsOf(members);
+  const changes = Object.fromEntries(Object.keys(GROUPS).map((group) => [group, changesOf(pairs, group)]));
+  const missing = members.filter((member) => !("epoch" in member)).map((member) => `node ${member.node}`);
+  lastActivity = { members, seconds: now };
+  if (pairs.length) totals.cluster_seconds += seconds;
+  for (const row of changes.volume) for (const key of COUNTERS) totals[`cluster_${key}`] += row[key];
+  byId("activity").hidden = !members.length;
+  fill("activity-note", [
+    pairs.length && !changes.volume.length && "Idle.",
+    missing.length && `Missing, with their clients: ${missing.join(", ")}.`,
+  ].filter(Boolean).join(" "));
+  fill("activity-rows", ...Object.entries(GROUPS).flatMap(([group, title]) => activityRows(title, changes[group], seconds)));
+}
+
 // --- plots
 
 // A series is the change of one counter divided by the change of another.
@@ -185,17 +249,25 @@ const CHARTS = {
   operations: {
     format: (n) => `${scaled(n, 1000, ["", "k", "M"])}/s`,
     ceiling: (peak) => decimalCeiling(Math.max(peak, 10)),
-    series: [["through this mount", "operations", "seconds"]],
+    series: [["whole cluster", "cluster_ops", "cluster_seconds"], ["through this mount", "operations", "seconds"]],
   },
   throughput: {
     format: (n) => `${bytes(n)}/s`,
     ceiling: (peak) => 2 ** Math.ceil(Math.log2(Math.max(peak, 65536))),
-    series: [["to this node's log", "written_bytes", "seconds"]],
+    series: [
+      ["read", "cluster_read_bytes", "cluster_seconds"],
+      ["written", "cluster_written_bytes", "cluster_seconds"],
+      ["to this node's log", "written_bytes", "seconds"],
+    ],
   },
   latency: {
     format: nanoseconds,
     ceiling: (peak) => decimalCeiling(Math.max(peak, 1e6)),
-    series: [["all", "operation_ns", "operations"], ["close, fsync", "sync_operation_ns", "sync_operations"]],
+    series: [
+      ["whole cluster", "cluster_duration_ns", "cluster_ops"],
+      ["this mount", "operation_ns", "operations"],
+      ["its close, fsync", "sync_operation_ns", "sync_operations"],
+    ],
   },
 };
 
@@ -255,7 +327,7 @@ let lastResponse;
 
 function addSample(status) {
   const seconds = performance.now() / 1000;
-  samples = [...samples.filter((s) => seconds - s.seconds <= WINDOW_MS / 1000), { ...status, seconds }];
+  samples = [...samples.filter((s) => seconds - s.seconds <= WINDOW_MS / 1000), { ...status, ...totals, seconds }];
   for (const [id, chart] of Object.entries(CHARTS)) showChart(byId(id), chart, samples);
 }
 
@@ -263,8 +335,9 @@ function show(status) {
   const [tone, summary] = STATES[status.state];
   const open = "role" in status;
   const name = status.source ?? (status.node ? `node ${status.node}` : "single node");
+  const warning = status.warning ? ` Warning: ${status.warning}.` : "";
   lastResponse = new Date();
-  showHealth(status.state, status.attention ? tone : "good", summary, problemsOf(status));
+  showHealth(status.state, status.attention ? tone : "good", summary + warning, problemsOf(status));
   fill("identity", [open && name, status.mountpoint, `version ${status.version}`].filter(Boolean).join(" · "));
   byId("details").hidden = !open;
   byId("details").className = "";
@@ -286,9 +359,15 @@ function showSilence() {
   addSample({});
 }
 
+function fetchJson(path) {
+  return fetch(path, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+    .then((response) => (response.ok ? response.json() : Promise.reject(new Error(response.statusText))));
+}
+
 function poll() {
-  fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) })
-    .then((response) => (response.ok ? response.json() : Promise.reject(new Error(response.statusText))))
+  fetchJson("activity.json")
+    .then(showActivity, () => showActivity([]))
+    .then(() => fetchJson("status.json"))
     .then(show, showSilence)
     .finally(() => setTimeout(poll, POLL_MS));
 }

@@ -14,12 +14,7 @@
 
 /* The fields volumes, volumes_nearly_full and, if there is such a one, the text `warning`. */
 void volume_report_put_status(struct keyspace *keys, bool with_names, struct writer *w);
-/*
- * The field volume_figures, with as many volumes as w has room for.  Each is u64 used bytes, limit,
- * files, limit; u8 length; name.
- */
-void volume_report_put_figures(struct keyspace *keys, struct writer *w);
-/* Print that field of the payload in the Prometheus text format. */
-void volume_report_write_metrics(FILE *out, struct bytes payload);
+/* Print the limits and usage of every volume in the Prometheus text format.  False: no memory. */
+bool volume_report_write_metrics(FILE *out, struct keyspace *keys);
 
 #endif

@@ -191,6 +191,26 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'veristore_volume_used_bytes{instance="a",volume="db"}', values: 89x29 90x29 10x59}
+      - {series: 'veristore_volume_used_bytes{instance="b",volume="db"}', values: 89x29 90x29 10x59}
+      - {series: 'veristore_volume_size_bytes{instance="a",volume="db"}', values: 100x119}
+      - {series: 'veristore_volume_size_bytes{instance="b",volume="db"}', values: 100x119}
+      - {series: 'veristore_volume_files{instance="a",volume="db"}', values: 1000x119}
+      - {series: 'veristore_volume_files{instance="a",volume="ci"}', values: 1x29 19x29 1x59}
+      - {series: 'veristore_volume_max_files{instance="a",volume="ci"}', values: 20x119}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: VeriStoreVolumeNearlyFull}
+      - eval_time: 55m
+        alertname: VeriStoreVolumeNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, volume: ci}
+            exp_annotations: {summary: "Volume ci has used 90% of its size or of its files."}
+          - exp_labels: {severity: warning, volume: db}
+            exp_annotations: {summary: "Volume db has used 90% of its size or of its files."}
+      - {eval_time: 90m, alertname: VeriStoreVolumeNearlyFull}
+
+  - interval: 1m
+    input_series:
       - {series: 'veristore_tier_backup_overdue{instance="a"}', values: 0x29 1x29 0x59}
     alert_rule_test:
       - {eval_time: 30m, alertname: VeriStoreMetadataBackupOverdue}

@@ -65,6 +65,16 @@ groups:
         annotations:
           summary: "Less than 10% of the space on {{ $labels.instance }} is free."
 
+      # Every member has these figures, and one alert is enough.
+      - alert: VeriStoreVolumeNearlyFull
+        expr: >-
+          max without (instance) (veristore_volume_used_bytes / veristore_volume_size_bytes) >= 0.9
+          or max without (instance) (veristore_volume_files / veristore_volume_max_files) >= 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Volume {{ $labels.volume }} has used 90% of its size or of its files."
+
       - alert: VeriStoreSlowDisk
         expr: veristore_fsync_p99_seconds > 0.5
         for: 10m

@@ -2,6 +2,7 @@
 
 #include "consensus/replica/replica_capture.h"
 #include "consensus/replica/replica_host.h"
+#include "consensus/service/activity.h"
 #include "tools/common/logfile.h"
 #include "tools/s3/server/document.h"
 #include "tools/s3/wire/cors.h"
@@ -599,11 +600,27 @@ static enum fault take_form(struct exchange *x, struct bytes *body)
 	return fault ? fault : expect_body(x);
 }
 
+_Static_assert(CREDENTIAL_NAME_MAX <= ACTIVITY_NAME_MAX, "a row holds the name");
+
+/* A key's name counts only once the request has proved that it has the key. */
+static void count_activity(const struct exchange *x, const struct meter_counts *counts)
+{
+	const struct api_call *c = &x->call;
+	const bool reads = !strcmp(c->request.method, "GET") || !strcmp(c->request.method, "HEAD");
+
+	if (x->host->activity && !x->is_probe)
+		activity_add_request(x->host->activity,
+				     x->authenticated ? c->credential.name : ACTIVITY_NO_KEY,
+				     reads ? METER_S3_READ : METER_S3_WRITE, c->bucket.id, counts);
+}
+
 void exchange_feed(struct exchange *x, struct bytes body)
 {
 	atomic_fetch_add(&x->host->stats.received_bytes, body.len);
 	if (x->call.form && !x->fault)
 		x->fault = take_form(x, &body);
+	if (!x->fault)
+		count_activity(x, &(struct meter_counts){.written_bytes = body.len});
 	while (body.len && !x->fault && x->route) {
 		struct bytes content;
 
@@ -725,15 +742,19 @@ static void count_sent(struct exchange *x, size_t len)
 {
 	x->sent_bytes += len;
 	atomic_fetch_add(&x->host->stats.sent_bytes, len);
+	if (len)
+		count_activity(x, &(struct meter_counts){.read_bytes = len});
 }
 
 static void account(struct exchange *x)
 {
 	const struct fault_text *f = fault_text(x->fault);
 	struct gateway_stats *s = &x->host->stats;
+	const uint64_t duration_ns = files_mono_ns() - x->started_ns;
 
 	atomic_fetch_add(&s->requests, 1);
-	atomic_fetch_add(&s->request_ns, files_mono_ns() - x->started_ns);
+	atomic_fetch_add(&s->request_ns, duration_ns);
+	count_activity(x, &(struct meter_counts){.operations = 1, .duration_ns = duration_ns});
 	if (f->status >= 500 && f->status != 501) {
 		atomic_fetch_add(&s->server_errors, 1);
 		log_outcome(x, LOG_ID_S3_FAILED,

@@ -28,6 +28,7 @@ struct exchange_host {
 	struct actor_gate gate;
 	struct admission admission;
 	struct access_log *access_log; /* or NULL */
+	struct activity *activity;     /* likewise */
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;
 	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */

@@ -592,6 +592,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	exchange_note_date(&g->host, (int64_t)g->host.next_id); /* until the first request */
 	g->host.serves_public = config->serves_public;
 	g->host.access_log = config->access_log;
+	g->host.activity = config->activity;
 	g->expiry_actor = (struct actor){.fs = config->fs, .gate = &g->host.gate};
 	admission_init(&g->host.admission, config->connections, config->memory_bytes);
 	mutex_init(&g->lock);

@@ -17,6 +17,8 @@
 
 #include <stdatomic.h>
 
+struct activity;
+
 struct gateway_config {
 	struct fs *fs;
 	int socket; /* it listens, and becomes the gateway's even if that does not start */
@@ -24,6 +26,7 @@ struct gateway_config {
 	const char *domain;            /* a host BUCKET.domain names a bucket */
 	bool serves_public;            /* the grants of buckets count */
 	struct access_log *access_log; /* or NULL */
+	struct activity *activity;     /* likewise */
 	uint64_t memory_bytes;         /* for the buffers of requests */
 	uint32_t connections;
 	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
