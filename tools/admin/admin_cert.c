@@ -1,4 +1,4 @@
-/* veristore-admin cert: the certificate authority, and the certificates of nodes and clients. */
+/* veristore-admin cert: the certificate authority, and the certificates that it issues. */
 #include "tools/admin/admin_cert.h"
 
 #include "consensus/net/tls_credentials.h"
@@ -42,10 +42,15 @@ static const char usage[] =
 	"Create or renew node-ID.crt and node-ID.key for each node ID. The first run\n"
 	"also creates the certificate authority, ca.crt and ca.key. An address adds\n"
 	"a node that will join to all identity files, in the place of any node that\n"
-	"has that address.\n"
+	"has that address. A certificate that would be the same is kept while it has\n"
+	"more than half of its lifetime left.\n"
 	"\n"
 	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
 	"  --read-only    these clients can only read\n"
+	"  --admin NAME   the same for admin-NAME.identity, which administers the cluster\n"
+	"                 from any machine, and cannot mount; may be repeated\n"
+	"  --provisioner NAME\n"
+	"                 likewise provisioner-NAME.identity, for volumes and their snapshots\n"
 	"  --cluster ID@HOST:PORT+...\n"
 	"                 from now on also write NAME.identity, the only file that a machine\n"
 	"                 needs (option identity=); the IDs default to these members\n"
@@ -53,20 +58,30 @@ static const char usage[] =
 	"                 S3 endpoint at this name or address; may be repeated\n"
 	"  --dir DIR      directory of these files (default: the current directory)\n"
 	"  --days N       lifetime of the certificates (default: 3650)\n"
+	"  --renew        renew the certificates even if they are recent\n"
 	"  --new-key      replace the keys instead of keeping them\n"
 	"  --renew-ca     extend ca.crt; the certificates it has signed stay valid";
 
-/* A node or a client that gets a certificate. */
+/* The holders that have a name.  The word is their option, and begins the names of their files. */
+static const struct kind {
+	const char *word;
+	enum tls_role role;
+} kinds[] = {{"client", TLS_CLIENT}, {"admin", TLS_ADMIN}, {"provisioner", TLS_PROVISIONER}};
+
+#define KINDS (sizeof kinds / sizeof *kinds)
+
+/* Who gets a certificate. */
 struct holder {
-	uint32_t id;
-	const char *client; /* its name; NULL: a node */
+	uint32_t id;             /* of a node */
+	const struct kind *kind; /* NULL: a node */
+	const char *name;
 };
 
 struct issuer {
 	struct cert_dir dir;
-	struct holder holders[IDS_MAX + ADMIN_VALUES_MAX];
+	struct holder holders[IDS_MAX + KINDS * ADMIN_VALUES_MAX];
 	uint32_t days, holder_count;
-	bool new_key, renew_ca, read_only;
+	bool new_key, renew, renew_ca, read_only;
 	struct membership listed, added; /* by --cluster, and by ID@HOST:PORT */
 	bool founded;                    /* the members have changed, so the cluster exists */
 	char cluster[CLUSTER_TEXT_MAX];  /* what follows cluster= in identity files; "": none */
@@ -103,10 +118,17 @@ static uint32_t ca_days(const struct issuer *is)
 	return is->days < CA_DAYS ? CA_DAYS : is->days + 1;
 }
 
+static enum tls_role role_of(const struct issuer *is, const struct holder *h)
+{
+	if (!h->kind)
+		return TLS_MEMBER;
+	return h->kind->role == TLS_CLIENT && is->read_only ? TLS_READ_ONLY_CLIENT : h->kind->role;
+}
+
 static void holder_file(const struct holder *h, const char *suffix, char out[CERT_NAME_MAX])
 {
-	if (h->client)
-		snprintf(out, CERT_NAME_MAX, "client-%s.%s", h->client, suffix);
+	if (h->kind)
+		snprintf(out, CERT_NAME_MAX, "%s-%s.%s", h->kind->word, h->name, suffix);
 	else
 		snprintf(out, CERT_NAME_MAX, "node-%" PRIu32 ".%s", h->id, suffix);
 }
@@ -147,7 +169,7 @@ static bool create_ca(struct issuer *is)
 	if (ok)
 		report(is, "created", CA_CERT, CA_KEY, cert);
 	/* Nodes come first among the holders. */
-	if (ok && is->holders[0].client && !is->listed.count)
+	if (ok && is->holders[0].kind && !is->listed.count)
 		admin_say(
 			"warning: no existing cluster trusts this new CA; to add a client to one, "
 			"run the command where its " CA_KEY " is");
@@ -346,7 +368,7 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 	const char *name = first;
 	struct tls_identity old;
 
-	if (!h->client || !find_part(is, h, "crt", first))
+	if (!h->kind || h->kind->role != TLS_CLIENT || !find_part(is, h, "crt", first))
 		return true;
 	holder_file(h, "identity", identity);
 	if (!identify(is, first, &old)) {
@@ -440,7 +462,7 @@ static bool plan_cluster(struct issuer *is)
 	if (is->founded)
 		snprintf(is->cluster + len, sizeof is->cluster - len, "\n" CONFIG_IDENTITY_FOUNDED);
 	for (const struct holder *h = is->holders; h < is->holders + is->holder_count; h++)
-		if (!h->client && !membership_find(&all, h->id))
+		if (!h->kind && !membership_find(&all, h->id))
 			admin_say("no identity file has the address of node %" PRIu32
 				  "; unless it is a standby, add it with: cert %" PRIu32
 				  "@HOST:PORT",
@@ -465,13 +487,18 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	char name[CERT_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
 
 	holder_file(h, "identity", name);
+	/* An administrator can name the members with -s. */
+	if (!*is->cluster && tls_role_administers(role_of(is, h)))
+		return cert_write_pem(&is->dir, name,
+				      (struct cert_contents){CONFIG_IDENTITY_MAGIC "\n", key, cert,
+							     is->bundle, NULL});
 	if (!*is->cluster) {
 		if (cert_exists(&is->dir, name))
 			admin_say("warning: %s is not renewed, because " CLUSTER_FILE " is missing",
 				  name);
 		return true;
 	}
-	if (!h->client)
+	if (!h->kind)
 		snprintf(node, sizeof node, "node=%" PRIu32 "\n", h->id);
 	snprintf(text, sizeof text, CONFIG_IDENTITY_MAGIC "\n%scluster=%s\n", node, is->cluster);
 	return cert_write_pem(&is->dir, name,
@@ -527,10 +554,11 @@ static bool refresh_identity(const struct issuer *is, const char *name)
 	if (!suffix || strcmp(suffix, ".identity") != 0 || strlen(name) >= sizeof stem)
 		return true;
 	snprintf(stem, sizeof stem, "%.*s", (int)(suffix - name), name);
-	if (!strncmp(stem, "client-", strlen("client-")))
-		h.client = stem + strlen("client-");
-	else if (strncmp(stem, "node-", strlen("node-")) != 0 ||
-		 !admin_digits(stem + strlen("node-"), UINT32_MAX, &id))
+	for (const struct kind *k = kinds; k < kinds + KINDS; k++)
+		if (!strncmp(stem, k->word, strlen(k->word)) && stem[strlen(k->word)] == '-')
+			h = (struct holder){.kind = k, .name = stem + strlen(k->word) + 1};
+	if (!h.kind && (strncmp(stem, "node-", strlen("node-")) != 0 ||
+			!admin_digits(stem + strlen("node-"), UINT32_MAX, &id)))
 		return true;
 	h.id = (uint32_t)id;
 	key = cert_read_key(&is->dir, name);
@@ -560,12 +588,32 @@ static bool refresh_identities(const struct issuer *is)
 	return ok;
 }
 
+/* Replace *cert, which is new, by the one in this file if that is as good.  Returns whether so. */
+static bool keep_current(const struct issuer *is, const char *name, X509 **cert)
+{
+	STACK_OF(X509) *chain = *cert && !is->renew && !is->renew_ca ? read_chain(is, name) : NULL;
+	const bool keeps =
+		chain && certificate_is_current(sk_X509_value(chain, 0), *cert, is->ca_key);
+
+	if (keeps) {
+		X509_free(*cert);
+		*cert = sk_X509_shift(chain);
+	}
+	sk_X509_pop_free(chain, X509_free);
+	return keeps;
+}
+
+static const char *action_of(bool existed, bool is_kept)
+{
+	return is_kept ? "kept" : existed ? "renewed" : "created";
+}
+
 /* A renewal keeps the key by default, so that it is a single atomic rename. */
 static bool issue(struct issuer *is, const struct holder *h)
 {
 	char name[CERT_NAME_MAX], key_name[CERT_NAME_MAX], text[TLS_FINGERPRINT_TEXT_MAX];
 	char old_cert[CERT_NAME_MAX], old_key[CERT_NAME_MAX];
-	bool new_key, renewal, retires_key, ok;
+	bool new_key, renewal, retires_key, is_kept, ok;
 	struct tls_identity old;
 	EVP_PKEY *key;
 	X509 *cert;
@@ -579,10 +627,10 @@ static bool issue(struct issuer *is, const struct holder *h)
 	key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, old_key);
 	if (!key)
 		return new_key ? cert_fail_crypto(&is->dir, key_name) : false;
-	cert = h->client ? certificate_new_client(h->client,
-						  is->read_only ? TLS_READ_ONLY_CLIENT : TLS_CLIENT,
-						  0, key, is->ca, is->ca_key, is->days)
-			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
+	cert = h->kind ? certificate_new_client(h->name, role_of(is, h), 0, key, is->ca, is->ca_key,
+						is->days)
+		       : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
+	is_kept = keep_current(is, old_cert, &cert);
 	ok = (cert || cert_fail_crypto(&is->dir, name)) && works(is, name, key, cert) &&
 	     ((!new_key && cert_exists(&is->dir, key_name)) ||
 	      cert_write_pem(&is->dir, key_name, (struct cert_contents){.key = key})) &&
@@ -591,7 +639,7 @@ static bool issue(struct issuer *is, const struct holder *h)
 						   .cert = cert}) &&
 	     write_identity(is, h, key, cert);
 	if (ok)
-		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);
+		report(is, action_of(renewal, is_kept), name, new_key ? key_name : NULL, cert);
 	/* The old certificate is gone, so this is the last chance to learn what to revoke. */
 	if (ok && retires_key && is->json)
 		json_object_set_new(json_object_get(is->json, name), "old_fingerprint",
@@ -656,16 +704,17 @@ static bool issue_for_endpoint(struct issuer *is, const char *const *hosts)
 		   new_key = is->new_key || !cert_exists(&is->dir, S3_KEY);
 	EVP_PKEY *key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, S3_KEY);
 	X509 *cert;
-	bool ok;
+	bool is_kept, ok;
 
 	if (!key)
 		return new_key ? cert_fail_crypto(&is->dir, S3_KEY) : false;
 	cert = certificate_new_server(hosts, key, is->ca, is->ca_key, is->days);
+	is_kept = keep_current(is, S3_CERT, &cert);
 	ok = (cert || cert_fail_crypto(&is->dir, S3_CERT)) &&
 	     (!new_key || cert_write_pem(&is->dir, S3_KEY, (struct cert_contents){.key = key})) &&
 	     cert_write_pem(&is->dir, S3_CERT, (struct cert_contents){.cert = cert});
 	if (ok)
-		report(is, renewal ? "renewed" : "created", S3_CERT, new_key ? S3_KEY : NULL, cert);
+		report(is, action_of(renewal, is_kept), S3_CERT, new_key ? S3_KEY : NULL, cert);
 	X509_free(cert);
 	EVP_PKEY_free(key);
 	return ok;
@@ -700,7 +749,8 @@ static bool run_for_endpoint(struct issuer *is, const char *const *hosts)
 static bool check_hosts(const char *const *hosts, bool has_holders)
 {
 	if (*hosts && has_holders) {
-		admin_say("--s3 needs a run of its own, without nodes, --cluster and --client");
+		admin_say("--s3 needs a run of its own, without nodes, --cluster, --client, "
+			  "--admin and --provisioner");
 		return false;
 	}
 	for (; *hosts; hosts++) {
@@ -744,21 +794,29 @@ static bool parse_node(struct issuer *is, const char *text, uint32_t *id)
 	return true;
 }
 
-static bool parse_holders(struct issuer *is, int argc, char **argv, const char *const *clients)
+static bool parse_names(struct issuer *is, const struct kind *kind, const char *const *names)
+{
+	for (; *names; names++) {
+		if (!credential_is_name(*names, TLS_NAME_MAX - 1)) {
+			admin_say("invalid %s name '%s': expected up to %u letters, digits, '.', "
+				  "'_' and '-'",
+				  kind->word, *names, TLS_NAME_MAX - 1);
+			return false;
+		}
+		is->holders[is->holder_count++] = (struct holder){.kind = kind, .name = *names};
+	}
+	return true;
+}
+
+static bool parse_holders(struct issuer *is, int argc, char **argv,
+			  const char *names[KINDS][ADMIN_VALUES_MAX + 1])
 {
 	for (int i = 0; i < argc; i++)
 		if (!parse_node(is, argv[i], &is->holders[is->holder_count++].id))
 			return false;
-	for (; *clients; clients++) {
-		if (!credential_is_name(*clients, TLS_NAME_MAX - 1)) {
-			admin_say(
-				"invalid client name '%s': expected up to %u letters, digits, '.', "
-				"'_' and '-'",
-				*clients, TLS_NAME_MAX - 1);
+	for (size_t i = 0; i < KINDS; i++)
+		if (!parse_names(is, &kinds[i], names[i]))
 			return false;
-		}
-		is->holders[is->holder_count++].client = *clients;
-	}
 	return true;
 }
 
@@ -778,35 +836,43 @@ static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = {".", -1}, .days = NODE_DAYS};
-	const char *days = NULL, *cluster = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
+	const char *days = NULL, *cluster = NULL, *names[KINDS][ADMIN_VALUES_MAX + 1] = {0};
 	const char *hosts[ADMIN_VALUES_MAX + 1] = {0};
 	const struct admin_option options[] = {{.name = "dir", .text = &is.dir.path},
-					       {.name = "client" ADMIN_REPEATED, .text = clients},
+					       {.name = "client" ADMIN_REPEATED, .text = names[0]},
+					       {.name = "admin" ADMIN_REPEATED, .text = names[1]},
+					       {.name = "provisioner" ADMIN_REPEATED,
+						.text = names[2]},
 					       {.name = "read-only", .flag = &is.read_only},
 					       {.name = "cluster", .text = &cluster},
 					       {.name = "s3" ADMIN_REPEATED, .text = hosts},
 					       {.name = "days", .text = &days},
 					       {.name = "new-key", .flag = &is.new_key},
+					       {.name = "renew", .flag = &is.renew},
 					       {.name = "renew-ca", .flag = &is.renew_ca},
 					       {0}};
 	enum admin_exit rc;
+	bool has_names;
 
 	if (admin_usage(c, &argc, &argv, options, 0, IDS_MAX, usage, &rc))
 		return rc;
-	if (is.read_only && !*clients) {
-		admin_say("--read-only needs --client NAME");
+	has_names = *names[0] || *names[1] || *names[2];
+	if (is.read_only && (!*names[0] || *names[1] || *names[2])) {
+		admin_say("--read-only needs --client NAME, and does not apply to --admin or "
+			  "--provisioner");
 		return ADMIN_USAGE;
 	}
-	if (!check_hosts(hosts, argc || *clients || cluster))
+	if (!check_hosts(hosts, argc || has_names || cluster))
 		return ADMIN_USAGE;
-	if (!argc && !*clients && !cluster && !*hosts && (!is.renew_ca || is.new_key)) {
-		admin_say("no node ID or --client given; for example: veristore-admin cert 1 2 3");
+	if (!argc && !has_names && !cluster && !*hosts && (!is.renew_ca || is.new_key)) {
+		admin_say("no node ID, --client, --admin or --provisioner given; for example: "
+			  "veristore-admin cert 1 2 3");
 		return ADMIN_USAGE;
 	}
 	if (days && !parse_number("number of days", days, DAYS_MAX, &is.days))
 		return ADMIN_USAGE;
 	if ((cluster && !parse_cluster(&is, cluster, !argc)) ||
-	    !parse_holders(&is, argc, argv, clients))
+	    !parse_holders(&is, argc, argv, names))
 		return ADMIN_USAGE;
 	is.json = c->json ? json_object() : NULL;
 	rc = (*hosts ? run_for_endpoint(&is, hosts) : run(&is)) ? ADMIN_OK : ADMIN_FAILED;

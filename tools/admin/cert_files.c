@@ -92,6 +92,23 @@ bool cert_print_pem(BIO *pem, struct cert_contents c)
 	return ok && print_text(pem, c.tail);
 }
 
+static bool has_contents(const struct cert_dir *dir, const char *name, struct cert_contents c)
+{
+	char path[PATH_MAX + CERT_NAME_MAX], *old_text = NULL, *new_text = NULL;
+	BIO *old = tls_buffer_new(), *new = tls_buffer_new();
+	long len = -1;
+	bool is_same;
+
+	snprintf(path, sizeof path, "%s/%s", dir->path, name);
+	if (old && new && !tls_is_pipe(path) && !tls_read_file(path, old) && cert_print_pem(new, c))
+		len = BIO_get_mem_data(old, &old_text);
+	is_same = len > 0 && len == BIO_get_mem_data(new, &new_text) &&
+		  !memcmp(old_text, new_text, (size_t)len);
+	BIO_free(old);
+	BIO_free(new);
+	return is_same;
+}
+
 bool cert_write_pem(const struct cert_dir *dir, const char *name, struct cert_contents c)
 {
 	char temporary[CERT_NAME_MAX + 8];
@@ -99,6 +116,8 @@ bool cert_write_pem(const struct cert_dir *dir, const char *name, struct cert_co
 	bool ok;
 	int fd;
 
+	if (has_contents(dir, name, c))
+		return true;
 	snprintf(temporary, sizeof temporary, ".%s.tmp", name);
 	unlinkat(dir->fd, temporary, 0);
 	fd = openat(dir->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,

@@ -9,7 +9,7 @@
 
 #include "consensus/net/tls_credentials.h"
 
-#define CERT_NAME_MAX (TLS_NAME_MAX + 24u)
+#define CERT_NAME_MAX (TLS_NAME_MAX + 32u)
 
 struct cert_dir {
 	const char *path;
@@ -33,7 +33,7 @@ bool cert_exists(const struct cert_dir *dir, const char *name);
 BIO *cert_open_pem(const struct cert_dir *dir, const char *name);
 EVP_PKEY *cert_read_key(const struct cert_dir *dir, const char *name);
 bool cert_print_pem(BIO *pem, struct cert_contents c);
-/* Replace a file atomically and durably. */
+/* Replace a file atomically and durably, unless it has these contents. */
 bool cert_write_pem(const struct cert_dir *dir, const char *name, struct cert_contents c);
 
 #endif

@@ -1,5 +1,6 @@
 #include "tools/admin/certificate.h"
 
+#include "consensus/net/tls_credentials.h"
 #include "consensus/net/tls_role.h"
 
 #include <arpa/inet.h>
@@ -184,4 +185,42 @@ X509 *certificate_new_server(const char *const *hosts, EVP_PKEY *key, X509 *ca, 
 		return cert;
 	X509_free(cert);
 	return NULL;
+}
+
+static bool has_same_extensions(const X509 *a, const X509 *b)
+{
+	for (int i = 0; i < X509_get_ext_count(a) && i < X509_get_ext_count(b); i++) {
+		X509_EXTENSION *x = X509_get_ext(a, i), *y = X509_get_ext(b, i);
+
+		if (OBJ_cmp(X509_EXTENSION_get_object(x), X509_EXTENSION_get_object(y)) ||
+		    X509_EXTENSION_get_critical(x) != X509_EXTENSION_get_critical(y) ||
+		    ASN1_STRING_cmp(X509_EXTENSION_get_data(x), X509_EXTENSION_get_data(y)))
+			return false;
+	}
+	return X509_get_ext_count(a) == X509_get_ext_count(b);
+}
+
+static int64_t issued_at(const X509 *cert)
+{
+	return tls_unix_time(X509_get0_notBefore(cert)) + TLS_BACKDATE_DAYS * TLS_DAY_S;
+}
+
+/* In whole days, since the two dates are read from the clock one after the other. */
+static int64_t lifetime_s(const X509 *cert)
+{
+	return (tls_unix_time(X509_get0_notAfter(cert)) - issued_at(cert)) / TLS_DAY_S * TLS_DAY_S;
+}
+
+/* With half as the limit, a job that renews at any fixed interval below the lifetime is in time. */
+bool certificate_is_current(X509 *old, const X509 *successor, EVP_PKEY *ca_key)
+{
+	const int64_t age_s = issued_at(successor) - issued_at(old), life_s = lifetime_s(old);
+	const bool ends_warning =
+		life_s > TLS_EXPIRY_WARNING_S && life_s - age_s <= TLS_EXPIRY_WARNING_S;
+
+	return life_s == lifetime_s(successor) && age_s >= 0 && age_s < life_s / 2 &&
+	       !ends_warning && !X509_subject_name_cmp(old, successor) &&
+	       !X509_issuer_name_cmp(old, successor) &&
+	       EVP_PKEY_eq(X509_get0_pubkey(old), X509_get0_pubkey(successor)) == 1 &&
+	       has_same_extensions(old, successor) && X509_verify(old, ca_key) == 1;
 }

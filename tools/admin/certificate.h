@@ -32,5 +32,10 @@ bool certificate_is_host(const char *text);
 /* A server certificate for these hosts.  The list ends with NULL. */
 X509 *certificate_new_server(const char *const *hosts, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key,
 			     uint32_t days);
+/*
+ * Whether replacing old by its new successor would gain nothing: they differ only in serial number
+ * and dates, ca_key has signed both, and old has more than half of the same lifetime left.
+ */
+bool certificate_is_current(X509 *old, const X509 *successor, EVP_PKEY *ca_key);
 
 #endif
