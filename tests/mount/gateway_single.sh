@@ -47,7 +47,7 @@ refused "s3=$S3,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/other.key" "not the certifi
 
 vs_mount "s3=$S3,http=$IP:9001,loglevel=debug,commit=1h"
 eval "$(vs_admin key create main --user "$UID" --env)"
-vs_expect 3 'already exists' vs_admin key create main --user "$UID"
+vs_expect 3 'already exists' vs_admin key create main --user "$UID" --read-only
 vs_expect 4 'no key has the name' vs_admin key delete missing
 vs_expect 1 'invalid --bucket' vs_admin key create x --user "$UID" --bucket .snapshots
 for n in $(seq 20); do

@@ -234,7 +234,7 @@ static void add_json_field(json_t *key, const struct admin_field *f)
 		value = json_of_list(f->text, "\n", false);
 	else if (!strcmp(f->name, "groups"))
 		value = json_of_list(f->text, " ", true);
-	else if (!strcmp(f->name, "read_only"))
+	else if (!strcmp(f->name, "read_only") || !strcmp(f->name, "changed"))
 		value = json_boolean(f->number);
 	else
 		value = f->kind == ADMIN_TEXT ? json_of_text(f->text)
@@ -256,8 +256,6 @@ static void print_reach(const struct key_options *o)
 	const uint64_t uid = admin_number(&answer, "uid"), mask = admin_number(&answer, "umask");
 	struct admin_field f;
 
-	if (admin_find(bytes_of(answer.buf, answer.len), "reads", ADMIN_TEXT, &f))
-		return; /* an older daemon */
 	fflush(stdout);
 	fprintf(stderr, "The key acts as user %" PRIu64 ":%" PRIu64 " in %s, %s.\n", uid,
 		admin_number(&answer, "gid"), *o->buckets ? "the buckets named" : "all buckets",
@@ -294,13 +292,14 @@ static void print_created(const struct admin_client *c, const struct key_options
 		json_line(stdout, key);
 		return;
 	}
-	if (o->access_key)
-		printf("access_key  %s\n", o->access_key);
+	if (!admin_number(&answer, "changed"))
+		admin_say("kept the existing key; its secret is not shown again");
+	if (!*admin_text(&answer, "secret_key", &secret))
+		printf("access_key  %s\n", admin_text(&answer, "access_key", &id));
 	else
 		printf(o->env ? "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n"
 			      : "access_key  %s\nsecret_key  %s\n",
-		       admin_text(&answer, "access_key", &id),
-		       admin_text(&answer, "secret_key", &secret));
+		       admin_text(&answer, "access_key", &id), secret.text);
 	print_reach(o);
 }
 
@@ -357,14 +356,9 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 
 	if (!choose_user(o, &user) || !join_buckets(o->buckets, buckets))
 		return ADMIN_USAGE;
-	if (*o->prefixes || user.groups.count) {
-		admin_request_init(&request, "key_add_v3", true);
-		if (!put_prefixes_and_groups(o->prefixes, &user.groups))
-			return ADMIN_USAGE;
-	} else {
-		admin_request_init(&request, o->umask || o->access_key ? "key_add" : "key_create",
-				   true);
-	}
+	admin_request_init(&request, "key_ensure", true);
+	if (!put_prefixes_and_groups(o->prefixes, &user.groups))
+		return ADMIN_USAGE;
 	if ((o->umask && !put_umask(o->umask)) || (o->access_key && !put_imported(o->access_key)))
 		return ADMIN_USAGE;
 	admin_put_text(&request.w, "name", name);
@@ -373,9 +367,16 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 	admin_put_number(&request.w, "read_only", o->read_only);
 	admin_put_text(&request.w, "buckets", buckets);
 	rc = admin_call(c, &request, &answer);
-	if (!rc)
-		print_created(c, o);
-	return rc;
+	if (rc)
+		return rc;
+	if (o->env && !admin_number(&answer, "changed")) {
+		admin_say("key %s already exists, and its secret is not shown again, which --env "
+			  "needs",
+			  name);
+		return ADMIN_FAILED;
+	}
+	print_created(c, o);
+	return ADMIN_OK;
 }
 
 /* --- list and delete --- */

@@ -31,15 +31,11 @@ static bool id_field(struct bytes request, const char *name, uint32_t *out)
 	return true;
 }
 
-/* A limit that is given must not be lost, so the two fields come together or not at all. */
 static bool take_prefixes_and_groups(struct bytes request, struct credential *key)
 {
 	char list[GROUPS_TEXT_MAX];
-	struct admin_field f;
 	uint64_t gid;
 
-	if (admin_find(request, "prefixes", ADMIN_TEXT, &f))
-		return true;
 	if (!text_field(request, "prefixes", key->prefixes, sizeof key->prefixes) ||
 	    !text_field(request, "groups", list, sizeof list))
 		return false;
@@ -79,7 +75,8 @@ static void put_reach(struct fs *fs, const struct credential *key, const char *f
 	text_fini(&names);
 }
 
-static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key, char *why)
+static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key,
+				       bool imports, bool *is_new, char *why)
 {
 	struct cluster *cluster = replica_cluster(replica);
 	struct credential other;
@@ -89,14 +86,21 @@ static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credentia
 
 	if (!err)
 		err = credential_create(replica_keyspace(replica), key);
+	*is_new = !err;
+	if (err == VS_ERR_EXIST && credential_find_same(replica_keyspace(replica), key, !imports))
+		err = VS_OK;
 	if (err == VS_ERR_TOOBIG)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the buckets, prefixes and groups of a key may take about 4 KiB in all");
-	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other))
+	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other) &&
+	    strcmp(other.name, key->name) != 0)
 		snprintf(why, ADMIN_WHY_MAX, "key %s already exists with this access key",
 			 other.name);
 	else if (err == VS_ERR_EXIST)
-		snprintf(why, ADMIN_WHY_MAX, "key %s already exists", key->name);
+		snprintf(
+			why, ADMIN_WHY_MAX,
+			"key %s already exists, with other arguments; see veristore-admin key list",
+			key->name);
 	return err ? err : replica_sync(replica, replica_last_index(replica));
 }
 
@@ -106,6 +110,7 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	const struct admin_commands *c = arg;
 	struct credential key = {.umask = CREDENTIAL_UMASK};
 	const bool imports = text_field(request, "access_key", key.id, sizeof key.id);
+	bool is_new = false;
 	uint32_t read_only;
 	enum vs_err err;
 
@@ -121,13 +126,14 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	(void)id_field(request, "umask", &key.umask);
 	err = imports ? VS_OK : credential_generate(&key);
 	if (!err)
-		err = add_key(c->replica, &key, why);
+		err = add_key(c->replica, &key, imports, &is_new, why);
 	if (err)
 		return err;
 	put_key(&key, w);
 	put_reach(c->fs, &key, "reads", VFS_MAY_SEARCH, w);
 	put_reach(c->fs, &key, "writes", VFS_MAY_SEARCH | VFS_MAY_WRITE, w);
-	if (!imports)
+	admin_put_number(w, "changed", is_new);
+	if (is_new && !imports)
 		admin_put_text(w, "secret_key", key.secret);
 	return VS_OK;
 }

@@ -256,11 +256,13 @@ enum vs_err serve_bucket_create(void *arg, struct bytes request, const struct vs
 	enum vs_err err = find_place(&v, arg, request, why);
 
 	(void)progress;
-	(void)w;
 	if (err)
 		return err;
+	admin_put_number(w, "changed", !v.path.found);
 	if (v.path.found)
-		return say(why, VS_ERR_EXIST, v.text, "already exists");
+		return S_ISDIR(v.path.attr.mode) ? actor_sync(&v.actor)
+						 : say(why, VS_ERR_EXIST, v.text,
+						       "already exists, and is no directory");
 	p.dir = v.path.dir.id;
 	p.path = v.path.rest;
 	err = actor_place(&v.actor, &p);

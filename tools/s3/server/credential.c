@@ -3,6 +3,7 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
+#define GENERATED_PREFIX "VS"
 #define BY_ID KEY_S3_KEY_PREFIX
 #define BY_NAME "s3/name/"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -96,7 +97,7 @@ static bool random_text(char *out, size_t len, const char *alphabet)
 
 enum vs_err credential_generate(struct credential *c)
 {
-	memcpy(c->id, "VS", 2);
+	memcpy(c->id, GENERATED_PREFIX, 2);
 	return random_text(c->id + 2, CREDENTIAL_ID_LEN - 2, UPPER "234567") &&
 			       random_text(c->secret, CREDENTIAL_SECRET_LEN, ALPHANUMERIC)
 		       ? VS_OK
@@ -214,6 +215,29 @@ static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name,
 	memcpy(id, by_name->value, by_name->len);
 	id[by_name->len] = 0;
 	return VS_OK;
+}
+
+bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_generated)
+{
+	uint8_t old_buf[TREE_VALUE_MAX], new_buf[TREE_VALUE_MAX];
+	struct credential old = {.uid = 0}, wanted = *c;
+	char id[CREDENTIAL_TEXT_MAX + 1];
+	struct key_pair pair;
+	struct key by_name;
+
+	system_key(&by_name, BY_NAME, c->name);
+	if (keyspace_find(ks, &by_name, &pair) || id_of(&pair, id) || credential_find(ks, id, &old))
+		return false;
+	if (is_generated && strlen(id) == CREDENTIAL_ID_LEN && !strncmp(id, GENERATED_PREFIX, 2)) {
+		memcpy(wanted.id, old.id, sizeof wanted.id);
+		memcpy(wanted.secret, old.secret, sizeof wanted.secret);
+	}
+	wanted.created_s = old.created_s;
+	if (strcmp(wanted.id, old.id) != 0 ||
+	    bytes_cmp(encode(&wanted, new_buf), encode(&old, old_buf)) != 0)
+		return false;
+	*c = old;
+	return true;
 }
 
 enum vs_err credential_delete(struct keyspace *ks, const char *name)

@@ -57,6 +57,11 @@ enum vs_err VS_MUST_USE credential_generate(struct credential *c);
 bool credential_needs_version_3(const struct credential *c);
 /* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL, _TOOBIG. */
 enum vs_err VS_MUST_USE credential_create(struct keyspace *ks, struct credential *c);
+/*
+ * Whether the key of c's name is what storing c would make, but for the time, and for id and secret
+ * if both were generated.  Then c becomes that key.
+ */
+bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_generated);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE credential_delete(struct keyspace *ks, const char *name);
 /* id is untrusted.  VS_ERR_NOENT. */
