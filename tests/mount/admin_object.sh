@@ -77,7 +77,7 @@ $B delete photos/old || fail "bucket delete"
 refuses 4 "nowhere: no such bucket; make it with" $O put nowhere/x "$T/small"
 $O get nowhere/x 2>&1 | grep -q 'nowhere: no such bucket$' || fail "a get advises making the bucket"
 refuses 3 "is a bucket" $O put photos "$T/small"
-refuses 3 "already exists" $B create photos
+$B create photos --json | jq -e '.changed == 0' >/dev/null || fail "a repeated create"
 refuses 3 "photos/small/x: a path component is an object" $O put photos/small/x "$T/small"
 refuses 3 "cannot be opened" $O put photos/x "$T/nothing"
 refuses 1 "usage:" $O frobnicate x

@@ -416,7 +416,7 @@ static enum admin_exit read_backup(struct backup_source *source, char **names, i
 	if (!rc)
 		rc = backup_source_finish(source,
 					  source->use == CHAIN_LIST
-						  ? backup_list(&source->stream, stdout)
+						  ? backup_list(&source->stream, c->json, stdout)
 						  : backup_stream_verify(&source->stream, &lost));
 	index = source->stream.head.index;
 	backup_source_close(source);

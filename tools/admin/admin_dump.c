@@ -9,6 +9,7 @@
 #include "engine/tree/tree_page.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,6 +27,7 @@ struct dump {
 	const struct env_ops *ops;
 	const atomic_int *stop;
 	uint64_t damaged;
+	FILE *out;
 };
 
 /* Show what the disk holds, not what the page cache remembers. */
@@ -38,16 +40,16 @@ static enum vs_err open_uncached(const struct dump *d, const char *name, struct 
 	return err;
 }
 
-static void print_bytes(struct bytes b)
+static void print_bytes(const struct dump *d, struct bytes b)
 {
 	const uint8_t *p = b.p;
 
 	for (size_t i = 0; i < b.len; i++)
-		printf(p[i] > ' ' && p[i] < 0x7f && p[i] != '\\' ? "%c" : "\\x%02x", p[i]);
+		fprintf(d->out, p[i] > ' ' && p[i] < 0x7f && p[i] != '\\' ? "%c" : "\\x%02x", p[i]);
 }
 
 /* A key as its kind, numbers and name (keys.h). */
-static void print_key(struct bytes key)
+static void print_key(const struct dump *d, struct bytes key)
 {
 	const uint8_t *p = key.p;
 	size_t off = 1;
@@ -55,46 +57,48 @@ static void print_key(struct bytes key)
 	if (!key.len)
 		return;
 	if (version_key(key).len) {
-		printf("%c %" PRIu64 " ", KEY_VERSION, version_tag(key));
+		fprintf(d->out, "%c %" PRIu64 " ", KEY_VERSION, version_tag(key));
 		key = version_key(key);
 		p = key.p;
 	}
-	printf("%c", p[0]);
+	fprintf(d->out, "%c", p[0]);
 	if (p[0] != KEY_KV && p[0] != KEY_SYSTEM && key.len >= 9) {
-		printf(" %" PRIu64, get_be64(p + 1));
+		fprintf(d->out, " %" PRIu64, get_be64(p + 1));
 		off = 9;
 	}
 	if (p[0] == KEY_CHUNK && key.len == 13) {
-		printf(" %" PRIu32, get_be32(p + 9));
+		fprintf(d->out, " %" PRIu32, get_be32(p + 9));
 		off = 13;
 	} else if (key.len == 17 && strchr("DXPNUV", p[0])) {
-		printf(" %" PRIu64, get_be64(p + 9));
+		fprintf(d->out, " %" PRIu64, get_be64(p + 9));
 		off = 17;
 	}
 	if (off < key.len)
-		printf(" ");
-	print_bytes(bytes_of(p + off, key.len - off));
+		fprintf(d->out, " ");
+	print_bytes(d, bytes_of(p + off, key.len - off));
 }
 
 /* --- superblocks --- */
 
-static void print_super(const struct superblock *sb, uint32_t slot)
+static void print_super(const struct dump *d, const struct superblock *sb, uint32_t slot)
 {
 	char when[HUMAN_MAX];
 
-	printf("super %" PRIu32 ": generation %" PRIu64 ", store %016" PRIx64 ", %s, %s\n"
-	       "  state of index %" PRIu64 ", term %" PRIu64 "; %" PRIu64 " objects, %" PRIu64
-	       " keys, %" PRIu64 " chunks, %" PRIu64 " bytes, hash %016" PRIx64 "\n"
-	       "  tree: root page %" PRIu64 ", height %" PRIu32 ", %" PRIu64 " of %" PRIu64
-	       " pages used\n"
-	       "  log goes on in segment %" PRIu64 " at %" PRIu32 "; %" PRIu32 " segments listed\n",
-	       slot, sb->generation, sb->cluster_id,
-	       human_time(sb->checkpoint_ns / 1000000000, when),
-	       sb->clean ? "closed in order" : "in use", sb->applied_index, sb->term,
-	       sb->counters.objects, sb->counters.keys, sb->counters.chunks,
-	       sb->counters.live_bytes, sb->counters.state_hash, sb->tree.root.page,
-	       sb->tree.height, sb->tree.used_pages, sb->tree.file_pages, sb->log.segment,
-	       sb->log.off, sb->segments.count);
+	fprintf(d->out,
+		"super %" PRIu32 ": generation %" PRIu64 ", store %016" PRIx64 ", %s, %s\n"
+		"  state of index %" PRIu64 ", term %" PRIu64 "; %" PRIu64 " objects, %" PRIu64
+		" keys, %" PRIu64 " chunks, %" PRIu64 " bytes, hash %016" PRIx64 "\n"
+		"  tree: root page %" PRIu64 ", height %" PRIu32 ", %" PRIu64 " of %" PRIu64
+		" pages used\n"
+		"  log goes on in segment %" PRIu64 " at %" PRIu32 "; %" PRIu32
+		" segments listed\n",
+		slot, sb->generation, sb->cluster_id,
+		human_time(sb->checkpoint_ns / 1000000000, when),
+		sb->clean ? "closed in order" : "in use", sb->applied_index, sb->term,
+		sb->counters.objects, sb->counters.keys, sb->counters.chunks,
+		sb->counters.live_bytes, sb->counters.state_hash, sb->tree.root.page,
+		sb->tree.height, sb->tree.used_pages, sb->tree.file_pages, sb->log.segment,
+		sb->log.off, sb->segments.count);
 }
 
 /* *newest: generation 0 when there is none. */
@@ -106,7 +110,7 @@ static enum vs_err dump_supers(struct dump *d, struct superblock *newest)
 	enum vs_err err = open_uncached(d, SUPERBLOCK_FILE, &f);
 
 	if (err) {
-		printf("super: %s\n", vs_err_text(err));
+		fprintf(d->out, "super: %s\n", vs_err_text(err));
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	}
 	for (uint32_t i = 0; i < SUPERBLOCK_SLOTS; i++) {
@@ -114,17 +118,17 @@ static enum vs_err dump_supers(struct dump *d, struct superblock *newest)
 
 		err = d->ops->pread(f, b, sizeof b, (uint64_t)i * sizeof b, &got);
 		if (!err && got == sizeof b && !get_le64(b)) {
-			printf("super %" PRIu32 ": never written\n", i);
+			fprintf(d->out, "super %" PRIu32 ": never written\n", i);
 			continue;
 		}
 		if (!err)
 			err = got == sizeof b ? superblock_decode(b, &sb) : VS_ERR_CORRUPT_SUPER;
 		if (err) {
 			d->damaged++;
-			printf("super %" PRIu32 ": %s\n", i, vs_err_text(err));
+			fprintf(d->out, "super %" PRIu32 ": %s\n", i, vs_err_text(err));
 			continue;
 		}
-		print_super(&sb, i);
+		print_super(d, &sb, i);
 		if (sb.generation > newest->generation)
 			*newest = sb;
 	}
@@ -145,7 +149,7 @@ static const char *type_name(uint8_t type)
 }
 
 /* What a transaction does, in one line. */
-static void print_txn(struct bytes meta)
+static void print_txn(const struct dump *d, struct bytes meta)
 {
 	static const char *const names[] = {[TXN_IF_ABSENT] = "if-absent",
 					    [TXN_IF_PRESENT] = "if-present",
@@ -164,14 +168,15 @@ static void print_txn(struct bytes meta)
 	if (txn_reader_init(&r, meta))
 		return;
 	while (!txn_reader_next(&r, &it)) {
-		printf("      %s ", names[it.kind]);
+		fprintf(d->out, "      %s ", names[it.kind]);
 		if (it.kind == TXN_CHUNK)
-			printf("%" PRIu32 "+%" PRIu32 " x%" PRIu32, it.data_off, it.len, it.refs);
+			fprintf(d->out, "%" PRIu32 "+%" PRIu32 " x%" PRIu32, it.data_off, it.len,
+				it.refs);
 		else
-			print_key(it.key);
+			print_key(d, it.key);
 		if (it.value.len)
-			printf(" (%zu bytes)", it.value.len);
-		printf("\n");
+			fprintf(d->out, " (%zu bytes)", it.value.len);
+		fprintf(d->out, "\n");
 	}
 }
 
@@ -201,15 +206,16 @@ static enum vs_err walk(struct dump *d, struct env_file *f, const struct record_
 		sum->last = r.index;
 		if (!detail)
 			continue;
-		printf("  %10" PRIu32 "  %-10s term %" PRIu64 " index %" PRIu64 "  meta %" PRIu32
-		       " data %" PRIu32 "%s\n",
-		       rec.record_off, type_name(r.type), r.term, r.index, r.meta_len, r.data_len,
-		       log_scan_data(&scan, &rec) ? "  DATA DAMAGED" : "");
+		fprintf(d->out,
+			"  %10" PRIu32 "  %-10s term %" PRIu64 " index %" PRIu64 "  meta %" PRIu32
+			" data %" PRIu32 "%s\n",
+			rec.record_off, type_name(r.type), r.term, r.index, r.meta_len, r.data_len,
+			log_scan_data(&scan, &rec) ? "  DATA DAMAGED" : "");
 		if (r.type == LOG_TXN)
-			print_txn(rec.meta);
+			print_txn(d, rec.meta);
 	}
 	if (detail)
-		printf("  %10" PRIu32 "  no further record\n", scan.off);
+		fprintf(d->out, "  %10" PRIu32 "  no further record\n", scan.off);
 	log_scan_fini(&scan);
 	return err == VS_ERR_END ? VS_OK : err;
 }
@@ -235,16 +241,16 @@ static enum vs_err dump_segment(struct dump *d, const char *slot, bool detail)
 		err = d->ops->size(f, &bytes);
 	if (!err && (got != sizeof b || record_segment_decode(b, &h))) {
 		d->damaged++;
-		printf("%s: no valid header\n", name);
+		fprintf(d->out, "%s: no valid header\n", name);
 	} else if (!err) {
 		err = bytes > RECORD_BLOCK && bytes <= LOG_SEGMENT_MAX
 			      ? walk(d, f, &h, (uint32_t)bytes, detail, &sum)
 			      : VS_ERR_CORRUPT_SEGMENT;
-		printf("%s: segment %" PRIu64 ", %s, %" PRIu64 " records", name, h.id,
-		       h.kind == LOG_KIND_VALUE ? "moved data" : "log", sum.records);
+		fprintf(d->out, "%s: segment %" PRIu64 ", %s, %" PRIu64 " records", name, h.id,
+			h.kind == LOG_KIND_VALUE ? "moved data" : "log", sum.records);
 		if (sum.last)
-			printf(", index %" PRIu64 " to %" PRIu64, sum.first, sum.last);
-		printf("\n");
+			fprintf(d->out, ", index %" PRIu64 " to %" PRIu64, sum.first, sum.last);
+		fprintf(d->out, "\n");
 	}
 	d->ops->close(f);
 	return err;
@@ -257,7 +263,7 @@ static enum vs_err each_file(void *arg, const char *name)
 
 	if (err && err != VS_ERR_INTR && err != VS_ERR_NOMEM) {
 		d->damaged++;
-		printf("log/%s: %s\n", name, vs_err_text(err));
+		fprintf(d->out, "log/%s: %s\n", name, vs_err_text(err));
 		err = VS_OK;
 	}
 	return err;
@@ -276,19 +282,20 @@ static enum vs_err dump_page(struct dump *d, uint64_t id)
 		err = d->ops->pread(f, p, TREE_PAGE, id * TREE_PAGE, &got);
 	if (!err && (got != TREE_PAGE || tpage_verify(p, id))) {
 		d->damaged++;
-		printf("page %" PRIu64 ": no leaf or branch\n", id);
+		fprintf(d->out, "page %" PRIu64 ": no leaf or branch\n", id);
 	} else if (!err) {
-		printf("page %" PRIu64 ": level %" PRIu32 ", of generation %" PRIu64 ", %" PRIu32
-		       " entries, sum %016" PRIx64 "\n",
-		       id, tpage_level(p), tpage_birth(p), tpage_count(p), tpage_sum(p));
+		fprintf(d->out,
+			"page %" PRIu64 ": level %" PRIu32 ", of generation %" PRIu64 ", %" PRIu32
+			" entries, sum %016" PRIx64 "\n",
+			id, tpage_level(p), tpage_birth(p), tpage_count(p), tpage_sum(p));
 		for (uint32_t i = 0; i < tpage_count(p); i++) {
-			printf("  ");
-			print_key(tpage_key(p, i));
+			fprintf(d->out, "  ");
+			print_key(d, tpage_key(p, i));
 			if (tpage_level(p))
-				printf("  -> page %" PRIu64 " sum %016" PRIx64 "\n",
-				       tpage_child(p, i).page, tpage_child(p, i).sum);
+				fprintf(d->out, "  -> page %" PRIu64 " sum %016" PRIx64 "\n",
+					tpage_child(p, i).page, tpage_child(p, i).sum);
 			else
-				printf("  (%zu bytes)\n", tpage_value(p, i).len);
+				fprintf(d->out, "  (%zu bytes)\n", tpage_value(p, i).len);
 		}
 	}
 	if (f)
@@ -313,7 +320,8 @@ static enum vs_err count_pages(struct dump *d, struct env_file *f, struct tree_r
 	    (d->ops->pread(f, p, TREE_PAGE, ref.page * TREE_PAGE, &got) || got != TREE_PAGE ||
 	     tpage_sum(p) != ref.sum || tpage_verify(p, ref.page) || tpage_level(p) != level)) {
 		l->bad++;
-		printf("tree: page %" PRIu64 " of level %" PRIu32 " is damaged\n", ref.page, level);
+		fprintf(d->out, "tree: page %" PRIu64 " of level %" PRIu32 " is damaged\n",
+			ref.page, level);
 		free(p);
 		return VS_OK;
 	}
@@ -334,13 +342,14 @@ static enum vs_err dump_tree(struct dump *d, const struct superblock *sb)
 
 	if (err) {
 		d->damaged++;
-		printf("tree: %s\n", vs_err_text(err));
+		fprintf(d->out, "tree: %s\n", vs_err_text(err));
 		return VS_OK;
 	}
 	if (sb->generation && sb->tree.height)
 		err = count_pages(d, f, sb->tree.root, sb->tree.height - 1, &l);
 	for (uint32_t i = sb->generation ? sb->tree.height : 0; i-- > 0;)
-		printf("tree: level %" PRIu32 ": %" PRIu64 " pages\n", i, l.pages[i & 255]);
+		fprintf(d->out, "tree: level %" PRIu32 ": %" PRIu64 " pages\n", i,
+			l.pages[i & 255]);
 	d->damaged += l.bad;
 	d->ops->close(f);
 	return err;
@@ -357,7 +366,7 @@ static enum vs_err dump_all(struct dump *d)
 		err = d->ops->list(d->env, "log", each_file, d);
 	if (err == VS_ERR_NOENT) {
 		d->damaged++;
-		printf("log: missing\n");
+		fprintf(d->out, "log: missing\n");
 		err = VS_OK;
 	}
 	return err ? err : dump_tree(d, &sb);
@@ -376,9 +385,31 @@ static enum vs_err choose(struct dump *d, int argc, char **argv)
 	return VS_ERR_CONFIG;
 }
 
+/* The formats change with the store's, so JSON has the same lines and no fields for their parts. */
+static enum vs_err choose_as_json(struct dump *d, int argc, char **argv)
+{
+	char *text = NULL, *rest = NULL;
+	json_t *lines = json_array();
+	size_t len = 0;
+	enum vs_err err;
+
+	d->out = open_memstream(&text, &len);
+	err = d->out ? choose(d, argc, argv) : VS_ERR_NOMEM;
+	if (d->out && fclose(d->out))
+		err = VS_ERR_NOMEM;
+	for (char *line = text; !err && (line = strtok_r(line, "\n", &rest)); line = NULL)
+		json_array_append_new(lines, json_of_text(line));
+	if (!err)
+		json_line(stdout, json_pack("{s:I, s:O}", "damaged", (json_int_t)d->damaged,
+					    "lines", lines));
+	json_decref(lines);
+	free(text);
+	return err;
+}
+
 enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv)
 {
-	struct dump d = {.stop = c->stop};
+	struct dump d = {.stop = c->stop, .out = stdout};
 	const char *dir;
 	enum admin_exit rc;
 	enum vs_err err;
@@ -391,7 +422,7 @@ enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv)
 	err = env_posix_open(dir, false, &d.env);
 	if (!err) {
 		d.ops = d.env->ops;
-		err = choose(&d, argc, argv);
+		err = c->json ? choose_as_json(&d, argc, argv) : choose(&d, argc, argv);
 		env_posix_close(d.env);
 	}
 	if (err == VS_ERR_CONFIG) {

@@ -17,10 +17,13 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/control/serve_tier.h"
+#include "tools/control/wire/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,6 +50,7 @@ struct work {
 	FILE *report; /* NULL: none is kept */
 	struct bar bar;
 	uint64_t findings;
+	json_t *json; /* what is printed at the end; NULL without --json */
 };
 
 struct losses {
@@ -54,13 +58,57 @@ struct losses {
 	uint32_t count;
 };
 
+static void begin_output(struct work *w)
+{
+	if (w->c->json)
+		w->json = json_pack("{s:[], s:[]}", "findings", "notes");
+}
+
+static enum admin_exit end_output(struct work *w, enum admin_exit rc)
+{
+	if (w->json) {
+		json_object_set_new(w->json, "ok", json_boolean(rc == ADMIN_OK));
+		json_line(stdout, w->json);
+	}
+	return rc;
+}
+
+static void put_number(const struct work *w, const char *name, uint64_t value)
+{
+	if (w->json)
+		json_object_set_new(w->json, name, json_integer((json_int_t)value));
+}
+
+static void print_line(const struct work *w, const char *list, const char *text)
+{
+	if (w->json)
+		json_array_append_new(json_object_get(w->json, list), json_of_text(text));
+	else
+		words_line(stdout, "%s", text);
+}
+
+static void note(const struct work *w, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
+
+/* A line that is no finding. */
+static void note(const struct work *w, const char *format, ...)
+{
+	char text[PATH_MAX + 256];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	print_line(w, "notes", text);
+}
+
 static void say(void *arg, const char *text)
 {
 	struct work *w = arg;
 
 	w->findings++;
 	bar_fini(&w->bar);
-	words_line(stdout, "%s", text);
+	print_line(w, "findings", text);
 	if (w->report)
 		words_line(w->report, "%s", text);
 }
@@ -169,8 +217,8 @@ static enum vs_err isolate_damaged(struct work *w, struct store *s, const struct
 	const enum vs_err err = object_isolate(s, l->chunk, l->count, &copied);
 
 	if (copied)
-		printf("%s of intact data were copied out of damaged chunks\n",
-		       human_bytes(copied, size));
+		note(w, "%s of intact data were copied out of damaged chunks",
+		     human_bytes(copied, size));
 	if (err != VS_ERR_NOSPC)
 		return err;
 	say(w, "there is too little space to copy all intact data out of damaged chunks");
@@ -300,9 +348,12 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 	char a[HUMAN_MAX], b[HUMAN_MAX];
 	uint64_t mended = r->errors - (r->left < r->errors ? r->left : r->errors);
 
+	put_number(w, "objects", r->objects);
+	put_number(w, "chunks", r->chunks);
+	put_number(w, "repaired", mend ? mended : 0);
 	if (!w->findings) {
-		words_line(stdout, "%s: clean: %s objects, %s chunks", w->dir,
-			   human_count(r->objects, a), human_count(r->chunks, b));
+		note(w, "%s: clean: %s objects, %s chunks", w->dir, human_count(r->objects, a),
+		     human_count(r->chunks, b));
 		return ADMIN_OK;
 	}
 	if (w->unreachable_tier && w->findings == 1) {
@@ -311,7 +362,7 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 		return ADMIN_FAILED;
 	}
 	if (mend && mended)
-		words_line(stdout, "%s: %" PRIu64 " errors were repaired", w->dir, mended);
+		note(w, "%s: %" PRIu64 " errors were repaired", w->dir, mended);
 	if (mend && mended == w->findings)
 		return ADMIN_OK;
 	admin_say("%s: %" PRIu64 " errors found%s", w->dir, w->findings - mended,
@@ -344,8 +395,7 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 	if (err)
 		return failed(w->dir, err);
 	if (report.log.torn_tail)
-		printf("the end of the log was not written whole: normal after a power "
-		       "loss\n");
+		note(w, "the end of the log was not written whole: normal after a power loss");
 	check_identity(w, env);
 	/* Copying blocks out of damaged chunks relies on correct extents and reference counts. */
 	err = mend ? check(w, s, true, &r) : check_data(w, s, false);
@@ -394,8 +444,10 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 		rc = open_report(&w);
 	else
 		rc = err ? failed(w.dir, err) : ADMIN_OK;
-	if (!rc)
-		rc = close_report(&w, fsck_store(&w, mend ? env : overlay, mend));
+	if (!rc) {
+		begin_output(&w);
+		rc = end_output(&w, close_report(&w, fsck_store(&w, mend ? env : overlay, mend)));
+	}
 	env_overlay_close(overlay);
 	env_posix_close(env);
 	return rc;
@@ -426,13 +478,16 @@ static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *fro
 	err = serve_tier_explain(tier, tier_rebuild(tier, from, w->findings > 0, &r), why);
 	tier_close(tier);
 	if (r.address || r.packs || r.chunks)
-		printf("restored from the bucket: the index of %" PRIu64
-		       " packs and the checksums of %" PRIu64 " chunks\n",
-		       r.packs, r.chunks);
-	if (r.tier)
-		puts("the packs in the bucket were not verified; 'veristore-admin fsck' does that\n"
-		     "the new store deletes no packs until you run 'veristore-admin tier "
-		     "take-over'");
+		note(w,
+		     "restored from the bucket: the index of %" PRIu64
+		     " packs and the checksums of %" PRIu64 " chunks",
+		     r.packs, r.chunks);
+	if (r.tier) {
+		note(w,
+		     "the packs in the bucket were not verified; 'veristore-admin fsck' does that");
+		note(w, "the new store deletes no packs until you run 'veristore-admin tier "
+			"take-over'");
+	}
 	if (err == VS_ERR_NO_KEY ||
 	    (!*why && err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_NEWER_FORMAT))
 		return err;
@@ -531,17 +586,21 @@ static enum admin_exit repaired(const struct work *w, const struct sources *from
 		return failed(w->dir, err);
 	for (uint32_t i = 0; i < from->count && from->count > 1; i++)
 		if (from->env[i] == r->base)
-			words_line(stdout,
-				   "%s had the latest state; the others gave %" PRIu64
-				   " records and %" PRIu64 " pieces of data",
-				   from->dir[i], r->borrowed_pairs, r->borrowed_chunks);
-	words_line(stdout,
-		   "%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64
-		   " pages and %" PRIu64 " pieces of data were damaged",
-		   w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
+			note(w,
+			     "%s had the latest state; the others gave %" PRIu64
+			     " records and %" PRIu64 " pieces of data",
+			     from->dir[i], r->borrowed_pairs, r->borrowed_chunks);
+	put_number(w, "index", r->index);
+	put_number(w, "saved_bytes", r->bytes);
+	put_number(w, "lost_pages", r->lost_pages);
+	put_number(w, "lost_chunks", r->lost_chunks);
+	note(w,
+	     "%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64 " pages and %" PRIu64
+	     " pieces of data were damaged",
+	     w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
 	if (r->torn_tail)
-		puts("the log ends in an incomplete write: normal after a power loss, but "
-		     "otherwise the latest changes may be lost");
+		note(w, "the log ends in an incomplete write: normal after a power loss, but "
+			"otherwise the latest changes may be lost");
 	if (!w->findings)
 		return ADMIN_OK;
 	admin_say("damage was found; what could not be saved is in %s/" REPORT, w->dir);
@@ -620,8 +679,9 @@ enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
 		rc = err ? failed(w.dir, err) : open_report(&w);
 	}
 	if (!rc) {
+		begin_output(&w);
 		err = salvage_into(&w, &from, to, &r);
-		rc = close_report(&w, repaired(&w, &from, &r, err));
+		rc = end_output(&w, close_report(&w, repaired(&w, &from, &r, err)));
 	}
 	env_posix_close(to);
 	for (uint32_t i = 0; i < from.count; i++) {

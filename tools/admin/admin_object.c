@@ -148,10 +148,9 @@ static enum admin_exit put(struct admin_client *c, int argc, char **argv)
 /* --- get --- */
 
 static enum admin_exit receive_file(struct admin_client *c, const struct admin_request *r,
-				    const struct target *t, uint64_t total)
+				    const struct target *t, uint64_t total, struct admin_frame *f)
 {
 	enum admin_exit rc;
-	struct admin_frame f;
 	uint64_t done = 0;
 	struct bar bar;
 	bool last;
@@ -159,20 +158,20 @@ static enum admin_exit receive_file(struct admin_client *c, const struct admin_r
 	bar_init(&bar, "get");
 	bar.bytes = true;
 	for (;;) {
-		rc = admin_take(c, r, &f, &last);
+		rc = admin_take(c, r, f, &last);
 		if (rc || last)
 			break;
-		if (f.type == ADMIN_DATA && !target_write(t, f.buf, f.len)) {
+		if (f->type == ADMIN_DATA && !target_write(t, f->buf, f->len)) {
 			admin_break(c);
 			rc = target_cannot("written", t->name ? t->name : "standard output");
 			break;
 		}
-		done += f.len;
+		done += f->len;
 		bar_update(&bar, done, total);
 	}
 	bar_fini(&bar);
 	if (!rc)
-		target_share(t, (mode_t)admin_number(&f, "mode"));
+		target_share(t, (mode_t)admin_number(f, "mode"));
 	return rc;
 }
 
@@ -181,6 +180,8 @@ static enum admin_exit get(struct admin_client *c, int argc, char **argv)
 	const char *name = argc > 1 ? argv[1] : NULL;
 	struct target t;
 	struct admin_request r;
+	struct admin_frame f;
+	bool may_print;
 	uint64_t total;
 	enum admin_exit rc;
 
@@ -200,7 +201,11 @@ static enum admin_exit get(struct admin_client *c, int argc, char **argv)
 		admin_break(c);
 		return rc;
 	}
-	return target_close(&t, receive_file(c, &r, &t, total), false);
+	may_print = !target_is_file_of(&t, STDOUT_FILENO);
+	rc = target_close(&t, receive_file(c, &r, &t, total, &f), false);
+	if (!rc && c->json && may_print)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	return rc;
 }
 
 /* --- list --- */
@@ -334,9 +339,13 @@ static enum admin_exit plain(struct admin_client *c, const char *command, const 
 {
 	struct admin_request r;
 	struct admin_frame f;
+	enum admin_exit rc;
 
 	path_request(&r, command, path);
-	return admin_call(c, &r, &f);
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	return rc;
 }
 
 enum admin_exit admin_object(struct admin_client *c, int argc, char **argv)

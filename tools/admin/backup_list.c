@@ -3,6 +3,7 @@
 #include "engine/object/object_names.h"
 #include "tools/common/human.h"
 #include "tools/common/words.h"
+#include "tools/control/wire/json.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@ struct contents {
 	size_t entries, files, losts, damageds, name_bytes;
 	size_t entry_cap, file_cap, lost_cap, damaged_cap, name_cap;
 	FILE *out;
+	bool as_json;
 };
 
 /* p, or a larger copy, with room for `need` elements of `size` bytes; NULL: no memory. */
@@ -208,6 +210,14 @@ static void print_file(const struct contents *c, const struct file *f, const cha
 	for (unsigned i = 0; i < 9; i++)
 		if (!(f->mode & 0400u >> i))
 			mode[i + 1] = '-';
+	if (c->as_json) {
+		json_line(c->out, json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:b}", "path",
+					    json_of_bytes(bytes_of(path, len)), "mode", mode, "uid",
+					    (json_int_t)f->uid, "gid", (json_int_t)f->gid, "size",
+					    (json_int_t)f->size, "modified_ns",
+					    (json_int_t)f->mtime_ns, "damaged", damaged));
+		return;
+	}
 	fprintf(c->out, "%s %5" PRIu32 " %5" PRIu32 " %12" PRIu64 " %s  %s", mode, f->uid, f->gid,
 		f->size, human_time((uint64_t)(f->mtime_ns / 1000000000), when),
 		damaged ? "DAMAGED " : "");
@@ -290,9 +300,11 @@ static enum vs_err print_all(struct contents *c, const struct frame_head *h)
 {
 	char size[HUMAN_MAX];
 
-	fprintf(c->out, "# store %016" PRIx64 " as of index %" PRIu64 ", %s of data in files\n",
-		h->cluster_id, h->index, human_bytes(h->counters.live_bytes, size));
-	if (h->base_index)
+	if (!c->as_json)
+		fprintf(c->out,
+			"# store %016" PRIx64 " as of index %" PRIu64 ", %s of data in files\n",
+			h->cluster_id, h->index, human_bytes(h->counters.live_bytes, size));
+	if (!c->as_json && h->base_index)
 		fprintf(c->out,
 			"# new since index %" PRIu64 "; restoring it takes that backup, too\n",
 			h->base_index);
@@ -308,9 +320,9 @@ static enum vs_err take_frame(void *contents, const struct frame *f)
 	return f->type == FRAME_LOST ? take_lost(contents, f->meta) : VS_OK;
 }
 
-enum vs_err backup_list(const struct backup_stream *backup, FILE *out)
+enum vs_err backup_list(const struct backup_stream *backup, bool as_json, FILE *out)
 {
-	struct contents c = {.out = out};
+	struct contents c = {.out = out, .as_json = as_json};
 	const struct backup_sink sink = {.take = take_frame, .arg = &c, .skips_data = true};
 	enum vs_err err = backup->read(backup->self, &sink);
 

@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-/* The errors of the stream; VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE backup_list(const struct backup_stream *backup, FILE *out);
+/* as_json: one object a line, and no heading.  The errors of the stream; VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE backup_list(const struct backup_stream *backup, bool as_json, FILE *out);
 
 #endif
