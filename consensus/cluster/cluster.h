@@ -71,6 +71,8 @@ struct cluster_config {
 	struct activity *activity;   /* outlives the cluster; may be NULL */
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
+	/* As in transport_config; may be NULL. */
+	bool (*admin)(void *arg, int fd, const struct tls_identity *peer, const char *address);
 	void *arg;
 	const struct vs_cancel *cancel; /* ends the wait of a joining node; may be NULL */
 	/* A network of the caller's (tests); NULL: TCP. */

@@ -257,6 +257,13 @@ static void on_client(void *arg, struct channel *channel, const struct channel_p
 		disconnect_revoked(c);
 }
 
+static bool on_admin(void *arg, int fd, const struct tls_identity *peer, const char *address)
+{
+	const struct cluster *c = arg;
+
+	return c->cfg.admin && c->cfg.admin(c->cfg.arg, fd, peer, address);
+}
+
 static void on_contact(void *arg, uint32_t peer, bool up)
 {
 	struct cluster *c = arg;
@@ -415,6 +422,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .revoked = on_revoked,
 				      .admit_client = on_admit_client,
 				      .client = on_client,
+				      .admin = on_admin,
 				      .contact = on_contact,
 				      .receiving = on_receiving,
 				      .refused = on_refused,

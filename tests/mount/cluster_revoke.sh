@@ -97,7 +97,7 @@ cl_admin $a metrics | grep -x 'veristore_revoked_keys 2' >/dev/null || fail "wro
 
 # A renewed certificate does not help, and neither does a restart of the others.  The node is
 # restarted: if it applied its revocation before it was cut off, it would not reload the files.
-cert "$gone"
+cert --renew "$gone"
 cl_stop "$gone"
 start "$gone"
 cl_stop $a

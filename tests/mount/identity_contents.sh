@@ -22,7 +22,7 @@ vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)" --client r --read
 mv client-r.key old.key
 rm client-r.crt
 vs_expect 3 'it is read-only' veristore-admin cert --client r
-vs_expect 0 renewed veristore-admin cert --client r --read-only
+vs_expect 0 renewed veristore-admin cert --client r --read-only --renew
 cmp old.key client-r.key || fail "the renewal changed the key"
 
 # An identity of a CA that was replaced would not work with the new one.

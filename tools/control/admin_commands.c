@@ -1,5 +1,6 @@
 #include "tools/control/admin_commands.h"
 
+#include "consensus/cluster/cluster_revocation.h"
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
 #include "fs/snapshot/restore.h"
@@ -143,6 +144,23 @@ bool admin_commands_is_other_mount(void *arg, uint64_t minor)
 	return c->config->no_mount || (own && own != minor);
 }
 
+bool admin_commands_is_cut_off(void *arg)
+{
+	const struct admin_commands *c = arg;
+	struct node *n = replica_node(c->replica);
+
+	return n && !node_keeps_up(n);
+}
+
+bool admin_commands_is_revoked(void *arg, const struct tls_identity *certificate)
+{
+	const struct admin_commands *c = arg;
+	struct cluster *cluster = replica_cluster(c->replica);
+
+	return cluster && (cluster_is_revoked(cluster, certificate->fingerprint) ||
+			   cluster_is_revoked(cluster, certificate->digest));
+}
+
 enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -167,69 +185,108 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *
 	return VS_ERR_BUSY;
 }
 
+/* --- arguments that need more than their command's role --- */
+
+static const char *raise_for_path(struct bytes request, enum admin_role *role)
+{
+	struct admin_field from;
+
+	if (admin_find(request, "from", ADMIN_BYTES, &from) ||
+	    !bytes_starts(from.bytes, bytes_text("/")))
+		return NULL;
+	*role = ADMIN_ROLE_ADMIN;
+	return "volume create --from /PATH";
+}
+
+/* The members would write to that directory, read that file, or sign requests for that server. */
+static const char *raise_for_place(struct bytes request, enum admin_role *role)
+{
+	struct admin_field f;
+
+	if (admin_find(request, "place", ADMIN_BYTES, &f) &&
+	    (admin_find(request, "key_file", ADMIN_BYTES, &f) || !f.bytes.len))
+		return NULL;
+	*role = ADMIN_ROLE_LOCAL;
+	return "setting the place or the key file of the backup schedule";
+}
+
+#define ADMIN .role = ADMIN_ROLE_ADMIN
+#define PROVISIONER .role = ADMIN_ROLE_PROVISIONER
+#define UNLOGGED .is_unlogged = true
+
 /* clang-format off: one line a command */
 const struct admin_command vs_admin_commands[] = {
-	{"status", .run = serve_status, .needs = ADMIN_NO_STATE},
-	{"ops", .run = serve_ops, .needs = ADMIN_NO_STATE},
-	{"activity", .stream = serve_activity, .needs = ADMIN_NO_STATE},
-	{"series", .stream = serve_series, .needs = ADMIN_NO_STATE},
+	{"status", ADMIN, UNLOGGED, .run = serve_status, .needs = ADMIN_NO_STATE},
+	{"ops", ADMIN, UNLOGGED, .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"activity", ADMIN, UNLOGGED, .stream = serve_activity, .needs = ADMIN_NO_STATE},
+	{"series", ADMIN, UNLOGGED, .stream = serve_series, .needs = ADMIN_NO_STATE},
 	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"snapshot", .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"snapshot_create", .run = serve_snapshot_create, .lengthy = true, .changes = true},
-	{"snapshot_delete", .run = serve_snapshot_delete, .lengthy = true, .changes = true},
-	{"snapshot_restore", .run = serve_snapshot_restore, .lengthy = true, .changes = true},
-	{"snapshot_plan", .run = serve_snapshot_plan, .lengthy = true},
-	{"snapshot_schedule", .run = serve_snapshot_schedule, .lengthy = true},
-	{"snapshot_list", .stream = serve_snapshot_list},
-	{"snapshot_diff", .stream = serve_snapshot_diff},
-	{"volume_create", .run = serve_volume_create, .lengthy = true, .changes = true},
-	{"volume_resize", .run = serve_volume_resize, .lengthy = true, .changes = true},
-	{"volume_delete", .run = serve_volume_delete, .lengthy = true, .changes = true},
-	{"volume_list", .stream = serve_volume_list, .needs = ADMIN_KNOWN_STATE},
-	{"tier_status", .run = serve_tier_status, .lengthy = true, .needs = ADMIN_KNOWN_STATE},
-	{"tier_flush", .run = serve_tier_flush, .lengthy = true},
-	{"tier_warm", .run = serve_tier_warm, .lengthy = true},
-	{"tier_evict", .run = serve_tier_evict, .lengthy = true},
-	{"tier_detach", .run = serve_tier_detach, .lengthy = true, .changes = true},
-	{"tier_take_over", .run = serve_tier_take_over, .lengthy = true, .changes = true},
-	{"tier_backup", .run = serve_tier_backup, .lengthy = true, .changes = true},
-	{"tier_drop_backups", .run = serve_tier_drop_backups, .lengthy = true, .changes = true},
-	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"gc", .run = gc, .lengthy = true, .exclusive = true, .changes = true,
+	{"snapshot", ADMIN, .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot_create", ADMIN, .run = serve_snapshot_create, .lengthy = true, .changes = true},
+	{"snapshot_delete", ADMIN, .run = serve_snapshot_delete, .lengthy = true, .changes = true},
+	{"snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
+	 .changes = true},
+	{"snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
+	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true},
+	{"snapshot_list", ADMIN, UNLOGGED, .stream = serve_snapshot_list},
+	{"snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},
+	{"volume_create", PROVISIONER, .run = serve_volume_create, .lengthy = true, .changes = true,
+	 .raise_role = raise_for_path},
+	{"volume_resize", PROVISIONER, .run = serve_volume_resize, .lengthy = true,
+	 .changes = true},
+	{"volume_delete", PROVISIONER, .run = serve_volume_delete, .lengthy = true,
+	 .changes = true},
+	{"capacity", PROVISIONER, UNLOGGED, .run = serve_capacity, .needs = ADMIN_NO_STATE},
+	{"volume_list", PROVISIONER, UNLOGGED, .stream = serve_volume_list,
 	 .needs = ADMIN_KNOWN_STATE},
-	{"scrub", .run = scrub, .lengthy = true, .exclusive = true, .needs = ADMIN_KNOWN_STATE},
-	{"kv_put", .run = serve_kv_put, .changes = true},
-	{"kv_get", .run = serve_kv_get},
-	{"kv_del", .run = serve_kv_del, .changes = true},
-	{"kv_scan", .run = serve_kv_scan},
-	{"kv_size", .run = serve_kv_size, .lengthy = true},
-	{"kv_flush", .run = serve_kv_flush, .lengthy = true},
-	{"kv_bench", .run = serve_kv_bench, .lengthy = true, .exclusive = true, .changes = true},
-	{"object_put", .stream = serve_object_put, .changes = true},
-	{"object_get", .stream = serve_object_get},
-	{"object_head", .run = serve_object_head},
-	{"object_delete", .run = serve_object_delete, .changes = true},
-	{"object_list", .run = serve_object_list},
-	{"bucket_create", .run = serve_bucket_create, .changes = true},
-	{"bucket_delete", .run = serve_bucket_delete, .changes = true},
-	{"key_add", .run = serve_key_create, .changes = true},
-	{"key_add_v3", .run = serve_key_create, .changes = true},
-	{"key_create", .run = serve_key_create, .changes = true},
-	{"key_list", .run = serve_key_list},
-	{"key_delete", .run = serve_key_delete, .lengthy = true, .changes = true},
-	{"backup", .stream = serve_backup,
+	{"tier_status", ADMIN, UNLOGGED, .run = serve_tier_status, .lengthy = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"tier_flush", ADMIN, .run = serve_tier_flush, .lengthy = true},
+	{"tier_warm", ADMIN, .run = serve_tier_warm, .lengthy = true},
+	{"tier_evict", ADMIN, .run = serve_tier_evict, .lengthy = true},
+	{"tier_detach", ADMIN, .run = serve_tier_detach, .lengthy = true, .changes = true},
+	{"tier_take_over", ADMIN, .run = serve_tier_take_over, .lengthy = true, .changes = true},
+	{"tier_backup", ADMIN, .run = serve_tier_backup, .lengthy = true, .changes = true},
+	{"tier_drop_backups", ADMIN, .run = serve_tier_drop_backups, .lengthy = true,
+	 .changes = true},
+	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"gc", ADMIN, .run = gc, .lengthy = true, .exclusive = true, .changes = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"scrub", ADMIN, .run = scrub, .lengthy = true, .exclusive = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"kv_put", ADMIN, .run = serve_kv_put, .changes = true},
+	{"kv_get", ADMIN, .run = serve_kv_get},
+	{"kv_del", ADMIN, .run = serve_kv_del, .changes = true},
+	{"kv_scan", ADMIN, .run = serve_kv_scan},
+	{"kv_size", ADMIN, UNLOGGED, .run = serve_kv_size, .lengthy = true},
+	{"kv_flush", ADMIN, .run = serve_kv_flush, .lengthy = true},
+	{"kv_bench", ADMIN, .run = serve_kv_bench, .lengthy = true, .exclusive = true,
+	 .changes = true},
+	{"object_put", ADMIN, .stream = serve_object_put, .changes = true},
+	{"object_get", ADMIN, .stream = serve_object_get},
+	{"object_head", ADMIN, UNLOGGED, .run = serve_object_head},
+	{"object_delete", ADMIN, .run = serve_object_delete, .changes = true},
+	{"object_list", ADMIN, UNLOGGED, .run = serve_object_list},
+	{"bucket_create", ADMIN, .run = serve_bucket_create, .changes = true},
+	{"bucket_delete", ADMIN, .run = serve_bucket_delete, .changes = true},
+	{"key_ensure", ADMIN, .run = serve_key_create, .changes = true},
+	{"key_list", ADMIN, UNLOGGED, .run = serve_key_list},
+	{"key_delete", ADMIN, .run = serve_key_delete, .lengthy = true, .changes = true},
+	{"backup", ADMIN, .stream = serve_backup,
 	 .no_majority = "this node reaches no majority; see veristore-admin health, or back up "
 			"another node"},
-	{"backup_schedule", .run = serve_backup_schedule, .lengthy = true},
-	{"member", .run = serve_member, .lengthy = true, .changes = true, .needs = ADMIN_NO_STATE},
-	{"client_list", .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
-	{"client_evict", .run = serve_client_evict, .lengthy = true, .changes = true},
-	{"revoke", .run = serve_revoke, .lengthy = true, .changes = true},
-	{"revoke_list", .stream = serve_revoke_list, .needs = ADMIN_KNOWN_STATE},
-	{"transfer", .run = serve_transfer, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"wait", .run = serve_wait, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"rebuild", .run = serve_rebuild, .lengthy = true, .changes = true,
+	{"backup_schedule", ADMIN, .run = serve_backup_schedule, .lengthy = true,
+	 .raise_role = raise_for_place},
+	{"member", ADMIN, .run = serve_member, .lengthy = true, .changes = true,
+	 .needs = ADMIN_NO_STATE},
+	{"client_list", ADMIN, UNLOGGED, .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
+	{"client_evict", ADMIN, .run = serve_client_evict, .lengthy = true, .changes = true},
+	{"revoke", ADMIN, .run = serve_revoke, .lengthy = true, .changes = true},
+	{"revoke_list", ADMIN, UNLOGGED, .stream = serve_revoke_list, .needs = ADMIN_KNOWN_STATE},
+	{"transfer", ADMIN, .run = serve_transfer, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"wait", ADMIN, UNLOGGED, .run = serve_wait, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"rebuild", ADMIN, .run = serve_rebuild, .lengthy = true, .changes = true,
 	 .needs = ADMIN_NO_STATE},
 	{.name = NULL},
 };

@@ -66,7 +66,9 @@ struct admin_commands {
 enum vs_err VS_MUST_USE admin_commands_await_state(void *arg, enum admin_needs needs, bool *stale,
 						   char *why);
 
-/* Its is_other_mount. */
+/* Its other callbacks. */
+bool admin_commands_is_cut_off(void *arg);
+bool admin_commands_is_revoked(void *arg, const struct tls_identity *certificate);
 bool admin_commands_is_other_mount(void *arg, uint64_t minor);
 
 /* Each ends with an entry without a name. */

@@ -7,6 +7,7 @@
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"
 #include "tools/common/words.h"
+#include "tools/daemon/admin_door.h"
 #include "tools/daemon/early_admin.h"
 #include "tools/daemon/member_file.h"
 
@@ -88,7 +89,8 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .timeout_ms = cc->timeout_s * 1000,
 				       .buffer_bytes = 2 * c->dirty_bytes,
 				       .version = VS_VERSION,
-				       .news = news};
+				       .news = news,
+				       .admin = admin_door_enter};
 	memcpy(out->addr, cc->addr, sizeof out->addr);
 }
 

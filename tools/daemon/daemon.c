@@ -16,6 +16,7 @@
 #include "tools/control/restart_store.h"
 #include "tools/control/serve_activity.h"
 #include "tools/control/wire/admin_io.h"
+#include "tools/daemon/admin_door.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/early_admin.h"
@@ -304,6 +305,8 @@ static enum vs_err start_admin(struct daemon *d)
 					 .arg = &d->commands,
 					 .await_state = admin_commands_await_state,
 					 .is_other_mount = admin_commands_is_other_mount,
+					 .is_cut_off = admin_commands_is_cut_off,
+					 .is_revoked = admin_commands_is_revoked,
 					 .read_only = &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
@@ -345,12 +348,16 @@ static enum vs_err start_admin(struct daemon *d)
 	if (!err && !d->overlay)
 		err = backup_runner_start(&d->commands, d->keys);
 	early_admin_end();
-	return err ? err : admin_server_start(&ac, &d->admin);
+	if (!err)
+		err = admin_server_start(&ac, &d->admin);
+	admin_door_open(d->admin);
+	return err;
 }
 
 static void stop_admin(struct daemon *d)
 {
 	http_attach(d->http, NULL);
+	admin_door_close(d->admin);
 	admin_server_stop(d->admin);
 	(void)worker_stop(&d->restart_check);
 	(void)worker_stop(&d->disk_probe);

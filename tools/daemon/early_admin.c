@@ -43,15 +43,24 @@ static enum vs_err refuse(void *arg, struct bytes request, const struct vs_progr
 	return VS_ERR_BUSY;
 }
 
+static bool is_cut_off(void *arg)
+{
+	(void)arg;
+	return true;
+}
+
 static void start(const char *data_dir)
 {
-	const struct admin_server_config config = {.data_dir = data_dir, .commands = commands};
+	const struct admin_server_config config = {.data_dir = data_dir,
+						   .commands = commands,
+						   .is_cut_off = is_cut_off};
 	sigset_t before;
 
 	for (uint32_t i = 0; vs_admin_commands[i].name; i++) {
 		vs_assert(i + 1 < COMMANDS_MAX);
 		commands[i].name = vs_admin_commands[i].name;
 		commands[i].role = vs_admin_commands[i].role;
+		commands[i].needs = vs_admin_commands[i].needs;
 		commands[i].is_unlogged = true;
 		commands[i].run = vs_admin_commands[i].run == serve_status ? status : refuse;
 	}
