@@ -103,26 +103,45 @@ static enum vs_err list_folder(struct repository *r, const char *folder)
 	return err;
 }
 
-enum vs_err repository_list(struct repository *r, uint64_t series)
+enum vs_err repository_list(struct repository *r)
 {
-	char folder[MANIFEST_NAME_MAX];
 	enum vs_err err;
 
 	inventory_fini(&r->inventory);
-	r->inventory.tier = series;
+	r->inventory.tier = 0;
+	err = list_folder(r, MANIFEST_FOLDER);
+	return err ? err : inventory_finish(&r->inventory);
+}
+
+enum vs_err repository_choose_series(struct repository *r, uint64_t series)
+{
+	struct inventory *v = &r->inventory;
+	struct listed_backup newest = {.object_len = 0};
+	char folder[MANIFEST_NAME_MAX];
+	size_t kept = 0;
+	enum vs_err err;
+
+	vs_assert(series && !v->tier);
+	for (size_t i = 0; i < v->backup_count; i++)
+		if (v->backup[i].id.tier == series)
+			v->backup[kept++] = v->backup[i];
+		else if (v->backup[i].id.time_s >= newest.id.time_s)
+			newest = v->backup[i];
+	if (!kept)
+		r->newest = newest;
+	v->backup_count = kept;
+	v->tier = series;
 	manifest_part_name(series, 0, folder);
 	strrchr(folder, '/')[1] = 0;
-	err = list_folder(r, MANIFEST_FOLDER);
-	if (!err && series)
-		err = list_folder(r, folder);
-	return err ? err : inventory_finish(&r->inventory);
+	err = list_folder(r, folder);
+	return err ? err : inventory_finish(v);
 }
 
 enum vs_err repository_probe(struct repository *r, bool (*is_own)(void *arg), void *arg)
 {
 	static const char name[] = REPOSITORY_PROBE;
 	bool is_loop;
-	enum vs_err err = repository_list(r, 0);
+	enum vs_err err = repository_list(r);
 
 	if (!err)
 		err = repository_put(r, name, bytes_text(name));

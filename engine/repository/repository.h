@@ -30,11 +30,14 @@ struct repository {
 	const struct keyring *keys; /* may be NULL */
 	const struct vs_progress *progress;
 	struct inventory inventory;
-	char why[OBJSTORE_WHY_MAX]; /* of the last request or object that failed */
+	struct listed_backup newest; /* of all series, if the chosen one is empty; else all zero */
+	char why[OBJSTORE_WHY_MAX];  /* of the last request or object that failed */
 };
 
-/* Fill the inventory with the backups and parts of a series, or for 0 with the backups of all. */
-enum vs_err VS_MUST_USE repository_list(struct repository *r, uint64_t series);
+/* Fill the inventory with the backups of all series. */
+enum vs_err VS_MUST_USE repository_list(struct repository *r);
+/* Afterwards: keep only those of one series, and add its parts. */
+enum vs_err VS_MUST_USE repository_choose_series(struct repository *r, uint64_t series);
 /*
  * Write, read and delete the small object REPOSITORY_PROBE.  VS_ERR_LOOP: is_own, which is called
  * while it exists, has found it in the store that is to be backed up.
@@ -65,7 +68,7 @@ void stored_backup_fini(struct stored_backup *b);
 /* It reads only the parts that the sink wants. */
 struct backup_stream stored_backup_stream(struct stored_backup *b);
 
-/* --- writing (repository_write.c); list the series first --- */
+/* --- writing (repository_write.c); choose the series first --- */
 
 struct repository_job {
 	struct store *store;
@@ -79,15 +82,16 @@ struct repository_job {
 };
 
 /*
- * Write a backup.  Damaged chunks are left out.  VS_ERR_NO_KEY: it would end the encryption of the
- * series without is_plain.  Also the errors of transfer_export_read.
+ * Write a backup.  Damaged chunks are left out.  VS_ERR_NO_KEY: without is_plain, it would end the
+ * encryption of the series, or begin a plain one after an encrypted backup.  Also the errors of
+ * transfer_export_read.
  */
 enum vs_err VS_MUST_USE repository_write(struct repository *r, struct repository_job *job);
 /*
- * Delete the backups that the schedule does not keep beside `added`, and the listed parts that no
- * backup has.  Without `added`, only such parts.
+ * Delete the backups that have expired once the job has added its own, and the listed parts that no
+ * backup has.  Without a job, only such parts.
  */
 enum vs_err VS_MUST_USE repository_prune(struct repository *r, const struct backup_schedule *s,
-					 const struct listed_backup *added);
+					 const struct repository_job *job);
 
 #endif

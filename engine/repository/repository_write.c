@@ -5,6 +5,7 @@
 #include "engine/repository/repository_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/repository/series.h"
 #include "engine/transfer/range_plan.h"
 #include "engine/transfer/transfer.h"
 
@@ -64,6 +65,17 @@ static enum vs_err mark_lacking(struct writing *w, size_t i)
 	return VS_OK;
 }
 
+/* The series before a new one may be that of the store from which this one was copied. */
+static enum vs_err require_plain_place(const struct writing *w)
+{
+	struct manifest m = {.part = NULL};
+	const enum vs_err err = repository_get_manifest(w->r, &w->r->newest, &m);
+	const bool is_encrypted = err == VS_ERR_NO_KEY || m.key_id;
+
+	manifest_fini(&m);
+	return is_encrypted ? VS_ERR_NO_KEY : is_unreadable(err) ? VS_OK : err;
+}
+
 /* Without a readable backup, or after a change of the key, everything is written. */
 static enum vs_err load_base(struct writing *w)
 {
@@ -73,6 +85,8 @@ static enum vs_err load_base(struct writing *w)
 			? stored_backup_open(w->r, &v->backup[v->backup_count - 1], &w->base)
 			: VS_OK;
 
+	if (w->r->newest.object_len && !w->job->key_id && !w->job->is_plain)
+		return require_plain_place(w);
 	if (err || w->base.manifest.key_id != w->job->key_id) {
 		const bool was_encrypted = err == VS_ERR_NO_KEY || w->base.manifest.key_id;
 
@@ -272,8 +286,19 @@ static enum vs_err remove_unused_parts(struct repository *r, const struct listed
 	return err;
 }
 
+/* Each jump of the clock makes a backup due, so the counts alone would expire others early. */
+static void keep_young(struct keyspace *ks, const struct backup_schedule *s,
+		       const struct listed_backup *backups, size_t count, bool *is_kept)
+{
+	for (size_t i = 0; i < count; i++) {
+		const uint64_t lifetime_s = backup_schedule_lifetime_s(s, backups, i);
+
+		is_kept[i] |= lifetime_s && !series_has_expired(ks, &backups[i].id, lifetime_s);
+	}
+}
+
 enum vs_err repository_prune(struct repository *r, const struct backup_schedule *s,
-			     const struct listed_backup *added)
+			     const struct repository_job *job)
 {
 	const struct inventory *v = &r->inventory;
 	const size_t count = v->backup_count + 1;
@@ -283,15 +308,17 @@ enum vs_err repository_prune(struct repository *r, const struct backup_schedule 
 	bool *is_kept;
 
 	vs_assert(v->tier);
-	if (!added)
+	if (!job)
 		return remove_unused_parts(r, v->backup, v->backup_count);
 	all = calloc(count, sizeof *all);
 	is_kept = malloc(count * sizeof *is_kept);
 	err = all && is_kept ? VS_OK : VS_ERR_NOMEM;
 	for (size_t i = 0; !err && i < count; i++)
-		all[i] = i < v->backup_count ? v->backup[i] : *added;
-	if (!err)
+		all[i] = i < v->backup_count ? v->backup[i] : job->listed;
+	if (!err) {
 		backup_schedule_retain(s, all, count, is_kept);
+		keep_young(store_keyspace(job->store), s, all, count, is_kept);
+	}
 	for (size_t i = 0; !err && i < count; i++) {
 		char name[MANIFEST_NAME_MAX];
 

@@ -150,7 +150,8 @@ void backup_schedule_clear(struct backup_schedule *s)
 {
 	struct backup_schedule off = {.every_s = s->every_s,
 				      .series = s->series,
-				      .number = s->number};
+				      .number = s->number,
+				      .written = s->written};
 
 	memcpy(off.key_file, s->key_file, sizeof off.key_file);
 	memcpy(off.keep, s->keep, sizeof off.keep);
@@ -205,6 +206,11 @@ bool backup_schedule_is_overdue(const struct backup_schedule *s, uint64_t now_s)
 		       2 * (uint64_t)backup_schedule_interval_s(s) + OVERDUE_SLACK_S;
 }
 
+static bool begins_period(uint32_t period_s, const struct listed_backup *backups, size_t i)
+{
+	return !i || !in_same_period(period_s, backups[i - 1].id.time_s, backups[i].id.time_s);
+}
+
 void backup_schedule_retain(const struct backup_schedule *s, const struct listed_backup *backups,
 			    size_t count, bool *is_kept)
 {
@@ -214,11 +220,29 @@ void backup_schedule_retain(const struct backup_schedule *s, const struct listed
 		uint32_t left = length_s(s, p) ? s->keep[p] : 0;
 
 		for (size_t i = count; left && i-- > 0;) {
-			if (i && in_same_period(length_s(s, p), backups[i - 1].id.time_s,
-						backups[i].id.time_s))
+			if (!begins_period(length_s(s, p), backups, i))
 				continue;
 			is_kept[i] = true;
 			left--;
 		}
 	}
+}
+
+uint64_t backup_schedule_lifetime_s(const struct backup_schedule *s,
+				    const struct listed_backup *backups, size_t i)
+{
+	uint64_t longest_s = 0;
+
+	for (enum backup_period p = 0; p < BACKUP_PERIODS; p++) {
+		const uint32_t period_s = length_s(s, p);
+		uint64_t lifetime_s;
+
+		if (!period_s || !begins_period(period_s, backups, i))
+			continue;
+		/* Its time is rounded down, so it may have begun up to a second later. */
+		lifetime_s = (uint64_t)s->keep[p] * period_s - 1 -
+			     (backups[i].id.time_s + MONDAY_OFFSET_S) % period_s;
+		longest_s = lifetime_s > longest_s ? lifetime_s : longest_s;
+	}
+	return longest_s;
 }

@@ -30,9 +30,9 @@ struct backup_schedule {
 	uint32_t every_s;                /* the length of BACKUP_EVERY */
 	uint32_t keep[BACKUP_PERIODS];
 
-	uint64_t series;    /* random: separates stores that share a place */
+	uint64_t series;    /* random: separates stores that share a place (series.h) */
 	uint64_t number;    /* of the last attempt */
-	uint64_t written;   /* the number of the last attempt that wrote a backup */
+	uint64_t written;   /* the number of the last backup of the series; 0: it has none */
 	bool is_running;    /* that attempt has not ended, or its node was lost */
 	bool is_requested;  /* one more is to begin, whatever the time */
 	uint64_t since_s;   /* when the place was set; this and the next two are Unix times */
@@ -73,5 +73,8 @@ bool backup_schedule_is_overdue(const struct backup_schedule *s, uint64_t now_s)
  */
 void backup_schedule_retain(const struct backup_schedule *s, const struct listed_backup *backups,
 			    size_t count, bool *is_kept);
+/* For how long the counts keep backups[i] if every period has a backup. */
+uint64_t backup_schedule_lifetime_s(const struct backup_schedule *s,
+				    const struct listed_backup *backups, size_t i);
 
 #endif

@@ -59,6 +59,20 @@ static void downtime_expires_no_more_than_one_backup_does(void **state)
 	assert_int_equal(add_and_expire(backups, count, MONDAY + 1000 * DAY), 4);
 }
 
+static void a_lifetime_ends_just_before_the_counts_expire_the_backup(void **state)
+{
+	const struct listed_backup backups[] = {{.id.time_s = MONDAY + 5},
+						{.id.time_s = MONDAY + 9},
+						{.id.time_s = MONDAY + HOUR + 7},
+						{.id.time_s = MONDAY + DAY + HOUR}};
+
+	(void)state;
+	assert_int_equal(backup_schedule_lifetime_s(&usual, backups, 0), 14 * DAY - 6);
+	assert_int_equal(backup_schedule_lifetime_s(&usual, backups, 1), 0);
+	assert_int_equal(backup_schedule_lifetime_s(&usual, backups, 2), 3 * HOUR - 8);
+	assert_int_equal(backup_schedule_lifetime_s(&usual, backups, 3), 2 * DAY - HOUR - 1);
+}
+
 static void a_backup_is_due_in_each_period_and_after_a_failure(void **state)
 {
 	struct backup_schedule s = usual;
@@ -93,6 +107,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_count_keeps_the_first_of_its_periods),
 		cmocka_unit_test(downtime_expires_no_more_than_one_backup_does),
+		cmocka_unit_test(a_lifetime_ends_just_before_the_counts_expire_the_backup),
 		cmocka_unit_test(a_backup_is_due_in_each_period_and_after_a_failure),
 		cmocka_unit_test(only_a_good_backup_ends_the_warning),
 	};

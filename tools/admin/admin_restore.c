@@ -3,6 +3,7 @@
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
 #include "engine/object/object_saved.h"
+#include "engine/repository/series.h"
 #include "engine/tier/tier_restore.h"
 #include "engine/volume/volume_count.h"
 #include "tools/admin/admin_options.h"
@@ -176,6 +177,8 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 	if (!err &&
 	    (err = backup_schedule_change(store_keyspace(s), end_schedule, r)) == VS_ERR_END)
 		err = VS_OK;
+	if (!err && r->source && r->source->place) /* a backup lacks its own record */
+		err = series_record(store_keyspace(s), &r->source->stored.id, NULL);
 	if (!err) /* a named snapshot has no usage */
 		err = volume_rebuild_all(store_keyspace(s));
 	if (!err)

@@ -71,7 +71,7 @@ static enum admin_exit open_place(struct backup_source *s)
 	if (!err)
 		err = backup_place_open(&address, timeout_ms, &never, &s->repository.objects);
 	if (!err)
-		err = repository_list(&s->repository, 0);
+		err = repository_list(&s->repository);
 	return err ? backup_source_finish(s, err) : ADMIN_OK;
 }
 

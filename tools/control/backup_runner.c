@@ -3,6 +3,7 @@
 #include "engine/base/worker.h"
 #include "engine/pack/pack.h"
 #include "engine/repository/repository.h"
+#include "engine/repository/series.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
 #include "tools/common/logfile.h"
@@ -19,12 +20,14 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define TICK_MS 1000u
 #define RETRY_S 60u
+#define AGING_S 60u
 
 struct backup_runner {
 	struct worker worker;
 	const struct admin_commands *daemon;
 	const struct keyring *tier_keys;
 	uint64_t retry_ns; /* monotonic; after a failure, no attempt begins by itself before it */
+	uint64_t aging_ns; /* monotonic; when series_age is due */
 };
 
 struct attempt {
@@ -34,12 +37,24 @@ struct attempt {
 	struct keyring *own_keys;        /* of the schedule's key file */
 	struct repository repository;
 	struct repository_job job;
+	bool has_series;         /* the repository has listed it */
 	char why[ADMIN_WHY_MAX]; /* empty: no failure, or the error speaks for itself */
 };
 
 static uint64_t agreed_s(struct keyspace *keys)
 {
 	return keyspace_agreed_ns(keys) / NS_PER_S;
+}
+
+/* On every member, so that the next leader knows how old the backups are. */
+static void age_backups(struct backup_runner *r)
+{
+	struct store *store = r->daemon->store;
+
+	if (store_mono_ns(store) < r->aging_ns)
+		return;
+	r->aging_ns = store_mono_ns(store) + AGING_S * NS_PER_S;
+	series_age(store_keyspace(store));
 }
 
 /* False once another attempt has begun or got further, or the place has changed. */
@@ -57,6 +72,7 @@ static bool goes_on(void *attempt, uint64_t done, uint64_t total)
 
 	(void)done;
 	(void)total;
+	age_backups(a->runner);
 	return !worker_is_stopping(&a->runner->worker) && !a->runner->daemon->read_only &&
 	       !backup_schedule_get(a->keys, &s) && is_current(a, &s);
 }
@@ -71,10 +87,14 @@ struct update {
 static enum vs_err note_begin(void *update, struct backup_schedule *s)
 {
 	struct update *u = update;
+	const struct inventory *v = &u->attempt->repository.inventory;
 
 	if (!is_current(u->attempt, s))
 		return VS_ERR_INTR;
-	s->series = u->attempt->repository.inventory.tier;
+	if (u->attempt->has_series) {
+		s->series = v->tier;
+		s->written = v->backup_count ? v->backup[v->backup_count - 1].id.number : 0;
+	}
 	s->number++;
 	s->is_running = true;
 	s->is_requested = false;
@@ -160,22 +180,33 @@ static uint64_t random_id(const struct attempt *a)
 	return id;
 }
 
-/*
- * A backup with a number that this store has not reached is that of a copy, or of a state from
- * which the store was rolled back.  A new series leaves those backups alone.
- */
-static enum vs_err list_series(struct attempt *a)
+static bool lists_series(const struct inventory *v, uint64_t series)
+{
+	for (size_t i = 0; i < v->backup_count; i++)
+		if (v->backup[i].id.tier == series)
+			return true;
+	return false;
+}
+
+/* A series without a backup goes on too, because its failed attempts may have left parts. */
+static enum vs_err choose_series(struct attempt *a)
 {
 	const struct inventory *v = &a->repository.inventory;
-	enum vs_err err = repository_list(&a->repository, v->tier);
+	uint64_t series = 0;
+	enum vs_err err = repository_list(&a->repository);
 
-	if (err || !v->backup_count ||
-	    v->backup[v->backup_count - 1].id.number <= a->schedule.number)
+	if (!err)
+		err = series_find_own(a->keys, v, &series);
+	if (err)
 		return err;
-	logfile(LOG_ID_BACKUP_FAILED,
-		"%s has later backups of a copy of this store; they stay, and a new series begins",
-		a->schedule.place.url);
-	return repository_list(&a->repository, random_id(a));
+	if (!series && lists_series(v, a->schedule.series))
+		logfile(LOG_ID_BACKUP_FAILED,
+			"%s has later backups of a copy of this store; they stay, and a new series "
+			"begins",
+			a->schedule.place.url);
+	else if (!series && !a->schedule.written)
+		series = a->schedule.series;
+	return repository_choose_series(&a->repository, series ? series : random_id(a));
 }
 
 static enum vs_err write_backup(struct attempt *a)
@@ -191,7 +222,10 @@ static enum vs_err write_backup(struct attempt *a)
 	if (err)
 		return err;
 	a->job.pin = pin;
-	err = repository_write(&a->repository, &a->job);
+	(void)series_has_expired(a->keys, &a->job.id, 0); /* starts its timer */
+	err = series_record(a->keys, &a->job.id, &a->repository.inventory);
+	if (!err)
+		err = repository_write(&a->repository, &a->job);
 	store_unpin(c->store, pin);
 	return err ? err : record(a, note_written);
 }
@@ -220,12 +254,14 @@ static enum vs_err prepare(struct attempt *a)
 	const struct backup_runner *r = a->runner;
 	enum vs_err err = choose_key(a);
 
-	a->repository.inventory.tier = a->schedule.series ? a->schedule.series : random_id(a);
 	if (!err)
 		err = backup_place_open(&a->schedule.place,
 					r->daemon->config->cluster.timeout_s * 1000,
 					&r->worker.stopping, &a->repository.objects);
-	return err ? err : list_series(a);
+	if (!err)
+		err = choose_series(a);
+	a->has_series = !err;
+	return err;
 }
 
 /* A backup that lacks data does not take the place of older ones, which may have it. */
@@ -248,7 +284,7 @@ static enum vs_err run(struct attempt *a)
 			 " damaged chunks; veristore-admin scrub names the files",
 			 a->job.lost_chunks);
 	else if (!err)
-		err = repository_prune(&a->repository, &a->schedule, &a->job.listed);
+		err = repository_prune(&a->repository, &a->schedule, &a->job);
 	if (!goes_on(a, 0, 0))
 		return VS_ERR_INTR;
 	if (err)
@@ -300,6 +336,7 @@ static uint32_t step(void *runner, bool timed_out)
 	struct backup_schedule s;
 
 	(void)timed_out;
+	age_backups(r);
 	if (!backup_schedule_get(keys, &s) && backup_schedule_is_due(&s, agreed_s(keys)) &&
 	    (s.is_requested || store_mono_ns(c->store) >= r->retry_ns) &&
 	    keeper_runs_schedules(c->keeper))

@@ -2,10 +2,10 @@
  * backup_runner: the thread that makes scheduled backups.
  *
  * Every daemon has one, and that of the node which runs the schedules does the work.  It lists the
- * repository, takes the next number in the replicated schedule, writes the backup, records the
- * outcome and deletes what has expired.  A runner stops as soon as another has taken a later
- * number.  It deletes only objects that it listed before it took its own, so even one that has not
- * noticed yet harms no later backup.
+ * repository, finds its own series there (series.h), takes the next number in the replicated
+ * schedule, writes the backup, records the outcome and deletes what has expired.  A runner stops as
+ * soon as another has taken a later number.  It deletes only objects that it listed before it took
+ * its own, so even one that has not noticed yet harms no later backup.
  *
  * Thread rule: start and stop by one thread; wake from any.
  */
