@@ -9,6 +9,7 @@
 #include "fs/state/spans.h"
 
 #define BUCKETS 256u
+#define PROBES_MAX 32u
 
 enum holder_state {
 	HOLDER_IDLE, /* it has asked for a lock, and holds none now */
@@ -43,6 +44,8 @@ struct lock_table {
 	_Atomic uint32_t count[HOLDER_STATES];
 	_Atomic uint32_t lost_closes; /* of handles that have lost a lock */
 	_Atomic bool reclaiming;
+	struct question probes[PROBES_MAX]; /* deadlock.h; under the mutex */
+	uint32_t probe_count;
 };
 
 static inline struct holder **holder_bucket(struct lock_table *t, uint64_t id)

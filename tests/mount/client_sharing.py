@@ -1289,23 +1289,34 @@ def a_creator_that_truncates_and_appends_is_an_owner(a, b):
         assert get(f"{b}{flag}") == b"first"
 
 
-def a_deadlock_is_refused(a, _):
-    locked = mmap.mmap(-1, 2)
+def lock_in_a_ring(paths, is_closed=True):
+    """Each process locks its byte and then the next.  In an open ring, the last one ends instead, but late."""
+    count = len(paths)
+    locked = mmap.mmap(-1, count)
 
     def lock_both(first):
         signal.alarm(120)
-        fd = os.open(a, os.O_RDWR)
+        fd = os.open(paths[first], os.O_RDWR)
         fcntl.lockf(fd, fcntl.LOCK_EX, 1, first)
         locked[first] = 1
-        wait_until(lambda: locked[1 - first])
+        wait_until(lambda: all(locked[:]))
+        if not is_closed and first == count - 1:
+            time.sleep(1)
+            return 0
         try:
-            fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1 - first)
+            fcntl.lockf(fd, fcntl.LOCK_EX, 1, (first + 1) % count)
         except OSError as error:
             return error.errno
         return 0
 
-    put(a, b"")
-    assert sorted(map(join, [spawn(lock_both, 0), spawn(lock_both, 1)])) == [0, errno.EDEADLK]
+    put(paths[0], b"")
+    return sorted(map(join, [spawn(lock_both, n) for n in range(count)]))
+
+
+def a_deadlock_is_refused(a, b):
+    for paths in [a, a], [a, b], [a, b, b, a, b]:
+        assert lock_in_a_ring(paths) == [0] * (len(paths) - 1) + [errno.EDEADLK], paths
+    assert lock_in_a_ring([a, b, a, b], is_closed=False) == [0] * 4
 
 
 def mappings_share_their_pages_across_names(a, b):
