@@ -8,7 +8,7 @@
  *
  *   veristore-identity 1
  *   node=ID                  only for a member
- *   cluster=ID@HOST:PORT...
+ *   cluster=ID@HOST:PORT...  may be missing from an admin's or provisioner's
  *   founded=yes              only once the members have changed; an empty node then joins
  *
  * and goes on with the key, the certificate and the authorities in PEM format.
