@@ -63,6 +63,10 @@ vs_expect 1 'concerns one member' as admin-ann rebuild
 # A provisioner.
 vs_expect 0 'created volume' as provisioner-csi volume create copy --size 100M --from team
 vs_expect 0 'resized' as provisioner-csi volume resize copy --size 200M
+vs_expect 0 '' as admin-ann snapshot create monday
+for source in @monday .@monday . team/..; do
+	vs_expect 4 '' as provisioner-csi volume create root --size 1G --from $source
+done
 vs_expect 0 copy as provisioner-csi volume list
 vs_expect 0 'deleted' as provisioner-csi volume delete copy --yes
 for command in status 'object get team/big' 'snapshot create all' 'key list' 'backup stolen' \

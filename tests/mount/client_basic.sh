@@ -105,7 +105,7 @@ for command in scrub gc 'member list' 'snapshot create s' 'bucket list' 'key lis
 	# shellcheck disable=SC2086
 	vs_expect 2 'needs a member' client_admin a $command
 done
-vs_expect 1 'not an address' veristore-admin -s "$source" status
+vs_expect 1 'needs --identity' veristore-admin -s "$source" status
 names=$(ls -A "$T/a")
 for command in 'fsck @' 'fsck --repair @' '-s @ fsck' 'dump @/dir1' "repair @ $T/repaired"; do
 	# shellcheck disable=SC2086

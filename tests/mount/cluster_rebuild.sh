@@ -52,7 +52,7 @@ cmp "$T/removed" "$T/m1/removed" || fail "the last good copy left with its node"
 # A chunk that every node has lost is no reason to keep a store.
 store lost
 damage marker-lost 1 2 3
-vs_expect 0 '' cl_admin 1 rebuild
+vs_expect 0 '{"ok":' cl_admin 1 rebuild --json
 cl_logged 1 'takes the place'
 vs_wait 60 cmp -s "$T/last" "$T/m1/last" || fail "node 1 has not caught up"
 
