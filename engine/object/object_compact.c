@@ -58,23 +58,24 @@ enum vs_err object_txn_move_extents(struct keyspace *ks, struct txn *t, uint64_t
 	for (n = 0; n < count; n++) {
 		const uint32_t bytes = (uint32_t)(e[n].end - e[n].start);
 		const bool continues = e[n].start == run.end;
-		const uint32_t at = continues ? len : OBJECT_BLOCK * checksum_blocks(len);
 		struct key k;
 		enum vs_err err;
 
-		if (n &&
-		    (at + bytes > cap || t->changes + EXTENT_CHANGES + OTHER_CHANGES > changes_max))
+		if (n && (len + bytes > cap ||
+			  t->changes + EXTENT_CHANGES + OTHER_CHANGES > changes_max))
 			break;
-		err = object_read_extent(ks, &e[n], e[n].start, buf + at, bytes);
+		/* A chunk has the checksums of the data's blocks, so only the last may end in one. */
+		if (!continues && len % CHECKSUM_BLOCK)
+			break;
+		err = object_read_extent(ks, &e[n], e[n].start, buf + len, bytes);
 		if (err)
 			return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 		if (!continues) {
 			put_run(t, content, &run);
-			run = (struct object_extent){.start = e[n].start, .data_off = at};
-			memset(buf + len, 0, at - len);
+			run = (struct object_extent){.start = e[n].start, .data_off = len};
 		}
 		run.end = e[n].end;
-		len = at + bytes;
+		len += bytes;
 		key_u64_u64(&k, KEY_EXTENT, content, e[n].end);
 		txn_del(t, &k);
 		key_chunk(&k, e[n].index, e[n].data_off);

@@ -144,6 +144,36 @@ static void V36_holes_and_a_truncation_give_their_space_back(void **state)
 	assert_int_equal(live_bytes(), (SIZE - CHUNK) / 2 + 100);
 }
 
+/* Appends in a cluster leave such extents, and the next one may be a snapshot's or evicted. */
+static void a_run_that_ends_inside_a_block_stays_readable(void **state)
+{
+	const uint64_t id = write_file("f");
+	struct keyspace *keys = store_keyspace(w.store);
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+	struct object_extent first;
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	OK(vfs_fallocate(w.fs, &w.c, h, VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_KEEP_SIZE, BLOCK, BLOCK));
+	close_handle(&w, h);
+	OK(object_get(keys, id, &raw, &o));
+	OK(object_extents(keys, o.content, 0, BLOCK, &first, 1, &(uint32_t){0}, &(bool){false}));
+	txn_init(&t);
+	key_u64_u64(&k, KEY_EXTENT, o.content, first.end);
+	txn_del(&t, &k);
+	first.end = 100;
+	object_txn_put_extent(&t, o.content, &first);
+	OK(keyspace_propose(keys, &t, &(struct txn_result){0}));
+	txn_fini(&t);
+	memset(want + first.end, 0, 2 * BLOCK - first.end);
+	compact();
+	assert_int_equal(live_bytes(), SIZE - 2 * BLOCK + first.end);
+	expect_content(id, 0);
+}
+
 static void V36_a_replacement_is_compacted_before_its_commit(void **state)
 {
 	const uint64_t id = make_file(&w, ROOT, "f", "old");
@@ -330,6 +360,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(V36_a_pass_after_a_restart_takes_what_is_worth_it),
 		TEST(V36_holes_and_a_truncation_give_their_space_back),
+		TEST(a_run_that_ends_inside_a_block_stays_readable),
 		TEST(V36_a_replacement_is_compacted_before_its_commit),
 		TEST(what_a_copy_needs_stays_shared),
 		TEST(V36_what_no_copy_needs_comes_back),
