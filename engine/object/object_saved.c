@@ -131,6 +131,17 @@ static enum vs_err VS_MUST_USE txn_commit(struct keyspace *ks, struct txn *t, ui
 	return VS_OK;
 }
 
+/* A snapshot may lack the data of a version without a name. */
+static bool has_all_data(struct keyspace *ks, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+	uint64_t bytes;
+
+	return !object_get(ks, id, &raw, &o) && !object_count_allocated(ks, o.content, &bytes) &&
+	       bytes >= o.alloc_bytes;
+}
+
 static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value)
 {
 	const uint64_t session = key_id(key), id = get_be64((const uint8_t *)key.p + 9);
@@ -138,11 +149,11 @@ static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value
 	struct txn t;
 
 	txn_init(&t);
-	/* The file is under its name, and a snapshot may lack the data of its previous version. */
-	if (value.len && *(const uint8_t *)value.p == ASIDE_PREVIOUS)
-		object_txn_aside(&t, session, id, NULL);
-	else
+	/* The sweep of the session recovers a previous version, as after a crash. */
+	if (!value.len || *(const uint8_t *)value.p != ASIDE_PREVIOUS)
 		err = txn_commit(ks, &t, session, id);
+	else if (!has_all_data(ks, id))
+		object_txn_aside(&t, session, id, NULL);
 	err = propose(ks, &t, err);
 	/* VS_ERR_STALE: its volume is being deleted. */
 	return err == VS_ERR_NOENT || err == VS_ERR_STALE ? VS_OK : err;

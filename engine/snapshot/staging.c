@@ -28,7 +28,8 @@ static enum vs_err flush(struct staging *g)
 		return VS_ERR_INTR;
 	put_record(g);
 	key_u64(&k, KEY_SNAPSHOT, g->snapshot);
-	txn_if_present(&g->txn, &k);
+	if (g->snapshot)
+		txn_if_present(&g->txn, &k);
 	key_u64(&k, KEY_STAGING, g->top);
 	if (get_le64(g->mark))
 		txn_if_value(&g->txn, &k, bytes_of(g->mark, sizeof g->mark));

@@ -18,8 +18,8 @@
 
 struct staging {
 	struct keyspace *live, *view; /* view: that of the snapshot */
-	uint64_t snapshot, session;
-	uint64_t volume;    /* that gets the copies */
+	uint64_t snapshot, session;   /* snapshot 0: the caller moves a finished copy in */
+	uint64_t volume;              /* that gets the copies */
 	bool omits_volumes; /* the root is copied, without the names that volumes have now */
 	const struct vs_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */

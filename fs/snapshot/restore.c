@@ -164,6 +164,60 @@ static enum vs_err copy(struct restore *r)
 	return err ? err : staging_finish(g);
 }
 
+/* *parent becomes the directory that has the private one. */
+static enum vs_err txn_adopt(struct restore *r, struct txn *t, uint64_t *parent)
+{
+	const struct restore_copy *written = r->written;
+	struct staging_move move = {.to = r->staging.top};
+	struct keyspace *keys = r->fs->keys;
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	uint64_t private, volume;
+	enum vs_err err = object_lookup(keys, written->dir, r->name, &e);
+
+	if (!err)
+		err = object_get(keys, written->dir, &raw, &o);
+	if (err)
+		return err;
+	private = o.parent;
+	err = object_get(keys, private, &raw, &o);
+	if (!err)
+		err = object_lookup(keys, o.parent, written->private_name, &e);
+	if (!err)
+		err = volume_of(keys, private, &volume);
+	if (err || e.object != private)
+		return err ? err : VS_ERR_STALE;
+	if (volume != r->staging.volume)
+		return VS_ERR_ISDIR;
+	*parent = move.from = o.parent;
+	staging_txn_check(&r->staging, t);
+	err = staging_txn_move(keys, t, &move, written->private_name);
+	staging_txn_move_end(t, &move);
+	return err;
+}
+
+/* Move the private directory into the hidden one, so that it goes away with that. */
+static enum vs_err adopt(struct restore *r)
+{
+	struct txn_result result;
+	uint64_t parent = 0;
+	struct txn t;
+	enum vs_err err = staging_begin(&r->staging);
+
+	txn_init(&t);
+	if (!err)
+		err = txn_adopt(r, &t, &parent);
+	if (!err)
+		err = replica_propose(r->fs->replica, &t, &result);
+	txn_fini(&t);
+	if (err)
+		return err == VS_ERR_COND ? VS_ERR_STALE : err;
+	vfs_changed(r->fs, parent, r->written->private_name, 0);
+	r->staging.copies = r->written->dir;
+	return VS_OK;
+}
+
 static bool step_of_total(void *arg, uint64_t done, uint64_t total)
 {
 	const struct restore *r = arg;
@@ -178,7 +232,7 @@ static enum vs_err perform(struct restore *r)
 	enum vs_err err;
 
 	r->staging.progress = &copying;
-	err = copy(r);
+	err = r->written ? adopt(r) : copy(r);
 	if (!err)
 		err = restore_exchange(r);
 	r->staging.progress = NULL;
@@ -221,6 +275,31 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	r->result.space_short = r->result.replaced && space_evicts(fs, fs->chunk_bytes);
 	*out = r->result;
 	replica_snapshot_close(fs->replica, r->staging.view);
+	free(r);
+	return err;
+}
+
+enum vs_err vfs_replace(struct fs *fs, struct bytes path, const struct restore_copy *written,
+			const struct vs_progress *progress, struct restore_result *out)
+{
+	struct restore *r = calloc(1, sizeof *r);
+	enum vs_err err;
+
+	out->partial = false;
+	if (!r)
+		return VS_ERR_NOMEM;
+	r->fs = fs;
+	r->progress = progress;
+	r->written = written;
+	r->staging = (struct staging){.live = fs->keys, .view = fs->keys, .session = fs->session};
+	err = locate(r, path);
+	if (!err)
+		err = r->name.len ? find_volume(r) : VS_ERR_INVAL;
+	if (!err)
+		err = check_replaceable(r);
+	if (!err && written)
+		err = perform(r);
+	*out = r->result;
 	free(r);
 	return err;
 }

@@ -46,6 +46,21 @@ enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struc
 					 const struct vs_progress *progress,
 					 struct restore_result *out);
 
+/* A copy that a program has written, in the volume of what it is to replace. */
+struct restore_copy {
+	uint64_t dir; /* it has the copy, under the last name of the path */
+	/* The name of the parent of dir, which is removed with all else that it holds. */
+	struct bytes private_name;
+};
+
+/*
+ * As vfs_restore, for a path that exists and is not the root.  Without a copy, it only checks.
+ * Directories that stay keep the settings of their bucket.  VS_ERR_STALE: the copy was moved.
+ */
+enum vs_err VS_MUST_USE vfs_replace(struct fs *fs, struct bytes path,
+				    const struct restore_copy *written,
+				    const struct vs_progress *progress, struct restore_result *out);
+
 /*
  * Seal all that is below dir, which is in /.recovered, and take away what gives privileges:
  * set-id bits, capabilities and devices (restore_seal.c).  VS_ERR_INTR; _BUSY: it keeps changing.

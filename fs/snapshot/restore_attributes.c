@@ -4,11 +4,13 @@
 #include "fs/snapshot/restore_int.h"
 
 #define PERMISSIONS 0777u
+#define SETTINGS "trusted.veristore."
 
 /* A live directory and its copy. */
 struct pair {
 	struct fs *fs;
 	uint64_t id[2];
+	bool lacks_settings;   /* the copy was written through a mount, which takes none */
 	struct object_raw raw; /* of the live one */
 	struct object live, copy;
 	/* The extended attribute that next_difference has found; len 0: that side lacks it. */
@@ -40,7 +42,8 @@ static bool stays_live(const struct pair *p)
 {
 	return is_named(p, VFS_XATTR_POLICY) || is_named(p, VFS_XATTR_PUBLIC) ||
 	       is_named(p, VFS_XATTR_MARK) || is_named(p, VFS_XATTR_ACCESS_BLOCK) ||
-	       is_named(p, VFS_XATTR_LIFECYCLE);
+	       is_named(p, VFS_XATTR_LIFECYCLE) ||
+	       (p->lacks_settings && bytes_starts(key_bytes(&p->name), bytes_text(SETTINGS)));
 }
 
 /* Advance p->name to the next extended attribute in which they differ.  VS_ERR_END. */
@@ -182,16 +185,16 @@ static enum vs_err VS_MUST_USE txn_step(struct pair *p, struct txn *t, const str
 	return VS_OK;
 }
 
-enum vs_err restore_attributes(struct fs *fs, uint64_t live, uint64_t copy)
+enum vs_err restore_attributes(const struct restore *r, uint64_t live, uint64_t copy)
 {
-	struct pair p = {.fs = fs, .id = {live, copy}};
+	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->written != NULL};
 	enum vs_err err = VS_OK;
 
 	for (bool is_last = false; !err && !is_last;) {
 		const struct key after = p.name;
 		struct update u;
 
-		update_begin(&u, fs, NULL, NULL);
+		update_begin(&u, r->fs, NULL, NULL);
 		do
 			err = txn_step(&p, &u.txn, &after, &is_last);
 		while (update_again(&u, &err));

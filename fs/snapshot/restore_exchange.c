@@ -412,7 +412,7 @@ static enum vs_err VS_MUST_USE finish_directories(const struct exchange *x)
 	enum vs_err err = VS_OK;
 
 	for (uint32_t n = 0; n < x->finished_count && !err; n++) {
-		err = restore_attributes(x->r->fs, x->finished[n].live, x->finished[n].copy);
+		err = restore_attributes(x->r, x->finished[n].live, x->finished[n].copy);
 		vfs_changed(x->r->fs, x->finished[n].live, bytes_of("", 0), 0);
 	}
 	return err;

@@ -20,6 +20,7 @@ struct restore {
 	struct bytes rest;  /* the path from name on */
 	uint64_t mirror;    /* the directory of /.recovered that stands for dir; 0: none yet */
 	struct snapshot_file file;
+	const struct restore_copy *written; /* NULL: a snapshot is copied */
 };
 
 /* Put the finished copy in place (restore_exchange.c).  Durable on return. */
@@ -30,7 +31,7 @@ enum vs_err VS_MUST_USE restore_exchange(struct restore *r);
 /* Leave the live one only the permissions that both give, while it has entries of both. */
 enum vs_err VS_MUST_USE restore_narrow_access(struct fs *fs, uint64_t live, uint64_t copy);
 /* Give it the owner, mode, flags and extended attributes of the copy. */
-enum vs_err VS_MUST_USE restore_attributes(struct fs *fs, uint64_t live, uint64_t copy);
+enum vs_err VS_MUST_USE restore_attributes(const struct restore *r, uint64_t live, uint64_t copy);
 
 /*
  * Add the seal of a regular file that has one name, and nothing for any other object

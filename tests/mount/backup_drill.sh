@@ -80,7 +80,11 @@ vs_expect 3 'would delete' cl_admin 1 restore --path projects --force --key file
 # The same path in another store is another file.
 mkdir "$MNT/projects"
 cp files.key "$MNT/projects"
+exec 5>>m3/projects/report/backup.md
 vs_expect 0 'restored projects' cl_admin 1 restore --path projects --force --key "$MNT/projects/files.key" sealed
+! echo lost 2>/dev/null >&5 || fail "a write to a replaced file has succeeded on another node"
+exec 5>&-
+diff -r "$SRC/docs" m2/projects/report || fail "another node sees other files"
 
 # The next leader goes on by itself, and adds only the change.
 leader=$(cl_leader) other=$(($(cl_leader) % 3 + 1))

@@ -414,10 +414,10 @@ static enum admin_exit read_backup(struct backup_source *source, char **names, i
 	if (!rc)
 		rc = backup_source_choose(source);
 	if (!rc)
-		rc = backup_source_finish(source,
-					  source->use == CHAIN_LIST
-						  ? backup_list(&source->stream, c->json, stdout)
-						  : backup_stream_verify(&source->stream, &lost));
+		rc = source->use == CHAIN_LIST
+			     ? backup_list(source, stdout)
+			     : backup_source_finish(source,
+						    backup_stream_verify(&source->stream, &lost));
 	index = source->stream.head.index;
 	backup_source_close(source);
 	if (rc || source->use == CHAIN_LIST)
@@ -430,7 +430,7 @@ static enum admin_exit read_backup(struct backup_source *source, char **names, i
 	if (lost)
 		admin_say("%" PRIu64 " chunks were damaged when the backups were made; "
 			  "veristore-admin backup --list names the files, unless only a "
-			  "snapshot or .recovered has them",
+			  "snapshot has them",
 			  lost);
 	return lost ? ADMIN_FAILED : ADMIN_OK;
 }

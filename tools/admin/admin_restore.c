@@ -36,7 +36,7 @@
 	"      list those backups\n"                                                               \
 	"  restore --path PATH [--to NEW_PATH] [--force] FILE... | [--from ID] PLACE\n"            \
 	"      bring one file or directory back into the mounted file system, or as NEW_PATH;\n"   \
-	"      with --force, what has that name is deleted, but no directory at NEW_PATH"
+	"      with --force, what has that name is replaced, but no directory at NEW_PATH"
 
 struct restore {
 	const struct admin_client *client;
@@ -288,7 +288,7 @@ static enum admin_exit report(const struct restore *r)
 		admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
 			  "fails; veristore-admin %s names the files%s",
 			  result->lost, r->source ? "backup --list" : "fsck",
-			  r->source ? ", unless only a snapshot or .recovered has them" : "");
+			  r->source ? ", unless only a snapshot has them" : "");
 	return result->lost || result->missing_packs || result->altered_packs ||
 			       result->unreadable_packs
 		       ? ADMIN_FAILED
@@ -490,8 +490,6 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	    (listing && (source.from || one.path)) || (!one.path && (one.to || one.force)))
 		return wrong_usage("these arguments do not go together");
 	source.use = one.path ? CHAIN_EXTRACT : CHAIN_RESTORE;
-	one.inputs = argv;
-	one.input_count = argc;
 	if (!one.path)
 		rc = restore_store(&r, &source, argv, argc);
 	else if (!(rc = backup_source_open(&source, argv, argc)))

@@ -178,19 +178,32 @@ static enum vs_err add_link(struct backup_chain *c, const char *name)
 	return VS_OK;
 }
 
-/* A backup without an index has all metadata itself. */
+/* A backup without an index has all metadata itself, so a listing needs no base. */
+static bool lacks_base(const struct backup_chain *c, size_t i)
+{
+	const struct frame_head *h = &c->link[i].head;
+
+	return h->base_index > (i ? c->link[i - 1].head.index : 0) &&
+	       (c->config.use != CHAIN_LIST || h->features & FRAME_INDEXED);
+}
+
 static enum vs_err add_bases(struct backup_chain *c)
 {
-	struct frame_head head = c->link->head;
-	const char *sibling = c->link->name;
-	enum vs_err err = VS_OK;
 	char path[BASE_PATH_MAX];
 
-	while (!err && head.base_index && head.features & FRAME_INDEXED &&
-	       find_base(c->config.keys, sibling, &head, path))
+	for (size_t i = c->count; i-- > 0;) {
+		struct frame_head head = c->link[i].head;
+		enum vs_err err;
+
+		if (!lacks_base(c, i) || !find_base(c->config.keys, c->link[i].name, &head, path))
+			continue;
 		err = add_link(c, path);
-	qsort(c->link, c->count, sizeof *c->link, by_index);
-	return err;
+		if (err)
+			return err;
+		qsort(c->link, c->count, sizeof *c->link, by_index);
+		i++; /* the new link has this place now */
+	}
+	return VS_OK;
 }
 
 /* Make link n the source of the ranges that have none yet, and that it has written. */
@@ -267,7 +280,7 @@ enum vs_err backup_chain_open(char *const *names, int count,
 		err = add_link(c, names[i]);
 	if (!err)
 		qsort(c->link, c->count, sizeof *c->link, by_index);
-	if (!err && config->use == CHAIN_LIST)
+	if (!err && (config->use == CHAIN_LIST || config->use == CHAIN_EXTRACT))
 		err = add_bases(c);
 	if (!err)
 		err = fit(c);
@@ -292,6 +305,11 @@ void backup_chain_close(struct backup_chain *c)
 	free(c->source);
 	free(c->link);
 	free(c);
+}
+
+const char *backup_chain_name(const struct backup_chain *c, size_t i)
+{
+	return i < c->count ? c->link[i].name : NULL;
 }
 
 /* --- reading --- */

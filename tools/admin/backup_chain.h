@@ -21,8 +21,8 @@ struct backup_chain;
 enum backup_chain_use {
 	CHAIN_RESTORE,
 	CHAIN_VERIFY,  /* read each file to its end, even if nothing more of it is needed */
-	CHAIN_LIST,    /* look for missing backups in the directory of the oldest one */
-	CHAIN_EXTRACT, /* the stream is read twice, so pipes are refused */
+	CHAIN_LIST,    /* look for missing backups beside those that build on them */
+	CHAIN_EXTRACT, /* likewise; the stream is read twice, so pipes are refused */
 };
 
 struct backup_chain_config {
@@ -42,6 +42,8 @@ enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count,
 					  const struct backup_chain_config *config,
 					  struct backup_chain **out);
 void backup_chain_close(struct backup_chain *c); /* may be NULL */
+/* The name of each file, also of those that were looked for; NULL after the last. */
+const char *backup_chain_name(const struct backup_chain *c, size_t i);
 /* The state that the last backup has.  Reading it can also fail with VS_ERR_INVAL. */
 struct backup_stream backup_chain_stream(struct backup_chain *c);
 

@@ -167,6 +167,11 @@ enum admin_exit backup_source_list(struct backup_source *s)
 	return rc;
 }
 
+const char *backup_source_input(const struct backup_source *s, size_t i)
+{
+	return s->chain ? backup_chain_name(s->chain, i) : i ? NULL : s->place;
+}
+
 enum admin_exit backup_source_finish(struct backup_source *s, enum vs_err err)
 {
 	const char *cause = *s->repository.why ? s->repository.why : vs_err_text(err);

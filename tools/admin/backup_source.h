@@ -47,6 +47,8 @@ enum admin_exit backup_source_open(struct backup_source *s, char *const *names, 
 enum admin_exit backup_source_choose(struct backup_source *s);
 /* Print the ids and times of the backups in the place. */
 enum admin_exit backup_source_list(struct backup_source *s);
+/* The place, or the files of the chain one by one; NULL after the last. */
+const char *backup_source_input(const struct backup_source *s, size_t i);
 /* Call with the result of reading the stream.  Ends the progress bar, and explains an error. */
 enum admin_exit backup_source_finish(struct backup_source *s, enum vs_err err);
 void backup_source_close(struct backup_source *s);

@@ -8,6 +8,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#define FIRST_NEW_ID (UINT64_C(1) << 62) /* far above those of a store */
+
 /* The file has, for each pair: u16 key length, u16 value length, key, value. */
 struct pair_table {
 	struct keyspace keyspace;
@@ -16,8 +18,11 @@ struct pair_table {
 	FILE *file;
 	uint8_t *map; /* NULL before pair_table_finish */
 	size_t len;
+	uint8_t *added; /* the pairs of transactions, as if they followed the file */
+	size_t added_len, added_cap;
 	size_t *offset;
 	size_t count, cap;
+	uint64_t now_ns, new_ids;
 };
 
 const char *pair_table_directory(void)
@@ -57,19 +62,27 @@ enum vs_err pair_table_open(pair_table_chunk_fn *chunk, void *arg, struct pair_t
 	return VS_OK;
 }
 
+static bool make_space(struct pair_table *t)
+{
+	const size_t cap = 2 * t->cap + 1024;
+	size_t *grown;
+
+	if (t->count < t->cap)
+		return true;
+	grown = realloc(t->offset, cap * sizeof *grown);
+	if (!grown)
+		return false;
+	t->offset = grown;
+	t->cap = cap;
+	return true;
+}
+
 enum vs_err pair_table_add(struct pair_table *t, struct bytes key, struct bytes value)
 {
 	uint8_t lengths[4];
 
-	if (t->count == t->cap) {
-		const size_t cap = 2 * t->cap + 1024;
-		size_t *grown = realloc(t->offset, cap * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		t->offset = grown;
-		t->cap = cap;
-	}
+	if (!make_space(t))
+		return VS_ERR_NOMEM;
 	put_le16(lengths, (uint16_t)key.len);
 	put_le16(lengths + 2, (uint16_t)value.len);
 	fwrite(lengths, 1, sizeof lengths, t->file);
@@ -80,14 +93,19 @@ enum vs_err pair_table_add(struct pair_table *t, struct bytes key, struct bytes 
 	return ferror(t->file) ? write_error() : VS_OK;
 }
 
+static const uint8_t *pair_at(const struct pair_table *t, size_t i)
+{
+	return t->offset[i] < t->len ? t->map + t->offset[i] : t->added + (t->offset[i] - t->len);
+}
+
 static struct bytes key_at(const struct pair_table *t, size_t i)
 {
-	return bytes_of(t->map + t->offset[i] + 4, get_le16(t->map + t->offset[i]));
+	return bytes_of(pair_at(t, i) + 4, get_le16(pair_at(t, i)));
 }
 
 static struct bytes value_at(const struct pair_table *t, size_t i)
 {
-	const uint8_t *pair = t->map + t->offset[i];
+	const uint8_t *pair = pair_at(t, i);
 
 	return bytes_of(pair + 4 + get_le16(pair), get_le16(pair + 2));
 }
@@ -135,7 +153,8 @@ static enum vs_err chunk_read(void *self, uint64_t index, uint32_t data_off, uin
 			      void *buf, uint32_t len)
 {
 	const struct pair_table *t = self;
-	const struct bytes data = t->chunk(t->arg, (struct chunk_id){index, data_off});
+	const struct bytes data =
+		t->chunk ? t->chunk(t->arg, (struct chunk_id){index, data_off}) : bytes_of(NULL, 0);
 
 	if (!data.p || (uint64_t)off + len > data.len)
 		return VS_ERR_CORRUPT_CHUNK;
@@ -143,9 +162,129 @@ static enum vs_err chunk_read(void *self, uint64_t index, uint32_t data_off, uin
 	return VS_OK;
 }
 
-enum vs_err pair_table_finish(struct pair_table *t, struct keyspace **out)
+/* --- transactions --- */
+
+static void remove_key(struct pair_table *t, const struct key *k)
 {
-	static const struct keyspace_ops ops = {.get = get, .scan = scan, .chunk_read = chunk_read};
+	const size_t i = first_from(t, k);
+
+	if (i < t->count && !bytes_cmp(key_at(t, i), key_bytes(k)))
+		memmove(t->offset + i, t->offset + i + 1, (--t->count - i) * sizeof *t->offset);
+}
+
+static enum vs_err put(struct pair_table *t, const struct key *k, struct bytes value)
+{
+	const size_t i = first_from(t, k), len = 4 + k->len + value.len;
+	struct writer w;
+
+	if (t->added_len + len > t->added_cap) {
+		uint8_t *grown = realloc(t->added, 2 * (t->added_len + len));
+
+		if (!grown)
+			return VS_ERR_NOMEM;
+		t->added = grown;
+		t->added_cap = 2 * (t->added_len + len);
+	}
+	if (i == t->count || bytes_cmp(key_at(t, i), key_bytes(k)) != 0) {
+		if (!make_space(t))
+			return VS_ERR_NOMEM;
+		memmove(t->offset + i + 1, t->offset + i, (t->count++ - i) * sizeof *t->offset);
+	}
+	w = writer_of(t->added + t->added_len, len);
+	writer_le16(&w, k->len);
+	writer_le16(&w, (uint16_t)value.len);
+	writer_bytes(&w, k->b, k->len);
+	writer_bytes(&w, value.p, value.len);
+	t->offset[i] = t->len + t->added_len;
+	t->added_len += len;
+	return VS_OK;
+}
+
+static enum vs_err update_field(struct pair_table *t, const struct key *k,
+				const struct txn_item *item)
+{
+	struct key_pair pair;
+	uint64_t field;
+
+	if (keyspace_find(&t->keyspace, k, &pair) || (size_t)item->off + 8 > pair.len)
+		return VS_ERR_CORRUPT_VALUE;
+	field = get_le64(pair.value + item->off);
+	if (item->kind == TXN_ADD)
+		field += item->number;
+	else if ((int64_t)item->number > (int64_t)field)
+		field = item->number;
+	put_le64(pair.value + item->off, field);
+	return put(t, k, pair_value(&pair));
+}
+
+static enum vs_err apply(struct pair_table *t, const struct txn_item *item)
+{
+	struct key k;
+
+	key_set(&k, item->key);
+	switch (item->kind) {
+	case TXN_PUT:
+		return put(t, &k, item->value);
+	case TXN_DEL:
+		remove_key(t, &k);
+		return VS_OK;
+	case TXN_ADD:
+	case TXN_MAX:
+		return update_field(t, &k, item);
+	default:
+		return txn_is_condition(item->kind) || item->kind == TXN_REF ? VS_OK
+									     : VS_ERR_NOTSUP;
+	}
+}
+
+static enum vs_err propose(void *self, const struct txn *txn, struct txn_result *out)
+{
+	struct txn_reader r;
+	struct txn_item item;
+	enum vs_err err = txn->bad ? txn->bad : txn_reader_init(&r, bytes_of(txn->buf, txn->len));
+
+	*out = (struct txn_result){.index = 0};
+	while (!err && !(err = txn_reader_next(&r, &item)))
+		err = apply(self, &item);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
+{
+	struct pair_table *t = self;
+
+	*first = FIRST_NEW_ID + t->new_ids;
+	t->new_ids += count;
+	return VS_OK;
+}
+
+static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)
+{
+	(void)volume;
+	return new_ids(self, count, first);
+}
+
+static uint32_t changes_max(void *self)
+{
+	(void)self;
+	return TXN_ITEMS_MAX / 2;
+}
+
+static uint64_t fixed_ns(void *self)
+{
+	return ((const struct pair_table *)self)->now_ns;
+}
+
+enum vs_err pair_table_finish(struct pair_table *t, uint64_t now_ns, struct keyspace **out)
+{
+	static const struct keyspace_ops ops = {.get = get,
+						.scan = scan,
+						.chunk_read = chunk_read,
+						.propose = propose,
+						.new_ids = new_ids,
+						.new_volume_ids = new_volume_ids,
+						.changes_max = changes_max,
+						.now_ns = fixed_ns};
 	void *map;
 
 	if (fflush(t->file))
@@ -154,9 +293,15 @@ enum vs_err pair_table_finish(struct pair_table *t, struct keyspace **out)
 	if (map == MAP_FAILED)
 		return VS_ERR_NOMEM;
 	t->map = map;
+	t->now_ns = now_ns;
 	t->keyspace = (struct keyspace){&ops, t};
 	*out = &t->keyspace;
 	return VS_OK;
+}
+
+size_t pair_table_count(const struct pair_table *t)
+{
+	return t->count;
 }
 
 void pair_table_close(struct pair_table *t)
@@ -166,6 +311,7 @@ void pair_table_close(struct pair_table *t)
 	if (t->map)
 		munmap(t->map, t->len);
 	fclose(t->file);
+	free(t->added);
 	free(t->offset);
 	free(t);
 }

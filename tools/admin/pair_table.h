@@ -1,8 +1,9 @@
 /*
- * pair_table: pairs that come in key order, as a read-only keyspace.
+ * pair_table: pairs that come in key order, as a keyspace.
  *
  * They are kept in a file without a name in TMPDIR or /var/tmp, and take 8 bytes of memory each.
- * The keyspace has no chunks, except what the reader supplies.
+ * The keyspace has no chunks, except what the reader supplies.  It takes a few transactions, whose
+ * changes stay in memory.  Their conditions are not checked, because nobody else changes it.
  *
  * Thread rule: one thread.
  */
@@ -13,7 +14,7 @@
 
 struct pair_table;
 
-/* The data of a chunk, borrowed; p is NULL if it is not there. */
+/* The data of a chunk, borrowed; p is NULL if it is not there.  The function may be NULL. */
 typedef struct bytes pair_table_chunk_fn(void *arg, struct chunk_id id);
 
 /* The directory of the file. */
@@ -22,8 +23,10 @@ const char *pair_table_directory(void);
 enum vs_err VS_MUST_USE pair_table_open(pair_table_chunk_fn *chunk, void *arg,
 					struct pair_table **out);
 enum vs_err VS_MUST_USE pair_table_add(struct pair_table *t, struct bytes key, struct bytes value);
-/* After the last pair.  The keyspace is valid as long as the table. */
-enum vs_err VS_MUST_USE pair_table_finish(struct pair_table *t, struct keyspace **out);
+/* After the last pair.  The keyspace is valid as long as the table, and its clock stands still. */
+enum vs_err VS_MUST_USE pair_table_finish(struct pair_table *t, uint64_t now_ns,
+					  struct keyspace **out);
+size_t pair_table_count(const struct pair_table *t);
 void pair_table_close(struct pair_table *t); /* may be NULL */
 
 #endif

@@ -1,7 +1,6 @@
 #include "tools/admin/restore_files.h"
 
 #include "engine/object/object_acl.h"
-#include "tools/admin/pair_table.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,8 +32,7 @@ struct piece {
 
 struct restore_files {
 	struct backup_source *source;
-	struct pair_table *table;
-	struct keyspace *keys;
+	struct backup_view view;
 	int dir_fd;
 	struct name *names; /* each directory before its entries */
 	struct piece *pieces;
@@ -80,42 +78,6 @@ static const char *number_name(uint64_t id, char out[NAME_TEXT_MAX])
 
 /* --- the metadata --- */
 
-static bool is_needed_kind(uint8_t kind)
-{
-	return kind != KEY_CHUNK && kind != KEY_DIRENT && kind != KEY_VERSION && kind != KEY_KV;
-}
-
-static bool wants_metadata(void *arg, const struct range *range)
-{
-	const uint8_t kind = *(const uint8_t *)range->start.p;
-
-	(void)arg;
-	return is_needed_kind(kind) || *(const uint8_t *)range->end.p != kind;
-}
-
-static enum vs_err table_error(struct restore_files *r, enum vs_err err)
-{
-	if (err)
-		admin_say("cannot keep the backup's metadata in %s: %s; set TMPDIR to another "
-			  "directory",
-			  pair_table_directory(), vs_err_text(err));
-	r->has_reported |= err != VS_OK;
-	return err;
-}
-
-static enum vs_err take_metadata(void *arg, const struct frame *f)
-{
-	struct reader pairs = reader_of(f->meta.p, f->meta.len);
-	struct restore_files *r = arg;
-	struct bytes key, value;
-	enum vs_err err = f->type == FRAME_PAIRS ? VS_OK : VS_ERR_END;
-
-	while (!err && !(err = frame_pair(&pairs, &key, &value)))
-		if (is_needed_kind(*(const uint8_t *)key.p))
-			err = table_error(r, pair_table_add(r->table, key, value));
-	return err == VS_ERR_END ? VS_OK : err;
-}
-
 /* Attributes come first among the pieces of a chunk. */
 static int by_chunk(const void *a, const void *b)
 {
@@ -139,20 +101,14 @@ static struct bytes attribute_chunk(void *arg, struct chunk_id id)
 enum admin_exit restore_files_open(struct backup_source *source, struct restore_files **out)
 {
 	struct restore_files *r = calloc(1, sizeof *r);
-	const struct backup_sink sink = {take_metadata, wants_metadata, r, .skips_data = true};
+	const struct backup_view_config config = {.chunk = attribute_chunk, .arg = r};
 	enum admin_exit rc;
-	enum vs_err err;
 
 	if (!r)
 		return backup_source_finish(source, VS_ERR_NOMEM);
 	r->source = source;
 	r->open_fd = -1;
-	err = table_error(r, pair_table_open(attribute_chunk, r, &r->table));
-	if (!err)
-		err = source->stream.read(source->stream.self, &sink);
-	if (!err)
-		err = table_error(r, pair_table_finish(r->table, &r->keys));
-	rc = finish(r, err);
+	rc = backup_view_open(source, &config, &r->view);
 	if (rc)
 		restore_files_close(r);
 	else
@@ -170,13 +126,13 @@ void restore_files_close(struct restore_files *r)
 		free(r->pieces[i].copy.p);
 	free(r->names);
 	free(r->pieces);
-	pair_table_close(r->table);
+	backup_view_close(&r->view);
 	free(r);
 }
 
-struct keyspace *restore_files_keyspace(struct restore_files *r)
+const struct backup_view *restore_files_view(const struct restore_files *r)
 {
-	return r->keys;
+	return &r->view;
 }
 
 /* --- creating the files --- */
@@ -275,10 +231,10 @@ static enum vs_err add_file(struct restore_files *r, const struct snapshot_file 
 							      : cannot(r, "create a file");
 	r->result.bytes += S_ISREG(f->o.mode) ? f->o.size : 0;
 	r->file = f;
-	err = keyspace_walk_id(r->keys, KEY_XATTR, f->id, add_piece, r);
+	err = keyspace_walk_id(r->view.keys, KEY_XATTR, f->id, add_piece, r);
 	if (err || !S_ISREG(f->o.mode) || f->o.flags & OBJECT_INLINE)
 		return err;
-	return keyspace_walk_id(r->keys, KEY_EXTENT, f->o.content, add_piece, r);
+	return keyspace_walk_id(r->view.keys, KEY_EXTENT, f->o.content, add_piece, r);
 }
 
 static enum vs_err add_visited(void *arg, struct snapshot_visit *v)
@@ -292,17 +248,17 @@ static enum vs_err add_visited(void *arg, struct snapshot_visit *v)
 
 static enum vs_err add_tree(struct restore_files *r, uint64_t top, struct bytes below)
 {
-	struct snapshot_walk walk = {.view = {r->keys}, .visit = add_visited, .arg = r};
+	struct snapshot_walk walk = {.view = {r->view.keys}, .visit = add_visited, .arg = r};
 	struct snapshot_file f;
 	struct bytes name;
-	enum vs_err err = snapshot_file_get(r->keys, top, &f);
+	enum vs_err err = snapshot_file_get(r->view.keys, top, &f);
 
 	if (!err)
 		err = add_file(r, &f, 0, bytes_text("top"));
 	while (!err && (name = object_path_next(&below)).len) {
 		const uint64_t parent = f.id;
 
-		err = snapshot_file_lookup(r->keys, parent, name, &f);
+		err = snapshot_file_lookup(r->view.keys, parent, name, &f);
 		if (!err)
 			err = add_file(r, &f, parent, name);
 	}
@@ -420,7 +376,7 @@ static enum vs_err copy_xattr(void *arg, struct bytes key, struct bytes stored)
 	if (bytes_starts(name, bytes_text(OWN_XATTRS)))
 		return VS_OK;
 	snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.p);
-	err = snapshot_file_xattr(r->keys, r->file->id, name, r->value, sizeof r->value, &len);
+	err = snapshot_file_xattr(r->view.keys, r->file->id, name, r->value, sizeof r->value, &len);
 	if (err || len > sizeof r->value)
 		note_inexact(r, text, "it is damaged in the backup");
 	else if (lsetxattr(r->path, text, r->value, len, 0))
@@ -451,7 +407,7 @@ static enum vs_err set_attributes(struct restore_files *r, const struct snapshot
 		note_inexact(r, "the owner", strerror(errno));
 		mode &= ~(mode_t)(S_ISUID | S_ISGID);
 	}
-	err = keyspace_walk_id(r->keys, KEY_XATTR, f->id, copy_xattr, r);
+	err = keyspace_walk_id(r->view.keys, KEY_XATTR, f->id, copy_xattr, r);
 	if (!err && ((!S_ISLNK(f->o.mode) && chmod(path, mode)) ||
 		     utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)))
 		err = cannot(r, "set the mode and times of a file");
@@ -463,7 +419,7 @@ static enum vs_err give_name(struct restore_files *r, const struct name *n)
 	const char *slash = strrchr(n->path, '/');
 	char number[NAME_TEXT_MAX], name[NAME_TEXT_MAX];
 	struct snapshot_file f;
-	const enum vs_err err = snapshot_file_get(r->keys, n->id, &f);
+	const enum vs_err err = snapshot_file_get(r->view.keys, n->id, &f);
 
 	if (err)
 		return err;
@@ -478,6 +434,10 @@ static enum vs_err give_name(struct restore_files *r, const struct name *n)
 		r->result.damaged++;
 		return VS_OK;
 	}
+	if (backup_view_was_overwritten(&r->view, f.id))
+		admin_say("%s was being overwritten when the backup was made; backup --list shows "
+			  "its previous version in .recovered",
+			  r->shown);
 	r->result.files++;
 	return set_attributes(r, &f, r->dir_fd, name);
 }
@@ -485,7 +445,9 @@ static enum vs_err give_name(struct restore_files *r, const struct name *n)
 enum admin_exit restore_files_write(struct restore_files *r, uint64_t top, struct bytes below,
 				    int dir_fd, struct restore_files_result *out)
 {
-	enum vs_err err = mkdirat(dir_fd, "0", 0700) ? cannot(r, "create a directory") : VS_OK;
+	enum vs_err err = mkdirat(dir_fd, RESTORE_FILES_HOLDER, 0700)
+				  ? cannot(r, "create a directory")
+				  : VS_OK;
 
 	r->dir_fd = dir_fd;
 	if (!err)
@@ -503,7 +465,7 @@ enum admin_exit restore_files_set_directory(struct restore_files *r, uint64_t id
 {
 	const uint64_t inexact = r->result.inexact;
 	struct snapshot_file f;
-	enum vs_err err = snapshot_file_get(r->keys, id, &f);
+	enum vs_err err = snapshot_file_get(r->view.keys, id, &f);
 
 	/* These fail if it has no ACL. */
 	(void)fremovexattr(fd, ACL_ACCESS);

@@ -13,11 +13,11 @@
 #ifndef VS_TOOLS_RESTORE_FILES_H
 #define VS_TOOLS_RESTORE_FILES_H
 
-#include "engine/snapshot/snapshot_file.h"
-#include "tools/admin/backup_source.h"
+#include "tools/admin/backup_view.h"
 
 /* Where the result is, relative to the private directory. */
-#define RESTORE_FILES_TOP "0/top"
+#define RESTORE_FILES_HOLDER "0"
+#define RESTORE_FILES_TOP RESTORE_FILES_HOLDER "/top"
 
 struct restore_files;
 
@@ -30,8 +30,7 @@ struct restore_files_result {
 /* Read the metadata.  source outlives *out. */
 enum admin_exit restore_files_open(struct backup_source *source, struct restore_files **out);
 void restore_files_close(struct restore_files *r); /* may be NULL */
-/* The names and attributes of the backup. */
-struct keyspace *restore_files_keyspace(struct restore_files *r);
+const struct backup_view *restore_files_view(const struct restore_files *r);
 
 /*
  * Write the file with the id `top` into the empty directory dir_fd.  Of a directory, only what lies

@@ -1,27 +1,22 @@
 #include "tools/admin/restore_path.h"
 
-#include "engine/object/object_acl.h"
-#include "engine/store/volume_record.h"
+#include "engine/object/object_recover.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
+#include "tools/admin/private_directory.h"
 #include "tools/admin/restore_files.h"
+#include "tools/admin/restore_volume.h"
 #include "tools/common/human.h"
 #include "tools/common/words.h"
 #include "tools/control/wire/json.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
-
-#define PRIVATE_NAME ".veristore-restore-XXXXXX"
-#define OPEN_DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 struct destination {
 	struct bytes path; /* in the backup */
@@ -32,9 +27,12 @@ struct destination {
 	bool exists;             /* something has that name */
 	bool replaces;           /* and it is not an empty directory */
 	bool fills;              /* it is a directory that stays, and parent_fd is now itself */
-	char private_name[sizeof PRIVATE_NAME];
-	int private_fd;
-	bool is_placed;
+	/* The path of that name from the root of a VeriStore file system; empty in any other. */
+	char store_path[MOUNTINFO_PATH_MAX + NAME_MAX + 1];
+	struct volume new_volume; /* id 0: none was created */
+	struct private_directory private;
+	struct admin_field recovered; /* where the daemon has put what it replaced */
+	bool has_recovered;
 };
 
 /* --- finding the place --- */
@@ -111,6 +109,20 @@ static enum admin_exit locate_in_mount(struct admin_client *c, struct destinatio
 	return ADMIN_FAILED;
 }
 
+/* If the copy is in a mount, the daemon of that mount is the one to ask from now on. */
+static void find_store_path(struct admin_client *c, bool is_copy, struct destination *d)
+{
+	static char real[PATH_MAX]; /* c keeps it */
+	char parent[32], directory[MOUNTINFO_PATH_MAX];
+
+	snprintf(parent, sizeof parent, "/proc/self/fd/%d", d->parent_fd);
+	if (!mountinfo_store_path(parent, directory))
+		return;
+	snprintf(d->store_path, sizeof d->store_path, "%s/%s", directory, d->name);
+	if (is_copy && realpath(parent, real))
+		c->path = real;
+}
+
 static enum admin_exit locate_copy(const char *to, struct destination *d)
 {
 	char *directory = strdup(to), *name = strdup(to);
@@ -129,39 +141,6 @@ static enum admin_exit locate_copy(const char *to, struct destination *d)
 	return d->parent_fd < 0 ? target_cannot("created", to) : ADMIN_OK;
 }
 
-/* The stream of a directory below dir_fd; or NULL. */
-static DIR *open_entries(int dir_fd, const char *name)
-{
-	const int fd = openat(dir_fd, name, OPEN_DIRECTORY);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-
-	if (!dir && fd >= 0)
-		close(fd);
-	return dir;
-}
-
-/* NULL at the end, with errno 0, and after an error. */
-static const char *next_entry(DIR *dir)
-{
-	const struct dirent *e;
-
-	do {
-		errno = 0;
-		e = readdir(dir);
-	} while (e && (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")));
-	return e ? e->d_name : NULL;
-}
-
-static bool is_empty_directory(int dir_fd, const char *name)
-{
-	DIR *dir = open_entries(dir_fd, name);
-	const bool is_empty = dir && !next_entry(dir) && !errno;
-
-	if (dir)
-		closedir(dir);
-	return is_empty;
-}
-
 /* Whoever names a directory with --to may mean a place in it, as with cp. */
 static enum admin_exit refuse_directory(const struct destination *d)
 {
@@ -170,18 +149,19 @@ static enum admin_exit refuse_directory(const struct destination *d)
 	return ADMIN_FAILED;
 }
 
-static enum admin_exit check_replaceable(const struct admin_client *c,
+static enum admin_exit check_replaceable(const struct backup_source *source,
 					 const struct restore_path_options *o,
 					 const struct destination *d)
 {
+	const struct admin_client *c = source->client;
 	char path[NAME_MAX + 32];
 	const char *input;
 
 	snprintf(path, sizeof path, "/proc/self/fd/%d/%s", d->parent_fd, d->name);
 	input = c->keys && output_contains(path, c->key_path) ? c->key_path : NULL;
-	for (int i = 0; !input && i < o->input_count; i++)
-		if (output_contains(path, o->inputs[i]))
-			input = o->inputs[i];
+	for (size_t i = 0; !input && backup_source_input(source, i); i++)
+		if (output_contains(path, backup_source_input(source, i)))
+			input = backup_source_input(source, i);
 	if (!input)
 		return o->to ? output_check_file(o->to) : ADMIN_OK;
 	admin_say("replacing %s would delete the input %s; restore it under another name with --to",
@@ -189,8 +169,8 @@ static enum admin_exit check_replaceable(const struct admin_client *c,
 	return ADMIN_FAILED;
 }
 
-static enum admin_exit locate(struct admin_client *c, const struct restore_path_options *o,
-			      struct destination *d)
+static enum admin_exit locate(struct admin_client *c, const struct backup_source *source,
+			      const struct restore_path_options *o, struct destination *d)
 {
 	enum admin_exit rc;
 	struct stat st;
@@ -203,11 +183,13 @@ static enum admin_exit locate(struct admin_client *c, const struct restore_path_
 		return ADMIN_USAGE;
 	}
 	rc = o->to ? locate_copy(o->to, d) : locate_in_mount(c, d);
+	if (!rc)
+		find_store_path(c, o->to != NULL, d);
 	d->exists = !rc && !fstatat(d->parent_fd, d->name, &st, AT_SYMLINK_NOFOLLOW);
-	d->replaces = d->exists && !is_empty_directory(d->parent_fd, d->name);
+	d->replaces = d->exists && !directory_is_empty(d->parent_fd, d->name);
 	if (d->replaces && o->to && S_ISDIR(st.st_mode))
 		return refuse_directory(d);
-	if (d->replaces && check_replaceable(c, o, d))
+	if (d->replaces && check_replaceable(source, o, d))
 		return ADMIN_FAILED;
 	if (!d->exists || (is_empty_path(d->below) && (o->force || !d->replaces)))
 		return rc;
@@ -218,7 +200,7 @@ static enum admin_exit locate(struct admin_client *c, const struct restore_path_
 }
 
 /* *top becomes the id of what gets d->name. */
-static enum admin_exit find_in_backup(struct keyspace *keys, const struct destination *d,
+static enum admin_exit find_in_backup(const struct backup_view *view, const struct destination *d,
 				      const char *shown, uint64_t *top)
 {
 	struct snapshot_file f = {.id = OBJECT_ROOT};
@@ -227,7 +209,7 @@ static enum admin_exit find_in_backup(struct keyspace *keys, const struct destin
 
 	*top = f.id;
 	while (!err && (name = object_path_next(&rest)).len) {
-		err = snapshot_file_lookup(keys, f.id, name, &f);
+		err = backup_view_lookup(view, f.id, name, &f);
 		if (rest.len >= d->below.len)
 			*top = f.id;
 	}
@@ -239,18 +221,73 @@ static enum admin_exit find_in_backup(struct keyspace *keys, const struct destin
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 }
 
-/* A directory in place of a lost volume would silently have no limits. */
+static bool leads_into_recovered(const struct backup_view *view, struct bytes path)
+{
+	struct snapshot_file f = {.id = OBJECT_ROOT};
+	struct bytes name;
+
+	while ((name = object_path_next(&path)).len && !backup_view_lookup(view, f.id, name, &f))
+		if (object_is_recovered_root(view->keys, f.id))
+			return true;
+	return false;
+}
+
+/* --- choosing the way --- */
+
+/* What is in use in a VeriStore mount must not be replaced by a mere rename. */
+static bool is_replaced_by_daemon(const struct destination *d)
+{
+	return d->replaces && *d->store_path;
+}
+
+static void request_replace(const struct destination *d, struct admin_request *r)
+{
+	admin_request_init(r, "replace", false);
+	admin_put_bytes(&r->w, "path", bytes_text(d->store_path));
+}
+
+/* Before any data is read.  A directory in place of a volume would silently have no limits. */
+static enum admin_exit ask_daemon(struct admin_client *c, const struct destination *d,
+				  bool needs_volume)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	request_replace(d, &r);
+	rc = admin_call(c, &r, &f);
+	if (rc || !needs_volume || admin_number(&f, "is_volume"))
+		return rc;
+	admin_say("%s was a volume, but an ordinary file or directory has its name now; rename or "
+		  "remove that, and restore again",
+		  d->name);
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit prepare_name(struct admin_client *c, struct keyspace *keys, uint64_t top,
+				    bool is_copy, struct destination *d)
+{
+	struct volume volume;
+	const bool is_volume = !is_copy && !volume_get(keys, top, &volume);
+	enum admin_exit rc;
+
+	if (d->exists)
+		return is_volume || is_replaced_by_daemon(d) ? ask_daemon(c, d, is_volume)
+							     : ADMIN_OK;
+	rc = is_volume ? restore_volume_create(c, &volume) : ADMIN_OK;
+	if (!rc && is_volume) {
+		d->new_volume = volume;
+		d->exists = true;
+	}
+	return rc;
+}
+
 static enum admin_exit choose_way(struct keyspace *keys, uint64_t top, bool is_copy,
 				  struct destination *d)
 {
 	struct snapshot_file f;
-	struct volume volume;
 	int fd;
 
-	if (!d->exists && !is_copy && !volume_get(keys, top, &volume)) {
-		admin_say("the volume %s no longer exists; create it, and restore again", d->name);
-		return ADMIN_FAILED;
-	}
 	if (!d->exists || snapshot_file_get(keys, top, &f))
 		return ADMIN_OK;
 	if (!S_ISDIR(f.o.mode))
@@ -265,96 +302,39 @@ static enum admin_exit choose_way(struct keyspace *keys, uint64_t top, bool is_c
 	return ADMIN_OK;
 }
 
-/* --- the private directory --- */
+/* --- putting the copy in place --- */
 
-static enum admin_exit make_private(struct destination *d)
+static enum admin_exit replace_by_daemon(struct admin_client *c, struct destination *d)
 {
-	char path[sizeof PRIVATE_NAME + 32];
-	struct stat st;
+	char name[sizeof RESTORE_FILES_HOLDER + NAME_MAX + 1];
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+	struct stat holder;
 
-	snprintf(path, sizeof path, "/proc/self/fd/%d/" PRIVATE_NAME, d->parent_fd);
-	if (!mkdtemp(path))
+	snprintf(name, sizeof name, RESTORE_FILES_HOLDER "/%s", d->name);
+	if (renameat(d->private.fd, RESTORE_FILES_TOP, d->private.fd, name) ||
+	    fstatat(d->private.fd, RESTORE_FILES_HOLDER, &holder, AT_SYMLINK_NOFOLLOW))
 		return target_cannot("restored", d->shown);
-	memcpy(d->private_name, strrchr(path, '/') + 1, sizeof d->private_name);
-	d->private_fd = openat(d->parent_fd, d->private_name, OPEN_DIRECTORY);
-	if (d->private_fd < 0)
-		return target_cannot("restored", d->shown);
-	/* Whoever may write to the parent could have put a directory of their own in its place. */
-	if (fstat(d->private_fd, &st) || st.st_uid != geteuid() || st.st_mode & 022) {
-		close(d->private_fd);
-		d->private_fd = -1;
-		admin_say("cannot restore %s: %s beside it is not private", d->shown,
-			  d->private_name);
-		return ADMIN_FAILED;
-	}
-	/* The files get the ACLs that they had, and must inherit none. */
-	if (fremovexattr(d->private_fd, ACL_DEFAULT) && errno != ENODATA && errno != ENOTSUP)
-		return target_cannot("restored", d->shown);
-	return ADMIN_OK;
+	request_replace(d, &r);
+	admin_put_number(&r.w, "copies", holder.st_ino);
+	admin_put_bytes(&r.w, "private_name", bytes_text(d->private.name));
+	d->private.is_offered = true;
+	rc = admin_call(c, &r, &f);
+	if (!rc && *admin_text(&f, "recovered", &d->recovered))
+		d->has_recovered = true;
+	return rc;
 }
-
-/* Delete the files and empty directories in dir, and move the other directories to top_fd. */
-static uint64_t flatten(int top_fd, const char *directory, uint64_t *moved)
-{
-	DIR *dir = open_entries(top_fd, directory);
-	uint64_t gone = 0;
-
-	for (const char *name; dir && (name = next_entry(dir));) {
-		char fresh[32];
-
-		snprintf(fresh, sizeof fresh, "old-%" PRIu64, ++*moved);
-		gone += !unlinkat(dirfd(dir), name, 0) ||
-			!unlinkat(dirfd(dir), name, AT_REMOVEDIR) ||
-			!renameat(dirfd(dir), name, top_fd, fresh);
-	}
-	if (dir)
-		closedir(dir);
-	return gone;
-}
-
-/* Returns whether anything was deleted or moved. */
-static bool clear_one_level(int top_fd, uint64_t *moved)
-{
-	DIR *dir = open_entries(top_fd, ".");
-	uint64_t gone = 0;
-
-	for (const char *name; dir && (name = next_entry(dir));)
-		if (!unlinkat(top_fd, name, 0) || !unlinkat(top_fd, name, AT_REMOVEDIR))
-			gone++;
-		else if (errno == ENOTEMPTY)
-			gone += flatten(top_fd, name, moved);
-	if (dir)
-		closedir(dir);
-	return gone > 0;
-}
-
-/* Flattening the tree works at any depth, and cannot enter a file system that is mounted in it. */
-static enum admin_exit remove_private(struct destination *d, enum admin_exit rc)
-{
-	uint64_t moved = 0;
-
-	while (clear_one_level(d->private_fd, &moved))
-		continue;
-	close(d->private_fd);
-	if (!unlinkat(d->parent_fd, d->private_name, AT_REMOVEDIR))
-		return rc;
-	admin_say("cannot delete the directory %s beside %s: %s", d->private_name, d->name,
-		  strerror(errno));
-	return rc ? rc : ADMIN_FAILED;
-}
-
-/* --- restoring --- */
 
 /* What had the name takes the place of the copy, and is deleted with the private directory. */
-static bool move_in(int from_fd, const char *from, int to_fd, const char *to, bool replaces)
+static bool move_top(const struct destination *d)
 {
-	if (!target_rename_new(from_fd, from, to_fd, to))
+	if (!target_rename_new(d->private.fd, RESTORE_FILES_TOP, d->parent_fd, d->name))
 		return true;
-	return errno == EEXIST && replaces && !renameat2(from_fd, from, to_fd, to, RENAME_EXCHANGE);
+	return errno == EEXIST && d->exists &&
+	       !renameat2(d->private.fd, RESTORE_FILES_TOP, d->parent_fd, d->name, RENAME_EXCHANGE);
 }
 
-/* An exchange may give a name a new place in the listing, so the backup says which names there are.
- */
 static enum vs_err move_entry(void *destination, struct bytes key, struct bytes value)
 {
 	const struct destination *d = destination;
@@ -363,47 +343,24 @@ static enum vs_err move_entry(void *destination, struct bytes key, struct bytes 
 	(void)value;
 	snprintf(name, sizeof name, "%.*s", (int)key_name(key).len, (const char *)key_name(key).p);
 	snprintf(copy, sizeof copy, RESTORE_FILES_TOP "/%s", name);
-	/* A file that was pending or damaged has no copy. */
-	return strchr(name, '/') || move_in(d->private_fd, copy, d->parent_fd, name, d->replaces) ||
+	/* A file that was damaged, or is beside the path, has no copy. */
+	return strchr(name, '/') || !target_rename_new(d->private.fd, copy, d->parent_fd, name) ||
 			       errno == ENOENT
 		       ? VS_OK
 		       : VS_ERR_IO_DIR;
 }
 
-static bool move_out_others(const struct destination *d)
+static enum admin_exit move_in(struct destination *d, struct keyspace *keys, uint64_t top)
 {
-	DIR *dir = open_entries(d->parent_fd, ".");
-	bool is_done = dir != NULL;
-	uint64_t count = 0;
-
-	for (const char *name; is_done && (name = next_entry(dir));) {
-		char copy[sizeof RESTORE_FILES_TOP + NAME_MAX + 1], fresh[32];
-		struct stat st;
-
-		snprintf(copy, sizeof copy, RESTORE_FILES_TOP "/%s", name);
-		snprintf(fresh, sizeof fresh, "other-%" PRIu64, count++);
-		if (strcmp(name, d->private_name) != 0 &&
-		    fstatat(d->private_fd, copy, &st, AT_SYMLINK_NOFOLLOW))
-			is_done = errno == ENOENT &&
-				  (!renameat(d->parent_fd, name, d->private_fd, fresh) ||
-				   errno == ENOENT);
-	}
-	is_done = is_done && !errno;
-	if (dir)
-		closedir(dir);
-	return is_done;
+	if (syncfs(d->private.fd) ||
+	    (d->fills ? keyspace_walk_id(keys, KEY_ENTRY, top, move_entry, d) != VS_OK
+		      : !move_top(d)) ||
+	    fsync(d->parent_fd))
+		return target_cannot(d->fills ? "restored completely" : "restored", d->shown);
+	return ADMIN_OK;
 }
 
-static bool put_in_place(struct destination *d, struct keyspace *keys, uint64_t top)
-{
-	if (syncfs(d->private_fd))
-		return false;
-	if (d->fills ? (d->replaces && !move_out_others(d)) ||
-			       keyspace_walk_id(keys, KEY_ENTRY, top, move_entry, d)
-		     : !move_in(d->private_fd, RESTORE_FILES_TOP, d->parent_fd, d->name, d->exists))
-		return false;
-	return !fsync(d->parent_fd);
-}
+/* --- restoring --- */
 
 static void report(const struct admin_client *c, const struct destination *d,
 		   const struct restore_files_result *r)
@@ -411,22 +368,24 @@ static void report(const struct admin_client *c, const struct destination *d,
 	char size[HUMAN_MAX];
 
 	if (c->json)
-		json_line(stdout, json_pack("{s:I, s:I, s:I}", "files", (json_int_t)r->files,
+		json_line(stdout, json_pack("{s:I, s:I, s:I, s:s*}", "files", (json_int_t)r->files,
 					    "restored_bytes", (json_int_t)r->bytes, "damaged",
-					    (json_int_t)r->damaged));
+					    (json_int_t)r->damaged, "recovered",
+					    d->has_recovered ? d->recovered.text : NULL));
 	else
 		words_line(stdout, "restored %s: %" PRIu64 " %s, %s", d->shown, r->files,
 			   r->files == 1 ? "entry" : "entries", human_bytes(r->bytes, size));
+	if (d->has_recovered && !c->json)
+		words_line(stdout, "what it has replaced is in %s", d->recovered.text);
 	if (r->inexact)
 		admin_say("%" PRIu64 " owners or extended attributes could not be set", r->inexact);
 }
 
-static enum admin_exit write_copy(const struct admin_client *c, struct restore_files *files,
-				  uint64_t top, struct destination *d)
+static enum admin_exit write_copy(struct admin_client *c, struct restore_files *files, uint64_t top,
+				  struct destination *d)
 {
 	struct restore_files_result result;
-	const enum admin_exit rc =
-		restore_files_write(files, top, d->below, d->private_fd, &result);
+	enum admin_exit rc = restore_files_write(files, top, d->below, d->private.fd, &result);
 
 	if (rc)
 		return rc;
@@ -435,11 +394,37 @@ static enum admin_exit write_copy(const struct admin_client *c, struct restore_f
 			  result.files ? "; restore it under another name with --to" : "");
 		return ADMIN_FAILED;
 	}
-	d->is_placed = put_in_place(d, restore_files_keyspace(files), top);
-	if (!d->is_placed)
-		return target_cannot(d->fills ? "restored completely" : "restored", d->shown);
+	rc = is_replaced_by_daemon(d) ? replace_by_daemon(c, d)
+				      : move_in(d, restore_files_view(files)->keys, top);
+	if (rc)
+		return rc;
+	/* First, because it changes the times of the directory. */
+	rc = private_directory_remove(&d->private);
+	if (d->fills && !d->replaces && restore_files_set_directory(files, top, d->parent_fd))
+		rc = ADMIN_FAILED;
 	report(c, d, &result);
-	return result.damaged || result.inexact ? ADMIN_FAILED : ADMIN_OK;
+	return result.damaged || result.inexact ? ADMIN_FAILED : rc;
+}
+
+static enum admin_exit restore(struct admin_client *c, struct restore_files *files,
+			       const struct restore_path_options *o, struct destination *d)
+{
+	const struct backup_view *view = restore_files_view(files);
+	uint64_t top;
+	enum admin_exit rc = find_in_backup(view, d, o->path, &top);
+
+	if (!rc)
+		rc = prepare_name(c, view->keys, top, o->to != NULL, d);
+	if (!rc)
+		rc = choose_way(view->keys, top, o->to != NULL, d);
+	if (!rc)
+		rc = private_directory_create(d->parent_fd, d->shown, &d->private);
+	if (!rc)
+		rc = write_copy(c, files, top, d);
+	(void)private_directory_remove(&d->private); /* it is left only after an error */
+	if (d->new_volume.id && restore_volume_limit(c, &d->new_volume) && !rc)
+		rc = ADMIN_FAILED;
+	return rc;
 }
 
 enum admin_exit restore_path(struct admin_client *c, struct backup_source *source,
@@ -448,27 +433,20 @@ enum admin_exit restore_path(struct admin_client *c, struct backup_source *sourc
 	struct destination d = {.path = bytes_text(o->path),
 				.shown = o->path,
 				.parent_fd = -1,
-				.private_fd = -1};
+				.private.fd = -1};
 	struct restore_files *files = NULL;
-	enum admin_exit rc = locate(c, o, &d);
-	uint64_t top = 0;
+	enum admin_exit rc = locate(c, source, o, &d);
 
 	if (!rc)
 		rc = backup_source_choose(source);
 	if (!rc)
 		rc = restore_files_open(source, &files);
-	if (!rc)
-		rc = find_in_backup(restore_files_keyspace(files), &d, o->path, &top);
-	if (!rc)
-		rc = choose_way(restore_files_keyspace(files), top, o->to != NULL, &d);
-	if (!rc)
-		rc = make_private(&d);
-	if (!rc)
-		rc = write_copy(c, files, top, &d);
-	if (d.private_fd >= 0)
-		rc = remove_private(&d, rc);
-	if (d.is_placed && d.fills && restore_files_set_directory(files, top, d.parent_fd))
+	if (!rc && !o->to && leads_into_recovered(restore_files_view(files), d.path)) {
+		admin_say("nothing can be added to .recovered; name a copy with --to");
 		rc = ADMIN_FAILED;
+	}
+	if (!rc)
+		rc = restore(c, files, o, &d);
 	if (d.parent_fd >= 0)
 		close(d.parent_fd);
 	restore_files_close(files);

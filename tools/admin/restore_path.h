@@ -3,8 +3,9 @@
  *
  * The copy is written to a private directory (restore_files.h), and then renamed.  So it goes
  * through the mount like any program's files, and an error or interruption before that changes
- * nothing. A directory that exists stays, because it may be a volume or be mounted in a container;
- * the private directory is then inside it, and its entries are replaced one by one.
+ * nothing.  A directory that exists stays, because it may be a volume or be mounted in a container;
+ * the private directory is then inside it.  Files in a VeriStore mount are replaced by its daemon
+ * (serve_replace.h), so that a program which has one open gets an error when it writes.
  *
  * No symbolic link in the file system is followed, because its users could redirect the restore.
  *
@@ -18,9 +19,7 @@
 struct restore_path_options {
 	const char *path; /* from the root of the file system, or with the mount point in front */
 	const char *to;   /* the name of the copy; NULL: path in the mount of the client's store */
-	bool force;       /* replace and delete what has that name */
-	char *const *inputs; /* the backup files or the place, which force must not delete */
-	int input_count;
+	bool force;       /* replace what has that name */
 };
 
 /* source is open, and not chosen yet.  Prints the result or the error. */

@@ -15,6 +15,7 @@
 #include "tools/control/serve_object.h"
 #include "tools/control/serve_open_files.h"
 #include "tools/control/serve_remount.h"
+#include "tools/control/serve_replace.h"
 #include "tools/control/serve_restart.h"
 #include "tools/control/serve_snapshot.h"
 #include "tools/control/serve_status.h"
@@ -228,6 +229,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
 	{"snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
+	{"replace", .run = serve_replace, .lengthy = true, .changes = true},
 	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true},
 	{"snapshot_list", ADMIN, UNLOGGED, .stream = serve_snapshot_list},
 	{"snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},

@@ -150,8 +150,8 @@ static const char *restore_failure(enum vs_err err)
 	}
 }
 
-static enum vs_err explain_restore(char *why, enum vs_err err, struct bytes path,
-				   const struct restore_result *r)
+enum vs_err serve_explain_restore(char *why, enum vs_err err, struct bytes path,
+				  const struct restore_result *r)
 {
 	char reason[212]; /* what fits beside the path */
 	size_t len;
@@ -189,7 +189,7 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 	else
 		err = vfs_restore(c->fs, snapshot.id, serve_below_root(c, path), progress, &result);
 	if (err)
-		return explain_restore(why, err, path, &result);
+		return serve_explain_restore(why, err, path, &result);
 	admin_put_text(w, "name", snapshot.name);
 	admin_put_bytes(w, "path", path);
 	admin_put_number(w, "files", result.files);

@@ -43,6 +43,11 @@ enum vs_err VS_MUST_USE serve_snapshot_find(const struct admin_commands *c, stru
 /* Progress that keeps the client of a stream waiting, and ends the work if it is gone. */
 struct vs_progress serve_keep_alive(struct admin_stream *s);
 
+struct restore_result;
+/* Put the reason for an error of vfs_restore into why, and return it. */
+enum vs_err VS_MUST_USE serve_explain_restore(char *why, enum vs_err err, struct bytes path,
+					      const struct restore_result *r);
+
 /* A path from the root, which may be given with the mount point in front. */
 struct bytes serve_below_root(const struct admin_commands *c, struct bytes path);
 

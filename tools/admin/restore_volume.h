@@ -1,0 +1,19 @@
+/*
+ * restore_volume: creates a deleted volume again, for restore --path.
+ *
+ * It gets somewhat higher limits at first, because the private directory of the restore is in it.
+ * Both functions print their errors.
+ *
+ * Thread rule: one thread.
+ */
+#ifndef VS_TOOLS_RESTORE_VOLUME_H
+#define VS_TOOLS_RESTORE_VOLUME_H
+
+#include "engine/store/volume_record.h"
+#include "tools/admin/admin_client.h"
+
+enum admin_exit restore_volume_create(struct admin_client *c, const struct volume *v);
+/* Give it the limits of v. */
+enum admin_exit restore_volume_limit(struct admin_client *c, const struct volume *v);
+
+#endif
