@@ -113,6 +113,18 @@ def buffered_writes():
             assert read(3, path + ".link") == b"later"
 
 
+def synced_writes():
+    """An owner that has nothing left to commit is in no request's way."""
+    for node, method, status in (1, "PUT", 200), (4, "DELETE", 204):
+        path = f"/bucket/synced{method}"
+        settled(lambda: s3[2]("PUT", path, b"first")).expect(200)
+        with open(f"{TOP}/m{node}{path}", "r+b", buffering=0) as f:
+            f.write(b"mount")
+            os.fsync(f.fileno())
+            etag = settled(lambda: s3[2]("HEAD", path)).expect(200).headers["ETag"]
+            s3[2](method, path, headers={"if-match": etag}).expect(status)
+
+
 def moves():
     """A move has all earlier writes, or its DELETE is refused, on its own node, a member or a client."""
     def request(*args, **options):
@@ -146,7 +158,8 @@ def open_writers():
                  for name, node, mode in (("00", 1, "ab"), ("07", 2, "ab"), ("20", 4, "wb"), ("21", 4, "ab"),
                                           ("30", 3, "ab"), ("39", 1, "ab"))}
         for name in "07", "20":
-            files[name].write(b"rows")
+            files[name].write(b"ro")
+            files[name].write(b"ws")  # this makes the mount an owner, which outlasts the fsync
             os.fsync(files[name].fileno())
         for name in unsaved:
             files[name].write(b"ro")  # the first append commits at once
@@ -478,7 +491,7 @@ def mappings():
 
     for node in 1, 2, 4:
         gateway_mappings.run(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", single=False)
-        gateway_mappings.moves(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped", on_endpoint=node == 2)
+        gateway_mappings.moves(request, "/bucket/mapped", f"{TOP}/m{node}/bucket/mapped")
 
 
 def linked_writers():

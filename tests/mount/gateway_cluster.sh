@@ -28,7 +28,7 @@ for id in 1 2 3; do
 	cl_start $id "s3=$CL_IP:900$id,commit=1h"
 done
 leader=$(cl_leader)
-cases rotated_attributes appends moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
+cases rotated_attributes appends synced_writes moves open_writers many_writers listed_writers shared_new_files mappings slow_clock abandoned_file
 cases abandoned_shared_files
 vs_expect 0 '' fusermount3 -u "$T/m4"
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30,commit=1h,supervise

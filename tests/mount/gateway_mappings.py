@@ -139,8 +139,8 @@ def run(s3, key, path, single):
     assert not wrong, (path, wrong)
 
 
-def moves(s3, key, path, on_endpoint=True):
-    """A read has all earlier writes and stores.  Without one, or on another node, the DELETE is refused."""
+def moves(s3, key, path):
+    """A read has all earlier writes and stores.  Without one, the DELETE is refused."""
     def copied():
         s3("PUT", key + ".copy", headers={"x-amz-copy-source": key}).expect(200)
         return s3("GET", key + ".copy").body
@@ -165,7 +165,7 @@ def moves(s3, key, path, on_endpoint=True):
             program.map()
             change()
             assert not read or read() == b"new" + OLD[3:], (change, read)
-            s3("DELETE", key).expect(204 if read and on_endpoint else 409)
+            s3("DELETE", key).expect(204 if read else 409)
             program.unmap()
             program.close()
         s3("PUT", key, OLD).expect(200)
@@ -181,7 +181,7 @@ def moves(s3, key, path, on_endpoint=True):
         for step in program.open, program.map_unnoticed, program.store:
             step()
         assert not read or read() == b"new" + OLD[3:]
-        s3("DELETE", key).expect(204 if read and on_endpoint else 409)
+        s3("DELETE", key).expect(204 if read else 409)
         program.unmap()
         program.close()
     # A copy onto itself makes an upload of a file that is open already.
