@@ -144,3 +144,13 @@ void watchdog_stop(struct watchdog *w)
 	close(w->abort_fd);
 	free(w);
 }
+
+void watchdog_abort_connection(uint32_t connection)
+{
+	const int fd = open_abort_file(connection);
+
+	if (fd < 0)
+		return;
+	(void)!write(fd, "1", 1);
+	close(fd);
+}

@@ -24,4 +24,7 @@ void watchdog_abort(const struct watchdog *w);
 /* Ends without an abort.  w may be NULL. */
 void watchdog_stop(struct watchdog *w);
 
+/* Abort the connection of another process, which has died together with its watchdog. */
+void watchdog_abort_connection(uint32_t connection);
+
 #endif

@@ -10,7 +10,6 @@
 #include <inttypes.h>
 
 #define SOURCE_MAX 4096u
-#define FILES_MAX (UINT64_C(1) << 40)
 #define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %s"
 
 static const char usage[] =
@@ -74,29 +73,6 @@ static enum admin_exit list(struct admin_client *c)
 	return rc;
 }
 
-/* A count may end in k, M or G, which are powers of 1000. */
-static bool parse_count(const char *text, uint64_t *out)
-{
-	static const char suffixes[] = "kKmMgG";
-	const size_t digits = strspn(text, "0123456789");
-	const char *suffix = text[digits] ? strchr(suffixes, text[digits]) : NULL;
-	uint64_t factor = 1;
-	char number[24];
-
-	*out = UINT64_MAX;
-	if (!strcmp(text, "none"))
-		return true;
-	if (digits >= sizeof number || (text[digits] && (!suffix || text[digits + 1])))
-		return false;
-	for (const char *s = suffixes; suffix && s <= suffix; s += 2)
-		factor *= 1000;
-	snprintf(number, sizeof number, "%.*s", (int)digits, text);
-	if (!admin_digits(number, FILES_MAX / factor, out))
-		return false;
-	*out *= factor;
-	return *out > 0;
-}
-
 static bool put_arguments(struct admin_request *r, const char *name, const struct options *o)
 {
 	const char *problem = volume_name_problem(name);
@@ -106,7 +82,7 @@ static bool put_arguments(struct admin_request *r, const char *name, const struc
 		admin_say("invalid volume name '%.300s': %s", name, problem);
 	else if (o->size && units_size(o->size, VOLUME_SIZE_MIN, VOLUME_SIZE_MAX, &bytes))
 		admin_say("invalid size '%.300s': expected at least 1M, such as 100G", o->size);
-	else if (o->files && !parse_count(o->files, &files))
+	else if (o->files && units_count(o->files, &files))
 		admin_say(
 			"invalid count '%.300s' for --files: expected a number such as 5000, 200k "
 			"or 1M, or none",

@@ -3,9 +3,11 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#define COUNT_MAX (UINT64_C(1) << 40)
 #define SPELLINGS_MAX 5u
 #define FRACTION_SCALE_MAX UINT64_C(1000000) /* times the largest unit, it fits 64 bits */
 
@@ -122,6 +124,28 @@ enum vs_err units_size(const char *text, uint64_t min, uint64_t max, uint64_t *b
 	if (!err && *text)
 		err = VS_ERR_CONFIG;
 	return err ? err : store_in_range(sum, min, max, bytes);
+}
+
+enum vs_err units_count(const char *text, uint64_t *count)
+{
+	static const char suffixes[] = "kKmMgG";
+	const size_t digits = strspn(text, "0123456789");
+	const char *suffix = text[digits] ? strchr(suffixes, text[digits]) : NULL;
+	const uint64_t number = strtoull(text, NULL, 10);
+	uint64_t factor = 1;
+
+	if (!strcmp(text, "none")) {
+		*count = UINT64_MAX;
+		return VS_OK;
+	}
+	if (!digits || (text[digits] && (!suffix || text[digits + 1])))
+		return VS_ERR_CONFIG;
+	for (const char *s = suffixes; suffix && s <= suffix; s += 2)
+		factor *= 1000;
+	if (!number || number > COUNT_MAX / factor)
+		return VS_ERR_RANGE;
+	*count = number * factor;
+	return VS_OK;
 }
 
 enum vs_err units_duration(const char *text, uint64_t bare_unit_ms, uint64_t min_ms,

@@ -31,6 +31,12 @@
 /* VS_ERR_CONFIG: not a size.  VS_ERR_RANGE: outside [min, max]. */
 enum vs_err VS_MUST_USE units_size(const char *text, uint64_t min, uint64_t max, uint64_t *bytes);
 
+/*
+ * A limit on files: 1 to 2^40, with an optional k, M or G, which are powers of 1000.  The word none
+ * is UINT64_MAX.  Errors as for units_size.
+ */
+enum vs_err VS_MUST_USE units_count(const char *text, uint64_t *count);
+
 /* A number without a unit counts in bare_unit_ms.  Errors as for units_size. */
 enum vs_err VS_MUST_USE units_duration(const char *text, uint64_t bare_unit_ms, uint64_t min_ms,
 				       uint64_t max_ms, uint64_t *ms);
