@@ -51,7 +51,7 @@ STD := -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -pthread
 ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CFLAGS)
 LINK_FLAGS = $(SAN_$(VARIANT)) -pthread -Wl,--as-needed $(LDFLAGS)
 LIBS = $(SSL_LIBS) $(ZSTD_LIBS) -lisal $(LDLIBS)
-TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(CURL_LIBS) $(XML_LIBS)
+TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(CURL_LIBS) $(XML_LIBS) $(HTTP2_LIBS) $(PROTOBUF_LIBS)
 
 # --- what there is
 
@@ -62,12 +62,13 @@ SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c engine/*/*/*.c))
 SRC_consensus := $(wildcard consensus/*/*.c)
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c fs/*/*.c))
-SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c tools/*/*/*.c))
+PROTO := build/proto/csi.pb-c
+SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c tools/*/*/*.c)) $(PROTO).c
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
 ARCHIVES := base engine consensus fs tools test sim
 
-PROGS := veristore veristore-admin veristore-bench
+PROGS := veristore veristore-admin veristore-csi veristore-bench
 PROG_FILES := $(PROGS:%=$(B)/%)
 TEST_PROGS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
 TEST_PROGS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%),$(TEST_PROGS))
@@ -122,6 +123,16 @@ $(B)/flags: FORCE
 
 $(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: private PART_CFLAGS = $(FUSE_CFLAGS)
 
+# The messages of the CSI driver.  They count as system headers, so that no linter reads them.
+PROTO_CFLAGS := -isystem $(dir $(PROTO))
+PROTO_USERS := $(wildcard tools/csi/*.c tests/*/*_csi*.c)
+$(PROTO).c $(PROTO).h &: tools/csi/csi.proto
+	@mkdir -p $(@D)
+	$(call show,PROTOC,$<)protoc-c --proto_path=$(<D) --c_out=$(@D) $<
+$(call objs,$(PROTO_USERS)) $(PROTO_USERS:%=$(LINT)/%.ok): $(PROTO).h
+$(call objs,$(PROTO_USERS)): private PART_CFLAGS = $(PROTO_CFLAGS)
+$(OBJ)/$(PROTO).o: private PART_CFLAGS = -Wno-cast-qual
+
 $(OBJ)/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)
 	$(call show,CC,$<)$(CC) $(ALL_CFLAGS) -MMD -MP -c $< -o $@
@@ -145,6 +156,7 @@ $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore: LINK_FLAGS += -rdynamic # function names in backtraces
 $(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
+$(B)/veristore-csi: $(OBJ)/tools/csi/main.o
 $(B)/veristore-bench: $(call objs,$(wildcard tests/bench/*.c))
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
@@ -271,8 +283,8 @@ lint: $(FILES:%=$(LINT)/%.ok) ## formatter and static analysers; FILES="path..."
 $(LINT)/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@mkdir -p $(@D)
 	$(call show,LINT,$<)clang-format --dry-run -Werror $<
-	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
-	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) -fno-caret-diagnostics \
+	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) $(PROTO_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
+	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) $(PROTO_CFLAGS) -fno-caret-diagnostics \
 		-Xclang -analyzer-config -Xclang max-nodes=$(LINT_STATES))
 	@touch $@
 $(LINT)/%.h.ok: %.h .clang-format

@@ -23,9 +23,9 @@ set -eu
 
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
-	libcurl4-openssl-dev libexpat1-dev'
+	libcurl4-openssl-dev libexpat1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
 MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 zstd rsync e2fsprogs strace
-	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps'
+	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
 LONG='chromium dpkg-dev lintian'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
@@ -81,7 +81,7 @@ need()
 flags()
 {
 	for row in FUSE:fuse3 SSL:openssl JSON:jansson HTTP:libmicrohttpd EDIT:libedit ZSTD:libzstd \
-		CURL:libcurl XML:expat; do
+		CURL:libcurl XML:expat HTTP2:libnghttp2 PROTOBUF:libprotobuf-c; do
 		pc=${row#*:}
 		if pkg-config --exists "$pc"; then
 			echo "${row%%:*}_CFLAGS := $(pkg-config --cflags "$pc")"

@@ -21,7 +21,7 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	consensus/cluster consensus/replica consensus/client
 	fs/api fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
 	tools/common tools/config tools/control/wire tools/s3/common tools/s3/client,tools/s3/wire tools/s3/server
-	tools/supervise tools/health tools/control tools/daemon,tools/admin,tools/manual
+	tools/supervise tools/health tools/control tools/csi/grpc tools/daemon,tools/admin,tools/csi,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/(replica/replica|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'

@@ -34,7 +34,7 @@ put_template() # MODE SOURCE DESTINATION
 	put "$1" /dev/stdin "$3" <<<"${text//@libexecdir@/"$libexecdir/veristore"}"
 }
 
-for name in veristore veristore-admin; do
+for name in veristore veristore-admin veristore-csi; do
 	put 755 "$build/$name" "$bindir/$name"
 done
 for file in tools/man/*; do
