@@ -337,7 +337,7 @@ static enum vs_err suspend_pending(struct step *s)
 	struct place p;
 	enum vs_err err = read_file(s);
 
-	if (err || object_is_abandoned(&s->file))
+	if (err || !s->file.session || object_is_abandoned(&s->file))
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	err = object_aside_get(s->ks, s->session, s->id, &saved);
 	if (!err)

@@ -149,7 +149,7 @@ enum vs_err object_read(struct keyspace *ks, uint64_t content, uint64_t off, voi
 		}
 		if (err)
 			return err;
-	} while (r.full);
+	} while (r.full && off < end);
 	memset(to, 0, (size_t)(end - off));
 	return VS_OK;
 }

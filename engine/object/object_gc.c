@@ -321,8 +321,9 @@ static enum vs_err end_key(struct keyspace *ks, const struct key *k, const struc
 	enum vs_err err = sweep_once(ks, k, guard, how, false);
 
 	/* A node has to start on a full disk (P7). */
-	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(ks, k, guard, how, true)
-							       : err;
+	return vs_err_class(err) == VS_CLASS_SPACE && k->b[0] == KEY_RECOVERED
+		       ? sweep_once(ks, k, guard, how, true)
+		       : err;
 }
 
 enum vs_err object_sweep_key(struct keyspace *ks, const struct key *k, const struct key *guard)
@@ -396,6 +397,21 @@ static enum vs_err drop_key(struct keyspace *ks, const struct key *k)
 }
 
 /*
+ * A confined client can leave a key whose sweep always fails, or keep putting one.  That must not
+ * keep a member from its other duties.  Locks would outlive the key that leads to them.
+ */
+static enum vs_err give_up_in_volume(struct keyspace *ks, const struct key *k, uint32_t *repeats)
+{
+	uint64_t volume;
+	enum vs_err err = volume_of(ks, get_be64(k->b + 9) & ~OBJECT_OWNER_BIT, &volume);
+
+	*repeats = 0;
+	if (!err && volume && k->b[0] != KEY_LOCK_HOLDER)
+		err = drop_key(ks, k);
+	return err || !volume ? err : VS_ERR_BUSY;
+}
+
+/*
  * Everything under prefix but what is of session keep.  alone: nobody else changes files.  A key
  * that stays then refers to something that damage has taken, and is dropped; fsck mends the rest.
  */
@@ -415,6 +431,8 @@ static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uin
 			key_advance(&k);
 		else if (alone && repeats > REPEATS_MAX)
 			err = drop_key(ks, &k);
+		else if (repeats > REPEATS_MAX)
+			err = give_up_in_volume(ks, &k, &repeats);
 		else if (k.b[0] == KEY_UNLINKED)
 			err = sweep_batch(ks, &k, guard);
 		else

@@ -13,24 +13,19 @@
 #define ASIDE_LEN 41u
 #define ASIDE_MOVED_LEN 65u
 #define DEPTH_MAX 256u
-#define SEARCH_MAX 2000000u /* entries read to find one name; bounds the restart time (P9) */
+#define SUFFIX_MAX 100000u        /* of the name of a time */
+#define OVERDRAFT_MAX (16u << 20) /* bytes above its limit up to which a volume gets recoveries */
+#define SEARCH_MAX 2000000u       /* entries read to find one name; bounds the restart time (P9) */
 
 /* --- the key --- */
 
-enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
-			     struct object_aside *out)
+enum vs_err object_aside_decode(struct bytes value, struct object_aside *out)
 {
 	uint8_t v[ASIDE_MOVED_LEN] = {0};
-	struct key k;
-	size_t len;
-	enum vs_err err;
 
-	key_u64_u64(&k, KEY_RECOVERED, session, id);
-	err = keyspace_get(ks, &k, v, sizeof v, &len);
-	if (err)
-		return err;
-	if ((len != ASIDE_LEN && len != ASIDE_MOVED_LEN) || v[0] < ASIDE_PENDING ||
-	    v[0] > ASIDE_PREVIOUS)
+	if (value.len == ASIDE_LEN || value.len == ASIDE_MOVED_LEN)
+		memcpy(v, value.p, value.len);
+	if (v[0] < ASIDE_PENDING || v[0] > ASIDE_PREVIOUS)
 		return VS_ERR_CORRUPT_VALUE;
 	*out = (struct object_aside){.kind = (enum aside_kind)v[0],
 				     .file = get_le64(v + 1),
@@ -41,6 +36,19 @@ enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 				     .moved = {get_le64(v + 41), get_le64(v + 49),
 					       get_le64(v + 57)}};
 	return VS_OK;
+}
+
+enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
+			     struct object_aside *out)
+{
+	uint8_t v[ASIDE_MOVED_LEN];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_RECOVERED, session, id);
+	err = keyspace_get(ks, &k, v, sizeof v, &len);
+	return err ? err : object_aside_decode(bytes_of(v, len), out);
 }
 
 void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a)
@@ -141,7 +149,8 @@ static bool find_path(struct keyspace *ks, const struct object_aside *a, uint64_
 	for (p->count = 0; id != top && p->count < DEPTH_MAX - 1; p->count++) {
 		struct component *c = &p->at[p->count];
 
-		if (!find_name(ks, id, dir.parent, c) || object_get(ks, c->dir, &raw, &dir))
+		if (!find_name(ks, id, dir.parent, c) || object_get(ks, c->dir, &raw, &dir) ||
+		    !S_ISDIR(dir.mode))
 			break;
 		id = c->dir;
 	}
@@ -157,10 +166,15 @@ static bool find_path(struct keyspace *ks, const struct object_aside *a, uint64_
 void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap)
 {
 	struct path *p = malloc(sizeof *p);
+	uint64_t top = OBJECT_ROOT;
+	struct object_raw raw;
 	size_t len = 0;
 
+	/* The root of a confined client is its volume. */
+	if (object_get(ks, top, &raw, &(struct object){0}) == VS_ERR_NOENT)
+		(void)!volume_of(ks, file, &top);
 	snprintf(text, cap, "inode %llu", (unsigned long long)file);
-	if (p && find_path(ks, &(struct object_aside){.file = file, .dir = dir}, OBJECT_ROOT, p))
+	if (p && find_path(ks, &(struct object_aside){.file = file, .dir = dir}, top, p))
 		for (uint32_t n = p->count - 1; n-- && len < cap;)
 			len += (size_t)snprintf(text + len, cap - len, "/%.*s", p->at[n].len,
 						p->at[n].name);
@@ -226,8 +240,8 @@ static enum vs_err txn_mirror(struct keyspace *ks, struct txn *t, uint64_t paren
 	}
 	if (!err)
 		err = object_get(ks, c->id, &raw, &o);
-	if (err)
-		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	if (err || !S_ISDIR(o.mode))
+		return !err || err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	o.flags = (o.flags & OBJECT_HAS_ACL) | OBJECT_IN_RECOVERED;
 	o.nlink = 2;
 	o.entries = 0;
@@ -285,7 +299,7 @@ static enum vs_err make_dirs(struct keyspace *ks, uint64_t volume, struct path *
 	enum vs_err err = VS_ERR_EXIST;
 	struct object_entry e;
 
-	for (uint32_t suffix = 0; err == VS_ERR_EXIST; suffix++) {
+	for (uint32_t suffix = 0; err == VS_ERR_EXIST && suffix < SUFFIX_MAX; suffix++) {
 		name_after_time(top, now, suffix);
 		*dir = volume + OBJECT_RECOVERED_ROOT;
 		err = VS_OK;
@@ -418,7 +432,7 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 		err = object_aside_view(ks, r->session, &r->aside, &r->version);
 	else if (r->file.session != r->session)
 		err = VS_ERR_NOENT;
-	if (err || !r->version.size)
+	if (err || !r->version.size || !S_ISREG(r->version.mode))
 		return err ? err : VS_ERR_NOENT;
 	if (r->aside.kind == ASIDE_PREVIOUS) {
 		key_u64(&k, KEY_OBJECT, r->id);
@@ -481,19 +495,26 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 	return err ? err : txn_create(ks, t, place->dir, r->path.at, o, &place->object);
 }
 
-/* It gives out no ids any more, so a recovery there would stop the sweep. */
-static bool is_in_deleted_volume(struct keyspace *ks, uint64_t id)
+/*
+ * A volume that is being deleted gives out no ids any more, so a recovery there would stop the
+ * sweep.  And a confined client must not grow its volume without end by leaving versions behind.
+ */
+static bool volume_takes_no_recovery(struct keyspace *ks, uint64_t id)
 {
+	struct volume_usage usage;
 	struct volume v = {0};
 
-	return !volume_of(ks, id, &v.id) && v.id && !volume_get(ks, v.id, &v) &&
-	       v.state == VOLUME_DELETING;
+	if (volume_of(ks, id, &v.id) || !v.id || volume_get(ks, v.id, &v))
+		return false;
+	return v.state == VOLUME_DELETING ||
+	       (!volume_get_usage(ks, v.id, &usage) && usage.bytes > v.limit.bytes &&
+		usage.bytes - v.limit.bytes > OVERDRAFT_MAX);
 }
 
 static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
 	const enum vs_err err =
-		is_in_deleted_volume(ks, r->aside.file) ? VS_ERR_NOENT : txn_detach(ks, t, r);
+		volume_takes_no_recovery(ks, r->aside.file) ? VS_ERR_NOENT : txn_detach(ks, t, r);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -570,8 +591,9 @@ enum vs_err object_txn_lend_version(struct keyspace *ks, struct txn *t, uint64_t
 	struct recovery *r;
 	enum vs_err err = recovery_open(ks, t, session, id, &r);
 
+	if (!err && r->aside.kind == ASIDE_PREVIOUS)
+		err = VS_ERR_CORRUPT_VALUE;
 	if (!err && !r->aside.moved.object && file->nlink) {
-		vs_assert(r->aside.kind != ASIDE_PREVIOUS);
 		r->file = *file;
 		r->may_return = true;
 		err = txn_keep(ks, t, r);
@@ -611,7 +633,7 @@ enum vs_err object_txn_take_version_back(struct keyspace *ks, struct txn *t, uin
 	struct key k;
 	enum vs_err err = object_get(ks, a.moved.object, raw, &lent);
 
-	if (!err && (lent.change != a.moved.change || lent.nlink != 1))
+	if (!err && (lent.change != a.moved.change || lent.nlink != 1 || !S_ISREG(lent.mode)))
 		err = VS_ERR_NOENT;
 	if (!err)
 		err = txn_unlink_from(ks, t, a.moved.dir, a.moved.object);

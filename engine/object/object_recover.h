@@ -49,6 +49,8 @@ struct object_aside {
 	struct aside_place moved;
 };
 
+/* VS_ERR_CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE object_aside_decode(struct bytes value, struct object_aside *out);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 					 struct object_aside *out);

@@ -25,6 +25,7 @@ struct walker {
 	struct level *levels;
 	char *path;
 	size_t depth, cap;
+	bool may_have_cycle; /* a directory was not where its record says */
 	struct snapshot_visit visit;
 };
 
@@ -91,6 +92,18 @@ static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+/* A confined client can make a directory its own ancestor.  The entry that does so is left out. */
+static bool closes_cycle(struct walker *k, int side, const struct snapshot_file *f)
+{
+	if (!f->id || !S_ISDIR(f->o.mode))
+		return false;
+	k->may_have_cycle |= f->o.parent != k->levels[k->depth - 1].dir[side];
+	for (size_t n = 0; n < (k->may_have_cycle ? k->depth : 1); n++)
+		if (k->levels[n].dir[side] == f->id)
+			return true;
+	return false;
+}
+
 /* Move to the next name on either side, and load what it stands for.  VS_ERR_END. */
 static enum vs_err next_name(struct walker *k, struct level *l)
 {
@@ -120,6 +133,8 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 		err = snapshot_file_get(k->w->view[side], l->next[side].object, &v->file[side]);
 		if (err && err != VS_ERR_NOENT)
 			return err;
+		if (closes_cycle(k, side, &v->file[side]))
+			v->file[side].id = 0;
 	}
 	return VS_OK;
 }

@@ -7,6 +7,7 @@
 #define TXN_VERSION 1u
 #define TXN_HEADER 20u
 #define TXN_MAY_EXCEED_QUOTA 1u
+#define TXN_IS_CONFINED 2u
 #define TXN_OFF_FLAGS 1u
 #define TXN_OFF_ITEMS 2u
 #define TXN_OFF_SESSION 4u
@@ -112,6 +113,7 @@ void txn_reset(struct txn *t)
 	t->table = NULL;
 	t->party = t->incarnation = t->lease = 0;
 	t->use_reserve = false;
+	t->is_confined = false;
 	t->lazy = false;
 	t->visible = false;
 	t->effect_count = 0;
@@ -120,7 +122,8 @@ void txn_reset(struct txn *t)
 
 void txn_stamp_quota(const struct txn *t)
 {
-	t->buf[TXN_OFF_FLAGS] = t->use_reserve && !t->data.len ? TXN_MAY_EXCEED_QUOTA : 0;
+	t->buf[TXN_OFF_FLAGS] = (t->use_reserve && !t->data.len ? TXN_MAY_EXCEED_QUOTA : 0) |
+				(t->is_confined ? TXN_IS_CONFINED : 0);
 }
 
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence)
@@ -372,11 +375,13 @@ enum vs_err txn_reader_init(struct txn_reader *r, struct bytes meta)
 {
 	const uint8_t *p = meta.p;
 
-	if (meta.len < TXN_HEADER || p[0] != TXN_VERSION || p[TXN_OFF_FLAGS] > TXN_MAY_EXCEED_QUOTA)
+	if (meta.len < TXN_HEADER || p[0] != TXN_VERSION ||
+	    p[TXN_OFF_FLAGS] > (TXN_MAY_EXCEED_QUOTA | TXN_IS_CONFINED))
 		return VS_ERR_CORRUPT_VALUE;
 	r->r = reader_of(p, meta.len);
 	r->r.off = TXN_HEADER;
-	r->may_exceed_quota = p[TXN_OFF_FLAGS];
+	r->may_exceed_quota = p[TXN_OFF_FLAGS] & TXN_MAY_EXCEED_QUOTA;
+	r->is_confined = p[TXN_OFF_FLAGS] & TXN_IS_CONFINED;
 	r->items_left = get_le16(p + TXN_OFF_ITEMS);
 	r->session = get_le64(p + TXN_OFF_SESSION);
 	r->sequence = get_le64(p + TXN_OFF_SEQUENCE);

@@ -6,7 +6,7 @@
  * operations happen, else nothing does.  Times, ids and random bits are chosen
  * by the proposer and are part of the transaction.
  *
- * Encoding (little-endian): u8 version (1) | u8 may exceed quota | u16 item count |
+ * Encoding (little-endian): u8 version (1) | u8 flags | u16 item count |
  * u64 session | u64 sequence | items.  An item is u8 kind | u16 key length |
  * key | by kind:
  *   IF_ABSENT, IF_PRESENT, IF_EMPTY (the key is a prefix), DEL   nothing
@@ -21,6 +21,7 @@
  *                 (own index, offset); offset is a multiple of 4096
  *   REF           (key of a chunk) u32 delta as two's complement; a chunk
  *                 with no reference left is deleted
+ * The flags are 1 if it may exceed a quota, and 2 if a confined client sent it.
  * ADD, MAX and REF on an absent key or a field out of range are failed
  * conditions.  Order of items is the order of effect; conditions see the
  * state before the first operation.
@@ -110,6 +111,7 @@ struct txn {
 	uint64_t incarnation; /* it is valid only in that one (replica.h); 0: in any */
 	uint64_t lease;       /* likewise, on a member, for its read lease (lease.h) */
 	bool use_reserve;     /* it frees space, or stores accepted writes: may use the reserve */
+	bool is_confined;     /* its client is not trusted (state/usage.h, state/references.h) */
 	bool lazy;            /* promises nothing yet: need not be in the kernel when answered */
 	bool visible;         /* readers on the proposing node already see its effects */
 	/* In the order of the items.  A run of updates, lock changes or other keys counts once. */
@@ -141,7 +143,8 @@ void txn_session(struct txn *t, uint64_t session, uint64_t sequence);
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence);
 /*
  * Encode whether t may exceed the limits of a volume: it may if it can use the reserve and has no
- * data.  Only a store that has had a volume does this, because release 0.4.0 cannot read the flag.
+ * data.  Encode is_confined too.  Only a store that has had a volume does this, because release
+ * 0.4.0 cannot read the flags.
  */
 void txn_stamp_quota(const struct txn *t);
 
@@ -177,7 +180,7 @@ struct txn_reader {
 	struct reader r;
 	uint32_t items_left;
 	uint64_t session, sequence;
-	bool may_exceed_quota;
+	bool may_exceed_quota, is_confined;
 };
 
 /* Hostile input is fine: VS_ERR_CORRUPT_VALUE. */
@@ -191,6 +194,12 @@ void txn_append_item(struct txn *t, const struct txn_item *it);
 /* Report the effects of an encoded transaction, up to the first malformed item.  Uses no heap. */
 typedef void (*txn_effect_fn)(void *arg, const struct txn_effect *effect);
 void txn_decode_effects(struct bytes meta, txn_effect_fn each, void *arg);
+
+/* The chunk of the key of a REF. */
+static inline struct chunk_id key_chunk_id(struct bytes key)
+{
+	return (struct chunk_id){key_id(key), get_be32((const uint8_t *)key.p + 9)};
+}
 
 static inline bool txn_is_condition(uint8_t kind)
 {

@@ -3,7 +3,6 @@
 #include "engine/base/assert.h"
 
 #define VERSION 1u
-#define NLINK_OFF 16u                            /* in the record of an object */
 #define HELD_MAX (INT64_MAX / 2 / TXN_ITEMS_MAX) /* so that the sum of a transaction fits */
 
 /* --- formats --- */
@@ -87,8 +86,8 @@ struct volume_usage volume_pair_cost(struct bytes key, struct bytes value)
 	const uint8_t kind = *(const uint8_t *)key.p;
 	/* The value of a reservation begins with the bytes that it holds (object_reserve.h). */
 	const uint64_t held = kind == KEY_RESERVE && value.len >= 8 ? get_le64(value.p) : 0;
-	const bool has_links =
-		value.len >= NLINK_OFF + 8 && get_le64((const uint8_t *)value.p + NLINK_OFF);
+	const bool has_links = value.len >= VOLUME_NLINK_OFF + 8 &&
+			       get_le64((const uint8_t *)value.p + VOLUME_NLINK_OFF);
 
 	vs_assert(volume_charges(key));
 	return (struct volume_usage){key.len + value.len + (held < HELD_MAX ? held : HELD_MAX),

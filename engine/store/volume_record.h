@@ -7,7 +7,9 @@
  * no record and no limits.
  *
  * No other id of a volume's first block is given out.  Its directories without an entry are there,
- * at the volume's id plus OBJECT_RECOVERED_ROOT and plus OBJECT_HIDDEN_ROOT.
+ * at the volume's id plus OBJECT_RECOVERED_ROOT and plus OBJECT_HIDDEN_ROOT.  The lock version
+ * (object_lock.h) at its id plus OBJECT_ROOT orders its moves of directories, as KEY_DIR_RENAME
+ * does.
  *
  *   'W' volume64                u8 version 1, u8 state, u64 byte limit, u64 file limit,
  *                               u64 time of creation, u64 origin, name
@@ -32,6 +34,7 @@
 #define VOLUME_RECORD_MAX (34u + VOLUME_NAME_MAX)
 #define VOLUME_USAGE_LEN 16u
 #define VOLUME_CHUNK_LEN 8u
+#define VOLUME_NLINK_OFF 16u /* in the record of an object */
 
 /* A volume passes through these in order, and can skip the second. */
 enum volume_state {

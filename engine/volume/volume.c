@@ -312,7 +312,7 @@ enum vs_err volume_purge(struct keyspace *ks, const struct volume *v,
 	/* Records go first, so that an open file fails instead of reading holes. */
 	err = purge_kinds(&p, v->id, "O");
 	if (!err)
-		err = purge_kinds(&p, v->id, VOLUME_CHARGED_KINDS "B");
+		err = purge_kinds(&p, v->id, VOLUME_CHARGED_KINDS "BL");
 	if (!err)
 		err = purge_kinds(&p, v->id, "I");
 	txn_reset(&p.txn);

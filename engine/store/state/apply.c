@@ -139,10 +139,11 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 			break;
 	}
 	*failed = n;
-	if (err == VS_ERR_END)
-		err = usage_evaluate(s, meta, index, &inserts, &deletes, miss);
-	if (err == VS_ERR_DQUOT)
-		*failed = STORE_OVER_QUOTA;
+	if (err != VS_ERR_END)
+		return err;
+	err = usage_evaluate(s, meta, index, &inserts, &deletes, miss);
+	if (err == VS_ERR_DQUOT || err == VS_ERR_COND)
+		*failed = err == VS_ERR_DQUOT ? STORE_OVER_QUOTA : STORE_MISCOUNTED;
 	if (err)
 		return err;
 	/*

@@ -14,6 +14,7 @@
 /* These stand in place of the item that has failed. */
 #define STORE_DONE UINT32_MAX
 #define STORE_OVER_QUOTA (UINT32_MAX - 1)
+#define STORE_MISCOUNTED (UINT32_MAX - 2) /* references.h */
 
 /* The outcome of a transaction, from what its session remembers. */
 static inline enum vs_err apply_outcome(uint32_t failed)

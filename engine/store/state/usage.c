@@ -1,16 +1,19 @@
 #include "engine/store/state/usage.h"
 
+#include "engine/store/state/references.h"
 #include "engine/store/state/state.h"
 #include "engine/store/volume_record.h"
 
 #include <stdlib.h>
 
-/* A put or a deletion of a charged key. */
+/* An item that can change what a key costs. */
 struct change {
 	uint64_t volume;
-	struct bytes key, value; /* value.p is NULL for a deletion */
+	struct bytes key, value; /* value.p is NULL unless it is a put */
+	uint64_t number;
 	uint32_t item;
-	int32_t self_off; /* of PUT_SELF; else -1 */
+	uint16_t off;
+	uint8_t kind;
 };
 
 /* What a transaction does to the references of one volume to one chunk. */
@@ -35,12 +38,14 @@ struct tables {
 	struct chunk_change chunk[2 * TXN_ITEMS_MAX];
 	struct volume_change volume[TXN_ITEMS_MAX];
 	struct new_chunk new_chunk[TXN_ITEMS_MAX];
+	struct references references;
 };
 
 struct usage_plan {
 	struct tables *t; /* NULL until the store has a volume */
 	uint32_t change_count, chunk_count, volume_count, new_chunk_count;
-	bool may_exceed_quota;
+	bool may_exceed_quota, is_confined;
+	bool changes_volume; /* and not only volume 0, whose changes count for references alone */
 };
 
 struct usage_plan *usage_plan_new(void)
@@ -88,6 +93,15 @@ static int by_data_off(const void *a, const void *b)
 		       ((const struct new_chunk *)b)->data_off);
 }
 
+static bool changes_cost(const struct txn_item *it)
+{
+	if (it->kind == TXN_ADD || it->kind == TXN_MAX)
+		return *(const uint8_t *)it->key.p == KEY_OBJECT && it->off == VOLUME_NLINK_OFF &&
+		       volume_charges(it->key);
+	return (it->kind == TXN_PUT || it->kind == TXN_PUT_SELF || it->kind == TXN_DEL) &&
+	       volume_charges(it->key);
+}
+
 static enum vs_err collect_changes(struct store *s, struct bytes meta, struct tree_ref *miss)
 	REQUIRES(s->lock)
 {
@@ -98,14 +112,14 @@ static enum vs_err collect_changes(struct store *s, struct bytes meta, struct tr
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	p->may_exceed_quota = !err && r.may_exceed_quota;
+	p->is_confined = !err && r.is_confined;
 	for (uint32_t n = 0; !err && !(err = txn_reader_next(&r, &it)); n++) {
 		if (n >= TXN_ITEMS_MAX)
 			return VS_ERR_CORRUPT_VALUE;
 		if (it.kind == TXN_CHUNK)
 			p->t->new_chunk[p->new_chunk_count++] =
 				(struct new_chunk){it.data_off, it.len};
-		if ((it.kind != TXN_PUT && it.kind != TXN_PUT_SELF && it.kind != TXN_DEL) ||
-		    !volume_charges(it.key))
+		if (!changes_cost(&it))
 			continue;
 		if (block != key_id(it.key) / VOLUME_ID_BLOCK) {
 			struct bytes owner;
@@ -116,31 +130,59 @@ static enum vs_err collect_changes(struct store *s, struct bytes meta, struct tr
 			block = key_id(it.key) / VOLUME_ID_BLOCK;
 			volume = !err && owner.len == 8 ? get_le64(owner.p) : 0;
 		}
-		if (volume)
-			p->t->change[p->change_count++] =
-				(struct change){volume, it.key,
-						it.kind == TXN_DEL ? bytes_of(NULL, 0) : it.value,
-						n, it.kind == TXN_PUT_SELF ? it.off : -1};
+		p->changes_volume |= volume != 0;
+		p->t->change[p->change_count++] =
+			(struct change){volume, it.key, it.value, it.number, n, it.off, it.kind};
 	}
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
 /* --- the pairs --- */
 
-/* Add (1) or subtract (-1) a pair of the volume that the plan lists last. */
-static void count_pair(struct usage_plan *p, struct bytes key, struct bytes value, int sign)
+/* Add (1) or subtract (-1) a pair.  The volumes come in order. */
+static void count_pair(struct usage_plan *p, uint64_t volume, struct bytes key, struct bytes value,
+		       int sign)
 {
-	struct volume_change *v = &p->t->volume[p->volume_count - 1];
 	const struct volume_usage cost = volume_pair_cost(key, value);
+	struct volume_change *v;
 	struct chunk_id chunk;
 
+	references_count_pair(&p->t->references, key, value, sign);
+	if (!volume)
+		return;
+	if (!p->volume_count || p->t->volume[p->volume_count - 1].volume != volume)
+		p->t->volume[p->volume_count++] = (struct volume_change){.volume = volume};
+	v = &p->t->volume[p->volume_count - 1];
 	v->usage.bytes += (uint64_t)sign * cost.bytes;
 	v->usage.files += (uint64_t)sign * cost.files;
 	if (key_references(key, value, &chunk))
 		p->t->chunk[p->chunk_count++] = (struct chunk_change){v->volume, chunk, sign, 0};
 }
 
-/* Only the last change of a key counts. */
+/* The value after c, as apply.c makes it.  It may point into own, and so may `value`. */
+static struct bytes changed_value(const struct change *c, struct bytes value, uint64_t index,
+				  uint8_t own[TREE_VALUE_MAX])
+{
+	uint64_t field;
+
+	if (c->kind == TXN_PUT || c->kind == TXN_DEL)
+		return c->value;
+	if (c->kind == TXN_PUT_SELF)
+		value = c->value;
+	if (value.len < c->off + 8u)
+		return value;
+	memmove(own, value.p, value.len);
+	field = get_le64(own + c->off);
+	if (c->kind == TXN_PUT_SELF)
+		field = index;
+	else if (c->kind == TXN_ADD)
+		field += c->number;
+	else if ((int64_t)c->number > (int64_t)field)
+		field = c->number;
+	put_le64(own + c->off, field);
+	return bytes_of(own, value.len);
+}
+
 static enum vs_err count_changes(struct store *s, uint64_t index, struct tree_ref *miss)
 	REQUIRES(s->lock)
 {
@@ -148,28 +190,22 @@ static enum vs_err count_changes(struct store *s, uint64_t index, struct tree_re
 	const struct change *end = p->t->change + p->change_count;
 
 	qsort(p->t->change, p->change_count, sizeof *end, by_key_and_item);
-	for (const struct change *c = p->t->change; c < end; c++) {
+	p->t->references.count = 0;
+	p->t->references.reserved_bytes = 0;
+	for (const struct change *c = p->t->change; c < end;) {
+		const struct change *first = c;
 		uint8_t own[TREE_VALUE_MAX];
-		struct bytes old, value = c->value;
-		enum vs_err err;
+		struct bytes value;
+		const enum vs_err err = look_up(s, c->key, &value, miss);
 
-		if (c + 1 < end && !bytes_cmp(c->key, c[1].key))
-			continue;
-		if (!p->volume_count || p->t->volume[p->volume_count - 1].volume != c->volume)
-			p->t->volume[p->volume_count++] =
-				(struct volume_change){.volume = c->volume};
-		err = look_up(s, c->key, &old, miss);
 		if (err)
 			return err;
-		if (old.p)
-			count_pair(p, c->key, old, -1);
-		if (c->self_off >= 0) {
-			memcpy(own, value.p, value.len);
-			put_le64(own + c->self_off, index);
-			value.p = own;
-		}
 		if (value.p)
-			count_pair(p, c->key, value, 1);
+			count_pair(p, first->volume, first->key, value, -1);
+		for (; c < end && !bytes_cmp(c->key, first->key); c++)
+			value = changed_value(c, value, index, own);
+		if (value.p)
+			count_pair(p, first->volume, first->key, value, 1);
 	}
 	return VS_OK;
 }
@@ -260,9 +296,15 @@ static bool settle(uint64_t *figure, uint64_t before, uint64_t limit)
 	return difference <= 0 || (*figure <= limit && *figure > before);
 }
 
+static uint64_t with_margin(uint64_t limit, uint64_t margin)
+{
+	return limit < UINT64_MAX - margin ? limit + margin : UINT64_MAX;
+}
+
 static enum vs_err check_limits(struct store *s, struct volume_change *v, struct tree_ref *miss)
 	REQUIRES(s->lock)
 {
+	const struct usage_plan *p = s->usage_plan;
 	struct volume_usage before;
 	struct volume volume;
 	struct bytes value;
@@ -276,6 +318,10 @@ static enum vs_err check_limits(struct store *s, struct volume_change *v, struct
 		return err;
 	if (volume_decode(v->volume, value, &volume) || volume.state == VOLUME_DELETING)
 		volume.limit = (struct volume_usage){0, 0};
+	else if (p->is_confined && p->may_exceed_quota)
+		volume.limit =
+			(struct volume_usage){with_margin(volume.limit.bytes, USAGE_MARGIN_BYTES),
+					      with_margin(volume.limit.files, USAGE_MARGIN_FILES)};
 	key_u64(&k, KEY_USAGE, v->volume);
 	err = tree_touch(s->tree, key_bytes(&k), miss);
 	if (!err)
@@ -285,7 +331,7 @@ static enum vs_err check_limits(struct store *s, struct volume_change *v, struct
 	before = volume_usage_decode(value);
 	fits = settle(&v->usage.bytes, before.bytes, volume.limit.bytes);
 	fits &= settle(&v->usage.files, before.files, volume.limit.files);
-	return fits || s->usage_plan->may_exceed_quota ? VS_OK : VS_ERR_DQUOT; /* E61 */
+	return fits || (p->may_exceed_quota && !p->is_confined) ? VS_OK : VS_ERR_DQUOT; /* E61 */
 }
 
 enum vs_err usage_evaluate(struct store *s, struct bytes meta, uint64_t index, uint32_t *inserts,
@@ -301,8 +347,11 @@ enum vs_err usage_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 	if (!p->t && !(p->t = malloc(sizeof *p->t)))
 		return VS_ERR_NOMEM;
 	err = collect_changes(s, meta, miss);
+	if (err || (!p->changes_volume && !p->is_confined))
+		return err;
+	err = count_changes(s, index, miss);
 	if (!err)
-		err = count_changes(s, index, miss);
+		err = references_check(s, &p->t->references, meta, index, miss); /* E62 */
 	if (err || !p->volume_count)
 		return err;
 	merge_chunks(p);
