@@ -182,6 +182,7 @@ static enum vs_err each_mount(struct replica *replica, replica_mount_fn each, vo
 		const uint8_t *name;
 		size_t len;
 
+		m.volume = reader_le64(&r);
 		m.is_absent = reader_u8(&r);
 		len = reader_le16(&r);
 		name = reader_take(&r, len);

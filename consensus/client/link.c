@@ -49,7 +49,10 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_MLINK:
 		return "too many mounts use this certificate: give this client its own";
 	case VS_ERR_ACCES:
-		return "the session belongs to a certificate with another name";
+		return "the session belongs to a certificate with another name or volume";
+	case VS_ERR_NXIO:
+		return "the volume of this client's certificate was deleted, or is another "
+		       "cluster's";
 	case VS_ERR_PERM:
 		return "this client's certificate has expired by the clocks of the majority";
 	case VS_ERR_NO_QUORUM:
@@ -75,8 +78,14 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	struct reader r = wire_reader(reply);
 	const uint64_t history = reader_le64(&r);
 	const uint64_t began = reader_le64(&r);
+	uint64_t volume;
 
 	lost->files = is_old ? 0 : reader_le32(&r);
+	volume = is_old ? 0 : reader_le64(&r);
+	if (c->stats.connections && volume != c->base.volume)
+		return VS_ERR_ACCES;
+	if (!c->stats.connections)
+		c->base.volume = volume;
 	for (struct token *t = c->token; t < c->token + WIRE_TOKENS; t++) {
 		t->sequence = reader_le64(&r);
 		t->index = reader_le64(&r);
@@ -159,7 +168,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	mutex_lock(&c->mutex);
 	c->stats.foreign_replies = m->status == VS_ERR_CONFIG ? c->stats.foreign_replies + 1 : 0;
 	/* Between two such replies, no member of its own cluster has answered. */
-	c->base.is_stranded = c->stats.foreign_replies > 1;
+	c->base.is_stranded = c->stats.foreign_replies > 1 || m->status == VS_ERR_NXIO;
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else
@@ -290,7 +299,8 @@ static uint32_t list_addresses(const struct client *c, const char *list[ADDRESSE
 static bool is_refusal(enum vs_err err)
 {
 	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG || err == VS_ERR_NOTSUP ||
-	       err == VS_ERR_NEWER_FORMAT || err == VS_ERR_MLINK || err == VS_ERR_PERM;
+	       err == VS_ERR_NEWER_FORMAT || err == VS_ERR_MLINK || err == VS_ERR_PERM ||
+	       err == VS_ERR_NXIO;
 }
 
 /* The attempts since the session was last attached. */

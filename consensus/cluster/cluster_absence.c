@@ -8,6 +8,7 @@
 #include "consensus/service/session.h"
 #include "engine/object/object_absence.h"
 #include "engine/store/store_tier.h"
+#include "engine/volume/volume_view.h"
 
 #include <stdio.h>
 
@@ -137,7 +138,9 @@ struct mount_walk {
 static enum vs_err visit_client(void *arg, const struct session *s)
 {
 	struct mount_walk *w = arg;
-	struct replica_mount m = {.session = s->id, .is_absent = w->is_absent};
+	struct replica_mount m = {.session = s->id,
+				  .volume = volume_tag_id(s->peer.volume),
+				  .is_absent = w->is_absent};
 
 	snprintf(m.name, sizeof m.name, "client %016llx (%s%sat %s, %.150s)",
 		 (unsigned long long)s->id, s->peer.name, *s->peer.name ? " " : "", s->peer.address,

@@ -75,6 +75,7 @@ struct channel_peer {
 	uint8_t certificate[CHANNEL_CERTIFICATE_LEN]; /* identifies that; zeros without TLS */
 	char address[CHANNEL_TEXT_MAX];
 	bool read_only;
+	uint64_t volume;    /* that it is confined to, as a volume_tag; 0: none */
 	int64_t expires_at; /* of its certificate, in Unix seconds; 0: unknown, or no TLS */
 	uint8_t digest[CHANNEL_CERTIFICATE_LEN]; /* of the whole certificate; zeros: likewise */
 	int64_t issued_by;                       /* as in tls_identity; 0: likewise */

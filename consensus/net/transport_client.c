@@ -39,6 +39,7 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 	if (s->tls)
 		tls_peer(s->tls, &identity);
 	*peer = (struct channel_peer){.read_only = identity.role == TLS_READ_ONLY_CLIENT,
+				      .volume = identity.volume,
 				      .expires_at = identity.expires_at,
 				      .issued_by = identity.issued_by};
 	memcpy(peer->name, identity.name, sizeof peer->name);
@@ -49,7 +50,7 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 		return "was refused: this node is near its limit of open files";
 	if (transport_is_revoked(t, s->tls))
 		verdict = FRAME_CLIENT_REVOKED;
-	else if (!tls_role_mounts(identity.role) || identity.volume)
+	else if (!tls_role_mounts(identity.role))
 		verdict = FRAME_CLIENT_MAY_NOT_MOUNT;
 	else if (t->config.client && frame_preface_is_supported(preface))
 		verdict = t->config.admit_client(t->config.arg, peer);

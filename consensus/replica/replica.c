@@ -30,6 +30,11 @@ bool replica_is_remote(const struct replica *r)
 	return r->remote;
 }
 
+uint64_t replica_volume(const struct replica *r)
+{
+	return r->volume;
+}
+
 uint32_t replica_interrupt_ms(const struct replica *r)
 {
 	return r->remote ? TIMEOUT_CALL_MS : TIMEOUT_ELECTION_MS;

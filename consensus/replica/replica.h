@@ -39,9 +39,11 @@ uint64_t replica_expiries(struct replica *r);
 bool replica_clustered(const struct replica *r);
 /* Whether it is a network client, for which reading all keys is out of the question. */
 bool replica_is_remote(const struct replica *r);
+/* The volume that a client is confined to, and outside which all keys are absent; or 0. */
+uint64_t replica_volume(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);
-/* Whether waiting is futile, because a client finds only members of another history. */
+/* Whether waiting is futile, because a client finds only another history, or no volume. */
 bool replica_is_stranded(struct replica *r);
 /* For so long a call that waits ignores handled signals.  A client outlasts a restart too. */
 uint32_t replica_interrupt_ms(const struct replica *r);

@@ -57,7 +57,7 @@ struct replica_ops {
 struct replica {
 	const struct replica_ops *ops;
 	struct keyspace keyspace;
-	uint64_t session;
+	uint64_t session, volume;
 	uint32_t chunk_bytes;
 	bool clustered, remote;
 	_Atomic bool read_only, is_stranded;

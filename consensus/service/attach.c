@@ -61,6 +61,22 @@ static enum vs_err VS_MUST_USE check_history(struct service *s, uint64_t session
 	return err ? err : history_verify(s->cfg.store, &k->seen);
 }
 
+/* VS_ERR_NXIO: the certificate names a volume that does not exist. */
+static enum vs_err VS_MUST_USE confine(struct connection *c, const struct session *session)
+{
+	struct service *s = c->service;
+	enum vs_err err = node_barrier(s->cfg.node);
+
+	/* Before the record is read, so that a deletion either shows or closes the connection. */
+	mutex_lock(&s->mutex);
+	(void)volume_view_init(&c->confinement.view, s->keys, s->keys,
+			       volume_tag_id(session->peer.volume), session->id);
+	mutex_unlock(&s->mutex);
+	if (!err)
+		err = confine_check_volume(s->keys, session->peer.volume);
+	return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
+}
+
 static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session, uint64_t era,
 				      struct knowledge known, struct wire_message *reply)
 {
@@ -82,6 +98,8 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 		err = VS_ERR_PERM;
 	if (!err)
 		err = check_history(s, session->id, &known);
+	if (!err && session->peer.volume)
+		err = volume_tag_id(session->peer.volume) ? confine(c, session) : VS_ERR_NXIO;
 	if (!err)
 		err = key_holder_note_use(s->keys,
 					  (struct key_holder){.client = session->peer.name},
@@ -93,8 +111,10 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	status_measure(s, &status);
 	writer_le64(&reply->body, known.history);
 	writer_le64(&reply->body, session->began);
-	if (known.version > WIRE_VERSION_OLDEST)
+	if (known.version > WIRE_VERSION_OLDEST) {
 		writer_le32(&reply->body, session->losses);
+		writer_le64(&reply->body, connection_volume(c));
+	}
 	for (uint32_t i = 0; i < WIRE_TOKENS; i++) {
 		writer_le64(&reply->body, slots[i].sequence);
 		writer_le64(&reply->body, slots[i].index);
@@ -143,7 +163,7 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 		return;
 	}
 	memcpy(session.label, label.p, label.len);
-	reply = wire_message_new(WIRE_REPLY, 20 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
+	reply = wire_message_new(WIRE_REPLY, 28 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
 	if (reply)
 		reply->status = attach(c, &session, era, known, reply);
 	if (reply && reply->status == VS_ERR_NO_QUORUM)
@@ -193,8 +213,8 @@ void serve_detach(struct connection *c, const struct wire_message *request)
 static bool is_namesake(const struct session *a, const struct session *b)
 {
 	return a->id != b->id && a->peer.read_only == b->peer.read_only &&
-	       !strcmp(a->peer.name, b->peer.name) && !strcmp(a->peer.address, b->peer.address) &&
-	       !strcmp(a->label, b->label);
+	       a->peer.volume == b->peer.volume && !strcmp(a->peer.name, b->peer.name) &&
+	       !strcmp(a->peer.address, b->peer.address) && !strcmp(a->label, b->label);
 }
 
 struct namesakes {

@@ -42,7 +42,7 @@ static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
 	struct service *s = c->service;
 
 	f->connection = c;
-	f->keys = s->keys;
+	f->keys = connection_keys(c);
 	f->reply = wire_message_new(WIRE_REPLY, 1024);
 	f->err = f->reply ? VS_OK : VS_ERR_NOMEM;
 	f->is_cut = false;
@@ -119,7 +119,7 @@ static bool range_at(const struct fetch *f, size_t start, struct wire_range *out
 
 static void want_grant(struct fetch *f, uint64_t id)
 {
-	if (f->object_count < OBJECTS_MAX)
+	if (f->object_count < OBJECTS_MAX && !connection_admit_id(f->connection, id))
 		f->objects[f->object_count++] = id;
 }
 
@@ -162,7 +162,7 @@ static bool is_settled(struct fetch *f, uint64_t id)
 	struct object o;
 
 	return !object_get(f->keys, id, &raw, &o) && !o.session &&
-	       o.ctime_ns < (int64_t)keyspace_now_ns(f->keys) - SETTLED_NS;
+	       o.ctime_ns < (int64_t)keyspace_now_ns(f->connection->service->keys) - SETTLED_NS;
 }
 
 /* How many objects the client has been granted in the run of ids that begins at first. */
@@ -285,7 +285,7 @@ static void fetch_reply(struct fetch *f, const struct wire_message *request)
 		return;
 	}
 	mutex_lock(&s->mutex);
-	if (f->keys == s->keys)
+	if (f->keys == connection_keys(c))
 		allow_caching(f);
 	grant_objects(c, f->objects, f->object_count);
 	reply_queue(c, request->token, f->reply, true);
@@ -302,6 +302,28 @@ static bool may_read(const struct key *prefix, uint64_t snapshot)
 			      prefix->b[0] == KEY_UNLINKED));
 }
 
+/* A snapshot as the client may see it.  Another volume's is like a deleted one. */
+struct snapshot_keys {
+	struct keyspace *opened; /* for snapshot_keyspace_close, also after an error */
+	struct volume_view view;
+};
+
+static enum vs_err VS_MUST_USE open_snapshot(struct connection *c, uint64_t id,
+					     struct snapshot_keys *s, struct keyspace **out)
+{
+	const struct volume_view *live = &c->confinement.view;
+	enum vs_err err;
+
+	if (live->volume && volume_view_admit_snapshot(live, id))
+		return VS_ERR_STALE;
+	err = snapshot_keyspace_open(c->service->cfg.store, id, &s->opened);
+	if (!err)
+		*out = live->volume ? volume_view_init(&s->view, live->live, s->opened,
+						       live->volume, live->session)
+				    : s->opened;
+	return err;
+}
+
 void serve_fetch(struct connection *c, const struct wire_message *request)
 {
 	struct reader r = wire_reader(request);
@@ -309,7 +331,7 @@ void serve_fetch(struct connection *c, const struct wire_message *request)
 	const bool one_key = reader_u8(&r);
 	const uint16_t prefix_len = reader_le16(&r);
 	const struct bytes key = wire_rest(&r);
-	struct keyspace *view = NULL;
+	struct snapshot_keys saved = {.opened = NULL};
 	struct key prefix, first;
 	struct fetch f;
 	bool cached;
@@ -327,9 +349,7 @@ void serve_fetch(struct connection *c, const struct wire_message *request)
 	cached = !snapshot && wire_cached_prefix(key_bytes(&prefix));
 	fetch_begin(&f, c, cached ? key_id(key) : 0);
 	if (!f.err && snapshot)
-		f.err = snapshot_keyspace_open(c->service->cfg.store, snapshot, &view);
-	if (view)
-		f.keys = view;
+		f.err = open_snapshot(c, snapshot, &saved, &f.keys);
 	if (cached) {
 		prefix.len = (uint16_t)wire_cached_prefix(key_bytes(&prefix));
 		add_cached(&f, &prefix, &first, one_key);
@@ -337,7 +357,7 @@ void serve_fetch(struct connection *c, const struct wire_message *request)
 		(void)add_range(&f, &prefix, &first, one_key ? 1 : PAGE_PAIRS);
 	}
 	fetch_reply(&f, request);
-	snapshot_keyspace_close(view);
+	snapshot_keyspace_close(saved.opened);
 }
 
 /* --- barriers --- */
@@ -351,7 +371,7 @@ static void reply_with_grants(struct connection *c, const struct wire_message *r
 	f.err = f.err ? f.err : err;
 	while (r->len - r->off >= 8 && f.object_count < WIRE_WANTED_MAX)
 		want_grant(&f, reader_le64(r));
-	if (id)
+	if (id && !connection_admit_id(c, id))
 		add_with_neighbours(&f, id);
 	fetch_reply(&f, request);
 }
@@ -363,7 +383,7 @@ static bool is_covered(struct connection *c, uint64_t id)
 	struct object o;
 
 	return id && lease_covers(c->service->cfg.lease, c->party, id).object &&
-	       !object_get(c->service->keys, id, &raw, &o) && !(o.flags & OBJECT_IN_RECOVERED);
+	       !object_get(connection_keys(c), id, &raw, &o) && !(o.flags & OBJECT_IN_RECOVERED);
 }
 
 void serve_barrier(struct connection *c, const struct wire_message *request)
@@ -474,7 +494,9 @@ void serve_read(struct connection *c, const struct wire_message *request)
 	charge = store_chunk_is_evicted(c->service->cfg.store, id) ? 0 : len;
 	if (!budget_take(&c->service->budget, charge, &(struct vs_cancel){connection_is_closed, c}))
 		return;
-	err = read_blocks(c->service, id, off, len, haste_ms, &m);
+	err = connection_admit_chunk(c, id);
+	if (!err)
+		err = read_blocks(c->service, id, off, len, haste_ms, &m);
 	/* The client must hear of the change that has removed the chunk. */
 	if (err == VS_ERR_NOENT &&
 	    node_wait(c->service->cfg.node, store_last_index(c->service->cfg.store)))
@@ -499,7 +521,9 @@ void serve_chunk(struct connection *c, const struct wire_message *request)
 		request_refuse(c, "it sent a malformed question about a chunk");
 		return;
 	}
-	err = find_chunk(c->service, id, &pair, &chunk);
+	err = connection_admit_chunk(c, id);
+	if (!err)
+		err = find_chunk(c->service, id, &pair, &chunk);
 	if (err) {
 		reply_status(c, request, err);
 		return;

@@ -72,13 +72,17 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 	}
 	meta.len -= table_len;
 	txn_init(&t);
-	err = permit_txn(c->service->keys, &c->session, meta, data.len, &t);
+	err = connection_volume(c) ? confine_check_txn(&c->confinement, meta) : VS_OK;
+	if (!err)
+		err = permit_txn(c->service->keys, &c->session, meta, data.len, &t);
 	attachment_item = t.items;
 	session_txn_proposal(&t, &c->session, request->token, sequence);
 	t.data = data;
 	t.table = (const uint8_t *)meta.p + meta.len;
 	t.party = c->party;
 	t.use_reserve = use_reserve;
+	if (connection_volume(c))
+		confine_finish_txn(&c->confinement, &t);
 	if (!err)
 		err = keyspace_propose(c->service->keys, &t, &result);
 	if (err == VS_ERR_ACCES)
@@ -232,7 +236,8 @@ void serve_reserve(struct connection *c, const struct wire_message *request)
 	txn_init(&t);
 	if (r.bad || !object || request->data_len)
 		err = VS_ERR_ACCES;
-	else if (c->session.peer.read_only || meta.len > RESERVATION_LEN_MAX)
+	else if (c->session.peer.read_only || connection_volume(c) ||
+		 meta.len > RESERVATION_LEN_MAX)
 		err = VS_ERR_BUSY;
 	else
 		err = permit_txn(c->service->keys, &c->session, meta, 0, &t);

@@ -7,6 +7,10 @@
 #include "consensus/node/node_free_space.h"
 
 #include <stdlib.h>
+#include <unistd.h>
+
+#define IDS_PACE_MS 20u /* between the blocks that one member gives a volume's confined clients */
+#define QUESTION_ID_OFF 1u
 
 /* --- small requests: they fill in the reply, and return its status --- */
 
@@ -15,8 +19,27 @@ static enum vs_err serve_announce(struct connection *c, struct reader *r)
 	const uint64_t id = reader_le64(r);
 	uint64_t epoch;
 
-	return reader_done(r) ? lease_announce(c->service->cfg.lease, c->party, id, &epoch)
-			      : VS_ERR_BAD_FRAME;
+	if (!reader_done(r))
+		return VS_ERR_BAD_FRAME;
+	if (connection_admit_id(c, id))
+		return VS_ERR_ACCES;
+	return lease_announce(c->service->cfg.lease, c->party, id, &epoch);
+}
+
+/* Ids cost no quota, and all volumes take them from one counter. */
+static void await_turn_for_ids(struct connection *c)
+{
+	struct service *s = c->service;
+	uint64_t due_ms = service_now_ms(s);
+
+	mutex_lock(&s->mutex);
+	for (const struct connection *other = s->connections; other; other = other->next)
+		if (connection_volume(other) == connection_volume(c) && other->ids_due_ms > due_ms)
+			due_ms = other->ids_due_ms;
+	c->ids_due_ms = due_ms + IDS_PACE_MS;
+	mutex_unlock(&s->mutex);
+	while (!c->closed && service_now_ms(s) < due_ms)
+		usleep(IDS_PACE_MS * 1000 / 4);
 }
 
 static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writer *w)
@@ -28,8 +51,13 @@ static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writ
 
 	if (!reader_done(r))
 		return VS_ERR_BAD_FRAME;
-	err = c->session.peer.read_only ? VS_ERR_ROFS
-					: store_new_volume_block(s->cfg.store, volume, &block);
+	if (c->session.peer.read_only)
+		return VS_ERR_ROFS;
+	if (connection_volume(c) && volume != connection_volume(c))
+		return VS_ERR_ACCES;
+	if (connection_volume(c))
+		await_turn_for_ids(c);
+	err = c->closed ? VS_ERR_INTR : store_new_volume_block(s->cfg.store, volume, &block);
 	if (err)
 		return err;
 	mutex_lock(&s->mutex);
@@ -44,6 +72,22 @@ static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writ
 	return VS_OK;
 }
 
+/*
+ * A confined client may ask any mount about one of its files.  Other questions, whose id is 0 or
+ * that of a volume, make a mount work on all its files, and may go only to its fellows.
+ */
+static bool may_ask(struct connection *c, uint64_t session, struct bytes question)
+{
+	const uint64_t id = question.len >= QUESTION_ID_OFF + 8
+				    ? get_le64((const uint8_t *)question.p + QUESTION_ID_OFF)
+				    : 0;
+	struct session asked;
+
+	return !connection_volume(c) || (id % VOLUME_ID_BLOCK && !connection_admit_id(c, id)) ||
+	       (!session_get(c->service->keys, session, &asked) &&
+		asked.peer.volume == c->session.peer.volume);
+}
+
 static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writer *w)
 {
 	const uint64_t session = reader_le64(r);
@@ -52,6 +96,8 @@ static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writ
 
 	if (r->bad || question.len > WIRE_QUESTION_MAX)
 		return VS_ERR_BAD_FRAME;
+	if (!may_ask(c, session, question))
+		return VS_ERR_ACCES;
 	if (questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question, 0,
 			  &answer))
 		return VS_ERR_TIMEOUT;
@@ -79,8 +125,9 @@ static enum vs_err serve_space(struct service *s, struct reader *r, struct write
 	return err;
 }
 
-static enum vs_err serve_capacity(struct service *s, struct reader *r, struct writer *w)
+static enum vs_err serve_capacity(struct connection *c, struct reader *r, struct writer *w)
 {
+	const struct service *s = c->service;
 	const uint64_t reserved_bytes = reader_le64(r);
 	struct wire_capacity capacity;
 	enum vs_err err =
@@ -92,22 +139,25 @@ static enum vs_err serve_capacity(struct service *s, struct reader *r, struct wr
 	writer_le64(w, capacity.total_bytes);
 	writer_le64(w, capacity.avail_bytes);
 	writer_le64(w, capacity.metadata_bytes);
-	writer_le64(w, capacity.objects);
+	writer_le64(w, connection_volume(c) ? 0 : capacity.objects);
 	return VS_OK;
 }
 
-static enum vs_err serve_frees_space(struct service *s, struct reader *r, struct writer *w)
+static enum vs_err serve_frees_space(struct connection *c, struct reader *r, struct writer *w)
 {
+	const struct service *s = c->service;
 	const uint64_t id = reader_le64(r);
 
 	if (!reader_done(r))
 		return VS_ERR_BAD_FRAME;
-	writer_u8(w, !node_others_share_data(s->cfg.node) && object_frees_space(s->cfg.store, id));
+	writer_u8(w, !connection_admit_id(c, id) && !node_others_share_data(s->cfg.node) &&
+			     object_frees_space(s->cfg.store, id));
 	return VS_OK;
 }
 
-static enum vs_err serve_chunks(struct service *s, struct reader *r, struct writer *w)
+static enum vs_err serve_chunks(struct connection *c, struct reader *r, struct writer *w)
 {
+	const struct service *s = c->service;
 	struct chunk_status chunks[WIRE_CHUNKS_MAX];
 	uint32_t count = 0;
 	enum vs_err err;
@@ -115,6 +165,8 @@ static enum vs_err serve_chunks(struct service *s, struct reader *r, struct writ
 	for (; count < WIRE_CHUNKS_MAX && !r->bad && r->off < r->len; count++) {
 		chunks[count].id.index = reader_le64(r);
 		chunks[count].id.data_off = reader_le32(r);
+		if (connection_admit_chunk(c, chunks[count].id))
+			chunks[count].id = (struct chunk_id){0, 0}; /* which does not exist */
 	}
 	err = reader_done(r) ? s->cfg.space.describe(s->cfg.space.arg, chunks, count)
 			     : VS_ERR_BAD_FRAME;
@@ -151,11 +203,11 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 	case WIRE_SPACE:
 		return serve_space(c->service, &r, w);
 	case WIRE_CAPACITY:
-		return serve_capacity(c->service, &r, w);
+		return serve_capacity(c, &r, w);
 	case WIRE_FREES_SPACE:
-		return serve_frees_space(c->service, &r, w);
+		return serve_frees_space(c, &r, w);
 	case WIRE_CHUNKS:
-		return serve_chunks(c->service, &r, w);
+		return serve_chunks(c, &r, w);
 	case WIRE_RETURNING:
 		return serve_returning(c, &r, w);
 	default:
@@ -186,18 +238,29 @@ static enum vs_err count_mount(void *count, const struct replica_mount *m)
 	return VS_OK;
 }
 
-static enum vs_err put_mount(void *w, const struct replica_mount *m)
+struct mount_list {
+	struct writer *w;
+	uint64_t volume; /* unless 0, only the clients that are confined to it */
+};
+
+static enum vs_err put_mount(void *arg, const struct replica_mount *m)
 {
+	const struct mount_list *list = arg;
+	struct writer *w = list->w;
+
+	if (list->volume && m->volume != list->volume)
+		return VS_OK;
 	writer_le64(w, m->session);
+	writer_le64(w, m->volume);
 	writer_u8(w, m->is_absent);
 	writer_le16(w, (uint16_t)strlen(m->name));
 	writer_bytes(w, m->name, strlen(m->name));
-	return ((struct writer *)w)->bad ? VS_ERR_TOOBIG : VS_OK;
+	return w->bad ? VS_ERR_TOOBIG : VS_OK;
 }
 
 static void serve_mounts(struct connection *c, const struct wire_message *request)
 {
-	enum { NEWCOMERS = 64, MOUNT_LEN_MAX = 11 + REPLICA_MOUNT_NAME_MAX };
+	enum { NEWCOMERS = 64, MOUNT_LEN_MAX = 19 + REPLICA_MOUNT_NAME_MAX };
 	const struct service_config *cfg = &c->service->cfg;
 	size_t count = NEWCOMERS;
 	enum vs_err err = cfg->each_mount(cfg->arg, c->session.id, count_mount, &count);
@@ -207,7 +270,8 @@ static void serve_mounts(struct connection *c, const struct wire_message *reques
 						     : WIRE_BODY_MAX);
 
 	if (reply && !err)
-		err = cfg->each_mount(cfg->arg, c->session.id, put_mount, &reply->body);
+		err = cfg->each_mount(cfg->arg, c->session.id, put_mount,
+				      &(struct mount_list){&reply->body, connection_volume(c)});
 	if (reply && !err) {
 		reply_send(c, request, reply);
 	} else {
@@ -254,7 +318,17 @@ static uint32_t question_token(struct connection *c, uint32_t from, uint64_t cal
 		n = c->asker_count++ % ASKERS;
 	c->asker[n].id = from;
 	c->asker[n].call = call;
-	return (uint32_t)call * ASKERS + n;
+	return c->question_tokens[c->question_count++ % QUESTIONS_KEPT] =
+		       (uint32_t)call * ASKERS + n;
+}
+
+/* With another token, a confined client could answer any call of that member. */
+static bool may_answer(const struct connection *c, uint32_t token)
+{
+	for (uint32_t n = 0; n < QUESTIONS_KEPT && n < c->question_count; n++)
+		if (c->question_tokens[n] == token)
+			return true;
+	return !connection_volume(c);
 }
 
 /* The call with those bits that is nearest to the asker's latest. */
@@ -300,7 +374,7 @@ static void pass_answer_on(struct connection *c, const struct wire_message *m)
 	uint64_t call;
 
 	mutex_lock(&s->mutex);
-	from = c->asker[n].id;
+	from = may_answer(c, m->token) ? c->asker[n].id : 0;
 	call = call_of(m->token, c->asker[n].call);
 	mutex_unlock(&s->mutex);
 	if (from)
@@ -319,7 +393,8 @@ static void take_activity(struct connection *c, const struct wire_message *m)
 	mutex_unlock(&s->mutex);
 	if (is_valid && s->cfg.activity) {
 		const struct activity_sender sender = {.client = *peer->name ? peer->name
-									     : peer->address};
+									     : peer->address,
+						       .volume = connection_volume(c)};
 
 		is_valid = activity_add_report(s->cfg.activity, s->keys, &sender,
 					       bytes_of(m->body.p, m->body.len));

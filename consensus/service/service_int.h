@@ -18,6 +18,7 @@
 #ifndef VS_CONSENSUS_SERVICE_INT_H
 #define VS_CONSENSUS_SERVICE_INT_H
 
+#include "consensus/service/confine.h"
 #include "consensus/service/history.h"
 #include "consensus/service/kv_guard.h"
 #include "consensus/service/service.h"
@@ -34,6 +35,7 @@
 #define MALFORMED "it sent a malformed request"
 #define ASKERS 16u /* a power of two */
 _Static_assert(ASKERS >= MEMBERS_MAX, "each member can ask a client");
+#define QUESTIONS_KEPT 64u /* the latest ones that a confined client may answer */
 #define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
 
 enum watch_flags {
@@ -88,7 +90,8 @@ struct connection {
 	struct service *service;
 	struct wire *wire;
 	uint64_t party;
-	struct session session; /* constant once it is attached */
+	struct session session;         /* constant once it is attached */
+	struct confinement confinement; /* its view is constant too */
 	uint64_t era;
 	uint64_t session_id, generation; /* that it has, or is attaching */
 	bool attached;
@@ -122,6 +125,8 @@ struct connection {
 		uint64_t call;
 	} asker[ASKERS];
 	uint32_t asker_count;
+	uint32_t question_tokens[QUESTIONS_KEPT], question_count;
+	uint64_t ids_due_ms; /* the next block of a confined client's volume waits until then */
 };
 
 struct service {
@@ -178,6 +183,29 @@ static inline void connection_close(struct connection *c)
 static inline bool connection_is_closed(void *connection)
 {
 	return ((struct connection *)connection)->closed;
+}
+
+/* The volume that its client is confined to; 0: none. */
+static inline uint64_t connection_volume(const struct connection *c)
+{
+	return c->confinement.view.volume;
+}
+
+/* The present state, as far as its client may see it. */
+static inline struct keyspace *connection_keys(struct connection *c)
+{
+	return connection_volume(c) ? &c->confinement.view.keyspace : c->service->keys;
+}
+
+/* Whether its client may use that id or chunk.  VS_ERR_NOENT: no.  The errors of a read. */
+static inline enum vs_err connection_admit_id(const struct connection *c, uint64_t id)
+{
+	return connection_volume(c) ? volume_view_admit_id(&c->confinement.view, id) : VS_OK;
+}
+
+static inline enum vs_err connection_admit_chunk(const struct connection *c, struct chunk_id chunk)
+{
+	return connection_volume(c) ? volume_view_admit_chunk(&c->confinement.view, chunk) : VS_OK;
 }
 
 /* --- watch.c; all need the mutex --- */

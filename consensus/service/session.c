@@ -11,7 +11,7 @@
 #define ABSENT_KEY "S" SESSION_KEYS "-absent/"
 #define FORMER_KEY "S" SESSION_KEYS "-former/"
 #define HISTORY_KEY "S" SESSION_KEYS "-history"
-#define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
+#define RECORD_MAX (43u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
 #define SLOT_LEN 16u
 #define SLOTS_AT_ONCE 8u /* deleted by one transaction */
 #define BEQUEST_CHANGES 256u
@@ -66,6 +66,8 @@ static struct bytes encode(const struct session *s, uint8_t out[RECORD_MAX])
 	write_text(&w, s->peer.name);
 	write_text(&w, s->peer.address);
 	write_text(&w, s->label);
+	if (s->peer.volume)
+		writer_le64(&w, s->peer.volume);
 	return bytes_of(out, w.len);
 }
 
@@ -85,6 +87,7 @@ static enum vs_err VS_MUST_USE decode(uint64_t id, struct bytes value, struct se
 	read_text(&r, out->peer.name, sizeof out->peer.name);
 	read_text(&r, out->peer.address, sizeof out->peer.address);
 	read_text(&r, out->label, sizeof out->label);
+	out->peer.volume = reader_done(&r) ? 0 : reader_le64(&r);
 	return reader_done(&r) ? VS_OK : VS_ERR_CORRUPT_VALUE;
 }
 
@@ -712,7 +715,8 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 		err = session_bequeath(ks, s->id);
 	if (begins && !err)
 		err = session_sweep(ks, s->id);
-	else if (!err && strcmp(old.peer.name, s->peer.name) != 0)
+	else if (!err &&
+		 (strcmp(old.peer.name, s->peer.name) != 0 || old.peer.volume != s->peer.volume))
 		err = VS_ERR_ACCES;
 	else if (!err && old.generation >= s->generation)
 		err = VS_ERR_STALE;

@@ -4,7 +4,7 @@
  *
  *   'S' "client/" id64         the record: u32 member, u64 generation, u64 began, u64 since_ns,
  *                              u8 read-only, 32 bytes certificate, then name, address and label,
- *                              each as u16 length and text
+ *                              each as u16 length and text; for a confined client, u64 volume_tag
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     u64; reservations are conditional on it
  *   'S' "client-protocol/" id64  u32, the version that its client speaks; missing: 2

@@ -122,13 +122,29 @@ static bool is_cached_change(const struct txn_item *it)
 	return !txn_is_condition(it->kind) && wire_cached_prefix(it->key);
 }
 
-/* Include the connections that have a flag for the id.  With `once`, all but the origin lose it. */
-static void concern(struct report *r, uint64_t id, uint8_t flag, bool once)
+/* Whether its client may hear of the key.  If that is unknown, it has to begin anew. */
+static bool may_hear(struct connection *c, struct bytes key)
 {
+	const enum vs_err err =
+		connection_volume(c) ? volume_view_admit_key(&c->confinement.view, key) : VS_OK;
+
+	if (err && err != VS_ERR_NOENT)
+		connection_close(c);
+	return !err;
+}
+
+/*
+ * Include the connections that have a flag for the key's id.  With `once`, all but the origin lose
+ * it.
+ */
+static void concern(struct report *r, struct bytes key, uint8_t flag, bool once)
+{
+	const uint64_t id = key_id(key);
+
 	for (struct watch *w = NULL; (w = watch_next(r->service, w, id));) {
 		struct connection *c = w->connection;
 
-		if (!(w->flags[id % WATCH_IDS] & flag))
+		if (!(w->flags[id % WATCH_IDS] & flag) || !may_hear(c, key))
 			continue;
 		if (once && c->session_id != r->origin)
 			w->flags[id % WATCH_IDS] &= (uint8_t)~flag;
@@ -140,32 +156,43 @@ static void concern(struct report *r, uint64_t id, uint8_t flag, bool once)
 	}
 }
 
+static void concern_object(struct report *r, uint64_t id, uint8_t flag, bool once)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, id);
+	concern(r, key_bytes(&k), flag, once);
+}
+
 /* What replica_set_observer promises. */
 static void concern_observers(void *arg, const struct txn_effect *e)
 {
 	struct object_entry entry;
 
 	if (e->kind == TXN_RECORD_WRITTEN)
-		concern(arg, e->object, WATCH_RECORD, true);
+		concern_object(arg, e->object, WATCH_RECORD, true);
 	else if (e->kind == TXN_OBJECT_HELD)
-		concern(arg, e->file, WATCH_SEEN, false);
+		concern_object(arg, e->file, WATCH_SEEN, false);
 	else if (e->kind == TXN_ACL_CHANGED)
-		concern(arg, e->object, WATCH_SEEN, false);
+		concern_object(arg, e->object, WATCH_SEEN, false);
 	else if (e->kind == TXN_NAME_ADDED && !object_entry_decode(e->value, &entry) &&
 		 S_ISDIR((uint32_t)entry.type << 12))
-		concern(arg, entry.object, WATCH_SEEN, false);
+		concern_object(arg, entry.object, WATCH_SEEN, false);
 }
 
-/* Close the connections whose attachment the transaction ends. */
+/* Close the connections whose attachment or volume the transaction ends. */
 static void follow_sessions(struct report *r, struct txn_reader items)
 {
 	struct txn_item it;
 
 	while (!txn_reader_next(&items, &it)) {
 		uint64_t generation = 0, id = session_of_record(&it, &generation);
+		const bool may_end = id || (it.key.len && *(const uint8_t *)it.key.p == KEY_VOLUME);
 
-		for (struct connection *c = id ? r->service->connections : NULL; c; c = c->next)
-			if (c->session_id == id && c->generation < generation)
+		for (struct connection *c = may_end ? r->service->connections : NULL; c;
+		     c = c->next)
+			if (id ? c->session_id == id && c->generation < generation
+			       : confine_is_ended_by(&c->confinement, &it))
 				connection_close(c);
 	}
 }
@@ -187,6 +214,21 @@ static void send_change(struct connection *c, bool own, uint64_t index, const st
 		wire_flush_soon(c->wire);
 }
 
+static void send_confined_change(struct connection *c, bool own, uint64_t index,
+				 struct txn_reader items)
+{
+	struct txn_item it;
+	struct txn changes;
+
+	txn_init(&changes);
+	while (!txn_reader_next(&items, &it))
+		if (is_cached_change(&it) && may_hear(c, it.key))
+			txn_append_item(&changes, &it);
+	if (!c->closed)
+		send_change(c, own, index, &changes);
+	txn_fini(&changes);
+}
+
 void watch_report(struct service *s, uint64_t index, struct bytes meta)
 {
 	struct report r = {.service = s, .origin = session_of_txn(meta)};
@@ -202,7 +244,7 @@ void watch_report(struct service *s, uint64_t index, struct bytes meta)
 		if (!is_cached_change(&it))
 			continue;
 		s->table->changed[key_id(it.key) % CHANGE_SLOTS] = s->table->changes;
-		concern(&r, key_id(it.key), WATCH_CACHED, true);
+		concern(&r, it.key, WATCH_CACHED, true);
 	}
 	txn_decode_effects(meta, concern_observers, &r);
 	txn_init(&changes);
@@ -211,7 +253,9 @@ void watch_report(struct service *s, uint64_t index, struct bytes meta)
 			txn_append_item(&changes, &it);
 	for (struct connection *c = r.concerned; c; c = c->next_concerned) {
 		c->is_concerned = false;
-		if (!c->closed)
+		if (connection_volume(c))
+			send_confined_change(c, c->session_id == r.origin, index, all);
+		else if (!c->closed)
 			send_change(c, c->session_id == r.origin, index, &changes);
 	}
 	txn_fini(&changes);
@@ -230,7 +274,7 @@ static void report_refusal(void *arg, const struct txn_effect *e)
 		struct wire_message *m;
 
 		if (!(*flags & WATCH_SEEN) || c->session_id == r->origin ||
-		    now >= c->lease_until_ms)
+		    now >= c->lease_until_ms || connection_admit_id(c, e->object))
 			continue;
 		*flags |= WATCH_RECORD;
 		m = wire_message_new(WIRE_REFUSED, 8);

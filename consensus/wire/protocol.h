@@ -30,9 +30,9 @@
 enum wire_kind {
 	/*
 	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 era,
-	 * position, label (session.h) -> u64 history, u64 began, u32 losses (not in
-	 * WIRE_VERSION_OLDEST), WIRE_TOKENS x {u64 sequence, u64 index}, status.  After
-	 * VS_ERR_NEWER_FORMAT it may be repeated in an older version.
+	 * position, label (session.h) -> u64 history, u64 began, u32 losses and u64 the volume
+	 * that it is confined to (neither in WIRE_VERSION_OLDEST), WIRE_TOKENS x {u64 sequence,
+	 * u64 index}, status.  After VS_ERR_NEWER_FORMAT it may be repeated in an older version.
 	 */
 	WIRE_ATTACH = 1,
 	WIRE_DETACH, /* ends the session and the connection; its token is ignored */
@@ -54,7 +54,7 @@ enum wire_kind {
 	/* u64 volume unless it is 0 -> u64 first, u32 count, the same; they have no keys, and are
 	   granted */
 	WIRE_IDS,
-	WIRE_ASK,       /* u64 session, question -> u8 answer */
+	WIRE_ASK,       /* u64 session, question: u8 kind, u64 id, more -> u8 answer */
 	WIRE_SPACE,     /* u8 enum wire_space_action -> space */
 	WIRE_CAPACITY,  /* u64 reserved bytes -> the four numbers of struct wire_capacity */
 	WIRE_NAMESAKES, /* -> u64 ids of the other sessions with this name, address and label */
@@ -64,7 +64,7 @@ enum wire_kind {
 	/* A client sends these only if its member's status has WIRE_IS_UPGRADED. */
 	WIRE_CHUNKS, /* {u64 index, u32 data_off} -> {u32 length, u32 references, u8 chunk_flags} */
 	WIRE_RETURNING, /* -> u64 replica_returning_bytes */
-	WIRE_MOUNTS, /* -> {u64 session, u8 is_absent, u16 length, name} of struct replica_mount */
+	WIRE_MOUNTS,    /* -> {u64 session, u64 volume, u8 is_absent, u16 length, name} */
 	WIRE_REQUESTS_END,
 
 	/* From the client, without a reply. */

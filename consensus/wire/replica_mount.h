@@ -13,6 +13,7 @@
 
 struct replica_mount {
 	uint64_t session;
+	uint64_t volume;                   /* that it is confined to, or 0 */
 	bool is_absent;                    /* its session is suspended (object_absence.h) */
 	char name[REPLICA_MOUNT_NAME_MAX]; /* for an operator; escape it for display */
 };

@@ -14,7 +14,7 @@ static uint64_t add_key(struct fs *fs, size_t n, uint64_t file)
 {
 	struct update u;
 	uint64_t id = 0;
-	enum vs_err err = keyspace_new_ids(fs->keys, 1, &id);
+	enum vs_err err = keyspace_new_volume_ids(fs->keys, replica_volume(fs->replica), 1, &id);
 
 	ids[n] = id | TAKEN; /* before the sweep can find it */
 	update_begin(&u, fs, NULL, NULL);

@@ -21,7 +21,7 @@ static enum vs_err VS_MUST_USE look_up(struct fs *fs, uint64_t dir, struct bytes
 
 enum vs_err subdir_resolve(struct fs *fs, const char *path, uint64_t *id)
 {
-	struct vfs_attr a = {.id = OBJECT_ROOT};
+	struct vfs_attr a = {.id = object_top_of(replica_volume(fs->replica))};
 	enum vs_err err = *path ? cache_fresh(fs, 0, 0, NULL) : VS_OK;
 
 	for (path += strspn(path, "/"); *path && !err; path += strspn(path, "/")) {

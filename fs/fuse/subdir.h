@@ -9,7 +9,8 @@
 #include "fs/fs.h"
 
 /*
- * Follow path from the root of the file system, without permission checks.  It may lead into
+ * Follow path from the root of the file system, or from the volume of a confined client, without
+ * permission checks.  It may lead into
  * /.snapshots or /.recovered.  VS_ERR_NOENT, VS_ERR_NOTDIR (also for a symbolic link),
  * VS_ERR_NAMETOOLONG, and the errors of a read barrier.
  */

@@ -7,9 +7,10 @@
 #include "fs/record/record_int.h"
 #include "fs/record/space.h"
 
-#define EXPIRE_MAX 256u /* objects deleted by one call */
-#define LOOK_AHEAD 64u  /* objects of an entry that show whether deleting it frees space */
-#define DEPTH_MAX 64u   /* of the directories whose space is counted */
+#define EXPIRE_MAX 256u      /* objects deleted by one call */
+#define LOOK_AHEAD 64u       /* objects of an entry that show whether deleting it frees space */
+#define DEPTH_MAX 64u        /* of the directories whose space is counted */
+#define COUNT_MAX (1u << 22) /* entries whose space is counted; a directory may have two names */
 #define NS INT64_C(1000000000)
 #define IN_USE_S 60 /* when space is short, a file that was written so recently stays */
 
@@ -27,9 +28,10 @@ struct pass {
 	bool for_space;
 	bool for_quota;      /* with for_space: what a snapshot keeps is gained, too */
 	uint32_t lifetime_s; /* unless for_space */
-	struct key from;     /* the entries before it stay */
-	struct victim top;   /* the entry of /.recovered that is being deleted */
-	struct victim last;  /* what was deleted last; at first its dir is `root` */
+	uint32_t counted;
+	struct key from;    /* the entries before it stay */
+	struct victim top;  /* the entry of /.recovered that is being deleted */
+	struct victim last; /* what was deleted last; at first its dir is `root` */
 };
 
 static struct bytes name_of(const struct victim *v)
@@ -124,9 +126,12 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, boo
 /* Where to go on after v was deleted; starting at the top each time is quadratic in the depth. */
 static uint64_t next_dir(struct fs *fs, uint64_t root, struct victim *v)
 {
-	/* A directory that is not sealed yet can be moved out. */
+	uint64_t volume;
+
+	/* A directory that is not sealed yet can be moved out, and a confined client's can lie. */
 	if (v->dir == root || object_get(fs->keys, v->dir, &v->raw, &v->o) ||
-	    !(v->o.flags & OBJECT_IN_RECOVERED))
+	    !(v->o.flags & OBJECT_IN_RECOVERED) || volume_of(fs->keys, v->o.parent, &volume) ||
+	    volume + OBJECT_RECOVERED_ROOT != root)
 		return root;
 	return v->o.entries ? v->dir : v->o.parent;
 }
@@ -154,8 +159,13 @@ static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 	const uint64_t dir = next_dir(fs, p->root, v);
 	enum vs_err err = dir == p->root ? find_top(fs, p) : first_entry(fs, dir, NULL, v);
 
-	while (!err && S_ISDIR(v->o.mode) && v->o.entries)
+	/* Brent's test finds a cycle, which a confined client can make. */
+	for (uint64_t depth = 1, passed = 0; !err && S_ISDIR(v->o.mode) && v->o.entries; depth++) {
+		if (v->e.object == passed)
+			return VS_ERR_LOOP;
+		passed = depth & (depth - 1) ? passed : v->e.object;
 		err = first_entry(fs, v->e.object, NULL, v);
+	}
 	return err;
 }
 
@@ -215,7 +225,7 @@ static bool count_gain(struct fs *fs, struct pass *p, uint32_t depth, int64_t *m
 	const uint64_t id = p->last.e.object;
 	struct key from = {.len = 0};
 
-	if (depth > DEPTH_MAX || must_stay(fs, p))
+	if (depth > DEPTH_MAX || ++p->counted > COUNT_MAX || must_stay(fs, p))
 		return false;
 	if (!S_ISDIR(p->last.o.mode)) {
 		*missing -= (int64_t)p->last.o.alloc_bytes;
@@ -244,6 +254,7 @@ static enum vs_err run_in(struct job *j, uint64_t volume)
 {
 	j->pass.root = j->pass.last.dir = volume + OBJECT_RECOVERED_ROOT;
 	j->pass.from.len = 0;
+	j->pass.counted = 0;
 	j->is_done = j->run(j);
 	return j->is_done ? VS_ERR_END : VS_OK;
 }

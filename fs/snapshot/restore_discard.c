@@ -54,8 +54,11 @@ struct ancestors {
 	size_t count, cap;
 };
 
+/* VS_ERR_BUSY: the way down is a cycle, which a confined client has made. */
 static enum vs_err push(struct ancestors *a, uint64_t id)
 {
+	if (a->count && a->id[a->count / 2] == id)
+		return VS_ERR_BUSY;
 	if (a->count == a->cap) {
 		uint64_t *more = realloc(a->id, (2 * a->cap + 16) * sizeof *more);
 
@@ -111,7 +114,8 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 		err = object_get(fs->keys, top, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	if (o.rdev)
+	/* A confined client can change this record. */
+	if (o.rdev && !dir_check_same_volume(fs, top, o.rdev))
 		err = vfs_restore_seal(fs, o.rdev, progress);
 	if (!err)
 		err = remove_entries(fs, top, &above, progress);

@@ -109,9 +109,11 @@ static void the_certificate_gives_name_and_rights(void **state)
 	static const struct {
 		const char *file, *name;
 		bool read_only;
+		uint64_t volume;
 	} rows[] = {
-		{"laptop", "laptop", false}, {"kiosk", "kiosk", true}, {"future", "host", true},
-		{"two", "node-2", false},    {NULL, "", false},
+		{"laptop", "laptop", false, 0}, {"kiosk", "kiosk", true, 0},
+		{"future", "host", true, 0},    {"two", "node-2", false, 0},
+		{NULL, "", false, 0},           {"confined", "web", false, 65536},
 	};
 
 	(void)state;
@@ -124,6 +126,7 @@ static void the_certificate_gives_name_and_rights(void **state)
 		assert_string_equal(a.client.name, rows[i].name);
 		assert_string_equal(a.client.address, "127.0.0.1");
 		assert_int_equal(a.client.read_only, rows[i].read_only);
+		assert_int_equal(a.client.volume, rows[i].volume);
 		for (size_t k = 0; k < CHANNEL_CERTIFICATE_LEN; k++)
 			snprintf(hex + 2 * k, 3, "%02x", a.client.certificate[k]);
 		if (rows[i].file)
@@ -155,7 +158,6 @@ static void each_refusal_names_its_cause(void **state)
 		{"posing", "laptop", 0, VS_ERR_ACCES, "a client's certificate", ""},
 		{"one", "admin", 0, VS_ERR_CONFIG, "does not allow mounting", "client ann"},
 		{"one", "provisioner", 0, VS_ERR_CONFIG, "does not allow mounting", "client csi"},
-		{"one", "confined", 0, VS_ERR_CONFIG, "does not allow mounting", "client web"},
 		{"one", "lax", 0, VS_ERR_CONFIG, "does not allow mounting", "client web"},
 		{"one", "no-volume", 0, VS_ERR_ACCES, "TLS handshake", "unhandled critical"},
 		{"one", "new-role", 0, VS_ERR_ACCES, "TLS handshake", "unhandled critical"},
