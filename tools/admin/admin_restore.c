@@ -15,6 +15,7 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/config/config.h"
+#include "tools/control/wire/json.h"
 #include "tools/s3/client/backup_place.h"
 #include "tools/s3/client/s3.h"
 #include "tools/s3/server/credential.h"
@@ -250,7 +251,7 @@ static enum admin_exit failed(const struct restore *r, enum vs_err err)
 	}
 }
 
-static enum admin_exit report(const struct restore *r)
+static void print_text(const struct restore *r)
 {
 	const struct tier_restore_result *result = &r->result;
 	char size[HUMAN_MAX];
@@ -272,6 +273,32 @@ static enum admin_exit report(const struct restore *r)
 		puts("file data was not downloaded; 'veristore-admin fsck' verifies it\n"
 		     "once the original is gone for good, mount it and run 'veristore-admin tier "
 		     "take-over';\nuntil then it deletes no packs and makes no metadata backups");
+}
+
+static void print_json(const struct restore *r)
+{
+	const struct tier_restore_result *result = &r->result;
+
+	json_line(stdout, json_pack("{s:I, s:I, s:I, s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "index",
+				    (json_int_t)result->head.index, "objects",
+				    (json_int_t)result->head.counters.objects, "data_bytes",
+				    (json_int_t)result->head.counters.live_bytes, "tier",
+				    json_of_text(r->tier.address.url), "has_s3_keys",
+				    !r->lacks_s3_keys, "schedule_turned_off", r->had_schedule,
+				    "lost", (json_int_t)result->lost, "missing_packs",
+				    (json_int_t)result->missing_packs, "altered_packs",
+				    (json_int_t)result->altered_packs, "unreadable_packs",
+				    (json_int_t)result->unreadable_packs));
+}
+
+static enum admin_exit report(const struct restore *r)
+{
+	const struct tier_restore_result *result = &r->result;
+
+	if (r->client->json)
+		print_json(r);
+	else
+		print_text(r);
 	if (result->missing_packs)
 		admin_say("%" PRIu64 " packs are missing from the bucket; reading their data "
 			  "fails; veristore-admin scrub names the files",
@@ -330,10 +357,19 @@ static enum admin_exit list(struct restore *r)
 	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
 	enum vs_err err = VS_OK;
 
-	printf("%-26s %s\n", "ID", "TIME");
+	if (!r->client->json)
+		printf("%-26s %s\n", "ID", "TIME");
 	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
 		if (err != VS_ERR_TIER_DOWN && err != VS_ERR_INTR)
 			err = tier_restore_check(r->bucket, b, &(struct vs_progress){goes_on, r});
+		if (r->client->json) {
+			json_line(stdout, json_pack("{s:s, s:I, s:b, s:b}", "id",
+						    backup_id_text(&b->id, id), "time_s",
+						    (json_int_t)b->id.time_s, "checked",
+						    !err || err == VS_ERR_BAD_SNAPSHOT, "damaged",
+						    err == VS_ERR_BAD_SNAPSHOT));
+			continue;
+		}
 		printf("%-26s %s", backup_id_text(&b->id, id), human_time(b->id.time_s, time));
 		if (err == VS_ERR_BAD_SNAPSHOT)
 			printf("  damaged");
@@ -352,7 +388,8 @@ static enum admin_exit choose(struct restore *r, const struct listed_backup *b)
 
 	backup_id_text(&b->id, id);
 	if (!err)
-		printf("restoring backup %s of %s\n", id, human_time(b->id.time_s, time));
+		fprintf(r->client->json ? stderr : stdout, "restoring backup %s of %s\n", id,
+			human_time(b->id.time_s, time));
 	else if (err == VS_ERR_NO_KEY)
 		admin_say("backup %s is encrypted, %s; name the right file with -o tier-key=", id,
 			  r->tier.keys ? "and its key is not in the key file"

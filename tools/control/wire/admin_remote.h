@@ -3,8 +3,9 @@
  *
  * The source is veristore://HOST:PORT[,HOST:PORT...], also with '+' between the addresses as in a
  * mount's source.  Without addresses, those of the identity file are used.  The members are tried
- * in turn, beginning with the one that last answered.  Each request has a connection of its own,
- * which uses the identity file as it is then.  A request is repeated only if it has not begun.
+ * in turn, beginning with the one that last answered.  Each request has a connection of its own.
+ * A renewed identity file is loaded as by tls_poll.  A request is repeated only if it has not
+ * begun.
  *
  * Thread rule: thread-safe, but for new and free.  A link belongs to one thread.
  */
