@@ -29,7 +29,7 @@
 #include "consensus/wire/protocol.h"
 #include "consensus/wire/replica_mount.h"
 
-#define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
+#define SERVICE_CLIENTS_MAX 8192u /* connections to one member */
 
 struct activity;
 struct history_mark;

@@ -33,9 +33,8 @@
 
 #define SESSION_KEYS "client"  /* the system keys above begin with this */
 #define SESSION_LABEL_MAX 256u /* bytes with the NUL */
-#define SESSIONS_PER_KEY                                                        \
-	256u /* so that one certificate cannot take all connections of a member \
-	      */
+/* The nodes of Kubernetes share a key, but no key can take all connections of a member. */
+#define SESSIONS_PER_KEY 2048u
 
 /* The texts come from the client or its certificate: escape them for display. */
 struct session {
