@@ -97,9 +97,9 @@ uint8_t *activity_table_encode(const struct activity_table *t, size_t *len)
 			meter_counts_encode(&w, &row->counts);
 		}
 	}
-	for (uint16_t i = 0; i < METER_CELLS; i++) {
+	for (uint32_t i = 0; i < METER_CELLS; i++) {
 		if (t->latency.cell[i]) {
-			writer_le16(&w, i);
+			writer_le16(&w, (uint16_t)i);
 			writer_le64(&w, t->latency.cell[i]);
 		}
 	}

@@ -33,22 +33,13 @@ void inventory_add(void *inventory, const char *name, uint64_t len)
 	if (manifest_part_name_parse(v->tier, name, &nonce)) {
 		v->part = grow(v, v->part, v->part_count, &v->part_cap, sizeof *v->part);
 		if (!v->failed)
-			v->part[v->part_count++] = (struct listed_part){nonce, len, false, false};
+			v->part[v->part_count++] = (struct listed_part){nonce, len, false};
 	} else if (manifest_name_parse(name, &id) && (!v->tier || id.tier == v->tier) && len &&
 		   len <= MANIFEST_BYTES_MAX) {
 		v->backup = grow(v, v->backup, v->backup_count, &v->backup_cap, sizeof *v->backup);
 		if (!v->failed)
 			v->backup[v->backup_count++] = (struct listed_backup){id, (uint32_t)len};
 	}
-}
-
-void inventory_note_written(void *inventory, const char *name)
-{
-	struct inventory *v = inventory;
-	uint64_t nonce;
-
-	if (!v->failed && manifest_part_name_parse(v->tier, name, &nonce))
-		v->part[v->part_count - 1].written = true;
 }
 
 static int compare(uint64_t a, uint64_t b)

@@ -15,8 +15,7 @@ struct listed_backup {
 
 struct listed_part {
 	uint64_t nonce, object_len;
-	bool used;    /* for the caller */
-	bool written; /* see objstore_listing */
+	bool used; /* for the caller */
 };
 
 /* Zero all but the tier before use. */
@@ -31,8 +30,6 @@ struct inventory {
 void inventory_fini(struct inventory *v);
 /* Add an object, unless it is none of the tier's backups. */
 void inventory_add(void *inventory, const char *name, uint64_t len);
-/* The `written` of a listing whose `each` is inventory_add. */
-void inventory_note_written(void *inventory, const char *name);
 /* Call after the last object.  Sorts the backups by tier and number.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE inventory_finish(struct inventory *v);
 /* By nonce; NULL if it was not listed. */

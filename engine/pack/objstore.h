@@ -35,14 +35,6 @@ struct objstore_listing {
 	char token[OBJSTORE_TOKEN_MAX]; /* empty before the first page and after the last */
 	void (*each)(void *arg, const char *name, uint64_t len);
 	void *arg;
-	/*
-	 * Called after `each` for an object that is dated since_s or later, unless it is known to
-	 * be as this client uploaded it.  May be NULL.  Times are the server's, in Unix seconds.
-	 */
-	void (*written)(void *arg, const char *name);
-	uint64_t since_s;
-	uint64_t now_s; /* out: when the page was made; 0: the server does not tell */
-	bool recent;    /* out: set by any object that is dated since_s or later */
 };
 
 struct objstore {

@@ -40,7 +40,7 @@
  *                           u32 node, offset, length and chunks (struct tier_fault)
  *   'Y' 'R' pack id         u8 version 1: the bucket has refused to delete that garbage pack
  *   'Y' 'T' 0               u64 epoch from which on every pack has a trailer
- *   'Y' 'T' 1               u64 time of the bucket's server: objects with older dates were checked
+ *   'Y' 'T' 1               u64 that only release 0.4.0 uses
  *   'Y' 'U' index64         u64 offset of the last chunk of that log entry whose upload is deferred
  *   'Y' 'W'                 u8 version 1, u64 request, and for each pack that is recalled the id of
  *                           its first chunk and that after its last, as {u64 index, u32 off}

@@ -11,8 +11,7 @@
 #define QUIET_AFTER_MS 2000u /* without a change of the state */
 #define QUIET_POLL_MS 250u
 #define ATTACH_WAIT_MS 3000u
-#define SURVEY_WAIT_MS 5000u
-#define SURVEY_GRACE_PERIODS 8u
+#define PROOF_WAIT_MS 5000u
 #define PROBE_FAILING_MS 1000u
 #define PROBES_PER_RETENTION 16u
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -316,42 +315,25 @@ static void *backup_main(void *t)
 	return NULL;
 }
 
-/* A read-only node repeats its survey, because it has no collector that lists the bucket. */
-static bool is_survey_due(struct tier *t)
+/* Anything may have happened to the bucket before a start, so health waits for the listing. */
+static enum vs_err list_and_watch(struct tier *t, bool *more)
 {
-	if (t->surveyed && !t->read_only) {
-		bucket_forget_checks(t, BUCKET_CHECK_SURVEY, BUCKET_CHECK_SURVEY);
-		return false;
+	enum vs_err err = VS_OK, watched;
+
+	if (!t->listed && t->probed && !bucket_is_down(t) &&
+	    store_mono_ns(t->store) >= t->watch.listing_ns) {
+		err = bucket_note_check(t, BUCKET_CHECK_LISTING, tier_scrub_listing(t),
+					&t->watch.listing_ns);
+		t->listed = !err;
 	}
-	return t->probed && !bucket_is_down(t) && store_mono_ns(t->store) >= t->watch.survey_ns;
-}
-
-static enum vs_err survey(struct tier *t)
-{
-	const enum vs_err err = tier_survey(t);
-
-	if (!err || t->surveyed)
-		t->watch.survey_ns = store_mono_ns(t->store) +
-				     SURVEY_GRACE_PERIODS * tier_grace_s(t) * TIER_NS_PER_S;
-	return bucket_note_check(t, BUCKET_CHECK_SURVEY, err, &t->watch.survey_ns);
-}
-
-static enum vs_err survey_and_watch(struct tier *t, bool *more)
-{
-	const bool is_due = is_survey_due(t);
-	const enum vs_err err = is_due ? survey(t) : VS_OK;
-	enum vs_err watched;
-
-	if (is_due && !err)
-		t->surveyed = true;
 	watched = tier_step_watch(t, more);
-	t->watched = t->surveyed;
+	t->watched = t->listed;
 	return watched ? watched : err;
 }
 
 static void *watch_main(void *t)
 {
-	run(t, survey_and_watch);
+	run(t, list_and_watch);
 	(void)!tier_faults_store(t); /* the next start would not know of them */
 	return NULL;
 }
@@ -604,7 +586,7 @@ static bool needs_proof(struct tier *t)
 
 bool tier_is_unproven(struct tier *t)
 {
-	return !t->surveyed && needs_proof(t);
+	return !t->listed && needs_proof(t);
 }
 
 void tier_await_proof(struct tier *t)
@@ -615,7 +597,7 @@ void tier_await_proof(struct tier *t)
 		return;
 	atomic_compare_exchange_strong(&t->unproven_ms, &none, tier_now_ms());
 	while (!t->watched && !bucket_is_down(t) &&
-	       tier_now_ms() < t->unproven_ms + SURVEY_WAIT_MS && tier_sleep(t, 1))
+	       tier_now_ms() < t->unproven_ms + PROOF_WAIT_MS && tier_sleep(t, 1))
 		;
 }
 

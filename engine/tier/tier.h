@@ -100,7 +100,7 @@ enum vs_err VS_MUST_USE tier_step_bucket(struct tier *t, bool *more);
 enum vs_err VS_MUST_USE tier_step_cache(struct tier *t, bool *more);
 /* Write a whole metadata backup, or delete the expired ones, if that is due. */
 enum vs_err VS_MUST_USE tier_step_backup(struct tier *t, bool *more);
-/* Read from a few packs, and from those that have failed, if that is due. */
+/* Scrub the next few objects, and attend to those that have failed, if that is due. */
 enum vs_err VS_MUST_USE tier_step_watch(struct tier *t, bool *more);
 
 struct tier_backup_status {

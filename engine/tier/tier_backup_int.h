@@ -21,8 +21,6 @@ enum backup_request {
 	REQUEST_LACKING,   /* this one omits file data, so replace it once another would not */
 };
 
-#define TIER_CHECKED_ID 1u /* of the TIER_TRAILERS record for tier_checked_until_s */
-
 /* --- tier_catalog.c --- */
 
 /* All zero if there is none.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
@@ -69,8 +67,6 @@ bool tier_backup_lacks_data(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
-/* The time of the server from which on a date may mean that an object was written again. */
-uint64_t tier_checked_until_s(struct tier *t);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
 /* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
@@ -94,12 +90,12 @@ enum vs_err VS_MUST_USE tier_backups_review_grants(struct tier *t);
 /* Whether the newest backup is still to be replaced after that, or after tier_outdate_backups. */
 bool tier_backup_is_outdated(struct tier *t);
 
-/* --- tier_audit.c --- */
+/* --- tier_backup_verify.c --- */
 
 /*
  * Mark the backups in *c that cannot be restored; the caller reports that.  With read_back their
- * parts are downloaded, else only those that were written again.  *superseded: a restore would
- * choose another backup.
+ * parts are downloaded, else only those that are suspect or not listed.  *superseded: a restore
+ * would choose another backup.
  */
 enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_state *st,
 					   const struct vs_progress *read_back, struct catalog *c,
@@ -113,16 +109,6 @@ enum backup_check { CHECK_NEWEST, CHECK_ALL };
  */
 enum vs_err VS_MUST_USE tier_backups_check(struct tier *t, const struct tier_state *st,
 					   enum backup_check which, bool *superseded);
-
-/* --- tier_patrol.c --- */
-
-/* The part of the watch step that looks for altered objects. */
-enum vs_err VS_MUST_USE tier_patrol_step(struct tier *t, const struct tier_state *st);
-
-/* --- tier_survey.c --- */
-
-/* VS_OK: the status now shows whatever the bucket lacks. */
-enum vs_err VS_MUST_USE tier_survey(struct tier *t);
 
 /* --- tier_backup_write.c --- */
 
@@ -140,5 +126,10 @@ enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state
 /* Delete all objects that no kept backup of *planned uses, and update *c. */
 enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
 					  struct catalog *c, struct catalog *planned);
+
+/* --- tier_scrub.c --- */
+
+/* The pass after a start.  VS_OK: the status now shows whatever the bucket lacks. */
+enum vs_err VS_MUST_USE tier_scrub_listing(struct tier *t);
 
 #endif

@@ -61,13 +61,12 @@ static enum vs_err load_base(struct backup *b, const struct catalog *c)
  * A listing also shows objects that are archived, so read from each part.  Read all of it at least
  * now and then, or a damaged part that never changes would spoil every later backup.
  */
-static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part,
-				bool written)
+static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part)
 {
 	char name[MANIFEST_NAME_MAX];
 	uint8_t byte;
 
-	if (b->verifies_all || written || part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
+	if (b->verifies_all || part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
 		return tier_part_verify(b->t, b->id.tier, part);
 	manifest_part_name(b->id.tier, part->nonce, name);
 	return bucket_get_object(b->t, name, 0, &byte, 1);
@@ -84,7 +83,7 @@ static const struct manifest_part *find_in_base(const struct backup *b,
 
 	if (!listed || listed->object_len != old->object_len)
 		return NULL;
-	return check_shared(b, old, listed->written) ? NULL : old;
+	return check_shared(b, old) ? NULL : old;
 }
 
 /* Older backups expire in favour of this one, so the server's receipt is not enough. */

@@ -144,13 +144,10 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 {
 	static const char *const names[BUCKET_CHECKS] = {
 		[BUCKET_CHECK_OWNERS] = "the check of the owner markers",
-		[BUCKET_CHECK_SURVEY] = "the search for missing objects",
+		[BUCKET_CHECK_LISTING] = "the search for missing objects",
 		[BUCKET_CHECK_SAMPLES] = "the sampling of objects",
 		[BUCKET_CHECK_BACKUPS] = "the check of the metadata backups",
-		[BUCKET_CHECK_LISTING] = "the listing of packs and backups",
-		[BUCKET_CHECK_SUSPECTS] = "the check of rewritten objects",
-		[BUCKET_CHECK_PACK] = "the routine check of a pack",
-		[BUCKET_CHECK_PART] = "the routine check of metadata"};
+		[BUCKET_CHECK_CONTENT] = "the routine check of packs and metadata"};
 	const uint64_t now_ns = store_mono_ns(t->store);
 	struct tier_bucket *b = t->bucket;
 	struct failure *f = &b->check[check];
@@ -194,9 +191,9 @@ static bool find_failure(struct tier_bucket *b, const struct failure *f, uint32_
 	return i < count;
 }
 
-bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last)
+bool bucket_owes_check(struct tier *t, enum bucket_check check)
 {
-	return find_failure(t->bucket, &t->bucket->check[first], last - first + 1, 1, NULL);
+	return find_failure(t->bucket, &t->bucket->check[check], 1, 1, NULL);
 }
 
 bool bucket_fails_check(struct tier *t, char *why)

@@ -26,13 +26,10 @@ enum tier_activity {
  */
 enum bucket_check {
 	BUCKET_CHECK_OWNERS,
-	BUCKET_CHECK_SURVEY,
+	BUCKET_CHECK_LISTING,
 	BUCKET_CHECK_SAMPLES,
 	BUCKET_CHECK_BACKUPS,
-	BUCKET_CHECK_LISTING,
-	BUCKET_CHECK_SUSPECTS,
-	BUCKET_CHECK_PACK,
-	BUCKET_CHECK_PART,
+	BUCKET_CHECK_CONTENT,
 	BUCKET_CHECKS
 };
 
@@ -109,8 +106,8 @@ enum vs_err bucket_note_check(struct tier *t, enum bucket_check check, enum vs_e
 			      uint64_t *due_ns);
 /* This node no longer makes the checks from first to last. */
 void bucket_forget_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
-/* Whether one of the checks from first to last counts as failed. */
-bool bucket_owes_checks(struct tier *t, enum bucket_check first, enum bucket_check last);
+/* Whether that one counts as failed. */
+bool bucket_owes_check(struct tier *t, enum bucket_check check);
 /* Whether a check counts as failed; why may be NULL. */
 bool bucket_fails_check(struct tier *t, char *why);
 /* Whether the last request of a kind that uploads need has failed, unless the bucket is full. */

@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define FIRST_CHECK_S 86400u /* an upgraded store does not download all that it has */
 #define KEEP_DEFAULT_S 86400u
 #define FAULTS_CHECKED 1024u /* by one status */
 #define FIRST_S 300u
@@ -439,23 +438,9 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 
 /* --- what the bucket has --- */
 
-uint64_t tier_checked_until_s(struct tier *t)
-{
-	const uint64_t now_s = tier_now_s(t);
-	uint64_t until_s;
-
-	if (!tier_number_get(t->store, TIER_TRAILERS, TIER_CHECKED_ID, &until_s))
-		return until_s;
-	return now_s > FIRST_CHECK_S ? now_s - FIRST_CHECK_S : 0;
-}
-
 static enum vs_err list_all(struct tier *t, const char *prefix, struct inventory *v)
 {
-	struct objstore_listing listing = {.prefix = prefix,
-					   .each = inventory_add,
-					   .arg = v,
-					   .written = inventory_note_written,
-					   .since_s = tier_checked_until_s(t)};
+	struct objstore_listing listing = {.prefix = prefix, .each = inventory_add, .arg = v};
 	enum vs_err err;
 
 	do

@@ -103,7 +103,7 @@ struct tier {
 
 	atomic_bool attached;   /* a tier was seen */
 	atomic_bool probed;     /* the bucket was asked whether it is the right one */
-	atomic_bool surveyed;   /* see tier_survey */
+	atomic_bool listed;     /* tier_scrub_listing has succeeded */
 	atomic_bool watched;    /* a watch step has followed that */
 	atomic_bool recount;    /* a missing pack was replaced */
 	atomic_bool isolating;  /* the leader searches a pack for the data that fails */

@@ -252,7 +252,6 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	ok(tier_number_get(a.store, TIER_RETRY, RETRY_ANSWERED, &answered));
 	assert_true(failing == 7 && answered == 2);
 	put_record(FIXTURE_BYTES(CHECKED_1_KEY), FIXTURE_BYTES(CHECKED_1_VALUE));
-	assert_int_equal(tier_checked_until_s(a.tier), 258);
 	ok(tier_number_get(a.store, TIER_TRAILERS, 0, &since));
 	assert_true(since == 3 && tier_is_deferred(a.tier, (struct chunk_id){5, 6}));
 	assert_int_equal(tier_retention_get(a.store, 2), 86400);

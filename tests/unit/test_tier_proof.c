@@ -1,6 +1,8 @@
 /* What listings, single reads and lost replies prove, and what must be kept without a proof. */
 #include "tests/unit/test_tier_backup_util.h"
 
+#define PASS_S (30u * 86400) /* in which the scrub downloads all packs */
+
 /* Only the older of two backups has the values. */
 static void back_up_before_and_after_deleting(void)
 {
@@ -120,10 +122,41 @@ static void a_pack_that_rots_is_found_in_turn(void **state)
 	ok(tier_step_watch(a.tier, &more));
 	assert_int_equal(status(&a).damaged, 0);
 	for (uint32_t i = 0; i < 4; i++) {
-		a.tier->watch.patrol.routine_ns = 1;
+		env_mem_advance(a.disk, PASS_S / 4 * TIER_NS_PER_S);
 		ok(tier_step_watch(a.tier, &more));
 	}
 	assert_true(status(&a).damaged > 0);
+}
+
+static void a_start_downloads_no_pack(void **state)
+{
+	bool more;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	open_tier(&a, PATIENT_MS, NULL);
+	rounds(&a, 1);
+	pack_object(2)->data[100] ^= 1;
+	ok(tier_scrub_listing(a.tier));
+	for (uint32_t hour = 0; hour < 24; hour++) {
+		const uint64_t before = status(&a).downloaded_bytes;
+
+		ok(tier_step_watch(a.tier, &more));
+		assert_true(hour || status(&a).downloaded_bytes - before <
+					    3 * (uint64_t)OBJSTORE_PACKET_BYTES);
+		env_mem_advance(a.disk, 3600 * TIER_NS_PER_S);
+	}
+	assert_int_equal(status(&a).damaged, 0);
+}
+
+static void the_listing_after_a_start_finds_every_missing_pack(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	objstore_mem_lose(&bucket, "/packs/");
+	ok(tier_scrub_listing(a.tier));
+	assert_int_equal(status(&a).damaged, 4);
 }
 
 static void metadata_that_rots_is_found_in_turn(void **state)
@@ -134,22 +167,23 @@ static void metadata_that_rots_is_found_in_turn(void **state)
 	rounds(&a, 2);
 	ok(back_up(&a));
 	object_with("/metadata/")->data[20] ^= 1;
+	a.tier->backups.verify_ns = UINT64_MAX;
 	for (uint32_t i = 0; i <= parts(); i++) {
 		env_mem_advance(a.disk, 600 * TIER_NS_PER_S);
 		ok(tier_step_watch(a.tier, &more));
 	}
-	assert_int_equal(status(&a).backups.damaged, 1);
 	live(&a, GRACE_S);
+	assert_true(status(&a).backups.count == 1 && status(&a).backups.replaced == 1);
 	restore_whole(0);
 }
 
-/* One turn of the background work, which ends with a request that succeeds. */
+/* One turn of the background work, in which every check is due and the last request succeeds. */
 static bool checks_fail(void)
 {
 	const struct tier_state st = status(&a).state;
 	bool more;
 
-	env_mem_advance(a.disk, 30 * TIER_NS_PER_S);
+	env_mem_advance(a.disk, PASS_S / 4 * TIER_NS_PER_S);
 	(void)!tier_step_watch(a.tier, &more);
 	ok(tier_probe(a.tier, &st, &more));
 	(void)step_backup(&a);
@@ -159,14 +193,11 @@ static bool checks_fail(void)
 
 static void only_its_own_success_cures_a_failed_check(void **state)
 {
-	const char *pages[] = {MANIFEST_FOLDER, "/metadata/", "/packs/", NULL};
-	struct objstore_listing first = {.each = NULL};
+	const char *pages[] = {MANIFEST_FOLDER, "/metadata/", "/packs/"};
 
 	(void)state;
 	upload_and_evict(&a);
 	ok(back_up(&a));
-	ok(bucket_list(a.tier, "packs", &first));
-	pages[3] = first.token; /* the second page of the packs */
 	for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
 		assert_false(checks_fail());
 		bucket.unlistable = pages[i];
@@ -190,7 +221,7 @@ static void handing_over_does_not_cure_a_failed_check(void **state)
 	upload_and_evict(&a);
 	ok(back_up(&a));
 	assert_false(checks_fail());
-	bucket.unlistable = MANIFEST_FOLDER;
+	bucket.unlistable = "/packs/";
 	for (uint32_t turn = 0; turn < 3; turn++)
 		assert_true(checks_fail() || turn < 2);
 	a.tier->group.prepare = is_caught_up;
@@ -199,8 +230,8 @@ static void handing_over_does_not_cure_a_failed_check(void **state)
 		assert_true(checks_fail());
 	bucket.unlistable = NULL;
 	assert_false(checks_fail());
-	/* From then on, the listing is left to the leader. */
-	bucket.unlistable = MANIFEST_FOLDER;
+	/* From then on, that check is left to the leader. */
+	bucket.unlistable = "/packs/";
 	assert_false(checks_fail());
 	bucket.unlistable = NULL;
 	store_set_leader(a.store, true);
@@ -220,7 +251,7 @@ static void the_proof_after_a_start_reads_one_pack(void **state)
 	upload_and_evict(&a);
 	open_tier(&a, PATIENT_MS, NULL);
 	/* Sampling has its own thread, which may run meanwhile and delays nothing. */
-	a.tier->watch.sample_ns = UINT64_MAX;
+	a.tier->watch.samples.due_ns = UINT64_MAX;
 	bucket.hook = count_unproven_reads;
 	bucket.hook_arg = &reads;
 	ok(tier_start(a.tier));
@@ -253,10 +284,15 @@ static void a_refused_listing_clears_no_suspect(void **state)
 	upload_and_evict(&a);
 	ok(back_up(&a));
 	assert_false(checks_fail());
-	a.tier->watch.patrol.metadata = true;
+	object_with("/metadata/")->data[20] ^= 1;
 	bucket.unlistable = MANIFEST_FOLDER;
-	(void)checks_fail();
-	assert_true(a.tier->watch.patrol.metadata);
+	for (uint32_t i = 0; i < parts(); i++)
+		assert_true(checks_fail());
+	bucket.unlistable = NULL;
+	env_mem_advance(a.disk, 60 * TIER_NS_PER_S);
+	(void)step_backup(&a);
+	live(&a, GRACE_S);
+	restore_whole(0);
 }
 
 static void a_lost_reply_does_not_stop_a_write_once_bucket(void **state)
@@ -375,6 +411,8 @@ int main(void)
 		TEST(a_truncated_pack_is_a_missing_one),
 		TEST(a_scrub_finds_a_truncated_trailer),
 		TEST(a_pack_that_rots_is_found_in_turn),
+		TEST(a_start_downloads_no_pack),
+		TEST(the_listing_after_a_start_finds_every_missing_pack),
 		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(only_its_own_success_cures_a_failed_check),
 		TEST(handing_over_does_not_cure_a_failed_check),

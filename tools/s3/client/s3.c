@@ -5,7 +5,6 @@
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
  * That patience grows after each such failure, and follows the server's delays after a success.
  */
-#include "engine/base/checksum.h"
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"
 #include "engine/bucket/bucket_reply.h"
@@ -28,9 +27,8 @@
 #define TRANSFER_BUFFER (256L << 10)
 #define REUSE_S 25L
 #define MD5_LEN 16u
-#define UPLOADS_KNOWN 16384u /* an object that has lost its place here costs one download */
-#define CORRECTIONS_MAX 3u   /* of one request: the host, the region and the time */
-#define PATIENCE_DIVISOR 6u  /* of the timeout */
+#define CORRECTIONS_MAX 3u  /* of one request: the host, the region and the time */
+#define PATIENCE_DIVISOR 6u /* of the timeout */
 #define PATIENCE_MIN_MS 1000u
 #define UNSENT_BYTES (128 << 10)
 /* A server or proxy may have acknowledged so much of an upload, and still be reading it. */
@@ -52,7 +50,6 @@ struct s3 {
 	struct s3_route route GUARDED_BY(mutex);
 	CURL *idle[IDLE_HANDLES] GUARDED_BY(mutex); /* each keeps its connection open */
 	uint32_t idle_count GUARDED_BY(mutex);
-	_Atomic uint64_t uploaded[UPLOADS_KNOWN]; /* values of fingerprint() */
 };
 
 struct request {
@@ -621,29 +618,6 @@ enum s3_upload s3_try_upload(struct objstore *o, const char *name, bool stores, 
 	return err == VS_ERR_TIER_DOWN ? S3_UPLOAD_FAILED : S3_UPLOAD_REFUSED;
 }
 
-/* Of an object's name and ETag, whose quotes differ between replies.  0: there is no ETag. */
-static uint64_t fingerprint(const char *name, const char *etag)
-{
-	etag += strspn(etag, "\"");
-	if (!*etag)
-		return 0;
-	return checksum_xxh3(name, strlen(name)) ^ checksum_xxh3(etag, strcspn(etag, "\""));
-}
-
-static void note_upload(struct s3 *s, const char *name, const char *etag)
-{
-	const uint64_t print = fingerprint(name, etag);
-
-	s->uploaded[print % UPLOADS_KNOWN] = print;
-}
-
-static bool is_own_upload(struct s3 *s, const char *name, const char *etag)
-{
-	const uint64_t print = fingerprint(name, etag);
-
-	return print && s->uploaded[print % UPLOADS_KNOWN] == print;
-}
-
 static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
 			  char *why)
 {
@@ -663,8 +637,6 @@ static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes dat
 	free(r.text);
 	/* With some kinds of server-side encryption, such as SSE-KMS, the ETag is no MD5. */
 	*confirmed = !err && *r.etag && (strcasestr(r.etag, hex) || checks_md5(o, name));
-	if (!err)
-		note_upload(r.s3, name, r.etag);
 	if (!err && *r.version && strcmp(r.version, "null") != 0)
 		o->versioned = true;
 	return err == VS_ERR_NOENT ? VS_ERR_TIER_DOWN : err;
@@ -809,15 +781,8 @@ static void list_key(void *arg, const struct s3_object *o)
 	struct objstore_listing *l = p->listing;
 	const size_t skip = strlen(p->s3->prefix);
 
-	if (strncmp(o->key, p->s3->prefix, skip) != 0)
-		return;
-	if (l->each)
+	if (!strncmp(o->key, p->s3->prefix, skip))
 		l->each(l->arg, o->key + skip, o->len);
-	if (!l->written || !o->modified_s || o->modified_s < l->since_s)
-		return;
-	l->recent = true;
-	if (!is_own_upload(p->s3, o->key + skip, o->etag))
-		l->written(l->arg, o->key + skip);
 }
 
 static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing, char *why)
@@ -837,10 +802,7 @@ static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing,
 	     (!r.reply.valid || !r.reply.is_listing ||
 	      (r.reply.truncated && (!*r.reply.token || !strcmp(r.reply.token, listing->token))))))
 		err = fail(VS_ERR_TIER_DOWN, why, "the server's reply is not a valid S3 listing");
-	if (!err && (listing->each || listing->written)) {
-		const time_t now = curl_getdate(r.date, NULL);
-
-		listing->now_s = now > 0 ? (uint64_t)now : 0;
+	if (!err && listing->each) {
 		s3_reply_parse(bytes_of(r.text, r.text_len), list_key,
 			       &(struct page){r.s3, listing}, &r.reply);
 		err = r.reply.valid ? VS_OK : VS_ERR_NOMEM;

@@ -71,8 +71,8 @@ struct s3_reply {
 
 /* An entry of a listing. */
 struct s3_object {
-	char key[OBJSTORE_TOKEN_MAX], etag[80];
-	uint64_t len, modified_s; /* 0: no date */
+	char key[OBJSTORE_TOKEN_MAX];
+	uint64_t len;
 };
 
 typedef void s3_key_fn(void *arg, const struct s3_object *o);

@@ -27,14 +27,6 @@ static void copy_if_fits(char *out, size_t cap, const char *text)
 		memcpy(out, text, strlen(text) + 1);
 }
 
-static uint64_t parse_date(const char *text)
-{
-	struct tm tm = {0};
-	const time_t seconds = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm) ? timegm(&tm) : 0;
-
-	return seconds > 0 ? (uint64_t)seconds : 0;
-}
-
 static void element(void *arg, uint32_t depth, const char *name, const char *text)
 {
 	struct parser *p = arg;
@@ -57,10 +49,6 @@ static void element(void *arg, uint32_t depth, const char *name, const char *tex
 		copy_if_fits(p->object.key, sizeof p->object.key, text);
 	} else if (depth == 3 && !strcmp(name, "Size")) {
 		p->object.len = strtoull(text, NULL, 10);
-	} else if (depth == 3 && !strcmp(name, "ETag")) {
-		copy_if_fits(p->object.etag, sizeof p->object.etag, text);
-	} else if (depth == 3 && !strcmp(name, "LastModified")) {
-		p->object.modified_s = parse_date(text);
 	} else if (depth == 2 && *p->object.key && p->each) {
 		p->each(p->arg, &p->object);
 		p->object = (struct s3_object){.len = 0};
