@@ -237,13 +237,20 @@ test-unit: unit-tests ## the short unit tests and the fuzz corpora
 test-containers: programs ## podman, Samba and Ganesha on a supervised mount; as root
 	@sh tests/deps.sh containers
 	@VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/platform/containers.sh
+.PHONY: image test-chart test-kubernetes
+test-chart: ## lint and render the Helm chart, without a cluster
+	@sh tests/deps.sh chart
+	@bash tests/kubernetes/run.sh templates
+test-kubernetes: image ## the Helm chart in a private Kubernetes cluster; as root; ONLY="case..."
+	@sh tests/deps.sh kubernetes
+	@VS_BIN=$(CURDIR)/$(B) timeout 3600 bash tests/kubernetes/run.sh all $(ONLY)
 test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm; as root
 	@bash tests/platform/debian.sh $(or $(RELEASE),trixie)
 test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
 	+@bash tests/platform/arm64.sh
 
 CHECKS := tidy mutants-apply lint test-asan test-tsan
-STEPS := test test-long test-guest test-s3 test-containers $(CHECKS) test-systemd test-debian test-arm64 \
+STEPS := test test-long test-guest test-s3 test-containers test-kubernetes $(CHECKS) test-systemd test-debian test-arm64 \
 	torture torture-guest mutants
 release-check: deps-check ## all but soak and fuzz, for hours; STEPS="target..." selects; as root
 	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
@@ -269,7 +276,7 @@ tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, c
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
 SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
-	tools/packaging/mount.veristore
+	$(wildcard tools/packaging/image/*.sh tools/packaging/helm/scripts/*.sh) tools/packaging/mount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
 # Without that commit, as in a shallow clone, the pattern % keeps every file.
 ifdef SINCE
@@ -342,6 +349,10 @@ uninstall: ## remove the installed files
 deb: programs ## build a Debian package in build/
 	@sh tests/deps.sh deb
 	@bash tools/packaging/deb.sh $(B) build
+
+image: programs ## build an OCI image in build/image
+	@sh tests/deps.sh image
+	@bash tools/packaging/image/image.sh $(B) build/image
 
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount

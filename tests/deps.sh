@@ -8,6 +8,9 @@
 #   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh containers
 #                   podman, Samba and Ganesha, for make test-containers
+#   deps.sh chart   Helm and Kubernetes from conda-forge, for make test-chart
+#   deps.sh kubernetes
+#                   the same and a container runtime, for make test-kubernetes
 #   deps.sh guest   qemu and tools, for make test-guest
 #   deps.sh root    packages that install Debian into a directory
 #   deps.sh arm64   a cross compiler and an emulator, for make test-arm64
@@ -16,6 +19,7 @@
 #   deps.sh libraries
 #                   print the packages of the libraries
 #   deps.sh deb     packages for make deb
+#   deps.sh image   packages for make image
 #   deps.sh check   packages for make check and make fuzz
 #
 # DEPS=skip installs nothing: parts whose library is missing are left out.
@@ -28,6 +32,8 @@ MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iprout
 	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
 LONG='chromium dpkg-dev lintian'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
+KUBERNETES='containerd runc containernetworking-plugins dnsmasq-base iproute2 openssl procps sqlite3 jq python3
+	python3-grpcio python3-protobuf'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-dev'
 APT_FAILED=100 # sudo fails with 1
@@ -132,6 +138,23 @@ fetch_s3_clients()
 	}
 }
 
+# Debian has neither Helm nor the servers of Kubernetes.
+fetch_kubernetes()
+{
+	[ "${DEPS:-}" != skip ] && [ ! -x build/kubernetes/bin/helm ] || return 0
+	if ! command -v micromamba >/dev/null; then
+		echo "cannot install Kubernetes and Helm from conda-forge: micromamba is missing." \
+			"Install it, or put helm, kubectl, etcd, kubelet and the kube-* servers into PATH and set DEPS=skip." >&2
+		exit 1
+	fi
+	echo "installing: Kubernetes and Helm, into build/kubernetes"
+	micromamba create -y -q -p "$PWD/build/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-node=1.34 \
+		kubernetes-client=1.34 kubernetes-helm=4 etcd >/dev/null || {
+		rm -rf build/kubernetes
+		exit 1
+	}
+}
+
 # Make apt read Debian 12, 13 and its backports from this machine's mirror.  The package lists
 # stay in the current directory, so the machine's own do not change.
 use_kernel_suites()
@@ -184,7 +207,7 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|long|s3|containers|guest|root|arm64|kernel|libraries|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|long|s3|containers|chart|kubernetes|guest|root|arm64|kernel|libraries|deb|image|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
@@ -196,6 +219,14 @@ s3)
 	fetch_s3_clients
 	;;
 containers) once containers podman runc busybox-static samba smbclient nfs-ganesha-vfs libnfs-utils jq iproute2 python3 ;;
+chart)
+	fetch_kubernetes
+	once chart jq
+	;;
+kubernetes)
+	fetch_kubernetes
+	once kubernetes $KUBERNETES
+	;;
 guest) once guest $GUEST ;;
 root) once root mmdebstrap dpkg-dev git rsync ;;
 arm64) once arm64 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap ;;
@@ -210,6 +241,7 @@ kernel)
 	;;
 libraries) printf '%s\n' $BUILD | grep -e '-dev$' | xargs ;;
 deb) once package dpkg-dev ;;
+image) once image busybox-static ca-certificates curl jq ;;
 check) once check $CHECK ;;
 *)
 	need $BUILD
