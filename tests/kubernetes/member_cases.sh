@@ -1,0 +1,153 @@
+# The cases of the release and its members.
+# shellcheck shell=bash
+
+import_image() # NAME ROOT
+{
+	bash "$SRC/tools/packaging/image/archive.sh" "$1" "$2" sh -c 'trap exit TERM; sleep 1000000 & wait' | ctr -n k8s.io images import -
+}
+
+install_release() # HELM_ARGUMENT...
+{
+	helm install veristore "$CHART" -n $NS --create-namespace --timeout "${WAIT_S}s" \
+		--set sidecars.registry=localhost,members.minReadySeconds=1 "$@"
+	await_release
+}
+
+# The sidecars only sleep.
+installs()
+{
+	local image
+	mkdir -m 1777 "$T/outside"
+	ctr -n k8s.io images import "$SRC/build/image/veristore.tar"
+	bash "$SRC/tools/packaging/image/root.sh" "$T/workload" /usr/bin/{sqlite3,flock}
+	import_image localhost/workload:1 "$T/workload"
+	for image in $(rendered '.. | .image? | values | select(contains("sig-storage"))'); do
+		ctr -n k8s.io images tag localhost/busybox:1 "$image"
+	done
+	install_release
+	eventually prints csi.veristore kubectl get csinode node -o jsonpath='{.spec.drivers[*].name}'
+	eventually prints '^1$' k get poddisruptionbudget veristore -o jsonpath='{.status.disruptionsAllowed}'
+	same "$(k get job,role,rolebinding -o name)" ""
+	secret veristore-ca ca.crt >"$T/ca.crt"
+}
+
+member_ids()
+{
+	admin veristore-0 member list --json | jq -c '[.. | .id? | values] | unique'
+}
+
+# First its container, and then its pod, which gives it another address.
+survives_killed_members()
+{
+	local member address
+	for member in "${MEMBERS[@]}"; do
+		kill_container "$member"
+		writers_go_on
+		eventually admin "$member" health
+		address=$(pod_field "$member" .status.podIP)
+		k delete pod "$member" --timeout "${WAIT_S}s"
+		writers_go_on
+		eventually admin "$member" health
+		[ "$(pod_field "$member" .status.podIP)" != "$address" ] || fail "$member has kept its address"
+	done
+	same "$(member_ids)" '[1,2,3]'
+}
+
+images_of() # COMPONENT
+{
+	k get pod -l "app.kubernetes.io/component=$1" -o json | jq -r '[.items[].spec.containers[0].image] | unique | join(" ")'
+}
+
+survives_upgrade()
+{
+	local mounter image watcher
+	mounter=$(container_of "$(pod_of mounter)") image=$(images_of member)
+	ctr -n k8s.io images tag "$image" localhost/veristore:next
+	kubectl -n $NS get statefulset veristore --watch -o jsonpath='{.status.readyReplicas}{"\n"}' >"$T/ready" &
+	watcher=$!
+	eventually test -s "$T/ready"
+	upgrade --set image.tag=next
+	await_release
+	kill $watcher
+	writers_go_on
+	same "$(sort -u "$T/ready" | xargs)" '2 3'
+	same "$(images_of member) $(images_of node) $(images_of controller)" "$(printf 'localhost/veristore:next %.0s' 1 2 3 | xargs)"
+	same "$(container_of "$(pod_of mounter)")" "$mounter"
+	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
+}
+
+lose_volumes() # POD...
+{
+	k delete persistentvolumeclaim "${@/#/data-}" --wait=false
+	k delete pod "$@" --timeout "${WAIT_S}s"
+}
+
+# The steps of docs/kubernetes.md.
+replaces_a_lost_volume()
+{
+	local others
+	others=$(container_of veristore-0 && container_of veristore-2)
+	lose_volumes veristore-1
+	eventually prints 'new id' k logs veristore-1
+	writers_go_on
+	eventually prints '^2$' k get statefulset veristore -o jsonpath='{.status.readyReplicas}'
+	refuses 'only 2 of 3 members are ready' upgrade --set 'members.options={cache=64M}'
+	refuses 'cannot move member' upgrade --set 'members.ids={1,3,4}'
+
+	upgrade --set 'members.ids={1,4,3}'
+	k delete pod veristore-1 --timeout "${WAIT_S}s"
+	await_rollout statefulset/veristore
+	eventually admin veristore-0 member remove 2
+	eventually admin veristore-1 health
+	same "$(member_ids)" '[1,3,4]'
+	same "$(container_of veristore-0 && container_of veristore-2)" "$others"
+	writers_go_on
+}
+
+has_no_pods()
+{
+	[ -z "$(k get pod -o name)" ]
+}
+
+reinstalls()
+{
+	helm uninstall veristore -n $NS
+	eventually has_no_pods
+	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n $NS --set sidecars.registry=localhost
+	helm uninstall veristore -n $NS
+	install_release --set 'members.ids={1,4,3}'
+	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
+	start_pod again shared
+	same "$(in_pod again 'cat /data/greeting')" hello
+	delete_pods again
+}
+
+health_code() # POD
+{
+	curl -s --noproxy '*' --max-time 5 -o /dev/null -w '%{http_code}' "http://$(pod_field "$1" .status.podIP):9470/health"
+}
+
+# Two of three members lose their volumes while the third does not answer, so they have a majority of their own.
+never_founds_twice()
+{
+	local NS=second member survivor
+	helm install veristore "$CHART" -n $NS --create-namespace --timeout "${WAIT_S}s" \
+		--set sidecars.registry=localhost,driverName=second.veristore,storageClass.create=false,node.nodeSelector.absent=label
+	await_rollout statefulset/veristore
+	admin veristore-0 volume create precious --size 1G
+	eventually admin veristore-2 health
+	survivor=$(container_of veristore-2)
+	ctr -n k8s.io tasks kill --signal STOP "$survivor"
+	lose_volumes veristore-0 veristore-1
+	eventually prints 'node 2 .*: connected' k logs veristore-0
+	eventually prints 'node 1 .*: connected' k logs veristore-1
+	sleep 10 # many election timeouts
+	for member in veristore-0 veristore-1; do
+		same "$(health_code $member)" 503
+		refuses '' prints 'leads in term' k logs $member
+	done
+	ctr -n k8s.io tasks kill --signal CONT "$survivor"
+	for member in veristore-0 veristore-1; do
+		eventually prints 'new id' k logs $member
+	done
+}

@@ -1,0 +1,92 @@
+#!/bin/sh
+# certificates.sh NAME ID@HOST:PORT...: create or renew the Secrets NAME-ca, NAME-members,
+# NAME-provisioner and NAME-client.  Those that exist are mounted below /secrets, and keep their keys.
+# LABELS, from the environment, is a JSON object.
+set -eu
+name=$1
+shift
+ACCOUNT=/var/run/secrets/kubernetes.io/serviceaccount
+
+refuse()
+{
+	echo "$*" | tee /dev/termination-log >&2
+	exit 2 # the Job does not try again
+}
+
+restore() # SOURCE DESTINATION
+{
+	[ ! -e "$1" ] || cp "$1" "$2"
+}
+
+# A member keeps its address, and an id is never used again.
+check_member() # ID@HOST:PORT
+{
+	before=$(head -n 1 cluster.members | tr + '\n')
+	same_id=$(echo "$before" | grep "^${1%@*}@" || true)
+	if [ -n "$same_id" ]; then
+		[ "$same_id" = "$1" ] ||
+			refuse "cannot move member $same_id to ${1#*@}: keep the order of members.ids, and clusterDomain"
+	elif [ "${1%@*}" -le "$(echo "$before" | sort -n | sed -n '$s/@.*//p')" ]; then
+		refuse "members.ids has the id ${1%@*}, but the members are $(echo "$before" | cut -d@ -f1 | xargs):" \
+			"list these, and give a new member a higher id"
+	fi
+}
+
+# Server-side apply, because a Role can limit that to the Secrets with these names.
+store() # SUFFIX IS_IMMUTABLE KEY=FILE...
+{
+	secret=$name-$1 is_immutable=$2 data=
+	shift 2
+	for pair; do
+		data="$data${data:+,} \"${pair%=*}\": \"$(base64 -w 0 "${pair#*=}")\""
+	done
+	curl -sS --fail-with-body --max-time 60 -o /tmp/reply --cacert $ACCOUNT/ca.crt -H @/tmp/authorization \
+		-X PATCH -H 'Content-Type: application/apply-patch+yaml' --data-binary @- \
+		"https://$api/api/v1/namespaces/$(cat $ACCOUNT/namespace)/secrets/$secret?fieldManager=veristore&force=true" <<-END ||
+			{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "$secret", "labels": $LABELS},
+			 "immutable": $is_immutable, "data": {$data}}
+		END
+		{ cat /tmp/reply >&2 && exit 1; }
+	echo "stored the Secret $secret"
+}
+
+pod_of() # ID@HOST:PORT
+{
+	host=${1#*@}
+	echo "${host%%.*}"
+}
+
+umask 077
+mkdir /tmp/certificates
+cd /tmp/certificates
+echo "Authorization: Bearer $(cat $ACCOUNT/token)" >/tmp/authorization
+case $KUBERNETES_SERVICE_HOST in
+*:*) api="[$KUBERNETES_SERVICE_HOST]:$KUBERNETES_SERVICE_PORT" ;;
+*) api=$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT ;;
+esac
+
+restore /secrets/ca/ca.key .
+restore /secrets/ca/ca.crt .
+restore /secrets/members/cluster.members .
+restore /secrets/provisioner/identity provisioner-kubernetes.identity
+restore /secrets/client/identity client-kubernetes.identity
+[ -e ca.key ] || [ ! -e cluster.members ] ||
+	refuse "the Secret $name-ca is missing, and the members would not trust a new CA: restore it"
+
+cluster='' identities=''
+for member; do
+	[ ! -e cluster.members ] || check_member "$member"
+	file=node-${member%@*}.identity old=/secrets/members/$(pod_of "$member")
+	! grep -qsx "node=${member%@*}" "$old" || cp "$old" "$file"
+	cluster=$cluster${cluster:++}$member
+	identities="$identities $(pod_of "$member")=$file"
+done
+
+veristore-admin cert --cluster "$cluster" --client kubernetes --provisioner kubernetes
+
+# First, so that no certificate outlives its CA.  Immutable, so that no later run can replace it.
+[ -e /secrets/ca/ca.key ] || store ca true ca.key=ca.key ca.crt=ca.crt
+# shellcheck disable=SC2086 # a list of words
+store members false cluster.members=cluster.members $identities
+store provisioner false identity=provisioner-kubernetes.identity
+store client false identity=client-kubernetes.identity

@@ -1,0 +1,72 @@
+# docs/kubernetes.md is the manual.
+
+# The image of `make image`: REGISTRY/REPOSITORY:TAG.
+image:
+  registry: localhost # as in the archive, for nodes that have loaded it
+  repository: veristore
+  tag: "" # default: the chart's version
+  pullPolicy: IfNotPresent
+imagePullSecrets: [] # such as [{name: my-registry}]
+
+# The helper containers of the Kubernetes CSI project.
+sidecars:
+  registry: "" # required: the Kubernetes project's registry, or your mirror of it
+  provisioner: {repository: sig-storage/csi-provisioner, tag: v6.3.0}
+  resizer: {repository: sig-storage/csi-resizer, tag: v2.2.1}
+  snapshotter: {repository: sig-storage/csi-snapshotter, tag: v8.6.0}
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+
+# Each release in one Kubernetes cluster needs its own driverName and storageClass.name.
+driverName: csi.veristore
+clusterDomain: cluster.local
+kubeletDir: /var/lib/kubelet
+
+members:
+  # The node id of each pod, in order. Change it only to replace, add or remove a member.
+  ids: [1, 2, 3]
+  # Each member stores all data. These two cannot be changed after the installation.
+  size: 20Gi
+  storageClass: "" # default: the cluster's default class
+  options: [] # of veristore(8), such as [cache=1G]
+  # An upgrade waits this long after each member, so that DNS caches forget its old address.
+  minReadySeconds: 30
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+# Name both Secrets to install only the driver, for a cluster that runs elsewhere.
+# Each holds an identity file under the key "identity".
+external:
+  provisionerSecret: ""
+  clientSecret: ""
+
+storageClass:
+  create: true
+  name: veristore # also of the VolumeSnapshotClass
+  isDefault: false
+  reclaimPolicy: Delete # also the deletionPolicy of snapshots
+  mountOptions: [] # such as [durability=fsync]
+  parameters: {} # such as {maxFiles: "1M"}
+
+# auto: if the cluster has the VolumeSnapshot API.
+snapshots: auto
+
+controller:
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+  nodeSelector: {}
+  tolerations: []
+
+# The node plugin and the mounter, on each node that may run pods with volumes.
+node:
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+  # Set no memory limit: it would kill the mounts of the whole node.
+  mounterResources:
+    requests: {cpu: 100m, memory: 128Mi}
+  nodeSelector: {}
+  tolerations:
+    - operator: Exists
