@@ -330,8 +330,8 @@ const char *frame_client_verdict_text(enum frame_client_verdict v)
 			"the member requires TLS; give the client tls-cert, tls-key and tls-ca",
 		[FRAME_CLIENT_REVOKED] = "the client's certificate is revoked",
 		[FRAME_CLIENT_STANDBY] = "it is a standby, and serves no clients",
-		[FRAME_CLIENT_MAY_NOT_MOUNT] = "the certificate's role does not allow mounting; "
-					       "use one from cert --client",
+		[FRAME_CLIENT_MAY_NOT_MOUNT] = ("the certificate's role does not allow mounting; "
+						"use one from cert --client"),
 		[FRAME_CLIENT_MAY_NOT_ADMINISTER] =
 			("the certificate's role does not allow administration; "
 			 "use one from cert --admin or cert --provisioner"),
