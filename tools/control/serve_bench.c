@@ -23,8 +23,9 @@ struct bench {
 	size_t value_len;
 	const struct vs_progress *progress;
 	_Atomic uint64_t next, done;
-	atomic_int err;   /* the first (enum vs_err) */
-	atomic_bool stop; /* told to, or a client failed */
+	_Atomic uint64_t ended_ns; /* when the last client did */
+	atomic_int err;            /* the first (enum vs_err) */
+	atomic_bool stop;          /* told to, or a client failed */
 	struct hist hist;
 };
 
@@ -69,6 +70,7 @@ static void *client(void *arg)
 	}
 	if (unsynced)
 		failed(b, replica_sync(b->replica, index));
+	atomic_store(&b->ended_ns, now_ns());
 	return NULL;
 }
 
@@ -143,9 +145,9 @@ static enum vs_err VS_MUST_USE measure(struct bench *b, unsigned clients, struct
 	if (err)
 		return err;
 	store_stats(b->store, &before);
-	began = now_ns();
+	b->ended_ns = began = now_ns();
 	run_clients(b, clients);
-	ns = now_ns() - began;
+	ns = b->ended_ns - began;
 	store_stats(b->store, &after);
 	clean_err = clean(b);
 	err = (enum vs_err)atomic_load(&b->err);
