@@ -33,7 +33,13 @@ best_us() # PREPARATION COMMAND...
 
 row() # NAME WHOLE CHANGE
 {
-	awk -v name="$1" -v a="$2" -v b="$3" 'BEGIN {printf "%-28s %12d %10d %7.2f %%\n", name, a, b, 100 * b / a}'
+	awk -v name="$1" -v a="$2" -v b="$3" 'BEGIN {printf "%-30s %12d %10d %7.2f %%\n", name, a, b, 100 * b / a}'
+}
+
+time_rows() # NAME WHOLE CHANGE
+{
+	row "$1, microseconds" "$2" "$3"
+	row "  without the program's start" $(($2 - start_up_us)) $(($3 - start_up_us))
 }
 
 stored_bytes()
@@ -42,6 +48,7 @@ stored_bytes()
 }
 
 admin snapshot create empty
+start_up_us=$(best_us : admin --version)
 fixed_us=$(best_us 'rm -f full' admin backup full)
 python3 - "$files" "$bytes" <<'P'
 import os, sys
@@ -50,17 +57,17 @@ for n in range(int(sys.argv[1])):
     with open(f"mnt/{n // 1000}/{n % 1000}", "wb") as out:
         out.write(os.urandom(int(sys.argv[2])))
 P
-printf '%-28s %12s %10s\n' '' whole 'one append'
-row 'backup file, microseconds' "$(best_us 'rm -f full' admin backup full)" \
+printf '%-30s %12s %10s\n' '' whole 'one append'
+time_rows 'backup file' "$(best_us 'rm -f full' admin backup full)" \
 	"$(best_us 'rm -f next; append' admin backup --since full next)"
-printf '%-28s %23d\n' '  of an empty store' "$fixed_us"
+printf '%-30s %23d\n' '  of an empty store' "$fixed_us"
 row 'backup file, bytes' "$(stat -c %s full)" "$(stat -c %s next)"
 
 start_us=${EPOCHREALTIME/./}
 admin backup schedule vault --every 366d --keep 1 --now
 whole_us=$((${EPOCHREALTIME/./} - start_us)) whole=$(stored_bytes)
-row 'scheduled, microseconds' "$whole_us" "$(best_us append admin backup schedule --now)"
+time_rows scheduled "$whole_us" "$(best_us append admin backup schedule --now)"
 row 'scheduled, bytes' "$whole" "$(find vault -type f -newer mnt/0/500 -printf '%s\n' | awk '{sum += $1} END {print sum}')"
 
 admin snapshot create filled
-row 'snapshot diff, microseconds' "$(best_us : admin snapshot diff empty)" "$(best_us append admin snapshot diff filled)"
+time_rows 'snapshot diff' "$(best_us : admin snapshot diff empty)" "$(best_us append admin snapshot diff filled)"

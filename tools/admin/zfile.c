@@ -13,6 +13,7 @@
 #include <zstd_errors.h>
 
 #define LEVEL 3
+#define HEAD_BYTES 256u /* enough for the HEAD frame */
 
 static const uint8_t whole_mark[8] = {0x5b, 0x2a, 0x4d, 0x18}; /* RFC 8878, section 3.1.2 */
 
@@ -24,6 +25,7 @@ struct zwriter {
 	size_t cap;
 	int fd;
 	struct sealed_writer *file;
+	bool has_begun;
 };
 
 static enum vs_err write_out(void *arg, struct bytes data)
@@ -91,13 +93,21 @@ static enum vs_err compress(struct zwriter *z, struct bytes data, ZSTD_EndDirect
 		err = sealed_write(z->file, bytes_of(z->buf, out.pos));
 		if (err)
 			return err;
-	} while (how == ZSTD_e_end ? left != 0 : in.pos < in.size);
+	} while (how != ZSTD_e_continue ? left != 0 : in.pos < in.size);
 	return VS_OK;
 }
 
+/* The head gets a block of its own, because that of each file of a chain is read again and again.
+ */
 enum vs_err zwriter_put(struct zwriter *z, struct bytes data)
 {
-	return compress(z, data, ZSTD_e_continue);
+	const size_t head = z->has_begun ? 0 : data.len < HEAD_BYTES ? data.len : HEAD_BYTES;
+	const enum vs_err err = head ? compress(z, bytes_of(data.p, head), ZSTD_e_flush) : VS_OK;
+
+	z->has_begun = true;
+	return err ? err
+		   : compress(z, bytes_of((const uint8_t *)data.p + head, data.len - head),
+			      ZSTD_e_continue);
 }
 
 enum vs_err zwriter_finish(struct zwriter *z, bool is_whole)

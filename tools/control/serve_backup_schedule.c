@@ -18,7 +18,8 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define PROBE_MS 10000u
 #define PROBE_PATH BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE
-#define POLL_US 10000u
+#define FIRST_POLL_US 500u /* it grows slowly, so that a short backup is not prolonged */
+#define LAST_POLL_US 10000u
 
 struct change {
 	struct bytes request;
@@ -240,6 +241,7 @@ static enum vs_err begin_change(const struct admin_commands *c, char *why)
 static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
 				const struct vs_progress *progress, char *why)
 {
+	uint32_t pause_us = FIRST_POLL_US;
 	struct backup_schedule s;
 	enum vs_err err;
 
@@ -250,7 +252,8 @@ static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
 			break;
 		if (!progress->step(progress->arg, 0, 0))
 			return VS_ERR_INTR;
-		usleep(POLL_US);
+		usleep(pause_us);
+		pause_us += pause_us < LAST_POLL_US ? pause_us / 32 : 0;
 	}
 	if (err || !*s.error)
 		return err;
