@@ -1521,6 +1521,26 @@ def a_slow_mapping_gives_no_old_bytes(a, b):
         assert get(b)[0] == n + 1
 
 
+def a_truncating_open_waits_through_a_failover(a, b):
+    """An owner that is silent for less than that gets no error.  One that stays silent is passed over."""
+    daemon = int(sys.argv[3])
+    for silence, outcome in (4, 0), (25, errno.EIO):
+        put(a, b"old")
+        fd = os.open(a, os.O_WRONLY)
+        os.write(fd, b"owner")
+        wake = threading.Timer(silence, os.kill, [daemon, signal.SIGCONT])
+        os.kill(daemon, signal.SIGSTOP)
+        wake.start()
+        put(b, b"new")
+        assert not outcome or wake.is_alive()
+        wake.cancel()
+        os.kill(daemon, signal.SIGCONT)
+        assert (ctypes.CDLL(None, use_errno=True).fsync(fd) and ctypes.get_errno()) == outcome, silence
+        with contextlib.suppress(OSError):
+            os.close(fd)
+        assert get(a) == b"new"
+
+
 def a_signal_hides_no_deadlock(a, _):
     """Otherwise two processes that get signals faster than their member answers would try for ever."""
     def wait_for_second_byte():
