@@ -239,7 +239,7 @@ static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
 {
 	const struct local_replica *r = self;
 
-	return store_new_ids(r->store, count, first);
+	return store_new_volume_ids(r->store, 0, count, first);
 }
 
 static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)

@@ -15,6 +15,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object.h"
+#include "engine/store/store_volume.h"
 
 #define FOLLOW_MS 20u
 #define MAINTAIN_MS 1000u
@@ -222,7 +223,7 @@ static enum vs_err begin_alone(struct local_replica *r)
 	if (!err)
 		err = object_format(store_keyspace(r->store), c->uid, c->gid, 0755);
 	r->base.session = c->session;
-	return err || c->session ? err : store_new_ids(r->store, 1, &r->base.session);
+	return err || c->session ? err : store_new_volume_ids(r->store, 0, 1, &r->base.session);
 }
 
 static enum vs_err prepare_tier(void *arg)

@@ -2,42 +2,43 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_api.h"
-#include "engine/store/snapshot_record.h"
+#include "engine/store/snapshot_catalog.h"
 
 #define EXTENT_CHANGES 4u /* its key and reference, and those of a run that it begins */
 #define OTHER_CHANGES 4u  /* of the caller */
 
-/* VS_ERR_NOENT. */
-static enum vs_err get_snapshot(struct keyspace *ks, const struct key *k,
-				struct snapshot_record *out)
+/* Raise *index to that of the newest snapshot of a catalog, if it can contain the content. */
+static enum vs_err raise_to_newest(struct keyspace *ks, const struct snapshot_record *head,
+				   uint64_t content, uint64_t *index)
 {
-	uint8_t value[SNAPSHOT_RECORD_MAX];
-	size_t len;
-	const enum vs_err err = keyspace_get(ks, k, value, sizeof value, &len);
+	struct snapshot_record newest;
+	struct key_pair record;
+	struct key k;
+	enum vs_err err;
 
-	if (err)
-		return err;
-	return len > sizeof value ? VS_ERR_CORRUPT_VALUE
-				  : snapshot_record_decode(bytes_of(value, len), out);
+	if (!head->id || !snapshot_covers_content(head, content))
+		return VS_OK;
+	/* The head has the index of the last change of the catalog instead. */
+	key_u64(&k, KEY_SNAPSHOT, head->id);
+	err = keyspace_find(ks, &k, &record);
+	if (!err)
+		err = snapshot_record_decode(pair_value(&record), &newest);
+	if (!err && newest.index > *index)
+		*index = newest.index;
+	return err;
 }
 
 enum vs_err object_snapshot_index(struct keyspace *ks, uint64_t content, uint64_t *index)
 {
-	struct snapshot_record snapshot = {.id = 0};
-	struct key k;
-	enum vs_err err;
+	struct snapshot_record head;
+	enum vs_err err = snapshot_head_get(ks, 0, &head);
 
 	*index = 0;
-	key_kind(&k, KEY_SNAPSHOT);
-	err = get_snapshot(ks, &k, &snapshot);
-	if (err || !snapshot.id || !snapshot_covers_content(&snapshot, content))
-		return err == VS_ERR_NOENT ? VS_OK : err;
-	/* The head has the index of the last change of the catalog instead. */
-	key_u64(&k, KEY_SNAPSHOT, snapshot.id);
-	err = get_snapshot(ks, &k, &snapshot);
 	if (!err)
-		*index = snapshot.index;
-	return err;
+		err = raise_to_newest(ks, &head, content, index);
+	if (!err)
+		err = snapshot_head_of_owner(ks, content, &head);
+	return err ? err : raise_to_newest(ks, &head, content, index);
 }
 
 static void put_run(struct txn *t, uint64_t content, const struct object_extent *run)

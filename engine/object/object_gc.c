@@ -9,7 +9,7 @@
 #include "engine/base/assert.h"
 #include "engine/object/object_date.h"
 #include "engine/object/object_session.h"
-#include "engine/store/snapshot_record.h"
+#include "engine/store/snapshot_catalog.h"
 
 #include <sys/stat.h>
 
@@ -62,25 +62,46 @@ static bool drop_extent(void *arg, struct bytes key, struct bytes value)
 	return ++d->count < d->max && !d->t->bad;
 }
 
+struct unkept {
+	struct keyspace *ks;
+	struct key *found;
+};
+
+static enum vs_err take_unkept(void *arg, struct bytes key, struct bytes value)
+{
+	const struct unkept *u = arg;
+	struct snapshot_record head;
+	const enum vs_err err = snapshot_head_of_owner(u->ks, key_id(key), &head);
+
+	(void)value;
+	if (err || key_id(key) < head.ids_end)
+		return err;
+	key_set(u->found, key);
+	return VS_ERR_END;
+}
+
 /*
  * What no snapshot has goes first.  The rest frees no data and needs pages for its versions, so a
- * full disk refuses it (P7).
+ * full disk refuses it (P7).  Passing over what volumes' snapshots have is slow, and waits for
+ * that.
  */
-static enum vs_err next_garbage(struct keyspace *ks, struct key *queued)
+static enum vs_err next_garbage(struct keyspace *ks, bool is_full, struct key *queued)
 {
-	uint8_t value[SNAPSHOT_RECORD_MAX];
 	struct snapshot_record head;
-	struct key prefix;
-	size_t len;
-	enum vs_err err;
+	struct key prefix, first;
+	enum vs_err err = snapshot_head_get(ks, 0, &head);
 
-	key_kind(&prefix, KEY_SNAPSHOT);
-	err = keyspace_get(ks, &prefix, value, sizeof value, &len);
-	if (err && err != VS_ERR_NOENT)
+	if (err && err != VS_ERR_CORRUPT_VALUE)
 		return err;
 	key_kind(&prefix, KEY_GARBAGE);
-	if (!err && len <= sizeof value && !snapshot_record_decode(bytes_of(value, len), &head)) {
-		key_u64(queued, KEY_GARBAGE, head.ids_end);
+	key_u64(&first, KEY_GARBAGE, head.ids_end);
+	if (is_full) {
+		queued->len = 0;
+		err = keyspace_walk(ks, &prefix, &first, take_unkept, &(struct unkept){ks, queued});
+		if (err || queued->len)
+			return err;
+	} else if (head.id) {
+		*queued = first;
 		err = object_first_key(ks, &prefix, queued);
 		if (err != VS_ERR_END)
 			return err;
@@ -89,7 +110,8 @@ static enum vs_err next_garbage(struct keyspace *ks, struct key *queued)
 	return object_first_key(ks, &prefix, queued);
 }
 
-static enum vs_err gc_step(struct keyspace *ks, uint32_t max, bool *more, uint64_t *contents)
+static enum vs_err gc_step(struct keyspace *ks, uint32_t max, bool is_full, bool *more,
+			   uint64_t *contents)
 {
 	struct drop d = {.max = max};
 	struct txn_result res;
@@ -98,7 +120,7 @@ static enum vs_err gc_step(struct keyspace *ks, uint32_t max, bool *more, uint64
 	enum vs_err err;
 
 	*more = false;
-	err = next_garbage(ks, &queued);
+	err = next_garbage(ks, is_full, &queued);
 	if (err)
 		return err == VS_ERR_END ? VS_OK : err;
 	vs_assert(queued.len == 9);
@@ -134,11 +156,11 @@ enum vs_err object_gc_step(struct keyspace *ks, bool *more, uint64_t *contents)
 {
 	uint32_t most = (keyspace_changes_max(ks) - 2) / 2;
 	uint32_t max = most < STEP_EXTENTS ? most : STEP_EXTENTS;
-	enum vs_err err;
+	enum vs_err err = VS_OK;
 
 	/* A tree that cannot grow (F84), or a small segment, may have room for fewer changes. */
 	do {
-		err = gc_step(ks, max, more, contents);
+		err = gc_step(ks, max, err == VS_ERR_NOSPC, more, contents);
 		max /= STEP_LESS;
 	} while ((err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG) && max);
 	return err;

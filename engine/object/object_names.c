@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/object/object_recover.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/volume_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +26,6 @@ struct search {
 	const struct object_chunk *chunks;
 	uint32_t count;
 	struct ids contents, objects, named;
-	const char *prefix; /* of the paths */
 	struct name *name;
 	uint32_t names, name_cap;
 	enum vs_err err;
@@ -274,14 +274,13 @@ static enum vs_err tell(struct store *store, const struct store_pin *pin, struct
 			void (*each)(void *arg, const char *path), void *arg)
 {
 	char path[4096];
-	size_t at = (size_t)snprintf(path, sizeof path, "%s", s->prefix);
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; i < s->names && !err; i++) {
 		const struct name *n = &s->name[i];
 
-		err = object_path_of(store, pin, n->bucket, bytes_of(n->b, n->len), path + at,
-				     sizeof path - at);
+		err = object_path_of(store, pin, n->bucket, bytes_of(n->b, n->len), path,
+				     sizeof path);
 		if (!err)
 			each(arg, path);
 	}
@@ -289,8 +288,7 @@ static enum vs_err tell(struct store *store, const struct store_pin *pin, struct
 	for (uint32_t i = 0; i < s->objects.count && !err; i++) {
 		if (has_id(&s->named, s->objects.id[i]))
 			continue;
-		snprintf(path + at, sizeof path - at, "(object %llu)",
-			 (unsigned long long)s->objects.id[i]);
+		snprintf(path, sizeof path, "(object %llu)", (unsigned long long)s->objects.id[i]);
 		each(arg, path);
 	}
 	return err;
@@ -418,29 +416,76 @@ static enum vs_err confirm_name(struct keyspace *ks, const struct name *n, struc
 	return err && err != VS_ERR_NOENT ? err : s->err;
 }
 
-static enum vs_err names_in_snapshot(struct store *store, const struct store_pin *pin,
-				     const struct snapshot_record *snapshot,
-				     const struct search *all,
-				     void (*each)(void *arg, const char *path), void *arg)
-{
-	char prefix[KEY_NAME_MAX + sizeof ".snapshots//"];
-	struct search s = {.chunks = all->chunks, .count = all->count, .prefix = prefix};
-	struct store_pin *opened;
-	struct store_view view;
-	struct keyspace *ks;
-	enum vs_err err = snapshot_view_open(store, pin, snapshot->id, &opened);
+struct in_snapshots {
+	struct store *store;
+	const struct store_pin *pin;
+	struct search all;
+	bool has_candidates;
+	void (*each)(void *arg, const char *path);
+	void *arg;
+	/* The snapshot that is being searched; the name of volume 0 is empty. */
+	const char *name;
+	struct volume volume;
+};
 
-	if (err)
-		return err;
-	ks = store_view(&view, store, opened);
-	snprintf(prefix, sizeof prefix, ".snapshots/%s/", snapshot->name);
-	for (uint32_t i = 0; !err && i < all->objects.count; i++)
-		err = confirm_object(ks, all->objects.id[i], &s);
+/* A volume's snapshots are in its own directory. */
+static void tell_in_snapshot(void *arg, const char *path)
+{
+	const struct in_snapshots *in = arg;
+	const size_t len = strlen(in->volume.name);
+	char whole[4096];
+
+	if (len && !strncmp(path, in->volume.name, len) && path[len] == '/')
+		path += len + 1;
+	snprintf(whole, sizeof whole, "%s%s.snapshots/%s/%s", in->volume.name, len ? "/" : "",
+		 in->name, path);
+	in->each(in->arg, whole);
+}
+
+static enum vs_err confirm_all(struct in_snapshots *in, const struct store_pin *opened,
+			       struct search *s)
+{
+	const struct search *all = &in->all;
+	struct store_view live, view;
+	struct keyspace *ks = store_view(&view, in->store, opened);
+	enum vs_err err = VS_OK;
+
+	for (uint32_t i = 0; !err && i < all->objects.count; i++) {
+		uint64_t volume = 0;
+
+		if (in->volume.id)
+			err = volume_of(store_view(&live, in->store, in->pin), all->objects.id[i],
+					&volume);
+		if (!err && volume == in->volume.id)
+			err = confirm_object(ks, all->objects.id[i], s);
+	}
 	for (uint32_t i = 0; !err && i < all->names; i++)
 		if (!i || by_name(&all->name[i - 1], &all->name[i]))
-			err = confirm_name(ks, &all->name[i], &s);
+			err = confirm_name(ks, &all->name[i], s);
+	return err;
+}
+
+static enum vs_err names_in_snapshot(void *arg, const struct snapshot_record *snapshot)
+{
+	struct in_snapshots *in = arg;
+	struct search s = {.chunks = in->all.chunks, .count = in->all.count};
+	struct store_pin *opened;
+	struct store_view live;
+	enum vs_err err =
+		in->has_candidates ? VS_OK : find_candidates(in->store, in->pin, &in->all);
+
+	in->has_candidates = true;
+	in->name = snapshot->name;
+	if (!err && snapshot_volume(snapshot->id) != in->volume.id)
+		err = volume_get(store_view(&live, in->store, in->pin),
+				 snapshot_volume(snapshot->id), &in->volume);
 	if (!err)
-		err = tell(store, opened, &s, each, arg);
+		err = snapshot_view_open(in->store, in->pin, snapshot->id, &opened);
+	if (err)
+		return err;
+	err = confirm_all(in, opened, &s);
+	if (!err)
+		err = tell(in->store, opened, &s, tell_in_snapshot, in);
 	snapshot_view_close(opened);
 	search_fini(&s);
 	return err;
@@ -450,15 +495,12 @@ static enum vs_err names_in_snapshots(struct store *store, const struct store_pi
 				      struct search s, void (*each)(void *arg, const char *path),
 				      void *arg)
 {
-	struct snapshot_catalog c;
-	enum vs_err err = snapshot_catalog_load(store, pin, &c);
+	struct in_snapshots in = {.store = store, .pin = pin, .all = s, .each = each, .arg = arg};
+	struct store_view live;
+	const enum vs_err err =
+		snapshot_each(store_view(&live, store, pin), names_in_snapshot, &in);
 
-	if (!err && c.count)
-		err = find_candidates(store, pin, &s);
-	for (uint32_t i = 0; i < c.count && !err; i++)
-		err = names_in_snapshot(store, pin, &c.snapshots[i], &s, each, arg);
-	snapshot_catalog_free(&c);
-	search_fini(&s);
+	search_fini(&in.all);
 	return err;
 }
 
@@ -466,7 +508,7 @@ enum vs_err object_names(struct store *store, const struct store_pin *pin,
 			 struct object_chunk *chunks, uint32_t count,
 			 void (*each)(void *arg, const char *path), void *arg)
 {
-	const struct search s = {.chunks = chunks, .count = count, .prefix = ""};
+	const struct search s = {.chunks = chunks, .count = count};
 	enum vs_err err;
 
 	if (!count)

@@ -3,6 +3,7 @@
 #include "engine/object/object.h"
 #include "engine/store/chunk_record.h"
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/volume_record.h"
 
 #define BATCH_EXTENTS 128u
 
@@ -41,10 +42,12 @@ bool object_frees_space(struct store *s, uint64_t id)
 	struct keyspace *ks = store_keyspace(s);
 	struct object_raw raw;
 	struct object o;
+	uint64_t volume;
 
-	if (store_data_is_pinned(s) || object_get(ks, id, &raw, &o) || o.nlink > 1)
+	if (store_data_is_pinned(s) || object_get(ks, id, &raw, &o) || o.nlink > 1 ||
+	    volume_of(ks, id, &volume))
 		return false;
 	if (!o.alloc_bytes || (o.flags & OBJECT_INLINE))
-		return id >= snapshot_ids_end(s);
-	return o.content >= snapshot_ids_end(s) && is_mostly_exclusive(s, &o);
+		return id >= snapshot_ids_floor(s, volume);
+	return o.content >= snapshot_ids_floor(s, volume) && is_mostly_exclusive(s, &o);
 }

@@ -500,6 +500,20 @@ static void report_usage(void *arg, const struct key *k, struct bytes value)
 		      get_be32(k->b + 17));
 }
 
+static void check_catalog(struct check *c, uint64_t volume)
+{
+	struct snapshot_catalog catalog;
+	const bool is_consistent =
+		exists(c, snapshot_catalog_load(c->s, NULL, volume, &catalog)) &&
+		catalog.head.id == (catalog.count ? catalog.snapshots[catalog.count - 1].id : 0);
+
+	if (!is_consistent && volume)
+		found(c, NULL, "the list of snapshots of volume %llu is inconsistent", (ull)volume);
+	else if (!is_consistent)
+		found(c, NULL, "the list of snapshots is inconsistent");
+	snapshot_catalog_free(&catalog);
+}
+
 static enum vs_err check_volume(void *arg, struct bytes key, struct bytes value)
 {
 	struct check *c = arg;
@@ -507,12 +521,12 @@ static enum vs_err check_volume(void *arg, struct bytes key, struct bytes value)
 
 	if (volume_decode(key_id(key), value, &v))
 		found(c, NULL, "the record of volume %llu does not decode", (ull)key_id(key));
+	check_catalog(c, key_id(key));
 	return volume_recount(store_keyspace(c->s), key_id(key), report_usage, c);
 }
 
 static void check_totals(struct check *c)
 {
-	struct snapshot_catalog catalog;
 	uint64_t sum = 0;
 
 	if (!is_directory(c, OBJECT_ROOT))
@@ -521,10 +535,7 @@ static void check_totals(struct check *c)
 		found(c, &(struct flaw){.mend = MEND_RESERVED, .a = c->reserved},
 		      "the reserved space is %llu bytes, but should be %llu", (ull)sum,
 		      (ull)c->reserved);
-	if (!exists(c, snapshot_catalog_load(c->s, NULL, &catalog)) ||
-	    catalog.head.id != (catalog.count ? catalog.snapshots[catalog.count - 1].id : 0))
-		found(c, NULL, "the list of snapshots is inconsistent");
-	snapshot_catalog_free(&catalog);
+	check_catalog(c, 0);
 }
 
 static enum vs_err run_pass(struct check *c)

@@ -157,5 +157,6 @@ enum vs_err VS_MUST_USE salvage_grants(struct salvage *s, struct store *store);
 
 /* Turn all volumes into plain directories, if keys that describe them are lost. */
 enum vs_err VS_MUST_USE salvage_volumes(struct salvage *s, struct store *store);
+bool salvage_has_lost_volumes(const struct salvage *s);
 
 #endif

@@ -164,21 +164,30 @@ static enum vs_err drop_pair(void *arg, struct bytes key, struct bytes value)
 	return store_load(d->store, key, NULL, false);
 }
 
-/* A snapshot that lost a version would show newer data as its own (P5). */
-static enum vs_err drop_snapshots(struct salvage *s, struct store *store)
+/* Those of the volumes follow those of the store, so `volume` 1 spares only the latter. */
+static enum vs_err drop_snapshots(struct salvage *s, struct store *store, uint64_t volume)
 {
 	struct dropping d = {.store = store};
-	enum vs_err err = store_walk_kind(store, NULL, KEY_VERSION, drop_pair, &d);
+	struct key prefix, first;
+	enum vs_err err;
 
+	key_versions(&prefix, 0);
+	key_versions(&first, volume);
+	err = store_walk(store, NULL, &prefix, &first, drop_pair, &d);
+	snapshot_head_key(&prefix, 0);
+	snapshot_head_key(&first, volume);
 	if (!err)
-		err = store_walk_kind(store, NULL, KEY_SNAPSHOT, drop_pair, &d);
+		err = store_walk(store, NULL, &prefix, &first, drop_pair, &d);
 	if (d.count)
-		salvage_say(s,
-			    "named snapshots are left out, because some of their metadata is lost");
+		salvage_say(s, "%s are left out, because some of their metadata is lost",
+			    volume ? "the snapshots of volumes" : "named snapshots");
 	return err;
 }
 
-/* A snapshot shares every key that has not changed with the live files. */
+/*
+ * A snapshot that lost a version would show newer data as its own (P5).  It also shares every key
+ * that has not changed with the live files.
+ */
 static bool are_snapshots_lost(const struct salvage *s)
 {
 	static const uint8_t needed[] = {KEY_XATTR,  KEY_DIRENT,   KEY_ENTRY, KEY_VERSION,
@@ -192,7 +201,9 @@ static bool are_snapshots_lost(const struct salvage *s)
 
 enum vs_err salvage_references(struct salvage *s, struct store *store)
 {
-	const enum vs_err err = are_snapshots_lost(s) ? drop_snapshots(s, store) : VS_OK;
+	const enum vs_err err = are_snapshots_lost(s)         ? drop_snapshots(s, store, 0)
+				: salvage_has_lost_volumes(s) ? drop_snapshots(s, store, 1)
+							      : VS_OK;
 
 	return err ? err : mark_lost(s, store);
 }

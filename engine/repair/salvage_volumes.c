@@ -25,13 +25,18 @@ static enum vs_err drop_if_of_volume(void *arg, struct bytes key, struct bytes v
 	return store_load(d->store, key, NULL, false);
 }
 
+bool salvage_has_lost_volumes(const struct salvage *s)
+{
+	return s->lost_kind[KEY_ID_OWNER] || s->lost_kind[KEY_VOLUME];
+}
+
 enum vs_err salvage_volumes(struct salvage *s, struct store *store)
 {
 	static const enum key_kind kinds[] = {KEY_ID_OWNER, KEY_VOLUME, KEY_USAGE, KEY_SYSTEM};
 	struct dropping d = {.store = store};
 	enum vs_err err = VS_OK;
 
-	if (!s->lost_kind[KEY_ID_OWNER] && !s->lost_kind[KEY_VOLUME])
+	if (!salvage_has_lost_volumes(s))
 		return VS_OK;
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !err; i++)
 		err = store_walk_kind(store, NULL, kinds[i], drop_if_of_volume, &d);

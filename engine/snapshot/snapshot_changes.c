@@ -207,8 +207,10 @@ enum vs_err snapshot_changes_find(struct keyspace *live, uint64_t id, struct key
 		s.changes ? keyspace_walk_kind(live, KEY_RECOVERED, take_saved, &s) : VS_ERR_NOMEM;
 
 	for (size_t i = 0; !err && i < sizeof kinds; i++) {
-		const struct key versions = {2, {KEY_VERSION, kinds[i]}};
+		struct key versions;
 
+		key_versions(&versions, snapshot_volume(id));
+		versions.b[versions.len++] = kinds[i];
 		err = keyspace_walk(live, &versions, &versions, take_version, &s);
 	}
 	if (!err)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 struct listing {
+	uint64_t volume;
 	snapshot_entry_fn each;
 	void *arg;
 };
@@ -17,7 +18,8 @@ static enum vs_err list_record(void *arg, struct bytes key, struct bytes value)
 	struct snapshot_record r;
 	enum vs_err err = snapshot_record_decode(value, &r);
 
-	(void)key;
+	if (snapshot_volume(key_id(key)) != l->volume)
+		return VS_ERR_END;
 	if (err)
 		return err;
 	return l->each(l->arg, &(struct snapshot_entry){r.id, r.created_ns,
@@ -26,7 +28,7 @@ static enum vs_err list_record(void *arg, struct bytes key, struct bytes value)
 
 enum vs_err snapshot_list(struct keyspace *live, uint64_t after, snapshot_entry_fn each, void *arg)
 {
-	struct listing l = {each, arg};
+	struct listing l = {snapshot_volume(after), each, arg};
 	struct key prefix, first;
 
 	key_kind(&prefix, KEY_SNAPSHOT);

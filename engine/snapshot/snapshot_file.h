@@ -20,7 +20,10 @@ struct snapshot_entry {
 	struct bytes name;
 };
 
-/* Call each for the snapshots with an id above `after`, oldest first, as keyspace_walk does. */
+/*
+ * Call each for the snapshots with an id above `after`, oldest first, as keyspace_walk does.  They
+ * are those of snapshot_volume(after).
+ */
 typedef enum vs_err (*snapshot_entry_fn)(void *arg, const struct snapshot_entry *e);
 enum vs_err VS_MUST_USE snapshot_list(struct keyspace *live, uint64_t after, snapshot_entry_fn each,
 				      void *arg);
@@ -74,10 +77,11 @@ enum snapshot_change { SNAPSHOT_ADDED, SNAPSHOT_CHANGED, SNAPSHOT_REMOVED };
 typedef enum vs_err (*snapshot_change_fn)(void *arg, enum snapshot_change change, struct bytes path,
 					  uint32_t mode);
 /*
- * Report each path that differs.  Access times and the times of directories are ignored.  changes
- * are those since the older side (snapshot_changes.h); without them, every path is compared.
+ * Report each path below directory `top` that differs.  Access times and the times of directories
+ * are ignored.  changes are those since the older side (snapshot_changes.h); without them, every
+ * path is compared.
  */
-enum vs_err VS_MUST_USE snapshot_diff(struct keyspace *from, struct keyspace *to,
+enum vs_err VS_MUST_USE snapshot_diff(struct keyspace *from, struct keyspace *to, uint64_t top,
 				      const struct snapshot_changes *changes,
 				      const struct vs_progress *progress, snapshot_change_fn each,
 				      void *arg);

@@ -240,22 +240,22 @@ static enum vs_err diff_path(void *arg, struct snapshot_visit *v)
 	return err || !differ ? err : d->each(d->arg, SNAPSHOT_CHANGED, v->path, f[1].o.mode);
 }
 
-enum vs_err snapshot_diff(struct keyspace *from, struct keyspace *to,
+enum vs_err snapshot_diff(struct keyspace *from, struct keyspace *to, uint64_t top,
 			  const struct snapshot_changes *changes,
 			  const struct vs_progress *progress, snapshot_change_fn each, void *arg)
 {
 	struct diff d = {{from, to}, each, arg};
 	const struct snapshot_walk w = {.view = {from, to},
-					.dir = {OBJECT_ROOT, OBJECT_ROOT},
+					.dir = {top, top},
 					.visit = diff_path,
 					.arg = &d,
 					.progress = progress,
 					.changes = changes};
 	struct snapshot_visit root = {.path = {"", 0}};
-	enum vs_err err = snapshot_file_get(from, OBJECT_ROOT, &root.file[0]);
+	enum vs_err err = snapshot_file_get(from, top, &root.file[0]);
 
 	if (!err)
-		err = snapshot_file_get(to, OBJECT_ROOT, &root.file[1]);
+		err = snapshot_file_get(to, top, &root.file[1]);
 	if (!err)
 		err = diff_path(&d, &root);
 	return err ? err : snapshot_walk(&w);

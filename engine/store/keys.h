@@ -39,9 +39,27 @@
 
 #define KEY_NAME_MAX 255u /* bytes of an entry or xattr name */
 
-/* A snapshot id and an object id together fit the 63 low bits of an inode number. */
+/*
+ * The id of a snapshot is that of its volume, or 0 for the whole store, followed by a number of
+ * SNAPSHOT_ID_BITS.  That number and an object id together fit an inode number.
+ */
 #define SNAPSHOT_ID_BITS 23u
 #define SNAPSHOT_OBJECT_BITS 40u
+
+static inline uint64_t snapshot_id(uint64_t volume, uint64_t number)
+{
+	return volume << SNAPSHOT_ID_BITS | number;
+}
+
+static inline uint64_t snapshot_volume(uint64_t id)
+{
+	return id >> SNAPSHOT_ID_BITS;
+}
+
+static inline uint64_t snapshot_number(uint64_t id)
+{
+	return id - snapshot_id(snapshot_volume(id), 0);
+}
 
 /* All that the effects of a transaction (txn.h) need to know about values. */
 #define KEY_OBJECT_ATIME_OFF 40u /* of the access time in a record */
@@ -187,34 +205,62 @@ static inline struct bytes key_name(struct bytes k)
 	return k.len >= 9 ? bytes_of((const uint8_t *)k.p + 9, k.len - 9) : bytes_of("", 0);
 }
 
-/* The version of key that was saved for snapshot `tag`.  Names contain no zero byte. */
-static inline void key_version(struct key *k, struct bytes key, uint64_t tag)
+#define VERSION_OF_VOLUME 0xffu /* sorts behind the kind of every key */
+
+/* The prefix of the versions for a volume's snapshots.  Those for the store's come before all. */
+static inline void key_versions(struct key *k, uint64_t volume)
 {
-	key_text(k, KEY_VERSION, key);
-	k->b[k->len] = 0;
-	put_be64(k->b + k->len + 1, tag);
-	k->len += 9;
+	key_kind(k, KEY_VERSION);
+	if (volume) {
+		k->b[1] = VERSION_OF_VOLUME;
+		put_be64(k->b + 2, volume);
+		k->len = 10;
+	}
 }
 
+/* The version of key that was saved for that snapshot.  Names contain no zero byte. */
+static inline void key_version(struct key *k, struct bytes key, uint64_t volume, uint64_t number)
+{
+	key_versions(k, volume);
+	memcpy(k->b + k->len, key.p, key.len);
+	k->b[k->len + key.len] = 0;
+	put_be64(k->b + k->len + key.len + 1, number);
+	k->len = (uint16_t)(k->len + key.len + 9);
+}
+
+/* The volume for whose snapshots a version was saved; 0: for those of the store. */
+static inline uint64_t version_volume(struct bytes version)
+{
+	const uint8_t *p = version.p;
+
+	return version.len >= 10 && p[1] == VERSION_OF_VOLUME ? get_be64(p + 2) : 0;
+}
+
+/* The id of the snapshot for which it was saved. */
 static inline uint64_t version_tag(struct bytes version)
 {
-	return get_be64((const uint8_t *)version.p + version.len - 8);
+	return snapshot_id(version_volume(version),
+			   get_be64((const uint8_t *)version.p + version.len - 8));
 }
 
 /* The key that a version belongs to; empty if it is not the key of a version. */
 static inline struct bytes version_key(struct bytes version)
 {
 	const uint8_t *p = version.p;
+	size_t off;
 
-	if (version.len <= 10 || p[0] != KEY_VERSION || p[version.len - 9] ||
-	    version_tag(version) >= UINT32_MAX)
+	if (version.len <= 10 || p[0] != KEY_VERSION)
 		return bytes_of("", 0);
-	return bytes_of(p + 1, version.len - 10);
+	off = version_volume(version) ? 10 : 1;
+	if (version.len <= off + 9 || p[version.len - 9] ||
+	    get_be64(p + version.len - 8) >= UINT32_MAX)
+		return bytes_of("", 0);
+	return bytes_of(p + off, version.len - off - 9);
 }
 
-static inline bool key_is_version_of(struct bytes version, struct bytes key)
+static inline bool key_is_version_of(struct bytes version, struct bytes key, uint64_t volume)
 {
-	return !bytes_cmp(version_key(version), key);
+	return !bytes_cmp(version_key(version), key) && version_volume(version) == volume;
 }
 
 /* The value that a version saved; p is NULL if the key was absent. */
@@ -247,7 +293,7 @@ static inline bool key_references(struct bytes key, struct bytes value, struct c
 	const uint8_t *k = key.p, *v = value.p;
 
 	if (version_key(key).len) {
-		k++;
+		k = version_key(key).p;
 		value = version_value(value);
 		v = value.p;
 	}

@@ -17,6 +17,14 @@
  *   'H' key 0 tag64   u8 1, the old value | u8 0: the key was absent
  *   'J'               pruning is due: u64 index of the last deletion, the last key examined
  *
+ * Each volume has a catalog, versions and a cursor of its own, which work in the same way and are
+ * independent of the store's.  Only changes of the volume's keys save versions for it (E62).  A
+ * view of its snapshot therefore shows the live value of any other key.
+ *
+ *   'T' id64                         a snapshot of the volume; with the number 0, its head
+ *   'H' 0xff volume64 key 0 number64 a version
+ *   'J' volume64                     pruning is due
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_ENGINE_SNAPSHOT_CATALOG_H
@@ -28,14 +36,15 @@
 /* --- the catalog --- */
 
 struct snapshot_catalog {
+	uint64_t volume;                   /* 0: it is that of the whole store */
 	struct snapshot_record *snapshots; /* oldest first */
 	uint32_t count;
-	struct snapshot_record head; /* all zero if no snapshot was ever taken */
+	struct snapshot_record head; /* its index is 0 if no snapshot was ever taken */
 };
 
 /* Call snapshot_catalog_free after an error, too.  VS_ERR_CORRUPT_VALUE; as store_walk. */
 enum vs_err VS_MUST_USE snapshot_catalog_load(struct store *s, const struct store_pin *pin,
-					      struct snapshot_catalog *out);
+					      uint64_t volume, struct snapshot_catalog *out);
 void snapshot_catalog_free(struct snapshot_catalog *c);
 /* NULL if there is no such snapshot. */
 const struct snapshot_record *snapshot_catalog_find(const struct snapshot_catalog *c,
@@ -50,9 +59,34 @@ enum vs_err VS_MUST_USE snapshot_txn_add(struct store *s, struct txn *t,
 					 const struct snapshot_catalog *c,
 					 struct snapshot_record *snapshot);
 void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id);
+/* Only make t fail if c is out of date. */
+void snapshot_txn_if_unchanged(struct txn *t, const struct snapshot_catalog *c);
 
-/* The ids_end of the newest snapshot, as of the last transaction.  0: there is none. */
+/* The head of a catalog; its id is 0 if there is no snapshot.  VS_ERR_CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE snapshot_head_get(struct keyspace *ks, uint64_t volume,
+					  struct snapshot_record *out);
+/* The same for the volume that owns id.  Volume 0 has no snapshots of its own. */
+enum vs_err VS_MUST_USE snapshot_head_of_owner(struct keyspace *ks, uint64_t id,
+					       struct snapshot_record *out);
+/* Call each for the snapshots of the store and then of each volume, as keyspace_walk does. */
+typedef enum vs_err (*snapshot_fn)(void *arg, const struct snapshot_record *snapshot);
+enum vs_err VS_MUST_USE snapshot_each(struct keyspace *ks, snapshot_fn each, void *arg);
+
+/* The ids_end of the store's newest snapshot, as of the last transaction.  0: there is none. */
 uint64_t snapshot_ids_end(struct store *s);
+/* False if no volume has a snapshot, as of the last transaction.  Does not block. */
+bool snapshot_may_be_in_volumes(struct store *s);
+/* The volume's ids from here on are in no snapshot, of the store or of its own. */
+uint64_t snapshot_ids_floor(struct store *s, uint64_t volume);
+
+/* Positions in a catalog. */
+struct snapshot_readers {
+	uint32_t first, end;
+};
+
+/* The snapshots that read a version.  *previous is the version before it and becomes this one. */
+struct snapshot_readers snapshot_readers_of(const struct snapshot_catalog *c, struct key *previous,
+					    struct bytes version);
 
 /* --- reading --- */
 
@@ -67,16 +101,6 @@ void snapshot_view_close(struct store_pin *view); /* may be NULL */
 
 /* --- space --- */
 
-/* Space that only snapshots keep allocated: data and metadata. */
-struct snapshot_usage {
-	uint64_t held_bytes;      /* used by this snapshot, and possibly by others */
-	uint64_t exclusive_bytes; /* used by no other: deleting it frees this much */
-};
-
-/* Fill out[0..c->count).  Reads all versions; approximate while files change. */
-enum vs_err VS_MUST_USE snapshot_usage(struct store *s, const struct snapshot_catalog *c,
-				       const struct vs_progress *progress,
-				       struct snapshot_usage *out);
 /* Whether a pin keeps the data that is deleted now. */
 bool store_data_is_pinned(struct store *s);
 struct log_place;
@@ -88,5 +112,7 @@ bool store_has_shared_data(struct store *s);
 void store_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */
 enum vs_err VS_MUST_USE snapshot_prune_step(struct store *s, bool *more);
+/* The same for one catalog. */
+enum vs_err VS_MUST_USE snapshot_prune_catalog_step(struct store *s, uint64_t volume, bool *more);
 
 #endif

@@ -4,6 +4,18 @@
 
 #define HAS_SAVED 0x80u /* in the byte of the period */
 
+void snapshot_head_key(struct key *k, uint64_t volume)
+{
+	key_u64(k, KEY_SNAPSHOT, snapshot_id(volume, 0));
+	k->len = volume ? k->len : 1;
+}
+
+void snapshot_prune_key(struct key *k, uint64_t volume)
+{
+	key_u64(k, KEY_PRUNE, volume);
+	k->len = volume ? k->len : 1;
+}
+
 struct bytes snapshot_record_encode(const struct snapshot_record *n,
 				    uint8_t out[SNAPSHOT_RECORD_MAX])
 {
@@ -34,7 +46,8 @@ enum vs_err snapshot_record_decode(struct bytes value, struct snapshot_record *o
 	out->has_saved = out->period & HAS_SAVED;
 	out->period &= ~HAS_SAVED;
 	out->unused_count = reader_u8(&r);
-	if (out->unused_count > SNAPSHOT_UNUSED_MAX || out->id >> SNAPSHOT_ID_BITS)
+	if (out->unused_count > SNAPSHOT_UNUSED_MAX ||
+	    snapshot_volume(out->id) >> SNAPSHOT_OBJECT_BITS)
 		return VS_ERR_CORRUPT_VALUE;
 	for (uint32_t i = 0; i < out->unused_count; i++)
 		out->unused[i] = reader_le64(&r);
@@ -45,15 +58,14 @@ enum vs_err snapshot_record_decode(struct bytes value, struct snapshot_record *o
 	return VS_OK;
 }
 
-bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
+uint64_t snapshot_subject(struct bytes key)
 {
 	const uint8_t *k = key.p;
 
 	if (key.len < 9 || key.len > 9 + KEY_NAME_MAX)
-		return false;
+		return 0;
 	switch (k[0]) {
 	case KEY_EXTENT:
-		return snapshot_covers_content(snapshot, key_id(key));
 	case KEY_OBJECT:
 	case KEY_ENTRY:
 	case KEY_XATTR:
@@ -61,17 +73,36 @@ bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
 	case KEY_STAGING:
 	case KEY_VOLUME:
 	case KEY_ID_OWNER:
-		return key_id(key) < snapshot->ids_end;
+		return key_id(key);
 	case KEY_DIRENT:
+		return key.len == 17 ? key_id(key) : 0;
 	/* With the marks of sessions, a backup of the snapshot recovers as after a crash. */
 	case KEY_PENDING:
 	case KEY_PENDING_CONTENT:
 	case KEY_UNLINKED:
-		return key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
 	case KEY_RECOVERED:
-		return snapshot->has_saved && key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
+		return key.len == 17 ? get_be64(k + 9) : 0;
 	default:
+		return 0;
+	}
+}
+
+bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
+{
+	const uint64_t id = snapshot_subject(key);
+	const uint8_t *k = key.p;
+
+	if (!id)
 		return false;
+	switch (k[0]) {
+	case KEY_EXTENT:
+		return snapshot_covers_content(snapshot, id);
+	case KEY_DIRENT:
+		return get_be64(k + 9) < snapshot->ids_end;
+	case KEY_RECOVERED:
+		return snapshot->has_saved && id < snapshot->ids_end;
+	default:
+		return id < snapshot->ids_end;
 	}
 }
 

@@ -121,18 +121,10 @@ void store_sync_async(struct store *s, struct sync_waiter *w);
 uint64_t store_last_index(struct store *s);
 uint64_t store_synced_index(struct store *s);
 
-/*
- * count fresh ids, never given out before (also not before a crash); they are
- * consecutive.  VS_ERR_NOSPC, _STOPPED.
- */
-enum vs_err VS_MUST_USE store_new_ids(struct store *s, uint32_t count, uint64_t *first);
-/* STORE_ID_BLOCK ids for somebody else to give out. */
+/* The ids that volume 0 takes at a time.  store_volume.h gives them out. */
 #define STORE_ID_BLOCK 65536u
-enum vs_err VS_MUST_USE store_new_id_block(struct store *s, uint64_t *first);
 /* Above every id given out so far, by any node whose changes are seen here. */
 enum vs_err VS_MUST_USE store_ids_end(struct store *s, uint64_t *end);
-/* The ids in [*from, *to) belong to this node, which has not given them out yet. */
-void store_unused_ids(struct store *s, uint64_t *from, uint64_t *to);
 
 /* --- reading --------------------------------------------------------------- */
 

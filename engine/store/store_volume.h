@@ -1,6 +1,5 @@
 /*
- * store_volume: the ids of volumes (volume_record.h).  For volume 0 these are the functions of
- * store.h.
+ * store_volume: fresh ids, for a volume (volume_record.h) or for volume 0.
  *
  * Thread rule: thread-safe.
  */
@@ -20,7 +19,7 @@ enum vs_err VS_MUST_USE store_new_volume_block(struct store *s, uint64_t volume,
 /* Add to t that the volume takes the next block; volume 0: a new one, whose id is *first. */
 enum vs_err VS_MUST_USE store_txn_volume_block(struct store *s, struct txn *t, uint64_t volume,
 					       uint64_t *first);
-/* As store_unused_ids. */
+/* The ids in [*from, *to) belong to this node, which has not given them out yet. */
 void store_unused_volume_ids(struct store *s, uint64_t volume, uint64_t *from, uint64_t *to);
 
 #endif

@@ -24,6 +24,12 @@ void volume_chunk_key(struct key *k, uint64_t volume, struct chunk_id chunk)
 	k->len += 4;
 }
 
+void volume_kept_chunk_key(struct key *k, uint64_t volume, struct chunk_id chunk)
+{
+	volume_chunk_key(k, volume, chunk);
+	k->b[k->len++] = KEY_VERSION;
+}
+
 struct bytes volume_encode(const struct volume *v, uint8_t out[VOLUME_RECORD_MAX])
 {
 	struct writer w = writer_of(out, VOLUME_RECORD_MAX);
@@ -187,6 +193,23 @@ enum vs_err volume_find(struct keyspace *ks, const char *name, struct volume *ou
 	volume_name_key(&k, name);
 	err = get_id(ks, &k, &id);
 	return err ? err : volume_get(ks, id, out);
+}
+
+enum vs_err volume_txn_if_ready(struct keyspace *ks, struct txn *t, uint64_t id)
+{
+	uint8_t record[VOLUME_RECORD_MAX];
+	struct volume v;
+	struct key k;
+	enum vs_err err;
+
+	if (!id)
+		return VS_OK;
+	err = volume_get(ks, id, &v);
+	if (err || v.state != VOLUME_READY)
+		return err && err != VS_ERR_NOENT ? err : VS_ERR_STALE;
+	key_u64(&k, KEY_VOLUME, id);
+	txn_if_value(t, &k, volume_encode(&v, record));
+	return VS_OK;
 }
 
 enum vs_err volume_get_usage(struct keyspace *ks, uint64_t id, struct volume_usage *out)

@@ -17,9 +17,10 @@
  *   'I' block64                 u64 volume that owns the VOLUME_ID_BLOCK ids from there on
  *   'F' volume64                u64 bytes, u64 files; missing: none
  *   'F' volume64 index64 off32  u32 live references of the volume to that chunk, u32 its length
+ *   'F' volume64 index64 off32 'H'  u32 references of the versions that its own snapshots read
  *
- * Apply derives the 'F' keys from the others (state/usage.h), so they may not be cached.
- * Values are little-endian.
+ * Apply derives the 'F' keys from the others (state/usage.h, state/snapshot_save.h), so they may
+ * not be cached.  Values are little-endian.
  *
  * Thread rule: pure, but for the functions that take a keyspace, which are thread-safe.
  */
@@ -30,6 +31,8 @@
 
 #define VOLUME_ID_BLOCK 4096u
 #define VOLUME_NAME_MAX 63u /* a volume is also an S3 bucket */
+/* Of the numbers of new snapshots in a store with volumes.  Inode numbers need the other bit. */
+#define VOLUME_SNAPSHOT_BITS (SNAPSHOT_ID_BITS - 1)
 #define VOLUME_NAME_KEYS "Svolume/"
 #define VOLUME_RECORD_MAX (34u + VOLUME_NAME_MAX)
 #define VOLUME_USAGE_LEN 16u
@@ -65,6 +68,7 @@ static inline void volume_owner_key(struct key *k, uint64_t id)
 
 void volume_name_key(struct key *k, const char *name);
 void volume_chunk_key(struct key *k, uint64_t volume, struct chunk_id chunk);
+void volume_kept_chunk_key(struct key *k, uint64_t volume, struct chunk_id chunk);
 struct bytes volume_encode(const struct volume *v, uint8_t out[VOLUME_RECORD_MAX]);
 /* VS_ERR_CORRUPT_VALUE, VS_ERR_NEWER_FORMAT. */
 enum vs_err VS_MUST_USE volume_decode(uint64_t id, struct bytes value, struct volume *out);
@@ -92,6 +96,8 @@ enum vs_err VS_MUST_USE volume_new_ids_beside(struct keyspace *ks, uint64_t id, 
 /* VS_ERR_NOENT; the errors of volume_decode. */
 enum vs_err VS_MUST_USE volume_get(struct keyspace *ks, uint64_t id, struct volume *out);
 enum vs_err VS_MUST_USE volume_find(struct keyspace *ks, const char *name, struct volume *out);
+/* Make t fail if the record changes.  Volume 0 is always ready.  VS_ERR_STALE: it is not ready. */
+enum vs_err VS_MUST_USE volume_txn_if_ready(struct keyspace *ks, struct txn *t, uint64_t id);
 enum vs_err VS_MUST_USE volume_get_usage(struct keyspace *ks, uint64_t id,
 					 struct volume_usage *out);
 /* How many references the volume has to the chunk. */

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_reserve.h"
+#include "engine/snapshot/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -215,13 +216,30 @@ enum vs_err volume_walk(struct keyspace *ks, uint64_t volume, const char *kinds,
 
 /* --- deleting --- */
 
-enum vs_err volume_txn_retire(struct keyspace *ks, struct txn *t, const struct volume *v,
+/* Make t fail if the volume gets another snapshot.  VS_ERR_NOTEMPTY: one was taken by hand. */
+static enum vs_err txn_if_no_manual_snapshot(struct store *s, struct txn *t, uint64_t volume)
+{
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(s, NULL, volume, &catalog);
+
+	for (uint32_t i = 0; !err && i < catalog.count; i++)
+		if (catalog.snapshots[i].period == SNAPSHOT_MANUAL)
+			err = VS_ERR_NOTEMPTY;
+	if (!err)
+		snapshot_txn_if_unchanged(t, &catalog);
+	snapshot_catalog_free(&catalog);
+	return err;
+}
+
+enum vs_err volume_txn_retire(struct store *s, struct txn *t, const struct volume *v,
 			      int64_t now_ns)
 {
 	struct volume deleting = *v;
 	struct object_entry entry;
-	const enum vs_err err = object_lookup(ks, OBJECT_ROOT, bytes_text(v->name), &entry);
+	enum vs_err err = txn_if_no_manual_snapshot(s, t, v->id);
 
+	if (!err)
+		err = object_lookup(store_keyspace(s), OBJECT_ROOT, bytes_text(v->name), &entry);
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	deleting.state = VOLUME_DELETING;
@@ -299,9 +317,10 @@ static enum vs_err purge_kinds(struct purge *p, uint64_t volume, const char *kin
 	return err;
 }
 
-enum vs_err volume_purge(struct keyspace *ks, const struct volume *v,
+enum vs_err volume_purge(struct store *s, const struct volume *v,
 			 const struct vs_progress *progress)
 {
+	struct keyspace *ks = store_keyspace(s);
 	struct purge p = {.ks = ks, .progress = progress};
 	struct txn_result result;
 	struct key k;
@@ -309,8 +328,10 @@ enum vs_err volume_purge(struct keyspace *ks, const struct volume *v,
 
 	vs_assert(v->state == VOLUME_DELETING);
 	txn_init(&p.txn);
+	err = snapshot_delete_all(s, v->id, progress);
 	/* Records go first, so that an open file fails instead of reading holes. */
-	err = purge_kinds(&p, v->id, "O");
+	if (!err)
+		err = purge_kinds(&p, v->id, "O");
 	if (!err)
 		err = purge_kinds(&p, v->id, VOLUME_CHARGED_KINDS "BL");
 	if (!err)
@@ -321,6 +342,10 @@ enum vs_err volume_purge(struct keyspace *ks, const struct volume *v,
 	key_u64(&k, KEY_VOLUME, v->id);
 	txn_del(&p.txn, &k);
 	key_u64(&k, KEY_USAGE, v->id);
+	txn_del(&p.txn, &k);
+	snapshot_head_key(&k, v->id);
+	txn_del(&p.txn, &k);
+	snapshot_schedule_key(&k, v->id);
 	txn_del(&p.txn, &k);
 	volume_name_key(&k, v->name);
 	txn_del(&p.txn, &k);

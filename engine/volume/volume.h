@@ -33,11 +33,14 @@ void volume_txn_change(struct txn *t, const struct volume *old, const struct vol
 /* VS_ERR_DQUOT: it uses more than that.  VS_ERR_NOENT: it is not ready. */
 enum vs_err VS_MUST_USE volume_resize(struct keyspace *ks, uint64_t id, struct volume_usage limit);
 
-/* Add to t that a volume loses its name, if it has one, and enters the state VOLUME_DELETING. */
-enum vs_err VS_MUST_USE volume_txn_retire(struct keyspace *ks, struct txn *t,
-					  const struct volume *v, int64_t now_ns);
-/* Remove all keys of a volume in that state, and then its record.  VS_ERR_INTR. */
-enum vs_err VS_MUST_USE volume_purge(struct keyspace *ks, const struct volume *v,
+/*
+ * Add to t that a volume loses its name, if it has one, and enters the state VOLUME_DELETING.
+ * VS_ERR_NOTEMPTY: it has a snapshot that was taken by hand.
+ */
+enum vs_err VS_MUST_USE volume_txn_retire(struct store *s, struct txn *t, const struct volume *v,
+					  int64_t now_ns);
+/* Remove all snapshots and keys of a volume in that state, and then its record.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE volume_purge(struct store *s, const struct volume *v,
 				     const struct vs_progress *progress);
 
 /* Walk the volume's keys of these kinds, which begin with an id.  As keyspace_walk. */

@@ -4,6 +4,7 @@
 #include "engine/volume/volume.h"
 
 #define CHUNK_KEY_LEN 21u
+#define KEPT 1u /* added to the offset of a chunk in the tally, for the references of versions */
 
 struct recount {
 	struct keyspace *ks;
@@ -29,48 +30,69 @@ static enum vs_err count_pair(void *arg, struct bytes key, struct bytes value)
 		       : VS_OK;
 }
 
+static enum vs_err count_version(void *arg, struct bytes key, struct bytes value)
+{
+	struct recount *r = arg;
+	struct chunk_id chunk;
+
+	return key_references(key, value, &chunk)
+		       ? tally_add(&r->references, (struct tally_item){.id = chunk.index,
+								       .sub = chunk.data_off + KEPT,
+								       .count = 1})
+		       : VS_OK;
+}
+
 static enum vs_err count_record(void *arg, struct bytes key, struct bytes value)
 {
 	struct recount *r = arg;
 	const uint8_t *k = key.p, *v = value.p;
+	const bool is_kept = key.len == CHUNK_KEY_LEN + 1 && value.len == 4;
 
-	if (key.len != CHUNK_KEY_LEN || value.len != VOLUME_CHUNK_LEN)
+	if (!is_kept && (key.len != CHUNK_KEY_LEN || value.len != VOLUME_CHUNK_LEN))
 		return VS_OK;
-	r->usage.bytes += get_le32(v + 4);
-	return tally_add(&r->references, (struct tally_item){.id = get_be64(k + 9),
-							     .sub = get_be32(k + 17),
-							     .count = -(int64_t)get_le32(v)});
+	r->usage.bytes += is_kept ? 0 : get_le32(v + 4);
+	return tally_add(&r->references,
+			 (struct tally_item){.id = get_be64(k + 9),
+					     .sub = get_be32(k + 17) + (is_kept ? KEPT : 0),
+					     .count = -(int64_t)get_le32(v)});
 }
 
 static enum vs_err count_all(void *arg, struct tally *t)
 {
 	struct recount *r = arg;
+	struct key versions;
 	enum vs_err err;
 
 	(void)t;
 	r->usage = (struct volume_usage){0, 0};
 	err = volume_walk(r->ks, r->volume, VOLUME_CHARGED_KINDS, count_pair, r);
+	key_versions(&versions, r->volume);
+	if (!err)
+		err = keyspace_walk(r->ks, &versions, &versions, count_version, r);
 	return err ? err : keyspace_walk_id(r->ks, KEY_USAGE, r->volume, count_record, r);
 }
 
 static enum vs_err report_chunk(void *arg, const struct tally_item *difference)
 {
 	const struct recount *r = arg;
+	const bool is_kept = difference->sub % CHECKSUM_BLOCK == KEPT;
+	const struct chunk_id chunk = {difference->id, difference->sub - (is_kept ? KEPT : 0)};
 	uint8_t value[VOLUME_CHUNK_LEN] = {0};
 	uint32_t len = 0, refs;
 	struct key k;
 	enum vs_err err;
 
-	volume_chunk_key(&k, r->volume, (struct chunk_id){difference->id, difference->sub});
+	(is_kept ? volume_kept_chunk_key : volume_chunk_key)(&k, r->volume, chunk);
 	err = keyspace_get(r->ks, &k, value, sizeof value, &(size_t){0});
 	if (!err || err == VS_ERR_NOENT)
-		err = keyspace_chunk_len(r->ks, difference->id, difference->sub, &len);
+		err = keyspace_chunk_len(r->ks, chunk.index, chunk.data_off, &len);
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	refs = (uint32_t)(get_le32(value) + difference->count);
 	put_le32(value, refs);
 	put_le32(value + 4, len);
-	r->wrong(r->arg, &k, refs ? bytes_of(value, sizeof value) : bytes_of(NULL, 0));
+	r->wrong(r->arg, &k,
+		 refs ? bytes_of(value, is_kept ? 4 : sizeof value) : bytes_of(NULL, 0));
 	return VS_OK;
 }
 

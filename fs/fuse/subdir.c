@@ -15,7 +15,7 @@ static enum vs_err VS_MUST_USE look_up(struct fs *fs, uint64_t dir, struct bytes
 	if (snapdir_owns(dir))
 		return snapdir_lookup(fs, dir, name, out);
 	if (snapdir_is_named(fs, dir, name))
-		return snapdir_getattr(fs, SNAPDIR_INO, out);
+		return snapdir_getattr(fs, snapdir_in(dir), out);
 	return vfs_lookup(fs, dir, name, out);
 }
 

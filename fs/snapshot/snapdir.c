@@ -1,12 +1,60 @@
 #include "fs/snapshot/snapdir.h"
 
 #include "engine/snapshot/snapshot_file.h"
+#include "engine/store/volume_record.h"
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 
+#define OF_VOLUME (UINT64_C(1) << VOLUME_SNAPSHOT_BITS) /* in the number of an inode */
+
 static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 {
-	return SNAPDIR_INO | snapshot << SNAPSHOT_OBJECT_BITS | object;
+	const uint64_t number =
+		snapshot_number(snapshot) | (snapshot_volume(snapshot) ? OF_VOLUME : 0);
+
+	return SNAPDIR_INO | number << SNAPSHOT_OBJECT_BITS | object;
+}
+
+static uint64_t object_of(uint64_t ino)
+{
+	return ino % (UINT64_C(1) << SNAPSHOT_OBJECT_BITS);
+}
+
+static uint64_t number_of(uint64_t ino)
+{
+	return (ino & ~SNAPDIR_INO) >> SNAPSHOT_OBJECT_BITS;
+}
+
+/* Whether it is a directory .snapshots.  Its object is then the volume, or 0. */
+static bool is_top(uint64_t ino)
+{
+	return !number_of(ino);
+}
+
+static uint64_t root_of(uint64_t volume)
+{
+	return volume ? volume : OBJECT_ROOT;
+}
+
+/* The snapshot that ino is in.  One of the store that has such a high number has no volumes. */
+static enum vs_err find_snapshot(struct fs *fs, uint64_t ino, uint64_t *id)
+{
+	uint64_t volume = 0;
+	const enum vs_err err = is_top(ino) || (number_of(ino) & OF_VOLUME)
+					? volume_of(fs->keys, object_of(ino), &volume)
+					: VS_OK;
+
+	*id = snapshot_id(volume, volume ? number_of(ino) % OF_VOLUME : number_of(ino));
+	return err;
+}
+
+uint64_t snapdir_live_object(struct fs *fs, uint64_t ino)
+{
+	uint64_t id;
+
+	if (!snapdir_owns(ino))
+		return ino;
+	return find_snapshot(fs, ino, &id) ? OBJECT_ROOT : root_of(snapshot_volume(id));
 }
 
 /* An inode, for the time of one request.  Close its view after an error, too. */
@@ -20,12 +68,12 @@ struct opened {
 
 static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 {
-	enum vs_err err;
+	enum vs_err err = find_snapshot(fs, ino, &n->snapshot);
 
-	n->snapshot = (ino & ~SNAPDIR_INO) >> SNAPSHOT_OBJECT_BITS;
 	n->view = NULL;
-	err = replica_snapshot_open(fs->replica, n->snapshot, &n->view);
-	return err ? err : snapshot_file_get(n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
+	if (!err)
+		err = replica_snapshot_open(fs->replica, n->snapshot, &n->view);
+	return err ? err : snapshot_file_get(n->view, object_of(ino), &n->file);
 }
 
 static enum vs_err note_creation(void *arg, const struct snapshot_entry *e)
@@ -62,6 +110,11 @@ static uint64_t version_ino(const struct snapshot_file *f)
 	return SNAPDIR_INO | checksum_xxh3(fields, sizeof fields) % SNAPDIR_INO;
 }
 
+static bool is_root(const struct opened *n)
+{
+	return n->file.id == root_of(snapshot_volume(n->snapshot));
+}
+
 static void attr_of(const struct opened *n, struct vfs_attr *out)
 {
 	record_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
@@ -73,15 +126,15 @@ static void attr_of(const struct opened *n, struct vfs_attr *out)
 	out->rdev = 0;
 	out->snapshot_ns = n->created_ns;
 	/* People choose a snapshot by the date that ls -l or a file manager shows. */
-	if (n->file.id == OBJECT_ROOT)
+	if (is_root(n))
 		out->mtime_ns = out->ctime_ns = out->btime_ns = (int64_t)n->created_ns;
 	/* A snapshot can be deleted, and its name used again, without the kernel's knowledge. */
-	out->volatile_ = n->file.id == OBJECT_ROOT;
+	out->volatile_ = is_root(n);
 }
 
 static uint64_t parent_of(const struct opened *n)
 {
-	return n->file.id == OBJECT_ROOT ? SNAPDIR_INO : ino_of(n->snapshot, n->file.o.parent);
+	return is_root(n) ? snapdir_in(n->file.id) : ino_of(n->snapshot, n->file.o.parent);
 }
 
 bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
@@ -101,13 +154,13 @@ static enum vs_err count_snapshot(void *arg, const struct snapshot_entry *e)
 	return VS_OK;
 }
 
-static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
+static enum vs_err top_attr(struct fs *fs, uint64_t volume, struct vfs_attr *out)
 {
-	enum vs_err err = vfs_getattr(fs, OBJECT_ROOT, out);
+	enum vs_err err = vfs_getattr(fs, root_of(volume), out);
 
 	if (err)
 		return err;
-	out->id = SNAPDIR_INO;
+	out->id = snapdir_in(root_of(volume));
 	out->mode = S_IFDIR | 0755;
 	if (fs->config.old_versions != FS_OLD_VERSIONS_ALL) {
 		out->mode = S_IFDIR | 0700;
@@ -117,7 +170,7 @@ static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 	out->nlink = 2;
 	out->atime_ns = out->mtime_ns = out->ctime_ns = out->btime_ns;
 	out->volatile_ = true;
-	return snapshot_list(fs->keys, 0, count_snapshot, out);
+	return snapshot_list(fs->keys, snapshot_id(volume, 0), count_snapshot, out);
 }
 
 enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
@@ -125,8 +178,8 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 	struct opened n;
 	enum vs_err err;
 
-	if (ino == SNAPDIR_INO)
-		return top_attr(fs, out);
+	if (is_top(ino))
+		return top_attr(fs, object_of(ino), out);
 	err = open_dated(fs, ino, &n);
 	if (!err)
 		attr_of(&n, out);
@@ -142,16 +195,17 @@ static enum vs_err match_name(void *arg, const struct snapshot_entry *e)
 	return wanted->id ? VS_ERR_END : VS_OK;
 }
 
-static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_attr *out)
+static enum vs_err lookup_snapshot(struct fs *fs, uint64_t volume, struct bytes name,
+				   struct vfs_attr *out)
 {
 	struct snapshot_entry wanted = {.name = name};
 	/* Read leases do not cover the list of snapshots. */
 	enum vs_err err = replica_barrier(fs->replica);
 
 	if (!err)
-		err = snapshot_list(fs->keys, 0, match_name, &wanted);
+		err = snapshot_list(fs->keys, snapshot_id(volume, 0), match_name, &wanted);
 	if (!err)
-		err = wanted.id ? snapdir_getattr(fs, ino_of(wanted.id, OBJECT_ROOT), out)
+		err = wanted.id ? snapdir_getattr(fs, ino_of(wanted.id, root_of(volume)), out)
 				: VS_ERR_NOENT;
 	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
 }
@@ -164,8 +218,9 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 
 	if (!bytes_cmp(name, bytes_of(".", 1)))
 		return snapdir_getattr(fs, dir, out);
-	if (dir == SNAPDIR_INO)
-		return up ? vfs_getattr(fs, OBJECT_ROOT, out) : lookup_snapshot(fs, name, out);
+	if (is_top(dir))
+		return up ? vfs_getattr(fs, root_of(object_of(dir)), out)
+			  : lookup_snapshot(fs, object_of(dir), name, out);
 	err = open_dated(fs, dir, &n);
 	if (!err && up)
 		err = snapdir_getattr(fs, parent_of(&n), out);
@@ -198,11 +253,20 @@ static enum vs_err list_snapshot(void *arg, const struct snapshot_entry *e)
 {
 	struct listing *l = arg;
 	struct vfs_attr attr;
-	enum vs_err err = snapdir_getattr(l->fs, ino_of(e->id, OBJECT_ROOT), &attr);
+	enum vs_err err =
+		snapdir_getattr(l->fs, ino_of(e->id, root_of(snapshot_volume(e->id))), &attr);
 
 	if (err)
 		return err == VS_ERR_STALE ? VS_OK : err;
-	return list(l, e->name, e->id, &attr);
+	return list(l, e->name, snapshot_number(e->id), &attr);
+}
+
+/* A program may seek to any position, which must not lead into another volume's list. */
+static enum vs_err list_snapshots(struct listing *l, uint64_t volume, uint64_t after)
+{
+	return after >> SNAPSHOT_ID_BITS
+		       ? VS_OK
+		       : snapshot_list(l->fs->keys, snapshot_id(volume, after), list_snapshot, l);
 }
 
 static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
@@ -225,16 +289,17 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 			    void *arg)
 {
 	struct listing l = {.fs = fs, .each = each, .arg = arg};
-	bool top = dir == SNAPDIR_INO;
+	bool top = is_top(dir);
 	struct key prefix, first;
 	enum vs_err err = top ? replica_barrier(fs->replica) : open_dated(fs, dir, &l.n);
 
-	if (!err && !dir_list_dots(dir, top ? OBJECT_ROOT : parent_of(&l.n), &off, each, arg))
+	if (!err &&
+	    !dir_list_dots(dir, top ? root_of(object_of(dir)) : parent_of(&l.n), &off, each, arg))
 		err = VS_ERR_END;
 	key_u64(&prefix, KEY_DIRENT, l.n.file.id);
 	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DIR_DOTS + 1);
 	if (!err)
-		err = top ? snapshot_list(fs->keys, off - DIR_DOTS, list_snapshot, &l)
+		err = top ? list_snapshots(&l, object_of(dir), off - DIR_DOTS)
 			  : keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
 	replica_snapshot_close(fs->replica, l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
@@ -293,7 +358,7 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	struct opened n;
 	enum vs_err err;
 
-	if (ino == SNAPDIR_INO || !bytes_cmp(name, bytes_text(XATTR_CAPS)))
+	if (is_top(ino) || !bytes_cmp(name, bytes_text(XATTR_CAPS)))
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
@@ -311,7 +376,7 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 	enum vs_err err;
 
 	*len = 0;
-	if (ino == SNAPDIR_INO)
+	if (is_top(ino))
 		return VS_OK;
 	err = open_ino(fs, ino, &n);
 	if (!err)

@@ -9,6 +9,7 @@
  */
 #include "engine/object/object.h"
 #include "engine/store/store.h"
+#include "engine/store/store_volume.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
@@ -59,7 +60,7 @@ static enum vs_err do_format(void)
 }
 static enum vs_err do_ids(void)
 {
-	enum vs_err err = store_new_ids(s, 2, &content);
+	enum vs_err err = store_new_volume_ids(s, 0, 2, &content);
 
 	other = content + 1;
 	return err;

@@ -2,6 +2,7 @@
 #include "engine/object/object_lifetime.h"
 #include "engine/object/object_names.h"
 #include "engine/repair/salvage.h"
+#include "engine/snapshot/snapshot_space.h"
 #include "engine/snapshot/snapshots.h"
 #include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
@@ -40,7 +41,7 @@ static uint64_t take(const char *name)
 {
 	struct snapshot_record snapshot;
 
-	OK(snapshot_create(w.store, nm(name), SNAPSHOT_MANUAL, true, &snapshot));
+	OK(snapshot_create(w.store, 0, nm(name), SNAPSHOT_MANUAL, true, &snapshot));
 	return snapshot.id;
 }
 
@@ -76,11 +77,20 @@ static struct store_stats after_gc(void)
 	return stats;
 }
 
+static struct snapshot_usage usage_of(uint64_t id)
+{
+	struct snapshot_space *space;
+	struct snapshot_usage usage;
+
+	OK(snapshot_space_measure(w.store, NULL, &space));
+	usage = snapshot_space_of(space, id);
+	snapshot_space_free(space);
+	return usage;
+}
+
 static void holds_only_what_it_shows(void **state)
 {
-	struct snapshot_usage usage[2];
 	struct restore_result restored;
-	struct snapshot_catalog catalog;
 	struct vfs_handle *open;
 	uint64_t first;
 
@@ -96,18 +106,14 @@ static void holds_only_what_it_shows(void **state)
 	take("second");
 	vfs_release(w.fs, open);
 	assert_int_equal(after_gc().live_bytes, 8 * MIB);
-	OK(snapshot_catalog_load(w.store, NULL, &catalog));
-	OK(snapshot_usage(w.store, &catalog, NULL, usage));
-	assert_int_equal(usage[0].exclusive_bytes / MIB, 8);
-	assert_int_equal(usage[1].held_bytes / MIB, 0);
+	assert_int_equal(usage_of(first).exclusive_bytes / MIB, 8);
+	assert_int_equal(usage_of(first + 1).held_bytes / MIB, 0);
 
 	OK(vfs_restore(w.fs, first, nm("kept"), NULL, &restored));
 	assert_int_equal(after_gc().live_bytes, 8 * MIB);
-	OK(snapshot_usage(w.store, &catalog, NULL, usage));
-	assert_int_equal(usage[0].held_bytes / MIB, 0);
-	snapshot_catalog_free(&catalog);
+	assert_int_equal(usage_of(first).held_bytes / MIB, 0);
 	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("kept")));
-	OK(snapshot_delete(w.store, nm("first")));
+	OK(snapshot_delete(w.store, 0, nm("first")));
 	assert_int_equal(after_gc().live_bytes, 0);
 }
 
@@ -159,12 +165,13 @@ static void deleting_works_on_a_full_disk(void **state)
 	assert_int_equal(err, VS_ERR_NOSPC);
 	world_crash(&w, ENV_MEM_KEEP);
 	OK(snapshot_keyspace_open(w.store, id, &view));
-	OK(snapshot_diff(view, store_keyspace(w.store), NULL, NULL, count_change, changes));
+	OK(snapshot_diff(view, store_keyspace(w.store), OBJECT_ROOT, NULL, NULL, count_change,
+			 changes));
 	assert_true(removed && changes[SNAPSHOT_REMOVED] == removed && !changes[SNAPSHOT_CHANGED]);
 
-	OK(snapshot_delete(w.store, nm("s")));
-	assert_int_equal(snapshot_diff(view, store_keyspace(w.store), NULL, NULL, count_change,
-				       changes),
+	OK(snapshot_delete(w.store, 0, nm("s")));
+	assert_int_equal(snapshot_diff(view, store_keyspace(w.store), OBJECT_ROOT, NULL, NULL,
+				       count_change, changes),
 			 VS_ERR_STALE);
 	snapshot_keyspace_close(view);
 	while (replica_step_maintain(w.replica))
@@ -181,7 +188,7 @@ static bool delete_halfway(void *arg, uint64_t done, uint64_t total)
 
 	(void)total;
 	if (done > 50 && !*deleted) {
-		OK(snapshot_delete(w.store, nm("s")));
+		OK(snapshot_delete(w.store, 0, nm("s")));
 		*deleted = true;
 	}
 	return true;
@@ -478,24 +485,24 @@ static void a_chunk_is_named_in_every_snapshot(void **state)
 static void the_number_is_limited(void **state)
 {
 	struct snapshot_record snapshot;
-	bool missing;
+	struct snapshot_duties duties;
 
 	(void)state;
 	for (uint32_t i = 0; i < SNAPSHOTS_MAX; i++)
 		take(number(i));
-	assert_int_equal(snapshot_create(w.store, nm("more"), SNAPSHOT_MANUAL, true, &snapshot),
+	assert_int_equal(snapshot_create(w.store, 0, nm("more"), SNAPSHOT_MANUAL, true, &snapshot),
 			 VS_ERR_MLINK);
-	OK(snapshot_delete(w.store, nm("7")));
+	OK(snapshot_delete(w.store, 0, nm("7")));
 	take("more");
 
-	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 0, 1, 0}}));
-	assert_int_equal(snapshot_schedule_run(w.store, true), VS_ERR_MLINK);
-	OK(snapshot_schedule_missing(w.store, &missing));
-	assert_true(missing);
-	OK(snapshot_delete(w.store, nm("more")));
-	OK(snapshot_schedule_run(w.store, true));
-	OK(snapshot_schedule_missing(w.store, &missing));
-	assert_false(missing);
+	OK(snapshot_schedule_set(w.store, 0, &(struct snapshot_schedule){.keep = {0, 0, 1, 0}}));
+	assert_int_equal(snapshot_schedule_run(w.store, 0, true), VS_ERR_MLINK);
+	OK(snapshot_schedule_check(w.store, 0, &duties));
+	assert_true(duties.is_missing);
+	OK(snapshot_delete(w.store, 0, nm("more")));
+	OK(snapshot_schedule_run(w.store, 0, true));
+	OK(snapshot_schedule_check(w.store, 0, &duties));
+	assert_false(duties.is_missing);
 }
 
 static void the_schedule_keeps_its_counts(void **state)
@@ -512,13 +519,13 @@ static void the_schedule_keeps_its_counts(void **state)
 
 	(void)state;
 	take("manual");
-	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 3, 2, 1}}));
+	OK(snapshot_schedule_set(w.store, 0, &(struct snapshot_schedule){.keep = {0, 3, 2, 1}}));
 	world_crash(&w, ENV_MEM_LOSE);
 	for (uint32_t i = 0; i < 2 * 240; i++) {
 		env_mem_advance(w.env, HOUR_NS / 2);
-		OK(snapshot_schedule_run(w.store, true));
+		OK(snapshot_schedule_run(w.store, 0, true));
 	}
-	OK(snapshot_catalog_load(w.store, NULL, &catalog));
+	OK(snapshot_catalog_load(w.store, NULL, 0, &catalog));
 	assert_int_equal(catalog.count, sizeof kept / sizeof *kept);
 	for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
 		assert_string_equal(catalog.snapshots[i].name, kept[i]);
@@ -530,8 +537,8 @@ static uint32_t count_after_schedule(void)
 	struct snapshot_catalog catalog;
 	uint32_t count;
 
-	OK(snapshot_schedule_run(w.store, true));
-	OK(snapshot_catalog_load(w.store, NULL, &catalog));
+	OK(snapshot_schedule_run(w.store, 0, true));
+	OK(snapshot_catalog_load(w.store, NULL, 0, &catalog));
 	count = catalog.count;
 	snapshot_catalog_free(&catalog);
 	return count;
@@ -542,7 +549,7 @@ static void clock_jumps_expire_no_snapshot(void **state)
 	struct expiry *expiry = keyspace_expiry(store_keyspace(w.store));
 
 	(void)state;
-	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 2, 1, 0}}));
+	OK(snapshot_schedule_set(w.store, 0, &(struct snapshot_schedule){.keep = {0, 2, 1, 0}}));
 	for (uint32_t i = 0; i < 10; i++) {
 		expiry_set_majority_time(expiry, store_now_ns(w.store) + HOUR_NS * 720 * i);
 		assert_int_equal(count_after_schedule(), 2 * (i + 1));

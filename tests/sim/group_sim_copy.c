@@ -29,7 +29,7 @@ static enum vs_err VS_MUST_USE open_store(struct env_mem *disk, struct store **o
 
 static enum vs_err delete_snapshot(void *store, const struct snapshot_entry *e)
 {
-	return snapshot_delete(store, e->name);
+	return snapshot_delete(store, 0, e->name);
 }
 
 static enum vs_err VS_MUST_USE delete_everything(struct group_sim *s, struct replica *r)

@@ -57,7 +57,7 @@ static enum vs_err find_by_name(struct call *u, struct bytes name, struct snapsh
 	enum vs_err err;
 
 	if (!mesh_is_client(u->node))
-		return snapshot_find(replica_store(u->fs->replica), name, out);
+		return snapshot_find(replica_store(u->fs->replica), 0, name, out);
 	err = snapshot_list(u->fs->keys, 0, match_name, &s);
 	*out = (struct snapshot_record){.id = s.id};
 	return err || s.id ? err : VS_ERR_NOENT;
@@ -134,7 +134,7 @@ static void take(struct call *u)
 	struct snapshot_record record;
 	char name[ARCHIVE_NAME_MAX];
 	enum vs_err err =
-		snapshot_create(replica_store(u->fs->replica), archive_name(u->number, name),
+		snapshot_create(replica_store(u->fs->replica), 0, archive_name(u->number, name),
 				SNAPSHOT_MANUAL, true, &record);
 
 	u->s->counts.snapshots += archive_end(u, op, "snapshot create", err);
@@ -149,7 +149,8 @@ static enum vs_err VS_MUST_USE drop(struct call *u, struct archive_op *snapshot)
 	enum vs_err err;
 
 	snapshot->deleting = true;
-	err = snapshot_delete(replica_store(u->fs->replica), archive_name(snapshot->number, name));
+	err = snapshot_delete(replica_store(u->fs->replica), 0,
+			      archive_name(snapshot->number, name));
 	group_event(u->s, "%u node %u snapshot delete %u: %s", u->number, u->node, snapshot->number,
 		    vs_err_name(err));
 	if (group_is_answer(u, err) && !err) {

@@ -123,7 +123,7 @@ static enum vs_err restore(struct op *o, uint64_t n)
 	struct snapshot_record snapshot;
 	struct restore_result result;
 	size_t len = 0;
-	enum vs_err err = snapshot_find(replica_store(o->fs->replica), name_of(n), &snapshot);
+	enum vs_err err = snapshot_find(replica_store(o->fs->replica), 0, name_of(n), &snapshot);
 
 	path[o->d + 1] = '/';
 	if (from->file[o->f].exists && rnd_chance(o->rnd, 1, 2)) {
@@ -146,13 +146,13 @@ static enum vs_err change_snapshots(struct op *o)
 
 	if (!o->m->snapshot[n].exists) {
 		o->m->snapshot[n] = o->m->live;
-		return snapshot_create(replica_store(o->fs->replica), name_of(n), SNAPSHOT_MANUAL,
-				       true, &snapshot);
+		return snapshot_create(replica_store(o->fs->replica), 0, name_of(n),
+				       SNAPSHOT_MANUAL, true, &snapshot);
 	}
 	if (rnd_chance(o->rnd, 1, 2))
 		return restore(o, n);
 	o->m->snapshot[n] = (struct nm_tree){0};
-	return snapshot_delete(replica_store(o->fs->replica), name_of(n));
+	return snapshot_delete(replica_store(o->fs->replica), 0, name_of(n));
 }
 
 enum vs_err nm_operate(struct named_model *m, struct fs *fs, struct rnd *rnd)
@@ -304,7 +304,7 @@ enum vs_err nm_delete_all(struct fs *fs)
 			err = gone(vfs_rmdir(fs, &call, OBJECT_ROOT, name_of(d)));
 	}
 	for (uint64_t n = 0; n < NM_SNAPSHOTS && !err; n++)
-		err = gone(snapshot_delete(replica_store(fs->replica), name_of(n)));
+		err = gone(snapshot_delete(replica_store(fs->replica), 0, name_of(n)));
 	while ((i = inode_any_open(&fs->table))) {
 		vfs_forget(fs, i->id);
 		inode_put(&fs->table, i);

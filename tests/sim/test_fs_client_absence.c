@@ -397,7 +397,7 @@ static void a_snapshot_has_what_another_mount_has_not_saved(void **state)
 
 	(void)state;
 	OK(fs_save_mounts(g.fs[g.other], culprit));
-	OK(snapshot_create(replica_store(replica), bytes_text("s"), SNAPSHOT_MANUAL, true,
+	OK(snapshot_create(replica_store(replica), 0, bytes_text("s"), SNAPSHOT_MANUAL, true,
 			   &snapshot));
 	OK(put(away, h, LARGE, 'z', LARGE));
 	OK(finish(h));

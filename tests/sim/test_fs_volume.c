@@ -29,7 +29,7 @@ static uint64_t make_volume(const char *name)
 
 	snprintf(v.name, sizeof v.name, "%s", name);
 	OK(volume_begin(w.store, &v));
-	OK(store_new_ids(w.store, 1, &cookie));
+	OK(store_new_volume_ids(w.store, 0, 1, &cookie));
 	txn_init(&t);
 	volume_txn_publish(&t, &v, &dir, cookie, 1);
 	OK(store_propose(w.store, &t, &result));

@@ -228,7 +228,7 @@ static void what_a_snapshot_has_is_not_copied(void **state)
 
 	(void)state;
 	overwrite_file(id, 0, CHUNK / 2);
-	OK(snapshot_create(w.store, nm("s"), 0, false, &snapshot));
+	OK(snapshot_create(w.store, 0, nm("s"), 0, false, &snapshot));
 	compact();
 	assert_int_equal(live_bytes(), SIZE + SIZE / 2);
 	/* What was written after it is the file's alone. */
@@ -297,9 +297,9 @@ static void expect_overwrites_to_resume(uint64_t disk_bytes, uint32_t size, uint
 	OK(vfs_fsync(w.fs, &w.c, h));
 	for (uint32_t round = 0; round < 2; round++) {
 		assert_int_equal(scatter(h, &r, size, blocks), blocks);
-		OK(snapshot_create(w.store, nm("s"), 0, false, &snapshot));
+		OK(snapshot_create(w.store, 0, nm("s"), 0, false, &snapshot));
 		assert_in_range(scatter(h, &r, size, 4 * blocks), 1, 4 * blocks - 1);
-		OK(snapshot_delete(w.store, nm("s")));
+		OK(snapshot_delete(w.store, 0, nm("s")));
 		while (store_maintain(w.store))
 			;
 		assert_int_equal(scatter(h, &r, size, 256), 256);

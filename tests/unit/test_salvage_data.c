@@ -107,11 +107,12 @@ static void test_a_deleted_snapshot_takes_no_live_data(void **state)
 
 	(void)state;
 	write_blocks(s, id, 0, 2);
-	assert_int_equal(snapshot_create(s, bytes_text("s"), 0, true, &(struct snapshot_record){0}),
+	assert_int_equal(snapshot_create(s, 0, bytes_text("s"), 0, true,
+					 &(struct snapshot_record){0}),
 			 VS_OK);
 	take_checkpoints(s);
 	write_blocks(s, id, 0, 1);
-	assert_int_equal(snapshot_delete(s, bytes_text("s")), VS_OK);
+	assert_int_equal(snapshot_delete(s, 0, bytes_text("s")), VS_OK);
 	for (bool more = true; more;)
 		assert_int_equal(snapshot_prune_step(s, &more), VS_OK);
 	key_u64(&lost, KEY_OBJECT, id - OBJECTS / 2);

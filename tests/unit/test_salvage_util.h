@@ -11,6 +11,7 @@
 #include "engine/store/read/read.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/store_files.h"
+#include "engine/store/store_volume.h"
 #include "engine/tree/tree_page.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
@@ -111,7 +112,7 @@ static inline struct env_mem *many_objects(uint32_t count, uint64_t *last)
 		struct txn_result result;
 		struct txn t;
 
-		assert_int_equal(store_new_ids(s, 1, last), VS_OK);
+		assert_int_equal(store_new_volume_ids(s, 0, 1, last), VS_OK);
 		object_set_date(&o, DATE_NS);
 		txn_init(&t);
 		object_txn_put(&t, *last, &o, NULL);

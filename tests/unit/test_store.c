@@ -1,6 +1,7 @@
 /* The store and the object layer on a simulated disk, one thread. */
 #include "engine/object/object.h"
 #include "engine/store/store.h"
+#include "engine/store/store_volume.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 
@@ -189,7 +190,7 @@ static void test_content(void **state)
 	(void)state;
 	for (size_t i = 0; i < (size_t)n * CHUNK; i++)
 		data[i] = (uint8_t)rnd_next(&rnd);
-	assert_int_equal(store_new_ids(s, 1, &content), VS_OK);
+	assert_int_equal(store_new_volume_ids(s, 0, 1, &content), VS_OK);
 	for (uint32_t i = 0; i < n; i++) {
 		struct object_extent e = {(uint64_t)i * CHUNK, (uint64_t)(i + 1) * CHUNK, 0, 0, 0};
 		struct txn t;
@@ -275,7 +276,7 @@ static void test_extents_random(void **state)
 
 	(void)state;
 	memset(hole, 1, sizeof hole);
-	assert_int_equal(store_new_ids(s, 1, &content), VS_OK);
+	assert_int_equal(store_new_volume_ids(s, 0, 1, &content), VS_OK);
 	for (int round = 0; round < ROUNDS; round++) {
 		struct object_extent e[8];
 		struct txn_result res;

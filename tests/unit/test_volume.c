@@ -41,7 +41,7 @@ static struct volume create(struct store *s, const char *name, uint64_t bytes, u
 	uint64_t cookie;
 	struct txn t;
 
-	OK(store_new_ids(s, 1, &cookie));
+	OK(store_new_volume_ids(s, 0, 1, &cookie));
 	txn_init(&t);
 	volume_txn_publish(&t, &v, &dir, cookie, 1);
 	OK(propose(s, &t));
@@ -248,13 +248,13 @@ static void a_deleted_volume_leaves_nothing(void **state)
 		OK(put_extent(w->s, content, (struct object_extent){.end = BLOCK}));
 	}
 	txn_init(&t);
-	OK(volume_txn_retire(ks, &t, &v, 2));
+	OK(volume_txn_retire(w->s, &t, &v, 2));
 	OK(propose(w->s, &t));
 	assert_int_equal(check(w->s, false).errors, 0);
 	assert_int_equal(put_extent(w->s, content, (struct object_extent){.end = 2 * BLOCK}),
 			 VS_ERR_DQUOT);
 	OK(volume_get(ks, v.id, &v));
-	OK(volume_purge(ks, &v, NULL));
+	OK(volume_purge(w->s, &v, NULL));
 	for (const char *kind = "CFIWX"; *kind; kind++) {
 		key_kind(&k, (enum key_kind)kind[0]);
 		assert_int_equal(keyspace_first(ks, &k, &k, &pair), VS_ERR_END);

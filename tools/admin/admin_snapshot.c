@@ -1,5 +1,6 @@
 /* veristore-admin snapshot: named snapshots, or without a subcommand a checkpoint. */
 #include "engine/snapshot/snapshots.h"
+#include "engine/volume/volume.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/mountinfo.h"
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #define ARGUMENT_MAX 4096u
+#define WHOLE_NAME_MAX (VOLUME_NAME_MAX + KEY_NAME_MAX + 2)
 
 static const char usage[] =
 	"snapshot [SUBCOMMAND]\n"
@@ -25,7 +27,12 @@ static const char usage[] =
 	"                              move the present one to MOUNT/.recovered;\n"
 	"                              PATH starts at the root of the file system\n"
 	"  snapshot schedule [--hourly N] [--daily N] [--weekly N]\n"
-	"                              show or set how many automatic snapshots are kept";
+	"                              show or set how many automatic snapshots are kept\n"
+	"With --volume VOLUME, these are about its own snapshots, in MOUNT/VOLUME/.snapshots,\n"
+	"and paths start at the volume.\n"
+	"  snapshot list --volumes     list the snapshots of all volumes\n"
+	"  snapshot schedule --volume VOLUME --none | --inherit\n"
+	"                              take no automatic snapshots, or as many as the store";
 
 static struct bytes bytes_field(const struct admin_frame *f, const char *name)
 {
@@ -33,6 +40,17 @@ static struct bytes bytes_field(const struct admin_frame *f, const char *name)
 
 	return admin_find(bytes_of(f->buf, f->len), name, ADMIN_BYTES, &field) ? bytes_of("", 0)
 									       : field.bytes;
+}
+
+/* NAME, or VOLUME@NAME as volume create --from takes it. */
+static const char *whole_name(const struct admin_frame *f, char out[WHOLE_NAME_MAX])
+{
+	struct admin_field a, b;
+	const char *volume = admin_text(f, "volume", &a);
+
+	snprintf(out, WHOLE_NAME_MAX, "%.*s%s%.*s", (int)VOLUME_NAME_MAX, volume,
+		 *volume ? "@" : "", (int)KEY_NAME_MAX, admin_text(f, "name", &b));
+	return out;
 }
 
 static void print_checkpoint(const struct admin_frame *f)
@@ -47,17 +65,22 @@ static void print_checkpoint(const struct admin_frame *f)
 
 static void print_created(const struct admin_frame *f)
 {
-	struct admin_field name;
+	struct admin_field changed;
+	const bool existed =
+		!admin_find(bytes_of(f->buf, f->len), "changed", ADMIN_NUMBER, &changed) &&
+		!changed.number;
+	char whole[WHOLE_NAME_MAX];
 
-	words_line(stdout, "created snapshot %s at index %" PRIu64, admin_text(f, "name", &name),
+	words_line(stdout, "%s snapshot %s at index %" PRIu64,
+		   existed ? "kept the existing" : "created", whole_name(f, whole),
 		   admin_number(f, "index"));
 }
 
 static void print_deleted(const struct admin_frame *f)
 {
-	struct admin_field name;
+	char whole[WHOLE_NAME_MAX];
 
-	words_line(stdout, "deleted snapshot %s", admin_text(f, "name", &name));
+	words_line(stdout, "deleted snapshot %s", whole_name(f, whole));
 }
 
 static const char *entries(uint64_t count)
@@ -71,11 +94,11 @@ static void print_restored(const struct admin_frame *f)
 	uint64_t files = admin_number(f, "files"), replaced = admin_number(f, "replaced_files");
 	bool dry_run = admin_number(f, "dry_run");
 	struct admin_field text;
-	char size[HUMAN_MAX];
+	char size[HUMAN_MAX], whole[WHOLE_NAME_MAX];
 
 	words_line(stdout, "%s %.*s from snapshot %s: %" PRIu64 " %s, %s",
 		   dry_run ? "would restore" : "restored", (int)path.len, (const char *)path.p,
-		   admin_text(f, "name", &text), files, entries(files),
+		   whole_name(f, whole), files, entries(files),
 		   human_bytes(admin_number(f, "restored_bytes"), size));
 	if (dry_run && replaced)
 		printf("would move %" PRIu64 " %s to .recovered\n", replaced, entries(replaced));
@@ -99,13 +122,13 @@ static bool is_ambiguous(const char *path)
 	return *path != '/' && strcmp(start, m.point) != 0;
 }
 
-static bool confirm_path(const char *path)
+static bool confirm_path(const char *volume, const char *path)
 {
 	if (!*path || !isatty(STDIN_FILENO) || !is_ambiguous(path))
 		return true;
-	words_line(stderr,
-		   "PATH starts at the root of the VeriStore file system: this replaces MOUNT/%s,",
-		   path + strspn(path, "/"));
+	words_line(stderr, "PATH starts at the root of the %s: this replaces MOUNT/%s%s%s,",
+		   volume ? "volume" : "VeriStore file system", volume ? volume : "",
+		   volume ? "/" : "", path + strspn(path, "/"));
 	words_line(stderr, "not what '%s' means to the shell here.", path);
 	return admin_confirmed();
 }
@@ -115,6 +138,8 @@ static void print_schedule(const struct admin_frame *f)
 	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++)
 		printf("%-6s %" PRIu64 "\n", snapshot_period_name(p),
 		       admin_number(f, snapshot_period_name(p)));
+	if (admin_number(f, "inherited"))
+		puts("inherited from the store");
 }
 
 #define LIST_HEADING \
@@ -122,10 +147,9 @@ static void print_schedule(const struct admin_frame *f)
 
 static void print_listed(const struct admin_frame *f)
 {
-	char when[HUMAN_MAX], held[HUMAN_MAX], exclusive[HUMAN_MAX];
-	struct admin_field name;
+	char when[HUMAN_MAX], held[HUMAN_MAX], exclusive[HUMAN_MAX], whole[WHOLE_NAME_MAX];
 
-	words_line(stdout, "%-24s  %-19s  %11" PRIu64 "  %10s  %10s", admin_text(f, "name", &name),
+	words_line(stdout, "%-24s  %-19s  %11" PRIu64 "  %10s  %10s", whole_name(f, whole),
 		   human_time(admin_number(f, "created_ns") / 1000000000, when),
 		   admin_number(f, "index"), human_bytes(admin_number(f, "held_bytes"), held),
 		   human_bytes(admin_number(f, "exclusive_bytes"), exclusive));
@@ -303,15 +327,69 @@ static bool put_counts(struct admin_request *r, const struct subcommand *sub,
 	return true;
 }
 
+struct options {
+	const char *counts[SNAPSHOT_PERIODS], *volume;
+	bool dry_run, yes, volumes, none, inherit;
+	char command[32]; /* the request points to it */
+};
+
+/* What is wrong with the options of a subcommand; or NULL. */
+static const char *misuse(const struct subcommand *sub, const struct options *o)
+{
+	const bool has_count = o->counts[SNAPSHOT_HOURLY] || o->counts[SNAPSHOT_DAILY] ||
+			       o->counts[SNAPSHOT_WEEKLY];
+
+	if ((o->dry_run || o->yes) && sub->print != print_restored)
+		return o->dry_run ? "--dry-run is an option of snapshot restore"
+				  : "--yes is an option of snapshot restore";
+	if (o->volume && !sub->name)
+		return "--volume needs a subcommand; see veristore-admin snapshot --help";
+	if (o->volumes && (o->volume || sub->print != print_listed))
+		return "--volumes is an option of snapshot list, instead of --volume";
+	if ((o->none || o->inherit) && (!o->volume || sub->print != print_schedule))
+		return "--none and --inherit are options of snapshot schedule --volume";
+	return o->none + o->inherit + has_count > 1 ? "give either counts, --none or --inherit"
+						    : NULL;
+}
+
+static bool make_request(struct admin_request *r, const struct subcommand *sub, struct options *o)
+{
+	const char *problem = misuse(sub, o);
+
+	if (problem) {
+		admin_say("%s", problem);
+		return false;
+	}
+	if (o->volume && (problem = volume_name_problem(o->volume))) {
+		admin_say("invalid volume name '%.300s': %s", o->volume, problem);
+		return false;
+	}
+	/* Requests of their own: an older daemon would ignore a field, and restore. */
+	snprintf(o->command, sizeof o->command, "%s%s", o->volume || o->volumes ? "volume_" : "",
+		 o->dry_run ? "snapshot_plan" : sub->request);
+	admin_request_init(r, o->command, sub->name != NULL);
+	r->reads = o->dry_run || sub->rows || (sub->print == print_schedule && !o->inherit);
+	if (o->volume)
+		admin_put_text(&r->w, "volume", o->volume);
+	if (o->inherit)
+		admin_put_number(&r->w, "inherit", 1);
+	for (uint32_t p = SNAPSHOT_HOURLY; o->none && p < SNAPSHOT_PERIODS; p++)
+		o->counts[p] = "0";
+	return put_counts(r, sub, o->counts);
+}
+
 enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 {
-	const char *counts[SNAPSHOT_PERIODS] = {NULL};
-	bool dry_run = false, yes = false;
-	const struct admin_option own[] = {{"dry-run", &dry_run, NULL},
-					   {"yes", &yes, NULL},
-					   {"hourly", NULL, &counts[SNAPSHOT_HOURLY]},
-					   {"daily", NULL, &counts[SNAPSHOT_DAILY]},
-					   {"weekly", NULL, &counts[SNAPSHOT_WEEKLY]},
+	struct options o = {.volume = NULL};
+	const struct admin_option own[] = {{"dry-run", &o.dry_run, NULL},
+					   {"yes", &o.yes, NULL},
+					   {"hourly", NULL, &o.counts[SNAPSHOT_HOURLY]},
+					   {"daily", NULL, &o.counts[SNAPSHOT_DAILY]},
+					   {"weekly", NULL, &o.counts[SNAPSHOT_WEEKLY]},
+					   {"volume", NULL, &o.volume},
+					   {"volumes", &o.volumes, NULL},
+					   {"none", &o.none, NULL},
+					   {"inherit", &o.inherit, NULL},
 					   {NULL, NULL, NULL}};
 	const struct subcommand *sub;
 	struct admin_request r;
@@ -321,18 +399,10 @@ enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, own, 0, 3, usage, &rc))
 		return rc;
 	sub = choose(argc, argv);
-	if (!sub)
+	if (!sub || !make_request(&r, sub, &o) || !put_arguments(&r, sub, argc, argv))
 		return ADMIN_USAGE;
-	if ((dry_run || yes) && sub->print != print_restored) {
-		admin_say("--%s is an option of snapshot restore", dry_run ? "dry-run" : "yes");
-		return ADMIN_USAGE;
-	}
-	/* A request of its own: an older daemon would ignore a field, and restore. */
-	admin_request_init(&r, dry_run ? "snapshot_plan" : sub->request, sub->name != NULL);
-	r.reads = dry_run || sub->rows || sub->print == print_schedule;
-	if (!put_arguments(&r, sub, argc, argv) || !put_counts(&r, sub, counts))
-		return ADMIN_USAGE;
-	if (sub->print == print_restored && !dry_run && !yes && !confirm_path(argv[2]))
+	if (sub->print == print_restored && !o.dry_run && !o.yes &&
+	    !confirm_path(o.volume, argv[2]))
 		return ADMIN_USAGE;
 	if (sub->rows)
 		return print_rows(c, &r, sub);

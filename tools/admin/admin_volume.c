@@ -10,7 +10,7 @@
 #include <inttypes.h>
 
 #define SOURCE_MAX 4096u
-#define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %s"
+#define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %10s  %s"
 
 static const char usage[] =
 	"volume SUBCOMMAND\n"
@@ -31,7 +31,7 @@ struct options {
 static void print_row(const struct admin_frame *f)
 {
 	const uint64_t size = admin_number(f, "size_bytes"), used = admin_number(f, "used_bytes");
-	char size_text[HUMAN_MAX], used_text[HUMAN_MAX], percent[24], files[24],
+	char size_text[HUMAN_MAX], used_text[HUMAN_MAX], held[HUMAN_MAX], percent[24], files[24],
 		max_files[24] = "-";
 	struct admin_field name, state;
 
@@ -41,6 +41,7 @@ static void print_row(const struct admin_frame *f)
 		snprintf(max_files, sizeof max_files, "%" PRIu64, admin_number(f, "max_files"));
 	words_line(stdout, ROW_FORMAT, admin_text(f, "name", &name), human_bytes(size, size_text),
 		   human_bytes(used, used_text), percent, files, max_files,
+		   human_bytes(admin_number(f, "snapshot_bytes"), held),
 		   admin_text(f, "state", &state));
 }
 
@@ -59,7 +60,7 @@ static enum admin_exit list(struct admin_client *c)
 		puts("{\"volumes\": [");
 	else if (!rc)
 		printf(ROW_FORMAT "\n", "NAME", "SIZE", "USED", "USE%", "FILES", "MAX FILES",
-		       "STATE");
+		       "SNAPSHOTS", "STATE");
 	while (!rc && !(rc = admin_take(c, &r, &f, &last)) && !last) {
 		if (c->json && rows++)
 			putchar(',');

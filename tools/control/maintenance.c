@@ -1,12 +1,14 @@
 #include "tools/control/maintenance.h"
 
+#include "consensus/replica/replica_host.h"
 #include "engine/base/thread.h"
 #include "engine/pack/pack.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_files.h"
+#include "engine/tier/tier.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
-#include "tools/control/serve_open_files.h"
+#include "tools/control/snapshot_scheduler.h"
 #include "tools/health/damaged_files.h"
 
 #include <stdatomic.h>
@@ -41,7 +43,7 @@ struct keeper {
 	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
 	uint64_t snapshots_ns; /* when they were last attended to */
-	enum vs_err schedule_err;
+	struct snapshot_scheduler scheduler;
 	uint64_t complete_ns; /* when no scheduled snapshot was missing */
 	_Atomic(const char *) schedule_failure;
 	uint64_t damage_hash, search_ns; /* what the paths were found for; no new search before */
@@ -123,27 +125,10 @@ bool keeper_runs_schedules(const struct keeper *k)
 	return chosen == st.id;
 }
 
-static const char *schedule_error_text(enum vs_err err)
+static void run_schedules(struct keeper *k, bool acts)
 {
-	return err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err);
-}
-
-static void run_schedule(struct keeper *k)
-{
-	char why[ADMIN_WHY_MAX] = "";
-	bool is_due = false;
-	enum vs_err err = snapshot_schedule_missing(k->store, &is_due);
-
-	/* A schedule that keeps failing must not drop the pages of all mappings every second. */
-	if (!err && is_due && k->schedule_err != VS_ERR_MLINK && k->schedule_err != VS_ERR_NOSPC)
-		err = serve_save_open_files(atomic_load(&k->fs), why);
-	if (!err)
-		err = snapshot_schedule_run(k->store, replica_is_upgraded(k->replica));
+	snapshot_scheduler_tick(&k->scheduler, k->replica, atomic_load(&k->fs), acts);
 	k->snapshots_ns = mono_ns();
-	if (err && err != k->schedule_err)
-		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
-			*why ? why : schedule_error_text(err));
-	k->schedule_err = err;
 }
 
 /* Cleaning up after a large restore must not hold up the schedule. */
@@ -157,7 +142,7 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 		look_at_tier(k);
 		if (!keeper_runs_schedules(k))
 			return false;
-		run_schedule(k);
+		run_schedules(k, true);
 	}
 	return rest(k, 0);
 }
@@ -165,14 +150,13 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 /* Only the node that runs the schedule knows the error; the others see that it is overdue. */
 static void watch_schedule(struct keeper *k)
 {
-	const char *failure = NULL;
-	bool missing = false;
+	const struct snapshot_scheduler *s = &k->scheduler;
+	const char *failure = s->volume_err ? snapshot_scheduler_error_text(s->volume_err) : NULL;
 
-	if (replica_is_read_only(k->replica) || snapshot_schedule_missing(k->store, &missing) ||
-	    !missing)
+	if (replica_is_read_only(k->replica) || !s->is_missing)
 		k->complete_ns = mono_ns();
-	else if (k->schedule_err)
-		failure = schedule_error_text(k->schedule_err);
+	else if (s->store_err)
+		failure = snapshot_scheduler_error_text(s->store_err);
 	else if (mono_ns() - k->complete_ns >= OVERDUE_S * NS_PER_S)
 		failure = "it is overdue; the leader's log has the cause";
 	atomic_store(&k->schedule_failure, failure);
@@ -187,17 +171,15 @@ static void manage_snapshots(struct keeper *k)
 {
 	const struct vs_progress progress = {sweep_step, k};
 	struct fs *fs = atomic_load(&k->fs);
+	bool acts;
 
 	k->snapshots_ns = mono_ns();
 	if (!fs)
 		return;
-	if (keeper_runs_schedules(k)) {
-		run_schedule(k);
+	acts = keeper_runs_schedules(k);
+	run_schedules(k, acts);
+	if (acts)
 		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
-	} else {
-		k->schedule_err = VS_OK;
-		(void)!snapshot_schedule_follow(k->store);
-	}
 	watch_schedule(k);
 }
 

@@ -212,10 +212,10 @@ static enum vs_err open_named(const struct admin_commands *c, const struct store
 	struct snapshot_record snapshot = {0};
 	struct snapshot_catalog catalog;
 	uint64_t base = 0;
-	enum vs_err err = snapshot_catalog_load(c->store, pin, &catalog);
+	enum vs_err err = snapshot_catalog_load(c->store, pin, 0, &catalog);
 
 	if (!err)
-		err = serve_snapshot_find(c, name, &snapshot, why);
+		err = serve_snapshot_find(c, NULL, name, &snapshot, why);
 	for (uint32_t i = 0; !err && i < catalog.count; i++)
 		if (catalog.snapshots[i].index == base_index && base_index < snapshot.index)
 			base = catalog.snapshots[i].id;

@@ -1,8 +1,10 @@
 #include "tools/control/serve_snapshot.h"
 
 #include "engine/snapshot/snapshot_changes.h"
+#include "engine/snapshot/snapshot_space.h"
 #include "fs/snapshot/restore.h"
 #include "tools/control/serve_open_files.h"
+#include "tools/control/serve_volume.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,22 +41,93 @@ struct vs_progress serve_keep_alive(struct admin_stream *s)
 	return (struct vs_progress){keep_alive, s};
 }
 
-enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes name,
-				struct snapshot_record *out, char *why)
+enum vs_err serve_snapshot_find(const struct admin_commands *c, const struct volume *v,
+				struct bytes name, struct snapshot_record *out, char *why)
 {
-	enum vs_err err = snapshot_find(c->store, name, out);
+	char hint[64 + VOLUME_NAME_MAX];
+	enum vs_err err = snapshot_find(c->store, v ? v->id : 0, name, out);
 
-	return err == VS_ERR_NOENT ? explain(why, err, "no such snapshot", name,
-					     "see veristore-admin snapshot list")
-				   : err;
+	snprintf(hint, sizeof hint, "see veristore-admin snapshot list%s%s",
+		 v && v->id ? " --volume " : "", v ? v->name : "");
+	return err == VS_ERR_NOENT ? explain(why, err, "no such snapshot", name, hint) : err;
 }
 
-static void put_snapshot(struct writer *w, const struct snapshot_record *n)
+/* The command decides this and not a field, because it also decides who may send the request. */
+static bool is_for_volumes(struct bytes request)
 {
+	struct admin_field f;
+
+	return !admin_find(request, "command", ADMIN_TEXT, &f) &&
+	       bytes_starts(bytes_text(f.text), bytes_text("volume_"));
+}
+
+/* Whose snapshots a request means.  For the store's, *v is all zero. */
+static enum vs_err find_owner(const struct admin_commands *c, struct bytes request,
+			      struct volume *v, char *why)
+{
+	struct admin_field f;
+
+	*v = (struct volume){.id = 0};
+	if (!is_for_volumes(request))
+		return VS_OK;
+	return serve_volume_find(c, admin_find(request, "volume", ADMIN_TEXT, &f) ? "" : f.text, v,
+				 why);
+}
+
+static enum vs_err find_owner_and_snapshot(const struct admin_commands *c, struct bytes request,
+					   struct volume *v, struct snapshot_record *out, char *why)
+{
+	const enum vs_err err = find_owner(c, request, v, why);
+
+	return err ? err : serve_snapshot_find(c, v, field(request, "name"), out, why);
+}
+
+static void put_owner(struct writer *w, const struct volume *v)
+{
+	if (v->id)
+		admin_put_text(w, "volume", v->name);
+}
+
+/* VS_ERR_STALE. */
+static enum vs_err put_snapshot(const struct admin_commands *c, struct writer *w,
+				const struct snapshot_record *n)
+{
+	struct keyspace *view = NULL;
+	struct volume then = {.id = snapshot_volume(n->id)};
+	enum vs_err err = then.id ? snapshot_keyspace_open(c->store, n->id, &view) : VS_OK;
+
+	if (view)
+		err = volume_get(view, then.id, &then);
+	snapshot_keyspace_close(view);
+	if (err)
+		return err;
+	put_owner(w, &then);
 	admin_put_text(w, "name", n->name);
 	admin_put_number(w, "index", n->index);
 	admin_put_number(w, "created_ns", n->created_ns);
 	admin_put_text(w, "kind", snapshot_period_name(n->period));
+	if (then.id)
+		admin_put_number(w, "size_bytes", then.limit.bytes);
+	return VS_OK;
+}
+
+/* One that was taken by hand under that name is kept, so that the command can be repeated. */
+static enum vs_err take(const struct admin_commands *c, uint64_t volume, struct bytes name,
+			struct snapshot_record *out, bool *is_new, char *why)
+{
+	enum vs_err err;
+
+	do {
+		err = snapshot_find(c->store, volume, name, out);
+		*is_new = err == VS_ERR_NOENT;
+		if (!*is_new)
+			return err || out->period == SNAPSHOT_MANUAL ? err : VS_ERR_EXIST;
+		err = serve_save_open_files(c->fs, why);
+		if (!err)
+			err = snapshot_create(c->store, volume, name, SNAPSHOT_MANUAL,
+					      volume || replica_is_upgraded(c->replica), out);
+	} while (err == VS_ERR_EXIST);
+	return err;
 }
 
 enum vs_err serve_snapshot_create(void *arg, struct bytes request,
@@ -63,28 +136,33 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 	const struct admin_commands *c = arg;
 	struct bytes name = field(request, "name");
 	const char *invalid = snapshot_name_invalid(name);
-	struct snapshot_record snapshot;
+	struct snapshot_record snapshot = {0};
+	struct volume v;
+	bool is_new;
 	enum vs_err err;
 
 	(void)progress;
 	if (invalid)
 		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
-	err = c->read_only ? VS_ERR_ROFS : VS_OK;
+	err = c->read_only ? VS_ERR_ROFS : find_owner(c, request, &v, why);
+	if (err)
+		return err;
+	err = take(c, v.id, name, &snapshot, &is_new, why);
 	if (!err)
-		err = serve_save_open_files(c->fs, why);
-	if (!err)
-		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL,
-				      replica_is_upgraded(c->replica), &snapshot);
-	if (!err)
-		put_snapshot(w, &snapshot);
-	else if (err == VS_ERR_EXIST)
-		explain(why, err, "cannot create snapshot", name, "it already exists");
+		err = put_snapshot(c, w, &snapshot);
+	admin_put_number(w, "changed", is_new);
+	if (err == VS_ERR_EXIST)
+		explain(why, err, "cannot create snapshot", name,
+			"the schedule has taken one of that name");
 	else if (err == VS_ERR_MLINK)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "too many snapshots: the limit is %u; delete one first", SNAPSHOTS_MAX);
 	else if (err == VS_ERR_RANGE)
 		explain(why, err, "cannot create snapshot", name,
 			"the store has used up the inode numbers for snapshots");
+	else if (err == VS_ERR_STALE)
+		explain(why, err, "cannot create snapshot", name,
+			"it or its volume was deleted meanwhile");
 	return err;
 }
 
@@ -93,32 +171,50 @@ enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
 {
 	const struct admin_commands *c = arg;
 	struct snapshot_record snapshot;
-	bool more = true;
-	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
+	struct volume v;
+	enum vs_err err = c->read_only ? VS_ERR_ROFS
+				       : find_owner_and_snapshot(c, request, &v, &snapshot, why);
 
 	if (!err)
-		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
-	if (!err)
-		err = snapshot_delete(c->store, field(request, "name"));
+		err = snapshot_delete(c->store, v.id, field(request, "name"));
 	if (err)
 		return err;
 	/* The caller usually wants the space now.  Maintenance finishes what is left. */
-	for (uint64_t n = 0; more && progress->step(progress->arg, n, 0); n++)
-		if (snapshot_prune_step(c->store, &more))
-			break;
+	(void)!snapshot_prune(c->store, v.id, progress);
 	replica_kick(c->replica);
+	put_owner(w, &v);
 	admin_put_text(w, "name", snapshot.name);
 	return VS_OK;
 }
 
-struct bytes serve_below_root(const struct admin_commands *c, struct bytes path)
+static struct bytes below(const char *directory, struct bytes path)
 {
-	size_t len = strlen(c->mountpoint);
+	size_t len = strlen(directory);
 	const char *p = path.p;
 
-	if (bytes_starts(path, bytes_of(c->mountpoint, len)) && (path.len == len || p[len] == '/'))
+	if (bytes_starts(path, bytes_of(directory, len)) && (path.len == len || p[len] == '/'))
 		return bytes_of(p + len, path.len - len);
 	return path;
+}
+
+struct bytes serve_below_root(const struct admin_commands *c, struct bytes path)
+{
+	return below(c->mountpoint, path);
+}
+
+/* The same for a path that starts at a volume.  The result is in buf, or empty if it is too long.
+ */
+static struct bytes from_root(const struct admin_commands *c, const struct volume *v,
+			      struct bytes path, char buf[ADMIN_PAYLOAD_MAX])
+{
+	struct writer w = writer_of(buf, ADMIN_PAYLOAD_MAX);
+
+	snprintf(buf, ADMIN_PAYLOAD_MAX, "%s/%s", c->mountpoint, v->name);
+	path = !v->id ? serve_below_root(c, path) : *c->mountpoint ? below(buf, path) : path;
+	writer_bytes(&w, v->name, strlen(v->name));
+	writer_u8(&w, '/');
+	writer_bytes(&w, path.p, path.len);
+	return bytes_of(buf, w.bad ? 0 : w.len);
 }
 
 static const char *restore_failure(enum vs_err err)
@@ -126,7 +222,7 @@ static const char *restore_failure(enum vs_err err)
 	switch (err) {
 	case VS_ERR_NOENT:
 		return "no such file or directory in the snapshot (the path starts at the root of "
-		       "the file system)";
+		       "the file system, or of the --volume)";
 	case VS_ERR_INVAL:
 		return "expected a path from the root of the file system, without '.' or '..'";
 	case VS_ERR_NOTDIR:
@@ -168,28 +264,31 @@ enum vs_err serve_explain_restore(char *why, enum vs_err err, struct bytes path,
 static enum vs_err restore(const struct admin_commands *c, struct bytes request, bool dry_run,
 			   const struct vs_progress *progress, struct writer *w, char *why)
 {
-	struct bytes path = field(request, "path");
+	struct bytes path = field(request, "path"), whole;
+	char buf[ADMIN_PAYLOAD_MAX];
+	struct volume v;
 	struct snapshot_record snapshot;
 	struct restore_result result = {.partial = false};
 	enum vs_err err = dry_run ? VS_OK : c->read_only ? VS_ERR_ROFS : VS_OK;
 
 	if (!err)
-		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
+		err = find_owner_and_snapshot(c, request, &v, &snapshot, why);
 	/* So that /.recovered gets all that was written to the files that are replaced. */
 	if (!err && !dry_run)
 		err = serve_save_open_files(c->fs, why);
 	if (err)
 		return err;
+	whole = from_root(c, &v, path, buf);
 	/* An unset shell variable must not roll back the whole file system. */
-	if (!path.len)
+	if (!path.len || !whole.len)
 		err = VS_ERR_INVAL;
 	else if (dry_run)
-		err = vfs_restore_plan(c->fs, snapshot.id, serve_below_root(c, path), progress,
-				       &result);
+		err = vfs_restore_plan(c->fs, snapshot.id, whole, progress, &result);
 	else
-		err = vfs_restore(c->fs, snapshot.id, serve_below_root(c, path), progress, &result);
+		err = vfs_restore(c->fs, snapshot.id, whole, progress, &result);
 	if (err)
 		return serve_explain_restore(why, err, path, &result);
+	put_owner(w, &v);
 	admin_put_text(w, "name", snapshot.name);
 	admin_put_bytes(w, "path", path);
 	admin_put_number(w, "files", result.files);
@@ -217,61 +316,119 @@ enum vs_err serve_snapshot_plan(void *arg, struct bytes request, const struct vs
 	return restore(arg, request, true, progress, w, why);
 }
 
+/* False: the request only asks. */
+static bool read_schedule(struct bytes request, uint64_t volume, struct snapshot_schedule *schedule)
+{
+	struct admin_field f;
+	bool change = false;
+
+	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++) {
+		if (!admin_find(request, snapshot_period_name(p), ADMIN_NUMBER, &f)) {
+			schedule->keep[p] = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
+			change = true;
+		}
+	}
+	schedule->is_inherited =
+		volume && !admin_find(request, "inherit", ADMIN_NUMBER, &f) && f.number;
+	return change || schedule->is_inherited;
+}
+
 enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
 				    const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct snapshot_schedule schedule;
-	struct admin_field f;
-	bool change = false;
-	enum vs_err err = snapshot_schedule_get(c->store, &schedule);
+	struct volume v;
+	enum vs_err err = find_owner(c, request, &v, why);
 
 	(void)progress;
-	for (uint32_t p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++) {
-		if (!admin_find(request, snapshot_period_name(p), ADMIN_NUMBER, &f)) {
-			schedule.keep[p] = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
-			change = true;
-		}
-		admin_put_number(w, snapshot_period_name(p), schedule.keep[p]);
-	}
-	if (err || !change)
-		return err;
-	err = c->read_only ? VS_ERR_ROFS : VS_OK;
 	if (!err)
-		err = snapshot_schedule_set(c->store, &schedule);
+		err = snapshot_schedule_get(c->store, v.id, &schedule);
+	if (!err && read_schedule(request, v.id, &schedule))
+		err = c->read_only ? VS_ERR_ROFS : snapshot_schedule_set(c->store, v.id, &schedule);
 	if (err == VS_ERR_MLINK)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "too many snapshots: the counts must add up to less than %u",
 			 SNAPSHOTS_MAX);
+	if (!err)
+		err = snapshot_schedule_get(c->store, v.id, &schedule);
+	if (err)
+		return err;
+	put_owner(w, &v);
+	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++)
+		admin_put_number(w, snapshot_period_name(p), schedule.keep[p]);
+	if (v.id)
+		admin_put_number(w, "inherited", schedule.is_inherited);
+	return VS_OK;
+}
+
+enum vs_err serve_snapshot_measure(const struct admin_commands *c, struct bytes request,
+				   struct admin_stream *s, struct snapshot_space **out)
+{
+	const struct vs_progress progress = serve_keep_alive(s);
+	struct admin_field f;
+	const enum vs_err err = admin_stream_begin(s, 0);
+
+	*out = NULL;
+	if (err || (!admin_find(request, "brief", ADMIN_NUMBER, &f) && f.number))
+		return err;
+	return snapshot_space_measure(c->store, &progress, out);
+}
+
+struct listing {
+	const struct admin_commands *c;
+	struct admin_stream *stream;
+	struct bytes name;            /* empty: any */
+	struct snapshot_space *space; /* may be NULL */
+};
+
+static enum vs_err send_snapshot(const struct listing *l, const struct snapshot_record *n)
+{
+	uint8_t buf[3 * KEY_NAME_MAX];
+	struct writer row = writer_of(buf, sizeof buf);
+	const enum vs_err err = put_snapshot(l->c, &row, n);
+
+	if (err)
+		return err == VS_ERR_STALE ? VS_OK : err;
+	if (l->space) {
+		const struct snapshot_usage usage = snapshot_space_of(l->space, n->id);
+
+		admin_put_number(&row, "held_bytes", usage.held_bytes);
+		admin_put_number(&row, "exclusive_bytes", usage.exclusive_bytes);
+	}
+	return admin_stream_send(l->stream, bytes_of(buf, row.len));
+}
+
+static enum vs_err send_catalog(void *arg, const struct volume *v)
+{
+	const struct listing *l = arg;
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(l->c->store, NULL, v->id, &catalog);
+
+	for (uint32_t i = 0; !err && i < catalog.count; i++)
+		if (!l->name.len || !bytes_cmp(l->name, bytes_text(catalog.snapshots[i].name)))
+			err = send_snapshot(l, &catalog.snapshots[i]);
+	snapshot_catalog_free(&catalog);
 	return err;
 }
 
 enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_stream *s,
 				struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	const struct vs_progress progress = serve_keep_alive(s);
-	struct snapshot_usage usage[SNAPSHOTS_MAX];
-	struct snapshot_catalog catalog = {.count = 0};
-	enum vs_err err = snapshot_catalog_load(c->store, NULL, &catalog);
+	struct listing l = {.c = arg, .stream = s, .name = field(request, "name")};
+	struct admin_field f;
+	struct volume v;
+	const bool of_all =
+		is_for_volumes(request) && admin_find(request, "volume", ADMIN_TEXT, &f);
+	enum vs_err err = of_all ? VS_OK : find_owner(l.c, request, &v, why);
 
-	(void)request;
 	(void)w;
-	(void)why;
 	if (!err)
-		err = admin_stream_begin(s, 0);
+		err = serve_snapshot_measure(l.c, request, s, &l.space);
 	if (!err)
-		err = snapshot_usage(c->store, &catalog, &progress, usage);
-	for (uint32_t i = 0; !err && i < catalog.count; i++) {
-		uint8_t buf[2 * KEY_NAME_MAX];
-		struct writer row = writer_of(buf, sizeof buf);
-
-		put_snapshot(&row, &catalog.snapshots[i]);
-		admin_put_number(&row, "held_bytes", usage[i].held_bytes);
-		admin_put_number(&row, "exclusive_bytes", usage[i].exclusive_bytes);
-		err = admin_stream_send(s, bytes_of(buf, row.len));
-	}
-	snapshot_catalog_free(&catalog);
+		err = of_all ? volume_each(store_keyspace(l.c->store), send_catalog, &l)
+			     : send_catalog(&l, &v);
+	snapshot_space_free(l.space);
 	return err;
 }
 
@@ -302,11 +459,11 @@ static enum vs_err send_change(void *arg, enum snapshot_change change, struct by
 	return row.bad ? VS_ERR_NAMETOOLONG : admin_stream_send(arg, bytes_of(buf, row.len));
 }
 
-static enum vs_err open_view(const struct admin_commands *c, struct bytes name,
-			     struct keyspace **out, uint64_t *id, char *why)
+static enum vs_err open_view(const struct admin_commands *c, const struct volume *v,
+			     struct bytes name, struct keyspace **out, uint64_t *id, char *why)
 {
 	struct snapshot_record snapshot = {0};
-	enum vs_err err = serve_snapshot_find(c, name, &snapshot, why);
+	enum vs_err err = serve_snapshot_find(c, v, name, &snapshot, why);
 
 	*id = snapshot.id;
 	return err ? err : replica_snapshot_open(c->replica, snapshot.id, out);
@@ -319,13 +476,16 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 	const struct vs_progress progress = serve_keep_alive(s);
 	struct keyspace *from = NULL, *to = NULL;
 	struct snapshot_changes *changes = NULL;
-	uint64_t from_id, to_id = UINT64_MAX;
+	uint64_t from_id = 0, to_id = UINT64_MAX;
 	struct admin_field f;
-	enum vs_err err = open_view(c, field(request, "name"), &from, &from_id, why);
+	struct volume v;
+	enum vs_err err = find_owner(c, request, &v, why);
 
 	(void)w;
+	if (!err)
+		err = open_view(c, &v, field(request, "name"), &from, &from_id, why);
 	if (!err && !admin_find(request, "to", ADMIN_BYTES, &f))
-		err = open_view(c, f.bytes, &to, &to_id, why);
+		err = open_view(c, &v, f.bytes, &to, &to_id, why);
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
@@ -333,8 +493,8 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 					    from_id < to_id ? from_id : to_id,
 					    from_id < to_id ? from : to, &progress, &changes);
 	if (!err)
-		err = snapshot_diff(from, to ? to : replica_keyspace(c->replica), changes,
-				    &progress, send_change, s);
+		err = snapshot_diff(from, to ? to : replica_keyspace(c->replica),
+				    v.id ? v.id : OBJECT_ROOT, changes, &progress, send_change, s);
 	snapshot_changes_free(changes);
 	if (err == VS_ERR_STALE)
 		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");

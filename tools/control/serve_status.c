@@ -34,7 +34,7 @@ static void collect_snapshots(const struct admin_commands *c, struct statistics 
 {
 	struct snapshot_catalog catalog;
 
-	if (!snapshot_catalog_load(c->store, NULL, &catalog) && catalog.count) {
+	if (!snapshot_catalog_load(c->store, NULL, 0, &catalog) && catalog.count) {
 		s->snapshots = catalog.count;
 		s->newest_snapshot_s = catalog.snapshots[catalog.count - 1].created_ns / 1000000000;
 	}

@@ -7,6 +7,7 @@
 #include "fs/ops/vfs.h"
 #include "fs/ops/volume_use.h"
 #include "tools/common/human.h"
+#include "tools/control/serve_snapshot.h"
 #include "tools/control/volume_clone.h"
 
 #include <inttypes.h>
@@ -39,20 +40,30 @@ static uint64_t number_or(struct bytes request, const char *name, uint64_t other
 	return admin_find(request, name, ADMIN_NUMBER, &f) ? otherwise : f.number;
 }
 
-static enum vs_err begin(struct command *m, const struct admin_commands *c, struct bytes request,
-			 const struct vs_progress *progress, char *why)
+static enum vs_err name_command(struct command *m, const struct admin_commands *c, const char *name,
+				char *why)
 {
-	struct admin_field name;
-	const char *problem = volume_name_problem(
-		admin_find(request, "name", ADMIN_TEXT, &name) ? "" : name.text);
+	const char *problem = volume_name_problem(name);
 
-	*m = (struct command){c, replica_keyspace(c->replica), progress, why, ""};
+	*m = (struct command){.c = c, .keys = replica_keyspace(c->replica), .why = why};
 	if (problem) {
 		snprintf(why, ADMIN_WHY_MAX, "invalid volume name: %s", problem);
 		return VS_ERR_INVAL;
 	}
-	memcpy(m->name, name.text, strlen(name.text));
-	return c->read_only ? VS_ERR_ROFS : VS_OK;
+	memcpy(m->name, name, strlen(name));
+	return VS_OK;
+}
+
+static enum vs_err begin(struct command *m, const struct admin_commands *c, struct bytes request,
+			 const struct vs_progress *progress, char *why)
+{
+	struct admin_field name;
+	const enum vs_err err =
+		name_command(m, c, admin_find(request, "name", ADMIN_TEXT, &name) ? "" : name.text,
+			     why);
+
+	m->progress = progress;
+	return !err && c->read_only ? VS_ERR_ROFS : err;
 }
 
 static enum vs_err find(const struct command *m, struct volume *out)
@@ -61,6 +72,19 @@ static enum vs_err find(const struct command *m, struct volume *out)
 
 	return err == VS_ERR_NOENT
 		       ? refuse(m, err, "does not exist; see veristore-admin volume list")
+		       : err;
+}
+
+enum vs_err serve_volume_find(const struct admin_commands *c, const char *name, struct volume *out,
+			      char *why)
+{
+	struct command m;
+	enum vs_err err = name_command(&m, c, name, why);
+
+	if (!err)
+		err = find(&m, out);
+	return !err && out->state != VOLUME_READY
+		       ? refuse(&m, VS_ERR_NOENT, "is being created or deleted")
 		       : err;
 }
 
@@ -108,12 +132,13 @@ static enum vs_err destroy(const struct command *m, struct volume *v)
 	if (v->state != VOLUME_DELETING) {
 		txn_init(&t);
 		err = commit(m, &t, v->id,
-			     volume_txn_retire(m->keys, &t, v, (int64_t)keyspace_now_ns(m->keys)));
+			     volume_txn_retire(m->c->store, &t, v,
+					       (int64_t)keyspace_now_ns(m->keys)));
 	}
 	if (err)
 		return err;
 	v->state = VOLUME_DELETING;
-	err = volume_purge(m->keys, v, m->progress);
+	err = volume_purge(m->c->store, v, m->progress);
 	replica_kick(m->c->replica);
 	return err;
 }
@@ -320,6 +345,10 @@ enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs
 		err = destroy(&m, &v);
 	if (err == VS_ERR_COND)
 		return refuse(&m, VS_ERR_BUSY, "is being changed by another command; try again");
+	if (err == VS_ERR_NOTEMPTY)
+		return refuse(&m, err,
+			      "has snapshots that were taken by hand; delete them first (see "
+			      "veristore-admin snapshot list --volume)");
 	admin_put_text(w, "name", m.name);
 	return err;
 }
@@ -329,6 +358,7 @@ enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs
 struct listing {
 	struct keyspace *keys;
 	struct admin_stream *stream;
+	struct snapshot_space *space; /* may be NULL */
 };
 
 static enum vs_err send_row(void *arg, const struct volume *v)
@@ -338,6 +368,8 @@ static enum vs_err send_row(void *arg, const struct volume *v)
 	struct writer row = writer_of(buf, sizeof buf);
 	const enum vs_err err = put_row(l->keys, v, &row);
 
+	if (l->space)
+		admin_put_number(&row, "snapshot_bytes", snapshot_space_of_volume(l->space, v->id));
 	return err ? err : admin_stream_send(l->stream, bytes_of(buf, row.len));
 }
 
@@ -345,13 +377,15 @@ enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stre
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct listing l = {store_keyspace(c->store), s};
-	const enum vs_err err = admin_stream_begin(s, 0);
+	struct listing l = {store_keyspace(c->store), s, NULL};
+	enum vs_err err = serve_snapshot_measure(c, request, s, &l.space);
 
-	(void)request;
 	(void)w;
 	(void)why;
-	return err ? err : volume_each(l.keys, send_row, &l);
+	if (!err)
+		err = volume_each(l.keys, send_row, &l);
+	snapshot_space_free(l.space);
+	return err;
 }
 
 enum vs_err serve_capacity(void *arg, struct bytes request, const struct vs_progress *progress,

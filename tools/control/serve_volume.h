@@ -4,11 +4,11 @@
  *   volume_create   name, size_bytes, [max_files], [from]  -> a row, changed
  *   volume_resize   name, [size_bytes], [max_files]        -> a row
  *   volume_delete   name                                   -> name
- *   volume_list                                            -> a stream of rows
+ *   volume_list     [brief]                                -> a stream of rows
  *   capacity                                               -> total_bytes, available_bytes, as df
  *
  * A row is name, state, size_bytes, used_bytes, files, [max_files], created_ns.  A request's
- * max_files of UINT64_MAX means no limit.
+ * max_files of UINT64_MAX means no limit.  A list that is not brief adds snapshot_bytes.
  *
  * Errors: VS_ERR_NOENT, no such volume or source; _EXIST, it exists with other arguments; _TXTBSY,
  * it is in use; _BUSY, another command is changing it; _INVAL, a bad name; _RANGE, limits that no
@@ -19,6 +19,7 @@
 #ifndef VS_TOOLS_SERVE_VOLUME_H
 #define VS_TOOLS_SERVE_VOLUME_H
 
+#include "engine/store/volume_record.h"
 #include "tools/control/admin_commands.h"
 
 #define VOLUME_SIZE_MIN (UINT64_C(1) << 20)
@@ -34,5 +35,9 @@ enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stre
 			      struct writer *w, char *why);
 enum vs_err serve_capacity(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why);
+
+/* The volume of that name, if it is ready.  `why` explains VS_ERR_INVAL and VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE serve_volume_find(const struct admin_commands *c, const char *name,
+					  struct volume *out, char *why);
 
 #endif

@@ -18,32 +18,69 @@ static struct bytes snapshot_name(const char *volume, char name[SNAPSHOT_NAME_LE
 	return bytes_text(name);
 }
 
-enum vs_err volume_clone_forget(const struct admin_commands *c, const char *name)
-{
-	char text[SNAPSHOT_NAME_LEN];
-	const enum vs_err err = snapshot_delete(c->store, snapshot_name(name, text));
+struct leftover {
+	const struct admin_commands *c;
+	struct bytes name;
+};
 
-	if (!err)
-		replica_kick(c->replica);
+static enum vs_err delete_if_leftover(void *arg, const struct snapshot_record *snapshot)
+{
+	const struct leftover *l = arg;
+	enum vs_err err;
+
+	if (bytes_cmp(l->name, bytes_text(snapshot->name)) != 0)
+		return VS_OK;
+	err = snapshot_delete(l->c->store, snapshot_volume(snapshot->id), l->name);
+	replica_kick(l->c->replica);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+enum vs_err volume_clone_forget(const struct admin_commands *c, const char *name)
+{
+	char text[SNAPSHOT_NAME_LEN];
+
+	return snapshot_each(store_keyspace(c->store), delete_if_leftover,
+			     &(struct leftover){c, snapshot_name(name, text)});
+}
+
+/* Of the volume that the source is in, so that it costs the others nothing. */
 static enum vs_err take_snapshot(struct volume_clone *k, struct snapshot_record *out, char *why)
 {
 	char name[SNAPSHOT_NAME_LEN];
+	uint64_t volume = 0;
 	enum vs_err err = volume_clone_forget(k->c, k->name);
 
 	if (!err)
+		err = volume_of(store_keyspace(k->c->store), k->directory.id, &volume);
+	if (!err)
 		err = serve_save_open_files(k->c->fs, why);
 	if (!err)
-		err = snapshot_create(k->c->store, snapshot_name(k->name, name), SNAPSHOT_MANUAL,
-				      true, out);
+		err = snapshot_create(k->c->store, volume, snapshot_name(k->name, name),
+				      SNAPSHOT_MANUAL, true, out);
 	k->owns_snapshot = !err;
 	if (err == VS_ERR_MLINK)
 		snprintf(
 			why, ADMIN_WHY_MAX,
 			"a clone needs a snapshot for a moment, but there are %u; delete one first",
 			SNAPSHOTS_MAX);
+	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
+}
+
+/* The volume's own snapshot of that name, or else the store's, which outlives the volume. */
+static enum vs_err find_snapshot(const struct admin_commands *c, struct bytes volume,
+				 struct bytes name, struct snapshot_record *out, char *why)
+{
+	char text[VOLUME_NAME_MAX + 2];
+	struct volume v = {.id = 0};
+	enum vs_err err;
+
+	snprintf(text, sizeof text, "%.*s", (int)volume.len, (const char *)volume.p);
+	err = volume_find(store_keyspace(c->store), text, &v);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	err = serve_snapshot_find(c, &v, name, out, why);
+	if (err == VS_ERR_NOENT && !(err = snapshot_find(c->store, 0, name, out)))
+		*why = 0;
 	return err;
 }
 
@@ -72,8 +109,8 @@ enum vs_err volume_clone_open(struct volume_clone *k, struct bytes from, char *w
 
 	if (is_volume && (at = memchr(text, '@', from.len))) {
 		path.len = (size_t)(at - text);
-		err = serve_snapshot_find(k->c, bytes_of(at + 1, from.len - path.len - 1),
-					  &snapshot, why);
+		err = find_snapshot(k->c, path, bytes_of(at + 1, from.len - path.len - 1),
+				    &snapshot, why);
 	} else {
 		err = find_directory(replica_keyspace(k->c->replica), path, is_volume,
 				     &k->directory);

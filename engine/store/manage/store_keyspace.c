@@ -37,7 +37,7 @@ static enum vs_err sync_index(void *self, uint64_t index)
 
 static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
 {
-	return store_new_ids(self, count, first);
+	return store_new_volume_ids(self, 0, count, first);
 }
 
 static enum vs_err new_volume_ids(void *self, uint64_t volume, uint32_t count, uint64_t *first)

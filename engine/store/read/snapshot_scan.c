@@ -8,6 +8,7 @@
 struct merge {
 	struct tree_cursor live, versions; /* with an empty key at the end */
 	struct tree_ref *miss;
+	uint64_t volume; /* whose versions are read */
 };
 
 static enum vs_err moved(struct tree_cursor *c, enum vs_err err)
@@ -18,11 +19,18 @@ static enum vs_err moved(struct tree_cursor *c, enum vs_err err)
 	return VS_OK;
 }
 
-static enum vs_err seek_version(struct merge *m, struct bytes key, uint64_t tag)
+/* The key of the version at the cursor; empty behind the last one of the catalog. */
+static struct bytes saved_key(const struct merge *m)
+{
+	return version_volume(m->versions.key) == m->volume ? version_key(m->versions.key)
+							    : bytes_of("", 0);
+}
+
+static enum vs_err seek_version(struct merge *m, struct bytes key, uint64_t number)
 {
 	struct key k;
 
-	key_version(&k, key, tag);
+	key_version(&k, key, m->volume, number);
 	return moved(&m->versions, tree_cursor_seek(&m->versions, key_bytes(&k), m->miss));
 }
 
@@ -41,14 +49,17 @@ static enum vs_err start(struct merge *m, struct bytes first)
 {
 	struct bytes key;
 	struct key k;
+	size_t len;
 	enum vs_err err = moved(&m->live, tree_cursor_seek(&m->live, first, m->miss));
 
-	key_text(&k, KEY_VERSION,
-		 bytes_of(first.p, first.len < TREE_KEY_MAX ? first.len : TREE_KEY_MAX - 1));
+	key_versions(&k, m->volume);
+	len = first.len + k.len < TREE_KEY_MAX ? first.len : TREE_KEY_MAX - k.len;
+	memcpy(k.b + k.len, first.p, len);
+	k.len = (uint16_t)(k.len + len);
 	if (!err)
 		err = moved(&m->versions, tree_cursor_seek(&m->versions, key_bytes(&k), m->miss));
 	/* A scan continues at the last key plus a zero byte, which is where its versions are. */
-	while (!err && (key = version_key(m->versions.key)).len && bytes_cmp(key, first) < 0)
+	while (!err && (key = saved_key(m)).len && bytes_cmp(key, first) < 0)
 		err = seek_version(m, key, AFTER_ALL_TAGS);
 	return err;
 }
@@ -57,7 +68,7 @@ enum vs_err snapshot_scan_run(struct store *s, const struct store_pin *view, str
 			      struct key *next, keyspace_scan_fn each, void *arg,
 			      struct tree_ref *miss, bool *done)
 {
-	struct merge m = {.miss = miss};
+	struct merge m = {.miss = miss, .volume = snapshot_volume(view->snapshot.id)};
 	enum vs_err err;
 
 	tree_cursor_init(&m.live, s->tree, view->pin);
@@ -66,17 +77,17 @@ enum vs_err snapshot_scan_run(struct store *s, const struct store_pin *view, str
 	if (!err)
 		err = start(&m, key_bytes(next));
 	for (uint32_t n = 0; !err && n < BURST; n++) {
-		struct bytes saved = version_key(m.versions.key);
+		struct bytes saved = saved_key(&m);
 		int order = !saved.len ? -1 : !m.live.key.len ? 1 : bytes_cmp(m.live.key, saved);
 		struct bytes key = order <= 0 ? m.live.key : saved;
 		struct bytes value = order <= 0 ? m.live.value : bytes_of(NULL, 0);
 
 		*done = !key.len || !bytes_starts(key, prefix);
 		if (!*done && order >= 0)
-			err = seek_version(&m, key, view->snapshot.id); /* E30 */
+			err = seek_version(&m, key, snapshot_number(view->snapshot.id)); /* E30 */
 		if (*done || err)
 			break;
-		if (key_is_version_of(m.versions.key, key))
+		if (key_is_version_of(m.versions.key, key, m.volume))
 			value = version_value(m.versions.value);
 		*done = value.p && snapshot_covers(&view->snapshot, key) && !each(arg, key, value);
 		if (*done)

@@ -5,7 +5,6 @@
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/state/pin.h"
-#include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/tier_hooks.h"
 
 #include <stdlib.h>
@@ -131,18 +130,41 @@ static bool group_has_room(struct store *s)
 	       live_pages(s) < pages + TREE_PRUNE_PAGES + s->segment_bytes / TREE_PAGE / 4;
 }
 
+/* Whether t deletes something that a snapshot keeps, and may be refused. */
+static bool is_retained(struct store *s, const struct txn *t)
+{
+	struct snapshot_record head, volume_head;
+	struct store_view view;
+	struct keyspace *ks = store_view(&view, s, NULL);
+	bool retains = false;
+	struct txn_reader r;
+	struct txn_item it;
+
+	if (txn_reader_init(&r, bytes_of(t->buf, t->len)) || snapshot_head_get(ks, 0, &head))
+		return false;
+	while (txn_reader_next(&r, &it) == VS_OK) {
+		uint8_t kind = it.kind == TXN_DEL ? *(const uint8_t *)it.key.p : 0;
+
+		/* Cleaning up after a session is part of starting, which must always work (P7). */
+		if (kind == KEY_PENDING || kind == KEY_PENDING_CONTENT || kind == KEY_UNLINKED ||
+		    kind == KEY_RECOVERED)
+			return false;
+		if (!retains && kind && kind != KEY_ENTRY)
+			retains = snapshot_covers(&head, it.key) ||
+				  (!snapshot_head_of_owner(ks, snapshot_subject(it.key),
+							   &volume_head) &&
+				   snapshot_covers(&volume_head, it.key));
+	}
+	return retains;
+}
+
 enum vs_err space_admit_delete(struct store *s, const struct txn *t)
 {
-	bool retains;
 	enum vs_err err;
 
-	if (!snapshot_ids_end(s) ||
-	    (group_has_room(s) && space_has_pages(s, TREE_PRUNE_PAGES + 2 * t->changes)))
-		return VS_OK;
-	rwlock_rdlock(&s->lock);
-	retains = snapshot_retains(s, t);
-	rwlock_unlock(&s->lock);
-	if (!retains)
+	if ((!snapshot_ids_end(s) && !snapshot_may_be_in_volumes(s)) ||
+	    (group_has_room(s) && space_has_pages(s, TREE_PRUNE_PAGES + 2 * t->changes)) ||
+	    !is_retained(s, t))
 		return VS_OK;
 	if (!group_has_room(s))
 		return VS_ERR_NOSPC;

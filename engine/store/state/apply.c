@@ -116,7 +116,6 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 	struct txn_reader r;
 	struct txn_item it;
 	uint32_t n = 0, inserts = 1, deletes = 0, versions = 0;
-	bool saving;
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	if (!err)
@@ -125,7 +124,6 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 		err = evaluate_session(s, &r, miss, failed, first_index);
 	if (err)
 		return err;
-	saving = snapshot_newest_id(s) != 0;
 	for (;; n++) {
 		err = txn_reader_next(&r, &it);
 		if (err)
@@ -133,7 +131,7 @@ static enum vs_err evaluate(struct store *s, struct bytes meta, uint64_t index, 
 		inserts += it.kind == TXN_PUT || it.kind == TXN_PUT_SELF || it.kind == TXN_CHUNK;
 		deletes += it.kind == TXN_DEL || it.kind == TXN_REF;
 		err = evaluate_item(s, &it, index, data_len, miss);
-		if (!err && saving)
+		if (!err)
 			err = snapshot_plan(s, &it, n, &versions, miss);
 		if (err)
 			break;
@@ -285,7 +283,6 @@ static void apply_session(struct store *s, const struct txn_reader *r, uint64_t 
 
 void apply_commit(struct store *s, const struct log_record *rec)
 {
-	const uint64_t tag = snapshot_newest_id(s);
 	struct txn_reader r, items;
 	struct txn_item it;
 	struct state_edit edit = {.value = NULL};
@@ -295,12 +292,12 @@ void apply_commit(struct store *s, const struct log_record *rec)
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(err == VS_OK);
 	items = r;
-	snapshot_apply(s, items, tag, true);
+	snapshot_apply(s, items, true);
 	while ((err = txn_reader_next(&r, &it)) == VS_OK)
 		apply_item(s, &it, rec, &edit);
 	vs_assert(err == VS_ERR_END);
 	state_edit_end(s, &edit);
-	snapshot_apply(s, items, tag, false);
+	snapshot_apply(s, items, false);
 	usage_apply(s);
 	apply_session(s, &r, rec->index, STORE_DONE);
 }

@@ -2,8 +2,8 @@
  * snapshot_save: saves old values for named snapshots while a transaction is applied.
  * snapshot_catalog.h describes the versions that it writes.
  *
- * Apply must not miss a page, so every search happens during evaluation, which plans one action for
- * each item.  The plan depends only on the replicated state (F75).
+ * Apply must not miss a page, so every search happens during evaluation, which plans each item for
+ * the store's snapshots and for its volume's.  The plan depends only on the replicated state (F75).
  *
  * Thread rule: the store's lock, as annotated.  A plan is valid for one hold of the lock.
  */
@@ -19,15 +19,13 @@ struct snapshot_saver *snapshot_saver_new(void);
 void snapshot_forget_head(struct store *s) REQUIRES(s->lock);
 /* Call it for each pair that is put, so that the cached head follows its key. */
 void snapshot_note_put(struct store *s, struct bytes key, struct bytes value) REQUIRES(s->lock);
-/* The newest snapshot as of the last evaluation or change: its id.  0: none. */
-uint64_t snapshot_newest_id(struct store *s) REQUIRES_RD(s->lock);
 
 /* Start an empty plan.  VS_ERR_MISS. */
 enum vs_err VS_MUST_USE snapshot_plan_begin(struct store *s, struct tree_ref *miss)
 	REQUIRES(s->lock);
 /*
  * Decide what to save for item number `item`, touch the pages for it, and add to the changes to
- * reserve.  Call it only if there is a snapshot.  VS_ERR_MISS, _CORRUPT_*.
+ * reserve.  VS_ERR_MISS, _CORRUPT_*.
  */
 enum vs_err VS_MUST_USE snapshot_plan(struct store *s, const struct txn_item *it, uint32_t item,
 				      uint32_t *changes, struct tree_ref *miss) REQUIRES(s->lock);
@@ -35,9 +33,6 @@ enum vs_err VS_MUST_USE snapshot_plan(struct store *s, const struct txn_item *it
  * Carry out the plan, once before and once after the items.  Versions take their references
  * first, so that no item frees a chunk that a snapshot needs.
  */
-void snapshot_apply(struct store *s, struct txn_reader r, uint64_t tag, bool before)
-	REQUIRES(s->lock);
-/* Whether t deletes something that a snapshot keeps, and may be refused. */
-bool snapshot_retains(struct store *s, const struct txn *t) REQUIRES_RD(s->lock);
+void snapshot_apply(struct store *s, struct txn_reader r, bool before) REQUIRES(s->lock);
 
 #endif

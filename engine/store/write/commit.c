@@ -40,7 +40,9 @@ static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
 uint32_t store_changes_max(struct store *s)
 {
 	/* A saved version may take a leaf and its copy as well. */
-	return changes_that_fit(s, snapshot_ids_end(s) ? 2 * CHANGE_FRAMES : CHANGE_FRAMES);
+	const uint32_t versions = (snapshot_ids_end(s) != 0) + snapshot_may_be_in_volumes(s);
+
+	return changes_that_fit(s, (1 + versions) * CHANGE_FRAMES);
 }
 
 enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)

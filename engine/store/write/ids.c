@@ -59,11 +59,6 @@ void store_unused_volume_ids(struct store *s, uint64_t volume, uint64_t *from, u
 	*to = range.end;
 }
 
-void store_unused_ids(struct store *s, uint64_t *from, uint64_t *to)
-{
-	store_unused_volume_ids(s, 0, from, to);
-}
-
 enum vs_err store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end)
 {
 	uint8_t value[8];
@@ -165,7 +160,7 @@ enum vs_err store_new_volume_ids(struct store *s, uint64_t volume, uint32_t coun
 	vs_assert(count && count <= (volume ? VOLUME_ID_BLOCK - 1 : STORE_ID_BLOCK));
 	for (;;) {
 		/* Drop a block from before a snapshot: each of its keys would need a version. */
-		const uint64_t floor = snapshot_ids_end(s);
+		const uint64_t floor = snapshot_ids_floor(s, volume);
 		enum vs_err err;
 		bool taken;
 
@@ -182,18 +177,4 @@ enum vs_err store_new_volume_ids(struct store *s, uint64_t volume, uint32_t coun
 		if (err)
 			return err;
 	}
-}
-
-enum vs_err store_new_ids(struct store *s, uint32_t count, uint64_t *first)
-{
-	return store_new_volume_ids(s, 0, count, first);
-}
-
-enum vs_err store_new_id_block(struct store *s, uint64_t *first)
-{
-	struct id_range block = {0};
-	const enum vs_err err = store_new_volume_block(s, 0, &block);
-
-	*first = block.next;
-	return err;
 }

@@ -1,6 +1,6 @@
 /*
- * ids: gives out ids from blocks that it takes from a replicated counter (E6).  store.h declares
- * store_new_ids and store_ids_end.
+ * ids: gives out ids from blocks that it takes from a replicated counter (E6).  store_volume.h has
+ * the public functions.
  *
  * Thread rule: thread-safe; it has a mutex of its own.
  */

@@ -1,6 +1,19 @@
 /* The transactions that add a named snapshot to the catalog and remove one. */
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/volume_record.h"
 #include "engine/store/write/ids.h"
+
+void snapshot_txn_if_unchanged(struct txn *t, const struct snapshot_catalog *c)
+{
+	uint8_t buf[SNAPSHOT_RECORD_MAX];
+	struct key k;
+
+	snapshot_head_key(&k, c->volume);
+	if (c->head.index)
+		txn_if_value(t, &k, snapshot_record_encode(&c->head, buf));
+	else
+		txn_if_absent(t, &k);
+}
 
 /* The head decides what apply saves, so it skips only contents that no snapshot uses. */
 static void put_head(struct txn *t, const struct snapshot_catalog *c,
@@ -22,11 +35,8 @@ static void put_head(struct txn *t, const struct snapshot_catalog *c,
 		if (!used)
 			head.unused[head.unused_count++] = newest->unused[u];
 	}
-	key_kind(&k, KEY_SNAPSHOT);
-	if (c->head.index)
-		txn_if_value(t, &k, snapshot_record_encode(&c->head, buf));
-	else
-		txn_if_absent(t, &k);
+	snapshot_head_key(&k, c->volume);
+	snapshot_txn_if_unchanged(t, c);
 	txn_put_self(t, &k, snapshot_record_encode(&head, buf), SNAPSHOT_RECORD_INDEX_OFF);
 }
 
@@ -43,7 +53,9 @@ enum vs_err snapshot_txn_add(struct store *s, struct txn *t, const struct snapsh
 		return VS_ERR_MLINK;
 	snapshot->has_saved |= c->head.has_saved; /* the head must cover what older ones do */
 	snapshot->id = snapshot_last_id(&c->head) + 1;
-	if (snapshot->id >> SNAPSHOT_ID_BITS || snapshot->ids_end >> SNAPSHOT_OBJECT_BITS)
+	if ((snapshot->id - snapshot_id(c->volume, 0)) >>
+		    (s->had_volumes ? VOLUME_SNAPSHOT_BITS : SNAPSHOT_ID_BITS) ||
+	    snapshot->ids_end >> SNAPSHOT_OBJECT_BITS)
 		return VS_ERR_RANGE;
 	put_head(t, c, snapshot, 0);
 	key_u64(&k, KEY_SNAPSHOT, snapshot->id);
@@ -65,6 +77,6 @@ void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64
 	put_head(t, c, newest, id);
 	key_u64(&k, KEY_SNAPSHOT, id);
 	txn_del(t, &k);
-	key_kind(&k, KEY_PRUNE);
+	snapshot_prune_key(&k, c->volume);
 	txn_put_self(t, &k, bytes_of(from_start, sizeof from_start), 0);
 }
