@@ -33,7 +33,7 @@ installs()
 
 member_ids()
 {
-	admin veristore-0 member list --json | jq -c '[.. | .id? | values] | unique'
+	admin veristore-0 member list --json | jq -r .node_ids
 }
 
 # First its container, and then its pod, which gives it another address.
@@ -50,7 +50,7 @@ survives_killed_members()
 		eventually admin "$member" health
 		[ "$(pod_field "$member" .status.podIP)" != "$address" ] || fail "$member has kept its address"
 	done
-	same "$(member_ids)" '[1,2,3]'
+	same "$(member_ids)" '1 2 3'
 }
 
 images_of() # COMPONENT
@@ -99,7 +99,7 @@ replaces_a_lost_volume()
 	await_rollout statefulset/veristore
 	eventually admin veristore-0 member remove 2
 	eventually admin veristore-1 health
-	same "$(member_ids)" '[1,3,4]'
+	same "$(member_ids)" '1 3 4'
 	same "$(container_of veristore-0 && container_of veristore-2)" "$others"
 	writers_go_on
 }
