@@ -16,7 +16,9 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
-	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair engine/bucket engine/pack engine/repository engine/tier
+	engine/object engine/snapshot engine/volume engine/transfer engine/manifest engine/repair
+	engine/tier/pack engine/repository engine/tier engine/tier/bucket engine/tier/cache
+	engine/tier/backup engine/tier/upload engine/tier/check engine/tier/manage
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus/cluster consensus/replica consensus/client
 	fs/api fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
@@ -29,10 +31,10 @@ FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_lifetime|
 # All that the gateway may use of the file system and the tier: one header, and the file that implements it.
 GATEWAY_HEADER=fs/api/files.h
 GATEWAY_SOURCE=fs/files.c
-# A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
-SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'
+# A *_int.h header is private to its folder, except that the subfolders of the store and of the tier share those of their parent.
+SHARED_PRIVATE='^(engine/store/[a-z]+ engine/store/(store|replog)|engine/tier/[a-z]+ engine/tier/[a-z_]+)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.
-STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier)$'
+STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier|tier/(bucket|cache|backup|upload|check|manage))$'
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
 	engine/store/chunk_record engine/store/snapshot_record engine/tree/tree_page consensus/raft/*

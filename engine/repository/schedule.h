@@ -14,8 +14,8 @@
 #define VS_ENGINE_SCHEDULE_H
 
 #include "engine/manifest/inventory.h"
-#include "engine/pack/objstore.h"
 #include "engine/store/keyspace.h"
+#include "engine/tier/pack/objstore.h"
 
 #define BACKUP_KEEP_MAX 1000u /* of each period */
 #define BACKUP_ERROR_MAX 256u

@@ -23,7 +23,7 @@
  *   'Q'                     read leases
  *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (snapshot_catalog.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
- *   'Y' ...                 the object store tier        (engine/pack/pack.h)
+ *   'Y' ...                 the object store tier        (engine/tier/pack/pack.h)
  *   'W', 'I', 'F'           volumes, their ids and their usage (volume_record.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell

@@ -10,7 +10,7 @@
 #ifndef VS_ENGINE_TIER_H
 #define VS_ENGINE_TIER_H
 
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 #define TIER_MEMBERS_MAX 16u
 

@@ -6,7 +6,6 @@
 #ifndef VS_ENGINE_TIER_BUCKET_INT_H
 #define VS_ENGINE_TIER_BUCKET_INT_H
 
-#include "engine/bucket/lookups.h"
 #include "engine/tier/tier.h"
 
 /* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */

@@ -1,6 +1,5 @@
 /*
- * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
- * tier_handover.c, the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
+ * tier_int: what the folders of the tier share.  engine/README.md has their order.
  *
  * Locks: the cache's eviction mutex is taken before those of the store, and that of the downloads
  * before the bucket's.  All other mutexes are leaves, and are not held across I/O.

@@ -16,7 +16,7 @@
 #ifndef VS_ENGINE_TIER_RECALL_INT_H
 #define VS_ENGINE_TIER_RECALL_INT_H
 
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 #define RECALL_PACKS 32u
 

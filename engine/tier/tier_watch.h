@@ -7,7 +7,7 @@
 #define VS_ENGINE_TIER_WATCH_H
 
 #include "engine/manifest/manifest.h"
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 /* The next object of each kind.  Zeros: the first. */
 struct scrub_cursor {

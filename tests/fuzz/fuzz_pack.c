@@ -3,7 +3,7 @@
  * What is accepted can be used: its frames lie inside the object, and decode within bounds.
  */
 #include "engine/base/assert.h"
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "tests/lib/objstore_mem.h"
 
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #define VS_TESTS_OBJSTORE_MEM_H
 
 #include "engine/base/thread.h"
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 #define OBJSTORE_MEM_OBJECTS 512u
 

@@ -5,7 +5,7 @@
 #ifndef VS_TESTS_GROUP_SIM_TIER_H
 #define VS_TESTS_GROUP_SIM_TIER_H
 
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/group_sim_archive.h"
 

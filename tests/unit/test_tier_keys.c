@@ -1,5 +1,5 @@
 /* Compressed and encrypted packs, and what a tier does with wrong, missing and new keys. */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_keys.h"
 #include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_backup_util.h"

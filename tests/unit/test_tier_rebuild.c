@@ -1,7 +1,7 @@
 /* Repairing a store with a tier. */
 #include "engine/base/env_overlay.h"
-#include "engine/pack/pack_trailer.h"
 #include "engine/repair/salvage.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "tests/unit/test_tier_util.h"
 
 static void ignore(void *arg, const char *text)

@@ -1,5 +1,5 @@
 /* The S3 client against replies that a real server rarely gives, from a server on loopback. */
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 #include "tools/s3/client/s3_int.h"
 
 #include <arpa/inet.h>

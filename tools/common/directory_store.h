@@ -10,7 +10,7 @@
 #ifndef VS_TOOLS_DIRECTORY_STORE_H
 #define VS_TOOLS_DIRECTORY_STORE_H
 
-#include "engine/pack/objstore.h"
+#include "engine/tier/pack/objstore.h"
 
 /* The objects are in the folder `below` of directory.  VS_ERR_NOMEM, _NAMETOOLONG. */
 enum vs_err VS_MUST_USE directory_store_open(const char *directory, const char *below,

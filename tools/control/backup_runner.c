@@ -1,9 +1,9 @@
 #include "tools/control/backup_runner.h"
 
 #include "engine/base/worker.h"
-#include "engine/pack/pack.h"
 #include "engine/repository/repository.h"
 #include "engine/repository/series.h"
+#include "engine/tier/pack/pack.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
 #include "tools/common/logfile.h"

@@ -2,9 +2,9 @@
 
 #include "consensus/replica/replica_host.h"
 #include "engine/base/thread.h"
-#include "engine/pack/pack.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_files.h"
+#include "engine/tier/pack/pack.h"
 #include "engine/tier/tier.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"

@@ -1,8 +1,8 @@
 #include "tools/control/serve_backup_schedule.h"
 
 #include "engine/object/object_api.h"
-#include "engine/pack/pack.h"
 #include "engine/repository/repository.h"
+#include "engine/tier/pack/pack.h"
 #include "tools/common/mountinfo.h"
 #include "tools/control/backup_runner.h"
 #include "tools/s3/client/backup_place.h"

@@ -6,7 +6,7 @@
 
 #include "consensus/net/tls.h"
 #include "engine/base/lack.h"
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #ifndef VS_TOOLS_BACKUP_PLACE_H
 #define VS_TOOLS_BACKUP_PLACE_H
 
-#include "engine/pack/objstore.h"
+#include "engine/tier/pack/objstore.h"
 
 #define BACKUP_PLACE_FOLDER "scheduled"
 

@@ -7,7 +7,7 @@
  */
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 #include "tools/s3/client/s3_int.h"
 
 #include <curl/curl.h>

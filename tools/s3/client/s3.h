@@ -10,7 +10,7 @@
 #ifndef VS_TOOLS_S3_H
 #define VS_TOOLS_S3_H
 
-#include "engine/pack/objstore.h"
+#include "engine/tier/pack/objstore.h"
 
 /* Resolve the file names in the environment.  Call before changing the working directory. */
 void s3_read_environment(void);

@@ -5,6 +5,7 @@
  * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers once the
  * whole bucket has been out for half the timeout, and never for a pack on the list of faults.
  */
+#include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include "engine/object/object_reserve.h"

@@ -1,4 +1,4 @@
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 
 #include "engine/base/assert.h"
 

@@ -1,4 +1,4 @@
-#include "engine/bucket/lookups.h"
+#include "engine/tier/bucket/lookups.h"
 
 #include "engine/base/thread.h"
 

@@ -2,7 +2,7 @@
  * Importing a backup into a new tier.  Chunks come in the order of their ids, so they fill packs as
  * the uploader would.  The records go straight into the store that is being built.
  */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 #include "engine/tier/tier_restore.h"
 

@@ -1,4 +1,4 @@
-#include "engine/pack/pack_frames.h"
+#include "engine/tier/pack/pack_frames.h"
 
 #include "engine/base/assert.h"
 

@@ -1,4 +1,4 @@
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
 
 #include <string.h>
 

@@ -14,6 +14,7 @@
  * whose marker has reached the bucket (E40), and a marker is removed only for a later one.
  */
 #include "engine/object/object_api.h"
+#include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Whether the bucket holds a later state than the store, which a take-over would delete. */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "engine/bucket/refusals.h"
+#include "engine/tier/bucket/refusals.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 #include "engine/base/assert.h"
 

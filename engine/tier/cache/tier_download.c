@@ -9,7 +9,7 @@
  * A small read that does not continue another gets only a window around it.  A range or window
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>

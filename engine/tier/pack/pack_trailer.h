@@ -22,7 +22,7 @@
 #ifndef VS_ENGINE_PACK_TRAILER_H
 #define VS_ENGINE_PACK_TRAILER_H
 
-#include "engine/pack/pack.h"
+#include "engine/tier/pack/pack.h"
 
 #define PACK_FOOTER_LEN 48u
 #define PACK_TRAILER_MAX                                                                          \

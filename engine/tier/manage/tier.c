@@ -1,5 +1,6 @@
 /* Life cycle, background threads and status of the tier. */
-#include "engine/bucket/bucket_reply.h"
+#include "engine/tier/bucket/bucket_reply.h"
+#include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"

@@ -6,7 +6,7 @@
  * copy of the store whose chunks have the same ids and other data.  So a pack is adopted only if
  * at least one of its chunks matches the tree and none contradicts it.
  */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Requests to the bucket: retries, verification of uploads, and the record of failures. */
-#include "engine/bucket/bucket_reply.h"
-#include "engine/bucket/refusals.h"
+#include "engine/tier/bucket/bucket_reply.h"
+#include "engine/tier/bucket/refusals.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <inttypes.h>

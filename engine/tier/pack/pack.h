@@ -55,9 +55,9 @@
 #ifndef VS_ENGINE_PACK_H
 #define VS_ENGINE_PACK_H
 
-#include "engine/pack/objstore.h"
-#include "engine/pack/pack_frames.h"
 #include "engine/store/walk.h"
+#include "engine/tier/pack/objstore.h"
+#include "engine/tier/pack/pack_frames.h"
 
 #define PACK_BLOCK_CHUNKS 250u
 #define PACK_CHUNKS (8 * PACK_BLOCK_CHUNKS)

@@ -1,5 +1,5 @@
 /* Comparing what the bucket returns with the checksums.  One mismatch may be the network's. */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>

@@ -10,7 +10,7 @@
  * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).  So are damaged
  * chunks, which are found in the same way.
  */
-#include "engine/pack/pack_trailer.h"
+#include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
