@@ -123,6 +123,7 @@ def publishing():
     one, two = in_parallel(lambda pod: node.publish('a', pod), ['one', 'two'] * 3)[:2]
     readers = [node.publish('a', 'flag', readonly=True), node.publish('a', 'mode', mode='MULTI_NODE_READER_ONLY')]
     assert len(node.mounts()) == 1 + 2 * 4 and os.statvfs(one).f_flag & os.ST_NOEXEC
+    assert not os.listdir(one), 'a database wants an empty directory'
     write(f'{one}/file', 'x' * MIB)
     for target in [two] + readers:
         assert read(f'{target}/file') == 'x' * MIB
@@ -353,15 +354,15 @@ def proportional_kib(pid):
 
 
 def many_volumes():
-    """Three nodes with one identity have 100 volumes each."""
+    """Each of CSI_NODES nodes, which share an identity, has 100 volumes.  A node needs 9,000 threads."""
     names = [f'v{i}' for i in range(100)]
     in_parallel(controller.create, names)
-    nodes = [node, Node('n3'), Node('n4')]
+    nodes = [node] + [Node(f'more{i}') for i in range(1, int(os.environ.get('CSI_NODES', 1)))]
     for n in nodes:
         for target in in_parallel(lambda name: use(name, name, n), names):
             write(f'{target}/{os.path.basename(n.root)}', target)
     for name in names:
-        assert sorted(os.listdir(f'{node.root}/{name}')) == ['n1', 'n3', 'n4']
+        assert len(os.listdir(f'{node.root}/{name}')) == len(nodes)
     supervisors = children(node.mounter.pid)
     assert len(supervisors) == len(names)
     each_kib = sum(proportional_kib(pid) for s in supervisors for pid in [s, *children(s)]) // len(names)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# veristore-csi with 100 volumes on each of three nodes, and the memory of an idle mount.
+# veristore-csi with 100 volumes on one node, and the memory of an idle mount.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_csi.sh"

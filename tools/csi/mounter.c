@@ -110,8 +110,8 @@ static _Noreturn void become_client(const struct mounter *m, const char *volume,
 	sigset_t none;
 
 	sigemptyset(&none);
-	if (dup2(output, STDERR_FILENO) >= 0 && setsid() >= 0 &&
-	    !sigprocmask(SIG_SETMASK, &none, NULL) && state_become_client(&m->state, volume))
+	if (dup2(output, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL) &&
+	    state_become_client(&m->state, volume))
 		execve(m->program, argv, environment);
 	(void)!write(STDERR_FILENO, failed, sizeof failed - 1);
 	_exit(1);

@@ -28,21 +28,22 @@ static void clear_if_dead(void *arg, const char *volume)
 		staged_close(&v);
 }
 
-static bool is_broken(const struct round *r, const char *volume)
+static bool is_broken(const struct state *state, const struct mount_entry *table,
+		      const char *volume)
 {
-	const struct mount_entry *guard = mounts_find(r->table, MOUNT_GUARD, volume, NULL);
+	const struct mount_entry *guard = mounts_find(table, MOUNT_GUARD, volume, NULL);
 	const struct mount_entry *client = NULL;
 	Csi__StartRequest *record = NULL;
 	char why[GRPC_WHY_MAX];
 
-	if (!guard || state_read_volume(r->state, volume, &record, why) || !record)
+	if (!guard || state_read_volume(state, volume, &record, why) || !record)
 		return false;
-	if (state_client_runs(r->state, volume, NULL))
-		client = mounts_find(r->table, MOUNT_CLIENT, volume, record->path);
+	if (state_client_runs(state, volume, NULL))
+		client = mounts_find(table, MOUNT_CLIENT, volume, record->path);
 	csi__start_request__free_unpacked(record, NULL);
 	for (; guard; guard = mounts_find(guard->next, MOUNT_GUARD, volume, NULL)) {
 		const struct mount_entry *bound =
-			mounts_find(r->table, MOUNT_CLIENT, volume, guard->point);
+			mounts_find(table, MOUNT_CLIENT, volume, guard->point);
 
 		if (!client || !bound || bound->minor != client->minor)
 			return true;
@@ -55,14 +56,18 @@ static void mount_if_broken(void *arg, const char *volume)
 	struct round *r = arg;
 	char why[GRPC_WHY_MAX];
 	struct staged v;
-	enum grpc_code code;
 
-	if (!is_broken(r, volume) || staged_open(&v, r->state, volume, NAME_LOCK_WAIT_MS, why))
+	if (!is_broken(r->state, r->table, volume) ||
+	    staged_open(&v, r->state, volume, NAME_LOCK_WAIT_MS, why))
 		return;
-	code = staged_repair(&v);
+	/* The hint may have shown a call that was halfway. */
+	if (is_broken(r->state, v.table, volume)) {
+		const enum grpc_code code = staged_repair(&v);
+
+		words_line(stderr, "Repair(%s): %s", volume, code ? why : "done");
+		r->has_failed |= code != GRPC_OK;
+	}
 	staged_close(&v);
-	words_line(stderr, "Repair(%s): %s", volume, code ? why : "done");
-	r->has_failed |= code != GRPC_OK;
 }
 
 static _Noreturn void repeat(const struct state *state, void (*each)(void *arg, const char *volume))
