@@ -124,14 +124,13 @@ $(B)/flags: FORCE
 $(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: private PART_CFLAGS = $(FUSE_CFLAGS)
 
 # The messages of the CSI driver.  They count as system headers, so that no linter reads them.
-PROTO_CFLAGS := -isystem $(dir $(PROTO))
 PROTO_USERS := $(wildcard tools/csi/*.c tests/*/*_csi*.c)
 $(PROTO).c $(PROTO).h &: tools/csi/csi.proto
 	@mkdir -p $(@D)
 	$(call show,PROTOC,$<)protoc-c --proto_path=$(<D) --c_out=$(@D) $<
 $(call objs,$(PROTO_USERS)) $(PROTO_USERS:%=$(LINT)/%.ok): $(PROTO).h
-$(call objs,$(PROTO_USERS)): private PART_CFLAGS = $(PROTO_CFLAGS)
-$(OBJ)/$(PROTO).o: private PART_CFLAGS = -Wno-cast-qual
+$(call objs,$(PROTO_USERS) $(PROTO).c) $(PROTO_USERS:%=$(LINT)/%.ok): \
+	private PART_CFLAGS = -isystem $(dir $(PROTO)) -Wno-cast-qual
 
 $(OBJ)/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)
@@ -290,8 +289,8 @@ lint: $(FILES:%=$(LINT)/%.ok) ## formatter and static analysers; FILES="path..."
 $(LINT)/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@mkdir -p $(@D)
 	$(call show,LINT,$<)clang-format --dry-run -Werror $<
-	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) $(PROTO_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
-	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) $(PROTO_CFLAGS) -fno-caret-diagnostics \
+	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) $(PART_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
+	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) $(PART_CFLAGS) -fno-caret-diagnostics \
 		-Xclang -analyzer-config -Xclang max-nodes=$(LINT_STATES))
 	@touch $@
 $(LINT)/%.h.ok: %.h .clang-format

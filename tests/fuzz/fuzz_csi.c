@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 static void check_options(const char *options)
 {
 	struct config c;
-	const char *const argv[] = {"veristore", CONFIG_SCHEME "127.0.0.1:1/a", "/", "-o", options};
+	const char *const argv[] = {"veristore", "veristore://127.0.0.1:1/a", "/", "-o", options};
 	char why[CONFIG_WHY_MAX];
 
 	vs_assert(!config_parse(5, argv, &c, why));

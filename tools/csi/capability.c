@@ -82,7 +82,7 @@ static bool append_flag(const char *flag, char options[CAPABILITY_OPTIONS_MAX], 
 /* The client's own parser finds a wrong value, long before a pod waits for the mount. */
 static enum grpc_code check_values(enum grpc_code unsupported, struct capability *out, char *why)
 {
-	const char *const argv[] = {"veristore", CONFIG_SCHEME "127.0.0.1:1", "/", "-o",
+	const char *const argv[] = {"veristore", "veristore://127.0.0.1:1", "/", "-o",
 				    out->options};
 	struct config *config = malloc(sizeof *config);
 	enum grpc_code code = GRPC_OK;
