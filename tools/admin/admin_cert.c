@@ -3,6 +3,7 @@
 
 #include "consensus/net/tls_credentials.h"
 #include "engine/base/assert.h"
+#include "engine/volume/volume_view.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/cert_files.h"
 #include "tools/admin/certificate.h"
@@ -47,6 +48,8 @@ static const char usage[] =
 	"\n"
 	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
 	"  --read-only    these clients can only read\n"
+	"  --volume NAME  these clients have that volume as their root, and can reach nothing\n"
+	"                 else; -s names the cluster that has it\n"
 	"  --admin NAME   the same for admin-NAME.identity, which administers the cluster\n"
 	"                 from any machine, and cannot mount; may be repeated\n"
 	"  --provisioner NAME\n"
@@ -82,6 +85,7 @@ struct issuer {
 	struct holder holders[IDS_MAX + KINDS * ADMIN_VALUES_MAX];
 	uint32_t days, holder_count;
 	bool new_key, renew, renew_ca, read_only;
+	uint64_t volume;                 /* of the clients, as a volume_tag; 0: none */
 	struct membership listed, added; /* by --cluster, and by ID@HOST:PORT */
 	bool founded;                    /* the members have changed, so the cluster exists */
 	char cluster[CLUSTER_TEXT_MAX];  /* what follows cluster= in identity files; "": none */
@@ -374,11 +378,20 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 	if (!identify(is, first, &old)) {
 		name = identity;
 		if (!identify(is, name, &old))
-			return is->read_only ||
+			return is->read_only || is->volume ||
 			       cert_fail(&is->dir, first,
 					 "it is damaged; add --read-only, or delete it "
 					 "to allow writing");
 	}
+	if (old.volume != is->volume)
+		return cert_fail(
+			&is->dir, name,
+			!old.volume ? "it allows all volumes; to change that, revoke it and delete "
+				      "its files"
+			: is->volume
+				? "it is for another volume; revoke it and delete its files"
+				: "it is confined to a volume; add --volume to renew it, or delete "
+				  "its files");
 	if ((old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
 		return true;
 	return cert_fail(
@@ -487,8 +500,8 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	char name[CERT_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
 
 	holder_file(h, "identity", name);
-	/* An administrator can name the members with -s. */
-	if (!*is->cluster && tls_role_administers(role_of(is, h)))
+	/* An administrator can name the members with -s, and a client in its source. */
+	if (!*is->cluster && (tls_role_administers(role_of(is, h)) || (h->kind && is->volume)))
 		return cert_write_pem(&is->dir, name,
 				      (struct cert_contents){CONFIG_IDENTITY_MAGIC "\n", key, cert,
 							     is->bundle, NULL});
@@ -627,8 +640,8 @@ static bool issue(struct issuer *is, const struct holder *h)
 	key = new_key ? EVP_EC_gen("P-256") : cert_read_key(&is->dir, old_key);
 	if (!key)
 		return new_key ? cert_fail_crypto(&is->dir, key_name) : false;
-	cert = h->kind ? certificate_new_client(h->name, role_of(is, h), 0, key, is->ca, is->ca_key,
-						is->days)
+	cert = h->kind ? certificate_new_client(h->name, role_of(is, h), is->volume, key, is->ca,
+						is->ca_key, is->days)
 		       : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
 	is_kept = keep_current(is, old_cert, &cert);
 	ok = (cert || cert_fail_crypto(&is->dir, name)) && works(is, name, key, cert) &&
@@ -833,17 +846,40 @@ static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
 	return true;
 }
 
+static enum admin_exit find_volume(struct admin_client *c, const char *name, uint64_t *tag)
+{
+	static struct admin_request request;
+	static struct admin_frame row;
+	struct admin_field field;
+	bool is_last = false;
+	enum admin_exit rc;
+
+	admin_request_init(&request, "volume_list", true);
+	request.reads = true;
+	rc = admin_begin(c, &request, &(uint64_t){0});
+	while (!rc && !(rc = admin_take(c, &request, &row, &is_last)) && !is_last)
+		if (!strcmp(admin_text(&row, "name", &field), name) &&
+		    !strcmp(admin_text(&row, "state", &field), "ready"))
+			*tag = volume_tag(admin_number(&row, "id"),
+					  admin_number(&row, "created_ns"));
+	if (rc || volume_tag_id(*tag))
+		return rc;
+	admin_say("no volume has the name %.300s; see veristore-admin volume list", name);
+	return ADMIN_NOT_FOUND;
+}
+
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = {".", -1}, .days = NODE_DAYS};
 	const char *days = NULL, *cluster = NULL, *names[KINDS][ADMIN_VALUES_MAX + 1] = {0};
-	const char *hosts[ADMIN_VALUES_MAX + 1] = {0};
+	const char *volume = NULL, *hosts[ADMIN_VALUES_MAX + 1] = {0};
 	const struct admin_option options[] = {{.name = "dir", .text = &is.dir.path},
 					       {.name = "client" ADMIN_REPEATED, .text = names[0]},
 					       {.name = "admin" ADMIN_REPEATED, .text = names[1]},
 					       {.name = "provisioner" ADMIN_REPEATED,
 						.text = names[2]},
 					       {.name = "read-only", .flag = &is.read_only},
+					       {.name = "volume", .text = &volume},
 					       {.name = "cluster", .text = &cluster},
 					       {.name = "s3" ADMIN_REPEATED, .text = hosts},
 					       {.name = "days", .text = &days},
@@ -857,9 +893,9 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, options, 0, IDS_MAX, usage, &rc))
 		return rc;
 	has_names = *names[0] || *names[1] || *names[2];
-	if (is.read_only && (!*names[0] || *names[1] || *names[2])) {
-		admin_say("--read-only needs --client NAME, and does not apply to --admin or "
-			  "--provisioner");
+	if ((is.read_only || volume) && (!*names[0] || *names[1] || *names[2])) {
+		admin_say("%s needs --client NAME, and does not apply to --admin or --provisioner",
+			  volume ? "--volume" : "--read-only");
 		return ADMIN_USAGE;
 	}
 	if (!check_hosts(hosts, argc || has_names || cluster))
@@ -874,6 +910,8 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 	if ((cluster && !parse_cluster(&is, cluster, !argc)) ||
 	    !parse_holders(&is, argc, argv, names))
 		return ADMIN_USAGE;
+	if (volume && (rc = find_volume(c, volume, &is.volume)))
+		return rc;
 	is.json = c->json ? json_object() : NULL;
 	rc = (*hosts ? run_for_endpoint(&is, hosts) : run(&is)) ? ADMIN_OK : ADMIN_FAILED;
 	if (is.json)

@@ -1,4 +1,5 @@
 /* veristore-admin key: the access keys of the S3 endpoint. */
+#include "engine/volume/volume.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/words.h"
 #include "tools/control/wire/json.h"
@@ -17,6 +18,7 @@
 	"    --all-groups      with all the groups that the user is in now\n"                    \
 	"    --group GROUP     with this further group; may be repeated\n"                       \
 	"    --bucket BUCKET   only for this bucket; may be repeated\n"                          \
+	"    --volume VOLUME   only for this volume, and for no later bucket of its name\n"      \
 	"    --prefix PREFIX   only for keys that begin so, such as team/; may be repeated\n"    \
 	"    --read-only       only for reading\n"                                               \
 	"    --umask MASK      of what it creates: 077 private, 007 for the group (default: "    \
@@ -30,7 +32,7 @@
 #define ID_MAX (UINT32_MAX - 1)
 
 struct key_options {
-	const char *user, *umask;
+	const char *user, *umask, *volume;
 	const char *access_key; /* of an import; else NULL */
 	const char *buckets[ADMIN_VALUES_MAX + 1];
 	const char *prefixes[ADMIN_VALUES_MAX + 1], *groups[ADMIN_VALUES_MAX + 1];
@@ -258,7 +260,10 @@ static void print_reach(const struct key_options *o)
 
 	fflush(stdout);
 	fprintf(stderr, "The key acts as user %" PRIu64 ":%" PRIu64 " in %s, %s.\n", uid,
-		admin_number(&answer, "gid"), *o->buckets ? "the buckets named" : "all buckets",
+		admin_number(&answer, "gid"),
+		o->volume     ? "its volume"
+		: *o->buckets ? "the buckets named"
+			      : "all buckets",
 		uid ? "as far as modes and ACLs allow" : "and passes every mode and ACL");
 	if (*admin_text(&answer, "groups", &f))
 		fprintf(stderr, "  further groups: %s\n", f.text);
@@ -366,6 +371,8 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 	admin_put_number(&request.w, "gid", user.gid);
 	admin_put_number(&request.w, "read_only", o->read_only);
 	admin_put_text(&request.w, "buckets", buckets);
+	if (o->volume)
+		admin_put_text(&request.w, "volume", o->volume);
 	rc = admin_call(c, &request, &answer);
 	if (rc)
 		return rc;
@@ -416,6 +423,8 @@ static void print_row(const json_t *key)
 		printf(" %s", json_string_value(json_array_get(buckets, n)));
 	if (!json_array_size(buckets))
 		fputs(" (all)", stdout);
+	if (json_string_length(json_object_get(key, "volume")))
+		fputs("  (volume)", stdout);
 	if (mask && json_integer_value(mask) != CREDENTIAL_UMASK)
 		printf("  (umask %03llo)", (unsigned long long)json_integer_value(mask));
 	for (size_t n = 0; n < json_array_size(prefixes); n++)
@@ -479,6 +488,7 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 	struct key_options o = {.user = NULL};
 	const struct admin_option options[] = {{"user", NULL, &o.user},
 					       {"bucket" ADMIN_REPEATED, NULL, o.buckets},
+					       {"volume", NULL, &o.volume},
 					       {"prefix" ADMIN_REPEATED, NULL, o.prefixes},
 					       {"group" ADMIN_REPEATED, NULL, o.groups},
 					       {"all-groups", &o.all_groups, NULL},
@@ -500,10 +510,13 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 		return ADMIN_USAGE;
 	}
 	if (!creates && (o.user || *o.groups || o.all_groups || *o.buckets || *o.prefixes ||
-			 o.read_only || o.umask || o.env)) {
-		admin_say("--user, --group, --all-groups, --bucket, --prefix, --read-only, --umask "
-			  "and "
-			  "--env are options of key create");
+			 o.read_only || o.umask || o.env || o.volume)) {
+		admin_say("--user, --group, --all-groups, --bucket, --volume, --prefix, "
+			  "--read-only, --umask and --env are options of key create");
+		return ADMIN_USAGE;
+	}
+	if (o.volume && (*o.buckets || volume_name_problem(o.volume))) {
+		admin_say("--volume needs the name of a volume, and does not go with --bucket");
 		return ADMIN_USAGE;
 	}
 	if (o.access_key && o.env) {

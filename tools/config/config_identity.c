@@ -65,7 +65,8 @@ static const char *parse_head(char *head, struct identity *out)
 	value = value_of(value ? words_next_line(NULL, &rest) : line, "cluster=");
 	line = words_next_line(NULL, &rest);
 	out->founded = line && !strcmp(line, CONFIG_IDENTITY_FOUNDED);
-	return !value || config_members(value, &out->members, unused)
+	/* A client's file may lack the line, because its source can name the members. */
+	return value && config_members(value, &out->members, unused)
 		       ? "its line cluster= is missing or invalid"
 		       : NULL;
 }
@@ -108,6 +109,8 @@ static const char *apply_head(char *head, struct config_cluster *c, bool is_clie
 {
 	const char *cause = parse_head(head, id);
 
+	if (!cause && !is_client && !id->members.count)
+		return "its line cluster= is missing or invalid";
 	return cause || is_client ? cause : apply_to_member(id, c);
 }
 

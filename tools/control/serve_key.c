@@ -1,5 +1,6 @@
 #include "tools/control/serve_key.h"
 
+#include "engine/store/volume_record.h"
 #include "tools/s3/server/buckets.h"
 #include "tools/s3/server/credential.h"
 
@@ -59,6 +60,7 @@ static void put_key(const struct credential *key, struct writer *w)
 	admin_put_number(w, "read_only", key->read_only);
 	admin_put_number(w, "created_s", key->created_s);
 	admin_put_text(w, "buckets", key->buckets);
+	admin_put_text(w, "volume", key->volume ? key->buckets : "");
 	admin_put_text(w, "prefixes", key->prefixes);
 	admin_put_text(w, "groups", text_string(&groups));
 	admin_put_text(w, "name", key->name);
@@ -104,6 +106,30 @@ static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credentia
 	return err ? err : replica_sync(replica, replica_last_index(replica));
 }
 
+/* Confine the key to the volume that the request names, if it names one. */
+static enum vs_err VS_MUST_USE take_volume(struct replica *replica, struct bytes request,
+					   struct credential *key, char *why)
+{
+	struct admin_field name;
+	struct volume v;
+	enum vs_err err;
+
+	if (admin_find(request, "volume", ADMIN_TEXT, &name))
+		return VS_OK;
+	err = volume_find(replica_keyspace(replica), name.text, &v);
+	if (!err && v.state != VOLUME_READY)
+		err = VS_ERR_NOENT;
+	if (err == VS_ERR_NOENT)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no volume has the name %.300s; see veristore-admin volume list",
+			 name.text);
+	if (err)
+		return err;
+	key->volume = v.id;
+	snprintf(key->buckets, sizeof key->buckets, "%s", v.name);
+	return VS_OK;
+}
+
 enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why)
 {
@@ -124,7 +150,9 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 		return VS_ERR_INVAL;
 	key.read_only = read_only;
 	(void)id_field(request, "umask", &key.umask);
-	err = imports ? VS_OK : credential_generate(&key);
+	err = take_volume(c->replica, request, &key, why);
+	if (!err && !imports)
+		err = credential_generate(&key);
 	if (!err)
 		err = add_key(c->replica, &key, imports, &is_new, why);
 	if (err)

@@ -41,13 +41,15 @@ enum fault api_find_bucket(struct api_call *c, const char *name, struct files_at
 	struct path p;
 	enum vs_err err;
 
-	if (!credential_allows(&c->credential, name))
+	if (!credential_allows_name(&c->credential, name))
 		return FAULT_OTHER_BUCKET;
 	if (!credential_is_name(name, KEY_NAME_MAX))
 		return FAULT_NO_BUCKET;
 	err = path_resolve(&c->actor, OBJECT_ROOT, bytes_text(name), &p);
 	if (err)
 		return api_fault(c, err);
+	if (!credential_allows(&c->credential, name, p.found ? p.attr.id : 0))
+		return FAULT_OTHER_BUCKET;
 	*out = p.attr;
 	return p.found && S_ISDIR(p.attr.mode) ? FAULT_NONE : FAULT_NO_BUCKET;
 }
@@ -171,6 +173,7 @@ enum fault api_take_headers(struct api_call *c)
 struct change api_change(const struct api_call *c)
 {
 	return (struct change){.bucket = bytes_text(c->request.bucket),
+			       .volume = c->credential.volume,
 			       .key = bytes_text(c->request.key),
 			       .if_match = request_header(&c->request, "if-match"),
 			       .if_none_match = request_header(&c->request, "if-none-match"),

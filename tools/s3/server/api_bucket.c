@@ -20,7 +20,7 @@ static enum vs_err VS_MUST_USE next_bucket(struct api_call *c, const char *prefi
 
 	do
 		err = buckets_next(c->actor.fs, prefix, name, attr);
-	while (!err && !credential_allows(&c->credential, name));
+	while (!err && !credential_allows(&c->credential, name, attr->id));
 	return err;
 }
 

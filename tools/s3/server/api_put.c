@@ -505,6 +505,7 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 			put_outcome(t, key, version, fault_of(VS_ERR_INVAL));
 		else
 			changes[count++] = (struct change){.bucket = bytes_text(c->request.bucket),
+							   .volume = c->credential.volume,
 							   .key = bytes_text(request_trim_key(key)),
 							   .if_match = *etag ? etag : NULL};
 		key = next_string(etag);

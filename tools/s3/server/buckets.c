@@ -169,7 +169,7 @@ static bool is_in_reach(struct fs *fs, const char *name, const struct files_attr
 	const struct reach *r = arg;
 
 	(void)fs;
-	return credential_allows(r->key, name) && !actor_may(&r->user, dir, r->access);
+	return credential_allows(r->key, name, dir->id) && !actor_may(&r->user, dir, r->access);
 }
 
 void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t access,

@@ -30,8 +30,8 @@ static enum vs_err VS_MUST_USE resolve(struct guard *g, struct bytes key)
 	struct files_attr bucket;
 	const enum vs_err err = files_find(g->actor->fs, OBJECT_ROOT, g->change->bucket, &bucket);
 
-	if (err)
-		return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
+	if (err || (g->change->volume && bucket.id != g->change->volume))
+		return !err || err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
 	return path_resolve(g->actor, bucket.id, key, &g->path);
 }
 

@@ -24,6 +24,7 @@
 
 struct change {
 	struct bytes bucket;                  /* its name */
+	uint64_t volume;                      /* unless 0, the name must still be that volume's */
 	struct bytes key;                     /* of a put: it has passed path_check_key */
 	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
 	const struct meta_headers *headers;   /* of a put; may be NULL */

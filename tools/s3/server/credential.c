@@ -16,7 +16,12 @@ bool credential_is_name(const char *name, size_t max)
 	return len && len <= max && !name[len] && *name != '.';
 }
 
-bool credential_allows(const struct credential *c, const char *bucket)
+bool credential_allows(const struct credential *c, const char *bucket, uint64_t id)
+{
+	return (!c->volume || id == c->volume) && credential_allows_name(c, bucket);
+}
+
+bool credential_allows_name(const struct credential *c, const char *bucket)
 {
 	for (const char *p = c->buckets; *p; p += *p == ' ') {
 		size_t len = strcspn(p, " ");
@@ -58,14 +63,14 @@ bool credential_is_secret(const char *secret)
 
 bool credential_needs_version_3(const struct credential *c)
 {
-	return *c->prefixes || c->groups.count;
+	return *c->prefixes || c->groups.count || c->volume;
 }
 
 /* The lowest that can hold it. */
 static uint8_t version_of(const struct credential *c)
 {
 	if (credential_needs_version_3(c))
-		return 3;
+		return c->volume ? 4 : 3;
 	return c->umask != CREDENTIAL_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
 			       strlen(c->secret) != CREDENTIAL_SECRET_LEN
 		       ? 2
@@ -122,6 +127,8 @@ static struct bytes encode(const struct credential *c, uint8_t buf[TREE_VALUE_MA
 		groups_write(&c->groups, &w);
 		writer_bytes(&w, c->prefixes, strlen(c->prefixes) + 1);
 	}
+	if (version_of(c) >= 4)
+		writer_le64(&w, c->volume);
 	writer_bytes(&w, c->secret, strlen(c->secret));
 	writer_bytes(&w, c->name, strlen(c->name) + 1);
 	writer_bytes(&w, c->buckets, strlen(c->buckets));
@@ -152,7 +159,7 @@ static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
 	const uint8_t version = reader_u8(&r);
 	size_t secret_len;
 
-	if (version < 1 || version > 3)
+	if (version < 1 || version > 4)
 		return VS_ERR_NEWER_FORMAT;
 	c->read_only = reader_u8(&r);
 	c->uid = reader_le32(&r);
@@ -164,8 +171,10 @@ static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
 	*c->prefixes = 0;
 	if (version >= 3)
 		groups_read(&r, &c->groups);
-	if ((version >= 3 && !read_string(&r, c->prefixes, sizeof c->prefixes)) ||
-	    !read_text(&r, secret_len, c->secret, sizeof c->secret) ||
+	if (version >= 3 && !read_string(&r, c->prefixes, sizeof c->prefixes))
+		return VS_ERR_CORRUPT_VALUE;
+	c->volume = version >= 4 ? reader_le64(&r) : 0;
+	if (!read_text(&r, secret_len, c->secret, sizeof c->secret) ||
 	    !read_string(&r, c->name, sizeof c->name) ||
 	    !read_text(&r, r.len - r.off, c->buckets, sizeof c->buckets))
 		return VS_ERR_CORRUPT_VALUE;

@@ -11,6 +11,9 @@
  * Version 3 adds "groups (groups.h) | prefixes, NUL" after those two bytes.  It is used only for
  * keys that have either, and release 0.4.0 refuses every request of such a key.
  *
+ * Version 4 adds "u64 volume" after the prefixes.  It is used only for a key that is confined to a
+ * volume, whose name is its only bucket.  The id keeps it from a later bucket of that name.
+ *
  * Signature V4 needs the secret itself, so it is stored as it is.  No file, snapshot directory or
  * key of the shell leads to a system value.
  *
@@ -39,6 +42,7 @@ struct credential {
 	uint32_t uid, gid, umask;
 	bool read_only;
 	uint64_t created_s;
+	uint64_t volume;                            /* that it is confined to; 0: none */
 	char buckets[CREDENTIAL_BUCKETS_MAX + 1];   /* empty: all */
 	char prefixes[CREDENTIAL_PREFIXES_MAX + 1]; /* with a newline between them; empty: all */
 	struct groups groups;
@@ -46,7 +50,9 @@ struct credential {
 
 /* Letters, digits, '.', '_' and '-', of which the first is not '.': a key's or a bucket's name. */
 bool credential_is_name(const char *name, size_t max);
-bool credential_allows(const struct credential *c, const char *bucket);
+/* id: of the directory that has this name; 0: there is none. */
+bool credential_allows(const struct credential *c, const char *bucket, uint64_t id);
+bool credential_allows_name(const struct credential *c, const char *bucket);
 /* Whether an object's key, or the prefix of a listing, begins with one of its prefixes. */
 bool credential_allows_key(const struct credential *c, const char *key);
 bool credential_is_id(const char *id);

@@ -268,6 +268,10 @@ static enum vs_err VS_MUST_USE enter(struct listing *l, const struct files_attr 
 				  ? VS_ERR_NAMETOOLONG
 				  : actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
 
+	/* A confined client can make a directory its own ancestor. */
+	for (uint32_t n = 0; n < l->depth && !err; n++)
+		if (l->level[n].dir == dir->id)
+			err = VS_ERR_LOOP;
 	if (!err)
 		l->level[l->depth++] = level_of(l, dir, moved_ns);
 	return err;

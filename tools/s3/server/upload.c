@@ -369,24 +369,29 @@ struct sweep {
 	struct actor *actor;
 	int64_t expiry_ns;
 	uint64_t expired;
+	enum vs_err err; /* the first one */
 };
 
+/* What a confined client has done to its volume must not keep the others from being swept. */
 static enum vs_err sweep_volume(void *arg, const struct volume *v)
 {
 	struct sweep *s = arg;
+	const enum vs_err err = v->state == VOLUME_READY
+					? sweep_root(s->actor, v->id + OBJECT_HIDDEN_ROOT,
+						     s->expiry_ns, &s->expired)
+					: VS_OK;
 
-	return v->state == VOLUME_READY
-		       ? sweep_root(s->actor, v->id + OBJECT_HIDDEN_ROOT, s->expiry_ns, &s->expired)
-		       : VS_OK;
+	s->err = s->err ? s->err : err;
+	return vs_err_class(err) == VS_CLASS_RETRY ? err : VS_OK;
 }
 
 enum vs_err upload_sweep(struct actor *a, int64_t expiry_ns, uint64_t *expired)
 {
-	struct sweep s = {a, expiry_ns, 0};
+	struct sweep s = {a, expiry_ns, 0, VS_OK};
 	enum vs_err err = sweep_root(a, OBJECT_HIDDEN_ROOT, expiry_ns, expired);
 
 	if (!err)
 		err = volume_each(replica_keyspace(actor_replica(a)), sweep_volume, &s);
 	*expired += s.expired;
-	return err;
+	return err ? err : s.err;
 }
