@@ -63,6 +63,8 @@ struct env_mem *mesh_disk(struct mesh *m, uint32_t id);
 
 /* For the next start of a client: the node that it tries first, and what its certificate allows. */
 void mesh_prepare_client(struct mesh *m, uint32_t id, uint32_t member, bool read_only);
+/* From its next connection on, its certificate names that volume_tag. */
+void mesh_confine_client(struct mesh *m, uint32_t id, uint64_t volume);
 struct client *mesh_client(struct mesh *m, uint32_t id);
 /* For further clients, which share the links and the clock of client id. */
 struct client_config mesh_client_config(struct mesh *m, uint32_t id, uint32_t member);

@@ -422,7 +422,8 @@ void mesh_accept(struct mesh_node *n)
 {
 	while (n->backlog_count) {
 		const struct mesh_caller caller = n->backlog[--n->backlog_count];
-		struct channel_peer peer = {.read_only = n->mesh->node[caller.client].is_read_only};
+		struct channel_peer peer = {.read_only = n->mesh->node[caller.client].is_read_only,
+					    .volume = n->mesh->node[caller.client].volume};
 		const bool serves = !n->stop;
 
 		mutex_unlock(&n->mutex);

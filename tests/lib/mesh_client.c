@@ -76,6 +76,11 @@ void mesh_prepare_client(struct mesh *m, uint32_t id, uint32_t member, bool read
 	m->node[id].is_read_only = read_only;
 }
 
+void mesh_confine_client(struct mesh *m, uint32_t id, uint64_t volume)
+{
+	m->node[id].volume = volume;
+}
+
 struct client *mesh_client(struct mesh *m, uint32_t id)
 {
 	return m->node[id].client;

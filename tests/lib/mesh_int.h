@@ -31,6 +31,7 @@ struct mesh_node {
 	struct client *client; /* this and the next two: of a client */
 	uint32_t first_member;
 	bool is_read_only;
+	_Atomic uint64_t volume; /* of a client: see mesh_confine_client */
 	atomic_bool cut;
 	struct node_net net;
 	pthread_t postman, scrubber;
