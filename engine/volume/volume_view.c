@@ -74,10 +74,10 @@ enum vs_err volume_view_admit_key(const struct volume_view *v, struct bytes key)
 		return key_id(key) == v->volume ? VS_OK : VS_ERR_NOENT;
 	case KEY_SNAPSHOT:
 		return volume_view_admit_snapshot(v, key_id(key));
-	case KEY_SYSTEM:
-		return is_shared_figure(key) ? VS_OK : VS_ERR_NOENT;
 	default:
-		return is_mark(kind) ? admit_mark(v, key) : VS_ERR_NOENT;
+		if (is_mark(kind))
+			return admit_mark(v, key);
+		return is_shared_figure(key) ? VS_OK : VS_ERR_NOENT;
 	}
 }
 

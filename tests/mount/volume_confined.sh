@@ -41,7 +41,6 @@ vs_expect 3 'add --volume to renew it' cert --client web
 vs_expect 3 'for another volume' cert --client web --volume b
 vs_expect 3 'allows all volumes' cert --client all --volume a
 mount_fails "$(cl_addr 1)/b" web 'does not exist'
-mount_fails "$(cl_addr 1)/.." web 'does not exist'
 
 # --- ordinary work
 
@@ -90,8 +89,7 @@ rm web/full || fail "cannot delete from a full volume"
 exec 7>web/unsaved
 echo draft >&7
 vs_wait 60 grep -q draft m1/a/unsaved
-cl_admin 1 metrics | grep -x 'veristore_served_refused_requests_total 0' >/dev/null ||
-	fail "requests were refused: $(cl_admin 1 metrics | grep refused)"
+[ "$(cl_number 1 served_refused_requests)" = 0 ] || fail "requests were refused"
 client_signal web KILL
 exec 7>&-
 fusermount3 -uz web

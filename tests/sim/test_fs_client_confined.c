@@ -701,5 +701,6 @@ int main(void)
 		cmocka_unit_test(it_ends_with_its_volume),
 	};
 
+	cmocka_set_test_filter(getenv("VS_CASE"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
