@@ -100,6 +100,7 @@ static enum vs_err put_row(struct keyspace *keys, const struct volume *v, struct
 		return err;
 	admin_put_text(w, "name", v->name);
 	admin_put_text(w, "state", states[v->state]);
+	admin_put_number(w, "id", v->id);
 	admin_put_number(w, "size_bytes", v->limit.bytes);
 	admin_put_number(w, "used_bytes", used.bytes);
 	admin_put_number(w, "files", used.files);
