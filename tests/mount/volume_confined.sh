@@ -1,6 +1,7 @@
 #!/bin/bash
 # A confined client has its volume as its root, with all that a mount offers, and loses it with the
 # volume.  sim/test_fs_client_confined tries what a modified client can.
+# test-suite: long, ci
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
@@ -84,6 +85,19 @@ rm web/web.*
 vs_expect 1 'Disk quota exceeded' dd if=/dev/urandom of=web/full bs=64k count=200
 rm web/full || fail "cannot delete from a full volume"
 
+# --- only its own snapshots, with data that nothing else refers to any more
+
+cp data web/old
+python3 -c 'import os; os.setxattr("web/old", "user.a", b"x" * 30000)'
+vs_expect 0 '' cl_admin 1 snapshot create mine --volume a
+vs_expect 0 '' cl_admin 1 snapshot create theirs --volume b
+echo new >web/old
+[ "$(ls web2/.snapshots)" = mine ] || fail "it sees the snapshots $(ls web2/.snapshots)"
+cmp data web2/.snapshots/mine/old || fail "the snapshot differs"
+[ "$(df --output=size -B1 web/.snapshots/mine | tail -n1)" -eq $((8 << 20)) ] || fail "df: $(df web/.snapshots/mine)"
+python3 -c 'import os; assert os.getxattr("kiosk/.snapshots/mine/old", "user.a") == b"x" * 30000' ||
+	fail "the snapshot lacks an attribute"
+
 # --- what a crash leaves goes to the volume's .recovered
 
 exec 7>web/unsaved
@@ -103,6 +117,7 @@ client_stop web2
 vs_expect 0 '' cl_admin 1 revoke client kiosk
 mount_fails "$(cl_addr 1)" kiosk 'certificate is revoked'
 fusermount3 -uz kiosk
+vs_expect 0 '' cl_admin 1 snapshot delete mine --volume a
 vs_expect 0 'deleted volume a' cl_admin 1 volume delete a --yes
 vs_wait 60 eval 'client_admin web health | grep "was deleted" >/dev/null' ||
 	fail "the client does not learn why: $(client_admin web health)"

@@ -24,8 +24,8 @@
 struct fuzz {
 	struct tenant t;
 	struct rnd rnd;
-	uint64_t first_id;    /* of OWN_IDS */
-	uint64_t hash;        /* foreign_hash */
+	uint64_t first_id; /* of OWN_IDS */
+	uint64_t hash;     /* foreign_hash */
 	uint64_t store_snapshot;
 	struct key key[POOL_MAX]; /* that the store has, of all kinds */
 	struct chunk_id chunk[POOL_MAX];
@@ -97,8 +97,8 @@ static uint64_t an_object(struct fuzz *f)
 
 static struct bytes a_name(struct fuzz *f)
 {
-	static const char *const names[] = {"a", "b", "c", "d", "clone", "user.x", "..",
-					    "system.posix_acl_access"};
+	static const char *const names[] = {"a",     "b",      "c",  "d",
+					    "clone", "user.x", "..", "system.posix_acl_access"};
 
 	return bytes_text(names[below(f, sizeof names / sizeof *names)]);
 }
@@ -232,7 +232,8 @@ static void change_lock(struct fuzz *f, struct txn *t)
 				      .end = UINT64_MAX};
 
 	if (below(f, 2))
-		object_txn_owner(t, an_object(f), below(f, 4) ? f->t.session : STRANGER, below(f, 3));
+		object_txn_owner(t, an_object(f), below(f, 4) ? f->t.session : STRANGER,
+				 below(f, 3));
 	else
 		(void)!object_txn_lock(f->t.keys, t, an_id(f), &l, !below(f, 3), &(bool){false});
 }
@@ -297,10 +298,13 @@ static void mutate(struct fuzz *f, uint8_t *p, size_t len)
 
 static void propose(struct fuzz *f)
 {
-	static void (*const build[])(struct fuzz *, struct txn *) = {
-		put_object,    put_object,    put_object, change_name, change_name,  change_name,
-		put_extent,    put_extent,    put_mark,   put_mark,    put_aside,    change_xattr,
-		delete_object, reserve_space, change_lock, add_any_item, add_references};
+	static void (*const build[])(struct fuzz *,
+				     struct txn *) = {put_object,    put_object,    put_object,
+						      change_name,   change_name,   change_name,
+						      put_extent,    put_extent,    put_mark,
+						      put_mark,      put_aside,     change_xattr,
+						      delete_object, reserve_space, change_lock,
+						      add_any_item,  add_references};
 	const size_t header_len = 20;
 	struct txn t;
 
@@ -340,9 +344,9 @@ static void put_fetch(struct fuzz *f, struct writer *w)
 static void request(struct fuzz *f)
 {
 	const uint8_t reads[] = {WIRE_FETCH, WIRE_FETCH, WIRE_READ};
-	const uint8_t kind = below(f, 2) ? reads[below(f, 3)]
-					 : (uint8_t)rnd_between(&f->rnd, WIRE_FETCH,
-								WIRE_REQUESTS_END - 1);
+	const uint8_t kind =
+		below(f, 2) ? reads[below(f, 3)]
+			    : (uint8_t)rnd_between(&f->rnd, WIRE_FETCH, WIRE_REQUESTS_END - 1);
 	const struct chunk_id chunk = f->chunk[below(f, f->chunk_count)];
 	uint8_t body[2 * TREE_KEY_MAX];
 	struct writer w = writer_of(body, sizeof body);
@@ -389,7 +393,8 @@ static void lose_session(struct fuzz *f)
 	if (below(f, 2)) {
 		(void)!session_suspend(f->t.keys, &s);
 	} else {
-		(void)!session_evict(f->t.keys, s.id, below(f, 2) ? SESSION_CLOSED : SESSION_EVICTED);
+		(void)!session_evict(f->t.keys, s.id,
+				     below(f, 2) ? SESSION_CLOSED : SESSION_EVICTED);
 		f->t.session++;
 	}
 }
@@ -496,18 +501,20 @@ static void delete_volume(struct tenant *t)
 	struct txn txn;
 
 	txn_init(&txn);
-	OK(volume_txn_retire(t->keys, &txn, &t->own, 1));
+	OK(volume_txn_retire(t->store, &txn, &t->own, 1));
 	commit(t, &txn);
 	OK(volume_get(t->keys, t->own.id, &v));
-	OK(volume_purge(t->keys, &v, NULL));
+	OK(volume_purge(t->store, &v, NULL));
 }
 
 /* What the tenant has left stops no duty of the member, and goes with its volume. */
 static void clean_up(struct fuzz *f)
 {
 	struct tenant *t = &f->t;
-	const struct snapshot_walk walk = {
-		.view = {t->keys}, .dir = {t->own.id}, .visit = visit, .arg = t};
+	const struct snapshot_walk walk = {.view = {t->keys},
+					   .dir = {t->own.id},
+					   .visit = visit,
+					   .arg = t};
 	struct object_check_result result;
 
 	tenant_disconnect(t);
@@ -548,7 +555,8 @@ static void run(uint64_t seed)
 	tenant_begin(&f->t, seed);
 	OK(keyspace_new_volume_ids(f->t.keys, f->t.own.id, OWN_IDS, &f->first_id));
 	if (seed % 2 == 0) { /* it keeps every chunk, and so would hide a wrong count */
-		OK(snapshot_create(f->t.store, bytes_text("s"), SNAPSHOT_MANUAL, true, &snapshot));
+		OK(snapshot_create(f->t.store, 0, bytes_text("s"), SNAPSHOT_MANUAL, true,
+				   &snapshot));
 		f->store_snapshot = snapshot.id;
 	}
 	pass_ms(2 * GRACE_MS);
