@@ -117,3 +117,15 @@ vs_expect 0 '' veristore-admin restore full open "$DATA"
 vs_mount
 cmp previous "$MNT"/.recovered/*/app/program && cmp previous "$MNT"/.recovered/*/app/shell ||
 	fail "a full restore lacks a previous version"
+
+# A client cannot make the writes to a replaced file fail, so it only adds files.
+vs_unmount
+VS_CLIENT=1
+vs_mount
+vs_expect 3 'a client cannot replace' veristore-admin -s "$MNT" restore --path app --force full
+vs_expect 3 'a client cannot restore a volume' veristore-admin -s "$MNT" restore --path vol volume
+vs_expect 0 '' vs_admin volume create vol --size 8M
+vs_expect 0 restored veristore-admin restore --path vol --to "$MNT/vol" volume
+diff -r expected "$MNT/vol" || fail "the volume differs"
+mv "$d" "$d.old"
+vs_expect 0 'restored app' veristore-admin -s "$MNT" restore --path app full

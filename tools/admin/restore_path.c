@@ -8,6 +8,7 @@
 #include "tools/admin/restore_volume.h"
 #include "tools/common/human.h"
 #include "tools/common/words.h"
+#include "tools/config/config_client.h"
 #include "tools/control/wire/json.h"
 
 #include <errno.h>
@@ -29,6 +30,7 @@ struct destination {
 	bool fills;              /* it is a directory that stays, and parent_fd is now itself */
 	/* The path of that name from the root of a VeriStore file system; empty in any other. */
 	char store_path[MOUNTINFO_PATH_MAX + NAME_MAX + 1];
+	bool is_on_client;
 	struct volume new_volume; /* id 0: none was created */
 	struct private_directory private;
 	struct admin_field recovered; /* where the daemon has put what it replaced */
@@ -114,12 +116,15 @@ static void find_store_path(struct admin_client *c, bool is_copy, struct destina
 {
 	static char real[PATH_MAX]; /* c keeps it */
 	char parent[32], directory[MOUNTINFO_PATH_MAX];
+	struct mountinfo m;
 
 	snprintf(parent, sizeof parent, "/proc/self/fd/%d", d->parent_fd);
-	if (!mountinfo_store_path(parent, directory))
+	if (!realpath(parent, real) || mountinfo_find(real, &m) ||
+	    !mountinfo_store_path(real, directory))
 		return;
+	d->is_on_client = config_is_client_source(m.source);
 	snprintf(d->store_path, sizeof d->store_path, "%s/%s", directory, d->name);
-	if (is_copy && realpath(parent, real))
+	if (is_copy)
 		c->path = real;
 }
 
@@ -271,6 +276,13 @@ static enum admin_exit prepare_name(struct admin_client *c, struct keyspace *key
 	const bool is_volume = !is_copy && !volume_get(keys, top, &volume);
 	enum admin_exit rc;
 
+	if (d->is_on_client && (is_volume || is_replaced_by_daemon(d))) {
+		admin_say("a client cannot %s; run this on a member that has a mount, or %s",
+			  is_volume ? "restore a volume" : "replace files that may be in use",
+			  is_volume ? "create an empty volume and name its directory with --to"
+				    : "move the old ones away first");
+		return ADMIN_FAILED;
+	}
 	if (d->exists)
 		return is_volume || is_replaced_by_daemon(d) ? ask_daemon(c, d, is_volume)
 							     : ADMIN_OK;
