@@ -295,9 +295,6 @@ static void call_in_turn(struct play *p, struct step s)
 	if (h->misplaced && s.action == C_READ) /* Difference D6. */
 		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,
 							    .off = s.off});
-	if (s.action == C_OPEN && (s.flags & O_PATH)) /* Difference D8. */
-		(void)play_call(p,
-				&(struct step){C_STAT, s.process, .path = s.path, .base = s.base});
 	if (timed ? call_with_mtime(p, &s) : play_call(p, &s))
 		record(p, &s, h, &u);
 }
@@ -310,6 +307,8 @@ void turns_call(struct play *p, struct step s)
 	if ((s.action == C_OPEN || s.action == A_MUNMAP) && h->behind && !h->mapped_writable)
 		call_in_turn(p, (struct step){A_LOAD, s.process, s.slot, .len = FILE_MAX,
 					      .random = s.random});
+	if (s.action == C_OPEN && (s.flags & O_PATH)) /* Difference D8. */
+		call_in_turn(p, (struct step){C_STAT, s.process, .path = s.path, .base = s.base});
 	call_in_turn(p, s);
 }
 
