@@ -268,6 +268,30 @@ static void an_open_waits_for_an_owner_without_a_leader(void **state)
 	end_with_the_write_visible(&g, file, thread);
 }
 
+/* As for SEEK_END, after which the program would write over the owner's bytes. */
+static void a_mount_without_a_leader_still_recalls_the_owner(void **state)
+{
+	pthread_t thread;
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 1);
+	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[g.other], &g.c, open_file(&g, g.other, file, VFS_OPEN_WRITE), 0, "new", 3,
+		     false));
+	OK(vfs_fresh(g.fs[g.member]));
+	lose_leader(&g, &thread);
+	OK(vfs_catch_up(g.fs[g.member], h, true));
+	OK(vfs_getattr(g.fs[g.member], file, &a));
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+	assert_int_equal(a.size, 3);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -279,6 +303,7 @@ int main(void)
 		cmocka_unit_test(a_get_reaches_a_writer_around_a_broken_link),
 		cmocka_unit_test(a_get_waits_for_a_client_that_moves),
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
+		cmocka_unit_test(a_mount_without_a_leader_still_recalls_the_owner),
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
 		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
 	};
