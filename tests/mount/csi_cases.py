@@ -94,8 +94,9 @@ def volumes():
     with refused('ABORTED'):
         controller('ListVolumes', starting_token='7')
 
-    assert 'confirmed' in controller('ValidateVolumeCapabilities', volume_id='pvc-1', volume_capabilities=[capability()])
-    assert 'confirmed' not in controller('ValidateVolumeCapabilities', volume_id='pvc-1', volume_capabilities=[BLOCK])
+    for wanted, answer in ((capability(), 'confirmed'), (BLOCK, 'message')):
+        verdict = controller('ValidateVolumeCapabilities', volume_id='pvc-1', volume_capabilities=[wanted])
+        assert [name for name in verdict if verdict[name]] == [answer]
     assert int(controller('GetCapacity')['available_capacity']) > 0
     assert controller('GetCapacity', volume_capabilities=[BLOCK])['available_capacity'] == '0'
     for volume in ids * 2 + ['not/a volume']:
@@ -106,6 +107,9 @@ def volumes():
 
 
 def publishing():
+    subprocess.check_call(['veristore', 'veristore://', f'{T}/mnt', '-o', f'identity={T}/client-node.identity'])
+    os.chown(f'{T}/mnt', 7000, 7000)
+    subprocess.check_call(['umount', f'{T}/mnt'])
     controller.create('a', parameters=[{'key': 'maxFiles', 'value': '5k'}])
     with refused('NOT_FOUND'):
         node.stage('missing')
@@ -123,6 +127,7 @@ def publishing():
     one, two = in_parallel(lambda pod: node.publish('a', pod), ['one', 'two'] * 3)[:2]
     readers = [node.publish('a', 'flag', readonly=True), node.publish('a', 'mode', mode='MULTI_NODE_READER_ONLY')]
     assert len(node.mounts()) == 1 + 2 * 4 and os.statvfs(one).f_flag & os.ST_NOEXEC
+    assert (os.stat(one).st_uid, os.stat(one).st_gid, os.stat(one).st_mode) == (0, 0, 0o40755)
     assert not os.listdir(one), 'a database wants an empty directory'
     write(f'{one}/file', 'x' * MIB)
     for target in [two] + readers:
@@ -142,7 +147,8 @@ def publishing():
     os.chmod(one, 0o2775)
     os.mkdir(f'{one}/sub')
     os.chmod(f'{one}/sub', 0o2775)
-    subprocess.check_call(['setpriv', '--reuid=1000', '--regid=1000', '--groups=2000', 'touch', 'own'], cwd=f'{two}/sub')
+    subprocess.check_call(['setpriv', '--reuid=1000', '--regid=1000', '--groups=2000', 'touch', 'own'],
+                          cwd=f'{two}/sub')
     assert os.stat(f'{one}/sub/own').st_gid == 2000
 
     for size in (128 * MIB, 128 * MIB, MIB):
@@ -182,7 +188,8 @@ def snapshots():
     controller.create('origin')
     target = use('origin', 'origin')
     write(f'{target}/file', 'old')
-    made = in_parallel(lambda _: controller('CreateSnapshot', source_volume_id='origin', name='s')['snapshot'], range(3))
+    made = in_parallel(lambda _: controller('CreateSnapshot', source_volume_id='origin', name='s')['snapshot'],
+                       range(3))
     assert made == made[:1] * 3 and made[0]['snapshot_id'] == 'origin@s' and made[0]['ready_to_use']
     assert made[0]['size_bytes'] == str(64 * MIB)
     write(f'{target}/file', 'new')
@@ -202,7 +209,8 @@ def snapshots():
         controller.create('b', volume_content_source={'snapshot': {'id': 'origin@missing'}})
     for selection, expected in [({}, 1), ({'snapshot_id': 'origin@s'}, 1), ({'source_volume_id': 'origin'}, 1),
                                 ({'source_volume_id': 'clone'}, 0), ({'source_volume_id': 'missing'}, 0),
-                                ({'source_volume_id': 'clone', 'snapshot_id': 'origin@s'}, 0), ({'snapshot_id': 's'}, 0)]:
+                                ({'source_volume_id': 'clone', 'snapshot_id': 'origin@s'}, 0),
+                                ({'snapshot_id': 's'}, 0)]:
         assert controller('ListSnapshots', **selection)['entries'] == [{'snapshot': made[0]}] * expected, selection
 
     release('origin', target)
@@ -221,7 +229,8 @@ class Writer(threading.Thread):
 
     def __init__(self, path):
         super().__init__(daemon=True)
-        self.fd, self.count, self.error, self.stop = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND), 0, None, False
+        self.fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        self.count, self.error, self.stop = 0, None, False
         fcntl.flock(self.fd, fcntl.LOCK_EX)
         self.start()
 
@@ -350,7 +359,7 @@ def dead_node():
 
 
 def proportional_kib(pid):
-    return next(int(line.split()[1]) for line in read(f'/proc/{pid}/smaps_rollup').splitlines() if line.startswith('Pss:'))
+    return int(read(f'/proc/{pid}/smaps_rollup').split('\nPss:')[1].split()[0])
 
 
 def many_volumes():

@@ -25,6 +25,7 @@ struct command {
 	const struct vs_progress *progress;
 	char *why;
 	char name[VOLUME_NAME_MAX + 1];
+	bool is_for_root; /* the directory of a new volume belongs to user and group 0 */
 };
 
 static enum vs_err refuse(const struct command *m, enum vs_err err, const char *reason)
@@ -159,7 +160,7 @@ static enum vs_err require_upgrade(const struct command *m)
 	return VS_ERR_PERM;
 }
 
-/* An empty volume gets a directory that belongs to the owner of the root. */
+/* An empty volume gets a directory that by default belongs to the owner of the root. */
 static enum vs_err publish(const struct command *m, struct volume *v)
 {
 	const int64_t now = (int64_t)keyspace_now_ns(m->keys);
@@ -173,8 +174,8 @@ static enum vs_err publish(const struct command *m, struct volume *v)
 		err = keyspace_new_ids(m->keys, 1, &cookie);
 	if (err)
 		return err;
-	dir.uid = root.uid;
-	dir.gid = root.gid;
+	dir.uid = m->is_for_root ? 0 : root.uid;
+	dir.gid = m->is_for_root ? 0 : root.gid;
 	dir.atime_ns = dir.mtime_ns = dir.ctime_ns = dir.btime_ns = now;
 	txn_init(&t);
 	volume_txn_publish(&t, v, v->origin ? NULL : &dir, cookie, now);
@@ -272,6 +273,7 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 		return err;
 	if (admin_find(request, "from", ADMIN_BYTES, &from))
 		from.bytes = bytes_text("");
+	m.is_for_root = number_or(request, "for_root", 0);
 	memcpy(wanted.name, m.name, sizeof wanted.name);
 	wanted.origin = from.bytes.len ? checksum_xxh3(from.bytes.p, from.bytes.len) | 1 : 0;
 	do {

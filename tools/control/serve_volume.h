@@ -1,7 +1,7 @@
 /*
  * serve_volume: the daemon's side of veristore-admin volume.
  *
- *   volume_create   name, size_bytes, [max_files], [from]  -> a row, changed
+ *   volume_create   name, size_bytes, [max_files], [from], [for_root]  -> a row, changed
  *   volume_resize   name, [size_bytes], [max_files]        -> a row
  *   volume_delete   name                                   -> name
  *   volume_list     [brief]                                -> a stream of rows
@@ -9,6 +9,7 @@
  *
  * A row is name, state, size_bytes, used_bytes, files, [max_files], created_ns.  A request's
  * max_files of UINT64_MAX means no limit.  A list that is not brief adds snapshot_bytes.
+ * With for_root, an empty volume belongs to user and group 0, as a new local file system does.
  *
  * Errors: VS_ERR_NOENT, no such volume or source; _EXIST, it exists with other arguments; _TXTBSY,
  * it is in use; _BUSY, another command is changing it; _INVAL, a bad name; _RANGE, limits that no

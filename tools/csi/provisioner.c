@@ -245,6 +245,7 @@ enum grpc_code provisioner_create_volume(struct admin_remote *r, const char *nam
 	admin_put_text(&q.w, "name", name);
 	admin_put_number(&q.w, "size_bytes", size_bytes);
 	admin_put_number(&q.w, "max_files", max_files);
+	admin_put_number(&q.w, "for_root", 1);
 	if (*source)
 		admin_put_bytes(&q.w, "from", bytes_text(source));
 	return perform(r, &q, why);
