@@ -8,6 +8,7 @@
 #include "tests/bench/bench_proc.h"
 #include "tests/bench/bench_standby.h"
 #include "tests/bench/bench_table.h"
+#include "tests/bench/bench_volumes.h"
 #include "tools/common/units.h"
 #include "tools/common/version.h"
 
@@ -98,6 +99,11 @@ static bool run_growth(const struct arguments *a)
 	return bench_growth(&a->m);
 }
 
+static bool run_volumes(const struct arguments *a)
+{
+	return bench_volumes(&a->m);
+}
+
 static bool run_full(const struct arguments *a)
 {
 	return bench_full(&a->m);
@@ -121,6 +127,8 @@ static const struct suite {
 	 run_everyday, bench_everyday_group, EVERYDAY_VARIANTS},
 	{"growth", "time and memory as a store grows tenfold, and the cost of snapshots",
 	 run_growth, bench_growth_group, "veristore"},
+	{"volumes", "work in a volume and beside 1,000 of them, and clones", run_volumes,
+	 bench_volumes_group, "veristore"},
 	{"full", "sustained overwrites on a disk that is 50 % and 80 % full", run_full,
 	 bench_full_group, "veristore"},
 };
