@@ -4,9 +4,8 @@
 . "$SRC/tests/mount/lib_volume.sh"
 need jq zstd
 
-tar --zstd -C "$T" -xf "$SRC/tests/fixtures/volumes/volumes-1.tar.zst" || fail "cannot unpack the fixture"
-vs_expect 0 '' veristore-admin restore "$T/full" "$T/restored"
-for DATA in "$T/data" "$T/restored"; do
+check() # VERSION
+{
 	vs_expect 0 '' veristore-admin fsck "$DATA"
 	[ "$(volume_field first max_files) $(volume_field second size_bytes)" = '100 4194304' ] || fail "other limits"
 	vs_mount recovered=0
@@ -14,5 +13,18 @@ for DATA in "$T/data" "$T/restored"; do
 		seq 5000 | cmp - "$file" || fail "$file differs"
 	done
 	vs_expect 0 kept vs_admin volume create second --size 4M --from first@monday
+	if (($1 >= 2)); then
+		seq 9000 | cmp - "$MNT/second/.snapshots/own/removed" || fail "the volume's snapshot differs"
+		[ "$(vs_admin snapshot schedule --volume second --json | jq .inherited)" = 0 ] || fail "its schedule is lost"
+	fi
 	vs_unmount
+}
+
+for version in 1 2; do
+	mkdir "$T/$version"
+	tar --zstd -C "$T/$version" -xf "$SRC/tests/fixtures/volumes/volumes-$version.tar.zst" || fail "cannot unpack the fixture"
+	vs_expect 0 '' veristore-admin restore "$T/$version/full" "$T/$version/restored"
+	for DATA in "$T/$version"/{data,restored}; do
+		check $version
+	done
 done
