@@ -11,6 +11,7 @@
 #include "fs/coherence/rollcall.h"
 #include "fs/draft/stage.h"
 #include "fs/draft/step.h"
+#include "fs/ops/volume_use.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
 #include "fs/record/deferred.h"
@@ -176,9 +177,11 @@ static uint32_t compaction_step(void *arg, bool timed_out)
 	return wait_ms;
 }
 
-static enum vs_err store_open_files(struct fs *fs, enum question_kind what)
+static enum vs_err answer_rollcall(struct fs *fs, enum question_kind what, uint64_t volume)
 {
-	return what == QUESTION_SYNC_ALL ? fs_sync(fs) : save_all(fs);
+	if (what == QUESTION_USES)
+		return volume_check_unused_here(fs, volume);
+	return what == QUESTION_SYNC_ALL ? fs_sync(fs) : save_all(fs, volume);
 }
 
 void fs_step(struct fs *fs)
@@ -244,7 +247,7 @@ enum vs_err fs_resume(struct fs *fs)
 	if (!err && fs->grace_ms)
 		err = worker_start(&fs->handover, handover_step, fs);
 	if (!err)
-		err = rollcall_start(fs, store_open_files);
+		err = rollcall_start(fs, answer_rollcall);
 	if (err)
 		stop_threads(fs);
 	fs->admission->running = !err;
@@ -326,7 +329,7 @@ enum vs_err fs_free(struct fs *fs)
 
 enum vs_err fs_sync(struct fs *fs)
 {
-	const enum vs_err stores_err = mapping_collect_all(fs);
+	const enum vs_err stores_err = mapping_collect_all(fs, 0);
 	enum vs_err err = writeback_run(fs, true);
 	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 
@@ -336,15 +339,16 @@ enum vs_err fs_sync(struct fs *fs)
 }
 
 static enum vs_err VS_MUST_USE reach_all_mounts(struct fs *fs, enum question_kind what,
+						uint64_t volume,
 						char culprit[REPLICA_MOUNT_NAME_MAX])
 {
-	const enum vs_err own_err = store_open_files(fs, what);
+	const enum vs_err own_err = answer_rollcall(fs, what, volume);
 	enum vs_err err;
 
 	*culprit = 0;
 	if (own_err == VS_ERR_NO_QUORUM)
 		return own_err;
-	err = rollcall_run(fs, what, culprit);
+	err = rollcall_run(fs, what, volume, culprit);
 	if (own_err)
 		*culprit = 0;
 	return own_err ? own_err : err;
@@ -352,12 +356,23 @@ static enum vs_err VS_MUST_USE reach_all_mounts(struct fs *fs, enum question_kin
 
 enum vs_err fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX])
 {
-	return reach_all_mounts(fs, QUESTION_SYNC_ALL, culprit);
+	return reach_all_mounts(fs, QUESTION_SYNC_ALL, 0, culprit);
 }
 
-enum vs_err fs_save_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX])
+enum vs_err fs_save_mounts(struct fs *fs, uint64_t volume, char culprit[REPLICA_MOUNT_NAME_MAX])
 {
-	return reach_all_mounts(fs, QUESTION_SAVE_ALL, culprit);
+	return reach_all_mounts(fs, QUESTION_SAVE_ALL, volume, culprit);
+}
+
+enum vs_err fs_find_volume_user(struct fs *fs, uint64_t volume,
+				char culprit[REPLICA_MOUNT_NAME_MAX])
+{
+	return rollcall_run(fs, QUESTION_USES, volume, culprit);
+}
+
+void fs_set_root(struct fs *fs, uint64_t id)
+{
+	rollcall_set_root(fs, id);
 }
 
 enum vs_err fs_compact(struct fs *fs, const struct vs_progress *progress, uint64_t *freed_bytes)

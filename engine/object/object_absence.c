@@ -5,6 +5,7 @@
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_session.h"
+#include "engine/store/volume_record.h"
 
 #define MARK_LEN 9u
 #define STAMP_LEN 9u
@@ -561,6 +562,7 @@ enum vs_err absence_tend(struct keyspace *ks, struct absence *a, bool is_space_s
 
 struct writes {
 	struct keyspace *ks;
+	uint64_t volume;
 	enum session_writes found;
 };
 
@@ -569,9 +571,12 @@ static enum vs_err note_writes(void *arg, struct bytes key, struct bytes value)
 	struct writes *w = arg;
 	const uint64_t id = get_be64((const uint8_t *)key.p + 9);
 	struct object_holding holding = {0};
-	enum vs_err err = VS_OK;
+	uint64_t volume = 0;
+	enum vs_err err = w->volume ? volume_of(w->ks, id & ~OBJECT_OWNER_BIT, &volume) : VS_OK;
 
 	(void)value;
+	if (err || volume != w->volume)
+		return err;
 	if (*(const uint8_t *)key.p == KEY_PENDING || (id & OBJECT_OWNER_BIT))
 		w->found = SESSION_WRITES_FILES;
 	else if (id)
@@ -582,9 +587,10 @@ static enum vs_err note_writes(void *arg, struct bytes key, struct bytes value)
 	return VS_ERR_END;
 }
 
-enum vs_err absence_find_writes(struct keyspace *ks, uint64_t session, enum session_writes *out)
+enum vs_err absence_find_writes(struct keyspace *ks, uint64_t session, uint64_t volume,
+				enum session_writes *out)
 {
-	struct writes w = {ks, SESSION_WRITES_NOTHING};
+	struct writes w = {ks, volume, SESSION_WRITES_NOTHING};
 	enum vs_err err = keyspace_walk_id(ks, KEY_PENDING, session, note_writes, &w);
 
 	if (!err)

@@ -81,7 +81,8 @@ enum session_writes {
 	SESSION_WRITES_FILES,    /* it has pending files or owner records */
 	SESSION_WRITES_MAPPINGS, /* it has the lock for a mapping, and perhaps those too */
 };
-enum vs_err VS_MUST_USE absence_find_writes(struct keyspace *ks, uint64_t session,
+/* Only in `volume`, unless that is 0. */
+enum vs_err VS_MUST_USE absence_find_writes(struct keyspace *ks, uint64_t session, uint64_t volume,
 					    enum session_writes *out);
 
 #endif

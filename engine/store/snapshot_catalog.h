@@ -18,7 +18,7 @@
  *   'J'               pruning is due: u64 index of the last deletion, the last key examined
  *
  * Each volume has a catalog, versions and a cursor of its own, which work in the same way and are
- * independent of the store's.  Only changes of the volume's keys save versions for it (E62).  A
+ * independent of the store's.  Only changes of the volume's keys save versions for it (E63).  A
  * view of its snapshot therefore shows the live value of any other key.
  *
  *   'T' id64                         a snapshot of the volume; with the number 0, its head

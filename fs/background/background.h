@@ -31,9 +31,10 @@ bool committer_hand_over(struct fs *fs);
 bool save_run(struct fs *fs);
 /*
  * Store all that a reader on this mount sees: commit what is written in place, also through
- * mappings, and save the rest.  From any thread.  VS_ERR_NO_QUORUM, VS_ERR_TIMEOUT.
+ * mappings, and save the rest.  Only in `volume`, unless that is 0.  From any thread.
+ * VS_ERR_NO_QUORUM, VS_ERR_TIMEOUT.
  */
-enum vs_err VS_MUST_USE save_all(struct fs *fs);
+enum vs_err VS_MUST_USE save_all(struct fs *fs, uint64_t volume);
 
 /* VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE sweeper_start(struct fs *fs);

@@ -24,7 +24,7 @@ enum holder_answer { HOLDER_UNKNOWN, HOLDER_YES, HOLDER_NO };
 enum request_state { REQUEST_FINISHED, REQUEST_QUEUED, REQUEST_RUNNING };
 
 struct request {
-	uint64_t number;
+	uint64_t number, volume;
 	enum question_kind what;
 	enum request_state state;
 	enum vs_err outcome;
@@ -33,7 +33,7 @@ struct request {
 struct rollcall {
 	struct worker worker;
 	rollcall_work_fn work;
-	_Atomic uint64_t asked;
+	_Atomic uint64_t asked, root;
 	struct mutex mutex;
 	struct request requests[REQUESTS_MAX] GUARDED_BY(mutex);
 	uint32_t next_slot GUARDED_BY(mutex);
@@ -62,6 +62,16 @@ void rollcall_free(struct rollcall *r)
 	free(r);
 }
 
+void rollcall_set_root(struct fs *fs, uint64_t id)
+{
+	fs->coherence->rollcall->root = id;
+}
+
+uint64_t rollcall_root(struct fs *fs)
+{
+	return fs->coherence->rollcall->root;
+}
+
 /* --- answering --- */
 
 /* NULL: there is no room.  A request that is forgotten too early is only done again. */
@@ -75,7 +85,7 @@ static struct request *find_or_queue(struct rollcall *r, const struct question *
 		struct request *at = &r->requests[r->next_slot++ % REQUESTS_MAX];
 
 		if (at->state == REQUEST_FINISHED) {
-			*at = (struct request){q->owner, q->kind, REQUEST_QUEUED, VS_OK};
+			*at = (struct request){q->owner, q->id, q->kind, REQUEST_QUEUED, VS_OK};
 			worker_wake(&r->worker);
 			return at;
 		}
@@ -100,27 +110,20 @@ uint8_t rollcall_answer(struct fs *fs, const struct question *q)
 	return answer == ANSWER_BUSY && !replica_has_leader(fs->replica) ? ANSWER_NONE : answer;
 }
 
-/* Returns how many requests of that kind were in state `from`. */
-static uint32_t move_requests(struct rollcall *r, enum question_kind what, enum request_state from,
-			      enum request_state to, enum vs_err outcome)
+/* Move the requests that ask the same as `like`, and give them its outcome. */
+static void move_requests(struct rollcall *r, const struct request *like, enum request_state from,
+			  enum request_state to) REQUIRES(r->mutex)
 {
-	uint32_t count = 0;
-
-	mutex_lock(&r->mutex);
 	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++) {
-		if (at->what == what && at->state == from) {
+		if (at->what == like->what && at->volume == like->volume && at->state == from) {
 			at->state = to;
-			at->outcome = outcome;
-			count++;
+			at->outcome = like->outcome;
 		}
 	}
-	mutex_unlock(&r->mutex);
-	return count;
 }
 
 static uint32_t serve(void *arg, bool timed_out)
 {
-	static const enum question_kind kinds[] = {QUESTION_SAVE_ALL, QUESTION_SYNC_ALL};
 	struct fs *fs = arg;
 	struct rollcall *r = fs->coherence->rollcall;
 
@@ -128,10 +131,19 @@ static uint32_t serve(void *arg, bool timed_out)
 	/* A commit without an answer would cost the writer its draft (V11). */
 	if (!replica_has_leader(fs->replica))
 		return OUTAGE_MS;
-	for (size_t n = 0; n < sizeof kinds / sizeof *kinds; n++)
-		if (move_requests(r, kinds[n], REQUEST_QUEUED, REQUEST_RUNNING, VS_OK))
-			(void)move_requests(r, kinds[n], REQUEST_RUNNING, REQUEST_FINISHED,
-					    r->work(fs, kinds[n]));
+	mutex_lock(&r->mutex);
+	for (uint32_t n = 0; n < REQUESTS_MAX; n++) {
+		struct request next = r->requests[n];
+
+		if (next.state != REQUEST_QUEUED)
+			continue;
+		move_requests(r, &next, REQUEST_QUEUED, REQUEST_RUNNING);
+		mutex_unlock(&r->mutex);
+		next.outcome = r->work(fs, next.what, next.volume);
+		mutex_lock(&r->mutex);
+		move_requests(r, &next, REQUEST_RUNNING, REQUEST_FINISHED);
+	}
+	mutex_unlock(&r->mutex);
 	return WORKER_IDLE;
 }
 
@@ -159,12 +171,15 @@ struct awaited {
 struct roll {
 	struct awaited *v;
 	size_t count, cap;
+	uint64_t volume; /* that the question is about, or 0 */
 };
 
 static enum vs_err add_mount(void *arg, const struct replica_mount *m)
 {
 	struct roll *roll = arg;
 
+	if (roll->volume && m->volume && m->volume != roll->volume)
+		return VS_OK;
 	if (roll->count == roll->cap) {
 		struct awaited *more = realloc(roll->v, (2 * roll->cap + 8) * sizeof *more);
 
@@ -199,10 +214,10 @@ static enum vs_err VS_MUST_USE find_mount(struct fs *fs, uint64_t session,
 }
 
 /* VS_OK: pass over the silent mount.  VS_ERR_BUSY: give up.  VS_ERR_TIMEOUT: go on asking. */
-static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, enum question_kind what,
+static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct question *q,
 					     uint64_t session, uint64_t silent_ms)
 {
-	const bool syncs = what == QUESTION_SYNC_ALL;
+	const bool syncs = q->kind == QUESTION_SYNC_ALL;
 	enum session_writes writes = SESSION_WRITES_NOTHING;
 	struct replica_mount m;
 	enum vs_err err = replica_barrier(fs->replica);
@@ -210,11 +225,13 @@ static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, enum question_kind w
 	if (!err)
 		err = find_mount(fs, session, &m);
 	if (!err)
-		err = absence_find_writes(fs->keys, session, &writes);
+		err = absence_find_writes(fs->keys, session, q->id, &writes);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (m.is_absent)
 		return syncs && writes != SESSION_WRITES_NOTHING ? VS_ERR_BUSY : VS_OK;
+	if (q->kind == QUESTION_USES)
+		return silent_ms < TIMEOUT_FAILOVER_MS ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
 	if (!syncs && writes == SESSION_WRITES_NOTHING)
 		return VS_OK;
 	if (silent_ms < TIMEOUT_FAILOVER_MS)
@@ -241,7 +258,7 @@ static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *
 		m->heard_ms = now_ms;
 	if (!m->is_absent && now_ms - m->heard_ms < IDLE_SILENCE_MS)
 		return VS_OK;
-	err = judge_silence(fs, q->kind, m->session, now_ms - m->heard_ms);
+	err = judge_silence(fs, q, m->session, now_ms - m->heard_ms);
 	m->is_absent = false; /* if it is still awaited, it has returned */
 	*is_over = err != VS_ERR_TIMEOUT;
 	return *is_over ? err : VS_OK;
@@ -282,13 +299,15 @@ static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q
 	return first;
 }
 
-enum vs_err rollcall_run(struct fs *fs, enum question_kind what,
+enum vs_err rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume,
 			 char culprit[REPLICA_MOUNT_NAME_MAX])
 {
 	const uint64_t unique[] = {fs->session, (uint64_t)fs_now(fs),
 				   ++fs->coherence->rollcall->asked};
-	const struct question q = {.kind = what, .owner = checksum_xxh3(unique, sizeof unique)};
-	struct roll roll = {0};
+	const struct question q = {.kind = what,
+				   .id = volume,
+				   .owner = checksum_xxh3(unique, sizeof unique)};
+	struct roll roll = {.volume = volume};
 	enum vs_err err = replica_barrier(fs->replica);
 
 	*culprit = 0;

@@ -17,8 +17,8 @@
 
 struct rollcall;
 
-/* Do on this mount what QUESTION_SAVE_ALL or QUESTION_SYNC_ALL asks for. */
-typedef enum vs_err (*rollcall_work_fn)(struct fs *fs, enum question_kind what);
+/* Do on this mount what rollcall_run asks for. */
+typedef enum vs_err (*rollcall_work_fn)(struct fs *fs, enum question_kind what, uint64_t volume);
 
 struct rollcall *rollcall_new(void);    /* NULL: out of memory */
 void rollcall_free(struct rollcall *r); /* may be NULL */
@@ -32,15 +32,23 @@ void rollcall_stop(struct fs *fs);
  *
  * QUESTION_SYNC_ALL needs an answer from every mount, except from an absent one (object_absence.h)
  * that writes no file.  QUESTION_SAVE_ALL passes over the mounts that a reader would, so it needs
- * only those that map a file and are not absent.
+ * only those that map a file and are not absent.  QUESTION_USES needs every mount that is not
+ * absent; one that uses the volume fails with VS_ERR_LOCKED.
+ *
+ * Unless `volume` is 0, only its files are meant, and mounts that are confined to another one are
+ * not asked.
  */
-enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what,
+enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume,
 				     char culprit[REPLICA_MOUNT_NAME_MAX]);
 /*
  * Whether the kernel of any mount, including this one, has directory id.  It may then be a bind
  * mount or a working directory (V35).  True also if that cannot be found out quickly.
  */
 bool rollcall_may_hold(struct fs *fs, uint64_t id);
+
+/* The directory that this mount shows as its root; 0 unless it was set. */
+void rollcall_set_root(struct fs *fs, uint64_t id);
+uint64_t rollcall_root(struct fs *fs);
 
 /* Answer one of these questions; does not block. */
 uint8_t rollcall_answer(struct fs *fs, const struct question *q);

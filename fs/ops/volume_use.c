@@ -1,6 +1,7 @@
 #include "fs/ops/volume_use.h"
 
 #include "engine/object/object_owner.h"
+#include "fs/coherence/rollcall.h"
 #include "fs/record/record.h"
 
 struct search {
@@ -47,4 +48,14 @@ enum vs_err volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file)
 		err = keyspace_walk_kind(fs->keys, KEY_LOCK_HOLDER, see_mark, &s);
 	*file = s.found;
 	return err;
+}
+
+enum vs_err volume_check_unused_here(struct fs *fs, uint64_t volume)
+{
+	struct search s = {.fs = fs, .volume = volume};
+	enum vs_err err = note_if_inside(&s, rollcall_root(fs));
+
+	if (!err && !s.found)
+		err = inode_for_each(&fs->table, see_inode, &s);
+	return !err && s.found ? VS_ERR_LOCKED : err;
 }

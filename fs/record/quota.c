@@ -234,6 +234,13 @@ enum vs_err quota_admit(struct fs *fs, struct inode *i, uint64_t len, bool *is_c
 	return err;
 }
 
+bool quota_may_contain(struct fs *fs, uint64_t volume, uint64_t id)
+{
+	uint64_t owner;
+
+	return !volume || volume_of(fs->keys, id, &owner) || owner == volume;
+}
+
 enum vs_err quota_check(struct fs *fs, uint64_t id, uint64_t len)
 {
 	uint64_t volume;

@@ -27,6 +27,8 @@ enum vs_err VS_MUST_USE quota_check(struct fs *fs, uint64_t id, uint64_t len);
 bool quota_is_ample(struct fs *fs, uint64_t dir);
 /* The volume of id has refused len bytes.  Make room; true: they may fit now. */
 bool quota_reclaim(struct fs *fs, uint64_t id, uint64_t len);
+/* Whether id is in that volume.  True for volume 0, which stands for all, and after an error. */
+bool quota_may_contain(struct fs *fs, uint64_t volume, uint64_t id);
 /* The claimed file now has so many bytes in memory. */
 void quota_count_dirty(struct fs *fs, struct inode *i, uint64_t bytes);
 

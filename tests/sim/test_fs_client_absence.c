@@ -396,7 +396,7 @@ static void a_snapshot_has_what_another_mount_has_not_saved(void **state)
 	struct keyspace *view;
 
 	(void)state;
-	OK(fs_save_mounts(g.fs[g.other], culprit));
+	OK(fs_save_mounts(g.fs[g.other], 0, culprit));
 	OK(snapshot_create(replica_store(replica), 0, bytes_text("s"), SNAPSHOT_MANUAL, true,
 			   &snapshot));
 	OK(put(away, h, LARGE, 'z', LARGE));
@@ -420,9 +420,9 @@ static void sync_names_an_absent_mount_that_writes(void **state)
 	for (uint32_t is_writing = 0; is_writing < 2; is_writing++) {
 		struct vfs_handle *h = is_writing ? create("f", VFS_OPEN_TRUNC, SMALL) : NULL;
 
-		OK(fs_save_mounts(g.fs[B], culprit));
+		OK(fs_save_mounts(g.fs[B], 0, culprit));
 		leave();
-		OK(fs_save_mounts(g.fs[B], culprit));
+		OK(fs_save_mounts(g.fs[B], 0, culprit));
 		assert_int_equal(fs_sync_mounts(g.fs[B], culprit), h ? VS_ERR_BUSY : VS_OK);
 		assert_true(!h || strstr(culprit, name));
 		come_back();

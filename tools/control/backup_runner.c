@@ -213,7 +213,7 @@ static enum vs_err write_backup(struct attempt *a)
 {
 	const struct admin_commands *c = a->runner->daemon;
 	struct store_pin *pin;
-	enum vs_err err = serve_save_open_files(c->fs, a->why);
+	enum vs_err err = serve_save_open_files(c->fs, 0, a->why);
 
 	a->job.id = (struct backup_id){a->schedule.series, a->schedule.number, agreed_s(a->keys),
 				       random_id(a)};

@@ -246,7 +246,7 @@ static enum vs_err send_backup(const struct admin_commands *c, struct bytes requ
 	enum vs_err err = l ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err && !is_named && progress.step(progress.arg, 0, 0))
-		err = serve_save_open_files(c->fs, why);
+		err = serve_save_open_files(c->fs, 0, why);
 	if (!err)
 		err = store_pin(c->store, true, &pin);
 	if (err) {

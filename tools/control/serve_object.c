@@ -194,7 +194,7 @@ enum vs_err serve_object_get(void *arg, struct bytes request, struct admin_strea
 	if (!S_ISREG(v.path.attr.mode))
 		return say(why, VS_ERR_INVAL, v.text, "is neither an object nor a bucket");
 	/* The open asks any other mount that maps the file. */
-	err = writeback_commit_stores(v.actor.fs);
+	err = writeback_commit_stores(v.actor.fs, 0);
 	if (err)
 		return failed(why, err, v.text);
 	err = source_open(&v.actor, v.path.dir.id, v.path.rest, &source);

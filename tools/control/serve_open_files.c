@@ -30,12 +30,12 @@ enum vs_err serve_sync(void *arg, struct bytes request, const struct vs_progress
 		       why);
 }
 
-enum vs_err serve_save_open_files(struct fs *fs, char *why)
+enum vs_err serve_save_open_files(struct fs *fs, uint64_t volume, char *why)
 {
 	char culprit[REPLICA_MOUNT_NAME_MAX];
 
 	return explain(
-		fs_save_mounts(fs, culprit), culprit,
+		fs_save_mounts(fs, volume, culprit), culprit,
 		"does not answer, and may have unsaved stores to a mapped file; try again when "
 		"it is back, or has been away for 30 seconds",
 		why);

@@ -12,6 +12,6 @@
 enum vs_err serve_sync(void *arg, struct bytes request, const struct vs_progress *progress,
 		       struct writer *w, char *why);
 /* fs_save_mounts, with a message in why. */
-enum vs_err VS_MUST_USE serve_save_open_files(struct fs *fs, char *why);
+enum vs_err VS_MUST_USE serve_save_open_files(struct fs *fs, uint64_t volume, char *why);
 
 #endif

@@ -29,7 +29,7 @@ enum vs_err serve_replace(void *arg, struct bytes request, const struct vs_progr
 		return VS_ERR_INVAL;
 	/* So that /.recovered gets all that was written to the files that are replaced. */
 	if (!err && has_copy)
-		err = serve_save_open_files(c->fs, why);
+		err = serve_save_open_files(c->fs, 0, why);
 	if (err)
 		return err;
 	err = vfs_replace(c->fs, path.bytes,

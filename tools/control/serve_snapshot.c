@@ -122,7 +122,7 @@ static enum vs_err take(const struct admin_commands *c, uint64_t volume, struct 
 		*is_new = err == VS_ERR_NOENT;
 		if (!*is_new)
 			return err || out->period == SNAPSHOT_MANUAL ? err : VS_ERR_EXIST;
-		err = serve_save_open_files(c->fs, why);
+		err = serve_save_open_files(c->fs, volume, why);
 		if (!err)
 			err = snapshot_create(c->store, volume, name, SNAPSHOT_MANUAL,
 					      volume || replica_is_upgraded(c->replica), out);
@@ -275,7 +275,7 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 		err = find_owner_and_snapshot(c, request, &v, &snapshot, why);
 	/* So that /.recovered gets all that was written to the files that are replaced. */
 	if (!err && !dry_run)
-		err = serve_save_open_files(c->fs, why);
+		err = serve_save_open_files(c->fs, v.id, why);
 	if (err)
 		return err;
 	whole = from_root(c, &v, path, buf);

@@ -286,7 +286,7 @@ enum vs_err serve_tier_backup(void *arg, struct bytes request, const struct vs_p
 	enum vs_err err = prepare(c);
 
 	(void)request;
-	if (!err && (err = serve_save_open_files(c->fs, why)))
+	if (!err && (err = serve_save_open_files(c->fs, 0, why)))
 		return err;
 	/* Data that is in no pack would go into the backup, and into a pack later. */
 	if (!err)

@@ -316,19 +316,34 @@ enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs
 
 static enum vs_err require_unused(const struct command *m, uint64_t volume)
 {
-	char path[FS_PATH_TEXT_MAX], reason[FS_PATH_TEXT_MAX + 64];
+	char path[FS_PATH_TEXT_MAX], mount[REPLICA_MOUNT_NAME_MAX] = "",
+				     reason[FS_PATH_TEXT_MAX + 64];
+	const uint64_t end_ns = opstats_now_ns() + USE_WAIT_MS * UINT64_C(1000000);
 	uint64_t file;
+	enum vs_err err;
 
-	for (uint32_t ms = 0; ms < USE_WAIT_MS; ms += USE_POLL_MS) {
-		const enum vs_err err = volume_find_use(m->c->fs, volume, &file);
-
-		if (err || !file)
-			return err;
-		usleep(USE_POLL_MS * 1000);
+	for (;; usleep(USE_POLL_MS * 1000)) {
+		err = volume_find_use(m->c->fs, volume, &file);
+		if (!err && !file)
+			err = fs_find_volume_user(m->c->fs, volume, mount);
+		if ((err ? err != VS_ERR_LOCKED : !file) || opstats_now_ns() >= end_ns)
+			break;
 	}
-	object_describe_file(m->keys, file, 0, path, sizeof path);
-	snprintf(reason, sizeof reason, "is in use: a program has %s open", path);
-	return refuse(m, VS_ERR_TXTBSY, reason);
+	if (!err && file) {
+		object_describe_file(m->keys, file, 0, path, sizeof path);
+		snprintf(reason, sizeof reason, "is in use: a program has %s open", path);
+	} else if (err == VS_ERR_LOCKED) {
+		snprintf(reason, sizeof reason,
+			 "is in use: %.140s has mounted it, or has a file open", mount);
+	} else if (err == VS_ERR_BUSY && *mount) {
+		snprintf(reason, sizeof reason,
+			 "may be in use: %.140s does not answer; try again when it is back, or has "
+			 "been away for 30 seconds",
+			 mount);
+	} else {
+		return err;
+	}
+	return refuse(m, VS_ERR_BUSY, reason);
 }
 
 enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs_progress *progress,

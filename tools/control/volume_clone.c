@@ -53,7 +53,7 @@ static enum vs_err take_snapshot(struct volume_clone *k, struct snapshot_record 
 	if (!err)
 		err = volume_of(store_keyspace(k->c->store), k->directory.id, &volume);
 	if (!err)
-		err = serve_save_open_files(k->c->fs, why);
+		err = serve_save_open_files(k->c->fs, volume, why);
 	if (!err)
 		err = snapshot_create(k->c->store, volume, snapshot_name(k->name, name),
 				      SNAPSHOT_MANUAL, true, out);

@@ -279,6 +279,7 @@ static bool set_up(struct client_daemon *d)
 		return cannot_mount(&p->config, err, "");
 	if (!find_root(d, &root))
 		return false;
+	fs_set_root(d->fs, root);
 	err = client_watch_start(d->client, d->fs, root, p->config.client.subdirectory,
 				 p->place.path, &d->watch);
 	if (err)

@@ -261,7 +261,7 @@ enum vs_err snapshot_plan(struct store *s, const struct txn_item *it, uint32_t i
 	err = plan_for(s, &saver->head, it, item, changes, miss);
 	if (err || !snapshot_may_be_in_volumes(s) || !(id = snapshot_subject(it->key)))
 		return err;
-	err = find_volume_head(s, id, miss); /* E62 */
+	err = find_volume_head(s, id, miss); /* E63 */
 	return err ? err : plan_for(s, &saver->volume_head, it, item, changes, miss);
 }
 
