@@ -67,6 +67,9 @@ vs_expect 0 '' as admin-ann snapshot create monday
 for source in @monday .@monday . team/..; do
 	vs_expect 4 '' as provisioner-csi volume create root --size 1G --from $source
 done
+vs_expect 0 own as provisioner-csi snapshot create own --volume copy
+vs_expect 0 own as provisioner-csi snapshot list --volume copy
+vs_expect 0 own as provisioner-csi snapshot delete own --volume copy
 vs_expect 0 copy as provisioner-csi volume list
 vs_expect 0 'deleted' as provisioner-csi volume delete copy --yes
 for command in status 'object get team/big' 'snapshot create all' 'key list' 'backup stolen' \
@@ -93,7 +96,7 @@ mkfifo silence
 exec 8<>silence
 pids=()
 for n in $(seq 16); do
-	as admin-bob object put "team/stalled$n" <silence 8>&- 2>>stalled &
+	as admin-bob object put "team/stalled$n" <silence 8>&- 2>"stalled$n" &
 	pids+=($!)
 done
 vs_wait 60 has_stalled || fail "the uploads do not begin"
@@ -114,7 +117,7 @@ exec 8>&-
 for pid in "${pids[@]:16}"; do
 	wait "$pid" || fail "a local upload has failed"
 done
-[ "$(grep -c 'closed the connection' stalled)" = 16 ] || fail "wrong errors: $(cat stalled)"
+[ "$(cat stalled* | grep -c 'closed the connection')" = 16 ] || fail "wrong errors: $(cat stalled*)"
 vs_expect 4 '' cl_admin 1 object head team/stalled1
 vs_expect 2 'revoked' as admin-bob status
 vs_expect 0 '' as admin-ann revoke fingerprint \
