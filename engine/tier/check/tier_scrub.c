@@ -22,8 +22,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SAMPLE_PACKS 16u /* an eviction during an outage spares only packs that are known to fail \
-			  */
+/* Not fewer: an eviction during an outage spares only the packs that are known to fail. */
+#define SAMPLE_PACKS 16u
 #define SAMPLE_OTHERS 4u /* parts of the newest backup, and garbage packs that it names */
 #define CONTENT_S 600u
 #define CONTENT_PASS_S (30u * 86400) /* the least time in which all packs are downloaded */
