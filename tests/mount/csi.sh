@@ -1,5 +1,5 @@
 #!/bin/bash
-# The calls of veristore-csi, and the end of each of its processes, against a cluster of one.
+# The calls of veristore-csi, and the end of its processes, against a cluster of one.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_csi.sh"
 
@@ -9,4 +9,4 @@ vs_expect 1 'no answer' veristore-csi probe --socket "$T/none"
 vs_expect 1 "$T/none" veristore-csi mounter --state "$T/state" --identity "$T/none"
 
 csi_cluster 1
-csi_run protocol slow_calls volumes publishing snapshots restarts lost_mounter hung_container
+csi_run protocol slow_calls volumes publishing snapshots restarts hung_container

@@ -154,7 +154,8 @@ def publishing():
     for size in (128 * MIB, 128 * MIB, MIB):
         assert controller('ControllerExpandVolume', volume_id='a', capacity_range={'required_bytes': size}) == {
             'capacity_bytes': str(128 * MIB), 'node_expansion_required': False}
-    wait_for('the new size', lambda: node.stats('a', one)['usage'][0]['total'] == str(128 * MIB))
+    node.plugin('NodeExpandVolume', volume_id='a', path=one)
+    assert node.stats('a', one)['usage'][0]['total'] == str(128 * MIB)
     wait_for('the usage', lambda: MIB <= int(node.stats('a', one)['usage'][0]['used']) < 2 * MIB)
     stats = node.stats('a', one)
     assert stats['usage'][1]['total'] == '5000' and not stats['volume_condition']['abnormal'], stats
@@ -356,6 +357,20 @@ def dead_node():
         os.close(fd)
     assert read(f'{target}/db') == 'new'
     release('d', target)
+
+
+def used_volume():
+    """One with a lock is not deleted.  If an idle one is, its pod's condition says so."""
+    controller.create('u')
+    target = use('u', 'u')
+    with open(f'{target}/db', 'w') as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        with refused('FAILED_PRECONDITION'):
+            controller('DeleteVolume', id='u')
+    controller('DeleteVolume', id='u')
+    stats = node.stats('u', target)
+    assert stats['volume_condition']['abnormal'] and stats['usage'][0]['total'] == '0', stats
+    release('u', target)
 
 
 def proportional_kib(pid):

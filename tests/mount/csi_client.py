@@ -39,6 +39,7 @@ METHODS = {
         'NodeUnpublishVolume': ('VolumeAtPath', 'Empty'),
         'NodeGetVolumeStats': ('VolumeAtPath', 'StatsResponse'),
         'NodeGetVolumeHealth': ('VolumeAtPath', 'HealthResponse'),
+        'NodeExpandVolume': ('VolumeAtPath', 'Empty'),
         'NodeGetInfo': ('Empty', 'NodeInfo')},
     'pluginregistration.Registration': {
         'GetInfo': ('Empty', 'RegistrationInfo'),

@@ -14,6 +14,7 @@
 enum {
 	STAGE_UNSTAGE_VOLUME = 1,
 	GET_VOLUME_STATS = 2,
+	EXPAND_VOLUME = 3,
 	VOLUME_CONDITION = 4,
 	SINGLE_NODE_MULTI_WRITER = 5,
 	GET_VOLUME_HEALTH = 7,
@@ -124,7 +125,7 @@ static enum grpc_code unpublish(struct grpc_call *call, const void *request)
 	return undo(call, request, "target path", staged_unpublish);
 }
 
-/* --- usage and health --- */
+/* --- usage, health and size --- */
 
 struct examination {
 	struct statvfs usage;
@@ -169,7 +170,7 @@ static enum grpc_code examine(struct grpc_call *call, const Csi__VolumeAtPath *r
 		snprintf(e->problem, sizeof e->problem,
 			 "the volume's client has ended; see the log of the mounter");
 	else if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st) ||
-		 statvfs(path, &e->usage))
+		 (st.stx_nlink && statvfs(path, &e->usage)))
 		snprintf(e->problem, sizeof e->problem,
 			 "the mount fails (%m): the cluster has no majority or cannot be reached, "
 			 "or the volume was deleted");
@@ -237,12 +238,25 @@ static enum grpc_code get_health(struct grpc_call *call, const void *request)
 	return grpc_reply(call, &response.base);
 }
 
+/* A mount follows the volume's limit by itself, so it only has to be there. */
+static enum grpc_code expand(struct grpc_call *call, const void *request)
+{
+	const Csi__VolumeAtPath *r = request;
+	char path[PATH_MAX];
+	bool is_mounted;
+
+	if (!*r->path)
+		return grpc_fail(call->why, GRPC_INVALID_ARGUMENT, "the volume path is missing");
+	return find_mount(call, r->volume_id, r->path, path, &is_mounted);
+}
+
 /* --- the node --- */
 
 static enum grpc_code get_capabilities(struct grpc_call *call, const void *request)
 {
-	static const int32_t types[] = {STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS, VOLUME_CONDITION,
-					SINGLE_NODE_MULTI_WRITER, GET_VOLUME_HEALTH};
+	static const int32_t types[] = {
+		STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS,         EXPAND_VOLUME,
+		VOLUME_CONDITION,     SINGLE_NODE_MULTI_WRITER, GET_VOLUME_HEALTH};
 
 	(void)request;
 	return identity_reply_capabilities(call, types, sizeof types / sizeof *types);
@@ -267,6 +281,7 @@ const struct grpc_method node_plugin_methods[] = {
 	{NODE "UnpublishVolume", GRPC_CHANGE, &csi__volume_at_path__descriptor, unpublish},
 	{NODE "GetVolumeStats", GRPC_QUERY, &csi__volume_at_path__descriptor, get_stats},
 	{NODE "GetVolumeHealth", GRPC_QUERY, &csi__volume_at_path__descriptor, get_health},
+	{NODE "ExpandVolume", GRPC_QUERY, &csi__volume_at_path__descriptor, expand},
 	{NODE "GetCapabilities", GRPC_INSTANT, &csi__empty__descriptor, get_capabilities},
 	{NODE "GetInfo", GRPC_INSTANT, &csi__empty__descriptor, get_info},
 	{0},
