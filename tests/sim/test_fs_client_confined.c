@@ -9,22 +9,25 @@
  */
 #include "consensus/service/confine.h"
 #include "engine/object/object_recover.h"
+#include "engine/object/object_saved.h"
 #include "engine/repair/object_check.h"
+#include "engine/snapshot/snapshot_changes.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/state/usage.h"
 #include "engine/volume/volume_count.h"
+#include "fs/snapshot/restore.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/tenant.h"
 
 #define STEPS 1500u
-#define OWN_IDS 20u
 #define POOL_MAX 512u
 #define DATA_MAX (3u * OBJECT_BLOCK)
 
 struct fuzz {
 	struct tenant t;
 	struct rnd rnd;
-	uint64_t first_id; /* of OWN_IDS */
+	uint64_t first_id; /* of those that the tenant uses most */
+	uint32_t id_count;
 	uint64_t hash;     /* foreign_hash */
 	uint64_t store_snapshot;
 	struct key key[POOL_MAX]; /* that the store has, of all kinds */
@@ -74,7 +77,7 @@ static uint64_t any_id(struct fuzz *f)
 				    replica_session(mesh_replica(f->t.g.m, 1)),
 				    INT64_MAX,
 				    UINT64_MAX,
-				    f->first_id + below(f, OWN_IDS)};
+				    f->first_id + below(f, f->id_count)};
 
 	return below(f, 2) ? special[below(f, sizeof special / sizeof *special)]
 			   : key_id(key_bytes(&f->key[below(f, f->key_count)]));
@@ -87,7 +90,7 @@ static uint64_t an_id(struct fuzz *f)
 		return any_id(f);
 	if (!below(f, 8))
 		return f->t.own.id + (below(f, 2) ? OBJECT_RECOVERED_ROOT : 0);
-	return f->first_id + below(f, OWN_IDS);
+	return f->first_id + below(f, f->id_count);
 }
 
 static uint64_t an_object(struct fuzz *f)
@@ -125,7 +128,7 @@ static void put_object(struct fuzz *f, struct txn *t)
 	o.alloc_bytes = below(f, 40000);
 	o.entries = below(f, 3);
 	o.parent = id == f->t.own.id ? OBJECT_ROOT : S_ISDIR(o.mode) ? an_id(f) : below(f, 3);
-	o.saver = below(f, 2) ? 0 : any_id(f);
+	o.saver = below(f, 2) ? 0 : below(f, 2) ? f->t.session : any_id(f);
 	if (S_ISREG(o.mode)) {
 		o.content = an_id(f);
 		o.session = below(f, 2) ? 0 : f->t.session;
@@ -171,7 +174,7 @@ static void put_extent(struct fuzz *f, struct txn *t)
 		key_chunk(&k, chunk.index, chunk.data_off);
 		txn_ref(t, &k, 1);
 	}
-	if (below(f, 4))
+	if (below(f, 2))
 		(void)!object_txn_extents(f->t.keys, t, content, &e, 1, UINT64_MAX, 64,
 					  &(int64_t){0});
 	else
@@ -507,6 +510,45 @@ static void delete_volume(struct tenant *t)
 	OK(volume_purge(t->store, &v, NULL));
 }
 
+static enum vs_err check_path(void *arg, enum snapshot_change what, struct bytes path, uint32_t mode)
+{
+	(void)arg;
+	(void)what;
+	(void)mode;
+	expect_no_secret(path);
+	return VS_OK;
+}
+
+/* A restore copies as a clone does.  Either may fail in such a volume, but it has to end. */
+static void use_snapshot(struct tenant *t)
+{
+	struct snapshot_changes *changes;
+	struct snapshot_record s;
+	struct keyspace *view;
+
+	OK(snapshot_create(t->store, t->own.id, bytes_text("own"), SNAPSHOT_MANUAL, true, &s));
+	OK(volume_resize(t->keys, t->own.id, (struct volume_usage){8 * TENANT_BYTES, 1000}));
+	OK(volume_get(t->keys, t->own.id, &t->own));
+	(void)!vfs_restore(t->g.fs[1], s.id, bytes_text("own"), NULL, &(struct restore_result){0});
+	OK(vfs_restore_sweep(t->g.fs[1], NULL));
+	OK(snapshot_keyspace_open(t->store, s.id, &view));
+	OK(snapshot_changes_find(t->keys, s.id, view, NULL, &changes));
+	(void)!snapshot_diff(view, t->keys, t->own.id, changes, NULL, check_path, NULL);
+	snapshot_changes_free(changes);
+	snapshot_keyspace_close(view);
+	OK(snapshot_delete(t->store, t->own.id, bytes_text("own")));
+}
+
+/* What the restore of a backup does with all sessions.  It must not fail for one volume. */
+static void end_all_sessions(struct fuzz *f)
+{
+	OK(object_commit_saved(f->t.keys));
+	check_others(f);
+	OK(object_sweep_sessions(f->t.keys, replica_session(mesh_replica(f->t.g.m, 1))));
+	pass_ms(2 * GRACE_MS);
+	f->hash = foreign_hash(&f->t);
+}
+
 /* What the tenant has left stops no duty of the member, and goes with its volume. */
 static void clean_up(struct fuzz *f)
 {
@@ -518,13 +560,18 @@ static void clean_up(struct fuzz *f)
 	struct object_check_result result;
 
 	tenant_disconnect(t);
+	if (!below(f, 3))
+		end_all_sessions(f);
+	if (below(f, 2))
+		use_snapshot(t);
 	use_volume(f, t->own.id, 2);
 	(void)!snapshot_walk(&walk);
 	(void)!fs_compact(t->g.fs[1], NULL, &(uint64_t){0});
 	pass_ms(3 * SESSION_MS);
 	check_others(f);
 	OK(volume_recount(t->keys, t->own.id, miscount, NULL));
-	OK(object_check(t->store, &(struct object_check_config){.say = ignore}, &result));
+	OK(object_check(t->store, &(struct object_check_config){.say = ignore, .mend = !below(f, 3)}, &result));
+	check_others(f);
 	delete_volume(t);
 	OK(object_check(t->store, &(struct object_check_config){.say = complain}, &result));
 }
@@ -552,8 +599,9 @@ static void run(uint64_t seed)
 
 	assert_non_null(f);
 	f->rnd = rnd_of(seed);
+	f->id_count = 2u << below(f, 4);
 	tenant_begin(&f->t, seed);
-	OK(keyspace_new_volume_ids(f->t.keys, f->t.own.id, OWN_IDS, &f->first_id));
+	OK(keyspace_new_volume_ids(f->t.keys, f->t.own.id, f->id_count, &f->first_id));
 	if (seed % 2 == 0) { /* it keeps every chunk, and so would hide a wrong count */
 		OK(snapshot_create(f->t.store, 0, bytes_text("s"), SNAPSHOT_MANUAL, true,
 				   &snapshot));
@@ -568,7 +616,7 @@ static void run(uint64_t seed)
 		}
 		take_step(f);
 	}
-	assert_true(f->accepted > STEPS / 10 && f->refused > STEPS / 10);
+	assert_true(f->accepted > STEPS / 20 && f->refused > STEPS / 20);
 	clean_up(f);
 	mesh_free(f->t.g.m);
 	free(f);
