@@ -146,6 +146,7 @@ static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value
 {
 	const uint64_t session = key_id(key), id = get_be64((const uint8_t *)key.p + 9);
 	enum vs_err err = VS_OK;
+	uint64_t volume;
 	struct txn t;
 
 	txn_init(&t);
@@ -155,8 +156,11 @@ static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value
 	else if (!has_all_data(ks, id))
 		object_txn_aside(&t, session, id, NULL);
 	err = propose(ks, &t, err);
-	/* VS_ERR_STALE: its volume is being deleted. */
-	return err == VS_ERR_NOENT || err == VS_ERR_STALE ? VS_OK : err;
+	/* Its volume is being deleted, or a confined client has left keys that do not fit. */
+	if ((err == VS_ERR_STALE || err == VS_ERR_COND || err == VS_ERR_TOOBIG) &&
+	    !volume_of(ks, id, &volume) && volume)
+		return VS_OK;
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 enum vs_err object_commit_saved(struct keyspace *ks)

@@ -105,9 +105,10 @@ void staging_fini(struct staging *g)
 static enum vs_err copy_pair(void *arg, struct bytes key, struct bytes value)
 {
 	struct staging *g = arg;
-	struct object_extent e;
+	struct object_extent e = {0};
 	struct chunk_id chunk;
 	struct key k;
+	enum vs_err err;
 
 	key_set(&k, key);
 	put_be64(k.b + 1, k.b[0] == KEY_EXTENT ? g->o.content : g->id);
@@ -126,7 +127,9 @@ static enum vs_err copy_pair(void *arg, struct bytes key, struct bytes value)
 		key_chunk(&k, chunk.index, chunk.data_off);
 		txn_ref(&g->txn, &k, 1);
 	}
-	return flush_if_full(g);
+	err = flush_if_full(g);
+	/* A confined client's extents may overlap, and the next would get the same key. */
+	return !err && e.end && e.end == g->o.size ? VS_ERR_END : err;
 }
 
 static enum vs_err copy_object(struct staging *g, const struct snapshot_file *from,
@@ -142,7 +145,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 	g->o.flags |= S_ISREG(g->o.mode) ? OBJECT_MOVED : 0;
 	g->o.nlink = is_dir ? 2 : 1;
 	g->o.parent = is_dir ? *dir : 0;
-	g->o.content = from->o.content ? g->id + 1 : 0;
+	g->o.content = S_ISREG(g->o.mode) ? g->id + 1 : 0; /* an empty saved version has none */
 	g->o.alloc_bytes = g->o.entries = 0;
 	g->o.ctime_ns = (int64_t)keyspace_now_ns(g->live);
 	object_set_date(&g->o, (int64_t)keyspace_date_ns(g->live));
