@@ -14,6 +14,8 @@
 #define OUTAGE_MS 20u
 #define GAP_MS 2000u          /* of a longer time between two polls, the daemon was suspended */
 #define IDLE_SILENCE_MS 1000u /* for a mount that the log shows as idle */
+#define CONFINED_TIMEOUTS \
+	6u /* of a question, for which a confined client may say that it is busy */
 #define HOLDERS_ASKED_MAX 32u
 #define HOLDER_MEMORY_MS 2000u /* a batch of removals asks about one directory many times */
 
@@ -164,7 +166,7 @@ void rollcall_stop(struct fs *fs)
 
 struct awaited {
 	uint64_t session, heard_ms;
-	bool is_absent;
+	bool is_absent, is_confined;
 };
 
 /* The mounts that have not reported yet. */
@@ -188,7 +190,9 @@ static enum vs_err add_mount(void *arg, const struct replica_mount *m)
 		roll->v = more;
 		roll->cap = 2 * roll->cap + 8;
 	}
-	roll->v[roll->count++] = (struct awaited){.session = m->session, .is_absent = m->is_absent};
+	roll->v[roll->count++] = (struct awaited){.session = m->session,
+						  .is_absent = m->is_absent,
+						  .is_confined = m->volume};
 	return VS_OK;
 }
 
@@ -254,6 +258,9 @@ static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *
 	*is_over = has_answered && answer >= ANSWER_DONE;
 	if (*is_over)
 		return answer - ANSWER_DONE < VS_ERR_COUNT ? answer - ANSWER_DONE : VS_ERR_INTERNAL;
+	*is_over = m->is_confined && now_ms > (uint64_t)CONFINED_TIMEOUTS * question_timeout_ms(fs);
+	if (*is_over)
+		return VS_ERR_BUSY;
 	if (has_answered)
 		m->heard_ms = now_ms;
 	if (!m->is_absent && now_ms - m->heard_ms < IDLE_SILENCE_MS)
@@ -283,8 +290,11 @@ static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q
 	for (size_t n = 0; roll->count;) {
 		bool is_over;
 		const enum vs_err err = poll_mount(fs, q, &roll->v[n], &clock, &is_over);
+		/* One tenant must not keep the store from its snapshots and backups. */
+		const bool is_passed_over =
+			roll->v[n].is_confined && q->kind == QUESTION_SAVE_ALL && !q->id;
 
-		if (err && !first) {
+		if (err && !first && !is_passed_over) {
 			first = err;
 			name_culprit(fs, roll->v[n].session, culprit);
 		}
@@ -323,12 +333,14 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 {
 	const struct question q = {.kind = QUESTION_HOLDS, .id = id};
 	struct roll roll = {0};
-	uint8_t answer = !replica_is_upgraded(fs->replica) ||
-					 replica_each_mount(fs->replica, add_mount, &roll) ||
-					 roll.count > HOLDERS_ASKED_MAX
-				 ? HOLDER_UNKNOWN
-				 : HOLDER_NO;
+	uint8_t answer = HOLDER_UNKNOWN;
 
+	if (replica_is_upgraded(fs->replica) && !volume_of(fs->keys, id, &roll.volume)) {
+		roll.volume = object_top_of(roll.volume); /* no client is confined to the root */
+		if (!replica_each_mount(fs->replica, add_mount, &roll) &&
+		    roll.count <= HOLDERS_ASKED_MAX)
+			answer = HOLDER_NO;
+	}
 	for (size_t n = 0; n < roll.count && answer == HOLDER_NO; n++)
 		if (roll.v[n].is_absent || !question_ask(fs, roll.v[n].session, &q, &answer))
 			answer = HOLDER_UNKNOWN;

@@ -36,7 +36,8 @@ void rollcall_stop(struct fs *fs);
  * absent; one that uses the volume fails with VS_ERR_LOCKED.
  *
  * Unless `volume` is 0, only its files are meant, and mounts that are confined to another one are
- * not asked.
+ * not asked.  A confined client is not trusted: it gets a limited time, and its failure does not
+ * fail QUESTION_SAVE_ALL for the whole store.
  */
 enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume,
 				     char culprit[REPLICA_MOUNT_NAME_MAX]);

@@ -118,7 +118,11 @@ vs_expect 0 '' cl_admin 1 revoke client kiosk
 mount_fails "$(cl_addr 1)" kiosk 'certificate is revoked'
 fusermount3 -uz kiosk
 vs_expect 0 '' cl_admin 1 snapshot delete mine --volume a
+vs_expect 3 'is in use' cl_admin 1 volume delete a --yes
+client_signal web STOP
+vs_expect 0 '' cl_admin 1 client evict web
 vs_expect 0 'deleted volume a' cl_admin 1 volume delete a --yes
+client_signal web CONT
 vs_wait 60 eval 'client_admin web health | grep "was deleted" >/dev/null' ||
 	fail "the client does not learn why: $(client_admin web health)"
 vs_expect 1 'Input/output error' touch web/late

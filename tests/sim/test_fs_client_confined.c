@@ -5,7 +5,7 @@
  * then mutated, with the ids and chunks of the other volume and of the root.  Afterwards the member
  * sweeps, reads, compacts, walks and deletes what the tenant has left.
  *
- * VS_SEEDS=N runs N seeds from VS_SEED on.
+ * VS_SEEDS=N runs N seeds from VS_SEED_FIRST on.
  */
 #include "consensus/service/confine.h"
 #include "engine/object/object_recover.h"
@@ -15,6 +15,7 @@
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/state/usage.h"
 #include "engine/volume/volume_count.h"
+#include "fs/coherence/rollcall.h"
 #include "fs/snapshot/restore.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/tenant.h"
@@ -28,7 +29,7 @@ struct fuzz {
 	struct rnd rnd;
 	uint64_t first_id; /* of those that the tenant uses most */
 	uint32_t id_count;
-	uint64_t hash;     /* foreign_hash */
+	uint64_t hash; /* foreign_hash */
 	uint64_t store_snapshot;
 	struct key key[POOL_MAX]; /* that the store has, of all kinds */
 	struct chunk_id chunk[POOL_MAX];
@@ -510,7 +511,8 @@ static void delete_volume(struct tenant *t)
 	OK(volume_purge(t->store, &v, NULL));
 }
 
-static enum vs_err check_path(void *arg, enum snapshot_change what, struct bytes path, uint32_t mode)
+static enum vs_err check_path(void *arg, enum snapshot_change what, struct bytes path,
+			      uint32_t mode)
 {
 	(void)arg;
 	(void)what;
@@ -570,7 +572,9 @@ static void clean_up(struct fuzz *f)
 	pass_ms(3 * SESSION_MS);
 	check_others(f);
 	OK(volume_recount(t->keys, t->own.id, miscount, NULL));
-	OK(object_check(t->store, &(struct object_check_config){.say = ignore, .mend = !below(f, 3)}, &result));
+	OK(object_check(t->store,
+			&(struct object_check_config){.say = ignore, .mend = !below(f, 3)},
+			&result));
 	check_others(f);
 	delete_volume(t);
 	OK(object_check(t->store, &(struct object_check_config){.say = complain}, &result));
@@ -632,10 +636,10 @@ static uint64_t number_from(const char *variable, uint64_t otherwise)
 /* C23, E60, E62 */
 static void arbitrary_requests_stay_in_the_volume(void **state)
 {
-	const uint64_t first = number_from("VS_SEED", 1);
+	const uint64_t first = number_from("VS_SEED_FIRST", 1);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 4); seed++) {
+	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 12); seed++) {
 		print_message("seed %llu\n", (unsigned long long)seed);
 		run(seed);
 	}
@@ -730,6 +734,54 @@ static void it_cannot_hold_up_other_mounts(void **state)
 	mesh_free(t.g.m);
 }
 
+struct liar {
+	struct tenant *tenant;
+	uint8_t answer;
+};
+
+static void *answer_all(void *arg)
+{
+	const struct liar *l = arg;
+	struct wire *wire = l->tenant->wire;
+
+	for (struct wire_message *m, *reply; !wire_receive(wire, &m); free(m)) {
+		reply = wire_message_new(m->kind == WIRE_QUESTION ? WIRE_ANSWER : WIRE_HEARTBEAT,
+					 1);
+		assert_non_null(reply);
+		reply->token = m->token;
+		writer_u8(&reply->body, l->answer);
+		wire_queue(wire, reply);
+		wire_flush(wire);
+	}
+	return NULL;
+}
+
+/* The answers are those of rollcall.c for "busy", which also means "I hold it", and for an error.
+ */
+static void it_cannot_prevent_a_snapshot_of_the_store(void **state)
+{
+	(void)state;
+	for (uint8_t answer = 1; answer <= 3; answer += 2) {
+		char culprit[REPLICA_MOUNT_NAME_MAX];
+		struct tenant t;
+		struct liar liar = {&t, answer};
+		pthread_t thread;
+
+		tenant_begin(&t, 1);
+		OK(tenant_attach(&t));
+		assert_int_equal(pthread_create(&thread, NULL, answer_all, &liar), 0);
+		OK(rollcall_run(t.g.fs[1], QUESTION_SAVE_ALL, 0, culprit));
+		assert_int_not_equal(rollcall_run(t.g.fs[1], QUESTION_SAVE_ALL, t.own.id, culprit),
+				     VS_OK);
+		assert_false(rollcall_may_hold(t.g.fs[1], t.other.id + 1));
+		assert_false(rollcall_may_hold(t.g.fs[1], 77));
+		wire_cut(t.wire);
+		pthread_join(thread, NULL);
+		tenant_disconnect(&t);
+		mesh_free(t.g.m);
+	}
+}
+
 static void it_ends_with_its_volume(void **state)
 {
 	struct tenant t;
@@ -754,6 +806,7 @@ int main(void)
 		cmocka_unit_test(arbitrary_requests_stay_in_the_volume),
 		cmocka_unit_test(housekeeping_is_no_way_around_the_quota),
 		cmocka_unit_test(it_cannot_hold_up_other_mounts),
+		cmocka_unit_test(it_cannot_prevent_a_snapshot_of_the_store),
 		cmocka_unit_test(it_ends_with_its_volume),
 	};
 
