@@ -74,7 +74,8 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	if (config->dirty_bytes && config->dirty_bytes < FS_DIRTY_MIN)
 		return VS_ERR_CONFIG;
 	w = calloc(1, sizeof *w);
-	if (!w || inode_table_init(&w->fs.table, ledger_is_open() ? resume_note : data_check)) {
+	if (!w ||
+	    inode_table_init(&w->fs.table, data_check, ledger_is_open() ? resume_note : NULL)) {
 		free(w);
 		return VS_ERR_NOMEM;
 	}
@@ -244,7 +245,7 @@ enum vs_err fs_resume(struct fs *fs)
 		err = worker_start(&fs->committer, committer_step, fs);
 	if (!err)
 		err = worker_start(&fs->compaction, compaction_step, fs);
-	if (!err && fs->grace_ms)
+	if (!err && fs->is_shared)
 		err = worker_start(&fs->handover, handover_step, fs);
 	if (!err)
 		err = rollcall_start(fs, answer_rollcall);

@@ -169,7 +169,7 @@ static enum vs_err add_key_of_session(void *arg, const struct session *s)
 	return key_holder_add(store_keyspace(w->cluster->store), w->holder, s->peer.certificate);
 }
 
-/* A member of release 0.3.0 has not recorded them. */
+/* The keys in use, which a store from before release 0.4.0 has not recorded. */
 static enum vs_err add_present_keys(struct holder_sweep *w)
 {
 	struct keyspace *ks = store_keyspace(w->cluster->store);

@@ -6,7 +6,7 @@
  * A member that passes it on to an attached client sends an empty reply at once.
  *
  * A link between two members can fail while both reach the leader.  So after a silence, a question
- * that may be repeated also goes out behind the session 0, which older releases ignore.  Each
+ * that may be repeated also goes out behind the session 0.  Each
  * member then asks the others, and passes their replies back, an answer with a second byte.
  *
  * The wait for an answer follows the session's last round trip, which late replies show too.  So a

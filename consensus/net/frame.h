@@ -77,7 +77,7 @@ enum frame_verdict {
 	FRAME_OTHER_ORIGIN,  /* a founder that began with other files */
 	FRAME_NOT_YET,       /* dial again */
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
-	FRAME_REVOKED,       /* its key is; only from feature level 3, as older nodes lack this */
+	FRAME_REVOKED,       /* its key is */
 	FRAME_OTHER_HISTORY, /* only for a hello with a position */
 	FRAME_NEEDS_LEVEL, /* it joins as a standby or with a long address, below feature level 5 */
 	FRAME_OTHER_ROLE,  /* it joins as a standby but was added as a voter, or the reverse */
@@ -101,7 +101,7 @@ enum frame_client_verdict {
 struct frame_client_answer {
 	enum frame_client_verdict verdict;
 	uint32_t member;
-	uint64_t cluster; /* 0: the member is joining, or runs release 0.3.0 */
+	uint64_t cluster; /* 0: the member is joining */
 	bool echoes;
 };
 

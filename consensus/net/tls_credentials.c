@@ -647,7 +647,7 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 		SSL_CTX_free(c.ctx);
 		return false;
 	}
-	/* Release 0.3.0 runs with such files, so they are only reported. */
+	/* Such files work, so they are only reported. */
 	note_defective_authority(&c);
 	if (has_other_key(c.ctx, f->content[TLS_FILE_KEY]))
 		beside_key = "it has a second key; keep only the one to use";

@@ -1,6 +1,6 @@
 /*
  * key_holder: the keys that each client name and each member has used, so that a revocation by
- * name covers them all.  Members of release 0.3.0 ignore these records, and add none.
+ * name covers them all.
  *
  *   'S' "holder/" HOLDER "/" HEX   empty; HOLDER is "client-NAME" or "node-ID"
  *   'S' "holder-revoked/" HOLDER   u8 version (1), little-endian u64: when it was last revoked

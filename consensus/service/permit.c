@@ -185,19 +185,6 @@ static bool permits_item(const struct txn_item *it, uint64_t session, size_t dat
 	return permits_change(it, session);
 }
 
-/* An older client checks nothing before it commits the writes that it had buffered. */
-static bool writes_superseded(struct keyspace *ks, const struct txn_item *it)
-{
-	struct object_raw raw;
-	struct object o, stored;
-
-	return it->kind == TXN_PUT && kind_of(it) == KEY_OBJECT && !object_decode(it->value, &o) &&
-	       (o.flags & OBJECT_SUPERSEDED) && !object_get(ks, key_id(it->key), &raw, &stored) &&
-	       (stored.flags & OBJECT_SUPERSEDED) &&
-	       (o.mtime_ns != stored.mtime_ns || o.size != stored.size ||
-		o.content != stored.content);
-}
-
 /* --- read-only clients --- */
 
 static enum vs_err VS_MUST_USE txn_hold(struct keyspace *ks, const struct key *k,
@@ -356,19 +343,16 @@ enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct byte
 	struct txn_reader r;
 	struct txn_item it;
 	size_t data_end = 0;
-	bool is_too_late = false, is_behind = false;
+	bool is_behind = false;
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	while (!err && !(err = txn_reader_next(&r, &it))) {
 		if (!permits_item(&it, s->id, data_len, &data_end))
 			return VS_ERR_ACCES;
-		is_too_late = is_too_late || writes_superseded(ks, &it);
 		is_behind = is_behind || (!is_own_lock(it.key, s->id) && invents_lock(ks, &it));
 	}
 	if (err != VS_ERR_END)
 		return VS_ERR_ACCES;
-	if (is_too_late)
-		return VS_ERR_NOENT;
 	if (is_behind)
 		return VS_ERR_COND;
 	if (s->peer.read_only)

@@ -15,8 +15,7 @@
 
 /*
  * Add to the empty t what is to be proposed for the encoded transaction, whose data has data_len
- * bytes.  VS_ERR_ACCES: no client of ours sends it.  VS_ERR_NOENT: it writes to a superseded file
- * (object_session.h).  VS_ERR_ROFS, _COND, _RANGE, _TOOBIG, _NOMEM.
+ * bytes.  VS_ERR_ACCES: no client of ours sends it.  VS_ERR_ROFS, _COND, _RANGE, _TOOBIG, _NOMEM.
  */
 enum vs_err VS_MUST_USE permit_txn(struct keyspace *ks, const struct session *s, struct bytes meta,
 				   size_t data_len, struct txn *t);

@@ -129,17 +129,6 @@ void expiry_note_service(struct expiry *e)
 	mutex_unlock(&e->mutex);
 }
 
-uint64_t expiry_downtime_ns(struct expiry *e)
-{
-	uint64_t now, ns;
-
-	mutex_lock(&e->mutex);
-	now = mono_ns(e);
-	ns = e->downtime_ns + unserved_ns(e, now);
-	mutex_unlock(&e->mutex);
-	return ns;
-}
-
 /* The clock by which items of a kind age, at the running time `now`. */
 static uint64_t usable_ns(const struct expiry *e, enum expiry_kind kind, uint64_t now)
 	REQUIRES(e->mutex)

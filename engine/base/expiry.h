@@ -72,8 +72,6 @@ bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_
  * latest one, so that an outage or a pause is no age.
  */
 void expiry_note_service(struct expiry *e);
-/* For how long the timers have stopped in that way. */
-uint64_t expiry_downtime_ns(struct expiry *e);
 /* Until the next call, items of these kinds (1 << kind) cannot be used, so none ages or expires. */
 void expiry_suspend(struct expiry *e, uint32_t kinds);
 

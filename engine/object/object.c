@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 
 #define RECORD_VERSION 1u
-#define DIR_MODE_SHIFT 12u
 
 /* --- codecs --- */
 

@@ -54,7 +54,7 @@ enum object_flags {
 	OBJECT_APPEND_ONLY = 1 << 6,
 	OBJECT_NODUMP = 1 << 7,
 	OBJECT_NOATIME = 1 << 8,
-	OBJECT_SHOWN = 1 << 9,         /* pending; older releases hide it without this */
+	OBJECT_SUSPENDED = 1 << 9,     /* abandoned until its session returns; else void */
 	OBJECT_IN_RECOVERED = 1 << 10, /* a directory of /.recovered (object_recover.h) */
 	OBJECT_EXCLUSIVE = 1 << 11,    /* pending, and created with O_EXCL */
 	OBJECT_ABANDONED = 1 << 12,    /* the same after its session (object_session.h) */

@@ -409,7 +409,7 @@ static enum vs_err return_pending(struct step *s)
 	if (err) { /* it stays abandoned, as it may be a lock file */
 		o->saver = 0;
 	} else {
-		o->flags = (o->flags & ~(uint32_t)OBJECT_ABANDONED) | OBJECT_SHOWN;
+		o->flags &= ~(uint32_t)OBJECT_ABANDONED;
 	}
 	if (!p.occupant)
 		object_txn_link(&s->txn, p.dir, p.name, &p.entry, (int64_t)keyspace_now_ns(s->ks));

@@ -6,8 +6,8 @@
  *   46 bits time, in ticks of 65536 ns | 2 bits that are ignored | 1 bit version (0) |
  *   the low 15 bits of `change`
  *
- * Older releases keep the field but count their changes, which voids it.  The ctime stands in then,
- * as it does for an unknown version.
+ * A change by a release before 0.4.0 has kept the field but was counted, which voids it.  The ctime
+ * stands in then, as it does for an unknown version.
  *
  * Thread rule: pure.
  */

@@ -41,7 +41,7 @@
 enum object_usage {
 	USAGE_NONE,
 	USAGE_MAP,     /* also excludes the fcntl locks of other sessions */
-	USAGE_MAY_MAP, /* taken by release 0.2.0 only; excludes only other sessions' mappings */
+	USAGE_MAY_MAP, /* only in stores of release 0.2.0; it keeps the next number in place */
 	USAGE_EXECUTE,
 };
 

@@ -27,7 +27,7 @@ static enum vs_err VS_MUST_USE show(struct keyspace *ks, uint64_t session,
 
 	if (err)
 		return err;
-	o->flags &= ~(OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_UNFILLED);
+	o->flags &= ~(OBJECT_SUSPENDED | OBJECT_EXCLUSIVE | OBJECT_UNFILLED);
 	o->session = o->saver = 0;
 	if (saved->kind == ASIDE_NEXT) {
 		o->ctime_ns = o->ctime_ns > o->mtime_ns ? o->ctime_ns : o->mtime_ns;

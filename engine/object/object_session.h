@@ -32,8 +32,7 @@ static inline bool object_is_abandoned(const struct object *o)
 	return o->session && (o->flags & OBJECT_ABANDONED);
 }
 
-/* A record has no flag to spare, so these two have another meaning while a file is abandoned. */
-#define OBJECT_SUSPENDED OBJECT_SHOWN    /* it goes on when its session returns */
+/* A record has no flag to spare, so this one has another meaning while a file is abandoned. */
 #define OBJECT_HAD_OWNER OBJECT_UNFILLED /* it had a `saver` */
 /* Change the record of a pending file to that of an abandoned one. */
 void object_abandon(struct object *o);

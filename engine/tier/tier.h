@@ -120,8 +120,8 @@ struct tier_backup_status {
 	bool superseded;        /* a restore would take one that this store has not recorded */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, and another would not */
-	bool may_need_old_key; /* the same, or a leader of an earlier release has left it unknown */
-	bool read_only;        /* this node makes none */
+	bool may_need_old_key;  /* the same, or the leader has not recorded the key yet */
+	bool read_only;         /* this node makes none */
 };
 const char *tier_backup_error_text(enum vs_err err);
 

@@ -138,7 +138,7 @@ static enum vs_err get_hold(struct tier *t, struct hold *h)
 	err = tier_number_or_zero(t->store, TIER_HOLD, 0, &h->until_ns);
 	if (!err)
 		err = tier_number_or_zero(t->store, TIER_HOLD, 1, &h->duration_ns);
-	/* An earlier release stores only the end. */
+	/* Stores from before release 0.4.0 have only the end. */
 	if (h->until_ns && !h->duration_ns) {
 		if (!err)
 			err = tier_number_or_zero(t->store, TIER_GRACE, 0, &h->duration_ns);

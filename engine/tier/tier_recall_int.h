@@ -9,8 +9,6 @@
  *   3. When all have, the leader defers those chunks and makes the packs garbage (E49).
  *   4. The packs are deleted as usual, and the deferred chunks are uploaded again.
  *
- * A member of an earlier release never acknowledges.
- *
  * Thread rule: the leader's part belongs to the bucket step, and a member's to the cache step.
  */
 #ifndef VS_ENGINE_TIER_RECALL_INT_H

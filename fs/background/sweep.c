@@ -189,7 +189,7 @@ enum vs_err sweeper_start(struct fs *fs)
 {
 	enum vs_err err;
 
-	if (!fs->grace_ms)
+	if (!fs->is_shared)
 		return VS_OK;
 	fs->background->swept_ms = fs_now_ms(fs);
 	err = worker_start(&fs->sweeper, sweeper_step, fs);

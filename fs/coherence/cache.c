@@ -149,7 +149,7 @@ void cache_note_found(struct fs *fs, const struct vfs_attr *a)
 	struct coherence *co = fs->coherence;
 	uint64_t id = a->id;
 
-	if (!co->shared || !S_ISDIR(a->mode))
+	if (!fs->is_shared || !S_ISDIR(a->mode))
 		return;
 	(void)atomic_compare_exchange_strong(&co->unseen_dir[id % UNSEEN_DIRS], &id, 0);
 	mutex_lock(&co->mutex);

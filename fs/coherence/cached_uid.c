@@ -8,7 +8,7 @@ void cached_uid_note(struct fs *fs, const struct vfs_attr *a, bool is_ordered)
 	struct coherence *co = fs->coherence;
 	struct cached_uid *e;
 
-	if (!co->shared)
+	if (!fs->is_shared)
 		return;
 	mutex_lock(&co->mutex);
 	e = &co->cached_uid[a->id % CACHED_UIDS];
@@ -32,7 +32,7 @@ enum vs_err cached_uid_check(struct fs *fs, const struct vfs_call *c, uint64_t i
 	struct cached_uid *e;
 	bool is_suspect;
 
-	if (!co->shared || !c->of_program || !c->caller || !c->uid || c->uid == o->uid)
+	if (!fs->is_shared || !c->of_program || !c->caller || !c->uid || c->uid == o->uid)
 		return VS_OK;
 	mutex_lock(&co->mutex);
 	e = &co->cached_uid[id % CACHED_UIDS];

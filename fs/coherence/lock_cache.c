@@ -39,7 +39,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	enum vs_err err;
 
 	want->session = fs->session;
-	want->may_mark = replica_knows_owners(fs->replica) && !replica_is_read_only(fs->replica);
+	want->may_mark = replica_clustered(fs->replica) && !replica_is_read_only(fs->replica);
 	want->lacks_stores = unlock && object_lock_is_mapping(want) && want->may_mark &&
 			     (want->lacks_stores || has_lost_stores(fs, i)); /* V34 */
 	update_begin(&u, fs, &c, NULL);

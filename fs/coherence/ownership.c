@@ -27,8 +27,6 @@ static bool creates_alone(uint32_t open_flags)
 void ownership_init_record(struct fs *fs, uint32_t open_flags, struct object *o)
 {
 	o->session = fs->session;
-	if (coherence_is_shared(fs))
-		o->flags |= OBJECT_SHOWN;
 	if (!replica_clustered(fs->replica))
 		return;
 	if (open_flags & VFS_OPEN_EXCL)

@@ -73,7 +73,7 @@ enum vs_err VS_MUST_USE commit_append(struct fs *fs, struct inode *i, struct dra
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {
 	return !name_is_unlinked(i) || ledger_is_open() ||
-	       (fs->grace_ms && i->name != NAME_TEMPORARY);
+	       (fs->is_shared && i->name != NAME_TEMPORARY);
 }
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);

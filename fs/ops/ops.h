@@ -49,14 +49,14 @@ enum vs_err VS_MUST_USE dir_txn_require_path(struct fs *fs, struct txn *t,
 					     struct vfs_condition condition, uint64_t dir,
 					     enum vs_err outcome);
 /* Before o loses a name on that condition: have later writes fail, if they would vanish. */
-void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o);
+void dir_supersede(struct vfs_condition condition, struct object *o);
 /*
  * V9: a thread that has just looked the replaced file up may still open it.  A grace period covers
  * that.  It also needs no FORGET, which never comes for a file that another node has just created.
  */
 static inline bool dir_keeps_replaced(const struct fs *fs)
 {
-	return !fs->grace_ms;
+	return !fs->is_shared;
 }
 
 /*

@@ -9,9 +9,9 @@
 
 #include <stdlib.h>
 
-void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o)
+void dir_supersede(struct vfs_condition condition, struct object *o)
 {
-	if (!S_ISREG(o->mode) || !contest_marks_record(fs))
+	if (!S_ISREG(o->mode))
 		return;
 	if (o->nlink == 1 && condition.on_content)
 		o->flags |= OBJECT_SUPERSEDED;
@@ -33,13 +33,11 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 		err = aside_txn_recover_committed(fs, t, i->id, dir, o);
 	if (err)
 		return err;
-	if (o->flags & OBJECT_SUPERSEDED) /* older clients know only this way to refuse a write */
-		o->flags |= OBJECT_IMMUTABLE;
 	t->use_reserve = true;
 	record_txn_settle(fs, t, i->id, o);
 	o->nlink -= o->nlink ? 1 : 0;
 	/* A hold would end at once. */
-	if (!o->nlink && !i->opens && !keep && !fs->grace_ms)
+	if (!o->nlink && !i->opens && !keep && !fs->is_shared)
 		return object_txn_delete(fs->keys, t, i->id, raw, o);
 	o->ctime_ns = now;
 	record_txn_put(t, i->id, o, raw);
@@ -170,7 +168,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 		err = load(fs, &r, is_dir);
 		if (!err)
 			err = dir_check_condition(fs, condition, r.u.inode, &r.o);
-		dir_supersede(fs, condition, &r.o);
+		dir_supersede(condition, &r.o);
 		if (!err)
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
 		err = dir_txn_require_path(fs, &r.u.txn, condition, dir, err);
@@ -198,7 +196,7 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	    record_get(fs, i->id, &r.raw, &r.o) || S_ISDIR(r.o.mode) != what->is_dir ||
 	    dir_check_condition(fs, what->condition, i, &r.o))
 		return false;
-	dir_supersede(fs, what->condition, &r.o);
+	dir_supersede(what->condition, &r.o);
 	txn_init(&r.u.txn);
 	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) &&
 	       !dir_txn_require_path(fs, &r.u.txn, what->condition, r.dir, VS_OK) && !r.u.txn.bad &&

@@ -42,9 +42,9 @@ enum vs_err volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file)
 	enum vs_err err = inode_for_each(&fs->table, see_inode, &s);
 
 	/* On a single node, such marks outlast their files only after a crash. */
-	if (!err && fs->grace_ms)
+	if (!err && fs->is_shared)
 		err = keyspace_walk_kind(fs->keys, KEY_PENDING, see_mark, &s);
-	if (!err && fs->grace_ms)
+	if (!err && fs->is_shared)
 		err = keyspace_walk_kind(fs->keys, KEY_LOCK_HOLDER, see_mark, &s);
 	*file = s.found;
 	return err;

@@ -46,7 +46,7 @@ void hold_txn_remove(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t 
 enum vs_err hold_txn_release(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id)
 {
 	struct key k;
-	enum vs_err err = fs->grace_ms ? VS_ERR_NOENT : hold_find(fs, &k, kind, id);
+	enum vs_err err = fs->is_shared ? VS_ERR_NOENT : hold_find(fs, &k, kind, id);
 
 	vs_assert(kind == KEY_UNLINKED || kind == KEY_PENDING_CONTENT);
 	if (err)

@@ -17,9 +17,9 @@ static uint32_t bucket_of(uint64_t id, uint32_t buckets)
 	return (uint32_t)(id * 0x9e3779b97f4a7c15u >> 38) & (buckets - 1);
 }
 
-enum vs_err inode_table_init(struct inode_table *t, void (*check)(const struct inode *i))
+enum vs_err inode_table_init(struct inode_table *t, inode_fn *check, inode_fn *note_in_ledger)
 {
-	*t = (struct inode_table){.check = check};
+	*t = (struct inode_table){.check = check, .note_in_ledger = note_in_ledger};
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
 		mutex_init(&t->stripe[i].lock);
 		cond_init(&t->stripe[i].claim_free);
@@ -211,11 +211,18 @@ bool inode_claim_soon(struct inode_table *t, struct inode *i)
 	return claim_within(t, i, WAIT_MS);
 }
 
+void inode_note_in_ledger(const struct inode_table *t, const struct inode *i)
+{
+	if (t->note_in_ledger)
+		t->note_in_ledger(i);
+}
+
 void inode_unclaim(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
 	t->check(i);
+	inode_note_in_ledger(t, i);
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->claimed);
 	i->claimed = false;

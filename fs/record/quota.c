@@ -121,7 +121,7 @@ static enum vs_err VS_MUST_USE await_removed(struct fs *fs, struct quota *q, uin
 {
 	struct removed_files r = {fs, q->volume, less(wanted, room_of(fs, q))};
 	_Atomic uint64_t *stuck = &slot_of(fs, q->volume)->stuck_bytes;
-	const uint32_t wait_ms = fs->grace_ms ? fs->grace_ms + RETURN_MS : 4 * POLL_MS;
+	const uint32_t wait_ms = fs->is_shared ? fs->grace_ms + RETURN_MS : 4 * POLL_MS;
 	enum vs_err err;
 
 	if (!r.missing_bytes || fs->config.stepped || *stuck == q->used.bytes)

@@ -30,7 +30,8 @@ struct fs {
 	bool ending; /* in fs_free: a handle that goes now was not closed by its user */
 
 	/* fs/coherence sets these at the start. */
-	uint32_t grace_ms;                /* see hold.h */
+	bool is_shared;                   /* other mounts use the same files */
+	uint32_t grace_ms;                /* then their time to add a hold (hold.h); else 0 */
 	bool has_owners;                  /* the log names the writers of files (owner.h) */
 	const struct commit_rules *rules; /* see data.h */
 	/* Refuse a program's change of object id (or 0), or make t conditional on the mount's

@@ -75,8 +75,8 @@ static bool was_written_lately(struct fs *fs, const struct pass *p)
 	if (written_ns <= p->top.o.btime_ns || (!date.is_stored && o->ctime_ns == o->btime_ns))
 		return false;
 	/* A writer that needs the space cannot wait for a timer, unless the time tells nothing. */
-	if (p->for_space && (!fs->grace_ms || written_ns <= now))
-		return fs->grace_ms && written_ns >= now - IN_USE_S * NS;
+	if (p->for_space && (!fs->is_shared || written_ns <= now))
+		return fs->is_shared && written_ns >= now - IN_USE_S * NS;
 	/* A pass ends at the first such file, so those of one period share a timer. */
 	return !has_expired(fs, EXPIRY_RECOVERED_WRITE, &p->top,
 			    written_ns - written_ns % period_ns + period_ns, lifetime_s);
@@ -98,7 +98,7 @@ static bool is_in_use(struct fs *fs, const struct pass *p)
 static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, bool for_space)
 {
 	/* Another node that has the file open then takes it over, as after unlink(2). */
-	const bool hold = fs->grace_ms && !for_space && S_ISREG(v->o.mode) && v->o.nlink == 1;
+	const bool hold = fs->is_shared && !for_space && S_ISREG(v->o.mode) && v->o.nlink == 1;
 	enum vs_err err = VS_OK;
 	struct txn t;
 

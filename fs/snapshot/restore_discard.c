@@ -8,7 +8,7 @@
 
 /* Another node's restore counts as dead after this long.  A wrong guess only makes it fail. */
 #define ABANDONED_NS (60ull * 1000000000u)
-#define CONFLICTS_MAX 1000u /* in a row; release 0.2.0 left replaced trees here, still in use */
+#define CONFLICTS_MAX 1000u /* in a row; a program may still be working in the copy */
 
 /* Remove the first entry of *dir, or move *dir down to it.  VS_ERR_END: there is none. */
 static enum vs_err remove_first(struct fs *fs, uint64_t *dir)

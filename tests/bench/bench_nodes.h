@@ -18,8 +18,6 @@
 #define NODES 3u
 #define NODES_PORT 7100u /* of the first */
 #define OPTIONS_MAX 2048u
-#define NODES_CLIENTS_MAX 256u
-#define NODES_VALUE_MAX (1u << 20)
 
 struct nodes {
 	struct target node[NODES];
@@ -33,9 +31,9 @@ struct nodes {
 };
 
 struct puts {
-	uint32_t value_bytes; /* at most NODES_VALUE_MAX */
-	unsigned clients;     /* at most NODES_CLIENTS_MAX; each waits for its put */
-	uint64_t count;       /* of all together */
+	uint32_t value_bytes;
+	unsigned clients; /* each waits for its put */
+	uint64_t count;   /* of all together */
 };
 
 struct puts_result {

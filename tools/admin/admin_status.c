@@ -46,9 +46,6 @@ static void print_state(const struct admin_frame *f)
 	mountpoint = admin_text(f, "mountpoint", &b);
 	words_line(stdout, "  %s%s%s", admin_text(f, is_client(f) ? "source" : "data_dir", &a),
 		   *mountpoint ? " on " : "", mountpoint);
-	/* An older daemon reports one problem, without a number. */
-	if (!problems)
-		print_problem(f, "");
 	for (unsigned i = 1; i <= problems; i++) {
 		snprintf(prefix, sizeof prefix, "problem%u_", i);
 		print_problem(f, prefix);

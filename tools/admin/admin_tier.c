@@ -46,7 +46,6 @@ static void print_old_keys(const struct admin_frame *f)
 {
 	struct admin_field backups, state;
 
-	/* A daemon of an earlier release does not know. */
 	if (admin_find(bytes_of(f->buf, f->len), "tier_stale_backups", ADMIN_NUMBER, &backups))
 		return;
 	if (admin_number(f, "tier_rotating") &&

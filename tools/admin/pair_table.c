@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define FIRST_NEW_ID (UINT64_C(1) << 62) /* far above those of a store */
+#define FIRST_NEW_ID (UINT64_C(1) << 60) /* far above those of a store */
 
 /* The file has, for each pair: u16 key length, u16 value length, key, value. */
 struct pair_table {

@@ -49,7 +49,7 @@ struct supervision {
 	uint32_t log;               /* enum log_target */
 	/* Absolute, as the first worker found them. */
 	char source[CONFIG_PATH_MAX], mountpoint[CONFIG_PATH_MAX], log_file[CONFIG_PATH_MAX + 31];
-	_Atomic uint8_t tier_attachment; /* see tier.h; release 0.3.0 leaves this byte 0 */
+	_Atomic uint8_t tier_attachment; /* see tier.h */
 	uint64_t session;
 	_Atomic uint64_t mount_flags;         /* a remount changes them */
 	uint64_t source_device, source_inode; /* of the data directory */

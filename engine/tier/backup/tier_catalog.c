@@ -395,7 +395,7 @@ static void key_status(struct tier *t, const struct tier_state *st, const struct
 	for (uint32_t i = 0; i < c->count; i++)
 		out->old_key_count += catalog_is_kept(&c->entry[i]) && c->entry[i].number < first;
 	out->may_need_old_key = st->mode == TIER_ACTIVE && tier_backup_lags_key(t, st, c);
-	/* Under a leader of an earlier release there is no record, and no backup would make one. */
+	/* A follower waits for the leader's record of the key. */
 	out->needs_old_key = out->may_need_old_key &&
 			     (!t->store->follows || t->read_only ||
 			      !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded));

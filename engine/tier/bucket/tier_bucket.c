@@ -16,7 +16,7 @@
 #define VERIFY_BYTES (1u << 20)
 #define UNVERIFIED_MAX 8u
 #define WASTED_MAX 4u     /* packs in a row that were accepted and not returned; then a pause */
-#define FAILURE_EPOCHS 2u /* a leader of an earlier release does not withdraw an announcement */
+#define FAILURE_EPOCHS 2u /* after so many, the announcement of a lost leader is void */
 #define WASTED_PAUSE_NS (30 * TIER_NS_PER_S)
 #define CHECK_RETRY_NS (5 * TIER_NS_PER_S)
 
@@ -456,7 +456,7 @@ bool bucket_is_full(struct tier *t)
 	return leader_failure(t) % 2;
 }
 
-/* A slow upload is no failure, and a leader of an earlier release announces no errors. */
+/* A slow upload is no failure, so it gets far longer. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
 {
 	char why[OBJSTORE_WHY_MAX];

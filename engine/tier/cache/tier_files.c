@@ -30,7 +30,7 @@ static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uin
 	return err;
 }
 
-/* A refusal may be out of date, so have the leader try again.  An earlier release never answers. */
+/* A refusal may be out of date, so have the leader try again. */
 static enum vs_err flush_deferred(struct tier *t, struct chunk_id end, const struct vs_progress *p,
 				  uint64_t total)
 {

@@ -219,7 +219,7 @@ static enum vs_err name_retained(void *arg, struct bytes key, struct bytes value
 	if (!pack_dead_parse(key, &id))
 		return VS_OK;
 	pack_dead_key(&dead, &id);
-	/* A leader of an earlier release deletes the pack and leaves this record. */
+	/* A store from before release 0.4.0 may have this record for a pack that is gone. */
 	if (store_find(r->t->store, NULL, &dead, &pair))
 		return VS_OK;
 	pack_name(r->out->state.id, &id, name);
