@@ -50,6 +50,16 @@ void files_leave(struct fs *fs)
 	fs_leave(fs);
 }
 
+uint32_t files_begin_serving(struct fs *fs)
+{
+	return opstats_begin_serving(fs_ops(fs), OPSTATS_S3_REQUEST, opstats_now_ns());
+}
+
+void files_end_serving(struct fs *fs, uint32_t slot)
+{
+	opstats_end_serving(fs_ops(fs), slot);
+}
+
 struct replica *files_replica(const struct fs *fs)
 {
 	return fs_config(fs)->replica;

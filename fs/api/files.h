@@ -57,6 +57,9 @@ bool files_commit_keeps_encoding(struct bytes encoding);
 /* False: the replica is replacing its store.  Wait for no client before files_leave. */
 bool files_enter(struct fs *fs);
 void files_leave(struct fs *fs);
+/* A request waits for the calls between these two.  Health reports it if they take too long. */
+uint32_t files_begin_serving(struct fs *fs);
+void files_end_serving(struct fs *fs, uint32_t slot);
 /* These two may be called at any time. */
 struct replica *files_replica(const struct fs *fs);
 uint64_t files_mono_ns(void);

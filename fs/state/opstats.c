@@ -18,6 +18,8 @@ const char *opstats_name(enum opstats_kind kind)
 #undef X
 	};
 
+	if (kind == OPSTATS_S3_REQUEST)
+		return "S3 request";
 	vs_assert(kind < OPSTATS_KINDS);
 	return names[kind];
 }
@@ -173,7 +175,7 @@ uint32_t opstats_begin_serving(struct opstats *s, enum opstats_kind kind, uint64
 {
 	static _Thread_local uint32_t slot;
 
-	for (uint32_t n = 0; kind < OPSTATS_KINDS && n < OPSTATS_SERVED; n++) {
+	for (uint32_t n = 0; kind != OPSTATS_KINDS && n < OPSTATS_SERVED; n++) {
 		uint64_t none = 0;
 
 		if (atomic_compare_exchange_strong(&s->served[slot].began, &none,

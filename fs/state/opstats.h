@@ -37,6 +37,7 @@ enum opstats_kind {
 	OPSTATS_TABLE(X)
 #undef X
 		OPSTATS_KINDS, /* also: not counted */
+	OPSTATS_S3_REQUEST,    /* only while it is being served */
 };
 
 /* "lookup". */

@@ -48,14 +48,27 @@ enum vs_err actor_enter(struct actor *a)
 		usleep(POLL_MS * 1000);
 	}
 	a->entered = true;
+	if (a->has_client)
+		a->slot = files_begin_serving(a->fs);
 	return VS_OK;
 }
 
 void actor_leave(struct actor *a)
 {
-	if (a->entered)
-		files_leave(a->fs);
+	if (!a->entered)
+		return;
+	if (a->has_client)
+		files_end_serving(a->fs, a->slot);
+	files_leave(a->fs);
 	a->entered = false;
+}
+
+void actor_note_progress(struct actor *a)
+{
+	if (!a->entered || !a->has_client)
+		return;
+	files_end_serving(a->fs, a->slot);
+	a->slot = files_begin_serving(a->fs);
 }
 
 enum vs_err actor_yield(struct actor *a)

@@ -33,7 +33,9 @@ struct actor {
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
 	bool is_ordinary;        /* uid 0 is a user like any other */
+	bool has_client;         /* somebody waits for it, unlike for background work */
 	bool entered;
+	uint32_t slot; /* of files_begin_serving, while it has a client and has entered */
 };
 
 static inline struct replica *actor_replica(const struct actor *a)
@@ -59,6 +61,8 @@ enum vs_err VS_MUST_USE actor_enter(struct actor *a);
 /* Without a time limit.  False: the gate is closed, and fs_free does what is left to do. */
 bool actor_enter_patiently(struct actor *a);
 void actor_leave(struct actor *a);
+/* A step of a long request has returned, so health begins to count anew. */
+void actor_note_progress(struct actor *a);
 /* Between steps of long work, let the replica be replaced.  VS_ERR_BUSY: the gate is closed. */
 enum vs_err VS_MUST_USE actor_yield(struct actor *a);
 

@@ -34,7 +34,8 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 	x->date_offset_ns = atomic_load(&host->date_offset_ns);
 	x->call.actor = (struct actor){.budget = &host->admission.all.memory,
 				       .fs = host->fs,
-				       .gate = &host->gate};
+				       .gate = &host->gate,
+				       .has_client = true};
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
 	x->call.is_tls = host->is_tls;

@@ -136,6 +136,7 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 	enum vs_err err;
 
 	vs_assert(off <= s->version.attr.size && len <= s->version.attr.size - off);
+	actor_note_progress(s->actor);
 	if (!len || !s->file)
 		return len ? read_body(s, off, buf, len) : VS_OK;
 	/* The copy ends with this node's session. */
@@ -158,6 +159,7 @@ enum vs_err source_share(struct source *s, uint64_t off, uint64_t len, struct vf
 
 	vs_assert(s->file && off <= s->version.attr.size && len <= s->version.attr.size - off);
 	for (uint64_t done = 0, copied = 0; done < len && !err; done += copied) {
+		actor_note_progress(s->actor);
 		err = files_share(s->actor->fs, &s->actor->call, s->file, off + done, len - done,
 				  to, to_off + done, &copied);
 		err = confirm(s, err || copied ? err : VS_ERR_STALE);
