@@ -239,7 +239,7 @@ static enum vs_err space(struct replica *r, struct replica_space *out)
 {
 	const struct wire_space s = known_space(client_of(r));
 
-	*out = (struct replica_space){s.total_bytes, s.avail_bytes, s.sure_bytes};
+	*out = (struct replica_space){s.total_bytes, s.avail_bytes, s.sure_bytes, 0};
 	/* Its certificate may have been replaced: fail the write, not only the close. */
 	return has_flag(client_of(r), WIRE_MAY_WRITE) ? VS_OK : VS_ERR_ROFS;
 }
@@ -260,7 +260,7 @@ static enum vs_err majority_space(struct replica *r, struct replica_space *out)
 	const struct wire_space s = known_space(client_of(r));
 
 	*out = (struct replica_space){s.majority_total_bytes, s.majority_avail_bytes,
-				      s.majority_sure_bytes};
+				      s.majority_sure_bytes, 0};
 	return VS_OK;
 }
 

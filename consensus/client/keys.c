@@ -305,7 +305,7 @@ static enum vs_err VS_MUST_USE send_txn(struct client *c, const struct txn *t, c
 	c->bytes_since_status += t->data.len;
 	mutex_unlock(&c->mutex);
 	put_le64(head, call.sequence);
-	head[8] = t->use_reserve;
+	head[8] = t->use_reserve && t->moves_data ? WIRE_MOVES_DATA : t->use_reserve;
 	err = client_call(c, &call);
 	if (err == VS_ERR_NOSPC) {
 		mutex_lock(&c->mutex);

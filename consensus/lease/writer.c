@@ -304,6 +304,7 @@ static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, con
 	txn_init(&guarded);
 	guarded.data = t->data;
 	guarded.use_reserve = t->use_reserve;
+	guarded.moves_data = t->moves_data;
 	guarded.is_confined = t->is_confined;
 	txn_append(&guarded, t, NULL);
 	roster_txn_require(&guarded, r);

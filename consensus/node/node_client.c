@@ -40,12 +40,13 @@ static enum vs_err give_up(struct node *n) REQUIRES(n->mutex)
 /* --- proposals --- */
 
 /* Reserve space and a slot.  Only an error here means for certain that nothing happened. */
-static enum vs_err admit(struct node *n, struct node_proposal *p, uint64_t len, uint64_t cost,
-			 uint64_t until_ms) REQUIRES(n->mutex)
+static enum vs_err admit(struct node *n, struct node_proposal *p, const struct txn *t,
+			 uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex)
 {
-	if (cost && !node_space_reserve(n, cost, until_ms))
+	if (cost && !(t->use_reserve ? node_space_reserve_room(n, cost, until_ms)
+				     : node_space_reserve(n, cost, until_ms)))
 		return VS_ERR_NOSPC;
-	if (node_slots_acquire(n, p, len, until_ms))
+	if (node_slots_acquire(n, p, t->len + t->data.len, until_ms))
 		return VS_OK;
 	node_space_release(n, cost);
 	return give_up(n);
@@ -77,7 +78,8 @@ static enum vs_err submit_and_wait(struct node *n, struct node_proposal *p, uint
 static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, const uint8_t *table,
 			   struct txn_result *out)
 {
-	const uint64_t len = t->len + t->data.len, cost = t->use_reserve ? 0 : node_log_cost(len);
+	const uint64_t cost =
+		t->use_reserve && !t->moves_data ? 0 : node_log_cost(t->len + t->data.len);
 	struct node_proposal p = {.payload = NULL};
 	uint64_t until_ms;
 	enum vs_err err;
@@ -90,7 +92,7 @@ static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, c
 		node_update_free_space(n);
 	mutex_lock(&n->mutex);
 	until_ms = node_now(n) + n->cfg.timeout_ms;
-	err = admit(n, &p, len, cost, until_ms);
+	err = admit(n, &p, t, cost, until_ms);
 	mutex_unlock(&n->mutex);
 	if (err)
 		return err;

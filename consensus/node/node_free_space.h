@@ -26,6 +26,8 @@ void node_update_free_space(struct node *n);
 uint64_t node_free_space(struct node *n);
 /* Whether another program has taken the last of this node's free space. */
 bool node_disk_has_shrunk(struct node *n);
+/* Whether a node whose disk counts reports NODE_FAULT_WITHHELD. */
+bool node_awaits_withheld_space(struct node *n);
 /* See replica_wait_for_space. */
 bool node_wait_for_space(struct node *n);
 /* A majority of the voters has no more than this.  Silent ones count as having plenty. */

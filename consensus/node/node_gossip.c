@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (229 + NODE_VERSION_MAX + 16 * MEMBERS_MAX + NODE_LAGS_LEN_MAX)
+#define REPORT_LEN_MAX (237 + NODE_VERSION_MAX + 16 * MEMBERS_MAX + NODE_LAGS_LEN_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -136,6 +136,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	write_echoes(n, &w);
 	writer_le32(&w, own->health.undialable);
 	writer_le64(&w, own->live_bytes);
+	writer_le64(&w, space.room_bytes);
 	node_standby_publish(n, &w);
 	vs_assert(!w.bad);
 	node_links_probe(n);
@@ -224,7 +225,6 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.damage.other = reader_u8(&r);
 	report.disk = disk > NODE_DISK_OVERFULL ? NODE_DISK_LEFT_OUT : (enum node_disk)disk;
 	report.role = (enum raft_role)role;
-	report.capacity = node_space_capacity(n, space);
 	memcpy(report.version, version, sizeof report.version - 1);
 	if (from == n->st.leader)
 		node_retention_set_floor(n, retention_floor);
@@ -239,6 +239,10 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.live_bytes = reader_le64(&r);
 	if (r.bad)
 		report.live_bytes = UINT64_MAX;
+	space.room_bytes = reader_le64(&r);
+	if (r.bad)
+		space.room_bytes = space.ready_bytes;
+	report.capacity = node_space_capacity(n, space);
 	store_report(n, &report);
 	node_standby_on_report(n, &report, &r);
 }

@@ -125,6 +125,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= node_space_is_squeezed(n) ? NODE_FAULT_SQUEEZED : 0;
 	h->faults |= node_space_has_shrunk(n) ? NODE_FAULT_SHRUNK : 0;
 	h->faults |= node_space_is_shared(n) ? NODE_FAULT_SHARED : 0;
+	h->faults |= node_space_is_withheld(n) ? NODE_FAULT_WITHHELD : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;
 	h->faults |= stalled ? NODE_FAULT_STALLED : 0;

@@ -31,8 +31,9 @@ enum node_fault {
 	NODE_FAULT_SETUP = 1 << 14,        /* its own files or options need attention */
 	NODE_FAULT_STARVED = 1 << 15,      /* it lacks memory, threads or descriptors */
 	NODE_FAULT_BLOCKED = 1 << 16,      /* with DISK_FULL: not even deletions fit */
-	NODE_FAULT_SHRUNK = 1 << 17, /* not a fault: it is SQUEEZED, or will be if that lasts */
-	NODE_FAULT_SHARED = 1 << 18, /* not a fault: see store_has_shared_data */
+	NODE_FAULT_SHRUNK = 1 << 17,   /* not a fault: it is SQUEEZED, or will be if that lasts */
+	NODE_FAULT_SHARED = 1 << 18,   /* not a fault: see store_has_shared_data */
+	NODE_FAULT_WITHHELD = 1 << 19, /* not a fault: see store_space.is_withheld */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 24,
 	NODE_FAULT_BEHIND = 1 << 25,   /* it has not applied what was committed seconds ago */

@@ -14,8 +14,9 @@
 
 /* The free space of a disk. */
 struct node_capacity {
-	uint64_t bytes; /* after its garbage is cleaned */
-	uint64_t end;   /* without cleaning, it is full when node_log_position reaches this */
+	uint64_t bytes;    /* after its garbage is cleaned */
+	uint64_t end;      /* without cleaning, it is full when node_log_position reaches this */
+	uint64_t room_end; /* likewise for compaction, which may go on up to the reserve */
 };
 
 /* Whether a node's disk limits the cluster.  These values are sent over the network. */

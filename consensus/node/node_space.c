@@ -31,7 +31,8 @@ struct node_space {
 	uint64_t recent_share, recent_free_bytes; /* when the disk was last not full */
 	uint64_t surplus[2], surplus_ms; /* the least since that time, and in the period before */
 	uint64_t shared_ms;              /* when to look at is_shared again */
-	bool is_shared, caught_up;
+	bool is_shared, is_withheld, caught_up;
+	bool room_is_exhausted; /* compaction has waited for it in vain, and has had none since */
 	/* Since when, or when last; 0: not. */
 	uint64_t blocked_ms, squeezed_ms, failed_transfer_ms;
 	uint32_t doubt_ms; /* after squeezed_ms, in which the store itself may be the cause */
@@ -42,15 +43,20 @@ struct node_space *node_space_new(void)
 	struct node_space *space = calloc(1, sizeof *space);
 
 	if (space)
-		space->own = (struct node_capacity){UNLIMITED, UNLIMITED};
+		space->own = (struct node_capacity){UNLIMITED, UNLIMITED, UNLIMITED};
 	return space;
+}
+
+static uint64_t bytes_until(const struct node *n, uint64_t end) REQUIRES(n->mutex)
+{
+	uint64_t position = node_log_position(n);
+
+	return end > position ? end - position : 0;
 }
 
 static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIRES(n->mutex)
 {
-	uint64_t position = node_log_position(n);
-
-	return c.end > position ? c.end - position : 0;
+	return bytes_until(n, c.end);
 }
 
 /*
@@ -76,6 +82,8 @@ static bool find_least(const struct node *n, uint32_t faults, struct node_capaci
 		able++;
 		if (r->capacity.end < least->end)
 			least->end = r->capacity.end;
+		if (r->capacity.room_end < least->room_end)
+			least->room_end = r->capacity.room_end;
 		if (r->capacity.bytes < least->bytes) {
 			least->bytes = r->capacity.bytes;
 			*fullest = r->id;
@@ -96,7 +104,7 @@ static struct node_capacity least_capacity(const struct node *n, uint32_t *fulle
 	if (find_least(n, NODE_FAULT_SQUEEZED, &least, fullest) ||
 	    find_least(n, 0, &least, fullest))
 		return least;
-	return (struct node_capacity){0, 0};
+	return (struct node_capacity){0, 0, 0};
 }
 
 /* Whether the fullest node is going to be left out, or to find that its space has not shrunk. */
@@ -130,6 +138,13 @@ static uint32_t proposer_count(const struct membership *m)
 	return count;
 }
 
+/* Each other member may have as much in flight as this one. */
+static bool fits(const struct node *n, uint64_t cost, uint64_t end) REQUIRES(n->mutex)
+{
+	return cost + n->space->reserved * proposer_count(raft_members(n->raft)) <=
+	       bytes_until(n, end);
+}
+
 bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 {
 	if (until_ms > n->now_ms + CLEAN_MS)
@@ -138,14 +153,30 @@ bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 		uint32_t fullest;
 		struct node_capacity least = least_capacity(n, &fullest);
 
-		/* Each other member may have as much in flight as this one. */
-		if (cost + n->space->reserved * proposer_count(raft_members(n->raft)) <=
-		    ready_bytes(n, least))
+		if (fits(n, cost, least.end))
 			break;
 		if ((cost > least.bytes && !is_undecided(n)) || node_now(n) >= until_ms)
 			return false;
 		(void)node_pause(n, &n->cond.reply, n->now_ms + POLL_MS);
 	}
+	n->space->reserved += cost;
+	return true;
+}
+
+bool node_space_reserve_room(struct node *n, uint64_t cost, uint64_t until_ms)
+{
+	uint32_t fullest;
+
+	if (until_ms > n->now_ms + CLEAN_MS)
+		until_ms = n->now_ms + CLEAN_MS;
+	/* What compaction has freed is on its way back, but only the nodes know how much of it. */
+	while (!node_has_ended(n) && !fits(n, cost, least_capacity(n, &fullest).room_end)) {
+		n->space->room_is_exhausted |= node_now(n) >= until_ms;
+		if (n->space->room_is_exhausted)
+			return false;
+		(void)node_pause(n, &n->cond.reply, n->now_ms + POLL_MS);
+	}
+	n->space->room_is_exhausted = false;
 	n->space->reserved += cost;
 	return true;
 }
@@ -214,6 +245,26 @@ bool node_space_is_shared(const struct node *n)
 	return n->space->is_shared;
 }
 
+bool node_space_is_withheld(const struct node *n)
+{
+	return n->space->is_withheld;
+}
+
+bool node_awaits_withheld_space(struct node *n)
+{
+	const struct node_report *reports;
+	bool any;
+
+	mutex_lock(&n->mutex);
+	any = n->space->is_withheld;
+	reports = node_reports_all(n);
+	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++)
+		any |= node_reports_is_live_voter(n, r) && r->disk == NODE_DISK_COUNTS &&
+		       (r->health.faults & NODE_FAULT_WITHHELD);
+	mutex_unlock(&n->mutex);
+	return any;
+}
+
 bool node_others_share_data(struct node *n)
 {
 	const struct node_report *reports;
@@ -266,15 +317,17 @@ struct node_space_report node_space_publish(struct node *n)
 	struct node_space *space = n->space;
 
 	space->published = space->own;
-	return (struct node_space_report){space->own.bytes, ready_bytes(n, space->own), n->st.last};
+	return (struct node_space_report){space->own.bytes, ready_bytes(n, space->own),
+					  bytes_until(n, space->own.room_end), n->st.last};
 }
 
 struct node_capacity node_space_capacity(const struct node *n, struct node_space_report report)
 {
-	uint64_t ready = report.ready_bytes < UNLIMITED ? report.ready_bytes : UNLIMITED;
+	const uint64_t ready = report.ready_bytes < UNLIMITED ? report.ready_bytes : UNLIMITED;
+	const uint64_t room = report.room_bytes < UNLIMITED ? report.room_bytes : UNLIMITED;
+	const uint64_t position = node_log_position_at(n, report.last_index);
 
-	return (struct node_capacity){report.bytes,
-				      node_log_position_at(n, report.last_index) + ready};
+	return (struct node_capacity){report.bytes, position + ready, position + room};
 }
 
 uint64_t node_free_space(struct node *n)
@@ -381,7 +434,8 @@ static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n-
 
 	space->own = node_space_capacity(n, report);
 	if (differ(space->own.bytes, space->published.bytes) ||
-	    differ(ready_bytes(n, space->own), ready_bytes(n, space->published)))
+	    differ(ready_bytes(n, space->own), ready_bytes(n, space->published)) ||
+	    differ(bytes_until(n, space->own.room_end), bytes_until(n, space->published.room_end)))
 		node_reports_send_soon(n);
 	if (least_capacity(n, &full).bytes >= FULL_BYTES || (!space->full && is_undecided(n)))
 		full = 0;
@@ -508,7 +562,11 @@ void node_update_free_space(struct node *n)
 		n->space->caught_up = true;
 		n->space->failed_transfer_ms = 0;
 	}
-	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes, written});
+	if (n->space->is_withheld != disk.is_withheld)
+		node_reports_send_soon(n);
+	n->space->is_withheld = disk.is_withheld;
+	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes,
+						     disk.room_bytes, written});
 	watch_surplus(n);
 	mutex_unlock(&n->mutex);
 	store_set_group_full(n->store, full);

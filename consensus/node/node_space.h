@@ -33,6 +33,8 @@ void node_space_begin(struct node *n);
  * for nodes that have to clean first.  False: it does not fit.
  */
 bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex);
+/* The same for a transaction that moves data, within the room that is kept for compaction. */
+bool node_space_reserve_room(struct node *n, uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex);
 void node_space_release(struct node *n, uint64_t cost) REQUIRES(n->mutex);
 uint64_t node_space_reserved(const struct node *n) REQUIRES(n->mutex);
 
@@ -45,6 +47,7 @@ bool node_space_is_squeezed(const struct node *n) REQUIRES(n->mutex);
 /* The same without waiting for it to last, so a segment that is being created may cause it. */
 bool node_space_has_shrunk(const struct node *n) REQUIRES(n->mutex);
 bool node_space_is_shared(const struct node *n) REQUIRES(n->mutex); /* see store_has_shared_data */
+bool node_space_is_withheld(const struct node *n) REQUIRES(n->mutex); /* see store_space */
 
 /* The writer waits for space, or no longer does. */
 void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);
@@ -61,6 +64,7 @@ bool node_space_wait_is_futile(const struct node *n) REQUIRES(n->mutex);
 /* Free space as a report carries it. */
 struct node_space_report {
 	uint64_t bytes, ready_bytes; /* with and without cleaning */
+	uint64_t room_bytes;         /* see store_space */
 	uint64_t last_index;         /* of the sender's log at that time */
 };
 

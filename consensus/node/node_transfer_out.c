@@ -159,14 +159,19 @@ void node_transfer_out_close_idle(struct node *n)
 	t->must_yield = false;
 }
 
-/* Whether deleted data that checkpoints pin takes more than half as much as is still free. */
+/*
+ * Whether deleted data that checkpoints pin takes more than half as much as is still free, or
+ * writers are about to wait for what they keep from compaction.
+ */
 static bool pins_much(struct store *s)
 {
 	struct store_space space;
 	struct store_stats st;
 
 	store_stats(s, &st);
-	return !store_space(s, &space) &&
+	if (store_space(s, &space))
+		return false;
+	return (space.is_withheld && space.sure_bytes < 2 * (uint64_t)space.segment_bytes) ||
 	       space.used_bytes > space.live_bytes + st.tree.used_pages * TREE_PAGE +
 					  space.segment_bytes + space.sure_bytes / 2;
 }

@@ -227,7 +227,8 @@ void replica_lease_abandon(struct replica *r);
 struct replica_space {
 	uint64_t total_bytes; /* used and available */
 	uint64_t avail_bytes;
-	uint64_t sure_bytes; /* the part that is certain to be there for file data */
+	uint64_t sure_bytes;   /* the part that is certain to be there for file data */
+	uint64_t costly_bytes; /* see store_space; 0 on a client */
 };
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
 /*
@@ -253,8 +254,10 @@ bool replica_wait_for_space(struct replica *r);
 /*
  * An upper estimate of the space that comes back within the grace period without this mount's
  * help: of removed files, of what other members have yet to free, and on a client of dead bytes.
- * A removed file counts even if it is still open.  Always 0 without a cluster.
+ * A removed file counts even if it is still open.  Without a cluster, only a deleted snapshot
+ * counts. REPLICA_WITHHELD: some comes back when a backup or transfer ends, which is advancing.
  */
+#define REPLICA_WITHHELD UINT64_MAX
 uint64_t replica_returning_bytes(struct replica *r);
 /* It grows by at least the bytes that die inside chunks; on a client, only by its own writes. */
 uint64_t replica_dead_counter(struct replica *r);

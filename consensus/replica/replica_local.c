@@ -103,6 +103,7 @@ static enum vs_err VS_MUST_USE propose_in_session(const struct local_replica *r,
 	fenced.table = t->table;
 	fenced.lease = t->lease;
 	fenced.use_reserve = t->use_reserve;
+	fenced.moves_data = t->moves_data;
 	fenced.lazy = t->lazy;
 	fenced.visible = t->visible;
 	do {
@@ -432,11 +433,12 @@ static void local_lease_abandon(struct replica *replica)
 enum vs_err replica_group_space(struct local_replica *r, struct store_space *out)
 {
 	uint64_t limit = r->cluster ? node_free_space(cluster_node(r->cluster)) : UINT64_MAX;
-	enum vs_err err = store_space(r->store, out);
+	const enum vs_err err = store_space(r->store, out);
+	const uint64_t data_limit = store_data_capacity(r->store, limit);
 
-	if (!err && limit < out->avail_bytes) {
-		out->total_bytes -= out->avail_bytes - limit;
-		out->avail_bytes = limit;
+	if (!err && data_limit < out->avail_bytes) {
+		out->total_bytes -= out->avail_bytes - data_limit;
+		out->avail_bytes = data_limit;
 	}
 	if (!err && limit < out->sure_bytes)
 		out->sure_bytes = limit;
@@ -452,7 +454,8 @@ static struct replica_space offer(const struct local_replica *r, const struct st
 	const uint64_t slack = r->cluster ? 2 * (uint64_t)s->segment_bytes : 0;
 
 	return (struct replica_space){s->total_bytes, s->avail_bytes,
-				      s->sure_bytes > slack ? s->sure_bytes - slack : 0};
+				      s->sure_bytes > slack ? s->sure_bytes - slack : 0,
+				      s->costly_bytes};
 }
 
 static enum vs_err local_space(struct replica *replica, struct replica_space *out)

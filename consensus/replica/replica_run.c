@@ -51,6 +51,8 @@ void replica_step_follow(struct replica *replica)
 		node_update_free_space(cluster_node(r->cluster));
 		advance_grace_clock(r);
 		replica_sample_freed(r);
+		if (store_wants_cleaning(r->store))
+			replica_kick(replica);
 		cluster_identity_save(r->cluster);
 		if (!cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)))
 			replica_kick(replica); /* other founders wait for this one */

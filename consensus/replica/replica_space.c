@@ -1,6 +1,7 @@
 /* What a replica with a store tells its mount and its clients, so that they can get space back. */
 #include "consensus/replica/replica_int.h"
 
+#include "consensus/node/node_free_space.h"
 #include "engine/object/object.h"
 #include "engine/tier/tier_readers.h"
 
@@ -17,6 +18,10 @@ enum vs_err replica_describe_local_chunks(struct replica *replica, struct chunk_
 	for (struct chunk_status *c = chunks; !err && r->tier && c < chunks + count; c++)
 		if ((c->flags & CHUNK_EVICTED) && tier_has_damaged_pack(r->tier, c->id))
 			c->flags |= CHUNK_DAMAGED;
+	/* A rewrite would take space on the node that has the pin, and free none. */
+	if (!err && r->cluster && node_awaits_withheld_space(cluster_node(r->cluster)))
+		for (struct chunk_status *c = chunks; c < chunks + count; c++)
+			c->flags |= CHUNK_PINNED;
 	return err;
 }
 
@@ -42,20 +47,38 @@ static enum vs_err add_hold(void *arg, struct bytes key, struct bytes value)
 	return ++removed->count > HOLDS_MAX ? VS_ERR_END : VS_OK;
 }
 
+static bool is_withheld(struct local_replica *r)
+{
+	struct store_space space;
+
+	return (!store_space(r->store, &space) && space.is_withheld) ||
+	       (r->cluster && node_awaits_withheld_space(cluster_node(r->cluster)));
+}
+
+static bool has_key(struct keyspace *keys, enum key_kind kind)
+{
+	struct key prefix, k;
+
+	key_kind(&prefix, kind);
+	k = prefix;
+	return !object_first_key(keys, &prefix, &k);
+}
+
 uint64_t replica_returning_to(struct local_replica *r, uint64_t session)
 {
 	struct removed removed = {.keys = store_keyspace(r->store), .session = session};
 	struct store_churn churn;
-	struct key prefix, k;
 	uint64_t freed;
 	int64_t dead;
 
+	if (is_withheld(r))
+		return REPLICA_WITHHELD;
+	if (has_key(removed.keys, KEY_PRUNE))
+		return MUCH_BYTES;
 	if (!r->cluster || keyspace_walk_kind(removed.keys, KEY_UNLINKED, add_hold, &removed))
 		return 0;
 	/* In this order, a file that is freed meanwhile counts twice rather than not at all. */
-	key_kind(&prefix, KEY_GARBAGE);
-	k = prefix;
-	if (removed.count > HOLDS_MAX || !object_first_key(removed.keys, &prefix, &k))
+	if (removed.count > HOLDS_MAX || has_key(removed.keys, KEY_GARBAGE))
 		return MUCH_BYTES;
 	churn = store_churn(r->store);
 	freed = r->freed_bytes[0];
@@ -68,6 +91,9 @@ void replica_sample_freed(struct local_replica *r)
 {
 	const uint64_t now_ms = store_mono_ns(r->store) / 1000000;
 
+	/* What is freed while it is withheld begins its way back only afterwards. */
+	if (node_awaits_withheld_space(cluster_node(r->cluster)))
+		r->freed_sampled_ms = now_ms;
 	if (now_ms - r->freed_sampled_ms < SAMPLE_MS)
 		return;
 	r->freed_sampled_ms = now_ms;

@@ -57,7 +57,7 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 	const size_t table_len = 4 * (size_t)checksum_blocks(data.len);
 	struct reader r = wire_reader(request);
 	const uint64_t sequence = reader_le64(&r);
-	const bool use_reserve = reader_u8(&r);
+	const uint8_t use_reserve = reader_u8(&r);
 	struct bytes meta = wire_rest(&r);
 	struct txn_result result = {.failed_item = UINT32_MAX};
 	uint32_t attachment_item;
@@ -80,7 +80,8 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 	t.data = data;
 	t.table = (const uint8_t *)meta.p + meta.len;
 	t.party = c->party;
-	t.use_reserve = use_reserve;
+	t.use_reserve = use_reserve != 0;
+	t.moves_data = use_reserve == WIRE_MOVES_DATA;
 	if (connection_volume(c))
 		confine_finish_txn(&c->confinement, &t);
 	if (!err)

@@ -91,6 +91,7 @@ enum wire_kind {
 };
 
 enum wire_cover { WIRE_COVER_OBJECT = 1, WIRE_COVER_NAMES = 2 };
+enum { WIRE_MOVES_DATA = 2 }; /* as use_reserve of WIRE_PROPOSE: with txn.moves_data */
 enum wire_space_action { WIRE_SPACE_MEASURE, WIRE_SPACE_COLLECT, WIRE_SPACE_WAIT };
 
 /* --- keys --- */

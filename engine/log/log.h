@@ -145,6 +145,7 @@ struct log_append {
 enum log_claim {
 	LOG_MAY_USE_FREE,   /* neither the margin nor the reserve */
 	LOG_MAY_USE_MARGIN, /* data that was accepted before the disk was full */
+	LOG_MAY_BORROW,     /* one segment of the reserve, for data that frees as much */
 	LOG_MAY_USE_RESERVE /* deletes, checkpoints, and what a group has ordered */
 };
 

@@ -78,6 +78,7 @@ enum vs_err log_room(struct log *l, size_t meta_len, size_t data_len, enum log_c
 	if (!fits(l, len))
 		segment_drop_missing_spares(l, false);
 	keep = claim == LOG_MAY_USE_RESERVE ? 0 : l->config.reserve_segments;
+	keep -= claim == LOG_MAY_BORROW;
 	margin = claim == LOG_MAY_USE_FREE ? l->config.margin_bytes : 0;
 	/*
 	 * A segment that deletes took from the reserve is theirs: filled with new

@@ -193,6 +193,8 @@ uint64_t store_pin_index(const struct store_pin *pin);
  * once.  One thread calls it.
  */
 bool store_maintain(struct store *s);
+/* Whether writers are about to wait for store_maintain. */
+bool store_wants_cleaning(struct store *s);
 /*
  * One bounded step of the garbage collection of the layer above (object_gc_step); it adds to
  * *contents.  The store calls it from maintenance, from store_gc and when space is
@@ -261,13 +263,19 @@ struct store_space {
 	uint64_t avail_bytes;   /* what can still be written */
 	uint64_t sure_bytes;    /* log space that is free or can be cleaned */
 	uint64_t ready_bytes;   /* of that, without garbage that has to be cleaned first */
+	uint64_t costly_bytes;  /* of that garbage, what takes more copying than it gives */
+	uint64_t room_bytes;    /* the log takes so many now before it uses the reserve */
 	uint64_t lacking_bytes; /* of data that has to go before any can be written */
 	uint64_t live_bytes, garbage_bytes;   /* data in segments */
 	uint64_t file_bytes;                  /* of the store's segments and tree */
 	uint64_t disk_bytes, disk_free_bytes; /* of the file system below */
 	uint32_t segment_bytes;
+	/* A backup or transfer keeps space from coming back, and is advancing toward its end. */
+	bool is_withheld;
 };
 enum vs_err VS_MUST_USE store_space(struct store *s, struct store_space *out);
+/* The file data that fits so many bytes of segments. */
+uint64_t store_data_capacity(const struct store *s, uint64_t log_bytes);
 
 /* Counters since the store was opened. */
 struct store_churn {

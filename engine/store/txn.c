@@ -113,6 +113,7 @@ void txn_reset(struct txn *t)
 	t->table = NULL;
 	t->party = t->incarnation = t->lease = 0;
 	t->use_reserve = false;
+	t->moves_data = false;
 	t->is_confined = false;
 	t->lazy = false;
 	t->visible = false;

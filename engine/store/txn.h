@@ -112,6 +112,7 @@ struct txn {
 	uint64_t lease;       /* likewise, on a member, for its read lease (lease.h) */
 	bool use_reserve;     /* it frees space, or stores accepted writes: may use the reserve */
 	bool is_confined;     /* its client is not trusted (state/usage.h, state/references.h) */
+	bool moves_data;      /* it frees as much data as it stores; see space_is_lent */
 	bool lazy;            /* promises nothing yet: need not be in the kernel when answered */
 	bool visible;         /* readers on the proposing node already see its effects */
 	/* In the order of the items.  A run of updates, lock changes or other keys counts once. */

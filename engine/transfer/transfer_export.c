@@ -291,6 +291,7 @@ static enum vs_err scan_keys(struct transfer_export *x)
 	struct key all = {.len = 0}, first = x->next;
 	enum vs_err err;
 
+	pins_note_progress(x->s);
 	begin_frame(x, FRAME_PAIRS);
 	err = x->config.snapshot ? snapshot_source_scan(x->config.snapshot, &first, take, x)
 				 : store_scan(x->s, x->pin, &all, &first, take, x);

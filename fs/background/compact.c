@@ -34,6 +34,7 @@ struct findings {
 	uint64_t wasteful_bytes;                   /* held by the windows that reach SHARE_MIN */
 	uint64_t left_held_bytes, left_dead_bytes; /* those of them below the threshold */
 	bool has_gained, was_cut_short;            /* by some rewrite; a file, by one that failed */
+	bool has_pinned;
 	bool is_unfinished; /* a later pass can do more, even if no more bytes die */
 };
 
@@ -221,6 +222,7 @@ static bool is_worth_rewriting(struct fs *fs, struct compactor *c, struct pressu
 	const bool is_for_writer =
 		!p.is_urgent && c->is_changing && fs->grace_ms && !c->is_written_here;
 
+	c->now.has_pinned |= w->has_pinned;
 	c->now.is_unfinished |= w->has_pinned || w->joint_bytes;
 	c->now.wasteful_bytes += share >= SHARE_MIN ? w->held_bytes : 0;
 	c->now.left_held_bytes += w->joint_bytes;
@@ -348,11 +350,25 @@ static bool has_more_for_writer(struct fs *fs, const struct compactor *c)
 	       died_since_last_pass(fs, c) > c->last.keys * BYTES_PER_KEY;
 }
 
+static bool has_rest_ended(struct fs *fs, const struct compactor *c)
+{
+	return fs_now_ms(fs) - c->ended_ms >= IDLE_MS + c->last.keys / KEYS_PER_MS;
+}
+
+/*
+ * The last pass is no reason to refuse a write if a pin has hindered it, or if it is old: room,
+ * the end of a snapshot and another mount's changes can all come without a byte dying here.
+ */
+static bool is_worth_another_look(struct fs *fs, const struct compactor *c)
+{
+	return has_more_for_writer(fs, c) || c->last.has_pinned ||
+	       (!fs->config.stepped && has_rest_ended(fs, c));
+}
+
 static bool is_due(struct fs *fs, const struct compactor *c, uint64_t free_bytes)
 {
 	const uint64_t died = died_since_last_pass(fs, c);
-	const bool has_rested = fs->config.stepped ||
-				fs_now_ms(fs) - c->ended_ms >= IDLE_MS + c->last.keys / KEYS_PER_MS;
+	const bool has_rested = fs->config.stepped || has_rest_ended(fs, c);
 
 	if (!free_bytes) /* a client's writer may be waiting */
 		return has_more_for_writer(fs, c) || (c->last.is_unfinished && has_rested);
@@ -402,7 +418,7 @@ static bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *fir
 		*first_pass = c->passes + 1;
 	/* Others may let bytes die all the time, so one whole pass that leaves none is enough. */
 	goes_on = free_bytes ? c->is_passing || is_due(fs, c, free_bytes)
-			     : c->exhausted < *first_pass && has_more_for_writer(fs, c);
+			     : c->exhausted < *first_pass && is_worth_another_look(fs, c);
 	if (goes_on)
 		(void)advance(fs, c, pressure_of(c, free_bytes));
 	give(c);

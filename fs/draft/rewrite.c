@@ -180,6 +180,7 @@ static enum vs_err VS_MUST_USE propose(struct fs *fs, struct inode *i, struct tx
 		return err;
 	if (!draft_replaces(d))
 		record_txn_put(t, i->id, o, raw);
+	t->moves_data = frees_disk;
 	err = record_propose(fs, t, NULL, i);
 	if (err == VS_ERR_NOSPC && frees_disk) {
 		t->use_reserve = true;

@@ -55,7 +55,7 @@ enum vs_err VS_MUST_USE window_survey(struct fs *fs, struct window *w, uint64_t 
 enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, uint64_t *content);
 /*
  * Survey the window again, and store its movable extents.  The file is claimed.  It may use the
- * store's reserve.  VS_ERR_COND, _CHANGED, _STALE: another mount has changed the file.
+ * room for compaction.  VS_ERR_COND, _CHANGED, _STALE: another mount has changed the file.
  */
 enum vs_err VS_MUST_USE window_rewrite(struct fs *fs, struct inode *i, struct window *w);
 

@@ -34,9 +34,10 @@ struct records {
 	_Atomic int64_t short_bytes;  /* asked for since space is short; negative: it is not */
 	_Atomic uint64_t space_budget_end_ms; /* and until when */
 	_Atomic bool space_is_ample;
-	_Atomic uint64_t stuck_bytes; /* of replica_returning_bytes: they have outlasted a wait */
-	_Atomic uint64_t expiring;    /* the entry of /.recovered that was reported last */
-	struct ledger_losses losses;  /* unreported.c, without a supervisor */
+	_Atomic uint64_t stuck_bytes;  /* of replica_returning_bytes: they have outlasted a wait */
+	_Atomic bool is_withheld_long; /* see await_release */
+	_Atomic uint64_t expiring;     /* the entry of /.recovered that was reported last */
+	struct ledger_losses losses;   /* unreported.c, without a supervisor */
 	/* quota.c */
 	struct mutex quota_mutex;
 	struct quota_slot quota[QUOTA_SLOTS];

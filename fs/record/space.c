@@ -15,11 +15,13 @@
 #define HEADROOM_BUDGET (64u << 10)
 #define RETRIES 2u /* of a refused call; other writers may take what it has waited for */
 #define POLL_MS 20u
-#define RETURN_MS 5000u /* after the grace period, to sweep, collect and report */
+#define RETURN_MS 5000u     /* after the grace period, to sweep, collect and report */
+#define WITHHELD_MS 600000u /* for a backup or transfer to end */
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
 struct left {
 	int64_t likely, certain;
+	int64_t cheap; /* what is certain with little cleaning */
 };
 
 static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_space *space,
@@ -35,6 +37,7 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_sp
 	left->certain = (int64_t)space->sure_bytes - taken - (int64_t)fs->dirty_bytes;
 	if (left->certain > left->likely)
 		left->certain = left->likely;
+	left->cheap = left->certain - (int64_t)space->costly_bytes;
 	return err;
 }
 
@@ -140,12 +143,15 @@ static int64_t usable(const struct fs *fs, const struct left *left)
 	return fs->grace_ms ? left->likely : left->certain;
 }
 
-/* What compaction goes by: the certain space, but 0 exactly if len bytes do not fit. */
+/*
+ * What compaction goes by: the cheap space, but 0 exactly if len bytes do not fit.  The cleaner
+ * would copy dead bytes along, so it is better that compaction empties the segments in time.
+ */
 static uint64_t usable_for(const struct fs *fs, const struct left *left, uint64_t len)
 {
 	if (usable(fs, left) < (int64_t)len)
 		return 0;
-	return left->certain > 0 ? (uint64_t)left->certain : 1;
+	return left->cheap > 0 ? (uint64_t)left->cheap : 1;
 }
 
 /* Free space falls by whole segments, so the headroom has to be larger than one. */
@@ -221,9 +227,28 @@ static uint64_t returning_bytes(struct fs *fs)
 	const uint64_t bytes = replica_returning_bytes(fs->replica);
 	struct open_removed open = {.fs = fs};
 
-	if (!bytes || inode_for_each(&fs->table, add_if_removed, &open))
+	if (!bytes || bytes == REPLICA_WITHHELD ||
+	    inode_for_each(&fs->table, add_if_removed, &open))
 		return bytes;
 	return bytes > open.bytes ? bytes - open.bytes : 0;
+}
+
+/*
+ * Wait until no backup or transfer withholds space.  False: one still does.  One that has outlasted
+ * a wait is not waited for again.
+ */
+static bool await_release(struct fs *fs, struct need *n)
+{
+	for (uint32_t ms = 0; returning_bytes(fs) == REPLICA_WITHHELD; ms += POLL_MS) {
+		if (ms >= WITHHELD_MS)
+			fs->records->is_withheld_long = true;
+		if (fs->records->is_withheld_long || !replica_has_leader(fs->replica) ||
+		    measure(fs, n->space, n->left) || is_met(n))
+			return false;
+		n->has_gained = true;
+		fs_sleep(POLL_MS);
+	}
+	return true;
 }
 
 /* Wait while the need is not met, and what is about to come back would change that. */
@@ -235,11 +260,21 @@ static enum vs_err VS_MUST_USE await_return(struct fs *fs, struct need *n)
 	for (uint32_t ms = 0; ms < fs->grace_ms + RETURN_MS; ms += POLL_MS) {
 		const uint64_t bytes = returning_bytes(fs);
 		/* After the estimate, so that what returns between the two is not missed. */
-		const enum vs_err err = measure(fs, n->space, n->left);
-		const int64_t missing = (int64_t)n->len - (n->was_refused && n->left->likely > 0
-								   ? -(int64_t)MARGIN_BYTES
-								   : n->left->likely);
+		enum vs_err err = measure(fs, n->space, n->left);
+		int64_t missing;
 
+		if (!err && bytes == REPLICA_WITHHELD) {
+			if (!await_release(fs, n))
+				return VS_OK;
+			continue;
+		}
+		fs->records->is_withheld_long = false;
+		/* What has come back may be dead bytes, or the room to compact them. */
+		if (!err && !is_met(n))
+			err = compact(fs, n);
+		missing = (int64_t)n->len - (n->was_refused && n->left->likely > 0
+						     ? -(int64_t)MARGIN_BYTES
+						     : n->left->likely);
 		least = bytes < least ? bytes : least;
 		if (bytes < *stuck)
 			*stuck = bytes;
@@ -268,7 +303,7 @@ static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 		if (err || is_met(n) || n->len >= n->space->total_bytes)
 			return err;
 		if (!recovered_drop_previous(fs, 0))
-			return fs->grace_ms && !fs->config.stepped ? await_return(fs, n) : VS_OK;
+			return fs->config.stepped ? VS_OK : await_return(fs, n);
 		n->has_gained = true;
 	}
 }
@@ -318,13 +353,14 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	struct records *r = fs->records;
 	struct replica_space space;
 	struct left left;
+	/* However few bytes a write has, it may take a block. */
+	const int64_t cost = len && len < OBJECT_BLOCK ? OBJECT_BLOCK : (int64_t)len;
 	int64_t budget;
 	enum vs_err err;
 
 	*out = SPACE_CERTAIN;
 	atomic_fetch_add_explicit(&r->short_bytes, (int64_t)len, memory_order_relaxed);
-	if (atomic_fetch_sub_explicit(&r->space_budget, (int64_t)len, memory_order_relaxed) >=
-		    (int64_t)len &&
+	if (atomic_fetch_sub_explicit(&r->space_budget, cost, memory_order_relaxed) >= cost &&
 	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
 	err = make_room(fs, len, &space, &left);

@@ -9,8 +9,9 @@
  *   2. It takes steps of compaction, which frees dead bytes (fs/background/compact.h).  That starts
  *      early, because a rewrite needs space before it gives some.
  *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).
- *   4. In a cluster it waits for what is about to come back, such as removed files in their grace
- *      period.  What has outlasted one such wait is not waited for again.
+ *   4. It waits for what is about to come back: removed files in their grace period, a deleted
+ *      snapshot, and what a backup or transfer keeps.  What has outlasted one such wait is not
+ *      waited for again.
  *
  * Entries of /.recovered are deleted if the space would stay short even so.
  *

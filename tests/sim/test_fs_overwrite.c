@@ -5,6 +5,8 @@
  *
  * test-suite: long, ci
  */
+#include "engine/snapshot/snapshots.h"
+#include "engine/store/snapshot_catalog.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/verify.h"
 #include "tests/sim/client_group.h"
@@ -21,6 +23,7 @@ enum place { ALONE, MEMBER, CLIENT, PLACES };
 struct run {
 	uint64_t seed;
 	enum place place;
+	uint32_t segment_bytes, disk_bytes; /* 0: SEGMENT and DISK_BYTES */
 	struct group group;
 	struct env_mem *disk; /* these three if it is alone */
 	struct store *store;
@@ -65,7 +68,7 @@ static void start_alone(struct run *r)
 	OK(store_open(&(struct store_config){.env = env_mem_env(r->disk),
 					     .cache_bytes = 32u << 20,
 					     .chunk_bytes = CHUNK,
-					     .segment_bytes = SEGMENT,
+					     .segment_bytes = r->segment_bytes,
 					     .create = true},
 		      &report, &r->store));
 	OK(replica_open(&(struct replica_config){.store = r->store}, &r->replica));
@@ -90,16 +93,19 @@ static uint32_t mount_of(const struct run *r)
 
 static void start(struct run *r)
 {
+	r->segment_bytes = r->segment_bytes ? r->segment_bytes : SEGMENT;
+	r->disk_bytes = r->disk_bytes ? r->disk_bytes : DISK_BYTES;
 	if (r->place == ALONE) {
 		coop_begin(r->seed, 30);
 		r->disk = env_mem_new(r->seed);
-		env_mem_set_capacity(r->disk, DISK_BYTES);
+		env_mem_set_capacity(r->disk, r->disk_bytes);
 		start_alone(r);
 		return;
 	}
-	begin_from(&r->group, (struct mesh_config){.count = 3, .segment_bytes = SEGMENT}, false);
+	begin_from(&r->group, (struct mesh_config){.count = 3, .segment_bytes = r->segment_bytes},
+		   false);
 	for (uint32_t id = 1; id <= 3; id++)
-		env_mem_set_capacity(mesh_disk(r->group.m, id), DISK_BYTES);
+		env_mem_set_capacity(mesh_disk(r->group.m, id), r->disk_bytes);
 	pass_ms(3000);
 	r->fs = r->group.fs[mount_of(r)];
 }
@@ -126,7 +132,7 @@ static void fill(struct run *r, struct rnd *rnd)
 
 	OK(replica_capacity(r->fs->replica, 0, &capacity));
 	r->size = capacity.total_bytes / 100 * 80;
-	assert_in_range(r->size, DISK_BYTES / 3, DISK_BYTES);
+	assert_in_range(r->size, r->disk_bytes / 4, r->disk_bytes);
 	r->want = malloc(r->size);
 	rnd_fill(rnd, r->want, r->size);
 	OK(vfs_create(r->fs, &r->group.c, OBJECT_ROOT, bytes_text("image"), 0644, VFS_OPEN_WRITE,
@@ -163,6 +169,17 @@ static void overwrite(struct run *r, struct rnd *rnd, uint32_t page, uint32_t ba
 	vfs_release(r->fs, h);
 }
 
+static void finish(struct run *r)
+{
+	if (r->place == ALONE) {
+		stop_alone(r);
+		env_mem_free(r->disk);
+	} else {
+		mesh_free(r->group.m);
+	}
+	free(r->want);
+}
+
 static void run_seed(uint64_t seed)
 {
 	static const uint32_t pages[] = {4096, 8192, 16384, 512, 6000, CHUNK, CHUNK + 4096};
@@ -181,13 +198,7 @@ static void run_seed(uint64_t seed)
 	overwrite(&r, &rnd, page, batch);
 	r.has_ended = true;
 	assert_false(pthread_join(watchdog, NULL));
-	if (r.place == ALONE) {
-		stop_alone(&r);
-		env_mem_free(r.disk);
-	} else {
-		mesh_free(r.group.m);
-	}
-	free(r.want);
+	finish(&r);
 }
 
 static uint64_t setting(const char *name, uint64_t otherwise)
@@ -204,6 +215,99 @@ static void V36_a_file_of_80_percent_is_overwritten_without_end(void **state)
 	(void)state;
 	for (uint64_t seed = first; seed < first + setting("VS_SEEDS", 5); seed++)
 		run_seed(seed);
+}
+
+/* Its first commit has a block for each small write, and overdraws the space. */
+static void V36_accepted_writes_leave_compaction_its_room(void **state)
+{
+	(void)state;
+	run_seed(17);
+}
+
+static void overwrite_until_refused(struct run *r, struct rnd *rnd)
+{
+	enum vs_err err = VS_OK;
+	struct vfs_handle *h;
+	uint8_t page[4096];
+
+	OK(vfs_open(r->fs, &r->group.c, r->file, VFS_OPEN_WRITE, &h));
+	for (size_t n = 1; !err; n++) {
+		const size_t off = rnd_below(rnd, r->size / sizeof page) * sizeof page;
+
+		rnd_fill(rnd, page, sizeof page);
+		err = vfs_write(r->fs, &r->group.c, h, off, page, sizeof page, false);
+		if (!err)
+			memcpy(r->want + off, page, sizeof page);
+		if (err || n % 16 == 0)
+			OK(vfs_fsync(r->fs, &r->group.c, h));
+	}
+	assert_int_equal(err, VS_ERR_NOSPC);
+	vfs_release(r->fs, h);
+}
+
+/* A segment has three chunks, so compaction gains none before it has filled one. */
+static void P7_writes_go_on_after_a_snapshot_has_filled_the_disk(void **state)
+{
+	(void)state;
+	for (enum place place = ALONE; place < PLACES; place++) {
+		struct run r = {.place = place,
+				.segment_bytes = 4 * CHUNK,
+				.disk_bytes = 14u << 20};
+		struct rnd rnd = rnd_of(place);
+		struct store *store;
+
+		start(&r);
+		store = place == ALONE ? r.store
+				       : replica_store(mesh_replica(r.group.m, r.group.other));
+		fill(&r, &rnd);
+		OK(snapshot_create(store, 0, bytes_text("s"), 0, false,
+				   &(struct snapshot_record){0}));
+		overwrite_until_refused(&r, &rnd);
+		OK(snapshot_delete(store, 0, bytes_text("s")));
+		OK(vfs_fresh(r.fs));
+		overwrite(&r, &rnd, 4096, 16);
+		finish(&r);
+	}
+}
+
+static void *finish_transfer(void *arg)
+{
+	struct group *g = arg;
+
+	while (!mesh_wants_renewal(g->m, g->other))
+		pass_ms(100);
+	mesh_set_link(g->m, mesh_leader(g->m), g->other, &(struct mesh_link){0});
+	mesh_renew(g->m, g->other);
+	return NULL;
+}
+
+/* The leader can free nothing of what it is sending, and the transfer outlasts any other wait. */
+static void P7_a_writer_waits_for_a_snapshot_transfer(void **state)
+{
+	struct run r = {.place = CLIENT};
+	struct rnd rnd = rnd_of(1);
+	uint32_t leader;
+	uint64_t began_ns;
+	pthread_t receiver;
+
+	(void)state;
+	start(&r);
+	leader = mesh_leader(r.group.m);
+	mesh_stop(r.group.m, B);
+	mesh_stop(r.group.m, r.group.other);
+	fill(&r, &rnd);
+	pass_ms(3000);
+	OK(store_checkpoint(replica_store(mesh_replica(r.group.m, leader)), NULL));
+	mesh_set_link(r.group.m, leader, r.group.other, &(struct mesh_link){.bytes_per_ms = 600});
+	mesh_start(r.group.m, r.group.other);
+	for (began_ns = coop_now_ns();
+	     !store_data_is_pinned(replica_store(mesh_replica(r.group.m, leader))); pass_ms(100))
+		assert_in_range(coop_now_ns() - began_ns, 0, CALL_MS * MS);
+	assert_false(pthread_create(&receiver, NULL, finish_transfer, &r.group));
+	overwrite(&r, &rnd, 4096, 64);
+	assert_true(coop_now_ns() - began_ns > 2 * GRACE_MS * MS);
+	assert_false(pthread_join(receiver, NULL));
+	finish(&r);
 }
 
 /* --- space that is about to come back --- */
@@ -292,9 +396,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(V36_a_file_of_80_percent_is_overwritten_without_end),
+		cmocka_unit_test(V36_accepted_writes_leave_compaction_its_room),
+		cmocka_unit_test(P7_writes_go_on_after_a_snapshot_has_filled_the_disk),
+		cmocka_unit_test(P7_a_writer_waits_for_a_snapshot_transfer),
 		cmocka_unit_test(P7_a_writer_waits_for_the_space_of_a_removed_file),
 		cmocka_unit_test(P7_the_version_before_a_committed_truncation_gives_way),
 	};
 
+	if (getenv("VS_SEED_FIRST"))
+		cmocka_set_test_filter("V36_a_file_of_80_percent*");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,7 +26,29 @@ static bool cleans_ahead(struct store *s)
 	if (env_shortage(s->env))
 		return space_allows_overwrite(s, true) && space_reclaimable(s).cleanable_bytes;
 	return !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2 &&
-	       (s->replog || space.ready_bytes < s->segment_bytes);
+	       (s->replog || space.room_bytes < s->segment_bytes);
+}
+
+/* A member offers no garbage that is spread thinly, and compaction leaves just that. */
+static bool must_scrape(struct store *s)
+{
+	struct store_space space;
+
+	return s->replog && !env_shortage(s->env) && !store_space(s, &space) &&
+	       space.sure_bytes < s->segment_bytes && space_reclaimable(s).is_scrapable;
+}
+
+/* Only what is below a checkpoint can be cleaned, and reclaim_space takes one when that gains. */
+static enum vs_err scrape(struct store *s)
+{
+	const enum vs_err err = reclaim_space(s, false);
+
+	return err == VS_ERR_NOSPC ? cleaner_scrape_step(s) : err;
+}
+
+bool store_wants_cleaning(struct store *s)
+{
+	return !env_shortage(s->env) && (cleans_ahead(s) || must_scrape(s));
 }
 
 bool store_maintain(struct store *s)
@@ -48,6 +70,8 @@ bool store_maintain(struct store *s)
 		err = VS_OK;
 	if (!err && cleans_ahead(s))
 		more |= store_stop_if_fatal(s, reclaim_space(s, true)) == VS_OK;
+	if (!err && !more && must_scrape(s))
+		more = store_stop_if_fatal(s, scrape(s)) == VS_OK;
 	if (!err && !more && !env_shortage(s->env))
 		err = reclaim_tree(s, false, &more);
 	if (!err && !more && !env_shortage(s->env))

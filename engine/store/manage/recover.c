@@ -14,7 +14,6 @@
 #include <stdlib.h>
 
 #define GROW_PAGES 256u
-#define RESERVE_SEGS 3u /* the log alternates between two, and the cleaner borrows one */
 #define KEEP_FREE 4u
 
 static struct log_config log_config_of(struct store *s)
@@ -22,7 +21,7 @@ static struct log_config log_config_of(struct store *s)
 	return (struct log_config){.env = s->env,
 				   .cluster_id = s->cluster_id,
 				   .segment_bytes = s->segment_bytes,
-				   .reserve_segments = RESERVE_SEGS,
+				   .reserve_segments = RESERVE_SEGMENTS,
 				   .margin_bytes = space_margin_bytes(s),
 				   .keep_free = KEEP_FREE,
 				   .segments_max = s->segments_max};

@@ -122,6 +122,18 @@ static uint64_t choose(struct store *s, bool force)
 	return best;
 }
 
+bool cleaner_is_next(struct store *s)
+{
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	bool has_empty = false;
+
+	for (uint32_t i = 0; i < n; i++)
+		has_empty |= segs[i].state != LOG_SEG_ACTIVE && !segs[i].live_count;
+	free(segs);
+	return !has_empty && choose(s, true);
+}
+
 enum vs_err cleaner_step(struct store *s, bool force, uint64_t *cleaned, uint64_t *moved)
 {
 	enum vs_err err = VS_OK;
@@ -161,11 +173,11 @@ static uint64_t segments_in_use(struct store *s)
 	return log.segments;
 }
 
-enum vs_err cleaner_scrape(struct store *s)
+/* Until a segment is gained, or `most` are cleaned. */
+static enum vs_err scrape(struct store *s, uint32_t most, uint64_t *moved)
 {
 	const struct store_pins pins = store_pins_now(s);
 	const uint64_t before = segments_in_use(s);
-	uint64_t moved = 0;
 	uint32_t n;
 	struct log_segment *segs = store_segments(s, &n);
 	enum vs_err err = VS_OK;
@@ -173,14 +185,15 @@ enum vs_err cleaner_scrape(struct store *s)
 	if (!segs)
 		return VS_ERR_NOMEM;
 	qsort(segs, n, sizeof *segs, by_live_bytes);
-	for (uint32_t i = 0; i < n && !err && segments_in_use(s) >= before; i++) {
+	for (uint32_t i = 0; i < n && most && !err && segments_in_use(s) >= before; i++) {
 		const struct log_segment *g = &segs[i];
 
 		if (g->state != LOG_SEG_ADOPTED || store_pins_hold(&pins, g) ||
 		    !space_worth_scraping(s, g))
 			continue;
+		most--;
 		mover_begin(s);
-		err = clean_segment(s, g->id, &moved);
+		err = clean_segment(s, g->id, moved);
 		mover_end(s);
 		if (is_damage(err))
 			log_segment_spoilt(s->log, g->id);
@@ -188,7 +201,23 @@ enum vs_err cleaner_scrape(struct store *s)
 			err = store_checkpoint(s, NULL);
 	}
 	free(segs);
+	return err;
+}
+
+enum vs_err cleaner_scrape(struct store *s)
+{
+	const uint64_t before = segments_in_use(s);
+	const enum vs_err err = scrape(s, UINT32_MAX, &(uint64_t){0});
+
 	return err || segments_in_use(s) < before ? err : VS_ERR_NOSPC;
+}
+
+enum vs_err cleaner_scrape_step(struct store *s)
+{
+	uint64_t moved = 0;
+	const enum vs_err err = scrape(s, 1, &moved);
+
+	return err || moved ? err : VS_ERR_NOSPC;
 }
 
 /* It reads the segment only if a scrub has found such damage somewhere. */

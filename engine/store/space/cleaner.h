@@ -18,6 +18,8 @@
  */
 enum vs_err VS_MUST_USE cleaner_step(struct store *s, bool force, uint64_t *cleaned,
 				     uint64_t *moved);
+/* Whether a forced step has a segment to clean, while no other is empty already. */
+bool cleaner_is_next(struct store *s);
 /*
  * Clean every segment that is worth it or has damaged headers, adding to *out.  VS_ERR_NOSPC: take
  * a checkpoint.
@@ -29,5 +31,7 @@ enum vs_err VS_MUST_USE cleaner_run(struct store *s, const struct vs_progress *p
  * VS_ERR_NOSPC: they do not add up to one.
  */
 enum vs_err VS_MUST_USE cleaner_scrape(struct store *s);
+/* Clean one such segment, and free it.  VS_ERR_NOSPC: there is none. */
+enum vs_err VS_MUST_USE cleaner_scrape_step(struct store *s);
 
 #endif

@@ -168,6 +168,12 @@ enum vs_err reclaim_space(struct store *s, bool shrink_tree)
 	if (atomic_load(&s->reclaimer->failed_freed) == freed)
 		return shrink_tree ? take_from_tree(s) : VS_ERR_NOSPC;
 	s->reclaimer->failed_take_pages = 0;
+	/* A checkpoint would free no segment, and the next ones would grow a shrunk tree again. */
+	if (shrink_tree && !env_shortage(s->env) && cleaner_is_next(s)) {
+		err = cleaner_step(s, true, &cleaned, &moved);
+		if (err != VS_ERR_NOSPC && (err || cleaned))
+			return err ? err : store_checkpoint(s, NULL);
+	}
 	err = store_checkpoint(s, NULL);
 	/* Segments often die by themselves, and the longer cleaning waits, the less it copies. */
 	if (err || used_segments(s) < segments)

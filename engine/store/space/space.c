@@ -30,6 +30,7 @@ struct space {
 	struct segment_scan scan;         /* guarded by the store's lock */
 	_Atomic uint64_t full_at_pages;   /* the tree's size + 1 when the group became full; or 0 */
 	_Atomic uint64_t overdrawn_bytes; /* of the reserve, since data last fitted beside it */
+	_Atomic bool is_lent;             /* see space_is_lent */
 	_Atomic uint64_t keep_free;       /* see store_keep_rebuild_space */
 };
 
@@ -201,6 +202,7 @@ struct reclaimable space_reclaimable(struct store *s)
 	uint64_t epoch = checkpoint_time_ns(s) + pins_releases(s), now = store_mono_ns(s);
 	struct log_segment *segs;
 	struct reclaimable r = {.cleanable_bytes = 0};
+	uint64_t cheap_bytes = 0;
 	struct segment_scan last;
 	struct store_pins pins;
 	uint32_t n;
@@ -215,15 +217,22 @@ struct reclaimable space_reclaimable(struct store *s)
 	for (uint32_t i = 0; i < n; i++) {
 		if (segs[i].state == LOG_SEG_ACTIVE)
 			continue;
-		if (store_pins_hold(&pins, &segs[i]))
+		if (store_pins_hold(&pins, &segs[i])) {
 			r.pinned_bytes += segs[i].used_bytes - segs[i].live_bytes;
-		else if (space_worth_cleaning(&segs[i], true))
+			r.awaits_pin |= space_worth_cleaning(&segs[i], true);
+			continue;
+		}
+		r.is_scrapable |= space_worth_scraping(s, &segs[i]);
+		if (space_worth_cleaning(&segs[i], false))
+			cheap_bytes += segs[i].used_bytes - needed(&segs[i]);
+		if (space_worth_cleaning(&segs[i], true))
 			r.cleanable_bytes += segs[i].used_bytes - needed(&segs[i]);
 		else
 			r.tail_bytes += s->segment_bytes - segs[i].used_bytes;
 	}
 	free(segs);
 	r.cleanable_bytes -= r.cleanable_bytes % s->segment_bytes;
+	r.costly_bytes = minus(r.cleanable_bytes, cheap_bytes);
 	if (n >= REUSE_SEGMENTS) {
 		rwlock_wrlock(&s->lock);
 		s->space->scan =
@@ -248,7 +257,7 @@ void store_keep_rebuild_space(struct store *s, bool keep)
 /* A truncation may carry the file's last block. */
 static bool overdraws(const struct txn *t)
 {
-	return t->use_reserve && t->data.len > CHECKSUM_BLOCK;
+	return t->use_reserve && !t->moves_data && t->data.len > CHECKSUM_BLOCK;
 }
 
 static uint32_t overdraft_bytes(const struct store *s)
@@ -283,10 +292,17 @@ void space_overdraft_renew(struct store *s)
 	s->space->overdrawn_bytes = 0;
 }
 
+bool space_is_lent(struct store *s)
+{
+	return s->space->is_lent;
+}
+
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err)
 {
 	uint64_t bytes = s->space->overdrawn_bytes;
 
+	if (!err && t->data.len && (t->use_reserve ? t->moves_data : space_is_lent(s)))
+		s->space->is_lent = t->use_reserve;
 	if (bytes && !err && !t->use_reserve && t->data.len)
 		s->space->overdrawn_bytes = 0;
 	else if (overdraws(t) && (err == VS_ERR_NOSPC || err == VS_ERR_COND))
@@ -338,18 +354,40 @@ static enum vs_err VS_MUST_USE read_disk_and_log(struct store *s, struct env_spa
 	return err;
 }
 
+/* Because of the record headers, a segment holds one chunk less than its size suggests. */
+uint64_t store_data_capacity(const struct store *s, uint64_t log_bytes)
+{
+	return log_bytes - log_bytes / (s->segment_bytes / s->chunk_bytes);
+}
+
+/* free_bytes are outside the segments in use. */
+static uint64_t room_before_reserve(struct store *s, uint64_t free_bytes)
+{
+	const uint64_t segments = free_bytes / s->segment_bytes;
+	struct log_position end;
+
+	log_position_now(s->log, &end);
+	if (segments < RESERVE_SEGMENTS)
+		return 0;
+	return minus((segments - RESERVE_SEGMENTS + 1) * s->segment_bytes,
+		     end.off + CHECKSUM_BLOCK);
+}
+
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
-	/* What deletes, checkpoints and cleaning need is never offered. */
-	const uint64_t reserve = 4ull * s->segment_bytes + space_margin_bytes(s) +
+	/* A member's margin is the room for compaction too (space_is_lent). */
+	const uint32_t margin = s->replog ? s->segment_bytes : space_margin_bytes(s);
+	/* What deletes, checkpoints and cleaning need is never offered, nor a segment to begin. */
+	const uint64_t reserve = (RESERVE_SEGMENTS + UINT64_C(1)) * s->segment_bytes + margin +
 				 TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
 	/* One more segment in all is hidden, so that a disk without a free byte shows as full. */
-	const uint64_t hidden = s->segment_bytes - space_margin_bytes(s);
+	const uint64_t hidden = s->segment_bytes - margin;
 	struct reclaimable reclaim;
 	struct tree_stats tree;
 	struct log_stats log;
 	struct env_space disk;
-	uint64_t ready, surplus, kept;
+	uint64_t ready, surplus, kept, pinned_dead_bytes;
+	bool is_advancing;
 	enum vs_err err = read_disk_and_log(s, &disk, &log);
 
 	if (err)
@@ -364,9 +402,13 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	rwlock_rdlock(&s->lock);
 	out->live_bytes = store_local_bytes(s);
 	tree_stats(s->tree, &tree);
+	is_advancing = pins_advance(s);
+	pinned_dead_bytes = pins_dead_bytes(s);
 	rwlock_unlock(&s->lock);
 	tree = settled(tree);
 	reclaim = space_reclaimable(s);
+	out->is_withheld =
+		is_advancing && (reclaim.awaits_pin || pinned_dead_bytes >= s->chunk_bytes);
 	out->file_bytes = segment_files(&log) * s->segment_bytes + tree.file_pages * TREE_PAGE;
 	out->garbage_bytes = space_garbage(s, &log, out->live_bytes);
 	out->used_bytes = out->live_bytes + tree.used_pages * TREE_PAGE + reclaim.pinned_bytes;
@@ -377,6 +419,8 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	out->lacking_bytes = minus(reserve + minus(kept, out->disk_free_bytes),
 				   ready + surplus + out->garbage_bytes);
 	if (!space_tree_at_limit(s, tree.used_pages) && !env_shortage(s->env)) {
+		out->costly_bytes = reclaim.costly_bytes;
+		out->room_bytes = room_before_reserve(s, ready);
 		out->ready_bytes = minus(ready, reserve);
 		out->sure_bytes = minus(ready + surplus + reclaim.cleanable_bytes, reserve);
 		out->avail_bytes =
@@ -387,8 +431,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 				      least(tree.free_pages, TREE_SLACK_PAGES) * TREE_PAGE,
 			      reserve + hidden);
 	}
-	/* Because of the record headers, a segment holds one chunk less than its size suggests. */
-	out->avail_bytes -= out->avail_bytes / (s->segment_bytes / s->chunk_bytes);
+	out->avail_bytes = store_data_capacity(s, out->avail_bytes);
 	out->total_bytes = out->used_bytes + out->avail_bytes;
 	return VS_OK;
 }

@@ -9,6 +9,8 @@
 
 #include "engine/store/store_int.h"
 
+#define RESERVE_SEGMENTS 3u /* the log alternates between two, and the cleaner borrows one */
+
 struct space *space_new(void);
 
 /* --- the tree file --- */
@@ -36,8 +38,11 @@ enum vs_err VS_MUST_USE space_admit_delete(struct store *s, const struct txn *t)
 
 struct reclaimable {
 	uint64_t cleanable_bytes; /* whole segments that cleaning can free */
+	uint64_t costly_bytes;    /* of those, from segments that are more than half live */
 	uint64_t tail_bytes;      /* ends of full segments, which the next record did not fit */
 	uint64_t pinned_bytes;    /* garbage in segments that a pin holds */
+	bool is_scrapable;        /* see space_worth_scraping */
+	bool awaits_pin;          /* a segment that a pin holds is worth cleaning */
 };
 
 /* Whether cleaning g frees half of it, or an eighth with force. */
@@ -60,6 +65,15 @@ bool space_overdraft_begin(struct store *s, const struct txn *t);
 void space_overdraft_end(struct store *s, const struct txn *t, enum vs_err err);
 /* Cleaning has freed a segment, which pays back the overdraft. */
 void space_overdraft_renew(struct store *s);
+/*
+ * Cleaning gives space back in whole segments, so compaction may have to fill one before it gains.
+ * That room is not for writers.  A member keeps it beside its reserve.  A store of its own lends a
+ * segment of the reserve, because its cleaner can do without (mover_borrow).
+ *
+ * Whether compaction has gone into that segment since other data last fitted.  The overdraft is
+ * then there too.
+ */
+bool space_is_lent(struct store *s);
 
 /* Whether the file system below has space for a change inside the store's files (env_retry.h). */
 bool space_allows_overwrite(struct store *s, bool use_reserve);

@@ -1,13 +1,17 @@
 #include "engine/store/state/pin.h"
 
 #include "engine/store/snapshot_catalog.h"
+#include "engine/store/state/state.h"
 
 #include <stdlib.h>
+
+#define STALLED_NS UINT64_C(10000000000)
 
 struct pins {
 	struct checkpoint_state last;
 	struct store_pins held;
-	_Atomic uint64_t releases;
+	uint64_t dead_counter; /* when the first of those began */
+	_Atomic uint64_t releases, progress_ns;
 };
 
 struct pins *pins_new(void)
@@ -30,6 +34,8 @@ enum vs_err pins_add(struct store *s, bool data, struct store_pin **out)
 		return VS_ERR_NOMEM;
 	rwlock_wrlock(&s->lock);
 	err = tree_pin(s->tree, &p->pin);
+	if (!held->count)
+		s->pins->dead_counter = state_dead_counter(s);
 	if (!err && data)
 		held->gen[held->count++] = tree_pin_gen(p->pin);
 	p->data = data;
@@ -101,6 +107,23 @@ bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g)
 		if (g->live_from <= pins->gen[i] && pins->gen[i] <= g->live_until)
 			return true;
 	return g->holds > 0;
+}
+
+void pins_note_progress(struct store *s)
+{
+	atomic_store(&s->pins->progress_ns, store_mono_ns(s));
+}
+
+bool pins_advance(struct store *s)
+{
+	const uint64_t progress_ns = atomic_load(&s->pins->progress_ns);
+
+	return s->pins->held.count && progress_ns && store_mono_ns(s) < progress_ns + STALLED_NS;
+}
+
+uint64_t pins_dead_bytes(struct store *s)
+{
+	return s->pins->held.count ? state_dead_counter(s) - s->pins->dead_counter : 0;
 }
 
 void pins_count_release(struct store *s)

@@ -40,6 +40,12 @@ struct store_pins pins_held(struct store *s) REQUIRES_RD(s->lock);
 /* The same without the lock held. */
 struct store_pins store_pins_now(struct store *s);
 bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g);
+/* The holder of a data pin has read on.  It takes no lock. */
+void pins_note_progress(struct store *s);
+/* Whether data is pinned, and some holder has read on within the last seconds. */
+bool pins_advance(struct store *s) REQUIRES_RD(s->lock);
+/* At least the bytes that have become dead (store_churn) since data was last not pinned. */
+uint64_t pins_dead_bytes(struct store *s) REQUIRES_RD(s->lock);
 
 /*
  * A count of the events, other than deletes, after which a checkpoint may free space: the end of a

@@ -84,10 +84,12 @@ void commit_fini(struct commit *c)
 }
 
 /* E8: no checkpoint would free a reserved segment that holds data. */
-static enum log_claim claim_of(const struct txn *t)
+static enum log_claim claim_of(struct store *s, const struct txn *t)
 {
 	if (!t->use_reserve)
 		return LOG_MAY_USE_FREE;
+	if (t->moves_data || (t->data.len && !s->replog && space_is_lent(s)))
+		return LOG_MAY_BORROW;
 	return t->data.len ? LOG_MAY_USE_MARGIN : LOG_MAY_USE_RESERVE;
 }
 
@@ -119,7 +121,7 @@ static enum vs_err try_commit(struct store *s, const struct commit *c, struct tx
 	if (!c->has_space)
 		return VS_ERR_FBIG;
 	*in_log = true;
-	err = log_room(s->log, meta.len, t->data.len, claim_of(t));
+	err = log_room(s->log, meta.len, t->data.len, claim_of(s, t));
 	if (!err)
 		err = log_order(s->log, &a, &index, &rec.data);
 	if (err)
@@ -223,7 +225,7 @@ enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out
 	if (!s->replog)
 		return commit_locally(s, c, out);
 	vs_assert(group->order);
-	if (claim_of(c->txn) == LOG_MAY_USE_MARGIN) {
+	if (claim_of(s, c->txn) == LOG_MAY_USE_MARGIN) {
 		const enum vs_err err = reclaim_log_space(s, c->txn->len + c->txn->data.len);
 
 		if (err)

@@ -60,8 +60,8 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_resul
 {
 	enum vs_err err = commit_within_overdraft(s, t, out);
 
-	if (err != VS_ERR_NOSPC || !t->use_reserve || !t->data.len || s->replog ||
-	    env_shortage(s->env))
+	if (err != VS_ERR_NOSPC || s->replog || env_shortage(s->env) ||
+	    !(t->use_reserve ? t->data.len != 0 : space_is_lent(s) && !t->moves_data))
 		return err;
 	/* Compaction spreads its gain over many segments, so it may not have made one cleanable. */
 	err = store_stop_if_fatal(s, cleaner_scrape(s));
