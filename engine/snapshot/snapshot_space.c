@@ -229,18 +229,18 @@ static void charge_holders(struct measure *m, const struct tally_item *holder, s
 			   uint64_t bytes, bool is_live)
 {
 	struct snapshot_readers of_store = {NO_READER, 0};
-	const struct row *last = NULL;
-	size_t own = 0;
+	size_t own = 0, last = SIZE_MAX;
 
 	for (size_t i = 0; i < count; i++)
 		own += (holder_of(&holder[i]) - FIRST_HOLDER) % 2;
 	for (const struct tally_item *h = holder; h < holder + count; h++) {
-		struct row *volume = &m->space->volumes.row[(holder_of(h) - FIRST_HOLDER) / 2];
+		const size_t at = (holder_of(h) - FIRST_HOLDER) / 2;
+		struct row *volume = &m->space->volumes.row[at];
 		/* All later snapshots read the live extents, which keep the whole chunk. */
 		const struct snapshot_readers r = {h->low, is_live ? SNAPSHOTS_MAX : h->high};
 
-		volume->usage.held_bytes += volume != last ? bytes : 0;
-		last = volume;
+		volume->usage.held_bytes += at != last ? bytes : 0;
+		last = at;
 		if ((holder_of(h) - FIRST_HOLDER) % 2) {
 			charge(m->space, volume->id, r, bytes, count > 1);
 			continue;

@@ -3,6 +3,7 @@
  * at random I/Os.  After each crash, fsck compares the usage with a recount, and every snapshot
  * must still show what it showed when it was taken (E60, E61, E63).
  */
+#include "engine/object/object_names.h"
 #include "engine/repair/object_check.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/snapshot/staging.h"
@@ -420,11 +421,44 @@ static void a_snapshot_costs_other_volumes_nothing(void **unused)
 	world_free(&w);
 }
 
+static void append_path(void *paths, const char *path)
+{
+	snprintf((char *)paths + strlen(paths), 128, "%s ", path);
+}
+
+static void damage_is_named_in_the_snapshot_that_has_it(void **unused)
+{
+	static uint8_t data[CHUNK];
+	struct object_chunk chunk;
+	struct object_extent e;
+	struct vfs_handle *h;
+	struct key_pair pair;
+	char paths[1024] = "";
+	struct key k;
+
+	(void)unused;
+	begin(1);
+	h = create(&w, owner_at(1), "f");
+	OK(vfs_write(w.fs, &w.c, h, 0, data, sizeof data, false));
+	close_handle(&w, h);
+	key_kind(&k, KEY_EXTENT);
+	OK(store_first(w.store, NULL, &k, &k, &pair));
+	OK(object_extent_decode(key_bytes(&pair.key), pair_value(&pair), &e));
+	for (uint32_t slot = 0; slot < 2; slot++)
+		OK(snapshot_create(w.store, owner_at(slot), nm("s"), SNAPSHOT_MANUAL, true,
+				   &(struct snapshot_record){0}));
+	chunk = (struct object_chunk){e.index, e.data_off};
+	OK(object_names(w.store, NULL, &chunk, 1, append_path, paths));
+	assert_string_equal(paths, "second/f second/.snapshots/s/f ");
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(usage_and_snapshots_are_exact_after_crashes),
 		cmocka_unit_test(a_snapshot_costs_other_volumes_nothing),
+		cmocka_unit_test(damage_is_named_in_the_snapshot_that_has_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -63,11 +63,16 @@ static enum vs_err attend_volume(void *arg, struct bytes key, struct bytes value
 	if (t->is_unfinished)
 		return VS_ERR_END;
 	if (!volume_decode(key_id(key), value, &v) && v.state == VOLUME_READY)
-		err = attend(t, v.id, VS_OK, &duties);
+		err = attend(t, v.id,
+			     s->volume_err == VS_ERR_NOSPC || v.id == s->failed_volume
+				     ? s->volume_err
+				     : VS_OK,
+			     &duties);
 	t->idle += err || !t->acts || (!duties.is_missing && !duties.has_expired);
 	if (!err || err == VS_ERR_STALE || s->round_err)
 		return VS_OK;
 	s->round_err = err;
+	s->failed_volume = v.id;
 	if (err != s->volume_err)
 		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot of volume %s: %s", v.name,
 			reason(t, err));
