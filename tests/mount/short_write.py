@@ -62,6 +62,8 @@ for sync, length in (0, 3_000_001), (os.O_DSYNC, 700_001):
         fd = os.open(path, os.O_WRONLY | flags | sync)
         content = bytearray()
         write_when_possible(fd, content, length)
+        if flags & os.O_TRUNC:
+            os.fsync(fd)  # a replacement that is not committed ends at its first failed write
         fill_disk()
         while write_more(fd, content, length):
             pass

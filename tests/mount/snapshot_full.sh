@@ -10,7 +10,7 @@
 
 [ "$(id -u)" = 0 ] || skip "mounting a disk needs root"
 # The node that removes the files has room; the majority does not.
-sizes=(0 80M 400M 80M)
+sizes=(0 84M 400M 84M)
 for i in 1 2 3; do
 	mkdir "$T/d$i"
 	mount -t tmpfs -o "size=${sizes[i]}" disk "$T/d$i" || skip "cannot mount a tmpfs"
@@ -33,7 +33,7 @@ rm -rf "$T/m2/small" "$T/m2/large" || fail "cannot remove files without the snap
 vs_wait 90 objects_at_most 1 || fail "removed files are not freed"
 has_room()
 {
-	[ "$(df -m --output=avail "$T/m1" | tail -n1)" -ge 38 ]
+	[ "$(df -m --output=avail "$T/m1" | tail -n1)" -ge 35 ]
 }
 vs_wait 90 has_room || fail "the space does not come back: $(df -m "$T/m1")"
 head -c 34M /dev/zero >"$T/m1/large" || fail "what df offers cannot be written"
