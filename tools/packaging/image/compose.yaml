@@ -24,7 +24,6 @@ services:
   # Only this container sees the CA's key.  Each run renews the certificates.
   certificates:
     <<: *image
-    network_mode: none
     working_dir: /ca
     command:
       - sh
