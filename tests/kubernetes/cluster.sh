@@ -139,7 +139,7 @@ start_node()
 		[ ! -e "$hierarchy/cgroup.procs" ] || mkdir -p "$hierarchy/$group"
 	done
 	for file in /sys/fs/cgroup/cpuset/cpuset.{cpus,mems}; do
-		[ ! -e $file ] || cat $file >"/sys/fs/cgroup/cpuset/$group/${file##*/}"
+		[ ! -e "$file" ] || cat "$file" >"/sys/fs/cgroup/cpuset/$group/${file##*/}"
 	done
 	cat >kubelet.json <<-END
 		{"kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1",

@@ -4,7 +4,6 @@
 # With this namespace, the members' addresses have more than 63 bytes.
 NS=storage-system-with-a-long-name
 WAIT_S=${WAIT_S:-240}
-MEMBERS=(veristore-0 veristore-1 veristore-2)
 
 fail()
 {
@@ -22,6 +21,13 @@ prints() # TEXT COMMAND...
 	local output
 	output=$("${@:2}" 2>&1) || true
 	grep -E -- "$1" <<<"$output" || { echo "$output" && return 1; }
+}
+
+omits() # TEXT COMMAND...
+{
+	local output
+	output=$("${@:2}")
+	! grep -E -- "$1" <<<"$output" || fail "${*:2} printed '$1'"
 }
 
 refuses() # TEXT COMMAND...
@@ -186,7 +192,7 @@ elsewhere() # VOLUME COMMAND...
 	local mount status=0
 	mount=$(mktemp -d -p "$T")
 	(umask 077 && secret veristore-client identity >"$T/client.identity")
-	veristore "veristore:///$1" "$mount" -o "identity=$T/client.identity,log=$T/client.log"
+	veristore "veristore:///$1" "$mount" -o "identity=$T/client.identity,log=$T/client.log" || return
 	(cd "$mount" && "${@:2}") || status=$?
 	umount "$mount"
 	return $status

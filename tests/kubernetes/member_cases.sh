@@ -8,7 +8,7 @@ import_image() # NAME ROOT
 
 install_release() # HELM_ARGUMENT...
 {
-	helm install veristore "$CHART" -n $NS --create-namespace --timeout "${WAIT_S}s" \
+	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
 		--set sidecars.registry=localhost,members.minReadySeconds=1 "$@"
 	await_release
 }
@@ -40,7 +40,7 @@ member_ids()
 survives_killed_members()
 {
 	local member address
-	for member in "${MEMBERS[@]}"; do
+	for member in veristore-{0,1,2}; do
 		kill_container "$member"
 		writers_go_on
 		eventually admin "$member" health
@@ -63,7 +63,7 @@ survives_upgrade()
 	local mounter image watcher
 	mounter=$(container_of "$(pod_of mounter)") image=$(images_of member)
 	ctr -n k8s.io images tag "$image" localhost/veristore:next
-	kubectl -n $NS get statefulset veristore --watch -o jsonpath='{.status.readyReplicas}{"\n"}' >"$T/ready" &
+	kubectl -n "$NS" get statefulset veristore --watch -o jsonpath='{.status.readyReplicas}{"\n"}' >"$T/ready" &
 	watcher=$!
 	eventually test -s "$T/ready"
 	upgrade --set image.tag=next
@@ -93,6 +93,7 @@ replaces_a_lost_volume()
 	eventually prints '^2$' k get statefulset veristore -o jsonpath='{.status.readyReplicas}'
 	refuses 'only 2 of 3 members are ready' upgrade --set 'members.options={cache=64M}'
 	refuses 'cannot move member' upgrade --set 'members.ids={1,3,4}'
+	refuses 'must keep a majority' upgrade --set 'members.ids={1,4,5}'
 
 	upgrade --set 'members.ids={1,4,3}'
 	k delete pod veristore-1 --timeout "${WAIT_S}s"
@@ -111,10 +112,10 @@ has_no_pods()
 
 reinstalls()
 {
-	helm uninstall veristore -n $NS
+	helm uninstall veristore -n "$NS"
 	eventually has_no_pods
-	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n $NS --set sidecars.registry=localhost
-	helm uninstall veristore -n $NS
+	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n "$NS" --set sidecars.registry=localhost
+	helm uninstall veristore -n "$NS"
 	install_release --set 'members.ids={1,4,3}'
 	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
 	start_pod again shared
@@ -131,7 +132,7 @@ health_code() # POD
 never_founds_twice()
 {
 	local NS=second member survivor
-	helm install veristore "$CHART" -n $NS --create-namespace --timeout "${WAIT_S}s" \
+	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
 		--set sidecars.registry=localhost,driverName=second.veristore,storageClass.create=false,node.nodeSelector.absent=label
 	await_rollout statefulset/veristore
 	admin veristore-0 volume create precious --size 1G
@@ -144,7 +145,7 @@ never_founds_twice()
 	sleep 10 # many election timeouts
 	for member in veristore-0 veristore-1; do
 		same "$(health_code $member)" 503
-		refuses '' prints 'leads in term' k logs $member
+		omits 'leads in term' k logs $member
 	done
 	ctr -n k8s.io tasks kill --signal CONT "$survivor"
 	for member in veristore-0 veristore-1; do

@@ -57,7 +57,7 @@ adapts_to_the_cluster()
 	same "$(rendered "$snapshots" --api-versions snapshot.storage.k8s.io/v1 --set snapshots=false)" 0
 	same "$(rendered "$snapshots" --set snapshots=true)" 2
 	same "$(rendered '[.[].kind] | unique | join(" ")' --set external.clientSecret=a,external.provisionerSecret=b)" \
-		'CSIDriver ClusterRole ClusterRoleBinding DaemonSet Deployment ServiceAccount StorageClass'
+		'CSIDriver ClusterRole ClusterRoleBinding DaemonSet Deployment ResourceQuota ServiceAccount StorageClass'
 	same "$(rendered '[.. | .image? | values | split("/")[0]] | unique' --set image.registry=one:5000,sidecars.registry=two)" '["one:5000","two"]'
 	same "$(rendered '.[].parameters | values' --set-json 'storageClass.parameters={"maxFiles": 2000000}')" '{"maxFiles":"2000000"}'
 }

@@ -164,7 +164,7 @@ fences_a_lost_lock()
 	END
 	start_pod holder locked '.containers[0].command = ["sh", "/outside/holder.sh"]'
 	eventually test -e "$T/outside/locked"
-	refuses '' elsewhere locked flock -n lock true
+	same "$(elsewhere locked sh -c 'flock -n -E 75 lock true; echo $?')" 75
 	pids=("$(client_field locked supervisor_pid)" "$(client_field locked pid)")
 	k exec "$(pod_of mounter)" -- kill -STOP "${pids[@]}"
 	elsewhere locked timeout "$WAIT_S" flock lock sh -c 'echo new >owner'
@@ -225,17 +225,16 @@ recovers_from_killed_mounter()
 # The members of the first release stand for a cluster that runs elsewhere.
 serves_an_external_cluster()
 {
-	local RELEASE=driver
-	helm install driver "$CHART" -n $NS --set sidecars.registry=localhost,driverName=external.veristore,storageClass.name=external \
+	helm install driver "$CHART" -n "$NS" --set sidecars.registry=localhost,driverName=external.veristore,storageClass.name=external \
 		--set external.provisionerSecret=veristore-provisioner,external.clientSecret=veristore-client
 	await_rollout deployment/driver-veristore-controller daemonset/driver-veristore-node
-	eventually create_volume copy $((1 << 30)) '"volume_content_source": {"volume": {"id": "restored"}}'
+	RELEASE=driver eventually create_volume copy $((1 << 30)) '"volume_content_source": {"volume": {"id": "restored"}}'
 	claim copy copy external.veristore
 	start_pod copy copy
 	same "$(in_pod copy 'cat /data/greeting')" hello
 	delete_pods copy
 	eventually nothing_is_mounted
-	helm uninstall driver -n $NS
+	helm uninstall driver -n "$NS"
 }
 
 nothing_is_mounted()
@@ -248,5 +247,5 @@ deletes_a_volume()
 	eventually nothing_is_mounted
 	prints small admin veristore-0 volume list
 	controller DeleteVolume '{"id": "small"}'
-	refuses '' prints small admin veristore-0 volume list
+	omits small admin veristore-0 volume list
 }

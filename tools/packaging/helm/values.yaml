@@ -58,7 +58,10 @@ controller:
   resources:
     requests: {cpu: 10m, memory: 16Mi}
   nodeSelector: {}
-  tolerations: []
+  # Leave a dead node after 30 seconds instead of five minutes.
+  tolerations:
+    - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+    - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
 
 # The node plugin and the mounter, on each node that may run pods with volumes.
 node:

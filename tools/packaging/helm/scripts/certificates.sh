@@ -21,11 +21,12 @@ restore() # SOURCE DESTINATION
 # A member keeps its address, and an id is never used again.
 check_member() # ID@HOST:PORT
 {
-	before=$(head -n 1 cluster.members | tr + '\n')
 	same_id=$(echo "$before" | grep "^${1%@*}@" || true)
 	if [ -n "$same_id" ]; then
 		[ "$same_id" = "$1" ] ||
-			refuse "cannot move member $same_id to ${1#*@}: keep the order of members.ids, and clusterDomain"
+			refuse "cannot move member $same_id to ${1#*@}: keep clusterDomain and the order of members.ids;" \
+				"if the members have never found each other, uninstall and delete the Secret $name-members"
+		kept=$((kept + 1))
 	elif [ "${1%@*}" -le "$(echo "$before" | sort -n | sed -n '$s/@.*//p')" ]; then
 		refuse "members.ids has the id ${1%@*}, but the members are $(echo "$before" | cut -d@ -f1 | xargs):" \
 			"list these, and give a new member a higher id"
@@ -73,9 +74,17 @@ restore /secrets/client/identity client-kubernetes.identity
 [ -e ca.key ] || [ ! -e cluster.members ] ||
 	refuse "the Secret $name-ca is missing, and the members would not trust a new CA: restore it"
 
+if [ -e cluster.members ]; then
+	before=$(head -n 1 cluster.members | tr + '\n') kept=0
+	for member; do
+		check_member "$member"
+	done
+	[ $((2 * kept)) -gt "$(echo "$before" | wc -l)" ] ||
+		refuse "members.ids must keep a majority of the members, because new ones get their data from those"
+fi
+
 cluster='' identities=''
 for member; do
-	[ ! -e cluster.members ] || check_member "$member"
 	file=node-${member%@*}.identity old=/secrets/members/$(pod_of "$member")
 	! grep -qsx "node=${member%@*}" "$old" || cp "$old" "$file"
 	cluster=$cluster${cluster:++}$member
