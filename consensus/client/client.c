@@ -414,6 +414,7 @@ static void deallocate(struct client *c)
 {
 	link_stop(c);
 	key_cache_free(c->cache);
+	recent_data_free(&c->recent);
 	cond_fini(&c->changed);
 	cond_fini(&c->wake);
 	for (uint32_t n = 0; n < WIRE_TOKENS; n++)

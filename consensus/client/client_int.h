@@ -19,6 +19,7 @@
 #include "consensus/client/attachment.h"
 #include "consensus/client/client.h"
 #include "consensus/client/key_cache.h"
+#include "consensus/client/recent_data.h"
 #include "consensus/lease/change.h"
 #include "consensus/replica/replica_ops.h"
 #include "consensus/wire/wire.h"
@@ -123,6 +124,7 @@ struct client {
 
 	/* The state. */
 	struct key_cache *cache;
+	struct recent_data recent;
 	uint64_t last_index;
 	_Atomic uint64_t date_offset_ns; /* the member's date less the monotonic time; or 0 */
 	uint64_t pulse_offset_ns;        /* the same by the last pulse alone; of the receiver */

@@ -277,7 +277,16 @@ static enum vs_err scan(void *self, const struct key *prefix, const struct key *
 static enum vs_err chunk_read(void *self, uint64_t index, uint32_t data_off, uint32_t off,
 			      void *buf, uint32_t len)
 {
-	return view_chunk_read(&(struct view){.client = self}, index, data_off, off, buf, len);
+	struct client *c = self;
+	bool is_recent;
+
+	mutex_lock(&c->mutex);
+	is_recent = recent_data_read(&c->recent, client_now_ms(c), index, (uint64_t)data_off + off,
+				     buf, len);
+	mutex_unlock(&c->mutex);
+	return is_recent ? VS_OK
+			 : view_chunk_read(&(struct view){.client = c}, index, data_off, off, buf,
+					   len);
 }
 
 static enum vs_err chunk_len(void *self, uint64_t index, uint32_t data_off, uint32_t *len)
@@ -318,6 +327,11 @@ static enum vs_err VS_MUST_USE send_txn(struct client *c, const struct txn *t, c
 
 		out->index = reader_le64(&r);
 		out->failed_item = reader_le32(&r);
+	}
+	if (!err && t->data.len) {
+		mutex_lock(&c->mutex);
+		recent_data_add(&c->recent, client_now_ms(c), out->index, t->data);
+		mutex_unlock(&c->mutex);
 	}
 	free(call.reply);
 	return err;
