@@ -175,7 +175,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 	(void)timed_out;
 	fs->table.background[THREAD_SWEEPER] = pthread_self();
 	orphan_hold_found(fs);
-	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
+	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_IDLE_MS / 4 : SWEEP_MS;
 	if (fs_now_ms(fs) - fs->background->swept_ms >= SWEEP_MS &&
 	    replica_has_leader(fs->replica)) {
 		(void)!lock_reclaim(fs);

@@ -109,6 +109,13 @@ enum vs_err lock_cache_end(struct fs *fs, struct inode *i)
 	return err;
 }
 
+enum vs_err lock_cache_give_way(struct fs *fs, struct inode *i)
+{
+	if (i->lock_cache)
+		i->lock_cache->shared_ms = fs_now_ms(fs) + SHARED_MS;
+	return lock_cache_end(fs, i);
+}
+
 void lock_cache_free(struct fs *fs, struct inode *i)
 {
 	(void)lock_cache_end(fs, i);
@@ -133,7 +140,7 @@ static enum vs_err VS_MUST_USE try_to_begin(struct fs *fs, struct inode *i,
 					    &none, i->id))
 		return VS_OK;
 	cache->pid = want->pid;
-	cache->until_ms = fs_now_ms(fs) + LOCK_CACHE_MS;
+	cache->until_ms = fs_now_ms(fs) + LOCK_CACHE_IDLE_MS;
 	err = note(cache, &all, LOCK_FREE);
 	if (!err)
 		err = lock_store(fs, i, &all, false);
@@ -173,6 +180,8 @@ enum vs_err lock_cache_change(struct fs *fs, struct inode *i, struct object_lock
 		err = cache_fresh_open_files(fs);
 	if (err || !cache->until_ms)
 		return err ? err : lock_store(fs, i, want, unlock);
+	if (cover.object)
+		cache->until_ms = now + LOCK_CACHE_IDLE_MS;
 	err = note(cache, want, unlock ? LOCK_FREE : want->write ? LOCK_WRITE : LOCK_READ);
 	if (err)
 		forget(fs, i);
@@ -207,7 +216,7 @@ enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock
 			    struct object_lock *there)
 {
 	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
-	uint64_t epoch;
+	uint8_t is_queued = false;
 	enum vs_err err;
 
 	while ((err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
@@ -216,11 +225,13 @@ enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock
 			there->pid = 0;
 			break;
 		}
-		/* The announcement tells the other node that the file is shared. */
 		if (there->session == fs->session)
 			end_after(fs, id, UINT64_MAX);
-		else if (replica_clustered(fs->replica) &&
-			 (err = replica_lease_announce(fs->replica, id, &epoch)))
+		else if (!is_queued)
+			(void)question_ask(fs, there->session,
+					   &(struct question){.kind = QUESTION_UNCACHE, .id = id},
+					   &is_queued);
+		else if ((err = replica_barrier(fs->replica)))
 			break;
 		fs_sleep(1);
 	}
