@@ -65,7 +65,7 @@ enum vs_err object_txn_move_extents(struct keyspace *ks, struct txn *t, uint64_t
 		if (n && (len + bytes > cap ||
 			  t->changes + EXTENT_CHANGES + OTHER_CHANGES > changes_max))
 			break;
-		/* A chunk has the checksums of the data's blocks, so only the last may end in one. */
+		/* Checksums cover the data's blocks, so only the last chunk may end in one. */
 		if (!continues && len % CHECKSUM_BLOCK)
 			break;
 		err = object_read_extent(ks, &e[n], e[n].start, buf + len, bytes);
