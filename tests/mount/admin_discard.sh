@@ -1,5 +1,5 @@
 #!/bin/bash
-# "What discards data" in tools/README.md: each step runs while the only copy of a file is at
+# "What discards data" in docs/runbook.md: each step runs while the only copy of a file is at
 # stake, and the file must survive.  Steps that need a cluster or a bucket name their own test.
 # shellcheck disable=SC2317 # the steps are called from the table
 # shellcheck source=tests/mount/lib.sh
@@ -121,8 +121,8 @@ Expiry of metadata backups|unit/test_tier_backup.c|only_the_owner_writes_and_del
 `confirm-move`|mount/cluster_restore.sh|confirm-move
 `force-new-cluster`|s3/cluster.sh|force-new-cluster
 END
-sed -n '/^| Step | Safeguard/,/^$/s/^| \([^|]*\) | .*/\1/p' "$SRC/tools/README.md" | tail -n +2 |
-	diff - <(cut -d'|' -f1 "$T/steps") || fail "tools/README.md lists other steps"
+sed -n '/^| Step | Safeguard/,/^$/s/^| \([^|]*\) | .*/\1/p' "$SRC/docs/runbook.md" | tail -n +2 |
+	diff - <(cut -d'|' -f1 "$T/steps") || fail "docs/runbook.md lists other steps"
 
 OPTIONS=segment=4M
 { echo precious && head -c 100K /dev/urandom; } >"$T/file"
