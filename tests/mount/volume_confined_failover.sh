@@ -16,7 +16,7 @@ for id in 1 2 3; do
 	CL_NO_MOUNT=1 cl_start $id identity=node-$id.identity
 done
 cl_voters 1 3
-vs_expect 0 '' veristore-admin --identity provisioner-ci.identity volume create a --size 64M
+vs_expect 0 '' veristore-admin --identity provisioner-ci.identity volume create a --size 1G
 vs_expect 0 '' veristore-admin --identity provisioner-ci.identity cert --client one --client two --volume a
 client_start one 1 identity=client-one.identity,timeout=120
 client_start two 2 identity=client-two.identity,timeout=120

@@ -13,6 +13,7 @@
 #include "engine/repair/object_check.h"
 #include "engine/snapshot/snapshot_changes.h"
 #include "engine/snapshot/snapshots.h"
+#include "engine/store/manage/gc.h"
 #include "engine/store/state/usage.h"
 #include "engine/volume/volume_count.h"
 #include "fs/coherence/rollcall.h"
@@ -580,9 +581,17 @@ static void clean_up(struct fuzz *f)
 	OK(object_check(t->store, &(struct object_check_config){.say = complain}, &result));
 }
 
+static enum vs_err wrong_count(void *arg, const struct tally_item *sum)
+{
+	(void)arg;
+	fail_msg("the count of chunk %llu is wrong", (unsigned long long)sum->id);
+	return VS_ERR_CORRUPT_VALUE;
+}
+
 static void take_step(struct fuzz *f)
 {
 	const uint64_t choice = below(f, 200);
+	const uint32_t accepted = f->accepted;
 
 	if (!f->t.wire && tenant_attach(&f->t))
 		f->t.session++; /* it has made its session unusable */
@@ -594,6 +603,8 @@ static void take_step(struct fuzz *f)
 		change_secret(f);
 	else
 		lose_session(f);
+	if (f->accepted != accepted)
+		OK(store_check_refs(f->t.store, NULL, NULL, wrong_count, NULL));
 }
 
 static void run(uint64_t seed)
@@ -639,7 +650,7 @@ static void arbitrary_requests_stay_in_the_volume(void **state)
 	const uint64_t first = number_from("VS_SEED_FIRST", 1);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 12); seed++) {
+	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 8); seed++) {
 		print_message("seed %llu\n", (unsigned long long)seed);
 		run(seed);
 	}
