@@ -9,9 +9,10 @@
 
 #define ID_KEY_LEN 9u
 #define ID_END (UINT64_C(1) << SNAPSHOT_OBJECT_BITS)
-#define RESERVED_MAX (UINT64_C(1) << 48) /* by one file; a volume is charged for so much in full \
-					  */
-#define PENDING_NAME_OFF 16u             /* in a 'P' value, after the directory and the cookie */
+#define RESERVED_MAX                                                                 \
+	(UINT64_C(1) << 48)  /* by one file; a volume is charged for so much in full \
+			      */
+#define PENDING_NAME_OFF 16u /* in a 'P' value, after the directory and the cookie */
 #define EXTENT_INDEX_OFF 8u
 #define XATTR_INDEX_OFF 1u
 #define XATTR_LEN_OFF 13u

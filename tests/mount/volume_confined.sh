@@ -39,8 +39,8 @@ vs_expect 0 'created client-web.crt' cert --client web --client web2 --volume a
 vs_expect 0 'kept client-web.crt' cert --client web --volume a
 vs_expect 0 '' cert --client kiosk --volume a --read-only
 vs_expect 3 'add --volume to renew it' cert --client web
-vs_expect 3 'for another volume' cert --client web --volume b
-vs_expect 3 'allows all volumes' cert --client all --volume a
+vs_expect 3 'opens other files' cert --client web --volume b
+vs_expect 3 'opens other files' cert --client all --volume a
 mount_fails "$(cl_addr 1)/b" web 'does not exist'
 
 # --- ordinary work

@@ -3,8 +3,8 @@
 
 #include "consensus/net/tls_credentials.h"
 #include "engine/base/assert.h"
-#include "engine/volume/volume_view.h"
 #include "tools/admin/admin_options.h"
+#include "tools/admin/admin_volume.h"
 #include "tools/admin/cert_files.h"
 #include "tools/admin/certificate.h"
 #include "tools/common/words.h"
@@ -383,15 +383,10 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 					 "it is damaged; add --read-only, or delete it "
 					 "to allow writing");
 	}
+	if (old.volume && !is->volume)
+		return cert_fail(&is->dir, name, "it is confined; add --volume to renew it");
 	if (old.volume != is->volume)
-		return cert_fail(
-			&is->dir, name,
-			!old.volume ? "it allows all volumes; to change that, revoke it and delete "
-				      "its files"
-			: is->volume
-				? "it is for another volume; revoke it and delete its files"
-				: "it is confined to a volume; add --volume to renew it, or delete "
-				  "its files");
+		return cert_fail(&is->dir, name, "it opens other files; revoke and delete it");
 	if ((old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
 		return true;
 	return cert_fail(
@@ -846,28 +841,6 @@ static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
 	return true;
 }
 
-static enum admin_exit find_volume(struct admin_client *c, const char *name, uint64_t *tag)
-{
-	static struct admin_request request;
-	static struct admin_frame row;
-	struct admin_field field;
-	bool is_last = false;
-	enum admin_exit rc;
-
-	admin_request_init(&request, "volume_list", true);
-	request.reads = true;
-	rc = admin_begin(c, &request, &(uint64_t){0});
-	while (!rc && !(rc = admin_take(c, &request, &row, &is_last)) && !is_last)
-		if (!strcmp(admin_text(&row, "name", &field), name) &&
-		    !strcmp(admin_text(&row, "state", &field), "ready"))
-			*tag = volume_tag(admin_number(&row, "id"),
-					  admin_number(&row, "created_ns"));
-	if (rc || volume_tag_id(*tag))
-		return rc;
-	admin_say("no volume has the name %.300s; see veristore-admin volume list", name);
-	return ADMIN_NOT_FOUND;
-}
-
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = {".", -1}, .days = NODE_DAYS};
@@ -910,7 +883,7 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 	if ((cluster && !parse_cluster(&is, cluster, !argc)) ||
 	    !parse_holders(&is, argc, argv, names))
 		return ADMIN_USAGE;
-	if (volume && (rc = find_volume(c, volume, &is.volume)))
+	if (volume && (rc = admin_volume_tag(c, volume, &is.volume)))
 		return rc;
 	is.json = c->json ? json_object() : NULL;
 	rc = (*hosts ? run_for_endpoint(&is, hosts) : run(&is)) ? ADMIN_OK : ADMIN_FAILED;

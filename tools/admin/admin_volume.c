@@ -1,5 +1,8 @@
 /* veristore-admin volume: directories of the root that have limits of their own. */
+#include "tools/admin/admin_volume.h"
+
 #include "engine/volume/volume.h"
+#include "engine/volume/volume_view.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/units.h"
@@ -43,6 +46,28 @@ static void print_row(const struct admin_frame *f)
 		   human_bytes(used, used_text), percent, files, max_files,
 		   human_bytes(admin_number(f, "snapshot_bytes"), held),
 		   admin_text(f, "state", &state));
+}
+
+enum admin_exit admin_volume_tag(struct admin_client *c, const char *name, uint64_t *tag)
+{
+	static struct admin_request request;
+	static struct admin_frame row;
+	struct admin_field field;
+	bool is_last = false;
+	enum admin_exit rc;
+
+	admin_request_init(&request, "volume_list", true);
+	request.reads = true;
+	rc = admin_begin(c, &request, &(uint64_t){0});
+	while (!rc && !(rc = admin_take(c, &request, &row, &is_last)) && !is_last)
+		if (!strcmp(admin_text(&row, "name", &field), name) &&
+		    !strcmp(admin_text(&row, "state", &field), "ready"))
+			*tag = volume_tag(admin_number(&row, "id"),
+					  admin_number(&row, "created_ns"));
+	if (rc || volume_tag_id(*tag))
+		return rc;
+	admin_say("no volume has the name %.300s; see veristore-admin volume list", name);
+	return ADMIN_NOT_FOUND;
 }
 
 static enum admin_exit list(struct admin_client *c)
