@@ -11,7 +11,7 @@
 static enum vs_err raise_to_newest(struct keyspace *ks, const struct snapshot_record *head,
 				   uint64_t content, uint64_t *index)
 {
-	struct snapshot_record newest;
+	struct snapshot_record newest = {.id = 0};
 	struct key_pair record;
 	struct key k;
 	enum vs_err err;

@@ -189,7 +189,7 @@ static enum vs_err copy_snapshot(uint64_t id, uint64_t to)
 			    .snapshot = id,
 			    .session = replica_session(w.replica),
 			    .volume = to};
-	struct snapshot_file top;
+	struct snapshot_file top = {.id = 0};
 	enum vs_err err = snapshot_keyspace_open(w.store, id, &g.view);
 
 	if (err)
