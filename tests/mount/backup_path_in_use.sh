@@ -36,7 +36,7 @@ echo before >&6
 inode=$(stat -c %i "$d/sub")
 vs_expect 0 'is in .recovered/' restore app --force full
 for fd in 5 6 7; do
-	! echo after 2>/dev/null >&$fd || fail "a write to the replaced file $fd has succeeded"
+	! { echo after >&"$fd"; } 2>/dev/null || fail "a write to the replaced file $fd has succeeded"
 done
 exec 5>&- 6>&- 7>&-
 [ "$(cat "$d/sub/log" "$MNT"/.recovered/*/app/sub/log)" = $'old\nold\nbefore' ] || fail "$(grep -r . "$MNT/.recovered")"

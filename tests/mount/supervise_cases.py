@@ -123,7 +123,8 @@ def saved_state_stays():
     pages = mmap.mmap(mapped, len(BIG))
     assert os.read(reader, 10) == BIG[:10]
     if OTHER != MOUNT:
-        put(other("read"), b"another version")
+        put(other("next"), b"another version")
+        os.rename(other("next"), other("read"))
     for n, event in enumerate((crash, restart, crash)):
         os.write(synced, b"s")
         os.fsync(synced)
@@ -199,12 +200,20 @@ def open_unsaved():
     return fds
 
 
+def open_appended(name):
+    """It holds b"old".  A cluster stores a descriptor's first append at once, so that one is behind it."""
+    put(name, b"ol")
+    fd = os.open(name, os.O_RDWR | os.O_APPEND)
+    os.write(fd, b"d")
+    os.fsync(fd)
+    return fd
+
+
 def crash_fails_unsaved():
     flags = {"replaced": os.O_RDWR | os.O_TRUNC, "appended": os.O_RDWR | os.O_APPEND,
              "created": os.O_WRONLY | os.O_CREAT, "exclusive": os.O_WRONLY | os.O_CREAT | os.O_EXCL}
-    for name in "replaced", "appended":
-        put(name, b"old")
-    fds = {name: os.open(name, how) for name, how in flags.items()}
+    put("replaced", b"old")
+    fds = {name: open_appended(name) if how & os.O_APPEND else os.open(name, how) for name, how in flags.items()}
     for fd in fds.values():
         os.write(fd, b"unsaved")
     os.write(fds["replaced"], BIG)
@@ -748,8 +757,8 @@ def written_back_stores_stay():
 
 
 def a_loss_admits_no_newcomer():
-    put("file", b"old")
-    fds = os.open("file", os.O_RDWR), os.open("file", os.O_RDWR | os.O_APPEND)
+    appender = open_appended("file")
+    fds = os.open("file", os.O_RDWR), appender
     os.write(fds[1], b"lost")
     crash()
     fails(get, "file")
