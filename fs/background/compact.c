@@ -220,7 +220,7 @@ static bool is_worth_rewriting(struct fs *fs, struct compactor *c, struct pressu
 		share >= p.threshold || share >= limit || (is_plentiful && is_in_pieces(w));
 	/* Another mount's writer would lose its caches, or a race, with each rewrite. */
 	const bool is_for_writer =
-		!p.is_urgent && c->is_changing && fs->grace_ms && !c->is_written_here;
+		!p.is_urgent && c->is_changing && fs->is_shared && !c->is_written_here;
 
 	c->now.has_pinned |= w->has_pinned;
 	c->now.is_unfinished |= w->has_pinned || w->joint_bytes;

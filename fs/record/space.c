@@ -140,7 +140,7 @@ static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct re
 /* The space that cleaning can really give.  A cluster's likely space has no other. */
 static int64_t usable(const struct fs *fs, const struct left *left)
 {
-	return fs->grace_ms ? left->likely : left->certain;
+	return fs->is_shared ? left->likely : left->certain;
 }
 
 /*
@@ -316,7 +316,7 @@ bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint
 
 	if (err == VS_ERR_DQUOT)
 		return ++*attempts <= RETRIES && quota_reclaim(fs, id, len);
-	if (err != VS_ERR_NOSPC || !fs->grace_ms || ++*attempts > RETRIES ||
+	if (err != VS_ERR_NOSPC || !fs->is_shared || ++*attempts > RETRIES ||
 	    replica_has_tier(fs->replica) || measure(fs, &space, &left))
 		return false;
 	need.refused_likely = left.likely > 0 ? left.likely : 0;
