@@ -111,6 +111,7 @@ Recovery of unfinished files|crash/test_mount_recovered.c|unfinished_files
 Creating a store|create_over_store
 `repair`|repair_into_itself
 `restore`|restore_over_store
+`restore --path --force`|mount/backup_path_in_use.sh|is in .recovered/
 `fsck --repair`|fsck_repair
 `backup`|backup_of_damage
 Eviction|unit/test_tier_owner.c|nothing_is_evicted_while_the_bucket_lacks_packs
