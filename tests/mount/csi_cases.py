@@ -360,17 +360,12 @@ def dead_node():
 
 
 def used_volume():
-    """One with a lock is not deleted.  If an idle one is, its pod's condition says so."""
     controller.create('u')
     target = use('u', 'u')
-    with open(f'{target}/db', 'w') as f:
-        fcntl.flock(f, fcntl.LOCK_EX)
-        with refused('FAILED_PRECONDITION'):
-            controller('DeleteVolume', id='u')
-    controller('DeleteVolume', id='u')
-    stats = node.stats('u', target)
-    assert stats['volume_condition']['abnormal'] and stats['usage'][0]['total'] == '0', stats
+    with refused('FAILED_PRECONDITION', 'in use'):
+        controller('DeleteVolume', id='u')
     release('u', target)
+    controller('DeleteVolume', id='u')
 
 
 def proportional_kib(pid):

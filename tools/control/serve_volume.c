@@ -343,7 +343,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 	} else {
 		return err;
 	}
-	return refuse(m, VS_ERR_BUSY, reason);
+	return refuse(m, err == VS_ERR_BUSY ? err : VS_ERR_TXTBSY, reason);
 }
 
 enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs_progress *progress,
