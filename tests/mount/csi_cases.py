@@ -333,6 +333,17 @@ def hung_container():
     release('h', target)
 
 
+def two_drivers():
+    """Neither takes the other's target for its own, although the volumes have one name."""
+    controller.create('t')
+    other = Node('other')
+    theirs = use('t', 't', other)
+    ours = use('t', 't', mode='SINGLE_NODE_SINGLE_WRITER')
+    assert os.stat(ours).st_dev != os.stat(theirs).st_dev
+    release('t', ours)
+    assert os.stat(theirs).st_dev == os.stat(other.staging('t')).st_dev
+
+
 def dead_node():
     """Its pod starts elsewhere and gets the lock.  The node then returns."""
     controller.create('d')

@@ -7,6 +7,7 @@
 #include "tools/csi/controller.h"
 #include "tools/csi/identity.h"
 #include "tools/csi/mounter.h"
+#include "tools/csi/mounts.h"
 #include "tools/csi/node.h"
 #include "tools/csi/repair.h"
 
@@ -113,6 +114,8 @@ static enum grpc_code run_node(char *why)
 	enum grpc_code code = state_open(setting[STATE], &node.state, why);
 
 	node.id = setting[NODE_ID];
+	if (!code)
+		code = mounts_init(setting[STATE], why);
 	if (!code)
 		code = repair_start(&node.state, why);
 	return code ? code : serve(setting[SOCKET], node_plugin_methods, &node, why);

@@ -1,9 +1,12 @@
 #include "tools/csi/mounts.h"
 
+#include "engine/base/checksum.h"
 #include "fs/fuse/watchdog.h"
 #include "tools/common/mountinfo.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,9 +14,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The sources of guards.  Their successors must recognize them, so these never change. */
-#define GUARD_WRITABLE "veristore-csi:rw:"
-#define GUARD_READ_ONLY "veristore-csi:ro:"
+#define PREFIX_MAX 48u
+
+/* How the sources of guards begin.  Later plugins must recognize them, so the form never changes.
+ */
+static char writable_prefix[PREFIX_MAX], read_only_prefix[PREFIX_MAX];
+
+enum grpc_code mounts_init(const char *state_directory, char *why)
+{
+	char real[PATH_MAX];
+	uint64_t owner;
+
+	if (!realpath(state_directory, real))
+		return grpc_fail(why, GRPC_INTERNAL, "state directory %s: %m", state_directory);
+	owner = checksum_xxh3(real, strlen(real));
+	snprintf(writable_prefix, PREFIX_MAX, "veristore-csi:%016" PRIx64 ":rw:", owner);
+	snprintf(read_only_prefix, PREFIX_MAX, "veristore-csi:%016" PRIx64 ":ro:", owner);
+	return GRPC_OK;
+}
 
 static const char *behind(const char *text, const char *prefix)
 {
@@ -24,10 +42,10 @@ static const char *behind(const char *text, const char *prefix)
 static bool add_entry(struct mount_entry **table, const struct mountinfo *m)
 {
 	const bool is_client = !strcmp(m->type, "fuse.veristore");
-	const char *read_only = behind(m->source, GUARD_READ_ONLY);
+	const char *read_only = behind(m->source, read_only_prefix);
 	const char *volume = is_client   ? behind(mountinfo_client_directory(m), "/")
 			     : read_only ? read_only
-					 : behind(m->source, GUARD_WRITABLE);
+					 : behind(m->source, writable_prefix);
 	struct mount_entry *e;
 
 	if (!volume || strlen(volume) >= NAMES_MAX)
@@ -101,9 +119,9 @@ const struct mount_entry *mounts_top(const struct mount_entry *table, const char
 
 enum grpc_code mounts_add_guard(const char *volume, const char *point, bool is_read_only, char *why)
 {
-	char source[sizeof GUARD_WRITABLE + NAMES_MAX];
+	char source[PREFIX_MAX + NAMES_MAX];
 
-	snprintf(source, sizeof source, "%s%s", is_read_only ? GUARD_READ_ONLY : GUARD_WRITABLE,
+	snprintf(source, sizeof source, "%s%s", is_read_only ? read_only_prefix : writable_prefix,
 		 volume);
 	if (mount(source, point, "tmpfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC,
 		  "size=4k,mode=0"))

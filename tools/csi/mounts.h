@@ -26,6 +26,12 @@ struct mount_entry {
 	char point[];
 };
 
+/*
+ * Call this first.  Guards belong to a state directory, because a driver for another cluster may
+ * have a volume of the same name on this node.
+ */
+enum grpc_code mounts_init(const char *state_directory, char *why);
+
 /* Replace *table, which may be NULL, by the present one. */
 enum grpc_code mounts_load(struct mount_entry **table, char *why);
 void mounts_free(struct mount_entry *table);
