@@ -63,6 +63,8 @@ def check_overwrites(filled, flags, before, after):
     print("overwrites", filled, oct(flags), before, after, flush=True)
     path = f"{mount}/file"
     content = bytearray(rng.randbytes(SIZE))
+    if flags and os.path.exists(path):  # a refused write would end a replacement, and keep the old content
+        os.unlink(path)
     fd = os.open(path, os.O_RDWR | os.O_CREAT | flags)
     assert os.write(fd, content) == SIZE
     if not flags:
