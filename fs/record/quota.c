@@ -12,7 +12,6 @@
 #define AMPLE_BYTES (32u << 20)   /* more than all mounts defer in BUDGET_MS */
 #define AMPLE_FILES 8192u
 #define POLL_MS 50u
-#define RETURN_MS 5000u /* after the grace period, to sweep and collect */
 
 static uint64_t less(uint64_t a, uint64_t b)
 {
@@ -121,14 +120,14 @@ static enum vs_err VS_MUST_USE await_removed(struct fs *fs, struct quota *q, uin
 {
 	struct removed_files r = {fs, q->volume, less(wanted, room_of(fs, q))};
 	_Atomic uint64_t *stuck = &slot_of(fs, q->volume)->stuck_bytes;
-	const uint32_t wait_ms = fs->is_shared ? fs->grace_ms + RETURN_MS : 4 * POLL_MS;
+	const int64_t began_ns = replica_grace_ns(fs->replica);
 	enum vs_err err;
 
 	if (!r.missing_bytes || fs->config.stepped || *stuck == q->used.bytes)
 		return VS_OK;
 	err = keyspace_walk_kind(fs->keys, KEY_UNLINKED, count_removed, &r);
 	for (uint32_t ms = 0; !err && room_of(fs, q) < wanted; ms += POLL_MS) {
-		if (ms >= wait_ms) {
+		if (fs->is_shared ? !space_may_return(fs, began_ns, ms) : ms >= 4 * POLL_MS) {
 			*stuck = q->used.bytes;
 			break;
 		}

@@ -1,5 +1,6 @@
 #include "fs/record/space.h"
 
+#include "engine/base/timeouts.h"
 #include "engine/object/object_reserve.h"
 #include "fs/record/aside.h"
 #include "fs/record/quota.h"
@@ -251,13 +252,22 @@ static bool await_release(struct fs *fs, struct need *n)
 	return true;
 }
 
+bool space_may_return(struct fs *fs, int64_t began_ns, uint32_t waited_ms)
+{
+	const int64_t limit_ms = fs->grace_ms + RETURN_MS;
+
+	return waited_ms < limit_ms * TIMEOUT_GRACE_SLOWDOWN &&
+	       (replica_grace_ns(fs->replica) - began_ns) / 1000000 < limit_ms;
+}
+
 /* Wait while the need is not met, and what is about to come back would change that. */
 static enum vs_err VS_MUST_USE await_return(struct fs *fs, struct need *n)
 {
 	_Atomic uint64_t *stuck = &fs->records->stuck_bytes;
+	const int64_t began_ns = replica_grace_ns(fs->replica);
 	uint64_t least = UINT64_MAX;
 
-	for (uint32_t ms = 0; ms < fs->grace_ms + RETURN_MS; ms += POLL_MS) {
+	for (uint32_t ms = 0; space_may_return(fs, began_ns, ms); ms += POLL_MS) {
 		const uint64_t bytes = returning_bytes(fs);
 		/* After the estimate, so that what returns between the two is not missed. */
 		enum vs_err err = measure(fs, n->space, n->left);

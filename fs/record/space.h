@@ -59,6 +59,11 @@ enum vs_err VS_MUST_USE space_for_compaction(struct fs *fs, uint64_t *free_bytes
 bool space_evicts(struct fs *fs, uint64_t len);
 /* Free the data of deleted files now, instead of in the background. */
 void space_collect(struct fs *fs);
+/*
+ * Whether a file that was removed before began_ns, on the clock of replica_grace_ns, may still be
+ * about to be freed after a wait of waited_ms.
+ */
+bool space_may_return(struct fs *fs, int64_t began_ns, uint32_t waited_ms);
 
 /* A content of this many bytes was dropped: have it collected soon, so that df is right. */
 static inline void space_freed(struct fs *fs, uint64_t bytes)

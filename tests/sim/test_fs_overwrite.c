@@ -369,6 +369,25 @@ static void P7_a_writer_waits_for_the_space_of_a_removed_file(void **state)
 	}
 }
 
+/* The grace period then lasts longer. */
+static void P7_a_writer_waits_for_a_removed_file_while_a_mount_is_away(void **state)
+{
+	struct run r = {.place = MEMBER};
+	struct vfs_handle *h;
+	uint64_t size;
+
+	(void)state;
+	start(&r);
+	h = create(&r, "monday");
+	size = write_up_to(&r, h, DISK_BYTES) / 4 * 3 / CHUNK * CHUNK;
+	close_file(&r, h);
+	mesh_cut(r.group.m, A, true);
+	OK(vfs_unlink(r.fs, &r.group.c, OBJECT_ROOT, bytes_text("monday")));
+	assert_int_equal(write_up_to(&r, create(&r, "tuesday"), size), size);
+	mesh_cut(r.group.m, A, false);
+	mesh_free(r.group.m);
+}
+
 /* As `job >dump` does: the shell closes a duplicate of the descriptor before the job writes. */
 static void P7_the_version_before_a_committed_truncation_gives_way(void **state)
 {
@@ -400,6 +419,7 @@ int main(void)
 		cmocka_unit_test(P7_writes_go_on_after_a_snapshot_has_filled_the_disk),
 		cmocka_unit_test(P7_a_writer_waits_for_a_snapshot_transfer),
 		cmocka_unit_test(P7_a_writer_waits_for_the_space_of_a_removed_file),
+		cmocka_unit_test(P7_a_writer_waits_for_a_removed_file_while_a_mount_is_away),
 		cmocka_unit_test(P7_the_version_before_a_committed_truncation_gives_way),
 	};
 
