@@ -1,8 +1,8 @@
 /*
  * confine: which transactions a client may propose whose certificate confines it to one volume.
  *
- * Such a client is not trusted.  It reads through a volume_view, and everything that a member sends
- * it passes that view.  Its transactions obey permit.h, and these rules too:
+ * Such a client is not trusted (C23).  It reads through a volume_view, and everything that a member
+ * sends it passes that view.  Its transactions obey permit.h, and these rules too:
  *
  *   1. The view shows each key, and each chunk that gains a reference.
  *   2. Each id in a value belongs to the volume.  So whoever follows one, such as a member that

@@ -157,7 +157,8 @@ static void a_run_that_ends_inside_a_block_stays_readable(void **state)
 	struct txn t;
 
 	(void)state;
-	OK(vfs_fallocate(w.fs, &w.c, h, VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_KEEP_SIZE, BLOCK, BLOCK));
+	OK(vfs_fallocate(w.fs, &w.c, h, VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_KEEP_SIZE, BLOCK,
+			 BLOCK));
 	close_handle(&w, h);
 	OK(object_get(keys, id, &raw, &o));
 	OK(object_extents(keys, o.content, 0, BLOCK, &first, 1, &(uint32_t){0}, &(bool){false}));
