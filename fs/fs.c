@@ -15,6 +15,7 @@
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
 #include "fs/record/deferred.h"
+#include "fs/record/delegation.h"
 #include "fs/record/space.h"
 #include "fs/resume/resume.h"
 
@@ -155,8 +156,10 @@ static uint32_t handover_step(void *arg, bool timed_out)
 	(void)timed_out;
 	fs->table.background[THREAD_HANDOVER] = pthread_self();
 	if (fs_enter(fs)) {
+		const uint32_t due_ms = delegation_end_due(fs);
+
 		if (!committer_hand_over(fs))
-			wait_ms = WORKER_IDLE;
+			wait_ms = due_ms;
 		else if (replica_has_leader(fs->replica))
 			wait_ms = CLAIMED_MS;
 		fs_leave(fs);

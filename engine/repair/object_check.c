@@ -219,7 +219,9 @@ static void check_acls(struct check *c, uint64_t id, const struct object *o)
 	if ((o->flags & OBJECT_HAS_ACL) && !exists(c, object_find_xattr(c->s, id, ACL_ACCESS)))
 		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_ACL},
 		      "object %llu has lost its ACL; only its owner is to have access", (ull)id);
-	if ((o->flags & OBJECT_HAS_DEFACL) && !exists(c, object_find_xattr(c->s, id, ACL_DEFAULT)))
+	/* On a regular file, the flag is OBJECT_DELEGATED. */
+	if (!S_ISREG(o->mode) && (o->flags & OBJECT_HAS_DEFACL) &&
+	    !exists(c, object_find_xattr(c->s, id, ACL_DEFAULT)))
 		found(c, &(struct flaw){.mend = MEND_ACL, .a = id, .b = OBJECT_HAS_DEFACL},
 		      "directory %llu has lost its default ACL", (ull)id);
 }

@@ -11,6 +11,7 @@
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
 #include "fs/record/deferred.h"
+#include "fs/record/delegation.h"
 #include "fs/state/acl.h"
 
 #include <stdlib.h>
@@ -501,6 +502,9 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			u.txn.use_reserve = !value.p;
 			err = change_build(fs, c, i, name, value, flags, &u.txn);
 			err = dir_txn_require_path(fs, &u.txn, path, id, err);
+			/* cp -a sets the mode by an ACL that says no more. */
+			if (!err && is(name, ACL_ACCESS) && delegation_queue(fs, c, i, &u.txn))
+				txn_reset(&u.txn);
 		} while (update_again(&u, &err));
 	}
 	if (!err && is(name, XATTR_CAPS))

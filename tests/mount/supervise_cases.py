@@ -721,6 +721,23 @@ def a_fresh_lock_file_stays():
         os.close(fd)
 
 
+def attributes_of_new_files_stay():
+    """In a cluster, those of each second file are queued (V37)."""
+    for n, event in enumerate((crash, crash, lambda pid: restart())):
+        pid, fds = status()["pid"], {}
+        for name in f"first{n}", f"second{n}":
+            fds[name] = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+            os.utime(fds[name], (5, 6))
+            os.fchmod(fds[name], 0o604)
+        event(pid)
+        for name, fd in fds.items():
+            for seen in os.stat(other(name)), os.fstat(fd):
+                assert (seen.st_mode, seen.st_mtime) == (0o100604, 6), (name, seen)
+            os.write(fd, b"data")
+            os.close(fd)
+            assert get(other(name)) == b"data" and os.stat(other(name)).st_mode == 0o100604
+
+
 def idle_database_stays():
     db = sqlite3.connect("db", isolation_level=None)
     db.executescript("pragma journal_mode=wal; pragma synchronous=full; create table t(k)")
@@ -1472,7 +1489,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_lock_still_moves_its_reader,
 
          a_mapping_that_has_given_way_still_reads, a_chmod_before_a_crash_spares_unnoticed_stores,
-         a_lost_file_goes_after_a_failed_truncation)
+         a_lost_file_goes_after_a_failed_truncation, attributes_of_new_files_stay)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:

@@ -24,3 +24,4 @@ torture 17988902051095 400 pagecache,supervise create,replace,append,resize,lock
 torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resize,lock,map,advise
 torture 17988916252039 522 pagecache,pidns,noptrace,signals replace,map,advise,name
 torture 17991393860 208 pidns,signals,kill resize,lock,map,name,opath,cwd,deadlock
+torture 95 250 supervise extract

@@ -57,7 +57,7 @@ struct group_sim_options {
 /* How often a run met what it is meant to test. */
 struct group_sim_counts {
 	struct km_stats kernel;
-	uint64_t deferred_creates, cached_locks, revocations;
+	uint64_t deferred_creates, queued_changes, cached_locks, revocations;
 	uint64_t excused; /* answers left unchecked because the schedule broke P4's assumption */
 	uint64_t unfinished_reads, recovered_files;
 	/* The rest needs enum group_activity. */

@@ -187,12 +187,14 @@ static void op_create(struct call *u)
 	const bool exclusive = u->number % 2;
 	const uint64_t crashes = u->s->weather.crashes, began_ns = coop_now_ns();
 	const uint64_t evictions = u->s->weather.evictions;
-	bool known, deferred, lasts;
+	uint64_t expiries;
+	bool known, deferred, lasts, is_queued = false;
 
 	op.dir = group_pick_dir(u);
 	op.name = group_pick_name(u);
 	if (!group_prepare(u, &op) || !take_room(u->s))
 		return;
+	expiries = replica_expiries(u->fs->replica);
 	at = created = group_begin(u, &op);
 	begin_version(u, &op);
 	u->s->object[op.tag].deferred = u->s->object[op.tag].is_written = true;
@@ -209,10 +211,16 @@ static void op_create(struct call *u)
 	if (!err) {
 		group_learn(u->s, &a);
 		u->begin = ++u->s->moment;
-		if (u->number % 3 == 0) {
+		if (u->number % 3 != 1) {
+			const uint64_t index = u->c.index;
+
 			changed = change_mode(u, &(struct gm_op){.kind = GM_CHMOD,
 								 .tag = op.tag,
 								 .mode = 0640});
+			is_queued = !deferred && u->c.index == index &&
+				    u->s->history[changed].op.known &&
+				    !u->s->history[changed].op.err;
+			u->s->counts.queued_changes += is_queued;
 			km_changed(u->kc.k, a.id);
 			u->begin = ++u->s->moment;
 		}
@@ -239,6 +247,9 @@ static void op_create(struct call *u)
 		if (changed && u->s->history[changed].op.known)
 			postpone_create(u, changed, known);
 	}
+	/* Others see the file without its queue only while it is abandoned (V37). */
+	if (is_queued && (!known || expiries != replica_expiries(u->fs->replica)))
+		postpone_create(u, changed, known);
 	if (!known)
 		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }

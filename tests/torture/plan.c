@@ -11,9 +11,10 @@ const char *const plan_setting_names[] = {"pidns",   "noptrace", "clocks",    "s
 					  "kill",    "restart",  "pause",     "partition", "outage",
 					  "evict",   "crash",    "supervise", "pagecache", "jitter",
 					  "absence", NULL};
-const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
-				       "map",    "advise",   "name",   "opath",    "cwd",
-				       "race",   "deadlock", "s3",     "snapshot", NULL};
+const char *const plan_kind_names[] = {"create", "replace",  "append",  "resize",
+				       "lock",   "map",      "advise",  "name",
+				       "opath",  "cwd",      "race",    "deadlock",
+				       "s3",     "snapshot", "extract", NULL};
 const char *const plan_file_names[FILE_NAMES] = {"/a", "/b", "/c", "/d/a", "/e/a"};
 
 struct draw {
@@ -250,9 +251,35 @@ static void draw_race(struct draw *d)
 	add(d, C_UNLINK, 0)->race = true;
 }
 
+/* New files with their modes, as tar makes them, while another process may interfere. */
+static void draw_extraction(struct draw *d)
+{
+	const int process = d->process;
+
+	for (int n = 1 + below(d, 3); n >= 0; n--) {
+		d->path = any_file(d);
+		add(d, C_UNLINK, 0);
+		add(d, C_OPEN, O_WRONLY | O_CREAT | O_EXCL);
+		add(d, C_WRITE, 0);
+		add(d, C_FCHMOD, 0);
+		d->process = below(d, PROCESSES);
+		if (one_in(d, 2))
+			add(d, PICK(d, C_CHMOD, C_STAT, C_UNLINK, A_READ_FILE), 0);
+		d->process = process;
+		if (one_in(d, 3))
+			add(d, C_FCHMOD, 0);
+		draw_close(d);
+		d->process = below(d, PROCESSES);
+		add(d, C_STAT, 0);
+		d->process = process;
+	}
+}
+
 static void draw_work(struct draw *d)
 {
-	if (sometimes(d, OPS_NAME, 8)) {
+	if (sometimes(d, OPS_EXTRACT, 6)) {
+		draw_extraction(d);
+	} else if (sometimes(d, OPS_NAME, 8)) {
 		draw_name(d);
 	} else if (sometimes(d, OPS_CWD, 8)) {
 		draw_directory(d);

@@ -59,6 +59,7 @@ enum kind {
 	OPS_DEADLOCK = 1 << 11,
 	OPS_S3 = 1 << 12,
 	OPS_SNAPSHOT = 1 << 13,
+	OPS_EXTRACT = 1 << 14,
 };
 
 /* Continues enum call. */

@@ -158,7 +158,7 @@ static void call_shared(const struct worker *w, const struct step *s)
 
 	snprintf(o.a, sizeof o.a, "%s", s->path ? s->path : "");
 	snprintf(o.b, sizeof o.b, "%s", s->target ? s->target : "");
-	if (o.call == C_CHMOD)
+	if (o.call == C_CHMOD || o.call == C_FCHMOD)
 		o.mode = 0600 | (s->random & 077);
 	if (o.call == C_OPEN && w->oracle) /* ext4 would demand aligned transfers */
 		o.flags &= ~O_DIRECT;
