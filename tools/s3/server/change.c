@@ -795,9 +795,13 @@ static void *clear_held(void *arg)
 {
 	struct holder_search *s = arg;
 
-	for (uint32_t n; (n = s->next++) < s->count;)
-		if (s->round[n]->is_dir && files_may_be_held(s->fs, s->round[n]->id))
+	for (uint32_t n; (n = s->next++) < s->count;) {
+		const struct vfs_removal *r = s->round[n];
+
+		vs_assert(r); /* no other thread has got n */
+		if (r->is_dir && files_may_be_held(s->fs, r->id))
 			s->round[n] = NULL;
+	}
 	return NULL;
 }
 
