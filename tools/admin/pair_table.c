@@ -224,6 +224,7 @@ static enum vs_err apply(struct pair_table *t, const struct txn_item *item)
 	key_set(&k, item->key);
 	switch (item->kind) {
 	case TXN_PUT:
+	case TXN_PUT_SELF: /* its index would only serve conditions, which all hold here */
 		return put(t, &k, item->value);
 	case TXN_DEL:
 		remove_key(t, &k);
