@@ -186,7 +186,8 @@ static bool keep_for_next_worker(struct delegation *d, const struct ledger_attri
 		d->entry->queue.current ^= 1;
 	} else {
 		d->entry = ledger_add(
-			&(struct ledger_entry){.kind = LEDGER_QUEUE, .queue = {d->id, {*queue}}});
+			&(struct ledger_entry){.kind = LEDGER_QUEUE,
+					       .queue = {.id = d->id, .copy = {*queue}}});
 	}
 	return d->entry;
 }
