@@ -481,8 +481,8 @@ static bool is_to_repeat(struct admin_client *c, const struct admin_frame *f)
 	return true;
 }
 
-enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r,
-			   struct admin_frame *out, bool *last)
+static enum admin_exit take_frame(struct admin_client *c, const struct admin_request *r,
+				  struct admin_frame *out, bool *last)
 {
 	enum admin_exit rc = ADMIN_OK;
 	enum vs_err err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
@@ -516,6 +516,17 @@ enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r
 	return rc;
 }
 
+enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r,
+			   struct admin_frame *out, bool *last)
+{
+	enum admin_exit rc;
+
+	do
+		rc = take_frame(c, r, out, last);
+	while (!rc && out->type == ADMIN_PROGRESS);
+	return rc;
+}
+
 enum admin_exit admin_end(struct admin_client *c, const struct admin_request *r,
 			  struct admin_frame *out)
 {
@@ -525,7 +536,7 @@ enum admin_exit admin_end(struct admin_client *c, const struct admin_request *r,
 
 	bar_init(&bar, r->command);
 	do {
-		rc = admin_take(c, r, out, &last);
+		rc = take_frame(c, r, out, &last);
 		if (!rc && out->type == ADMIN_PROGRESS)
 			bar_update(&bar, admin_number(out, "done"), admin_number(out, "total"));
 	} while (!rc && !last);
