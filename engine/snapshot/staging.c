@@ -3,6 +3,7 @@
 #include "engine/object/object_date.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_session.h"
+#include "engine/store/volume_record.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -29,6 +30,10 @@ static enum vs_err flush(struct staging *g)
 	put_record(g);
 	key_u64(&k, KEY_SNAPSHOT, g->snapshot);
 	if (g->snapshot)
+		txn_if_present(&g->txn, &k);
+	/* The ids of a deleted volume fall to volume 0.  Its deletion also removes the mark. */
+	volume_owner_key(&k, g->top);
+	if (g->volume && !get_le64(g->mark))
 		txn_if_present(&g->txn, &k);
 	key_u64(&k, KEY_STAGING, g->top);
 	if (get_le64(g->mark))

@@ -70,6 +70,8 @@ enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,
 
 /* Finish what interrupted restores left behind (restore_discard.c).  VS_ERR_INTR. */
 enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress);
+/* VS_ERR_BUSY: a restore or a clone, on any node, is still copying into that volume. */
+enum vs_err VS_MUST_USE vfs_restore_check_idle(struct fs *fs, uint64_t volume);
 /* Seal what one restore replaced and remove its staging directory, even if that is in use. */
 enum vs_err VS_MUST_USE vfs_restore_discard(struct fs *fs, uint64_t top,
 					    const struct vs_progress *progress);

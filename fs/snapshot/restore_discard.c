@@ -123,6 +123,32 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 	return err ? err : staging_remove(fs->keys, top);
 }
 
+static bool is_in_use(struct fs *fs, const struct staging_mark *mark)
+{
+	return mark->session && coherence_session_may_live(fs, mark->session) &&
+	       !keyspace_has_expired(fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns,
+				     ABANDONED_NS);
+}
+
+struct idle_check {
+	struct fs *fs;
+	uint64_t volume;
+};
+
+static enum vs_err check_mark(void *arg, const struct staging_mark *mark)
+{
+	const struct idle_check *c = arg;
+	uint64_t volume;
+	const enum vs_err err = volume_of(c->fs->keys, mark->top, &volume);
+
+	return !err && volume == c->volume && is_in_use(c->fs, mark) ? VS_ERR_BUSY : err;
+}
+
+enum vs_err vfs_restore_check_idle(struct fs *fs, uint64_t volume)
+{
+	return staging_list(fs->keys, check_mark, &(struct idle_check){fs, volume});
+}
+
 struct sweep {
 	struct fs *fs;
 	const struct vs_progress *progress;
@@ -133,9 +159,7 @@ static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 	const struct sweep *w = arg;
 	enum vs_err err;
 
-	if (mark->session && coherence_session_may_live(w->fs, mark->session) &&
-	    !keyspace_has_expired(w->fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns,
-				  ABANDONED_NS))
+	if (is_in_use(w->fs, mark))
 		return VS_OK;
 	err = vfs_restore_discard(w->fs, mark->top, w->progress);
 	/* One that is held up by a program must not hold up the others. */

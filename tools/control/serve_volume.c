@@ -6,6 +6,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/ops/vfs.h"
 #include "fs/ops/volume_use.h"
+#include "fs/snapshot/restore.h"
 #include "tools/common/human.h"
 #include "tools/control/serve_snapshot.h"
 #include "tools/control/volume_clone.h"
@@ -32,6 +33,11 @@ static enum vs_err refuse(const struct command *m, enum vs_err err, const char *
 {
 	snprintf(m->why, ADMIN_WHY_MAX, "volume '%s' %s", m->name, reason);
 	return err;
+}
+
+static enum vs_err refuse_as_busy(const struct command *m)
+{
+	return refuse(m, VS_ERR_BUSY, "is being changed by another command; try again");
 }
 
 static uint64_t number_or(struct bytes request, const char *name, uint64_t otherwise)
@@ -137,6 +143,8 @@ static enum vs_err destroy(const struct command *m, struct volume *v)
 			     volume_txn_retire(m->c->store, &t, v,
 					       (int64_t)keyspace_now_ns(m->keys)));
 	}
+	if (!err)
+		err = volume_clone_forget(m->c, m->name);
 	if (err)
 		return err;
 	v->state = VOLUME_DELETING;
@@ -191,22 +199,48 @@ static bool is_same(const struct volume *a, const struct volume *b)
 	       a->origin == b->origin;
 }
 
+static bool has_left_creation(const struct command *m, uint64_t id)
+{
+	struct volume now;
+	const enum vs_err err = volume_get(m->keys, id, &now);
+
+	return err ? err == VS_ERR_NOENT : now.state != VOLUME_CREATING;
+}
+
 /* Finish a volume in creation, or else remove it.  One that has changed is left as it is. */
 static enum vs_err complete(const struct command *m, struct volume *v, struct volume_clone *clone)
 {
-	enum vs_err err = v->origin ? volume_clone_copy(clone, v->id, m->progress) : VS_OK;
+	enum vs_err err = v->origin ? volume_clone_copy(clone, v->id, m->progress, m->why) : VS_OK;
 	struct command quiet = *m;
 
 	if (!err)
 		err = publish(m, v);
+	if (!err || err == VS_ERR_NO_QUORUM)
+		return err;
+	/* Then the error is only a consequence.  A clone gives way, so that one of them ends. */
+	if (has_left_creation(m, v->id))
+		return v->origin ? refuse_as_busy(m) : VS_ERR_COND;
 	quiet.progress = NULL;
-	if (err && err != VS_ERR_NO_QUORUM)
-		(void)!destroy(&quiet, v);
+	(void)!destroy(&quiet, v);
 	if (err == VS_ERR_DQUOT)
 		return refuse(m, err, "would be too small for the files of its source");
-	return err == VS_ERR_STALE
-		       ? refuse(m, err, "or the snapshot of its source was deleted meanwhile")
-		       : err;
+	return err == VS_ERR_STALE ? refuse(m, err,
+					    "was not created: the snapshot of its source was "
+					    "deleted, or the copy stalled")
+				   : err;
+}
+
+/* Remove what interrupted commands have left.  old may be NULL.  VS_ERR_COND: it has changed. */
+static enum vs_err clear_name(const struct command *m, struct volume *old)
+{
+	enum vs_err err;
+
+	if (!old)
+		return volume_clone_forget(m->c, m->name);
+	err = old->state == VOLUME_CREATING ? vfs_restore_check_idle(m->c->fs, old->id) : VS_OK;
+	if (err)
+		return err == VS_ERR_BUSY ? refuse_as_busy(m) : err;
+	return destroy(m, old);
 }
 
 /* *v is what is wanted, and becomes the volume.  VS_ERR_COND: try again. */
@@ -215,6 +249,7 @@ static enum vs_err try_create(const struct command *m, struct bytes from, struct
 {
 	struct volume_clone clone = {.c = m->c, .name = m->name};
 	struct volume old;
+	bool has_old;
 	enum vs_err err = volume_find(m->keys, m->name, &old);
 
 	*is_new = err || old.state != VOLUME_READY;
@@ -228,12 +263,17 @@ static enum vs_err try_create(const struct command *m, struct bytes from, struct
 		*v = old;
 		return *is_new ? complete(m, v, &clone) : VS_OK;
 	}
-	if (err != VS_ERR_NOENT && (err || (err = destroy(m, &old))))
+	if (err && err != VS_ERR_NOENT)
 		return err;
-	err = from.len ? volume_clone_open(&clone, from, m->why)
-		       : volume_clone_forget(m->c, m->name);
+	has_old = !err;
+	err = from.len ? volume_clone_open(&clone, from, m->why) : VS_OK;
+	if (!err)
+		err = clear_name(m, has_old ? &old : NULL);
 	if (!err)
 		err = volume_begin(m->c->store, v);
+	/* That clone has only just begun, so another attempt could take it for abandoned. */
+	if (err == VS_ERR_EXIST && v->origin && v->state == VOLUME_CREATING)
+		err = refuse_as_busy(m);
 	if (!err)
 		err = complete(m, v, &clone);
 	volume_clone_close(&clone);
@@ -281,7 +321,7 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 		err = try_create(&m, from.bytes, &v, &is_new);
 	} while (err == VS_ERR_COND && ++attempts < ATTEMPTS_MAX);
 	if (err == VS_ERR_COND)
-		return refuse(&m, VS_ERR_BUSY, "is being changed by another command; try again");
+		return refuse_as_busy(&m);
 	admin_put_number(w, "changed", is_new);
 	return err ? err : put_row(m.keys, &v, w);
 }
@@ -358,11 +398,9 @@ enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs
 	if (!err && v.state == VOLUME_READY)
 		err = require_unused(&m, v.id);
 	if (!err)
-		err = volume_clone_forget(m.c, m.name);
-	if (!err)
 		err = destroy(&m, &v);
 	if (err == VS_ERR_COND)
-		return refuse(&m, VS_ERR_BUSY, "is being changed by another command; try again");
+		return refuse_as_busy(&m);
 	if (err == VS_ERR_NOTEMPTY)
 		return refuse(&m, err,
 			      "has snapshots that were taken by hand; delete them first (see "

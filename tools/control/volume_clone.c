@@ -5,59 +5,69 @@
 #include "tools/control/serve_open_files.h"
 #include "tools/control/serve_snapshot.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #define SNAPSHOT_PREFIX ".clone-"
-#define SNAPSHOT_NAME_LEN (sizeof SNAPSHOT_PREFIX + VOLUME_NAME_MAX)
+#define SNAPSHOT_NAME_LEN (sizeof SNAPSHOT_PREFIX + VOLUME_NAME_MAX + sizeof ".18446744073709551615")
 #define QUOTED_MAX 260u /* bytes of the source in a message */
 
-static struct bytes snapshot_name(const char *volume, char name[SNAPSHOT_NAME_LEN])
+static struct bytes snapshot_name(const char *volume, uint64_t id, char name[SNAPSHOT_NAME_LEN])
 {
-	snprintf(name, SNAPSHOT_NAME_LEN, SNAPSHOT_PREFIX "%s", volume);
+	snprintf(name, SNAPSHOT_NAME_LEN, SNAPSHOT_PREFIX "%s.%" PRIu64, volume, id);
 	return bytes_text(name);
+}
+
+static enum vs_err delete_snapshot(const struct admin_commands *c, uint64_t volume,
+				   struct bytes name)
+{
+	const enum vs_err err = snapshot_delete(c->store, volume, name);
+
+	replica_kick(c->replica);
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 struct leftover {
 	const struct admin_commands *c;
-	struct bytes name;
+	const char *volume;
 };
 
 static enum vs_err delete_if_leftover(void *arg, const struct snapshot_record *snapshot)
 {
 	const struct leftover *l = arg;
+	const char *dot = strrchr(snapshot->name, '.');
+	const uint64_t id = dot ? strtoull(dot + 1, NULL, 10) : 0;
+	char text[SNAPSHOT_NAME_LEN];
+	const struct bytes name = snapshot_name(l->volume, id, text);
+	struct volume owner;
 	enum vs_err err;
 
-	if (bytes_cmp(l->name, bytes_text(snapshot->name)) != 0)
+	if (bytes_cmp(name, bytes_text(snapshot->name)) != 0)
 		return VS_OK;
-	err = snapshot_delete(l->c->store, snapshot_volume(snapshot->id), l->name);
-	replica_kick(l->c->replica);
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	err = volume_get(store_keyspace(l->c->store), id, &owner);
+	if (err ? err != VS_ERR_NOENT : owner.state == VOLUME_CREATING)
+		return err;
+	return delete_snapshot(l->c, snapshot_volume(snapshot->id), name);
 }
 
 enum vs_err volume_clone_forget(const struct admin_commands *c, const char *name)
 {
-	char text[SNAPSHOT_NAME_LEN];
-
 	return snapshot_each(store_keyspace(c->store), delete_if_leftover,
-			     &(struct leftover){c, snapshot_name(name, text)});
+			     &(struct leftover){c, name});
 }
 
 /* Of the volume that the source is in, so that it costs the others nothing. */
-static enum vs_err take_snapshot(struct volume_clone *k, struct snapshot_record *out, char *why)
+static enum vs_err take_snapshot(struct volume_clone *k, uint64_t volume,
+				 struct snapshot_record *out, char *why)
 {
 	char name[SNAPSHOT_NAME_LEN];
-	uint64_t volume = 0;
-	enum vs_err err = volume_clone_forget(k->c, k->name);
+	const enum vs_err err =
+		snapshot_create(k->c->store, k->source_volume, snapshot_name(k->name, volume, name),
+				SNAPSHOT_MANUAL, true, out);
 
-	if (!err)
-		err = volume_of(store_keyspace(k->c->store), k->directory.id, &volume);
-	if (!err)
-		err = serve_save_open_files(k->c->fs, volume, why);
-	if (!err)
-		err = snapshot_create(k->c->store, volume, snapshot_name(k->name, name),
-				      SNAPSHOT_MANUAL, true, out);
-	k->owns_snapshot = !err;
+	k->owner = err ? 0 : volume;
 	if (err == VS_ERR_MLINK)
 		snprintf(
 			why, ADMIN_WHY_MAX,
@@ -99,50 +109,76 @@ static enum vs_err find_directory(struct keyspace *keys, struct bytes path, bool
 	return !err && !S_ISDIR(out->o.mode) ? VS_ERR_NOTDIR : err;
 }
 
-enum vs_err volume_clone_open(struct volume_clone *k, struct bytes from, char *why)
+static bool names_volume(const struct volume_clone *k)
 {
-	const char *text = from.p, *at;
-	const bool is_volume = *text != '/';
-	struct bytes path = is_volume ? from : serve_below_root(k->c, from);
-	struct snapshot_record snapshot = {0};
-	enum vs_err err;
+	return !bytes_starts(k->from, bytes_text("/"));
+}
 
-	if (is_volume && (at = memchr(text, '@', from.len))) {
-		path.len = (size_t)(at - text);
-		err = find_snapshot(k->c, path, bytes_of(at + 1, from.len - path.len - 1),
-				    &snapshot, why);
-	} else {
-		err = find_directory(replica_keyspace(k->c->replica), path, is_volume,
-				     &k->directory);
-		if (!err)
-			err = take_snapshot(k, &snapshot, why);
-	}
-	if (!err) {
-		k->snapshot = snapshot.id;
-		err = replica_snapshot_open(k->c->replica, snapshot.id, &k->view);
-	}
-	if (!err)
-		err = find_directory(k->view, path, is_volume, &k->directory);
+static enum vs_err explain(const struct volume_clone *k, enum vs_err err, const char *reason,
+			   char *why)
+{
+	if (!reason)
+		reason = names_volume(k)
+				 ? "no such volume (the path of a directory begins with '/')"
+				 : "no such directory (the path starts at the root of the file "
+				   "system)";
 	if (!*why && (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR))
 		snprintf(why, ADMIN_WHY_MAX, "cannot clone '%.*s': %s",
-			 (int)(from.len < QUOTED_MAX ? from.len : QUOTED_MAX), text,
-			 is_volume ? "no such volume (the path of a directory begins with '/')"
-				   : "no such directory (the path starts at the root of the file "
-				     "system)");
+			 (int)(k->from.len < QUOTED_MAX ? k->from.len : QUOTED_MAX),
+			 (const char *)k->from.p, reason);
 	return err;
 }
 
+static enum vs_err open_snapshot(struct volume_clone *k, uint64_t snapshot)
+{
+	const enum vs_err err = replica_snapshot_open(k->c->replica, snapshot, &k->view);
+
+	k->snapshot = snapshot;
+	return err ? err : find_directory(k->view, k->path, names_volume(k), &k->directory);
+}
+
+enum vs_err volume_clone_open(struct volume_clone *k, struct bytes from, char *why)
+{
+	const char *text = from.p, *at = memchr(text, '@', from.len);
+	struct snapshot_record snapshot = {0};
+	enum vs_err err;
+
+	k->from = from;
+	k->path = names_volume(k) ? from : serve_below_root(k->c, from);
+	if (names_volume(k) && at) {
+		k->path.len = (size_t)(at - text);
+		err = find_snapshot(k->c, k->path, bytes_of(at + 1, from.len - k->path.len - 1),
+				    &snapshot, why);
+		return explain(k, err ? err : open_snapshot(k, snapshot.id),
+			       "the store's snapshot of that name has no such volume; the volume "
+			       "may be newer than the snapshot",
+			       why);
+	}
+	err = find_directory(replica_keyspace(k->c->replica), k->path, names_volume(k),
+			     &k->directory);
+	if (!err)
+		err = volume_of(store_keyspace(k->c->store), k->directory.id, &k->source_volume);
+	if (!err)
+		err = serve_save_open_files(k->c->fs, k->source_volume, why);
+	return explain(k, err, NULL, why);
+}
+
 enum vs_err volume_clone_copy(struct volume_clone *k, uint64_t volume,
-			      const struct vs_progress *progress)
+			      const struct vs_progress *progress, char *why)
 {
 	struct staging g = {.live = replica_keyspace(k->c->replica),
-			    .view = k->view,
-			    .snapshot = k->snapshot,
 			    .session = replica_session(k->c->replica),
 			    .volume = volume,
 			    .progress = progress};
+	struct snapshot_record snapshot = {0};
 	enum vs_err err = staging_begin(&g);
 
+	if (!err && !k->view) {
+		err = take_snapshot(k, volume, &snapshot, why);
+		err = explain(k, err ? err : open_snapshot(k, snapshot.id), NULL, why);
+	}
+	g.view = k->view;
+	g.snapshot = k->snapshot;
 	if (!err)
 		err = staging_copy_top(&g, &k->directory);
 	if (!err)
@@ -150,13 +186,20 @@ enum vs_err volume_clone_copy(struct volume_clone *k, uint64_t volume,
 	if (!err)
 		err = staging_finish(&g);
 	staging_fini(&g);
-	return err ? err : vfs_restore_discard(k->c->fs, g.top, progress);
+	k->staging = err ? 0 : g.top;
+	return err;
 }
 
 void volume_clone_close(struct volume_clone *k)
 {
+	char name[SNAPSHOT_NAME_LEN];
+
 	replica_snapshot_close(k->c->replica, k->view);
+	/* If this fails, vfs_restore_sweep finishes it. */
+	if (k->staging)
+		(void)!vfs_restore_discard(k->c->fs, k->staging, NULL);
 	/* After a failure, the snapshot is listed, and the next create or delete removes it. */
-	if (k->owns_snapshot)
-		(void)!volume_clone_forget(k->c, k->name);
+	if (k->owner)
+		(void)!delete_snapshot(k->c, k->source_volume,
+				       snapshot_name(k->name, k->owner, name));
 }
