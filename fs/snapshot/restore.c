@@ -107,10 +107,11 @@ static enum vs_err check_replaceable(struct restore *r)
 	return snapshot_walk(&w);
 }
 
-static void count_file(struct restore_result *result, const struct object *o)
+static enum vs_err count_file(struct restore *r, const struct snapshot_file *f, struct bytes name)
 {
-	result->files++;
-	result->bytes += S_ISREG(o->mode) ? o->size : 0;
+	r->result.files++;
+	r->result.bytes += S_ISREG(f->o.mode) ? f->o.size : 0;
+	return r->room ? restore_room_add(r->room, f, name) : VS_OK;
 }
 
 static enum vs_err count_visited(void *arg, struct snapshot_visit *v)
@@ -121,9 +122,7 @@ static enum vs_err count_visited(void *arg, struct snapshot_visit *v)
 			? find_volume_of_name(r, v->name, &v->file[0], &(uint64_t){0})
 			: VS_OK;
 
-	if (!staging_omits(&r->staging, v))
-		count_file(&r->result, &v->file[0].o);
-	return err;
+	return err || staging_omits(&r->staging, v) ? err : count_file(r, &v->file[0], v->name);
 }
 
 static enum vs_err count_restored(struct restore *r)
@@ -138,9 +137,10 @@ static enum vs_err count_restored(struct restore *r)
 	while ((name = object_path_next(&rest)).len) {
 		enum vs_err err = snapshot_file_lookup(w.view[0], w.dir[0], name, &r->file);
 
+		if (!err)
+			err = count_file(r, &r->file, name);
 		if (err)
 			return err;
-		count_file(&r->result, &r->file.o);
 		w.dir[0] = r->file.id;
 	}
 	return snapshot_walk(&w);
@@ -266,8 +266,13 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 		err = find_volume(r);
 	if (!err)
 		err = check_replaceable(r);
+	if (!err && only_plan && r->staging.volume && !(r->room = restore_room_new(&r->staging)))
+		err = VS_ERR_NOMEM;
 	if (!err)
 		err = count_restored(r);
+	if (!err && r->room)
+		err = restore_room_check(r->room);
+	restore_room_free(r->room);
 	if (!err && only_plan)
 		r->result.replaced = r->result.replaced_files > 0;
 	else if (!err)

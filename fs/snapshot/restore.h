@@ -41,7 +41,7 @@ struct restore_result {
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct vs_progress *progress, struct restore_result *out);
 
-/* Only count what vfs_restore would restore and replace. */
+/* Only count what vfs_restore would restore and replace.  Also VS_ERR_DQUOT. */
 enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
 					 const struct vs_progress *progress,
 					 struct restore_result *out);

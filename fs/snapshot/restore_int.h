@@ -6,6 +6,7 @@
 
 #include "engine/snapshot/staging.h"
 #include "fs/snapshot/restore.h"
+#include "fs/snapshot/restore_room.h"
 
 struct restore {
 	struct fs *fs;
@@ -20,6 +21,7 @@ struct restore {
 	struct bytes rest;  /* the path from name on */
 	uint64_t mirror;    /* the directory of /.recovered that stands for dir; 0: none yet */
 	struct snapshot_file file;
+	struct restore_room *room;          /* only in a plan for a volume */
 	const struct restore_copy *written; /* NULL: a snapshot is copied */
 };
 
