@@ -7,6 +7,8 @@
 #include "fs/record/record_int.h"
 #include "fs/record/space.h"
 
+#include <stdio.h>
+
 #define EXPIRE_MAX 256u      /* objects deleted by one call */
 #define LOOK_AHEAD 64u       /* objects of an entry that show whether deleting it frees space */
 #define DEPTH_MAX 64u        /* of the directories whose space is counted */
@@ -201,6 +203,20 @@ static bool must_stay(struct fs *fs, const struct pass *p)
 		find_gain(fs, v.e.object, &v, &budget) != GAIN_SPACE);
 }
 
+/* The entry is named by its path from the root, which shows its volume. */
+static void report_deletion(struct fs *fs, const struct pass *p)
+{
+	const uint64_t volume = p->root - OBJECT_RECOVERED_ROOT;
+	const struct bytes name = name_of(&p->top);
+	char path[VOLUME_NAME_MAX + sizeof "/.recovered/" + KEY_NAME_MAX];
+	struct volume v = {.id = 0};
+	const bool has_name = volume && !volume_get(fs->keys, volume, &v);
+
+	snprintf(path, sizeof path, "%s%s.recovered/%.*s", v.name, has_name ? "/" : "",
+		 (int)name.len, (const char *)name.p);
+	fs->config.expiring(bytes_text(path), p->for_space);
+}
+
 /* A file that must stay holds up only its own entry of /.recovered. */
 static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 {
@@ -215,7 +231,7 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 		err = delete_entry(fs, &p->last, p->for_space);
 	if (!err && fs->config.expiring &&
 	    atomic_exchange(&fs->records->expiring, p->top.e.object) != p->top.e.object)
-		fs->config.expiring(name_of(&p->top), p->for_space);
+		report_deletion(fs, p);
 	return err;
 }
 

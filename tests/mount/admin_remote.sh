@@ -77,6 +77,10 @@ for command in status 'object get team/big' 'snapshot create all' 'key list' 'ba
 	# shellcheck disable=SC2086
 	vs_expect 2 'needs the role admin' as provisioner-csi $command
 done
+for command in status health top; do
+	vs_expect 2 'this command needs the role admin' as provisioner-csi $command
+	grep unavailable "$T/out" && fail "a refused $command reports a state"
+done
 
 # The log has every change, however many there are, and no secret.
 seq 40 | sed 's/.*/PUT k& hidden/' | as admin-bob kv >/dev/null || fail "kv failed"

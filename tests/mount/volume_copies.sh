@@ -32,6 +32,8 @@ same "$MNT/b"
 vs_expect 0 '' vs_admin snapshot create monday
 vs_expect 0 '' vs_admin volume create later --size 1M
 echo changed | tee "$MNT/a/small" "$MNT/b/small" "$MNT/plain/small" >"$MNT/later/file"
+vs_expect 4 'newer than the snapshot' vs_admin volume create c --size 8M --from later@monday
+vs_expect 1 '1M to 1048576T' vs_admin volume create c --size 1P
 vs_expect 0 '' vs_admin volume create c --size 8M --from a@monday
 same "$MNT/c"
 vs_expect 0 'is in a/.recovered/' vs_admin snapshot restore monday /a/sub/large
@@ -46,6 +48,23 @@ vs_expect 3 'create that volume' vs_admin snapshot restore monday /
 vs_expect 0 '' vs_admin volume create b --size 8M
 vs_expect 0 '' vs_admin snapshot restore monday /b
 same "$MNT/b"
+
+# A dry run knows whether both versions fit.  Data that they share counts once.
+vs_expect 0 '' vs_admin volume create tight --size 5M --from /plain
+vs_expect 0 '' vs_admin snapshot create before --volume tight
+vs_expect 0 '' vs_admin snapshot restore before / --volume tight --dry-run
+vs_expect 0 '' vs_admin volume resize tight --files 6
+vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight --dry-run
+vs_expect 0 '' vs_admin volume resize tight --files none
+rm "$MNT/tight/sub/large"
+head -c 3M /dev/urandom >"$MNT/tight/other" || fail "cannot replace the large file"
+vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight --dry-run
+vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight
+vs_expect 0 '' vs_admin snapshot delete before --volume tight
+vs_expect 0 '' vs_admin key create stale --user 0 --volume tight
+vs_expect 0 '(volume)' vs_admin key list
+vs_expect 0 '' vs_admin volume delete tight --yes
+vs_expect 0 'volume deleted' vs_admin key list
 
 # A volume at its limit of files still gets what a crash has left.
 vs_expect 0 '' vs_admin volume resize later --files 3

@@ -323,10 +323,14 @@ static enum admin_exit refused(const struct admin_client *c, const char *command
 			       const struct admin_frame *f)
 {
 	const enum vs_err err = admin_error_of(bytes_of(f->buf, f->len));
+	const size_t len = strlen(command);
 	struct admin_field text;
 
 	admin_text(f, "text", &text);
-	if (admin_number(f, "sentence"))
+	/* The daemon names the request that it refuses, which the user has not typed. */
+	if (err == VS_ERR_ACCES && !strncmp(text.text, command, len) && text.text[len] == ' ')
+		admin_say("this command%s", text.text + len);
+	else if (admin_number(f, "sentence"))
 		admin_say("%s", text.text);
 	else
 		admin_say("%s of %s failed: %s%s", command, c->data_dir, text.text, advice(err));

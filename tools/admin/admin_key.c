@@ -236,7 +236,8 @@ static void add_json_field(json_t *key, const struct admin_field *f)
 		value = json_of_list(f->text, "\n", false);
 	else if (!strcmp(f->name, "groups"))
 		value = json_of_list(f->text, " ", true);
-	else if (!strcmp(f->name, "read_only") || !strcmp(f->name, "changed"))
+	else if (!strcmp(f->name, "read_only") || !strcmp(f->name, "changed") ||
+		 !strcmp(f->name, "volume_deleted"))
 		value = json_boolean(f->number);
 	else
 		value = f->kind == ADMIN_TEXT ? json_of_text(f->text)
@@ -423,7 +424,9 @@ static void print_row(const json_t *key)
 		printf(" %s", json_string_value(json_array_get(buckets, n)));
 	if (!json_array_size(buckets))
 		fputs(" (all)", stdout);
-	if (json_string_length(json_object_get(key, "volume")))
+	if (json_is_true(json_object_get(key, "volume_deleted")))
+		fputs("  (volume deleted: the key opens nothing)", stdout);
+	else if (json_string_length(json_object_get(key, "volume")))
 		fputs("  (volume)", stdout);
 	if (mask && json_integer_value(mask) != CREDENTIAL_UMASK)
 		printf("  (umask %03llo)", (unsigned long long)json_integer_value(mask));

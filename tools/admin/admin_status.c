@@ -293,16 +293,27 @@ static void print_unavailable(const struct admin_client *c)
 		words_line(stdout, "unavailable  %s", c->path);
 }
 
-static enum admin_exit once(struct admin_client *c)
+/* A daemon that refuses the caller says nothing about its state. */
+static enum admin_exit ask_status(struct admin_client *c, struct admin_frame *f)
 {
 	struct admin_request r;
+	enum admin_exit rc;
+
+	memset(f, 0, sizeof *f);
+	admin_request_init(&r, "status", false);
+	rc = admin_call(c, &r, f);
+	if (rc == ADMIN_UNREACHABLE &&
+	    (f->type != ADMIN_ERROR || admin_error_of(bytes_of(f->buf, f->len)) != VS_ERR_ACCES))
+		print_unavailable(c);
+	return rc;
+}
+
+static enum admin_exit once(struct admin_client *c)
+{
 	struct admin_frame f;
 	enum admin_exit rc;
 
-	admin_request_init(&r, "status", false);
-	rc = admin_call(c, &r, &f);
-	if (rc == ADMIN_UNREACHABLE)
-		print_unavailable(c);
+	rc = ask_status(c, &f);
 	if (rc)
 		return rc;
 	if (c->json) {
@@ -366,16 +377,12 @@ enum admin_exit admin_status(struct admin_client *c, int argc, char **argv)
 enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 {
 	struct admin_field state, reason, note;
-	struct admin_request r;
 	struct admin_frame f;
 	enum admin_exit rc;
 
 	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "health [--json]", &rc))
 		return rc;
-	admin_request_init(&r, "status", false);
-	rc = admin_call(c, &r, &f);
-	if (rc == ADMIN_UNREACHABLE)
-		print_unavailable(c);
+	rc = ask_status(c, &f);
 	if (rc)
 		return rc;
 	admin_text(&f, "state", &state);

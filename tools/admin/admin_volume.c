@@ -107,7 +107,9 @@ static bool put_arguments(struct admin_request *r, const char *name, const struc
 	if (problem)
 		admin_say("invalid volume name '%.300s': %s", name, problem);
 	else if (o->size && units_size(o->size, VOLUME_SIZE_MIN, VOLUME_SIZE_MAX, &bytes))
-		admin_say("invalid size '%.300s': expected at least 1M, such as 100G", o->size);
+		admin_say("invalid size '%.300s': expected 1M to %" PRIu64
+			  "T, with the unit K, M, G or T, such as 100G",
+			  o->size, VOLUME_SIZE_MAX >> 40);
 	else if (o->files && units_count(o->files, &files))
 		admin_say(
 			"invalid count '%.300s' for --files: expected a number such as 5000, 200k "

@@ -166,6 +166,20 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	return VS_OK;
 }
 
+static enum vs_err put_listed_key(struct keyspace *keys, const struct credential *key,
+				  struct writer *w)
+{
+	struct volume v = {.state = VOLUME_READY};
+	const enum vs_err err = key->volume ? volume_get(keys, key->volume, &v) : VS_OK;
+
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (err || v.state != VOLUME_READY)
+		admin_put_number(w, "volume_deleted", 1);
+	put_key(key, w);
+	return VS_OK;
+}
+
 enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why)
 {
@@ -178,7 +192,7 @@ enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_prog
 	(void)why;
 	for (uint32_t n = 0; n < PAGE && !err; n++)
 		if (!(err = credential_next(replica_keyspace(c->replica), key.name, &key)))
-			put_key(&key, w);
+			err = put_listed_key(replica_keyspace(c->replica), &key, w);
 	admin_put_number(w, "more", !err);
 	return err == VS_ERR_END ? VS_OK : err;
 }

@@ -566,10 +566,10 @@ static void stopping(void *arg)
 	endpoint_stop(&d->s3);
 }
 
-static void log_expiry(struct bytes name, bool for_space)
+static void log_expiry(struct bytes path, bool for_space)
 {
-	logfile(LOG_ID_EXPIRED, "deleting files in .recovered/%.*s, because %s", (int)name.len,
-		(const char *)name.p, for_space ? "space is short" : "they have expired");
+	logfile(LOG_ID_EXPIRED, "deleting files in %.*s, because %s", (int)path.len,
+		(const char *)path.p, for_space ? "space is short" : "they have expired");
 }
 
 static bool load_tier_keys(struct daemon *d, char why[CONFIG_WHY_MAX])
