@@ -33,7 +33,10 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_sp
 	const int64_t taken = (int64_t)(fs->dirty_bytes + MARGIN_BYTES + kept + kept / 16);
 
 	/* A reservation is a promise: count only space that is certain, and how segments fill. */
-	left->likely = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) - taken;
+	left->likely =
+		(int64_t)(kept && space->sure_bytes < space->avail_bytes ? space->sure_bytes
+									 : space->avail_bytes) -
+		taken;
 	/* Dirty bytes count twice, because large records can leave half of each segment unused. */
 	left->certain = (int64_t)space->sure_bytes - taken - (int64_t)fs->dirty_bytes;
 	if (left->certain > left->likely)
