@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 
 #define SNAPSHOT_PREFIX ".clone-"
-#define SNAPSHOT_NAME_LEN (sizeof SNAPSHOT_PREFIX + VOLUME_NAME_MAX + sizeof ".18446744073709551615")
+#define ID_SUFFIX_MAX 21u /* a dot and 64 bits in decimal */
+#define SNAPSHOT_NAME_LEN (sizeof SNAPSHOT_PREFIX + VOLUME_NAME_MAX + ID_SUFFIX_MAX)
 #define QUOTED_MAX 260u /* bytes of the source in a message */
 
 static struct bytes snapshot_name(const char *volume, uint64_t id, char name[SNAPSHOT_NAME_LEN])
