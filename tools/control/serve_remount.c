@@ -2,6 +2,7 @@
 
 #include "consensus/client/client.h"
 #include "fs/fs.h"
+#include "fs/fuse/errand.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/supervise/supervised.h"
@@ -9,6 +10,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <unistd.h>
 
 static void set_atime(struct fs *fs, unsigned long flags)
 {
@@ -21,13 +23,34 @@ static void set_atime(struct fs *fs, unsigned long flags)
 	vfs_set_atime(fs, mode, !(flags & MS_NODIRATIME));
 }
 
+struct remount_errand {
+	const char *mountpoint;
+	unsigned long flags;
+	int *error;
+};
+
+/* The kernel syncs the mount first, so this must not keep a killed worker's descriptors open. */
+static bool remount_apart(const void *arg)
+{
+	const struct remount_errand *e = arg;
+	const bool failed = close_range(0, ~0u, CLOSE_RANGE_UNSHARE) ||
+			    mount("", e->mountpoint, "", MS_REMOUNT | e->flags, NULL);
+
+	*e->error = failed ? errno : 0;
+	return !failed;
+}
+
 /* Returns 0 or an errno value. */
 static int set_kernel_flags(const char *mountpoint, unsigned long flags)
 {
+	int error = ENOMEM; /* if there is no thread */
+
 	/* A remount without any atime flag would keep the old mode. */
 	if (!(flags & (MS_NOATIME | MS_STRICTATIME)))
 		flags |= MS_RELATIME;
-	return mount("", mountpoint, "", MS_REMOUNT | flags, NULL) ? errno : 0;
+	(void)errand_run(remount_apart, &(struct remount_errand){mountpoint, flags, &error},
+			 sizeof(struct remount_errand), ERRAND_FOREVER);
+	return error;
 }
 
 void serve_remount_initial(const struct config *config, struct fs *fs, const char *mountpoint)
