@@ -138,6 +138,40 @@ static struct wire_message *encode(const struct call *call)
 	return m;
 }
 
+static void note_sending(const struct client *c, struct outcome *o, uint32_t slot,
+			 uint64_t sequence)
+{
+	o->began = c->attachment.began;
+	o->slot = slot;
+	o->sequence = sequence;
+	o->state = OUTCOME_SENT;
+}
+
+static void note_result(struct outcome *o, enum vs_err err)
+{
+	if (o->state != OUTCOME_SENT)
+		return;
+	if (err == VS_ERR_COND || err == VS_ERR_TOOBIG || vs_err_class(err) == VS_CLASS_SPACE)
+		o->state = OUTCOME_NO_EFFECT;
+	else
+		o->state = err ? OUTCOME_UNKNOWN : OUTCOME_APPLIED;
+}
+
+void client_settle(struct client *c, struct outcome *o)
+{
+	if (o->state != OUTCOME_SENT)
+		return;
+	vs_assert(o->slot < WIRE_TOKENS);
+	mutex_lock(&c->mutex);
+	if (o->began != c->attachment.began)
+		o->state = OUTCOME_UNKNOWN;
+	else if (c->token[o->slot].sequence == o->sequence)
+		o->state = OUTCOME_APPLIED;
+	else
+		o->state = OUTCOME_NO_EFFECT;
+	mutex_unlock(&c->mutex);
+}
+
 /* Takes m.  VS_OK without a reply: the connection has ended. */
 static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, struct wire_message *m)
 	REQUIRES(c->mutex)
@@ -155,6 +189,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	if (call->haste_ms)
 		writer_le32(&m->body, call->haste_ms);
 	m->token = (uint32_t)(a->token - c->token);
+	if (call->outcome)
+		note_sending(c, call->outcome, m->token, call->sequence);
 	a->token->in_flight = true;
 	a->token->sent_ms = client_now_ms(c);
 	a->incarnation = replica_incarnation(&c->base);
@@ -269,6 +305,8 @@ enum vs_err client_call(struct client *c, struct call *call)
 	a.began_ms = client_run_ms(c);
 	while ((err = try_once(c, &a, m)) == VS_ERR_CHANGED && (m = encode(call)))
 		;
+	if (call->outcome) /* before another call can use the slot */
+		note_result(call->outcome, err);
 	if (a.token) {
 		vs_assert(a.token->call == call);
 		a.token->call = NULL;

@@ -27,6 +27,7 @@
 
 struct client;
 struct meter;
+struct outcome;
 
 enum client_event {
 	CLIENT_CONNECTED,
@@ -76,6 +77,8 @@ enum vs_err VS_MUST_USE client_open(const struct client_config *config, struct c
  */
 uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, uint64_t session),
 				 void *arg);
+/* Complete an outcome that the last process has left.  Call before the first proposal. */
+void client_settle(struct client *c, struct outcome *o);
 /* From now on calls wait for a member only briefly, or patience_ms in all, so that an unmount ends.
  */
 void client_hurry(struct client *c, uint32_t patience_ms);

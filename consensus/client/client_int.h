@@ -21,6 +21,7 @@
 #include "consensus/client/key_cache.h"
 #include "consensus/client/recent_data.h"
 #include "consensus/lease/change.h"
+#include "consensus/replica/outcome.h"
 #include "consensus/replica/replica_ops.h"
 #include "consensus/wire/wire.h"
 #include "engine/base/run_clock.h"
@@ -43,6 +44,7 @@ struct call {
 	bool urgent;                         /* a recall may be waiting for it */
 	uint64_t lease;                      /* for the header */
 	uint64_t sequence, incarnation;      /* of a proposal */
+	struct outcome *outcome;             /* of a proposal; may be NULL */
 
 	struct wire_message
 		*reply; /* the caller frees it; NULL if an attachment told the outcome */

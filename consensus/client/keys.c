@@ -304,6 +304,7 @@ static enum vs_err VS_MUST_USE send_txn(struct client *c, const struct txn *t, c
 				     {table, 4 * (size_t)checksum_blocks(t->data.len)}},
 			    .data = t->data,
 			    .incarnation = t->incarnation,
+			    .outcome = outcome_of(t),
 			    .urgent = t->visible};
 	enum vs_err err;
 

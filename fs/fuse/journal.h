@@ -5,8 +5,8 @@
  * start of each request straight into a slot, and more into a body.  The reply frees both.
  *
  *   V20  The next worker serves a request again only if that cannot apply a change twice: no worker
- *        has begun it, it is idempotent, or it is a write that the ledger shows as a whole.  It
- *        fails the others with EIO.
+ *        has begun it, it is idempotent, it is a write that the ledger shows as a whole, or the
+ *        outcome of its decisive transaction is known (decision.h).  It fails the others with EIO.
  *
  * Thread rule: one journal for each process; thread-safe after journal_open.
  */
@@ -39,6 +39,7 @@ struct journal {
 	uint64_t init[32]; /* the kernel's INIT request */
 	uint32_t init_len;
 	bool shared;           /* other mounts can change the files */
+	bool decides;          /* it is a client's (decision.h) */
 	_Atomic uint32_t used; /* the slots from here on were never touched */
 	struct journal_slot slot[JOURNAL_SLOTS];
 	uint8_t body[JOURNAL_BODIES][JOURNAL_BODY_BYTES];
@@ -46,6 +47,10 @@ struct journal {
 
 /* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
 void journal_open(struct journal *memory, int fd);
+/* Call before the first proposal.  `settle` completes the outcomes that the last worker has left.
+ */
+struct outcome;
+void journal_settle(void (*settle)(void *arg, struct outcome *o), void *arg);
 /* The worker's end is not the fault of its requests.  Call while no worker reads any. */
 void journal_reset_repeats(struct journal *memory);
 /* For a write that comes from the kernel's pages, through the handle with that number. */
@@ -68,6 +73,10 @@ void journal_close_descriptors(void);
 
 /* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(uint64_t unique);
+/* Whether that request needs decision_begin. */
+bool journal_is_decided(uint64_t unique);
+/* Whether an earlier worker has applied its decisive transaction. */
+bool journal_is_applied(uint64_t unique);
 /* Whether an earlier worker has had that request. */
 bool journal_is_repeated(uint64_t unique);
 /* That request, which would be idempotent, is about to have an effect that is not. */

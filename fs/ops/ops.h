@@ -27,6 +27,10 @@ bool dir_is_reserved(struct fs *fs, uint64_t dir, struct bytes name, const char 
 enum vs_err VS_MUST_USE dir_check_same_volume(struct fs *fs, uint64_t a, uint64_t b);
 /* Before object id loses its name in dir.  VS_ERR_PERM: it is the directory of a volume. */
 enum vs_err VS_MUST_USE dir_check_no_volume(struct fs *fs, uint64_t dir, uint64_t id);
+/* Open a file whose create an earlier worker has stored.  VS_ERR_NOENT: others have taken it over.
+ */
+enum vs_err VS_MUST_USE dir_open_created(struct fs *fs, uint64_t id, uint32_t open_flags,
+					 struct vfs_handle **h);
 #define DIR_DOTS 2u /* listing positions of "." and ".." */
 /* List those of the two that follow *off, and advance it.  False: the reader has enough. */
 bool dir_list_dots(uint64_t dir, uint64_t parent, uint64_t *off, vfs_dirent_fn each, void *arg);

@@ -10,6 +10,7 @@
 static struct ledger_block *blocks; /* number 0 stands for none */
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
 static uint32_t free_blocks[LEDGER_BLOCKS] GUARDED_BY(mutex), free_count GUARDED_BY(mutex);
+static _Thread_local uint64_t writer;
 
 struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b)
 {
@@ -81,6 +82,11 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool ap
 		memcpy(b->bytes, (const uint8_t *)data.p + done, b->len);
 		done += b->len;
 	}
+	if (r->writer != writer) {
+		r->writer = 0;
+		r->before = r->last;
+		r->writer = writer;
+	}
 	/* One store adds all of the write. */
 	*(r->last ? &blocks[r->last].next : &r->first) = first;
 	r->last = last;
@@ -88,11 +94,28 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool ap
 	return true;
 }
 
+void redo_set_writer(uint64_t request)
+{
+	writer = request;
+}
+
+void redo_take_back(uint64_t request)
+{
+	for (const struct ledger_entry *e = NULL; (e = ledger_next(e));) {
+		if (e->kind != LEDGER_REDO || e->redo.writer != request)
+			continue;
+		for (struct ledger_block *b = e->redo.before ? &blocks[e->redo.before] : NULL;
+		     (b = redo_next(e, b));)
+			b->len = 0;
+	}
+}
+
 void redo_drop(struct ledger_entry *log, struct span stored)
 {
 	for (uint32_t n = log->redo.first; n; n = blocks[n].next)
 		if (blocks[n].off >= stored.start && blocks[n].off < stored.end)
 			blocks[n].len = 0;
+	log->redo.replaces = false;
 }
 
 void redo_keep(struct ledger_entry *log, const struct spans *unstored)

@@ -200,7 +200,7 @@ elsewhere() # VOLUME COMMAND...
 
 # --- the writers (writer.sh) ---
 
-WRITERS=(writer-wal writer-persist)
+WRITERS=(writer-wal writer-delete)
 
 rounds_of() # WRITER
 {

@@ -107,14 +107,12 @@ survives_deleted_plugin()
 survives_killed_worker()
 {
 	local crashes
-	touch "$T/outside/in-place"
 	writers_go_on
 	for crashes in 1 2 3; do
 		k exec "$(pod_of mounter)" -- kill -KILL "$(client_field shared pid)"
 		eventually prints "^$crashes\$" client_field shared worker_crashes
 		writers_go_on
 	done
-	rm "$T/outside/in-place"
 }
 
 # In a mount of the volume.
@@ -128,12 +126,12 @@ verify_writer() # WRITER
 		blocks = open(top / "blocks", "rb")
 		def checksum(data): return hashlib.sha256(data).hexdigest()
 		def block(n): return blocks.seek(int(n) * 16384) and blocks.read(16384)
-		assert any(kind == "file" for _, _, kind in rounds)
-		assert [line.split() for line in open(top / "log")] == [r[:2] for r in rounds], "the log differs"
-		assert [n for n, c, _ in rounds if checksum(block(n)) != c] == [], "blocks differ"
-		assert {f.name: checksum(f.read_bytes()) for f in (top / "files").iterdir()} == {n: c for n, c, k in rounds if k == "file"}
+		assert rounds
+		assert [line.split() for line in open(top / "log")] == rounds, "the log differs"
+		assert [n for n, c in rounds if checksum(block(n)) != c] == [], "blocks differ"
+		assert {f.name: checksum(f.read_bytes()) for f in (top / "files").iterdir()} == dict(rounds)
 		assert database.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
-		assert database.execute("SELECT n, checksum FROM rounds ORDER BY n").fetchall() == [(int(n), c) for n, c, _ in rounds]
+		assert database.execute("SELECT n, checksum FROM rounds ORDER BY n").fetchall() == [(int(n), c) for n, c in rounds]
 	END
 }
 

@@ -4,8 +4,6 @@
 # Round N overwrites block N of `blocks` with random bytes, appends "N CHECKSUM" to `log`, commits
 # a row to SQLite, and renames a new copy of the block to `files/N`.  It then records the round
 # outside the volume.  `log` and the database stay open throughout.
-#
-# While /outside/in-place exists, a round creates no file, and its record says so.
 set -eu
 name=$1
 exec 2>"/outside/$name.errors" 5>>"/outside/$name.acknowledged"
@@ -28,18 +26,15 @@ sql "PRAGMA journal_mode = $2;" "$2"
 sql 'PRAGMA synchronous = FULL; CREATE TABLE rounds(n INTEGER PRIMARY KEY, checksum, padding); SELECT 0;' 0
 n=0
 until [ -e /outside/stop ]; do
-	n=$((n + 1)) kind=in-place
+	n=$((n + 1))
 	head -c 16384 /dev/urandom >/tmp/block
 	checksum=$(sha256sum </tmp/block | cut -c-64)
 	dd if=/tmp/block of=blocks bs=16384 seek=$n conv=notrunc,fsync status=none
 	echo "$n $checksum" >&6
 	sql "INSERT INTO rounds VALUES($n, '$checksum', randomblob(3000)); SELECT count(*) FROM rounds;" $n
-	if [ ! -e /outside/in-place ]; then
-		kind="file"
-		dd if=/tmp/block of=new conv=fsync status=none
-		mv new files/$n
-	fi
-	echo "$n $checksum $kind" >&5
+	dd if=/tmp/block of=new conv=fsync status=none
+	mv new files/$n
+	echo "$n $checksum" >&5
 	sleep 0.1
 done
 exec 3>&- 6>&-

@@ -79,6 +79,15 @@ def get(name):
         return f.read()
 
 
+def open_to_lose(name, flags, data):
+    """A descriptor whose data the next crash loses.  A client has a copy of a new version, unless that was resized."""
+    fd = os.open(name, flags | os.O_TRUNC * IS_CLIENT)
+    os.write(fd, data)
+    if IS_CLIENT:
+        os.ftruncate(fd, len(data))
+    return fd
+
+
 def other(name):
     return os.path.join(OTHER, os.path.relpath(name, MOUNT))
 
@@ -210,12 +219,12 @@ def open_appended(name):
 
 
 def crash_fails_unsaved():
-    flags = {"replaced": os.O_RDWR | os.O_TRUNC, "appended": os.O_RDWR | os.O_APPEND,
+    flags = {"replaced": os.O_RDWR | os.O_TRUNC,
              "created": os.O_WRONLY | os.O_CREAT, "exclusive": os.O_WRONLY | os.O_CREAT | os.O_EXCL}
     put("replaced", b"old")
-    fds = {name: open_appended(name) if how & os.O_APPEND else os.open(name, how) for name, how in flags.items()}
-    for fd in fds.values():
-        os.write(fd, b"unsaved")
+    fds = {name: open_to_lose(name, how, b"unsaved") for name, how in flags.items()}
+    fds["appended"] = open_appended("appended")
+    os.write(fds["appended"], b"unsaved")
     os.write(fds["replaced"], BIG)
     crash()
     restart()
@@ -269,9 +278,7 @@ def a_lost_file_can_be_created_again():
     """Its name goes with the release, which the kernel sends after close has returned."""
     for turn in range(ROUNDS):
         names = [f"{turn}.{n}" for n in range(30)]
-        fds = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in names]
-        for fd in fds:
-            os.write(fd, b"lost")
+        fds = [open_to_lose(name, os.O_WRONLY | os.O_CREAT, b"lost") for name in names]
         crash()
         for name, fd in zip(names, fds):
             fails(os.close, fd)
@@ -280,8 +287,7 @@ def a_lost_file_can_be_created_again():
 
 
 def a_lost_file_goes_after_a_failed_truncation():
-    fd = os.open("file", os.O_WRONLY | os.O_CREAT)
-    os.write(fd, b"lost")
+    fd = open_to_lose("file", os.O_WRONLY | os.O_CREAT, b"lost")
     crash()
     fails(os.truncate, "file", 2)
     fails(os.close, fd)
@@ -651,8 +657,7 @@ def crash_fails_readers_of_unsaved():
     flags = {"replaced": os.O_TRUNC, "removed": os.O_TRUNC, "created": os.O_CREAT}
     copy, writers, readers = os.open("copy", os.O_WRONLY | os.O_CREAT), [], []
     for name, how in flags.items():
-        writers.append(os.open(name, os.O_WRONLY | how))
-        os.write(writers[-1], BIG[:200_000])
+        writers.append(open_to_lose(name, os.O_WRONLY | how, BIG[:200_000]))
         readers.append(os.open(name, os.O_RDONLY))
         assert os.read(readers[-1], 5) == BIG[:5]
     os.unlink("removed")
@@ -667,14 +672,17 @@ def crash_fails_readers_of_unsaved():
             fails(os.pread, fd, 5, len(old))
             fails(os.lseek, fd, 5, os.SEEK_DATA)
         fails(os.copy_file_range, readers[0], copy, 5)
-        fails(os.sendfile, copy, readers[0], 150_000, 5)
+        try:  # it sends no request for a page that get has read, which is of the present version
+            assert os.sendfile(copy, readers[0], 150_000, 5) == 5 and not get("copy").strip(b"\0")
+        except OSError as e:
+            assert e.errno == errno.EIO, e
     for fd in readers:
         fails(os.close, fd)
+    fails(os.pread, pinned, 5, 300_000)  # a file has one kernel inode, so it may have seen the lost pages
     if OTHER == MOUNT:
-        fails(os.pread, pinned, 5, 300_000)
+        os.close(pinned)  # which sends no FLUSH
     else:
-        assert os.read(pinned, len(old)) == old[5:]
-    os.close(pinned)
+        fails(os.close, pinned)
     os.close(copy)
 
 
@@ -1492,6 +1500,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
          a_lost_file_goes_after_a_failed_truncation, attributes_of_new_files_stay)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
+    IS_CLIENT = "session" in status()
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
         print(case.__name__, flush=True)
         os.mkdir(os.path.join(MOUNT, case.__name__))

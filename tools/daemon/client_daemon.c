@@ -127,6 +127,11 @@ static enum vs_err open_client(struct client_daemon *d, struct client_config *cc
 	}
 }
 
+static void settle_outcome(void *client, struct outcome *o)
+{
+	client_settle(client, o);
+}
+
 static bool open_session(struct client_daemon *d)
 {
 	struct process *p = &d->process;
@@ -152,6 +157,8 @@ static bool open_session(struct client_daemon *d)
 	cc.session = s && s->session ? s->session : d->presence.session;
 	if (!err)
 		err = open_client(d, &cc, why);
+	if (!err && supervised_resumes())
+		journal_settle(settle_outcome, d->client);
 	if (!err && *c->cluster.cert)
 		err = worker_start(&d->reloader, reload_certificates, d);
 	if (err && process_is_to_end(p))
