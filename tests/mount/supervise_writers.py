@@ -138,7 +138,7 @@ def a_saved_replacement_survives():
 
 stop = processes.Event()
 counts = {job: processes.Value("q") for job in (publish, replace, change_names, change_attributes, append, insert)}
-writers = [processes.Process(target=write_rounds, args=(job, count, stop), daemon=True) for job, count in counts.items()]
+writers = [processes.Process(target=write_rounds, args=(job, counts[job], stop), daemon=True) for job in counts]
 for process in writers:
     process.start()
 for _ in range(KILLS):
