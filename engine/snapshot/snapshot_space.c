@@ -136,8 +136,9 @@ static enum vs_err count_live_extent(void *arg, struct bytes key, struct bytes v
 
 	if (!err)
 		err = object_extent_decode(key, value, &e);
-	if (!err)
-		err = add_reference(m, (struct chunk_id){e.index, e.data_off}, LIVE_REFS, none, 1);
+	if (err)
+		return err;
+	err = add_reference(m, (struct chunk_id){e.index, e.data_off}, LIVE_REFS, none, 1);
 	return err ? err
 		   : add_reference(m, (struct chunk_id){e.index, e.data_off}, LIVE_BYTES, none,
 				   e.end - e.start);

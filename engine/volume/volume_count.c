@@ -82,7 +82,10 @@ static enum vs_err report_chunk(void *arg, const struct tally_item *difference)
 	struct key k;
 	enum vs_err err;
 
-	(is_kept ? volume_kept_chunk_key : volume_chunk_key)(&k, r->volume, chunk);
+	if (is_kept)
+		volume_kept_chunk_key(&k, r->volume, chunk);
+	else
+		volume_chunk_key(&k, r->volume, chunk);
 	err = keyspace_get(r->ks, &k, value, sizeof value, &(size_t){0});
 	if (!err || err == VS_ERR_NOENT)
 		err = keyspace_chunk_len(r->ks, chunk.index, chunk.data_off, &len);

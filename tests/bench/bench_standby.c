@@ -95,7 +95,7 @@ static bool site_up(struct bench *b, enum variant v)
 	struct site *t = &b->site[v];
 	struct network members;
 
-	if (!proc_format(t->work, sizeof t->work, "%s/%u", b->work, v) || mkdir(t->work, 0700))
+	if (!proc_format(t->work, sizeof t->work, "%s/%d", b->work, (int)v) || mkdir(t->work, 0700))
 		return fail(b->work, strerror(errno));
 	t->has_network = network_open(&t->net, v == FAR ? ROUND_TRIP_US : 0);
 	if (!t->has_network)
