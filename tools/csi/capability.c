@@ -9,38 +9,15 @@
 #define OPTION_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-=,"
 
 /* Others name the node's files or ports, weaken its protection, or defeat the supervision. */
-static const char *const allowed[] = {"durability",
-				      "commit",
-				      "recovered",
-				      "old-versions",
-				      "cache",
-				      "dirty",
-				      "max_read",
-				      "loglevel",
-				      "allow-idmap",
-				      "timeout",
-				      "lease",
-				      "lost-lock",
-				      "ro",
-				      "rw",
-				      "sync",
-				      "async",
-				      "dirsync",
-				      "nosuid",
-				      "nodev",
-				      "noexec",
-				      "exec",
-				      "nosymfollow",
-				      "noatime",
-				      "nodiratime",
-				      "relatime",
-				      "strictatime",
-				      "lazytime",
-				      "defaults",
-				      "attr_timeout",
-				      "entry_timeout",
-				      "negative_timeout",
-				      NULL};
+static const char *const allowed[] = {
+	"durability",  "commit",       "recovered",     "old-versions",
+	"cache",       "dirty",        "max_read",      "loglevel",
+	"allow-idmap", "timeout",      "lease",         "lost-lock",
+	"ro",          "rw",           "sync",          "async",
+	"dirsync",     "nosuid",       "nodev",         "noexec",
+	"exec",        "noatime",      "relatime",      "lazytime",
+	"defaults",    "attr_timeout", "entry_timeout", "negative_timeout",
+	NULL};
 
 static bool is_allowed(const char *name)
 {
