@@ -2,7 +2,6 @@
 
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
-#include "fs/record/space.h"
 
 #include <stdlib.h>
 
@@ -150,6 +149,12 @@ enum vs_err delegation_get(struct fs *fs, uint64_t id, struct object_raw *raw, s
 
 /* --- queueing --- */
 
+bool delegation_is_wanted(struct fs *fs)
+{
+	return fs_now_ms(fs) < fs->records->delegations->burst_end_ms &&
+	       replica_is_upgraded(fs->replica);
+}
+
 bool delegation_begin(struct fs *fs, uint64_t id)
 {
 	struct delegations *all = fs->records->delegations;
@@ -157,9 +162,6 @@ bool delegation_begin(struct fs *fs, uint64_t id)
 	struct delegation *d;
 	bool wakes;
 
-	if (now_ms >= all->burst_end_ms || !replica_is_upgraded(fs->replica) ||
-	    !space_is_certain(fs, OBJECT_BLOCK))
-		return false;
 	mutex_lock(&all->mutex);
 	d = find(all, 0);
 	if (d) {

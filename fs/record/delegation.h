@@ -31,7 +31,9 @@ void delegations_free(struct fs *fs);
 
 /* --- the holder --- */
 
-/* Call before the create of pending file id.  True: its record gets the mark. */
+/* Whether files are being created in quick succession.  Does not block. */
+bool delegation_is_wanted(struct fs *fs);
+/* Call then, before the create of pending file id.  True: its record gets the mark. */
 bool delegation_begin(struct fs *fs, uint64_t id);
 /*
  * t sets attributes of the claimed file, on the record that record_get gave.  True: they are

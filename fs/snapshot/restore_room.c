@@ -1,7 +1,5 @@
 #include "fs/snapshot/restore_room.h"
 
-#include "engine/store/chunk_record.h"
-
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -55,20 +53,14 @@ static enum vs_err add_shared(struct restore_room *r, struct shared_cost cost)
 /* A chunk that the volume still uses is free. */
 static enum vs_err add_chunk(struct restore_room *r, struct chunk_id id)
 {
-	struct chunk_record chunk;
-	struct key_pair pair;
-	uint32_t references = 0;
-	struct key k;
+	uint32_t references = 0, len = 0;
 	enum vs_err err =
 		volume_get_references(r->staging->live, r->staging->volume, id, &references);
 
 	if (err || references)
 		return err;
-	key_chunk(&k, id.index, id.data_off);
-	err = keyspace_find(r->staging->live, &k, &pair);
-	if (!err)
-		err = chunk_decode(pair_value(&pair), &chunk);
-	return err ? err : add_shared(r, (struct shared_cost){.chunk = id, .bytes = chunk.len});
+	err = keyspace_chunk_len(r->staging->live, id.index, id.data_off, &len);
+	return err ? err : add_shared(r, (struct shared_cost){.chunk = id, .bytes = len});
 }
 
 static enum vs_err add_pair(void *arg, struct bytes key, struct bytes value)
