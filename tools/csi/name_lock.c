@@ -8,7 +8,7 @@
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static struct mutex mutex;
 static struct cond released;
-static LIST_HEAD(, name_lock) held GUARDED_BY(mutex);
+static LIST_HEAD(name_lock_list, name_lock) held GUARDED_BY(mutex);
 
 static void init(void)
 {

@@ -39,7 +39,7 @@ struct connection {
 	int fd, returns[2];
 	const struct grpc_service *services;
 	nghttp2_session *session;
-	LIST_HEAD(, stream) streams;
+	LIST_HEAD(stream_list, stream) streams;
 };
 
 static atomic_uint threads;
@@ -95,7 +95,7 @@ static bool respond(const struct connection *c, struct stream *s)
 	message = curl_easy_escape(NULL, s->call.why, 0);
 	if (!message)
 		return false;
-	snprintf(code, sizeof code, "%u", s->code);
+	snprintf(code, sizeof code, "%d", (int)s->code);
 	headers[2] = header("grpc-status", code);
 	headers[3] = header("grpc-message", message);
 	failed = nghttp2_submit_response(c->session, s->id, headers, 4, NULL);
