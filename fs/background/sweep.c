@@ -105,9 +105,15 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	if (prunes)
 		reference_prune(fs, id);
 	if (!err)
-		err = inode_take(&fs->table, file, &i);
+		err = inode_get(&fs->table, file, &i);
 	if (err)
 		return err;
+	/* The claimant may be waiting for space that a later key holds.  The next pass comes back.
+	 */
+	if (!fs_claim_for_background(fs, i)) {
+		inode_put(&fs->table, i);
+		return VS_OK;
+	}
 	if (k->b[0] == KEY_LOCK_HOLDER) {
 		err = file == id ? lock_sweep(fs, i) : owner_sweep(fs, i);
 	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&

@@ -369,6 +369,27 @@ static void P7_a_writer_waits_for_the_space_of_a_removed_file(void **state)
 	}
 }
 
+/* It holds the file's claim meanwhile, for which the sweep must not wait. */
+static void P7_fallocate_waits_for_the_space_of_a_removed_file(void **state)
+{
+	struct run r = {.place = CLIENT};
+	struct vfs_handle *h, *next;
+	uint64_t size;
+
+	(void)state;
+	start(&r);
+	next = create(&r, "tuesday");
+	OK(vfs_fsync(r.fs, &r.group.c, next));
+	OK(lock(&r.group, A, next)); /* a key of the session, at which the sweep looks */
+	h = create(&r, "monday");
+	size = write_up_to(&r, h, DISK_BYTES) / 2;
+	close_file(&r, h);
+	OK(vfs_unlink(r.fs, &r.group.c, OBJECT_ROOT, bytes_text("monday")));
+	pass_ms(2000);
+	OK(vfs_fallocate(r.fs, &r.group.c, next, 0, 0, size));
+	mesh_free(r.group.m);
+}
+
 /* The grace period then lasts longer. */
 static void P7_a_writer_waits_for_a_removed_file_while_a_mount_is_away(void **state)
 {
@@ -420,6 +441,7 @@ int main(void)
 		cmocka_unit_test(P7_a_writer_waits_for_a_snapshot_transfer),
 		cmocka_unit_test(P7_a_writer_waits_for_the_space_of_a_removed_file),
 		cmocka_unit_test(P7_a_writer_waits_for_a_removed_file_while_a_mount_is_away),
+		cmocka_unit_test(P7_fallocate_waits_for_the_space_of_a_removed_file),
 		cmocka_unit_test(P7_the_version_before_a_committed_truncation_gives_way),
 	};
 
