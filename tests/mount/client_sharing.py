@@ -1541,6 +1541,23 @@ def a_truncating_open_waits_through_a_failover(a, b):
         assert get(a) == b"new"
 
 
+def a_seek_finds_the_end_of_an_owner(a, b):
+    """The kernel would answer it from the attributes of a lookup or a stat, which it caches for an old file."""
+    put(a, b"old")
+    time.sleep(1.5)
+    with open(a, "r+b", 0) as owner:
+        for size in 10, 20:
+            os.pwrite(owner.fileno(), b"n" * size, 0)
+            for _ in range(10):  # brings the lease into use
+                os.stat(b)
+            fd = os.open(b, os.O_WRONLY)
+            if size == 20:
+                os.stat(b)
+            assert os.lseek(fd, 0, os.SEEK_END) == size, size
+            os.close(fd)
+            time.sleep(1.5)
+
+
 def a_signal_hides_no_deadlock(a, _):
     """Otherwise two processes that get signals faster than their member answers would try for ever."""
     def wait_for_second_byte():
@@ -1570,6 +1587,7 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
     read_ahead_fails_no_buffered_write, each_job_is_claimed_once, a_deadlock_is_refused,
+    a_seek_finds_the_end_of_an_owner,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
