@@ -460,17 +460,6 @@ enum vs_err transport_peer(struct transport *t, uint32_t id, const char *addr)
 	return err;
 }
 
-void transport_cut(struct transport *t, uint32_t id, const char *why)
-{
-	struct peer *p;
-
-	mutex_lock(&t->mutex);
-	p = peer_find(t, id, false);
-	mutex_unlock(&t->mutex);
-	transport_say(t, p, "a stranger", why);
-	guests_cut(t, id);
-}
-
 void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])
 {
 	uint32_t count;

@@ -183,9 +183,6 @@ bool transport_send(struct transport *t, const struct raft_msg *m, const struct 
 bool transport_send_request(struct transport *t, uint32_t to, uint16_t kind, uint64_t token,
 			    const struct iovec *body, int n);
 
-/* The peer sent nonsense inside valid frames: cut its connections to here. */
-void transport_cut(struct transport *t, uint32_t peer, const char *why);
-
 /* Cut the connections to and from nodes that use this key.  revoked() already says so. */
 void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 

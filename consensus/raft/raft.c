@@ -92,7 +92,7 @@ enum vs_err raft_restore_entry(struct raft *r, uint64_t index, const struct raft
 			return VS_ERR_CORRUPT_VALUE;
 		member_set(r, index, &m);
 	}
-	trail_append(&r->trail, e->term, e->type, e->len);
+	trail_append(&r->trail, e->term, e->len);
 	return VS_OK;
 }
 

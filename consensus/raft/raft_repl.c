@@ -54,7 +54,7 @@ static void write_entries(struct raft *r, struct raft_update *up, const struct r
 	up->write.entries = e;
 	up->write.term = term;
 	for (uint32_t i = 0; i < count; i++)
-		trail_append(&r->trail, term, e[i].type, e[i].len);
+		trail_append(&r->trail, term, e[i].len);
 }
 
 void repl_end_batch(struct raft *r)
@@ -519,7 +519,7 @@ static uint32_t append_new(struct raft *r, struct raft_update *up, const struct 
 				break;
 			member_set(r, first + n, &m);
 		}
-		trail_append(&r->trail, e[n].term, e[n].type, e[n].len);
+		trail_append(&r->trail, e[n].term, e[n].len);
 		n++;
 	}
 	up->write.count = n;

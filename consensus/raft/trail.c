@@ -42,13 +42,13 @@ bool trail_room(const struct trail *t, uint64_t term)
 	return t->run_count < t->runs_max || t->runs[t->run_count - 1].term == term;
 }
 
-void trail_append(struct trail *t, uint64_t term, uint32_t type, uint32_t len)
+void trail_append(struct trail *t, uint64_t term, uint32_t len)
 {
 	vs_assert(trail_room(t, term));
 	vs_assert(term >= trail_last_term(t)); /* C4 */
-	vs_assert(len <= TRAIL_LEN_MAX && type <= TRAIL_TYPE_MAX);
+	vs_assert(len <= TRAIL_LEN_MAX);
 	t->last++;
-	t->meta[t->last & (t->entries_max - 1)] = type << 28 | len;
+	t->meta[t->last & (t->entries_max - 1)] = len;
 	if (t->run_count == 0 || t->runs[t->run_count - 1].term != term)
 		t->runs[t->run_count++] = (struct trail_run){t->last, term};
 }
@@ -116,16 +116,10 @@ uint64_t trail_term(const struct trail *t, uint64_t index)
 	return index == t->base_index ? t->base_term : t->runs[run_of(t, index)].term;
 }
 
-uint32_t trail_type(const struct trail *t, uint64_t index)
-{
-	vs_assert(index > t->base_index && index <= t->last);
-	return t->meta[index & (t->entries_max - 1)] >> 28;
-}
-
 uint32_t trail_len(const struct trail *t, uint64_t index)
 {
 	vs_assert(index > t->base_index && index <= t->last);
-	return t->meta[index & (t->entries_max - 1)] & TRAIL_LEN_MAX;
+	return t->meta[index & (t->entries_max - 1)];
 }
 
 uint64_t trail_last_term(const struct trail *t)

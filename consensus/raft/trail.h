@@ -1,10 +1,10 @@
 /*
- * trail: what the core knows of the log: term, type and length of the entries
+ * trail: what the core knows of the log: term and length of the entries
  * after a base, no payloads.
  *
  * The base is the last entry before the first one held: a compaction point, a
  * snapshot, or (0, 0).  Terms are kept as runs (first index, term), because
- * terms change rarely (idea: cowsql/raft src/trail.h); type and length take
+ * terms change rarely (idea: cowsql/raft src/trail.h); the lengths take
  * four bytes per entry, in a ring.
  *
  *     base          runs: (b+1, 3)        (b+4, 5)
@@ -26,7 +26,6 @@
 #include <stdint.h>
 
 #define TRAIL_LEN_MAX ((1u << 28) - 1) /* bytes of one entry */
-#define TRAIL_TYPE_MAX 15u
 
 struct trail_run {
 	uint64_t first; /* index of the first entry of the run */
@@ -36,7 +35,7 @@ struct trail_run {
 struct trail {
 	uint64_t base_index, base_term;
 	uint64_t last;  /* index of the last entry; base_index when empty */
-	uint32_t *meta; /* entry i at i & (entries_max - 1): type << 28 | len */
+	uint32_t *meta; /* the length of entry i, at i & (entries_max - 1) */
 	uint32_t entries_max;
 	struct trail_run *runs; /* rising */
 	uint32_t run_count, runs_max;
@@ -53,7 +52,7 @@ void trail_reset(struct trail *t, uint64_t index, uint64_t term);
 bool trail_room(const struct trail *t, uint64_t term);
 
 /* Append at last + 1.  Needs trail_room and term at least that of the last entry. */
-void trail_append(struct trail *t, uint64_t term, uint32_t type, uint32_t len);
+void trail_append(struct trail *t, uint64_t term, uint32_t len);
 
 /* Drop entries from index (above the base) to the end. */
 void trail_truncate(struct trail *t, uint64_t index);
@@ -70,8 +69,7 @@ bool trail_match(const struct trail *t, uint64_t index, uint64_t term);
 /* Needs trail_has(index). */
 uint64_t trail_term(const struct trail *t, uint64_t index);
 
-/* Need base_index < index <= last. */
-uint32_t trail_type(const struct trail *t, uint64_t index);
+/* Needs base_index < index <= last. */
 uint32_t trail_len(const struct trail *t, uint64_t index);
 
 uint64_t trail_last_term(const struct trail *t);

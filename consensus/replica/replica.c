@@ -107,11 +107,6 @@ enum vs_err replica_allow_split_blocks(struct replica *r)
 	return err;
 }
 
-bool replica_knows_owners(struct replica *r)
-{
-	return replica_clustered(r);
-}
-
 bool replica_is_upgraded(struct replica *r)
 {
 	return r->ops->is_upgraded(r);

@@ -49,8 +49,6 @@ bool replica_is_stranded(struct replica *r);
 uint32_t replica_interrupt_ms(const struct replica *r);
 /* Background work that adds or deletes anything asks this first. */
 bool replica_is_read_only(struct replica *r);
-/* Whether every member accepts owner records (object_owner.h). */
-bool replica_knows_owners(struct replica *r);
 /*
  * Whether the formats of the latest feature level may be written, because no member or client of
  * the last release is left.  True without a cluster.  It never turns false, and does not block.

@@ -113,22 +113,12 @@ static uint64_t index_at(const struct log *l, uint64_t count) REQUIRES(l->mutex)
 	return count > more ? count - more : 0;
 }
 
-uint64_t log_written_index(struct log *l)
-{
-	uint64_t index;
-
-	mutex_lock(&l->mutex);
-	vs_assert(l->synced <= l->written && l->written <= l->ordered); /* E20 */
-	index = index_at(l, l->written);
-	mutex_unlock(&l->mutex);
-	return index;
-}
-
 uint64_t log_synced_index(struct log *l)
 {
 	uint64_t index;
 
 	mutex_lock(&l->mutex);
+	vs_assert(l->synced <= l->written && l->written <= l->ordered); /* E20 */
 	index = index_at(l, l->synced);
 	mutex_unlock(&l->mutex);
 	return index;

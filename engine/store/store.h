@@ -119,7 +119,6 @@ uint32_t store_chunk_bytes(const struct store *s);
 enum vs_err VS_MUST_USE store_sync(struct store *s, uint64_t index);
 void store_sync_async(struct store *s, struct sync_waiter *w);
 uint64_t store_last_index(struct store *s);
-uint64_t store_synced_index(struct store *s);
 
 /* The ids that volume 0 takes at a time.  store_volume.h gives them out. */
 #define STORE_ID_BLOCK 65536u

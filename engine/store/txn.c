@@ -133,11 +133,6 @@ void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence)
 	put_le64(meta + TXN_OFF_SEQUENCE, sequence);
 }
 
-void txn_session(struct txn *t, uint64_t session, uint64_t sequence)
-{
-	txn_stamp(t->buf, session, sequence);
-}
-
 static void relocate(struct bytes *b, const uint8_t *from, const uint8_t *to)
 {
 	if (b->p)

@@ -139,8 +139,7 @@ static inline bool txn_is_empty(const struct txn *t)
 void txn_init(struct txn *t);
 void txn_fini(struct txn *t);
 void txn_reset(struct txn *t); /* empty again, keeps the buffer */
-void txn_session(struct txn *t, uint64_t session, uint64_t sequence);
-/* The same for an encoded transaction. */
+/* Set the session and the sequence number of an encoded transaction. */
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence);
 /*
  * Encode whether t may exceed the limits of a volume: it may if it can use the reserve and has no

@@ -231,7 +231,7 @@ static void refusals_take_room(void **state)
 	txn_init(&t);
 	txn_if_present(&t, &k);
 	for (uint64_t session = 1; session < 8000; session++) {
-		txn_session(&t, session, 1);
+		txn_stamp(t.buf, session, 1);
 		assert_int_equal(store_propose(f->s, &t, &res), VS_ERR_COND);
 	}
 	OK(shelf_set(f, &k, 0));

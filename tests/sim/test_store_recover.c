@@ -430,7 +430,7 @@ static void transactions_without_effect(void **state)
 
 		key_u64(&k, KEY_KV, 1);
 		txn_init(&t);
-		txn_session(&t, session, session);
+		txn_stamp(t.buf, session, session);
 		txn_if_absent(&t, &k);
 		txn_put(&t, &k, bytes_of("", 0));
 		OK(store_propose(f->s, &t, &res));

@@ -2,6 +2,7 @@
  * test_log: the log without crashes: appending, reading, rolling, recycling,
  * space, value segments.
  */
+#include "engine/log/log_int.h"
 #include "engine/log/log_value.h"
 #include "tests/unit/test_log_util.h"
 
@@ -28,8 +29,7 @@ static void append_read_reopen(void **state)
 				ok(log_write(r->l, r->last));
 			if (i == round % 8)
 				ok(log_sync(r->l, r->last));
-			assert_true(log_synced_index(r->l) <= log_written_index(r->l)); /* E20 */
-			assert_true(log_written_index(r->l) <= log_last_index(r->l));
+			assert_true(log_synced_index(r->l) <= log_last_index(r->l)); /* E20 */
 		}
 	ok(log_sync(r->l, r->last));
 	assert_true(rig_reads(r, 1));
@@ -73,7 +73,9 @@ static void full_queue(void **state)
 		ok(rig_append(r, LOG_TXN, 16, 0, false));
 		n++;
 	}
-	assert_int_equal(log_written_index(r->l), 0);
+	mutex_lock(&r->l->mutex);
+	assert_int_equal(r->l->written, 0);
+	mutex_unlock(&r->l->mutex);
 	for (n = 0; n < 90; n++)
 		ok(rig_append(r, LOG_TXN, 1, 30000, false));
 	ok(log_sync(r->l, r->last));

@@ -77,9 +77,8 @@ static void trail_against_model(void **state)
 		} else if (at < 10) {
 			term = trail_last_term(&t) + (at == 1);
 			if (trail_room(&t, term)) {
-				trail_append(&t, term, (uint32_t)at, (uint32_t)step);
+				trail_append(&t, term, (uint32_t)step);
 				terms[++last] = term;
-				assert_int_equal(trail_type(&t, last), at);
 				assert_int_equal(trail_len(&t, last), step);
 			} else {
 				assert_true(last - base == 64 || t.run_count == 16);

@@ -148,7 +148,7 @@ static void put_absent(struct store *s, uint64_t index, uint64_t sequence)
 
 	key_text(&k, KEY_KV, bytes_of("x", 1));
 	txn_init(&t);
-	txn_session(&t, 7, sequence);
+	txn_stamp(t.buf, 7, sequence);
 	txn_if_absent(&t, &k);
 	txn_put(&t, &k, bytes_of("v", 1));
 	assert_int_equal(member_entry(s, LOG_TXN, index, 1, bytes_of(t.buf, t.len),

@@ -90,7 +90,7 @@ static inline enum vs_err member_put(struct store *s, uint64_t index, uint64_t t
 
 	key_text(&k, KEY_KV, bytes_of(name, strlen(name)));
 	txn_init(&t);
-	txn_session(&t, session, sequence);
+	txn_stamp(t.buf, session, sequence);
 	txn_put(&t, &k, bytes_of(value, strlen(value)));
 	err = member_entry(s, LOG_TXN, index, term, bytes_of(t.buf, t.len), bytes_of(NULL, 0));
 	txn_fini(&t);

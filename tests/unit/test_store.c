@@ -160,7 +160,7 @@ static void test_conditions(void **state)
 	txn_del(&t, &k);
 	assert_int_equal(store_propose(s, &t, &res), VS_ERR_COND);
 	txn_reset(&t);
-	txn_session(&t, 9, 1);
+	txn_stamp(t.buf, 9, 1);
 	txn_put(&t, &k, bytes_of("once", 4));
 	assert_int_equal(store_propose(s, &t, &res), VS_OK);
 	uint64_t first = res.index;

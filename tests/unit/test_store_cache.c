@@ -121,7 +121,7 @@ static enum vs_err apply_entry(struct store *s, struct txn *t)
 	struct replog_outcome out;
 	struct replog_boot boot;
 
-	txn_session(t, 7, 1);
+	txn_stamp(t->buf, 7, 1);
 	assert_int_equal(replog_boot(s, &boot), VS_OK);
 	assert_int_equal(member_hard(s, boot.last_term + 1, 0), VS_OK);
 	assert_int_equal(member_entry(s, LOG_TXN, boot.last_index + 1, boot.last_term + 1,

@@ -452,7 +452,7 @@ static void each_reason_is_logged_once_an_outage(void **state)
 
 	END_SET(&n, n.notices[0] = 0);
 	END_SET(&a, a.verdict = FRAME_STRANGER);
-	transport_cut(a.t, 3, "removed");
+	assert_int_equal(transport_peer(a.t, 3, NULL), VS_OK);
 	end_said(&n, "is not a member");
 	end_close(&n);
 }

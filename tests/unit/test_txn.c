@@ -24,7 +24,7 @@ static void build(struct txn *t)
 
 	key_chunk(&chunk, 77, 4096);
 	txn_init(t);
-	txn_session(t, 5, 6);
+	txn_stamp(t->buf, 5, 6);
 	txn_if_absent(t, &k);
 	txn_if_present(t, &k);
 	txn_if_value(t, &k, bytes_of("value", 5));
@@ -316,7 +316,7 @@ static void test_append(void **state)
 	(void)state;
 	build(&from);
 	txn_init(&t);
-	txn_session(&t, 5, 6);
+	txn_stamp(t.buf, 5, 6);
 	txn_append(&t, &from, &record);
 	assert_int_equal(t.len, from.len);
 	assert_memory_equal(t.buf, from.buf, t.len);

@@ -35,8 +35,3 @@ uint64_t store_last_index(struct store *s)
 {
 	return s->replog ? applied_index(s) : log_last_index(s->log);
 }
-
-uint64_t store_synced_index(struct store *s)
-{
-	return s->replog ? applied_index(s) : log_synced_index(s->log);
-}
