@@ -190,8 +190,8 @@ enum vs_err VS_MUST_USE log_sync(struct log *l, uint64_t index);
  */
 void log_sync_async(struct log *l, struct sync_waiter *w);
 
-uint64_t log_last_index(struct log *l);    /* ordered */
-uint64_t log_synced_index(struct log *l);  /* durable */
+uint64_t log_last_index(struct log *l);   /* ordered */
+uint64_t log_synced_index(struct log *l); /* durable */
 
 /*
  * The position behind the last ordered record, for a checkpoint taken at this
