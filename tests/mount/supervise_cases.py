@@ -898,7 +898,7 @@ def a_rename_has_one_winner():
         assert ours and not ours & theirs, ours & theirs
 
 
-def an_expired_creator_repeats_nothing():
+def an_absent_creator_repeats_nothing():
     fd, idle = (os.open(name, os.O_RDWR | os.O_CREAT) for name in ("new", "idle"))
     os.write(fd, b"old")
     os.rename(other("idle"), other("moved"))
@@ -914,8 +914,10 @@ def an_expired_creator_repeats_nothing():
         os.fsync(log)
     os.close(log)
     fails(os.close, fd)
-    fails(os.close, idle)
     assert get(path) == b"synced"
+    os.write(idle, b"kept")  # nobody has taken this file
+    os.close(idle)
+    assert get(other("moved")) == b"kept"
 
 
 def lost_lock_stops_changes():

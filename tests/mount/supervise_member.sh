@@ -8,6 +8,6 @@ need python3
 cl_form 3 supervise,commit=1h
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/m1" "$T/m2" || fail "a case failed"
 python3 "$SRC/tests/mount/supervise_cases.py" "$T/m1" "$T/m2" a_fresh_file_keeps_its_attributes || fail "a change is lost"
-python3 "$SRC/tests/mount/supervise_cases.py" "$T/m1" "$T/m2" an_expired_creator_repeats_nothing || fail "after an expiry"
+python3 "$SRC/tests/mount/supervise_cases.py" "$T/m1" "$T/m2" an_absent_creator_repeats_nothing || fail "after an absence"
 cl_stop 1 2 3
 vs_expect 0 "" veristore-admin fsck "$T/d1"
