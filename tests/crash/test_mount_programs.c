@@ -40,64 +40,52 @@ static size_t size_of(int fd)
 	return (size_t)st.st_size;
 }
 
-static void a_reader_that_starts_again_gets_the_new_version(void)
+/* Overwrite the file on node 1.  An open on node 2 returns when its other descriptors show that. */
+static void overwrite(const char *text)
+{
+	file_put("A/f", text);
+	assert_ok(close(file_open("B/f", O_RDONLY)));
+}
+
+/* `fd` is at the start of "old version". */
+static void assert_follows(int fd)
 {
 	static const char *const versions[] = {"same length", "a longer version", "short"};
 	char text[TEXT_MAX] = "";
-	int fd;
 
-	file_put("A/f", "old version");
-	fd = file_open("B/f", O_RDONLY);
 	assert_string_equal(read_from_start(fd), "old version");
 	for (size_t n = 0; n < sizeof versions / sizeof *versions; n++) {
-		file_put("A/f", versions[n]);
+		overwrite(versions[n]);
 		assert_string_equal(read_from_start(fd), versions[n]);
 	}
 	assert_int_equal(read(fd, text, 2), 2);
-	file_put("A/f", "another one");
-	catch_up();
-	assert_int_equal(read(fd, text + 2, sizeof text - 2), 3);
-	assert_string_equal(text, "short");
-	assert_ok(lseek(fd, 0, SEEK_SET));
-	assert_int_equal(read(fd, text, sizeof text), 11);
-	assert_string_equal(text, "another one");
+	overwrite("another one");
+	assert_int_equal(read(fd, text + 2, sizeof text - 2), 9);
+	assert_string_equal(text, "shother one");
+	file_put("A/f", "without an open");
+	wait_until(!strcmp(read_from_start(fd), "without an open"));
 }
 
-/* A reader that is opened beside a writer bypasses the page cache. */
+static void a_cached_reader_follows_the_file(void)
+{
+	file_put("A/f", "old version");
+	assert_follows(file_open("B/f", O_RDONLY));
+}
+
 static void an_uncached_reader_follows_the_file(void)
 {
-	char text[TEXT_MAX] = "";
-	int writer, fd;
-
-	file_put("A/f", "old");
-	writer = file_open("B/f", O_WRONLY);
-	fd = file_open("B/f", O_RDONLY);
-	assert_ok(close(writer));
-	assert_string_equal(read_from_start(fd), "old");
-	file_put("A/f", "newer");
-	assert_string_equal(read_from_start(fd), "newer");
-	assert_int_equal(read(fd, text, 2), 2);
-	file_put("A/f", "third, and longer");
-	catch_up();
-	assert_int_equal(read(fd, text + 2, sizeof text - 2), 3);
-	assert_string_equal(text, "newer");
-	wait_until(read(fd, text, sizeof text - 1) > 0);
-	assert_string_equal(text, ", and longer");
+	file_put("A/f", "old version");
+	assert_follows(file_open("B/f", O_RDONLY | O_DIRECT));
 }
 
-static void a_cached_reader_finishes_beside_an_idle_writer(void)
+static void a_reader_follows_the_file_beside_an_idle_writer(void)
 {
-	char text[TEXT_MAX] = "";
 	int fd;
 
 	file_put("A/f", "old version");
 	fd = file_open("B/f", O_RDONLY);
-	assert_int_equal(read(fd, text, 2), 2);
 	(void)file_open("B/f", O_WRONLY | O_APPEND);
-	file_put("A/f", "NEW VERSION");
-	catch_up();
-	assert_int_equal(read(fd, text + 2, sizeof text - 2), 9);
-	assert_string_equal(text, "old version");
+	assert_follows(fd);
 }
 
 static void size_and_content_are_of_one_version(void)
@@ -355,9 +343,9 @@ static void an_unchanged_file_keeps_its_inode_number_in_snapshots(void)
 int main(void)
 {
 	static const struct mountcase cases[] = {
-		MOUNTCASE(a_reader_that_starts_again_gets_the_new_version, 3, "commit=1"),
+		MOUNTCASE(a_cached_reader_follows_the_file, 3, "commit=1"),
 		MOUNTCASE(an_uncached_reader_follows_the_file, 3, "commit=1"),
-		MOUNTCASE(a_cached_reader_finishes_beside_an_idle_writer, 3, "commit=1"),
+		MOUNTCASE(a_reader_follows_the_file_beside_an_idle_writer, 3, "commit=1"),
 		MOUNTCASE(size_and_content_are_of_one_version, 3, "commit=1"),
 		MOUNTCASE(a_change_that_keeps_size_and_mtime_is_seen, 3, "commit=1"),
 		MOUNTCASE(a_follower_at_the_end_sees_a_truncation, 3, "commit=1"),
