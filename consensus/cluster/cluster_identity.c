@@ -317,6 +317,12 @@ static bool fix_founders(struct cluster *c)
 	return false;
 }
 
+/* An entry of the node with the larger segments would stop the other. */
+static bool has_other_segments(const struct cluster *c, const struct frame_hello *h)
+{
+	return c->segment_bytes && h->segment_bytes && c->segment_bytes != h->segment_bytes;
+}
+
 enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool recorded,
 				      bool *met)
 {
@@ -333,6 +339,8 @@ enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hell
 		verdict = FRAME_OTHER_STORE;
 	} else if (before && identity_rolled_back(h->incarnations, before->incarnation)) {
 		verdict = FRAME_ROLLED_BACK;
+	} else if (!before && !recorded && has_other_segments(c, h)) {
+		verdict = FRAME_OTHER_SEGMENT;
 	} else if (!fix_founders(c)) {
 		verdict = FRAME_NOT_YET;
 	} else if (h->dialed && (!before || before->incarnation != now.incarnation)) {

@@ -85,6 +85,7 @@ struct cluster {
 	struct key own_mark;  /* see cluster_absence.c */
 	_Atomic uint64_t absence_phase; /* see cluster_absence_phase */
 	bool must_join, is_standby;
+	uint32_t segment_bytes;          /* as in its hello */
 	atomic_bool awaits_level;        /* a member has refused the join for the feature level */
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	uint64_t saved_share;            /* in DISK_SHARE_FILE */

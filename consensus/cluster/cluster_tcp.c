@@ -304,8 +304,26 @@ static bool has_no_term(struct cluster *c)
 	return !st.term;
 }
 
-static void on_refused(void *arg, enum frame_verdict why)
+static const char *or_more(uint32_t segment_bytes)
 {
+	return segment_bytes == FRAME_SEGMENT_MAX ? " or more" : "";
+}
+
+static void expel_for_segments(struct cluster *c, const struct frame_hello *peer)
+{
+	char text[256];
+
+	snprintf(text, sizeof text,
+		 "this node has segment=%uK%s, and node %u has %uK%s; a size below 16M must be the "
+		 "same on all nodes: create the store anew with the right segment=",
+		 c->segment_bytes >> 10, or_more(c->segment_bytes), peer->from,
+		 peer->segment_bytes >> 10, or_more(peer->segment_bytes));
+	expel(c, text);
+}
+
+static void on_refused(void *arg, const struct frame_hello *answer)
+{
+	const enum frame_verdict why = answer->verdict;
 	struct cluster *c = arg;
 
 	if (why == FRAME_OTHER_STORE) {
@@ -324,6 +342,8 @@ static void on_refused(void *arg, enum frame_verdict why)
 		expel(c, c->is_standby
 				 ? "this id was added as a voter; use a new id for the standby"
 				 : "this id was added as a standby; add the option standby");
+	} else if (why == FRAME_OTHER_SEGMENT && (!cluster_node(c) || has_no_term(c))) {
+		expel_for_segments(c, answer);
 	} else if (why == FRAME_FENCED) {
 		cluster_mark_fenced(c);
 		expel(c, CLUSTER_FENCED);
@@ -408,6 +428,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .store_id = c->identity.store,
 				      .fenced_cluster = c->identity.fenced_cluster,
 				      .listed_cluster = node_cluster_of(&c->cfg.members),
+				      .segment_bytes = c->segment_bytes,
 				      .feature_level = (uint8_t)c->cfg.feature_level,
 				      .is_standby = c->is_standby,
 				      .tls_cert = c->cfg.cert,
@@ -541,10 +562,19 @@ static enum vs_err join(struct cluster *c)
 	return transport_peer(c->transport, 0, NULL);
 }
 
+static uint32_t announced_segment_bytes(struct store *s)
+{
+	struct store_stats stats;
+
+	store_stats(s, &stats);
+	return stats.segment_bytes < FRAME_SEGMENT_MAX ? stats.segment_bytes : FRAME_SEGMENT_MAX;
+}
+
 enum vs_err cluster_connect(struct cluster *c)
 {
 	enum vs_err err = load_revocations(c);
 
+	c->segment_bytes = c->store ? announced_segment_bytes(c->store) : 0;
 	if (!err)
 		err = listen_there(c);
 	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c->transport};

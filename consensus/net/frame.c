@@ -22,7 +22,13 @@ enum {
 	CLUSTER_OFF = 8,
 	FROM_OFF = 16
 };
-enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
+enum {
+	PROTOCOL_MAX_OFF = 36,
+	BODY_LEN_OFF = 80,
+	SEGMENT_OFF = 84,
+	BODY_CRC_OFF = 88,
+	HEADER_CRC_OFF = 92
+};
 
 static bool header_ok(const uint8_t *h)
 {
@@ -88,6 +94,7 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 		writer_le64(&w, hello->incarnations[i]);
 	writer_le64(&w, hello->origin);
 	vs_assert(!w.bad);
+	put_le32(h + SEGMENT_OFF, hello->segment_bytes);
 	w = writer_of(body, FRAME_HELLO_MAX - FRAME_HEADER_LEN);
 	writer_bytes(&w, hello->addr, len);
 	if (hello->position.term) {
@@ -162,6 +169,7 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		hello.incarnations[i] = reader_le64(&r);
 	hello.origin = reader_le64(&r);
+	hello.segment_bytes = get_le32(r.p + SEGMENT_OFF);
 	if (!take_position(&body, &hello.position) || body.len >= sizeof hello.addr ||
 	    lane >= FRAME_LANES || verdict >= FRAME_VERDICTS || !hello.from)
 		return VS_ERR_BAD_FRAME;
@@ -238,6 +246,7 @@ const char *frame_verdict_text(enum frame_verdict v)
 			 "remove the nodes of one history, and join them anew"),
 		[FRAME_NEEDS_LEVEL] = "cannot join before the cluster has feature level 5",
 		[FRAME_OTHER_ROLE] = "was added with another role",
+		[FRAME_OTHER_SEGMENT] = "has another segment= size",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

@@ -12,7 +12,7 @@
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
  *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 flags
  *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
- *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
+ *    84 u32 segment bytes 88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
  *    body: the address it listens at.  One for a node that has sent flag 1 may add a zero byte and
  *          a position: u64 term, u64 nonce, u64 index.  Flag 2: the sender is a standby, or
  *          joins as one.  Other flags are ignored.
@@ -57,6 +57,7 @@
 #define FRAME_CLIENT_PROTOCOL 128u
 #define FRAME_ADMIN_PROTOCOL 129u
 #define FRAME_INCARNATIONS 4u
+#define FRAME_SEGMENT_MAX (16u << 20) /* such a log segment holds the entries of any node */
 
 enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
 
@@ -81,6 +82,7 @@ enum frame_verdict {
 	FRAME_OTHER_HISTORY, /* only for a hello with a position */
 	FRAME_NEEDS_LEVEL, /* it joins as a standby or with a long address, below feature level 5 */
 	FRAME_OTHER_ROLE,  /* it joins as a standby but was added as a voter, or the reverse */
+	FRAME_OTHER_SEGMENT, /* a newcomer whose segment_bytes differ */
 	FRAME_VERDICTS,
 };
 
@@ -117,10 +119,11 @@ struct frame_hello {
 	uint32_t from;
 	uint32_t to; /* 0: whoever answers */
 	uint64_t store_id;
-	uint32_t format;       /* of disk and log entries */
-	uint8_t protocol;      /* set by decoding: the one to use with this node */
-	uint8_t feature_level; /* the highest it supports */
-	bool dialed;           /* set for admit(): it answered at the address known for its id */
+	uint32_t format;        /* of disk and log entries */
+	uint32_t segment_bytes; /* of its log, up to FRAME_SEGMENT_MAX; 0: no store, or 0.4.0 */
+	uint8_t protocol;       /* set by decoding: the one to use with this node */
+	uint8_t feature_level;  /* the highest it supports */
+	bool dialed;            /* set for admit(): it answered at the address known for its id */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/cluster/identity.h */
 	bool is_standby;
 	bool takes_position;

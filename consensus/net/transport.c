@@ -92,6 +92,7 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 				.origin = t->config.origin,
 				.store_id = t->config.store_id,
 				.format = SUPERBLOCK_FORMAT,
+				.segment_bytes = t->config.segment_bytes,
 				.feature_level = t->config.feature_level,
 				.is_standby = t->config.is_standby,
 				.takes_position = true,

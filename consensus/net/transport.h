@@ -63,6 +63,7 @@ struct transport_config {
 	uint64_t fenced_cluster; /* its members are answered FRAME_FENCED; 0: none */
 	uint64_t listed_cluster; /* likewise FRAME_MUST_JOIN: the id that cluster= would give */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* see frame_hello */
+	uint32_t segment_bytes;                    /* likewise */
 	uint8_t feature_level;
 	bool is_standby;
 	/*
@@ -118,7 +119,7 @@ struct transport_config {
 	/* A large frame of that node arrives slowly, but steadily.  May be NULL. */
 	void (*receiving)(void *arg, uint32_t from);
 	/* Another node refuses this one, each time it does.  May be NULL. */
-	void (*refused)(void *arg, enum frame_verdict why);
+	void (*refused)(void *arg, const struct frame_hello *answer);
 	/*
 	 * One line for the log, each time things change, not at each attempt:
 	 * "node 2 (10.0.0.2:7000): belongs to another cluster".

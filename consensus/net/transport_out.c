@@ -252,7 +252,7 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 		/* A refusal can stop this node, so it must come from the node that was dialed. */
 		if (l->t->config.refused && (!to->id || h.from == to->id) &&
 		    (!s->tls || tls_names(s->tls, h.from, host)))
-			l->t->config.refused(l->t->config.arg, h.verdict);
+			l->t->config.refused(l->t->config.arg, &h);
 		snprintf(text, TLS_WHY_MAX, "it refuses: this node %s",
 			 frame_verdict_text(h.verdict));
 		*in_tls = h.verdict == FRAME_BAD_NAME || h.verdict == FRAME_REVOKED;

@@ -420,11 +420,11 @@ static void broken_within_a_frame(void **state)
 	}
 }
 
-static void note_refusal(void *arg, enum frame_verdict why)
+static void note_refusal(void *arg, const struct frame_hello *answer)
 {
 	struct end *e = arg;
 
-	END_SET(e, e->refusal = why);
+	END_SET(e, e->refusal = answer->verdict);
 }
 
 static void each_reason_is_logged_once_an_outage(void **state)
