@@ -49,7 +49,9 @@ static void every_finding_outlasts_a_restart_and_an_outage(void **state)
 	bucket.fault = OBJSTORE_ABSENT;
 	assert_true(tier_wait_for_space(a.tier, true));
 	a.tier->config.timeout_ms = 1; /* any outage is a long one */
+	store_set_leader(a.store, false);
 	ok(tier_step_cache(a.tier, &more));
+	store_set_leader(a.store, true);
 	assert_int_equal(status(&a).remote_bytes, 0);
 	open_tier(&a, PATIENT_MS, NULL);
 	bucket.fault = OBJSTORE_WORKS;

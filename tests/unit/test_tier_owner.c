@@ -338,13 +338,14 @@ static void eviction_notices_lost_packs_before_a_listing_does(void **state)
 	get_all(&a);
 }
 
-static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
+static void a_hanging_bucket_stops_a_follower_until_writers_wait(void **state)
 {
 	const uint32_t timeout_ms = 2000;
 	uint64_t unasked = 0, evicted = 0;
 
 	(void)state;
 	rounds(&a, 2);
+	store_set_leader(a.store, false);
 	a.tier->config.timeout_ms = timeout_ms;
 	bucket.fault = OBJSTORE_SLOW;
 	for (uint64_t end = tier_now_ms() + timeout_ms; tier_now_ms() < end; tier_sleep(a.tier, 10))
@@ -352,6 +353,7 @@ static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
 	while (!evicted && tier_wait_for_space(a.tier, true))
 		evicted = trim(&a);
 	bucket.fault = OBJSTORE_WORKS;
+	store_set_leader(a.store, true);
 	assert_int_equal(unasked, 0);
 	assert_int_not_equal(evicted, 0);
 }
@@ -438,7 +440,7 @@ int main(void)
 		TEST(a_deposed_leader_leaves_later_markers),
 		TEST(nothing_is_evicted_while_the_bucket_lacks_packs),
 		TEST(eviction_notices_lost_packs_before_a_listing_does),
-		TEST(a_hanging_bucket_stops_eviction_until_writers_wait),
+		TEST(a_hanging_bucket_stops_a_follower_until_writers_wait),
 		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
 		TEST(a_member_that_missed_the_end_of_a_detach_starts),

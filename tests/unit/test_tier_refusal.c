@@ -328,9 +328,39 @@ static void an_outage_does_not_take_the_copy_of_an_unreadable_pack(void **state)
 	watch();
 	bucket.fault = OBJSTORE_ABSENT;
 	a.tier->config.timeout_ms = 1; /* any outage is a long one */
+	store_set_leader(a.store, false);
 	evict_for_writers();
+	store_set_leader(a.store, true);
 	assert_int_not_equal(status(&a).remote_bytes, 0);
 	ok(get(&a, 0));
+}
+
+static uint32_t one_member(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	(void)arg;
+	ids[0] = 1;
+	return 1;
+}
+
+/* The bucket may be gone for good, so the leader keeps its copies, and so do those it warns. */
+static void an_outage_for_all_nodes_takes_no_copy(void **state)
+{
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.fault = OBJSTORE_ABSENT;
+	a.tier->config.timeout_ms = 1;
+	evict_for_writers();
+	assert_int_equal(status(&a).remote_bytes, 0);
+	a.tier->group.members = one_member;
+	while (!bucket_failing(a.tier, NULL))
+		probe();
+	evict_for_writers();
+	store_set_leader(a.store, false);
+	evict_for_writers();
+	store_set_leader(a.store, true);
+	assert_int_equal(status(&a).remote_bytes, 0);
+	get_all(&a);
 }
 
 static void a_brief_outage_takes_no_copy(void **state)
@@ -341,8 +371,10 @@ static void a_brief_outage_takes_no_copy(void **state)
 	set_range(VALUES, 4 * VALUES, true);
 	rounds(&a, 2);
 	bucket.fault = OBJSTORE_ABSENT;
+	store_set_leader(a.store, false);
 	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
+	store_set_leader(a.store, true);
 	assert_int_equal(status(&a).remote_bytes, 0);
 }
 
@@ -365,8 +397,10 @@ static void failing_listings_are_no_outage_while_packs_are_returned(void **state
 	rounds(&a, 2);
 	bucket.failing = first_pack();
 	bucket.base.list = fail_listing;
+	store_set_leader(a.store, false);
 	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
+	store_set_leader(a.store, true);
 	ok(get(&a, 0));
 }
 
@@ -586,22 +620,17 @@ static void a_read_waits_while_data_arrives(void **state)
 	ok(get(&a, VALUES - 1));
 }
 
-static uint32_t one_member(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
-{
-	(void)arg;
-	ids[0] = 1;
-	return 1;
-}
-
 static uint64_t evict_on_a_full_disk(void)
 {
 	bool more;
 
 	env_mem_set_capacity(a.disk, 1);
+	store_set_leader(a.store, false);
 	for (uint32_t i = 0; i < 30; i++) {
 		(void)!tier_step_cache(a.tier, &more);
 		usleep(20000);
 	}
+	store_set_leader(a.store, true);
 	env_mem_set_capacity(a.disk, 0);
 	return status(&a).remote_bytes;
 }
@@ -696,6 +725,7 @@ int main(void)
 		TEST(an_unreadable_pack_keeps_its_local_copy),
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
+		TEST(an_outage_for_all_nodes_takes_no_copy),
 		TEST(a_brief_outage_takes_no_copy),
 		TEST(no_unverified_copy_goes_if_that_cannot_make_space),
 		TEST(a_writer_waits_although_another_change_has_given_up),

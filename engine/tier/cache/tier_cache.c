@@ -2,8 +2,9 @@
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
  * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
- * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers once the
- * whole bucket has been out for half the timeout, and never for a pack on the list of faults.
+ * one, so it goes only after tier_prove_pack.  A single node and a leader never waive that.  A
+ * follower that alone has not reached the bucket for half the timeout does, so that it holds up no
+ * writers, but not for a pack on the list of faults.
  */
 #include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_deferred_int.h"
@@ -587,7 +588,8 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	proof.waived = writers_wait && is_out(t) && !st->missing && !proof.lost &&
+	proof.waived = writers_wait && is_out(t) && t->store->follows && !bucket_fails_leader(t) &&
+		       !st->missing && !proof.lost &&
 		       space->live_bytes > tier_pending_bytes(t, st) + space->lacking_bytes;
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
