@@ -475,20 +475,14 @@ static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery 
 
 	if (err)
 		return err;
-	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
-	o->mode &= S_IFREG | 0777;
+	o->flags &= OBJECT_INLINE;
+	o->mode &= S_IFREG | S_IRWXU;
 	o->nlink = 1;
 	o->session = o->parent = o->saver = 0;
 	o->entries = 0; /* the old date (object_date.h) could pass for a write after the recovery */
 	if (!find_path(ks, &r->aside, object_top_of(volume), &r->path)) {
-		o->flags &= OBJECT_INLINE;
 		o->mode = S_IFREG | 0600;
 		o->uid = o->gid = 0;
-	} else if (r->aside.kind == ASIDE_PREVIOUS &&
-		   (r->path.at->dir != r->aside.dir || o->mode != r->file.mode ||
-		    (r->file.flags & OBJECT_HAS_ACL))) {
-		/* It is not known who else could read the old version. */
-		o->mode &= S_IFREG | S_IRWXU;
 	}
 	place->change = o->change;
 	err = make_dirs(ks, volume, &r->path, &place->dir);

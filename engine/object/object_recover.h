@@ -12,7 +12,8 @@
  * /.recovered is object OBJECT_RECOVERED_ROOT.  No entry names it, and it is created by the
  * first recovery.  It holds one directory per time of recovery, which stands for the root.
  * Each directory below it has the owner, mode and ACL of the one it stands for, and that
- * one's id in rdev.  So it gives no user more access than the original path did.
+ * one's id in rdev.  So it gives no user more access than the original path did.  A recovered
+ * file admits only its owner, because it does not follow later restrictions of the live file.
  *
  * Each volume has such a directory of its own, whose entries stand for the volume's directory.  So
  * no file leaves its volume.

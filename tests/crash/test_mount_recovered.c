@@ -124,23 +124,25 @@ static void shell_redirect(void)
 
 static void permissions(void)
 {
-	static const char *const names[] = {"public",   "secret", "closed/f",
-					    "denied/f", "acl",    "home/f"};
+	static const char *const names[] = {"public",   "own", "closed/f",
+					    "denied/f", "acl", "home/f"};
 	char path[32];
 
 	assert_quiet("cd A; mkdir closed denied home; chmod 700 closed home; chown 1000 home; "
 		     "setfacl -m u:1000:- denied;"
-		     "touch secret acl; setfacl -m u:1000:- acl");
+		     "touch acl own {closed,denied,home}/f; setfacl -m u:1000:r acl;"
+		     "chown 1000 own {closed,denied,home}/f");
 	for (size_t n = 0; n < sizeof names / sizeof *names; n++) {
 		snprintf(path, sizeof path, "A/%s", names[n]);
 		hold(path, REPLACE, names[n]);
 	}
-	assert_ok(chmod("A/secret", 0600));
 	save_and_crash();
 	for (size_t n = 0; n < sizeof names / sizeof *names; n++)
 		assert_saved(names[n], names[n]);
+	/* Only its owner reads a version, so none stays exposed when its live file is restricted.
+	 */
 	assert_output("find " SAVED " -type f -exec " AS_USER "grep -sh . {} ';' | sort",
-		      "home/f\npublic");
+		      "home/f\nown");
 	assert_quiet("! " AS_USER "ls " SAVED "/closed 2>/dev/null");
 	assert_quiet("! " AS_USER "rm -f " SAVED "/public 2>/dev/null");
 	assert_quiet(AS_USER "rm -f " SAVED "/home/f");
