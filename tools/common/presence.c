@@ -11,17 +11,32 @@
 #include <unistd.h>
 
 #define RANDOM_MASK ((UINT64_C(1) << 40) - 1)
+#define ID_MAX 40u
 
-/* Containers often have no machine id; the address and the label still tell them apart. */
-static uint64_t hash_machine_id(void)
+/* Returns the length; 0: it is missing or unreadable. */
+static size_t read_id(const char *path, char id[ID_MAX])
 {
-	FILE *f = fopen("/etc/machine-id", "re");
-	char id[32] = "";
-	const size_t len = f ? fread(id, 1, sizeof id, f) : 0;
+	FILE *f = fopen(path, "re");
+	const size_t len = f ? fread(id, 1, ID_MAX, f) : 0;
 
 	if (f)
 		fclose(f);
-	return checksum_xxh3(id, len);
+	return len;
+}
+
+/*
+ * A copy of the disk has the same machine id, but neither the firmware's UUID, which only root
+ * can read and some machines lack, nor the boot id.  Between containers on one host, the address
+ * and the label decide.
+ */
+static uint64_t hash_machine(void)
+{
+	char ids[2 * ID_MAX] = "";
+
+	(void)read_id("/etc/machine-id", ids);
+	if (!read_id("/sys/class/dmi/id/product_uuid", ids + ID_MAX))
+		(void)read_id("/proc/sys/kernel/random/boot_id", ids + ID_MAX);
+	return checksum_xxh3(ids, sizeof ids);
 }
 
 /* -1: the name is taken, or there was an error. */
@@ -43,7 +58,7 @@ void presence_begin(struct presence *p, struct env *env, uint64_t session)
 {
 	if (!session) {
 		env->ops->random(env, &session, sizeof session);
-		session = WIRE_SESSION_BIT | (hash_machine_id() & ~RANDOM_MASK) |
+		session = WIRE_SESSION_BIT | (hash_machine() & ~RANDOM_MASK) |
 			  (session & RANDOM_MASK);
 	}
 	p->fd = bind_name("session", session);

@@ -1,7 +1,7 @@
 /*
  * presence: tells whether a session was that of a client on this machine that no longer runs.
  *
- * The upper bits of a session id are a hash of the machine id.  While its daemon lives, even
+ * The upper bits of a session id identify the machine.  While its daemon lives, even
  * stopped or unmounted, an abstract socket is bound to a name with that session id.  So no file is
  * needed, and a crash or a reboot leaves nothing behind.
  *
