@@ -28,7 +28,8 @@ os.chdir(MNT)
 
 
 def new_client(user, *options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, *options))
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, "--umask", "022",
+                                 *options))
 
 
 def applied_index():
