@@ -126,14 +126,17 @@ uint32_t client_read_limit(struct client *c)
 static struct wire_message *encode(const struct call *call)
 {
 	struct wire_message *m =
-		wire_message_new((uint8_t)call->kind, body_len(call) + sizeof call->haste_ms);
+		wire_message_new((uint8_t)call->kind,
+				 body_len(call) - call->data.len + sizeof call->haste_ms);
 
 	if (!m)
 		return NULL;
 	for (uint32_t i = 0; i < CALL_PARTS; i++)
 		writer_bytes(&m->body, call->part[i].p, call->part[i].len);
-	writer_bytes(&m->body, call->data.p, call->data.len);
-	m->data_len = (uint32_t)call->data.len;
+	if (wire_message_add_data(&m, call->data)) {
+		free(m);
+		return NULL;
+	}
 	m->lease = call->lease;
 	return m;
 }
@@ -178,8 +181,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 {
 	struct call *call = a->call;
 	/* A read of the wire cannot be cancelled, and a recall must not wait for a long send. */
-	const bool receives =
-		!call->cancel && m->body.len < READ_PIECE_MIN && wire_try_turn(c->attachment.wire);
+	const bool receives = !call->cancel && body_len(call) < READ_PIECE_MIN &&
+			      wire_try_turn(c->attachment.wire);
 
 	vs_assert(client_is_attached(c) && a->token->call == call);
 	vs_assert(!a->token->in_flight && !call->reply);
@@ -263,7 +266,7 @@ static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, str
 		err = await_change(c, a);
 	if (!err && a->incarnation && has_taken_effect(a)) {
 		call->index = a->token->index;
-		free(m);
+		wire_message_free(m);
 		return VS_OK;
 	}
 	/* The end of a session takes the outcome of its proposals with it. */
@@ -274,7 +277,7 @@ static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, str
 	if (!err && call->incarnation && call->incarnation != replica_incarnation(&c->base))
 		err = VS_ERR_LOST;
 	if (err) {
-		free(m);
+		wire_message_free(m);
 		return err;
 	}
 	generation = c->attachment.generation;

@@ -3,6 +3,7 @@
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/assert.h"
 #include "engine/base/descriptors.h"
+#include "engine/base/shared.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -146,8 +147,9 @@ static const char *receive_large(struct transport *t, uint32_t from, struct inbo
 		free(p);
 		return "";
 	}
+	(void)shared_publish(p, len);
 	ok = deliver(t, from, type, p, len);
-	free(p);
+	shared_free(p);
 	return ok ? NULL : "broke the protocol";
 }
 

@@ -29,13 +29,13 @@
 #define INTRODUCTION_MS 5000u        /* for TLS and hello, each step */
 #define NOTICE_MAX 320u
 #define NOTICES_KEPT 8u
-#define SEND_PARTS 300 /* buffers of one frame: one for each entry, and some */
+#define SEND_PARTS (2 * (int)MESSAGE_ENTRIES_MAX + 1) /* buffers of a frame: two for each entry */
 
 /* Bytes the kernel did not take yet. */
 struct waiting {
 	struct waiting *next;
-	size_t off, len;
-	uint8_t data[];
+	struct kept *frame;
+	size_t off; /* so much of it is sent */
 };
 
 /* An outgoing connection. */

@@ -1,6 +1,7 @@
 #include "consensus/net/transport_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/shared.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -24,38 +25,31 @@ static void queue_clear(struct line *l) REQUIRES(l->mutex)
 		struct waiting *w = l->first;
 
 		l->first = w->next;
+		kept_free(w->frame);
 		free(w);
 	}
 	l->last = NULL;
 	l->queued = 0;
 }
 
-/* Keep what comes after the first `done` bytes of a frame. */
-static bool queue_add(struct line *l, const struct iovec *frame, int n, size_t len, size_t done)
+/* Keep a frame, of which the first `done` bytes are sent. */
+static bool queue_add(struct line *l, const struct iovec *frame, int n, size_t done)
 	REQUIRES(l->mutex)
 {
-	struct waiting *w = malloc(sizeof *w + len - done);
-	size_t at = 0;
+	struct kept *kept = kept_new(frame, n);
+	struct waiting *w = kept ? malloc(sizeof *w) : NULL;
 
-	if (!w)
+	if (!w) {
+		kept_free(kept);
 		return false;
-	*w = (struct waiting){.len = len - done};
-	for (int i = 0; i < n; i++) {
-		size_t part = frame[i].iov_len, skip = done < part ? done : part;
-
-		done -= skip;
-		if (part > skip)
-			memcpy(w->data + at, (const uint8_t *)frame[i].iov_base + skip,
-			       part - skip);
-		at += part - skip;
 	}
-	vs_assert(at == w->len);
+	*w = (struct waiting){.frame = kept, .off = done};
 	if (l->last)
 		l->last->next = w;
 	else
 		l->first = w;
 	l->last = w;
-	l->queued += w->len;
+	l->queued += w->frame->len - done;
 	return true;
 }
 
@@ -66,19 +60,20 @@ static bool queue_flush(struct line *l) REQUIRES(l->mutex)
 
 	while (l->first && left) {
 		struct waiting *w = l->first;
-		size_t len = w->len - w->off;
-		long n = stream_write_now(&l->stream, w->data + w->off, len);
+		const struct iovec rest = kept_at(w->frame, w->off);
+		long n = stream_write_now(&l->stream, rest.iov_base, rest.iov_len);
 
 		if (n <= 0)
 			return n == 0;
 		w->off += (size_t)n;
 		l->queued -= (size_t)n;
 		left -= (size_t)n < left ? (size_t)n : left;
-		if (w->off < w->len)
+		if (w->off < w->frame->len)
 			continue;
 		l->first = w->next;
 		if (!l->first)
 			l->last = NULL;
+		kept_free(w->frame);
 		free(w);
 	}
 	return true;
@@ -104,7 +99,7 @@ bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n)
 		}
 		done = (size_t)sent;
 	}
-	if (done < len && !queue_add(l, frame, n, len, done)) {
+	if (done < len && !queue_add(l, frame, n, done)) {
 		if (done) { /* a frame without its end: nothing can follow it */
 			stream_cut(&l->stream);
 			l->up = false;

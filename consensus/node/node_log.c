@@ -11,9 +11,10 @@
 /* The entries of an APPEND that is being sent. */
 struct append {
 	uint32_t count;
+	int iov_count;
 	struct payload *payload[MESSAGE_ENTRIES_MAX];
 	struct raft_entry table[MESSAGE_ENTRIES_MAX];
-	struct iovec iov[MESSAGE_ENTRIES_MAX];
+	struct iovec iov[PAYLOAD_PARTS * MESSAGE_ENTRIES_MAX];
 };
 
 struct node_log {
@@ -124,6 +125,7 @@ static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a
 	struct payload *p = s ? s->p : NULL;
 	uint64_t term = s ? s->term : 0;
 	enum vs_err err = VS_OK;
+	struct iovec *iov = a->iov + a->iov_count;
 	uint32_t skip;
 
 	if (s) {
@@ -143,9 +145,10 @@ static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a
 	/* The core's own entries have no header on the wire. */
 	skip = s || p->type == RAFT_ENTRY_DATA ? 0 : REPLOG_HEADER;
 	a->payload[a->count] = p;
-	a->table[a->count] =
+	a->table[a->count++] =
 		(struct raft_entry){.term = term, .len = p->len - skip, .type = p->type};
-	a->iov[a->count++] = (struct iovec){p->bytes + skip, p->len - skip};
+	a->iov_count += payload_parts(p, iov);
+	*iov = (struct iovec){p->bytes + skip, iov->iov_len - skip};
 	return true;
 }
 
@@ -157,7 +160,8 @@ static void send_append(struct node *n, struct raft_msg *m, bool unlocks) REQUIR
 		;
 	m->entries = a->table;
 	if (a->count == m->count && (!unlocks || leads_in(n, m->term)))
-		(void)n->cfg.net.message(n->cfg.net.arg, m, a->iov, (int)m->count);
+		(void)n->cfg.net.message(n->cfg.net.arg, m, a->iov, a->iov_count);
+	a->iov_count = 0;
 	while (a->count)
 		payload_drop(a->payload[--a->count]);
 }

@@ -1,7 +1,6 @@
 #include "consensus/node/node_slots.h"
 
 #include "consensus/node/node_queue.h"
-#include "consensus/node/node_rpc.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -63,7 +62,8 @@ bool node_slots_acquire(struct node *n, struct node_proposal *p, uint64_t len, u
 
 static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->mutex)
 {
-	struct bytes body = bytes_of(p->payload->bytes, p->payload->len);
+	struct iovec body[PAYLOAD_PARTS];
+	const int parts = payload_parts(p->payload, body);
 
 	node_note_activity(n);
 	p->sent_term = 0;
@@ -75,7 +75,8 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 	}
 	if (n->st.role == RAFT_LEADER)
 		node_queue_push(n, p->payload);
-	else if (!n->st.leader || !node_send(n, n->st.leader, NODE_PROPOSE, 0, body))
+	else if (!n->st.leader ||
+		 !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE, 0, body, parts))
 		return; /* the next tick tries again */
 	p->sent_term = n->st.hard.term;
 	p->sent_ms = n->now_ms;

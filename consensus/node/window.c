@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/base/shared.h"
 
 #include <stdlib.h>
 
@@ -10,15 +11,29 @@ _Static_assert(WINDOW_ENTRIES >= 4 * MESSAGE_ENTRIES_MAX, "several messages fit"
 
 /* --- payloads --- */
 
-static struct payload *payload_new(enum raft_entry_type type, uint32_t len)
+/* Of len bytes, which end with a reference to `tail` or a copy of it. */
+static struct payload *payload_new(enum raft_entry_type type, uint32_t len, struct bytes tail)
 {
-	struct payload *p = malloc(sizeof *p + len);
+	const bool is_shared = shared_take(tail.p, tail.len);
+	struct payload *p = malloc(sizeof *p + len - (is_shared ? tail.len : 0));
 
+	if (!p && is_shared)
+		shared_free(tail.p);
 	if (!p)
 		return NULL;
 	*p = (struct payload){.type = type, .len = len};
 	atomic_init(&p->refs, 1);
+	if (is_shared)
+		p->shared = tail;
+	else if (tail.len)
+		memcpy(p->bytes + len - tail.len, tail.p, tail.len);
 	return p;
+}
+
+/* The tail that it was made with. */
+static struct bytes tail_of(const struct payload *p, size_t len)
+{
+	return p->shared.len ? p->shared : bytes_of(p->bytes + p->len - len, len);
 }
 
 struct payload *payload_txn(const struct txn *t, const uint8_t *table, uint64_t session,
@@ -26,7 +41,7 @@ struct payload *payload_txn(const struct txn *t, const uint8_t *table, uint64_t 
 {
 	uint32_t meta_len = (uint32_t)t->len, data_len = (uint32_t)t->data.len;
 	uint32_t len = replog_payload_len(meta_len, data_len);
-	struct payload *p = payload_new(RAFT_ENTRY_DATA, len);
+	struct payload *p = payload_new(RAFT_ENTRY_DATA, len, t->data);
 	uint8_t *meta, *at;
 
 	if (!p)
@@ -39,8 +54,6 @@ struct payload *payload_txn(const struct txn *t, const uint8_t *table, uint64_t 
 	if (data_len) {
 		memcpy(at, table, 4 * checksum_blocks(data_len));
 		p->e.table = at;
-		at += 4 * checksum_blocks(data_len);
-		memcpy(at, t->data.p, data_len);
 	}
 	put_le32(p->bytes, meta_len);
 	put_le32(p->bytes + 4, data_len);
@@ -48,13 +61,13 @@ struct payload *payload_txn(const struct txn *t, const uint8_t *table, uint64_t 
 	put_le32(p->bytes + 12, 0);
 	p->e.type = LOG_TXN;
 	p->e.meta = bytes_of(meta, meta_len);
-	p->e.data = bytes_of(at, data_len);
+	p->e.data = tail_of(p, data_len);
 	return p;
 }
 
 struct payload *payload_mark(struct bytes meta)
 {
-	struct payload *p = payload_new(RAFT_ENTRY_DATA, REPLOG_HEADER + (uint32_t)meta.len);
+	struct payload *p = payload_new(RAFT_ENTRY_DATA, REPLOG_HEADER + (uint32_t)meta.len, meta);
 
 	if (!p)
 		return NULL;
@@ -62,23 +75,21 @@ struct payload *payload_mark(struct bytes meta)
 	put_le32(p->bytes + 4, 0);
 	put_le32(p->bytes + 8, checksum_crc32c(meta.p, meta.len));
 	put_le32(p->bytes + 12, LOG_CHECKPOINT);
-	memcpy(p->bytes + REPLOG_HEADER, meta.p, meta.len);
 	p->e.type = LOG_CHECKPOINT;
-	p->e.meta = bytes_of(p->bytes + REPLOG_HEADER, meta.len);
+	p->e.meta = tail_of(p, meta.len);
 	return p;
 }
 
 struct payload *payload_own(const struct raft_entry *e)
 {
-	struct payload *p = payload_new(e->type, e->len);
+	struct payload *p;
 
 	vs_assert(e->type != RAFT_ENTRY_DATA && (!e->len || e->data));
+	p = payload_new(e->type, e->len, bytes_of(e->data, e->len));
 	if (!p)
 		return NULL;
-	if (e->len)
-		memcpy(p->bytes, e->data, e->len);
 	p->e.type = e->type == RAFT_ENTRY_NOOP ? LOG_NOOP : LOG_CONFIG;
-	p->e.meta = bytes_of(p->bytes, e->len);
+	p->e.meta = tail_of(p, e->len);
 	return p;
 }
 
@@ -92,16 +103,22 @@ enum vs_err payload_received(const struct raft_entry *e, uint64_t index, struct 
 		*out = p;
 		return p ? VS_OK : VS_ERR_NOMEM;
 	}
-	p = payload_new(e->type, e->len);
+	p = payload_new(e->type, e->len, bytes_of(e->data, e->len));
 	if (!p)
 		return VS_ERR_NOMEM;
-	memcpy(p->bytes, e->data, e->len);
-	err = replog_decode(bytes_of(p->bytes, p->len), LOG_TXN, index, e->term, &p->e);
+	err = replog_decode(tail_of(p, p->len), LOG_TXN, index, e->term, &p->e);
 	if (err)
-		free(p);
+		payload_drop(p);
 	else
 		*out = p;
 	return err;
+}
+
+int payload_parts(struct payload *p, struct iovec out[PAYLOAD_PARTS])
+{
+	out[0] = (struct iovec){p->bytes, p->len - p->shared.len};
+	out[1] = (struct iovec){(void *)(uintptr_t)p->shared.p, p->shared.len};
+	return p->shared.len ? 2 : 1;
 }
 
 void payload_take(struct payload *p)
@@ -116,8 +133,11 @@ void payload_drop(struct payload *p)
 	unsigned was = atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel);
 
 	vs_assert(was > 0);
-	if (was == 1)
-		free(p);
+	if (was > 1)
+		return;
+	if (p->shared.len)
+		shared_free(p->shared.p);
+	free(p);
 }
 
 /* --- the window --- */

@@ -20,22 +20,26 @@
 #include "engine/store/replog.h"
 
 #include <stdatomic.h>
+#include <sys/uio.h>
 
 #define WINDOW_ENTRIES 8192u
+#define PAYLOAD_PARTS 2u
 
 struct payload {
 	atomic_uint refs;
 	enum raft_entry_type type;
-	struct payload *next;  /* of the queue that it is in */
-	struct replog_entry e; /* points into bytes; index and term are set when it is ordered */
-	uint32_t len;          /* bytes on the wire */
-	uint32_t origin;       /* the other node that waits for it, or 0 */
-	uint8_t bytes[];
+	struct payload *next; /* of the queue that it is in */
+	struct replog_entry
+		e;       /* points into the payload; index and term are set when it is ordered */
+	uint32_t len;    /* bytes on the wire */
+	uint32_t origin; /* the other node that waits for it, or 0 */
+	struct bytes shared; /* its last bytes, if it has a reference to them (shared.h) */
+	uint8_t bytes[];     /* the others */
 };
 
 /*
  * A transaction's, stamped with the pair that makes it happen once: meta, data
- * and the checksums of data's blocks are copied.  NULL: no memory.  One
+ * and the checksums of data's blocks are kept.  NULL: no memory.  One
  * reference is the caller's.
  */
 struct payload *payload_txn(const struct txn *t, const uint8_t *table, uint64_t session,
@@ -50,6 +54,9 @@ enum vs_err VS_MUST_USE payload_received(const struct raft_entry *e, uint64_t in
 struct payload *payload_mark(struct bytes meta);
 /* NOOP and CONFIG entries of the core's own making.  NULL: no memory. */
 struct payload *payload_own(const struct raft_entry *e);
+
+/* Its bytes on the wire.  Returns the number of parts. */
+int payload_parts(struct payload *p, struct iovec out[PAYLOAD_PARTS]);
 
 void payload_take(struct payload *p);
 void payload_drop(struct payload *p);

@@ -9,6 +9,7 @@
  * share of memory (P8).
  */
 #include "consensus/service/service_int.h"
+#include "engine/base/shared.h"
 
 #include <stdlib.h>
 
@@ -44,13 +45,15 @@ static enum vs_err VS_MUST_USE receive(struct connection *c, struct wire_message
 	err = wire_receive(c->wire, out);
 	if (err)
 		budget_release(&c->service->budget, len);
+	else if ((*out)->data_len)
+		(void)shared_publish(*out, sizeof **out + WIRE_HEADER_LEN + len);
 	return err;
 }
 
 static void release(struct connection *c, struct wire_message *m)
 {
 	budget_release(&c->service->budget, m->body.len);
-	free(m);
+	shared_free(m);
 }
 
 /* Count the request as in flight.  False: it breaks the rules of the protocol. */

@@ -1,12 +1,14 @@
 #include "consensus/wire/wire.h"
 
 #include "engine/base/checksum.h"
+#include "engine/base/shared.h"
 #include "engine/base/thread.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 
 #define BUFFER_BYTES 16384u /* small messages are read and written many at a time */
+_Static_assert(SHARED_MIN_BYTES > BUFFER_BYTES, "a small message has all its bytes");
 
 struct wire {
 	struct channel *channel;
@@ -20,9 +22,10 @@ struct wire {
 	struct wire_message *first GUARDED_BY(mutex), *last GUARDED_BY(mutex);
 	size_t queued_bytes GUARDED_BY(mutex);
 	bool cut GUARDED_BY(mutex);
-	bool writing GUARDED_BY(mutex); /* one thread owns the three fields below */
+	bool writing GUARDED_BY(mutex); /* one thread owns unsent and what follows it */
 	bool due GUARDED_BY(mutex);     /* another thread has to write */
 	struct bytes unsent;            /* part of `out` or of `large` */
+	struct bytes later;             /* the rest of `large` */
 	struct wire_message *large;
 	uint8_t out[BUFFER_BYTES];
 
@@ -60,26 +63,50 @@ enum vs_err wire_message_reserve(struct wire_message **m, size_t len)
 	return VS_OK;
 }
 
+enum vs_err wire_message_add_data(struct wire_message **m, struct bytes data)
+{
+	const bool is_shared = shared_take(data.p, data.len);
+	const enum vs_err err = is_shared ? VS_OK : wire_message_reserve(m, data.len);
+
+	if (err)
+		return err;
+	if (is_shared)
+		(*m)->shared = data;
+	else
+		writer_bytes(&(*m)->body, data.p, data.len);
+	(*m)->data_len = (uint32_t)data.len;
+	return VS_OK;
+}
+
+void wire_message_free(struct wire_message *m)
+{
+	if (m && m->shared.len)
+		shared_free(m->shared.p);
+	free(m);
+}
+
 /* --- sending --- */
 
 static size_t encoded_len(const struct wire_message *m)
 {
-	return WIRE_HEADER_LEN + m->body.len;
+	return WIRE_HEADER_LEN + m->body.len + m->shared.len;
 }
 
 static void encode_header(struct wire_message *m)
 {
+	const size_t len = m->body.len + m->shared.len;
 	struct writer w = writer_of(m->bytes, WIRE_HEADER_LEN);
 
-	vs_assert(!m->body.bad && m->body.len <= WIRE_BODY_MAX && m->data_len <= m->body.len);
-	writer_le32(&w, (uint32_t)m->body.len);
+	vs_assert(!m->body.bad && len <= WIRE_BODY_MAX && m->data_len <= len);
+	vs_assert(!m->shared.len || m->shared.len == m->data_len);
+	writer_le32(&w, (uint32_t)len);
 	writer_le32(&w, m->data_len);
 	writer_le16(&w, m->kind);
 	writer_le16(&w, (uint16_t)m->status);
 	writer_le32(&w, m->token);
 	writer_le64(&w, m->lease);
 	writer_le32(&w, m->lease_left_ms);
-	writer_le32(&w, checksum_crc32c(m->body.p, m->body.len - m->data_len));
+	writer_le32(&w, checksum_crc32c(m->body.p, len - m->data_len));
 	writer_le32(&w, checksum_crc32c(m->bytes, w.len));
 }
 
@@ -99,7 +126,7 @@ static void cut(struct wire *w) REQUIRES(w->mutex)
 		w->channel->ops->cut(w->channel);
 	w->cut = true;
 	while (w->first)
-		free(dequeue(w));
+		wire_message_free(dequeue(w));
 	cond_signal(&w->wake);
 }
 
@@ -129,7 +156,7 @@ static void enqueue(struct wire *w, struct wire_message *m, bool overtakes)
 	mutex_lock(&w->mutex);
 	if (!m || w->cut || w->queued_bytes + encoded_len(m) > WIRE_QUEUE_MAX) {
 		cut(w);
-		free(m);
+		wire_message_free(m);
 	} else {
 		insert(w, m, overtakes);
 		w->queued_bytes += encoded_len(m);
@@ -153,7 +180,12 @@ static void take_next(struct wire *w) REQUIRES(w->mutex)
 {
 	size_t len = 0;
 
-	free(w->large);
+	if (w->later.len) {
+		w->unsent = w->later;
+		w->later.len = 0;
+		return;
+	}
+	wire_message_free(w->large);
 	w->large = w->first && encoded_len(w->first) > sizeof w->out ? dequeue(w) : NULL;
 	while (!w->large && w->first && len + encoded_len(w->first) <= sizeof w->out) {
 		struct wire_message *m = dequeue(w);
@@ -162,8 +194,11 @@ static void take_next(struct wire *w) REQUIRES(w->mutex)
 		len += encoded_len(m);
 		free(m);
 	}
-	w->unsent =
-		w->large ? bytes_of(w->large->bytes, encoded_len(w->large)) : bytes_of(w->out, len);
+	w->unsent = bytes_of(w->out, len);
+	if (w->large) {
+		w->unsent = bytes_of(w->large->bytes, WIRE_HEADER_LEN + w->large->body.len);
+		w->later = w->large->shared;
+	}
 }
 
 static void wake_writer(struct wire *w)
@@ -408,7 +443,7 @@ static void deallocate(struct wire *w)
 	w->channel->ops->close(w->channel);
 	cond_fini(&w->wake);
 	mutex_fini(&w->mutex);
-	free(w->large);
+	wire_message_free(w->large);
 	free(w);
 }
 

@@ -32,7 +32,8 @@ struct wire_message {
 	uint64_t lease; /* 0: none */
 	uint32_t lease_left_ms;
 	uint32_t data_len;
-	struct writer body; /* it follows the header in bytes */
+	struct bytes shared; /* file data that is sent behind the body, by reference */
+	struct writer body;  /* it follows the header in bytes */
 	uint8_t bytes[];
 };
 
@@ -40,6 +41,14 @@ struct wire_message {
 struct wire_message *wire_message_new(uint8_t kind, size_t cap);
 /* Make room for len more bytes, which may move the message.  VS_ERR_NOMEM: *m is unchanged. */
 enum vs_err VS_MUST_USE wire_message_reserve(struct wire_message **m, size_t len);
+
+/*
+ * End the body with file data, as wire_message_reserve.  The message may then refer to that data
+ * (shared.h), and needs wire_message_free.
+ */
+enum vs_err VS_MUST_USE wire_message_add_data(struct wire_message **m, struct bytes data);
+/* Accepts NULL. */
+void wire_message_free(struct wire_message *m);
 
 /* Reads the body up to the file data. */
 static inline struct reader wire_reader(const struct wire_message *m)

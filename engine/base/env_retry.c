@@ -2,11 +2,13 @@
 
 #include "engine/base/ballast.h"
 #include "engine/base/quota.h"
+#include "engine/base/shared.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #define FORCED_SYNC_BYTES (1u << 20)
+#define REDO_BYTES (32u << 10) /* at a time, so that a redo needs no memory */
 
 struct env_retry {
 	struct env env;
@@ -26,7 +28,7 @@ struct change {
 	struct change *next;
 	enum change_kind kind;
 	uint64_t off, len; /* a truncation has its size in off */
-	uint8_t data[];
+	struct kept *data; /* of a write */
 };
 
 /* Both mutexes are held across I/O, and taken in this order. */
@@ -113,11 +115,17 @@ static struct change *change_new(struct env_file *f, const struct change *head)
 	struct env_wait wait = {0};
 	struct change *c;
 
-	while (!(c = malloc(change_bytes(head))))
+	while (!(c = malloc(sizeof *c)))
 		(void)retry_again(&f->env->env, &wait, VS_ERR_NOMEM);
 	(void)retry_again(&f->env->env, &wait, VS_OK);
 	*c = *head;
 	return c;
+}
+
+static void change_free(struct change *c)
+{
+	kept_free(c->data);
+	free(c);
 }
 
 static enum vs_err attempt(struct env_file *f, const struct change *c) REQUIRES(f->mutex)
@@ -128,7 +136,7 @@ static enum vs_err attempt(struct env_file *f, const struct change *c) REQUIRES(
 		return ops_below(f)->allocate(f->below, c->off, c->len);
 	if (c->kind == CHANGE_TRUNCATE)
 		return ops_below(f)->truncate(f->below, c->off);
-	err = env_pwrite(f->env->below, f->below, c->data, c->len, c->off);
+	err = ops_below(f)->pwritev(f->below, c->data->part, c->data->count, c->off);
 	/*
 	 * NFS may report the loss of earlier writes here instead of at the sync.  The local file
 	 * systems that copy on write do not, and there a redo would use up the ballast.
@@ -160,7 +168,7 @@ static enum vs_err submit(struct env_file *f, struct change *c)
 	if (err == VS_ERR_NOSPC)
 		quota_note_refusal(&f->env->quota, c->len);
 	if (err) {
-		free(c);
+		change_free(c);
 	} else {
 		*(f->last ? &f->last->next : &f->first) = c;
 		f->last = c;
@@ -181,36 +189,45 @@ static void forget(struct env_file *f, const struct change *last) REQUIRES(f->mu
 		f->first = c->next;
 		f->unsynced_bytes -= change_bytes(c);
 		f->env->unsynced_bytes -= change_bytes(c);
-		free(c);
+		change_free(c);
 	}
 	if (!f->first)
 		f->last = NULL;
 }
 
-/* Otherwise a reader, or a restart after kill -9, could see old bytes during a redo. */
-static void merge_later_writes(struct change *c)
+/* With the later writes, or a reader or a restart after kill -9 could see old bytes meanwhile. */
+static void read_latest(const struct change *c, uint64_t off, uint8_t *buf, size_t len)
+{
+	for (; c; c = c->next) {
+		const uint64_t from = c->off > off ? c->off : off;
+		const uint64_t to = c->off + c->len < off + len ? c->off + c->len : off + len;
+
+		if (c->kind == CHANGE_WRITE && from < to)
+			kept_read(c->data, from - c->off, buf + (from - off), to - from);
+	}
+}
+
+static enum vs_err write_again(struct env_file *f, const struct change *c) REQUIRES(f->mutex)
 {
 	const uint64_t end = c->off + c->len;
+	uint8_t buf[REDO_BYTES];
+	enum vs_err err = VS_OK;
 
-	for (const struct change *later = c->next; later; later = later->next) {
-		const uint64_t from = later->off > c->off ? later->off : c->off;
-		const uint64_t to = later->off + later->len < end ? later->off + later->len : end;
+	for (uint64_t off = c->off; off < end && !err; off += sizeof buf) {
+		const size_t len = end - off < sizeof buf ? end - off : sizeof buf;
 
-		if (later->kind == CHANGE_WRITE && from < to)
-			memcpy(c->data + (from - c->off), later->data + (from - later->off),
-			       to - from);
+		read_latest(c, off, buf, len);
+		err = env_pwrite(f->env->below, f->below, buf, len, off);
 	}
+	return err;
 }
 
 static enum vs_err redo(struct env_file *f) REQUIRES(f->mutex)
 {
 	enum vs_err err = VS_OK;
 
-	for (struct change *c = f->first; c && !err; c = c->next) {
-		if (c->kind == CHANGE_WRITE)
-			merge_later_writes(c);
-		err = attempt(f, c);
-	}
+	for (const struct change *c = f->first; c && !err; c = c->next)
+		err = c->kind == CHANGE_WRITE ? write_again(f, c) : attempt(f, c);
 	f->must_redo = err != VS_OK;
 	return err;
 }
@@ -322,18 +339,15 @@ static enum vs_err retry_pread(struct env_file *f, void *buf, size_t len, uint64
 
 static enum vs_err retry_pwritev(struct env_file *f, const struct iovec *iov, int n, uint64_t off)
 {
-	struct change *c;
+	struct change head = {.kind = CHANGE_WRITE, .off = off};
+	struct env_wait wait = {0};
 	enum vs_err err;
-	size_t len = 0;
 
-	for (int i = 0; i < n; i++)
-		len += iov[i].iov_len;
-	c = change_new(f, &(struct change){.kind = CHANGE_WRITE, .off = off, .len = len});
-	len = 0;
-	for (int i = 0; i < n; len += iov[i++].iov_len)
-		if (iov[i].iov_len)
-			memcpy(c->data + len, iov[i].iov_base, iov[i].iov_len);
-	err = submit(f, c);
+	while (!(head.data = kept_new(iov, n)))
+		(void)retry_again(&f->env->env, &wait, VS_ERR_NOMEM);
+	(void)retry_again(&f->env->env, &wait, VS_OK);
+	head.len = head.data->len;
+	err = submit(f, change_new(f, &head));
 	return !err && holds_too_much(f) ? sync_file(f, SYNC_FOR_MEMORY) : err;
 }
 

@@ -402,7 +402,8 @@ void draft_take_back(struct fs *fs, struct inode *i, uint64_t size, uint64_t off
 
 	if (from > off && from > size)
 		size = from;
-	if (size >= d->size || spans_set(&d->written, size, UINT64_MAX, false))
+	if (size >= d->size || wbuf_unshare(&d->buf, size) ||
+	    spans_set(&d->written, size, UINT64_MAX, false))
 		return;
 	redo_end(&i->redo);
 	wbuf_cut(&d->buf, size);
@@ -417,6 +418,8 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 {
 	enum vs_err err = aside_end(fs, i, false); /* it would show zeros for what is cut */
 
+	if (!err)
+		err = wbuf_unshare(&d->buf, size);
 	if (err)
 		return err;
 	if (!size && draft_is_separate(d)) {

@@ -1,5 +1,6 @@
 #include "fs/draft/stage.h"
 
+#include "engine/base/shared.h"
 #include "engine/store/volume_record.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
@@ -18,7 +19,7 @@ struct flight {
 	struct worker worker;
 	uint64_t content; /* 0: the thread is idle */
 	uint64_t file;
-	uint8_t *bytes;
+	const uint8_t *bytes;
 	bool waits; /* until the pace allows one more */
 	uint64_t rest_ns, began_ns;
 	uint64_t unanswered; /* the last content that got no answer */
@@ -99,7 +100,7 @@ static void send_waiting(struct stager *s) REQUIRES(s->mutex)
 static void release(struct stager *s, struct flight *f) REQUIRES(s->mutex)
 {
 	f->content = 0;
-	free(f->bytes);
+	shared_free(f->bytes);
 	atomic_fetch_sub(&f->fs->dirty_bytes, f->fs->chunk_bytes);
 	s->count--;
 }
@@ -217,7 +218,7 @@ static enum vs_err await(struct stager *s, const struct flight *f) REQUIRES(s->m
 }
 
 /* On success the flight owns bytes. */
-static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uint8_t *bytes)
+static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, const uint8_t *bytes)
 	REQUIRES(s->mutex)
 {
 	struct flight *f;
@@ -248,23 +249,22 @@ enum vs_err stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64
 {
 	struct stager *s = fs->stager;
 	uint64_t content;
-	uint8_t *bytes;
+	const uint8_t *bytes;
 	enum vs_err err = volume_new_ids_beside(fs->keys, i->id, 1, &content);
 
 	if (err)
 		return err;
 	/* The writer may change or free the window meanwhile. */
-	bytes = malloc(fs->chunk_bytes);
+	bytes = wbuf_share(&d->buf, off);
 	if (!bytes)
 		return VS_ERR_NOMEM;
-	memcpy(bytes, wbuf_full(&d->buf, off)->p, fs->chunk_bytes);
 	atomic_fetch_add(&fs->dirty_bytes, fs->chunk_bytes);
 	mutex_lock(&s->mutex);
 	err = launch(s, i->id, content, bytes);
 	mutex_unlock(&s->mutex);
 	if (err) {
 		atomic_fetch_sub(&fs->dirty_bytes, fs->chunk_bytes);
-		free(bytes);
+		shared_free(bytes);
 		return err;
 	}
 	wbuf_note_copy(&d->buf, off, content);

@@ -2,6 +2,7 @@
 #include "fs/state/wbuf.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/shared.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +16,7 @@ void wbuf_init(struct wbuf *w, uint32_t window_bytes)
 void wbuf_clear(struct wbuf *w)
 {
 	for (uint32_t i = 0; i < w->count; i++)
-		free(w->v[i].p);
+		shared_free(w->v[i].p);
 	w->count = 0;
 	w->alloc_bytes = 0;
 }
@@ -63,11 +64,34 @@ static uint64_t window_end(const struct wbuf *w, uint64_t off)
 	return (off | (w->window_bytes - 1)) + 1;
 }
 
+static enum vs_err VS_MUST_USE piece_unshare(struct wbuf_piece *p)
+{
+	uint8_t *own;
+
+	if (!p->is_shared)
+		return VS_OK;
+	own = malloc(p->cap);
+	if (!own)
+		return VS_ERR_NOMEM;
+	memcpy(own, p->p, p->len);
+	shared_free(p->p);
+	p->p = own;
+	p->is_shared = false;
+	return VS_OK;
+}
+
+enum vs_err wbuf_unshare(struct wbuf *w, uint64_t off)
+{
+	return wbuf_has(w, off) ? piece_unshare(&w->v[find(w, off)]) : VS_OK;
+}
+
 static enum vs_err VS_MUST_USE piece_grow(struct wbuf *w, struct wbuf_piece *p, uint32_t len)
 {
 	uint32_t cap = p->cap ? p->cap : WBUF_BLOCK;
 	uint8_t *to;
 
+	if (piece_unshare(p))
+		return VS_ERR_NOMEM;
 	while (cap < len)
 		cap *= 2;
 	if (!p->cap && p->off == w->next_off)
@@ -106,7 +130,7 @@ static enum vs_err VS_MUST_USE piece_insert(struct wbuf *w, uint32_t i, uint64_t
 static void piece_remove(struct wbuf *w, uint32_t i)
 {
 	w->alloc_bytes -= w->v[i].cap;
-	free(w->v[i].p);
+	shared_free(w->v[i].p);
 	w->count--;
 	memmove(w->v + i, w->v + i + 1, (w->count - i) * sizeof *w->v);
 }
@@ -191,6 +215,8 @@ static enum vs_err VS_MUST_USE add_missing(struct wbuf *w, uint64_t off, size_t 
 				return err;
 			w->v[i].added += (uint32_t)(end - start);
 			fill_edges(&w->v[i], start, end, off, len, head, tail);
+		} else if (piece_unshare(&w->v[i])) {
+			return VS_ERR_NOMEM;
 		}
 		at = w->v[i].off + w->v[i].len;
 	}
@@ -274,7 +300,10 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 		uint32_t keep = (uint32_t)(size - p->off);
 		uint32_t len = (keep + WBUF_BLOCK - 1) & ~(WBUF_BLOCK - 1);
 
-		memset(p->p + keep, 0, len - keep);
+		for (uint32_t at = keep; p->is_shared && at < len; at++)
+			vs_assert(!p->p[at]);
+		if (!p->is_shared)
+			memset(p->p + keep, 0, len - keep);
 		p->len = len;
 		p->changed = true;
 	}
@@ -308,6 +337,8 @@ enum vs_err wbuf_drop(struct wbuf *w, uint64_t start, uint64_t end)
 	uint32_t i = find(w, start);
 
 	vs_assert(start % WBUF_BLOCK == 0 && (end % WBUF_BLOCK == 0 || end == UINT64_MAX));
+	if (wbuf_has(w, end) && w->v[find(w, end)].off < end && wbuf_unshare(w, end))
+		return VS_ERR_NOMEM;
 	if (i < w->count && w->v[i].off < start) {
 		struct wbuf_piece *p = &w->v[i];
 
@@ -339,7 +370,7 @@ void wbuf_drop_first(struct wbuf *w, uint32_t count)
 		return;
 	for (uint32_t i = 0; i < count; i++) {
 		w->alloc_bytes -= w->v[i].cap;
-		free(w->v[i].p);
+		shared_free(w->v[i].p);
 		w->next_off = w->v[i].off + w->v[i].len;
 	}
 	w->count -= count;
@@ -355,6 +386,19 @@ const struct wbuf_piece *wbuf_full(const struct wbuf *w, uint64_t off)
 	if (i == w->count || w->v[i].len != w->window_bytes || w->v[i].skip || w->v[i].off > off)
 		return NULL;
 	return &w->v[i];
+}
+
+const uint8_t *wbuf_share(struct wbuf *w, uint64_t off)
+{
+	struct wbuf_piece *p = &w->v[find(w, off)];
+	uint8_t *copy;
+
+	vs_assert(p == wbuf_full(w, off));
+	p->is_shared = p->is_shared || shared_publish(p->p, p->cap);
+	if (p->is_shared && shared_take(p->p, p->len))
+		return p->p;
+	copy = malloc(p->len);
+	return copy ? memcpy(copy, p->p, p->len) : NULL;
 }
 
 void wbuf_note_copy(struct wbuf *w, uint64_t off, uint64_t copy)

@@ -19,7 +19,7 @@
  * multiples of WBUF_BLOCK, none crosses a window, alloc_bytes is the sum of
  * their capacities.
  *
- * Thread rule: pure; one owner.
+ * Thread rule: one owner.
  */
 #ifndef VS_FS_WBUF_H
 #define VS_FS_WBUF_H
@@ -39,8 +39,9 @@ struct wbuf_piece {
 	uint32_t skip;  /* bytes that are left out; less than a block */
 	uint32_t added; /* of len, by the write under way */
 	uint8_t *p;
-	uint64_t copy; /* the owner's name for a copy that it has made of the piece; 0: none */
-	bool changed;  /* since that copy was made */
+	uint64_t copy;  /* the owner's name for a copy that it has made of the piece; 0: none */
+	bool changed;   /* since that copy was made */
+	bool is_shared; /* p is published (shared.h), so a change needs another buffer */
 };
 
 struct wbuf {
@@ -86,12 +87,17 @@ uint32_t wbuf_skipped(const struct wbuf *w, uint64_t off);
 /* Lay the dirty bytes of [off, off + len) over buf. */
 void wbuf_read(const struct wbuf *w, uint64_t off, void *buf, size_t len);
 
-/* The file ends at size now: forget what is behind, zero the rest of its last block. */
+/* Let the piece around off change without new memory.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE wbuf_unshare(struct wbuf *w, uint64_t off);
+/*
+ * The file ends at size now: forget what is behind, zero the rest of its last block.  Unless that
+ * has only zeros, wbuf_unshare comes first.
+ */
 void wbuf_cut(struct wbuf *w, uint64_t size);
 
 /*
  * Forget [start, end), multiples of WBUF_BLOCK (end may be UINT64_MAX).
- * VS_ERR_NOMEM only when a piece must be split; nothing changed then.
+ * VS_ERR_NOMEM only when the end of a piece stays; nothing changed then.
  */
 enum vs_err VS_MUST_USE wbuf_drop(struct wbuf *w, uint64_t start, uint64_t end);
 
@@ -101,6 +107,8 @@ void wbuf_drop_first(struct wbuf *w, uint32_t count);
 /* The piece that fills the window around off, or NULL. */
 const struct wbuf_piece *wbuf_full(const struct wbuf *w, uint64_t off);
 
+/* The present bytes of that piece, for shared_free.  NULL: no memory. */
+const uint8_t *wbuf_share(struct wbuf *w, uint64_t off);
 /* The owner has made a copy of that piece. */
 void wbuf_note_copy(struct wbuf *w, uint64_t off, uint64_t copy);
 /* Whether a piece has this copy; with 0, whether one has any. */

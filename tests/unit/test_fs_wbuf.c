@@ -1,5 +1,6 @@
 /* test_fs_wbuf: the write buffer against a plain array. */
 #include "engine/base/assert.h"
+#include "engine/base/shared.h"
 #include "fs/state/wbuf.h"
 #include "tests/lib/rand.h"
 
@@ -53,6 +54,7 @@ static void cut_both(struct wbuf *w, struct model *m, struct rnd *r)
 	uint64_t size = rnd_between(r, FILE_BYTES / 2, FILE_BYTES);
 	uint64_t b = size / WBUF_BLOCK;
 
+	assert_int_equal(wbuf_unshare(w, size), VS_OK);
 	wbuf_cut(w, size);
 	if (size % WBUF_BLOCK) {
 		/* only dirty blocks are zeroed: the rest is the caller's */
@@ -118,6 +120,42 @@ static void against_array(void **state)
 	}
 }
 
+/* A window on its way to the log keeps its bytes, whatever happens to the buffer. */
+static void shared_windows_stay(void **state)
+{
+	static struct model m;
+	static uint8_t before[FILE_BYTES];
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= 60; seed++) {
+		const uint8_t *window[FILE_BYTES / WINDOW];
+		struct rnd r = rnd_of(seed);
+		struct wbuf w;
+
+		rnd_fill(&r, before, sizeof before);
+		memcpy(m.bytes, before, sizeof before);
+		memset(m.dirty, true, sizeof m.dirty);
+		wbuf_init(&w, WINDOW);
+		assert_int_equal(wbuf_write(&w, 0, before, sizeof before, NULL, NULL), VS_OK);
+		for (size_t n = 0; n < FILE_BYTES / WINDOW; n++) {
+			window[n] = wbuf_share(&w, n * WINDOW);
+			assert_ptr_equal(window[n], wbuf_full(&w, n * WINDOW)->p);
+		}
+		for (int step = 0; step < 8; step++) {
+			void (*const change[])(struct wbuf *, struct model *,
+					       struct rnd *) = {write_both, drop_both, cut_both};
+
+			change[rnd_below(&r, 3)](&w, &m, &r);
+			compare(&w, &m);
+		}
+		wbuf_fini(&w);
+		for (size_t n = 0; n < FILE_BYTES / WINDOW; n++) {
+			assert_memory_equal(window[n], before + n * WINDOW, WINDOW);
+			shared_free(window[n]);
+		}
+	}
+}
+
 /* A sequential writer fills one piece per window; a full one is stored as it stands. */
 static void sequential(void **state)
 {
@@ -165,6 +203,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(against_array),
+		cmocka_unit_test(shared_windows_stay),
 		cmocka_unit_test(sequential),
 		cmocka_unit_test(sparse_is_cheap),
 	};
