@@ -70,6 +70,7 @@ static enum vs_err VS_MUST_USE piece_unshare(struct wbuf_piece *p)
 
 	if (!p->is_shared)
 		return VS_OK;
+	vs_assert(p->cap && p->len <= p->cap);
 	own = malloc(p->cap);
 	if (!own)
 		return VS_ERR_NOMEM;
