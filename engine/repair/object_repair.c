@@ -40,13 +40,41 @@ static enum vs_err mend_number(struct store *s, const struct flaw *f)
 	return object_mend_propose(s, &t);
 }
 
+/*
+ * Propose t, which removes or replaces key k, and so must release its chunk (E62).  The count may
+ * be too low for that, so it is raised first.  The next pass corrects it.
+ */
+static enum vs_err propose_replacing(struct store *s, struct txn *t, const struct key *k)
+{
+	struct chunk_id chunk;
+	struct key_pair old;
+	struct key record;
+	struct txn raise;
+	uint32_t len;
+	enum vs_err err;
+
+	if (keyspace_find(store_keyspace(s), k, &old) ||
+	    !key_references(key_bytes(k), pair_value(&old), &chunk) ||
+	    store_chunk_len(s, chunk.index, chunk.data_off, &len))
+		return object_mend_propose(s, t);
+	key_chunk(&record, chunk.index, chunk.data_off);
+	txn_init(&raise);
+	txn_ref(&raise, &record, 1);
+	txn_ref(t, &record, -1);
+	err = object_mend_propose(s, &raise);
+	if (!err)
+		return object_mend_propose(s, t);
+	txn_fini(t);
+	return err;
+}
+
 static enum vs_err mend_key(struct store *s, const struct key *k)
 {
 	struct txn t;
 
 	txn_init(&t);
 	txn_del(&t, k);
-	return object_mend_propose(s, &t);
+	return propose_replacing(s, &t, k);
 }
 
 /* --- listings --- */
@@ -343,7 +371,7 @@ static enum vs_err mend_overlap(struct store *s, const struct key *k)
 		return mend_key(s, k);
 	txn_init(&t);
 	txn_piece(&t, content, old, at, end);
-	return object_mend_propose(s, &t);
+	return propose_replacing(s, &t, k);
 }
 
 static enum vs_err add_to_file(void *file, struct bytes key, struct bytes value)

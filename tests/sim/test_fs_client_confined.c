@@ -650,7 +650,7 @@ static void arbitrary_requests_stay_in_the_volume(void **state)
 	const uint64_t first = number_from("VS_SEED_FIRST", 1);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 8); seed++) {
+	for (uint64_t seed = first; seed < first + number_from("VS_SEEDS", 10); seed++) {
 		print_message("seed %llu\n", (unsigned long long)seed);
 		run(seed);
 	}

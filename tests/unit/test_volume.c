@@ -229,6 +229,42 @@ static void fsck_corrects_the_usage(void **state)
 	work_free(w);
 }
 
+/* As a confined client can: whatever the range held stays. */
+static void put_overlapping(struct store *s, uint64_t content, uint64_t start, uint64_t end)
+{
+	static const uint8_t data[4 * BLOCK];
+	struct txn t;
+
+	txn_init(&t);
+	t.data = bytes_of(data, end - start);
+	txn_chunk(&t, 0, (uint32_t)t.data.len, 1);
+	object_txn_put_extent(&t, content, &(struct object_extent){.start = start, .end = end});
+	OK(propose(s, &t));
+}
+
+/* E62.  The rest of the second extent would take the key of the first. */
+static void overlapping_extents_leak_no_chunk_and_can_be_repaired(void **state)
+{
+	struct work *w = work_new(1);
+	const struct volume v = create(w->s, "v", UINT64_MAX, UINT64_MAX);
+	const uint64_t content = new_content(w->s, &v);
+	struct txn t;
+
+	(void)state;
+	put_overlapping(w->s, content, BLOCK, 2 * BLOCK);
+	put_overlapping(w->s, content, BLOCK, 3 * BLOCK);
+	txn_init(&t);
+	OK(object_txn_hole(store_keyspace(w->s), &t, content, 2 * BLOCK, 3 * BLOCK, 16,
+			   &(int64_t){0}));
+	assert_int_equal(propose(w->s, &t), VS_ERR_COND);
+	put_overlapping(w->s, content, 4 * BLOCK, 7 * BLOCK);
+	put_overlapping(w->s, content, 6 * BLOCK, 8 * BLOCK);
+	assert_int_equal(check(w->s, false).errors, 2);
+	assert_int_equal(check(w->s, true).left, 0);
+	assert_int_equal(check(w->s, false).errors, 0);
+	work_free(w);
+}
+
 static void a_deleted_volume_leaves_nothing(void **state)
 {
 	struct work *w = work_new(1);
@@ -274,6 +310,7 @@ int main(void)
 		cmocka_unit_test(a_chunk_is_charged_whole_and_once_in_each_volume),
 		cmocka_unit_test(a_limit_refuses_only_what_raises_the_usage_above_it),
 		cmocka_unit_test(fsck_corrects_the_usage),
+		cmocka_unit_test(overlapping_extents_leak_no_chunk_and_can_be_repaired),
 		cmocka_unit_test(a_deleted_volume_leaves_nothing),
 	};
 

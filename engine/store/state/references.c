@@ -68,9 +68,9 @@ static enum vs_err check_chunk(struct store *s, const struct reference *first,
 		counted += r->delta;
 		is_freed = stored + counted <= 0 || stored + counted > COUNT_MAX;
 	}
-	/* After damage, keys refer to chunks that do not exist.  A repair counts afterwards. */
+	/* After damage, keys refer to chunks that do not exist. */
 	if (!is_confined)
-		return counted >= needed || !stored ? VS_OK : VS_ERR_COND;
+		return counted == needed || !stored ? VS_OK : VS_ERR_COND;
 	if (!stored && first->item == OF_KEY)
 		return needed <= 0 ? VS_OK : VS_ERR_COND;
 	return counted == needed && stored + counted <= COUNT_MAX ? VS_OK : VS_ERR_COND;

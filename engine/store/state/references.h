@@ -1,9 +1,10 @@
 /*
  * references: whether a transaction changes the counts of chunks as its keys require (E62).
  *
- * Clones share chunks, so a count that is too low frees another volume's data.  A confined client
- * must get each count exactly right.  But it can also change its keys under any other proposer,
- * who then releases a chunk twice.  So no transaction on a volume may leave a count too low.
+ * Clones share chunks, so a count that is too low frees another volume's data.  One that is too
+ * high keeps space that no quota covers.  A confined client can mislead any other proposer, by
+ * changing its keys meanwhile or by extents that overlap.  So every transaction on a volume must
+ * get each count exactly right.
  *
  * Thread rule: under the hold of the lock in which apply.h's functions run.
  */
