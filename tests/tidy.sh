@@ -36,7 +36,7 @@ SHARED_PRIVATE='^(engine/store/[a-z]+ engine/store/(store|replog)|engine/tier/[a
 # The headers of the store's parts are private to it, except that these folders work on its tree.
 STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier|tier/(bucket|cache|backup|upload|check|manage))$'
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
-PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
+PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn engine/store/txn_value
 	engine/store/chunk_record engine/store/snapshot_record engine/tree/tree_page consensus/raft/*
 	consensus/net/frame fs/state/spans fs/state/pace'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'

@@ -1,6 +1,7 @@
 #include "consensus/client/key_cache.h"
 
 #include "engine/base/assert.h"
+#include "engine/store/txn_value.h"
 
 #include <stdlib.h>
 
@@ -328,17 +329,9 @@ void key_cache_add_unused(struct key_cache *c, uint64_t id)
 
 /* --- following transactions; the rules are those of txn.h --- */
 
-static void apply_field(struct item *known, const struct txn_item *it)
+static void set_field(struct item *known, uint64_t index, const struct txn_item *it)
 {
-	uint8_t *field;
-
-	if (it->off + 8u > known->value_len)
-		return;
-	field = known->bytes + known->key_len + it->off;
-	if (it->kind == TXN_ADD)
-		put_le64(field, get_le64(field) + it->number);
-	else if ((int64_t)it->number > (int64_t)get_le64(field))
-		put_le64(field, it->number);
+	txn_set_field(it, index, known->bytes + known->key_len, known->value_len);
 }
 
 /* Only known keys change: the member need not report changes of any other.  False: as put_range. */
@@ -349,9 +342,9 @@ static bool apply_item(struct key_cache *c, struct group *g, uint64_t index,
 	const bool exists = is_at(g, at, it->key), follows_gap = gap_is_known(g, at, it->key);
 	const bool is_dense = !exists || g->items[at]->is_dense;
 
-	if (it->kind == TXN_ADD || it->kind == TXN_MAX) {
+	if (txn_updates_field(it->kind)) {
 		if (exists)
-			apply_field(g->items[at], it);
+			set_field(g->items[at], index, it);
 		return true;
 	}
 	if (!exists && (!follows_gap || it->kind == TXN_DEL))
@@ -363,7 +356,7 @@ static bool apply_item(struct key_cache *c, struct group *g, uint64_t index,
 		return false;
 	g->items[at]->is_dense = is_dense;
 	if (it->kind == TXN_PUT_SELF)
-		put_le64(g->items[at]->bytes + it->key.len + it->off, index);
+		set_field(g->items[at], index, it);
 	return true;
 }
 

@@ -1,5 +1,7 @@
 #include "tools/admin/pair_table.h"
 
+#include "engine/store/txn_value.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -200,42 +202,26 @@ static enum vs_err put(struct pair_table *t, const struct key *k, struct bytes v
 	return VS_OK;
 }
 
-static enum vs_err update_field(struct pair_table *t, const struct key *k,
-				const struct txn_item *item)
-{
-	struct key_pair pair;
-	uint64_t field;
-
-	if (keyspace_find(&t->keyspace, k, &pair) || (size_t)item->off + 8 > pair.len)
-		return VS_ERR_CORRUPT_VALUE;
-	field = get_le64(pair.value + item->off);
-	if (item->kind == TXN_ADD)
-		field += item->number;
-	else if ((int64_t)item->number > (int64_t)field)
-		field = item->number;
-	put_le64(pair.value + item->off, field);
-	return put(t, k, pair_value(&pair));
-}
-
+/* There is no log, so the index of PUT_SELF is 0.  It would only serve conditions. */
 static enum vs_err apply(struct pair_table *t, const struct txn_item *item)
 {
+	struct key_pair pair;
+	struct bytes value;
 	struct key k;
 
-	key_set(&k, item->key);
-	switch (item->kind) {
-	case TXN_PUT:
-	case TXN_PUT_SELF: /* its index would only serve conditions, which all hold here */
-		return put(t, &k, item->value);
-	case TXN_DEL:
-		remove_key(t, &k);
+	if (txn_is_condition(item->kind) || item->kind == TXN_REF)
 		return VS_OK;
-	case TXN_ADD:
-	case TXN_MAX:
-		return update_field(t, &k, item);
-	default:
-		return txn_is_condition(item->kind) || item->kind == TXN_REF ? VS_OK
-									     : VS_ERR_NOTSUP;
-	}
+	if (item->kind == TXN_CHUNK)
+		return VS_ERR_NOTSUP;
+	key_set(&k, item->key);
+	value = keyspace_find(&t->keyspace, &k, &pair) ? bytes_of(NULL, 0) : pair_value(&pair);
+	if (txn_updates_field(item->kind) && !txn_field_fits(item, value.len))
+		return VS_ERR_CORRUPT_VALUE;
+	value = txn_value_after(item, 0, value, pair.value);
+	if (value.p)
+		return put(t, &k, value);
+	remove_key(t, &k);
+	return VS_OK;
 }
 
 static enum vs_err propose(void *self, const struct txn *txn, struct txn_result *out)

@@ -3,13 +3,9 @@
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
 #include "engine/store/state/usage.h"
+#include "engine/store/txn_value.h"
 
 /* --- evaluation --- */
-
-static bool field_fits(struct bytes v, uint16_t off)
-{
-	return (size_t)off + 8 <= v.len;
-}
 
 static enum vs_err check_empty(struct store *s, struct bytes prefix, struct tree_ref *miss)
 {
@@ -45,7 +41,7 @@ static enum vs_err check_item(struct store *s, const struct txn_item *it, struct
 		return checksum_xxh3(part.p, part.len) == it->number ? VS_OK : VS_ERR_COND;
 	case TXN_ADD:
 	case TXN_MAX:
-		return field_fits(v, it->off) ? VS_OK : VS_ERR_COND;
+		return txn_field_fits(it, v.len) ? VS_OK : VS_ERR_COND;
 	case TXN_REF:
 		return v.len >= CHUNK_FIXED ? VS_OK : VS_ERR_CORRUPT_VALUE;
 	default:
@@ -197,30 +193,20 @@ static void apply_put_self(struct store *s, const struct txn_item *it, uint64_t 
 {
 	uint8_t v[TREE_VALUE_MAX];
 
-	vs_assert(it->value.len <= sizeof v && (size_t)it->off + 8 <= it->value.len);
-	memcpy(v, it->value.p, it->value.len);
-	put_le64(v + it->off, index);
-	apply_put(s, it->key, bytes_of(v, it->value.len));
+	apply_put(s, it->key, txn_value_after(it, index, bytes_of(NULL, 0), v));
 }
 
 /* Transactions change several fields of one record in a row: it is found and hashed once. */
 static void apply_field(struct store *s, const struct txn_item *it, struct state_edit *e)
 	REQUIRES(s->lock)
 {
-	uint64_t old;
-
 	if (!e->value || bytes_cmp(e->key, it->key)) {
 		state_edit_end(s, e);
 		state_edit_begin(s, it->key, e);
 	}
 	/* an earlier item of the same transaction may have changed the key */
-	if (!e->value || !field_fits(bytes_of(e->value, e->len), it->off))
-		return;
-	old = get_le64(e->value + it->off);
-	if (it->kind == TXN_ADD)
-		put_le64(e->value + it->off, old + it->number);
-	else if ((int64_t)it->number > (int64_t)old)
-		put_le64(e->value + it->off, it->number);
+	if (e->value)
+		txn_set_field(it, 0, e->value, e->len);
 }
 
 static void apply_chunk(struct store *s, const struct txn_item *it, const struct log_record *rec)
@@ -239,7 +225,7 @@ static void apply_chunk(struct store *s, const struct txn_item *it, const struct
 static void apply_item(struct store *s, const struct txn_item *it, const struct log_record *rec,
 		       struct state_edit *edit) REQUIRES(s->lock)
 {
-	if (it->kind == TXN_ADD || it->kind == TXN_MAX) {
+	if (txn_updates_field(it->kind)) {
 		apply_field(s, it, edit);
 		return;
 	}

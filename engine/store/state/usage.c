@@ -2,6 +2,7 @@
 
 #include "engine/store/state/references.h"
 #include "engine/store/state/state.h"
+#include "engine/store/txn_value.h"
 #include "engine/store/volume_record.h"
 
 #include <stdlib.h>
@@ -159,28 +160,16 @@ static void count_pair(struct usage_plan *p, uint64_t volume, struct bytes key, 
 		p->t->chunk[p->chunk_count++] = (struct chunk_change){v->volume, chunk, sign, 0};
 }
 
-/* The value after c, as apply.c makes it.  It may point into own, and so may `value`. */
+/* It may point into own, and so may `value`. */
 static struct bytes changed_value(const struct change *c, struct bytes value, uint64_t index,
 				  uint8_t own[TREE_VALUE_MAX])
 {
-	uint64_t field;
+	const struct txn_item it = {.kind = c->kind,
+				    .value = c->value,
+				    .number = c->number,
+				    .off = c->off};
 
-	if (c->kind == TXN_PUT || c->kind == TXN_DEL)
-		return c->value;
-	if (c->kind == TXN_PUT_SELF)
-		value = c->value;
-	if (value.len < c->off + 8u)
-		return value;
-	memmove(own, value.p, value.len);
-	field = get_le64(own + c->off);
-	if (c->kind == TXN_PUT_SELF)
-		field = index;
-	else if (c->kind == TXN_ADD)
-		field += c->number;
-	else if ((int64_t)c->number > (int64_t)field)
-		field = c->number;
-	put_le64(own + c->off, field);
-	return bytes_of(own, value.len);
+	return txn_value_after(&it, index, value, own);
 }
 
 static enum vs_err count_changes(struct store *s, uint64_t index, struct tree_ref *miss)
