@@ -2,22 +2,17 @@
  * history: what clients saw of registers, and whether one order explains it.
  *
  * A register holds one value; each write has a value of its own, and 0 was
- * there before.  A history is linearizable when every operation can be given a
- * moment between its begin and its end so that each read sees the last write
- * (P4).  With distinct values that can be told from zones, the times between
- * the first end and the last begin of what concerns one value (Gibbons and
- * Korach, "Testing shared memories", 1997).
+ * there before.  This is the model of a register for linear.h, which looks for the order (P4).
  *
- * Thread rule: pure.
+ * Thread rule: one owner.
  */
 #ifndef VS_TESTS_HISTORY_H
 #define VS_TESTS_HISTORY_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/lib/linear.h"
 
-#define HISTORY_UNKNOWN UINT64_MAX /* end of a write that failed: it may happen later, or never */
+/* The end of a write that failed: it may happen later, or never. */
+#define HISTORY_UNKNOWN LINEAR_NO_ANSWER
 #define HISTORY_WHY 256u
 
 struct history_op {

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "tests/lib/coop.h"
+#include "tests/lib/linear.h"
 #include "tests/sim/liveness.h"
 
 #include <stdarg.h>
@@ -208,25 +209,48 @@ static enum vs_err load_tree(struct call *u)
 	return VS_OK;
 }
 
+static bool model_step(void *state, const void *op)
+{
+	return gm_step(state, op);
+}
+
+static enum linear_verdict find_order(const struct group_op *history, uint32_t count,
+				      struct gm *state, uint32_t *stuck)
+{
+	struct linear_op *ops = calloc(count, sizeof *ops);
+	enum linear_verdict verdict;
+
+	vs_assert(ops);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct group_op *o = &history[i];
+
+		vs_assert(o->op.known == (o->end != LINEAR_NO_ANSWER));
+		ops[i] = (struct linear_op){&o->op, o->begin, o->end, gm_only_reads(&o->op)};
+	}
+	verdict = linear_check(model_step, state, sizeof *state, ops, count, stuck);
+	free(ops);
+	return verdict;
+}
+
 /* The answers of this round and the tree that came of it have to make sense. */
 static void check(struct group_sim *s, const struct gm *tree)
 {
 	enum linear_verdict verdict;
 	char line[300], why[200];
 	uint32_t count = 0, stuck;
-	struct gm end;
+	struct gm end = s->start;
 
 	for (uint32_t i = 0; i < s->count; i++)
 		if (s->history[i].op.kind != GM_KINDS) {
 			s->number[count] = s->number[i];
 			s->history[count++] = s->history[i];
 		}
-	s->history[count++] = (struct linear_op){
+	s->history[count++] = (struct group_op){
 		.op = {.kind = GM_TREE, .known = true, .tree = tree},
 		.begin = s->moment + 1,
 		.end = s->moment + 2,
 	};
-	verdict = linear_check(&s->start, s->history, count, &end, &stuck);
+	verdict = find_order(s->history, count, &end, &stuck);
 	if (verdict == LINEAR_YES)
 		return;
 	gm_print(&s->history[stuck].op, line, sizeof line);

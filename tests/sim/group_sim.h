@@ -6,7 +6,7 @@
  *
  * A run has rounds.  In each there are faults and users at once; then everything is
  * good again, and there must be an order of operations that explains every answer
- * and the tree that all nodes now have (linear.h):
+ * and the tree that all nodes now have (lib/linear.h):
  *   - P1, P6: what was acknowledged is there, whoever died;
  *   - P2: the content of a file is what one writer wrote, as a whole;
  *   - P3, P4: operations on names are atomic, and seen by all that begins later;

@@ -26,7 +26,7 @@ uint32_t group_begin(struct call *u, const struct gm_op *op)
 	uint32_t at = s->count++;
 
 	vs_assert(at < GROUP_HISTORY);
-	s->history[at] = (struct linear_op){.op = *op, .begin = u->begin, .end = UINT64_MAX};
+	s->history[at] = (struct group_op){.op = *op, .begin = u->begin, .end = UINT64_MAX};
 	s->number[at] = u->number;
 	s->history[at].op.session = u->session;
 	return at;
@@ -78,7 +78,7 @@ void group_dawdle(struct call *u)
 bool group_end(struct call *u, uint32_t at, enum vs_err err)
 {
 	struct group_sim *s = u->s;
-	struct linear_op *o = &s->history[at];
+	struct group_op *o = &s->history[at];
 	const bool writes = o->op.kind == GM_COMMIT || o->op.kind == GM_REPLACE;
 	char line[GROUP_EVENT_LEN];
 

@@ -4,9 +4,9 @@
 
 #include "engine/base/thread.h"
 #include "fs/fs.h"
+#include "tests/sim/group_model.h"
 #include "tests/sim/group_sim.h"
 #include "tests/sim/group_sim_objects.h"
-#include "tests/sim/linear.h"
 
 enum {
 	GROUP_ROUND = 120,    /* operations */
@@ -19,6 +19,12 @@ enum {
 	GROUP_CACHE_BYTES = 8 << 20, /* of a store outside the cluster */
 	GROUP_EVENTS = 400,
 	GROUP_EVENT_LEN = 200,
+};
+
+/* An operation of the history. */
+struct group_op {
+	struct gm_op op;
+	uint64_t begin, end; /* moments; the end is UINT64_MAX unless op.known */
 };
 
 /* What is known of an object since somebody saw it. */
@@ -96,7 +102,7 @@ struct group_sim {
 
 	struct gm start, end;      /* of the round */
 	uint64_t hash, hash_index; /* a node's state after it */
-	struct linear_op history[GROUP_HISTORY];
+	struct group_op history[GROUP_HISTORY];
 	uint32_t number[GROUP_HISTORY]; /* of the user's operation, for reports */
 	uint32_t count;
 	uint64_t moment; /* of begins and ends */
