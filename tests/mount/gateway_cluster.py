@@ -104,9 +104,9 @@ def buffered_writes():
                 status = s3[2](method, path, headers={"if-match": etag}).status
                 os.fsync(f.fileno())
         except OSError as e:
-            assert e.errno == errno.EIO and status in (200, 204, 503), (e, status)
+            assert e.errno == errno.EIO and status in (200, 204), (e, status)
         else:
-            assert status in (409, 412, 503) and read(3, path) == b"mount", status
+            assert status in (409, 412) and read(3, path) == b"mount", status
         if linked:
             with open(f"{TOP}/m1{path}.link", "r+b") as f:
                 f.write(b"later")
@@ -506,9 +506,9 @@ def linked_writers():
                 status = s3[2]("PUT", path, headers=condition).status
                 f.write(b"mount")
         except OSError as e:
-            assert e.errno == errno.EIO and status in (200, 503), (e, status)
+            assert e.errno == errno.EIO and status == 200, (e, status)
         else:
-            assert status in (409, 503) and read(3, path) == b"mount", status
+            assert status == 409 and read(3, path) == b"mount", status
         until("the writer is gone", lambda: s3[2]("PUT", path, headers={"if-match": "*"}).status == 200)
         with open(f"{TOP}/m{node}{path}.link", "ab") as f:
             f.write(b"later")
