@@ -201,10 +201,10 @@ demo: programs ## three nodes on this machine, a killed leader (tools/demo.sh)
 	@sh tools/demo.sh
 
 # deps comes first, so that packages are installed while the compiler runs.
-test: $(if $(ONLY),deps-long,deps) tests ## all but the long tests; ONLY="name..." selects any
+test: deps tests ## all but the long tests; ONLY="name..." selects any
 	@VARIANT=$(VARIANT) bash tests/run.sh $(or $(ONLY),short)
-test-long: deps-long tests ## the tests that make test leaves out
-	@VARIANT=$(VARIANT) bash tests/run.sh long
+test-long: deps-long tests ## the tests that make test leaves out, with a browser and packaging tools; ONLY
+	@VARIANT=$(VARIANT) bash tests/run.sh $(or $(ONLY),long)
 
 GUEST_TESTS := $(or $(ONLY),$(shell sed 's/\x23.*//' tests/guest/tests.txt))
 GUEST_PROGS := $(call progs,$(foreach t,$(GUEST_TESTS),tests/$(t).c tests/*/$(t).c tests/$(t)/*.c))

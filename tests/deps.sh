@@ -58,12 +58,22 @@ at_terminal()
 	[ -t 2 ] && (: </dev/tty) 2>/dev/null
 }
 
-# apt waits for the lock of dpkg, but not for those of its lists and downloads.
+# Wait for another apt.  DPkg::Lock::Timeout would not cover the locks of the lists and downloads.
 apt()
 {
-	set -- env DEBIAN_FRONTEND=noninteractive flock /var/lib/apt apt-get -o DPkg::Lock::Timeout=300 -qq "$@"
+	set -- env DEBIAN_FRONTEND=noninteractive LC_ALL=C apt-get -qq "$@"
 	[ "$(id -u)" = 0 ] || set -- sudo "$@"
-	"$@" >/dev/null
+	holder=
+	until errors=$("$@" 2>&1 >/dev/null); do
+		status=$?
+		lock=$(echo "$errors" | grep 'Could not get lock') || {
+			echo "$errors" >&2
+			return $status
+		}
+		[ "$lock" = "$holder" ] || echo "waiting for another apt: ${lock#E: }"
+		holder=$lock
+		sleep 2
+	done
 }
 
 need()

@@ -1,8 +1,8 @@
 #!/bin/bash
 # tests/deps.sh lets sudo ask for a password at a terminal, and otherwise prints the command to run.
-# Stand-ins play an ordinary user on a machine without any package.
+# It waits for another apt.  Stand-ins play an ordinary user on a machine without any package.
 . "$(dirname "$0")/lib.sh"
-need script
+need script python3 apt-get
 
 stand_in() # PROGRAM SCRIPT
 {
@@ -35,3 +35,27 @@ deps 1 "$advice" script -qe /dev/null -c
 stand_in sudo "echo \"\$*\" >>calls"
 deps 0 'installing: dpkg-dev' sh -c
 grep -q 'apt-get .* install .* dpkg-dev' calls || fail "sudo without a password was not used"
+
+# The real apt-get updates an empty list of sources, in a directory whose lock somebody else holds.
+mkdir -p lists/partial none
+cat >apt.conf <<END
+Dir::Etc::SourceList "/dev/null";
+Dir::Etc::SourceParts "$T/none";
+Dir::Etc::Parts "$T/none";
+Dir::State::Lists "$T/lists";
+Dir::Cache "$T/none";
+END
+stand_in sudo "[ \"\$1\" = -n ] || \"\$@\""
+stand_in apt-get "case \$* in *update) APT_CONFIG=$T/apt.conf $(command -v apt-get) \"\$@\" ;; esac; echo \"\$* = \$?\" | tee -a calls | grep -q '= 0' || exit 100"
+python3 - <<'END' &
+import fcntl, time
+with open("lists/lock", "w") as lock:
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    open("locked", "w").close()
+    while "update = 100" not in open("calls").read():
+        time.sleep(0.05)
+END
+vs_wait 60 test -e locked || fail "the lock was not taken"
+deps 0 'waiting for another apt' sh -c
+wait $!
+grep -q 'update = 0' calls || fail "the lists were not updated: $(cat calls)"

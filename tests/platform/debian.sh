@@ -17,5 +17,5 @@ run() # USER SCRIPT
 try='make run; mountpoint mnt; cp README.md mnt; make stop; make run; cmp README.md mnt/README.md; make stop'
 bash tests/platform/root.sh create "$root" "$release"
 run user "$try; make test"
-run root "$try; CI=true make test ONLY='short ci'"
+run root "$try; CI=true make test-long ONLY='short ci'"
 run root 'make deb; apt-get -qq install ./build/veristore_*.deb; veristore --version'
