@@ -273,7 +273,7 @@ static enum vs_err VS_MUST_USE suspend_if_absent(struct cluster *c, uint32_t id,
 	txn_fini(&t);
 	if (err)
 		return err;
-	snprintf(text, sizeof text, "node %u stays away: others may take its locks and open files",
+	snprintf(text, sizeof text, "node %u is absent: others may take its locks and open files",
 		 id);
 	cluster_say(c, NODE_NEWS_MEMBERS, text);
 	return VS_OK;

@@ -111,7 +111,7 @@ static enum vs_err VS_MUST_USE end_session(struct service *s, const struct absen
 	if (err)
 		return err;
 	snprintf(text, sizeof text,
-		 "client %016llx at %s stays away: others may take its locks and open files",
+		 "client %016llx at %s is absent: others may take its locks and open files",
 		 (unsigned long long)a->id, session.peer.address);
 	s->cfg.news(s->cfg.arg, text);
 	mutex_lock(&s->mutex);

@@ -54,12 +54,12 @@ vs_expect 0 '' vs_admin volume create tight --size 5M --from /plain
 vs_expect 0 '' vs_admin snapshot create before --volume tight
 vs_expect 0 '' vs_admin snapshot restore before / --volume tight --dry-run
 vs_expect 0 '' vs_admin volume resize tight --files 6
-vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight --dry-run
+vs_expect 3 'no space for both' vs_admin snapshot restore before / --volume tight --dry-run
 vs_expect 0 '' vs_admin volume resize tight --files none
 rm "$MNT/tight/sub/large"
 head -c 3M /dev/urandom >"$MNT/tight/other" || fail "cannot replace the large file"
-vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight --dry-run
-vs_expect 3 'no room for both' vs_admin snapshot restore before / --volume tight
+vs_expect 3 'no space for both' vs_admin snapshot restore before / --volume tight --dry-run
+vs_expect 3 'no space for both' vs_admin snapshot restore before / --volume tight
 vs_expect 0 '' vs_admin snapshot delete before --volume tight
 vs_expect 0 '' vs_admin key create stale --user 0 --volume tight
 vs_expect 0 '(volume)' vs_admin key list

@@ -31,7 +31,7 @@ static void news(void *arg, uint32_t id, const char *text)
 	(void)arg;
 	if (getenv("TRACE"))
 		print_message("%8.3f node %u: %s\n", (double)coop_now_ns() / 1e9, id, text);
-	if (strstr(text, "stays away"))
+	if (strstr(text, "is absent: "))
 		expired |= 1u << (text[strlen("node ")] - '0');
 }
 

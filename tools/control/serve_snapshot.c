@@ -237,7 +237,7 @@ static const char *restore_failure(enum vs_err err)
 	case VS_ERR_ISDIR:
 		return "a volume now has the name of a file in it";
 	case VS_ERR_DQUOT:
-		return "its volume has no room for both versions; see veristore-admin volume "
+		return "its volume has no space for both versions; see veristore-admin volume "
 		       "resize";
 	case VS_ERR_STALE:
 		return "the snapshot was deleted, or the restore stalled";

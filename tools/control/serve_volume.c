@@ -291,7 +291,8 @@ static enum vs_err read_limits(const struct command *m, struct bytes request,
 	limit->bytes = number_or(request, "size_bytes", limit->bytes);
 	limit->files = number_or(request, "max_files", limit->files);
 	return limit->bytes < VOLUME_SIZE_MIN || limit->bytes > VOLUME_SIZE_MAX || !limit->files
-		       ? refuse(m, VS_ERR_RANGE, "needs a size of at least 1M, and room for a file")
+		       ? refuse(m, VS_ERR_RANGE,
+				"needs a size of at least 1M, and a limit of at least one file")
 		       : VS_OK;
 }
 
