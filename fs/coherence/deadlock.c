@@ -13,53 +13,64 @@ static bool find_holder(struct fs *fs, struct lock_wait *w, struct object_lock *
 	       there->pid != LOCK_CACHE_PID;
 }
 
-bool deadlock_is_local(struct fs *fs, const struct lock_waits *earlier, struct lock_wait *w)
-{
-	struct lock_wait *at = w;
-	struct object_lock there;
-
-	for (uint32_t n = 0; n < CYCLE_MAX && at; n++) {
-		if (!find_holder(fs, at, &there) || there.session != fs->session)
-			break;
-		if (there.owner == w->want.owner)
-			return true;
-		at = earlier->find(earlier->arg, there.owner);
-	}
-	return false;
-}
-
 /* Enter w into the probe.  False: the probe ends here. */
 static bool visit(struct fs *fs, struct lock_probe *p, struct lock_wait *w)
 {
 	const uint64_t step[] = {p->lap, fs->session, w->number};
+	const bool is_first = !p->hops;
 
+	if (p->hops++ > 2 * CYCLE_MAX)
+		return false;
 	p->lap = checksum_xxh3(step, sizeof step) | 1;
 	if (fs->session != p->origin_session)
 		return fs->session < p->origin_session;
 	if (w->want.owner != p->origin_owner)
 		return w->want.owner < p->origin_owner;
 	w->is_deadlocked |= p->lap == p->last_lap;
-	p->last_lap = p->hops ? p->lap : 0;
+	p->last_lap = is_first ? 0 : p->lap;
 	p->lap = 0;
 	return !w->is_deadlocked;
 }
 
+/*
+ * Go from w to the request in which its holder sleeps, and so on.  True: the chain leaves this
+ * mount's requests at the lock *there.  A probe visits each; without one, the chain also ends at
+ * the owner of w.
+ */
+static bool walk(struct fs *fs, const struct lock_waits *waits, struct lock_wait *w,
+		 struct lock_probe *probe, struct object_lock *there)
+{
+	const uint64_t first = w->want.owner;
+
+	for (uint32_t n = 0; w && (probe || n < CYCLE_MAX); n++) {
+		if (probe && !visit(fs, probe, w))
+			return false;
+		/* The lap that decides must not follow a lock that has been given up. */
+		if ((probe && probe->last_lap && replica_barrier(fs->replica)) ||
+		    !find_holder(fs, w, there))
+			return false;
+		if (there->session != fs->session || (!probe && there->owner == first))
+			return true;
+		w = waits->find(waits->arg, there->owner);
+	}
+	return false;
+}
+
+bool deadlock_is_local(struct fs *fs, const struct lock_waits *earlier, struct lock_wait *w)
+{
+	struct object_lock there;
+
+	return walk(fs, earlier, w, NULL, &there) && there.session == fs->session;
+}
+
 static void follow(struct fs *fs, const struct lock_waits *all, struct question q)
 {
-	struct object_lock there = {.session = fs->session};
+	struct lock_wait *w = all->find(all->arg, q.owner);
+	struct object_lock there;
 
-	for (; there.session == fs->session; q.probe.hops++) {
-		struct lock_wait *w = all->find(all->arg, q.owner);
-
-		if (!w || q.probe.hops > 2 * CYCLE_MAX || !visit(fs, &q.probe, w))
-			return;
-		/* The lap that decides must not follow a lock that has been given up. */
-		if ((q.probe.last_lap && replica_barrier(fs->replica)) ||
-		    !find_holder(fs, w, &there))
-			return;
-		q.id = w->id;
-		q.owner = there.owner;
-	}
+	if (!w || !walk(fs, all, w, &q.probe, &there))
+		return;
+	q.owner = there.owner;
 	(void)question_ask(fs, there.session, &q, &(uint8_t){0});
 }
 
