@@ -1,4 +1,4 @@
-"""Delays system calls of a running daemon."""
+"""Delays or fails system calls of a running daemon."""
 import contextlib
 import os
 import pathlib
@@ -14,11 +14,15 @@ def is_traced_or_gone(thread):
         return True
 
 
-@contextlib.contextmanager
 def delayed(pid, call, when="enter", path=None, seconds=1):
     """Each such call waits on `when`, which is enter or exit; with a path, only those on that file."""
+    return injected(pid, call, f"delay_{when}={seconds}s", path)
+
+
+@contextlib.contextmanager
+def injected(pid, call, fault, path=None):
     command = ["strace", "-fqqo", "/dev/null", "-p", str(pid), "-e", f"trace={call}",
-               "-e", f"inject={call}:delay_{when}={seconds}s", *(["-P", path] if path else [])]
+               "-e", f"inject={call}:{fault}", *(["-P", path] if path else [])]
     threads = os.listdir(f"/proc/{pid}/task")  # it can miss one that starts while it attaches
     with subprocess.Popen(command) as tracer:
         try:

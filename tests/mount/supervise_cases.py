@@ -21,7 +21,7 @@ import time
 
 from kernel_version import HAS_COHERENT_DIRECT_IO
 from send_file import send
-from slow_calls import await_page_wait, begin_request, delayed
+from slow_calls import await_page_wait, begin_request, delayed, injected
 
 MOUNT, OTHER = sys.argv[1:3]
 ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
@@ -1156,6 +1156,20 @@ def a_slow_drop_loses_no_store_silently():
     for close in pages.close, lambda: os.close(fd):
         with contextlib.suppress(OSError):
             close()
+
+
+def a_worker_without_threads_is_replaced():
+    """A thread that kept its descriptors while it waited for a page would keep the next worker out."""
+    put("file", bytes(100))
+    pid = status()["pid"]
+    with open("file", "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as pages:
+        writer = os.open("file", os.O_WRONLY)
+        assert pages[0] == 0
+        with injected(pid, "clone,clone3", "error=EAGAIN"):
+            os.write(writer, b"w")
+        assert pages[0] == ord("w")
+        os.close(writer)
+    assert status()["pid"] != pid
 
 
 def a_read_overtakes_a_write():
