@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/record/deferred.h"
+#include "fs/record/owner.h"
 #include "fs/record/quota.h"
 #include "fs/record/space.h"
 #include "fs/state/ledger.h"
@@ -190,9 +191,12 @@ static enum vs_err VS_MUST_USE stat_removed_dir(struct coherence *co, uint64_t i
 enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct grant grant = {0};
+	struct object_raw raw;
+	struct object o;
 	enum vs_err err;
 
-	if (fs->coherence->grants)
+	/* The recall of an unused grant would make the kernel ignore the reply to a seek. */
+	if (fs->coherence->grants && !record_get(fs, id, &raw, &o) && !owner_is_possible(fs, &o))
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, NULL);
 	err = draft_stat_id(fs, id, out);
 	if (!err)
@@ -214,7 +218,7 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 
 	/* Linux 6.1 lets a late reply restore an inode that was evicted through another name. */
 	if (fs->coherence->grants && !record_lookup(fs, dir, name, &e) &&
-	    !record_get(fs, e.object, &raw, &o) && !o.session &&
+	    !record_get(fs, e.object, &raw, &o) && !o.session && !owner_is_possible(fs, &o) &&
 	    (S_ISDIR(o.mode) || o.nlink == 1)) {
 		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
 		const struct grant_name as = {dir, grant_name_hash(dir, name), S_ISDIR(o.mode),

@@ -65,7 +65,7 @@ enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 		if (ms >= LOCK_LATE_MS)
 			return l.owner == USAGE_EXECUTE ? VS_ERR_TXTBSY : VS_ERR_BUSY;
 		if (ms % ASK_MS == 0)
-			handover_mapping(fs, id, QUESTION_YIELD);
+			handover_mapping(fs, id);
 		fs_sleep(USAGE_POLL_MS);
 		err = replica_barrier(fs->replica);
 		if (err)

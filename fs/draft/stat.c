@@ -3,6 +3,7 @@
 #include "fs/draft/reserve.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
+#include "fs/record/owner.h"
 #include "fs/record/unreported.h"
 #include "fs/state/ledger.h"
 
@@ -30,7 +31,7 @@ static void overlay(struct fs *fs, const struct draft *d, const struct object *o
 			dirty += d->buf.v[n].len;
 		out->blocks = (base + dirty + 511) / 512;
 	}
-	out->volatile_ = d->changed;
+	out->volatile_ |= d->changed;
 }
 
 static void add_inode_state(struct inode *i, struct vfs_attr *out)
@@ -56,8 +57,7 @@ static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struc
 	if (time_supersedes(fs, created_ns, o.ctime_ns))
 		o.mtime_ns = o.ctime_ns = created_ns;
 	record_attr(&o, id, out);
-	/* A writer that seeks to the end has to ask, so that the owner commits first. */
-	out->volatile_ |= S_ISREG(o.mode) && o.saver;
+	out->volatile_ |= owner_is_possible(fs, &o);
 	if (d)
 		overlay(fs, d, &o, out);
 	out->volatile_ |= unreported_has_updates(fs, id);

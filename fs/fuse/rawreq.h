@@ -34,7 +34,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *o
 		   struct rawreq_kernel *kernel);
 
 /*
- * A node id is an object id and a view (view.h), unless its highest bit is set (snapshots).
+ * A node id is an object id and a view (alias.h), unless its highest bit is set (snapshots).
  * The kernel calls the root of a mount 1, so that id and the id of the mounted directory, root,
  * change places.  Inode numbers stay the object ids.
  */

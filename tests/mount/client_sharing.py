@@ -330,6 +330,51 @@ def stores_after_an_overwrite_are_right_or_reported(a, b):
         assert get(b + name) == b"n" * (size - 1) + last, (name, get(b + name)[-12:])
 
 
+def a_readers_page_keeps_stores_behind_the_old_end(a, b):
+    """V23: a mapping shares the pages that a reader fills while the refresh is late."""
+    put(b, b"o" * 5000)
+    reader, fd = os.open(a, os.O_RDONLY), os.open(a, os.O_RDWR)
+    pages = map_without_fstat(fd, 5009)
+    with delayed(sys.argv[3], "fchownat", seconds=60):
+        put(b, b"n" * 5009)
+        assert os.read(reader, 4500) == b"n" * 4500
+        pages[5008] = ord("s")
+        os.fsync(fd)
+    assert get(b) == b"n" * 5008 + b"s", get(b)[-12:]
+
+
+def store_beside_a_writer(a, b, sizes, between):
+    """The fault waits while the other mount gives the file these sizes, the last of which is 400."""
+    put(b, b"o" * 100)
+    fd, other = os.open(a, os.O_RDWR), os.open(b, os.O_RDWR)
+    pages, mapped = map_without_fstat(fd, 400), map_without_fstat(other, 100)
+    fcntl.lockf(other, fcntl.LOCK_EX)
+    mapped[0] = ord("n")
+    os.fsync(other)  # that mount does not give way now
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        store = pool.submit(ctypes.memset, ctypes.addressof(pages) + 399, ord("s"), 1)
+        for size in sizes:
+            time.sleep(0.2 * SLOWNESS)
+            pool.submit(between, fd)
+            time.sleep(0.2 * SLOWNESS)
+            os.pwrite(other, b"n" * size, 0)
+            os.ftruncate(other, size)
+            os.fsync(other)
+        fcntl.lockf(other, fcntl.LOCK_UN)
+        store.result()
+    with lock_file(a):
+        os.fsync(fd)
+    assert get(b) == b"n" * 399 + b"s", (a, get(b).count(0), get(b)[-12:])
+
+
+def an_earlier_size_cuts_no_store(a, b):
+    """V23: the kernel clears the page behind a new size only once the fault has let go of it."""
+    for n, between in enumerate([lambda _: None, os.fstat] * 2):
+        store_beside_a_writer(f"{a}{n}", f"{b}{n}", (200, 300, 400), between)
+    status = join(spawn(store_beside_a_writer, a, b, (50, 400), lambda _: None))
+    assert status in (0, -signal.SIGBUS), status
+
+
 def a_read_shows_its_bytes_to_a_mapping(a, b):
     """V23: the kernel learns nothing from a read that bypasses its pages."""
     for size, first in itertools.product((6000, 7000, 20000), ("read", "load", "store")):
@@ -1558,6 +1603,21 @@ def a_seek_finds_the_end_of_an_owner(a, b):
             time.sleep(1.5)
 
 
+def a_seek_finds_the_end_of_a_shorter_version(a, b):
+    """The kernel ignores the reply if a recall of the lease, or the reply to a stat, overtakes it."""
+    for n, steps in enumerate([[]] * 2 + [[lambda: os.stat(b)]] * 10):
+        put(a, b"o" * 100)
+        with open(a, "wb", 0) as owner:
+            owner.write(b"new")
+            time.sleep(0 if steps else 1.5)
+            for _ in range(10):  # brings the lease into use
+                os.stat(b)
+            fd = os.open(b, os.O_WRONLY)
+            with repeated(*steps) if steps else contextlib.nullcontext():
+                assert os.lseek(fd, 0, os.SEEK_END) == 3, n
+            os.close(fd)
+
+
 def a_signal_hides_no_deadlock(a, _):
     """Otherwise two processes that get signals faster than their member answers would try for ever."""
     def wait_for_second_byte():
@@ -1587,7 +1647,7 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
     read_ahead_fails_no_buffered_write, each_job_is_claimed_once, a_deadlock_is_refused,
-    a_seek_finds_the_end_of_an_owner,
+    a_seek_finds_the_end_of_an_owner, a_seek_finds_the_end_of_a_shorter_version, an_earlier_size_cuts_no_store,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
