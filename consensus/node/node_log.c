@@ -117,7 +117,7 @@ static bool leads_in(const struct node *n, uint64_t term) REQUIRES(n->mutex)
 }
 
 /* Add the next entry of m.  A leader's log does not change while the mutex is released (C6). */
-static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a, bool unlocks)
+static bool add_entry(struct node *n, struct raft_msg *m, struct append *a, bool unlocks)
 	REQUIRES(n->mutex)
 {
 	const uint64_t index = m->index + 1 + a->count;
@@ -126,7 +126,7 @@ static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a
 	uint64_t term = s ? s->term : 0;
 	enum vs_err err = VS_OK;
 	struct iovec *iov = a->iov + a->iov_count;
-	uint32_t skip;
+	uint32_t skip, len;
 
 	if (s) {
 		payload_take(p);
@@ -145,10 +145,17 @@ static bool add_entry(struct node *n, const struct raft_msg *m, struct append *a
 	/* The core's own entries have no header on the wire. */
 	skip = s || p->type == RAFT_ENTRY_DATA ? 0 : REPLOG_HEADER;
 	a->payload[a->count] = p;
-	a->table[a->count++] =
-		(struct raft_entry){.term = term, .len = p->len - skip, .type = p->type};
 	a->iov_count += payload_parts(p, iov);
-	*iov = (struct iovec){p->bytes + skip, iov->iov_len - skip};
+	len = p->len - skip;
+	if (p->origin_has_data && p->origin == m->to) {
+		p->origin_has_data = false;
+		m->data_len -= (uint32_t)p->e.data.len;
+		len -= (uint32_t)p->e.data.len;
+		a->iov_count = (int)(iov - a->iov) + 1;
+		iov->iov_len = len;
+	}
+	*iov = (struct iovec){(uint8_t *)iov->iov_base + skip, iov->iov_len - skip};
+	a->table[a->count++] = (struct raft_entry){.term = term, .len = len, .type = p->type};
 	return true;
 }
 

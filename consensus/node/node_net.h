@@ -29,7 +29,7 @@ struct node_net {
 
 /* Kinds of requests between nodes. */
 enum node_request_kind {
-	NODE_PROPOSE = 1,         /* body: a payload */
+	NODE_PROPOSE = 1,         /* body: a payload; token: 1 if its data need not come back */
 	NODE_REFUSE,              /* it does not lead; body: u64 session, u64 sequence */
 	NODE_INFO,                /* the sender's report (node_gossip.h) */
 	NODE_CHANGE,              /* body: u8 remove, a membership with the one member */

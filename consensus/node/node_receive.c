@@ -22,9 +22,22 @@
 
 /* --- Raft messages --- */
 
-/* Verify and copy the entries of an APPEND up to the first bad one.  Returns their count. */
-static uint32_t receive_entries(const struct raft_msg *m, struct bytes payload,
-				struct raft_entry *table, struct payload **p)
+/* Complete *e, which is the head of one of this node's proposals.  NULL: it is not in flight. */
+static struct payload *complete_own(struct node *n, struct raft_entry *e) EXCLUDES(n->mutex)
+{
+	struct payload *p;
+
+	mutex_lock(&n->mutex);
+	p = node_slots_find_payload(n, bytes_of(e->data, e->len));
+	mutex_unlock(&n->mutex);
+	if (p)
+		*e = (struct raft_entry){.term = e->term, .type = e->type, .len = p->len};
+	return p;
+}
+
+/* Verify and keep the entries of an APPEND up to the first bad one.  Returns their count. */
+static uint32_t receive_entries(struct node *n, const struct raft_msg *m, struct bytes payload,
+				struct raft_entry *table, struct payload **p) EXCLUDES(n->mutex)
 {
 	const uint8_t *at = payload.p;
 	size_t left = payload.len;
@@ -35,10 +48,12 @@ static uint32_t receive_entries(const struct raft_msg *m, struct bytes payload,
 		if (table[i].len > left)
 			break;
 		table[i].data = at;
-		if (payload_received(&table[i], m->index + 1 + i, &p[i]))
-			break;
 		at += table[i].len;
 		left -= table[i].len;
+		if (payload_is_head(&table[i])
+			    ? !(p[i] = complete_own(n, &table[i]))
+			    : payload_received(&table[i], m->index + 1 + i, &p[i]) != VS_OK)
+			break;
 	}
 	return i;
 }
@@ -70,9 +85,11 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 
 	vs_assert(m->count <= MESSAGE_ENTRIES_MAX);
 	if (m->count) {
-		count = receive_entries(m, payload, table, p);
+		count = receive_entries(n, m, payload, table, p);
 		msg.entries = table;
 	}
+	for (uint32_t i = 0; i < count; i++)
+		msg.data_len += table[i].len - m->entries[i].len;
 	mutex_lock(&n->mutex);
 	if (n->started && payload.len >= NODE_LARGE_BYTES)
 		node_links_note_large(n, m->from);
@@ -85,7 +102,7 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 		if (node_step_update(n)->store)
 			node_transfer_in_accept(n, payload);
 		node_settle_quietly(n);
-		follow_up(n, m);
+		follow_up(n, &msg);
 	}
 	mutex_unlock(&n->mutex);
 	while (count)
@@ -94,7 +111,8 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 
 /* --- requests --- */
 
-static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUDES(n->mutex)
+static void on_proposal(struct node *n, uint32_t from, bool keeps_data, struct bytes body)
+	EXCLUDES(n->mutex)
 {
 	struct raft_entry e = {.term = 1,
 			       .type = RAFT_ENTRY_DATA,
@@ -111,6 +129,7 @@ static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUD
 		return;
 	}
 	p->origin = from;
+	p->origin_has_data = keeps_data;
 	mutex_lock(&n->mutex);
 	if (n->started && body.len >= NODE_LARGE_BYTES)
 		node_links_note_large(n, from);
@@ -184,7 +203,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		if (n->cfg.call_request)
 			n->cfg.call_request(n->cfg.arg, from, kind, token, body);
 	} else if (kind == NODE_PROPOSE) {
-		on_proposal(n, from, body);
+		on_proposal(n, from, token == 1, body);
 	} else {
 		mutex_lock(&n->mutex);
 		if (n->started && !node_has_ended(n))

@@ -75,8 +75,8 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 	}
 	if (n->st.role == RAFT_LEADER)
 		node_queue_push(n, p->payload);
-	else if (!n->st.leader ||
-		 !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE, 0, body, parts))
+	else if (!n->st.leader || !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE,
+						      p->payload->e.data.len != 0, body, parts))
 		return; /* the next tick tries again */
 	p->sent_term = n->st.hard.term;
 	p->sent_ms = n->now_ms;
@@ -151,6 +151,23 @@ void node_slots_on_refusal(struct node *n, struct bytes body)
 	/* The next tick sends it again.  For a leader the refusal is late: it has queued it. */
 	if (p && n->st.role != RAFT_LEADER)
 		p->sent_term = 0;
+}
+
+struct payload *node_slots_find_payload(struct node *n, struct bytes head)
+{
+	const uint8_t *h = head.p;
+	const struct node_proposal *p;
+	struct txn_reader txn;
+
+	vs_assert(head.len >= REPLOG_HEADER + (size_t)get_le32(h));
+	if (txn_reader_init(&txn, bytes_of(h + REPLOG_HEADER, get_le32(h))))
+		return NULL;
+	p = find_proposal(n->slots, txn.session, txn.sequence);
+	if (!p || p->payload->len - p->payload->e.data.len != head.len ||
+	    memcmp(p->payload->bytes, h, head.len) != 0)
+		return NULL;
+	payload_take(p->payload);
+	return p->payload;
 }
 
 void node_slots_complete(struct node *n, const struct replog_outcome *o)

@@ -7,6 +7,9 @@
  *
  *   acquire -> submit -> (resend)* -> complete -> release
  *
+ * A follower keeps its proposal until then, so the leader's first APPEND to it leaves out the file
+ * data.  If the follower has given up, that message counts as lost, and the next one is whole.
+ *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */
 #ifndef VS_CONSENSUS_NODE_SLOTS_H
@@ -52,6 +55,9 @@ void node_slots_resend(struct node *n) REQUIRES(n->mutex);
 void node_slots_on_reconnect(struct node *n, uint32_t peer) REQUIRES(n->mutex);
 /* Handle NODE_REFUSE. */
 void node_slots_on_refusal(struct node *n, struct bytes body) REQUIRES(n->mutex);
+
+/* A new reference to the payload in flight that is this head and its file data.  NULL: none is. */
+struct payload *node_slots_find_payload(struct node *n, struct bytes head) REQUIRES(n->mutex);
 
 /* Record the outcome of an applied entry, if it is a proposal in flight. */
 void node_slots_complete(struct node *n, const struct replog_outcome *o) REQUIRES(n->mutex);

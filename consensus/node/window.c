@@ -114,11 +114,28 @@ enum vs_err payload_received(const struct raft_entry *e, uint64_t index, struct 
 	return err;
 }
 
+bool payload_is_head(const struct raft_entry *e)
+{
+	const uint8_t *p = e->data;
+	uint32_t meta_len, data_len;
+
+	if (e->type != RAFT_ENTRY_DATA || e->len < REPLOG_HEADER)
+		return false;
+	meta_len = get_le32(p);
+	data_len = get_le32(p + 4);
+	return data_len && meta_len <= LOG_META_MAX && data_len <= LOG_DATA_MAX &&
+	       e->len == replog_payload_len(meta_len, data_len) - data_len;
+}
+
 int payload_parts(struct payload *p, struct iovec out[PAYLOAD_PARTS])
 {
-	out[0] = (struct iovec){p->bytes, p->len - p->shared.len};
-	out[1] = (struct iovec){(void *)(uintptr_t)p->shared.p, p->shared.len};
-	return p->shared.len ? 2 : 1;
+	int count = 0;
+
+	if (p->len > p->shared.len || !p->len)
+		out[count++] = (struct iovec){p->bytes, p->len - p->shared.len};
+	if (p->shared.len)
+		out[count++] = (struct iovec){(void *)(uintptr_t)p->shared.p, p->shared.len};
+	return count;
 }
 
 void payload_take(struct payload *p)

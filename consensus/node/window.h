@@ -33,8 +33,9 @@ struct payload {
 		e;       /* points into the payload; index and term are set when it is ordered */
 	uint32_t len;    /* bytes on the wire */
 	uint32_t origin; /* the other node that waits for it, or 0 */
-	struct bytes shared; /* its last bytes, if it has a reference to them (shared.h) */
-	uint8_t bytes[];     /* the others */
+	bool origin_has_data; /* and has not been sent the entry yet (node_slots.h) */
+	struct bytes shared;  /* its last bytes, if it has a reference to them (shared.h) */
+	uint8_t bytes[];      /* the others */
 };
 
 /*
@@ -55,7 +56,9 @@ struct payload *payload_mark(struct bytes meta);
 /* NOOP and CONFIG entries of the core's own making.  NULL: no memory. */
 struct payload *payload_own(const struct raft_entry *e);
 
-/* Its bytes on the wire.  Returns the number of parts. */
+/* Whether e lacks the file data that its first bytes announce. */
+bool payload_is_head(const struct raft_entry *e);
+/* Its bytes on the wire.  Returns the number of parts; the first has all but the file data. */
 int payload_parts(struct payload *p, struct iovec out[PAYLOAD_PARTS]);
 
 void payload_take(struct payload *p);
