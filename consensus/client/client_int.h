@@ -44,7 +44,9 @@ struct call {
 	bool urgent;                         /* a recall may be waiting for it */
 	uint64_t lease;                      /* for the header */
 	uint64_t sequence, incarnation;      /* of a proposal */
-	struct outcome *outcome;             /* of a proposal; may be NULL */
+	struct writer
+		place; /* large file data of just this size may arrive here; not with cancel */
+	struct outcome *outcome; /* of a proposal; may be NULL */
 
 	struct wire_message
 		*reply; /* the caller frees it; NULL if an attachment told the outcome */

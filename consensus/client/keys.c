@@ -128,9 +128,9 @@ static enum vs_err view_get(void *self, const struct key *k, void *buf, size_t c
 /* --- chunks --- */
 
 /* The reply has whole blocks, with the checksums that their writer computed (P5). */
-static bool verify_blocks(const struct wire_message *reply, uint32_t len)
+static bool verify_blocks(const struct wire_message *reply, const void *buf, uint32_t len)
 {
-	const struct bytes data = wire_data(reply);
+	const struct bytes data = reply->data_len ? wire_data(reply) : bytes_of(buf, len);
 	const struct reader table = wire_reader(reply);
 
 	return data.len >= len && table.len == 4 * (size_t)checksum_blocks(data.len) &&
@@ -143,6 +143,7 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 	uint8_t body[20];
 	struct call call = {.kind = WIRE_READ,
 			    .part = {{body, sizeof body}},
+			    .place = writer_of(buf, len),
 			    .haste_ms = c->cfg.haste_ms ? c->cfg.haste_ms() : 0};
 	enum vs_err err = VS_ERR_BAD_FRAME;
 
@@ -152,9 +153,9 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 	put_le32(body + 16, len);
 	for (uint32_t n = 0; n < READ_ATTEMPTS && err == VS_ERR_BAD_FRAME; n++) {
 		err = client_call(c, &call);
-		if (!err && !verify_blocks(call.reply, len))
+		if (!err && !verify_blocks(call.reply, buf, len))
 			err = client_reject_reply(c);
-		if (!err)
+		if (!err && call.reply->data_len)
 			memcpy(buf, wire_data(call.reply).p, len);
 		free(call.reply);
 	}

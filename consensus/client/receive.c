@@ -269,17 +269,34 @@ static uint64_t now_us(struct client *c)
 	return replica_mono_ns(&c->base) / 1000;
 }
 
+/* Where the file data of the peeked message belongs, or NULL.  Its caller waits for this turn. */
+static void *place_of_data(struct client *c, const struct wire *wire) EXCLUDES(c->mutex)
+{
+	const struct token *t = &c->token[wire_peeked_token(wire) % WIRE_TOKENS];
+	void *place = NULL;
+
+	mutex_lock(&c->mutex);
+	if (wire_peeked_kind(wire) == WIRE_REPLY && t->in_flight && t->call &&
+	    t->call->place.cap == wire_peeked_data_len(wire))
+		place = t->call->place.p;
+	vs_assert(!place || !t->call->cancel);
+	mutex_unlock(&c->mutex);
+	return place;
+}
+
 /* The time from a header to the end of its body includes neither a round trip nor a disk. */
 enum vs_err client_read_message(struct client *c, struct wire *wire, struct wire_message **out)
 {
 	size_t len;
 	uint64_t began_us;
+	void *place;
 	enum vs_err err = wire_peek(wire, &len);
 
 	if (err || len < READ_PIECE_MIN)
 		return err ? err : wire_receive(wire, out);
+	place = place_of_data(c, wire);
 	began_us = now_us(c);
-	err = wire_receive(wire, out);
+	err = place ? wire_receive_apart(wire, place, out) : wire_receive(wire, out);
 	mutex_lock(&c->mutex);
 	c->monitor.link_bytes = c->monitor.link_bytes * 3 / 4 + len;
 	c->monitor.link_us = c->monitor.link_us * 3 / 4 + (now_us(c) - began_us);

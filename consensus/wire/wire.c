@@ -364,10 +364,25 @@ enum vs_err wire_peek(struct wire *w, size_t *body_len)
 	return VS_OK;
 }
 
-uint8_t wire_peeked_kind(const struct wire *w)
+static const uint8_t *peeked(const struct wire *w)
 {
 	vs_assert(w->is_read && w->in_len - w->in_off >= WIRE_HEADER_LEN);
-	return w->in[w->in_off + 8];
+	return w->in + w->in_off;
+}
+
+uint8_t wire_peeked_kind(const struct wire *w)
+{
+	return peeked(w)[8];
+}
+
+uint32_t wire_peeked_token(const struct wire *w)
+{
+	return get_le32(peeked(w) + 12);
+}
+
+uint32_t wire_peeked_data_len(const struct wire *w)
+{
+	return get_le32(peeked(w) + 4);
 }
 
 static enum vs_err VS_MUST_USE read_body(struct wire *w, struct writer *body)
@@ -387,33 +402,45 @@ static enum vs_err VS_MUST_USE read_body(struct wire *w, struct writer *body)
 	return VS_OK;
 }
 
-enum vs_err wire_receive(struct wire *w, struct wire_message **out)
+/* apart: the place of the file data, or nothing. */
+static enum vs_err VS_MUST_USE receive(struct wire *w, struct writer apart,
+				       struct wire_message **out)
 {
-	struct wire_message *m;
-	const uint8_t *h;
-	size_t len;
-	enum vs_err err = wire_peek(w, &len);
+	const uint8_t *h = peeked(w);
+	struct wire_message *m = wire_message_new(h[8], get_le32(h) - apart.cap);
+	enum vs_err err;
 
-	if (err)
-		return err;
-	h = w->in + w->in_off;
 	w->in_off += WIRE_HEADER_LEN;
-	m = wire_message_new(h[8], len);
 	if (!m)
 		return VS_ERR_NOMEM;
-	m->data_len = get_le32(h + 4);
+	m->data_len = get_le32(h + 4) - (uint32_t)apart.cap;
 	m->status = get_le16(h + 10);
 	m->token = get_le32(h + 12);
 	m->lease = get_le64(h + 16);
 	m->lease_left_ms = get_le32(h + 24);
 	err = read_body(w, &m->body);
-	if (!err && get_le32(h + 28) != checksum_crc32c(m->body.p, len - m->data_len))
+	if (!err && get_le32(h + 28) != checksum_crc32c(m->body.p, m->body.len - m->data_len))
 		err = VS_ERR_BAD_FRAME;
+	if (!err && apart.cap)
+		err = read_body(w, &apart);
 	if (err)
 		free(m);
 	else
 		*out = m;
 	return err;
+}
+
+enum vs_err wire_receive(struct wire *w, struct wire_message **out)
+{
+	size_t len;
+	const enum vs_err err = wire_peek(w, &len);
+
+	return err ? err : receive(w, writer_of(NULL, 0), out);
+}
+
+enum vs_err wire_receive_apart(struct wire *w, void *data, struct wire_message **out)
+{
+	return receive(w, writer_of(data, wire_peeked_data_len(w)), out);
 }
 
 uint64_t wire_progress(const struct wire *w)

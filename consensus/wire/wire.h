@@ -98,10 +98,14 @@ bool wire_has_input(const struct wire *w);
 
 /* Wait for the next header, and tell the length of its body.  VS_ERR_END, _BAD_FRAME. */
 enum vs_err VS_MUST_USE wire_peek(struct wire *w, size_t *body_len);
-/* The kind in the header that wire_peek has found. */
+/* Fields of the header that wire_peek has found. */
 uint8_t wire_peeked_kind(const struct wire *w);
+uint32_t wire_peeked_token(const struct wire *w);
+uint32_t wire_peeked_data_len(const struct wire *w);
 /* Wait for the next message.  The caller frees it.  VS_ERR_END, _BAD_FRAME, _NOMEM. */
 enum vs_err VS_MUST_USE wire_receive(struct wire *w, struct wire_message **out);
+/* The same after wire_peek, but the file data goes to `data`, and the message has none. */
+enum vs_err VS_MUST_USE wire_receive_apart(struct wire *w, void *data, struct wire_message **out);
 /* Counts the reads of the channel, so it moves while a large message is arriving. */
 uint64_t wire_progress(const struct wire *w);
 
