@@ -1,7 +1,8 @@
 /*
  * fetch: the requests that read.  A reply also brings what the client is likely to read next: with
- * a record its xattrs, locks and first extents, with names the objects that they stand for, and
- * during a scan the objects that were created at about the same time.
+ * a record its xattrs, locks and first extents, with names the objects that they stand for, with a
+ * listing those of its subdirectories, and during a scan the objects that were created at about the
+ * same time.
  */
 #include "consensus/service/service_int.h"
 
@@ -35,6 +36,11 @@ struct fetch {
 	/* To be granted. */
 	uint32_t object_count;
 	uint64_t objects[OBJECTS_MAX];
+	/* The directories among them that the client did not have. */
+	uint32_t dir_count;
+	struct {
+		uint64_t id, entries;
+	} dirs[OBJECTS_MAX];
 };
 
 static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
@@ -46,7 +52,7 @@ static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
 	f->reply = wire_message_new(WIRE_REPLY, 1024);
 	f->err = f->reply ? VS_OK : VS_ERR_NOMEM;
 	f->is_cut = false;
-	f->object_count = 0;
+	f->object_count = f->dir_count = 0;
 	mutex_lock(&s->mutex);
 	f->mark = watch_mark(s);
 	/* Before the read, because the client uses the result also if it must not cache it. */
@@ -133,6 +139,10 @@ static void add_object(struct fetch *f, uint64_t id)
 	    !wire_range_next(&range, &key, &value) || object_decode(value, &o))
 		return;
 	want_grant(f, id);
+	if (S_ISDIR(o.mode) && f->dir_count < OBJECTS_MAX) {
+		f->dirs[f->dir_count].id = id;
+		f->dirs[f->dir_count++].entries = o.entries;
+	}
 	(void)add_kind(f, KEY_XATTR, id, NEAR_PAIRS);
 	(void)add_kind(f, KEY_LOCK, id, NEAR_PAIRS);
 	if (S_ISREG(o.mode) && o.content)
@@ -196,8 +206,8 @@ static void add_with_neighbours(struct fetch *f, uint64_t id)
 			add_unless_cached(f, first + n);
 }
 
-/* The names and objects of the page of a listing that begins the reply. */
-static void add_listed(struct fetch *f, uint64_t dir, bool is_whole)
+/* The names and objects of the page of a listing at `start`.  Only the first was asked for. */
+static void add_listed(struct fetch *f, uint64_t dir, size_t start, bool is_whole)
 {
 	struct wire_range page;
 	struct key prefix, k;
@@ -206,7 +216,7 @@ static void add_listed(struct fetch *f, uint64_t dir, bool is_whole)
 	key_u64(&prefix, KEY_ENTRY, dir);
 	if (is_whole)
 		(void)add_range(f, &prefix, &prefix, NAMES_PAIRS);
-	if (!range_at(f, 0, &page))
+	if (!range_at(f, start, &page))
 		return;
 	for (const size_t first = (size_t)(page.pairs.p - f->reply->body.p); !f->err;
 	     off = page.pairs.off) {
@@ -221,7 +231,25 @@ static void add_listed(struct fetch *f, uint64_t dir, bool is_whole)
 		key_u64_name(&k, KEY_ENTRY, dir, name);
 		if (!is_whole)
 			(void)add_range(f, &prefix, &k, 1);
-		add_unless_cached(f, e.object);
+		if (!start || is_settled(f, e.object))
+			add_unless_cached(f, e.object);
+	}
+}
+
+/* Fill the page up with whole listings of subdirectories, the nearest first. */
+static void add_subdirectories(struct fetch *f)
+{
+	uint64_t listed = f->object_count;
+
+	for (uint32_t n = 0; n < f->dir_count && !f->err && f->reply->body.len < REPLY_BYTES; n++) {
+		size_t start;
+
+		if (f->dirs[n].entries > PAGE_PAIRS || listed + f->dirs[n].entries > PAGE_PAIRS ||
+		    !is_settled(f, f->dirs[n].id))
+			continue;
+		listed += f->dirs[n].entries;
+		start = add_kind(f, KEY_DIRENT, f->dirs[n].id, PAGE_PAIRS);
+		add_listed(f, f->dirs[n].id, start, !f->is_cut);
 	}
 }
 
@@ -243,12 +271,14 @@ static void add_cached(struct fetch *f, const struct key *prefix, const struct k
 		f->reply->body.len = 0;
 		(void)add_range(f, prefix, first, one_key ? NEAR_PAIRS : PAGE_PAIRS);
 	}
-	if (kind == KEY_DIRENT)
-		add_listed(f, id, is_whole);
-	else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
-		 first->len <= prefix->len + KEY_NAME_MAX &&
-		 !object_lookup(f->keys, id, key_name(key_bytes(first)), &e))
+	if (kind == KEY_DIRENT) {
+		add_listed(f, id, 0, is_whole);
+		add_subdirectories(f);
+	} else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
+		   first->len <= prefix->len + KEY_NAME_MAX &&
+		   !object_lookup(f->keys, id, key_name(key_bytes(first)), &e)) {
 		add_with_neighbours(f, e.object);
+	}
 }
 
 /* --- replying --- */

@@ -56,6 +56,43 @@ static void a_listing_is_fetched_by_pages_and_only_once(void **state)
 	mesh_free(g.m);
 }
 
+static uint64_t make_subdir(struct group *g, uint64_t dir, uint32_t number)
+{
+	struct vfs_attr a;
+	char name[16];
+
+	snprintf(name, sizeof name, "d%u", number);
+	OK(vfs_make(g->fs[B], &g->c, dir, bytes_text(name), S_IFDIR | 0755, 0, &a));
+	return a.id;
+}
+
+static void a_listing_brings_those_of_its_subdirectories(void **state)
+{
+	enum { DIRS = 5 };
+	uint64_t top, middle[DIRS], bottom[DIRS];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	vfs_set_atime(g.fs[A], VFS_ATIME_NEVER, false);
+	top = make_dir(&g, B, "d");
+	for (uint32_t n = 0; n < DIRS; n++) {
+		middle[n] = make_subdir(&g, top, n);
+		bottom[n] = make_subdir(&g, middle[n], 0);
+		(void)write_file(&g, B, bottom[n], "f", 10);
+	}
+	pass_ms(2000);
+	cover(&g, A, top);
+	assert_in_range(requests_to_list(&g, top, DIRS), 1, 3);
+	for (uint32_t n = 1; n < DIRS; n++) {
+		assert_int_equal(requests_to_list(&g, middle[n], 1), 0);
+		assert_int_equal(requests_to_list(&g, bottom[n], 1), 0);
+	}
+	(void)write_file(&g, B, bottom[0], "later", 10);
+	(void)requests_to_list(&g, bottom[0], 2);
+	mesh_free(g.m);
+}
+
 enum { CHANGED_FILES = 60 };
 
 struct changer {
@@ -617,6 +654,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_listing_is_fetched_by_pages_and_only_once),
+		cmocka_unit_test(a_listing_brings_those_of_its_subdirectories),
 		cmocka_unit_test(what_changes_during_its_fetch_is_not_cached),
 		cmocka_unit_test(a_small_file_takes_one_proposal),
 		cmocka_unit_test(a_change_of_a_name_takes_two_round_trips),
