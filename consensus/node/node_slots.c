@@ -64,6 +64,8 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 {
 	struct iovec body[PAYLOAD_PARTS];
 	const int parts = payload_parts(p->payload, body);
+	/* A repetition may be appended after the first has been applied. */
+	const bool keeps_data = p->payload->e.data.len && !p->sent_ms;
 
 	node_note_activity(n);
 	p->sent_term = 0;
@@ -76,7 +78,7 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 	if (n->st.role == RAFT_LEADER)
 		node_queue_push(n, p->payload);
 	else if (!n->st.leader || !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE,
-						      p->payload->e.data.len != 0, body, parts))
+						      keeps_data, body, parts))
 		return; /* the next tick tries again */
 	p->sent_term = n->st.hard.term;
 	p->sent_ms = n->now_ms;
