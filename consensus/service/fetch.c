@@ -6,6 +6,7 @@
  */
 #include "consensus/service/service_int.h"
 
+#include "engine/base/shared.h"
 #include "engine/object/object.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/chunk_record.h"
@@ -21,6 +22,7 @@
 #define REPLY_BYTES (512u << 10) /* nothing more is added unasked */
 #define SCAN_OBJECTS 4u          /* granted in a run of ids and the one before: the client scans */
 #define SETTLED_NS INT64_C(1000000000)
+#define PAGE_BYTES 4096u
 #define OBJECTS_MAX (PAGE_PAIRS + WIRE_WANTED_MAX + 1)
 
 struct fetch {
@@ -457,6 +459,26 @@ static enum vs_err VS_MUST_USE find_chunk(struct service *s, struct chunk_id id,
 	return err ? err : chunk_decode(pair_value(pair), out);
 }
 
+/* A read past the page cache saves a copy if its bytes lie in a page as they do in the log. */
+static enum vs_err VS_MUST_USE add_data(struct service *s, struct wire_message **m,
+					struct chunk_id id, struct log_place place, uint32_t off,
+					uint32_t len, uint32_t haste_ms)
+{
+	uint8_t *room = malloc((size_t)len + PAGE_BYTES), *data;
+	enum vs_err err;
+
+	if (!room)
+		return VS_ERR_NOMEM;
+	data = room + (place.off + off - (uintptr_t)room) % PAGE_BYTES;
+	err = store_chunk_try_read(s->cfg.store, id, off, data, len, haste_ms);
+	if (!err) {
+		(void)shared_publish(room, (size_t)len + PAGE_BYTES);
+		err = wire_message_add_data(m, bytes_of(data, len));
+	}
+	shared_free(room);
+	return err;
+}
+
 /* The checksums are those that the writer computed. */
 static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id, uint32_t off,
 					   uint32_t len, uint32_t haste_ms,
@@ -475,13 +497,11 @@ static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id
 	len = checksum_blocks(len) * CHECKSUM_BLOCK;
 	if (len > chunk.len - off)
 		len = chunk.len - off;
-	m = wire_message_new(WIRE_REPLY, table_len + len);
+	m = wire_message_new(WIRE_REPLY, table_len);
 	if (!m)
 		return VS_ERR_NOMEM;
-	m->data_len = len;
 	writer_bytes(&m->body, chunk.table + 4 * (size_t)(off / CHECKSUM_BLOCK), table_len);
-	err = store_chunk_try_read(s->cfg.store, id, off, writer_take(&m->body, len), len,
-				   haste_ms);
+	err = add_data(s, &m, id, chunk.place, off, len, haste_ms);
 	if (err)
 		free(m);
 	else

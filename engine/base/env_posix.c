@@ -30,7 +30,8 @@
 /* Linux moves at most 0x7ffff000 bytes per call; stay well below. */
 #define IO_PIECE_BYTES ((size_t)1 << 30)
 #define DIRECT_ALIGN 4096u
-#define UNCOUNTED_SHARE 16u /* of the free space */
+#define IN_PLACE_BYTES (64u << 10) /* a shorter direct read is copied */
+#define UNCOUNTED_SHARE 16u        /* of the free space */
 #define ZFS_MAGIC 0x2fc12fc1u
 #define BCACHEFS_MAGIC 0xca451a4eu
 
@@ -160,27 +161,25 @@ static void posix_close(struct env_file *f)
 	free(f);
 }
 
-/*
- * Returns the bytes read, or -errno.  O_DIRECT is a flag of the open file, so this opens it again.
- */
-static ssize_t read_device(const struct env_file *f, void *buf, size_t len, uint64_t off)
+/* btrfs goes through the page cache if the buffer has no pages yet (btrfs_direct_read). */
+static void touch_pages(uint8_t *p, size_t len)
+{
+	for (size_t at = 0; at < len; at += DIRECT_ALIGN)
+		p[at] = 0;
+}
+
+/* Read through a buffer of whole blocks.  Returns the bytes read, or -errno. */
+static ssize_t read_copying(int fd, void *buf, size_t len, uint64_t off)
 {
 	const size_t skip = off % DIRECT_ALIGN;
 	const size_t span = (skip + len + DIRECT_ALIGN - 1) / DIRECT_ALIGN * DIRECT_ALIGN;
-	uint8_t *blocks;
-	char path[32];
+	uint8_t *blocks = aligned_alloc(DIRECT_ALIGN, span);
 	ssize_t n;
-	int fd;
 
-	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
-	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	blocks = aligned_alloc(DIRECT_ALIGN, span);
-	/* btrfs goes through the page cache if the buffer has no pages yet (btrfs_direct_read). */
-	for (size_t at = 0; blocks && at < span; at += DIRECT_ALIGN)
-		blocks[at] = 0;
-	n = blocks ? pread(fd, blocks, span, (off_t)(off - skip)) : -1;
+	if (!blocks)
+		return -ENOMEM;
+	touch_pages(blocks, span);
+	n = pread(fd, blocks, span, (off_t)(off - skip));
 	if (n < 0) {
 		n = -errno;
 	} else {
@@ -189,6 +188,47 @@ static ssize_t read_device(const struct env_file *f, void *buf, size_t len, uint
 		memcpy(buf, blocks + skip, (size_t)n);
 	}
 	free(blocks);
+	return n;
+}
+
+/* The same for a buf that lies in its page as off does in its block.  It copies only the edges. */
+static ssize_t read_in_place(int fd, uint8_t *buf, size_t len, uint64_t off)
+{
+	const size_t skip = off % DIRECT_ALIGN, head = DIRECT_ALIGN - skip;
+	const size_t tail = (off + len - 1) % DIRECT_ALIGN + 1;
+	_Alignas(DIRECT_ALIGN) uint8_t edge[2][DIRECT_ALIGN];
+	const struct iovec parts[] = {{edge[0], DIRECT_ALIGN},
+				      {buf + head, len - head - tail},
+				      {edge[1], DIRECT_ALIGN}};
+	ssize_t got;
+
+	for (size_t n = 0; n < sizeof parts / sizeof *parts; n++)
+		touch_pages(parts[n].iov_base, parts[n].iov_len);
+	got = preadv(fd, parts, sizeof parts / sizeof *parts, (off_t)(off - skip));
+	if (got < (ssize_t)(skip + len))
+		return got < 0 ? -errno : read_copying(fd, buf, len, off);
+	memcpy(buf, edge[0] + skip, head);
+	memcpy(buf + len - tail, edge[1], tail);
+	return (ssize_t)len;
+}
+
+/*
+ * Returns the bytes read, or -errno.  O_DIRECT is a flag of the open file, so this opens it again.
+ */
+static ssize_t read_device(const struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	char path[32];
+	ssize_t n;
+	int fd;
+
+	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
+	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (len >= IN_PLACE_BYTES && ((uintptr_t)buf - off) % DIRECT_ALIGN == 0)
+		n = read_in_place(fd, buf, len, off);
+	else
+		n = read_copying(fd, buf, len, off);
 	close(fd);
 	return n;
 }

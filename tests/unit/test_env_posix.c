@@ -81,6 +81,34 @@ static void a_replaced_file_cannot_be_synced(void **state)
 	e->ops->close(f);
 }
 
+static void a_direct_read_in_place_fills_just_its_buffer(void **state)
+{
+	enum { LEN = 200000, BLOCK = 4096 };
+	static const size_t ranges[][2] = {{0, LEN},       {0, 131072},   {1, 131071},
+					   {4095, 100000}, {8192, 70001}, {5000, LEN - 5000}};
+	static _Alignas(BLOCK) uint8_t back[LEN + BLOCK];
+	static uint8_t data[LEN], expected[sizeof back];
+	struct env_file *f = open_new("a");
+	bool has_direct;
+
+	(void)state;
+	e->ops->random(e, data, sizeof data);
+	assert_int_equal(env_pwrite(e, f, data, sizeof data, 0), VS_OK);
+	has_direct = e->ops->read_direct(f, back, 1, 0);
+	for (size_t n = 0; n < sizeof ranges / sizeof *ranges; n++) {
+		const size_t off = ranges[n][0], len = ranges[n][1];
+
+		memset(back, 0xee, sizeof back);
+		memset(expected, 0xee, sizeof expected);
+		if (has_direct)
+			memcpy(expected + off, data + off, len);
+		assert_int_equal(e->ops->read_direct(f, back + off, len, off), has_direct);
+		assert_memory_equal(back, expected, sizeof back);
+	}
+	assert_false(e->ops->read_direct(f, back + 1, LEN, 1));
+	e->ops->close(f);
+}
+
 static void a_direct_read_takes_any_range_and_sees_unsynced_bytes(void **state)
 {
 	static uint8_t data[20000], back[sizeof data];
@@ -298,6 +326,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(open_modes),
 		T(a_replaced_file_cannot_be_synced),
+		T(a_direct_read_in_place_fills_just_its_buffer),
 		T(a_direct_read_takes_any_range_and_sees_unsynced_bytes),
 		T(pwritev_writes_more_than_iov_max),
 		T(lack_of_space_is_no_failed_device),
