@@ -23,6 +23,7 @@
 #define NO_VALUE UINT64_MAX
 
 enum kind { MOVED, CUT, BOTH, LINKED, GROWN, KINDS };
+_Static_assert(KINDS *(WITNESS_NODES + 1) == WITNESS_REGISTERS, "reg_of");
 
 /* One of the processes. */
 struct member {
@@ -72,7 +73,7 @@ static void say_bad(struct witness *c, const char *what, const char *why)
 
 /* --- writing; 0 or an errno --- */
 
-static int write_words(struct member *m, int fd, const uint64_t *buf, size_t count)
+static int write_words(int fd, const uint64_t *buf, size_t count)
 {
 	const char *p = (const char *)buf;
 	size_t left = count * sizeof *buf;
@@ -81,10 +82,7 @@ static int write_words(struct member *m, int fd, const uint64_t *buf, size_t cou
 	while (!err && left) {
 		ssize_t n = write(fd, p, left);
 
-		/* to close it now would commit a part */
-		if (n < 0 && errno == ENOSPC && atomic_load(&m->c->full)) {
-			testfs_sleep_ms(PAUSE_MS);
-		} else if (n <= 0) {
+		if (n <= 0) {
 			err = n ? errno : ENOSPC;
 		} else {
 			p += n;
@@ -110,8 +108,20 @@ static int put(struct member *m, const char *path, int flags, enum kind k, uint6
 		m->buf[i] = value;
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, 0644);
-	err = finish(fd, write_words(m, fd, m->buf, count));
+	err = finish(fd, write_words(fd, m->buf, count));
 	atomic_fetch_add(&m->c->writing[m->node], 1);
+	return err;
+}
+
+static int overwrite(struct member *m, struct witness_overwrites *o, enum kind k, uint64_t value)
+{
+	const uint32_t number = atomic_fetch_add(&o->begun, 1) + 1;
+	const bool is_first = atomic_load(&o->ended) == number - 1;
+	const int err = put(m, m->what, O_TRUNC, k, value);
+
+	if (!err && is_first && atomic_load(&o->begun) == number)
+		atomic_store(&o->clean, number);
+	atomic_fetch_add(&o->ended, 1);
 	return err;
 }
 
@@ -131,7 +141,7 @@ static int grow(struct member *m, const char *path, uint64_t value)
 
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-	err = write_words(m, fd, &value, 1);
+	err = write_words(fd, &value, 1);
 	err = finish(fd, err ? err : fsync(fd) ? errno : 0);
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	return err;
@@ -156,7 +166,7 @@ static int change(struct member *m, uint32_t reg, uint64_t value)
 		return grow(m, m->what, value);
 	if (k == LINKED)
 		return link_to(m, m->what, value);
-	return moves ? move(m, m->what, k, value) : put(m, m->what, O_TRUNC, k, value);
+	return moves ? move(m, m->what, k, value) : overwrite(m, &m->c->overwrites[reg], k, value);
 }
 
 /* --- reading --- */
@@ -200,6 +210,7 @@ static int look(struct member *m, uint32_t reg, uint64_t *value, bool *sure)
 	enum kind k = (enum kind)(reg / (WITNESS_NODES + 1));
 	_Atomic uint32_t *writing = &m->c->writing[m->node];
 	uint32_t before = atomic_load(writing);
+	const uint32_t clean = atomic_load(&m->c->overwrites[reg].clean);
 	size_t count = 0;
 	char text[160];
 	int err;
@@ -214,6 +225,12 @@ static int look(struct member *m, uint32_t reg, uint64_t *value, bool *sure)
 		*value = value_of(m, k, count);
 	}
 	*sure = k == LINKED || k == MOVED || (!(before & 1) && before == atomic_load(writing));
+	/* docs/limits.md has the errors of a read that overlaps a truncation. */
+	if (atomic_load(&m->c->overwrites[reg].begun) != clean &&
+	    (err ? err == EINTR || err == ESTALE : *value == NO_VALUE)) {
+		*sure = false;
+		return 0;
+	}
 	if (!err && *value == NO_VALUE && *sure) {
 		snprintf(text, sizeof text,
 			 "neither old nor new: %zu words from %llx to %llx, %zu make the first one",

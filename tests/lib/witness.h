@@ -11,7 +11,8 @@
  *
  * A call must not fail while its node is well; witness_trouble tells when it is not.
  * Who reads on the node where a file is written sees what was not committed yet;
- * that says nothing about the order and is not written down.
+ * that says nothing about the order and is not written down.  As on ext4, a file need not be
+ * whole while it is overwritten, or after overwrites that overlapped or failed.
  *
  * Thread rule: what is shared is atomic; made by a process of one thread (it forks).
  */
@@ -27,6 +28,13 @@
 #define WITNESS_EACH 2u /* on each node one writes and one reads */
 #define WITNESS_OPS (1u << 20)
 #define WITNESS_PATH 640u
+#define WITNESS_REGISTERS (5 * (WITNESS_NODES + 1))
+
+/* The overwrites of one register, numbered as they begin. */
+struct witness_overwrites {
+	_Atomic uint32_t begun, ended;
+	_Atomic uint32_t clean; /* the last that succeeded and overlapped no other */
+};
 
 struct witness {
 	uint32_t nodes;
@@ -38,6 +46,7 @@ struct witness {
 	_Atomic bool full;                                       /* who writes may get ENOSPC */
 	_Atomic bool stop, bad;
 	char why[WITNESS_PATH * 2]; /* of the first that was bad */
+	struct witness_overwrites overwrites[WITNESS_REGISTERS];
 	_Atomic uint64_t count;
 	struct history_op op[WITNESS_OPS];
 };
