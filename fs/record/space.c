@@ -137,6 +137,9 @@ static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct re
 
 		if (err || !may_wait || !is_short(space, left->likely, len))
 			return err;
+		/* The tier may never free more, and all writers share one timeout. */
+		if (len > BUDGET_MAX && left->likely >= (int64_t)len)
+			return VS_OK;
 		may_wait = may_come_to_fit(fs, len) && replica_wait_for_space(fs->replica);
 	}
 }

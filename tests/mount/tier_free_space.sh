@@ -38,11 +38,11 @@ for n in $(seq 8); do
 	vs_expect 0 '' cp "$T/source" "$T/m1/cached$n"
 done
 vs_expect 0 '' cl_admin 1 tier flush
-for size in 36M 2M 3M; do
+for size in 26M 2M 3M; do
 	vs_expect 0 '' fallocate -l $size "$T/m1/reserved$size"
 done
 vs_expect 0 '' cp "$T/source" "$T/m1/beside"
-[ "$(df -m --output=used "$T/m1" | tail -n1)" -ge 131 ] || fail "reservations are not counted: $(df -m "$T/m1")"
+[ "$(df -m --output=used "$T/m1" | tail -n1)" -ge 121 ] || fail "reservations are not counted: $(df -m "$T/m1")"
 
 echo "reservations take all space"
 vs_expect 0 '' cl_admin 1 tier flush

@@ -86,31 +86,52 @@ uint64_t tier_cache_capacity(struct tier *t)
 	return t->config.cache_bytes && t->config.cache_bytes < fits ? t->config.cache_bytes : fits;
 }
 
-/* What writers leave free for fallocate, with the margins of space_left and of a cluster. */
-static uint64_t reserved_bytes(struct tier *t)
+static uint64_t least(uint64_t a, uint64_t b)
 {
-	uint64_t bytes = 0;
+	return a < b ? a : b;
+}
 
-	if (object_reserve_sum(store_keyspace(t->store), &bytes) || !bytes)
-		return 0;
-	return bytes + bytes / 16 + (t->group.members ? 2 * (uint64_t)t->store->segment_bytes : 0);
+/*
+ * The part of this disk that space_left offers to writers beside a reservation, on any member.
+ * Counting more would keep cached data while they are refused.
+ */
+static uint64_t offered_bytes(const struct tier *t, const struct store_space *space)
+{
+	uint64_t sure = space->sure_bytes;
+
+	if (t->group.members)
+		sure = least(store_data_capacity(t->store, sure),
+			     sure - least(sure, 2 * (uint64_t)space->segment_bytes));
+	return least(sure, space->avail_bytes);
+}
+
+/* What the reservations of fallocate leave of that.  False: there are none. */
+static bool unreserved_bytes(struct tier *t, const struct store_space *space, uint64_t *out)
+{
+	uint64_t reserved = 0, offered;
+
+	if (object_reserve_sum(store_keyspace(t->store), &reserved) || !reserved)
+		return false;
+	offered = offered_bytes(t, space);
+	reserved += reserved / 16;
+	*out = offered - least(offered, reserved);
+	return true;
 }
 
 void tier_deduct_reserved(struct tier *t, struct store_space *space)
 {
-	const uint64_t reserved = reserved_bytes(t);
+	uint64_t left;
 
-	if (reserved)
-		space->avail_bytes = space->sure_bytes =
-			space->sure_bytes > reserved ? space->sure_bytes - reserved : 0;
+	if (unreserved_bytes(t, space, &left))
+		space->avail_bytes = space->sure_bytes = left;
 }
 
 bool tier_is_all_reserved(struct tier *t, const struct store_space *space)
 {
-	const uint64_t reserved = reserved_bytes(t);
 	struct tier_state st;
+	uint64_t left;
 
-	return reserved && space->sure_bytes < reserved + 2 * (uint64_t)space->segment_bytes &&
+	return unreserved_bytes(t, space, &left) && left < 2 * (uint64_t)space->segment_bytes &&
 	       !tier_state_get(t->store, NULL, &st) && !tier_pending_bytes(t, &st);
 }
 
