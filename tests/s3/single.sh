@@ -117,13 +117,12 @@ s3 move "$T/owners" "s3:bucket/$owners"
 step an outage
 s3_pause
 vs_mount "$TIER,timeout=1h"
-vs_expect 124 '' timeout 1 dd if="$MNT/big" of=/dev/null bs=1M iflag=direct
 vs_expect 124 '' timeout 1 cat "$MNT/big"
 vs_unmount
 vs_mount timeout=1h # waiting readers leave threads for others, also without tier=
 readers=()
 for block in $(seq 16); do
-	dd if="$MNT/big" of=/dev/null bs=1M skip="$block" count=1 iflag=direct 2>/dev/null &
+	dd if="$MNT/big" of=/dev/null bs=1M skip="$block" count=1 2>/dev/null &
 	readers+=($!)
 done
 all_wait()
@@ -140,6 +139,7 @@ wait "${readers[@]}"
 vs_unmount
 vs_mount "$TIER,timeout=2"
 holds warm warm 8
+vs_expect 1 'Input/output error' dd if="$MNT/big" of=/dev/null bs=1M iflag=direct
 vs_expect 1 'Input/output error' cat "$MNT/big"
 vs_wait 60 has_cause tier-unavailable || fail "health: $(vs_admin health)"
 vs_expect 3 'cannot use the tier' vs_admin backup "$T/partial"
