@@ -1,5 +1,5 @@
 #!/bin/bash
-# Health finds objects that were written again in the bucket, and backups that a read-only mount loses.
+# Health reports the altered objects that a scrub has found in the bucket, and backups that a read-only mount loses.
 # test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
@@ -31,10 +31,9 @@ find "$BUCKET" -type f -exec touch {} +
 vs_mount ''
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 
-# Altered metadata is replaced without a request.
-vs_unmount
+# Altered metadata is replaced once it is found.
 alter metadata
-vs_mount ''
+vs_expect 3 'missing or altered' vs_admin scrub
 vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_expect 0 '' restore
 
@@ -55,5 +54,6 @@ vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 
 # The only copy of the data is altered under a running node.
 alter packs
+vs_expect 3 'damaged file: file' vs_admin scrub
 vs_wait 120 eval 'vs_admin health | grep -q "packs in the tier"' || fail "$(vs_admin health)"
 vs_wait 60 eval '! restore' >/dev/null 2>&1 || fail "a restore does not report the pack"

@@ -32,6 +32,13 @@ remount()
 	vs_mount ro
 }
 
+scrub_finds() # PROBLEM FILE_TO_ALTER...
+{
+	remount alter "${@:2}"
+	vs_expect 3 '' vs_admin scrub
+	await_problem "$1"
+}
+
 bucket_start
 vs_mount segment=1M,chunk=64K
 vs_unmount
@@ -68,12 +75,9 @@ vs_wait 60 vs_admin health >/dev/null || fail "$(vs_admin health)"
 rm "${garbage[@]}"
 await_problem 'metadata backups in the bucket'
 
-remount alter "${live[@]}"
-await_problem 'packs in the tier'
-remount alter "${metadata[@]}"
-await_problem 'metadata backups in the bucket'
-remount alter "${garbage[@]}"
-await_problem 'metadata backups in the bucket'
+scrub_finds 'packs in the tier' "${live[@]}"
+scrub_finds 'metadata backups in the bucket' "${metadata[@]}"
+scrub_finds 'metadata backups in the bucket' "${garbage[@]}"
 remount rm "${garbage[@]}"
 vs_expect 3 'metadata backups in the bucket' vs_admin health
 remount true
