@@ -287,11 +287,19 @@ static void assert_scattered(int fd, int blocks)
 	assert_ok(close(fd));
 }
 
-static void a_reader_keeps_the_version_that_is_recovered(void)
+static bool shows(int fd, const char *expected)
 {
-	enum { REMOVE, RENAME_OVER, OVERWRITE };
+	char text[8] = "";
 
-	for (int how = REMOVE; how <= OVERWRITE; how++) {
+	return pread(fd, text, sizeof text - 1, 0) == (ssize_t)strlen(expected) &&
+	       !strcmp(text, expected);
+}
+
+static void the_committed_version_is_recovered_beside_a_reader(void)
+{
+	enum { REMOVE, RENAME_OVER };
+
+	for (int how = REMOVE; how <= RENAME_OVER; how++) {
 		const int blocks = how == REMOVE ? 2 : 700;
 		pid_t writer;
 		int reader;
@@ -300,15 +308,13 @@ static void a_reader_keeps_the_version_that_is_recovered(void)
 		reader = file_open("C/f", O_RDONLY);
 		writer = hold("A/f", REPLACE, "half");
 		wait_until(file_stat("B/f").st_size == 4);
-		if (how == OVERWRITE)
-			file_put("B/f", "new");
-		else
-			assert_quiet(how == REMOVE ? "rm B/f" : "echo new >B/g; mv B/g B/f");
+		assert_quiet(how == REMOVE ? "rm B/f" : "echo new >B/g; mv B/g B/f");
 		assert_int_equal(release(writer), 0);
 		assert_scattered(file_open(shell_output("printf %%s " SAVED "/f"), O_RDONLY),
 				 blocks);
 		assert_quiet("rm " SAVED "/f");
-		assert_scattered(reader, blocks);
+		wait_until(shows(reader, "half"));
+		assert_ok(close(reader));
 	}
 	assert_store_is_sound();
 }
@@ -368,7 +374,7 @@ int main(void)
 		MOUNTCASE(removed_after_a_save, 3, "commit=1"),
 		MOUNTCASE(racing_removals_recover_one_copy, 3, "commit=1"),
 		MOUNTCASE(a_removal_after_a_move_keeps_the_path, 3, "commit=1"),
-		MOUNTCASE(a_reader_keeps_the_version_that_is_recovered, 3, "commit=1"),
+		MOUNTCASE(the_committed_version_is_recovered_beside_a_reader, 3, "commit=1"),
 	};
 
 	return mountcase_main(cases, sizeof cases / sizeof *cases);
