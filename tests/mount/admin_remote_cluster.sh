@@ -55,7 +55,7 @@ vs_wait 60 is_cut_off || fail "node 1 does not report that it is cut off"
 vs_expect 0 'created volume' admin volume create b --size 1G
 admin volume list --json | jq -e '[.volumes[].name] == ["a", "b"]' >/dev/null || fail "a stale list"
 cl_kill 1
-vs_expect 0 'deleted volume' admin volume delete a --yes
+vs_wait 120 admin volume delete a --yes || fail "no deletion" # once node 1 counts as absent
 cat d[23]/veristore.log | grep -q "admin ann .*volume_delete name='a'" || fail "the change is not logged"
 
 # A revocation on one member holds on the others.

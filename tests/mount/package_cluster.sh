@@ -37,9 +37,9 @@ issue_certificate() # ID OPTIONS...
 	cp "$T"/pki/{ca.crt,"node-$1".{crt,key}} /etc/veristore/ || fail "no certificate for node $1"
 }
 
-start() # ID
+start() # ID [ARGUMENTS OF MOUNT...]
 {
-	vs_expect 0 '' nsenter --net="/run/netns/host$1" mount "$T/m$1"
+	vs_expect 0 '' nsenter --net="/run/netns/host$1" mount "${@:2}" "$T/m$1"
 }
 
 # The peers see no connection close, as when a machine loses power.
@@ -127,7 +127,7 @@ writers=()
 for id in 1 2 3; do
 	add_host $id node=$id,cluster=1@host1:7000+2@host2:7000+3@host3:7000
 	issue_certificate $id --days 10
-	start $id
+	start $id -o create
 done
 vs_expect 0 '' mkdir "$T"/m1/{load,old}
 seq 100000 | split -l 400 - "$T/m1/old/" || fail "cannot write"
@@ -164,7 +164,7 @@ power_off 3
 expect_state degraded 'node 3 .* is unreachable' 1 2
 add_host 4 node=4@host4:7000,join=host1:7000
 issue_certificate 4
-start 4
+start 4 -o create
 cl_voters 1 3 # the reachable ones
 vs_expect 0 '' cl_admin 1 member remove 3
 expect_state healthy '' 4 1 2

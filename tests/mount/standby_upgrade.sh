@@ -14,7 +14,7 @@ cl_start 2
 vs_expect 0 '' cl_admin 1 transfer-leader 1
 for contact in 1 2; do
 	vs_expect 1 'a standby needs feature level 5' timeout 60 veristore "$T/d4" --no-mount \
-		-o "node=4@$(cl_addr 4),join=$(cl_addr $contact),standby"
+		-o "$CL_OPTIONS,node=4@$(cl_addr 4),join=$(cl_addr $contact),standby"
 done
 vs_expect 3 'node 1 is unreachable, runs an older release' cl_admin 2 member add --standby "4@$(cl_addr 4)"
 ! cl_admin 1 member add --standby "4@$(cl_addr 4)" 2>/dev/null || fail "the old member adds a standby"
