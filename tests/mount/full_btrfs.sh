@@ -9,7 +9,7 @@ need mkfs.btrfs python3
 overwrite() # SHARE_OF_THE_SPACE SHARE_OF_WRITES_WITH_FSYNC
 {
 	timeout 300 python3 - "$MNT" "$@" <<'END'
-import errno, os, pathlib, random, sys, time
+import errno, os, pathlib, random, subprocess, sys, time
 mount, share, syncs = pathlib.Path(sys.argv[1]), *map(float, sys.argv[2:])
 rng = random.Random(1)
 
@@ -19,6 +19,12 @@ def available():
     return space.f_bavail * space.f_frsize
 
 
+def snapshot(command):
+    """Without it, compaction could keep up with the overwrites."""
+    if share > 0.5:
+        subprocess.run(["veristore-admin", "-s", mount, "snapshot", command, "old"], check=True)
+
+
 empty = available()
 size = int(empty * share / 4)
 contents = [bytearray(rng.randbytes(size)) for _ in range(4)]
@@ -26,6 +32,7 @@ fds = [os.open(mount / str(n), os.O_RDWR | os.O_CREAT) for n in range(4)]
 for fd, content in zip(fds, contents):
     assert os.write(fd, content) == size
     os.fsync(fd)
+snapshot("create")
 refusals = 0
 for _ in range(12000):
     n = rng.randrange(4)
@@ -45,6 +52,7 @@ assert refusals or share < 0.5, "the disk has not filled"
 for n, fd in enumerate(fds):
     os.close(fd)
     assert (mount / str(n)).read_bytes() == contents[n]
+snapshot("delete")
 for n in range(4):
     (mount / str(n)).unlink()
 while available() < empty * 3 // 4:
