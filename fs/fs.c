@@ -14,8 +14,8 @@
 #include "fs/ops/volume_use.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
-#include "fs/record/deferred.h"
 #include "fs/record/delegation.h"
+#include "fs/record/quota.h"
 #include "fs/record/space.h"
 #include "fs/resume/resume.h"
 
@@ -47,6 +47,11 @@ static bool is_patient(void *arg)
 	       !fs->table.held_up && fs->admission->running;
 }
 
+static bool has_room(struct fs *fs, uint64_t id, uint64_t len)
+{
+	return space_is_certain(fs, len) && quota_is_ample(fs, id);
+}
+
 static void deallocate(struct fs *fs)
 {
 	replica_set_patience(fs->replica, NULL, NULL);
@@ -54,6 +59,7 @@ static void deallocate(struct fs *fs)
 	writeback_free(fs);
 	coherence_free(fs);
 	stage_free(fs);
+	delegations_free(fs);
 	records_free(fs);
 	inode_table_fini(&fs->table);
 	worker_fini(&fs->committer);
@@ -98,7 +104,10 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	cond_init(&fs->admission->idle);
 	opstats_init(&fs->admission->ops);
 	replica_set_patience(fs->replica, is_patient, fs);
+	fs->has_room = has_room;
 	err = records_new(fs);
+	if (!err)
+		err = delegations_new(fs, is_patient);
 	if (!err)
 		err = stage_new(fs);
 	if (!err)
@@ -156,10 +165,8 @@ static uint32_t handover_step(void *arg, bool timed_out)
 	(void)timed_out;
 	fs->table.background[THREAD_HANDOVER] = pthread_self();
 	if (fs_enter(fs)) {
-		const uint32_t due_ms = delegation_end_due(fs);
-
 		if (!committer_hand_over(fs))
-			wait_ms = due_ms;
+			wait_ms = WORKER_IDLE;
 		else if (replica_has_leader(fs->replica))
 			wait_ms = CLAIMED_MS;
 		fs_leave(fs);
@@ -218,7 +225,7 @@ void fs_drain(struct fs *fs, uint32_t wait_ms)
 
 	mutex_lock(&fs->admission->mutex);
 	fs->admission->paused = true;
-	for (uint32_t ms = 0; ms < wait_ms && (fs->admission->users || !deferred_is_empty(fs));
+	for (uint32_t ms = 0; ms < wait_ms && (fs->admission->users || !delegation_is_idle(fs));
 	     ms += POLL_MS)
 		(void)cond_wait_ms(&fs->admission->idle, &fs->admission->mutex, POLL_MS);
 	mutex_unlock(&fs->admission->mutex);
@@ -325,7 +332,9 @@ enum vs_err fs_free(struct fs *fs)
 		inode_give(&fs->table, i);
 	}
 	stage_stop(fs);
-	sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
+	sync_err = delegation_end_all(fs);
+	if (!sync_err)
+		sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	cache_stop(fs);
 	deallocate(fs);
 	return err ? err : sync_err;
@@ -335,8 +344,10 @@ enum vs_err fs_sync(struct fs *fs)
 {
 	const enum vs_err stores_err = mapping_collect_all(fs, 0);
 	enum vs_err err = writeback_run(fs, true);
-	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
+	enum vs_err sync_err = delegation_flush(fs);
 
+	if (!sync_err)
+		sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	if (!err)
 		err = stores_err ? stores_err : writeback_find_loss(fs);
 	return err ? err : sync_err;
@@ -405,7 +416,7 @@ static struct fs_stuck_call find_stuck_call(struct fs *fs)
 	const uint64_t ms =
 		op.kind == OPSTATS_KINDS ? 0 : (opstats_now_ns() - op.began_ns) / 1000000;
 
-	if (ms <= question_timeout_ms(fs))
+	if (ms <= fs_timeout_ms(fs))
 		return (struct fs_stuck_call){0};
 	return (struct fs_stuck_call){opstats_name(op.kind), ms / 1000};
 }
@@ -421,6 +432,7 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out)
 		.dirty_limit_bytes = fs->config.dirty_bytes,
 		.commits = atomic_load(&fs->commits),
 		.errors = atomic_load(&fs->errors),
+		.has_lost_queue = delegation_refuses_changes(fs),
 	};
 	lock_lost_file(fs, out->lost_lock);
 }

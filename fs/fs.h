@@ -87,6 +87,7 @@ struct fs_stats {
 	uint64_t commits;                 /* commits of file data since the start */
 	uint64_t errors;                  /* commits that failed */
 	enum vs_err last_error;           /* of the latest commit */
+	bool has_lost_queue;              /* that stops changes (fs/record/queue.h) */
 	char lost_lock[FS_PATH_TEXT_MAX]; /* a file whose lost lock stops changes; or empty */
 	uint64_t recovered; /* entries of /.recovered, one for each time of recovery */
 };

@@ -72,7 +72,6 @@ void attachment_remember(struct client *c, bool all)
 		return;
 	m->history = c->attachment.history;
 	m->generation = c->attachment.generation;
-	m->era = c->attachment.era;
 	m->seen[!m->seen_copy] = c->attachment.seen;
 	m->seen_copy ^= 1;
 	if (all) {
@@ -82,7 +81,7 @@ void attachment_remember(struct client *c, bool all)
 	m->began = c->attachment.began;
 }
 
-/* The new era ends the old reservations.  No sequence number of an earlier process comes again. */
+/* No sequence number of an earlier process comes again. */
 void attachment_recall(struct client *c)
 {
 	const struct client_memory *m = c->cfg.memory;
@@ -92,7 +91,6 @@ void attachment_recall(struct client *c)
 	c->attachment = (struct attachment){.history = m->history,
 					    .generation = m->generation,
 					    .began = m->began,
-					    .era = m->era + 1,
 					    .seen = m->seen[m->seen_copy]};
 	c->status.members = m->members[m->members_copy];
 	c->sequence = m->generation << 40;

@@ -34,7 +34,7 @@ struct attachment {
 	enum vs_err failure; /* of receiving on that wire */
 
 	/* These outlast a connection; see service/session.h and service/history.h. */
-	uint64_t history, generation, began, era;
+	uint64_t history, generation, began;
 	struct wire_position seen; /* no reply has shown a later entry */
 };
 

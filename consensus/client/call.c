@@ -137,7 +137,6 @@ static struct wire_message *encode(const struct call *call)
 		free(m);
 		return NULL;
 	}
-	m->lease = call->lease;
 	return m;
 }
 
@@ -154,7 +153,8 @@ static void note_result(struct outcome *o, enum vs_err err)
 {
 	if (o->state != OUTCOME_SENT)
 		return;
-	if (err == VS_ERR_COND || err == VS_ERR_TOOBIG || vs_err_class(err) == VS_CLASS_SPACE)
+	if (err == VS_ERR_COND || err == VS_ERR_TOOBIG || err == VS_ERR_DELEGATED ||
+	    vs_err_class(err) == VS_CLASS_SPACE)
 		o->state = OUTCOME_NO_EFFECT;
 	else
 		o->state = err ? OUTCOME_UNKNOWN : OUTCOME_APPLIED;

@@ -38,7 +38,7 @@ enum client_event {
 
 /* What another process needs to continue the session.  All zeros at first. */
 struct client_memory {
-	uint64_t history, generation, began, era;
+	uint64_t history, generation, began;
 	/* The process may die while it writes one copy. */
 	_Atomic uint32_t seen_copy, members_copy;
 	struct wire_position seen[2];

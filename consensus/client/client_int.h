@@ -42,7 +42,6 @@ struct call {
 	const struct vs_cancel *cancel;      /* may be NULL */
 	bool once;                           /* it does not wait for a connection */
 	bool urgent;                         /* a recall may be waiting for it */
-	uint64_t lease;                      /* for the header */
 	uint64_t sequence, incarnation;      /* of a proposal */
 	struct writer
 		place; /* large file data of just this size may arrive here; not with cancel */
@@ -67,7 +66,6 @@ struct token {
 /* The lease; its times are on the monotonic clock. */
 struct sublease {
 	uint64_t id, valid_ms, used_ms, renewed_ms;
-	uint64_t epochs;
 	bool has_recalls;
 	uint32_t wanted_count;
 	uint64_t wanted[WIRE_WANTED_MAX]; /* objects that it did not cover */
@@ -198,10 +196,7 @@ uint32_t client_read_limit(struct client *c) EXCLUDES(c->mutex);
 struct replica_cover sublease_covers(struct replica *r, uint64_t id);
 enum vs_err VS_MUST_USE sublease_barrier(struct replica *r, uint64_t id,
 					 const struct vs_cancel *cancel);
-enum vs_err VS_MUST_USE sublease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
-bool sublease_reserve(struct replica *r, const struct replica_reservation *what,
-		      const struct txn *t);
-void sublease_abandon(struct replica *r);
+enum vs_err VS_MUST_USE sublease_announce(struct replica *r, uint64_t id);
 /* Recall the changes from this mount, and leave them uncovered until sublease_end_change. */
 enum vs_err VS_MUST_USE sublease_begin_change(struct client *c, struct lease_changes *changes,
 					      bool visible) EXCLUDES(c->mutex);

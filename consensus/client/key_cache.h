@@ -37,9 +37,7 @@ void key_cache_invalidate(struct key_cache *c, struct bytes changes);
 /* What the member has granted for an object.  It starts as all zero. */
 struct object_grant {
 	uint64_t lease;
-	uint64_t epoch; /* names an unbroken time of WIRE_COVER_OBJECT */
-	uint8_t cover;  /* enum wire_cover */
-	bool announced; /* in that time */
+	uint8_t cover; /* enum wire_cover */
 };
 /* Valid until the next call.  NULL: there is none, and `add` is false or memory is short. */
 struct object_grant *key_cache_grant(struct key_cache *c, uint64_t id, bool add);

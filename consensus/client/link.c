@@ -31,7 +31,7 @@ static struct wire_message *attach_request(struct client *c, uint32_t version) R
 	writer_le64(&m->body, c->attachment.history);
 	writer_le64(&m->body, c->base.session);
 	writer_le64(&m->body, ++c->attachment.generation);
-	writer_le64(&m->body, c->attachment.era);
+	writer_le64(&m->body, 0);
 	attachment_remember(c, false);
 	wire_position_encode(&m->body, &c->attachment.seen);
 	writer_bytes(&m->body, c->cfg.label, strlen(c->cfg.label));

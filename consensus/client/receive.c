@@ -33,10 +33,6 @@ void client_take_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t co
 		return;
 	if (g->lease != lease)
 		*g = (struct object_grant){.lease = lease};
-	if (cover & ~g->cover & WIRE_COVER_OBJECT) {
-		g->epoch = ++c->lease.epochs;
-		g->announced = false;
-	}
 	g->cover |= cover;
 }
 

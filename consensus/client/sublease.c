@@ -24,15 +24,6 @@ static struct object_grant *find_grant(struct client *c, uint64_t id) REQUIRES(c
 	return g && c->lease.id && g->lease == c->lease.id ? g : NULL;
 }
 
-/* NULL unless the object has been covered without a break since that epoch. */
-static struct object_grant *find_unbroken(struct client *c, uint64_t id, uint64_t epoch)
-	REQUIRES(c->mutex)
-{
-	struct object_grant *g = find_grant(c, id);
-
-	return g && g->cover & WIRE_COVER_OBJECT && g->epoch == epoch ? g : NULL;
-}
-
 static void want(struct client *c, uint64_t id)
 {
 	for (uint32_t i = 0; i < c->lease.wanted_count; i++)
@@ -49,7 +40,7 @@ static void take_wanted(struct client *c, uint64_t except, struct writer *w)
 			writer_le64(w, c->lease.wanted[c->lease.wanted_count]);
 }
 
-/* Its renewal goes on for a while after the last use, so that deferred creates stay covered. */
+/* Its renewal goes on for a while after the last use, so that short pauses cost no barrier. */
 static bool is_in_use(const struct client *c, uint64_t now)
 {
 	return c->lease.has_recalls ||
@@ -71,13 +62,12 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 		const struct object_grant *g = find_grant(c, id);
 
 		cover.until_ms = c->lease.valid_ms;
+		cover.presence = c->attachment.generation;
 		if (g) {
 			cover.object = g->cover & WIRE_COVER_OBJECT;
 			cover.names = g->cover & WIRE_COVER_NAMES;
-			cover.epoch = g->epoch;
-			cover.lease = cover.object ? g->epoch : 0;
 		}
-		if (!cover.object)
+		if (id && !cover.object)
 			want(c, id);
 	}
 	lease_changes_uncover(c->lease.proposed, id, &cover.object, &cover.names);
@@ -246,76 +236,14 @@ void sublease_end_change(struct client *c, const struct lease_changes *changes)
 	mutex_unlock(&c->mutex);
 }
 
-/* Another mount has to recall the object before it can defer a create there, so once is enough. */
-enum vs_err sublease_announce(struct replica *r, uint64_t id, uint64_t *epoch)
+enum vs_err sublease_announce(struct replica *r, uint64_t id)
 {
-	struct client *c = client_of(r);
 	uint8_t body[8];
 	struct call call = {.kind = WIRE_ANNOUNCE, .part = {{body, sizeof body}}};
-	struct object_grant *g;
-	bool is_announced;
 	enum vs_err err;
 
-	mutex_lock(&c->mutex);
-	g = find_grant(c, id);
-	*epoch = g && g->cover & WIRE_COVER_OBJECT ? g->epoch : 0;
-	is_announced = *epoch && g->announced;
-	mutex_unlock(&c->mutex);
-	if (is_announced)
-		return VS_OK;
 	put_le64(body, id);
-	err = client_call(c, &call);
+	err = client_call(client_of(r), &call);
 	free(call.reply);
-	mutex_lock(&c->mutex);
-	g = err ? NULL : find_unbroken(c, id, *epoch);
-	if (g)
-		g->announced = true;
-	mutex_unlock(&c->mutex);
 	return err;
-}
-
-static uint64_t directory_of(const struct txn *t)
-{
-	for (uint32_t i = 0; i < t->effect_count; i++)
-		if (t->effects[i].kind == TXN_NAME_ADDED)
-			return t->effects[i].object;
-	return 0;
-}
-
-/* The member chooses the slot. */
-bool sublease_reserve(struct replica *r, const struct replica_reservation *what,
-		      const struct txn *t)
-{
-	struct client *c = client_of(r);
-	const uint64_t dir = directory_of(t);
-	uint8_t head[16];
-	struct call call = {.kind = WIRE_RESERVE,
-			    .part = {{head, sizeof head}, {t->buf, t->len}},
-			    .once = true};
-	enum vs_err err;
-
-	mutex_lock(&c->mutex);
-	/* A member cannot count itself, so it needs two others. */
-	if (!t->bad && membership_voters(&c->status.members) > 2 &&
-	    find_unbroken(c, dir, what->lease))
-		call.lease = c->lease.id;
-	mutex_unlock(&c->mutex);
-	if (!call.lease)
-		return false;
-	put_le64(head, dir);
-	put_le64(head + 8, what->object);
-	err = client_call(c, &call);
-	free(call.reply);
-	return !err;
-}
-
-/* The next attachment stores the new era, which voids the reservations of this one. */
-void sublease_abandon(struct replica *r)
-{
-	struct client *c = client_of(r);
-
-	mutex_lock(&c->mutex);
-	c->attachment.era++;
-	client_disconnect(c, "a create got no answer");
-	mutex_unlock(&c->mutex);
 }

@@ -9,6 +9,7 @@
 
 #define TIMEOUT_MS 30000u
 #define LEASE_MS 30000u
+#define ASK_MS 500u /* for a client that is attached, but slow */
 #define FORM_STEP_MS 20u
 
 /* --- what the node says --- */
@@ -85,40 +86,20 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 
 	if (kind == NODE_CALL_REPLY)
 		calls_on_reply(&c->calls, from, token, body);
-	else if (kind == NODE_RESERVE)
-		witness_on_reserve(c->witness, from, token, body);
-	else if (kind == NODE_COLLECT)
-		witness_on_collect(c->witness, from, token, body);
+	else if (kind == NODE_RESERVE || kind == NODE_COLLECT)
+		calls_reply(&c->calls, from, token, bytes_of(NULL, 0));
 	else if (kind == NODE_ACTIVITY)
 		cluster_on_activity_request(c, from, token);
 	else
 		questions_on_request(&c->questions, cluster_node(c), from, token, body);
 }
 
-/* --- reservations --- */
-
-bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
-		     const struct txn *t)
-{
-	return witness_reserve(c->witness, LEASE_SELF, lease, slot, object, t);
-}
-
-static bool has_create(void *arg, const struct roster *r, uint64_t party, uint64_t dir)
-{
-	const struct cluster *c = arg;
-
-	return witness_has_create(c->witness, r, party, dir);
-}
-
-static enum vs_err recover(void *arg, const struct roster *r, const struct roster_holder *h)
+static bool ask(void *arg, uint64_t session, struct bytes question)
 {
 	struct cluster *c = arg;
-	struct node_record record;
-	enum vs_err err = cluster_record(c, h->node, &record);
 
-	if (err)
-		return err == VS_ERR_NOENT ? VS_OK : err;
-	return witness_recover(c->witness, r, h, record.session);
+	return !questions_ask(&c->questions, cluster_node(c), session, question, ASK_MS,
+			      &(uint8_t){0});
 }
 
 static void node_applied(void *arg, const struct log_record *rec, bool happened)
@@ -130,7 +111,6 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 		return;
 	}
 	cluster_absence_applied(c, rec);
-	witness_applied(c->witness, rec);
 	service_applied(c->service, rec->term, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);
 }
@@ -142,13 +122,6 @@ static bool recall_clients(void *arg, uint64_t party, const struct lease_change 
 	const struct cluster *c = arg;
 
 	return service_recall(c->service, party, change);
-}
-
-static bool clients_reserve(void *arg)
-{
-	const struct cluster *c = arg;
-
-	return service_has_reservations(c->service);
 }
 
 static void relay_question(void *arg, uint64_t session, uint32_t from, uint64_t token,
@@ -206,7 +179,6 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .store = c->store,
 					  .node = n,
 					  .lease = c->lease,
-					  .witness = c->witness,
 					  .questions = &c->questions,
 					  .space = c->owner.space,
 					  .mark = c->owner.mark,
@@ -253,10 +225,8 @@ static enum vs_err make_node(struct cluster *c)
 				  .timeout_ms = c->cfg.timeout_ms,
 				  .is_standby = c->is_standby,
 				  .barrier = barrier,
-				  .recover = recover,
 				  .recall_clients = recall_clients,
-				  .clients_reserve = clients_reserve,
-				  .has_create = has_create,
+				  .ask = ask,
 				  .arg = c};
 	enum vs_err err;
 
@@ -274,11 +244,6 @@ static enum vs_err make_node(struct cluster *c)
 	if (!err) {
 		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));
 		err = lease_new(&lc, &c->lease);
-	}
-	if (!err) {
-		c->witness = witness_new(c->owner.env, c->store, lc.node, &c->calls, c->lease,
-					 c->session);
-		err = c->witness ? VS_OK : VS_ERR_NOMEM;
 	}
 	if (!err)
 		err = make_service(c, lc.node);
@@ -313,8 +278,6 @@ static enum vs_err set_up(struct cluster *c)
 	err = node_start(atomic_load(&c->node));
 	if (!err)
 		err = lease_start(c->lease);
-	if (!err)
-		err = witness_start_thread(c->witness);
 	return err ? err : cluster_accept(c);
 }
 
@@ -375,7 +338,6 @@ void cluster_close(struct cluster *c)
 
 	if (n)
 		node_stop(n);
-	witness_stop_thread(c->witness);
 	lease_stop(c->lease);
 	service_stop(c->service);
 	cluster_disconnect(c);
@@ -388,7 +350,6 @@ void cluster_close(struct cluster *c)
 	node_free(n);
 	service_free(c->service);
 	lease_free(c->lease);
-	witness_free(c->witness);
 	questions_fini(&c->questions);
 	calls_fini(&c->calls);
 	cluster_lockout_free(c);

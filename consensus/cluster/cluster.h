@@ -150,9 +150,6 @@ enum vs_err VS_MUST_USE cluster_each_mount(struct cluster *c, uint64_t except,
 					   replica_mount_fn each, void *arg);
 /* NULL while the node is joining. */
 struct service *cluster_service(struct cluster *c);
-/* witness_reserve, if this node still has that lease. */
-bool cluster_reserve(struct cluster *c, uint64_t lease, uint32_t slot, uint64_t object,
-		     const struct txn *t);
 uint64_t cluster_session(const struct cluster *c);
 /* Whether that session is in the record of this node. */
 bool cluster_has_entered(const struct cluster *c);

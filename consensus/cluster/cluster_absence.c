@@ -279,7 +279,7 @@ static enum vs_err VS_MUST_USE suspend_if_absent(struct cluster *c, uint32_t id,
 	return VS_OK;
 }
 
-/* Each time again: a leader may die half-way, and a deferred create may be stored late. */
+/* Each time again: a leader may die half-way, or meet the delegation of a silent mount. */
 static enum vs_err VS_MUST_USE tend_absence(struct cluster *c, uint32_t id, struct absence *a,
 					    bool is_space_short)
 {
@@ -338,8 +338,11 @@ void cluster_tend_absences(struct cluster *c, bool is_upgraded)
 
 	cluster_key(&prefix, "node/");
 	for (k = prefix; !err && !object_first_key(store_keyspace(c->store), &prefix, &k);
-	     key_advance(&k))
+	     key_advance(&k)) {
 		err = tend_member(c, cluster_id_after(&prefix, &k), is_upgraded, is_short);
+		if (err == VS_ERR_DELEGATED) /* its holder's turn may come next */
+			err = VS_OK;
+	}
 	if (!err)
 		(void)!session_tend_absences(store_keyspace(c->store), is_short); /* or next time */
 }

@@ -6,7 +6,6 @@
 
 #include "consensus/cluster/cluster.h"
 #include "consensus/cluster/identity.h"
-#include "consensus/lease/witness.h"
 #include "consensus/net/frame.h"
 #include "engine/base/thread.h"
 
@@ -76,7 +75,6 @@ struct cluster {
 	struct lease *lease;            /* this and the next four are set before node */
 	struct calls calls;
 	struct questions questions;
-	struct witness *witness;
 	struct service *service;
 	uint64_t session;
 	uint64_t declared_ns; /* see cluster_feature_begin; 0: not yet */

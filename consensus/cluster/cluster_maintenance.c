@@ -274,13 +274,15 @@ void cluster_tend(struct cluster *c)
 		err = cluster_feature_tend(c);
 	if (!err)
 		extend_history(c);
-	if (!err && node_leads(n)) {
+	/* This node's own session may be waiting for a silent holder to become absent. */
+	if (err && err != VS_ERR_DELEGATED)
+		return;
+	if (node_leads(n)) {
 		cluster_tend_absences(c, cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST);
 		drop_lifetimes_of_former_members(c, LIFETIMES_RECOVERED);
 		drop_lifetimes_of_former_members(c, LIFETIMES_UPLOAD);
 	}
-	if (!err)
-		service_expire_sessions(c->service);
+	service_expire_sessions(c->service);
 	if (!err)
 		cluster_revocation_tend(c);
 }

@@ -22,7 +22,7 @@ enum vs_err lease_new(const struct lease_config *config, struct lease **out)
 	l->token = node_first_session(
 		config->node); /* random: answers to an earlier process do not match */
 	l->backoff_ms = BACKOFF_MIN_MS;
-	/* Clients may outlive the process that had their reservations. */
+	/* Clients may outlive the process that has shared its lease with them. */
 	l->abandoned = ANY_EARLIER_LEASE;
 	mutex_init(&l->mutex);
 	cond_init(&l->wake);
@@ -117,15 +117,6 @@ enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *sin
 		*since_ms = l->roster_ms;
 	mutex_unlock(&l->mutex);
 	return VS_OK;
-}
-
-void lease_abandon(struct lease *l)
-{
-	mutex_lock(&l->mutex);
-	l->abandoned = ANY_EARLIER_LEASE;
-	stop_using(l);
-	cond_signal(&l->wake);
-	mutex_unlock(&l->mutex);
 }
 
 static const struct roster_holder *find_abandoned(const struct lease *l, const struct roster *r)
@@ -233,16 +224,6 @@ bool lease_recall(struct lease *l, uint64_t party, bool visible, const struct le
 	return done;
 }
 
-bool lease_try_recall(struct lease *l, uint64_t party, uint64_t id)
-{
-	bool done;
-
-	mutex_lock(&l->mutex);
-	done = lease_recall(l, party, true, &(struct lease_change){.id = id});
-	mutex_unlock(&l->mutex);
-	return done;
-}
-
 void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct bytes body)
 {
 	struct reader r = reader_of(body.p, body.len);
@@ -254,8 +235,7 @@ void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct by
 	if (r.bad || (r.len - r.off) % LEASE_CHANGE_LEN || lease_read_roster(l, &roster, NULL))
 		return;
 	mutex_lock(&l->mutex);
-	/* A paused file system or an abandoned lease may have reservations.  A revocation stores
-	 * them. */
+	/* Nobody can recall what was cached under such a lease.  The writer revokes it. */
 	if (!l->recall || find_abandoned(l, &roster)) {
 		mutex_unlock(&l->mutex);
 		return;
@@ -321,11 +301,8 @@ struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id)
 		cover.names = !is_marked(l, l->remote.names, party, id) &&
 			      !is_marked(l, l->local.names, party, id);
 		cover.until_ms = l->valid_ms;
-		cover.epoch = l->roster.epoch;
 		cover.joined = l->joined;
 		l->mark_hit |= id && !cover.object;
-		cover.object =
-			cover.object && !l->cfg.has_create(l->cfg.arg, &l->roster, party, id);
 	}
 	/* Another node may already see a change of this one that is not applied here. */
 	lease_changes_uncover(l->proposed, id, &cover.object, &cover.names);
@@ -365,8 +342,6 @@ static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
 		node_keeps_up(l->cfg.node) && !(task == TASK_JOIN && node_is_impaired(l->cfg.node));
 	enum vs_err err;
 
-	if (task == TASK_LEAVE && l->cfg.clients_reserve(l->cfg.arg))
-		lease_abandon(l);
 	err = able ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
 	if (!err)
 		err = lease_read_roster(l, &r, NULL);

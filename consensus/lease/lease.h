@@ -43,14 +43,10 @@ struct lease_config {
 	uint32_t timeout_ms;
 	bool is_standby; /* it takes no lease, because writers would wait for it */
 	enum vs_err (*barrier)(void *arg, const struct vs_cancel *cancel);
-	/* Keep the promises of a revoked holder, which is removed next (witness.h). */
-	enum vs_err (*recover)(void *arg, const struct roster *r, const struct roster_holder *h);
 	/* Recall c from all clients but that party.  Must not block.  False: not done yet. */
 	bool (*recall_clients)(void *arg, uint64_t party, const struct lease_change *c);
-	/* Whether a client has a reservation under this node's lease. */
-	bool (*clients_reserve)(void *arg);
-	/* See witness_has_create.  Must not call the lease. */
-	bool (*has_create)(void *arg, const struct roster *r, uint64_t party, uint64_t dir);
+	/* Ask a session once.  False: it has not answered. */
+	bool (*ask)(void *arg, uint64_t session, struct bytes question);
 	void *arg;
 };
 
@@ -65,14 +61,14 @@ void lease_free(struct lease *l);
 /* --- writers --- */
 
 /*
- * node_propose, after announcing what t changes.  VS_ERR_LOST: t->lease has ended, and this node
- * has applied what became of its reservations.
+ * node_propose, after announcing what t changes, and recalling other sessions' delegations of what
+ * it names (object_delegation.h).  VS_ERR_DELEGATED: a holder is silent or slow; nothing has
+ * changed.
  */
 enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 				      struct txn_result *out);
-/* Announce an object ahead of a change.  *epoch: the one in which it is announced. */
-enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t party, uint64_t id,
-				       uint64_t *epoch);
+/* Announce an object without changing it (replica_lease_announce). */
+enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t party, uint64_t id);
 /* A client has finished a recall, so recall_clients is worth calling again. */
 void lease_recalled(struct lease *l);
 /* Handle NODE_ANNOUNCE, _ANNOUNCED and _KEEP_EPOCH.  Malformed requests are ignored. */
@@ -92,25 +88,16 @@ typedef bool (*lease_recall_fn)(void *arg, const struct lease_change *change, bo
 void lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg);
 /* Stop using the lease, and return it if the cluster answers.  No recall is under way then. */
 void lease_detach(struct lease *l);
-/*
- * Stop using the lease, and have it revoked before this node's next barrier ends and before another
- * node changes anything.  That settles its reservations (witness.h).  Does not block.
- */
-void lease_abandon(struct lease *l);
 
 struct lease_cover {
 	bool object;       /* the replica has every committed change of the object */
 	bool names;        /* and at least every loss of one of its names */
 	uint64_t until_ms; /* a later change is recalled first, until then (store_mono_ns) */
-	uint64_t epoch;
-	uint64_t joined; /* identifies the lease */
+	uint64_t joined;   /* identifies the lease */
 	uint32_t lease_ms;
 };
 /* Does not block; counts as a use of the lease. */
 struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id);
-/* Recall an object from all parties of this node but that one.  Does not block.  False: not done.
- */
-bool lease_try_recall(struct lease *l, uint64_t party, uint64_t id);
 /* A read barrier that also renews the lease.  cancel may be NULL. */
 enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct vs_cancel *cancel);
 

@@ -1,6 +1,8 @@
 /* writer: announcing the changes of a transaction, and revoking the leases of silent holders. */
 #include "consensus/lease/lease_int.h"
 
+#include "engine/object/object_delegation.h"
+
 #include <stdlib.h>
 
 #define SILENCE_MS 400u /* without an answer for so long, a holder loses its lease */
@@ -8,8 +10,9 @@
 #define RESEND_MS 20u
 #define ROSTER_POLL_MS 5u
 #define POLL_MS 1u
-#define ATTEMPTS_MAX 60u /* older holders ignore NODE_KEEP_EPOCH */
-#define RECALL_MS 1500u  /* a holder that answers has so long, and its lease time, to recall */
+#define ATTEMPTS_MAX 60u    /* older holders ignore NODE_KEEP_EPOCH */
+#define DELEGATION_MS 2000u /* for the holder of a delegation that answers */
+#define RECALL_MS 1500u     /* a holder that answers has so long, and its lease time, to recall */
 
 /* One announcement to all holders; on the stack of the thread that waits for it. */
 struct exchange {
@@ -30,14 +33,6 @@ static const struct roster_holder *find_revoked(const struct roster *r)
 		if (r->holder[i].revoked)
 			return &r->holder[i];
 	return NULL;
-}
-
-static enum vs_err remove_holder(struct lease *l, const struct roster *r,
-				 const struct roster_holder *h)
-{
-	enum vs_err err = l->cfg.recover(l->cfg.arg, r, h);
-
-	return err ? err : roster_change(l->cfg.store, r, h->node, NULL);
 }
 
 static uint64_t last_use_ms(struct lease *l)
@@ -73,7 +68,7 @@ enum vs_err lease_remove_revoked(struct lease *l)
 						   ? (uint32_t)(until_ms - now)
 						   : ROSTER_POLL_MS);
 			mutex_unlock(&l->mutex);
-		} else if ((err = remove_holder(l, &r, h)) != VS_ERR_COND) {
+		} else if ((err = roster_change(l->cfg.store, &r, h->node, NULL)) != VS_ERR_COND) {
 			return err;
 		}
 	}
@@ -277,13 +272,12 @@ static enum vs_err recall_locally(struct lease *l, uint64_t party, bool visible,
 	return i == count ? VS_OK : VS_ERR_NO_QUORUM;
 }
 
-enum vs_err lease_announce(struct lease *l, uint64_t party, uint64_t id, uint64_t *epoch)
+enum vs_err lease_announce(struct lease *l, uint64_t party, uint64_t id)
 {
 	const struct lease_change change = {.id = id};
 	struct roster r;
 	enum vs_err err = announce(l, &change, 1, &r);
 
-	*epoch = r.epoch;
 	return err ? err : recall_locally(l, party, true, &change, 1, r.epoch);
 }
 
@@ -301,12 +295,7 @@ static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, con
 	struct txn guarded;
 	enum vs_err err;
 
-	txn_init(&guarded);
-	guarded.data = t->data;
-	guarded.use_reserve = t->use_reserve;
-	guarded.moves_data = t->moves_data;
-	guarded.is_confined = t->is_confined;
-	txn_append(&guarded, t, NULL);
+	txn_init_copy(&guarded, t);
 	roster_txn_require(&guarded, r);
 	err = guarded.bad ? guarded.bad : node_propose(l->cfg.node, &guarded, table, out);
 	txn_fini(&guarded);
@@ -333,20 +322,6 @@ static void ask_for_time(struct lease *l, const struct roster *r, uint64_t took_
 						 0, &(struct iovec){body, sizeof body}, 1);
 }
 
-/* VS_ERR_LOST: this node's lease `joined` has ended, and its reservations are settled. */
-static enum vs_err require_lease(struct lease *l, const struct roster *r, uint64_t joined)
-{
-	const struct roster_holder *h = roster_find(r, l->cfg.id);
-	enum vs_err err;
-
-	if (!h || h->joined != joined)
-		return VS_ERR_LOST;
-	if (!h->revoked)
-		return VS_OK;
-	err = lease_remove_revoked(l);
-	return err ? err : VS_ERR_CHANGED;
-}
-
 /* One attempt.  VS_ERR_CHANGED: the epoch of *r has ended. */
 static enum vs_err announce_and_propose(struct lease *l, const struct lease_changes *c,
 					const struct txn *t, const uint8_t *table, struct roster *r,
@@ -355,8 +330,6 @@ static enum vs_err announce_and_propose(struct lease *l, const struct lease_chan
 	const uint64_t began_ms = lease_now(l);
 	enum vs_err err = announce(l, c->v, c->count, r);
 
-	if (!err && t->lease)
-		err = require_lease(l, r, t->lease);
 	if (!err)
 		err = recall_locally(l, t->party, t->visible, c->v, c->count, r->epoch);
 	if (!err)
@@ -392,16 +365,58 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 	return err;
 }
 
+/* VS_ERR_DELEGATED: *conflict is set, with the holder 0 if a delegation has changed meanwhile. */
+static enum vs_err propose_undelegated(struct lease *l, struct lease_changes *c,
+				       const struct txn *t, const uint8_t *table,
+				       struct delegation_conflict *conflict, struct txn_result *out)
+{
+	struct txn guarded;
+	enum vs_err err;
+
+	txn_init_copy(&guarded, t);
+	err = guarded.bad
+		      ? guarded.bad
+		      : delegation_txn_require(store_keyspace(l->cfg.store), &guarded, t, conflict);
+	if (!err)
+		err = guarded.bad;
+	if (!err)
+		err = c->count ? propose_changes(l, c, &guarded, table, out)
+			       : node_propose(l->cfg.node, &guarded, table, out);
+	if (err == VS_ERR_COND && out->failed_item >= t->items &&
+	    out->failed_item < guarded.items) {
+		conflict->holder = 0;
+		err = VS_ERR_DELEGATED;
+	}
+	txn_fini(&guarded);
+	return err;
+}
+
+/* False: its holder is silent. */
+static bool recall_delegation(struct lease *l, struct delegation_conflict conflict)
+{
+	uint8_t question[DELEGATION_QUESTION_LEN] = {DELEGATION_QUESTION};
+
+	put_le64(question + 1, conflict.id);
+	if (!l->cfg.ask(l->cfg.arg, conflict.holder, bytes_of(question, sizeof question)))
+		return false;
+	node_sleep(l->cfg.node, POLL_MS);
+	return true;
+}
+
 enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 			  struct txn_result *out)
 {
+	const uint64_t until_ms = lease_now(l) + DELEGATION_MS;
+	struct delegation_conflict conflict = {0};
 	struct lease_changes *c;
 	enum vs_err err = lease_changes_new(store_keyspace(l->cfg.store), t, &c);
 
 	if (err)
 		return err;
-	err = c->count ? propose_changes(l, c, t, table, out)
-		       : node_propose(l->cfg.node, t, table, out);
+	do
+		err = propose_undelegated(l, c, t, table, &conflict, out);
+	while (err == VS_ERR_DELEGATED &&
+	       (!conflict.holder || (lease_now(l) < until_ms && recall_delegation(l, conflict))));
 	free(c);
 	return err;
 }

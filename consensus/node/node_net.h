@@ -51,7 +51,7 @@ enum node_request_kind {
 	NODE_PROBE,       /* body: padding (node_links.h) */
 	NODE_KEEP_EPOCH,  /* passed to node_config.lease_request */
 	NODE_CALL_REPLY,  /* these four go to node_config.call_request (lease/call.h) */
-	NODE_RESERVE,
+	NODE_RESERVE,     /* only release 0.4.0 sends these two; an empty reply means no */
 	NODE_COLLECT,
 	NODE_QUESTION,
 	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */

@@ -1,7 +1,10 @@
 /* The calls of replica.h: each goes to the replica's keyspace or to its implementation. */
+#include "consensus/lease/change.h"
 #include "consensus/replica/replica_ops.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object.h"
+
+#include <stdlib.h>
 
 #define EXTENT_BATCH 256u
 
@@ -237,20 +240,26 @@ enum vs_err replica_lease_barrier(struct replica *r, uint64_t id, const struct v
 	return r->ops->lease_barrier(r, id, cancel);
 }
 
-enum vs_err replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch)
+enum vs_err replica_lease_announce(struct replica *r, uint64_t id)
 {
-	return r->ops->lease_announce(r, id, epoch);
+	return r->ops->lease_announce(r, id);
 }
 
-bool replica_lease_reserve(struct replica *r, const struct replica_reservation *what,
-			   const struct txn *t)
+enum vs_err replica_list_recalls(struct keyspace *ks, const struct txn *t,
+				 struct replica_recalls **out)
 {
-	return r->ops->lease_reserve(r, what, t);
-}
+	struct lease_changes *changes;
+	const enum vs_err err = lease_changes_new(ks, t, &changes);
 
-void replica_lease_abandon(struct replica *r)
-{
-	r->ops->lease_abandon(r);
+	if (err)
+		return err;
+	*out = malloc(sizeof **out + changes->count * sizeof *(*out)->v);
+	for (uint32_t n = 0; *out && n < changes->count; n++)
+		(*out)->v[n] = (struct replica_recall){changes->v[n].id, changes->v[n].dir};
+	if (*out)
+		(*out)->count = changes->count;
+	free(changes);
+	return *out ? VS_OK : VS_ERR_NOMEM;
 }
 
 enum vs_err replica_space(struct replica *r, struct replica_space *out)

@@ -78,7 +78,10 @@ struct replica_ids {
 };
 enum vs_err VS_MUST_USE replica_ids(struct replica *r, uint64_t volume, struct replica_ids *out);
 
-/* As keyspace_propose.  On VS_OK the change survives kill -9, but not yet a power loss. */
+/*
+ * As keyspace_propose.  On VS_OK the change survives kill -9, but not yet a power loss.
+ * VS_ERR_DELEGATED: it names an object of a holder that does not answer, and has not happened.
+ */
 enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,
 					struct txn_result *out);
 /* The index of the latest transaction that is visible here. */
@@ -184,11 +187,10 @@ struct replica_cover {
 	bool object;       /* reads see every committed change of the object */
 	bool names;        /* they see at least every loss of one of its names */
 	uint64_t until_ms; /* until then (replica_mono_ns), a recall precedes any further change */
-	uint64_t epoch;
-	/* While it stays the same, nobody else has stored a reservation in this directory; or 0. */
-	uint64_t lease;
+	/* It differs after any absence of the session (object_absence.h).  0: there is no lease. */
+	uint64_t presence;
 };
-/* Does not block; counts as a use of the lease. */
+/* Does not block; counts as a use of the lease.  id may be 0. */
 struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
 /*
  * A barrier that also renews the lease.  If object id exists outside /.recovered, it may leave out
@@ -196,28 +198,17 @@ struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
  */
 enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, uint64_t id,
 					      const struct vs_cancel *cancel);
-/* Recall an object from the other nodes ahead of a change.  It stays so during *epoch. */
-enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
+/* Have the mounts of release 0.4.0 store the creates that they keep back in directory id. */
+enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id);
 
-#define REPLICA_RESERVATIONS 128u
-struct replica_reservation {
-	uint64_t lease; /* replica_cover.lease of the directory */
-	uint64_t object;
-	uint32_t slot; /* another object can have it when the outcome is known */
-	bool replaces; /* an earlier reservation of the object, in the same slot */
+/* The objects that t would change in ks, for a mount that recalls them itself (txn.visible). */
+struct replica_recalls {
+	uint32_t count;
+	struct replica_recall v[];
 };
-/*
- * Have a majority keep t, which creates the object, in memory.  If that lease is revoked, another
- * node proposes t before any other change.  False: propose t instead; some may keep it all the
- * same.
- */
-bool replica_lease_reserve(struct replica *r, const struct replica_reservation *what,
-			   const struct txn *t);
-/*
- * A reserved transaction was given up.  Whether it takes effect is settled before the next
- * replica_lease_barrier returns, and before another node changes anything.  Does not block.
- */
-void replica_lease_abandon(struct replica *r);
+/* The caller frees *out.  VS_ERR_NOMEM, and the errors of a read. */
+enum vs_err VS_MUST_USE replica_list_recalls(struct keyspace *ks, const struct txn *t,
+					     struct replica_recalls **out);
 
 /* --- space --- */
 

@@ -1,7 +1,6 @@
 /* The calls of replica.h on a store: each passes on to the store, the cluster or the lease. */
 #include "consensus/replica/replica_int.h"
 
-#include "consensus/lease/witness.h"
 #include "consensus/node/node_free_space.h"
 #include "consensus/service/history.h"
 #include "consensus/service/session.h"
@@ -11,7 +10,6 @@
 #include "engine/store/store_volume.h"
 
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
-_Static_assert(REPLICA_RESERVATIONS == WITNESS_OWN_SLOTS, "slots are passed on unchanged");
 _Static_assert(REPLICA_RECALL_ACL == LEASE_ACL, "recalls are passed on unchanged");
 
 void replica_request_replacement(struct local_replica *r, enum vs_err damage)
@@ -96,16 +94,8 @@ static enum vs_err VS_MUST_USE propose_in_session(const struct local_replica *r,
 	struct txn fenced;
 	enum vs_err err;
 
-	txn_init(&fenced);
-	txn_append(&fenced, t, NULL);
+	txn_init_copy(&fenced, t);
 	cluster_txn_require_presence(r->cluster, &fenced);
-	fenced.data = t->data;
-	fenced.table = t->table;
-	fenced.lease = t->lease;
-	fenced.use_reserve = t->use_reserve;
-	fenced.moves_data = t->moves_data;
-	fenced.lazy = t->lazy;
-	fenced.visible = t->visible;
 	do {
 		err = t->bad ? t->bad : await_presence(r, &(uint64_t){0});
 		if (!err)
@@ -392,8 +382,11 @@ static struct replica_cover local_lease_covers(struct replica *replica, uint64_t
 {
 	struct local_replica *r = local_replica_of(replica);
 	struct lease_cover c = lease_covers(cluster_lease(r->cluster), LEASE_SELF, id);
+	const uint64_t phase = cluster_absence_phase(r->cluster);
 
-	return (struct replica_cover){c.object, c.names, c.until_ms, c.epoch, c.joined};
+	/* The phase begins anew with a new store, but so does the lease. */
+	return (struct replica_cover){c.object, c.names, c.until_ms,
+				      c.joined && phase % 2 == 0 ? c.joined << 24 | phase : 0};
 }
 
 static enum vs_err local_lease_barrier(struct replica *replica, uint64_t id,
@@ -405,26 +398,11 @@ static enum vs_err local_lease_barrier(struct replica *replica, uint64_t id,
 	return lease_barrier(cluster_lease(r->cluster), cancel);
 }
 
-static enum vs_err local_lease_announce(struct replica *replica, uint64_t id, uint64_t *epoch)
+static enum vs_err local_lease_announce(struct replica *replica, uint64_t id)
 {
 	struct local_replica *r = local_replica_of(replica);
 
-	return lease_announce(cluster_lease(r->cluster), LEASE_SELF, id, epoch);
-}
-
-static bool local_lease_reserve(struct replica *replica, const struct replica_reservation *what,
-				const struct txn *t)
-{
-	struct local_replica *r = local_replica_of(replica);
-
-	return cluster_reserve(r->cluster, what->lease, what->slot, what->object, t);
-}
-
-static void local_lease_abandon(struct replica *replica)
-{
-	struct local_replica *r = local_replica_of(replica);
-
-	lease_abandon(cluster_lease(r->cluster));
+	return lease_announce(cluster_lease(r->cluster), LEASE_SELF, id);
 }
 
 /* --- space --- */
@@ -610,8 +588,6 @@ const struct replica_ops replica_local_ops = {
 	.lease_covers = local_lease_covers,
 	.lease_barrier = local_lease_barrier,
 	.lease_announce = local_lease_announce,
-	.lease_reserve = local_lease_reserve,
-	.lease_abandon = local_lease_abandon,
 	.space = local_space,
 	.majority_space = local_majority_space,
 	.capacity = local_capacity,

@@ -33,10 +33,7 @@ struct replica_ops {
 	struct replica_cover (*lease_covers)(struct replica *r, uint64_t id);
 	enum vs_err (*lease_barrier)(struct replica *r, uint64_t id,
 				     const struct vs_cancel *cancel);
-	enum vs_err (*lease_announce)(struct replica *r, uint64_t id, uint64_t *epoch);
-	bool (*lease_reserve)(struct replica *r, const struct replica_reservation *what,
-			      const struct txn *t);
-	void (*lease_abandon)(struct replica *r);
+	enum vs_err (*lease_announce)(struct replica *r, uint64_t id);
 	enum vs_err (*space)(struct replica *r, struct replica_space *out);
 	enum vs_err (*majority_space)(struct replica *r, struct replica_space *out);
 	enum vs_err (*capacity)(struct replica *r, uint64_t reserved_bytes,

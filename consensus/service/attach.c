@@ -77,7 +77,7 @@ static enum vs_err VS_MUST_USE confine(struct connection *c, const struct sessio
 	return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
 }
 
-static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session, uint64_t era,
+static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session,
 				      struct knowledge known, struct wire_message *reply)
 {
 	const struct vs_cancel cancel = {connection_is_closed, c};
@@ -105,7 +105,7 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 					  (struct key_holder){.client = session->peer.name},
 					  session->peer.certificate, session->peer.issued_by);
 	if (!err)
-		err = session_attach(s->keys, session, known.version, era, slots);
+		err = session_attach(s->keys, session, known.version, slots);
 	if (err)
 		return err;
 	status_measure(s, &status);
@@ -146,10 +146,9 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 				  .peer = c->session.peer};
 	struct wire_message *reply;
 	struct bytes label;
-	uint64_t era;
 
 	session.generation = reader_le64(&r);
-	era = reader_le64(&r);
+	(void)reader_le64(&r);
 	known.seen = wire_position_decode(&r);
 	label = wire_rest(&r);
 	if (version < WIRE_VERSION_OLDEST || version > WIRE_VERSION) {
@@ -165,13 +164,13 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 	memcpy(session.label, label.p, label.len);
 	reply = wire_message_new(WIRE_REPLY, 28 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
 	if (reply)
-		reply->status = attach(c, &session, era, known, reply);
+		reply->status = attach(c, &session, known, reply);
 	if (reply && reply->status == VS_ERR_NO_QUORUM)
 		refer_to_others(c);
 	mutex_lock(&s->mutex);
 	if (reply && !reply->status) {
 		c->session = session;
-		c->era = era;
+		c->knows_delegations = version == WIRE_VERSION;
 		c->attached = true;
 	}
 	reply_queue(c, request->token, reply, false);

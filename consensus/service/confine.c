@@ -18,7 +18,7 @@
 #define XATTR_LEN_OFF 13u
 #define HOLD_COUNT_OFF 8u
 #define LOCK_SESSION_OFF 10u
-#define MARK_KINDS OBJECT_SESSION_KINDS "GL"
+#define MARK_KINDS OBJECT_SESSION_KINDS "GLQ"
 #define MARKS_STEP_BYTES (1 << 20) /* that a connection adds between two counts */
 
 enum vs_err confine_check_volume(struct keyspace *ks, uint64_t tag)
@@ -286,6 +286,9 @@ static void check_change(struct check *c, const struct txn_item *it)
 	case KEY_RECOVERED:
 	case KEY_LOCK_HOLDER:
 		check_mark(c, it);
+		break;
+	case KEY_LEASE: /* members move the files of ended sessions to .recovered */
+		require(c, key_id(it->key) != c->view->volume + OBJECT_RECOVERED_ROOT);
 		break;
 	case KEY_SYSTEM:
 		require(c, it->kind == TXN_PUT || (it->kind == TXN_ADD && !it->off));

@@ -179,7 +179,6 @@ void connection_serve(void *connection)
 		has_input = wire_has_input(c->wire);
 	}
 	if (!m && c->closed) {
-		reservations_store(c);
 		c->has_ended = true;
 		return;
 	}

@@ -1,8 +1,8 @@
 /*
  * fetch: the requests that read.  A reply also brings what the client is likely to read next: with
- * a record its xattrs, locks and first extents, with names the objects that they stand for, with a
- * listing those of its subdirectories, and during a scan the objects that were created at about the
- * same time.
+ * a record its xattrs, locks, delegation and first extents, with names the objects that they stand
+ * for, with a listing those of its subdirectories, and during a scan the objects that were created
+ * at about the same time.
  */
 #include "consensus/service/service_int.h"
 
@@ -147,6 +147,8 @@ static void add_object(struct fetch *f, uint64_t id)
 	}
 	(void)add_kind(f, KEY_XATTR, id, NEAR_PAIRS);
 	(void)add_kind(f, KEY_LOCK, id, NEAR_PAIRS);
+	if (f->connection->knows_delegations)
+		(void)add_kind(f, KEY_LEASE, id, 1);
 	if (S_ISREG(o.mode) && o.content)
 		(void)add_kind(f, KEY_EXTENT, o.content, NEAR_PAIRS);
 }
@@ -276,6 +278,8 @@ static void add_cached(struct fetch *f, const struct key *prefix, const struct k
 	if (kind == KEY_DIRENT) {
 		add_listed(f, id, 0, is_whole);
 		add_subdirectories(f);
+	} else if (kind == KEY_LEASE) { /* it precedes the read of the record */
+		add_object(f, id);
 	} else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
 		   first->len <= prefix->len + KEY_NAME_MAX &&
 		   !object_lookup(f->keys, id, key_name(key_bytes(first)), &e)) {
@@ -325,13 +329,14 @@ static void fetch_reply(struct fetch *f, const struct wire_message *request)
 	wire_flush(c->wire);
 }
 
-/* Of the keys that are not cached, clients need snapshots, the garbage queue, volumes and holds. */
+/* Of the keys that are not cached, clients need snapshots, the garbage queue, volumes, holds and
+ * their own delegations. */
 static bool may_read(const struct key *prefix, uint64_t snapshot)
 {
 	return wire_cached_prefix(key_bytes(prefix)) ||
 	       (!snapshot && (prefix->b[0] == KEY_SNAPSHOT || prefix->b[0] == KEY_GARBAGE ||
 			      prefix->b[0] == KEY_VOLUME || prefix->b[0] == KEY_USAGE ||
-			      prefix->b[0] == KEY_UNLINKED));
+			      prefix->b[0] == KEY_UNLINKED || prefix->b[0] == KEY_LEASE));
 }
 
 /* A snapshot as the client may see it.  Another volume's is like a deleted one. */

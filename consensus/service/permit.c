@@ -110,6 +110,16 @@ static bool permits_session_key(const struct txn_item *it, uint64_t session)
 		(kind_of(it) == KEY_LOCK_HOLDER && changes_owner(it, PAIR_KEY_LEN, ID_KEY_LEN)));
 }
 
+/* A delegation, or the number of a batch. */
+static bool permits_delegation(const struct txn_item *it, uint64_t session)
+{
+	if (it->key.len == ID_KEY_LEN)
+		return key_id(it->key) == session && it->kind == TXN_PUT && it->value.len == 8;
+	return it->key.len == PAIR_KEY_LEN && key_id(it->key) > OBJECT_HIDDEN_ROOT &&
+	       get_be64((const uint8_t *)it->key.p + ID_KEY_LEN) == session &&
+	       (it->kind == TXN_DEL || (it->kind == TXN_PUT && !it->value.len));
+}
+
 static bool permits_system_key(const struct txn_item *it)
 {
 	if (key_is_split_blocks(it->key))
@@ -156,6 +166,8 @@ static bool permits_change(const struct txn_item *it, uint64_t session)
 	case KEY_LOCK_HOLDER:
 	case KEY_RECOVERED:
 		return permits_session_key(it, session);
+	case KEY_LEASE:
+		return permits_delegation(it, session);
 	case KEY_SYSTEM:
 		return permits_system_key(it);
 	default:

@@ -242,20 +242,6 @@ static bool recall_from(struct connection *c, const struct lease_change *change,
 	return true;
 }
 
-/* A reservation that has outlived the recall is stored by its connection's end. */
-static bool settle_reservations(struct service *s, uint64_t party, uint64_t id)
-{
-	bool settled = true;
-
-	for (const struct reservation *r = s->reservations; r; r = r->next) {
-		if (r->connection->party != party && (r->dir == id || r->object == id)) {
-			connection_close(r->connection);
-			settled = false;
-		}
-	}
-	return settled;
-}
-
 bool service_recall(struct service *s, uint64_t party, const struct lease_change *change)
 {
 	bool done = true;
@@ -269,7 +255,6 @@ bool service_recall(struct service *s, uint64_t party, const struct lease_change
 		if (w->connection->party != party)
 			done &= recall_from(w->connection, change,
 					    &w->flags[change->id % WATCH_IDS], now);
-	done = done && settle_reservations(s, party, change->id);
 	mutex_unlock(&s->mutex);
 	return done;
 }

@@ -17,13 +17,12 @@
 static enum vs_err serve_announce(struct connection *c, struct reader *r)
 {
 	const uint64_t id = reader_le64(r);
-	uint64_t epoch;
 
 	if (!reader_done(r))
 		return VS_ERR_BAD_FRAME;
 	if (connection_admit_id(c, id))
 		return VS_ERR_ACCES;
-	return lease_announce(c->service->cfg.lease, c->party, id, &epoch);
+	return lease_announce(c->service->cfg.lease, c->party, id);
 }
 
 /* Ids cost no quota, and all volumes take them from one counter. */
@@ -196,6 +195,8 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 	switch (request->kind) {
 	case WIRE_ANNOUNCE:
 		return serve_announce(c, &r);
+	case WIRE_RESERVE:
+		return VS_ERR_BUSY;
 	case WIRE_IDS:
 		return serve_ids(c, &r, w);
 	case WIRE_ASK:
@@ -284,12 +285,12 @@ void serve_request(struct connection *c, const struct wire_message *request)
 {
 	static void (*const serve[WIRE_REQUESTS_END])(struct connection *,
 						      const struct wire_message *) = {
-		[WIRE_ATTACH] = serve_attach,   [WIRE_FETCH] = serve_fetch,
-		[WIRE_READ] = serve_read,       [WIRE_CHUNK] = serve_chunk,
-		[WIRE_PROPOSE] = serve_propose, [WIRE_BARRIER] = serve_barrier,
-		[WIRE_RENEW] = serve_renew,     [WIRE_RESERVE] = serve_reserve,
-		[WIRE_DETACH] = serve_detach,   [WIRE_NAMESAKES] = serve_namesakes,
-		[WIRE_SUCCEED] = serve_succeed, [WIRE_MOUNTS] = serve_mounts,
+		[WIRE_ATTACH] = serve_attach,       [WIRE_FETCH] = serve_fetch,
+		[WIRE_READ] = serve_read,           [WIRE_CHUNK] = serve_chunk,
+		[WIRE_PROPOSE] = serve_propose,     [WIRE_BARRIER] = serve_barrier,
+		[WIRE_RENEW] = serve_renew,         [WIRE_DETACH] = serve_detach,
+		[WIRE_NAMESAKES] = serve_namesakes, [WIRE_SUCCEED] = serve_succeed,
+		[WIRE_MOUNTS] = serve_mounts,
 	};
 
 	vs_assert(request->kind < WIRE_REQUESTS_END);

@@ -86,8 +86,6 @@ static struct connection *take_finished(struct service *s, uint64_t now) REQUIRE
 	for (struct connection **at = &s->connections, *c; (c = *at); at = &c->next) {
 		if (c->has_ended && !c->queued_count && (now >= c->lease_until_ms || s->stop) &&
 		    wire_pool_remove(s->pool, c->wire)) {
-			for (const struct reservation *r = s->reservations; r; r = r->next)
-				vs_assert(r->connection != c); /* C20 */
 			*at = c->next;
 			watch_forget(c);
 			recall_forget(c);
@@ -201,10 +199,8 @@ void service_applied(struct service *s, uint64_t term, uint64_t index, struct by
 	s->applied_term = term;
 	s->applied_index = index;
 	service_note_mark(s);
-	if (s->count) {
+	if (s->count)
 		watch_report(s, index, meta);
-		reservations_applied(s, meta);
-	}
 	mutex_unlock(&s->mutex);
 }
 
@@ -283,7 +279,7 @@ void service_free(struct service *s)
 {
 	if (!s)
 		return;
-	vs_assert(!s->running && !s->connections && !s->reservations);
+	vs_assert(!s->running && !s->connections);
 	cond_fini(&s->wake);
 	mutex_fini(&s->mutex);
 	budget_fini(&s->budget);

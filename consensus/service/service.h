@@ -11,7 +11,6 @@
  *   2. The member grants single objects that the lease covers for that party.
  *   3. A change recalls an object from the clients that have a grant, and waits for their answers.
  *      It waits for a silent client, or a closed connection, until that one's lease has run out.
- *   4. The reservations of a connection that ends are stored before a recall of them succeeds.
  *
  * Sessions (session.h).  A member ends those attached to it whose client stays away.  The leader
  * ends those of a member that is away or stalled.  Time counts within one term only.
@@ -23,7 +22,6 @@
 
 #include "consensus/lease/lease.h"
 #include "consensus/lease/question.h"
-#include "consensus/lease/witness.h"
 #include "consensus/net/channel.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/protocol.h"
@@ -54,7 +52,6 @@ struct service_config {
 	struct store *store;
 	struct node *node;
 	struct lease *lease;
-	struct witness *witness;
 	struct questions *questions;
 	struct service_space space;
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
@@ -81,7 +78,6 @@ void service_applied(struct service *s, uint64_t term, uint64_t index, struct by
 void service_refused(struct service *s, struct bytes meta);
 /* For lease_config. */
 bool service_recall(struct service *s, uint64_t party, const struct lease_change *change);
-bool service_has_reservations(struct service *s);
 /* See question_relay_fn. */
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
 		 struct bytes question);

@@ -36,7 +36,6 @@
 #define ASKERS 16u /* a power of two */
 _Static_assert(ASKERS >= MEMBERS_MAX, "each member can ask a client");
 #define QUESTIONS_KEPT 64u /* the latest ones that a confined client may answer */
-#define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
 
 enum watch_flags {
 	WATCH_OBJECT = WIRE_COVER_OBJECT,
@@ -63,17 +62,6 @@ struct recall {
 	uint32_t token;
 };
 
-struct reservation {
-	struct reservation *next;
-	struct connection *connection;
-	uint64_t dir, object;
-	uint64_t lease; /* of this member, as roster_holder.joined */
-	uint32_t slot;
-	bool is_storing; /* only the thread that stores it may free it */
-	size_t len;
-	uint8_t meta[];
-};
-
 struct queued_read {
 	struct queued_read *next;
 	struct connection *connection;
@@ -90,9 +78,8 @@ struct connection {
 	struct service *service;
 	struct wire *wire;
 	uint64_t party;
-	struct session session;         /* constant once it is attached */
-	struct confinement confinement; /* its view is constant too */
-	uint64_t era;
+	struct session session;          /* constant once it is attached */
+	struct confinement confinement;  /* its view is constant too */
 	uint64_t session_id, generation; /* that it has, or is attaching */
 	bool attached;
 	_Atomic bool closed;
@@ -126,7 +113,8 @@ struct connection {
 	} asker[ASKERS];
 	uint32_t asker_count;
 	uint32_t question_tokens[QUESTIONS_KEPT], question_count;
-	uint64_t ids_due_ms; /* the next block of a confined client's volume waits until then */
+	bool knows_delegations; /* a client of release 0.4.0 would reject their keys */
+	uint64_t ids_due_ms;    /* the next block of a confined client's volume waits until then */
 };
 
 struct service {
@@ -147,7 +135,6 @@ struct service {
 	struct watch_table *table; /* NULL until the first client comes */
 	struct wire_pool *pool;    /* likewise */
 	struct read_queue local_reads, tier_reads;
-	struct reservation *reservations;
 	struct history_term history;          /* the latest record that this member has read */
 	uint64_t applied_term, applied_index; /* of the last transaction that was reported */
 
@@ -258,13 +245,8 @@ void serve_chunk(struct connection *c, const struct wire_message *request);
 
 /* propose.c */
 void serve_propose(struct connection *c, const struct wire_message *request);
-void serve_reserve(struct connection *c, const struct wire_message *request);
 /* This member cannot write, but the others go on, so its clients should move. */
 bool service_is_alone_full(struct service *s);
-/* Propose those of a closed connection.  Blocks. */
-void reservations_store(struct connection *c);
-/* Forget those that a transaction has fulfilled.  Needs the mutex. */
-void reservations_applied(struct service *s, struct bytes meta);
 
 /* status.c */
 bool service_can_serve(struct service *s);

@@ -238,16 +238,6 @@ void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot,
 	txn_put_self(t, &k, bytes_of(value, sizeof value), 8);
 }
 
-void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era)
-{
-	uint8_t value[8];
-	struct key k;
-
-	make_key(&k, ERA_KEY, id);
-	put_le64(value, era);
-	txn_if_value(t, &k, bytes_of(value, sizeof value));
-}
-
 /* Sessions begin and end also when the disks are full (P7).  Finalizes t. */
 static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
 {
@@ -443,9 +433,10 @@ struct tending {
 static enum vs_err tend_mark(void *arg, struct bytes key, struct bytes value)
 {
 	const struct tending *t = arg;
+	const enum vs_err err = tend_absence(t->ks, id_of(key, ABSENT_KEY), t->is_space_short);
 
 	(void)value;
-	return tend_absence(t->ks, id_of(key, ABSENT_KEY), t->is_space_short);
+	return err == VS_ERR_DELEGATED ? VS_OK : err; /* its holder's turn may come next */
 }
 
 enum vs_err session_tend_absences(struct keyspace *ks, bool is_space_short)
@@ -700,8 +691,7 @@ static void txn_begin_return(struct txn *t, struct absence a)
 	txn_del(t, &k);
 }
 
-static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint32_t version,
-					   uint64_t era)
+static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint32_t version)
 {
 	uint8_t value[RECORD_MAX];
 	struct absence absence;
@@ -740,8 +730,7 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 		txn_if_record(&t, &old);
 	txn_put(&t, &k, encode(s, value));
 	make_key(&k, ERA_KEY, s->id);
-	put_le64(value, era);
-	txn_put(&t, &k, bytes_of(value, 8));
+	txn_del(&t, &k);
 	txn_admit_version(ks, &t, s, version);
 	err = propose(ks, &t);
 	return err ? err : finish_return(ks, s);
@@ -757,7 +746,7 @@ static bool take_slot(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err session_attach(struct keyspace *ks, struct session *s, uint32_t version, uint64_t era,
+enum vs_err session_attach(struct keyspace *ks, struct session *s, uint32_t version,
 			   struct session_slot slots[WIRE_TOKENS])
 {
 	enum vs_err err = VS_ERR_COND;
@@ -765,7 +754,7 @@ enum vs_err session_attach(struct keyspace *ks, struct session *s, uint32_t vers
 	struct key prefix;
 
 	for (uint32_t n = 0; n < ATTEMPTS_MAX && err == VS_ERR_COND; n++)
-		err = attach_once(ks, s, version, era);
+		err = attach_once(ks, s, version);
 	memset(slots, 0, WIRE_TOKENS * sizeof *slots);
 	make_key(&prefix, SLOT_KEY, s->id);
 	if (!err)

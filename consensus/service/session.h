@@ -6,7 +6,7 @@
  *                              u8 read-only, 32 bytes certificate, then name, address and label,
  *                              each as u16 length and text; for a confined client, u64 volume_tag
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
- *   'S' "client-era/" id64     u64; reservations are conditional on it
+ *   'S' "client-era/" id64     only release 0.4.0 puts it; an attachment removes it
  *   'S' "client-protocol/" id64  u32, the version that its client speaks; missing: 2
  *   'S' "client-old"           u8: 0 if clients of protocol 2 are excluded; or u64, the session
  *                              of the last one that has attached, and u64, its generation
@@ -107,11 +107,9 @@ enum vs_err VS_MUST_USE session_history(struct keyspace *ks, uint64_t fresh, uin
  * version of the protocol is excluded.
  */
 enum vs_err VS_MUST_USE session_attach(struct keyspace *ks, struct session *s, uint32_t version,
-				       uint64_t era, struct session_slot slots[WIRE_TOKENS]);
+				       struct session_slot slots[WIRE_TOKENS]);
 /* Add to t its condition on the attachment, and then the change of its slot. */
 void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot, uint64_t sequence);
-/* Add the condition of a reservation. */
-void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era);
 
 /* Its client stays away: let others take what it holds.  VS_ERR_COND: its record is no longer *s.
  */

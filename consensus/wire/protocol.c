@@ -23,6 +23,7 @@ size_t wire_cached_prefix(struct bytes key)
 	case KEY_LOCK_HOLDER:
 	case KEY_RECOVERED:
 	case KEY_ID_OWNER:
+	case KEY_LEASE:
 		return key.len >= ID_PREFIX_LEN ? ID_PREFIX_LEN : 0;
 	case KEY_SYSTEM:
 		for (size_t i = 0; i < sizeof system_keys / sizeof *system_keys; i++)

@@ -29,7 +29,7 @@
 /* Bodies are little-endian.  "->" gives that of a successful reply. */
 enum wire_kind {
 	/*
-	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 era,
+	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 0,
 	 * position, label (session.h) -> u64 history, u64 began, u32 losses and u64 the volume
 	 * that it is confined to (neither in WIRE_VERSION_OLDEST), WIRE_TOKENS x {u64 sequence,
 	 * u64 index}, status.  After VS_ERR_NEWER_FORMAT it may be repeated in an older version.
@@ -50,7 +50,7 @@ enum wire_kind {
 	WIRE_BARRIER,  /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
 	WIRE_RENEW,    /* u64 ids to cover */
 	WIRE_ANNOUNCE, /* u64 id */
-	WIRE_RESERVE,  /* u64 directory, u64 object, transaction; under the lease in the header */
+	WIRE_RESERVE,  /* only release 0.4.0 sends it, and gets VS_ERR_BUSY */
 	/* u64 volume unless it is 0 -> u64 first, u32 count, the same; they have no keys, and are
 	   granted */
 	WIRE_IDS,

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_date.h"
+#include "engine/object/object_delegation.h"
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_session.h"
@@ -469,6 +470,16 @@ static enum vs_err return_version(struct step *s)
 
 /* --- the whole session --- */
 
+static enum vs_err VS_MUST_USE drop_delegations(struct step *s)
+{
+	enum vs_err err;
+
+	step_begin(s);
+	err = delegation_drop_all(s->ks, s->session, false, &s->txn);
+	txn_fini(&s->txn);
+	return err;
+}
+
 /*
  * A stamp describes the file with its data, so the holders go first and return after the pending
  * files.  The version of a committed file returns only to its owner.
@@ -476,9 +487,11 @@ static enum vs_err return_version(struct step *s)
 static enum vs_err VS_MUST_USE suspend_all(struct keyspace *ks, const struct absence *a)
 {
 	struct step s = {.ks = ks, .absence = a, .session = a->session};
-	enum vs_err err = for_each_key(&s, KEY_LOCK_HOLDER, suspend_holder);
+	enum vs_err err = drop_delegations(&s);
 
 	vs_assert(a->state == ABSENCE_SUSPENDED);
+	if (!err)
+		err = for_each_key(&s, KEY_LOCK_HOLDER, suspend_holder);
 	if (!err)
 		err = for_each_key(&s, KEY_PENDING, suspend_pending);
 	return err ? err : for_each_key(&s, KEY_RECOVERED, suspend_version);
@@ -489,6 +502,8 @@ static enum vs_err VS_MUST_USE return_all(struct keyspace *ks, struct absence *a
 	struct step s = {.ks = ks, .absence = a, .session = a->session};
 	enum vs_err err = a->state == ABSENCE_RETURNING ? VS_OK : move(ks, a, ABSENCE_RETURNING);
 
+	if (!err)
+		err = drop_delegations(&s);
 	if (!err)
 		err = for_each_key(&s, KEY_PENDING, return_pending);
 	if (!err)

@@ -14,6 +14,7 @@
  *                      nameless (object_session.h)        has gone
  *   saved versions     lent to /.recovered                that entry was changed or removed
  *   'N' and 'U' holds  unchanged                          never
+ *   delegations        removed (object_delegation.h)      always; its queue has conditions instead
  *
  * What is lost is removed as at the end of a session, so its mount finds the key missing.  A lost
  * flock or fcntl lock also ends the lock epoch.  The mount must neither read nor propose between

@@ -3,6 +3,7 @@
  * and what sessions left behind.
  */
 #include "engine/object/object.h"
+#include "engine/object/object_delegation.h"
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 
@@ -483,9 +484,15 @@ enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const st
 enum vs_err object_end_session(struct keyspace *ks, uint64_t session, const struct key *guard,
 			       enum session_ending how)
 {
-	enum vs_err err = VS_OK;
+	struct txn conditions;
 	struct key prefix;
+	enum vs_err err;
 
+	txn_init(&conditions);
+	if (guard)
+		txn_if_present(&conditions, guard);
+	err = delegation_drop_all(ks, session, true, &conditions);
+	txn_fini(&conditions);
 	/* Until its pending files are gone, another session can give it an owner record. */
 	for (const char *kind = OBJECT_SESSION_KINDS "M"; *kind && !err; kind++) {
 		key_u64(&prefix, (enum key_kind)kind[0], session);

@@ -20,7 +20,7 @@
  *   'G' id64                content, or xattrs of an object that is gone, to be collected
  *   'R' object64            space kept for a file        (object_reserve.h)
  *   'V' session64 id64      unfinished version of a file, recovered if the session dies
- *   'Q'                     read leases
+ *   'Q' ...                 read leases, and delegations (object_delegation.h)
  *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (snapshot_catalog.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
  *   'Y' ...                 the object store tier        (engine/tier/pack/pack.h)

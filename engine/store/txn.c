@@ -60,6 +60,9 @@ static bool classify(const struct txn_item *it, bool *guarded, struct txn_effect
 		e->value = it->value;
 	} else if (kind == KEY_LOCK && !condition) {
 		e->kind = TXN_LOCKS_CHANGED;
+	} else if (kind == KEY_LEASE && it->kind == TXN_PUT && name.len == 8) {
+		e->kind = TXN_LOCKS_CHANGED;
+		e->may_create = true;
 	} else if (kind == KEY_UNLINKED && it->kind == TXN_PUT && name.len == 8) {
 		e->kind = TXN_OBJECT_HELD;
 		e->object = get_be64(name.p);
@@ -111,7 +114,7 @@ void txn_reset(struct txn *t)
 	t->bad = VS_OK;
 	t->data = bytes_of(NULL, 0);
 	t->table = NULL;
-	t->party = t->incarnation = t->lease = 0;
+	t->party = t->incarnation = t->holder = 0;
 	t->use_reserve = false;
 	t->moves_data = false;
 	t->is_confined = false;
@@ -345,6 +348,22 @@ static void append(struct txn *t, struct bytes meta, const struct key *except)
 			add_item(t, it);
 	if (!t->bad && err != VS_ERR_END)
 		t->bad = err;
+}
+
+void txn_init_copy(struct txn *t, const struct txn *from)
+{
+	txn_init(t);
+	txn_append(t, from, NULL);
+	t->data = from->data;
+	t->table = from->table;
+	t->party = from->party;
+	t->incarnation = from->incarnation;
+	t->holder = from->holder;
+	t->use_reserve = from->use_reserve;
+	t->is_confined = from->is_confined;
+	t->moves_data = from->moves_data;
+	t->lazy = from->lazy;
+	t->visible = from->visible;
 }
 
 void txn_append(struct txn *t, const struct txn *from, const struct key *except)

@@ -30,9 +30,9 @@
  * one with the same pair gets the first one's answer.  Sequences of a session
  * rise.
  *
- * A transaction also lists its effects: what its items mean for objects and names.  Leases,
- * deferred creates and orphans read that list instead of the items.  It is not encoded; a node that
- * applies another's transaction derives the same effects with txn_decode_effects.
+ * A transaction also lists its effects: what its items mean for objects and names.  Leases and
+ * orphans read that list instead of the items.  It is not encoded; a node that applies another's
+ * transaction derives the same effects with txn_decode_effects.
  *
  * Thread rule: pure.
  */
@@ -72,8 +72,8 @@ enum txn_effect_kind {
 	TXN_ACL_CHANGED,   /* the same for an attribute in the namespace "system." */
 	TXN_NAME_ADDED, /* name, in directory `object`; value: its entry, which may replace one */
 	TXN_NAME_REMOVED,
-	TXN_LOCKS_CHANGED,
-	TXN_OBJECT_HELD, /* a session holds the nameless object, which is or was part of `file` */
+	TXN_LOCKS_CHANGED, /* or the object becomes delegated */
+	TXN_OBJECT_HELD,   /* a session holds the nameless object, which is or was part of `file` */
 	/* Conditions: the outcome depends on `object`, which need not change. */
 	TXN_NEEDS_RECORD,    /* its record is as it was read */
 	TXN_NEEDS_EXISTENCE, /* it, or a name in it, exists or does not */
@@ -109,7 +109,7 @@ struct txn {
 	const uint8_t *table; /* the checksums of data, if the proposer has them; borrowed */
 	uint64_t party;       /* on whose behalf a member proposes it (lease.h); 0: its own */
 	uint64_t incarnation; /* it is valid only in that one (replica.h); 0: in any */
-	uint64_t lease;       /* likewise, on a member, for its read lease (lease.h) */
+	uint64_t holder;      /* the session whose delegations do not stop it; or 0 */
 	bool use_reserve;     /* it frees space, or stores accepted writes: may use the reserve */
 	bool is_confined;     /* its client is not trusted (state/usage.h, state/references.h) */
 	bool moves_data;      /* it frees as much data as it stores; see space_is_lent */
@@ -139,6 +139,8 @@ static inline bool txn_is_empty(const struct txn *t)
 void txn_init(struct txn *t);
 void txn_fini(struct txn *t);
 void txn_reset(struct txn *t); /* empty again, keeps the buffer */
+/* Initialize t as a copy of `from`, to which items can be added.  It borrows the same data. */
+void txn_init_copy(struct txn *t, const struct txn *from);
 /* Set the session and the sequence number of an encoded transaction. */
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence);
 /*

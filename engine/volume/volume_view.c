@@ -69,6 +69,10 @@ enum vs_err volume_view_admit_key(const struct volume_view *v, struct bytes key)
 		return volume_view_admit_id(v, key_id(key));
 	case KEY_LOCK:
 		return volume_view_admit_id(v, key_id(key) & ~OBJECT_OWNER_BIT);
+	case KEY_LEASE:
+		return key.len == ID_KEY_LEN && key_id(key) == v->session
+			       ? VS_OK
+			       : volume_view_admit_id(v, key_id(key));
 	case KEY_VOLUME:
 	case KEY_USAGE:
 		return key_id(key) == v->volume ? VS_OK : VS_ERR_NOENT;

@@ -2,6 +2,7 @@
 
 #include "engine/object/object_compact.h"
 #include "fs/draft/rewrite.h"
+#include "fs/record/delegation.h"
 #include "fs/record/space.h"
 
 #include <stdlib.h>
@@ -168,7 +169,7 @@ static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
 	c->now.keys++;
 	if (w->volume && (volume_of(fs->keys, id, &volume) || volume != w->volume))
 		return;
-	if (record_get(fs, id, &raw, &o) || !S_ISREG(o.mode))
+	if (delegation_is_foreign(fs, id) || record_get(fs, id, &raw, &o) || !S_ISREG(o.mode))
 		return;
 	now = fs_now(fs);
 	c->is_changing = o.ctime_ns > now - CHANGING_NS && o.ctime_ns < now + CHANGING_NS;

@@ -1,10 +1,8 @@
 #include "fs/coherence/cache.h"
 
 #include "fs/coherence/coherence_int.h"
-#include "fs/record/deferred.h"
+#include "fs/record/delegation.h"
 #include "fs/record/owner.h"
-#include "fs/record/quota.h"
-#include "fs/record/space.h"
 #include "fs/state/ledger.h"
 
 /* On a single node every change passes through the mount's kernel. */
@@ -18,25 +16,13 @@
 static bool recall(void *arg, const struct replica_recall *c, bool own)
 {
 	struct fs *fs = arg;
-	bool stored = true;
 
-	if (own)
-		deferred_store(fs, c->id);
-	else
-		stored = deferred_store_soon(fs, c->id);
-	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own) && stored;
-}
-
-/* The kernel may have cached a size of the directory that lacks the deferred file. */
-static void create_stored(struct fs *fs, uint64_t dir)
-{
-	(void)grants_recall(fs->coherence->grants, fs_now_ms(fs),
-			    &(struct replica_recall){.id = dir}, true);
+	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own);
 }
 
 enum vs_err cache_start(struct fs *fs)
 {
-	enum vs_err err = fs->coherence->grants ? deferred_start(fs, create_stored) : VS_OK;
+	const enum vs_err err = fs->coherence->grants ? delegations_start(fs, recall) : VS_OK;
 
 	if (!err && fs->coherence->grants)
 		replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
@@ -45,7 +31,7 @@ enum vs_err cache_start(struct fs *fs)
 
 void cache_stop(struct fs *fs)
 {
-	if (fs->coherence->grants && deferred_stop(fs))
+	if (fs->coherence->grants && delegations_stop(fs))
 		replica_lease_detach(fs->replica);
 }
 
@@ -59,15 +45,6 @@ void cache_answered(struct fs *fs, uint32_t caller)
 {
 	if (fs->coherence->grants)
 		grants_answered(fs->coherence->grants, caller);
-}
-
-enum vs_err cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch)
-{
-	*epoch = 0;
-	if (!fs->coherence->grants || !replica_lease_covers(fs->replica, dir).object ||
-	    space_check(fs, OBJECT_BLOCK) || !quota_is_ample(fs, dir))
-		return VS_OK;
-	return replica_lease_announce(fs->replica, dir, epoch);
 }
 
 /* The kernel moves a cached name with its timeout, so an outdated one would escape its fence. */
@@ -84,7 +61,8 @@ void cache_await_fences(struct fs *fs, uint64_t dir)
 bool cache_is_current(struct fs *fs, uint64_t id)
 {
 	return !coherence_is_shared(fs) ||
-	       (fs->coherence->grants && replica_lease_covers(fs->replica, id).object);
+	       (fs->coherence->grants &&
+		(replica_lease_covers(fs->replica, id).object || delegation_is_held(fs, id)));
 }
 
 static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
@@ -99,8 +77,6 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	if (!id || !cache_is_current(fs, id) || record_get(fs, id, &raw, &o) ||
 	    (o.flags & OBJECT_IN_RECOVERED))
 		err = replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
-	if (!err)
-		deferred_store_outdated(fs, id);
 	return err;
 }
 

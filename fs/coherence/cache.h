@@ -12,7 +12,7 @@
 
 #include "fs/record/types.h"
 
-/* Hold the read lease and defer creates, if that is configured.  VS_ERR_NOMEM. */
+/* Hold the read lease and take delegations, if that is configured.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE cache_start(struct fs *fs);
 void cache_stop(struct fs *fs);
 void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
@@ -34,8 +34,6 @@ void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller);
 enum vs_err VS_MUST_USE cache_fresh_child(struct fs *fs, uint64_t id);
 /* Whether this node has every acknowledged change of the object.  Does not block. */
 bool cache_is_current(struct fs *fs, uint64_t id);
-/* Call before building a create in dir.  *epoch is for deferred_create; 0: do not defer. */
-enum vs_err VS_MUST_USE cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch);
 /* Call after a rename has moved a name out of dir. */
 void cache_await_fences(struct fs *fs, uint64_t dir);
 

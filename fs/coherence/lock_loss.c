@@ -1,6 +1,7 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/record/aside.h"
+#include "fs/record/delegation.h"
 #include "fs/record/hold.h"
 
 #include <stdio.h>
@@ -139,6 +140,8 @@ enum vs_err lock_check_lost(struct fs *fs, uint64_t id)
 	const uint32_t closes = t ? t->lost_closes : 0;
 	uint64_t until_ms;
 
+	if (delegation_refuses_changes(fs))
+		return VS_ERR_LOST;
 	/* The last close may have returned already.  A later one must not let this change pass. */
 	while (find_lost(t, any, id, &until_ms, NULL)) {
 		fs_sleep(1);

@@ -1,9 +1,7 @@
 #include "fs/coherence/pending.h"
 
-#include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
-#include "fs/record/deferred.h"
 #include "fs/record/hold.h"
 
 static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
@@ -17,12 +15,11 @@ static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
 
 enum vs_err pending_collect(struct fs *fs, uint64_t dir)
 {
-	uint64_t epoch;
 	enum vs_err err;
 
-	if (!replica_clustered(fs->replica) || cache_is_current(fs, dir))
+	if (replica_is_upgraded(fs->replica))
 		return VS_OK;
-	err = replica_lease_announce(fs->replica, dir, &epoch);
+	err = replica_lease_announce(fs->replica, dir);
 	/* Reads go on when the disks are too full to revoke a lease (P7). */
 	return err && err != VS_ERR_NOSPC ? err : replica_lease_barrier(fs->replica, 0, NULL);
 }
@@ -31,7 +28,7 @@ enum vs_err pending_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 {
 	enum vs_err err = record_lookup(fs, dir, name, out);
 
-	if (err != VS_ERR_NOENT || !coherence_is_shared(fs))
+	if (err != VS_ERR_NOENT || replica_is_upgraded(fs->replica))
 		return err;
 	err = pending_collect(fs, dir);
 	return err ? err : record_lookup(fs, dir, name, out);
@@ -83,7 +80,6 @@ enum vs_err pending_remove(struct fs *fs, uint64_t id)
 	size_t len = 0;
 	enum vs_err err;
 
-	deferred_store(fs, id); /* only that ends its reservation */
 	key_u64_u64(&k, KEY_PENDING, fs->session, id);
 	update_begin(&u, fs, NULL, NULL);
 	do {

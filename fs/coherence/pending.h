@@ -1,8 +1,8 @@
 /*
  * pending: files that are created but not committed, as other sessions meet them.
  *
- * Every mount finds such a file once its open has returned (P4), also while its create is deferred
- * (deferred.h).  It goes with its session, unless another one has begun to depend on it.
+ * Every mount finds such a file once its open has returned (P4).  It goes with its session,
+ * unless another one has begun to depend on it.
  *
  * Thread rule: thread-safe.
  */
@@ -11,7 +11,7 @@
 
 #include "fs/record/record.h"
 
-/* Have other mounts store the creates that they have deferred in dir, and see them here. */
+/* Have mounts of release 0.4.0 store the creates that they keep back in dir, and see them. */
 enum vs_err VS_MUST_USE pending_collect(struct fs *fs, uint64_t dir);
 /* record_lookup, which does that before it reports that the name does not exist. */
 enum vs_err VS_MUST_USE pending_lookup(struct fs *fs, uint64_t dir, struct bytes name,

@@ -242,7 +242,7 @@ static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct questio
 		return VS_ERR_TIMEOUT;
 	if (!syncs && writes == SESSION_WRITES_FILES)
 		return VS_OK;
-	return silent_ms < question_timeout_ms(fs) ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
+	return silent_ms < fs_timeout_ms(fs) ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
 }
 
 /* *is_over: the result is that mount's outcome. */
@@ -258,7 +258,7 @@ static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *
 	*is_over = has_answered && answer >= ANSWER_DONE;
 	if (*is_over)
 		return answer - ANSWER_DONE < VS_ERR_COUNT ? answer - ANSWER_DONE : VS_ERR_INTERNAL;
-	*is_over = m->is_confined && now_ms > (uint64_t)CONFINED_TIMEOUTS * question_timeout_ms(fs);
+	*is_over = m->is_confined && now_ms > (uint64_t)CONFINED_TIMEOUTS * fs_timeout_ms(fs);
 	if (*is_over)
 		return VS_ERR_BUSY;
 	if (has_answered)

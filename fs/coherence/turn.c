@@ -39,7 +39,7 @@ void turn_request(struct fs *fs, uint64_t id)
 	txn_init(&t);
 	txn_if_absent(&t, &k);
 	object_txn_put(&t, id, &o, &raw);
-	(void)!replica_propose(fs->replica, &t, &result);
+	(void)!keyspace_propose(fs->keys, &t, &result);
 	txn_fini(&t);
 }
 

@@ -1,7 +1,6 @@
 /* stat: the attributes of an object, with what is not committed yet. */
 #include "fs/draft/draft.h"
 #include "fs/draft/reserve.h"
-#include "fs/record/deferred.h"
 #include "fs/record/hold.h"
 #include "fs/record/owner.h"
 #include "fs/record/unreported.h"
@@ -47,15 +46,12 @@ static void add_inode_state(struct inode *i, struct vfs_attr *out)
 static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
 					 struct vfs_attr *out)
 {
-	int64_t created_ns = deferred_dir_time(fs, id);
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err = d ? record_get(fs, id, &raw, &o) : hold_get_version(fs, id, 0, &raw, &o);
 
 	if (err)
 		return err;
-	if (time_supersedes(fs, created_ns, o.ctime_ns))
-		o.mtime_ns = o.ctime_ns = created_ns;
 	record_attr(&o, id, out);
 	out->volatile_ |= owner_is_possible(fs, &o);
 	if (d)

@@ -9,7 +9,6 @@
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
-#include "fs/record/deferred.h"
 
 struct listing {
 	struct fs *fs;
@@ -70,7 +69,6 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 	struct object o;
 	struct listing l = {fs, dir, end, plus, each, arg};
 	struct key prefix, first;
-	uint64_t mark = deferred_mark(fs);
 	enum vs_err err = record_get(fs, dir, &raw, &o);
 
 	if (err) /* one that was removed is empty */
@@ -81,8 +79,6 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 		atime_note(fs, dir, &o, NULL);
 		err = pending_collect(fs, dir);
 	}
-	deferred_store(fs, dir);
-	(void)deferred_recheck(fs, &mark, &err);
 	if (err || !dir_list_dots(dir, o.parent, &off, each, arg))
 		return err;
 	l.plus &= !(o.flags & OBJECT_IN_RECOVERED);

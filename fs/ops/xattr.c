@@ -10,8 +10,6 @@
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 #include "fs/record/date.h"
-#include "fs/record/deferred.h"
-#include "fs/record/delegation.h"
 #include "fs/state/acl.h"
 
 #include <stdlib.h>
@@ -51,14 +49,6 @@ static bool may_have(struct bytes name, const struct object *o)
 
 /* --- reading */
 
-static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct bytes name, void *buf,
-					  size_t cap, size_t *len)
-{
-	return deferred_xattr(fs, id, name, buf, cap, len)
-		       ? VS_OK
-		       : object_xattr_get(fs->keys, id, name, buf, cap, len);
-}
-
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
 			 size_t *len)
 {
@@ -71,7 +61,7 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 		err = record_get(fs, id, &raw, &o);
 	if (err || !may_have(name, &o))
 		return err ? err : VS_ERR_NODATA;
-	err = read_value(fs, id, name, cap ? buf : &none, cap, len);
+	err = object_xattr_get(fs->keys, id, name, cap ? buf : &none, cap, len);
 	if (!err)
 		err = metadata_check_current(fs->keys, id, name);
 	if (!err && cap && *len > cap)
@@ -140,7 +130,6 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 	*len = 0;
 	if (err || !(o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL)))
 		return err;
-	deferred_store(fs, id);
 	return xattr_list(fs->keys, id, &o, privileged, false, buf, cap, len);
 }
 
@@ -187,7 +176,7 @@ static enum vs_err VS_MUST_USE acl_load(struct fs *fs, uint64_t id, const char *
 {
 	uint8_t b[ACL_BYTES_MAX];
 	size_t len;
-	enum vs_err err = read_value(fs, id, bytes_text(name), b, sizeof b, &len);
+	enum vs_err err = object_xattr_get(fs->keys, id, bytes_text(name), b, sizeof b, &len);
 
 	if (!err && len > sizeof b)
 		err = VS_ERR_CORRUPT_VALUE;
@@ -263,7 +252,7 @@ static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struc
 					 const char *name, size_t *len)
 {
 	return may_have(bytes_text(name), o)
-		       ? read_value(fs, id, bytes_text(name), &(uint8_t){0}, 0, len)
+		       ? object_xattr_get(fs->keys, id, bytes_text(name), &(uint8_t){0}, 0, len)
 		       : VS_ERR_NODATA;
 }
 
@@ -378,7 +367,7 @@ static enum vs_err VS_MUST_USE read_short(struct fs *fs, uint64_t id, const char
 					  uint8_t *buf, size_t cap, struct bytes *out)
 {
 	size_t len = 0;
-	const enum vs_err err = read_value(fs, id, bytes_text(name), buf, cap, &len);
+	const enum vs_err err = object_xattr_get(fs->keys, id, bytes_text(name), buf, cap, &len);
 
 	*out = bytes_of(buf, err || len > cap ? 0 : len);
 	return err == VS_ERR_NODATA ? VS_OK : err;
@@ -440,7 +429,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (value.p && c->of_program && !is_copyable(name, &o))
 		return VS_OK; /* an error would make cp fail */
 	if (may_have(name, &o)) {
-		err = read_value(fs, i->id, name, b, sizeof b, &len);
+		err = object_xattr_get(fs->keys, i->id, name, b, sizeof b, &len);
 		if (err && err != VS_ERR_NODATA)
 			return err;
 		present = !err;
@@ -502,9 +491,6 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			u.txn.use_reserve = !value.p;
 			err = change_build(fs, c, i, name, value, flags, &u.txn);
 			err = dir_txn_require_path(fs, &u.txn, path, id, err);
-			/* cp -a sets the mode by an ACL that says no more. */
-			if (!err && is(name, ACL_ACCESS) && delegation_queue(fs, c, i, &u.txn))
-				txn_reset(&u.txn);
 		} while (update_again(&u, &err));
 	}
 	if (!err && is(name, XATTR_CAPS))

@@ -1,366 +1,390 @@
-#include "fs/record/delegation.h"
-
-#include "fs/record/deferred.h"
-#include "fs/record/record_int.h"
+/* delegation: life cycle, fs->keys, and the thread that stores the queue and gives objects back. */
+#include "engine/object/object_delegation.h"
+#include "fs/record/delegation_int.h"
 
 #include <stdlib.h>
 
-#define DELEGATIONS_MAX 64u
-#define BURST_MS 1000u /* creates are delegated for so long after a change of a pending file */
+/* The queue leaves at the first tick at which it is one period old. */
+#define PERIOD_FSYNC_MS 5u
+#define PERIOD_CLOSE_MS 50u /* most files are closed before, and cost one log entry */
 #define RETRY_MS 20u
+#define CROWDED_MS 100u  /* replaces DELEGATION_UNUSED_MS while the table is half full */
+#define RETURNS_MAX 128u /* in one transaction */
 
-struct delegation {
-	uint64_t id; /* 0: the slot is free */
-	uint64_t due_ms;
-	bool is_open; /* the queue may still change */
-	bool has_queue;
-	struct ledger_attributes queue;
-	struct ledger_entry *entry; /* or NULL */
-};
+/* --- fs->keys --- */
 
-struct delegations {
-	struct mutex mutex;
-	struct delegation v[DELEGATIONS_MAX] GUARDED_BY(mutex);
-	bool is_ticking GUARDED_BY(mutex); /* delegation_end_due will be called without a wake-up */
-	_Atomic uint32_t count;
-	_Atomic uint64_t burst_end_ms;
-	delegation_recall_fn recall;
-};
-
-/* --- the table --- */
-
-static struct delegation *find(struct delegations *all, uint64_t id) REQUIRES(all->mutex)
+static struct keyspace *base_of(void *fs)
 {
-	for (struct delegation *d = all->v; d < all->v + DELEGATIONS_MAX; d++)
-		if (d->id == id)
-			return d;
-	return NULL;
+	return delegations_of(fs)->base;
 }
 
-static void forget(struct delegations *all, uint64_t id) EXCLUDES(all->mutex)
+static enum vs_err get(void *fs, const struct key *k, void *buf, size_t cap, size_t *len)
 {
+	return queue_get(delegations_of(fs)->queue, k, buf, cap, len);
+}
+
+static enum vs_err scan(void *fs, const struct key *prefix, const struct key *first,
+			keyspace_scan_fn each, void *arg)
+{
+	return queue_scan(delegations_of(fs)->queue, prefix, first, each, arg);
+}
+
+static enum vs_err chunk_read(void *fs, uint64_t index, uint32_t data_off, uint32_t off, void *buf,
+			      uint32_t len)
+{
+	return keyspace_chunk_read(base_of(fs), index, data_off, off, buf, len);
+}
+
+static enum vs_err chunk_len(void *fs, uint64_t index, uint32_t data_off, uint32_t *len)
+{
+	return keyspace_chunk_len(base_of(fs), index, data_off, len);
+}
+
+static enum vs_err propose(void *fs, const struct txn *t, struct txn_result *out)
+{
+	return delegation_follow(fs, t, out);
+}
+
+static enum vs_err sync_index(void *fs, uint64_t index)
+{
+	return keyspace_sync(base_of(fs), index);
+}
+
+static enum vs_err new_ids(void *fs, uint32_t count, uint64_t *first)
+{
+	return keyspace_new_ids(base_of(fs), count, first);
+}
+
+static enum vs_err new_volume_ids(void *fs, uint64_t volume, uint32_t count, uint64_t *first)
+{
+	return keyspace_new_volume_ids(base_of(fs), volume, count, first);
+}
+
+static bool may_have_volumes(void *fs)
+{
+	return keyspace_may_have_volumes(base_of(fs));
+}
+
+static uint32_t changes_max(void *fs)
+{
+	return keyspace_changes_max(base_of(fs));
+}
+
+static uint64_t now_ns(void *fs)
+{
+	return keyspace_now_ns(base_of(fs));
+}
+
+static struct expiry *expiry(void *fs)
+{
+	return keyspace_expiry(base_of(fs));
+}
+
+static uint64_t date_ns(void *fs)
+{
+	return keyspace_date_ns(base_of(fs));
+}
+
+/* --- giving back --- */
+
+enum vs_err delegation_flush(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+	const enum vs_err err = all ? queue_await(all->queue, queue_end(all->queue)) : VS_OK;
+
+	return !err && delegation_refuses_changes(fs) ? VS_ERR_LOST : err;
+}
+
+/* Empty the table, if it is outdated or in any case.  Returns whether keys are left over. */
+static bool forget_all(struct fs *fs, bool in_any_case)
+{
+	struct delegations *all = delegations_of(fs);
+	const uint64_t presence = replica_lease_covers(fs->replica, 0).presence;
+	bool has_strays;
+
+	mutex_lock(&all->order);
+	mutex_lock(&all->mutex);
+	if (all->losses != queue_losses(all->queue) ||
+	    (all->table.count && (in_any_case || (presence && presence != all->presence)))) {
+		memset(&all->table, 0, sizeof all->table);
+		all->losses = queue_losses(all->queue);
+		all->has_strays = true;
+	}
+	has_strays = all->has_strays;
+	mutex_unlock(&all->mutex);
+	mutex_unlock(&all->order);
+	return has_strays;
+}
+
+/* Remove all keys of this session, which the table no longer has. */
+static enum vs_err VS_MUST_USE drop_strays(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+	enum vs_err err = queue_await(all->queue, queue_end(all->queue));
+
+	if (!err || err == VS_ERR_LOST)
+		err = delegation_drop_all(all->base, fs->session, false, NULL);
+	if (err && err != VS_ERR_ROFS)
+		return err;
+	mutex_lock(&all->mutex);
+	all->has_strays = false;
+	mutex_unlock(&all->mutex);
+	return VS_OK;
+}
+
+/* A take without an outcome can happen after its key was removed. */
+static void look_for_stray(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+	uint64_t id, holder = 0;
+
+	mutex_lock(&all->mutex);
+	id = all->stray;
+	all->stray = 0;
+	mutex_unlock(&all->mutex);
+	if (!id || queue_await(all->queue, queue_end(all->queue)) ||
+	    delegation_find(all->base, id, &holder) || holder != fs->session)
+		return;
+	mutex_lock(&all->order);
+	mutex_lock(&all->mutex);
+	if (delegated_add(&all->table, id))
+		*delegated_find(&all->table, id) =
+			(struct delegation){.id = id, .is_taken = true, .is_due = true};
+	all->is_recalled = true;
+	mutex_unlock(&all->mutex);
+	mutex_unlock(&all->order);
+}
+
+struct returns {
+	uint32_t count;
+	uint64_t id[RETURNS_MAX];
+	bool is_urgent; /* somebody waits for them, or no later batch would carry them */
+};
+
+static void find_returns(struct fs *fs, struct returns *r)
+{
+	struct delegations *all = delegations_of(fs);
+	const uint64_t now_ms = fs_now_ms(fs);
+	const uint32_t most = keyspace_changes_max(all->base) / 4;
+	uint64_t unused_ms;
+
+	mutex_lock(&all->mutex);
+	unused_ms = all->table.count > DELEGATED_MAX / 2 ? CROWDED_MS : DELEGATION_UNUSED_MS;
+	if (now_ms >= all->changed_ms + DELEGATION_IDLE_MS)
+		unused_ms = 0;
+	r->is_urgent |= all->is_recalled || !unused_ms;
+	all->is_recalled = false;
+	r->count = 0;
+	for (const struct delegation *d = all->table.slot;
+	     all->table.count && d < all->table.slot + DELEGATED_SLOTS && r->count < RETURNS_MAX &&
+	     r->count < most;
+	     d++)
+		if (d->is_taken && (d->is_due || now_ms >= d->used_ms + unused_ms))
+			r->id[r->count++] = d->id;
+	mutex_unlock(&all->mutex);
+}
+
+/* Queue the end of some delegations that are due.  Errors of queue_add. */
+static enum vs_err VS_MUST_USE give_back(struct fs *fs, struct returns *r,
+					 struct queue_ticket *ticket)
+{
+	struct delegations *all = delegations_of(fs);
+	enum vs_err err = VS_OK;
+	struct txn t;
+
+	txn_init(&t);
+	mutex_lock(&all->order);
+	find_returns(fs, r);
+	for (uint32_t n = 0; n < r->count; n++)
+		delegation_txn_set(&t, r->id[n], fs->session, false);
+	if (r->count)
+		err = queue_add(all->queue, &t, NULL, ticket);
+	mutex_lock(&all->mutex);
+	for (uint32_t n = 0; !err && n < r->count; n++)
+		delegated_remove(&all->table, r->id[n]);
+	mutex_unlock(&all->mutex);
+	mutex_unlock(&all->order);
+	txn_fini(&t);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE tend(struct fs *fs, uint32_t period_ms)
+{
+	struct delegations *all = delegations_of(fs);
+	struct returns r = {0};
+	struct queue_ticket ticket;
+	uint64_t since_ms;
+	enum vs_err err = forget_all(fs, false) ? drop_strays(fs) : VS_OK;
+
+	if (!err)
+		look_for_stray(fs);
+	while (!err) {
+		err = give_back(fs, &r, &ticket);
+		if (err == VS_ERR_BUSY)
+			err = queue_await(all->queue, ticket);
+		else if (r.count < RETURNS_MAX)
+			break;
+	}
+	if (!err && queue_since(all->queue, &since_ms) &&
+	    (r.is_urgent || fs_now_ms(fs) >= since_ms + period_ms))
+		err = queue_await(all->queue, queue_end(all->queue));
+	return err;
+}
+
+static bool is_idle(struct delegations *all) REQUIRES(all->mutex)
+{
+	return !all->table.count && !all->has_strays && !all->stray &&
+	       all->losses == queue_losses(all->queue) && !queue_since(all->queue, &(uint64_t){0});
+}
+
+static uint32_t step(void *arg, bool timed_out)
+{
+	struct fs *fs = arg;
+	struct delegations *all = delegations_of(fs);
+	const uint32_t period_ms =
+		fs->config.durability == FS_DURABILITY_FSYNC ? PERIOD_FSYNC_MS : PERIOD_CLOSE_MS;
+	bool is_ticking;
+
+	(void)timed_out;
+	mutex_lock(&all->mutex);
+	is_ticking = all->is_ticking = !is_idle(all);
+	mutex_unlock(&all->mutex);
+	if (!is_ticking)
+		return WORKER_IDLE;
+	return replica_has_leader(fs->replica) && !tend(fs, period_ms) ? period_ms : RETRY_MS;
+}
+
+void delegation_answer(struct fs *fs, uint64_t id)
+{
+	struct delegations *all = delegations_of(fs);
 	struct delegation *d;
 
+	if (!all || !id)
+		return;
+	delegation_note_shared(fs, id);
 	mutex_lock(&all->mutex);
-	d = find(all, id);
-	if (d) {
-		ledger_remove(d->entry);
-		*d = (struct delegation){0};
-		all->count--;
-	}
-	mutex_unlock(&all->mutex);
-}
-
-/* A copy, whose id is 0 if there is none.  closes: nothing more may be queued. */
-static struct delegation look(struct delegations *all, uint64_t id, bool closes)
-	EXCLUDES(all->mutex)
-{
-	struct delegation copy = {0}, *d;
-
-	if (!all->count || !id)
-		return copy;
-	mutex_lock(&all->mutex);
-	d = find(all, id);
-	if (d && closes)
-		d->is_open = false;
+	d = delegated_find(&all->table, id);
 	if (d)
-		copy = *d;
+		d->is_due = true;
+	else
+		all->stray = id;
+	all->is_recalled = true;
 	mutex_unlock(&all->mutex);
-	return copy;
+	worker_wake(&all->worker);
 }
 
-enum vs_err delegations_new(struct fs *fs)
+enum vs_err delegation_end_all(struct fs *fs)
 {
-	struct delegations *all = calloc(1, sizeof *all);
+	struct delegations *all = delegations_of(fs);
+	bool has_changes;
+	enum vs_err err;
 
 	if (!all)
+		return VS_OK;
+	has_changes = queue_has_changes(all->queue);
+	err = has_changes || replica_has_leader(fs->replica)
+		      ? queue_await(all->queue, queue_end(all->queue))
+		      : VS_ERR_NO_QUORUM;
+	/* Otherwise they go when the session ends or becomes absent. */
+	if (!err && forget_all(fs, true))
+		(void)!drop_strays(fs);
+	return has_changes ? err : VS_OK;
+}
+
+bool delegation_is_idle(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+	bool idle;
+
+	if (!all)
+		return true;
+	mutex_lock(&all->mutex);
+	idle = is_idle(all);
+	mutex_unlock(&all->mutex);
+	return idle;
+}
+
+bool delegation_refuses_changes(struct fs *fs)
+{
+	return delegations_of(fs) && queue_refuses_changes(delegations_of(fs)->queue);
+}
+
+/* --- life cycle --- */
+
+enum vs_err delegations_new(struct fs *fs, bool (*is_patient)(void *fs))
+{
+	static const struct keyspace_ops ops = {.get = get,
+						.scan = scan,
+						.chunk_read = chunk_read,
+						.chunk_len = chunk_len,
+						.propose = propose,
+						.sync = sync_index,
+						.new_ids = new_ids,
+						.new_volume_ids = new_volume_ids,
+						.may_have_volumes = may_have_volumes,
+						.changes_max = changes_max,
+						.now_ns = now_ns,
+						.expiry = expiry,
+						.date_ns = date_ns};
+	struct delegations *all;
+
+	if (!replica_clustered(fs->replica))
+		return VS_OK;
+	all = calloc(1, sizeof *all);
+	if (!all || !(all->queue = queue_new(fs, is_patient))) {
+		free(all);
 		return VS_ERR_NOMEM;
+	}
+	all->base = fs->keys;
+	all->keys = (struct keyspace){&ops, fs};
+	worker_init(&all->worker);
+	mutex_init(&all->order);
 	mutex_init(&all->mutex);
 	fs->records->delegations = all;
-	mutex_lock(&all->mutex);
-	for (struct ledger_entry *e = NULL; ledger_is_open() && (e = ledger_next(e));) {
-		if (e->kind != LEDGER_QUEUE)
-			continue;
-		vs_assert(all->count < DELEGATIONS_MAX);
-		all->v[all->count++] = (struct delegation){.id = e->queue.id,
-							   .has_queue = true,
-							   .queue = e->queue.copy[e->queue.current],
-							   .entry = e};
-	}
-	mutex_unlock(&all->mutex);
+	fs->keys = &all->keys;
 	return VS_OK;
 }
 
 void delegations_free(struct fs *fs)
 {
-	struct delegations *all = fs->records->delegations;
+	struct delegations *all = fs->records ? delegations_of(fs) : NULL;
 
 	if (!all)
 		return;
+	fs->keys = all->base;
+	fs->records->delegations = NULL;
+	queue_free(all->queue);
+	worker_fini(&all->worker);
+	mutex_fini(&all->order);
 	mutex_fini(&all->mutex);
 	free(all);
 }
 
-/* --- reading --- */
-
-void delegation_set_recall(struct fs *fs, delegation_recall_fn recall)
+enum vs_err delegations_resume(struct fs *fs)
 {
-	fs->records->delegations->recall = recall;
-}
+	struct delegations *all = delegations_of(fs);
+	enum vs_err err;
 
-static bool is_suspended(const struct object *o)
-{
-	return object_is_abandoned(o) && (o->flags & OBJECT_SUSPENDED);
-}
-
-static void apply_queue(const struct ledger_attributes *queue, struct object *o)
-{
-	/* Another mount has changed the file, so it took the queue for lost. */
-	if (o->ctime_ns != o->btime_ns) {
-		object_abandon(o);
-		return;
-	}
-	o->mode = queue->mode;
-	o->uid = queue->uid;
-	o->gid = queue->gid;
-	o->atime_ns = queue->atime_ns;
-	o->mtime_ns = queue->mtime_ns;
-	o->ctime_ns = queue->ctime_ns;
-}
-
-enum vs_err delegation_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
-{
-	struct delegations *all = fs->records->delegations;
-	/* First, because the queue goes once it is stored. */
-	const struct delegation d = look(all, id, false);
-	const enum vs_err err = object_get(fs->keys, id, raw, o);
-
-	if (err || !object_is_delegated(o))
-		return err;
-	if (delegation_is_foreign(fs, o))
-		return all->recall ? all->recall(fs, id, raw, o) : VS_OK;
-	if (o->session != fs->session || is_suspended(o))
+	if (!all || !replica_is_upgraded(fs->replica))
 		return VS_OK;
-	o->flags &= ~(uint32_t)OBJECT_DELEGATED;
-	if (d.has_queue)
-		apply_queue(&d.queue, o);
-	return VS_OK;
+	err = queue_resume(all->queue);
+	return err ? err : drop_strays(fs);
 }
 
-/* --- queueing --- */
-
-bool delegation_is_wanted(struct fs *fs)
+enum vs_err delegations_start(struct fs *fs, replica_recall_fn recall)
 {
-	return fs_now_ms(fs) < fs->records->delegations->burst_end_ms &&
-	       replica_is_upgraded(fs->replica);
-}
+	struct delegations *all = delegations_of(fs);
+	const enum vs_err err = worker_start(&all->worker, step, fs);
 
-bool delegation_begin(struct fs *fs, uint64_t id)
-{
-	struct delegations *all = fs->records->delegations;
-	const uint64_t now_ms = fs_now_ms(fs);
-	struct delegation *d;
-	bool wakes;
-
-	mutex_lock(&all->mutex);
-	d = find(all, 0);
-	if (d) {
-		*d = (struct delegation){.id = id,
-					 .due_ms = now_ms + DELEGATION_MS,
-					 .is_open = true};
-		all->count++;
-	}
-	wakes = !all->is_ticking;
-	all->is_ticking = true;
-	mutex_unlock(&all->mutex);
-	if (wakes)
-		worker_wake(&fs->handover);
-	return d;
-}
-
-/* The worker can die between any two stores.  False: the ledger is full. */
-static bool keep_for_next_worker(struct delegation *d, const struct ledger_attributes *queue)
-{
-	if (!ledger_is_open())
-		return true;
-	if (d->entry) {
-		d->entry->queue.copy[!d->entry->queue.current] = *queue;
-		d->entry->queue.current ^= 1;
-	} else {
-		d->entry = ledger_add(
-			&(struct ledger_entry){.kind = LEDGER_QUEUE,
-					       .queue = {.id = d->id, .copy = {*queue}}});
-	}
-	return d->entry;
-}
-
-/* False unless t is just the condition and the put of record_txn_put. */
-static bool find_sole_record(const struct txn *t, struct object *o)
-{
-	for (uint32_t n = 0; !t->bad && t->items == 2 && n < t->effect_count; n++)
-		if (t->effects[n].kind == TXN_RECORD_WRITTEN)
-			return !object_decode(t->effects[n].value, o);
-	return false;
-}
-
-bool delegation_queue(struct fs *fs, const struct vfs_call *c, const struct inode *i,
-		      const struct txn *t)
-{
-	struct delegations *all = fs->records->delegations;
-	struct ledger_attributes queue;
-	struct delegation *d;
-	struct object o;
-	bool is_queued;
-
-	/* Under a lock, each change is conditional on it (V17). */
-	if (!all->recall || !fs->config.lease_ms || fs->config.stepped ||
-	    fs->config.durability == FS_DURABILITY_STRICT || !c->of_program || fs->lock_epoch ||
-	    i->name != NAME_PENDING || !find_sole_record(t, &o) || o.session != fs->session ||
-	    object_is_abandoned(&o))
-		return false;
-	all->burst_end_ms = fs_now_ms(fs) + BURST_MS;
-	/* Without a lease the mount may be cut off, and then accepts no change (P6). */
-	if (!all->count || fs->require_locks(fs, NULL, i->id) ||
-	    !replica_lease_covers(fs->replica, i->id).object)
-		return false;
-	queue = (struct ledger_attributes){o.mode,     o.uid,      o.gid,
-					   o.atime_ns, o.mtime_ns, o.ctime_ns};
-	mutex_lock(&all->mutex);
-	d = find(all, i->id);
-	is_queued = d && d->is_open && fs_now_ms(fs) < d->due_ms && keep_for_next_worker(d, &queue);
-	if (is_queued) {
-		d->queue = queue;
-		d->has_queue = true;
-	}
-	mutex_unlock(&all->mutex);
-	return is_queued;
-}
-
-/* --- ending --- */
-
-static enum vs_err VS_MUST_USE txn_end(struct fs *fs, struct txn *t, uint64_t id)
-{
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = object_get(fs->keys, id, &raw, &o);
-
-	if (err || !object_is_delegated(&o))
-		return err;
-	if (is_suspended(&o))
-		return VS_ERR_BUSY;
-	err = delegation_get(fs, id, &raw, &o);
-	if (!err)
-		record_txn_put(t, id, &o, &raw);
-	t->use_reserve = true; /* the changes were accepted */
+	if (!err && fs->config.durability != FS_DURABILITY_STRICT)
+		all->recall = recall;
 	return err;
 }
 
-/* It can be repeated after an unknown outcome, because the record shows that. */
-static enum vs_err VS_MUST_USE end(struct fs *fs, uint64_t id)
+bool delegations_stop(struct fs *fs)
 {
-	struct delegations *all = fs->records->delegations;
-	uint32_t rounds = 0;
-	enum vs_err err;
+	struct delegations *all = delegations_of(fs);
 
-	(void)look(all, id, true);
-	do {
-		struct txn t;
-
-		txn_init(&t);
-		err = txn_end(fs, &t, id);
-		if (!err && !txn_is_empty(&t))
-			err = replica_propose(fs->replica, &t, &(struct txn_result){0});
-		txn_fini(&t);
-	} while (record_retry(&err, &rounds));
-	if (err && err != VS_ERR_NOENT)
-		return err;
-	forget(all, id);
-	return VS_OK;
-}
-
-enum vs_err delegation_propose(struct fs *fs, const struct txn *t, const struct inode *i,
-			       struct txn_result *out)
-{
-	struct delegations *all = fs->records->delegations;
-	bool carries = false;
-	enum vs_err err;
-
-	for (uint32_t n = 0; all->count && !t->bad && n < t->effect_count; n++) {
-		const struct txn_effect *e = &t->effects[n];
-		struct delegation d;
-		struct object o;
-
-		if (e->may_create ||
-		    (e->kind != TXN_RECORD_WRITTEN && e->kind != TXN_RECORD_UPDATED))
-			continue;
-		d = look(all, e->object, true);
-		/* Only the claim keeps the queue as it was when t was built. */
-		if (d.id && i && i->id == d.id && e->kind == TXN_RECORD_WRITTEN &&
-		    !object_decode(e->value, &o) && !object_is_delegated(&o))
-			carries = true;
-		else if (d.has_queue && (err = end(fs, d.id)))
-			return err;
-	}
-	err = deferred_propose(fs, t, out);
-	if (!err && carries)
-		forget(all, i->id);
-	return err;
-}
-
-/* Returns the first error. */
-static enum vs_err VS_MUST_USE end_until(struct fs *fs, uint64_t until_ms)
-{
-	struct delegations *all = fs->records->delegations;
-	enum vs_err first = VS_OK;
-
-	for (uint32_t n = 0; n < DELEGATIONS_MAX && all->count; n++) {
-		enum vs_err err;
-		uint64_t id;
-
-		mutex_lock(&all->mutex);
-		id = all->v[n].due_ms <= until_ms ? all->v[n].id : 0;
-		mutex_unlock(&all->mutex);
-		err = id ? end(fs, id) : VS_OK;
-		if (err == VS_ERR_NO_QUORUM)
-			return err;
-		first = first ? first : err;
-	}
-	return first;
-}
-
-enum vs_err delegation_end_all(struct fs *fs)
-{
-	return end_until(fs, UINT64_MAX);
-}
-
-uint32_t delegation_end_due(struct fs *fs)
-{
-	struct delegations *all = fs->records->delegations;
-	bool is_ticking;
-
-	if (all->count && (!replica_has_leader(fs->replica) || end_until(fs, fs_now_ms(fs))))
-		return RETRY_MS;
-	mutex_lock(&all->mutex);
-	/* So that a run of creates wakes the thread only once. */
-	is_ticking = all->is_ticking = all->count || fs_now_ms(fs) < all->burst_end_ms;
-	mutex_unlock(&all->mutex);
-	return is_ticking ? DELEGATION_MS / 4 : WORKER_IDLE;
-}
-
-enum delegation_answer delegation_answer(struct fs *fs, uint64_t id)
-{
-	struct delegations *all = fs->records->delegations;
-	struct delegation *d;
-	bool has_queue;
-
-	mutex_lock(&all->mutex);
-	d = id ? find(all, id) : NULL;
-	has_queue = d && d->has_queue;
-	if (d) {
-		d->is_open = false;
-		d->due_ms = 0;
-		worker_wake(&fs->handover);
-	}
-	mutex_unlock(&all->mutex);
-	return has_queue ? DELEGATION_QUEUED : DELEGATION_OVER;
+	all->recall = NULL;
+	return worker_stop(&all->worker);
 }

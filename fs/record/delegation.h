@@ -1,75 +1,68 @@
 /*
- * delegation: changing the mode, owner and times of a new file without a Raft round.
+ * delegation: changing objects in a cluster without waiting for the log.
  *
- * tar and cp -a set these between the create and the close.  After such a change, the mount's next
- * creates mark their records as delegated (object_delegation.h).  The creator, or *holder*, then
- * queues such changes in memory.  record_get lays them over the record and takes the mark off, so
- * the next transaction that writes the record stores them, and ends the delegation.  That is
- * usually the commit.  A recall, a snapshot or DELEGATION_MS ends it earlier.
+ * A mount that makes a burst of changes takes the delegations of their objects
+ * (object_delegation.h) with a transaction that it has to wait for anyway.  A transaction on those
+ * objects alone, and on new ones, then goes into the queue (queue.h), if durability= allows that
+ * (queue_plan.h).  Any other is proposed after the queue.  fs->keys shows the queue, and its
+ * proposals follow it.
  *
- *   V37  No other mount uses a delegated record before the holder has said that nothing is queued,
- *        or the file is abandoned.
+ *   V37  No mount reads an object that is delegated to another, and no transaction names one.
  *
- * So a silent holder is waited for until it is absent.  If another mount changes the file then, and
- * the holder returns with a queue, the file stays abandoned, and its commit fails.
+ * A delegation goes back when it is recalled or unused.  What was recalled, or another mount has
+ * changed, is not taken for DELEGATION_SHARED_MS.  Nothing is queued without a valid lease, or
+ * when space is short.
  *
- * The ledger has a copy of each queue for the next worker.
- *
- * Thread rule: thread-safe, but for new, free and delegation_set_recall.  No claim is taken.
+ * Thread rule: thread-safe, but for new, free, start and stop.  No claim is taken, so callers may
+ * hold any, and a recall waits for none.  On a single node, nothing is ever delegated.
  */
 #ifndef VS_FS_DELEGATION_H
 #define VS_FS_DELEGATION_H
 
-#include "engine/object/object_delegation.h"
 #include "fs/record/record.h"
 
-#define DELEGATION_MS 500u
+#define DELEGATION_IDLE_MS 250u    /* without any change: the burst is over */
+#define DELEGATION_UNUSED_MS 1000u /* within a burst */
+#define DELEGATION_SHARED_MS 30000u
 
-/* Takes over what the ledger has.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE delegations_new(struct fs *fs);
+/* Sets fs->keys.  is_patient: see queue_new.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE delegations_new(struct fs *fs, bool (*is_patient)(void *fs));
 void delegations_free(struct fs *fs);
+/* Store the last worker's queue, and give its delegations back.  Errors of a proposal. */
+enum vs_err VS_MUST_USE delegations_resume(struct fs *fs);
+/* Take delegations from now on.  recall withdraws the kernel's caches, with fs as its argument. */
+enum vs_err VS_MUST_USE delegations_start(struct fs *fs, replica_recall_fn recall);
+/* The queue and the delegations outlast this.  False: it was not started. */
+bool delegations_stop(struct fs *fs);
 
 /* --- the holder --- */
 
-/* Whether files are being created in quick succession.  Does not block. */
-bool delegation_is_wanted(struct fs *fs);
-/* Call then, before the create of pending file id.  True: its record gets the mark. */
-bool delegation_begin(struct fs *fs, uint64_t id);
-/*
- * t sets attributes of the claimed file, on the record that record_get gave.  True: they are
- * queued, so do not propose t.
- */
-bool delegation_queue(struct fs *fs, const struct vfs_call *c, const struct inode *i,
-		      const struct txn *t);
-/* deferred_propose, after the queues that t does not carry.  i: as for record_propose. */
+/* Queue or propose t.  c and i: as for record_propose.  out->index is 0 if it is queued. */
 enum vs_err VS_MUST_USE delegation_propose(struct fs *fs, const struct txn *t,
-					   const struct inode *i, struct txn_result *out);
-/* End the delegations that are due.  Returns the milliseconds until the next call (worker_fn). */
-uint32_t delegation_end_due(struct fs *fs);
-/* End all of them.  Errors of a proposal. */
+					   const struct vfs_call *c, const struct inode *i,
+					   struct txn_result *out);
+/* Whether the object is delegated to this mount, so that it has every change.  Does not block. */
+bool delegation_is_held(struct fs *fs, uint64_t id);
+/* Wait until all that is queued is durable.  VS_ERR_NO_QUORUM, VS_ERR_LOST. */
+enum vs_err VS_MUST_USE delegation_flush(struct fs *fs);
+/* The same, and give all delegations back. */
 enum vs_err VS_MUST_USE delegation_end_all(struct fs *fs);
+/* Whether nothing is delegated or queued. */
+bool delegation_is_idle(struct fs *fs);
+/* As queue_refuses_changes. */
+bool delegation_refuses_changes(struct fs *fs);
 
-/* These numbers are sent. */
-enum delegation_answer {
-	DELEGATION_QUEUED = 1,
-	DELEGATION_OVER, /* nothing is queued, and nothing will be */
-};
-/* Another mount recalls file id.  Does not block. */
-enum delegation_answer delegation_answer(struct fs *fs, uint64_t id);
+/* Another mount recalls the object.  Does not block. */
+void delegation_answer(struct fs *fs, uint64_t id);
+/* Another mount has changed it.  Does not block. */
+void delegation_note_shared(struct fs *fs, uint64_t id);
 
-/* --- readers --- */
+/* --- the others --- */
 
-static inline bool delegation_is_foreign(const struct fs *fs, const struct object *o)
-{
-	return object_is_delegated(o) && o->session != fs->session && !object_is_abandoned(o);
-}
-
-/* Recall the delegation of record *o, and read that again (V37). */
-typedef enum vs_err (*delegation_recall_fn)(struct fs *fs, uint64_t id, struct object_raw *raw,
-					    struct object *o);
-void delegation_set_recall(struct fs *fs, delegation_recall_fn recall);
-/* object_get, with what any mount has queued.  *raw is the record as it is stored. */
-enum vs_err VS_MUST_USE delegation_get(struct fs *fs, uint64_t id, struct object_raw *raw,
-				       struct object *o);
+/* Whether a read of the object would have to recall it. */
+bool delegation_is_foreign(struct fs *fs, uint64_t id);
+/* Call before reading an object (V37).  VS_ERR_BUSY: its holder has outlasted a session's expiry.
+ */
+enum vs_err VS_MUST_USE delegation_recall(struct fs *fs, uint64_t id);
 
 #endif

@@ -2,8 +2,7 @@
  * name: the state of a file's name.
  *
  * The state says what this session still has to do about the name.  What other nodes do to it
- * shows only in the record.  Whether the create of a pending file is still deferred (deferred.h)
- * changes without a claim, and is therefore not in the inode.
+ * shows only in the record.
  *
  * Thread rule: the inode is claimed.
  */

@@ -254,13 +254,13 @@ enum vs_err quota_check(struct fs *fs, uint64_t id, uint64_t len)
 	return !err && room_of(fs, &q) < len ? VS_ERR_DQUOT : err;
 }
 
-bool quota_is_ample(struct fs *fs, uint64_t dir)
+bool quota_is_ample(struct fs *fs, uint64_t id)
 {
 	uint64_t volume;
 	struct quota q;
 	bool is_ample;
 
-	if (volume_of(fs->keys, dir, &volume))
+	if (volume_of(fs->keys, id, &volume))
 		return false;
 	return !volume ||
 	       ((spend(fs, volume, 0, &is_ample) || !renew(fs, volume, 0, &q, &is_ample)) &&

@@ -23,8 +23,8 @@
 enum vs_err VS_MUST_USE quota_admit(struct fs *fs, struct inode *i, uint64_t len, bool *is_certain);
 /* For len bytes that are stored or reserved at once, beside object id.  Also VS_ERR_DQUOT. */
 enum vs_err VS_MUST_USE quota_check(struct fs *fs, uint64_t id, uint64_t len);
-/* Whether no number of deferred creates in dir can meet a limit. */
-bool quota_is_ample(struct fs *fs, uint64_t dir);
+/* Whether what a mount queues beside object id (queue.h) cannot meet a limit. */
+bool quota_is_ample(struct fs *fs, uint64_t id);
 /* The volume of id has refused len bytes.  Make room; true: they may fit now. */
 bool quota_reclaim(struct fs *fs, uint64_t id, uint64_t len);
 /* Whether id is in that volume.  True for volume 0, which stands for all, and after an error. */

@@ -43,6 +43,9 @@ struct fs {
 	_Atomic uint64_t
 		lock_epoch; /* the oldest in which a held lock was granted; 0: none is held */
 
+	/* Whether len bytes are sure to fit, and the volume of object id is far from its limits. */
+	bool (*has_room)(struct fs *fs, uint64_t id, uint64_t len);
+
 	/* Events for fs/background. */
 	struct worker committer, sweeper, handover, compaction;
 	/*
@@ -80,6 +83,12 @@ static inline uint64_t fs_now_ms(struct fs *fs)
 	return replica_mono_ns(fs->replica) / 1000000;
 }
 
+/* How long a call waits for a majority, and a silent mount keeps its session. */
+static inline uint32_t fs_timeout_ms(const struct fs *fs)
+{
+	return fs->config.timeout_ms ? fs->config.timeout_ms : FS_TIMEOUT_MS_DEFAULT;
+}
+
 /* Whether the time of a change replaces a stored one.  A fast clock must not freeze that. */
 static inline bool time_supersedes(struct fs *fs, int64_t time_ns, int64_t stored_ns)
 {
@@ -92,7 +101,7 @@ void fs_pause_unclaimed(struct fs *fs, struct inode *i);
 /* False: the claim of i is not free soon.  When the mount ends, it waits for the claim instead. */
 bool fs_claim_for_background(struct fs *fs, struct inode *i);
 
-/* --- reading; these also find deferred creates --- */
+/* --- reading; these recall another mount's delegation first --- */
 
 /* object_get, but VS_ERR_NOENT for the pending files that a crash has left on a single node. */
 enum vs_err VS_MUST_USE record_get(struct fs *fs, uint64_t id, struct object_raw *raw,

@@ -27,8 +27,7 @@ struct quota_slot {
 };
 
 struct records {
-	struct deferred *deferred; /* NULL: no create is deferred */
-	struct delegations *delegations;
+	struct delegations *delegations;      /* NULL on a single node */
 	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
 	struct kept_copy kept_copy[KEPT_COPIES];
 	_Atomic int64_t space_budget; /* space.c: may be written without a look */

@@ -209,7 +209,7 @@ static enum vs_err adopt(struct restore *r)
 	if (!err)
 		err = txn_adopt(r, &t, &parent);
 	if (!err)
-		err = replica_propose(r->fs->replica, &t, &result);
+		err = keyspace_propose(r->fs->keys, &t, &result);
 	txn_fini(&t);
 	if (err)
 		return err == VS_ERR_COND ? VS_ERR_STALE : err;

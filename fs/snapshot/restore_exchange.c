@@ -429,7 +429,7 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 
 		err = build(x);
 		if (!err && !txn_is_empty(&x->txn))
-			err = replica_propose(x->r->fs->replica, &x->txn, &outcome);
+			err = keyspace_propose(x->r->fs->keys, &x->txn, &outcome);
 		if (err == VS_ERR_COND && !outcome.failed_item)
 			err = VS_ERR_STALE;
 		if (err == VS_ERR_TOOBIG && x->steps > 1) {

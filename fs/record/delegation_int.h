@@ -1,0 +1,73 @@
+/*
+ * delegation_int: the state that these files share.  Each calls only those before it:
+ *
+ *   delegation_recall.c   recalling another mount's delegation, and remembering what is shared
+ *   delegation_propose.c  queueing a transaction, or proposing it with the delegations that it
+ * takes delegation.c          life cycle, fs->keys, and the thread that stores the queue and gives
+ * back
+ */
+#ifndef VS_FS_DELEGATION_INT_H
+#define VS_FS_DELEGATION_INT_H
+
+#include "fs/record/delegation.h"
+#include "fs/record/queue.h"
+#include "fs/record/record_int.h"
+#include "fs/state/delegated.h"
+
+#define SHARED_OBJECTS 1021u
+#define PROPOSED_SLOTS 4093u
+
+struct shared_object {
+	uint64_t id, until_ms;
+};
+
+struct measurement {
+	uint64_t block, until_ms; /* of ids for which it holds, and how long */
+	bool is_ample;
+};
+
+struct delegations {
+	struct keyspace keys, *base;
+	struct queue *queue;
+	struct worker worker;
+	_Atomic(replica_recall_fn) recall; /* NULL: nothing is taken or queued */
+
+	/*
+	 * Held from the look at a transaction's delegations until it is queued.  So none of them is
+	 * given back meanwhile, and no proposal begins that changes what it has read.
+	 */
+	struct mutex order;
+	struct mutex mutex; /* after `order`; never held across a wait */
+	struct delegated table GUARDED_BY(mutex);
+	/* The table is right while these are: replica_cover.presence, and queue_losses. */
+	uint64_t presence GUARDED_BY(mutex), losses GUARDED_BY(mutex);
+	bool has_strays GUARDED_BY(mutex); /* keys that are not in the table; nothing is taken */
+	uint64_t stray GUARDED_BY(mutex);  /* a recalled object that is not in the table; or 0 */
+	bool is_recalled GUARDED_BY(mutex), is_ticking GUARDED_BY(mutex);
+	struct measurement space GUARDED_BY(mutex);
+	uint64_t changed_ms GUARDED_BY(mutex); /* a program's last change */
+	uint32_t burst GUARDED_BY(mutex);      /* its changes that a delegation would have queued */
+	uint16_t proposed[PROPOSED_SLOTS] GUARDED_BY(
+		mutex); /* by object: items without an outcome */
+	struct shared_object shared[SHARED_OBJECTS] GUARDED_BY(mutex);
+};
+
+/* NULL on a single node. */
+static inline struct delegations *delegations_of(const struct fs *fs)
+{
+	return fs->records->delegations;
+}
+
+static inline bool delegations_are_current(struct delegations *all, uint64_t presence)
+	REQUIRES(all->mutex)
+{
+	return presence == all->presence && all->losses == queue_losses(all->queue);
+}
+
+bool delegation_is_shared(const struct delegations *all, uint64_t id, uint64_t now_ms)
+	REQUIRES(all->mutex);
+/* Propose t after the queue, and take nothing. */
+enum vs_err VS_MUST_USE delegation_follow(struct fs *fs, const struct txn *t,
+					  struct txn_result *out);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * queue_plan: whether a transaction may be queued, and which delegations that needs.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_QUEUE_PLAN_H
+#define VS_FS_QUEUE_PLAN_H
+
+#include "fs/record/record.h"
+
+#define PLAN_OBJECTS_MAX 16u
+#define PLAN_TAKES_MAX 256u
+
+enum plan_way {
+	PLAN_FOLLOWS, /* it is proposed after the queue */
+	PLAN_RIDES,   /* it commits a pending file, so it joins that file's create, and waits */
+	PLAN_QUEUES,
+};
+
+struct plan {
+	enum plan_way way;
+	/* The objects that it names, unless it follows. */
+	uint32_t count;
+	uint64_t id[PLAN_OBJECTS_MAX];
+	bool is_new[PLAN_OBJECTS_MAX];
+};
+
+/* c and i: as for record_propose.  Does not block. */
+void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c,
+	       const struct inode *i, struct plan *out);
+
+struct takes {
+	uint32_t count;
+	uint64_t id[PLAN_TAKES_MAX];
+};
+
+/*
+ * The delegations that t should take, so that the changes after it can be queued: those of its
+ * objects and new directories, and after a removal those of the names that are listed next.
+ */
+void plan_takes(struct fs *fs, const struct txn *t, const struct plan *plan, struct takes *out);
+
+#endif
