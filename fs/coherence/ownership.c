@@ -174,6 +174,7 @@ static enum vs_err VS_MUST_USE store_record(struct fs *fs, struct inode *i, stru
 		if (u.rounds && u.rounds % CONFLICTS_PER_REQUEST == 0)
 			turn_request(fs, i->id);
 		err = txn_become(fs, &u.txn, i, to, &o);
+		u.txn.lazy = true; /* it only keeps others out, as a delegation does */
 	} while (update_again(&u, &err));
 	if (!err)
 		owner_note_content(i, &o);

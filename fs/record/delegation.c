@@ -226,7 +226,8 @@ static enum vs_err VS_MUST_USE tend(struct fs *fs, uint32_t period_ms)
 			break;
 	}
 	if (!err && queue_since(all->queue, &since_ms) &&
-	    (r.is_urgent || fs_now_ms(fs) >= since_ms + period_ms))
+	    (r.is_urgent ||
+	     (fs_now_ms(fs) >= since_ms + period_ms && queue_has_changes(all->queue))))
 		err = queue_await(all->queue, queue_end(all->queue));
 	return err;
 }

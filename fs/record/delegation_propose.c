@@ -14,8 +14,9 @@
 #define BURST_FSYNC 2u
 #define BURST_CLOSE 4u
 #define AMPLE_MS 100u
-#define AMPLE_BYTES (4 * (uint64_t)LEDGER_BATCH_DATA)
 #define RECALL_POLL_US 1000u
+
+_Static_assert(FS_DIRTY_MIN >= 4 * LEDGER_BATCH_DATA, "ample space holds the queue");
 
 /* replica_cover.presence; 0: this mount may be cut off, and accepts no change (P6). */
 static uint64_t presence_of(struct fs *fs, uint64_t now_ms)
@@ -70,7 +71,7 @@ static bool has_ample_space(struct fs *fs, const struct txn *t)
 	if (!id || (now_ms < m.until_ms && m.block == id / VOLUME_ID_BLOCK))
 		return id && m.is_ample;
 	m = (struct measurement){id / VOLUME_ID_BLOCK, now_ms + AMPLE_MS,
-				 fs->has_room(fs, id, AMPLE_BYTES)};
+				 fs->has_room(fs, id, fs->config.dirty_bytes)};
 	mutex_lock(&all->mutex);
 	all->space = m;
 	mutex_unlock(&all->mutex);
@@ -156,6 +157,22 @@ static enum vs_err VS_MUST_USE recall_objects(struct fs *fs, const struct txn *t
 	return err == VS_ERR_END ? VS_ERR_COND : err;
 }
 
+/* The mere end of a delegation has to precede only its next beginning. */
+static enum vs_err VS_MUST_USE await_queue(struct fs *fs, const struct takes *takes)
+{
+	struct queue *q = delegations_of(fs)->queue;
+	const struct queue_ticket end = queue_end(q);
+	bool waits = queue_has_changes(q);
+
+	for (uint32_t n = 0; n < takes->count && !waits; n++) {
+		struct key k;
+
+		key_u64_u64(&k, KEY_LEASE, takes->id[n], fs->session);
+		waits = queue_has_key(q, &k);
+	}
+	return waits ? queue_await(q, end) : VS_OK;
+}
+
 /* ends: an object that is given back afterwards, or 0. */
 static enum vs_err VS_MUST_USE follow(struct fs *fs, const struct txn *t, struct takes *takes,
 				      uint64_t ends, struct txn_result *out)
@@ -176,7 +193,7 @@ static enum vs_err VS_MUST_USE follow(struct fs *fs, const struct txn *t, struct
 	mutex_unlock(&all->mutex);
 	mutex_unlock(&all->order);
 	out->failed_item = UINT32_MAX;
-	err = queue_await(all->queue, queue_end(all->queue));
+	err = await_queue(fs, takes);
 	if (!err) {
 		if (outcome)
 			outcome_watch(&own, outcome);
@@ -295,7 +312,19 @@ static enum vs_err VS_MUST_USE enqueue(struct fs *fs, const struct txn *t, const
 	return err == VS_ERR_BUSY ? VS_ERR_NOTSUP : err;
 }
 
-/* --- a program's change --- */
+/* --- choosing the way --- */
+
+static bool joins_queue(struct delegations *all, const struct plan *plan)
+{
+	for (uint32_t n = 0; plan->way == PLAN_RIDES && n < plan->count; n++) {
+		struct key k;
+
+		key_u64(&k, KEY_OBJECT, plan->id[n]);
+		if (queue_has_key(all->queue, &k))
+			return true;
+	}
+	return plan->way > PLAN_RIDES;
+}
 
 /* Returns whether a burst is under way.  *may_hold: some object is delegated. */
 static bool note_change(struct fs *fs, bool counts, bool *may_hold)
@@ -327,10 +356,9 @@ static void note_change_end(struct fs *fs)
 	mutex_unlock(&all->mutex);
 }
 
-static enum vs_err VS_MUST_USE propose_for_program(struct fs *fs, const struct txn *t,
-						   const struct plan *plan,
-						   replica_recall_fn recall, uint64_t ends,
-						   struct txn_result *out)
+static enum vs_err VS_MUST_USE queue_or_follow(struct fs *fs, const struct txn *t,
+					       const struct plan *plan, replica_recall_fn recall,
+					       uint64_t ends, struct txn_result *out)
 {
 	struct delegations *all = delegations_of(fs);
 	struct queue_ticket ticket;
@@ -341,10 +369,9 @@ static enum vs_err VS_MUST_USE propose_for_program(struct fs *fs, const struct t
 			      has_ample_space(fs, t);
 	enum vs_err err = VS_ERR_NOTSUP;
 
-	if (is_ample && may_hold &&
-	    (plan->way == PLAN_QUEUES || (ends && queue_has_record(all->queue, ends))))
+	if (is_ample && may_hold && joins_queue(all, plan))
 		err = enqueue(fs, t, plan, ends, recall, &ticket);
-	if (!err && ends && !(err = queue_await(all->queue, ticket)))
+	if (!err && plan->way == PLAN_RIDES && !(err = queue_await(all->queue, ticket)))
 		out->index = replica_last_index(fs->replica);
 	if (err != VS_ERR_NOTSUP)
 		return err;
@@ -364,11 +391,13 @@ enum vs_err delegation_propose(struct fs *fs, const struct txn *t, const struct 
 
 	if (all && i && queue_has_lost(all->queue, i->id))
 		return VS_ERR_LOST;
-	if (!recall || !c || !c->of_program)
+	if (!recall || !((c && c->of_program) || t->lazy))
 		return keyspace_propose(fs->keys, t, out);
-	plan_make(fs, t, c, i, &plan);
-	err = propose_for_program(fs, t, &plan, recall, i && plan.way == PLAN_RIDES ? i->id : 0,
-				  out);
+	plan_make(fs, t, c, &plan);
+	/* By default nothing more of a closed file can be queued, and others may be waiting for it.
+	 */
+	err = queue_or_follow(fs, t, &plan, recall,
+			      plan.way == PLAN_RIDES && c && c->closes && i ? i->id : 0, out);
 	note_change_end(fs);
 	return err;
 }

@@ -215,7 +215,7 @@ static enum vs_err VS_MUST_USE propose(struct queue *q, const struct slot *s, ui
 	t.data = bytes_of(s->log->data, s->data_len);
 	t.holder = q->fs->session;
 	t.incarnation = s->incarnation;
-	t.use_reserve = t.visible = true; /* its changes were accepted */
+	t.visible = true;
 	batch_build(s->batch, &t);
 	key_u64(&k, KEY_LEASE, q->fs->session);
 	put_le64(value, q->stored);
@@ -225,7 +225,12 @@ static enum vs_err VS_MUST_USE propose(struct queue *q, const struct slot *s, ui
 		txn_if_absent(&t, &k);
 	put_le64(value, number);
 	txn_put(&t, &k, bytes_of(value, sizeof value));
-	err = keyspace_propose(q->base, &t, &(struct txn_result){0});
+	do
+		err = keyspace_propose(q->base, &t, &(struct txn_result){0});
+	while (err == VS_ERR_NOSPC && replica_wait_for_space(q->fs->replica));
+	t.use_reserve = true; /* its changes were accepted */
+	if (vs_err_class(err) == VS_CLASS_SPACE)
+		err = keyspace_propose(q->base, &t, &(struct txn_result){0});
 	txn_fini(&t);
 	return err;
 }
@@ -404,21 +409,16 @@ bool queue_since(struct queue *q, uint64_t *since_ms)
 
 bool queue_has_changes(struct queue *q)
 {
-	bool has;
-
-	mutex_lock(&q->mutex);
-	has = first_record(q, 0, &(struct txn_item){0});
-	mutex_unlock(&q->mutex);
-	return has;
-}
-
-bool queue_has_record(struct queue *q, uint64_t id)
-{
+	const uint8_t first = 'A', behind = KEY_LEASE + 1;
 	struct txn_item it;
 	bool has;
 
+	if (q->is_empty)
+		return false;
 	mutex_lock(&q->mutex);
-	has = first_record(q, id, &it) && key_id(it.key) == id;
+	has = first_change(q, bytes_of(&first, 1), &it) &&
+	      (*(const uint8_t *)it.key.p != KEY_LEASE ||
+	       first_change(q, bytes_of(&behind, 1), &it));
 	mutex_unlock(&q->mutex);
 	return has;
 }
@@ -448,6 +448,11 @@ static uint8_t look_up(struct queue *q, const struct key *k, void *buf, size_t c
 	}
 	mutex_unlock(&q->mutex);
 	return it.kind;
+}
+
+bool queue_has_key(struct queue *q, const struct key *k)
+{
+	return look_up(q, k, NULL, 0, &(size_t){0});
 }
 
 enum vs_err queue_get(struct queue *q, const struct key *k, void *buf, size_t cap, size_t *len)

@@ -40,8 +40,8 @@ enum vs_err VS_MUST_USE queue_get(struct queue *q, const struct key *k, void *bu
 				  size_t *len);
 enum vs_err VS_MUST_USE queue_scan(struct queue *q, const struct key *prefix,
 				   const struct key *first, keyspace_scan_fn each, void *arg);
-/* Whether the record of that object has queued changes. */
-bool queue_has_record(struct queue *q, uint64_t id);
+/* Whether the key has a queued change. */
+bool queue_has_key(struct queue *q, const struct key *k);
 
 /*
  * Add t, whose keys nobody else changes.  outcome may be NULL.  VS_ERR_COND, and the errors of a

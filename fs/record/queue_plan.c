@@ -8,22 +8,26 @@
 
 /* --- the way --- */
 
-static enum plan_way way_of(const struct fs *fs, const struct txn *t, const struct inode *i)
+static bool leaves_file_pending(const struct fs *fs, const struct txn *t)
 {
-	bool stays_pending = false, changes_names = false;
-
-	if (fs->config.durability != FS_DURABILITY_CLOSE)
-		return fs->config.durability == FS_DURABILITY_FSYNC ? PLAN_QUEUES : PLAN_FOLLOWS;
 	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++) {
 		struct object o;
 
-		changes_names |= e->kind == TXN_NAME_ADDED || e->kind == TXN_NAME_REMOVED;
-		stays_pending |= e->kind == TXN_RECORD_WRITTEN && !object_decode(e->value, &o) &&
-				 o.session == fs->session && !object_is_abandoned(&o);
+		if (e->kind == TXN_RECORD_WRITTEN && !object_decode(e->value, &o) &&
+		    o.session == fs->session && !object_is_abandoned(&o))
+			return true;
 	}
-	if (stays_pending)
-		return t->data.len ? PLAN_FOLLOWS : PLAN_QUEUES;
-	return i && name_is_pending(i) && !changes_names ? PLAN_RIDES : PLAN_FOLLOWS;
+	return false;
+}
+
+static enum plan_way way_of(const struct fs *fs, const struct txn *t, const struct vfs_call *c)
+{
+	if (!c || !c->of_program)
+		return t->lazy ? PLAN_MAY_QUEUE : PLAN_FOLLOWS;
+	if (fs->config.durability == FS_DURABILITY_FSYNC ||
+	    (!t->data.len && leaves_file_pending(fs, t)))
+		return PLAN_QUEUES;
+	return t->lazy ? PLAN_MAY_QUEUE : PLAN_RIDES;
 }
 
 /* Whether the item's outcome depends only on this mount, if it holds object *id, which may be 0. */
@@ -96,11 +100,9 @@ static bool add_objects(const struct fs *fs, const struct txn *t, struct plan *p
 	return p->count;
 }
 
-void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c,
-	       const struct inode *i, struct plan *out)
+void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c, struct plan *out)
 {
-	*out = (struct plan){.way = c && c->of_program && !t->bad ? way_of(fs, t, i)
-								  : PLAN_FOLLOWS};
+	*out = (struct plan){.way = t->bad ? PLAN_FOLLOWS : way_of(fs, t, c)};
 	if (out->way != PLAN_FOLLOWS && !add_objects(fs, t, out))
 		*out = (struct plan){.way = PLAN_FOLLOWS};
 }

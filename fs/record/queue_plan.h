@@ -12,8 +12,9 @@
 #define PLAN_TAKES_MAX 256u
 
 enum plan_way {
-	PLAN_FOLLOWS, /* it is proposed after the queue */
-	PLAN_RIDES,   /* it commits a pending file, so it joins that file's create, and waits */
+	PLAN_FOLLOWS,   /* it is proposed after the queue */
+	PLAN_RIDES,     /* it waits, but may join the queued changes of its objects */
+	PLAN_MAY_QUEUE, /* it promises nothing (txn.lazy), but is not worth a delegation */
 	PLAN_QUEUES,
 };
 
@@ -25,9 +26,9 @@ struct plan {
 	bool is_new[PLAN_OBJECTS_MAX];
 };
 
-/* c and i: as for record_propose.  Does not block. */
+/* c may be NULL.  Does not block. */
 void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c,
-	       const struct inode *i, struct plan *out);
+	       struct plan *out);
 
 struct takes {
 	uint32_t count;
