@@ -24,7 +24,7 @@ struct queue {
 	struct fs *fs;
 	struct keyspace *base;
 	bool (*is_patient)(void *fs);
-	struct ledger_queue *memory;
+	struct ledger_queue *memory, *own_memory; /* the latter is NULL with a ledger */
 	_Atomic bool is_empty;
 	_Atomic uint64_t losses;
 	uint64_t stored; /* the number that the store is thought to have; of the sender */
@@ -49,12 +49,12 @@ static bool has_items(const struct slot *s)
 
 struct queue *queue_new(struct fs *fs, bool (*is_patient)(void *fs))
 {
-	struct ledger_queue *memory = ledger_is_open() ? ledger_queue() : calloc(1, sizeof *memory);
+	struct ledger_queue *own = ledger_is_open() ? NULL : calloc(1, sizeof *own);
+	struct ledger_queue *memory = ledger_is_open() ? ledger_queue() : own;
 	struct queue *q = memory ? malloc(sizeof *q) : NULL;
 
 	if (!q) {
-		if (!ledger_is_open())
-			free(memory);
+		free(own);
 		return NULL;
 	}
 	/* An earlier file system may have had the session, and left a number. */
@@ -64,6 +64,7 @@ struct queue *queue_new(struct fs *fs, bool (*is_patient)(void *fs))
 			    .base = replica_keyspace(fs->replica),
 			    .is_patient = is_patient,
 			    .memory = memory,
+			    .own_memory = own,
 			    .is_empty = true,
 			    .open = memory->number + 1,
 			    .slot = {{.log = memory->batch}, {.log = memory->batch + 1}}};
@@ -78,8 +79,7 @@ void queue_free(struct queue *q)
 		return;
 	batch_free(q->slot[0].batch);
 	batch_free(q->slot[1].batch);
-	if (!ledger_is_open())
-		free(q->memory);
+	free(q->own_memory);
 	cond_fini(&q->sent);
 	mutex_fini(&q->mutex);
 	free(q);

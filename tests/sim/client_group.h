@@ -6,7 +6,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/lock.h"
 #include "fs/fs.h"
-#include "fs/record/record.h"
+#include "fs/record/delegation.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
 
@@ -29,10 +29,11 @@ struct group {
 	struct mesh *m;
 	struct fs *fs[MESH_MOUNTS + 1];
 	struct vfs_call c;
-	uint32_t commit_ms;     /* of the mounts that start from now on */
-	uint32_t dirty_bytes;   /* likewise */
-	uint32_t recovered_s;   /* likewise */
-	uint32_t member, other; /* of client A at first, and of client B; neither leads */
+	uint32_t commit_ms;            /* of the mounts that start from now on */
+	uint32_t dirty_bytes;          /* likewise */
+	uint32_t recovered_s;          /* likewise */
+	enum fs_durability durability; /* likewise */
+	uint32_t member, other;        /* of client A at first, and of client B; neither leads */
 };
 
 static inline void up(void *arg, uint32_t id)
@@ -40,6 +41,7 @@ static inline void up(void *arg, uint32_t id)
 	struct group *g = arg;
 	struct fs_config fc = {.replica = mesh_replica(g->m, id),
 			       .dirty_bytes = g->dirty_bytes,
+			       .durability = g->durability,
 			       .commit_ms = g->commit_ms,
 			       .recovered_s = g->recovered_s,
 			       .lease_ms = LEASE_MS,
@@ -206,6 +208,18 @@ static inline void cover(struct group *g, uint32_t id, uint64_t object)
 		assert_true(n < 1000);
 		OK(cache_fresh(g->fs[id], object, 0, NULL));
 		usleep(10000);
+	}
+}
+
+/* A program creates and removes a file until the directory is delegated to its mount. */
+static inline void burst(struct group *g, uint32_t id, uint64_t dir)
+{
+	g->c.of_program = true;
+	cover(g, id, dir);
+	for (uint32_t n = 0; !delegation_is_held(g->fs[id], dir); n++) {
+		assert_true(n < 10);
+		(void)write_file(g, id, dir, "burst", 0);
+		OK(vfs_unlink(g->fs[id], &g->c, dir, bytes_text("burst")));
 	}
 }
 

@@ -48,7 +48,6 @@ enum vs_err liveness_write(struct mesh *m, uint32_t id, uint64_t object)
 	static const uint8_t value[VALUE_BYTES];
 	struct replica *r = mesh_enter(m, id);
 	struct txn_result result;
-	uint64_t epoch;
 	enum vs_err err;
 	struct key k;
 	struct txn t;
@@ -60,7 +59,7 @@ enum vs_err liveness_write(struct mesh *m, uint32_t id, uint64_t object)
 	for (uint32_t i = 0; i < VALUES; i++)
 		txn_put(&t, &k, bytes_of(value, sizeof value));
 	txn_del(&t, &k);
-	err = replica_lease_announce(r, object, &epoch);
+	err = replica_lease_announce(r, object);
 	if (!err)
 		err = replica_propose(r, &t, &result);
 	txn_fini(&t);

@@ -2,6 +2,7 @@
 
 #include "consensus/lease/roster.h"
 #include "fs/ops/ops.h"
+#include "fs/record/delegation.h"
 #include "fs/state/acl.h"
 
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #define LEASE_MS 300u
+#define BURST_MAX 10u
 
 /* --- nodes --- */
 
@@ -206,25 +208,33 @@ enum vs_err scene_mkdir(struct scene *s)
 	return err ? err : vfs_make(s->fs[s->id], &s->c, dir, name, S_IFDIR | 0755, 0, &a);
 }
 
-enum vs_err scene_lease(struct scene *s)
+enum vs_err scene_parent(struct scene *s, uint64_t *dir, struct bytes *name)
 {
-	s->lease = replica_lease_covers(s->fs[s->id]->replica, OBJECT_ROOT).lease;
-	return s->lease ? VS_OK : VS_ERR_NOENT;
+	struct km_call c = call_of(s);
+
+	return walk_to(&c, s->word[2], dir, name);
 }
 
-enum vs_err scene_leased(struct scene *s)
+enum vs_err scene_burst(struct scene *s)
 {
-	struct txn_result result;
-	struct key k;
-	struct txn t;
-	enum vs_err err;
+	const struct bytes name = bytes_text("burst");
+	struct fs *fs = s->fs[s->id];
+	struct vfs_attr dir, a;
+	struct vfs_handle *h;
+	enum vs_err err = scene_walk(s, &dir);
 
-	txn_init(&t);
-	key_u64(&k, KEY_OBJECT, OBJECT_ROOT);
-	txn_max(&t, &k, OBJECT_OFF_MTIME, fs_now(s->fs[s->id]));
-	t.lease = s->lease;
-	err = replica_propose(s->fs[s->id]->replica, &t, &result);
-	txn_fini(&t);
+	s->c.of_program = true;
+	for (uint32_t n = 0; !err && !delegation_is_held(fs, dir.id); n++) {
+		err = n < BURST_MAX
+			      ? vfs_create(fs, &s->c, dir.id, name, 0644, VFS_OPEN_WRITE, &h, &a)
+			      : VS_ERR_BUSY;
+		if (err)
+			break;
+		err = vfs_flush(fs, &s->c, h);
+		vfs_release(fs, h);
+		if (!err)
+			err = vfs_unlink(fs, &s->c, dir.id, name);
+	}
 	return err;
 }
 

@@ -31,7 +31,6 @@ struct scene {
 	uint32_t id;
 	struct file *f;
 	char result[LINE_MAX_LEN];
-	uint64_t lease; /* noted by scene_lease */
 };
 
 /* For mesh_config. */
@@ -41,6 +40,8 @@ void scene_free_kernels(struct scene *s);
 
 /* Walk the path in the third word through the node's kernel. */
 enum vs_err VS_MUST_USE scene_walk(struct scene *s, struct vfs_attr *out);
+/* The same up to its last component. */
+enum vs_err VS_MUST_USE scene_parent(struct scene *s, uint64_t *dir, struct bytes *name);
 
 enum vs_err scene_mount(struct scene *s);
 enum vs_err scene_settle(struct scene *s);
@@ -53,8 +54,7 @@ enum vs_err scene_xattr(struct scene *s);
 enum vs_err scene_cached(struct scene *s);
 enum vs_err scene_pause(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
-enum vs_err scene_lease(struct scene *s);
-enum vs_err scene_leased(struct scene *s);
+enum vs_err scene_burst(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
 enum vs_err scene_chown(struct scene *s);
 enum vs_err scene_remove(struct scene *s);

@@ -157,15 +157,14 @@ static void an_exclusive_create_has_one_winner(void **state)
 		begin(&g);
 		dir = make_dir(&g, A, "d");
 		(void)write_file(&g, B, OBJECT_ROOT, "ids", 1);
-		cover(&g, A, dir);
+		burst(&g, A, dir);
 		g.c.index = 0;
 		OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, flags, &h, &a));
 		OK(vfs_setattr(g.fs[A], &g.c, a.id,
 			       &(struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0600}, &a));
 		OK(vfs_setxattr(g.fs[A], &g.c, a.id, name, bytes_text("A"), VFS_XATTR_CREATE));
-		assert_int_equal(g.c.index, 0); /* all of it is deferred */
+		assert_int_equal(g.c.index, 0); /* all of it is queued */
 		coop_pause(A, 2500 * MS);
-		mesh_cut(g.m, A, true);
 		if (what >= ALL_CRASH) {
 			for (uint32_t n = 0; n < 3; n++)
 				OK(mesh_add(g.m, g.other, "later", 1));
@@ -185,7 +184,6 @@ static void an_exclusive_create_has_one_winner(void **state)
 		OK(look_up(&g, B, dir, "f", &b));
 		assert_int_equal(b.mode, S_IFREG | 0600);
 		OK(vfs_setxattr(g.fs[B], &g.c, a.id, name, bytes_text("B"), VFS_XATTR_REPLACE));
-		mesh_cut(g.m, A, false);
 		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
 		OK(vfs_flush(g.fs[A], &g.c, h));
 		vfs_release(g.fs[A], h);
@@ -198,51 +196,7 @@ static void an_exclusive_create_has_one_winner(void **state)
 	}
 }
 
-/* Its reservations need both other members.  The time is simulated. */
-static void creates_do_not_each_wait_for_a_missing_member(void **state)
-{
-	struct group g;
-	uint64_t dir, began_ns;
-
-	(void)state;
-	begin(&g);
-	dir = make_dir(&g, A, "d");
-	mesh_kill_process(g.m, g.other);
-	pass_ms(3000);
-	cover(&g, A, dir);
-	began_ns = coop_now_ns();
-	for (char name[] = "a"; *name <= 'z'; ++*name)
-		(void)write_file(&g, A, dir, name, 1);
-	assert_in_range((coop_now_ns() - began_ns) / MS, 0, 1000);
-	mesh_free(g.m);
-}
-
-/* The members' files still have the reservation, and their checkpoints no longer the record. */
-static void a_restart_does_not_bring_back_a_removed_file(void **state)
-{
-	struct vfs_attr a;
-	struct group g;
-	uint64_t dir, file;
-
-	(void)state;
-	begin(&g);
-	dir = make_dir(&g, A, "d");
-	cover(&g, A, dir);
-	file = write_file(&g, A, dir, "f", 1);
-	OK(vfs_unlink(g.fs[A], &g.c, dir, bytes_text("f")));
-	for (uint32_t ms = 0; ms < 2 * GRACE_MS; ms += 1000) {
-		cover(&g, A, dir); /* keeps the lease */
-		pass_ms(1000);
-	}
-	assert_int_equal(vfs_getattr(g.fs[g.other], file, &a), VS_ERR_NOENT);
-	checkpoint_all(&g);
-	restart_members(&g, mesh_kill_process);
-	(void)write_file(&g, B, dir, "g", 1);
-	assert_int_equal(look_up(&g, B, dir, "f", &a), VS_ERR_NOENT);
-	mesh_free(g.m);
-}
-
-/* The member still has the reservation when it returns, and has not seen the create (C20). */
+/* The member still has the batch when it returns, and has not seen that it is stored (V38). */
 static void a_late_member_does_not_bring_back_a_removed_file(void **state)
 {
 	struct vfs_handle *h;
@@ -253,11 +207,11 @@ static void a_late_member_does_not_bring_back_a_removed_file(void **state)
 	(void)state;
 	begin(&g);
 	dir = make_dir(&g, A, "d");
-	cover(&g, A, dir);
+	burst(&g, A, dir);
 	g.c.index = 0;
 	OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, VFS_OPEN_WRITE | VFS_OPEN_EXCL, &h,
 		      &a));
-	assert_int_equal(g.c.index, 0); /* it is deferred */
+	assert_int_equal(g.c.index, 0); /* it is queued */
 	coop_pause(g.member, 5000 * MS);
 	isolate(&g, g.member, true);
 	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.cut = true});
@@ -272,37 +226,6 @@ static void a_late_member_does_not_bring_back_a_removed_file(void **state)
 					       &(struct object_entry){0}),
 				 VS_ERR_NOENT);
 	}
-	mesh_free(g.m);
-}
-
-/* While A's member has no lease, B can begin to defer creates without recalling anything from A. */
-static void a_new_lease_needs_a_new_announcement(void **state)
-{
-	const uint32_t flags = VFS_OPEN_WRITE | VFS_OPEN_EXCL;
-	struct vfs_handle *h, *second;
-	struct vfs_attr a;
-	struct group g;
-	uint64_t dir, epoch;
-
-	(void)state;
-	begin(&g);
-	dir = make_dir(&g, A, "d");
-	(void)write_file(&g, B, OBJECT_ROOT, "ids", 1);
-	cover(&g, A, dir);
-	(void)write_file(&g, A, dir, "a", 1);
-	isolate(&g, g.member, true);
-	cover(&g, B, dir);
-	OK(replica_lease_announce(g.fs[B]->replica, dir, &epoch));
-	isolate(&g, g.member, false);
-	pass_ms(500);
-	cover(&g, A, OBJECT_ROOT);
-	cover(&g, A, dir);
-	cover(&g, B, dir);
-	assert_int_equal(status_of(&g, A).connections, 1);
-	OK(vfs_create(g.fs[B], &g.c, dir, bytes_text("f"), 0644, flags, &h, &a));
-	assert_int_equal(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, flags, &second, &a),
-			 VS_ERR_EXIST);
-	vfs_release(g.fs[B], h);
 	mesh_free(g.m);
 }
 
@@ -786,12 +709,12 @@ static void system_keys_and_other_sessions_are_out_of_reach(void **state)
 	begin(&g);
 	key_set(&forbidden[0], bytes_text("Scluster"));
 	key_set(&forbidden[1], bytes_text("Kkey"));
-	key_kind(&forbidden[2], KEY_LEASE);
-	key_u64(&forbidden[3], KEY_SESSION, 1);
+	key_u64(&forbidden[2], KEY_SESSION, 1);
+	key_kind(&forbidden[3], KEY_LEASE); /* a client scans this kind for its delegations */
 	key_u64_u64(&forbidden[4], KEY_UNLINKED, status_of(&g, B).session, 5000);
 	key_u64(&forbidden[5], KEY_OBJECT, 5000); /* with a value that is no record */
 	for (uint32_t n = 0; n < 6; n++) {
-		if (n < 4)
+		if (n < 3)
 			assert_int_equal(keyspace_find(g.fs[A]->keys, &forbidden[n], &pair),
 					 VS_ERR_ACCES);
 		txn_init(&t);
@@ -802,7 +725,7 @@ static void system_keys_and_other_sessions_are_out_of_reach(void **state)
 		assert_true(keyspace_find(g.fs[1]->keys, &forbidden[n], &pair) ||
 			    bytes_cmp(pair_value(&pair), bytes_text("planted")) != 0);
 	}
-	assert_int_equal(service_of(&g, g.member).refused_requests, 10);
+	assert_int_equal(service_of(&g, g.member).refused_requests, 9);
 	mesh_free(g.m);
 }
 
@@ -839,10 +762,7 @@ int main(void)
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
-		cmocka_unit_test(a_restart_does_not_bring_back_a_removed_file),
-		cmocka_unit_test(creates_do_not_each_wait_for_a_missing_member),
 		cmocka_unit_test(a_late_member_does_not_bring_back_a_removed_file),
-		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_leaves_a_member_whose_disk_alone_is_full),
 		cmocka_unit_test(a_client_leaves_a_member_that_has_only_its_open_segment),

@@ -6,7 +6,6 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/refresh.h"
 #include "fs/ops/writeback.h"
-#include "fs/record/deferred.h"
 #include "fs/record/owner.h"
 #include "tests/fixtures/records.h"
 #include "tests/lib/alloc_fail.h"
@@ -534,7 +533,7 @@ static void no_close_hides_lost_writes(void **state)
 	mesh_free(g.m);
 }
 
-static void a_deferred_create_times_out_only_for_a_call_that_waits(void **state)
+static void a_queued_create_times_out_only_for_a_call_that_waits(void **state)
 {
 	struct vfs_handle *h;
 	struct vfs_attr a;
@@ -542,13 +541,15 @@ static void a_deferred_create_times_out_only_for_a_call_that_waits(void **state)
 
 	(void)state;
 	for (uint32_t waits = 0; waits < 2; waits++) {
+		uint64_t dir;
+
 		begin(&g);
-		(void)write_file(&g, A, OBJECT_ROOT, "first", 1);
-		cover(&g, A, OBJECT_ROOT);
-		OK(vfs_create(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("f"), 0644, VFS_OPEN_WRITE, &h,
-			      &a));
+		dir = make_dir(&g, A, "d");
+		burst(&g, A, dir);
+		g.c.index = 0;
+		OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, VFS_OPEN_WRITE, &h, &a));
 		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
-		assert_false(deferred_is_empty(g.fs[A]));
+		assert_int_equal(g.c.index, 0);
 		for (uint32_t id = 1; id <= 3; id++)
 			mesh_cut(g.m, id, true);
 		pass_ms(200); /* the create is proposed, and lost */
@@ -680,7 +681,7 @@ static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 	keys = g.fs[g.member]->keys;
 	assert_true(replica_is_upgraded(g.fs[g.member]->replica));
 	assert_false(session_has_old_client(keys, status_of(&g, A).session));
-	assert_int_equal(session_attach(keys, &old, WIRE_VERSION_OLDEST, 0, slots),
+	assert_int_equal(session_attach(keys, &old, WIRE_VERSION_OLDEST, slots),
 			 VS_ERR_NEWER_FORMAT);
 
 	/* Back to the state before the level rose. */
@@ -689,7 +690,7 @@ static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 	OK(keyspace_propose(keys, &t, &result));
 	txn_reset(&t);
 	OK(session_txn_exclude_old_clients(keys, &t));
-	OK(session_attach(keys, &old, WIRE_VERSION_OLDEST, 0, slots));
+	OK(session_attach(keys, &old, WIRE_VERSION_OLDEST, slots));
 	assert_true(session_has_old_client(keys, old.id));
 	assert_int_equal(keyspace_propose(keys, &t, &result), VS_ERR_COND);
 	txn_reset(&t);
@@ -697,7 +698,7 @@ static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 
 	/* A supervised mount keeps its session through the upgrade. */
 	old.generation++;
-	OK(session_attach(keys, &old, WIRE_VERSION, 0, slots));
+	OK(session_attach(keys, &old, WIRE_VERSION, slots));
 	OK(session_txn_exclude_old_clients(keys, &t));
 	OK(keyspace_propose(keys, &t, &result));
 	txn_fini(&t);
@@ -769,7 +770,7 @@ int main(void)
 		cmocka_unit_test(a_draft_outlasts_timeouts_before_its_commit),
 		cmocka_unit_test(a_silent_owner_holds_up_no_other_commit),
 		cmocka_unit_test(no_close_hides_lost_writes),
-		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(a_queued_create_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_late_record_is_no_other_history),
 		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
 	};

@@ -157,12 +157,12 @@ static void a_small_file_takes_one_proposal(void **state)
 	(void)state;
 	begin(&g);
 	dir = make_dir(&g, A, "d");
-	cover(&g, A, dir);
+	burst(&g, A, dir);
 	(void)write_file(&g, A, dir, "first", 4096);
 	before = status_of(&g, A);
 	(void)write_file(&g, A, dir, "second", 4096);
 	assert_int_equal(status_of(&g, A).proposals - before.proposals, 1);
-	assert_int_equal(status_of(&g, A).requests - before.requests, 2); /* and its reservation */
+	assert_int_equal(status_of(&g, A).requests - before.requests, 1);
 	mesh_free(g.m);
 }
 
@@ -302,7 +302,7 @@ static void begin_on_one_member(struct group *g)
 	mesh_start(g->m, B);
 }
 
-/* Between the leases, another mount may have deferred a create there without a recall. */
+/* Between the leases, another mount may have changed it without a recall. */
 static void a_grant_ends_with_its_lease(void **state)
 {
 	struct group g;

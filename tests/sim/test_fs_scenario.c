@@ -187,11 +187,15 @@ static enum vs_err look_up(struct scene *s, struct vfs_attr *a)
 
 static enum vs_err do_rm(struct scene *s)
 {
+	struct bytes last;
 	struct vfs_attr a;
+	uint64_t dir;
 	enum vs_err err = look_up(s, &a);
 
 	if (!err)
-		err = vfs_unlink(s->fs[s->id], &s->c, OBJECT_ROOT, name(s, 2));
+		err = scene_parent(s, &dir, &last);
+	if (!err)
+		err = vfs_unlink(s->fs[s->id], &s->c, dir, last);
 	if (!err)
 		vfs_forget(s->fs[s->id], a.id);
 	return err;
@@ -223,8 +227,12 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 	s->f = &s->file[letter - 'a'];
 	*s->f = (struct file){.fs = s->fs[s->id], .node = s->id};
 	if (err == VS_ERR_NOENT && mode != 'r') {
-		err = vfs_create(s->f->fs, &s->c, OBJECT_ROOT, name(s, 2), 0644, flags, &s->f->h,
-				 &a);
+		struct bytes last;
+		uint64_t dir;
+
+		err = scene_parent(s, &dir, &last);
+		if (!err)
+			err = vfs_create(s->f->fs, &s->c, dir, last, 0644, flags, &s->f->h, &a);
 		if (err != VS_ERR_EXIST || mode == 'x')
 			return err;
 		err = look_up(s, &a);
@@ -444,8 +452,7 @@ static const struct {
 	{"barriers", do_barriers},   {"mv", scene_remove},      {"xattr", scene_xattr},
 	{"cached", scene_cached},    {"pause", scene_pause},    {"flock", scene_flock},
 	{"exit", scene_exit},        {"lag", do_lag},           {"within", do_within},
-	{"appends", do_appends},     {"mtime", scene_stat},     {"lease", scene_lease},
-	{"leased", scene_leased},
+	{"appends", do_appends},     {"mtime", scene_stat},     {"burst", scene_burst},
 };
 
 /* Carry out the command in line; its result is in s->result. */

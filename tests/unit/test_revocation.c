@@ -190,19 +190,19 @@ static void a_key_has_a_limited_number_of_sessions(void **state)
 
 	(void)state;
 	for (s.id = 1; s.id <= SESSIONS_PER_KEY; s.id++)
-		OK(session_attach(ks, &s, WIRE_VERSION, 1, slots));
-	assert_int_equal(session_attach(ks, &s, WIRE_VERSION, 1, slots), VS_ERR_MLINK);
-	OK(session_attach(ks, &other, WIRE_VERSION, 1, slots));
+		OK(session_attach(ks, &s, WIRE_VERSION, slots));
+	assert_int_equal(session_attach(ks, &s, WIRE_VERSION, slots), VS_ERR_MLINK);
+	OK(session_attach(ks, &other, WIRE_VERSION, slots));
 	first.id = 1;
 	first.generation++;
-	OK(session_attach(ks, &first, WIRE_VERSION, 1, slots));
+	OK(session_attach(ks, &first, WIRE_VERSION, slots));
 	OK(session_end(ks, &first, SESSION_EVICTED));
 	snprintf(s.label, sizeof s.label, "host:/mnt");
-	OK(session_attach(ks, &s, WIRE_VERSION, 1, slots));
+	OK(session_attach(ks, &s, WIRE_VERSION, slots));
 	s.id++; /* that mount returns after a crash */
-	OK(session_attach(ks, &s, WIRE_VERSION, 1, slots));
+	OK(session_attach(ks, &s, WIRE_VERSION, slots));
 	s.id++;
-	assert_int_equal(session_attach(ks, &s, WIRE_VERSION, 1, slots), VS_ERR_MLINK);
+	assert_int_equal(session_attach(ks, &s, WIRE_VERSION, slots), VS_ERR_MLINK);
 	OK(store_close(store));
 	env_mem_free(disk);
 }
