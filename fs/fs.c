@@ -107,11 +107,11 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	fs->has_room = has_room;
 	err = records_new(fs);
 	if (!err)
-		err = delegations_new(fs, is_patient);
-	if (!err)
 		err = stage_new(fs);
 	if (!err)
 		err = coherence_new(fs);
+	if (!err)
+		err = delegations_new(fs, is_patient);
 	if (!err)
 		err = writeback_new(fs);
 	if (!err)

@@ -329,7 +329,7 @@ enum vs_err delegations_new(struct fs *fs, bool (*is_patient)(void *fs))
 						.date_ns = date_ns};
 	struct delegations *all;
 
-	if (!replica_clustered(fs->replica))
+	if (!fs->has_owners)
 		return VS_OK;
 	all = calloc(1, sizeof *all);
 	if (!all || !(all->queue = queue_new(fs, is_patient))) {

@@ -196,7 +196,7 @@ static void an_exclusive_create_has_one_winner(void **state)
 	}
 }
 
-/* The member still has the batch when it returns, and has not seen that it is stored (V38). */
+/* The member returns with the connection, and has not seen that the batch is stored (V38, C20). */
 static void a_late_member_does_not_bring_back_a_removed_file(void **state)
 {
 	struct vfs_handle *h;

@@ -187,9 +187,9 @@ static enum vs_err look_up(struct scene *s, struct vfs_attr *a)
 
 static enum vs_err do_rm(struct scene *s)
 {
-	struct bytes last;
+	struct bytes last = {0};
 	struct vfs_attr a;
-	uint64_t dir;
+	uint64_t dir = 0;
 	enum vs_err err = look_up(s, &a);
 
 	if (!err)
