@@ -73,15 +73,13 @@ recovers 'over a slow link'
 
 # A transfer pins the files of its checkpoint, and must give them up when they are deleted.
 cl_stop 2
-for name in a b c; do
-	cp "$T/data" "$T/m1/$name" || fail "cannot write"
-done
+cat "$T/data"{,,} >"$T/m1/large" || fail "cannot write" # one file, because a small rest may stay pinned
 churn 'while it is down'
 : >"$T/d1/veristore.log"
 vs_expect 0 '' tc qdisc add dev near root tbf rate 4mbit burst 64k latency 50ms
 join_standby
 cl_logged 1 'snapshot transfer to node 2 started'
-rm "$T"/m1/[abc]
+rm "$T/m1/large"
 vs_wait 40 has_space $((64 << 20)) || fail "the transfer keeps the space: $(df "$T/m1")"
 cl_await_health "$T/d1" "standby 2 ($(cl_addr 2)) is"
 vs_expect 3 standby-behind cl_admin 1 health --json
@@ -90,6 +88,9 @@ recovers 'while it is down'
 
 cat /dev/zero >"$T/d2/ballast" 2>/dev/null
 churn 'with a full disk'
+for name in a b c; do # a standby that keeps up can store overwrites in the segments that it has
+	cp "$T/data" "$T/m1/$name" || fail "cannot write"
+done
 cl_await_health "$T/d1" "node 2 ($(cl_addr 2)) cannot write: its disk is full"
 rm "$T/d2/ballast"
 recovers 'with a full disk'
