@@ -58,12 +58,15 @@ vs_wait 120 cl_admin $other health >/dev/null || fail "$(cl_admin $other health)
 stream 1 $FILE_MIB | cmp - <(dd if="$T/m$other/1" bs=1M iflag=direct status=none) || fail "differs"
 
 step a node returns with a disk full of data that was uploaded while it was down
+for node in $writer $other 4; do # no node evicts during an outage
+	vs_expect 0 evicted cl_admin "$node" tier evict /
+done
 s3_pause
 stream more "${DISK_MIB:-120}" | dd of="$T/m4/more" bs=1M iflag=fullblock status=none &
 writing=$!
-is_filling()
+is_filling() # at a somewhat higher level the writer waits, for up to timeout=
 {
-	[ "$(cl_number $other tier_pending_bytes)" -gt $((${DISK_MIB:-120} * 400000)) ]
+	[ "$(cl_number $other tier_pending_bytes)" -gt $((${DISK_MIB:-120} * 300000)) ]
 }
 vs_wait 120 is_filling || fail "the disk does not fill"
 cl_kill $other
