@@ -111,6 +111,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	*facts = (struct health_facts){.device_error = s->store.stopped,
 				       .space_error = store_space(c->store, &s->space),
 				       .lost_lock = s->fs.lost_lock,
+				       .has_lost_queue = s->fs.has_lost_queue,
 				       .commit_error = s->fs.last_error,
 				       .full = !c->never_writable && !s->tier.writable &&
 					       fs_is_full(c->fs),

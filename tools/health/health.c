@@ -557,6 +557,14 @@ static void check_locks(const char *lost_lock, enum fs_lost_lock scope, bool wit
 			      "this mount has lost the lock on %s, and refuses to change it", file);
 }
 
+static void check_queue(bool is_lost, struct health *h)
+{
+	if (is_lost)
+		health_report(h, QUEUE_LOST, 0,
+			      "this mount refuses changes: it could not store some that it had "
+			      "acknowledged");
+}
+
 /* A node that is unavailable has a better explanation. */
 static void check_calls(struct fs_stuck_call stuck, struct health *h)
 {
@@ -647,6 +655,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 							  : " yet");
 	check_calls(f->stuck, out);
 	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
+	check_queue(f->has_lost_queue, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->has_unloaded_key && !f->restart_obstacle)
 		health_report(
@@ -735,6 +744,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 			"expires");
 	check_calls(f->stuck, out);
 	check_locks(f->lost_lock, f->lost_lock_scope, f->with_names, out);
+	check_queue(f->has_lost_queue, out);
 	check_restart(f->restart_obstacle, out);
 	check_services(f->missing_service, out);
 	if (f->full && c->connected)

@@ -40,6 +40,7 @@ struct health_facts {
 	enum vs_err space_error;  /* free space could not be determined */
 	const char *lost_lock;    /* as in fs_stats; may be NULL */
 	enum fs_lost_lock lost_lock_scope;
+	bool has_lost_queue;
 	struct fs_stuck_call stuck;
 	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;
@@ -96,6 +97,7 @@ struct health_client_facts {
 	uint64_t now_s;
 	const char *lost_lock; /* as in fs_stats; may be NULL */
 	enum fs_lost_lock lost_lock_scope;
+	bool has_lost_queue;
 	struct fs_stuck_call stuck;
 	struct replica_capacity capacity; /* as df shows it; zeroed: unknown */
 	bool with_names;

@@ -40,6 +40,10 @@ static const struct {
 			    "move to it if its own member stopped"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_READ_ONLY, restart_holder},
 	[FILE_LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED, restart_holder},
+	[QUEUE_LOST] = {"changes-lost", HEALTH_READ_ONLY,
+			"another mount has changed the same files while this one was away, or the "
+			"disks filled up; restart the programs that have new files open here, and "
+			"with durability=fsync mount again"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
 			  "unmount, and mount a directory that exists"},
 	[ROOT_REPLACED] =
