@@ -25,3 +25,5 @@ torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resi
 torture 17988916252039 522 pagecache,pidns,noptrace,signals replace,map,advise,name
 torture 17991393860 208 pidns,signals,kill resize,lock,map,name,opath,cwd,deadlock
 torture 95 250 supervise extract
+torture 10 100 kill,pause,crash,supervise burst
+torture 11 100 kill,pause,crash,supervise,relaxed name,burst

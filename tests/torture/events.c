@@ -1,6 +1,7 @@
 #include "tests/torture/events.h"
 
 #include "tests/lib/links.h"
+#include "tests/torture/burst.h"
 #include "tests/torture/turns.h"
 
 #include <err.h>
@@ -16,6 +17,7 @@ enum {
 	RELEASE_MS = 500,   /* for the kernel's RELEASE requests, and for cached locks to end */
 	ABSENCE_MS = 42000, /* more than a failover and the session limit */
 	TIER_OUTAGE_MS = 2000,
+	HOLDER_PAUSE_MS = 1500,
 	OUTAGE_MS = (OUTAGE_TIMEOUT_SECONDS + 4) * 1000,
 };
 
@@ -47,6 +49,35 @@ static void enter_mount(struct play *p, int mount)
 {
 	for (int n = mount; n < PROCESSES; n += MOUNTS)
 		play_enter(p, n);
+}
+
+/* With durability=fsync, a commit or a change of a name is durable only after this. */
+static void make_durable(struct play *p, int mount)
+{
+	if (p->rig->settings & SET_RELAXED)
+		play_call(p, &(struct step){A_SYNC_DIRECTORY, mount, .path = "/"});
+}
+
+/* In a PID namespace, status gives a pid that means another process here. */
+static bool hides_workers(const struct play *p)
+{
+	return (p->rig->settings & SET_SUPERVISE) && (p->rig->settings & SET_PIDNS);
+}
+
+/* The process that serves a mount.  Leaves a client's status in the rig's output. */
+static pid_t server_of(struct play *p, int mount)
+{
+	if (mount == MEMBER_MOUNT)
+		return p->rig->pid[mount];
+	client_status(p, mount);
+	return p->rig->settings & SET_SUPERVISE ? (pid_t)testfs_number(p->rig->output, "pid")
+						: p->rig->pid[mount];
+}
+
+static void signal_server(pid_t pid, int number)
+{
+	if (pid <= 1 || kill(pid, number))
+		errx(2, "cannot signal daemon %d", pid);
 }
 
 static void strike(struct play *p)
@@ -101,7 +132,7 @@ static void heal(struct play *p)
 }
 
 /* Mostly the member that a client uses, otherwise any. */
-static void fail_member(struct play *p, const struct step *s)
+static void fail_member(struct play *p, const struct step *s, struct burst *b)
 {
 	uint64_t used, id;
 
@@ -110,8 +141,10 @@ static void fail_member(struct play *p, const struct step *s)
 	id = (s->random & 12) && used >= 1 && used <= MEMBERS ? used : 1 + s->len % MEMBERS;
 	if (id == 1) { /* Difference D5. */
 		turns_close_mount(p, MEMBER_MOUNT, false);
+		make_durable(p, MEMBER_MOUNT);
 		testfs_sleep_ms(RELEASE_MS);
 	}
+	burst_play(p, b);
 	if (*p->finding)
 		return;
 	p->fault.kind = (enum setting)s->flags;
@@ -143,27 +176,23 @@ static void outage(struct play *p)
 }
 
 /* A mount sleeps beyond its session limit with all that it has open.  Nobody takes any of it. */
-static void absence(struct play *p, const struct step *s)
+static void absence(struct play *p, const struct step *s, struct burst *b)
 {
-	const bool is_supervised = p->rig->settings & SET_SUPERVISE;
-	/* In a PID namespace, status gives a pid that means another process here. */
 	const bool is_member =
-		s->random % 3 == 0 || (is_supervised && (p->rig->settings & SET_PIDNS));
+		s->process == MEMBER_MOUNT || (!b && s->random % 3 == 0) || hides_workers(p);
 	const int mount = is_member ? MEMBER_MOUNT : s->process, other = (mount + 1) % MOUNTS;
-	pid_t pid = p->rig->pid[mount];
+	const pid_t pid = server_of(p, mount);
 	char session[128] = "";
 
-	if (!is_member) {
-		client_status(p, mount);
-		rig_text(p->rig, "session", session);
-		pid = is_supervised ? (pid_t)testfs_number(p->rig->output, "pid") : pid;
-	}
 	if (*p->finding)
 		return;
+	if (!is_member)
+		rig_text(p->rig, "session", session);
 	testfs_sleep_ms(s->random & 4 ? SAVE_MS : 0);
+	make_durable(p, mount); /* the other mount changes the top directory */
+	burst_play(p, b);
 	play_note(p, "  -- %c is absent\n", is_member ? 'M' : 'A' + mount);
-	if (pid <= 1 || kill(pid, SIGSTOP))
-		errx(2, "cannot pause daemon %d", pid);
+	signal_server(pid, SIGSTOP);
 	testfs_sleep_ms(ABSENCE_MS);
 	play_call(p, &(struct step){A_WRITE_FILE, other, .flags = O_CREAT | O_TRUNC,
 				    .path = "/state", .len = s->len, .random = s->random});
@@ -198,6 +227,7 @@ static void evict(struct play *p, const struct step *s)
 	lock_byte(p, client, lock, 0);
 	play_call(p, &save);
 	turns_commit_mount(p, client);
+	make_durable(p, client);
 	client_status(p, client);
 	if (*p->finding)
 		return;
@@ -228,6 +258,21 @@ static void evict(struct play *p, const struct step *s)
 	turns_compare_tree(p, heir);
 }
 
+static void kill_and_mount(struct play *p, int client, struct burst *b)
+{
+	if (*p->finding)
+		return;
+	play_note(p, "  -- kill %c and mount it again\n", 'A' + client);
+	rig_end_daemon(p->rig, client, SIGKILL);
+	if (b)
+		burst_close(p, b);
+	else
+		play_mount(p, &(struct step){C_CLOSE, client, .slot = SPARE_SLOT});
+	turns_close_mount(p, client, true);
+	rig_start_daemon(p->rig, client);
+	enter_mount(p, client);
+}
+
 /* A client dies while it replaces a file.  What it had committed stays, and nothing else (P2). */
 static void crash(struct play *p, const struct step *s)
 {
@@ -236,45 +281,52 @@ static void crash(struct play *p, const struct step *s)
 	play_call(p, &(struct step){A_WRITE_FILE, client, .flags = O_CREAT, .path = "/state",
 				    .len = 5000, .random = s->random});
 	turns_commit_mount(p, client);
+	make_durable(p, client);
 	play_note(p, "  -- ext4 does not get the next two calls\n");
 	if (play_mount(p, &(struct step){C_OPEN, client, SPARE_SLOT, O_WRONLY | O_TRUNC,
 					 .path = "/state"})
 		    .err ||
 	    play_mount(p, &(struct step){C_WRITE, client, SPARE_SLOT, .len = s->len}).err)
 		play_fail(p, "cannot replace a file");
-	if (*p->finding)
-		return;
-	testfs_sleep_ms(s->random & 1 ? SAVE_MS : 0);
-	play_note(p, "  -- kill %c%s and mount it again\n", 'A' + client,
-		  s->random & 1 ? " after a save" : "");
-	rig_end_daemon(p->rig, client, SIGKILL);
-	play_mount(p, &(struct step){C_CLOSE, client, .slot = SPARE_SLOT});
-	turns_close_mount(p, client, true);
-	rig_start_daemon(p->rig, client);
-	enter_mount(p, client);
+	if (s->random & 1) {
+		play_note(p, "  -- wait for a save\n");
+		testfs_sleep_ms(SAVE_MS);
+	}
+	kill_and_mount(p, client, NULL);
 	play_call(p, &(struct step){A_READ_FILE, client, .path = "/state"});
 	turns_compare_tree(p, client);
 }
 
-static void kill_worker(struct play *p, int client)
+static void crash_after_burst(struct play *p, int client, struct burst *b)
+{
+	turns_commit_mount(p, client);
+	make_durable(p, client);
+	burst_play(p, b);
+	kill_and_mount(p, client, b);
+	burst_after_crash(p, b, client + 1);
+	turns_compare_tree(p, client);
+}
+
+static void kill_worker(struct play *p, int client, struct burst *b)
 {
 	pid_t worker;
 
 	turns_commit_volatile(p, client);
-	client_status(p, client);
+	worker = server_of(p, client);
+	burst_play(p, b);
 	if (*p->finding)
 		return;
 	play_note(p, "  -- kill the worker of %c\n", 'A' + client);
-	worker = (pid_t)testfs_number(p->rig->output, "pid");
-	if (worker <= 1 || kill(worker, SIGKILL))
-		errx(2, "cannot kill worker %d", worker);
+	signal_server(worker, SIGKILL);
 	while (!kill(worker, 0))
 		testfs_sleep_ms(1);
 	p->worker_killed = true;
+	burst_after_worker(p, b);
 }
 
-static void restart_worker(struct play *p, int client)
+static void restart_worker(struct play *p, int client, struct burst *b)
 {
+	burst_play(p, b);
 	play_note(p, "  -- restart the worker of %c\n", 'A' + client);
 	p->restarter = fork();
 	if (p->restarter < 0)
@@ -290,29 +342,69 @@ static void restart_worker(struct play *p, int client)
  * A client gets a new worker: on request at any time, or after a kill that can lose nothing.  The
  * calls of all mounts go on meanwhile.
  */
-static void replace_worker(struct play *p, const struct step *s)
+static void replace_worker(struct play *p, const struct step *s, struct burst *b)
 {
-	/* In a PID namespace, status gives a pid that means another process here. */
-	if ((s->random & 1) || (p->rig->settings & SET_PIDNS))
-		restart_worker(p, s->process);
+	if ((s->random & 1) || hides_workers(p))
+		restart_worker(p, s->process, b);
 	else
-		kill_worker(p, s->process);
+		kill_worker(p, s->process, b);
 }
 
-static void fault(struct play *p, const struct step *s)
+/* b: the burst that is played just before it strikes, or NULL. */
+static void fault(struct play *p, const struct step *s, struct burst *b)
 {
 	if (s->flags == SET_OUTAGE)
 		outage(p);
 	else if (s->flags == SET_ABSENCE)
-		absence(p, s);
+		absence(p, s, b);
 	else if (s->flags == SET_EVICT)
 		evict(p, s);
+	else if (s->flags == SET_CRASH && b)
+		crash_after_burst(p, s->process, b);
 	else if (s->flags == SET_CRASH)
 		crash(p, s);
 	else if (s->flags == SET_SUPERVISE)
-		replace_worker(p, s);
+		replace_worker(p, s, b);
 	else
-		fail_member(p, s);
+		fail_member(p, s, b);
+}
+
+static void resume_holder(struct play *p)
+{
+	testfs_sleep_ms(HOLDER_PAUSE_MS);
+	kill(p->paused, SIGCONT);
+}
+
+static void pause_holder(struct play *p, int mount, struct burst *b)
+{
+	p->paused = server_of(p, mount);
+	burst_play(p, b);
+	if (*p->finding)
+		return;
+	play_note(p, "  -- %c pauses during the next call\n", "ABM"[mount]);
+	signal_server(p->paused, SIGSTOP);
+	p->during_call = resume_holder;
+}
+
+static void burst(struct play *p, struct step s)
+{
+	const bool pauses = s.flags == SET_PAUSE && (s.random & 16);
+	struct burst b = {rnd_of(s.random), .is_apart = s.flags == SET_ABSENCE};
+	int other;
+
+	s.process %= MOUNTS;
+	if ((pauses || s.flags == SET_ABSENCE) && hides_workers(p))
+		s.process = MEMBER_MOUNT;
+	b.process = s.process;
+	if (pauses)
+		pause_holder(p, s.process, &b);
+	else if (s.flags)
+		fault(p, &s, &b);
+	else
+		burst_play(p, &b);
+	other = (s.process + 1 + (s.random & 32 ? 1 : 0)) % MOUNTS;
+	burst_finish(p, &b, usable(p, other) ? other : !s.process);
+	heal(p);
 }
 
 /* Two processes of one mount wait for each other's byte. */
@@ -466,7 +558,9 @@ static void play_step(struct play *p, const struct step *s)
 	else if (s->action == E_TIER)
 		evict_to_tier(p, s->flags);
 	else if (s->action == E_FAULT)
-		fault(p, s);
+		fault(p, s, NULL);
+	else if (s->action == E_BURST)
+		burst(p, *s);
 }
 
 uint32_t events_play(struct play *p, const struct plan *plan)

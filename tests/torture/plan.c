@@ -10,11 +10,11 @@
 const char *const plan_setting_names[] = {"pidns",   "noptrace", "clocks",    "signals",   "tier",
 					  "kill",    "restart",  "pause",     "partition", "outage",
 					  "evict",   "crash",    "supervise", "pagecache", "jitter",
-					  "absence", NULL};
-const char *const plan_kind_names[] = {"create", "replace",  "append",  "resize",
-				       "lock",   "map",      "advise",  "name",
-				       "opath",  "cwd",      "race",    "deadlock",
-				       "s3",     "snapshot", "extract", NULL};
+					  "absence", "relaxed",  NULL};
+const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
+				       "map",    "advise",   "name",   "opath",    "cwd",
+				       "race",   "deadlock", "s3",     "snapshot", "extract",
+				       "burst",  NULL};
 const char *const plan_file_names[FILE_NAMES] = {"/a", "/b", "/c", "/d/a", "/e/a"};
 
 struct draw {
@@ -275,9 +275,33 @@ static void draw_extraction(struct draw *d)
 	}
 }
 
+static int any_fault(struct draw *d, uint32_t faults)
+{
+	uint32_t fault = 0;
+
+	while (!fault)
+		fault = faults & 1u << below(d, 32);
+	if (fault == SET_OUTAGE || fault == SET_ABSENCE) /* it takes long */
+		d->settings &= ~fault;
+	return (int)fault;
+}
+
+static void draw_burst(struct draw *d)
+{
+	const uint32_t faults = d->settings & SET_BURST_FAULTS;
+	const int fault = faults && !one_in(d, 3) ? any_fault(d, faults) : 0;
+
+	/* Difference D5. */
+	if (fault && fault != SET_ABSENCE && d->process % MOUNTS == MEMBER_MOUNT)
+		d->process = below(d, CLIENTS);
+	add(d, E_BURST, fault);
+}
+
 static void draw_work(struct draw *d)
 {
-	if (sometimes(d, OPS_EXTRACT, 6)) {
+	if (sometimes(d, OPS_BURST, 12)) {
+		draw_burst(d);
+	} else if (sometimes(d, OPS_EXTRACT, 6)) {
 		draw_extraction(d);
 	} else if (sometimes(d, OPS_NAME, 8)) {
 		draw_name(d);
@@ -311,19 +335,15 @@ static void draw_work(struct draw *d)
 static void draw_fault(struct draw *d)
 {
 	struct step *step = d->plan->step, moved;
-	uint32_t fault = 0, at;
+	uint32_t at;
 
-	while (!fault)
-		fault = d->settings & SET_FAULTS & 1u << below(d, 32);
-	add(d, E_FAULT, (int)fault);
+	add(d, E_FAULT, any_fault(d, d->settings & SET_FAULTS));
 	/* Move it into the last turn, and aim at that turn's client. */
 	at = d->plan->count - 1 - (uint32_t)below(d, d->plan->count < 4 ? 1 : 4);
 	moved = step[d->plan->count - 1];
 	memmove(&step[at + 1], &step[at], (d->plan->count - 1 - at) * sizeof *step);
 	moved.process = step[at].process % MOUNTS % CLIENTS;
 	step[at] = moved;
-	if (fault == SET_OUTAGE || fault == SET_ABSENCE) /* it takes long */
-		d->settings &= ~fault;
 }
 
 void plan_draw(struct plan *plan, uint64_t seed, uint32_t settings, uint32_t kinds, uint32_t count)

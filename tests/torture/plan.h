@@ -41,7 +41,9 @@ enum setting {
 	SET_PAGECACHE = 1 << 13,
 	SET_JITTER = 1 << 14,
 	SET_ABSENCE = 1 << 15,
+	SET_RELAXED = 1 << 16,
 	SET_FAULTS = ((SET_SUPERVISE << 1) - SET_KILL) | SET_ABSENCE,
+	SET_BURST_FAULTS = SET_FAULTS & ~(SET_OUTAGE | SET_EVICT),
 };
 
 enum kind {
@@ -60,6 +62,7 @@ enum kind {
 	OPS_S3 = 1 << 12,
 	OPS_SNAPSHOT = 1 << 13,
 	OPS_EXTRACT = 1 << 14,
+	OPS_BURST = 1 << 15,
 };
 
 /* Continues enum call. */
@@ -81,6 +84,9 @@ enum action {
 	A_MTIME,
 	A_CHDIR,
 	A_GETCWD,
+	A_SYNC_DIRECTORY,
+	A_READ_TREE, /* as text, with a line for each name */
+	A_REMOVE_TREE,
 	/* Events (events.h). */
 	E_DEADLOCK,
 	E_S3_GET,
@@ -89,6 +95,7 @@ enum action {
 	E_SNAPSHOT,
 	E_TIER,
 	E_FAULT, /* flags is one of SET_FAULTS */
+	E_BURST, /* flags is one of SET_BURST_FAULTS, or 0 */
 	E_HEAL,
 	ACTIONS
 };

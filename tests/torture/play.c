@@ -43,7 +43,8 @@ static const char *name_of(int action)
 					    "munmap",     "read file",
 					    "write file", "increment",
 					    "mtime",      "chdir",
-					    "getcwd"};
+					    "getcwd",     "fsync directory",
+					    "read tree",  "remove tree"};
 
 	return action < CALLS ? syscalls_name((enum call)action) : names[action - CALLS];
 }
@@ -104,11 +105,17 @@ static const char *outcome(const struct reply *r)
 	return r->result.err ? strerrorname_np(r->result.err) : "success";
 }
 
+static bool replies_with_text(const struct step *s)
+{
+	return s->action == C_STAT || s->action == C_FSTAT || s->action == A_GETCWD ||
+	       s->action == A_READ_TREE;
+}
+
 static void note_reply(struct play *p, const struct step *s, const struct reply *r)
 {
 	if (r->result.err)
 		play_note(p, " = %s", outcome(r));
-	else if (s->action == C_STAT || s->action == C_FSTAT || s->action == A_GETCWD)
+	else if (replies_with_text(s))
 		play_note(p, " = %.*s", (int)r->len, (const char *)r->data);
 	else
 		play_note(p, " = %lld", (long long)r->result.ret);
@@ -167,6 +174,11 @@ static bool equal(const struct reply *a, const struct reply *b)
 	       !memcmp(a->data, b->data, a->len);
 }
 
+bool play_agrees(const struct play *p, int process)
+{
+	return equal(p->mount[process].reply, p->oracle[process].reply);
+}
+
 static void note_bytes(struct play *p, const struct reply *got, const struct reply *want)
 {
 	size_t first = 0, end = 0;
@@ -201,7 +213,7 @@ bool play_call(struct play *p, const struct step *s)
 		return !*p->finding && !got->result.err;
 	play_note(p, "     but ext4");
 	note_reply(p, s, want);
-	if (s->action != C_STAT && s->action != C_FSTAT && s->action != A_GETCWD)
+	if (!replies_with_text(s))
 		note_bytes(p, got, want);
 	play_note(p, "\n");
 	if (got->result.err == want->result.err)

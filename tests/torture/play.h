@@ -47,6 +47,7 @@ struct play {
 	bool has_snapshot;
 	bool hung;          /* a call has not returned, and the rig has been stopped */
 	pid_t restarter;    /* a child that runs veristore-admin restart; or 0 */
+	pid_t paused;       /* a holder that during_call resumes */
 	bool worker_killed; /* the next one may not serve yet */
 	uint32_t calls;
 	char finding[FINDING_MAX]; /* the kind of difference, without details; empty if none */
@@ -65,6 +66,8 @@ void play_together(struct play *p, const struct step *steps, int count);
 /* Make a call on one side, without comparing it. */
 struct result play_mount(struct play *p, const struct step *s);
 struct result play_oracle(struct play *p, const struct step *s);
+/* Whether the last replies of a process are the same on both sides. */
+bool play_agrees(const struct play *p, int process);
 
 void play_note(struct play *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void play_fail(struct play *p, const char *format, ...) __attribute__((format(printf, 2, 3)));

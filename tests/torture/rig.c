@@ -220,6 +220,8 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 			fputs(",supervise", f);
 		if (r->settings & SET_OUTAGE)
 			fprintf(f, ",timeout=%d", OUTAGE_TIMEOUT_SECONDS);
+		if (r->settings & SET_RELAXED)
+			fputs(",durability=fsync", f);
 		if (r->options)
 			fprintf(f, ",%s", r->options);
 		if (r->settings & SET_PAGECACHE)

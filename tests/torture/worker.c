@@ -3,6 +3,7 @@
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -82,6 +83,69 @@ static int64_t increment(const char *path, int lock)
 	return 0;
 }
 
+static int64_t sync_directory(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_DIRECTORY);
+
+	return fd < 0 ? -1 : close_after(fd, fsync(fd));
+}
+
+static int by_name(const FTSENT **a, const FTSENT **b)
+{
+	return strcmp((*a)->fts_name, (*b)->fts_name);
+}
+
+static int describe(const FTSENT *e, FILE *text)
+{
+	const struct stat *st = e->fts_statp;
+	int64_t len = 0;
+
+	reply->len = 0;
+	if (e->fts_info == FTS_F)
+		len = read_file(e->fts_path);
+	else if (e->fts_info == FTS_SL)
+		len = readlink(e->fts_path, (char *)reply->data, FILE_MAX);
+	if (len < 0)
+		return -1;
+	fprintf(text, "\n       %s size %lld links %u mode %o content %llx",
+		e->fts_path + strlen(side.root), S_ISDIR(st->st_mode) ? 0 : (long long)st->st_size,
+		(unsigned)st->st_nlink, st->st_mode,
+		(unsigned long long)syscalls_hash(1, reply->data, (size_t)len));
+	return 0;
+}
+
+/* Describe all names in text, or without it remove them. */
+static int walk(char *path, FILE *text)
+{
+	FTS *tree = fts_open((char *[]){path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, by_name);
+	int error = 0;
+
+	if (!tree)
+		return -1;
+	for (const FTSENT *e; !error && (e = fts_read(tree));) {
+		if (e->fts_errno)
+			error = e->fts_errno;
+		else if (e->fts_info != FTS_D && (text ? describe(e, text) : remove(e->fts_path)))
+			error = errno;
+	}
+	fts_close(tree);
+	errno = error;
+	return error ? -1 : 0;
+}
+
+static int64_t read_tree(char *path)
+{
+	char lines[4096] = "";
+	FILE *text = fmemopen(lines, sizeof lines, "w");
+	const int error = !text || walk(path, text) ? errno : 0;
+
+	if (text)
+		fclose(text);
+	reply->len = (size_t)snprintf((char *)reply->data, FILE_MAX, "%s", lines);
+	errno = error;
+	return error ? -1 : 0;
+}
+
 static int64_t call_on_slot(const struct step *s)
 {
 	struct rnd r = rnd_of(s->random);
@@ -137,6 +201,12 @@ static int64_t call_on_path(const struct step *s)
 				       : st.st_mtime * INT64_C(1000000000) + st.st_mtim.tv_nsec;
 	case A_CHDIR:
 		return chdir(path);
+	case A_SYNC_DIRECTORY:
+		return sync_directory(path);
+	case A_READ_TREE:
+		return read_tree(path);
+	case A_REMOVE_TREE:
+		return walk(path, NULL);
 	default:
 		if (!getcwd(path, sizeof path))
 			return -1;
