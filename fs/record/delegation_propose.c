@@ -55,7 +55,10 @@ static void tick(struct delegations *all) REQUIRES(all->mutex)
 	all->is_ticking = true;
 }
 
-/* A batch must not be refused.  The ids of one block belong to one volume. */
+/*
+ * A batch must not be refused.  Without data it may use the reserve and exceed a quota, so a recent
+ * measurement is enough.  The ids of one block belong to one volume.
+ */
 static bool has_ample_space(struct fs *fs, const struct txn *t)
 {
 	struct delegations *all = delegations_of(fs);
@@ -68,7 +71,7 @@ static bool has_ample_space(struct fs *fs, const struct txn *t)
 	mutex_lock(&all->mutex);
 	m = all->space;
 	mutex_unlock(&all->mutex);
-	if (!id || (now_ms < m.until_ms && m.block == id / VOLUME_ID_BLOCK))
+	if (!id || (!t->data.len && now_ms < m.until_ms && m.block == id / VOLUME_ID_BLOCK))
 		return id && m.is_ample;
 	m = (struct measurement){id / VOLUME_ID_BLOCK, now_ms + AMPLE_MS,
 				 fs->has_room(fs, id, fs->config.dirty_bytes)};

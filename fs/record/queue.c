@@ -1,6 +1,7 @@
 #include "fs/record/queue.h"
 
 #include "engine/base/run_clock.h"
+#include "engine/object/object_date.h"
 #include "engine/object/object_delegation.h"
 #include "fs/state/batch.h"
 
@@ -248,6 +249,14 @@ static enum vs_err VS_MUST_USE read_number(struct queue *q, uint64_t *number)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+static void set_change(struct object *o, uint64_t change)
+{
+	const struct object_date date = object_date(o);
+
+	o->change = change;
+	object_set_date(o, date.time_ns);
+}
+
 /*
  * Whether the record differs only as an absence itself leaves it.  That counts as a change of the
  * session's files, and takes their names out of directories for a while.  Others may have read.
@@ -259,7 +268,7 @@ static bool is_unharmed(struct bytes former, const struct object_raw *raw, const
 
 	if (object_decode(former, &o) || (!S_ISDIR(o.mode) && !o.session && !o.saver))
 		return false;
-	o.change = now->change;
+	set_change(&o, now->change);
 	o.atime_ns = now->atime_ns;
 	if (S_ISDIR(o.mode)) {
 		o.mtime_ns = now->mtime_ns;
@@ -267,6 +276,34 @@ static bool is_unharmed(struct bytes former, const struct object_raw *raw, const
 	}
 	return !bytes_cmp(bytes_of(expected, object_encode(&o, expected)),
 			  bytes_of(raw->b, raw->len));
+}
+
+/* Let a batch's change follow that value.  Its number of changes must still rise. */
+static void rebase(const struct batch_record *r, const uint8_t *former)
+{
+	const uint64_t change = get_le64(former + OBJECT_OFF_CHANGE);
+	struct object o;
+
+	memcpy(r->former, former, r->former_len);
+	if (!r->value || object_decode(bytes_of(r->value, r->value_len), &o) || o.change > change)
+		return;
+	set_change(&o, change + 1);
+	put_le64(r->value + OBJECT_OFF_CHANGE, o.change);
+	put_le64(r->value + OBJECT_OFF_ENTRIES, o.entries);
+}
+
+/* The open batch may depend on what the sealed one puts. */
+static void rebase_both(struct queue *q, const struct batch_record *r, const uint8_t *former)
+	REQUIRES(q->mutex)
+{
+	const struct slot *open = slot_of(q, q->open);
+	struct batch_record later;
+
+	rebase(r, former);
+	for (uint32_t at = 0;
+	     r->value && has_items(open) && batch_next_record(open->batch, &at, &later);)
+		if (later.id == r->id && later.former_len == r->value_len)
+			rebase(&later, r->value);
 }
 
 /* Make the batch depend on the present values of such records.  VS_ERR_LOST: there is none. */
@@ -287,9 +324,7 @@ static enum vs_err VS_MUST_USE renew_conditions(struct queue *q, struct batch *b
 		    !is_unharmed(former, &raw, &now))
 			continue;
 		mutex_lock(&q->mutex);
-		memcpy(r.former, raw.b, raw.len);
-		if (r.value && get_le64(r.value + OBJECT_OFF_CHANGE) <= now.change)
-			put_le64(r.value + OBJECT_OFF_CHANGE, now.change + 1);
+		rebase_both(q, &r, raw.b);
 		mutex_unlock(&q->mutex);
 		outcome = VS_OK;
 	}
@@ -657,7 +692,9 @@ static enum vs_err VS_MUST_USE append(struct queue *q, const struct txn *t, cons
 	if (changes_max < OTHER_CHANGES ||
 	    !batch_has_room(s->batch, t, seen, changes_max - OTHER_CHANGES) ||
 	    s->log->len + LOGGED_HEAD_LEN + t->len > sizeof s->log->txns ||
-	    data_off + t->data.len > sizeof s->log->data)
+	    data_off + t->data.len > sizeof s->log->data ||
+	    /* A log record has to fit a segment, which may be small. */
+	    (data_off && t->data.len && data_off + t->data.len > q->fs->chunk_bytes))
 		return VS_ERR_BUSY;
 	keep(q, s, t, data_off, outcome);
 	fold(q, s, t, seen, data_off);

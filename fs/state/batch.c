@@ -136,7 +136,7 @@ bool batch_next_record(struct batch *b, uint32_t *position, struct batch_record 
 		if (e->condition == TXN_IF_VALUE && *(const uint8_t *)e->key.p == KEY_OBJECT) {
 			*out = (struct batch_record){key_id(e->key), e->former,
 						     e->change == TXN_PUT ? e->value : NULL,
-						     e->former_len};
+						     e->former_len, e->len};
 			return true;
 		}
 	}

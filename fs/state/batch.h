@@ -43,7 +43,7 @@ bool batch_first(const struct batch *b, struct bytes from, struct txn_item *out)
 struct batch_record {
 	uint64_t id;
 	uint8_t *former, *value; /* value is NULL unless the batch puts it */
-	size_t former_len;
+	size_t former_len, value_len;
 };
 /* *position is 0 at first.  False: there is no further one. */
 bool batch_next_record(struct batch *b, uint32_t *position, struct batch_record *out);

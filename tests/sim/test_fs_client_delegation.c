@@ -1,0 +1,890 @@
+/*
+ * test_fs_client_delegation: queued changes, with holders that stall and die (V37, V38).
+ *
+ * Most tests run on a client, a confined client and a member, with and without durability=fsync.
+ *
+ * test-suite: long, ci
+ */
+#include "engine/object/object_delegation.h"
+#include "engine/repair/object_check.h"
+#include "engine/snapshot/snapshots.h"
+#include "fs/coherence/rollcall.h"
+#include "fs/snapshot/restore.h"
+#include "tests/fixtures/records.h"
+#include "tests/sim/tenant.h"
+
+enum { FIRST_MODE = 0644, QUEUED_MODE = 0600, LATER_MODE = 0640, OWNER = 7, MTIME_NS = 12345 };
+enum { AWAY_MS = SESSION_MS + 10000, PAUSE_MS = AWAY_MS + 10000, FILE_LEN = 5000 };
+enum variant { CLIENT = 0, CONFINED = 1, MEMBER = 2, FSYNC = 4 };
+
+static struct tenant t;
+static struct group *const g = &t.g;
+static uint32_t holder, dirs;
+static bool queues_all; /* durability=fsync */
+static uint64_t dir, file;
+static struct vfs_handle *handle;
+
+static int set_up(void **state)
+{
+	const enum variant variant = *(const enum variant *)*state;
+
+	begin(g);
+	holder = variant & MEMBER ? g->member : A;
+	queues_all = variant & FSYNC;
+	dirs = 0;
+	t.store = replica_store(mesh_replica(g->m, 1));
+	t.keys = replica_keyspace(mesh_replica(g->m, 1));
+	add_volume(&t, "own", &t.own);
+	OK(volume_resize(t.keys, t.own.id, (struct volume_usage){1u << 30, 1u << 20}));
+	mesh_stop(g->m, holder);
+	if (variant & CONFINED)
+		mesh_confine_client(g->m, A, volume_tag(t.own.id, t.own.created_ns));
+	g->durability = queues_all ? FS_DURABILITY_FSYNC : FS_DURABILITY_CLOSE;
+	mesh_start(g->m, holder);
+	OK(vfs_fresh(g->fs[holder]));
+	pass_ms(2000);
+	g->c.of_program = true;
+	return 0;
+}
+
+static void say(void *arg, const char *text)
+{
+	(void)arg;
+	fail_msg("%s", text);
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	OK(vfs_fresh(g->fs[g->other]));
+	OK(object_check(replica_store(mesh_replica(g->m, g->other)),
+			&(struct object_check_config){.say = say},
+			&(struct object_check_result){0}));
+	mesh_free(g->m);
+	return 0;
+}
+
+/* --- the holder --- */
+
+static enum vs_err set(uint32_t id, struct vfs_setattr s)
+{
+	OK(cache_fresh(g->fs[id], file, 0, NULL));
+	return vfs_setattr(g->fs[id], &g->c, file, &s, &(struct vfs_attr){0});
+}
+
+static enum vs_err set_mode(uint32_t id, uint32_t mode)
+{
+	return set(id, (struct vfs_setattr){.set = VFS_SET_MODE, .mode = mode});
+}
+
+static enum vs_err make_in_dir(uint32_t id, const char *name)
+{
+	OK(cache_fresh(g->fs[id], dir, 0, NULL));
+	return vfs_make(g->fs[id], &g->c, dir, bytes_text(name), S_IFDIR | 0755, 0,
+			&(struct vfs_attr){0});
+}
+
+/* A directory that was recalled is not delegated again soon. */
+static void new_dir(void)
+{
+	struct vfs_attr a = {0};
+	char name[16];
+
+	snprintf(name, sizeof name, "d%u", dirs++);
+	OK(vfs_fresh(g->fs[holder]));
+	OK(vfs_make(g->fs[holder], &(struct vfs_call){0}, t.own.id, bytes_text(name),
+		    S_IFDIR | 0755, 0, &a));
+	dir = a.id;
+}
+
+static void create(const char *name, uint32_t flags)
+{
+	struct vfs_attr a = {0};
+
+	OK(vfs_create(g->fs[holder], &g->c, dir, bytes_text(name), FIRST_MODE,
+		      VFS_OPEN_WRITE | flags, &handle, &a));
+	file = a.id;
+}
+
+/* Make "done" and "sub", and leave "f" open.  "f" is queued, and with durability=fsync all are. */
+static void fill(void)
+{
+	struct fs *fs = g->fs[holder];
+
+	burst(g, holder, dir);
+	g->c.index = 0;
+	(void)write_file(g, holder, dir, "draft", FILE_LEN);
+	OK(vfs_rename(fs, &g->c, dir, bytes_text("draft"), dir, bytes_text("done"), 0));
+	OK(make_in_dir(holder, "sub"));
+	assert_int_equal(g->c.index == 0, queues_all);
+	g->c.index = 0;
+	create("f", VFS_OPEN_EXCL);
+	OK(vfs_write(fs, &g->c, handle, 0, "x", 1, false));
+	OK(set(holder, (struct vfs_setattr){.set = VFS_SET_MTIME, .mtime_ns = MTIME_NS}));
+	OK(set(holder, (struct vfs_setattr){.set = VFS_SET_UID, .uid = OWNER}));
+	OK(set_mode(holder, QUEUED_MODE));
+	OK(vfs_setxattr(fs, &g->c, file, bytes_text("user.a"), bytes_text("b"), 0));
+	assert_int_equal(g->c.index, 0);
+}
+
+static void queue(void)
+{
+	new_dir();
+	fill();
+}
+
+static enum vs_err finish(void)
+{
+	const enum vs_err err = vfs_flush(g->fs[holder], &g->c, handle);
+
+	vfs_release(g->fs[holder], handle);
+	return err;
+}
+
+static void kill_mount(uint32_t id)
+{
+	mesh_cut(g->m, id, true);
+	mesh_kill(g->m, id, ENV_MEM_LOSE);
+}
+
+static void restart_mount(uint32_t id)
+{
+	mesh_cut(g->m, id, false);
+	mesh_start(g->m, id);
+	pass_ms(3000);
+	if (mesh_wants_renewal(g->m, id))
+		mesh_renew(g->m, id);
+}
+
+/* --- the others --- */
+
+static bool exists(uint32_t id, const char *name)
+{
+	const enum vs_err err = look_up(g, id, dir, name, &(struct vfs_attr){0});
+
+	if (err)
+		assert_int_equal(err, VS_ERR_NOENT);
+	return !err;
+}
+
+/* The byte that fills the file. */
+static char letter_of(uint32_t id, const char *name, size_t len)
+{
+	static char data[FILE_LEN + 1];
+	struct vfs_handle *h;
+	struct vfs_attr a = {0};
+	size_t got;
+
+	OK(look_up(g, id, dir, name, &a));
+	h = open_file(g, id, a.id, VFS_OPEN_NOATIME);
+	OK(vfs_read(g->fs[id], h, 0, data, sizeof data, &got));
+	vfs_release(g->fs[id], h);
+	assert_int_equal(got, len);
+	assert_memory_equal(data, data + 1, len - 1);
+	return data[0];
+}
+
+static void see_by_lookup(uint32_t id)
+{
+	struct vfs_attr a = {0};
+
+	OK(look_up(g, id, dir, "f", &a));
+	assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
+	assert_int_equal(a.uid, OWNER);
+}
+
+static bool count_entry(void *count, const struct vfs_dirent *d)
+{
+	(void)d;
+	++*(uint32_t *)count;
+	return true;
+}
+
+static void see_by_listing(uint32_t id)
+{
+	uint32_t count = 0;
+
+	OK(cache_fresh(g->fs[id], dir, 0, NULL));
+	OK(vfs_readdir(g->fs[id], dir, 2, NULL, false, count_entry, &count));
+	assert_int_equal(count, 3);
+}
+
+static void see_by_getattr(uint32_t id)
+{
+	struct vfs_attr a = {0};
+
+	OK(cache_fresh(g->fs[id], dir, 0, NULL));
+	OK(vfs_getattr(g->fs[id], dir, &a));
+	assert_int_equal(a.size, 3);
+	assert_int_equal(a.nlink, 3);
+}
+
+static void see_by_reading(uint32_t id)
+{
+	assert_int_equal(letter_of(id, "done", FILE_LEN), 'd');
+	assert_false(exists(id, "draft"));
+}
+
+/* The other mount has the file's id already. */
+static void see_by_xattr(uint32_t id)
+{
+	size_t len;
+	char value;
+
+	OK(delegation_flush(g->fs[holder]));
+	g->c.index = 0;
+	OK(vfs_setxattr(g->fs[holder], &g->c, file, bytes_text("user.a"), bytes_text("c"), 0));
+	assert_int_equal(g->c.index, 0);
+	OK(cache_fresh(g->fs[id], file, 0, NULL));
+	OK(vfs_getxattr(g->fs[id], file, bytes_text("user.a"), &value, 1, &len));
+	assert_int_equal(value, 'c');
+}
+
+/* As the S3 gateway calls. */
+static void see_by_creating(uint32_t id)
+{
+	struct vfs_handle *h;
+
+	OK(vfs_fresh(g->fs[id]));
+	assert_int_equal(vfs_create(g->fs[id], &(struct vfs_call){0}, dir, bytes_text("f"), 0644,
+				    VFS_OPEN_WRITE | VFS_OPEN_EXCL, &h, &(struct vfs_attr){0}),
+			 VS_ERR_EXIST);
+}
+
+static void expect_complete(uint32_t mode)
+{
+	struct vfs_attr a = {0};
+
+	OK(look_up(g, B, dir, "f", &a));
+	assert_int_equal(a.mode, S_IFREG | mode);
+	assert_int_equal(a.mtime_ns, MTIME_NS);
+	assert_int_equal(letter_of(B, "f", 1), 'x');
+	see_by_reading(B);
+	see_by_getattr(B);
+}
+
+/* On a member, without any recall. */
+static struct keyspace *stored_keys(void)
+{
+	OK(vfs_fresh(g->fs[g->other]));
+	return replica_keyspace(mesh_replica(g->m, g->other));
+}
+
+struct key_count {
+	uint64_t session;
+	uint32_t delegations, numbers;
+};
+
+static enum vs_err count_key(void *arg, struct bytes key, struct bytes value)
+{
+	struct key_count *c = arg;
+
+	(void)value;
+	if (key.len > 8 && get_be64((const uint8_t *)key.p + key.len - 8) == c->session)
+		++*(key.len == DELEGATION_KEY_LEN ? &c->delegations : &c->numbers);
+	return VS_OK;
+}
+
+static struct key_count keys_of(uint64_t session)
+{
+	struct key_count c = {.session = session};
+
+	OK(keyspace_walk_kind(stored_keys(), KEY_LEASE, count_key, &c));
+	return c;
+}
+
+/* --- sharing --- */
+
+static void other_mounts_see_the_queue_at_once(void **state)
+{
+	static void (*const ways[])(uint32_t id) = {see_by_lookup,  see_by_listing,
+						    see_by_getattr, see_by_reading,
+						    see_by_xattr,   see_by_creating};
+
+	(void)state;
+	for (uint32_t n = 0; n < 2 * sizeof ways / sizeof *ways; n++) {
+		const uint32_t id = n % 2 ? B : g->other;
+
+		new_dir();
+		cover(g, id, dir);
+		fill();
+		ways[n / 2](id);
+		OK(finish());
+		expect_complete(QUEUED_MODE);
+	}
+}
+
+static void the_holder_sees_its_queue_without_storing_it(void **state)
+{
+	(void)state;
+	queue();
+	see_by_lookup(holder);
+	see_by_listing(holder);
+	see_by_getattr(holder);
+	assert_int_equal(object_get(stored_keys(), file, &(struct object_raw){0},
+				    &(struct object){0}),
+			 VS_ERR_NOENT);
+	see_by_reading(holder);
+	OK(finish());
+}
+
+static void a_change_of_another_mount_follows_the_queue(void **state)
+{
+	(void)state;
+	queue();
+	assert_true(exists(B, "f"));
+	OK(set_mode(B, LATER_MODE));
+	OK(finish());
+	expect_complete(LATER_MODE);
+}
+
+/* The leader's duties propose like this. */
+static void a_transaction_without_a_read_follows_the_queue(void **state)
+{
+	const struct object_entry stranger = {.object = 1, .cookie = 1};
+	struct txn txn;
+
+	(void)state;
+	queue();
+	txn_init(&txn);
+	object_txn_link(&txn, dir, bytes_text("f"), &stranger, 0);
+	assert_int_equal(keyspace_propose(stored_keys(), &txn, &(struct txn_result){0}),
+			 VS_ERR_COND);
+	txn_fini(&txn);
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
+static void other_changes_of_the_holder_follow_the_queue(void **state)
+{
+	struct fs *fs = g->fs[holder];
+	struct vfs_attr a = {0};
+
+	(void)state;
+	queue();
+	OK(vfs_rename(fs, &(struct vfs_call){0}, dir, bytes_text("f"), t.own.id, bytes_text("f"),
+		      0));
+	OK(finish());
+	OK(look_up(g, B, t.own.id, "f", &a));
+	assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
+	assert_false(exists(B, "f"));
+	queue();
+	OK(vfs_unlink(fs, &g->c, dir, bytes_text("f")));
+	OK(vfs_getattr(fs, file, &a));
+	assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
+	OK(finish());
+	assert_false(exists(B, "f"));
+}
+
+static void unused_delegations_go_back(void **state)
+{
+	(void)state;
+	queue();
+	assert_int_not_equal(keys_of(g->fs[holder]->session).delegations, 0);
+	pass_ms(2 * DELEGATION_IDLE_MS);
+	assert_int_equal(keys_of(g->fs[holder]->session).delegations, 0);
+	coop_pause(holder, 1000 * MS);
+	see_by_lookup(B);
+	OK(finish());
+}
+
+static uint64_t take_snapshot(void)
+{
+	char culprit[REPLICA_MOUNT_NAME_MAX];
+	struct snapshot_record record;
+
+	OK(rollcall_run(g->fs[g->other], QUESTION_SAVE_ALL, 0, culprit));
+	OK(snapshot_create(replica_store(mesh_replica(g->m, g->other)), 0, bytes_text("s"),
+			   SNAPSHOT_MANUAL, true, &record));
+	return record.id;
+}
+
+static void a_snapshot_has_the_queue(void **state)
+{
+	struct replica *r = mesh_replica(g->m, g->other);
+	struct keyspace *view;
+	struct object o;
+
+	(void)state;
+	queue();
+	OK(replica_snapshot_open(r, take_snapshot(), &view));
+	OK(object_lookup(view, dir, bytes_text("done"), &(struct object_entry){0}));
+	OK(object_get(view, file, &(struct object_raw){0}, &o));
+	assert_int_equal(o.mode, S_IFREG | QUEUED_MODE);
+	replica_snapshot_close(r, view);
+	OK(finish());
+}
+
+static void a_restore_replaces_the_queue_too(void **state)
+{
+	struct restore_result result;
+	struct vfs_attr a = {0};
+	uint64_t snapshot;
+
+	(void)state;
+	new_dir();
+	snapshot = take_snapshot();
+	fill();
+	OK(finish());
+	OK(vfs_fresh(g->fs[g->other]));
+	OK(vfs_restore(g->fs[g->other], snapshot, bytes_text("own/d0"), NULL, &result));
+	assert_true(result.replaced);
+	OK(cache_fresh(g->fs[B], file, 0, NULL));
+	OK(vfs_getattr(g->fs[B], file, &a)); /* in .recovered */
+	assert_int_equal(a.nlink, 1);
+	assert_int_equal(a.size, 1);
+	OK(look_up(g, holder, t.own.id, "d0", &a));
+	assert_int_equal(a.size, 0);
+	dir = a.id;
+	assert_false(exists(holder, "done"));
+}
+
+/* --- failures --- */
+
+static void a_stalled_holder_is_waited_for(void **state)
+{
+	(void)state;
+	queue();
+	coop_pause(holder, 4000 * MS);
+	see_by_lookup(B);
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
+static void lose_power(struct mesh *m, uint32_t id)
+{
+	mesh_kill(m, id, ENV_MEM_LOSE);
+}
+
+static void the_queue_outlasts_a_power_loss_of_all_members(void **state)
+{
+	(void)state;
+	queue();
+	restart_members(g, lose_power);
+	see_by_lookup(B);
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
+/* Its member or the leader dies before it has got the batch, or before its answer arrives. */
+static void a_batch_in_flight_takes_effect_once(void **state)
+{
+	(void)state;
+	for (uint32_t n = 0; n < 4; n++) {
+		const uint32_t leader = mesh_leader(g->m);
+		const uint32_t member = holder == A ? status_of(g, A).member : holder;
+		const uint32_t near = n < 2 && holder == A ? A : member;
+		const uint32_t far = near == A ? member : leader;
+		const uint32_t from = n % 2 ? near : far, to = n % 2 ? far : near;
+
+		if (far == holder)
+			continue;
+		queue();
+		mesh_set_link(g->m, from, to, &(struct mesh_link){.cut = true});
+		pass_ms(100);
+		kill_mount(far);
+		mesh_set_link(g->m, from, to, &(struct mesh_link){0});
+		OK(finish());
+		expect_complete(QUEUED_MODE);
+		restart_mount(far);
+	}
+}
+
+/* Each step replaces "target" with the next letter, and then makes a directory of that name. */
+static void a_dead_holder_leaves_a_prefix(void **state)
+{
+	const struct mesh_link slow = {.delay_ms = 3};
+	char name[] = "a", last;
+
+	(void)state;
+	new_dir();
+	burst(g, holder, dir);
+	for (uint32_t id = 1; id <= 3; id++)
+		mesh_set_link(g->m, holder, id, &slow);
+	for (; *name <= 'z'; ++*name) {
+		(void)write_file(g, holder, dir, name, FILE_LEN);
+		OK(vfs_rename(g->fs[holder], &g->c, dir, bytes_text(name), dir,
+			      bytes_text("target"), 0));
+		OK(make_in_dir(holder, name));
+		if (*name == 'c')
+			OK(fs_sync(g->fs[holder]));
+		usleep(*name < 'x' ? 2000 : 0);
+	}
+	create("pending", VFS_OPEN_EXCL);
+	kill_mount(holder);
+	assert_false(exists(B, "pending"));
+	last = letter_of(B, "target", FILE_LEN);
+	assert_in_range(last, queues_all ? 'c' : 'z', queues_all ? 'y' : 'z');
+	for (*name = 'a'; *name <= 'z'; ++*name)
+		if (*name < last || *name > last + 1 || !queues_all)
+			assert_int_equal(exists(B, name), *name <= last);
+	OK(make_in_dir(B, "later"));
+}
+
+static void leave(void)
+{
+	coop_pause(holder, PAUSE_MS * MS);
+	pass_ms(AWAY_MS);
+	assert_int_equal(keys_of(g->fs[holder]->session).delegations, 0);
+}
+
+static void come_back(void)
+{
+	pass_ms(PAUSE_MS - AWAY_MS + 5000);
+	OK(vfs_fresh(g->fs[holder]));
+}
+
+static void absence_alone_loses_nothing(void **state)
+{
+	(void)state;
+	queue();
+	leave();
+	assert_false(exists(B, "f"));
+	come_back();
+	see_by_lookup(B);
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
+static void another_name_during_the_absence_loses_nothing(void **state)
+{
+	(void)state;
+	queue();
+	leave();
+	OK(make_in_dir(B, "other"));
+	come_back();
+	OK(finish());
+	see_by_lookup(B);
+	see_by_reading(B);
+	assert_true(exists(holder, "other"));
+}
+
+static void absence_keeps_what_is_queued_for_a_stored_pending_file(void **state)
+{
+	(void)state;
+	for (uint32_t n = 0; n < 4; n++) {
+		struct vfs_attr a = {0};
+
+		new_dir();
+		burst(g, holder, dir);
+		create("f", n % 2 ? VFS_OPEN_EXCL : 0);
+		OK(vfs_write(g->fs[holder], &g->c, handle, 0, "x", 1, false));
+		OK(delegation_flush(g->fs[holder]));
+		OK(set_mode(holder, QUEUED_MODE));
+		if (n < 2)
+			OK(finish());
+		leave();
+		come_back();
+		if (n >= 2)
+			OK(finish());
+		assert_int_equal(letter_of(B, "f", 1), 'x');
+		OK(look_up(g, B, dir, "f", &a));
+		assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
+	}
+}
+
+static void absence_keeps_the_queued_commit_of_an_owner(void **state)
+{
+	(void)state;
+	new_dir();
+	burst(g, holder, dir);
+	handle = open_file(g, holder, write_file(g, holder, dir, "f", 1), VFS_OPEN_WRITE);
+	OK(vfs_write(g->fs[holder], &g->c, handle, 0, "yy", 2, false));
+	OK(delegation_flush(g->fs[holder]));
+	OK(finish());
+	leave();
+	assert_int_equal(letter_of(B, "f", queues_all ? 1 : 2), queues_all ? 'f' : 'y');
+	come_back();
+	OK(fs_sync(g->fs[holder]));
+	assert_int_equal(letter_of(B, "f", 2), 'y');
+}
+
+/* The first batch commits the file and has no answer, and the second one changes it again. */
+static void absence_keeps_two_batches(void **state)
+{
+	struct vfs_attr a = {0};
+
+	(void)state;
+	queue();
+	OK(delegation_flush(g->fs[holder]));
+	OK(finish());
+	mesh_cut(g->m, holder, true);
+	usleep(20000);
+	OK(set_mode(holder, LATER_MODE));
+	leave();
+	mesh_cut(g->m, holder, false);
+	come_back();
+	OK(fs_sync(g->fs[holder]));
+	OK(look_up(g, B, dir, "f", &a));
+	assert_int_equal(a.mode, S_IFREG | LATER_MODE);
+}
+
+static void a_conflict_during_the_absence_loses_the_queue_and_stops_changes(void **state)
+{
+	struct fs_stats stats;
+	uint64_t theirs;
+
+	(void)state;
+	queue();
+	leave();
+	theirs = write_file(g, B, dir, "f", FILE_LEN);
+	come_back();
+	assert_int_equal(letter_of(holder, "f", FILE_LEN), 'f');
+	assert_int_equal(make_in_dir(holder, "refused"), VS_ERR_LOST);
+	fs_local_stats(g->fs[holder], &stats);
+	assert_true(stats.has_lost_queue);
+	assert_int_equal(finish(), VS_ERR_LOST);
+	assert_int_equal(make_in_dir(holder, "later"), queues_all ? VS_ERR_LOST : VS_OK);
+	assert_int_equal(exists(B, "done"), !queues_all);
+	assert_int_not_equal(theirs, file);
+	assert_int_equal(letter_of(B, "f", FILE_LEN), 'f');
+}
+
+/* --- the end of a session --- */
+
+static uint64_t store_a_batch(void)
+{
+	const uint64_t session = g->fs[holder]->session;
+
+	queue();
+	OK(finish());
+	OK(delegation_flush(g->fs[holder]));
+	assert_int_equal(keys_of(session).numbers, 1);
+	assert_int_not_equal(keys_of(session).delegations, 0);
+	return session;
+}
+
+static void expect_no_keys(uint64_t session)
+{
+	pass_ms(5000); /* less than an absence takes */
+	assert_int_equal(keys_of(session).delegations, 0);
+	pass_ms(3 * GRACE_MS);
+	assert_int_equal(keys_of(session).numbers, 0);
+}
+
+static void an_unmount_stores_the_queue_and_leaves_no_keys(void **state)
+{
+	const uint64_t session = store_a_batch();
+
+	(void)state;
+	OK(make_in_dir(holder, "last"));
+	mesh_stop(g->m, holder);
+	assert_int_equal(keys_of(session).delegations, 0);
+	assert_true(exists(B, "last"));
+	mesh_start(g->m, holder);
+	expect_no_keys(session);
+}
+
+static void a_restart_or_an_eviction_leaves_no_keys(void **state)
+{
+	const uint64_t session = store_a_batch();
+
+	(void)state;
+	kill_mount(holder);
+	if (holder == A)
+		OK(session_evict(stored_keys(), session, SESSION_EVICTED));
+	else
+		restart_mount(holder);
+	expect_no_keys(session);
+	expect_complete(QUEUED_MODE);
+}
+
+/* Suspending the first session takes a name out of the directory that the second one holds. */
+static void die_together(uint32_t creator, uint32_t second)
+{
+	const uint64_t session = g->fs[second]->session;
+
+	holder = creator;
+	new_dir();
+	create("pending", 0);
+	pass_ms(DELEGATION_SHARED_MS + 1000);
+	burst(g, second, dir);
+	mesh_cut(g->m, second, true);
+	kill_mount(creator);
+	kill_mount(second);
+	pass_ms(AWAY_MS);
+	assert_int_equal(keys_of(session).delegations, 0);
+	assert_false(exists(g->other, "pending"));
+	restart_mount(creator);
+	restart_mount(second);
+}
+
+static void a_dead_holder_does_not_block_the_duties_of_the_leader(void **state)
+{
+	(void)state;
+	die_together(A, B);
+	die_together(B, A);
+	die_together(g->member, B);
+	die_together(B, g->member);
+}
+
+/* --- limits --- */
+
+static void write_until_refused(enum vs_err refusal)
+{
+	static const uint8_t data[256 << 10];
+	uint32_t count = 0, queued = 0;
+	enum vs_err err = VS_OK;
+	char name[16];
+
+	new_dir();
+	while (!err) {
+		struct vfs_attr a = {0};
+		enum vs_err closed;
+
+		assert_true(count < 1000);
+		snprintf(name, sizeof name, "%u", count);
+		g->c.index = 0;
+		err = vfs_create(g->fs[holder], &g->c, dir, bytes_text(name), 0644, VFS_OPEN_WRITE,
+				 &handle, &a);
+		if (err)
+			break;
+		queued += !g->c.index;
+		err = vfs_write(g->fs[holder], &g->c, handle, 0, data, sizeof data, false);
+		closed = finish();
+		err = err ? err : closed;
+		count += !err;
+	}
+	assert_int_equal(err, refusal);
+	assert_int_not_equal(queued, 0);
+	OK(delegation_flush(g->fs[holder]));
+	while (count--) {
+		struct vfs_attr a = {0};
+
+		snprintf(name, sizeof name, "%u", count);
+		OK(look_up(g, B, dir, name, &a));
+		assert_int_equal(a.size, sizeof data);
+	}
+}
+
+static void a_quota_refuses_a_call_and_no_batch(void **state)
+{
+	(void)state;
+	OK(volume_resize(stored_keys(), t.own.id, (struct volume_usage){48u << 20, 1u << 20}));
+	write_until_refused(VS_ERR_DQUOT);
+}
+
+static void a_full_disk_refuses_a_call_and_no_batch(void **state)
+{
+	(void)state;
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g->m, id), 48u << 20);
+	pass_ms(3000);
+	write_until_refused(VS_ERR_NOSPC);
+}
+
+/* --- the keys --- */
+
+static bool is_accepted(struct key k, bool puts)
+{
+	const uint8_t number[8] = {1};
+	struct txn txn;
+	enum vs_err err;
+
+	txn_init(&txn);
+	if (puts)
+		txn_put(&txn, &k,
+			bytes_of(number, k.len == DELEGATION_KEY_LEN ? 0 : sizeof number));
+	else
+		txn_del(&txn, &k);
+	if (!t.wire)
+		OK(tenant_attach(&t));
+	err = tenant_propose(&t, bytes_of(txn.buf, txn.len), bytes_of(NULL, 0), false);
+	txn_fini(&txn);
+	return !err;
+}
+
+static struct key key_of(uint64_t id, uint64_t session)
+{
+	struct key k;
+
+	if (id)
+		key_u64_u64(&k, KEY_LEASE, id, session);
+	else
+		key_u64(&k, KEY_LEASE, session);
+	return k;
+}
+
+static void a_confined_client_changes_only_its_own_keys(void **state)
+{
+	(void)state;
+	tenant_begin(&t, 1);
+	for (uint32_t puts = 0; puts < 2; puts++) {
+		assert_false(is_accepted(key_of(t.secret_file, t.session), puts));
+		assert_false(is_accepted(key_of(t.other.id, t.session), puts));
+		assert_false(is_accepted(key_of(OBJECT_ROOT, t.session), puts));
+		assert_false(is_accepted(key_of(t.own.id, STRANGER), puts));
+		assert_false(is_accepted(key_of(0, STRANGER), puts));
+		assert_false(is_accepted(key_of(0, t.own.id), puts));
+		assert_true(is_accepted(key_of(t.own.id, t.session), puts));
+	}
+	assert_false(is_accepted(key_of(t.own.id + OBJECT_RECOVERED_ROOT, t.session), true));
+	assert_true(is_accepted(key_of(0, t.session), true));
+	tenant_disconnect(&t);
+	mesh_free(g->m);
+}
+
+static void the_keys_keep_their_format(void **state)
+{
+	struct keyspace *keys = stored_keys();
+	uint64_t session;
+	struct txn txn;
+	struct key k;
+
+	(void)state;
+	txn_init(&txn);
+	key_set(&k, FIXTURE_BYTES(DELEGATION_1_KEY));
+	txn_put(&txn, &k, bytes_of(NULL, 0));
+	key_set(&k, FIXTURE_BYTES(BATCH_NUMBER_1_KEY));
+	txn_put(&txn, &k, FIXTURE_BYTES(BATCH_NUMBER_1_VALUE));
+	OK(keyspace_propose(keys, &txn, &(struct txn_result){0}));
+	txn_fini(&txn);
+	OK(delegation_find(keys, 5, &session));
+	assert_int_equal(session, 7);
+	OK(delegation_drop_all(keys, 7, false, NULL));
+	assert_int_equal(keys_of(7).delegations, 0);
+	assert_int_equal(keys_of(7).numbers, 1);
+	OK(delegation_drop_all(keys, 7, true, NULL));
+	assert_int_equal(keys_of(7).numbers, 0);
+}
+
+#define ON(test, how) \
+	((struct CMUnitTest){#test " " #how, test, set_up, tear_down, &(enum variant){how}})
+#define BOTH_WAYS(test, where) ON(test, where), ON(test, where | FSYNC)
+#define ON_ALL(test) BOTH_WAYS(test, CLIENT), BOTH_WAYS(test, CONFINED), BOTH_WAYS(test, MEMBER)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		ON_ALL(other_mounts_see_the_queue_at_once),
+		ON_ALL(the_holder_sees_its_queue_without_storing_it),
+		ON_ALL(a_change_of_another_mount_follows_the_queue),
+		ON_ALL(a_transaction_without_a_read_follows_the_queue),
+		ON_ALL(other_changes_of_the_holder_follow_the_queue),
+		ON_ALL(unused_delegations_go_back),
+		ON_ALL(a_snapshot_has_the_queue),
+		ON_ALL(a_restore_replaces_the_queue_too),
+		ON_ALL(a_stalled_holder_is_waited_for),
+		BOTH_WAYS(the_queue_outlasts_a_power_loss_of_all_members, CLIENT),
+		ON_ALL(a_batch_in_flight_takes_effect_once),
+		ON_ALL(a_dead_holder_leaves_a_prefix),
+		ON_ALL(absence_alone_loses_nothing),
+		ON_ALL(another_name_during_the_absence_loses_nothing),
+		ON_ALL(absence_keeps_what_is_queued_for_a_stored_pending_file),
+		ON_ALL(absence_keeps_the_queued_commit_of_an_owner),
+		ON(absence_keeps_two_batches, CLIENT | FSYNC),
+		ON_ALL(a_conflict_during_the_absence_loses_the_queue_and_stops_changes),
+		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CLIENT),
+		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CONFINED),
+		ON_ALL(a_restart_or_an_eviction_leaves_no_keys),
+		ON(a_dead_holder_does_not_block_the_duties_of_the_leader, CLIENT),
+		BOTH_WAYS(a_quota_refuses_a_call_and_no_batch, CONFINED),
+		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
+		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
+		cmocka_unit_test(a_confined_client_changes_only_its_own_keys),
+		ON(the_keys_keep_their_format, CLIENT),
+	};
+
+	cmocka_set_test_filter(getenv("VS_CASE"));
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
