@@ -82,6 +82,8 @@ static void node_up(void *arg, uint32_t id)
 	struct group_node *n = &s->node[id];
 	struct fs_config fc = {.replica = mesh_replica(s->m, id),
 			       .dirty_bytes = FS_DIRTY_MIN,
+			       .durability = id == s->fsync_mount ? FS_DURABILITY_FSYNC
+								  : FS_DURABILITY_CLOSE,
 			       .commit_ms = GROUP_COMMIT_MS,
 			       .lease_ms = n->lease_ms,
 			       .recovered_s = s->recovered_s,
@@ -368,6 +370,7 @@ static void round_of_work(struct group_sim *s)
 		insist(s, s->o.nodes, group_objects_check, "P1: the objects cannot be read");
 	insist(s, 1 + s->next / GROUP_ROUND % s->o.nodes, group_data_check,
 	       "P5: a file cannot be read");
+	insist(s, group_pick_mount(s, &rnd), group_bursts_check, "P5: a burst cannot be read");
 	if (!s->failed)
 		check(s, &s->end);
 	if (s->with)
@@ -491,7 +494,11 @@ static void draw_activities(struct group_sim *s, struct rnd *rnd)
 	if (s->with & GROUP_SNAPSHOTS && rnd_chance(rnd, 2, 3))
 		s->o.faults &= ~(uint32_t)WEATHER_FULL;
 	s->recovered_expires = s->recovered_s == BRIEF_RECOVERED_S || s->o.faults & WEATHER_FULL;
-	group_event(s, "activities %#x, recovered=%u", s->with, s->recovered_s);
+	if (rnd_chance(rnd, 1, 3))
+		s->fsync_mount = s->with & GROUP_CLIENTS ? MESH_MOUNTS
+							 : 1 + (uint32_t)rnd_below(rnd, s->o.nodes);
+	group_event(s, "activities %#x, recovered=%u, durability=fsync on %u", s->with,
+		    s->recovered_s, s->fsync_mount);
 }
 
 bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r)

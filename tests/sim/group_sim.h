@@ -13,7 +13,8 @@
  *   - an operation without an answer happened once or not at all (F29, F97).
  * Users work through model kernels (kernel_model.h), most of them under read leases.
  * Beside that users append to one file, update another in place and count in a third
- * under a lock, from all nodes at once (group_sim_data.c).  Every message is checked as it
+ * under a lock, from all nodes at once (group_sim_data.c).  Others make bursts of changes, which
+ * are queued, some with durability=fsync (group_sim_burst.c).  Every message is checked as it
  * leaves its node, and every store after the last round (group_sim_check.c).  Then
  * everything is deleted, and nothing may be left (F85).  One run in eight ends otherwise:
  * the disks of all nodes are damaged, and only nothing wrong may be served (P5).
@@ -57,7 +58,8 @@ struct group_sim_options {
 /* How often a run met what it is meant to test. */
 struct group_sim_counts {
 	struct km_stats kernel;
-	uint64_t deferred_creates, queued_changes, cached_locks, revocations;
+	uint64_t queued_creates, queued_changes, cached_locks, revocations;
+	uint64_t queued_renames, recalled_bursts, missed_bursts; /* group_sim_burst.c */
 	uint64_t excused; /* answers left unchecked because the schedule broke P4's assumption */
 	uint64_t unfinished_reads, recovered_files;
 	/* The rest needs enum group_activity. */
@@ -76,7 +78,7 @@ struct group_sim_counts {
 	uint64_t packs_rewritten; /* to merge them, or to drop their garbage */
 	uint64_t bucket_restores, take_overs;
 	uint64_t copies_run, images_run, repairs_run, pack_indexes_rebuilt;
-	uint64_t client_failovers, client_sessions_lost, client_recalls, client_deferred_creates;
+	uint64_t client_failovers, client_sessions_lost, client_recalls, client_queued_creates;
 };
 
 struct group_sim_result {

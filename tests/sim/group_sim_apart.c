@@ -14,12 +14,15 @@
 static void print_counts(const struct group_sim_counts *c)
 {
 	printf("hits: %" PRIu64 " lease, %" PRIu64 " attribute, %" PRIu64 " name; %" PRIu64
-	       " fences, %" PRIu64 " deferred creates, %" PRIu64 " queued changes, %" PRIu64
+	       " fences, %" PRIu64 " queued creates, %" PRIu64 " queued changes, %" PRIu64
 	       " revocations, %" PRIu64 " excused, %" PRIu64 " unfinished reads, %" PRIu64
 	       " recovered files\n",
 	       c->kernel.lease_hits, c->kernel.attr_hits, c->kernel.name_hits, c->kernel.fences,
-	       c->deferred_creates, c->queued_changes, c->revocations, c->excused,
+	       c->queued_creates, c->queued_changes, c->revocations, c->excused,
 	       c->unfinished_reads, c->recovered_files);
+	printf("%" PRIu64 " queued renames, %" PRIu64 " recalled bursts, %" PRIu64
+	       " missed bursts\n",
+	       c->queued_renames, c->recalled_bursts, c->missed_bursts);
 	printf("%" PRIu64 " snapshots, %" PRIu64 " restores, %" PRIu64 " full backups, %" PRIu64
 	       " read-only opens, %" PRIu64 " last copies of chunks, %" PRIu64 " heals\n",
 	       c->snapshots, c->restores, c->full_backups, c->read_only_opens, c->last_chunk_copies,

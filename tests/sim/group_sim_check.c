@@ -72,7 +72,8 @@ struct leftovers {
 	bool files_remain, any;
 };
 
-static bool is_lock_epoch_of_running_mount(const struct group_sim *s, struct bytes key)
+/* Its lock epoch, or the number of its last batch. */
+static bool is_of_running_mount(const struct group_sim *s, struct bytes key)
 {
 	for (uint32_t id = 1; id <= MESH_MOUNTS; id++) {
 		struct key k;
@@ -80,6 +81,9 @@ static bool is_lock_epoch_of_running_mount(const struct group_sim *s, struct byt
 		if (!mesh_is_up(s->m, id))
 			continue;
 		key_u64_u64(&k, KEY_LOCK_HOLDER, replica_session(mesh_replica(s->m, id)), 0);
+		if (!bytes_cmp(key, key_bytes(&k)))
+			return true;
+		key_u64(&k, KEY_LEASE, replica_session(mesh_replica(s->m, id)));
 		if (!bytes_cmp(key, key_bytes(&k)))
 			return true;
 	}
@@ -90,8 +94,9 @@ static bool found(void *arg, struct bytes key, struct bytes value)
 {
 	struct leftovers *l = arg;
 
-	l->any = !(l->files_remain && object_is_loss_mark(key, value)) &&
-		 !is_lock_epoch_of_running_mount(l->sim, key);
+	l->any = key.len > 1 && /* not the roster of the leases */
+		 !(l->files_remain && object_is_loss_mark(key, value)) &&
+		 !is_of_running_mount(l->sim, key);
 	return !l->any;
 }
 
@@ -288,7 +293,7 @@ enum vs_err group_check_empty(struct call *u)
 	struct object_raw raw;
 	struct object o;
 	uint64_t roots = object_get(u->fs->keys, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
-	enum vs_err err = group_none_of(u, "UEDXCAPNLMGRVBHJ");
+	enum vs_err err = group_none_of(u, "UEDXCAPNLMGRVBHJQ");
 
 	if (!err)
 		err = store_checkpoint(replica_store(u->fs->replica), NULL);

@@ -125,7 +125,7 @@ void group_learn(struct group_sim *s, const struct vfs_attr *a)
 	}
 	if (!o->id && tag != GM_ROOT)
 		s->lately[tag % GROUP_LATELY] = tag;
-	*o = (struct group_object){a->id, type_of(a->mode), o->deferred, o->is_written};
+	*o = (struct group_object){a->id, type_of(a->mode), o->is_queued, o->is_written};
 }
 
 struct gm_seen group_seen_of(const struct vfs_attr *a)
@@ -144,7 +144,7 @@ uint32_t group_pick(struct call *u, uint32_t types)
 	for (int i = 0; i < 8; i++) {
 		uint32_t tag = s->lately[rnd_below(&u->rnd, GROUP_LATELY)];
 
-		if (tag && types & 1u << s->object[tag].type && !s->object[tag].deferred)
+		if (tag && types & 1u << s->object[tag].type && !s->object[tag].is_queued)
 			return tag;
 	}
 	return 0;

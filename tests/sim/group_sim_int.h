@@ -31,7 +31,7 @@ struct group_op {
 struct group_object {
 	uint64_t id;
 	uint8_t type;
-	bool deferred;   /* perhaps not stored, so other kernels need a lookup to reach it */
+	bool is_queued;  /* perhaps not stored, so other kernels need a lookup to reach it */
 	bool is_written; /* a second writer would mix its version with this one, as on ext4 */
 };
 
@@ -66,6 +66,16 @@ struct group_data {
 	bool counted[GROUP_ROUND + 1]; /* all of them */
 };
 
+/* One of group_sim_burst.c in this round, and the numbers of its last steps. */
+struct group_burst {
+	uint64_t dir;      /* 0: there is none */
+	uint64_t expiries; /* of its mount, before it */
+	uint32_t number, node;
+	uint32_t begun, acknowledged, durable;
+	uint8_t session;
+	bool was_missed; /* somebody has not found an acknowledged step */
+};
+
 /* What a message said, and no later one may contradict. */
 struct group_promise {
 	uint64_t term, about, value; /* term 0: free */
@@ -96,6 +106,8 @@ struct group_sim {
 	uint8_t sessions;
 	uint64_t root; /* the directory that the model is about */
 	struct group_data data;
+	struct group_burst burst[GROUP_ROUND], *last_burst;
+	uint32_t fsync_mount; /* it has durability=fsync, and only makes and visits bursts; or 0 */
 	struct group_objects objects;
 	struct group_promise promise[GROUP_PROMISES];
 	uint64_t second, messages; /* sent in that second */
@@ -218,6 +230,15 @@ void group_op_update(struct call *u);
 void group_op_count(struct call *u);
 /* Read the files: they have all that was acknowledged before u->begin, or group_wrong. */
 enum vs_err VS_MUST_USE group_data_check(struct call *u);
+
+/* --- group_sim_burst.c */
+
+void group_op_burst(struct call *u);
+void group_op_visit(struct call *u);
+/* Whether it has the beginning of what a step writes. */
+enum vs_err VS_MUST_USE group_is_burst_file(struct call *u, uint64_t id, bool *is);
+/* Check the bursts of the round, and forget them. */
+enum vs_err VS_MUST_USE group_bursts_check(struct call *u);
 
 /* --- group_sim_archive.c */
 

@@ -1,7 +1,6 @@
 /* What users do, as the kernel would ask for it, and what the model hears of it. */
 #include "tests/sim/group_sim_int.h"
 
-#include "consensus/lease/roster.h"
 #include "fs/ops/ops.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
@@ -58,12 +57,12 @@ static void op_make(struct call *u)
 		group_learn(u->s, &a);
 }
 
-/* Another kernel learns the id of a deferred create only from a lookup. */
+/* Another kernel learns the id of a queued create only from a lookup. */
 static bool reaches(struct call *u, const struct group_version *v)
 {
 	struct vfs_attr a;
 
-	return !v->dir || !u->s->object[v->tag].deferred ||
+	return !v->dir || !u->s->object[v->tag].is_queued ||
 	       (!km_lookup(&u->kc, group_id_of(u, v->dir), group_name(v->name), &a) &&
 		a.id == group_id_of(u, v->tag));
 }
@@ -133,24 +132,11 @@ static void begin_version(struct call *u, const struct gm_op *op)
 							  .end = UINT64_MAX};
 }
 
-/* Identifies the node's lease in its replica; 0: none, or a client's, which ends without a trace.
- */
-static uint64_t lease_of(const struct call *u)
-{
-	struct roster r;
-	const struct roster_holder *h =
-		mesh_is_client(u->node) || roster_load(replica_store(u->fs->replica), &r)
-			? NULL
-			: roster_find(&r, mesh_member(u->s->m, u->node));
-
-	return h && !h->revoked ? h->joined : 0;
-}
-
 /*
- * A deferred create did not keep its name reserved.  It took effect by the time of its close,
- * or maybe never if that failed, although its own node saw the file.
+ * A queued change of a new file took effect by the time of its close, or maybe never if that
+ * failed, although its own node saw it.
  */
-static void postpone_create(struct call *u, uint32_t at, bool closed)
+static void postpone(struct call *u, uint32_t at, bool closed)
 {
 	struct group_sim *s = u->s;
 
@@ -182,13 +168,10 @@ static void op_create(struct call *u)
 	struct vfs_handle *h;
 	struct vfs_attr a;
 	enum vs_err err;
-	uint64_t lease = lease_of(u);
 	uint32_t at, created, changed = 0;
 	const bool exclusive = u->number % 2;
-	const uint64_t crashes = u->s->weather.crashes, began_ns = coop_now_ns();
-	const uint64_t evictions = u->s->weather.evictions;
 	uint64_t expiries;
-	bool known, deferred, lasts, is_queued = false;
+	bool known, is_create_queued, is_change_queued = false;
 
 	op.dir = group_pick_dir(u);
 	op.name = group_pick_name(u);
@@ -197,12 +180,12 @@ static void op_create(struct call *u)
 	expiries = replica_expiries(u->fs->replica);
 	at = created = group_begin(u, &op);
 	begin_version(u, &op);
-	u->s->object[op.tag].deferred = u->s->object[op.tag].is_written = true;
+	u->s->object[op.tag].is_queued = u->s->object[op.tag].is_written = true;
 	err = vfs_create(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name), op.mode,
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC | (exclusive ? VFS_OPEN_EXCL : 0), &h, &a);
-	deferred = u->s->object[op.tag].deferred = !err && !u->c.index;
-	u->s->counts.deferred_creates += deferred;
-	u->s->counts.client_deferred_creates += deferred && mesh_is_client(u->node);
+	is_create_queued = u->s->object[op.tag].is_queued = !err && !u->c.index;
+	u->s->counts.queued_creates += is_create_queued;
+	u->s->counts.client_queued_creates += is_create_queued && mesh_is_client(u->node);
 	if (err)
 		u->s->version[u->number].tag = 0;
 	else
@@ -217,10 +200,9 @@ static void op_create(struct call *u)
 			changed = change_mode(u, &(struct gm_op){.kind = GM_CHMOD,
 								 .tag = op.tag,
 								 .mode = 0640});
-			is_queued = !deferred && u->c.index == index &&
-				    u->s->history[changed].op.known &&
-				    !u->s->history[changed].op.err;
-			u->s->counts.queued_changes += is_queued;
+			is_change_queued = u->c.index == index && u->s->history[changed].op.known &&
+					   !u->s->history[changed].op.err;
+			u->s->counts.queued_changes += is_change_queued;
 			km_changed(u->kc.k, a.id);
 			u->begin = ++u->s->moment;
 		}
@@ -230,26 +212,14 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
-	u->s->object[op.tag].deferred = u->s->object[op.tag].is_written = false;
-	/* A reservation lasts unless nodes restart, or its node gives up storing the create. */
-	lasts = crashes == u->s->weather.crashes;
-	/* A client's also outlasts its member, but not its session. */
-	if (mesh_is_client(u->node))
-		lasts = u->s->weather.crashes - crashes <= 1 && evictions % 2 == 0 &&
-			evictions == u->s->weather.evictions;
-	/* A crash is counted only once the calls on its node have returned. */
-	lasts &= !env_mem_is_off(mesh_disk(u->s->m, u->node));
-	if (lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
-		deferred = false;
-	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
-	    (!known || !lease || lease != lease_of(u))) {
-		postpone_create(u, created, known);
-		if (changed && u->s->history[changed].op.known)
-			postpone_create(u, changed, known);
+	u->s->object[op.tag].is_queued = u->s->object[op.tag].is_written = false;
+	/* Others pass a queue over only if its mount is dead or absent (V37). */
+	if (!known || expiries != replica_expiries(u->fs->replica)) {
+		if (is_create_queued)
+			postpone(u, created, known);
+		if (is_change_queued)
+			postpone(u, changed, known);
 	}
-	/* Others see the file without its queue only while it is abandoned (V37). */
-	if (is_queued && (!known || expiries != replica_expiries(u->fs->replica)))
-		postpone_create(u, changed, known);
 	if (!known)
 		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }
@@ -401,6 +371,8 @@ static const struct {
 	{group_op_update, 14, false, 0, false},
 	{group_op_count, 8, false, 0, false},
 	{op_check_data, 3, false, 0, false},
+	{group_op_burst, 6, false, 0, false},
+	{group_op_visit, 12, false, 0, false},
 	{group_op_object_get, 6, false, 0, false},
 	{group_op_save, 16, false, GROUP_ACTIVITIES, false},
 	{group_op_extend, 8, false, GROUP_ACTIVITIES, false},
@@ -465,7 +437,10 @@ void group_operation(struct group_sim *s)
 	n = &s->node[u.node];
 	take(&n->moving, ops[what].moves);
 	if (enter(&u)) {
-		ops[what].run(&u);
+		if (u.node == s->fsync_mount)
+			(rnd_chance(&u.rnd, 1, 4) ? group_op_burst : group_op_visit)(&u);
+		else
+			ops[what].run(&u);
 		group_check_memory(&u);
 		mesh_leave(s->m, u.node);
 	}

@@ -476,6 +476,8 @@ static bool check_recovered(void *arg, const struct vfs_dirent *d)
 	if (!w->err)
 		w->err = group_is_archive_file(w->u->fs->keys, d->id, &archived);
 	if (!w->err && !archived)
+		w->err = group_is_burst_file(w->u, d->id, &archived);
+	if (!w->err && !archived)
 		w->err = read_file(w->u, d->id, 0, &content);
 	if (w->err || archived)
 		return !w->err;
