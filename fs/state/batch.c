@@ -233,7 +233,9 @@ static void add_value(struct batch *b, const struct txn_item *it, uint32_t data_
 {
 	struct entry *e = find_or_add(b, it->key);
 
-	vs_assert(e->change != TXN_PUT_SELF); /* its chunk would keep a reference */
+	vs_assert(e->change != TXN_PUT_SELF);      /* its chunk would keep a reference */
+	if (e->change == TXN_ADD && !e->condition) /* a field needs its key */
+		e->condition = TXN_IF_PRESENT;
 	b->changes += !e->change;
 	e->change = it->kind;
 	e->value = copy(b, it->value);

@@ -41,7 +41,8 @@ static void add_put(struct txn *t, const struct key *k, struct rnd *rnd)
 }
 
 /* Conditions hold as a rule.  Each key occurs once. */
-static void add_item(const struct run *r, struct txn *t, enum copy copy, uint64_t n, struct rnd *rnd)
+static void add_item(const struct run *r, struct txn *t, enum copy copy, uint64_t n,
+		     struct rnd *rnd)
 {
 	const struct key k = key_of(r, copy, n), direct = key_of(r, DIRECT, n);
 	const struct key spare = key_of(r, copy, r->keys);
@@ -172,7 +173,8 @@ static bool run_seed(struct run *r)
 	}
 	OK(err);
 	OK(replayed);
-	assert_int_equal(digest_of(r, QUEUED, 0, UINT64_MAX), digest_of(r, REPLAYED, 0, UINT64_MAX));
+	assert_int_equal(digest_of(r, QUEUED, 0, UINT64_MAX),
+			 digest_of(r, REPLAYED, 0, UINT64_MAX));
 	return false;
 }
 
