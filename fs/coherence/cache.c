@@ -9,7 +9,6 @@
 #define SINGLE_NODE_MS (86400u * 1000)
 /* A file that changed so recently may change again, which would fence its directory. */
 #define SETTLED_NS INT64_C(1000000000)
-#define TICK_NS INT64_C(10000000) /* the longest of Linux */
 
 /* --- the lease --- */
 
@@ -124,28 +123,12 @@ enum vs_err cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
 void cache_note_found(struct fs *fs, const struct vfs_attr *a)
 {
 	struct coherence *co = fs->coherence;
-	uint64_t id = a->id;
 
 	if (!fs->is_shared || !S_ISDIR(a->mode))
 		return;
-	(void)atomic_compare_exchange_strong(&co->unseen_dir[id % UNSEEN_DIRS], &id, 0);
 	mutex_lock(&co->mutex);
 	co->seen_dir[a->id % SEEN_DIRS] = *a;
 	mutex_unlock(&co->mutex);
-}
-
-void cache_note_setattr(struct fs *fs, uint64_t id)
-{
-	if (fs->coherence->grants && !fs->config.attr_timeout_ms)
-		fs->coherence->unseen_dir[id % UNSEEN_DIRS] = id;
-}
-
-bool cache_ctime_is_fresh(struct fs *fs, uint64_t id, const struct object *o)
-{
-	const int64_t now = fs_now(fs);
-
-	return fs->coherence->unseen_dir[id % UNSEEN_DIRS] == id && o->ctime_ns <= now &&
-	       o->ctime_ns > now - TICK_NS;
 }
 
 /* A directory that another node removes stays usable for a process that is in it. */

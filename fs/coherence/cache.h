@@ -44,13 +44,6 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 			      uint64_t *id);
 /* Call after it, with its result. */
 void cache_note_found(struct fs *fs, const struct vfs_attr *a);
-/* Call before the attributes of directory id are set.  The kernel does not cache the reply. */
-void cache_note_setattr(struct fs *fs, uint64_t id);
-/*
- * Whether the ctime in o, the record of directory id, can stand for a change now: it is less than a
- * clock tick old, and no program here has seen it.  Linux stamps local files in the same way.
- */
-bool cache_ctime_is_fresh(struct fs *fs, uint64_t id, const struct object *o);
 /* See grants_answered. */
 void cache_answered(struct fs *fs, uint32_t caller);
 

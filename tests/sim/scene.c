@@ -248,23 +248,6 @@ enum vs_err scene_chmod(struct scene *s)
 	return err ? err : vfs_setattr(s->fs[s->id], &s->c, a.id, &to, &a);
 }
 
-enum vs_err scene_chown(struct scene *s)
-{
-	const struct vfs_setattr times = {.set = VFS_SET_MTIME},
-				 owner = {.set = VFS_SET_UID,
-					  .uid = (uint32_t)strtoul(s->word[3], NULL, 10)};
-	struct fs *fs = s->fs[s->id];
-	struct vfs_attr a;
-	enum vs_err err = scene_walk(s, &a);
-
-	if (!err)
-		err = vfs_setattr(fs, &s->c, a.id, &times, &a);
-	if (!err && !strcmp(s->word[4], "stat"))
-		err = cache_getattr(fs, a.id, &a);
-	fs_sleep((uint32_t)strtoul(s->word[4], NULL, 10));
-	return err ? err : vfs_setattr(fs, &s->c, a.id, &owner, &a);
-}
-
 enum vs_err scene_remove(struct scene *s)
 {
 	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR,

@@ -56,7 +56,6 @@ enum vs_err scene_pause(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
 enum vs_err scene_burst(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
-enum vs_err scene_chown(struct scene *s);
 enum vs_err scene_remove(struct scene *s);
 enum vs_err scene_flock(struct scene *s);
 enum vs_err scene_exit(struct scene *s);
