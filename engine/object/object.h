@@ -58,7 +58,18 @@ enum object_flags {
 	OBJECT_IN_RECOVERED = 1 << 10, /* a directory of /.recovered (object_recover.h) */
 	OBJECT_EXCLUSIVE = 1 << 11,    /* pending, and created with O_EXCL */
 	OBJECT_ABANDONED = 1 << 12,    /* the same after its session (object_session.h) */
+	/* It lost its last name on the condition that nobody had changed it, so writes fail. */
+	OBJECT_SUPERSEDED = 1 << 13,
+	OBJECT_UNFILLED = 1 << 14, /* see object_is_unfilled */
+	OBJECT_MOVED = 1 << 15, /* the mtime does not tell since when the name has this content */
 };
+/*
+ * These flags count, modulo 256, the removals of a name that fail only the file's present writers:
+ * of one of several names, as for OBJECT_SUPERSEDED, or of the last one while a mount was silent.
+ * A file without a name fails only the writes from before.
+ */
+#define OBJECT_LINK_EPOCH (0xffu << 16)
+#define OBJECT_LINK_EPOCH_ONE (1u << 16)
 #define OBJECT_PROTECTED (OBJECT_IMMUTABLE | OBJECT_APPEND_ONLY)
 #define OBJECT_USER_FLAGS (OBJECT_PROTECTED | OBJECT_NODUMP | OBJECT_NOATIME)
 

@@ -37,21 +37,6 @@ static inline bool object_is_abandoned(const struct object *o)
 /* Change the record of a pending file to that of an abandoned one. */
 void object_abandon(struct object *o);
 
-/*
- * One more of enum object_flags.  The file has lost its last name on the condition that nobody had
- * changed it, so no write to it may succeed any more.
- */
-#define OBJECT_SUPERSEDED (1u << 13)
-/*
- * Counts, modulo 256, the removals of a name that fail only the file's present writers: of one of
- * several names on that condition, or of the last one while a mount was silent.  A file without a
- * name fails only the writes from before.
- */
-#define OBJECT_LINK_EPOCH (0xffu << 16)
-#define OBJECT_LINK_EPOCH_ONE (1u << 16)
-/* The mtime of a regular file does not tell since when its name has had this content. */
-#define OBJECT_MOVED (1u << 15)
-
 /* Whether an S3 request or a snapshot restore has replaced the file, so that writes must fail. */
 static inline bool object_is_replaced(const struct object *o)
 {
