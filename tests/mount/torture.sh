@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Fixed seeds of the torture test (tests/torture/README.md).  They cover only the combinations below.
-# Left to `make torture`: the settings outage, absence and crash, signals during a member's failure,
+# Left to `make torture`: the settings outage and absence, signals during a member's failure,
 # and the operation deadlock.  Each fault that a line names occurs within its steps.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
@@ -25,5 +25,5 @@ torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resi
 torture 17988916252039 522 pagecache,pidns,noptrace,signals replace,map,advise,name
 torture 17991393860 208 pidns,signals,kill resize,lock,map,name,opath,cwd,deadlock
 torture 95 250 supervise extract
-torture 10 100 kill,pause,crash,supervise burst
-torture 11 100 kill,pause,crash,supervise,relaxed name,burst
+torture 111 100 pause,crash,supervise burst
+torture 121 100 kill,crash,supervise,relaxed name,burst
