@@ -58,7 +58,7 @@ for node in 1 2; do
 done
 [ ! -e m2/own ] || fail "a refused command made a directory"
 vs_expect 3 'cannot use' cl_admin 1 backup schedule s3://missing/files -o "tier-endpoint=$ENDPOINT"
-vs_expect 0 "with the tier's key" run 2 schedule
+vs_expect 0 "with the tier's key" cl_admin 2 backup schedule s3://mybackups/files -o "tier-endpoint=$ENDPOINT"
 vs_expect 0 'last good  2' run 3 now
 
 # With an encrypted tier, backup files are encrypted too.
@@ -106,6 +106,7 @@ vs_expect 3 'is encrypted' veristore-admin restore -o "tier-endpoint=$ENDPOINT" 
 vs_expect 0 'schedule is off' run 1 disaster
 diff -r expected m1 || fail "the restored files differ"
 vs_expect 0 "with $T/files.key" run 1 resume
+vs_expect 0 "with $T/files.key" run 1 schedule
 vs_expect 0 'last good  2' run 1 now
 vs_expect 0 'can be restored' run 1 verify
 
