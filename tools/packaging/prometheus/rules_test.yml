@@ -37,7 +37,8 @@ tests:
         alertname: VeriStoreFull
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, state: "read-only"}
-            exp_annotations: {summary: "Writes on a fail for lack of space."}
+            exp_annotations:
+              summary: "Writes on a fail: it is out of space, or has lost a lock or queued changes."
       - {eval_time: 90m, alertname: VeriStoreFull}
 
   - interval: 1m

@@ -21,7 +21,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Writes on {{ $labels.instance }} fail for lack of space."
+          summary: "Writes on {{ $labels.instance }} fail: it is out of space, or has lost a lock or queued changes."
 
       - alert: VeriStoreDegraded
         expr: veristore_state{state="degraded"} == 1
