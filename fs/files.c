@@ -1,9 +1,9 @@
 /* files: translates between fs/api/files.h and the parts of the file system. */
 #include "fs/api/files.h"
 
-#include "fs/coherence/contest.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/rollcall.h"
+#include "fs/coherence/writers.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/fs.h"
@@ -168,19 +168,19 @@ void files_intersect_audience(struct audience *audience, struct bytes other)
 
 bool files_has_writers(struct fs *fs, uint64_t id)
 {
-	return contest_is_written(fs, id);
+	return writers_exist(fs, id);
 }
 
 enum vs_err files_collect_writes(struct fs *fs, uint64_t id)
 {
-	return contest_collect_writes(fs, id);
+	return writers_collect(fs, id);
 }
 
 enum vs_err files_collect_since(struct fs *fs, uint64_t id, uint64_t change)
 {
 	struct object_raw raw;
 	struct object o;
-	const enum vs_err err = contest_collect_writes(fs, id);
+	const enum vs_err err = writers_collect(fs, id);
 
 	if (err)
 		return err;
@@ -189,12 +189,12 @@ enum vs_err files_collect_since(struct fs *fs, uint64_t id, uint64_t change)
 
 void files_prepare_condition(struct fs *fs, uint64_t id)
 {
-	contest_prepare(fs, id);
+	writers_prepare(fs, id);
 }
 
 bool files_prepare_removal(struct fs *fs, uint64_t id)
 {
-	return contest_prepare_removal(fs, id);
+	return writers_prepare_removal(fs, id);
 }
 
 /* --- content --- */

@@ -127,7 +127,7 @@ static struct wire_message *encode(const struct call *call)
 {
 	struct wire_message *m =
 		wire_message_new((uint8_t)call->kind,
-				 body_len(call) - call->data.len + sizeof call->haste_ms);
+				 body_len(call) - call->data.len + sizeof call->nonblock_ms);
 
 	if (!m)
 		return NULL;
@@ -189,8 +189,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	vs_assert(!call->sequence || !a->incarnation ||
 		  (a->incarnation == replica_incarnation(&c->base) &&
 		   a->token->sequence != call->sequence)); /* C21 */
-	if (call->haste_ms)
-		writer_le32(&m->body, call->haste_ms);
+	if (call->nonblock_ms)
+		writer_le32(&m->body, call->nonblock_ms);
 	m->token = (uint32_t)(a->token - c->token);
 	if (call->outcome)
 		note_sending(c, call->outcome, m->token, call->sequence);

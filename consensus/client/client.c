@@ -508,7 +508,7 @@ enum vs_err client_open(const struct client_config *config, struct client **out,
 uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, uint64_t session),
 				 void *arg)
 {
-	struct call list = {.kind = WIRE_NAMESAKES};
+	struct call list = {.kind = WIRE_SAME_NAME};
 	struct reader r = reader_of(NULL, 0);
 	uint32_t ended = 0;
 

@@ -53,11 +53,11 @@ struct client_config {
 	uint64_t session;             /* unique, with WIRE_SESSION_BIT; 0: a random one */
 	struct client_memory *memory; /* kept up to date; may be NULL */
 	struct channel_dialer dialer;
-	struct env *env;            /* for clocks and random bits only; outlives the client */
-	uint64_t cache_bytes;       /* 0: CLIENT_CACHE_DEFAULT */
-	uint32_t timeout_ms;        /* 0: 30 s */
-	bool read_only;             /* see client_set_read_only */
-	uint32_t (*haste_ms)(void); /* of the calling thread, as in tier_config; may be NULL */
+	struct env *env;               /* for clocks and random bits only; outlives the client */
+	uint64_t cache_bytes;          /* 0: CLIENT_CACHE_DEFAULT */
+	uint32_t timeout_ms;           /* 0: 30 s */
+	bool read_only;                /* see client_set_read_only */
+	uint32_t (*nonblock_ms)(void); /* of the calling thread, as in tier_config; may be NULL */
 	/* One sentence for the log; it must be quick, and not call the client.  May be NULL. */
 	void (*event)(void *arg, enum client_event what, const char *text);
 	void *arg;

@@ -36,7 +36,7 @@
 
 /* One request.  It lives on the stack of the caller, who sets the first fields. */
 struct call {
-	uint32_t haste_ms; /* of a read; sent only to a member that understands it */
+	uint32_t nonblock_ms; /* of a read; sent only to a member that understands it */
 	enum wire_kind kind;
 	struct bytes part[CALL_PARTS], data; /* the body */
 	const struct vs_cancel *cancel;      /* may be NULL */

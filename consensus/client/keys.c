@@ -144,7 +144,7 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 	struct call call = {.kind = WIRE_READ,
 			    .part = {{body, sizeof body}},
 			    .place = writer_of(buf, len),
-			    .haste_ms = c->cfg.haste_ms ? c->cfg.haste_ms() : 0};
+			    .nonblock_ms = c->cfg.nonblock_ms ? c->cfg.nonblock_ms() : 0};
 	enum vs_err err = VS_ERR_BAD_FRAME;
 
 	put_le64(body, id.index);
@@ -159,7 +159,7 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 			memcpy(buf, wire_data(call.reply).p, len);
 		free(call.reply);
 	}
-	if (err == VS_ERR_BUSY && call.haste_ms)
+	if (err == VS_ERR_BUSY && call.nonblock_ms)
 		return VS_ERR_INTR;
 	return err == VS_ERR_BAD_FRAME ? VS_ERR_CORRUPT_CHUNK : err;
 }

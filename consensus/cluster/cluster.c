@@ -25,7 +25,7 @@ static void node_told(void *arg, enum node_news what, const char *text)
 {
 	const struct cluster *c = arg;
 
-	cluster_say(c, what, text);
+	cluster_log(c, what, text);
 	if ((what == NODE_NEWS_LEADER || what == NODE_NEWS_MEMBERS) && c->owner.kick)
 		c->owner.kick(c->owner.arg);
 }
@@ -168,7 +168,7 @@ static bool sessions_keep_up(void *arg)
 
 static void service_told(void *arg, const char *text)
 {
-	cluster_say(arg, NODE_NEWS_PEER, text);
+	cluster_log(arg, NODE_NEWS_PEER, text);
 }
 
 static enum vs_err make_service(struct cluster *c, struct node *n)

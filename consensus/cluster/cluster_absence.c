@@ -96,7 +96,7 @@ static void report_return(struct cluster *c, const struct absence *a, uint32_t l
 			"this node was away too long: others have taken or changed %u of its locks "
 			"and files, whose descriptors fail with EIO",
 			losses);
-	cluster_say(c, has_lost ? NODE_NEWS_SESSION_LOST : NODE_NEWS_MEMBERS, text);
+	cluster_log(c, has_lost ? NODE_NEWS_SESSION_LOST : NODE_NEWS_MEMBERS, text);
 }
 
 enum vs_err cluster_return(struct cluster *c)
@@ -275,7 +275,7 @@ static enum vs_err VS_MUST_USE suspend_if_absent(struct cluster *c, uint32_t id,
 		return err;
 	snprintf(text, sizeof text, "node %u is absent: others may take its locks and open files",
 		 id);
-	cluster_say(c, NODE_NEWS_MEMBERS, text);
+	cluster_log(c, NODE_NEWS_MEMBERS, text);
 	return VS_OK;
 }
 

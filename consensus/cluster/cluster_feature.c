@@ -126,7 +126,7 @@ static enum vs_err raise_level(struct cluster *c, char why[CLUSTER_FEATURE_WHY_M
 		char text[64];
 
 		snprintf(text, sizeof text, "the cluster now uses feature level %u", lowest);
-		cluster_say(c, NODE_NEWS_MEMBERS, text);
+		cluster_log(c, NODE_NEWS_MEMBERS, text);
 	}
 	return err == VS_ERR_COND ? VS_OK : err;
 }

@@ -157,7 +157,7 @@ static void take_addresses(struct cluster *c)
 			memcpy(stored->addr, c->cfg.addr, sizeof stored->addr);
 	}
 	if (c->cfg.members.count && !membership_equal(founders, &c->cfg.members))
-		cluster_say(c, NODE_NEWS_MEMBERS,
+		cluster_log(c, NODE_NEWS_MEMBERS,
 			    "the membership stored in the data directory "
 			    "takes precedence over the option cluster=");
 }
@@ -176,7 +176,7 @@ static void check_own_address(struct cluster *c)
 		 "this node listens on %s, but the other nodes expect it at %s; "
 		 "correct the option, or use veristore-admin readdress",
 		 c->cfg.addr, m->addr);
-	cluster_say(c, NODE_NEWS_ALONE, text);
+	cluster_log(c, NODE_NEWS_ALONE, text);
 }
 
 enum vs_err cluster_identity_begin(struct cluster *c)
@@ -208,7 +208,7 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 	if ((id->flags & IDENTITY_ACTIVE) && !b.hard.term)
 		id->flags |= IDENTITY_RESTORED;
 	if (id->flags & IDENTITY_RESTORED)
-		cluster_say(c, NODE_NEWS_MEMBERS,
+		cluster_log(c, NODE_NEWS_MEMBERS,
 			    "the data directory was copied or restored; this node catches up "
 			    "without a vote, unless all voters are running");
 	err = identity_advance(c->owner.env, id);

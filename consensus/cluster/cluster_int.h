@@ -118,7 +118,7 @@ void cluster_lockout_begin(struct cluster *c);
 void cluster_lockout_tend(struct cluster *c);
 void cluster_lockout_free(struct cluster *c);
 
-static inline void cluster_say(const struct cluster *c, enum node_news what, const char *text)
+static inline void cluster_log(const struct cluster *c, enum node_news what, const char *text)
 {
 	if (c->cfg.news)
 		c->cfg.news(c->cfg.arg, what, text);
@@ -127,7 +127,7 @@ static inline void cluster_say(const struct cluster *c, enum node_news what, con
 /* Log why this node may not take part. */
 static inline enum vs_err cluster_refuse(const struct cluster *c, const char *text)
 {
-	cluster_say(c, NODE_NEWS_REFUSED, text);
+	cluster_log(c, NODE_NEWS_REFUSED, text);
 	return VS_ERR_CONFIG;
 }
 

@@ -194,7 +194,7 @@ static enum vs_err enter(struct cluster *c)
 	new.old_lanes = old.lanes;
 	err = object_sweep_session(store_keyspace(c->store), old.old_session, NULL);
 	if (!err)
-		err = session_bequeath(store_keyspace(c->store), new.old_session);
+		err = session_hand_over(store_keyspace(c->store), new.old_session);
 	if (!err)
 		err = object_sweep_session(store_keyspace(c->store), new.old_session, NULL);
 	if (!err)

@@ -61,7 +61,7 @@ enum frame_verdict cluster_origin_meet(struct cluster *c, const struct frame_hel
 	if (err) {
 		c->owner.failed(c->owner.arg, err);
 	} else if (restart) {
-		cluster_say(
+		cluster_log(
 			c, NODE_NEWS_MEMBERS,
 			"another founder holds a file system; the cluster begins with its files");
 		c->owner.renew(c->owner.arg);

@@ -186,7 +186,7 @@ static void take_result(struct cluster *c, const struct node_peer *p)
 	check->retry_ms = now_ms(c) + (RETRY_MS << check->attempt);
 	snprintf(text, sizeof text, "node %u is to be rebuilt, but node %u is damaged too",
 		 check->node, p->id);
-	cluster_say(c, NODE_NEWS_DISK, text);
+	cluster_log(c, NODE_NEWS_DISK, text);
 }
 
 /* A node that cannot run may never have reported. */
@@ -340,7 +340,7 @@ enum vs_err cluster_rebuild_ask(struct cluster *c)
 		snprintf(text, sizeof text, "the store %s; %s", reason,
 			 held ? "it is kept for as long as this node is mounted read-only"
 			      : "it will be rebuilt once another node has verified its copy");
-		cluster_say(c, NODE_NEWS_DISK, text);
+		cluster_log(c, NODE_NEWS_DISK, text);
 	}
 	r->wanted = wanted;
 	r->held = held;

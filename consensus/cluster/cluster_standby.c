@@ -29,7 +29,7 @@ enum vs_err cluster_standby_begin(struct cluster *c)
 		return cluster_refuse(c, "this node has joined as a voter, and cannot become a "
 					 "standby; remove the option standby, or remove the node "
 					 "and " CLUSTER_JOIN_ANEW);
-	cluster_say(
+	cluster_log(
 		c, NODE_NEWS_MEMBERS,
 		"this node has taken over and is no longer a standby; remove the option standby");
 	return VS_OK;

@@ -175,7 +175,7 @@ static enum vs_err load_revocations(struct cluster *c)
 	/* The other copy stands in.  A node with a damaged store must connect to be rebuilt. */
 	snprintf(text, sizeof text, "cannot read one of the two copies of the revoked keys: %s",
 		 vs_err_text(err));
-	cluster_say(c, NODE_NEWS_CERTIFICATE, text);
+	cluster_log(c, NODE_NEWS_CERTIFICATE, text);
 	return VS_OK;
 }
 
@@ -213,7 +213,7 @@ void cluster_revocation_applied(struct cluster *c, const struct log_record *rec)
 	disconnect_revoked(c);
 	snprintf(text, sizeof text, "the key %s%s%s is revoked",
 		 tls_fingerprint_text(r.fingerprint, key), *r.name ? " of " : "", r.name);
-	cluster_say(c, NODE_NEWS_MEMBERS, text);
+	cluster_log(c, NODE_NEWS_MEMBERS, text);
 }
 
 /* After an error the next call tries again. */
@@ -357,17 +357,17 @@ static void on_notice(void *arg, const char *text)
 	const struct cluster *c = arg;
 
 	/* A notice from within listen_there is the reason why this node cannot start. */
-	cluster_say(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
+	cluster_log(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
 }
 
 static void on_tls_reloaded(void *arg, const char *text)
 {
-	cluster_say(arg, NODE_NEWS_RELOADED, text);
+	cluster_log(arg, NODE_NEWS_RELOADED, text);
 }
 
 static void on_tls_warning(void *arg, const char *text)
 {
-	cluster_say(arg, NODE_NEWS_CERTIFICATE, text);
+	cluster_log(arg, NODE_NEWS_CERTIFICATE, text);
 }
 
 static bool is_any_client(void *arg, const struct channel_peer *peer)
@@ -513,7 +513,7 @@ static enum vs_err refuse_join(struct cluster *c)
 			 c->is_standby ? "a standby" : "an address of more than 63 bytes");
 		return cluster_refuse(c, text);
 	}
-	cluster_say(c, NODE_NEWS_REFUSED,
+	cluster_log(c, NODE_NEWS_REFUSED,
 		    strlen(c->cfg.addr) < MEMBER_OLD_ADDR_MAX
 			    ? "timed out joining the cluster"
 			    : "timed out joining the cluster; members of release 0.4.0 refuse an "
@@ -531,7 +531,7 @@ static enum vs_err join(struct cluster *c)
 
 	while (!err && !in && !atomic_load(&c->expelled) && left--) {
 		if (c->cfg.cancel && c->cfg.cancel->wanted(c->cfg.cancel->arg)) {
-			cluster_say(c, NODE_NEWS_REFUSED, "interrupted while joining the cluster");
+			cluster_log(c, NODE_NEWS_REFUSED, "interrupted while joining the cluster");
 			return VS_ERR_INTR;
 		}
 		(void)transport_send_request(c->transport, 0,

@@ -56,7 +56,7 @@ static bool is_news(struct notices *said, const char *text)
 	return true;
 }
 
-void transport_say(struct transport *t, struct peer *p, const char *who, const char *what)
+void transport_log(struct transport *t, struct peer *p, const char *who, const char *what)
 {
 	char text[NOTICE_MAX];
 	bool news;
@@ -74,12 +74,12 @@ void transport_say(struct transport *t, struct peer *p, const char *who, const c
 		t->config.notice(t->config.arg, text);
 }
 
-void transport_say_contact(struct transport *t, struct peer *p, bool up)
+void transport_log_contact(struct transport *t, struct peer *p, bool up)
 {
 	mutex_lock(&t->mutex);
 	p->said.count = 0;
 	mutex_unlock(&t->mutex);
-	transport_say(t, p, NULL, up ? "connected" : "connection lost");
+	transport_log(t, p, NULL, up ? "connected" : "connection lost");
 }
 
 /* --- introductions --- */

@@ -224,7 +224,7 @@ static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 	return v;
 }
 
-bool guests_have_namesake(struct transport *t, const struct frame_hello *h)
+bool guests_have_same_name(struct transport *t, const struct frame_hello *h)
 {
 	bool found = false;
 
@@ -428,7 +428,7 @@ static void *guest_main(void *arg)
 		snprintf(who, sizeof who, h.from ? "%s, node %u" : "%s", from, h.from);
 	}
 	if (*why && !atomic_load(&t->stop))
-		transport_say(t, NULL, who, why);
+		transport_log(t, NULL, who, why);
 	withdraw(g);
 	stream_close(&s);
 	mutex_lock(&t->mutex);

@@ -140,9 +140,9 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
  * A sentence for the log about a peer, or (p NULL) about who, unless it repeats
  * one of the last.
  */
-void transport_say(struct transport *t, struct peer *p, const char *who, const char *what);
+void transport_log(struct transport *t, struct peer *p, const char *who, const char *what);
 /* Log that p is connected or lost.  Earlier notices about it may then be repeated. */
-void transport_say_contact(struct transport *t, struct peer *p, bool up);
+void transport_log_contact(struct transport *t, struct peer *p, bool up);
 void transport_wake(int eventfd);
 uint64_t transport_now_ms(void);
 /* pthread_create without signals: they are for the threads of the program. */
@@ -183,7 +183,7 @@ void *accept_main(void *transport);
 /* Serves one caller at a time for which no thread could be created. */
 void *spare_main(void *arg);
 /* Whether another process with the id of h's sender is connected to this node. */
-bool guests_have_namesake(struct transport *t, const struct frame_hello *h);
+bool guests_have_same_name(struct transport *t, const struct frame_hello *h);
 void guests_cut(struct transport *t, uint32_t id); /* 0: all */
 void guests_cut_key(struct transport *t, const uint8_t *fingerprint);
 

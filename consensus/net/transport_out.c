@@ -234,7 +234,7 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 					     : "something else than a node listens there";
 	if (l->is_probe) {
 		v = transport_identify(l->t, &h, s->tls, to->id, host);
-		if (!v && guests_have_namesake(l->t, &h))
+		if (!v && guests_have_same_name(l->t, &h))
 			v = FRAME_OTHER_NODE;
 		return v ? frame_verdict_text(v) : NULL;
 	}
@@ -336,7 +336,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 	if (s->fd >= 0)
 		hang_up(l, s);
 	if (l->lane == FRAME_CONTROL && !atomic_load(&l->stop))
-		transport_say(l->t, l->peer, NULL, why);
+		transport_log(l->t, l->peer, NULL, why);
 	return false;
 }
 
@@ -370,7 +370,7 @@ static void report(struct line *l, uint32_t id, bool *told)
 		return;
 	*told = up;
 	if (!atomic_load(&l->stop))
-		transport_say_contact(l->t, l->peer, up);
+		transport_log_contact(l->t, l->peer, up);
 	if (id && c->contact)
 		c->contact(c->arg, id, up);
 }

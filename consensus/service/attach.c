@@ -6,7 +6,7 @@
 
 #include <unistd.h>
 
-#define NAMESAKES_MAX 64u
+#define SAME_NAME_MAX 64u
 
 /* What a client knows.  Before its first attachment, that is only its version of the protocol. */
 struct knowledge {
@@ -184,7 +184,7 @@ static enum vs_err VS_MUST_USE end_for_good(struct service *s, const struct sess
 	enum vs_err err = session_end(s->keys, session, SESSION_CLOSED);
 
 	if (!err)
-		err = session_bequeath(s->keys, session->id);
+		err = session_hand_over(s->keys, session->id);
 	return err ? err : session_sweep(s->keys, session->id);
 }
 
@@ -209,37 +209,37 @@ void serve_detach(struct connection *c, const struct wire_message *request)
 
 /* --- the successor of a client that has crashed --- */
 
-static bool is_namesake(const struct session *a, const struct session *b)
+static bool has_same_name(const struct session *a, const struct session *b)
 {
 	return a->id != b->id && a->peer.read_only == b->peer.read_only &&
 	       a->peer.volume == b->peer.volume && !strcmp(a->peer.name, b->peer.name) &&
 	       !strcmp(a->peer.address, b->peer.address) && !strcmp(a->label, b->label);
 }
 
-struct namesakes {
+struct same_name {
 	const struct session *of;
 	struct writer *ids;
 };
 
-static enum vs_err add_namesake(void *arg, const struct session *s)
+static enum vs_err add_same_name(void *arg, const struct session *s)
 {
-	const struct namesakes *n = arg;
+	const struct same_name *n = arg;
 
-	if (is_namesake(s, n->of) && n->ids->len < n->ids->cap)
+	if (has_same_name(s, n->of) && n->ids->len < n->ids->cap)
 		writer_le64(n->ids, s->id);
 	return VS_OK;
 }
 
-void serve_namesakes(struct connection *c, const struct wire_message *request)
+void serve_same_name(struct connection *c, const struct wire_message *request)
 {
-	struct wire_message *m = wire_message_new(WIRE_REPLY, NAMESAKES_MAX * sizeof(uint64_t));
+	struct wire_message *m = wire_message_new(WIRE_REPLY, SAME_NAME_MAX * sizeof(uint64_t));
 
 	if (m)
-		m->status = session_each(c->service->keys, add_namesake,
-					 &(struct namesakes){&c->session, &m->body});
+		m->status = session_each(c->service->keys, add_same_name,
+					 &(struct same_name){&c->session, &m->body});
 	if (m && !m->status)
-		m->status = session_each_former(c->service->keys, add_namesake,
-						&(struct namesakes){&c->session, &m->body});
+		m->status = session_each_former(c->service->keys, add_same_name,
+						&(struct same_name){&c->session, &m->body});
 	mutex_lock(&c->service->mutex);
 	reply_queue(c, request->token, m, false);
 	mutex_unlock(&c->service->mutex);
@@ -283,7 +283,7 @@ void serve_succeed(struct connection *c, const struct wire_message *request)
 		request_refuse(c, MALFORMED);
 	else if (err)
 		reply_status(c, request, err);
-	else if (!is_namesake(&old, &c->session))
+	else if (!has_same_name(&old, &c->session))
 		request_deny(c, request);
 	else if (is_former)
 		reply_status(c, request, end_former(s, id));

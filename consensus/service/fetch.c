@@ -467,7 +467,7 @@ static enum vs_err VS_MUST_USE find_chunk(struct service *s, struct chunk_id id,
 /* A read past the page cache saves a copy if its bytes lie in a page as they do in the log. */
 static enum vs_err VS_MUST_USE add_data(struct service *s, struct wire_message **m,
 					struct chunk_id id, struct log_place place, uint32_t off,
-					uint32_t len, uint32_t haste_ms)
+					uint32_t len, uint32_t nonblock_ms)
 {
 	uint8_t *room = malloc((size_t)len + PAGE_BYTES), *data;
 	enum vs_err err;
@@ -475,7 +475,7 @@ static enum vs_err VS_MUST_USE add_data(struct service *s, struct wire_message *
 	if (!room)
 		return VS_ERR_NOMEM;
 	data = room + (place.off + off - (uintptr_t)room) % PAGE_BYTES;
-	err = store_chunk_try_read(s->cfg.store, id, off, data, len, haste_ms);
+	err = store_chunk_try_read(s->cfg.store, id, off, data, len, nonblock_ms);
 	if (!err) {
 		(void)shared_publish(room, (size_t)len + PAGE_BYTES);
 		err = wire_message_add_data(m, bytes_of(data, len));
@@ -486,7 +486,7 @@ static enum vs_err VS_MUST_USE add_data(struct service *s, struct wire_message *
 
 /* The checksums are those that the writer computed. */
 static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id, uint32_t off,
-					   uint32_t len, uint32_t haste_ms,
+					   uint32_t len, uint32_t nonblock_ms,
 					   struct wire_message **out)
 {
 	const size_t table_len = 4 * (size_t)checksum_blocks(len);
@@ -506,12 +506,12 @@ static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id
 	if (!m)
 		return VS_ERR_NOMEM;
 	writer_bytes(&m->body, chunk.table + 4 * (size_t)(off / CHECKSUM_BLOCK), table_len);
-	err = add_data(s, &m, id, chunk.place, off, len, haste_ms);
+	err = add_data(s, &m, id, chunk.place, off, len, nonblock_ms);
 	if (err)
 		free(m);
 	else
 		*out = m;
-	return err == VS_ERR_INTR && haste_ms ? VS_ERR_BUSY : err;
+	return err == VS_ERR_INTR && nonblock_ms ? VS_ERR_BUSY : err;
 }
 
 static struct chunk_id read_chunk_id(struct reader *r)
@@ -536,7 +536,7 @@ void serve_read(struct connection *c, const struct wire_message *request)
 	const struct chunk_id id = read_chunk_id(&r);
 	const uint32_t off = reader_le32(&r);
 	const uint32_t len = reader_le32(&r);
-	const uint32_t haste_ms = r.off < r.len ? reader_le32(&r) : 0;
+	const uint32_t nonblock_ms = r.off < r.len ? reader_le32(&r) : 0;
 	struct wire_message *m = NULL;
 	uint32_t charge;
 	enum vs_err err;
@@ -551,7 +551,7 @@ void serve_read(struct connection *c, const struct wire_message *request)
 		return;
 	err = connection_admit_chunk(c, id);
 	if (!err)
-		err = read_blocks(c->service, id, off, len, haste_ms, &m);
+		err = read_blocks(c->service, id, off, len, nonblock_ms, &m);
 	/* The client must hear of the change that has removed the chunk. */
 	if (err == VS_ERR_NOENT &&
 	    node_wait(c->service->cfg.node, store_last_index(c->service->cfg.store)))

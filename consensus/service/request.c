@@ -289,7 +289,7 @@ void serve_request(struct connection *c, const struct wire_message *request)
 		[WIRE_READ] = serve_read,           [WIRE_CHUNK] = serve_chunk,
 		[WIRE_PROPOSE] = serve_propose,     [WIRE_BARRIER] = serve_barrier,
 		[WIRE_RENEW] = serve_renew,         [WIRE_DETACH] = serve_detach,
-		[WIRE_NAMESAKES] = serve_namesakes, [WIRE_SUCCEED] = serve_succeed,
+		[WIRE_SAME_NAME] = serve_same_name, [WIRE_SUCCEED] = serve_succeed,
 		[WIRE_MOUNTS] = serve_mounts,
 	};
 

@@ -258,7 +258,7 @@ void status_encode(const struct connection *c, struct wire_status status, struct
 bool service_has_position(struct service *s);
 void serve_attach(struct connection *c, const struct wire_message *request);
 void serve_detach(struct connection *c, const struct wire_message *request);
-void serve_namesakes(struct connection *c, const struct wire_message *request);
+void serve_same_name(struct connection *c, const struct wire_message *request);
 void serve_succeed(struct connection *c, const struct wire_message *request);
 
 /* request.c */

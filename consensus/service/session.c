@@ -387,7 +387,7 @@ enum vs_err session_evict(struct keyspace *ks, uint64_t id, enum session_ending 
 			err = session_end_former(ks, id, how);
 	}
 	if (!err)
-		err = session_bequeath(ks, id);
+		err = session_hand_over(ks, id);
 	return err ? err : session_sweep(ks, id);
 }
 
@@ -475,8 +475,8 @@ static enum vs_err VS_MUST_USE finish_return(struct keyspace *ks, struct session
 /* --- holds that outlast their session --- */
 
 /* Add the move of hold k if it has a grace period, and is no version for /.recovered. */
-static enum vs_err VS_MUST_USE txn_bequeath(struct keyspace *ks, struct txn *t, const struct key *k,
-					    uint64_t heir)
+static enum vs_err VS_MUST_USE txn_hand_over(struct keyspace *ks, struct txn *t,
+					     const struct key *k, uint64_t heir)
 {
 	const uint64_t session = get_be64(k->b + 1), object = get_be64(k->b + 9);
 	struct key_pair hold, version;
@@ -498,8 +498,8 @@ static enum vs_err VS_MUST_USE txn_bequeath(struct keyspace *ks, struct txn *t, 
 }
 
 /* Each batch has its own heir, so that none gains holds while it is being swept. */
-static enum vs_err VS_MUST_USE bequeath_batch(struct keyspace *ks, const struct key *prefix,
-					      struct key *k)
+static enum vs_err VS_MUST_USE hand_over_batch(struct keyspace *ks, const struct key *prefix,
+					       struct key *k)
 {
 	const uint64_t heir =
 		(checksum_xxh3(k->b, k->len) ^ keyspace_now_ns(ks)) | WIRE_SESSION_BIT;
@@ -514,7 +514,7 @@ static enum vs_err VS_MUST_USE bequeath_batch(struct keyspace *ks, const struct 
 		err = object_first_key(ks, prefix, &next);
 		if (err)
 			break;
-		err = txn_bequeath(ks, &t, &next, heir);
+		err = txn_hand_over(ks, &t, &next, heir);
 		*k = next;
 		key_advance(k);
 	}
@@ -527,7 +527,7 @@ static enum vs_err VS_MUST_USE bequeath_batch(struct keyspace *ks, const struct 
 	return propose(ks, &t);
 }
 
-enum vs_err session_bequeath(struct keyspace *ks, uint64_t id)
+enum vs_err session_hand_over(struct keyspace *ks, uint64_t id)
 {
 	struct key prefix, k;
 	enum vs_err err = VS_OK;
@@ -535,7 +535,7 @@ enum vs_err session_bequeath(struct keyspace *ks, uint64_t id)
 	key_u64(&prefix, KEY_UNLINKED, id);
 	/* A failed condition means that another member is sweeping the session already. */
 	for (k = prefix; !err || err == VS_ERR_COND;)
-		err = bequeath_batch(ks, &prefix, &k);
+		err = hand_over_batch(ks, &prefix, &k);
 	/* A member has to start on a full disk (P7). */
 	return err == VS_ERR_END || err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG ? VS_OK : err;
 }
@@ -702,7 +702,7 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 	const bool begins = err == VS_ERR_NOENT, returns = absence.state == ABSENCE_SUSPENDED;
 
 	if (begins)
-		err = session_bequeath(ks, s->id);
+		err = session_hand_over(ks, s->id);
 	if (begins && !err)
 		err = session_sweep(ks, s->id);
 	else if (!err &&

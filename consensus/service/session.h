@@ -80,7 +80,7 @@ enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id, enum ses
  * removed may not hold that yet (fs/record/hold.h).  Move those holds to new ids that are marked as
  * ended, which the leader sweeps after the grace period.  Errors as of a proposal.
  */
-enum vs_err VS_MUST_USE session_bequeath(struct keyspace *ks, uint64_t id);
+enum vs_err VS_MUST_USE session_hand_over(struct keyspace *ks, uint64_t id);
 
 /* Whether its client speaks an older protocol than WIRE_VERSION. */
 bool session_has_old_client(struct keyspace *ks, uint64_t id);

@@ -39,8 +39,9 @@ enum wire_kind {
 	/* u64 snapshot or 0, u8 one key only, u16 length of the prefix, first key -> ranges */
 	WIRE_FETCH,
 	/*
-	 * u64 index, u32 data_off, u32 off, u32 len, optional u32 haste_ms -> checksums; whole
-	 * blocks. With haste the member does not wait for the bucket, but replies VS_ERR_BUSY.
+	 * u64 index, u32 data_off, u32 off, u32 len, optional u32 nonblock_ms -> checksums; whole
+	 * blocks. If that is not 0, the member does not wait for the bucket, but replies
+	 * VS_ERR_BUSY.
 	 */
 	WIRE_READ,
 	WIRE_CHUNK, /* u64 index, u32 data_off -> u32 length, u8 evicted */
@@ -57,7 +58,7 @@ enum wire_kind {
 	WIRE_ASK,       /* u64 session, question: u8 kind, u64 id, more -> u8 answer */
 	WIRE_SPACE,     /* u8 enum wire_space_action -> space */
 	WIRE_CAPACITY,  /* u64 reserved bytes -> the four numbers of struct wire_capacity */
-	WIRE_NAMESAKES, /* -> u64 ids of the other sessions with this name, address and label */
+	WIRE_SAME_NAME, /* -> u64 ids of the other sessions with this name, address and label */
 	WIRE_SUCCEED,   /* u64 one of those: end it, unless its client answers */
 	/* u64 id -> u8 object_frees_space */
 	WIRE_FREES_SPACE,

@@ -81,7 +81,7 @@ static enum vs_err add_file(void *arg, const char *file)
 		return VS_OK;
 	snprintf(name, sizeof name, "log/%s", file);
 	if (!identify(s, name, &h) && !identify_by_checkpoint(s, slot, &h)) {
-		salvage_say(s, "%s: nothing says what this file holds", name);
+		salvage_report(s, "%s: nothing says what this file holds", name);
 		return VS_OK;
 	}
 	if (s->segments == s->segment_cap) {
@@ -269,7 +269,7 @@ enum vs_err salvage_find(struct salvage *s)
 
 	if (!open_file(s, "tree", &s->tree)) {
 		s->tree = NULL;
-		salvage_say(s, "the file tree is missing: nothing says what belongs where");
+		salvage_report(s, "the file tree is missing: nothing says what belongs where");
 		return VS_ERR_CORRUPT_SUPER;
 	}
 	err = env->ops->size(s->tree, &bytes);
@@ -279,8 +279,8 @@ enum vs_err salvage_find(struct salvage *s)
 	s->found = !any;
 	if (!err && s->found) {
 		s->sb = (struct superblock){.cluster_id = 0};
-		salvage_say(s,
-			    "no superblock is valid: changes since the last checkpoint are lost");
+		salvage_report(
+			s, "no superblock is valid: changes since the last checkpoint are lost");
 		err = search_root(s);
 	}
 	if (!err && !s->found)

@@ -165,7 +165,7 @@ static enum vs_err fill(struct salvage *s, struct store *store, struct gaps *g,
 		err = store_load(store, key_bytes(&k), &value, false);
 	}
 	if (!err && g->gaps && c->object)
-		salvage_say(s, "object %llu has lost places of its data", (ull)c->object);
+		salvage_report(s, "object %llu has lost places of its data", (ull)c->object);
 	return err;
 }
 

@@ -22,11 +22,12 @@ static enum vs_err drop_if_grant(void *arg, struct bytes key, struct bytes value
 	enum vs_err err;
 
 	if (key_makes_public(key))
-		salvage_say(search->s,
-			    "bucket %" PRIu64 " has lost its %s, because an attribute that limited "
-			    "public access may be lost",
-			    key_id(key),
-			    key_is_xattr(key, KEY_XATTR_POLICY) ? "policy" : "public ACL");
+		salvage_report(search->s,
+			       "bucket %" PRIu64
+			       " has lost its %s, because an attribute that limited "
+			       "public access may be lost",
+			       key_id(key),
+			       key_is_xattr(key, KEY_XATTR_POLICY) ? "policy" : "public ACL");
 	else if (!key_is_xattr(key, KEY_XATTR_MARK))
 		return VS_OK;
 	key_set(&k, key);

@@ -67,7 +67,8 @@ struct salvage {
 
 /* --- salvage_report.c --- */
 
-void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void salvage_report(struct salvage *s, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
 /* Some bytes more are done.  VS_ERR_INTR, or the shortage. */
 enum vs_err VS_MUST_USE salvage_step(struct salvage *s, uint64_t bytes);
 

@@ -123,7 +123,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	salvage_read(t->s, rec->data, t->data, rec->data_len);
 	if (!chunk_matches(t->data, rec->data_len, rec->table)) {
 		t->s->r.lost_chunks++;
-		salvage_say(t->s, "the data of entry %llu is damaged", (ull)rec->index);
+		salvage_report(t->s, "the data of entry %llu is damaged", (ull)rec->index);
 	} else {
 		t->s->r.bytes += rec->data_len;
 	}
@@ -155,7 +155,7 @@ static enum vs_err read_log(struct tail *t)
 	enum vs_err err;
 
 	if (!first) {
-		salvage_say(t->s, "the log behind the checkpoint is missing: " LATER_LOST);
+		salvage_report(t->s, "the log behind the checkpoint is missing: " LATER_LOST);
 		return VS_OK;
 	}
 	at.slot = first->slot;
@@ -165,12 +165,12 @@ static enum vs_err read_log(struct tail *t)
 	if (!t->lost_from)
 		t->lost_from = report.lost_from;
 	if (t->lost_from)
-		salvage_say(t->s, "the log is damaged behind entry %llu: " LATER_LOST,
-			    (ull)t->lost_from - 1);
+		salvage_report(t->s, "the log is damaged behind entry %llu: " LATER_LOST,
+			       (ull)t->lost_from - 1);
 	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 		return err;
-	salvage_say(t->s, "the log behind the checkpoint is damaged: %s; " LATER_LOST,
-		    report.text[0] ? report.text : vs_err_text(err));
+	salvage_report(t->s, "the log behind the checkpoint is damaged: %s; " LATER_LOST,
+		       report.text[0] ? report.text : vs_err_text(err));
 	return VS_OK;
 }
 
@@ -190,11 +190,12 @@ enum vs_err salvage_log(struct salvage *s)
 		err = err ? err : closed;
 	}
 	if (!err && t.failed && s->lacks_keys)
-		salvage_say(s,
-			    "changes after the checkpoint have no effect, perhaps because of lost "
-			    "pages (%llu); "
-			    "recent changes of files, names and permissions can be undone",
-			    (ull)t.failed);
+		salvage_report(
+			s,
+			"changes after the checkpoint have no effect, perhaps because of lost "
+			"pages (%llu); "
+			"recent changes of files, names and permissions can be undone",
+			(ull)t.failed);
 	free(t.data);
 	return err;
 }

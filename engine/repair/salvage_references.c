@@ -120,7 +120,8 @@ static enum vs_err put_lost(struct salvage *s, struct store *store, const struct
 		err = store_load(store, key_bytes(&k), &value, false);
 		if (!err) {
 			s->r.lost_chunks++;
-			salvage_say(s, "where chunk %llu/%u stood is lost", (ull)f->index, f->off);
+			salvage_report(s, "where chunk %llu/%u stood is lost", (ull)f->index,
+				       f->off);
 		}
 		err = err == VS_ERR_EXIST ? VS_OK : err;
 	}
@@ -179,8 +180,8 @@ static enum vs_err drop_snapshots(struct salvage *s, struct store *store, uint64
 	if (!err)
 		err = store_walk(store, NULL, &prefix, &first, drop_pair, &d);
 	if (d.count)
-		salvage_say(s, "%s are left out, because some of their metadata is lost",
-			    volume ? "the snapshots of volumes" : "named snapshots");
+		salvage_report(s, "%s are left out, because some of their metadata is lost",
+			       volume ? "the snapshots of volumes" : "named snapshots");
 	return err;
 }
 

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-void salvage_say(struct salvage *s, const char *format, ...)
+void salvage_report(struct salvage *s, const char *format, ...)
 {
 	char text[512];
 	va_list ap;

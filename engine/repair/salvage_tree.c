@@ -130,7 +130,8 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 	s->lacks_keys = true;
 	if (!s->gap_kind && !level)
 		s->gap_kind = (uint8_t)kind;
-	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
+	salvage_report(s, "a page of level %u of the tree is damaged; it began with %s", level,
+		       what);
 }
 
 static bool has_intact_block(const uint8_t *data, const struct chunk_record *c)
@@ -173,8 +174,8 @@ static enum vs_err take_chunk(struct salvage *s, struct salvage *source, struct 
 	s->r.lost_chunks += !good;
 	s->absent_chunks += !good && !rec.place.segment;
 	if (!good && rec.place.segment) {
-		salvage_say(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
-			    c.len);
+		salvage_report(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
+			       c.len);
 	}
 	err = store_build_chunk(s->build, &c, is_kept ? s->data : NULL);
 	if (!err) {
@@ -265,7 +266,7 @@ static enum vs_err take_tree(struct salvage *s)
 	if (err || !is_intact)
 		return err ? err : walk_all(&w, s->sb.tree.root, s->sb.tree.height);
 	s->r.lost_pages = s->damaged_pages;
-	salvage_say(s, "pages of the tree are damaged, but all its keys and values verify");
+	salvage_report(s, "pages of the tree are damaged, but all its keys and values verify");
 	return salvage_each_leaf(s, take_loose_leaf, s);
 }
 
@@ -284,22 +285,24 @@ enum vs_err salvage_tree(struct salvage *s)
 		return err;
 	store_build_counters(s->build, &saved);
 	if (s->r.borrowed_pairs && !s->found && saved.state_hash == s->sb.counters.state_hash) {
-		salvage_say(s, "the other copies had all that was lost, and the result verifies");
+		salvage_report(s,
+			       "the other copies had all that was lost, and the result verifies");
 		s->lacks_keys = false;
 		return VS_OK;
 	}
 	if (s->r.borrowed_pairs)
-		salvage_say(s,
-			    "%llu lost records were taken from the other copies, but cannot be "
-			    "verified: "
-			    "names, permissions and attributes may be those of another time",
-			    (ull)s->r.borrowed_pairs);
+		salvage_report(s,
+			       "%llu lost records were taken from the other copies, but cannot be "
+			       "verified: "
+			       "names, permissions and attributes may be those of another time",
+			       (ull)s->r.borrowed_pairs);
 	if (saved.objects < s->sb.counters.objects)
-		salvage_say(s, "%llu of %llu records of files and directories were in lost pages",
-			    (ull)(s->sb.counters.objects - saved.objects),
-			    (ull)s->sb.counters.objects);
+		salvage_report(s,
+			       "%llu of %llu records of files and directories were in lost pages",
+			       (ull)(s->sb.counters.objects - saved.objects),
+			       (ull)s->sb.counters.objects);
 	if (s->lost_kind[KEY_SYSTEM])
-		salvage_say(
+		salvage_report(
 			s,
 			"S3 keys, revocations and the snapshot schedule may be lost; check them");
 	err = salvage_drop_doubtful_extents(s, store_build_store(s->build));

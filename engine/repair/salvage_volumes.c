@@ -41,8 +41,8 @@ enum vs_err salvage_volumes(struct salvage *s, struct store *store)
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !err; i++)
 		err = store_walk_kind(store, NULL, kinds[i], drop_if_of_volume, &d);
 	if (d.count)
-		salvage_say(s,
-			    "volumes are plain directories now, because some of their metadata is "
-			    "lost; see veristore-admin volume create --from");
+		salvage_report(
+			s, "volumes are plain directories now, because some of their metadata is "
+			   "lost; see veristore-admin volume create --from");
 	return err;
 }

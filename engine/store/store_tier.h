@@ -18,8 +18,8 @@ struct chunk_request {
 	uint32_t off, len;
 	const uint8_t *table; /* checksums of the blocks from off on */
 	void *buf;
-	bool cache;        /* a user is reading: keep a local copy if there is space */
-	uint32_t haste_ms; /* 0, or as for store_chunk_try_read */
+	bool cache;           /* a user is reading: keep a local copy if there is space */
+	uint32_t nonblock_ms; /* 0, or as for store_chunk_try_read */
 };
 
 struct store_tier_ops {
@@ -69,11 +69,12 @@ bool store_tier_wait(struct store *s, bool for_data);
 void store_keep_rebuild_space(struct store *s, bool keep);
 
 /*
- * As store_chunk_read, but unless haste_ms is 0 the caller cannot wait for the bucket, and has been
- * asking for that long.  VS_ERR_INTR: ask again later; the download has started if a slot was free.
+ * As store_chunk_read, but unless nonblock_ms is 0 the caller cannot wait for the bucket, and has
+ * been asking for that long.  VS_ERR_INTR: ask again later; the download has started if a slot was
+ * free.
  */
 enum vs_err VS_MUST_USE store_chunk_try_read(struct store *s, struct chunk_id id, uint32_t off,
-					     void *buf, uint32_t len, uint32_t haste_ms);
+					     void *buf, uint32_t len, uint32_t nonblock_ms);
 /* Whether a chunk has no local copy, but is in a pack. */
 bool store_chunk_is_evicted(struct store *s, struct chunk_id id);
 /* Drop the local copies of those of these chunks, or of a segment's chunks, that are in packs. */

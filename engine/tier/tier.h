@@ -40,8 +40,8 @@ struct tier_config {
 	bool passive;           /* only read: the bucket and the local copies never change */
 	bool monitored;         /* even if passive, check the bucket in the background */
 	objstore_open_fn *open;
-	bool (*interrupted)(void);  /* the calling thread should stop waiting; may be NULL */
-	uint32_t (*haste_ms)(void); /* of that thread, for store_chunk_try_read; may be NULL */
+	bool (*interrupted)(void);     /* the calling thread should stop waiting; may be NULL */
+	uint32_t (*nonblock_ms)(void); /* of that thread, for store_chunk_try_read; may be NULL */
 	void (*event)(void *arg, enum tier_event kind, const char *text); /* may be NULL */
 	void *arg;
 	const struct keyring *keys; /* borrowed; NULL: none */

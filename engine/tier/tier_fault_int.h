@@ -81,7 +81,7 @@ enum vs_err VS_MUST_USE tier_prove_pack(struct tier *t, const struct pack_id *id
 /* For struct store_tier_ops. */
 bool tier_proves_chunk(void *tier, struct chunk_id id);
 
-/* --- tier_mend.c --- */
+/* --- tier_repair.c --- */
 
 struct tier_securing {
 	uint64_t request, retry_ns;
@@ -95,10 +95,10 @@ struct tier_securing {
  * After tier_check_pack: replace a damaged pack, or take an intact one off the list.  *spoilt: the
  * newest backup that had named the damaged pack, or 0.  VS_ERR_CORRUPT_CHUNK: it stays damaged.
  */
-enum vs_err VS_MUST_USE tier_mend_pack(struct tier *t, const struct pack_check *c,
-				       uint64_t *spoilt);
+enum vs_err VS_MUST_USE tier_repair_pack(struct tier *t, const struct pack_check *c,
+					 uint64_t *spoilt);
 /* The part of the watch step that works through the list. */
-enum vs_err VS_MUST_USE tier_mend_step(struct tier *t);
+enum vs_err VS_MUST_USE tier_repair_step(struct tier *t);
 /* The part that serves tier_secure_poll. */
 void tier_secure_step(struct tier *t);
 

@@ -176,7 +176,7 @@ uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep
 
 /* The rest of tier_base.c is in tier_deferred_int.h. */
 
-/* --- tier_fault.c, tier_verify.c, tier_mend.c: see tier_fault_int.h --- */
+/* --- tier_fault.c, tier_verify.c, tier_repair.c: see tier_fault_int.h --- */
 
 /* --- tier_bucket.c: see tier_bucket_int.h; tier_keys.c --- */
 

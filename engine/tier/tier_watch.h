@@ -31,7 +31,7 @@ struct tier_watch {
 	struct key next_fault;         /* empty: a pass over the list begins */
 	uint64_t mend_ns;              /* no failed repair is repeated before */
 	uint32_t mend_passes;
-	bool mending, tried; /* this pass repeats them; it has tried a repair */
+	bool repairing, tried; /* this pass repeats them; it has tried a repair */
 };
 
 #endif

@@ -12,6 +12,6 @@
 /* Whether the request is read-ahead for a process that has ended. */
 bool caller_has_ended(void);
 /* 0 if this thread may wait for the bucket; otherwise the age of its request (tier_queue.h). */
-uint32_t caller_haste_ms(void);
+uint32_t caller_nonblock_ms(void);
 
 #endif

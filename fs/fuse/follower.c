@@ -3,7 +3,7 @@
 #include "engine/base/worker.h"
 #include "fs/coherence/alias.h"
 #include "fs/coherence/reference.h"
-#include "fs/fuse/errand.h"
+#include "fs/fuse/async_call.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -80,7 +80,7 @@ static void follow(const struct follower *f, const struct move *m)
 
 	while (!err && !worker_is_stopping(&f->worker)) {
 		const bool returned =
-			errand_run(look_up, path, sizeof path, LOOKUP_MS) <= ERRAND_TRUE;
+			async_call_run(look_up, path, sizeof path, LOOKUP_MS) <= ASYNC_CALL_TRUE;
 
 		err = path_of(f, m, after);
 		if (!returned)

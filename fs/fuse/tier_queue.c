@@ -36,30 +36,32 @@ struct tier_queue {
 	bool closed;
 };
 
-static _Thread_local uint32_t haste_ms;
-static _Thread_local const struct vfs_handle *hasty_handle;
+static _Thread_local uint32_t nonblock_ms;
+static _Thread_local const struct vfs_handle *nonblocking_handle;
 
-uint32_t caller_haste_ms(void)
+uint32_t caller_nonblock_ms(void)
 {
-	return haste_ms && !(hasty_handle && hasty_handle->inode->rebasing) ? haste_ms : 0;
+	return nonblock_ms && !(nonblocking_handle && nonblocking_handle->inode->rebasing)
+		       ? nonblock_ms
+		       : 0;
 }
 
-bool tier_queue_set_haste(uint32_t ms)
+bool tier_queue_set_nonblock(uint32_t ms)
 {
-	const bool was_hasty = haste_ms;
+	const bool was_nonblocking = nonblock_ms;
 
-	haste_ms = ms;
-	return was_hasty;
+	nonblock_ms = ms;
+	return was_nonblocking;
 }
 
 static bool attempt(const struct tier_queue_request *r, uint32_t ms)
 {
 	bool answered;
 
-	hasty_handle = r->handle;
-	haste_ms = ms;
+	nonblocking_handle = r->handle;
+	nonblock_ms = ms;
 	answered = r->attempt(r);
-	haste_ms = 0;
+	nonblock_ms = 0;
 	return answered;
 }
 
@@ -87,7 +89,7 @@ static bool retry(struct tier_queue *s, struct entry *e, bool waits)
 	}
 	if (!fs_enter(s->fs))
 		return false;
-	/* Its time may be over, which only an attempt in haste finds out. */
+	/* Its time may be over, which only a non-blocking attempt finds out. */
 	answered = (!waits || e->was_repeated) && attempt(&e->request, age_ms(e));
 	if (!answered && waits)
 		answered = attempt(&e->request, 0);

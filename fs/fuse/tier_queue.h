@@ -2,9 +2,10 @@
  * tier_queue: requests that wait for the bucket or for own_call.h, so that they hold no mount
  * thread.
  *
- * A request is first attempted in haste: a read of evicted data starts its download, and fails with
- * VS_ERR_INTR.  A few such requests then get a thread that waits, the oldest first.  The others are
- * attempted in haste again and again, so one whose data has arrived never waits for those.
+ * A request is first attempted without blocking: a read of evicted data starts its download, and
+ * fails with VS_ERR_INTR.  A few such requests then get a thread that waits, the oldest first.  The
+ * others are attempted without blocking again and again, so one whose data has arrived never waits
+ * for those.
  *
  * Thread rule: thread-safe between new and free.
  */
@@ -14,7 +15,7 @@
 #include "fs/fuse/fuse_ops.h"
 
 struct tier_queue_request {
-	/* False: req is unanswered, which is allowed only in haste. */
+	/* False: req is unanswered, which is allowed only in a non-blocking attempt. */
 	bool (*attempt)(const struct tier_queue_request *r);
 	fuse_req_t req;
 	fuse_ino_t inode;
@@ -32,7 +33,7 @@ enum vs_err VS_MUST_USE tier_queue_new(struct fs *fs, struct tier_queue **out);
 void tier_queue_free(struct tier_queue *s);
 /* Answer this thread's request now or later; r and its data are borrowed for the call. */
 void tier_queue_serve(const struct tier_queue_request *r);
-/* Change caller_haste_ms for the rest of an attempt.  Returns whether it was in haste. */
-bool tier_queue_set_haste(uint32_t ms);
+/* Change caller_nonblock_ms for the rest of an attempt.  Returns whether it was not 0. */
+bool tier_queue_set_nonblock(uint32_t ms);
 
 #endif

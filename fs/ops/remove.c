@@ -1,6 +1,6 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
-#include "fs/coherence/contest.h"
 #include "fs/coherence/usage.h"
+#include "fs/coherence/writers.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -27,7 +27,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 {
 	enum vs_err err = o->flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 
-	/* A mapping may have begun since the contest, or its mount may be silent. */
+	/* A mapping may have begun since writers_prepare_removal, or its mount may be silent. */
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = usage_txn_unmapped(fs, t, i);
 	if (!err && o->nlink == 1)

@@ -12,7 +12,7 @@ static void only_verified_uploads_allow_eviction(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
-		open_tier(&a, HASTY_MS, NULL);
+		open_tier(&a, NONBLOCK_MS, NULL);
 		bucket.fault = faults[i];
 		rounds(&a, 2);
 		evict_all(&a);
@@ -33,7 +33,7 @@ static void reads_fail_rather_than_return_wrong_bytes(void **state)
 {
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.fault = OBJSTORE_SLOW;
 	assert_int_equal(get(&a, 0), VS_ERR_TIER_DOWN);
 	bucket.fault = OBJSTORE_ABSENT;
@@ -210,7 +210,7 @@ static void a_read_waits_for_a_refusal_to_pass(void **state)
 
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.fault = OBJSTORE_REFUSING;
 	assert_int_equal(vs_err_class(get(&a, 0)), VS_CLASS_RETRY);
 	open_tier(&a, PATIENT_MS, NULL);
@@ -415,7 +415,7 @@ static void a_deposed_leader_does_no_harm(void **state)
 		struct rig successor = {a.disk, a.store, NULL};
 
 		open_tier(&successor, PATIENT_MS, NULL);
-		open_tier(&a, HASTY_MS, NULL);
+		open_tier(&a, NONBLOCK_MS, NULL);
 		countdown = k;
 		bucket.hook = depose;
 		bucket.hook_arg = &successor;
@@ -557,7 +557,7 @@ static void follow(struct rig *follower)
 	ok(tier_step_bucket(follower->tier, &more));
 	store_set_leader(a.store, true);
 	ok(tier_step_cache(a.tier, &more));
-	env_mem_advance(a.disk, HASTY_MS * UINT64_C(1000000) / 2);
+	env_mem_advance(a.disk, NONBLOCK_MS * UINT64_C(1000000) / 2);
 }
 
 static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
@@ -571,10 +571,10 @@ static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
 	rounds(&a, 2);
 	objstore_mem_init(&cut_off);
 	cut_off.fault = OBJSTORE_ABSENT;
-	open_tier(&a, HASTY_MS, &group);
+	open_tier(&a, NONBLOCK_MS, &group);
 	a.tier->config.arg = &cut_off;
 	group.self = 2;
-	open_tier(&follower, HASTY_MS, &group);
+	open_tier(&follower, NONBLOCK_MS, &group);
 	rounds(&a, 1);
 	bucket.fault = OBJSTORE_FORGETFUL;
 	for (uint32_t i = 0; i < 6; i++)

@@ -458,7 +458,7 @@ static void go_absent(void *arg, const char *name)
 static void an_interruption_leaves_every_manifest_usable(void **state)
 {
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	a.tier->config.backup_s = a.tier->config.backup_keep_s = 1;
 	upload_and_evict(&a);
 	ok(step_backup(&a));

@@ -81,7 +81,7 @@ static inline struct tier_config restore_config(void)
 {
 	return (struct tier_config){.address = {.url = "s3://b/p"},
 				    .pack_bytes = 3 * VALUE,
-				    .timeout_ms = HASTY_MS,
+				    .timeout_ms = NONBLOCK_MS,
 				    .open = objstore_mem_open,
 				    .arg = &bucket,
 				    .keys = keys};

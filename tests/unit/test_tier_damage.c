@@ -68,12 +68,12 @@ static void a_damaged_chunk_is_uploaded_once_it_is_repaired(void **state)
 static void a_backup_that_lacks_data_is_reported_until_it_is_replaced(void **state)
 {
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	flip(DAMAGED);
 	rounds(&a, 2);
 	ok(back_up(&a));
 	live(&a, 200);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	assert_true(status(&a).backups.lacks_data && status(&a).backups.count == 1);
 	ok(restore(0));
 	assert_true(status(&b).backups.lacks_data && store_damage(b.store).chunks == 1);

@@ -194,7 +194,7 @@ static void rewrites_that_cannot_be_read_back_pause(void **state)
 	for (uint32_t n = 0; n < VALUES; n++)
 		if (n % 3)
 			ok(set(&a, n, false));
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.unreadable = "/packs/";
 	bucket.undeletable = "/packs/";
 	rounds(&a, 8);
@@ -415,7 +415,7 @@ static void a_flush_tries_refused_data_again(void **state)
 static void a_refusal_ends_with_its_file(void **state)
 {
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	filter(VS_ERR_TIER_REFUSED);
 	assert_int_not_equal(status(&a).pending_bytes, 0);
 	ok(set(&a, FILTERED, false));
@@ -426,7 +426,7 @@ static void a_refusal_ends_with_its_file(void **state)
 static void content_that_breaks_the_connection_stops_no_other_upload(void **state)
 {
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	filter(VS_ERR_TIER_DOWN);
 	assert_true(reported_during_search);
 	open_tier(&a, PATIENT_MS, NULL);
@@ -442,7 +442,7 @@ static void a_failed_upload_is_not_repeated_with_deleted_data(void **state)
 	bool more;
 
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	a.tier->collector.control_ns = UINT64_MAX; /* as after an outage: nothing is deferred yet */
 	filter(VS_ERR_TIER_DOWN);
 	for (uint32_t i = 0; i < 8; i++)
@@ -502,7 +502,7 @@ static void a_member_that_missed_a_recall_fetches_the_data(void **state)
 	ok(store_checkpoint(a.store, NULL));
 	start_copy(env_mem_clone(a.disk), false);
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, &(struct tier_group){.self = 1, .prepare = is_caught_up});
+	open_tier(&a, NONBLOCK_MS, &(struct tier_group){.self = 1, .prepare = is_caught_up});
 	store_set_fetch(a.store, fetch_from_b, &b_answers);
 	ok(tier_state_get(a.store, NULL, &old));
 	ok(pack_from(a.store, (struct chunk_id){0, 0}, &p));

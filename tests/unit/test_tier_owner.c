@@ -208,7 +208,7 @@ static void nothing_is_written_to_another_bucket(void **state)
 	(void)state;
 	objstore_mem_init(&other);
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	a.tier->config.arg = &other;
 	memcpy(a.tier->config.address.endpoint, "other", sizeof "other");
 	assert_int_equal(tier_check_bucket(a.store, &a.tier->config, &a.tier->stop, why),
@@ -235,7 +235,7 @@ static void fail_a_fence(void)
 {
 	const uint64_t epoch = status(&a).state.epoch;
 
-	a.tier->config.timeout_ms = HASTY_MS;
+	a.tier->config.timeout_ms = NONBLOCK_MS;
 	bucket.fault = OBJSTORE_FORGETFUL;
 	rounds(&a, 1);
 	bucket.fault = OBJSTORE_WORKS;
@@ -373,7 +373,7 @@ static void an_address_that_never_worked_does_not_stick(void **state)
 	bool more;
 
 	(void)state;
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.fault = OBJSTORE_ABSENT;
 	rounds(&a, 4);
 	assert_true(status(&a).state.mode == TIER_NONE && *status(&a).error);

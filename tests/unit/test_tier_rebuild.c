@@ -22,7 +22,7 @@ static enum vs_err repair(struct env_mem *disk, struct tier_rebuild_result *resu
 	ok(salvage(&config, &salvaged));
 	ok(store_build_release(config.to));
 	start(&b, to);
-	open_tier(&b, bucket.fault ? HASTY_MS : PATIENT_MS, NULL);
+	open_tier(&b, bucket.fault ? NONBLOCK_MS : PATIENT_MS, NULL);
 	err = tier_rebuild(b.tier, config.from, salvaged.lost_pages > 0, result);
 	env_overlay_close(config.from);
 	return err;
@@ -132,7 +132,7 @@ static void a_repair_is_not_misled_by_failed_uploads_or_a_copy(void **state)
 
 	(void)state;
 	/* Failed uploads of two chunks each overlap the later packs. */
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	a.tier->config.pack_bytes = 2 * VALUE;
 	bucket.fault = OBJSTORE_NO_REPLY;
 	rounds(&a, 1);

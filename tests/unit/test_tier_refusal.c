@@ -39,7 +39,7 @@ static void packs_that_nobody_reads_are_watched(void **state)
 {
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	for (uint32_t explicit = 0; explicit < 2; explicit ++) {
 		*(explicit ? &bucket.unreadable : &bucket.failing) = first_pack();
 		watch();
@@ -58,7 +58,7 @@ static void a_pack_that_breaks_off_stays_reported(void **state)
 
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.failing = first_pack();
 	bucket.failing_above = 1;
 	assert_int_equal(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding,
@@ -69,7 +69,7 @@ static void a_pack_that_breaks_off_stays_reported(void **state)
 		watch();
 		watch();
 		assert_non_null(strstr(status(&a).error, first_pack()));
-		open_tier(&a, HASTY_MS, NULL);
+		open_tier(&a, NONBLOCK_MS, NULL);
 	}
 	bucket.failing = NULL;
 	watch();
@@ -206,7 +206,7 @@ static void a_lack_of_threads_is_no_outage_and_passes(void **state)
 
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	set_stack_bytes(SIZE_MAX / 4);
 	err = get(&a, 0);
 	set_stack_bytes(8u << 20);
@@ -412,7 +412,7 @@ static void a_silent_pack_is_no_outage_for_a_backup(void **state)
 
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
 	silent_pack = first_pack();
 	bucket.hook = hang;
@@ -426,7 +426,7 @@ static void an_unreadable_pack_does_not_stop_the_scan(void **state)
 {
 	(void)state;
 	upload_and_evict(&a);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	bucket.unreadable = first_pack();
 	set_range(1, VALUES, false);
 	rounds(&a, 5);
@@ -673,7 +673,7 @@ static void a_writer_waits_although_another_change_has_given_up(void **state)
 {
 	(void)state;
 	rounds(&a, 2);
-	open_tier(&a, HASTY_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, NULL);
 	while (tier_wait_for_space(a.tier, false))
 		;
 	assert_true(tier_wait_for_space(a.tier, true));
@@ -688,8 +688,8 @@ static void writers_on_every_node_wait_while_data_leaves(void **state)
 	struct rig follower = {a.disk, a.store, NULL};
 
 	(void)state;
-	open_tier(&follower, HASTY_MS, NULL);
-	open_tier(&a, HASTY_MS, &(struct tier_group){.self = 1, .members = one_member});
+	open_tier(&follower, NONBLOCK_MS, NULL);
+	open_tier(&a, NONBLOCK_MS, &(struct tier_group){.self = 1, .members = one_member});
 	rounds(&a, 2);
 	while (tier_wait_for_space(a.tier, true) || tier_wait_for_space(follower.tier, true))
 		;
@@ -697,7 +697,7 @@ static void writers_on_every_node_wait_while_data_leaves(void **state)
 	for (uint64_t sent = 0; sent < 3; sent++) {
 		if (sent == 2) {
 			tier_cache_note_pack(a.tier, false);
-			usleep(1000 * HASTY_MS); /* until the next announcement is due */
+			usleep(1000 * NONBLOCK_MS); /* until the next announcement is due */
 		}
 		bucket.base.sent = sent;
 		ok(tier_cache_watch_uploads(a.tier));

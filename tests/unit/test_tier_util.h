@@ -23,7 +23,7 @@
 #define VALUES 12u /* four packs */
 #define GRACE_S 10u
 #define PATIENT_MS 60000u
-#define HASTY_MS 40u
+#define NONBLOCK_MS 40u
 #define ok(call) assert_int_equal(call, VS_OK)
 
 struct rig {

@@ -82,8 +82,9 @@ static void space_runs_out(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct keeper_growth g = keeper_growth_of(rows[i].from, rows[i].from_avail,
-							  rows[i].to, rows[i].to_avail);
+		struct maintenance_growth g =
+			maintenance_growth_of(rows[i].from, rows[i].from_avail, rows[i].to,
+					      rows[i].to_avail);
 
 		assert_int_equal(g.known, rows[i].known);
 		assert_int_equal(g.bytes_per_h, rows[i].per_hour);

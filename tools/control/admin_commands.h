@@ -30,10 +30,10 @@ struct admin_commands {
 	struct store *store;
 	struct replica *replica;
 	struct fs *fs;
-	struct mount *mount;           /* NULL: none */
-	struct keeper *keeper;         /* NULL: none */
-	struct backup_runner *backups; /* NULL: none */
-	struct activity *activity;     /* NULL on a client, and without a daemon */
+	struct mount *mount;             /* NULL: none */
+	struct maintenance *maintenance; /* NULL: none */
+	struct backup_runner *backups;   /* NULL: none */
+	struct activity *activity;       /* NULL on a client, and without a daemon */
 	const char *data_dir, *mountpoint;
 	const struct given_paths *given; /* NULL without a daemon */
 	struct env *disk;                /* a daemon's env_posix of data_dir; else NULL */

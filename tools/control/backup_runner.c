@@ -339,7 +339,7 @@ static uint32_t step(void *runner, bool timed_out)
 	age_backups(r);
 	if (!backup_schedule_get(keys, &s) && backup_schedule_is_due(&s, agreed_s(keys)) &&
 	    (s.is_requested || store_mono_ns(c->store) >= r->retry_ns) &&
-	    keeper_runs_schedules(c->keeper))
+	    maintenance_runs_schedules(c->maintenance))
 		make_backup(r, &s);
 	return TICK_MS;
 }

@@ -30,7 +30,7 @@ struct sample {
 	uint64_t mono_ns, avail_bytes;
 };
 
-struct keeper {
+struct maintenance {
 	struct store *store;
 	struct node *node; /* NULL: there are no others */
 	uint32_t scrub_s;
@@ -66,7 +66,7 @@ static uint64_t mono_ns(void)
 }
 
 /* Sleep, unless it is over; false then. */
-static bool rest(struct keeper *k, uint32_t ms)
+static bool rest(struct maintenance *k, uint32_t ms)
 {
 	bool go;
 
@@ -82,7 +82,7 @@ static bool rest(struct keeper *k, uint32_t ms)
 
 /* --- the tier --- */
 
-static void look_at_tier(struct keeper *k)
+static void look_at_tier(struct maintenance *k)
 {
 	struct tier_state state;
 
@@ -95,7 +95,7 @@ static void look_at_tier(struct keeper *k)
 
 /* --- snapshots --- */
 
-void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs)
+void maintenance_manage_snapshots(struct maintenance *k, struct replica *replica, struct fs *fs)
 {
 	if (!k)
 		return;
@@ -104,7 +104,7 @@ void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct f
 }
 
 /* The leader does it, or if that is read-only the reachable writable node with the lowest id. */
-bool keeper_runs_schedules(const struct keeper *k)
+bool maintenance_runs_schedules(const struct maintenance *k)
 {
 	struct node_status st;
 	uint32_t chosen = 0;
@@ -125,7 +125,7 @@ bool keeper_runs_schedules(const struct keeper *k)
 	return chosen == st.id;
 }
 
-static void run_schedules(struct keeper *k, bool acts)
+static void run_schedules(struct maintenance *k, bool acts)
 {
 	snapshot_scheduler_tick(&k->scheduler, k->replica, atomic_load(&k->fs), acts);
 	k->snapshots_ns = mono_ns();
@@ -134,13 +134,13 @@ static void run_schedules(struct keeper *k, bool acts)
 /* Cleaning up after a large restore must not hold up the schedule. */
 static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 {
-	struct keeper *k = arg;
+	struct maintenance *k = arg;
 
 	(void)done;
 	(void)total;
 	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		look_at_tier(k);
-		if (!keeper_runs_schedules(k))
+		if (!maintenance_runs_schedules(k))
 			return false;
 		run_schedules(k, true);
 	}
@@ -148,7 +148,7 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 }
 
 /* Only the node that runs the schedule knows the error; the others see that it is overdue. */
-static void watch_schedule(struct keeper *k)
+static void watch_schedule(struct maintenance *k)
 {
 	const struct snapshot_scheduler *s = &k->scheduler;
 	const char *failure = s->volume_err ? snapshot_scheduler_error_text(s->volume_err) : NULL;
@@ -162,12 +162,12 @@ static void watch_schedule(struct keeper *k)
 	atomic_store(&k->schedule_failure, failure);
 }
 
-const char *keeper_schedule_failure(struct keeper *k)
+const char *maintenance_schedule_failure(struct maintenance *k)
 {
 	return k ? atomic_load(&k->schedule_failure) : NULL;
 }
 
-static void manage_snapshots(struct keeper *k)
+static void manage_snapshots(struct maintenance *k)
 {
 	const struct vs_progress progress = {sweep_step, k};
 	struct fs *fs = atomic_load(&k->fs);
@@ -176,7 +176,7 @@ static void manage_snapshots(struct keeper *k)
 	k->snapshots_ns = mono_ns();
 	if (!fs)
 		return;
-	acts = keeper_runs_schedules(k);
+	acts = maintenance_runs_schedules(k);
 	run_schedules(k, acts);
 	if (acts)
 		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
@@ -186,7 +186,7 @@ static void manage_snapshots(struct keeper *k)
 /* --- expiry --- */
 
 /* A failure only keeps things for longer, and a full or bad disk is reported elsewhere. */
-static void save_timers(struct keeper *k, uint32_t after_s)
+static void save_timers(struct maintenance *k, uint32_t after_s)
 {
 	if (mono_ns() - k->timers_saved_ns < after_s * NS_PER_S || !atomic_load(&k->fs) ||
 	    replica_is_read_only(k->replica))
@@ -195,7 +195,7 @@ static void save_timers(struct keeper *k, uint32_t after_s)
 	(void)!expiry_save(keyspace_expiry(store_keyspace(k->store)));
 }
 
-static void load_timers(const struct keeper *k)
+static void load_timers(const struct maintenance *k)
 {
 	enum vs_err err = expiry_load(keyspace_expiry(store_keyspace(k->store)));
 
@@ -208,7 +208,7 @@ static void load_timers(const struct keeper *k)
 /* --- damage --- */
 
 /* A search reads all metadata, so it is repeated only for other chunks or after a scrub. */
-static void name_damaged_files(struct keeper *k)
+static void name_damaged_files(struct maintenance *k)
 {
 	struct chunk_id ids[STORE_DAMAGED_MAX];
 	uint32_t count = store_damaged_chunks(k->store, ids);
@@ -232,7 +232,7 @@ static void name_damaged_files(struct keeper *k)
 	mutex_unlock(&k->lock);
 }
 
-void keeper_damaged_files(struct keeper *k, struct damaged_files *out)
+void maintenance_damaged_files(struct maintenance *k, struct damaged_files *out)
 {
 	out->len = out->unnamed = 0;
 	if (!k)
@@ -243,7 +243,7 @@ void keeper_damaged_files(struct keeper *k, struct damaged_files *out)
 }
 
 /* A failing disk can damage many chunks, so there is one line a minute at most. */
-static void log_damaged_chunks(struct keeper *k)
+static void log_damaged_chunks(struct maintenance *k)
 {
 	struct store_stats st;
 
@@ -267,7 +267,7 @@ static void log_damaged_chunks(struct keeper *k)
 
 static bool step(void *arg, uint64_t done, uint64_t total)
 {
-	struct keeper *k = arg;
+	struct maintenance *k = arg;
 	uint64_t worked = mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
 	bool go = rest(k, ms < REST_MS_MAX ? (uint32_t)ms : REST_MS_MAX);
 
@@ -286,7 +286,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 	return go;
 }
 
-static bool scrub_is_due(const struct keeper *k)
+static bool scrub_is_due(const struct maintenance *k)
 {
 	struct store_stats st;
 	uint64_t now = store_now_ns(k->store), every = k->scrub_s * NS_PER_S, last;
@@ -298,7 +298,7 @@ static bool scrub_is_due(const struct keeper *k)
 	return every && mono_ns() - k->started_ns >= delay && (now < last || now - last >= every);
 }
 
-static void scrub_if_due(struct keeper *k)
+static void scrub_if_due(struct maintenance *k)
 {
 	uint64_t wanted = k->node ? node_scrub_wanted(k->node) : 0;
 	struct vs_progress p = {step, k};
@@ -334,7 +334,7 @@ static void scrub_if_due(struct keeper *k)
 
 /* --- space --- */
 
-static void look_at_space(struct keeper *k)
+static void look_at_space(struct maintenance *k)
 {
 	struct store_space space;
 	uint64_t now = mono_ns();
@@ -358,10 +358,10 @@ static void look_at_space(struct keeper *k)
 	mutex_unlock(&k->lock);
 }
 
-struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
-				      uint64_t to_avail)
+struct maintenance_growth maintenance_growth_of(uint64_t from_ns, uint64_t from_avail,
+						uint64_t to_ns, uint64_t to_avail)
 {
-	struct keeper_growth g = {.known = to_ns >= from_ns + SAMPLE_S * NS_PER_S};
+	struct maintenance_growth g = {.known = to_ns >= from_ns + SAMPLE_S * NS_PER_S};
 	double lost = (double)from_avail - (double)to_avail;
 	double per_s = g.known ? lost / ((double)(to_ns - from_ns) / 1e9) : 0;
 
@@ -371,13 +371,13 @@ struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uin
 	return g;
 }
 
-void keeper_growth(struct keeper *k, struct keeper_growth *out)
+void maintenance_growth(struct maintenance *k, struct maintenance_growth *out)
 {
 	struct store_space space;
 	struct sample first = {0};
 	uint64_t samples;
 
-	*out = (struct keeper_growth){.known = false};
+	*out = (struct maintenance_growth){.known = false};
 	if (!k || store_space(k->store, &space))
 		return;
 	mutex_lock(&k->lock);
@@ -386,15 +386,15 @@ void keeper_growth(struct keeper *k, struct keeper_growth *out)
 		first = k->sample[samples > SAMPLES ? samples % SAMPLES : 0];
 	mutex_unlock(&k->lock);
 	if (samples)
-		*out = keeper_growth_of(first.mono_ns, first.avail_bytes, mono_ns(),
-					space.avail_bytes);
+		*out = maintenance_growth_of(first.mono_ns, first.avail_bytes, mono_ns(),
+					     space.avail_bytes);
 }
 
 /* --- the thread --- */
 
 static void *keep(void *arg)
 {
-	struct keeper *k = arg;
+	struct maintenance *k = arg;
 
 	/* From here on, a wait for the majority is no age. */
 	expiry_note_service(keyspace_expiry(store_keyspace(k->store)));
@@ -412,16 +412,17 @@ static void *keep(void *arg)
 	return NULL;
 }
 
-static void free_keeper(struct keeper *k)
+static void free_maintenance(struct maintenance *k)
 {
 	cond_fini(&k->wake);
 	mutex_fini(&k->lock);
 	free(k);
 }
 
-enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, struct keeper **out)
+enum vs_err maintenance_start(struct store *s, struct node *node, uint32_t scrub_s,
+			      struct maintenance **out)
 {
-	struct keeper *k = calloc(1, sizeof *k);
+	struct maintenance *k = calloc(1, sizeof *k);
 
 	if (!k)
 		return VS_ERR_NOMEM;
@@ -433,14 +434,14 @@ enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, s
 	mutex_init(&k->lock);
 	cond_init(&k->wake);
 	if (pthread_create(&k->thread, NULL, keep, k)) {
-		free_keeper(k);
+		free_maintenance(k);
 		return VS_ERR_NOMEM;
 	}
 	*out = k;
 	return VS_OK;
 }
 
-void keeper_stop(struct keeper *k)
+void maintenance_stop(struct maintenance *k)
 {
 	if (!k)
 		return;
@@ -449,5 +450,5 @@ void keeper_stop(struct keeper *k)
 	cond_signal(&k->wake);
 	mutex_unlock(&k->lock);
 	vs_assert(!pthread_join(k->thread, NULL));
-	free_keeper(k);
+	free_maintenance(k);
 }

@@ -12,39 +12,39 @@
 
 struct damaged_files;
 struct fs;
-struct keeper;
+struct maintenance;
 struct replica;
 
-struct keeper_growth {
+struct maintenance_growth {
 	bool known;          /* there are a minute's figures */
 	int64_t bytes_per_h; /* by which the free space shrinks; negative: it grows */
 	uint64_t runway_s;   /* until it is gone at this rate; 0: it does not shrink */
 };
 
 /* node: NULL without a cluster.  scrub_s: seconds between scrubs, 0: never.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE keeper_start(struct store *s, struct node *node, uint32_t scrub_s,
-				     struct keeper **out);
+enum vs_err VS_MUST_USE maintenance_start(struct store *s, struct node *node, uint32_t scrub_s,
+					  struct maintenance **out);
 /*
  * Also run the snapshot schedule and clean up after restores, unless the replica is read-only.
  * Both outlive k, which may be NULL.
  */
-void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs);
+void maintenance_manage_snapshots(struct maintenance *k, struct replica *replica, struct fs *fs);
 /* After that call: whether this node is the one that runs the schedules now. */
-bool keeper_runs_schedules(const struct keeper *k);
+bool maintenance_runs_schedules(const struct maintenance *k);
 /* Ends a scrub that is under way.  k may be NULL. */
-void keeper_stop(struct keeper *k);
+void maintenance_stop(struct maintenance *k);
 
 /* In these, k may be NULL: nothing is known. */
-void keeper_growth(struct keeper *k, struct keeper_growth *out);
+void maintenance_growth(struct maintenance *k, struct maintenance_growth *out);
 /* Why a scheduled snapshot is missing, as static text; NULL: none is. */
-const char *keeper_schedule_failure(struct keeper *k);
+const char *maintenance_schedule_failure(struct maintenance *k);
 /* As of the last search, which follows the discovery of damage within seconds. */
-void keeper_damaged_files(struct keeper *k, struct damaged_files *out);
+void maintenance_damaged_files(struct maintenance *k, struct damaged_files *out);
 
 /*
  * From free space at two moments, the first one first; pure.
  */
-struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
-				      uint64_t to_avail);
+struct maintenance_growth maintenance_growth_of(uint64_t from_ns, uint64_t from_avail,
+						uint64_t to_ns, uint64_t to_avail);
 
 #endif

@@ -393,7 +393,7 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 	const struct admin_commands *c = arg;
 	struct cluster *cluster = cluster_of(c, why);
 	struct revocation r = {0}, wanted;
-	struct matches namesakes = {.text = r.name};
+	struct matches same_name = {.text = r.name};
 	bool confirmed = false;
 	enum vs_err err = cluster ? require_revocations(cluster, why) : VS_ERR_NOTSUP;
 
@@ -416,8 +416,8 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 			 vs_err_text(err));
 	else
 		err = revoke_other_keys(cluster, request, &wanted, progress, w, why);
-	if (!session_each(store_keyspace(c->store), match_session, &namesakes))
-		admin_put_number(w, "other_sessions", namesakes.count);
+	if (!session_each(store_keyspace(c->store), match_session, &same_name))
+		admin_put_number(w, "other_sessions", same_name.count);
 	if (replica_back_up_access(c->replica, progress))
 		admin_put_number(w, "backup_failed", 1);
 	return err;

@@ -2,7 +2,7 @@
 
 #include "consensus/client/client.h"
 #include "fs/fs.h"
-#include "fs/fuse/errand.h"
+#include "fs/fuse/async_call.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/supervise/supervised.h"
@@ -23,7 +23,7 @@ static void set_atime(struct fs *fs, unsigned long flags)
 	vfs_set_atime(fs, mode, !(flags & MS_NODIRATIME));
 }
 
-struct remount_errand {
+struct remount_async_call {
 	const char *mountpoint;
 	unsigned long flags;
 	int *error;
@@ -32,7 +32,7 @@ struct remount_errand {
 /* The kernel syncs the mount first, so this must not keep a killed worker's descriptors open. */
 static bool remount_apart(const void *arg)
 {
-	const struct remount_errand *e = arg;
+	const struct remount_async_call *e = arg;
 	const bool failed = close_range(0, ~0u, CLOSE_RANGE_UNSHARE) ||
 			    mount("", e->mountpoint, "", MS_REMOUNT | e->flags, NULL);
 
@@ -48,8 +48,8 @@ static int set_kernel_flags(const char *mountpoint, unsigned long flags)
 	/* A remount without any atime flag would keep the old mode. */
 	if (!(flags & (MS_NOATIME | MS_STRICTATIME)))
 		flags |= MS_RELATIME;
-	(void)errand_run(remount_apart, &(struct remount_errand){mountpoint, flags, &error},
-			 sizeof(struct remount_errand), ERRAND_FOREVER);
+	(void)async_call_run(remount_apart, &(struct remount_async_call){mountpoint, flags, &error},
+			     sizeof(struct remount_async_call), ASYNC_CALL_FOREVER);
 	return error;
 }
 

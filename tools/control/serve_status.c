@@ -39,7 +39,7 @@ static void collect_snapshots(const struct admin_commands *c, struct statistics 
 		s->newest_snapshot_s = catalog.snapshots[catalog.count - 1].created_ns / 1000000000;
 	}
 	snapshot_catalog_free(&catalog);
-	s->schedule_failure = keeper_schedule_failure(c->keeper);
+	s->schedule_failure = maintenance_schedule_failure(c->maintenance);
 }
 
 static enum vs_err count_client(void *statistics, const struct session *session)
@@ -343,9 +343,9 @@ void serve_put_scrub(const struct store_scrub_result *r, struct writer *w)
 
 static void put_growth(const struct admin_commands *c, struct writer *w)
 {
-	struct keeper_growth g;
+	struct maintenance_growth g;
 
-	keeper_growth(c->keeper, &g);
+	maintenance_growth(c->maintenance, &g);
 	if (!g.known)
 		return;
 	if (g.bytes_per_h > 0)
@@ -378,7 +378,7 @@ static void put_damaged_files(const struct admin_commands *c, struct writer *w)
 {
 	struct damaged_files damaged;
 
-	keeper_damaged_files(c->keeper, &damaged);
+	maintenance_damaged_files(c->maintenance, &damaged);
 	damaged_files_put(&damaged, w);
 }
 

@@ -142,7 +142,7 @@ static bool open_session(struct client_daemon *d)
 				   .timeout_ms = c->cluster.timeout_s * 1000,
 				   .read_only = c->read_only,
 				   .memory = s ? &s->client : NULL,
-				   .haste_ms = caller_haste_ms,
+				   .nonblock_ms = caller_nonblock_ms,
 				   .event = log_event,
 				   .arg = p,
 				   .cancel = &p->on_signal};

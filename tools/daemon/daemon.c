@@ -63,7 +63,7 @@ struct daemon {
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
 	struct worker s3_retry; /* it owns s3 while it runs, and needs the store */
-	struct keeper *keeper;
+	struct maintenance *maintenance;
 	struct history_mark *mark; /* or NULL; see continuity.h */
 	struct activity *activity; /* it outlasts the replacement of the store */
 	struct worker restart_check, disk_probe, pid_retry, activity_update;
@@ -308,15 +308,15 @@ static enum vs_err start_admin(struct daemon *d)
 					 .is_cut_off = admin_commands_is_cut_off,
 					 .is_revoked = admin_commands_is_revoked,
 					 .read_only = &d->commands.read_only};
-	enum vs_err err =
-		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
+	enum vs_err err = maintenance_start(d->store, replica_node(d->replica), d->config->scrub_s,
+					    &d->maintenance);
 
 	if (err)
 		return err;
-	keeper_manage_snapshots(d->keeper, d->replica, d->fs);
+	maintenance_manage_snapshots(d->maintenance, d->replica, d->fs);
 	d->commands =
 		(struct admin_commands){.store = d->store,
-					.keeper = d->keeper,
+					.maintenance = d->maintenance,
 					.activity = d->activity,
 					.replica = d->replica,
 					.fs = d->fs,
@@ -365,9 +365,9 @@ static void stop_admin(struct daemon *d)
 	(void)worker_stop(&d->activity_update);
 	(void)worker_stop(&d->s3_retry);
 	backup_runner_stop(&d->commands);
-	keeper_stop(d->keeper);
+	maintenance_stop(d->maintenance);
 	d->admin = NULL;
-	d->keeper = NULL;
+	d->maintenance = NULL;
 }
 
 /* --- ends ----------------------------------------------------------------------------------- */

@@ -48,7 +48,7 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .monitored = true,
 				    .open = s3_open,
 				    .interrupted = caller_has_ended,
-				    .haste_ms = caller_haste_ms,
+				    .nonblock_ms = caller_nonblock_ms,
 				    .event = log_event,
 				    .keys = keys};
 	if (!*out->address.region)

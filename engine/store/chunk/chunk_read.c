@@ -142,7 +142,7 @@ static enum vs_err read_evicted(struct store *s, const struct chunk_request *r, 
  * block, which cannot be verified in part.
  */
 static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
-			       void *buf, uint32_t len, bool fetched, uint32_t haste_ms)
+			       void *buf, uint32_t len, bool fetched, uint32_t nonblock_ms)
 {
 	struct log_place tried = {UINT64_MAX, 0};
 	struct chunk_slice c;
@@ -160,7 +160,7 @@ static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_of
 		if (!c.place.segment && !fetched) {
 			const struct chunk_request r = {NULL, {index, data_off}, off,
 							len,  c.table,           buf,
-							true, haste_ms};
+							true, nonblock_ms};
 
 			err = read_evicted(s, &r, &fetched);
 			if (err != VS_ERR_STALE)
@@ -189,10 +189,10 @@ static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_of
 }
 
 static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
-			      void *buf, uint32_t len, bool fetched, uint32_t haste_ms)
+			      void *buf, uint32_t len, bool fetched, uint32_t nonblock_ms)
 {
 	uint32_t chunk_len = 0, whole = checksum_blocks(len) * CHECKSUM_BLOCK;
-	enum vs_err err = read_blocks(s, index, data_off, off, buf, len, fetched, haste_ms);
+	enum vs_err err = read_blocks(s, index, data_off, off, buf, len, fetched, nonblock_ms);
 	uint8_t *blocks;
 
 	if (err != VS_ERR_RANGE)
@@ -204,7 +204,7 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 	blocks = malloc(whole);
 	if (!blocks)
 		return VS_ERR_NOMEM;
-	err = read_blocks(s, index, data_off, off, blocks, whole, fetched, haste_ms);
+	err = read_blocks(s, index, data_off, off, blocks, whole, fetched, nonblock_ms);
 	if (!err)
 		memcpy(buf, blocks, len);
 	free(blocks);
@@ -218,9 +218,9 @@ enum vs_err store_chunk_read(struct store *s, uint64_t index, uint32_t data_off,
 }
 
 enum vs_err store_chunk_try_read(struct store *s, struct chunk_id id, uint32_t off, void *buf,
-				 uint32_t len, uint32_t haste_ms)
+				 uint32_t len, uint32_t nonblock_ms)
 {
-	return chunk_read(s, id.index, id.data_off, off, buf, len, false, haste_ms);
+	return chunk_read(s, id.index, id.data_off, off, buf, len, false, nonblock_ms);
 }
 
 enum vs_err store_chunk_read_own(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,

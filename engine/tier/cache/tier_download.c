@@ -59,7 +59,7 @@ struct downloads {
 struct deadline {
 	uint64_t at_ms, progress;
 	bool fixed; /* the range has failed, so what arrives may be its beginning again and again */
-	bool hasty; /* the reader does not wait at all */
+	bool nonblocking; /* the reader does not wait at all */
 };
 
 enum vs_err tier_read_pack(struct tier *t, const struct pack_id *id, const struct pack_layout *l,
@@ -195,9 +195,9 @@ static bool is_reusable(const struct slot *s, uint64_t now_ms)
 
 /* Who asks for a download. */
 struct demand {
-	bool ahead;  /* nobody needs it yet */
-	bool hasty;  /* the reader asks again and again */
-	bool faulty; /* the pack is on the list of faults */
+	bool ahead;       /* nobody needs it yet */
+	bool nonblocking; /* the reader asks again and again */
+	bool faulty;      /* the pack is on the list of faults */
 };
 
 static bool may_load(const struct downloads *d, const struct pack_id *pack, struct demand demand,
@@ -209,7 +209,7 @@ static bool may_load(const struct downloads *d, const struct pack_id *pack, stru
 	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++) {
 		const bool same = s->range.pack.nonce == pack->nonce;
 
-		if (demand.hasty && same && s->err && s->err != VS_ERR_STALE &&
+		if (demand.nonblocking && same && s->err && s->err != VS_ERR_STALE &&
 		    now_ms < s->done_ms + RETURN_MS)
 			return false;
 		pending += is_pending(s);
@@ -339,7 +339,7 @@ static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRE
 	deadline->progress = progress;
 	if (d->t->stop)
 		return VS_ERR_TIER_DOWN;
-	if (deadline->hasty)
+	if (deadline->nonblocking)
 		return VS_ERR_INTR;
 	if (tier_now_ms() >= deadline->at_ms)
 		return d->workers ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
@@ -378,7 +378,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 	mutex_lock(&d->mutex);
 	while (!err && s->state != DONE)
 		err = await(d, deadline);
-	s->awaited = err ? s->awaited || deadline->hasty : false;
+	s->awaited = err ? s->awaited || deadline->nonblocking : false;
 	err = err ? err : s->err;
 	mutex_unlock(&d->mutex);
 	if (!err && !chunk_matches(s->data + off, r->len, r->table))
@@ -448,7 +448,7 @@ static enum vs_err read_once(struct tier *t, const struct chunk_request *r,
 		return VS_ERR_STALE; /* it was rewritten in between */
 	if (at.window.count == 1)
 		narrow(&at.window, r);
-	at.demand = (struct demand){.hasty = deadline->hasty,
+	at.demand = (struct demand){.nonblocking = deadline->nonblocking,
 				    .faulty = tier_fault_of(t, &at.range.pack) == FAULT_UNREADABLE};
 	return read_range(t->downloads, &at, r, deadline);
 }
@@ -489,11 +489,12 @@ static bool is_unreadable(struct tier *t, const struct chunk_request *r)
 }
 
 /* Such a reader sees no failed download, so its timeout ends with that of one who has waited. */
-static enum vs_err try_download(struct tier *t, const struct chunk_request *r, uint32_t haste_ms)
+static enum vs_err try_download(struct tier *t, const struct chunk_request *r, uint32_t nonblock_ms)
 {
-	if (!read_once(t, r, &(struct deadline){.hasty = true}))
+	if (!read_once(t, r, &(struct deadline){.nonblocking = true}))
 		return VS_OK;
-	if (haste_ms < t->config.timeout_ms || t->downloads->gave_up_ms + haste_ms < tier_now_ms())
+	if (nonblock_ms < t->config.timeout_ms ||
+	    t->downloads->gave_up_ms + nonblock_ms < tier_now_ms())
 		return VS_ERR_INTR;
 	if (bucket_is_down(t))
 		return VS_ERR_TIER_DOWN;
@@ -547,10 +548,11 @@ static enum vs_err await_download(struct tier *t, const struct chunk_request *r)
 enum vs_err tier_download(void *tier, const struct chunk_request *r)
 {
 	struct tier *t = tier;
-	const uint32_t haste_ms =
-		r->cache && !r->haste_ms && t->config.haste_ms ? t->config.haste_ms() : r->haste_ms;
+	const uint32_t nonblock_ms = r->cache && !r->nonblock_ms && t->config.nonblock_ms
+					     ? t->config.nonblock_ms()
+					     : r->nonblock_ms;
 
-	return haste_ms ? try_download(t, r, haste_ms) : await_download(t, r);
+	return nonblock_ms ? try_download(t, r, nonblock_ms) : await_download(t, r);
 }
 
 enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len)

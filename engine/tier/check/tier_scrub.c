@@ -12,8 +12,8 @@
  * neither that an object is archived nor that the server fails on it, and a sample does not show
  * that it was altered.  Nothing here permits an eviction, which makes its own proof (E41).
  *
- * Findings go to the list of faulty packs or to the catalog, where tier_mend.c and the backup step
- * act on them.  The scrub has its own thread, so an object that hangs holds up no other work.
+ * Findings go to the list of faulty packs or to the catalog, where tier_repair.c and the backup
+ * step act on them.  The scrub has its own thread, so an object that hangs holds up no other work.
  */
 #include "engine/store/chunk/chunk_read.h"
 #include "engine/tier/tier_backup_int.h"
@@ -217,7 +217,7 @@ static enum vs_err repair_pack(struct scrub *s)
 		return err;
 	result->chunks += k->evicted;
 	result->bytes += k->missing ? 0 : k->pack.bytes;
-	err = tier_mend_pack(s->t, k, &spoilt);
+	err = tier_repair_pack(s->t, k, &spoilt);
 	result->mended += err ? 0 : k->bad_count + k->bad_trailer;
 	if (err == VS_ERR_CORRUPT_CHUNK && (k->bad_count || k->bad_trailer)) {
 		report_damage(s);
@@ -669,7 +669,7 @@ static enum vs_err recheck_faults(struct tier *t)
 	pause_s = 1 + (bucket_download_progress(t) - before) / RECHECK_BYTES_PER_S;
 	t->watch.recheck_ns = store_mono_ns(t->store) +
 			      (pause_s < TIER_PROBE_MS / 1000 ? pause_s * TIER_NS_PER_S : PROBE_NS);
-	return bucket_is_down(t) ? VS_OK : tier_mend_step(t);
+	return bucket_is_down(t) ? VS_OK : tier_repair_step(t);
 }
 
 enum vs_err tier_step_watch(struct tier *t, bool *more)

@@ -1,11 +1,11 @@
-#include "fs/coherence/contest.h"
+#include "fs/coherence/writers.h"
 
 #include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 
-bool contest_is_written(struct fs *fs, uint64_t id)
+bool writers_exist(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	const bool is_own = i && (inode_draft(i) || i->mappable);
@@ -15,7 +15,7 @@ bool contest_is_written(struct fs *fs, uint64_t id)
 	return is_own || handover_is_needed(fs, id, OBJECT_OWNERS_ALL);
 }
 
-enum vs_err contest_flush(struct fs *fs, struct inode *i)
+enum vs_err writers_flush(struct fs *fs, struct inode *i)
 {
 	const struct draft *d;
 	enum vs_err err;
@@ -43,7 +43,7 @@ static enum vs_err VS_MUST_USE flush_own(struct fs *fs, uint64_t id)
 
 	if (err)
 		return err;
-	while ((err = contest_flush(fs, i)) == VS_ERR_TIMEOUT && fs_now_ms(fs) < end_ms)
+	while ((err = writers_flush(fs, i)) == VS_ERR_TIMEOUT && fs_now_ms(fs) < end_ms)
 		fs_pause_unclaimed(fs, i);
 	inode_give(&fs->table, i);
 	return err;
@@ -52,19 +52,19 @@ static enum vs_err VS_MUST_USE flush_own(struct fs *fs, uint64_t id)
 /* VS_ERR_BUSY: another mount has not committed.  After most errors, reads go on (P7). */
 static enum vs_err VS_MUST_USE collect(struct fs *fs, uint64_t id)
 {
-	if (!contest_is_written(fs, id))
+	if (!writers_exist(fs, id))
 		return VS_OK;
 	if (flush_own(fs, id) == VS_ERR_TIMEOUT)
 		return VS_ERR_TIMEOUT;
 	return handover_flush(fs, id) == VS_ERR_BUSY ? VS_ERR_BUSY : VS_OK;
 }
 
-enum vs_err contest_collect_writes(struct fs *fs, uint64_t id)
+enum vs_err writers_collect(struct fs *fs, uint64_t id)
 {
 	return collect(fs, id) ? VS_ERR_TIMEOUT : VS_OK;
 }
 
-bool contest_prepare_removal(struct fs *fs, uint64_t id)
+bool writers_prepare_removal(struct fs *fs, uint64_t id)
 {
 	mapping_drop_file(fs, id, true); /* its stores here become a draft */
 	handover_mapping(fs, id);        /* another mount may only have read it */
@@ -72,7 +72,7 @@ bool contest_prepare_removal(struct fs *fs, uint64_t id)
 	return handover_is_needed(fs, id, OBJECT_OWNERS_ALL);
 }
 
-void contest_prepare(struct fs *fs, uint64_t id)
+void writers_prepare(struct fs *fs, uint64_t id)
 {
 	/* A single node keeps the pages at an open, so a mapping shows only once they are dropped.
 	 */

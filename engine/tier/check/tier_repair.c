@@ -43,7 +43,7 @@ static enum vs_err note_unrepaired(struct tier *t, const struct pack_check *c)
 	return err ? err : tier_backups_renew(t);
 }
 
-enum vs_err tier_mend_pack(struct tier *t, const struct pack_check *c, uint64_t *spoilt)
+enum vs_err tier_repair_pack(struct tier *t, const struct pack_check *c, uint64_t *spoilt)
 {
 	enum vs_err err, noted;
 
@@ -94,7 +94,7 @@ static enum vs_err mend(struct tier *t, const struct pack_id *id)
 	if (!err)
 		err = tier_check_pack(t, c);
 	if (!err)
-		err = tier_mend_pack(t, c, &spoilt);
+		err = tier_repair_pack(t, c, &spoilt);
 	if (!err && c->bad_count)
 		tier_log(t, TIER_EVENT_INFO, "a missing or altered pack was uploaded again");
 	free(c);
@@ -121,7 +121,7 @@ static enum vs_err attend(struct tier *t, const struct tier_fault *f)
 		return VS_OK;
 	if (f->kind == FAULT_UNREADABLE)
 		return is_own_finding(t, f) ? read_again(t, f) : VS_OK;
-	if (!leads || st.mode != TIER_ACTIVE || (f->kind == FAULT_UNREPAIRED && !w->mending))
+	if (!leads || st.mode != TIER_ACTIVE || (f->kind == FAULT_UNREPAIRED && !w->repairing))
 		return VS_OK;
 	if (f->kind == FAULT_DAMAGED)
 		w->mend_passes = 0;
@@ -133,7 +133,7 @@ static void end_pass(struct tier *t)
 {
 	struct tier_watch *w = &t->watch;
 
-	if (w->mending && !w->tried)
+	if (w->repairing && !w->tried)
 		w->mend_passes = 0;
 	if (!w->tried)
 		return;
@@ -142,14 +142,14 @@ static void end_pass(struct tier *t)
 	w->tried = false;
 }
 
-enum vs_err tier_mend_step(struct tier *t)
+enum vs_err tier_repair_step(struct tier *t)
 {
 	struct tier_watch *w = &t->watch;
 	enum vs_err err = VS_OK;
 	struct tier_fault f;
 
 	if (!w->next_fault.len)
-		w->mending = store_mono_ns(t->store) >= w->mend_ns;
+		w->repairing = store_mono_ns(t->store) >= w->mend_ns;
 	for (uint32_t i = 0; !err && i < RECHECKS_MAX && !t->stop; i++) {
 		err = tier_fault_next(t, &w->next_fault, &f);
 		if (!err)

@@ -1,11 +1,11 @@
-/* test_errand: the wait for an errand depends on neither the wall clock nor its start. */
+/* test_async_call: the wait depends on neither the wall clock nor the start of the thread. */
 #include <pthread.h>
 
 static int create_late(pthread_t *thread, const pthread_attr_t *attr, void *(*run)(void *),
 		       void *arg);
 
 #define pthread_create create_late
-#include "fs/fuse/errand.c" /* NOLINT(bugprone-suspicious-include): in no library */
+#include "fs/fuse/async_call.c" /* NOLINT(bugprone-suspicious-include): in no library */
 #undef pthread_create
 
 #include <semaphore.h>
@@ -34,13 +34,13 @@ int clock_gettime(clockid_t clock, struct timespec *t)
 static void *start_late(void *arg)
 {
 	sleep(start_delay_s);
-	return errand_main(arg);
+	return async_call_main(arg);
 }
 
 static int create_late(pthread_t *thread, const pthread_attr_t *attr, void *(*run)(void *),
 		       void *arg)
 {
-	assert_true(run == errand_main);
+	assert_true(run == async_call_main);
 	return pthread_create(thread, attr, start_late, arg);
 }
 
@@ -65,9 +65,11 @@ static void test_waits_when_the_clock_is_set_forward(void **state)
 {
 	(void)state;
 	skew = -3600;
-	assert_int_equal(errand_run(answer_late, &(bool){true}, sizeof(bool), 60000), ERRAND_TRUE);
-	assert_int_equal(errand_run(answer_late, &(bool){false}, sizeof(bool), ERRAND_FOREVER),
-			 ERRAND_FALSE);
+	assert_int_equal(async_call_run(answer_late, &(bool){true}, sizeof(bool), 60000),
+			 ASYNC_CALL_TRUE);
+	assert_int_equal(async_call_run(answer_late, &(bool){false}, sizeof(bool),
+					ASYNC_CALL_FOREVER),
+			 ASYNC_CALL_FALSE);
 }
 
 static void test_returns_when_the_clock_is_set_back(void **state)
@@ -76,7 +78,7 @@ static void test_returns_when_the_clock_is_set_back(void **state)
 	skew = 3600;
 	alarm(60);
 	assert_int_equal(sem_init(&release, 0, 0), 0);
-	assert_int_equal(errand_run(await_release, "", 1, 10), ERRAND_RUNNING);
+	assert_int_equal(async_call_run(await_release, "", 1, 10), ASYNC_CALL_RUNNING);
 	assert_int_equal(sem_post(&release), 0);
 }
 
@@ -86,8 +88,8 @@ static void test_waits_for_a_thread_that_starts_late(void **state)
 	(void)state;
 	skew = 0;
 	start_delay_s = 3;
-	assert_int_equal(errand_run(answer_at_once, &(bool){true}, sizeof(bool), 2000),
-			 ERRAND_TRUE);
+	assert_int_equal(async_call_run(answer_at_once, &(bool){true}, sizeof(bool), 2000),
+			 ASYNC_CALL_TRUE);
 }
 
 int main(void)
