@@ -203,6 +203,7 @@ static void absence(struct play *p, const struct step *s, struct burst *b)
 	(is_member ? rig_await_member : rig_await_client)(p->rig, mount);
 	/* The others find its new files only once it has returned. */
 	play_call(p, &(struct step){A_READ_FILE, mount, .path = "/state"});
+	play_call(p, &(struct step){C_CHMOD, mount, .path = "/state"}); /* Difference D9. */
 }
 
 static void lock_byte(struct play *p, int process, int action, int64_t off)
