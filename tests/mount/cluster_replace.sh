@@ -9,6 +9,9 @@
 # shellcheck source=tests/mount/lib_manual.sh
 . "$SRC/tests/mount/lib_manual.sh"
 
+# The manual starts nodes with the default size, which cannot be mixed with one below 16M.
+CL_OPTIONS+=,segment=16M
+
 need ip
 vs_unshare --net
 
