@@ -29,8 +29,9 @@ const struct config_option config_options[] = {
 	{SECTION_STORE, "durability", "close|strict|fsync", "which calls wait for the disk",
 	 "Which calls wait for the disk. With `close`, the calls `close`, `fsync` and synchronous "
 	 "writes do. With `strict`, so does every change of a name or an attribute. With `fsync`, "
-	 "only `fsync`, synchronous writes and unlocks do, as on ext4. In a cluster, other mounts "
-	 "see each change at once with any value.",
+	 "only `fsync`, synchronous writes and unlocks do, as on ext4, so this is the fastest "
+	 "and the weakest value. In a cluster, other mounts see each change at once with any "
+	 "value.",
 	 FIELD(KEYWORD, durability), .for_clients = true, .keywords = durabilities},
 	{SECTION_STORE, "commit", "DURATION", "commit interval for open files",
 	 "Interval at which data written to open files is made durable.", FIELD(SECONDS, commit_s),
