@@ -344,27 +344,29 @@ def a_readers_page_keeps_stores_behind_the_old_end(a, b):
 
 
 def store_beside_a_writer(a, b, sizes, between):
-    """The fault waits while the other mount gives the file these sizes, the last of which is 400."""
+    """The fault waits while the other mount gives the file these sizes."""
     put(b, b"o" * 100)
     fd, other = os.open(a, os.O_RDWR), os.open(b, os.O_RDWR)
-    pages, mapped = map_without_fstat(fd, 400), map_without_fstat(other, 100)
+    pages, mapped = map_without_fstat(fd, sizes[-1]), map_without_fstat(other, 100)
     fcntl.lockf(other, fcntl.LOCK_EX)
-    mapped[0] = ord("n")
+    mapped[:] = b"n" * 100
     os.fsync(other)  # that mount does not give way now
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        store = pool.submit(ctypes.memset, ctypes.addressof(pages) + 399, ord("s"), 1)
+        store = pool.submit(ctypes.memset, ctypes.addressof(pages) + sizes[-1] - 1, ord("s"), 1)
         for size in sizes:
             time.sleep(0.2 * SLOWNESS)
             pool.submit(between, fd)
             time.sleep(0.2 * SLOWNESS)
-            os.pwrite(other, b"n" * size, 0)
-            os.ftruncate(other, size)
+            if size < 100:
+                os.ftruncate(other, size)
+            else:
+                os.pwrite(other, b"n" * size, 0)
             os.fsync(other)
         fcntl.lockf(other, fcntl.LOCK_UN)
         store.result()
     with lock_file(a):
         os.fsync(fd)
-    assert get(b) == b"n" * 399 + b"s", (a, get(b).count(0), get(b)[-12:])
+    assert get(b) == b"n" * (sizes[-1] - 1) + b"s", (a, get(b).count(0), get(b)[-12:])
 
 
 def an_earlier_size_cuts_no_store(a, b):
@@ -373,6 +375,12 @@ def an_earlier_size_cuts_no_store(a, b):
         store_beside_a_writer(f"{a}{n}", f"{b}{n}", (200, 300, 400), between)
     status = join(spawn(store_beside_a_writer, a, b, (50, 400), lambda _: None))
     assert status in (0, -signal.SIGBUS), status
+
+
+def a_fault_outlasts_a_truncation(a, b):
+    """V28: the refresh for an earlier change waits for the page, whose READ waits for the lower size."""
+    for n, earlier in enumerate((50, 100, 200) * 2):
+        store_beside_a_writer(f"{a}{n}", f"{b}{n}", (earlier, 40), lambda _: None)
 
 
 def a_read_shows_its_bytes_to_a_mapping(a, b):
@@ -1648,6 +1656,7 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
     read_ahead_fails_no_buffered_write, each_job_is_claimed_once, a_deadlock_is_refused,
     a_seek_finds_the_end_of_an_owner, a_seek_finds_the_end_of_a_shorter_version, an_earlier_size_cuts_no_store,
+    a_fault_outlasts_a_truncation,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
     mappings_share_their_pages_across_names, an_attribute_spares_an_unnoticed_mapping,
