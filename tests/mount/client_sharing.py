@@ -1622,7 +1622,8 @@ def a_seek_finds_the_end_of_a_shorter_version(a, b):
                 os.stat(b)
             fd = os.open(b, os.O_WRONLY)
             with repeated(*steps) if steps else contextlib.nullcontext():
-                assert os.lseek(fd, 0, os.SEEK_END) == 3, n
+                end = os.lseek(fd, 0, os.SEEK_END)
+            assert end == 3, (n, end)
             os.close(fd)
 
 
