@@ -51,7 +51,13 @@ static enum vs_err VS_MUST_USE make_dir(struct call *u, uint64_t dir, struct byt
 
 static bool has_succeeded(struct call *u, enum vs_err err)
 {
-	const bool is_known = group_is_write_answer(u, err);
+	bool is_known;
+
+	/* After the loss of its queue, a mount may report what that has left instead of the loss.
+	 */
+	if ((err == VS_ERR_EXIST || err == VS_ERR_NOENT) && delegation_refuses_changes(u->fs))
+		err = VS_ERR_LOST;
+	is_known = group_is_write_answer(u, err);
 
 	if (is_known && err)
 		group_wrong(u->s, "P6: operation %u fails in a burst: %s", u->number,

@@ -224,6 +224,15 @@ static void op_create(struct call *u)
 		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }
 
+/* The model does not know that an absent mount's new file is out of reach until it returns. */
+static bool is_suspended(struct call *u, uint32_t tag)
+{
+	struct object o;
+
+	return !object_get(u->fs->keys, group_id_of(u, tag), &(struct object_raw){0}, &o) &&
+	       object_is_abandoned(&o) && (o.flags & OBJECT_SUSPENDED);
+}
+
 static void op_replace(struct call *u)
 {
 	struct gm_op op = {.kind = GM_REPLACE, .value = u->number};
@@ -245,6 +254,8 @@ static void op_replace(struct call *u)
 	u->s->object[op.tag].is_written = false;
 	if (!group_end(u, at, err))
 		(void)group_begin(u, &(struct gm_op){.kind = GM_SETTLE, .tag = op.tag});
+	else if (err == VS_ERR_STALE && is_suspended(u, op.tag))
+		u->s->history[at].op.kind = GM_KINDS;
 }
 
 /* --- names --- */
