@@ -183,6 +183,7 @@ void group_op_save(struct call *u)
 	struct vfs_handle *h;
 	enum vs_err err = enter_dir(u, op->file, &dir);
 
+	group_dawdle(u); /* a restore may replace the directory */
 	if (!err)
 		err = vfs_create(u->fs, &u->c, dir.id, archive_name(op->file, name), 0644,
 				 VFS_OPEN_WRITE, &h, &a);
