@@ -1,6 +1,7 @@
 /* The writers of /archive, and the checks of its views against the journal. */
 #include "tests/sim/group_sim_archive.h"
 
+#include "engine/object/object_session.h"
 #include "engine/snapshot/snapshot_file.h"
 #include "fs/ops/ops.h"
 #include "tests/lib/alloc_sure.h"
@@ -143,6 +144,13 @@ static enum vs_err VS_MUST_USE enter_dir(struct call *u, uint32_t file, struct v
 	return err;
 }
 
+static bool is_replaced(struct call *u, uint64_t id)
+{
+	struct object o;
+
+	return !object_get(u->fs->keys, id, &(struct object_raw){0}, &o) && object_is_replaced(&o);
+}
+
 static enum vs_err VS_MUST_USE write_record(struct call *u, struct vfs_handle *h)
 {
 	uint32_t count = record_words(u->number);
@@ -156,6 +164,12 @@ static enum vs_err VS_MUST_USE write_record(struct call *u, struct vfs_handle *h
 	group_dawdle(u);
 	if (!err)
 		err = vfs_flush(u->fs, &u->c, h);
+	/* A restore fails the writers of what it replaces.  Only a fault leaves the outcome open.
+	 */
+	if (err == VS_ERR_LOST && is_replaced(u, vfs_handle_id(h))) {
+		u->s->counts.sealed_out++;
+		err = u->s->o.faults || u->s->with & GROUP_DAMAGE ? err : VS_ERR_PERM;
+	}
 	vfs_release(u->fs, h);
 	return err;
 }
