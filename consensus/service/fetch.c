@@ -35,6 +35,7 @@ struct fetch {
 	size_t start;
 	uint32_t pairs_left;
 	bool is_cut;
+	bool may_cache; /* each range is of the present state, and within one cached prefix */
 	/* To be granted. */
 	uint32_t object_count;
 	uint64_t objects[OBJECTS_MAX];
@@ -54,6 +55,7 @@ static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
 	f->reply = wire_message_new(WIRE_REPLY, 1024);
 	f->err = f->reply ? VS_OK : VS_ERR_NOMEM;
 	f->is_cut = false;
+	f->may_cache = true;
 	f->object_count = f->dir_count = 0;
 	mutex_lock(&s->mutex);
 	f->mark = watch_mark(s);
@@ -321,7 +323,7 @@ static void fetch_reply(struct fetch *f, const struct wire_message *request)
 		return;
 	}
 	mutex_lock(&s->mutex);
-	if (f->keys == connection_keys(c))
+	if (f->may_cache)
 		allow_caching(f);
 	grant_objects(c, f->objects, f->object_count);
 	reply_queue(c, request->token, f->reply, true);
@@ -385,6 +387,7 @@ void serve_fetch(struct connection *c, const struct wire_message *request)
 	}
 	cached = !snapshot && wire_cached_prefix(key_bytes(&prefix));
 	fetch_begin(&f, c, cached ? key_id(key) : 0);
+	f.may_cache = cached;
 	if (!f.err && snapshot)
 		f.err = open_snapshot(c, snapshot, &saved, &f.keys);
 	if (cached) {

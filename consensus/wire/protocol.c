@@ -62,7 +62,9 @@ bool wire_range_decode(struct reader *r, struct wire_range *out)
 	out->pairs = reader_of(reader_take(r, len), len);
 	if (r->bad || !out->from.len || out->from.len > TREE_KEY_MAX)
 		return false;
-	prefix = bytes_of(out->from.p, wire_cached_prefix(out->from));
+	/* A scan of a whole kind passes from one id to the next. */
+	prefix = bytes_of(out->from.p,
+			  out->flags & WIRE_RANGE_CACHEABLE ? wire_cached_prefix(out->from) : 0);
 	previous = out->from;
 	for (rest = *out; wire_range_next(&rest, &key, &value); any = true) {
 		if (key.len > TREE_KEY_MAX || value.len > TREE_VALUE_MAX ||

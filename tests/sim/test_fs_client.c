@@ -4,6 +4,7 @@
  */
 #include "consensus/node/node_free_space.h"
 #include "consensus/wire/wire.h"
+#include "engine/object/object_delegation.h"
 #include "engine/store/write/commit.h"
 #include "tests/sim/client_group.h"
 
@@ -752,10 +753,42 @@ static void a_truncation_on_a_client_passes_a_silent_owner_over(void **state)
 	mesh_free(g.m);
 }
 
+static bool count_pair(void *count, struct bytes key, struct bytes value)
+{
+	(void)value;
+	*(uint32_t *)count += key.len == 17;
+	return true;
+}
+
+/* A new worker looks for its own among them. */
+static void a_client_lists_the_delegations_of_many_objects(void **state)
+{
+	enum { COUNT = 300 };
+	uint32_t count = 0;
+	struct key prefix;
+	struct group g;
+	struct txn t;
+
+	(void)state;
+	begin(&g);
+	txn_init(&t);
+	for (uint64_t n = 0; n < COUNT; n++) {
+		delegation_txn_set(&t, 1000000 + n, g.fs[B]->session, true);
+		OK(propose(&g, B, &t));
+	}
+	OK(vfs_fresh(g.fs[A]));
+	key_set(&prefix, bytes_of(&(uint8_t){KEY_LEASE}, 1));
+	OK(keyspace_scan(replica_keyspace(g.fs[A]->replica), &prefix, &prefix, count_pair, &count));
+	assert_int_equal(count, COUNT);
+	txn_fini(&t);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_truncation_on_a_client_passes_a_silent_owner_over),
+		cmocka_unit_test(a_client_lists_the_delegations_of_many_objects),
 		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
