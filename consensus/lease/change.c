@@ -1,6 +1,7 @@
 #include "consensus/lease/change.h"
 
 #include "engine/object/object.h"
+#include "engine/object/object_delegation.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,7 @@ static void add_change(struct lease_changes *c, uint64_t id, uint64_t dir)
 			return;
 		}
 	}
-	c->v[c->count++] = (struct lease_change){id, dir};
+	c->v[c->count++] = (struct lease_change){.id = id, .dir = dir};
 }
 
 static enum vs_err add_name(struct keyspace *ks, struct lease_changes *c,
@@ -80,6 +81,23 @@ enum vs_err lease_changes_new(struct keyspace *ks, const struct txn *t, struct l
 	else
 		*out = c;
 	return err;
+}
+
+void lease_changes_note_delegated(struct lease_changes *c, const struct txn *t)
+{
+	struct txn_reader r;
+	struct txn_item it;
+
+	for (uint32_t i = 0; i < c->count; i++)
+		c->v[i].is_delegated = false;
+	if (!t->holder || txn_reader_init(&r, bytes_of(t->buf, t->len)))
+		return;
+	while (!txn_reader_next(&r, &it)) {
+		if (it.kind != TXN_IF_PRESENT || *(const uint8_t *)it.key.p != KEY_LEASE)
+			continue;
+		for (uint32_t i = 0; i < c->count; i++)
+			c->v[i].is_delegated |= c->v[i].id == delegation_subject(it.key);
+	}
 }
 
 void lease_changes_remove(struct lease_changes **list, const struct lease_changes *c)

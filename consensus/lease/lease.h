@@ -16,6 +16,9 @@
  *      soon as that has been silent for lease_ms (node_silence_ms), because barriers pass through
  *      the leader.  The lease of a failed leader thus runs out during the election.
  *
+ * An object that is delegated to the proposer needs no announcement.  Its delegation was announced,
+ * so a holder that covers it sees the delegation, and waits for its end behind a barrier.
+ *
  * A node shares its lease among parties: itself and its clients' connections.  Steps 1 and 2 also
  * hold between them, without messages.  A lease of an earlier process is revoked, not replaced.
  *

@@ -203,7 +203,7 @@ static const struct roster_holder *tell_holders(struct lease *l, const struct ro
 	for (uint32_t i = 0; i < count; i++) {
 		const struct lease_slot *s = &l->announced[lease_slot_of(v[i].id)];
 
-		if (!v[i].dir && s->id == v[i].id && s->epoch == r->epoch)
+		if (!v[i].dir && (v[i].is_delegated || (s->id == v[i].id && s->epoch == r->epoch)))
 			continue;
 		put_le64(buf + body.iov_len, v[i].id);
 		put_le64(buf + body.iov_len + 8, v[i].dir);
@@ -212,13 +212,16 @@ static const struct roster_holder *tell_holders(struct lease *l, const struct ro
 	if (body.iov_len == 8)
 		return NULL;
 	l->stats.announcements++;
+	/* cppcheck-suppress autoVariables ; it is taken out of the list below */
 	l->exchanges = &x;
 	failed = await_holders(l, &x, &body);
 	for (at = &l->exchanges; *at != &x;)
 		at = &(*at)->next;
 	*at = x.next;
 	for (uint32_t i = 0; i < count && !failed; i++)
-		l->announced[lease_slot_of(v[i].id)] = (struct lease_slot){v[i].id, r->epoch};
+		if (!v[i].is_delegated)
+			l->announced[lease_slot_of(v[i].id)] =
+				(struct lease_slot){v[i].id, r->epoch};
 	return failed;
 }
 
@@ -379,9 +382,11 @@ static enum vs_err propose_undelegated(struct lease *l, struct lease_changes *c,
 		      : delegation_txn_require(store_keyspace(l->cfg.store), &guarded, t, conflict);
 	if (!err)
 		err = guarded.bad;
-	if (!err)
+	if (!err) {
+		lease_changes_note_delegated(c, &guarded);
 		err = c->count ? propose_changes(l, c, &guarded, table, out)
 			       : node_propose(l->cfg.node, &guarded, table, out);
+	}
 	if (err == VS_ERR_COND && out->failed_item >= t->items &&
 	    out->failed_item < guarded.items) {
 		conflict->holder = 0;
