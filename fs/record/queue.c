@@ -155,6 +155,8 @@ static void lose(struct queue *q) REQUIRES(q->mutex)
 	q->open++;
 	q->losses++;
 	q->is_empty = true;
+	if (q->fs->config.losing_queue)
+		q->fs->config.losing_queue(q->memory->refuses_for_good);
 }
 
 uint64_t queue_losses(struct queue *q)

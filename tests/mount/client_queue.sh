@@ -26,4 +26,5 @@ done
 client_start a 1 timeout=120
 run a_stalled_holder_delays_only_its_directory a
 run a_lost_create_stops_changes_until_its_close a
+grep -q VS2013 "$T/a.err" || fail "the log does not report the lost queue"
 client_stop a

@@ -62,6 +62,7 @@
 	X(EXPIRED, "VS2010", WARNING, "store")               \
 	X(SHORTAGE, "VS2011", WARNING, "store")              \
 	X(WRITES_LOST, "VS2012", WARNING, "store")           \
+	X(QUEUE_LOST, "VS2013", ERROR, "store")              \
 	X(BACKUP, "VS2020", INFO, "store")                   \
 	X(BACKUP_FAILED, "VS2021", ERROR, "store")           \
 	X(CLUSTER_LEADER, "VS3001", INFO, "cluster")         \

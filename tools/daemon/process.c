@@ -124,6 +124,16 @@ static void log_lost_writes(uint64_t id, enum vs_err why)
 				   : vs_err_text(why));
 }
 
+static void log_lost_queue(bool for_good)
+{
+	logfile(LOG_ID_QUEUE_LOST,
+		"queued changes are lost, because another mount has changed the same files or "
+		"space has run out; %s",
+		for_good ? "this mount refuses all changes: mount again, and repeat the work since "
+			   "the last fsync"
+			 : "this mount refuses changes until the lost files are closed");
+}
+
 struct fs_config process_fs_config(const struct process *p)
 {
 	const struct config *c = &p->config;
@@ -139,6 +149,7 @@ struct fs_config process_fs_config(const struct process *p)
 				  .entry_timeout_ms = c->entry_timeout_ms,
 				  .negative_timeout_ms = c->negative_timeout_ms,
 				  .discarding = log_lost_writes,
+				  .losing_queue = log_lost_queue,
 				  .resumes = supervised_resumes(),
 				  .dirty_bytes = c->dirty_bytes};
 }
