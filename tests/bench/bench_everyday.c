@@ -367,9 +367,10 @@ static bool start_target(struct bench *b)
 		return target_up(b->target) || fail(b, b->target->why);
 	}
 	b->target = v->role == CLIENT ? &b->nodes.client : &b->nodes.node[MEASURED];
-	if (!nodes_up_on(&b->nodes, net, v->role == CLIENT, b->work, b->program, options) ||
+	if (!nodes_up_on(&b->nodes, net, v->role == CLIENT, b->work, b->program,
+			 v->role == CLIENT ? "" : options) ||
 	    (v->role == CLIENT && !(nodes_set_leader(&b->nodes, MEASURED + 1) &&
-				    nodes_add_client(&b->nodes, net, b->work))))
+				    nodes_add_client(&b->nodes, net, b->work, options))))
 		return fail(b, b->nodes.why);
 	if (!v->delayed)
 		return true;

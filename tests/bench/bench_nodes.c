@@ -180,11 +180,16 @@ bool nodes_up_on(struct nodes *n, const struct network *net, bool for_client, co
 	return nodes_find_leader(n);
 }
 
-bool nodes_add_client(struct nodes *n, const struct network *net, const char *work)
+bool nodes_add_client(struct nodes *n, const struct network *net, const char *work,
+		      const char *options)
 {
+	char security[OPTIONS_MAX] = "";
+
 	if (!proc_format(n->client_source, sizeof n->client_source, "veristore://%s:%u",
 			 net ? net->ip[0] : n->ip, NODES_PORT) ||
-	    (net && !format_security(n->client_options, true, work, "client", 1)) ||
+	    (net && !format_security(security, true, work, "client", 1)) ||
+	    !proc_format(n->client_options, sizeof n->client_options, "%s%s%s", security,
+			 *security && *options ? "," : "", options) ||
 	    !target_init(&n->client, TARGET_VERISTORE, work, n->program, n->client_options))
 		return fail(n, "the path is too long");
 	n->client.source = n->client_source;

@@ -53,7 +53,8 @@ bool nodes_up(struct nodes *n, const char *work, const char *program, const char
 bool nodes_up_on(struct nodes *n, const struct network *net, bool for_client, const char *work,
 		 const char *program, const char *options);
 /* Mount a network client whose address names node[0].  net and work are those of the nodes. */
-bool nodes_add_client(struct nodes *n, const struct network *net, const char *work);
+bool nodes_add_client(struct nodes *n, const struct network *net, const char *work,
+		      const char *options);
 /* The requests that it has sent, and the entries that the leader has applied. */
 uint64_t nodes_client_requests(struct nodes *n);
 uint64_t nodes_log_entries(struct nodes *n);

@@ -152,7 +152,7 @@ static void print_help(void)
 	     "                       growth: use the full sizes\n"
 	     "      --only GROUPS    run only these groups of rows (comma-separated)\n"
 	     "      --variants LIST  run only these columns (comma-separated)\n"
-	     "  -o, --options LIST   mount options for the daemons\n"
+	     "  -o, --options LIST   mount options for the daemons, or for a client alone\n"
 	     "      --programs DIR   directory of veristore (default: that of this program)\n"
 	     "      --markdown       print Markdown tables\n"
 	     "  -q, --quiet          do not print progress\n"
