@@ -7,6 +7,7 @@
 
 #define RESEND_MS 2000u       /* a proposal that is not applied by then may be lost */
 #define BYTES_PER_MS_MIN 128u /* of a slow link, which copies of large proposals would saturate */
+#define KEPT_BYTES_MIN (256u << 10)
 #define NO_SLOT NODE_PROPOSAL_SLOTS
 #define SLOT_WORDS (NODE_PROPOSAL_SLOTS / 64)
 
@@ -65,7 +66,7 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 	struct iovec body[PAYLOAD_PARTS];
 	const int parts = payload_parts(p->payload, body);
 	/* A repetition may be appended after the first has been applied. */
-	const bool keeps_data = p->payload->e.data.len && !p->sent_ms;
+	const bool keeps_data = p->payload->e.data.len >= KEPT_BYTES_MIN && !p->sent_ms;
 
 	node_note_activity(n);
 	p->sent_term = 0;

@@ -9,6 +9,8 @@
  *
  * A follower keeps its proposal until then, so the leader's first APPEND to it leaves out the file
  * data.  If the follower has given up, that message counts as lost, and the next one is whole.
+ * Less than 256 KiB comes back all the same.  That costs little, and stalls a leader whose link
+ * loses large packets, so that it is replaced instead of going on with the proposer alone.
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #define OK(e) assert_int_equal(e, VS_OK)
-#define CHUNK (64u << 10)
+#define CHUNK (256u << 10)
 
 static struct mesh *m;
 static uint8_t data[CHUNK];
@@ -110,12 +110,31 @@ static void so_does_one_that_has_not_asked(void **state)
 	propose_and_forget(0);
 }
 
+/* Else the leader and the proposer would go on without the third node. */
+static void a_smaller_write_replaces_a_leader_that_loses_large_packets(void **state)
+{
+	struct txn t;
+
+	(void)state;
+	begin();
+	for (uint32_t id = 2; id <= 3; id++)
+		mesh_set_link(m, 1, id, &(struct mesh_link){.mtu = 1400});
+	txn_init(&t);
+	t.data = bytes_of(data, CHUNK / 4);
+	txn_chunk(&t, 0, CHUNK / 4, 1);
+	OK(replica_propose(mesh_replica(m, 2), &t, &(struct txn_result){0}));
+	txn_fini(&t);
+	assert_in_range(mesh_leader(m), 2, 3);
+	mesh_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_proposer_writes_its_own_copy),
 		cmocka_unit_test(a_proposer_that_has_given_up_gets_the_data),
 		cmocka_unit_test(so_does_one_that_has_not_asked),
+		cmocka_unit_test(a_smaller_write_replaces_a_leader_that_loses_large_packets),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
