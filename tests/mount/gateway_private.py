@@ -21,8 +21,7 @@ os.chdir(MNT)
 
 
 def new_client(user, *options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, "--umask", "022",
-                                 *options))
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, *options))
 
 
 app = new_client("5001:5001")
@@ -87,16 +86,6 @@ def listing_only():
     shell("install -d -m 700 -o 5002 roots/home && touch roots/home/k")
     for path in "/roots?prefix=home/", "/roots/home/missing":
         app.send("GET", path).expect(403)
-
-
-def default_umask():
-    """A key that names no umask keeps its objects from other users, even those of its group."""
-    app("PUT", "/unshared").expect(200)
-    plain = Client(ADDRESS, admin(DATA, "key", "create", "plain", "--user", "5001:5001"))
-    plain("PUT", "/unshared/key", b"data").expect(200)
-    plain("GET", "/unshared/key").expect(200)
-    new_client("5002:5001")("GET", "/unshared/key").expect(403)
-    assert os.stat("unshared/key").st_mode & 0o777 == 0o600
 
 
 def marks():

@@ -24,7 +24,7 @@ printf '%s\n' carol:x:5010: first:x:6001:carol second:x:6002:dave,carol third:x:
 for file in passwd group; do
 	mount --bind "$T/$file" "/etc/$file" || fail "cannot replace /etc/$file in this namespace"
 done
-cases listing_only default_umask marks marks_end block copies pages framing not_modified prefixes groups classes checksums
+cases listing_only marks marks_end block copies pages framing not_modified prefixes groups classes checksums
 vs_expect 0 '(prefix team/)' vs_admin key list
 vs_remount "s3=9000,s3-public,s3-connections=8,s3-access-log=$T/access.log"
 cases overload access_log

@@ -28,8 +28,7 @@ os.chdir(MNT)
 
 
 def new_client(*options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", "0", "--umask", "022",
-                                 *options))
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", "0", *options))
 
 
 def read(path):

@@ -46,7 +46,7 @@ refused "s3=$S3,s3-tls-cert=$T/tls.crt" 's3-tls-key= is missing'
 refused "s3=$S3,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/other.key" "not the certificate's key"
 
 vs_mount "s3=$S3,http=$IP:9001,loglevel=debug,commit=1h"
-eval "$(vs_admin key create main --user "$UID" --umask 022 --env)"
+eval "$(vs_admin key create main --user "$UID" --env)"
 vs_expect 3 'already exists' vs_admin key create main --user "$UID" --read-only
 vs_expect 4 'no key has the name' vs_admin key delete missing
 vs_expect 1 'invalid --bucket' vs_admin key create x --user "$UID" --bucket .snapshots
@@ -133,7 +133,7 @@ vs_unmount
 DATA=$T/hashed
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/4.backup" "$DATA"
 vs_mount "s3=$S3"
-eval "$(vs_admin key create main --user 0 --umask 022 --env)"
+eval "$(vs_admin key create main --user 0 --env)"
 request 200 -o "$T/copy" "http://$S3/old/kept"
 head -c 2M /dev/zero | cmp - "$T/copy" || fail "the object has changed"
 vs_unmount
@@ -152,7 +152,7 @@ vs_unmount
 DATA=$T/copied-over
 vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/8.backup" "$DATA"
 vs_mount "s3=$S3"
-eval "$(vs_admin key create main --user 0 --umask 022 --env)"
+eval "$(vs_admin key create main --user 0 --env)"
 request 200 "http://$S3/old/later"
 grep -q BBBB "$T/out" || fail "the object has changed"
 vs_unmount

@@ -28,8 +28,7 @@ os.chdir(MNT)
 
 
 def new_client(user, *options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, "--umask", "022",
-                                 *options))
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, *options))
 
 
 def applied_index():

@@ -16,11 +16,11 @@ vs_mount s3=9000,s3-public
 chmod 777 "$MNT"
 vs_expect 1 'invalid --umask' vs_admin key create x --user "$UID" --umask 18
 vs_expect 1 'invalid secret' vs_admin key import minio --user "$UID" <<<short
-vs_expect 0 'readable by its user only' vs_admin key import app minio --user "$UID" <<<'an old/secret'
+vs_expect 0 'readable by all users' vs_admin key import app minio --user "$UID" <<<'an old/secret'
 vs_expect 3 'key app already exists' vs_admin key import minio --user "$UID" <<<'another secret'
 cases callers keys shared_uploads urls harmless forms policies copied_grants
 cases replaced_secrets tags minio slashes mirrors types browser
-vs_expect 0 '(umask 022)' vs_admin key list
+vs_expect 0 '(umask 077)' vs_admin key list
 vs_admin status >"$T/status"
 grep -q '^  public  *site$' "$T/status" || fail "the public buckets are wrong: $(cat "$T/status")"
 vs_remount s3=9000

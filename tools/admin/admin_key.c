@@ -21,8 +21,8 @@
 	"    --volume VOLUME   only for this volume, and for no later bucket of its name\n"      \
 	"    --prefix PREFIX   only for keys that begin so, such as team/; may be repeated\n"    \
 	"    --read-only       only for reading\n"                                               \
-	"    --umask MASK      of what it creates: 077 private (default), 007 for the group, "   \
-	"022 for all\n"                                                                          \
+	"    --umask MASK      of what it creates: 077 private, 007 for the group (default: "    \
+	"022)\n"                                                                                 \
 	"    --env             print shell commands that set AWS_ACCESS_KEY_ID and its secret\n" \
 	"  key import NAME [ACCESS_KEY]\n"                                                       \
 	"                    the same for an existing key, with its secret on standard input\n"  \

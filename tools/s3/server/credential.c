@@ -3,7 +3,6 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
-#define VERSION_1_UMASK 022u
 #define GENERATED_PREFIX "VS"
 #define BY_ID KEY_S3_KEY_PREFIX
 #define BY_NAME "s3/name/"
@@ -72,7 +71,7 @@ static uint8_t version_of(const struct credential *c)
 {
 	if (credential_needs_version_3(c))
 		return c->volume ? 4 : 3;
-	return c->umask != VERSION_1_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
+	return c->umask != CREDENTIAL_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
 			       strlen(c->secret) != CREDENTIAL_SECRET_LEN
 		       ? 2
 		       : 1;
@@ -166,7 +165,7 @@ static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
 	c->uid = reader_le32(&r);
 	c->gid = reader_le32(&r);
 	c->created_s = reader_le64(&r);
-	c->umask = version >= 2 ? reader_u8(&r) : VERSION_1_UMASK;
+	c->umask = version >= 2 ? reader_u8(&r) : CREDENTIAL_UMASK;
 	secret_len = version >= 2 ? reader_u8(&r) : CREDENTIAL_SECRET_LEN;
 	c->groups.count = 0;
 	*c->prefixes = 0;

@@ -30,7 +30,7 @@
 #define CREDENTIAL_ID_MIN 3u /* of an imported key, as in MinIO */
 #define CREDENTIAL_SECRET_MIN 8u
 #define CREDENTIAL_TEXT_MAX 128u /* of both */
-#define CREDENTIAL_UMASK 077u    /* the default */
+#define CREDENTIAL_UMASK 022u
 #define CREDENTIAL_UMASK_MAX 077u
 #define CREDENTIAL_NAME_MAX 64u
 #define CREDENTIAL_BUCKETS_MAX 4096u  /* bytes */
