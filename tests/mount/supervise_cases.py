@@ -1183,6 +1183,7 @@ def a_read_overtakes_a_write():
                 mmap.mmap(reader.fileno(), 0, access=mmap.ACCESS_COPY) as first, \
                 concurrent.futures.ThreadPoolExecutor() as pool:
             behind_end = ctypes.addressof(ctypes.c_char.from_buffer(first)) + len(old)
+            assert first[:] == old  # the kernel would send a write to an uncached page by itself
             with other_paused():
                 write = pool.submit(os.writev, fd, [b"1" * (page - len(old)), second])
                 until(lambda at=behind_end: ctypes.string_at(at, 1) == b"1")
