@@ -23,7 +23,7 @@ call-stuck|unit/test_tools_health.c
 backup-failing|mount/backup_schedule.sh
 backup-overdue|mount/backup_schedule.sh
 space-low|mount/health_probes.sh
-changes-lost|mount/client_queue.sh
+changes-lost|mount/client_queue.py
 lock-lost|mount/client_lost_flock.sh
 directory-replaced|mount/client_subdirectory.sh
 client-certificate|mount/client_access.sh

@@ -13,7 +13,7 @@ start_standby() # [OPTION]
 
 standby_refused() # ID OPTIONS TEXT
 {
-	vs_expect 1 "$3" timeout 60 veristore "$T/d$1" --no-mount -o "$2"
+	vs_expect 1 "$3" timeout 60 veristore "$T/d$1" --no-mount -o "$CL_OPTIONS,$2"
 }
 
 at_least() # ID FIELD NUMBER
