@@ -35,7 +35,7 @@ expect 'stat, cold' 'a > 0 && b > 0'
 expect '4 KiB create, mixed, p99' 'a > 0 && b > 0'
 grep -q untar "$T/bench.err" && fail "--only was ignored"
 
-bench --only names,idle --variants client || fail "the benchmark failed on a client"
+bench --only names,idle --variants client -o supervise || fail "the benchmark failed on a client"
 # A mkdir is one request and one log entry, which three nodes have to hear of.
 awk -F' *[|] *' '$2 == "mkdir" && $3 == "op" {ok = $4 >= 4 && $6 >= 4 && $9 >= 1 && $9 < 2 && $10 >= 1}
 	END {exit !ok}' "$T/bench.err" || fail "the counts of a mkdir are wrong"
@@ -46,7 +46,7 @@ if unshare -n true 2>/dev/null && (: <>/dev/net/tun) 2>/dev/null; then
 	bench --only append --variants leader-delay,follower-delay --delay 5 || fail "no delayed run"
 	expect 'measured round trip' 'a >= 5 && b >= 5'
 	expect '256 B append' 'a > 0 && a <= 200 && b > 0 && b <= 200'
-	bench --only append --variants client-delay --delay 5 || fail "no delayed run with TLS"
+	bench --only append --variants client-delay --delay 5 -o supervise || fail "no delayed run with TLS"
 	expect '256 B append' 'a > 0 && a <= 100'
 fi
 
