@@ -177,8 +177,8 @@ static enum vs_err VS_MUST_USE await_queue(struct fs *fs, const struct takes *ta
 }
 
 /* ends: an object that is given back afterwards, or 0. */
-static enum vs_err VS_MUST_USE follow(struct fs *fs, const struct txn *t, struct takes *takes,
-				      uint64_t ends, struct txn_result *out)
+static enum vs_err VS_MUST_USE follow(struct fs *fs, const struct txn *t, bool of_program,
+				      struct takes *takes, uint64_t ends, struct txn_result *out)
 {
 	struct delegations *all = delegations_of(fs);
 	const uint64_t presence = takes->count ? presence_of(fs, fs_now_ms(fs)) : 0;
@@ -197,6 +197,9 @@ static enum vs_err VS_MUST_USE follow(struct fs *fs, const struct txn *t, struct
 	mutex_unlock(&all->order);
 	out->failed_item = UINT32_MAX;
 	err = await_queue(fs, takes);
+	/* The queue may have been lost since the program's change was admitted. */
+	if (!err && of_program && queue_refuses_changes(all->queue))
+		err = VS_ERR_LOST;
 	if (!err) {
 		if (outcome)
 			outcome_watch(&own, outcome);
@@ -224,7 +227,7 @@ enum vs_err delegation_follow(struct fs *fs, const struct txn *t, struct txn_res
 	struct takes none;
 
 	none.count = 0;
-	return follow(fs, t, &none, 0, out);
+	return follow(fs, t, false, &none, 0, out);
 }
 
 /* --- queueing --- */
@@ -359,7 +362,7 @@ static void note_change_end(struct fs *fs)
 	mutex_unlock(&all->mutex);
 }
 
-static enum vs_err VS_MUST_USE queue_or_follow(struct fs *fs, const struct txn *t,
+static enum vs_err VS_MUST_USE queue_or_follow(struct fs *fs, const struct txn *t, bool of_program,
 					       const struct plan *plan, replica_recall_fn recall,
 					       uint64_t ends, struct txn_result *out)
 {
@@ -381,7 +384,7 @@ static enum vs_err VS_MUST_USE queue_or_follow(struct fs *fs, const struct txn *
 	takes.count = 0;
 	if (is_ample && is_burst)
 		plan_takes(fs, t, plan, &takes);
-	return follow(fs, t, &takes, ends, out);
+	return follow(fs, t, of_program, &takes, ends, out);
 }
 
 enum vs_err delegation_propose(struct fs *fs, const struct txn *t, const struct vfs_call *c,
@@ -399,7 +402,7 @@ enum vs_err delegation_propose(struct fs *fs, const struct txn *t, const struct 
 	plan_make(fs, t, c, &plan);
 	/* By default nothing more of a closed file can be queued, and others may be waiting for it.
 	 */
-	err = queue_or_follow(fs, t, &plan, recall,
+	err = queue_or_follow(fs, t, c && c->of_program, &plan, recall,
 			      plan.way == PLAN_RIDES && c && c->closes && i ? i->id : 0, out);
 	note_change_end(fs);
 	return err;

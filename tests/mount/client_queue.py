@@ -147,7 +147,8 @@ def fails(call, *args):
     try:
         call(*args)
     except OSError as e:
-        return e.errno == errno.EIO
+        assert e.errno == errno.EIO, e
+        return True
     return False
 
 
