@@ -57,7 +57,7 @@ static inline struct bytes txn_value_after(const struct txn_item *it, uint64_t i
 		return bytes_of(NULL, 0);
 	if (it->kind == TXN_PUT || !txn_field_fits(it, value.len))
 		return value;
-	vs_assert(value.len <= TREE_VALUE_MAX);
+	vs_assert(value.p && value.len <= TREE_VALUE_MAX);
 	memmove(buf, value.p, value.len);
 	txn_set_field(it, index, buf, value.len);
 	return bytes_of(buf, value.len);
