@@ -25,9 +25,11 @@ static char *map_after_read(int fd)
 	return file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 }
 
-/* LMDB reads through a mapping, and writes its root through a write-only descriptor. */
-/* Before Linux 6.6, a cluster cannot map a descriptor that appends. */
-static bool maps_appenders(void)
+/*
+ * Before Linux 6.6, a cluster cannot map a descriptor that appends, and takes a read through O_RDWR
+ * for the use of a mapping (docs/kernels.md).
+ */
+static bool maps_direct_io(void)
 {
 	struct utsname system;
 
@@ -35,12 +37,13 @@ static bool maps_appenders(void)
 	return strverscmp(system.release, "6.6") >= 0;
 }
 
+/* LMDB reads through a mapping, and writes its root through a write-only descriptor. */
 static void write_reaches_mappings(void)
 {
 	static const int readers[] = {O_RDONLY, O_RDWR, O_RDWR | O_APPEND};
 	static const int writers[] = {O_WRONLY, O_WRONLY | O_DSYNC, O_WRONLY | O_DIRECT, O_RDWR};
 
-	for (size_t r = 0; r < sizeof readers / sizeof *readers - !maps_appenders(); r++) {
+	for (size_t r = 0; r < sizeof readers / sizeof *readers - !maps_direct_io(); r++) {
 		char *p;
 		int fd;
 
@@ -421,6 +424,13 @@ static void renames_keep_stores_to_an_uncommitted_file(void)
 			file_put("A/f", "before");
 		fd = file_open("A/f", O_RDWR | flags[n]);
 		file_write(fd, "old");
+		if ((flags[n] & O_APPEND) && !maps_direct_io()) {
+			assert_ptr_equal(mmap(NULL, PAGE, PROT_READ, MAP_SHARED, fd, 0),
+					 MAP_FAILED);
+			assert_int_equal(errno, ENODEV);
+			assert_ok(close(fd));
+			continue;
+		}
 		p = file_map(fd, PAGE, PROT_READ);
 		assert_int_equal(p[0], 'o');
 		assert_ok(mprotect(p, PAGE, PROT_READ | PROT_WRITE));
@@ -608,7 +618,8 @@ static void opening_costs_no_round(void)
 	for (int n = 0; n < 50; n++) {
 		int fd = file_open("A/f", O_RDWR);
 
-		assert_int_equal(read(fd, (char[8]){0}, 8), 4);
+		if (maps_direct_io())
+			assert_int_equal(read(fd, (char[8]){0}, 8), 4);
 		assert_ok(close(fd));
 	}
 	/* The allowance is for the access time. */
@@ -618,16 +629,24 @@ static void opening_costs_no_round(void)
 static void readable_without_majority(void)
 {
 	char text[8] = {0};
-	int fd;
+	int reader, fd;
 
 	mountcase_discard();
 	file_put("A/f", "text");
+	file_put("A/r", "read");
 	fd = file_open("A/f", O_RDWR);
+	reader = file_open("A/r", O_RDONLY);
 	for (uint32_t n = 1; n < 3; n++)
 		assert_true(testfs_kill(&mounts.node[n]) && testfs_kill_member(&mounts.node[n]));
 	wait_until(access("A/f", F_OK) && errno == EIO);
-	assert_int_equal(read(fd, text, sizeof text), 4);
-	assert_string_equal(text, "text");
+	assert_int_equal(read(reader, text, sizeof text), 4);
+	assert_string_equal(text, "read");
+	if (maps_direct_io()) {
+		assert_int_equal(read(fd, text, sizeof text), 4);
+		assert_string_equal(text, "text");
+	} else {
+		assert_errno(read(fd, text, sizeof text), EIO);
+	}
 	assert_errno(lseek(fd, 0, SEEK_END), EIO);
 }
 
