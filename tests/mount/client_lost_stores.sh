@@ -5,7 +5,8 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 
-# It stores, and exits at SIGTERM.  With "locks" it keeps its descriptor, for a read lock on byte 128.
+# It stores, does so again at SIGUSR1, and exits at SIGTERM.
+# With "locks" it keeps its descriptor, for a read lock on byte 128.
 start_writer() # NAME [locks]
 {
 	head -c 4096 /dev/zero >"$T/a/$1"
@@ -19,12 +20,23 @@ if sys.argv[3]:
     fcntl.lockf(fd, fcntl.LOCK_SH, 1, 128)
 else:
     os.close(fd)
-ctypes.memset(page, 1, 4096)
-os.mkdir(sys.argv[2])
-signal.pause()
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+for byte in 1, 2:
+    ctypes.memset(page, byte, 4096)
+    os.mkdir(f"{sys.argv[2]}{byte}")
+    signal.sigwait([signal.SIGUSR1])
 END
 	writers+=($!)
-	vs_wait 30 test -d "$T/$1.stored" || fail "the writer of $1 does not store"
+	vs_wait 30 test -d "$T/$1.stored1" || fail "the writer of $1 does not store"
+}
+
+# On a slow machine, the first stores have been written back and committed.  The daemon is stopped.
+store_again() # NAME PID
+{
+	kill -USR1 "$2"
+	vs_wait 30 test -d "$T/$1.stored2" && return
+	kill -CONT "$daemon"
+	fail "the writer of $1 does not store again"
 }
 
 lock_in_the_way() # FILE
@@ -62,6 +74,7 @@ signal.pause()
 END
 writers+=($!)
 vs_wait 30 test -d "$T/written" || fail "the writer of the table does not write"
+store_again draft "${writers[0]}"
 vs_expect 0 evicted cl_admin 1 client evict "$session"
 kill -CONT "$daemon"
 vs_wait 30 client_is a sessions_lost 1 || fail "the client does not notice its eviction"
@@ -78,7 +91,12 @@ vs_expect 0 '' mv "$T/a/draft" "$T/a/reported"
 # The same while the program still runs, and the kernel has written nothing back.
 start_writer mapped
 start_writer linked
-vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+session=$(client_field a session)
+kill -STOP "$daemon"
+store_again mapped "${writers[-2]}"
+store_again linked "${writers[-1]}"
+vs_expect 0 evicted cl_admin 1 client evict "$session"
+kill -CONT "$daemon"
 vs_wait 30 client_is a sessions_lost 2 || fail "the client does not notice its second eviction"
 vs_expect 1 'Input/output error' mv "$T/a/mapped" "$T/a/result"
 vs_expect 1 'Input/output error' ln "$T/a/linked" "$T/a/published"
