@@ -1169,7 +1169,8 @@ def a_worker_without_threads_is_replaced():
             os.write(writer, b"w")
         assert pages[0] == ord("w")
         os.close(writer)
-    assert status()["pid"] != pid
+    # Before Linux 6.6 the write goes through the page, so nothing has to be dropped.
+    assert (status()["pid"] != pid) == HAS_COHERENT_DIRECT_IO
 
 
 def a_read_overtakes_a_write():
