@@ -208,7 +208,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 	struct stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
 	(void)flags;
-	if (!s || s->method || bytes_cmp(bytes_of(name, name_len), bytes_text(":path")))
+	if (!s || s->method || name_len != strlen(":path") || memcmp(name, ":path", name_len) != 0)
 		return 0;
 	for (const struct grpc_service *service = c->services; service->methods; service++)
 		for (const struct grpc_method *m = service->methods; m->path; m++)
