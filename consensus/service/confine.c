@@ -141,8 +141,8 @@ static void check_object(struct check *c, const struct txn_item *it)
 static void check_name(struct check *c, struct bytes name, uint64_t cookie)
 {
 	require(c, name.len && name.len <= KEY_NAME_MAX && !memchr(name.p, '/', name.len) &&
-			   !memchr(name.p, 0, name.len) && bytes_cmp(name, bytes_text(".")) != 0 &&
-			   bytes_cmp(name, bytes_text("..")) != 0);
+			   !memchr(name.p, 0, name.len) &&
+			   (name.len > 2 || memcmp(name.p, "..", name.len) != 0));
 	require(c, cookie && cookie < ID_END);
 }
 
