@@ -27,5 +27,11 @@ check seen read_ahead_erases_no_write a_stat_erases_no_write a_write_of_zeros_af
 	a_file_that_shrinks_and_grows_shows_no_zeros a_read_without_the_lock_erases_no_write a_truncating_open_cuts_no_append \
 	other_calls_commit_no_half_append
 
+# Without this capability the daemon looks its inodes up by name, and that reply has a size too.
+mkdir "$T/named"
+LD_PRELOAD=$VS_BIN/old_kernel.so vs_mount_client "veristore://$(cl_addr 1)" "$T/named" commit=1h \
+	cl_on_host named setpriv --bounding-set -dac_read_search
+check named a_stat_without_the_lock_lowers_no_size
+
 LD_PRELOAD=$VS_BIN/old_kernel.so client_start turns 1 commit=1h
 python3 "$SRC/tests/mount/client_writers.py" "$T/turns" "$T/m1" || fail "writers on an old kernel"
