@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import glob
 import itertools
 import json
 import mmap
@@ -1359,6 +1360,38 @@ def a_crash_clears_no_set_id_bit():
         for fd in lost:
             fails(os.close, fd)
         assert {os.stat(name).st_mode & 0o7777 for name in names} == {0o6755}
+
+
+def a_crash_during_a_refresh_clears_no_set_id_bit():
+    """After a loss, the next worker corrects the size with a chown.  It is killed before its reply to that."""
+    def is_in_chown(thread):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            arguments = [int(word, 16) & 0xffffffff for word in get(f"{thread}/syscall").split()[3:6]]
+            return arguments == [0xffffffff, 0xffffffff, at_empty_path]
+        return False
+
+    def find_worker_in_chown():
+        for pid in get(f"/proc/{supervisor}/task/{supervisor}/children").decode().split():
+            if any(map(is_in_chown, glob.glob(f"/proc/{pid}/task/*"))):
+                found.append(int(pid))
+        return found
+
+    at_empty_path, found = 0x1000, []
+    put("file", b"old")
+    os.chmod("file", 0o6755)
+    before = status()
+    supervisor = before["supervisor_pid"]
+    with delayed(supervisor, "writev", seconds=0.5):  # and the workers that it starts
+        lost = os.open("file", os.O_WRONLY | os.O_TRUNC)
+        os.write(lost, b"lost")
+        os.kill(before["pid"], signal.SIGKILL)
+        until(find_worker_in_chown)
+        os.statvfs(MOUNT)  # the worker has then read the chown, whose reply follows several notifications
+        os.kill(found[0], signal.SIGKILL)
+    until(lambda: status().get("pid", found[0]) != found[0])
+    fails(os.close, lost)
+    assert get("file") == b"old"
+    assert os.stat("file").st_mode & 0o7777 == 0o6755
 
 
 def a_log_can_be_emptied_after_a_loss():

@@ -15,7 +15,8 @@ python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$T/source" an_append_that_
 python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" a_writer_from_after_a_loss_is_seen a_reader_after_a_loss_gets_the_old_size \
 	an_append_after_a_loss_lands_at_the_end a_resize_outlasts_a_crash an_append_after_a_failed_copy_overwrites_nothing \
 	a_crash_clears_no_set_id_bit a_log_can_be_emptied_after_a_loss a_write_after_a_restart_costs_no_store a_slow_drop_loses_no_store_silently \
-	a_page_that_was_read_again_keeps_its_stores a_worker_without_threads_is_replaced || fail "a page has missed a write or a store"
+	a_page_that_was_read_again_keeps_its_stores a_crash_during_a_refresh_clears_no_set_id_bit \
+	a_worker_without_threads_is_replaced || fail "a page has missed a write or a store"
 vs_unmount
 
 setpriv --bounding-set -dac_read_search timeout 60 veristore "$DATA" "$MNT" -o supervise,commit=1h </dev/null || fail "start failed"
