@@ -15,6 +15,7 @@
 #include "fs/coherence/refresh.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/receipt.h"
+#include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
 #include "fs/resume/replay.h"
 #include "tests/unit/test_fs_util.h"
@@ -442,6 +443,24 @@ static void recovery_meets_late_write(void **state)
 	vfs_release(other, h);
 }
 
+/* V11: the commit would give the file a content whose beginning is gone. */
+static void a_swept_replacement_is_not_committed(void **state)
+{
+	static const uint8_t chunk[CHUNK] = {1};
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+
+	(void)state;
+	OK(vfs_write(w.fs, &w.c, h, 0, chunk, CHUNK, false));
+	writeback_relieve(w.fs, 0);
+	assert_true(inode_draft(h->inode)->content);
+	OK(vfs_write(w.fs, &w.c, h, CHUNK, "end", 3, false));
+	end_session();
+	assert_int_equal(vfs_fsync(w.fs, &w.c, h), VS_ERR_LOST);
+	vfs_release(w.fs, h);
+	assert_int_equal(attr_of(&w, id).size, 3);
+}
+
 static void incomplete_tmpfile_gets_no_name(void **state)
 {
 	struct vfs_handle *writer, *reader;
@@ -661,6 +680,84 @@ static void a_write_back_adds_no_zeros_to_the_file(void **state)
 	vfs_release(w.fs, h);
 }
 
+/* V12.  The kernel writes a page back through any handle, also one from after the loss. */
+static void a_page_from_before_a_foreign_write_is_refused(void **state)
+{
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP), *theirs, *later;
+	char text[4] = {0};
+	size_t len;
+
+	(void)state;
+	OK(mapping_open(w.fs, h, &(bool){false}));
+	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	(void)mapping_fill(w.fs, h, 0, 0, 4096);
+	end_session();
+	guard_check_locks(w.fs, h->inode);
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &theirs));
+	OK(vfs_write(other, &w.c, theirs, 0, "new", 3, false));
+	OK(vfs_fsync(other, &w.c, theirs));
+	h->inode->foreign_changes++; /* as a cluster reports it */
+	later = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	OK(mapping_open(w.fs, later, &(bool){false}));
+	assert_int_equal(vfs_write_with(w.fs, &w.c, later, 0, bytes_text("olD"), VFS_WRITE_BACK,
+					&len),
+			 VS_ERR_LOST);
+	vfs_release(w.fs, later);
+	vfs_release(w.fs, h);
+	OK(vfs_read(other, theirs, 0, text, 3, &len));
+	assert_string_equal(text, "new");
+	vfs_release(other, theirs);
+}
+
+static struct {
+	const struct commit_rules *rules;
+	struct vfs_handle *handle;
+	uint32_t attempts;
+} late_mapping;
+
+static char first_byte(struct fs *fs, struct vfs_handle *h)
+{
+	char byte = 0;
+
+	OK(vfs_read(fs, h, 0, &byte, 1, &(size_t){0}));
+	return byte;
+}
+
+/* The other session maps the file after the first attempt's check, and ends before the second. */
+static enum vs_err require_beside_mapping(struct fs *fs, struct txn *t, const struct inode *i)
+{
+	if (late_mapping.attempts++) {
+		assert_int_equal(first_byte(other, late_mapping.handle), '0');
+		vfs_release(other, late_mapping.handle);
+		return late_mapping.rules->txn_require(fs, t, i);
+	}
+	OK(late_mapping.rules->txn_require(fs, t, i));
+	OK(mapping_begin(other, late_mapping.handle, USAGE_MAP, false));
+	return VS_OK;
+}
+
+static void no_write_is_committed_under_a_new_mapping(void **state)
+{
+	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "0");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+	struct commit_rules rules = *w.fs->rules;
+	enum vs_err err;
+
+	(void)state;
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_MAP, &late_mapping.handle));
+	OK(vfs_write(w.fs, &w.c, h, 0, "1", 1, false));
+	late_mapping.rules = w.fs->rules;
+	rules.txn_require = require_beside_mapping;
+	w.fs->rules = &rules;
+	err = vfs_fsync(w.fs, &w.c, h);
+	w.fs->rules = late_mapping.rules;
+	OK(err);
+	assert_int_equal(late_mapping.attempts, 2);
+	assert_int_equal(first_byte(w.fs, h), '1');
+	vfs_release(w.fs, h);
+}
+
 /* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
 static void a_step_without_its_receipt_is_not_repeated(void **state)
 {
@@ -703,7 +800,10 @@ int main(void)
 		T(a_late_request_to_give_way_drops_no_pages),
 		T(a_mapping_gives_way_with_its_queued_write_back),
 		T(a_write_back_adds_no_zeros_to_the_file),
+		T(a_page_from_before_a_foreign_write_is_refused),
+		T(no_write_is_committed_under_a_new_mapping),
 		T(recovery_meets_late_write),
+		T(a_swept_replacement_is_not_committed),
 		T(a_step_without_its_receipt_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
 #undef T
