@@ -967,6 +967,24 @@ def a_stat_without_the_lock_lowers_no_size(a, b):
         assert cached_size(file.fileno()) == 1000
 
 
+def a_fault_waits_for_the_refresh_of_other_files(a, b):
+    """V23: as in LMDB, the mutex is in one mapping and the data in another.  The daemon's refresh is late."""
+    def map_page(path, flags):
+        fd = os.open(path, flags)
+        return libc.mmap(None, ctypes.c_size_t(1), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+
+    for suffix in "", ".mutex":
+        put(b + suffix, b"0")
+    data, mutex = map_page(a, os.O_RDONLY), map_page(a + ".mutex", os.O_RDWR)
+    assert ctypes.string_at(data, 1) == b"0"
+    with delayed(sys.argv[3], "fchownat", seconds=2):
+        for suffix in "", ".mutex":
+            with open(b + suffix, "r+b") as file:
+                file.write(b"1")
+        assert ctypes.string_at(mutex, 1) == b"1"
+        assert ctypes.string_at(data, 1) == b"1"
+
+
 def many_truncated_files_keep_their_writes(a, b):
     """More requests want to lower a size than may wait in the threads of the mount."""
     def learn_size(n):

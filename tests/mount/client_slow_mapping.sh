@@ -11,3 +11,5 @@ client_start mapper 1 commit=1h
 client_start reader 1 timeout=2
 python3 "$SRC/tests/mount/client_sharing.py" "$T/mapper" "$T/reader" "$(client_field mapper pid)" \
 	a_slow_mapping_gives_no_old_bytes || fail "old bytes beside a slow mapping"
+python3 "$SRC/tests/mount/client_sharing.py" "$T/mapper" "$T/m1" "$(client_field mapper pid)" \
+	a_fault_waits_for_the_refresh_of_other_files || fail "old bytes after a fault"
