@@ -22,6 +22,7 @@
 
 #define BYTES 24u
 #define OWNERS 4u
+#define PAGE UINT64_C(4096)
 
 static struct world w;
 static struct fs *other; /* the second session */
@@ -625,6 +626,34 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	vfs_release(w.fs, h);
 }
 
+static bool note_dropped_pages(void *bits, const struct page_change *c,
+			       const struct vs_cancel *cancel)
+{
+	(void)cancel;
+	for (uint64_t page = 0; page < 4; page++)
+		if ((page + 1) * PAGE > c->off && (!c->len || page * PAGE < c->off + c->len))
+			*(uint32_t *)bits |= 1u << page;
+	return true;
+}
+
+/* Its page is locked until another mount gives way, which may be waiting for this drop. */
+static void a_drop_passes_over_a_waiting_fault(void **state)
+{
+	struct vfs_handle *h =
+		open_id(&w, make_file(&w, OBJECT_ROOT, "f", "0"), VFS_OPEN_WRITE | VFS_OPEN_MAP);
+	uint32_t dropped = 0;
+
+	(void)state;
+	OK(mapping_open(w.fs, h, &(bool){false}));
+	vfs_set_notify(w.fs, &(struct vfs_notify){.change = note_dropped_pages, .arg = &dropped});
+	mapping_note_wait(w.fs, h, (struct span){PAGE, 2 * PAGE}, true);
+	assert_true(mapping_drop_older(w.fs, h->inode));
+	mapping_note_wait(w.fs, h, (struct span){PAGE, 2 * PAGE}, false);
+	vfs_set_notify(w.fs, NULL);
+	vfs_release(w.fs, h);
+	assert_int_equal(dropped, 1 | 4 | 8);
+}
+
 static bool deliver_write_back(void *handle, uint64_t id)
 {
 	size_t written;
@@ -691,7 +720,7 @@ static void a_page_from_before_a_foreign_write_is_refused(void **state)
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
-	(void)mapping_fill(w.fs, h, 0, 0, 4096);
+	(void)mapping_fill(w.fs, h, 0, 0, PAGE);
 	end_session();
 	guard_check_locks(w.fs, h->inode);
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &theirs));
@@ -798,6 +827,7 @@ int main(void)
 		T(an_overtaken_truncation_is_repeated),
 		T(an_open_keeps_pages_only_after_a_read),
 		T(a_late_request_to_give_way_drops_no_pages),
+		T(a_drop_passes_over_a_waiting_fault),
 		T(a_mapping_gives_way_with_its_queued_write_back),
 		T(a_write_back_adds_no_zeros_to_the_file),
 		T(a_page_from_before_a_foreign_write_is_refused),
