@@ -1,4 +1,5 @@
 /* test_fs_append: large appends in a cluster are sent ahead, and each write still lands whole. */
+#include "fs/record/hold.h"
 #include "tests/sim/client_group.h"
 
 enum { CHUNK = 256 << 10, DIRTY = 32 << 20, TRIP_MS = 10, TOTAL = 20 << 20, SIZES_MAX = 200 };
@@ -152,11 +153,52 @@ static void a_write_stays_whole_when_another_mount_comes_between(void **state)
 	(void)run(true, 300007, 7 << 20);
 }
 
+/* The records of so many staged windows.  Their ids rise, as a writer's do. */
+static void stage_windows(struct fs *fs, uint64_t file, uint32_t count)
+{
+	uint64_t first;
+	struct txn t;
+
+	OK(volume_new_ids_beside(fs->keys, file, count, &first));
+	txn_init(&t);
+	for (uint32_t n = 0; n < count; n++)
+		hold_txn_add(fs, &t, KEY_PENDING_CONTENT, first + n, file, false);
+	OK(keyspace_propose(fs->keys, &t, &(struct txn_result){0}));
+	txn_fini(&t);
+}
+
+/* V15.  The writer keeps its claim, and stages windows faster than the sweep waits for that. */
+static void the_sweep_reaches_a_removed_file_beside_a_writer(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+	struct key k;
+	uint64_t removed;
+
+	(void)state;
+	begin(&g);
+	removed = write_file(&g, 1, OBJECT_ROOT, "removed", 5000);
+	h = open_file(&g, 1, write_file(&g, 1, OBJECT_ROOT, "log", 0), VFS_OPEN_WRITE);
+	OK(vfs_unlink(g.fs[1], &g.c, OBJECT_ROOT, bytes_text("removed")));
+	pass_ms(GRACE_MS - 3000);
+	OK(hold_find(g.fs[1], &k, KEY_UNLINKED, removed));
+	inode_claim(&g.fs[1]->table, h->inode);
+	for (uint32_t ms = 0; !hold_find(g.fs[1], &k, KEY_UNLINKED, removed); ms += 100) {
+		assert_true(ms < 60000);
+		stage_windows(g.fs[1], vfs_handle_id(h), 10);
+		pass_ms(100);
+	}
+	inode_unclaim(&g.fs[1]->table, h->inode);
+	vfs_release(g.fs[1], h);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(several_chunks_are_in_flight),
 		cmocka_unit_test(a_write_stays_whole_when_another_mount_comes_between),
+		cmocka_unit_test(the_sweep_reaches_a_removed_file_beside_a_writer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
