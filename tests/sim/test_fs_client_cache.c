@@ -369,18 +369,21 @@ static void damage_on_the_way_is_noticed(void **state)
 		mesh_set_link(g.m, id, A, &(struct mesh_link){.twice = 1000});
 		mesh_set_link(g.m, A, id, &(struct mesh_link){.twice = 1000});
 	}
-	for (uint32_t n = 0; n < 100; n++) {
+	for (uint32_t n = 0; n < 200; n++) {
 		const char name[] = {(char)('a' + n % 26), (char)('a' + n / 26), 0};
+		/* A client does not fetch what it has just written. */
+		const uint32_t writer = n % 2 ? A : B, reader = n % 2 ? B : A;
 		struct vfs_handle *h =
-			open_file(&g, A, write_file(&g, A, OBJECT_ROOT, name, LEN), 0);
+			open_file(&g, reader, write_file(&g, writer, OBJECT_ROOT, name, LEN), 0);
 		size_t got;
 
 		memset(want, name[0], LEN);
-		OK(vfs_read(g.fs[A], h, 0, have, LEN, &got));
+		OK(vfs_read(g.fs[reader], h, 0, have, LEN, &got));
 		assert_int_equal(got, LEN);
 		assert_memory_equal(have, want, LEN);
-		vfs_release(g.fs[A], h);
+		vfs_release(g.fs[reader], h);
 	}
+	assert_true(status_of(&g, A).bytes_read >= 100 * LEN);
 	assert_true(status_of(&g, A).connections > 10);
 	mesh_free(g.m);
 }
