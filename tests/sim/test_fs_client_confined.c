@@ -705,6 +705,38 @@ static void housekeeping_is_no_way_around_the_quota(void **state)
 	mesh_free(t.g.m);
 }
 
+static enum vs_err put_file_with(struct tenant *t, uint64_t id, uint64_t content)
+{
+	struct txn txn;
+	enum vs_err err;
+
+	txn_init(&txn);
+	object_txn_put(&txn, id, &(struct object){.mode = S_IFREG | 0644, .content = content},
+		       NULL);
+	err = tenant_propose(t, bytes_of(txn.buf, txn.len), bytes_of(NULL, 0), false);
+	txn_fini(&txn);
+	return err;
+}
+
+/* The member would read that content for the tenant, and delete it with the file. */
+static void its_files_cannot_have_a_foreign_content(void **state)
+{
+	struct object_raw raw;
+	struct object secret;
+	struct tenant t;
+	uint64_t id;
+
+	(void)state;
+	tenant_begin(&t, 1);
+	OK(tenant_attach(&t));
+	OK(object_get(t.keys, t.secret_file, &raw, &secret));
+	OK(keyspace_new_volume_ids(t.keys, t.own.id, 2, &id));
+	assert_int_equal(put_file_with(&t, id, secret.content), VS_ERR_ACCES);
+	OK(put_file_with(&t, id, id + 1));
+	tenant_disconnect(&t);
+	mesh_free(t.g.m);
+}
+
 static enum vs_err ask_about(struct tenant *t, uint64_t id)
 {
 	uint8_t body[25] = {[8] = 33};
@@ -816,6 +848,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(arbitrary_requests_stay_in_the_volume),
 		cmocka_unit_test(housekeeping_is_no_way_around_the_quota),
+		cmocka_unit_test(its_files_cannot_have_a_foreign_content),
 		cmocka_unit_test(it_cannot_hold_up_other_mounts),
 		cmocka_unit_test(it_cannot_prevent_a_snapshot_of_the_store),
 		cmocka_unit_test(it_ends_with_its_volume),
