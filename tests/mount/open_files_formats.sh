@@ -4,6 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_open_files.sh"
+[ "$(id -u)" = 0 ] || skip "only root can write the fixture's files"
 
 tar --zstd -C "$T" -xf "$SRC/tests/fixtures/absence/absence-1.tar.zst" || fail "cannot unpack the fixture"
 vs_expect 0 '' veristore-admin fsck "$T/d1"
