@@ -378,7 +378,7 @@ static bool has_acl(struct fs *fs, uint64_t id, struct bytes value)
 	uint8_t buf[ACL_BYTES_MAX];
 	struct bytes stored;
 
-	return value.len && !read_short(fs, id, ACL_ACCESS, buf, sizeof buf, &stored) &&
+	return value.p && value.len && !read_short(fs, id, ACL_ACCESS, buf, sizeof buf, &stored) &&
 	       !bytes_cmp(stored, value);
 }
 

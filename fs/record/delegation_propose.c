@@ -305,8 +305,9 @@ static enum vs_err VS_MUST_USE enqueue(struct fs *fs, const struct txn *t, const
 	struct replica_recalls *recalls = NULL;
 	enum vs_err err = replica_list_recalls(fs->keys, t, &recalls);
 
-	if (!err)
-		err = add(fs, t, plan, ends, ticket);
+	if (err)
+		return err;
+	err = add(fs, t, plan, ends, ticket);
 	if (err == VS_ERR_BUSY && !(err = queue_await(all->queue, *ticket)))
 		err = add(fs, t, plan, ends, ticket);
 	else if (err == VS_ERR_LOST)
