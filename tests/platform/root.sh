@@ -2,7 +2,7 @@
 # A minimal Debian in a directory, on this machine's kernel.  Needs root.
 #
 #   root.sh create DIR RELEASE       install it, with make, sudo and the sudo user "user"
-#   root.sh run DIR USER COMMAND...  copy the tracked sources to /src, and run COMMAND there
+#   root.sh run DIR USER COMMAND...  copy the tracked sources and history to /src, and run COMMAND there
 #
 # As in a container, /sys is read-only, and every process and mount ends with COMMAND.
 set -euo pipefail
@@ -30,6 +30,9 @@ copy_sources() # USER
 	local stage=$root/src.new
 	rm -rf "$stage"
 	mkdir "$stage"
+	# The upgrade tests build the last release from the history.
+	git clone --quiet --no-checkout --no-hardlinks "$source" "$stage"
+	git -C "$stage" reset --quiet
 	git -C "$source" ls-files -z | tar -C "$source" --null -T - -c | tar -C "$stage" -x
 	rsync -rlp --checksum --delete --exclude=/build "$stage/" "$root/src"
 	rm -r "$stage"
