@@ -499,6 +499,7 @@ static struct MHD_Daemon *start_daemon(struct gateway *g, int socket, const char
 					      (void *)(uintptr_t)HANDSHAKE_PRIORITIES},
 					     {MHD_OPTION_END, 0, NULL}};
 
+	/* Unless it is strict, the library takes a length from a folded header, unlike a proxy. */
 	return MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
 					MHD_USE_ITC | MHD_USE_ERROR_LOG | (cert ? MHD_USE_TLS : 0),
 				0, on_accept, g, on_request, g, MHD_OPTION_EXTERNAL_LOGGER, on_log,
@@ -507,9 +508,10 @@ static struct MHD_Daemon *start_daemon(struct gateway *g, int socket, const char
 				MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES,
 				MHD_OPTION_CONNECTION_TIMEOUT, c->idle_s,
 				MHD_OPTION_THREAD_STACK_SIZE, STACK_BYTES,
-				MHD_OPTION_NOTIFY_CONNECTION, on_connection, g,
-				MHD_OPTION_URI_LOG_CALLBACK, on_uri, g, MHD_OPTION_NOTIFY_COMPLETED,
-				on_completed, g, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+				MHD_OPTION_STRICT_FOR_CLIENT, 1, MHD_OPTION_NOTIFY_CONNECTION,
+				on_connection, g, MHD_OPTION_URI_LOG_CALLBACK, on_uri, g,
+				MHD_OPTION_NOTIFY_COMPLETED, on_completed, g, MHD_OPTION_ARRAY, tls,
+				MHD_OPTION_END);
 }
 
 static bool has_clients(struct gateway *g, const struct server *s)
