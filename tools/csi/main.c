@@ -188,7 +188,7 @@ static const struct role *check_usage(const char *name, unsigned given)
 			refuse(option, " is required");
 		if (given & ~(role->required | role->optional) & BIT(i))
 			refuse(option, " does not apply to this command");
-		if (given & BIT(i) && i != OPTIONS && !*setting[i])
+		if (given & BIT(i) && i != OPTIONS && setting[i] && !*setting[i])
 			refuse(option, " is empty");
 	}
 	if (!is_driver_name(setting[NAME]))
