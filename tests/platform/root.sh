@@ -31,7 +31,7 @@ copy_sources() # USER
 	rm -rf "$stage"
 	mkdir "$stage"
 	# The upgrade tests build the last release from the history.
-	git clone --quiet --no-checkout --no-hardlinks "$source" "$stage"
+	git clone --quiet --no-checkout --no-local "$source" "$stage"
 	git -C "$stage" reset --quiet
 	git -C "$source" ls-files -z | tar -C "$source" --null -T - -c | tar -C "$stage" -x
 	rsync -rlp --checksum --delete --exclude=/build "$stage/" "$root/src"
