@@ -284,7 +284,7 @@ static inline enum vs_err tenant_propose(struct tenant *t, struct bytes meta, st
 	struct writer w = writer_of(malloc(len), len);
 	enum vs_err err;
 
-	assert_non_null(w.p);
+	vs_assert(w.p);
 	writer_le64(&w, ++t->sequence);
 	writer_u8(&w, use_reserve);
 	writer_bytes(&w, meta.p, meta.len);
