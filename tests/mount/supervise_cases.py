@@ -32,7 +32,7 @@ helpers = None
 
 
 def until(condition):
-    end = time.monotonic() + 120
+    end = time.monotonic() + max(120, int(os.environ.get("VS_WAIT_SECONDS", 0)))
     while not condition():
         assert time.monotonic() < end, "it did not happen"
         time.sleep(0.02)
@@ -210,10 +210,11 @@ def open_unsaved():
     return fds
 
 
-def open_appended(name):
+def open_appended(name, flags=os.O_APPEND):
     """It holds b"old".  A cluster stores a descriptor's first append at once, so that one is behind it."""
     put(name, b"ol")
-    fd = os.open(name, os.O_RDWR | os.O_APPEND)
+    fd = os.open(name, os.O_RDWR | flags)
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND)
     os.write(fd, b"d")
     os.fsync(fd)
     return fd
@@ -230,17 +231,22 @@ def crash_fails_unsaved():
     crash()
     restart()
     assert helpers.apply(admin, ("sync",)).returncode != 0
-    for name in "replaced", "appended":
+    if not MAPS_APPENDERS:  # then the append is repeated
+        os.close(fds.pop("appended"))
+        assert get("appended") == get(other("appended")) == b"oldunsaved"
+    existing = [name for name in ("replaced", "appended") if name in fds]
+    for name in existing:
         assert get(name) == get(other(name)) == b"old", name
     for name in "created", "exclusive":
         fails(os.open, other(name), os.O_CREAT | os.O_EXCL, code=errno.EEXIST)
         fails(get, name)
         fails(os.rename, name, "published")
     with open("appended", "r+b") as f:
-        fails(os.fsync, f)
+        if MAPS_APPENDERS:
+            fails(os.fsync, f)
         os.fsync(f)
     put("replaced", b"edited")
-    for fd in fds["replaced"], fds["appended"]:
+    for fd in map(fds.get, existing):
         fails(os.pread, fd, 1, os.fstat(fd).st_size)  # not the end of the file
         fails(os.pread, fd, 1, 0)  # nor what another reader has cached
     for fd in fds.values():
@@ -783,7 +789,7 @@ def written_back_stores_stay():
 
 
 def a_loss_admits_no_newcomer():
-    appender = open_appended("file")
+    appender = open_appended("file", os.O_APPEND if MAPS_APPENDERS else 0)
     fds = os.open("file", os.O_RDWR), appender
     os.write(fds[1], b"lost")
     crash()
@@ -1552,6 +1558,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     IS_CLIENT = "session" in status()
+    MAPS_APPENDERS = HAS_COHERENT_DIRECT_IO or not IS_CLIENT  # see docs/kernels.md
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
         print(case.__name__, flush=True)
         os.mkdir(os.path.join(MOUNT, case.__name__))
