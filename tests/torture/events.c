@@ -190,6 +190,8 @@ static void absence(struct play *p, const struct step *s, struct burst *b)
 		rig_text(p->rig, "session", session);
 	testfs_sleep_ms(s->random & 4 ? SAVE_MS : 0);
 	make_durable(p, mount); /* the other mount changes the top directory */
+	/* Another mount's read-ahead would take the lock for mappings. */
+	rig_await_requests(p->rig);
 	burst_play(p, b);
 	play_note(p, "  -- %c is absent\n", is_member ? 'M' : 'A' + mount);
 	signal_server(pid, SIGSTOP);

@@ -13,12 +13,16 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define FUSE_CONNECTIONS "/sys/fs/fuse/connections"
 
 #define S3_ADDRESS "127.0.0.1:9000"
 #define TIER_ADDRESS "127.0.0.1:9001"
@@ -408,4 +412,32 @@ void rig_stop(struct rig *r)
 {
 	for (int n = 0; n < DAEMONS; n++)
 		rig_end_daemon(r, n, SIGKILL);
+}
+
+static bool has_requests(const char *mount_point)
+{
+	char path[64], count[16] = "";
+	struct statx st;
+	FILE *file;
+
+	if (statx(AT_FDCWD, mount_point, AT_STATX_DONT_SYNC, 0, &st))
+		err(2, "%s", mount_point);
+	snprintf(path, sizeof path, FUSE_CONNECTIONS "/%u/waiting", st.stx_dev_minor);
+	file = fopen(path, "re");
+	if (!file || !fgets(count, sizeof count, file))
+		err(2, "%s", path);
+	fclose(file);
+	return strcmp(count, "0\n") != 0;
+}
+
+void rig_await_requests(struct rig *r)
+{
+	if (mount("fusectl", FUSE_CONNECTIONS, "fusectl", 0, NULL) && errno != EBUSY)
+		err(2, FUSE_CONNECTIONS);
+	for (int n = 0, waited_ms = 0; n < MOUNTS; n++)
+		for (; has_requests(r->mount[n]); waited_ms += 10) {
+			if (waited_ms > 60000)
+				errx(1, "a request on %s does not end", r->mount[n]);
+			testfs_sleep_ms(10);
+		}
 }

@@ -44,6 +44,8 @@ void rig_end_daemon(struct rig *r, int daemon, int signal);
 /* Wait until the member has a majority. */
 void rig_await_member(struct rig *r, int daemon);
 void rig_await_client(struct rig *r, int daemon);
+/* Wait until no mount has a request under way, such as a read-ahead. */
+void rig_await_requests(struct rig *r);
 /* As rig_admin for `status`, but first waits while the client reports no majority. */
 bool rig_client_status(struct rig *r, int client);
 /* Whether a daemon has logged a crash, or ended by itself.  r->output then has the details. */
