@@ -180,7 +180,7 @@ void target_down(struct target *t)
 	else
 		target_stop(t);
 	if (t->kind != TARGET_PLAIN)
-		while (statfs(t->dir, &fs) ? errno == ENOTCONN : answers(t->dir))
+		while (statfs(t->dir, &fs) ? errno != ENOENT : answers(t->dir))
 			if (!unmount(t, true))
 				break;
 	if (stat(t->home, &st))
