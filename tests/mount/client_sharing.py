@@ -54,6 +54,10 @@ def get(path):
         return file.read()
 
 
+def runs(data):
+    return [(bytes([byte]), len(list(same))) for byte, same in itertools.groupby(data)]
+
+
 def wait_until(condition):
     end = time.monotonic() + 120
     while not condition():
@@ -405,9 +409,9 @@ def a_read_shows_its_bytes_to_a_mapping(a, b):
             assert get(b + name) == b"n" * (size - 1) + b"s", name
 
 
-def a_fault_gives_the_size_of_its_page(a, b):
-    """V23, without a lock or fstat."""
-    for n, (size, loads) in enumerate(itertools.product((200, 4096, 9000), (False, True) * 5)):
+def a_fault_gives_the_size_of_its_page(a, b, sizes=(200, 4096, 9000)):
+    """V23, without a lock or fstat.  The kernel sends no request for a page behind its size."""
+    for n, (size, loads) in enumerate(itertools.product(sizes, (False, True) * 5)):
         put(f"{b}{n}", b"o" * 100)
         fd, reader = os.open(f"{a}{n}", os.O_RDWR), os.open(f"{a}{n}", os.O_RDONLY)
         pages = map_without_fstat(fd, size + 2)
@@ -417,12 +421,20 @@ def a_fault_gives_the_size_of_its_page(a, b):
         if loads:
             assert map_without_fstat(reader, size)[0] == ord("o")
         pages[150] = ord("s")
+        if size > 4096:
+            wait_until(lambda: statx.size(fd, statx.DONT_SYNC) == size)
         pages[size - 1] = ord("e")
         if n % 10 > 1:
             os.pwrite(fd, b"ww", size)
             pages[size + 1] = ord("s")
         os.fsync(fd)
-        assert get(f"{b}{n}") == b"o" * 150 + b"s" + b"o" * (size - 152) + (b"ews" if n % 10 > 1 else b"e"), n
+        data = get(f"{b}{n}")
+        assert data == b"o" * 150 + b"s" + b"o" * (size - 152) + (b"ews" if n % 10 > 1 else b"e"), (n, runs(data))
+
+
+def a_fault_needs_no_refresh_for_its_page(a, b):
+    with delayed(sys.argv[3], "fchownat", seconds=0.1):
+        a_fault_gives_the_size_of_its_page(a, b, (200, 4096))
 
 
 def a_larger_size_shows_no_older_page(a, b):
@@ -1705,6 +1717,6 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
 failed = []
 for case in CASES:
     print(time.strftime("%T"), case.__name__, flush=True)  # shows where a killed run was
-    if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}")):
-        failed.append(case.__name__)
+    if status := join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}")):
+        failed.append(f"{case.__name__} ({signal.strsignal(-status) if status < 0 else status})")
 sys.exit(f"failed: {' '.join(failed)}" if failed else 0)

@@ -108,7 +108,8 @@ END
 
 for case in a_write_waits_for_an_absent_mapping a_lock_waits_for_an_absent_mapping a_slow_drop_mixes_no_versions \
 	an_overwrite_during_a_read_adds_no_zeros an_append_after_a_truncation_uncovers_no_zeros \
-	a_truncating_open_waits_through_a_failover a_readers_page_keeps_stores_behind_the_old_end; do
+	a_truncating_open_waits_through_a_failover a_readers_page_keeps_stores_behind_the_old_end \
+	a_fault_needs_no_refresh_for_its_page; do
 	share seen1 seen2 "$(client_field seen1 pid)" $case
 done
 
