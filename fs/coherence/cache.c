@@ -1,6 +1,7 @@
 #include "fs/coherence/cache.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
 #include "fs/record/delegation.h"
 #include "fs/record/owner.h"
 #include "fs/state/ledger.h"
@@ -40,10 +41,10 @@ void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel)
 		grants_set_kernel(fs->coherence->grants, kernel);
 }
 
-void cache_answered(struct fs *fs, uint32_t caller)
+void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller)
 {
 	if (fs->coherence->grants)
-		grants_answered(fs->coherence->grants, caller);
+		grants_answered(fs->coherence->grants, kernel_drops, caller);
 }
 
 /* The kernel moves a cached name with its timeout, so an outdated one would escape its fence. */
@@ -79,11 +80,31 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	return err;
 }
 
+struct fence_wait {
+	struct fs *fs;
+	uint64_t dir;
+	uint32_t caller;
+};
+
+static bool may_pass(void *fence_wait)
+{
+	const struct fence_wait *w = fence_wait;
+
+	return !grants_fenced(w->fs->coherence->grants, fs_now_ms(w->fs), w->dir, w->caller);
+}
+
+/* The thread that has removed a name may have ended, or be in another PID namespace. */
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)
 {
-	while (fs->coherence->grants &&
-	       grants_fenced(fs->coherence->grants, fs_now_ms(fs), id, caller))
-		;
+	struct grants *g = fs->coherence->grants;
+	struct fence_wait w = {fs, id, caller};
+
+	while (g && !may_pass(&w)) {
+		if (!grants_begin_probe(g, id))
+			grants_pause(g);
+		else if (notify_probe_lock(fs, id, &(struct vs_cancel){may_pass, &w}))
+			grants_end_probe(g, id);
+	}
 }
 
 enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller, const struct vs_cancel *cancel)

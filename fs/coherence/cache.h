@@ -45,7 +45,7 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 /* Call after it, with its result. */
 void cache_note_found(struct fs *fs, const struct vfs_attr *a);
 /* See grants_answered. */
-void cache_answered(struct fs *fs, uint32_t caller);
+void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller);
 
 /* On a single node under a supervisor, whose worker may die before the kernel hears of a change. */
 #define CACHE_SUPERVISED_MS 500u

@@ -8,6 +8,8 @@
  * So a thread of the daemon calls chown(-1, -1) on the file (own_call.h).  Its request is answered
  * only at the release, with the new size, which the kernel cannot ignore (fuse_do_setattr).
  *
+ * On a directory, the same call shows that earlier removals and renames there have ended (grant.h).
+ *
  * Thread rule: thread-safe; no claim may be held.
  */
 #ifndef VS_FS_INODE_LOCK_H
@@ -23,6 +25,8 @@ struct inode_lock;
  */
 struct inode_lock *inode_lock_take(fuse_req_t req, struct inode *i);
 void inode_lock_release(struct inode_lock *l);
+/* For vfs_notify.probe_lock.  It needs CAP_DAC_READ_SEARCH. */
+bool inode_lock_probe(void *glue, uint64_t dir, const struct vs_cancel *cancel);
 /* For a SETATTR: if it is from such a thread, wait for the release and return true. */
 bool inode_lock_hold(uint32_t caller);
 

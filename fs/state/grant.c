@@ -7,9 +7,9 @@
 #define SLOTS 65536u
 #define FENCES 64u
 #define SHARED_DIRS 1024u
-#define SHARED_MS 30000u    /* after another node caused a fence, no names are granted there */
+#define SHARED_MS 30000u    /* after a fence that only time could end, no names are granted there */
 #define KEPT_MS 30000u      /* a slot remembers for so long a name that another node removed */
-#define SHARED_ALL_MS 5000u /* nor anywhere else: it may work in many directories */
+#define SHARED_ALL_MS 5000u /* nor anywhere else: its cause may work in many directories */
 
 struct slot {
 	uint64_t id;
@@ -20,9 +20,16 @@ struct slot {
 	bool is_dir;
 };
 
+enum fence_state {
+	FENCE_TIMED,      /* it ends only when the name expires */
+	FENCE_UNANSWERED, /* `thread` proposes the removal */
+	FENCE_ANSWERED,   /* the kernel drops the name before its call returns */
+	FENCE_PROBED,     /* the same, and `thread` has begun a probe */
+};
+
 struct fence {
 	uint64_t dir, until_ms;
-	bool unanswered; /* `thread` proposes the removal */
+	enum fence_state state;
 	pthread_t thread;
 	uint32_t caller; /* not 0: the fence also ends when this thread has returned */
 };
@@ -72,6 +79,12 @@ static struct slot *slot_of(struct grants *g, uint64_t id)
 	return &g->slot[(id + (id >> 16) * 40503u) % SLOTS];
 }
 
+static void withhold_names(struct grants *g, uint64_t now, uint64_t dir) REQUIRES(g->mutex)
+{
+	g->shared_ms[dir % SHARED_DIRS] = now + SHARED_MS;
+	g->shared_all_ms = now + SHARED_ALL_MS;
+}
+
 /* Also removes the fences that have ended.  A request of a thread shows that it has returned. */
 static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller)
 	REQUIRES(g->mutex)
@@ -81,6 +94,8 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 	for (uint32_t n = g->fence_count; n--;) {
 		struct fence *f = &g->fence[n];
 
+		if (now >= f->until_ms && f->state == FENCE_PROBED)
+			withhold_names(g, now, f->dir);
 		if (now >= f->until_ms || !g->kernel.drop_attributes ||
 		    (f->caller && f->caller == caller))
 			*f = g->fence[--g->fence_count];
@@ -167,21 +182,20 @@ static bool fence(struct grants *g, uint64_t now, uint64_t dir, uint64_t until_m
 	struct fence *f = g->fence;
 
 	(void)is_fenced(g, now, 0, 0);
-	while (f < g->fence + g->fence_count &&
-	       (own || f->dir != dir || f->unanswered || f->caller))
+	while (f < g->fence + g->fence_count && (own || f->dir != dir || f->state != FENCE_TIMED))
 		f++;
 	if (f == g->fence + FENCES || !recall_attributes(g, now, dir))
 		return false;
 	if (f == g->fence + g->fence_count) {
-		*f = (struct fence){.dir = dir, .unanswered = own, .thread = pthread_self()};
+		*f = (struct fence){.dir = dir,
+				    .state = own ? FENCE_UNANSWERED : FENCE_TIMED,
+				    .thread = pthread_self()};
 		g->fence_count++;
 	}
 	if (f->until_ms < until_ms)
 		f->until_ms = until_ms;
-	if (!own) {
-		g->shared_ms[dir % SHARED_DIRS] = now + SHARED_MS;
-		g->shared_all_ms = now + SHARED_ALL_MS;
-	}
+	if (!own)
+		withhold_names(g, now, dir);
 	return true;
 }
 
@@ -223,16 +237,47 @@ void grants_drop_acl(struct grants *g, uint64_t id)
 	mutex_unlock(&g->mutex);
 }
 
-void grants_answered(struct grants *g, uint32_t caller)
+static bool is_this_threads(const struct fence *f, enum fence_state state)
+{
+	return f->state == state && pthread_equal(f->thread, pthread_self());
+}
+
+void grants_answered(struct grants *g, bool kernel_drops, uint32_t caller)
 {
 	mutex_lock(&g->mutex);
 	for (struct fence *f = g->fence; f < g->fence + g->fence_count; f++) {
-		if (f->unanswered && pthread_equal(f->thread, pthread_self())) {
-			f->unanswered = false;
-			f->caller = caller;
+		if (is_this_threads(f, FENCE_UNANSWERED)) {
+			f->state = kernel_drops ? FENCE_ANSWERED : FENCE_TIMED;
+			f->caller = kernel_drops ? caller : 0;
 			cond_broadcast(&g->answered);
 		}
 	}
+	mutex_unlock(&g->mutex);
+}
+
+bool grants_begin_probe(struct grants *g, uint64_t dir)
+{
+	bool is_due = false;
+
+	mutex_lock(&g->mutex);
+	for (struct fence *f = g->fence; f < g->fence + g->fence_count; f++) {
+		if (f->dir == dir && f->state == FENCE_ANSWERED) {
+			f->state = FENCE_PROBED;
+			f->thread = pthread_self();
+			is_due = true;
+		}
+	}
+	mutex_unlock(&g->mutex);
+	return is_due;
+}
+
+void grants_end_probe(struct grants *g, uint64_t dir)
+{
+	mutex_lock(&g->mutex);
+	for (uint32_t n = g->fence_count; n--;)
+		if (g->fence[n].dir == dir && is_this_threads(&g->fence[n], FENCE_PROBED))
+			g->fence[n] = g->fence[--g->fence_count];
+	cond_broadcast(&g->answered);
 	mutex_unlock(&g->mutex);
 }
 
@@ -242,10 +287,15 @@ bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller
 
 	mutex_lock(&g->mutex);
 	fenced = is_fenced(g, now, dir, caller);
-	if (fenced)
-		(void)cond_wait_ms(&g->answered, &g->mutex, 1);
 	mutex_unlock(&g->mutex);
 	return fenced;
+}
+
+void grants_pause(struct grants *g)
+{
+	mutex_lock(&g->mutex);
+	(void)cond_wait_ms(&g->answered, &g->mutex, 1);
+	mutex_unlock(&g->mutex);
 }
 
 uint64_t grants_fence_end(struct grants *g, uint64_t dir)
@@ -254,8 +304,8 @@ uint64_t grants_fence_end(struct grants *g, uint64_t dir)
 
 	mutex_lock(&g->mutex);
 	for (const struct fence *f = g->fence; f < g->fence + g->fence_count; f++)
-		if (f->dir == dir && !f->caller && f->until_ms > end_ms &&
-		    !(f->unanswered && pthread_equal(f->thread, pthread_self())))
+		if (f->dir == dir && f->state <= FENCE_UNANSWERED && f->until_ms > end_ms &&
+		    !is_this_threads(f, FENCE_UNANSWERED))
 			end_ms = f->until_ms;
 	mutex_unlock(&g->mutex);
 	return end_ms;

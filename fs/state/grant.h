@@ -69,13 +69,19 @@ void grants_drop_acl(struct grants *g, uint64_t id);
 /* See replica_recall_fn. */
 bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *c, bool own);
 /*
- * This thread has answered the kernel's own unlink, rmdir or rename.  After a success the
- * kernel drops the names itself, so their fences end with the next request of `caller`; else pass
- * 0.
+ * This thread has answered the kernel's own unlink, rmdir or rename.  If the kernel drops the names
+ * itself, their fences end once that call has returned.  The next request of `caller` shows that,
+ * unless it is 0, and so does a probe.
  */
-void grants_answered(struct grants *g, uint32_t caller);
-/* Whether a request of `caller` for dir has to wait.  If so, this waits a moment. */
+void grants_answered(struct grants *g, bool kernel_drops, uint32_t caller);
+/* Whether dir has such fences that no thread has probed yet.  If so, this one has to. */
+bool grants_begin_probe(struct grants *g, uint64_t dir);
+/* Since then, this thread has found the kernel's lock of dir free.  Those calls had it. */
+void grants_end_probe(struct grants *g, uint64_t dir);
+/* Whether a request of `caller` for dir has to wait. */
 bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller);
+/* Wait a moment, or until a fence changes. */
+void grants_pause(struct grants *g);
 /* When the fences of dir end that no request of this kernel can lift; 0: there is none. */
 uint64_t grants_fence_end(struct grants *g, uint64_t dir);
 

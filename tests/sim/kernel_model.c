@@ -4,6 +4,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
+#include "fs/coherence/notify.h"
 #include "fs/coherence/refresh.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
@@ -39,6 +40,7 @@ struct km {
 	uint64_t version, evicted; /* the attribute version now, and at the last eviction */
 	uint64_t inodes, dentries; /* ever added; the oldest is replaced */
 	struct rwlock names;       /* stands for the locks of all directories */
+	bool is_removing;          /* km_remove has it */
 	pthread_t releaser[RELEASES];
 	uint32_t releases; /* ever begun; the last RELEASES threads are not joined */
 	struct km_inode inode[INODES];
@@ -169,6 +171,16 @@ static bool drop_attributes(void *arg, uint64_t id)
 	return known;
 }
 
+static bool probe_lock(void *arg, uint64_t dir, const struct vs_cancel *cancel)
+{
+	const struct km *k = arg;
+
+	(void)dir;
+	while (k->is_removing && !cancel->wanted(cancel->arg))
+		usleep(1000);
+	return !k->is_removing;
+}
+
 struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats *stats)
 {
 	struct km *k = alloc_sure(sizeof *k);
@@ -176,6 +188,7 @@ struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats 
 	*k = (struct km){.mesh = m, .node = node, .fs = fs, .stats = stats, .speed = 100};
 	rwlock_init(&k->names);
 	cache_set_kernel(fs, &(struct grant_kernel){drop_attributes, k});
+	vfs_set_notify(fs, &(struct vfs_notify){.probe_lock = probe_lock, .arg = k});
 	return k;
 }
 
@@ -472,6 +485,7 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 	enum vs_err err = VS_ERR_STOPPED;
 
 	rwlock_wrlock(&k->names);
+	k->is_removing = true;
 	if (r->looks_up && finds_same_inode(c, r)) {
 		err = VS_OK;
 	} else if (enter_daemon(k)) {
@@ -481,11 +495,12 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 		else
 			err = (r->kind == KM_RMDIR ? vfs_rmdir : vfs_unlink)(k->fs, who, r->dir,
 									     r->name);
-		cache_answered(k->fs, err ? 0 : caller_of(c));
+		cache_answered(k->fs, !err, caller_of(c));
 		err = leave_daemon(c, err, true);
 	}
 	if (!err)
 		apply_removal(k, r);
+	k->is_removing = false;
 	rwlock_unlock(&k->names);
 	return err;
 }
