@@ -140,9 +140,7 @@ static void check_object(struct check *c, const struct txn_item *it)
 /* A name must not lead a program out of the directory into which it extracts a backup. */
 static void check_name(struct check *c, struct bytes name, uint64_t cookie)
 {
-	require(c, name.len && name.len <= KEY_NAME_MAX && !memchr(name.p, '/', name.len) &&
-			   !memchr(name.p, 0, name.len) &&
-			   (name.len > 2 || memcmp(name.p, "..", name.len) != 0));
+	require(c, key_name_is_plain(name));
 	require(c, cookie && cookie < ID_END);
 }
 

@@ -16,11 +16,6 @@ static struct bytes next_name(struct bytes *path)
 	return bytes_of(start, (size_t)(p - start));
 }
 
-static bool dots(struct bytes name)
-{
-	return name.len && name.len <= 2 && !memcmp(name.p, "..", name.len);
-}
-
 /* The record of out->id; what is pending is not there. */
 static enum vs_err VS_MUST_USE load(struct keyspace *ks, struct object_path *out)
 {
@@ -49,7 +44,7 @@ enum vs_err object_api_find(struct keyspace *ks, struct bytes path, struct objec
 			return VS_ERR_NOENT;
 		if (!S_ISDIR(out->o.mode))
 			return VS_ERR_NOTDIR;
-		if (dots(name))
+		if (key_name_is_dots(name))
 			return VS_ERR_INVAL;
 		out->bucket = out->id;
 		out->name = name;

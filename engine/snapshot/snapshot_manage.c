@@ -16,7 +16,7 @@ const char *snapshot_name_invalid(struct bytes name)
 
 	if (!name.len || name.len > KEY_NAME_MAX)
 		return "it must be 1 to 255 bytes long";
-	if (name.len <= 2 && !memcmp(p, "..", name.len))
+	if (key_name_is_dots(name))
 		return "'.' and '..' are reserved";
 	if (p[0] == '-')
 		return "it must not begin with '-'";

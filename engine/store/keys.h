@@ -146,6 +146,19 @@ static inline void key_u64_u64(struct key *k, enum key_kind kind, uint64_t a, ui
 	k->len = 17;
 }
 
+/* Whether it is "." or "..". */
+static inline bool key_name_is_dots(struct bytes name)
+{
+	return name.len && name.len <= 2 && !memcmp(name.p, "..", name.len);
+}
+
+/* Whether a directory can have such an entry, so that it leads no path out of that directory. */
+static inline bool key_name_is_plain(struct bytes name)
+{
+	return name.len && name.len <= KEY_NAME_MAX && !memchr(name.p, '/', name.len) &&
+	       !memchr(name.p, 0, name.len) && !key_name_is_dots(name);
+}
+
 /* Kind, number, name (1..KEY_NAME_MAX bytes, not checked): E, A. */
 static inline void key_u64_name(struct key *k, enum key_kind kind, uint64_t a, struct bytes name)
 {

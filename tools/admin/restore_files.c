@@ -204,13 +204,6 @@ static bool create_file(int dir_fd, const char *name, const struct object *o)
 	return !symlinkat(target, dir_fd, name);
 }
 
-/* A backup that is not encrypted may have been made by anybody. */
-static bool is_plain_name(struct bytes name)
-{
-	return name.len && !memchr(name.p, '/', name.len) && !memchr(name.p, 0, name.len) &&
-	       (name.len > 2 || memcmp(name.p, "..", name.len) != 0);
-}
-
 static enum vs_err add_file(struct restore_files *r, const struct snapshot_file *f, uint64_t parent,
 			    struct bytes path)
 {
@@ -242,8 +235,9 @@ static enum vs_err add_visited(void *arg, struct snapshot_visit *v)
 	const uint64_t parent = v->tag;
 
 	v->tag = v->file[0].id;
-	return is_plain_name(v->name) ? add_file(arg, &v->file[0], parent, v->path)
-				      : VS_ERR_CORRUPT_VALUE;
+	/* A backup that is not encrypted may have been made by anybody. */
+	return key_name_is_plain(v->name) ? add_file(arg, &v->file[0], parent, v->path)
+					  : VS_ERR_CORRUPT_VALUE;
 }
 
 static enum vs_err add_tree(struct restore_files *r, uint64_t top, struct bytes below)

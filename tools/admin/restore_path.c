@@ -44,7 +44,7 @@ static bool is_valid_path(struct bytes path)
 	struct bytes name;
 
 	while ((name = object_path_next(&path)).len)
-		if (name.len > NAME_MAX || (name.len <= 2 && !memcmp(name.p, "..", name.len)))
+		if (!key_name_is_plain(name))
 			return false;
 	return true;
 }

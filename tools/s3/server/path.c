@@ -7,11 +7,6 @@ static const char *find_replacement(struct bytes text)
 	return memmem(text.p, text.len, REPLACEMENT, strlen(REPLACEMENT));
 }
 
-static bool is_dots(struct bytes name)
-{
-	return name.len && name.len <= 2 && !memcmp(name.p, "..", name.len);
-}
-
 enum vs_err path_check_key(struct bytes key)
 {
 	const char *p = key.p, *end = p + key.len;
@@ -26,7 +21,7 @@ enum vs_err path_check_key(struct bytes key)
 
 		if (name.len > KEY_NAME_MAX)
 			return VS_ERR_NAMETOOLONG;
-		if (!name.len || is_dots(name))
+		if (!name.len || key_name_is_dots(name))
 			return VS_ERR_INVAL;
 		p = slash ? slash + 1 : end;
 	}
@@ -116,7 +111,7 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 
 		if (!S_ISDIR(out->attr.mode))
 			return VS_ERR_NOTDIR;
-		if (is_dots(name))
+		if (key_name_is_dots(name))
 			return VS_ERR_INVAL;
 		out->dir = out->attr;
 		if (out->dir.moved_ns > out->moved_ns)
