@@ -8,7 +8,7 @@
 #include "fs/coherence/alias.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
-#include "fs/coherence/mapping.h"
+#include "fs/coherence/mapping_int.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
@@ -654,6 +654,46 @@ static void a_drop_passes_over_a_waiting_fault(void **state)
 	assert_int_equal(dropped, 1 | 4 | 8);
 }
 
+struct fragmented_files {
+	struct vfs_handle *h[2];
+	uint32_t drops;
+};
+
+static bool read_during_drop(void *arg, const struct page_change *c, const struct vs_cancel *cancel)
+{
+	struct fragmented_files *f = arg;
+
+	(void)c, (void)cancel;
+	if (++f->drops == 1)
+		for (size_t n = 0; n < 2; n++)
+			mapping_drop_file(w.fs, vfs_handle_id(f->h[n]), false);
+	return true;
+}
+
+/* Each drop keeps a thread of the mount, and may wait for a READ that needs another. */
+static void fragmented_pages_are_dropped_in_one_thread(void **state)
+{
+	struct fragmented_files f = {0};
+
+	(void)state;
+	for (size_t n = 0; n < 2; n++) {
+		f.h[n] = open_id(&w, make_file(&w, OBJECT_ROOT, n ? "g" : "f", "0"),
+				 VFS_OPEN_WRITE | VFS_OPEN_MAP);
+		OK(mapping_open(w.fs, f.h[n], &(bool){false}));
+		for (uint64_t span = 0; span <= PAGES_SPANS_MAX; span++)
+			pages_bypass(&f.h[n]->inode->mappable->pages, 2 * span, 2 * span + 1);
+	}
+	vfs_set_notify(w.fs, &(struct vfs_notify){.change = read_during_drop, .arg = &f});
+	for (uint32_t n = 0; n < 2; n++) {
+		mapping_drop_file(w.fs, vfs_handle_id(f.h[n]), false);
+		assert_int_equal(f.drops, n + 1);
+		assert_false(pages_are_fragmented(&f.h[n]->inode->mappable->pages));
+	}
+	vfs_set_notify(w.fs, NULL);
+	vfs_release(w.fs, f.h[0]);
+	vfs_release(w.fs, f.h[1]);
+}
+
 static bool deliver_write_back(void *handle, uint64_t id)
 {
 	size_t written;
@@ -828,6 +868,7 @@ int main(void)
 		T(an_open_keeps_pages_only_after_a_read),
 		T(a_late_request_to_give_way_drops_no_pages),
 		T(a_drop_passes_over_a_waiting_fault),
+		T(fragmented_pages_are_dropped_in_one_thread),
 		T(a_mapping_gives_way_with_its_queued_write_back),
 		T(a_write_back_adds_no_zeros_to_the_file),
 		T(a_page_from_before_a_foreign_write_is_refused),
