@@ -612,13 +612,14 @@ def an_overwrite_during_a_read_adds_no_zeros(a, b):
         with open(a, "rb", buffering=0) as file, concurrent.futures.ThreadPoolExecutor() as pool:
             assert file.read() == b"o" * old
             put(b, b"n" * new)
+            os.close(os.open(a, os.O_RDONLY))  # reads are close-to-open
             with delayed(sys.argv[3], "read", "exit", "/dev/fuse"):
                 read = pool.submit(os.pread, file.fileno(), 1 << 20, 0)
                 await_page_wait(read)
                 put(b, b"m" * newest)
                 time.sleep(1)
             data = read.result()
-            assert data in (b"n" * new, b"m" * newest), (len(data), data.count(0))
+            assert data in (b"n" * new, b"m" * newest), runs(data)
 
 
 def sendfile_follows_each_change_of_size(a, b):
