@@ -58,15 +58,15 @@ static uint64_t last_index(struct replica *r)
 	return read_number(client_of(r), &client_of(r)->last_index);
 }
 
-static bool is_upgraded(struct replica *replica)
+static uint32_t feature_level(struct replica *replica)
 {
 	struct client *c = client_of(replica);
-	bool upgraded;
+	bool has_level_6;
 
 	mutex_lock(&c->mutex);
-	upgraded = c->status.flags & WIRE_IS_UPGRADED;
+	has_level_6 = c->status.flags & WIRE_HAS_LEVEL_6;
 	mutex_unlock(&c->mutex);
-	return upgraded;
+	return has_level_6 ? 6 : 5;
 }
 
 static enum vs_err ids(struct replica *r, uint64_t volume, struct replica_ids *out)
@@ -173,8 +173,7 @@ static enum vs_err ask(struct replica *r, uint64_t session, struct bytes questio
 static enum vs_err each_mount(struct replica *replica, replica_mount_fn each, void *arg)
 {
 	struct call call = {.kind = WIRE_MOUNTS};
-	enum vs_err err =
-		is_upgraded(replica) ? client_call(client_of(replica), &call) : VS_ERR_NOTSUP;
+	enum vs_err err = client_call(client_of(replica), &call);
 	struct reader r = err ? reader_of(NULL, 0) : wire_reader(call.reply);
 
 	while (!err && r.off < r.len) {
@@ -335,7 +334,7 @@ static enum vs_err VS_MUST_USE describe_batch(struct client *c, struct chunk_sta
 static enum vs_err describe_chunks(struct replica *r, struct chunk_status *chunks, uint32_t count)
 {
 	struct client *c = client_of(r);
-	enum vs_err err = has_flag(c, WIRE_IS_UPGRADED) ? VS_OK : VS_ERR_NOTSUP;
+	enum vs_err err = VS_OK;
 
 	for (uint32_t n = 0; !err && n < count; n += WIRE_CHUNKS_MAX)
 		err = describe_batch(c, chunks + n,
@@ -349,7 +348,7 @@ static uint64_t returning_bytes(struct replica *r)
 	struct call call = {.kind = WIRE_RETURNING, .once = true};
 	uint64_t bytes = 0;
 
-	if (has_flag(c, WIRE_IS_UPGRADED) && !client_call(c, &call) && call.reply->body.len == 8)
+	if (!client_call(c, &call) && call.reply->body.len == 8)
 		bytes = get_le64(call.reply->body.p);
 	free(call.reply);
 	return bytes;
@@ -384,7 +383,7 @@ static const struct replica_ops ops = {
 	.snapshot_close = client_snapshot_close,
 	.has_tier = has_tier,
 	.chunk_is_evicted = client_chunk_is_evicted,
-	.is_upgraded = is_upgraded,
+	.feature_level = feature_level,
 	.set_observer = set_observer,
 	.set_patience = set_patience,
 	.ask = ask,
@@ -394,7 +393,6 @@ static const struct replica_ops ops = {
 	.lease_detach = lease_detach,
 	.lease_covers = sublease_covers,
 	.lease_barrier = sublease_barrier,
-	.lease_announce = sublease_announce,
 	.space = space,
 	.majority_space = majority_space,
 	.capacity = capacity,

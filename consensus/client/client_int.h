@@ -131,7 +131,6 @@ struct client {
 	_Atomic uint64_t date_offset_ns; /* the member's date less the monotonic time; or 0 */
 	uint64_t pulse_offset_ns;        /* the same by the last pulse alone; of the receiver */
 	struct id_ranges ids;
-	_Atomic bool member_knows_volumes; /* it speaks WIRE_VERSION */
 	uint64_t grace_ns;
 	struct chunk_id damaged; /* the last one that was reported */
 
@@ -196,7 +195,6 @@ uint32_t client_read_limit(struct client *c) EXCLUDES(c->mutex);
 struct replica_cover sublease_covers(struct replica *r, uint64_t id);
 enum vs_err VS_MUST_USE sublease_barrier(struct replica *r, uint64_t id,
 					 const struct vs_cancel *cancel);
-enum vs_err VS_MUST_USE sublease_announce(struct replica *r, uint64_t id);
 /* Recall the changes from this mount, and leave them uncovered until sublease_end_change. */
 enum vs_err VS_MUST_USE sublease_begin_change(struct client *c, struct lease_changes *changes,
 					      bool visible) EXCLUDES(c->mutex);

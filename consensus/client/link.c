@@ -73,15 +73,15 @@ struct losses {
  * uses.
  */
 static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire_message *reply,
-					     bool is_old, struct losses *lost) REQUIRES(c->mutex)
+					     struct losses *lost) REQUIRES(c->mutex)
 {
 	struct reader r = wire_reader(reply);
 	const uint64_t history = reader_le64(&r);
 	const uint64_t began = reader_le64(&r);
 	uint64_t volume;
 
-	lost->files = is_old ? 0 : reader_le32(&r);
-	volume = is_old ? 0 : reader_le64(&r);
+	lost->files = reader_le32(&r);
+	volume = reader_le64(&r);
 	if (c->stats.connections && volume != c->base.volume)
 		return VS_ERR_ACCES;
 	if (!c->stats.connections)
@@ -93,6 +93,8 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	if (!history || !began || began > c->attachment.generation ||
 	    !client_take_status(c, &r, true))
 		return VS_ERR_BAD_FRAME;
+	if (!(c->status.flags & WIRE_HAS_LEVEL_5))
+		return VS_ERR_NEWER_FORMAT;
 	lost->session = c->attachment.began && c->attachment.began != began;
 	c->attachment.history = history;
 	c->attachment.began = began;
@@ -155,16 +157,13 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	struct wire_message *m;
 	struct losses lost = {0};
 	enum vs_err err = request_attachment(c, wire, WIRE_VERSION, &m);
-	const bool is_old = !err && m->status == VS_ERR_NEWER_FORMAT;
 
-	if (is_old) {
+	if (!err && m->status == VS_ERR_NEWER_FORMAT) {
 		free(m);
 		err = request_attachment(c, wire, WIRE_VERSION_OLDEST, &m);
 	}
 	if (err)
 		return err;
-	if (!m->status)
-		c->member_knows_volumes = !is_old;
 	mutex_lock(&c->mutex);
 	c->stats.foreign_replies = m->status == VS_ERR_CONFIG ? c->stats.foreign_replies + 1 : 0;
 	/* Between two such replies, no member of its own cluster has answered. */
@@ -172,7 +171,7 @@ static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const
 	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else
-		err = m->status ? m->status : resynchronize(c, m, is_old, &lost);
+		err = m->status ? m->status : resynchronize(c, m, &lost);
 	if (err)
 		client_disconnect(c, refusal_text(err));
 	mutex_unlock(&c->mutex);

@@ -117,7 +117,7 @@ bool client_report_activity(struct client *c, struct meter *meter)
 	size_t len;
 
 	mutex_lock(&c->mutex);
-	while (sent < METER_REPORTS_MAX && client_is_attached(c) && c->member_knows_volumes &&
+	while (sent < METER_REPORTS_MAX && client_is_attached(c) &&
 	       (len = meter_take(meter, report))) {
 		struct wire_message *m = wire_message_new(WIRE_ACTIVITY, len);
 

@@ -235,15 +235,3 @@ void sublease_end_change(struct client *c, const struct lease_changes *changes)
 	lease_changes_remove(&c->lease.proposed, changes);
 	mutex_unlock(&c->mutex);
 }
-
-enum vs_err sublease_announce(struct replica *r, uint64_t id)
-{
-	uint8_t body[8];
-	struct call call = {.kind = WIRE_ANNOUNCE, .part = {{body, sizeof body}}};
-	enum vs_err err;
-
-	put_le64(body, id);
-	err = client_call(client_of(r), &call);
-	free(call.reply);
-	return err;
-}

@@ -86,8 +86,6 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 
 	if (kind == NODE_CALL_REPLY)
 		calls_on_reply(&c->calls, from, token, body);
-	else if (kind == NODE_RESERVE || kind == NODE_COLLECT)
-		calls_reply(&c->calls, from, token, bytes_of(NULL, 0));
 	else if (kind == NODE_ACTIVITY)
 		cluster_on_activity_request(c, from, token);
 	else
@@ -154,11 +152,11 @@ static enum vs_err each_mount(void *c, uint64_t except, replica_mount_fn each, v
 	return cluster_each_mount(c, except, each, arg);
 }
 
-static bool is_upgraded(void *arg)
+static uint32_t feature_level(void *arg)
 {
 	const struct cluster *c = arg;
 
-	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST;
+	return cluster_feature_level(c->store);
 }
 
 static bool sessions_keep_up(void *arg)
@@ -186,7 +184,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .env = c->owner.env,
 					  .admit = admit_session,
 					  .each_mount = each_mount,
-					  .is_upgraded = is_upgraded,
+					  .feature_level = feature_level,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,
 					  .arg = c};

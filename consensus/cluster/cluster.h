@@ -30,9 +30,8 @@ struct cluster;
 
 /* A feature level names the replicated formats that may be written (docs/upgrade.md). */
 enum cluster_feature {
-	CLUSTER_FEATURE_OLDEST =
-		4, /* that of release 0.4.0; a cluster below it rises at its start */
-	CLUSTER_FEATURE_LATEST = 5,
+	CLUSTER_FEATURE_OLDEST = 5, /* of the last release; a lower level rises at the start */
+	CLUSTER_FEATURE_LATEST = 6,
 };
 
 typedef void cluster_receive_fn(void *receiver, uint32_t from, uint16_t kind, uint64_t token,
@@ -192,10 +191,8 @@ enum vs_err VS_MUST_USE cluster_heal(const struct cluster_config *config, struct
  * names the member or client that holds it back; and the errors of store_propose.  May block.
  */
 #define CLUSTER_FEATURE_WHY_MAX 192u
-enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, enum cluster_feature level,
+enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, uint32_t level,
 						char why[CLUSTER_FEATURE_WHY_MAX]);
-/* Whether every member and client can take this address, which needs level 5 if it is long. */
-bool cluster_allows_address(struct cluster *c, const char *addr);
 /* The level in force according to a member's store.  It never falls. */
 uint32_t cluster_feature_level(struct store *s);
 

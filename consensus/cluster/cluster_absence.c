@@ -250,7 +250,7 @@ static uint64_t term_of_absence(struct cluster *c, uint32_t id)
 /* The decision lapses with the term: the next leader may well hear that node. */
 static enum vs_err VS_MUST_USE suspend_if_absent(struct cluster *c, uint32_t id,
 						 const struct node_record *r, struct absence a,
-						 bool is_returning, enum absence_state to)
+						 bool is_returning)
 {
 	const uint64_t term = term_of_absence(c, id);
 	struct txn_result result;
@@ -265,7 +265,7 @@ static enum vs_err VS_MUST_USE suspend_if_absent(struct cluster *c, uint32_t id,
 		absence_txn_require(&t, &a);
 	else
 		txn_if_absent(&t, &a.mark);
-	a.state = to;
+	a.state = ABSENCE_SUSPENDED;
 	a.since_ns = keyspace_agreed_ns(store_keyspace(c->store));
 	absence_txn_put(&t, &a);
 	t.use_reserve = true;
@@ -296,8 +296,7 @@ static enum vs_err VS_MUST_USE tend_absence(struct cluster *c, uint32_t id, stru
 		       : object_end_session(keys, a->session, &a->mark, SESSION_EVICTED);
 }
 
-static enum vs_err VS_MUST_USE tend_member(struct cluster *c, uint32_t id, bool is_upgraded,
-					   bool is_space_short)
+static enum vs_err VS_MUST_USE tend_member(struct cluster *c, uint32_t id, bool is_space_short)
 {
 	struct node_record r;
 	struct absence a;
@@ -307,8 +306,7 @@ static enum vs_err VS_MUST_USE tend_member(struct cluster *c, uint32_t id, bool 
 		return err;
 	err = load_absence(c, r.session, &a);
 	if (err == VS_ERR_NOENT || (!err && a.state == ABSENCE_RETURNING))
-		err = suspend_if_absent(c, id, &r, a, !err,
-					is_upgraded ? ABSENCE_SUSPENDED : ABSENCE_RELEASED);
+		err = suspend_if_absent(c, id, &r, a, !err);
 	if (!err)
 		err = load_absence(c, r.session, &a);
 	if (!err)
@@ -330,7 +328,7 @@ static bool is_space_short(struct cluster *c)
 	       avail_bytes < absence_space_margin(space.used_bytes + avail_bytes);
 }
 
-void cluster_tend_absences(struct cluster *c, bool is_upgraded)
+void cluster_tend_absences(struct cluster *c)
 {
 	const bool is_short = is_space_short(c);
 	enum vs_err err = VS_OK;
@@ -339,7 +337,7 @@ void cluster_tend_absences(struct cluster *c, bool is_upgraded)
 	cluster_key(&prefix, "node/");
 	for (k = prefix; !err && !object_first_key(store_keyspace(c->store), &prefix, &k);
 	     key_advance(&k)) {
-		err = tend_member(c, cluster_id_after(&prefix, &k), is_upgraded, is_short);
+		err = tend_member(c, cluster_id_after(&prefix, &k), is_short);
 		if (err == VS_ERR_DELEGATED) /* its holder's turn may come next */
 			err = VS_OK;
 	}

@@ -5,9 +5,6 @@
 
 #include <stdlib.h>
 
-/* It ignores the request.  Feature levels cannot tell, because an option may hold them back. */
-#define SILENT_RELEASE "0.4."
-
 struct collection {
 	uint32_t awaited[MEMBERS_MAX], count;
 	cluster_activity_fn each;
@@ -40,8 +37,7 @@ void cluster_collect_activity(struct cluster *c, uint32_t timeout_ms, cluster_ac
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
 		if (p->id == st.id)
 			continue;
-		if (p->health.faults & NODE_FAULT_UNREACHABLE ||
-		    !strncmp(p->version, SILENT_RELEASE, strlen(SILENT_RELEASE)))
+		if (p->health.faults & NODE_FAULT_UNREACHABLE)
 			each(arg, p->id, bytes_of(NULL, 0));
 		else
 			collection.awaited[collection.count++] = asked.m[asked.count++].id = p->id;

@@ -3,7 +3,7 @@
  * "supports/ID" the highest level of each node, written at every start.  Both are a
  * little-endian u32; a missing key means level 1.
  *
- * Level 5 also needs every client to speak protocol 3, because older clients write without owning.
+ * The latest level also needs every client to speak the latest protocol.
  */
 #include "consensus/cluster/cluster_int.h"
 
@@ -51,12 +51,6 @@ uint32_t cluster_feature_level(struct store *s)
 
 	cluster_key(&k, "features");
 	return read_level(s, &k, NULL);
-}
-
-bool cluster_allows_address(struct cluster *c, const char *addr)
-{
-	return strlen(addr) < MEMBER_OLD_ADDR_MAX ||
-	       cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST;
 }
 
 void cluster_feature_declare(const struct cluster *c, struct txn *t)
@@ -173,7 +167,7 @@ enum vs_err cluster_feature_begin(struct cluster *c)
 	return !err && cluster_feature_level(c->store) < CLUSTER_FEATURE_OLDEST ? VS_ERR_BUSY : err;
 }
 
-enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature level,
+enum vs_err cluster_require_feature(struct cluster *c, uint32_t level,
 				    char why[CLUSTER_FEATURE_WHY_MAX])
 {
 	uint64_t end_ns = store_mono_ns(c->store) + DECLARATION_WAIT_MS * UINT64_C(1000000);

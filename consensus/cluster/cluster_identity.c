@@ -285,8 +285,7 @@ enum vs_err cluster_publish_addresses(struct cluster *c)
 		return VS_OK;
 	node_view_with_standbys(n, &view);
 	stale = first_unmoved(&view.members, moved);
-	if (stale && node_leads(n) &&
-	    cluster_allows_address(c, membership_find(moved, stale->id)->addr)) {
+	if (stale && node_leads(n)) {
 		struct member m = *stale;
 
 		memcpy(m.addr, membership_find(moved, m.id)->addr, sizeof m.addr);

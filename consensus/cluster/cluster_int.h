@@ -84,7 +84,6 @@ struct cluster {
 	_Atomic uint64_t absence_phase; /* see cluster_absence_phase */
 	bool must_join, is_standby;
 	uint32_t segment_bytes;          /* as in its hello */
-	atomic_bool awaits_level;        /* a member has refused the join for the feature level */
 	uint64_t saved_term;             /* that a checkpoint is known to have applied */
 	uint64_t saved_share;            /* in DISK_SHARE_FILE */
 	struct stall stall[MEMBERS_MAX]; /* used by cluster_tend only */
@@ -178,11 +177,8 @@ void cluster_absence_begin(struct cluster *c);
 void cluster_absence_applied(struct cluster *c, const struct log_record *rec);
 /* This member's session has the mark: take back what can be, and remove it. */
 enum vs_err VS_MUST_USE cluster_return(struct cluster *c);
-/*
- * The leader's duty: suspend and release the sessions of absent members and clients.  Until
- * is_upgraded, a member is released at once.
- */
-void cluster_tend_absences(struct cluster *c, bool is_upgraded);
+/* The leader's duty: suspend and release the sessions of absent members and clients. */
+void cluster_tend_absences(struct cluster *c);
 
 /* --- cluster_identity.c --- */
 

@@ -278,7 +278,7 @@ void cluster_tend(struct cluster *c)
 	if (err && err != VS_ERR_DELEGATED)
 		return;
 	if (node_leads(n)) {
-		cluster_tend_absences(c, cluster_feature_level(c->store) >= CLUSTER_FEATURE_LATEST);
+		cluster_tend_absences(c);
 		drop_lifetimes_of_former_members(c, LIFETIMES_RECOVERED);
 		drop_lifetimes_of_former_members(c, LIFETIMES_UPLOAD);
 	}

@@ -13,9 +13,6 @@
 
 #define JOIN_STEP_MS 200u
 #define JOIN_TURN_MS 2000u
-#define LEVEL_WAIT_MS                                                              \
-	5000u /* a cluster that has just started or been upgraded raises its level \
-	       */
 
 static void on_message(void *arg, const struct raft_msg *m, struct bytes payload)
 {
@@ -110,19 +107,23 @@ static bool on_excludes(void *arg, struct frame_position p)
 	       history_excludes(c->store, &(struct wire_position){p.term, p.nonce, p.index});
 }
 
-/* Members and clients of release 0.4.0 would take a standby for a member that serves. */
 static enum frame_verdict admit_joiner(struct cluster *c, const struct frame_hello *h)
 {
 	struct node_view view;
 
-	if (!cluster_allows_address(c, h->addr) ||
-	    (h->is_standby && cluster_feature_level(c->store) < CLUSTER_FEATURE_LATEST))
-		return FRAME_NEEDS_LEVEL;
 	node_view_with_standbys(cluster_node(c), &view);
 	if (membership_find(&view.members, h->from) &&
 	    membership_is_standby(&view.members, h->from) != h->is_standby)
 		return FRAME_OTHER_ROLE;
 	return FRAME_WELCOME;
+}
+
+/* The cluster still has the level of that node, so it is this one that has come too early. */
+static enum frame_verdict refuse_old_cluster(struct cluster *c)
+{
+	expel(c, "a member supports only feature level 4; finish the upgrade to release 0.5.0 "
+		 "first, or stop all nodes and upgrade them");
+	return FRAME_NOT_YET;
 }
 
 static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
@@ -138,13 +139,10 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	if (recorded ? r.store_id != h->store_id
 		     : n && !h->cluster && cluster_was_removed(c, h->from))
 		return FRAME_OTHER_STORE;
-	if (h->feature_level < CLUSTER_FEATURE_OLDEST ||
-	    (c->store && h->feature_level < cluster_feature_level(c->store)))
+	if (c->store && h->feature_level < cluster_feature_level(c->store))
 		return FRAME_LOW_FEATURES;
-	if (!n && c->is_standby && h->feature_level < CLUSTER_FEATURE_LATEST) {
-		atomic_store(&c->awaits_level, true);
-		return FRAME_LOW_FEATURES;
-	}
+	if (h->feature_level < CLUSTER_FEATURE_OLDEST)
+		return refuse_old_cluster(c);
 	verdict = n && !h->cluster ? admit_joiner(c, h) : FRAME_WELCOME;
 	if (!verdict)
 		verdict = cluster_check_peer(c, h, recorded, &met);
@@ -336,8 +334,6 @@ static void on_refused(void *arg, const struct frame_hello *answer)
 	} else if (why == FRAME_LOW_FEATURES) {
 		expel(c, "the cluster uses a feature level that this node does not support; "
 			 "upgrade it or remove the option feature-level=");
-	} else if (why == FRAME_NEEDS_LEVEL) {
-		atomic_store(&c->awaits_level, true);
 	} else if (why == FRAME_OTHER_ROLE) {
 		expel(c, c->is_standby
 				 ? "this id was added as a voter; use a new id for the standby"
@@ -502,25 +498,6 @@ static enum vs_err turn_to_contact(struct cluster *c, uint32_t turn, uint32_t *s
 	return transport_peer(c->transport, 0, all->m[turn % all->count].addr);
 }
 
-static enum vs_err refuse_join(struct cluster *c)
-{
-	char text[256];
-
-	if (atomic_load(&c->awaits_level)) {
-		snprintf(text, sizeof text,
-			 "%s needs feature level 5; first upgrade all members and clients, start "
-			 "those members that are down, and remove the option feature-level=",
-			 c->is_standby ? "a standby" : "an address of more than 63 bytes");
-		return cluster_refuse(c, text);
-	}
-	cluster_log(c, NODE_NEWS_REFUSED,
-		    strlen(c->cfg.addr) < MEMBER_OLD_ADDR_MAX
-			    ? "timed out joining the cluster"
-			    : "timed out joining the cluster; members of release 0.4.0 refuse an "
-			      "address of more than 63 bytes");
-	return VS_ERR_TIMEOUT;
-}
-
 /* Ask a member to be taken in until one says that this node belongs. */
 static enum vs_err join(struct cluster *c)
 {
@@ -542,8 +519,6 @@ static enum vs_err join(struct cluster *c)
 			(void)cond_wait_ms(&c->cond, &c->mutex, JOIN_STEP_MS);
 		in = c->welcome;
 		mutex_unlock(&c->mutex);
-		if (atomic_load(&c->awaits_level) && left > LEVEL_WAIT_MS / JOIN_STEP_MS)
-			left = LEVEL_WAIT_MS / JOIN_STEP_MS;
 		if (!in && !--steps)
 			err = turn_to_contact(c, ++turn, &steps);
 	}
@@ -551,8 +526,10 @@ static enum vs_err join(struct cluster *c)
 		return err;
 	if (atomic_load(&c->expelled))
 		return VS_ERR_CONFIG;
-	if (!in)
-		return refuse_join(c);
+	if (!in) {
+		cluster_log(c, NODE_NEWS_REFUSED, "timed out joining the cluster");
+		return VS_ERR_TIMEOUT;
+	}
 	err = save_welcome(c);
 	if (err)
 		return err;

@@ -70,8 +70,6 @@ void lease_free(struct lease *l);
  */
 enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 				      struct txn_result *out);
-/* Announce an object without changing it (replica_lease_announce). */
-enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t party, uint64_t id);
 /* A client has finished a recall, so recall_clients is worth calling again. */
 void lease_recalled(struct lease *l);
 /* Handle NODE_ANNOUNCE, _ANNOUNCED and _KEEP_EPOCH.  Malformed requests are ignored. */

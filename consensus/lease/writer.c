@@ -275,15 +275,6 @@ static enum vs_err recall_locally(struct lease *l, uint64_t party, bool visible,
 	return i == count ? VS_OK : VS_ERR_NO_QUORUM;
 }
 
-enum vs_err lease_announce(struct lease *l, uint64_t party, uint64_t id)
-{
-	const struct lease_change change = {.id = id};
-	struct roster r;
-	enum vs_err err = announce(l, &change, 1, &r);
-
-	return err ? err : recall_locally(l, party, true, &change, 1, r.epoch);
-}
-
 void lease_recalled(struct lease *l)
 {
 	cond_broadcast(&l->answered);

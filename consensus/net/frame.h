@@ -80,8 +80,8 @@ enum frame_verdict {
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
 	FRAME_REVOKED,       /* its key is */
 	FRAME_OTHER_HISTORY, /* only for a hello with a position */
-	FRAME_NEEDS_LEVEL, /* it joins as a standby or with a long address, below feature level 5 */
-	FRAME_OTHER_ROLE,  /* it joins as a standby but was added as a voter, or the reverse */
+	FRAME_NEEDS_LEVEL,   /* only from a member of release 0.5.0 whose cluster has level 4 */
+	FRAME_OTHER_ROLE,    /* it joins as a standby but was added as a voter, or the reverse */
 	FRAME_OTHER_SEGMENT, /* a newcomer whose segment_bytes differ */
 	FRAME_VERDICTS,
 };

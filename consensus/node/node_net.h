@@ -50,10 +50,8 @@ enum node_request_kind {
 	NODE_FETCH_ENTRY, /* body: u64 index, u64 term; NODE_CHUNK brings its payload */
 	NODE_PROBE,       /* body: padding (node_links.h) */
 	NODE_KEEP_EPOCH,  /* passed to node_config.lease_request */
-	NODE_CALL_REPLY,  /* these four go to node_config.call_request (lease/call.h) */
-	NODE_RESERVE,     /* only release 0.4.0 sends these two; an empty reply means no */
-	NODE_COLLECT,
-	NODE_QUESTION,
+	NODE_CALL_REPLY,  /* these two go to node_config.call_request (lease/call.h) */
+	NODE_QUESTION = NODE_CALL_REPLY + 3,
 	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */
 	NODE_JOIN_STANDBY,     /* as NODE_JOIN */
 	NODE_REMOVED,          /* from the leader: the receiver's removal is committed */

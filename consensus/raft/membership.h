@@ -31,8 +31,6 @@
 #define MEMBER_HOST_MAX 253u /* bytes of a DNS name */
 /* Bytes of HOST:PORT, with a final dot of the name and the final zero. */
 #define MEMBER_ADDR_MAX (MEMBER_HOST_MAX + 8u)
-/* The same before feature level 5. */
-#define MEMBER_OLD_ADDR_MAX 64u
 
 enum member_role {
 	MEMBER_LEARNER = 1,

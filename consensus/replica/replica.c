@@ -110,9 +110,9 @@ enum vs_err replica_allow_split_blocks(struct replica *r)
 	return err;
 }
 
-bool replica_is_upgraded(struct replica *r)
+uint32_t replica_feature_level(struct replica *r)
 {
-	return r->ops->is_upgraded(r);
+	return r->ops->feature_level(r);
 }
 
 bool replica_has_leader(struct replica *r)
@@ -238,11 +238,6 @@ struct replica_cover replica_lease_covers(struct replica *r, uint64_t id)
 enum vs_err replica_lease_barrier(struct replica *r, uint64_t id, const struct vs_cancel *cancel)
 {
 	return r->ops->lease_barrier(r, id, cancel);
-}
-
-enum vs_err replica_lease_announce(struct replica *r, uint64_t id)
-{
-	return r->ops->lease_announce(r, id);
 }
 
 enum vs_err replica_list_recalls(struct keyspace *ks, const struct txn *t,

@@ -50,10 +50,10 @@ uint32_t replica_interrupt_ms(const struct replica *r);
 /* Background work that adds or deletes anything asks this first. */
 bool replica_is_read_only(struct replica *r);
 /*
- * Whether the formats of the latest feature level may be written, because no member or client of
- * the last release is left.  True without a cluster.  It never turns false, and does not block.
+ * The level whose formats may be written (docs/upgrade.md): the latest without a cluster.  Each
+ * feature compares it with its own level.  It never falls, and does not block.
  */
-bool replica_is_upgraded(struct replica *r);
+uint32_t replica_feature_level(struct replica *r);
 /* Whether background work may discard what has expired: it is writable, and its state current. */
 bool replica_may_discard(struct replica *r);
 /* The largest chunk: a power of two that never changes. */
@@ -145,10 +145,7 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
  */
 enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
 				    uint32_t alive_ms, uint8_t *answer);
-/*
- * Call each for all other mounts, on members and on clients, and return its first error.  A client
- * needs replica_is_upgraded.
- */
+/* Call each for all other mounts, on members and on clients, and return its first error. */
 enum vs_err VS_MUST_USE replica_each_mount(struct replica *r, replica_mount_fn each, void *arg);
 
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
@@ -198,8 +195,6 @@ struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
  */
 enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, uint64_t id,
 					      const struct vs_cancel *cancel);
-/* Have the mounts of release 0.4.0 store the creates that they keep back in directory id. */
-enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id);
 
 /* The objects that t would change in ks, for a mount that recalls them itself (txn.visible). */
 struct replica_recalls {

@@ -33,7 +33,6 @@ struct replica_ops {
 	struct replica_cover (*lease_covers)(struct replica *r, uint64_t id);
 	enum vs_err (*lease_barrier)(struct replica *r, uint64_t id,
 				     const struct vs_cancel *cancel);
-	enum vs_err (*lease_announce)(struct replica *r, uint64_t id);
 	enum vs_err (*space)(struct replica *r, struct replica_space *out);
 	enum vs_err (*majority_space)(struct replica *r, struct replica_space *out);
 	enum vs_err (*capacity)(struct replica *r, uint64_t reserved_bytes,
@@ -44,7 +43,7 @@ struct replica_ops {
 	uint64_t (*dead_counter)(struct replica *r);
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);
-	bool (*is_upgraded)(struct replica *r);
+	uint32_t (*feature_level)(struct replica *r);
 	/* NULL with a store. */
 	void (*set_patience)(struct replica *r, bool (*is_patient)(void *arg), void *arg);
 	/* Whether every member can read split blocks. */

@@ -111,10 +111,8 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	status_measure(s, &status);
 	writer_le64(&reply->body, known.history);
 	writer_le64(&reply->body, session->began);
-	if (known.version > WIRE_VERSION_OLDEST) {
-		writer_le32(&reply->body, session->losses);
-		writer_le64(&reply->body, connection_volume(c));
-	}
+	writer_le32(&reply->body, session->losses);
+	writer_le64(&reply->body, connection_volume(c));
 	for (uint32_t i = 0; i < WIRE_TOKENS; i++) {
 		writer_le64(&reply->body, slots[i].sequence);
 		writer_le64(&reply->body, slots[i].index);
@@ -170,7 +168,6 @@ void serve_attach(struct connection *c, const struct wire_message *request)
 	mutex_lock(&s->mutex);
 	if (reply && !reply->status) {
 		c->session = session;
-		c->knows_delegations = version == WIRE_VERSION;
 		c->attached = true;
 	}
 	reply_queue(c, request->token, reply, false);

@@ -105,9 +105,7 @@ static enum vs_err VS_MUST_USE end_session(struct service *s, const struct absen
 	if (!err && (session.generation != a->generation || node.term != term))
 		err = VS_ERR_COND;
 	if (!err)
-		err = s->cfg.is_upgraded(s->cfg.arg)
-			      ? session_suspend(s->keys, &session)
-			      : session_end(s->keys, &session, SESSION_EVICTED);
+		err = session_suspend(s->keys, &session);
 	if (err)
 		return err;
 	snprintf(text, sizeof text,

@@ -149,8 +149,7 @@ static void add_object(struct fetch *f, uint64_t id)
 	}
 	(void)add_kind(f, KEY_XATTR, id, NEAR_PAIRS);
 	(void)add_kind(f, KEY_LOCK, id, NEAR_PAIRS);
-	if (f->connection->knows_delegations)
-		(void)add_kind(f, KEY_LEASE, id, 1);
+	(void)add_kind(f, KEY_LEASE, id, 1);
 	if (S_ISREG(o.mode) && o.content)
 		(void)add_kind(f, KEY_EXTENT, o.content, NEAR_PAIRS);
 }

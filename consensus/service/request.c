@@ -14,17 +14,6 @@
 
 /* --- small requests: they fill in the reply, and return its status --- */
 
-static enum vs_err serve_announce(struct connection *c, struct reader *r)
-{
-	const uint64_t id = reader_le64(r);
-
-	if (!reader_done(r))
-		return VS_ERR_BAD_FRAME;
-	if (connection_admit_id(c, id))
-		return VS_ERR_ACCES;
-	return lease_announce(c->service->cfg.lease, c->party, id);
-}
-
 /* Ids cost no quota, and all volumes take them from one counter. */
 static void await_turn_for_ids(struct connection *c)
 {
@@ -193,10 +182,6 @@ static enum vs_err answer(struct connection *c, const struct wire_message *reque
 	struct reader r = wire_reader(request);
 
 	switch (request->kind) {
-	case WIRE_ANNOUNCE:
-		return serve_announce(c, &r);
-	case WIRE_RESERVE:
-		return VS_ERR_BUSY;
 	case WIRE_IDS:
 		return serve_ids(c, &r, w);
 	case WIRE_ASK:
@@ -227,7 +212,7 @@ static void serve_small(struct connection *c, const struct wire_message *request
 	if (reply && (reply->status = answer(c, request, &reply->body)) == VS_ERR_BAD_FRAME)
 		request_refuse(c, MALFORMED);
 	mutex_lock(&c->service->mutex);
-	reply_queue(c, request->token, reply, request->kind == WIRE_ANNOUNCE);
+	reply_queue(c, request->token, reply, false);
 	mutex_unlock(&c->service->mutex);
 	wire_flush(c->wire);
 }

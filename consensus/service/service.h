@@ -61,7 +61,7 @@ struct service_config {
 	/* As replica_each_mount, for the mount with session `except`. */
 	enum vs_err (*each_mount)(void *arg, uint64_t except, replica_mount_fn each,
 				  void *each_arg);
-	bool (*is_upgraded)(void *arg); /* see replica_is_upgraded */
+	uint32_t (*feature_level)(void *arg); /* see replica_feature_level */
 	bool (*sessions_keep_up)(void *arg);
 	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */
 	void *arg;

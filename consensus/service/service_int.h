@@ -113,8 +113,7 @@ struct connection {
 	} asker[ASKERS];
 	uint32_t asker_count;
 	uint32_t question_tokens[QUESTIONS_KEPT], question_count;
-	bool knows_delegations; /* a client of release 0.4.0 would reject their keys */
-	uint64_t ids_due_ms;    /* the next block of a confined client's volume waits until then */
+	uint64_t ids_due_ms; /* the next block of a confined client's volume waits until then */
 };
 
 struct service {

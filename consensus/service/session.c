@@ -6,7 +6,7 @@
 #define SLOT_KEY "S" SESSION_KEYS "-slot/"
 #define ERA_KEY "S" SESSION_KEYS "-era/"
 #define PROTOCOL_KEY "S" SESSION_KEYS "-protocol/"
-#define OLD_KEY "S" SESSION_KEYS "-old"
+#define OLD_KEY "S" SESSION_KEYS "-old/3"
 #define ENDED_KEY "S" SESSION_KEYS "-ended/"
 #define ABSENT_KEY "S" SESSION_KEYS "-absent/"
 #define FORMER_KEY "S" SESSION_KEYS "-former/"

@@ -8,7 +8,7 @@
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     only release 0.4.0 puts it; an attachment removes it
  *   'S' "client-protocol/" id64  u32, the version that its client speaks; missing: 2
- *   'S' "client-old"           u8: 0 if clients of protocol 2 are excluded; or u64, the session
+ *   'S' "client-old/3"         u8: 0 if clients of protocol 3 are excluded; or u64, the session
  *                              of the last one that has attached, and u64, its generation
  *   'S' "client-ended/" id64   u8 enum session_ending, or empty; its holds are being released
  *   'S' "client-absent/" id64  the mark of object_absence.h.  A suspended session has no record,

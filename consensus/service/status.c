@@ -26,7 +26,7 @@ void status_measure(struct service *s, struct wire_status *out)
 
 	node_status(s->cfg.node, &node);
 	node_view(s->cfg.node, &view);
-	*out = (struct wire_status){.flags = WIRE_KNOWS_OWNERS,
+	*out = (struct wire_status){.flags = WIRE_HAS_LEVEL_5,
 				    .member = s->cfg.id,
 				    .heartbeat_ms = service_heartbeat_ms(s),
 				    .session_ms = s->cfg.session_ms,
@@ -47,8 +47,8 @@ void status_measure(struct service *s, struct wire_status *out)
 		out->flags |= WIRE_KEEPS_UP;
 	if (store_tier_active(s->cfg.store, NULL))
 		out->flags |= WIRE_HAS_TIER;
-	if (s->cfg.is_upgraded(s->cfg.arg))
-		out->flags |= WIRE_IS_UPGRADED;
+	if (s->cfg.feature_level(s->cfg.arg) >= 6)
+		out->flags |= WIRE_HAS_LEVEL_6;
 	if (node_is_impaired(s->cfg.node))
 		out->flags |= WIRE_IMPAIRED;
 	if (s->cfg.sessions_keep_up(s->cfg.arg))

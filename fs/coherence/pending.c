@@ -13,27 +13,6 @@ static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
 	txn_max(t, &k, OBJECT_OFF_CTIME, fs_now(fs));
 }
 
-enum vs_err pending_collect(struct fs *fs, uint64_t dir)
-{
-	enum vs_err err;
-
-	if (replica_is_upgraded(fs->replica))
-		return VS_OK;
-	err = replica_lease_announce(fs->replica, dir);
-	/* Reads go on when the disks are too full to revoke a lease (P7). */
-	return err && err != VS_ERR_NOSPC ? err : replica_lease_barrier(fs->replica, 0, NULL);
-}
-
-enum vs_err pending_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
-{
-	enum vs_err err = record_lookup(fs, dir, name, out);
-
-	if (err != VS_ERR_NOENT || replica_is_upgraded(fs->replica))
-		return err;
-	err = pending_collect(fs, dir);
-	return err ? err : record_lookup(fs, dir, name, out);
-}
-
 enum vs_err pending_settle(struct fs *fs, struct vfs_call *c, uint64_t id)
 {
 	struct object_raw raw;

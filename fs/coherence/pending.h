@@ -11,11 +11,6 @@
 
 #include "fs/record/record.h"
 
-/* Have mounts of release 0.4.0 store the creates that they keep back in dir, and see them. */
-enum vs_err VS_MUST_USE pending_collect(struct fs *fs, uint64_t dir);
-/* record_lookup, which does that before it reports that the name does not exist. */
-enum vs_err VS_MUST_USE pending_lookup(struct fs *fs, uint64_t dir, struct bytes name,
-				       struct object_entry *out);
 /* End the pending state of another session's file. */
 enum vs_err VS_MUST_USE pending_settle(struct fs *fs, struct vfs_call *c, uint64_t id);
 /*

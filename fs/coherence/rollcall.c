@@ -321,7 +321,7 @@ enum vs_err rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume
 	enum vs_err err = replica_barrier(fs->replica);
 
 	*culprit = 0;
-	if (!err && replica_is_upgraded(fs->replica))
+	if (!err)
 		err = replica_each_mount(fs->replica, add_mount, &roll);
 	if (!err)
 		err = await_all(fs, &q, &roll, culprit);
@@ -335,7 +335,7 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 	struct roll roll = {0};
 	uint8_t answer = HOLDER_UNKNOWN;
 
-	if (replica_is_upgraded(fs->replica) && !volume_of(fs->keys, id, &roll.volume)) {
+	if (!volume_of(fs->keys, id, &roll.volume)) {
 		roll.volume = object_top_of(roll.volume); /* no client is confined to the root */
 		if (!replica_each_mount(fs->replica, add_mount, &roll) &&
 		    roll.count <= HOLDERS_ASKED_MAX)

@@ -6,7 +6,6 @@
  * reported the outcome.  A mount does that work in a thread of its own, because it waits for claims
  * and for other mounts.
  *
- * Mounts of release 0.4.0 do not answer, so nobody is asked before the cluster is upgraded.
  *
  * Thread rule: thread-safe; no claim is held.
  */

@@ -75,12 +75,10 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (!S_ISDIR(o.mode))
 		return VS_ERR_NOTDIR;
-	if (!off) {
+	if (!off)
 		atime_note(fs, dir, &o, NULL);
-		err = pending_collect(fs, dir);
-	}
-	if (err || !dir_list_dots(dir, o.parent, &off, each, arg))
-		return err;
+	if (!dir_list_dots(dir, o.parent, &off, each, arg))
+		return VS_OK;
 	l.plus &= !(o.flags & OBJECT_IN_RECOVERED);
 	key_u64(&prefix, KEY_DIRENT, dir);
 	key_u64_u64(&first, KEY_DIRENT, dir, off + 1);

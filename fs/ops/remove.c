@@ -113,7 +113,7 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 	if (r->u.inode)
 		inode_give(&fs->table, r->u.inode);
 	r->u.inode = NULL;
-	err = pending_lookup(fs, r->dir, r->name, &r->e);
+	err = record_lookup(fs, r->dir, r->name, &r->e);
 	if (!err)
 		err = inode_take(&fs->table, r->e.object, &r->u.inode);
 	if (err)

@@ -366,7 +366,7 @@ enum vs_err delegations_resume(struct fs *fs)
 	struct delegations *all = delegations_of(fs);
 	enum vs_err err;
 
-	if (!all || !replica_is_upgraded(fs->replica))
+	if (!all)
 		return VS_OK;
 	err = queue_resume(all->queue);
 	return err ? err : drop_strays(fs);

@@ -37,8 +37,7 @@ static enum vs_err VS_MUST_USE find_foreign(struct fs *fs, uint64_t id, uint64_t
 	enum vs_err err = VS_OK;
 
 	*holder = 0;
-	if (all && id > OBJECT_HIDDEN_ROOT &&
-	    (!replica_is_remote(fs->replica) || keyspace_may_have_volumes(all->base)))
+	if (all && id > OBJECT_HIDDEN_ROOT)
 		err = delegation_find(all->base, id, holder);
 	if (*holder == fs->session)
 		*holder = 0;

@@ -1,13 +1,10 @@
 #!/bin/bash
-# Remote administration goes on with the next member when one is down or has no majority, and a
-# member of the last release refuses every certificate with a role.
+# Remote administration goes on with the next member when one is down or has no majority.
 # test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
-# shellcheck source=tests/mount/lib_release.sh
-. "$SRC/tests/mount/lib_release.sh"
 cd "$T" || exit 1
 need jq
 CL_NO_MOUNT=1
@@ -25,25 +22,12 @@ at() # ID ARGUMENT...
 
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)" \
 	--admin ann --provisioner csi --client app
-as_released cl_launch 1 identity=node-1.identity
+cl_launch 1 identity=node-1.identity
 cl_launch 2 identity=node-2.identity
 cl_launch 3 identity=node-3.identity
 cl_leader >/dev/null
 
-# The old member lets a client mount, but neither role, and does not take one for a node.
-as_released vs_mount_client "veristore://$(cl_addr 1)" "$MNT" identity=client-app.identity
-fusermount3 -u "$MNT" || fail "cannot unmount"
-for identity in admin-ann provisioner-csi; do
-	veristore "veristore://$(cl_addr 1)" "$MNT" -o identity=$identity.identity,timeout=2 >out 2>&1 &&
-		fail "$identity has mounted"
-	grep -q "rejected this client's TLS handshake" out || fail "$identity: $(cat out)"
-done
-cl_logged 1 'unhandled critical extension'
-vs_expect 2 "rejected this client's TLS handshake" at 1 status
-admin status --json | jq -e '.node == 2' >/dev/null || fail "the old member is not passed over"
-cl_stop 1
-cl_launch 1 identity=node-1.identity
-vs_wait 60 admin volume create a --size 1G || fail "no volume after the upgrade"
+vs_wait 60 admin volume create a --size 1G || fail "no volume"
 
 # Node 1 runs, but the others have revoked its key, so it follows no majority.
 vs_expect 0 '' at 2 revoke node 1

@@ -69,6 +69,7 @@ upgrade_member() # ID: while the next member and both clients write
 }
 
 as_released cl_form 3
+vs_wait 60 level_is 2 5 || fail "the released programs do not reach their level"
 as_released client_start old 1 timeout=120
 client_start new 2 timeout=120
 [ "$(readlink "/proc/$(cl_pid 1)/exe")" -ef "$RELEASE_TREE/build/release/veristore" ] || fail "node 1 is new"
@@ -83,11 +84,11 @@ holder_finish old
 holder_saved new old
 has_all_writes old
 
-level_is 1 4 || fail "the level rose beside an old client"
+level_is 1 5 || fail "the level rose beside an old client"
 [ "$(cl_number 1 old_clients)" = 1 ] || fail "status does not show the old client"
 client_stop old
 for id in 1 2 3; do
-	vs_wait 60 level_is $id 5 || fail "the level does not rise on node $id"
+	vs_wait 60 level_is $id 6 || fail "the level does not rise on node $id"
 done
 as_released vs_expect 1 'another version' veristore "veristore://$(cl_addr 1)" "$T/old" -o timeout=3
 client_start old 1
@@ -95,8 +96,8 @@ has_all_writes old
 has_all_writes new
 
 cl_stop 3
-cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=4" 'feature level 5'
-cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=3" 'expected 4 to'
+cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=5" 'feature level 6'
+cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=4" 'expected 5 to'
 as_released cl_refused 4 "node=4@$(cl_addr 4),join=$(cl_addr 1)" 'feature level'
 [ "$(cl_number 1 nodes)" = 3 ] || fail "the refused node became a member"
 

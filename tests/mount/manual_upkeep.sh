@@ -174,7 +174,7 @@ has_present_key()
 
 has_risen()
 {
-	[ "$(cl_number 1 feature_level)" -gt 4 ]
+	[ "$(cl_number 1 feature_level)" -gt 5 ]
 }
 
 says() # DIRECTORY TEXT

@@ -27,11 +27,7 @@ is_current() # ID
 }
 
 STANDBY=node=4@$(cl_addr 4),join=$(cl_addr 1)
-cl_form 1 feature-level=4
-standby_refused 4 "$STANDBY,standby" 'a standby needs feature level 5'
-vs_expect 3 'needs feature level 5' cl_admin 1 member add --standby "4@$(cl_addr 4)"
-cl_stop 1
-cl_start 1
+cl_form 1
 cl_refused 4 "$STANDBY,standby" 'a standby serves no files'
 [ "$(cl_number 1 standbys) $(cl_number 1 nodes)" = '0 1' ] || fail "a refused node is a member"
 start_standby standby

@@ -59,9 +59,9 @@ enum vs_err liveness_write(struct mesh *m, uint32_t id, uint64_t object)
 	for (uint32_t i = 0; i < VALUES; i++)
 		txn_put(&t, &k, bytes_of(value, sizeof value));
 	txn_del(&t, &k);
-	err = replica_lease_announce(r, object);
-	if (!err)
-		err = replica_propose(r, &t, &result);
+	key_u64(&k, KEY_OBJECT, object);
+	txn_del(&t, &k); /* so that the holders of leases are told */
+	err = replica_propose(r, &t, &result);
 	txn_fini(&t);
 	mesh_leave(m, id);
 	return err;

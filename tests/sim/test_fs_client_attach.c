@@ -679,7 +679,7 @@ static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 	(void)state;
 	begin(&g);
 	keys = g.fs[g.member]->keys;
-	assert_true(replica_is_upgraded(g.fs[g.member]->replica));
+	assert_int_equal(replica_feature_level(g.fs[g.member]->replica), CLUSTER_FEATURE_LATEST);
 	assert_false(session_has_old_client(keys, status_of(&g, A).session));
 	assert_int_equal(session_attach(keys, &old, WIRE_VERSION_OLDEST, slots),
 			 VS_ERR_NEWER_FORMAT);

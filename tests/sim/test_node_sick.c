@@ -115,7 +115,7 @@ static void begin(uint64_t seed, uint32_t count, uint32_t lease_ms)
 		for (uint32_t id = 1; id <= nodes; id++)
 			valid += covers(id, 1);
 	}
-	/* liveness_write is not conditional on the roster, so each node must know all holders. */
+	/* Each node must know all holders before its first write. */
 	for (uint32_t id = 1; id <= nodes; id++)
 		OK(replica_barrier(mesh_replica(m, id)));
 }

@@ -135,7 +135,7 @@ static void print_old_clients(const struct admin_frame *f)
 
 	while (left && !admin_next(&r, &field)) {
 		if (field.kind == ADMIN_TEXT && !strncmp(field.name, "old_client", 10)) {
-			words_line(stdout, "  old client   %s runs release 0.4.0", field.text);
+			words_line(stdout, "  old client   %s runs release 0.5.0", field.text);
 			left--;
 		}
 	}

@@ -2,6 +2,6 @@
 #ifndef VS_TOOLS_VERSION_H
 #define VS_TOOLS_VERSION_H
 
-#define VS_VERSION "0.5.0"
+#define VS_VERSION "0.6.0"
 
 #endif

@@ -107,7 +107,7 @@ enum vs_err config_parse_members(const char *value, struct config *c, char *why)
 enum vs_err config_parse_feature_level(const char *value, struct config *c, char *why)
 {
 	if (!number(&value, "", CLUSTER_FEATURE_OLDEST, UINT8_MAX, &c->cluster.feature_level))
-		return config_error(why, "invalid option feature-level=%.64s: expected 4 to 255",
+		return config_error(why, "invalid option feature-level=%.64s: expected 5 to 255",
 				    value);
 	return VS_OK;
 }

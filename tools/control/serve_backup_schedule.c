@@ -223,21 +223,6 @@ static enum vs_err apply(void *arg, struct backup_schedule *s)
 	return apply_counts(change, s);
 }
 
-static enum vs_err begin_change(const struct admin_commands *c, char *why)
-{
-	struct cluster *cluster = replica_cluster(c->replica);
-	char blocker[CLUSTER_FEATURE_WHY_MAX];
-	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
-
-	if (!err && cluster)
-		err = cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, blocker);
-	if (err != VS_ERR_NOTSUP)
-		return err;
-	snprintf(why, ADMIN_WHY_MAX, "scheduled backups need the upgrade to be finished: %s",
-		 blocker);
-	return VS_ERR_PERM;
-}
-
 static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
 				const struct vs_progress *progress, char *why)
 {
@@ -268,7 +253,7 @@ static enum vs_err change_schedule(const struct admin_commands *c, struct bytes 
 	struct change change = {request, keyspace_agreed_ns(keys) / NS_PER_S, 0, why};
 	struct backup_schedule trial;
 	struct objstore_address place;
-	enum vs_err err = begin_change(c, why);
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
 
 	/* A refused command must not leave a new directory behind. */
 	if (!err)

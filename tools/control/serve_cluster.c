@@ -530,20 +530,6 @@ static enum vs_err check_room(struct node *n, const struct member *m, char *why)
 	return VS_ERR_INVAL;
 }
 
-static enum vs_err check_level(struct cluster *c, const struct member *m, char *why)
-{
-	char cause[CLUSTER_FEATURE_WHY_MAX];
-	const enum vs_err err = member_is_standby(m) || !cluster_allows_address(c, m->addr)
-					? cluster_require_feature(c, CLUSTER_FEATURE_LATEST, cause)
-					: VS_OK;
-
-	if (err != VS_ERR_NOTSUP)
-		return err;
-	snprintf(why, ADMIN_WHY_MAX, "%s needs feature level 5, but %s",
-		 member_is_standby(m) ? "a standby" : "an address of more than 63 bytes", cause);
-	return VS_ERR_PERM;
-}
-
 /* For a member it changes the address, and a standby stays one. */
 static enum vs_err add_member(struct replica *r, struct member m, char *why)
 {
@@ -560,8 +546,6 @@ static enum vs_err add_member(struct replica *r, struct member m, char *why)
 	m.promote &= !(exists && member_is_standby(&have));
 	if (!err)
 		err = check_room(replica_node(r), &m, why);
-	if (!err)
-		err = check_level(replica_cluster(r), &m, why);
 	/* It is a learner until it has caught up there. */
 	if (!err && exists && strcmp(have.addr, m.addr) != 0)
 		err = check_majority(r, m.id, "moving", false, why);

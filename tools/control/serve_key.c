@@ -80,14 +80,9 @@ static void put_reach(struct fs *fs, const struct credential *key, const char *f
 static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key,
 				       bool imports, bool *is_new, char *why)
 {
-	struct cluster *cluster = replica_cluster(replica);
 	struct credential other;
-	enum vs_err err = cluster && credential_needs_version_3(key)
-				  ? cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, why)
-				  : VS_OK;
+	enum vs_err err = credential_create(replica_keyspace(replica), key);
 
-	if (!err)
-		err = credential_create(replica_keyspace(replica), key);
 	*is_new = !err;
 	if (err == VS_ERR_EXIST && credential_find_same(replica_keyspace(replica), key, !imports))
 		err = VS_OK;

@@ -155,19 +155,6 @@ static enum vs_err destroy(const struct command *m, struct volume *v)
 
 /* --- create --- */
 
-static enum vs_err require_upgrade(const struct command *m)
-{
-	struct cluster *cluster = replica_cluster(m->c->replica);
-	char blocker[CLUSTER_FEATURE_WHY_MAX];
-	const enum vs_err err =
-		cluster ? cluster_require_feature(cluster, CLUSTER_FEATURE_LATEST, blocker) : VS_OK;
-
-	if (err != VS_ERR_NOTSUP)
-		return err;
-	snprintf(m->why, ADMIN_WHY_MAX, "volumes need the upgrade to be finished: %s", blocker);
-	return VS_ERR_PERM;
-}
-
 /* An empty volume gets a directory that by default belongs to the owner of the root. */
 static enum vs_err publish(const struct command *m, struct volume *v)
 {
@@ -308,8 +295,6 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 
 	if (!err)
 		err = read_limits(&m, request, &wanted.limit);
-	if (!err)
-		err = require_upgrade(&m);
 	if (err)
 		return err;
 	if (admin_find(request, "from", ADMIN_BYTES, &from))

@@ -39,9 +39,7 @@ static enum vs_err attend(struct tick *t, uint64_t volume, enum vs_err last_err,
 	/* A schedule that keeps failing must not drop the pages of all mappings every second. */
 	if (duties->is_missing && last_err != VS_ERR_MLINK && last_err != VS_ERR_NOSPC)
 		err = serve_save_open_files(t->fs, volume, t->why);
-	return err ? err
-		   : snapshot_schedule_run(store, volume,
-					   volume || replica_is_upgraded(t->replica));
+	return err ? err : snapshot_schedule_run(store, volume, true);
 }
 
 static const char *reason(const struct tick *t, enum vs_err err)

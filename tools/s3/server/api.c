@@ -30,11 +30,6 @@ enum fault api_refuse(struct api_call *c, enum fault fault, const char *name)
 	return fault;
 }
 
-bool api_is_upgraded(const struct api_call *c)
-{
-	return replica_is_upgraded(actor_replica(&c->actor));
-}
-
 /* No name begins with a dot, so .snapshots and .recovered are no buckets. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct files_attr *out)
 {

@@ -130,8 +130,6 @@ enum fault api_fault(struct api_call *c, enum vs_err err);
 enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
 /* Note the culprit, and return the fault. */
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
-/* Whether no endpoint of release 0.4.0 can be serving the same files. */
-bool api_is_upgraded(const struct api_call *c);
 /* Find a bucket that the access key may use. */
 enum fault api_find_bucket(struct api_call *c, const char *name, struct files_attr *out);
 /* Whether that header names a user who does not own the bucket. */

@@ -39,21 +39,9 @@ enum fault api_check_canned_acl(struct api_call *c)
 	return fault ? fault : api_refuse(c, FAULT_ACL, API_ACL_HEADER);
 }
 
-/*
- * An endpoint of release 0.4.0 would leave a mark in place when it is asked to make the object
- * private.  So until all are upgraded, public-read is only accepted where a policy fulfils it.
- */
 static enum fault check_may_publish(struct api_call *c)
 {
-	const struct policy_query q = {c->request.bucket, POLICY_GET, c->request.key};
-	enum fault fault =
-		c->serves_public ? api_check_block(c, PUBLIC_BLOCK_ACLS) : FAULT_PUBLIC_IS_OFF;
-	bool is_covered = true;
-
-	if (!fault && !api_is_upgraded(c))
-		fault = api_fault(c,
-				  public_policy_covers(c->actor.fs, c->bucket.id, &q, &is_covered));
-	return fault || is_covered ? fault : api_refuse(c, FAULT_NEEDS_UPGRADE, API_ACL_HEADER);
+	return c->serves_public ? api_check_block(c, PUBLIC_BLOCK_ACLS) : FAULT_PUBLIC_IS_OFF;
 }
 
 enum fault api_check_new_acl(struct api_call *c, const char *acl)
@@ -80,12 +68,9 @@ enum fault api_apply_acl(struct api_call *c, const char *acl, struct change *cha
 	if (has_own_mode(c))
 		change->mode =
 			(struct vfs_mode_change){is_public ? S_IROTH : 0, hides ? S_IROTH : 0};
-	change->public_in = is_public && api_is_upgraded(c) ? c->bucket.id : 0;
+	change->public_in = is_public ? c->bucket.id : 0;
 	meta_headers_remove(&c->headers, META_PRIVATE);
-	if (fault || is_public || api_is_upgraded(c))
-		return fault;
-	return meta_headers_add(&c->headers, META_PRIVATE, bytes_text("1")) ? FAULT_NONE
-									    : FAULT_METADATA;
+	return fault;
 }
 
 enum fault api_withdraw_mark(struct api_call *c, struct change *change)
@@ -177,7 +162,7 @@ static enum vs_err VS_MUST_USE store_object_acl(struct api_call *c, bool is_publ
 
 	if (!err && (mode.set | mode.clear))
 		err = actor_change_mode(a, v->attr.id, bucket, key, mode);
-	if (err || !is_public || !api_is_upgraded(c))
+	if (err || !is_public)
 		return err;
 	return public_set_mark(a, c->bucket.id, bucket, key, v, true);
 }

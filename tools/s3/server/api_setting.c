@@ -56,10 +56,7 @@ static enum fault check_may_set(struct api_call *c, enum bucket_setting which)
 	if (buckets_is_grant(which))
 		return api_check_block(c, which == BUCKET_ACL ? PUBLIC_BLOCK_ACLS
 							      : PUBLIC_BLOCK_POLICY);
-	/* An endpoint of release 0.4.0 would ignore a block, and only pretend to delete rules. */
-	return (which == BUCKET_LIFECYCLE || which == BUCKET_ACCESS_BLOCK) && !api_is_upgraded(c)
-		       ? FAULT_NEEDS_UPGRADE
-		       : FAULT_NONE;
+	return FAULT_NONE;
 }
 
 enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes document)

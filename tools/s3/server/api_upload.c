@@ -28,7 +28,6 @@ static enum fault choose_sum(const struct request *r, struct sum *out)
 	return FAULT_NONE;
 }
 
-/* An endpoint of release 0.4.0 may complete the upload, so it gets META_PRIVATE as a put does. */
 static enum fault keep_acl(struct api_call *c)
 {
 	const char *acl = request_header(&c->request, API_ACL_HEADER);

@@ -61,7 +61,7 @@ bool credential_is_secret(const char *secret)
 	return len >= CREDENTIAL_SECRET_MIN && len <= CREDENTIAL_TEXT_MAX && !secret[len];
 }
 
-bool credential_needs_version_3(const struct credential *c)
+static bool needs_version_3(const struct credential *c)
 {
 	return *c->prefixes || c->groups.count || c->volume;
 }
@@ -69,7 +69,7 @@ bool credential_needs_version_3(const struct credential *c)
 /* The lowest that can hold it. */
 static uint8_t version_of(const struct credential *c)
 {
-	if (credential_needs_version_3(c))
+	if (needs_version_3(c))
 		return c->volume ? 4 : 3;
 	return c->umask != CREDENTIAL_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
 			       strlen(c->secret) != CREDENTIAL_SECRET_LEN

@@ -60,7 +60,6 @@ bool credential_is_secret(const char *secret);
 
 /* Set a random id and secret. */
 enum vs_err VS_MUST_USE credential_generate(struct credential *c);
-bool credential_needs_version_3(const struct credential *c);
 /* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL, _TOOBIG. */
 enum vs_err VS_MUST_USE credential_create(struct keyspace *ks, struct credential *c);
 /*

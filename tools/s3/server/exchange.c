@@ -359,17 +359,6 @@ static enum fault authorize(struct exchange *x)
 	return check_key(x);
 }
 
-/* An endpoint of release 0.4.0 would give an object with a newer checksum another ETag. */
-static enum fault check_sum_kind(struct exchange *x)
-{
-	const char *algorithm = request_header(&x->call.request, "x-amz-checksum-algorithm");
-	const bool stores_newer =
-		(x->payload.rules.is_content && x->payload.rules.kind > SUM_SHA256) ||
-		(algorithm && sum_kind_of(algorithm) > SUM_SHA256);
-
-	return stores_newer && !api_is_upgraded(&x->call) ? FAULT_NEEDS_UPGRADE : FAULT_NONE;
-}
-
 static enum fault expect_body(struct exchange *x)
 {
 	const bool is_content = x->route->flags & ROUTE_CONTENT;
@@ -387,7 +376,7 @@ static enum fault expect_body(struct exchange *x)
 		rules.too_long = FAULT_FORM_TOO_LARGE;
 	}
 	fault = payload_init(&x->payload, &x->call.request, &x->auth, &rules);
-	return fault ? fault : check_sum_kind(x);
+	return fault;
 }
 
 static uint64_t range_bytes(const struct exchange *x)

@@ -18,7 +18,7 @@
 	X(CROSS_ORIGIN, 403, "AccessForbidden", "No CORS rule of the bucket allows this origin, method and headers.") \
 	X(NOT_IMPLEMENTED, 501, "NotImplemented", "This operation or option is not implemented.") \
 	X(FRAMING, 400, "BadRequest", "The length of the request is ambiguous. Send one Content-Length or Transfer-Encoding: chunked, and only valid header names.") \
-	X(NEEDS_UPGRADE, 501, "NotImplemented", "This needs feature level 5. Upgrade every node and client.") \
+	X(NEEDS_UPGRADE, 501, "NotImplemented", "This needs feature level 6. Upgrade every node and client.") \
 	/* authentication */ \
 	X(ANONYMOUS, 403, "AccessDenied", "The request is not signed, and this is not public.") \
 	X(AUTH_HEADER, 400, "AuthorizationHeaderMalformed", "The Authorization header is malformed, or its scope is not DAY/REGION/s3/aws4_request.") \
