@@ -109,3 +109,33 @@ for type in veristore fuse.veristore; do
 	[ -s "$T/$type,log" ] || fail "$type: the quotes do not protect a comma"
 	off
 done
+
+# Set-id bits and devices work only if the line says so, and a remount leaves that as it is.
+for type in veristore fuse.veristore; do
+	mount -t $type "$DATA" "$MNT" -o defaults && mount -o remount,ro "$MNT" || fail "$type"
+	mounted_with nosuid nodev
+	off
+	mount -t $type "$DATA" "$MNT" -o allow-suid,allow-dev && mount -o remount,ro "$MNT" || fail "$type with suid"
+	! findmnt -no VFS-OPTIONS "$MNT" | grep -E 'nosuid|nodev' || fail "$type ignores suid or dev"
+	off
+done
+
+echo "$DATA $MNT veristore defaults,suid 0 0" >"$T/fstab"
+mount --bind "$T/fstab" /etc/fstab || skip "nothing can be mounted over /etc/fstab"
+mount "$MNT" && mounted_with nodev || fail "suid in fstab"
+! findmnt -no VFS-OPTIONS "$MNT" | grep nosuid || fail "suid in fstab is ignored"
+off
+mount -o nosuid "$MNT" && mounted_with nosuid || fail "nosuid after suid in fstab"
+off
+
+chmod 755 "$T"
+chown -R 65534 "$DATA" "$MNT"
+mknod -m 666 "$T/fuse" c 10 229 && mount --bind "$T/fuse" /dev/fuse || fail "no /dev/fuse for users"
+for type in veristore fuse.veristore; do
+	vs_expect 1 'no such user' mount -t $type "$DATA" "$MNT" -o setuid=no-such-user
+	vs_expect 0 '' mount -t $type "$DATA" "$MNT" -o "noatime,setuid=$(id -nu 65534),cache=16M"
+	[ "$(stat -c %u "/proc/$(vs_pid)")" = 65534 ] || fail "$type ignores setuid="
+	! grep -E '^Groups:.*\b0\b' "/proc/$(vs_pid)/status" || fail "the daemon keeps root's group"
+	mounted_with noatime
+	off
+done

@@ -44,6 +44,7 @@ mount_unit()
 		Where=$where
 		Type=veristore
 		LazyUnmount=yes
+		TimeoutSec=infinity
 	END
 }
 
