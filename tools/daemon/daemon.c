@@ -26,6 +26,7 @@
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/tiering.h"
+#include "tools/daemon/unused_store.h"
 #include "tools/supervise/continuity.h"
 #include "tools/supervise/supervised.h"
 
@@ -68,6 +69,7 @@ struct daemon {
 	struct activity *activity; /* it outlasts the replacement of the store */
 	struct worker restart_check, disk_probe, pid_retry, activity_update;
 	bool has_pid_file;
+	bool is_store_unused; /* this start has created it, and has not served anybody yet */
 	struct shutdown_guard guard;
 };
 
@@ -606,8 +608,10 @@ static bool set_up(struct daemon *d)
 
 	if (!supervised_resumes() && !load_tier_keys(d, why))
 		return process_cannot_start("%s", why);
-	if (!process_find_place(&d->process) || !open_store(d, &report) ||
-	    !process_open_log(&d->process))
+	if (!process_find_place(&d->process) || !open_store(d, &report))
+		return false;
+	d->is_store_unused = report.created;
+	if (!process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
 	if (!continuity_accepts_directory(d->data_dir, report.created))
@@ -651,6 +655,7 @@ static bool set_up(struct daemon *d)
 	if (endpoint_start(&d->s3, d->config, d->fs, d->activity, why) &&
 	    !survives_endpoint(d, why))
 		return false;
+	d->is_store_unused = false;
 	err = start_admin(d);
 	if (err)
 		return store_unusable(d, "", err);
@@ -686,6 +691,8 @@ static enum vs_err take_down(struct daemon *d)
 		e = store_close(d->store);
 		err = err ? err : e;
 	}
+	if (d->is_store_unused)
+		unused_store_remove(d->disk, d->data_dir);
 	activity_free(d->activity);
 	env_overlay_close(d->overlay);
 	env_retry_close(d->env);
