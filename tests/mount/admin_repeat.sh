@@ -65,8 +65,8 @@ twice volume create ci --size 1G
 twice bucket create photos
 twice key create app --user 1000 --prefix a/ --group 7
 twice key import old AKIAEXAMPLE --user 1000
-twice snapshot create monday
-twice snapshot create own --volume ci
+twice snapshot create monday --if-absent
+twice snapshot create own --volume ci --if-absent
 
 touch "$MNT/file"
 vs_expect 3 'other limits' vs_admin volume create ci --size 2G

@@ -68,7 +68,8 @@ snap_same "$MNT/tree" "$T/two"
 for name in '' . .. a/b $'a\nb' "$(printf '%0256d' 0)"; do
 	vs_expect 1 'invalid snapshot name' vs_admin snapshot create "$name"
 done
-vs_expect 0 'kept the existing snapshot one' vs_admin snapshot create one
+vs_expect 3 'snapshot one already exists' vs_admin snapshot create one
+vs_expect 0 'kept the existing snapshot one' vs_admin snapshot create one --if-absent
 vs_expect 4 'no such snapshot' vs_admin snapshot delete three
 vs_expect 4 'no such file' vs_admin snapshot restore one tree/moved
 for path in '' . tree/..; do

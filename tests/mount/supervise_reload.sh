@@ -35,7 +35,8 @@ vs_expect 1 'cannot read the key file' veristore "$DATA" --no-mount --check -o "
 veristore "$T/member" --no-mount -o "segment=4M,node=1,cluster=1@$(cl_addr 1),http=$CL_IP:8009" || fail "no member"
 vs_expect 0 '' veristore "$T/member" --no-mount --check -o "node=1,cluster=1@$(cl_addr 1),http=$CL_IP:8009"
 vs_expect 1 'cannot listen' veristore "$DATA" "$MNT" --check -o "http=$CL_IP:8009"
-vs_expect 3 'new mount: cache, http' veristore-admin -s member reload -o "segment=4M,node=1,cluster=1@$(cl_addr 1),cache=8M"
+vs_expect 3 'supervise can reload, so these options need a restart of the service or a new mount: cache, http' \
+	veristore-admin -s member reload -o "segment=4M,node=1,cluster=1@$(cl_addr 1),cache=8M"
 
 for source in data "veristore://$(cl_addr 1)"; do
 	own=supervise,log=$T/mount.err
@@ -52,6 +53,7 @@ for source in data "veristore://$(cl_addr 1)"; do
 	has_dirty_limit 64 && serves_http 8002 || fail "the second options were not applied"
 
 	reload 3 'new mount: lease, generic mount options' "$own,dirty=40M,lease=1s,noexec"
+	reload 3 'omits these: http;' "$own,dirty=40M"
 	reload 3 "unknown option 'dirt'" "$own,dirt=40M"
 	reload 3 'previous options' "$own,dirty=40M,http=$CL_IP:8009"
 	has_dirty_limit 64 && serves_http 8002 || fail "a failed reload has changed the options"
@@ -72,3 +74,7 @@ reload 3 'TLS files are unusable' "supervise,s3=$CL_IP:9000,s3-tls-cert=none,s3-
 reload 3 'previous options' "supervise,s3=$CL_IP:8009"
 reload 0 restarted "supervise,s3=$CL_IP:9000"
 vs_expect 0 '' curl -sSf --noproxy '*' -m 60 "http://$CL_IP:9000/minio/health/ready"
+reload 3 'omits these: s3;' supervise,cache=32M
+reload 0 restarted "supervise,s3=off,http=$CL_IP:8001"
+vs_expect 0 restarted veristore-admin -s "$MNT" reload --reset -o supervise
+! serves_http 8001 2>/dev/null || fail "--reset has kept an option"

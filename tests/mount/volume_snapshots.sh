@@ -37,7 +37,7 @@ vs_expect 1 'needs a subcommand' vs_admin snapshot --volume a
 vs_expect 0 'created snapshot a@monday' vs_admin snapshot create monday --volume a
 exec 7>&-
 echo new | tee "$MNT/a/dir/note" >"$MNT/b/dir/note"
-vs_expect 0 'kept the existing snapshot a@monday' vs_admin snapshot create monday --volume a
+vs_expect 3 'snapshot a@monday already exists' vs_admin snapshot create monday --volume a
 vs_expect 0 old cat "$MNT/a/.snapshots/monday/dir/note"
 vs_expect 0 unfinished cat "$MNT/a/.snapshots/monday/open"
 vs_expect 1 'Read-only' touch "$MNT/a/.snapshots/monday/x"

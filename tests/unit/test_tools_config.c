@@ -147,10 +147,9 @@ static void usual_spellings(void **state)
 	assert_int_equal(c.recovered_s, 86400);
 	assert_string_equal(c.http, "127.0.0.1:9100");
 	assert_int_equal(c.durability, FS_DURABILITY_STRICT);
-	assert_string_equal(c.ambiguous, "");
-	assert_int_equal(parse_options("recovered=1M", &c, why), VS_OK);
+	assert_int_equal(parse_options("commit=1M,recovered=1MIN", &c, why), VS_OK);
+	assert_int_equal(c.commit_s, 60);
 	assert_int_equal(c.recovered_s, 60);
-	assert_string_equal(c.ambiguous, "recovered=1M means 1min: M is minutes, not months");
 }
 
 static void remount_changes_only_flags(void **state)
@@ -229,7 +228,7 @@ static void mount_options(void **state)
 		{"ro", "ro"},
 		{"defaults,noauto,nofail,_netdev,user,users,nouser,owner,group,auto", ""},
 		{"x-systemd.automount,x-systemd.requires=a.mount,X-mount.mkdir,comment=hi", ""},
-		{"user=bob,uhelper=x,setuid=bob", ""},
+		{"user=bob,uhelper=x", ""},
 		{"rw,nosuid,nodev,noatime,dev,suid,exec", "suid,dev,noatime"},
 		{"allow_other,max_read=4096", "allow_other,max_read=4096"},
 		{"context=a\\,b,ro", "context=\"a\\,b\",ro"},
@@ -324,6 +323,13 @@ static void wrong_options(void **state)
 		{"commit=99999999999999999999", "commit="},
 		{"commit=3601", "1s to 1h"},
 		{"cache=1M", "4M"},
+		{"recovered=6M", "minutes or months"},
+		{"scrub=1M 2d", "minutes or months"},
+		{"tier-backup-keep=3M", "minutes or months"},
+		{"s3-upload-expiry=1M", "minutes or months"},
+		{"recovered=never", "never expire"},
+		{"attr_timeout=Never", "never expire"},
+		{"setuid=bob", "only in fstab"},
 		{"cache=2T", "1T"},
 		{"cache=lots", "cache=lots"},
 		{"cache", "needs a value"},
@@ -588,9 +594,32 @@ static void changes_that_need_a_new_mount_are_named(void **state)
 	assert_int_equal(config_list_changes(&c, "frob", true, names, why), VS_ERR_CONFIG);
 }
 
+static void omissions_that_end_something_are_named(void **state)
+{
+	static const char *const rows[][2] = {
+		{"cache=8M", "recovered, http, s3, s3-access-log"},
+		{"recovered=1d,http=off,s3=1,s3-access-log=a", ""},
+		{"recovered=30d,http=9470,s3=9000", "s3-access-log"},
+		{"recovered=30d,http=9470,s3=off", ""},
+	};
+	char why[CONFIG_WHY_MAX], names[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	assert_int_equal(parse_options("dirty=32M,recovered=30d,http=9470,s3=9000,"
+				       "s3-access-log=/long/name,s3-upload-expiry=7d",
+				       &c, why),
+			 VS_OK);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		assert_int_equal(config_list_omissions(&c, rows[i][0], names, why), VS_OK);
+		assert_string_equal(names, rows[i][1]);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(omissions_that_end_something_are_named),
 		cmocka_unit_test(sizes),
 		cmocka_unit_test(size_limits_and_text),
 		cmocka_unit_test(defaults),

@@ -92,7 +92,8 @@ static bool put_periods(struct admin_request *r, const struct arguments *a)
 	if (!a->every)
 		return true;
 	if (units_duration(a->every, UNITS_SECOND, UNITS_SECOND, EVERY_MAX_MS, &number)) {
-		admin_say("invalid duration '%s' for --every: expected 1s to 366d", a->every);
+		admin_say("invalid duration '%s' for --every: expected 1s to 366d%s", a->every,
+			  units_duration_hint(a->every, EVERY_MAX_MS));
 		return false;
 	}
 	admin_put_number(&r->w, "every_s", number / UNITS_SECOND);

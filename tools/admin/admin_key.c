@@ -27,7 +27,7 @@
 	"  key import NAME [ACCESS_KEY]\n"                                                       \
 	"                    the same for an existing key, with its secret on standard input\n"  \
 	"  key list          show the keys, without their secrets\n"                             \
-	"  key delete NAME   revoke a key on all nodes"
+	"  key delete NAME   revoke a key on all nodes; its ACCESS_KEY names it too"
 
 #define ID_MAX (UINT32_MAX - 1)
 
@@ -467,11 +467,14 @@ static enum admin_exit list(struct admin_client *c)
 
 static enum admin_exit revoke_key(struct admin_client *c, const char *name)
 {
+	struct admin_field deleted;
 	enum admin_exit rc;
 
 	admin_request_init(&request, "key_delete", true);
 	admin_put_text(&request.w, "name", name);
 	rc = admin_call(c, &request, &answer);
+	if (!rc && *admin_text(&answer, "name", &deleted))
+		name = deleted.text;
 	if (!rc && c->json)
 		json_line(stdout, json_pack("{s:s}", "deleted", name));
 	else if (!rc)
@@ -526,7 +529,8 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 		admin_say("--env is not an option of key import, which prints no secret");
 		return ADMIN_USAGE;
 	}
-	if (argc > 1 && !credential_is_name(argv[1], CREDENTIAL_NAME_MAX)) {
+	if (argc > 1 && !credential_is_name(argv[1], CREDENTIAL_NAME_MAX) &&
+	    (creates || !credential_is_id(argv[1]))) {
 		admin_say("invalid name '%s': expected up to %u letters, digits, '.', '_' and '-'",
 			  argv[1], CREDENTIAL_NAME_MAX);
 		return ADMIN_USAGE;

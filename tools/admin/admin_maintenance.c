@@ -185,9 +185,10 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 {
 	const bool reloads = !strcmp(argv[0], "reload");
 	const char *options = NULL;
-	bool force = false;
+	bool force = false, reset = false;
 	const struct admin_option own[] = {{.name = "force", .flag = &force},
 					   {.name = reloads ? "options" : NULL, .text = &options},
+					   {.name = "reset", .flag = &reset},
 					   {0}};
 	struct admin_request request;
 	struct admin_frame before, after;
@@ -195,8 +196,13 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 	enum admin_exit rc;
 
 	if (admin_usage(c, &argc, &argv, own, 0, 0,
-			reloads ? "reload [-o OPTIONS] [--force]" : "restart [--force]", &rc))
+			reloads ? "reload [-o OPTIONS [--reset]] [--force]" : "restart [--force]",
+			&rc))
 		return rc;
+	if (reset && !options) {
+		admin_say("--reset needs the new list of options, with -o");
+		return ADMIN_USAGE;
+	}
 	if (options && strlen(options) > ADMIN_TEXT_MAX) {
 		admin_say("the mount options are longer than %u bytes", ADMIN_TEXT_MAX);
 		return ADMIN_USAGE;
@@ -207,6 +213,8 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 	admin_request_init(&request, "restart", false);
 	if (force)
 		admin_put_number(&request.w, "force", 1);
+	if (reset)
+		admin_put_number(&request.w, "reset", 1);
 	if (options)
 		admin_put_text(&request.w, "options", options);
 	if (c->identity || !admin_number(&before, "supervisor_pid")) {

@@ -363,6 +363,10 @@ enum admin_exit admin_object(struct admin_client *c, int argc, char **argv)
 	what = argv[0];
 	argc--;
 	argv++;
+	if ((l.prefix || l.after || l.limit) && strcmp(what, "list") != 0) {
+		admin_say("--prefix, --start-after and --limit are options of object list");
+		return ADMIN_USAGE;
+	}
 	if (!strcmp(what, "put") && argc >= 1)
 		return put(c, argc, argv);
 	if (!strcmp(what, "get") && argc >= 1)

@@ -114,7 +114,7 @@ static bool take_common(struct admin_client *c, int o, const char *word, const s
 	}
 }
 
-static bool take_value(const struct admin_option *own)
+static bool take_value(const struct admin_option *own, bool was_given)
 {
 	const char **slot = own->text;
 
@@ -123,6 +123,10 @@ static bool take_value(const struct admin_option *own)
 	if (slot == own->text + ADMIN_VALUES_MAX) {
 		admin_say("--%.*s can be given at most %u times", (int)strcspn(own->name, "."),
 			  own->name, ADMIN_VALUES_MAX);
+		return false;
+	}
+	if (was_given && *slot && strcmp(*slot, optarg) != 0) {
+		admin_say("--%s is given twice, with different values", own->name);
 		return false;
 	}
 	*slot = optarg;
@@ -134,7 +138,7 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 {
 	struct option all[COMMON + ADMIN_OPTIONS_MAX + 1];
 	char letters[16], names[ADMIN_OPTIONS_MAX][32];
-	int n = 0, o, options = -1, repeated = 0;
+	int n = 0, o, options = -1, given[ADMIN_OPTIONS_MAX] = {0};
 
 	memset(all, 0, sizeof all);
 	memcpy(all, common, sizeof common);
@@ -152,13 +156,13 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 	optind = 0; /* GNU getopt: begin anew */
 	while ((o = getopt_long(argc, argv, letters, all, NULL)) != -1) {
 		o = o == 'o' ? OWN + options : o;
-		if (options >= 0 && o == OWN + options && repeated++) {
+		if (options >= 0 && o == OWN + options && given[options]) {
 			wrong("-o can be given once; separate the options with commas", "");
 			return -1;
 		}
 		if (o >= OWN && own && !own[o - OWN].text)
 			*own[o - OWN].flag = true;
-		else if (o >= OWN && own ? !take_value(&own[o - OWN])
+		else if (o >= OWN && own ? !take_value(&own[o - OWN], given[o - OWN]++ > 0)
 					 : !take_common(c, o, argv[optind - 1], all))
 			return -1;
 	}

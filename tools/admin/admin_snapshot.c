@@ -19,6 +19,7 @@ static const char usage[] =
 	"snapshot [SUBCOMMAND]\n"
 	"  snapshot                    take a checkpoint and release log space\n"
 	"  snapshot create NAME        keep the present state as MOUNT/.snapshots/NAME\n"
+	"    --if-absent               succeed if NAME exists, and keep that snapshot\n"
 	"  snapshot list               list the snapshots and the space they hold\n"
 	"  snapshot delete NAME        delete a snapshot and free its space\n"
 	"  snapshot diff NAME [NEWER]  list what was added, changed and removed since NAME\n"
@@ -28,8 +29,9 @@ static const char usage[] =
 	"                              PATH starts at the root of the file system\n"
 	"  snapshot schedule [--hourly N] [--daily N] [--weekly N]\n"
 	"                              show or set how many automatic snapshots are kept\n"
-	"With --volume VOLUME, these are about its own snapshots, in MOUNT/VOLUME/.snapshots,\n"
-	"and paths start at the volume.\n"
+	"With VOLUME@NAME or --volume VOLUME, these are about the volume's own snapshots, in\n"
+	"MOUNT/VOLUME/.snapshots, and paths start at the volume.\n"
+	"    --whole-store             NAME is a snapshot of the store, although it has an '@'\n"
 	"  snapshot list --volumes     list the snapshots of all volumes\n"
 	"  snapshot schedule --volume VOLUME --none | --inherit\n"
 	"                              take no automatic snapshots, or as many as the store";
@@ -61,19 +63,28 @@ static void print_checkpoint(const struct admin_frame *f)
 	       admin_number(f, "index"), human_ns(admin_number(f, "duration_ns"), t),
 	       human_bytes(admin_number(f, "written_bytes"), a),
 	       human_bytes(admin_number(f, "freed_bytes"), b));
+	admin_say("note: a checkpoint keeps no version of any file; for that, run "
+		  "veristore-admin snapshot create NAME");
 }
 
 static void print_created(const struct admin_frame *f)
 {
-	struct admin_field changed;
-	const bool existed =
-		!admin_find(bytes_of(f->buf, f->len), "changed", ADMIN_NUMBER, &changed) &&
-		!changed.number;
 	char whole[WHOLE_NAME_MAX];
 
 	words_line(stdout, "%s snapshot %s at index %" PRIu64,
-		   existed ? "kept the existing" : "created", whole_name(f, whole),
-		   admin_number(f, "index"));
+		   admin_number(f, "changed") ? "created" : "kept the existing",
+		   whole_name(f, whole), admin_number(f, "index"));
+}
+
+static enum admin_exit refuse_existing(const struct admin_frame *f)
+{
+	char when[HUMAN_MAX], whole[WHOLE_NAME_MAX];
+
+	admin_say("snapshot %s already exists, with the files of %s; delete it first, choose "
+		  "another name, or keep it with --if-absent",
+		  whole_name(f, whole),
+		  human_time(admin_number(f, "created_ns") / 1000000000, when));
+	return ADMIN_FAILED;
 }
 
 static void print_deleted(const struct admin_frame *f)
@@ -279,7 +290,9 @@ static const struct subcommand *choose(int argc, char **argv)
 			  argc - 1 < sub->min ? "missing argument" : "too many arguments");
 		return NULL;
 	}
-	admin_say("unknown subcommand '%s'; see veristore-admin snapshot --help", argv[0]);
+	admin_say("unknown subcommand '%s'; a new snapshot needs 'snapshot create NAME'; see "
+		  "veristore-admin snapshot --help",
+		  argv[0]);
 	return NULL;
 }
 
@@ -329,9 +342,29 @@ static bool put_counts(struct admin_request *r, const struct subcommand *sub,
 
 struct options {
 	const char *counts[SNAPSHOT_PERIODS], *volume;
-	bool dry_run, yes, volumes, none, inherit;
+	bool dry_run, yes, volumes, none, inherit, if_absent, whole_store;
 	char command[32]; /* the request points to it */
 };
+
+/* Make each VOLUME@NAME among the names into NAME and --volume VOLUME.  It changes the words. */
+static bool take_volume_from_names(char **names, int count, struct options *o)
+{
+	for (int i = 0; i < count && !o->whole_store; i++) {
+		char *at = strchr(names[i], '@');
+
+		if (!at)
+			continue;
+		*at = 0;
+		if (o->volume && strcmp(o->volume, names[i]) != 0) {
+			admin_say("two volumes are named: '%.300s' and '%.300s'", o->volume,
+				  names[i]);
+			return false;
+		}
+		o->volume = names[i];
+		names[i] = at + 1;
+	}
+	return true;
+}
 
 /* What is wrong with the options of a subcommand; or NULL. */
 static const char *misuse(const struct subcommand *sub, const struct options *o)
@@ -342,6 +375,10 @@ static const char *misuse(const struct subcommand *sub, const struct options *o)
 	if ((o->dry_run || o->yes) && sub->print != print_restored)
 		return o->dry_run ? "--dry-run is an option of snapshot restore"
 				  : "--yes is an option of snapshot restore";
+	if (o->if_absent && sub->print != print_created)
+		return "--if-absent is an option of snapshot create";
+	if (o->whole_store && (o->volume || !sub->min))
+		return "--whole-store goes with the NAME of a snapshot, and not with --volume";
 	if (o->volume && !sub->name)
 		return "--volume needs a subcommand; see veristore-admin snapshot --help";
 	if (o->volumes && (o->volume || sub->print != print_listed))
@@ -390,6 +427,8 @@ enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 					   {"volumes", &o.volumes, NULL},
 					   {"none", &o.none, NULL},
 					   {"inherit", &o.inherit, NULL},
+					   {"if-absent", &o.if_absent, NULL},
+					   {"whole-store", &o.whole_store, NULL},
 					   {NULL, NULL, NULL}};
 	const struct subcommand *sub;
 	struct admin_request r;
@@ -399,7 +438,9 @@ enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, own, 0, 3, usage, &rc))
 		return rc;
 	sub = choose(argc, argv);
-	if (!sub || !make_request(&r, sub, &o) || !put_arguments(&r, sub, argc, argv))
+	if (!sub ||
+	    !take_volume_from_names(argv + 1, sub->print == print_restored ? 1 : argc - 1, &o) ||
+	    !make_request(&r, sub, &o) || !put_arguments(&r, sub, argc, argv))
 		return ADMIN_USAGE;
 	if (sub->print == print_restored && !o.dry_run && !o.yes &&
 	    !confirm_path(o.volume, argv[2]))
@@ -407,6 +448,8 @@ enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 	if (sub->rows)
 		return print_rows(c, &r, sub);
 	rc = admin_call(c, &r, &f);
+	if (!rc && sub->print == print_created && !o.if_absent && !admin_number(&f, "changed"))
+		return refuse_existing(&f);
 	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	else if (!rc)

@@ -202,6 +202,10 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 			  "drop-backups, detach or take-over");
 		return ADMIN_USAGE;
 	}
+	if (force && strcmp(argv[0], "take-over") != 0) {
+		admin_say("--force is an option of tier take-over");
+		return ADMIN_USAGE;
+	}
 	admin_request_init(&r, command, false);
 	if (force)
 		admin_put_number(&r.w, "force", 1);

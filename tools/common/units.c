@@ -148,11 +148,29 @@ enum vs_err units_count(const char *text, uint64_t *count)
 	return VS_OK;
 }
 
+/* systemd writes months so. */
+static bool may_mean_months(const char *text, uint64_t max_ms)
+{
+	for (const char *unit = text; (unit = strchr(unit, 'M')); unit++)
+		if (!isalpha((unsigned char)unit[1]))
+			return max_ms >= 28 * UNITS_DAY;
+	return false;
+}
+
+const char *units_duration_hint(const char *text, uint64_t max_ms)
+{
+	return may_mean_months(text, max_ms)
+		       ? "; M could mean minutes or months, so write min, or days as in 30d"
+		       : "";
+}
+
 enum vs_err units_duration(const char *text, uint64_t bare_unit_ms, uint64_t min_ms,
 			   uint64_t max_ms, uint64_t *ms)
 {
 	uint64_t sum = 0;
-	enum vs_err err = add_term(&text, durations, bare_unit_ms, &sum);
+	enum vs_err err = may_mean_months(text, max_ms)
+				  ? VS_ERR_CONFIG
+				  : add_term(&text, durations, bare_unit_ms, &sum);
 
 	/* Later terms need a unit: "1h30" is ambiguous. */
 	while (!err && *text)

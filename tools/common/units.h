@@ -4,8 +4,8 @@
  * Sizes:      4096  64k  64KB  1.5GiB  "2 T"   (every unit is a power of 1024)
  * Durations:  300ms  0.5s  5min  1h30m  "7 days"  2w   (m is minutes)
  *
- * Units are case-insensitive.  Fractions of a byte or a millisecond are rounded up, so
- * only a written zero yields zero.
+ * Units are case-insensitive, but a duration's M is refused where it could mean months.
+ * Fractions of a byte or a millisecond are rounded up, so only a written zero yields zero.
  *
  * Thread rule: pure.
  */
@@ -40,6 +40,9 @@ enum vs_err VS_MUST_USE units_count(const char *text, uint64_t *count);
 /* A number without a unit counts in bare_unit_ms.  Errors as for units_size. */
 enum vs_err VS_MUST_USE units_duration(const char *text, uint64_t bare_unit_ms, uint64_t min_ms,
 				       uint64_t max_ms, uint64_t *ms);
+
+/* What to append to the message about a duration that was refused; often "". */
+const char *units_duration_hint(const char *text, uint64_t max_ms);
 
 /* The shortest exact form, which the parsers accept: "64M", "1000"; "300ms", "2d". */
 const char *units_size_text(uint64_t bytes, char buf[UNITS_TEXT_MAX]);

@@ -154,7 +154,8 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 	const char *changed;
 	enum vs_err err;
 
-	c.mount_flags = CONFIG_MOUNT_DEFAULT;
+	/* mount(8) repeats the present flags, but the kernel has no word for suid and dev. */
+	c.mount_flags = running->mount_flags & CONFIG_MOUNT_DEFAULT;
 	c.sloppy = false;
 	err = take_options(options, &c, why);
 	if (err)
@@ -199,10 +200,9 @@ enum vs_err config_list_changes(const struct config *running, const char *option
 		return VS_ERR_CONFIG;
 	was.create = is.create;
 	for (const struct config_option *o = config_options; o->name; o++) {
-		const bool differs =
-			memcmp((char *)&was + o->offset, (char *)&is + o->offset, o->size) != 0 ||
-			(o->parse == config_parse_node &&
-			 strcmp(was.cluster.addr, is.cluster.addr) != 0);
+		const bool differs = config_options_differ(o, &was, &is) ||
+				     (o->parse == config_parse_node &&
+				      strcmp(was.cluster.addr, is.cluster.addr) != 0);
 
 		if (differs && !(can_reload && o->reloads))
 			append_name(names, o->name);
@@ -210,6 +210,24 @@ enum vs_err config_list_changes(const struct config *running, const char *option
 	if (was.mount_flags != is.mount_flags || was.debug != is.debug ||
 	    strcmp(was.fuse_options, is.fuse_options) != 0)
 		append_name(names, "generic mount options");
+	return VS_OK;
+}
+
+enum vs_err config_list_omissions(const struct config *running, const char *options,
+				  char names[CONFIG_WHY_MAX], char *why)
+{
+	struct config alone, added;
+
+	*names = 0;
+	if (parse_alone(options, &alone, why) || parse_alone(running->given, &added, why) ||
+	    take_options(options, &added, why))
+		return VS_ERR_CONFIG;
+	for (const struct config_option *o = config_options; o->name; o++) {
+		const bool is_moot = o->section == SECTION_S3 && !*added.s3.address;
+
+		if (o->must_stay && !is_moot && config_options_differ(o, &alone, &added))
+			append_name(names, o->name);
+	}
 	return VS_OK;
 }
 

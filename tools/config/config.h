@@ -88,9 +88,8 @@ struct config {
 	enum log_level loglevel;
 	char fuse_options[CONFIG_FUSE_MAX]; /* comma separated, still escaped */
 	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
-	char ambiguous[CONFIG_WHY_MAX]; /* a warning about a value that may mean something else */
-	char warning[CONFIG_WHY_MAX];   /* about the list as a whole */
-	char http[MEMBER_ADDR_MAX];     /* HOST:PORT; empty: no HTTP server */
+	char warning[CONFIG_WHY_MAX];       /* about the list as a whole */
+	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
 	struct config_client client;
 	struct config_s3 s3;
@@ -122,6 +121,10 @@ enum vs_err VS_MUST_USE config_parse_with(int argc, const char *const *argv, con
  */
 enum vs_err VS_MUST_USE config_list_changes(const struct config *running, const char *options,
 					    bool can_reload, char names[CONFIG_WHY_MAX], char *why);
+
+/* The same for those whose omission from `options` would end a service or a safeguard. */
+enum vs_err VS_MUST_USE config_list_omissions(const struct config *running, const char *options,
+					      char names[CONFIG_WHY_MAX], char *why);
 
 /*
  * The flags (MS_*) for the options of a remount.  VS_ERR_CONFIG: they are invalid, or

@@ -128,10 +128,9 @@ enum vs_err config_listen_address(const char *option, const char *value, char ou
 {
 	char text[2 * MEMBER_ADDR_MAX];
 
-	if (config_same_name(value, "off")) {
-		*out = 0;
+	memset(out, 0, MEMBER_ADDR_MAX); /* configs are compared bytewise */
+	if (config_same_name(value, "off"))
 		return VS_OK;
-	}
 	/* Without a host, stay on loopback. */
 	if (*value == ':' || !strchr(value, ':'))
 		snprintf(text, sizeof text, "127.0.0.1:%s", value + (*value == ':'));

@@ -34,6 +34,8 @@ void config_options_suggest(struct suggestion *s);
 void config_mount_suggest(struct suggestion *s);
 
 void config_options_defaults(struct config *c);
+bool config_options_differ(const struct config_option *o, const struct config *a,
+			   const struct config *b);
 /* The name of an own option whose values differ, or NULL. */
 const char *config_options_difference(const struct config *a, const struct config *b);
 

@@ -73,8 +73,8 @@ static const char *const ignored[] = {"defaults",
 				      "nonempty",
 				      "big_writes",
 				      NULL};
-static const char *const ignored_with_value[] = {"comment", "user",   "helper", "uhelper",
-						 "setuid",  "errors", NULL};
+static const char *const ignored_with_value[] = {"comment", "user",   "helper",
+						 "uhelper", "errors", NULL};
 static const char *const selinux[] = {"context", "fscontext", "defcontext", "rootcontext", NULL};
 static const char *const reserved[] = {"fsname",  "subtype",  "fd", "rootmode",
 				       "user_id", "group_id", NULL};
@@ -134,6 +134,9 @@ enum vs_err config_mount_take(const char *name, const char *value, struct config
 
 	if (!strncasecmp(name, "x-", 2) || find(name, value ? ignored_with_value : ignored))
 		return VS_OK;
+	/* mount(8) passes neither suid nor dev to its helper, because they are its defaults. */
+	if (config_same_name(name, "allow-suid") || config_same_name(name, "allow-dev"))
+		name += strlen("allow-");
 	while (f->name && !config_same_name(name, f->name))
 		f++;
 	if (value && (f->name || as_switch || find(name, ignored)))
@@ -153,6 +156,9 @@ enum vs_err config_mount_take(const char *name, const char *value, struct config
 	if (find(name, always_on))
 		return config_error(why, "option %s is not supported: %s is always on", name,
 				    name + 2);
+	if (config_same_name(name, "setuid"))
+		return config_error(why, "option setuid= works only in fstab and with mount(8); "
+					 "start the daemon as that user instead");
 	if (config_same_name(name, "auto_unmount"))
 		return config_error(why, "option auto_unmount is not supported: the next start "
 					 "removes a stale mount");

@@ -2,7 +2,6 @@
 #include "engine/base/assert.h"
 #include "tools/config/config_int.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #define HELP_COLUMN 31
@@ -65,13 +64,6 @@ static enum vs_err parse_size(const struct config_option *o, const char *value, 
 	return VS_OK;
 }
 
-static bool may_mean_months(const char *duration)
-{
-	const char *unit = strchr(duration, 'M');
-
-	return unit && !isalpha((unsigned char)unit[1]);
-}
-
 static enum vs_err parse_duration(const struct config_option *o, const char *value,
 				  struct config *c, char *why)
 {
@@ -80,17 +72,20 @@ static enum vs_err parse_duration(const struct config_option *o, const char *val
 	bool valid = means_off(value) ||
 		     !units_duration(value, o->bare_ms ? 1 : UNITS_SECOND, 0, o->max, &ms);
 
+	if (o->is_lifetime && config_same_name(value, "never"))
+		return config_error(why,
+				    "invalid option %s=%.64s: it could mean 'never keep' or 'never "
+				    "expire'; write 0, or a duration of up to %s",
+				    o->name, value, units_duration_text(o->max, max));
 	if (!valid || (ms ? ms < o->min : !o->can_disable))
 		return config_error(why,
 				    "invalid option %s=%.64s: expected %sa duration from %s to %s "
-				    "(a bare number is %s)",
+				    "(a bare number is %s)%s",
 				    o->name, value, o->can_disable ? "0 or " : "",
 				    units_duration_text(o->min, min),
 				    units_duration_text(o->max, max),
-				    o->bare_ms ? "milliseconds" : "seconds");
-	if (o->max >= 30 * UNITS_DAY && may_mean_months(value))
-		(void)config_error(c->ambiguous, "%s=%.64s means %s: M is minutes, not months",
-				   o->name, value, units_duration_text(ms, min));
+				    o->bare_ms ? "milliseconds" : "seconds",
+				    units_duration_hint(value, o->max));
 	set_number(o, c, ms);
 	return VS_OK;
 }
@@ -132,6 +127,7 @@ static enum vs_err parse_file(const char *name, const char *value, char *out, si
 		return config_error(why,
 				    "invalid option %s=: expected a file name of 1 to %zu bytes",
 				    name, cap - 1);
+	memset(out, 0, cap); /* configs are compared bytewise */
 	snprintf(out, cap, "%s", value);
 	return VS_OK;
 }
@@ -190,12 +186,19 @@ void config_options_defaults(struct config *c)
 			set_number(o, c, o->initial);
 }
 
+bool config_options_differ(const struct config_option *o, const struct config *a,
+			   const struct config *b)
+{
+	const char *x = (const char *)a + o->offset, *y = (const char *)b + o->offset;
+
+	return memcmp(x, y, o->size) != 0;
+}
+
 const char *config_options_difference(const struct config *a, const struct config *b)
 {
 	for (const struct config_option *o = config_options; o->name; o++) {
 		/* The initial members matter only at the first start. */
-		if (o->parse != config_parse_members &&
-		    memcmp((const char *)a + o->offset, (const char *)b + o->offset, o->size) != 0)
+		if (o->parse != config_parse_members && config_options_differ(o, a, b))
 			return o->name;
 	}
 	return NULL;

@@ -45,9 +45,9 @@ const struct config_option config_options[] = {
 	 "How long unfinished file versions are kept in `/.recovered` after a crash or a stop. "
 	 "With 0, this mount saves nothing there and expires nothing. In a cluster the longest "
 	 "of the members' other values applies; on a client only 0 has an effect.",
-	 FIELD(SECONDS, recovered_s), .reloads = true, .for_clients = true,
+	 FIELD(SECONDS, recovered_s), .reloads = true, .must_stay = true, .for_clients = true,
 	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
-	 .can_disable = true},
+	 .can_disable = true, .is_lifetime = true},
 	{SECTION_STORE, "old-versions", "all|root|hidden",
 	 "who can enter .snapshots and .recovered",
 	 "Who can enter `/.snapshots` and `/.recovered` on this mount: all users, only root, or "
@@ -86,8 +86,8 @@ const struct config_option config_options[] = {
 	{SECTION_STORE, "http", "[HOST:]PORT", "serve the status page and metrics",
 	 "Serve a status page, `/health`, `/metrics` and `/status.json`. Without a host, listen on "
 	 "127.0.0.1. The server is read-only and has no authentication.",
-	 FIELD(CUSTOM, http), .reloads = true, .for_clients = true, .parse = config_parse_http,
-	 .default_text = "off"},
+	 FIELD(CUSTOM, http), .reloads = true, .must_stay = true, .for_clients = true,
+	 .parse = config_parse_http, .default_text = "off"},
 	{SECTION_STORE, "supervise", NULL,
 	 "keep the mount through a crash or restart of the daemon",
 	 "Keep the mount through a crash of the daemon, and allow `veristore-admin restart`. "
@@ -138,23 +138,24 @@ const struct config_option config_options[] = {
 	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "
 	 "promise P4 on this mount.",
 	 FIELD(MILLISECONDS, attr_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
-	 .can_disable = true, .default_text = "0"},
+	 .can_disable = true, .is_lifetime = true, .default_text = "0"},
 	{SECTION_CLUSTER, "entry_timeout", "DURATION", "accepted staleness of names in a cluster",
 	 "How stale a cached name may be after a change on another node. Anything but 0 relaxes "
 	 "promise P4 on this mount.",
 	 FIELD(MILLISECONDS, entry_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
-	 .can_disable = true, .default_text = "0"},
+	 .can_disable = true, .is_lifetime = true, .default_text = "0"},
 	{SECTION_CLUSTER, "negative_timeout", "DURATION",
 	 "accepted staleness of missing names in a cluster",
 	 "How stale the cached absence of a name may be after a change on another node. Anything "
 	 "but 0 relaxes promise P4 on this mount.",
 	 FIELD(MILLISECONDS, negative_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
-	 .can_disable = true, .default_text = "0"},
+	 .can_disable = true, .is_lifetime = true, .default_text = "0"},
 	{SECTION_CLUSTER, "feature-level", "N", "hold the cluster at older formats",
 	 "The highest feature level that this node agrees to. It holds the cluster at older "
 	 "formats during an upgrade.",
-	 FIELD(CUSTOM, cluster.feature_level), .reloads = true, .parse = config_parse_feature_level,
-	 .default_text = "the newest", .range_text = "4 to 255"},
+	 FIELD(CUSTOM, cluster.feature_level), .reloads = true, .must_stay = true,
+	 .parse = config_parse_feature_level, .default_text = "the newest",
+	 .range_text = "4 to 255"},
 	{SECTION_CLUSTER, "identity", "FILE", "this machine's file from veristore-admin cert",
 	 "The file that `veristore-admin cert --cluster` wrote for this machine. It supplies "
 	 "`node=`, `cluster=` and the three TLS files, unless they are given. A client's source "
@@ -195,8 +196,8 @@ const struct config_option config_options[] = {
 	 .keywords = addressings},
 	{SECTION_TIER, "tier-cache", "SIZE", "limit for local copies of uploaded data",
 	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment.",
-	 FIELD(SIZE, tier_cache_bytes), .reloads = true, .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
-	 .default_text = "leave a third of the disk free, at most 4 GiB"},
+	 FIELD(SIZE, tier_cache_bytes), .reloads = true, .must_stay = true, .min = UNITS_MIB,
+	 .max = 1024 * UNITS_TIB, .default_text = "leave a third of the disk free, at most 4 GiB"},
 	{SECTION_TIER, "tier-key", "FILE", "encrypt the bucket's contents with this key",
 	 "Encrypt everything that is uploaded. The file has one key a line, as `openssl rand -hex "
 	 "32` "
@@ -225,14 +226,15 @@ const struct config_option config_options[] = {
 	 "Serve the directories in the root as buckets, and their files as objects. Without a "
 	 "host, "
 	 "listen on 127.0.0.1. An address beyond loopback needs TLS or `s3-insecure-plaintext`.",
-	 FIELD(CUSTOM, s3.address), .reloads = true, .parse = config_parse_s3,
+	 FIELD(CUSTOM, s3.address), .reloads = true, .must_stay = true, .parse = config_parse_s3,
 	 .default_text = "off"},
 	{SECTION_S3, "s3-tls-cert", "FILE", "certificate of the S3 endpoint",
 	 "Serve HTTPS with this certificate, followed by its chain, in PEM format. The daemon "
 	 "reloads it when the files change.",
-	 FIELD(FILE, s3.cert), .reloads = true},
+	 FIELD(FILE, s3.cert), .reloads = true, .must_stay = true},
 	{SECTION_S3, "s3-tls-key", "FILE", "private key of the S3 endpoint",
-	 "The private key of that certificate.", FIELD(FILE, s3.key), .reloads = true},
+	 "The private key of that certificate.", FIELD(FILE, s3.key), .reloads = true,
+	 .must_stay = true},
 	{SECTION_S3, "s3-insecure-plaintext", NULL, "no TLS: the network can read the objects",
 	 "Serve plain HTTP beyond loopback. Anyone on the network can read the objects in transit, "
 	 "and can repeat a request for 15 minutes.",
@@ -240,17 +242,17 @@ const struct config_option config_options[] = {
 	{SECTION_S3, "s3-public", NULL, "let owners make their buckets public",
 	 "Serve the unsigned reads that a bucket's policy or an ACL allows, and let owners set "
 	 "those.",
-	 FIELD(FLAG, s3.serves_public), .reloads = true, .default_text = "off"},
+	 FIELD(FLAG, s3.serves_public), .reloads = true, .must_stay = true, .default_text = "off"},
 	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
 	 "A request to the host `BUCKET.NAME` is for that bucket. With any other host, the path "
 	 "begins with the bucket.",
-	 FIELD(CUSTOM, s3.domain), .reloads = true, .parse = config_parse_s3_domain,
-	 .default_text = "`localhost`"},
+	 FIELD(CUSTOM, s3.domain), .reloads = true, .must_stay = true,
+	 .parse = config_parse_s3_domain, .default_text = "`localhost`"},
 	{SECTION_S3, "s3-access-log", "FILE", "append a line for each S3 request",
 	 "Append a line for each request to `FILE`, in the format of Amazon S3's server access "
 	 "logs. "
 	 "The daemon creates a new file when that one has been renamed.",
-	 FIELD(FILE, s3.access_log), .reloads = true, .default_text = "off"},
+	 FIELD(FILE, s3.access_log), .reloads = true, .must_stay = true, .default_text = "off"},
 	{SECTION_S3, "s3-connections", "N", "most S3 requests at once (default 256)",
 	 "The most requests that are served at once; unsigned ones may take three quarters. A "
 	 "further "
@@ -272,16 +274,18 @@ const struct config_option config_options[] = {
 	{SECTION_S3, "s3-upload-expiry", "DURATION", "lifetime of abandoned uploads",
 	 "How long a multipart upload is kept after its last part. In a cluster, the longest "
 	 "value of any endpoint counts.",
-	 FIELD(SECONDS, s3.upload_expiry_s), .reloads = true, .initial = 7 * UNITS_DAY,
-	 .min = UNITS_SECOND, .max = 3650 * UNITS_DAY},
+	 FIELD(SECONDS, s3.upload_expiry_s), .reloads = true, .must_stay = true,
+	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 3650 * UNITS_DAY},
 	{.name = NULL},
 };
 
 static const struct config_term values[] = {
 	{"SIZE", "Written like `4096`, `64K`, `512MB` or `1.5GiB`. Every unit is a power of 1024."},
 	{"DURATION", "Written like `300ms`, `0.5`, `5min`, `1h30m`, `7d` or `2w`. A bare number is "
-		     "seconds, except in `lease=`. The unit `m` is minutes. The words `off`, "
-		     "`never` and `none` mean 0. The values of `commit=`, `scrub=`, `recovered=` "
+		     "seconds, except in `lease=`. The unit `m` is minutes, and `M` is refused "
+		     "where it could mean months. The words `off` "
+		     "and `none` mean 0, and so does `never` for an interval. The values of "
+		     "`commit=`, `scrub=`, `recovered=` "
 		     "and `timeout=` are rounded down to whole seconds."},
 	{"HOST:PORT",
 	 "Written like `alpha:7000` or `[::1]:7000`, with a host of at most 253 bytes."},
@@ -308,8 +312,12 @@ static const struct config_term client[] = {
 
 static const struct config_term generic[] = {
 	{"ro nosuid nodev noexec nosymfollow",
-	 "These and their opposites work as on ext4. `nosuid` and `nodev` are the default, except "
-	 "when root uses mount(8). `nosymfollow` needs root."},
+	 "These and their opposites work as on ext4. `nosuid` and `nodev` are the default, also "
+	 "in fstab(5). With `suid` or `dev`, every tenant and client can become root on this "
+	 "machine. `nosymfollow` needs root."},
+	{"allow-suid allow-dev", "The same as `suid` and `dev`, for the command line of mount(8), "
+				 "which does not pass those on."},
+	{"setuid=", "Run the daemon as this user. It works only in fstab(5) and with mount(8)."},
 	{"relatime noatime strictatime nodiratime lazytime",
 	 "These and their opposites work as on ext4, except that a read served from the kernel's "
 	 "cache does not update the access time. `relatime` is the default. Access times are "

@@ -44,9 +44,11 @@ struct config_option {
 	size_t offset, size;        /* of the field in struct config */
 	uint64_t initial, min, max; /* bytes, milliseconds or a keyword's index */
 	bool can_disable;           /* 0, off, never and none are accepted */
+	bool is_lifetime;           /* but not never, which would read as for ever */
 	bool bare_ms;               /* a number without a unit is milliseconds, not seconds */
 	bool for_clients;           /* it applies to a client too */
 	bool reloads;               /* a new worker of a running mount can apply another value */
+	bool must_stay;             /* a reload that omits it would end a service or a safeguard */
 	const char *const *keywords;
 	config_parser *parse;
 	/* For the manual, where the numbers above do not give them. */

@@ -192,18 +192,46 @@ enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_prog
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+/* If name is the access key of a key, replace it by that key's name.  It must not mean two keys. */
+static enum vs_err VS_MUST_USE resolve_name(struct keyspace *keys,
+					    char name[CREDENTIAL_TEXT_MAX + 1], char *why)
+{
+	struct credential key, other = {.name = ""};
+	enum vs_err err = credential_find(keys, name, &key);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	while (!err && strcmp(other.name, name) < 0)
+		err = credential_next(keys, other.name, &other);
+	if (err && err != VS_ERR_END)
+		return err;
+	if (!err && !strcmp(other.name, name) && strcmp(key.name, name) != 0) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "%s is the name of one key and the access key of another; give %s for the "
+			 "first, or %s for the second",
+			 name, other.id, key.name);
+		return VS_ERR_INVAL;
+	}
+	memcpy(name, key.name, sizeof key.name);
+	return VS_OK;
+}
+
 enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	char name[CREDENTIAL_NAME_MAX + 1];
+	char name[CREDENTIAL_TEXT_MAX + 1];
 	enum vs_err err;
 
 	if (!text_field(request, "name", name, sizeof name))
 		return VS_ERR_INVAL;
-	err = credential_delete(replica_keyspace(c->replica), name);
+	err = resolve_name(replica_keyspace(c->replica), name, why);
+	if (!err)
+		err = credential_delete(replica_keyspace(c->replica), name);
+	admin_put_text(w, "name", name);
 	if (err == VS_ERR_NOENT)
-		snprintf(why, ADMIN_WHY_MAX, "no key has the name %s; see veristore-admin key list",
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no key has the name or access key %s; see veristore-admin key list",
 			 name);
 	if (!err)
 		err = replica_sync(c->replica, replica_last_index(c->replica));

@@ -26,7 +26,7 @@ static bool is_stalled(void *arg)
 
 /* options is NULL if they stay. */
 static enum vs_err check_request(const struct admin_commands *c, const char *options, bool force,
-				 char *why)
+				 bool resets, char *why)
 {
 	const bool is_supervised = supervised_memory() && c->mount;
 	char text[RESTART_TEXT_MAX] = "";
@@ -37,8 +37,11 @@ static enum vs_err check_request(const struct admin_commands *c, const char *opt
 		return VS_ERR_PERM;
 	if (*text) {
 		snprintf(why, ADMIN_WHY_MAX,
-			 "nothing was changed, because these options need a restart of the service "
-			 "or a new mount: %.400s",
+			 "nothing was changed, because %sthese options need a restart of the "
+			 "service "
+			 "or a new mount: %.300s",
+			 is_supervised ? ""
+				       : "only a mount with the option supervise can reload, so ",
 			 text);
 		return VS_ERR_PERM;
 	}
@@ -46,6 +49,16 @@ static enum vs_err check_request(const struct admin_commands *c, const char *opt
 		snprintf(why, ADMIN_WHY_MAX,
 			 "no option has changed, and only a mount with the option supervise can "
 			 "move to the installed program; restart the service for that");
+		return VS_ERR_PERM;
+	}
+	if (options && !resets && config_list_omissions(c->config, options, text, why))
+		return VS_ERR_PERM;
+	if (*text) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "nothing was changed, because the list replaces all options and omits "
+			 "these: %.200s; repeat them (status --json shows the present options), or "
+			 "add --reset to give them their defaults",
+			 text);
 		return VS_ERR_PERM;
 	}
 	obstacle = force ? NULL
@@ -67,6 +80,7 @@ enum vs_err serve_restart(void *arg, struct bytes request, const struct vs_progr
 	struct stall stall = {.node = node};
 	struct admin_field field;
 	const bool force = !admin_find(request, "force", ADMIN_NUMBER, &field);
+	const bool resets = !admin_find(request, "reset", ADMIN_NUMBER, &field);
 	const char *options = NULL;
 	enum vs_err err;
 
@@ -77,7 +91,7 @@ enum vs_err serve_restart(void *arg, struct bytes request, const struct vs_progr
 	if (!admin_find(request, "options", ADMIN_TEXT, &field) &&
 	    strcmp(field.text, c->config->given) != 0)
 		options = field.text;
-	err = check_request(c, options, force, why);
+	err = check_request(c, options, force, resets, why);
 	if (err)
 		return err;
 	if (!supervised_begin_restart())

@@ -115,8 +115,6 @@ int main(int argc, char **argv)
 	}
 	if (*config.warning)
 		words_line(stderr, "veristore: warning: %s", config.warning);
-	if (*config.ambiguous)
-		words_line(stderr, "veristore: warning: %s", config.ambiguous);
 	if (config.check)
 		return check(&config);
 	if (config.remount)
