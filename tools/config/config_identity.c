@@ -1,16 +1,15 @@
 /* The option identity=; config_cluster.h describes its file. */
 #include "tools/config/config_identity.h"
 
+#include "consensus/net/tls_credentials.h"
 #include "tools/common/words.h"
 #include "tools/config/config_int.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define HEAD_MAX 4096u
 #define REMEMBERED "VERISTORE_IDENTITY_HEAD"
@@ -21,20 +20,36 @@ struct identity {
 	bool founded;
 };
 
+/* The lines up to the first of PEM, without comments. */
+static const char *copy_head(char *file, char head[HEAD_MAX])
+{
+	char *rest = NULL;
+
+	if (words_is_utf16(file))
+		return WORDS_UTF16;
+	for (const char *line; !strstr(head, "-----BEGIN") && (line = words_next_line(file, &rest));
+	     file = NULL)
+		snprintf(head + strlen(head), HEAD_MAX - strlen(head), "%s\n", line);
+	return NULL;
+}
+
 /* Returns the cause of a failure, or NULL. */
 static const char *read_head(const char *path, char head[HEAD_MAX])
 {
-	const char *cause = NULL;
+	const char *cause;
+	char *text = NULL;
 	struct stat st;
-	int fd;
+	BIO *file;
+	int error;
 
 	if (!stat(path, &st) && !S_ISREG(st.st_mode))
 		return "not a regular file";
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	if (fd < 0 || read(fd, head, HEAD_MAX - 1) < 0)
-		cause = strerror(errno);
-	if (fd >= 0)
-		close(fd);
+	file = tls_buffer_new();
+	error = file ? tls_read_file(path, file) : ENOMEM;
+	if (!error && (BIO_write(file, "", 1) != 1 || BIO_get_mem_data(file, &text) <= 0))
+		error = ENOMEM;
+	cause = error ? strerror(error) : copy_head(text, head);
+	BIO_free(file);
 	return cause;
 }
 
@@ -48,12 +63,9 @@ static const char *value_of(const char *line, const char *name)
 static const char *parse_head(char *head, struct identity *out)
 {
 	char *rest = NULL, unused[CONFIG_WHY_MAX];
-	const bool is_utf16 = words_is_utf16(head);
 	const char *line = words_next_line(head, &rest), *value;
 	struct config parsed = {0};
 
-	if (is_utf16)
-		return WORDS_UTF16;
 	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
 		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
 		       "'; create it with veristore-admin cert --cluster";
