@@ -31,7 +31,8 @@ struct tier_config {
 	/* An enum tier_attachment that lasts as long as the mount.  NULL: as long as this tier. */
 	_Atomic uint8_t *attachment;
 	uint64_t cache_bytes; /* local copies of uploaded data; 0: as many as fit */
-	uint32_t pack_bytes;  /* 0: PACK_BYTES, which is the most */
+	uint64_t place;      /* identifies the machine and the disk, as no image does; 0: unknown */
+	uint32_t pack_bytes; /* 0: PACK_BYTES, which is the most */
 	uint32_t timeout_ms;
 	uint32_t grace_s;       /* until an unreferenced pack is deleted; 0: as stored */
 	uint32_t backup_s;      /* between metadata backups; 0: only on request */

@@ -111,6 +111,7 @@ struct tier {
 	_Atomic uint64_t rival; /* another store's marker at the last probe; or 0 */
 	_Atomic uint64_t unproven_ms;  /* when health first had to wait for `watched` */
 	_Atomic uint64_t stamp;        /* of the data directory; 0: not read yet */
+	_Atomic uint64_t displacement; /* a part of the stamp; see tier_local.c */
 	_Atomic uint64_t following_ns; /* since when it has had a leader and a new stamp */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t begun_epoch;  /* the last that it has begun */

@@ -66,6 +66,27 @@ static void detaching_a_copy_leaves_the_packs(void **state)
 	get_all(&a);
 }
 
+/* E44 */
+static void an_image_in_another_place_deletes_nothing(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	place = 7;
+	for (uint32_t starts = 0; starts < 2; starts++) {
+		stop(&a);
+		start(&a, a.disk);
+		rounds(&a, 4);
+		assert_false(status(&a).copy);
+	}
+	place = 8;
+	start_copy(env_mem_clone(a.disk), false);
+	place = 0;
+	set_all(&b, false);
+	rounds(&b, 40);
+	assert_true(status(&b).copy);
+	get_all(&a);
+}
+
 static void a_rolled_back_store_keeps_the_later_packs(void **state)
 {
 	struct env_mem *image;
@@ -429,6 +450,7 @@ int main(void)
 		TEST(a_copied_store_deletes_nothing),
 		TEST(a_copy_of_a_stopped_store_deletes_only_after_taking_over),
 		TEST(detaching_a_copy_leaves_the_packs),
+		TEST(an_image_in_another_place_deletes_nothing),
 		TEST(a_rolled_back_store_keeps_the_later_packs),
 		TEST(a_read_only_store_leaves_the_bucket_alone),
 		TEST(a_read_only_member_writes_to_the_bucket_unless_it_is_a_copy),

@@ -35,6 +35,7 @@ struct rig {
 static struct objstore_mem bucket;
 static struct rig a, b;
 static const struct keyring *keys; /* for the next open_tier */
+static uint64_t place;             /* likewise */
 static bool compressible;          /* the values are text */
 static uint32_t later_len = VALUE; /* of the values after the first VALUES */
 
@@ -57,6 +58,7 @@ static inline void open_tier(struct rig *r, uint32_t timeout_ms, const struct ti
 					   .pack_bytes = 3 * VALUE,
 					   .timeout_ms = timeout_ms,
 					   .grace_s = GRACE_S,
+					   .place = place,
 					   .open = objstore_mem_open,
 					   .arg = &bucket,
 					   .keys = keys};

@@ -19,6 +19,7 @@
 #include "tools/daemon/admin_door.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
+#include "tools/daemon/disk_place.h"
 #include "tools/daemon/early_admin.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
@@ -540,6 +541,7 @@ static bool open_replica(struct daemon *d)
 		return replica_unusable(d, VS_ERR_NOMEM);
 	tiering_config(d->config, d->keys, &tc);
 	tc.passive = d->overlay != NULL;
+	tc.place = disk_place(d->data_dir);
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.cancel = &d->process.on_signal;

@@ -1,8 +1,10 @@
 /*
- * The tier's two files in the data directory, and the mark of a copied store.
+ * The tier's files in the data directory, and the mark of a copied store.
  *
  *   veristore.tier-stamp  empty.  No file copy keeps its change time, which the store records for
  *                         each node.  A leader with another stamp marks the store as a copy.
+ *   veristore.tier-place  little-endian u64: the first tier_config.place.  An image keeps change
+ *                         times, so the distance from that place is added to the stamp.
  *   veristore.tier        a state record with only the id, the address and the ids of the keys, and
  *                         its CRC32C, for a repair that has lost the record in the tree, and for
  * the start of a member.
@@ -10,6 +12,7 @@
 #include "engine/tier/tier_int.h"
 
 #define STAMP_FILE "veristore.tier-stamp"
+#define PLACE_FILE "veristore.tier-place"
 #define ADDRESS_FILE "veristore.tier"
 #define FOLLOW_NS (3 * TIER_NS_PER_S)
 
@@ -52,15 +55,33 @@ enum vs_err tier_mark_copy(struct store *s)
 	return err ? err : store_sync(s, result.index);
 }
 
-static enum vs_err read_stamp(struct env *env, uint64_t durable, uint64_t *stamp)
+static enum vs_err read_displacement(struct tier *t)
 {
-	struct env_file *f;
-	enum vs_err err = env->ops->open(env, STAMP_FILE, ENV_WRITE | ENV_CREATE, &f);
+	uint8_t first[8];
+	size_t len = 0;
+	enum vs_err err = env_read_file(t->store->env, PLACE_FILE, first, sizeof first, 0, &len);
 
+	if (!err && len == sizeof first)
+		t->displacement = t->config.place - get_le64(first);
+	if (err != VS_ERR_NOENT)
+		return err;
+	put_le64(first, t->config.place);
+	err = env_replace_file(t->store->env, PLACE_FILE, &(struct iovec){first, sizeof first}, 1);
+	return err == VS_ERR_NOSPC ? VS_OK : err; /* the next start tries again */
+}
+
+static enum vs_err read_stamp(struct tier *t, uint64_t durable, uint64_t *stamp)
+{
+	struct env *env = t->store->env;
+	struct env_file *f;
+	enum vs_err err = t->config.place && !durable ? read_displacement(t) : VS_OK;
+
+	if (!err)
+		err = env->ops->open(env, STAMP_FILE, ENV_WRITE | ENV_CREATE, &f);
 	if (err)
 		return err;
 	err = env->ops->change_id(f, stamp);
-	*stamp += env->subvolume; /* a snapshot keeps the change time */
+	*stamp += env->subvolume + t->displacement; /* a snapshot keeps the change time */
 	/* A stamp that is recorded and then lost with the power would look like a copy. */
 	if (!err && *stamp != durable)
 		err = env->ops->sync(f);
@@ -92,7 +113,7 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 	const bool leads = !t->group.prepare || !t->store->follows;
 	const uint64_t known = t->stamp;
 	uint64_t stamp = 0, recorded = 0, node = self;
-	enum vs_err err = read_stamp(t->store->env, known, &stamp);
+	enum vs_err err = read_stamp(t, known, &stamp);
 	bool changed, followed = true;
 	struct txn txn;
 
