@@ -53,6 +53,10 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_NXIO:
 		return "the volume of this client's certificate was deleted, or is another "
 		       "cluster's";
+	case VS_ERR_NOTSUP:
+		return "this name is confined or read-only, and this certificate is not; create it "
+		       "with its --volume or --read-only, or first run veristore-admin revoke "
+		       "client NAME";
 	case VS_ERR_PERM:
 		return "this client's certificate has expired by the clocks of the majority";
 	case VS_ERR_NO_QUORUM:

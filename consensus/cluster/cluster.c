@@ -111,6 +111,7 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 	cluster_absence_applied(c, rec);
 	service_applied(c->service, rec->term, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);
+	cluster_witness_applied(c, rec);
 }
 
 /* --- clients --- */
@@ -346,6 +347,7 @@ void cluster_close(struct cluster *c)
 		store_set_fetch(c->store, NULL, NULL);
 	}
 	node_free(n);
+	cluster_witness_close(c);
 	service_free(c->service);
 	lease_free(c->lease);
 	questions_fini(&c->questions);

@@ -67,7 +67,9 @@ struct cluster_config {
 	uint32_t upload_expiry_s;    /* the same for LIFETIMES_UPLOAD */
 	uint64_t session;            /* to go on with after a renewal; 0: a new one */
 	const char *version;         /* of the program; static */
-	struct activity *activity;   /* outlives the cluster; may be NULL */
+	/* The data directory without env_retry, for cluster_witness.h; may be NULL. */
+	struct env *disk;
+	struct activity *activity; /* outlives the cluster; may be NULL */
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
 	/* As in transport_config; may be NULL. */
@@ -132,6 +134,8 @@ bool cluster_probe(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
 /* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
 bool cluster_has_other_history(struct cluster *c, uint32_t peer);
+/* Whether that peer has replaced this cluster with force-new-cluster. */
+bool cluster_has_taken_over(struct cluster *c, uint32_t peer);
 
 /* node_member_remove, and retire the id for good.  Also the errors of store_propose. */
 enum vs_err VS_MUST_USE cluster_remove_member(struct cluster *c, uint32_t id);

@@ -22,6 +22,7 @@ _Static_assert(FRAME_INCARNATIONS == IDENTITY_INCARNATIONS, "a hello carries the
 
 struct transport;
 struct revocation_set;
+struct witness;
 
 struct rebuild_result {
 	uint32_t node;
@@ -71,6 +72,7 @@ struct cluster {
 	struct node_net net;
 	struct transport *transport;    /* NULL: the network is the caller's */
 	struct revocation_set *revoked; /* NULL without TLS; lives as long as the transport */
+	struct witness *witness;        /* NULL without a transport, a store or cfg.disk */
 	struct node *_Atomic node;      /* NULL while joining */
 	struct lease *lease;            /* this and the next four are set before node */
 	struct calls calls;
@@ -94,7 +96,7 @@ struct cluster {
 	bool identity_dirty;
 	uint64_t lags_saved_ms;    /* the time of the measurement in LAG_FILE, by store_mono_ns */
 	uint32_t lags_saved_shape; /* changes when a standby comes, goes, catches up or stalls */
-	bool rolled_back;          /* a peer said so; the node is about to restart */
+	atomic_bool rolled_back;   /* a peer said so; the node is about to restart */
 
 	struct mutex mutex;
 	struct cond cond;
@@ -197,6 +199,28 @@ enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hell
 /* Record what a peer found.  A node that was rolled back restarts. */
 void cluster_mark_rolled_back(struct cluster *c);
 void cluster_mark_fenced(struct cluster *c);
+
+/* --- takeover.c --- */
+
+/* Before the first start after force-new-cluster.  VS_ERR_CONFIG, logged: the old majority runs. */
+enum vs_err VS_MUST_USE cluster_check_takeover(struct cluster *c);
+/* Whether this node belongs to a majority that runs, which no other node may stop.  Blocks. */
+bool cluster_outlives_takeover(struct cluster *c);
+
+/* --- cluster_witness.c --- */
+
+/* VS_ERR_NOMEM.  Without this call, the others do nothing. */
+enum vs_err VS_MUST_USE cluster_witness_open(struct cluster *c);
+void cluster_witness_close(struct cluster *c);
+/* Send NODE_SEEN.  Does not block, and does not call the node. */
+void cluster_witness_tell(struct cluster *c, uint32_t to);
+void cluster_witness_on_request(struct cluster *c, uint32_t from, struct bytes body);
+/* Call about once a second, from one thread. */
+void cluster_witness_report(struct cluster *c);
+/* Call for each transaction that has taken effect. */
+void cluster_witness_applied(struct cluster *c, const struct log_record *rec);
+/* Call from that one thread after a barrier.  The next call repeats what fails. */
+void cluster_witness_check_log(struct cluster *c);
 
 /* --- cluster_standby.c --- */
 

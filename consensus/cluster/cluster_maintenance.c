@@ -246,6 +246,7 @@ void cluster_tend(struct cluster *c)
 	cluster_revocations_save(c);
 	cluster_save_disk_share(c);
 	cluster_lockout_tend(c);
+	cluster_witness_report(c);
 	store_set_leader(c->store, node_leads(n));
 	node_maintain(n);
 	if (cluster_rebuild_ask(c))
@@ -259,11 +260,16 @@ void cluster_tend(struct cluster *c)
 			err = cluster_feature_begin(c);
 		if (!err && c->owner.mark)
 			extend_history(c); /* before the mount shows anything */
-		if (!err)
+		if (!err) {
+			cluster_witness_check_log(
+				c); /* before this node's writes are acknowledged */
 			atomic_store(&c->entered, true);
+		}
 		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)
 			c->owner.failed(c->owner.arg, err);
 	}
+	if (!err)
+		cluster_witness_check_log(c);
 	if (!err && cluster_has_ended(c, c->session))
 		err = cluster_return(c);
 	if (!err)

@@ -176,6 +176,8 @@ static enum vs_err add_present_keys(struct holder_sweep *w)
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
 	enum vs_err err;
 
+	if (w->holder.role)
+		return VS_OK;
 	if (!w->holder.node)
 		return session_each(ks, add_key_of_session, w);
 	err = cluster_member_key(w->cluster, w->holder.node, fingerprint);
@@ -221,6 +223,8 @@ enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
 	enum vs_err err = key_holder_mark_revoked(store_keyspace(c->store), h);
 
 	*out = (struct other_keys){0};
+	if (h.role) /* no daemon returns with another key */
+		return err ? err : sweep_holder(&w);
 	for (uint32_t ms = 0; !err && !(err = sweep_holder(&w)) && ms < RETURN_WAIT_MS;
 	     ms += RETURN_POLL_MS) {
 		if (!progress->step(progress->arg, 0, 0))

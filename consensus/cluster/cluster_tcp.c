@@ -4,6 +4,7 @@
 #include "consensus/cluster/cluster_origin.h"
 #include "consensus/cluster/cluster_revocation.h"
 #include "consensus/cluster/revocation.h"
+#include "consensus/net/channel_tcp.h"
 #include "consensus/net/transport.h"
 #include "consensus/service/history.h"
 #include "consensus/service/key_holder.h"
@@ -19,7 +20,7 @@ static void on_message(void *arg, const struct raft_msg *m, struct bytes payload
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 
-	if (n && cluster_origin_allows(c, m))
+	if (n && !atomic_load(&c->rolled_back) && cluster_origin_allows(c, m))
 		node_message(n, m, payload);
 }
 
@@ -45,7 +46,9 @@ static void on_request(void *arg, uint32_t from, uint16_t kind, uint64_t token, 
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 
-	if (n)
+	if (n && kind == NODE_SEEN)
+		cluster_witness_on_request(c, from, body);
+	else if (n)
 		node_request(n, from, kind, token, body);
 	else if (kind == NODE_WELCOME)
 		on_welcome(c, body);
@@ -97,6 +100,14 @@ static struct frame_position on_position(void *arg)
 		c->store ? history_position(c->store) : (struct wire_position){0};
 
 	return (struct frame_position){p.term, p.nonce, p.index};
+}
+
+static uint64_t on_history_id(void *arg)
+{
+	const struct cluster *c = arg;
+	uint64_t id;
+
+	return c->store && !cluster_history_id(c->store, &id) ? id : 0;
 }
 
 static bool on_excludes(void *arg, struct frame_position p)
@@ -267,6 +278,8 @@ static void on_contact(void *arg, uint32_t peer, bool up)
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 
+	if (n && up)
+		cluster_witness_tell(c, peer);
 	if (n)
 		node_contact(n, peer, up);
 }
@@ -340,7 +353,7 @@ static void on_refused(void *arg, const struct frame_hello *answer)
 				 : "this id was added as a standby; add the option standby");
 	} else if (why == FRAME_OTHER_SEGMENT && (!cluster_node(c) || has_no_term(c))) {
 		expel_for_segments(c, answer);
-	} else if (why == FRAME_FENCED) {
+	} else if (why == FRAME_FENCED && !cluster_outlives_takeover(c)) {
 		cluster_mark_fenced(c);
 		expel(c, CLUSTER_FENCED);
 	} else if (why == FRAME_ROLLED_BACK) {
@@ -385,21 +398,29 @@ static void on_authorities_changed(void *cluster)
 
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)
 {
-	return transport_send(arg, m, payload, n);
+	struct cluster *c = arg;
+
+	/* Both go by one connection, so a node that was rolled back learns that before it votes. */
+	if (m->type == MESSAGE_PREVOTE || m->type == MESSAGE_PREVOTE_RESP ||
+	    m->type == MESSAGE_VOTE || m->type == MESSAGE_VOTE_RESP)
+		cluster_witness_tell(c, m->to);
+	return transport_send(c->transport, m, payload, n);
 }
 
 static bool net_request(void *arg, uint32_t to, uint16_t kind, uint64_t token,
 			const struct iovec *body, int n)
 {
-	return transport_send_request(arg, to, kind, token, body, n);
+	const struct cluster *c = arg;
+
+	return transport_send_request(c->transport, to, kind, token, body, n);
 }
 
 static void net_peer(void *arg, uint32_t id, const char *addr)
 {
-	/* a bad address was refused when it was proposed; the rest shows as a silent node */
-	enum vs_err err = transport_peer(arg, id, addr);
+	const struct cluster *c = arg;
 
-	(void)err;
+	/* a bad address was refused when it was proposed; the rest shows as a silent node */
+	(void)!transport_peer(c->transport, id, addr);
 }
 
 static bool net_more(void *arg)
@@ -436,6 +457,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .admit = on_admit,
 				      .position = on_position,
 				      .excludes = on_excludes,
+				      .history_id = on_history_id,
 				      .revoked = on_revoked,
 				      .admit_client = on_admit_client,
 				      .client = on_client,
@@ -539,6 +561,29 @@ static enum vs_err join(struct cluster *c)
 	return transport_peer(c->transport, 0, NULL);
 }
 
+/* A removed machine may answer at one of the addresses in an identity file. */
+static enum vs_err check_contacts(struct cluster *c)
+{
+	const struct membership *all = &c->cfg.contacts;
+	char addresses[MEMBERS_MAX][MEMBER_ADDR_MAX], why[CHANNEL_WHY_MAX];
+	struct channel_dialer dialer = {0};
+	enum vs_err err;
+
+	if (all->count < 2)
+		return VS_OK;
+	for (uint32_t i = 0; i < all->count; i++)
+		memcpy(addresses[i], all->m[i].addr, MEMBER_ADDR_MAX);
+	err = channel_tcp_dialer_new(c->cfg.cert, c->cfg.key, c->cfg.ca, c->cfg.insecure, &dialer,
+				     why);
+	if (!err) {
+		channel_tcp_dialer_expect(&dialer, (const char(*)[MEMBER_ADDR_MAX])addresses,
+					  all->count);
+		err = channel_tcp_dialer_survey(&dialer, why);
+	}
+	channel_tcp_dialer_free(&dialer);
+	return err ? cluster_refuse(c, why) : VS_OK;
+}
+
 static uint32_t announced_segment_bytes(struct store *s)
 {
 	struct store_stats stats;
@@ -553,11 +598,17 @@ enum vs_err cluster_connect(struct cluster *c)
 
 	c->segment_bytes = c->store ? announced_segment_bytes(c->store) : 0;
 	if (!err)
+		err = cluster_check_takeover(c);
+	if (!err && c->store && c->cfg.disk)
+		err = cluster_witness_open(c);
+	if (!err)
 		err = listen_there(c);
-	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c->transport};
+	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c};
 	if (err || !c->must_join)
 		return err;
-	err = c->cfg.join ? transport_start(c->transport) : VS_ERR_CONFIG;
+	err = c->cfg.join ? check_contacts(c) : VS_ERR_CONFIG;
+	if (!err)
+		err = transport_start(c->transport);
 	return err ? err : join(c);
 }
 
@@ -584,6 +635,11 @@ bool cluster_trusts(struct cluster *c, struct bytes pem)
 bool cluster_has_other_history(struct cluster *c, uint32_t peer)
 {
 	return c->transport && transport_has_other_history(c->transport, peer);
+}
+
+bool cluster_has_taken_over(struct cluster *c, uint32_t peer)
+{
+	return c->transport && transport_has_taken_over(c->transport, peer);
 }
 
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX])

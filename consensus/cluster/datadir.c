@@ -1,7 +1,9 @@
 #include "consensus/cluster/datadir.h"
 
 #include "consensus/cluster/cluster_int.h"
+#include "consensus/cluster/command_history.h"
 #include "consensus/cluster/lag_file.h"
+#include "consensus/cluster/takeover.h"
 #include "engine/base/env_overlay.h"
 #include "engine/store/superblock.h"
 #include "engine/tier/tier.h"
@@ -54,6 +56,30 @@ static void read_age(struct env *env, struct datadir_info *info)
 	}
 }
 
+/* A member is dialed at the address that readdress has given it. */
+static void apply_moves(struct datadir_info *info)
+{
+	for (struct member *m = info->members.m; m < info->members.m + info->members.count; m++) {
+		const struct member *to = membership_find(&info->identity.moved, m->id);
+
+		if (to)
+			memcpy(m->addr, to->addr, sizeof m->addr);
+	}
+}
+
+enum vs_err datadir_peek(struct env *env, struct datadir_info *out)
+{
+	const enum vs_err err = read_member_identity(env, &out->identity);
+
+	if (err)
+		return err;
+	out->members = *identity_members(&out->identity);
+	out->last_index = UINT64_MAX;
+	apply_moves(out);
+	read_age(env, out);
+	return VS_OK;
+}
+
 enum vs_err datadir_inspect(struct env *env, struct datadir_info *out)
 {
 	struct store_config config = {0};
@@ -69,6 +95,7 @@ enum vs_err datadir_inspect(struct env *env, struct datadir_info *out)
 	if (!err) {
 		out->last_index = report.log.last_index;
 		err = read_members(s, out);
+		apply_moves(out);
 		read_age(env, out);
 		(void)store_close(s); /* writes only to the overlay */
 	}
@@ -155,13 +182,16 @@ static enum vs_err finish_forcing(struct env *env, struct identity *id,
 	const struct member *was = membership_find(old, id->node);
 	struct identity next = {.node = id->node,
 				.fenced_cluster = id->cluster,
+				.members = *old,
 				.founders = {1, {{.id = id->node, .role = MEMBER_VOTER}}}};
 
 	if (was)
 		memcpy(next.founders.m[0].addr, was->addr, sizeof was->addr);
 	/* Run twice in a row, the command must go on fencing the original cluster. */
-	if (id->fenced_cluster && old->count == 1)
+	if (id->fenced_cluster && old->count == 1) {
 		next.fenced_cluster = id->fenced_cluster;
+		next.members = identity_awaits_takeover(id) ? id->members : *old;
+	}
 	(void)!env->ops->unlink(env, LAG_FILE); /* a leader drops what is not of its standbys */
 	while (!next.cluster)
 		env->ops->random(env, &next.cluster, sizeof next.cluster);
@@ -184,6 +214,13 @@ enum vs_err datadir_force_new_cluster(struct env *env)
 	if (err)
 		return err;
 	err = tier_mark_copy(s); /* the old members may still need the packs */
+	if (!err)
+		err = takeover_revoke_others(store_keyspace(s), info.identity.node);
+	if (!err && cluster_feature_level(s) >= COMMAND_HISTORY_LEVEL)
+		err = command_history_add(store_keyspace(s),
+					  &(struct command_record){.node = info.identity.node,
+								   .caller = "local",
+								   .command = "force-new-cluster"});
 	if (!err)
 		err = cluster_forget(s);
 	closed = store_close(s);

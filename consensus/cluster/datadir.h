@@ -23,6 +23,9 @@ struct datadir_info {
 /* Writes nothing.  VS_ERR_NOENT: not a member's directory; and the errors of store_open. */
 enum vs_err VS_MUST_USE datadir_inspect(struct env *env, struct datadir_info *out);
 
+/* The same without the store and its lock, so a daemon may run.  last_index is UINT64_MAX. */
+enum vs_err VS_MUST_USE datadir_peek(struct env *env, struct datadir_info *out);
+
 /*
  * Call before opening a store for writing outside a cluster.  VS_ERR_CONFIG: it is one of
  * several replicas, and `why` (cap bytes) says what to do instead.
@@ -31,7 +34,8 @@ enum vs_err VS_MUST_USE datadir_check_standalone(struct env *env, char *why, siz
 
 /*
  * Make this node the only member of a new cluster, with every entry of its log applied.
- * Members of the old cluster are fenced when they contact it.  Repeatable after a crash.
+ * The other members are revoked, and fenced when they contact it.  Repeatable after a crash.
+ * The caller has made sure that their majority does not run (takeover.h).
  */
 enum vs_err VS_MUST_USE datadir_force_new_cluster(struct env *env);
 

@@ -140,6 +140,11 @@ bool identity_is_standalone(const struct identity *id)
 	return !id->cluster || (id->origin && (id->flags & IDENTITY_TENTATIVE));
 }
 
+bool identity_awaits_takeover(const struct identity *id)
+{
+	return id->fenced_cluster && !id->members_index && !(id->flags & IDENTITY_ACTIVE);
+}
+
 const struct membership *identity_members(const struct identity *id)
 {
 	return id->members_index ? &id->members : &id->founders;

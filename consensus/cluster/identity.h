@@ -53,7 +53,8 @@ struct identity {
 	uint64_t incarnations[IDENTITY_INCARNATIONS]; /* newest first; 0: none */
 	struct identity_peer peers[IDENTITY_PEERS];   /* most recently started first */
 	struct membership founders; /* the configuration at index 0; empty if the node joined */
-	struct membership members;  /* the last one known committed, if members_index is not 0 */
+	struct membership members;  /* the last one known committed, if members_index is not 0;
+				       else those of fenced_cluster */
 	uint64_t members_index;
 	struct membership moved;         /* new addresses that are not in the log yet */
 	uint64_t origin, offered_origin; /* see cluster_origin.h */
@@ -66,6 +67,8 @@ enum vs_err VS_MUST_USE identity_write(struct env *env, struct identity *id);
 
 /* Whether the store is a file system of its own still, although it was started as a node. */
 bool identity_is_standalone(const struct identity *id);
+/* Whether force-new-cluster has run, and the new cluster has not yet. */
+bool identity_awaits_takeover(const struct identity *id);
 /* The newest membership that the file knows; may be empty.  Borrowed from id. */
 const struct membership *identity_members(const struct identity *id);
 

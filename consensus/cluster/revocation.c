@@ -329,20 +329,20 @@ enum vs_err revocation_set_save(struct revocation_set *s, struct env *env)
 	return err;
 }
 
-static enum vs_err restore_entry(struct keyspace *ks, const uint8_t *fingerprint)
+enum vs_err revocation_ensure(struct keyspace *ks, const struct revocation *wanted)
 {
 	struct revocation r;
 	struct txn t;
 	uint32_t count;
-	enum vs_err err = revocation_get(ks, fingerprint, &r);
+	enum vs_err err = revocation_get(ks, wanted->fingerprint, &r);
 
 	if (err != VS_ERR_NOENT)
 		return err;
 	err = revocation_count(ks, &count);
 	if (err || count >= REVOCATIONS_MAX)
 		return err;
-	r = (struct revocation){.when_ns = keyspace_now_ns(ks)};
-	memcpy(r.fingerprint, fingerprint, sizeof r.fingerprint);
+	r = *wanted;
+	r.when_ns = keyspace_now_ns(ks);
 	txn_init(&t);
 	revocation_add(&t, count, &r);
 	t.use_reserve = true;
@@ -357,12 +357,12 @@ enum vs_err revocation_restore(struct keyspace *ks, struct env *env)
 	enum vs_err err = s ? load_file(s, env) : VS_ERR_NOMEM;
 
 	for (uint32_t n = 0; !err && n < set_count(s); n++) {
-		uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+		struct revocation r = {0};
 
 		mutex_lock(&s->mutex);
-		memcpy(fingerprint, s->sorted[n], sizeof fingerprint);
+		memcpy(r.fingerprint, s->sorted[n], sizeof r.fingerprint);
 		mutex_unlock(&s->mutex);
-		err = restore_entry(ks, fingerprint);
+		err = revocation_ensure(ks, &r);
 	}
 	revocation_set_free(s);
 	return err;

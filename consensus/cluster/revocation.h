@@ -43,6 +43,8 @@ enum vs_err VS_MUST_USE revocation_each(struct keyspace *ks,
 					void *arg);
 /* Make the empty transaction t add r to a list that still has `count` entries. */
 void revocation_add(struct txn *t, uint32_t count, const struct revocation *r);
+/* Add r with the present time unless it is listed, in a store that nobody else changes. */
+enum vs_err VS_MUST_USE revocation_ensure(struct keyspace *ks, const struct revocation *r);
 /* Whether an encoded transaction is such a one.  It reads only the first item of others. */
 bool revocation_in_txn(struct bytes meta, struct revocation *out);
 

@@ -3,12 +3,15 @@
 
 #include "consensus/net/frame.h"
 #include "consensus/net/socket.h"
+#include "engine/base/assert.h"
+#include "engine/base/signal_mask.h"
 #include "engine/base/thread.h"
 #include "engine/base/timeouts.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 _Static_assert(CHANNEL_WHY_MAX >= TLS_WHY_MAX, "one buffer serves both");
@@ -18,10 +21,13 @@ enum purpose { TO_MOUNT, TO_ADMINISTER };
 struct dialer {
 	struct tls *tls; /* NULL: plain */
 	bool insecure;
+	uint32_t expected_count;
+	char expected[MEMBERS_MAX][MEMBER_ADDR_MAX];
 
 	struct mutex mutex;                     /* held while the files are read */
 	enum tls_event event GUARDED_BY(mutex); /* the latest that was not reported */
 	char message[TLS_WHY_MAX] GUARDED_BY(mutex);
+	struct frame_client_answer accepted GUARDED_BY(mutex); /* no expected address disputed it */
 };
 
 static enum vs_err fail(enum vs_err err, const char *cause, char why[CHANNEL_WHY_MAX])
@@ -160,16 +166,152 @@ static enum vs_err call(struct dialer *d, const char *address, enum purpose purp
 	return err;
 }
 
+/* --- asking several addresses --- */
+
+struct inquiry {
+	struct dialer *dialer;
+	const char *address;
+	enum purpose purpose;
+	struct frame_client_answer answer; /* all zero without one */
+};
+
+static void *inquire(void *arg)
+{
+	struct inquiry *q = arg;
+	struct stream s = {.fd = -1};
+	char why[CHANNEL_WHY_MAX];
+
+	if (call(q->dialer, q->address, q->purpose, &s, &q->answer, why))
+		q->answer = (struct frame_client_answer){0};
+	stream_close(&s);
+	return NULL;
+}
+
+/* All at once, so that silent addresses cost one timeout together. */
+static void inquire_all(struct inquiry *all, uint32_t count)
+{
+	pthread_t threads[MEMBERS_MAX];
+	const sigset_t before = signal_mask_block();
+	uint32_t started = 0;
+
+	vs_assert(count <= MEMBERS_MAX);
+	while (started < count && !pthread_create(&threads[started], NULL, inquire, &all[started]))
+		started++;
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	for (uint32_t i = started; i < count; i++)
+		inquire(&all[i]);
+	for (uint32_t i = 0; i < started; i++)
+		pthread_join(threads[i], NULL);
+}
+
+uint32_t channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster)
+{
+	struct dialer plain = {.insecure = true};
+	struct inquiry all[MEMBERS_MAX];
+	uint32_t present = 0;
+
+	mutex_init(&plain.mutex);
+	for (uint32_t i = 0; i < nodes->count; i++)
+		all[i] = (struct inquiry){.dialer = &plain,
+					  .address = nodes->m[i].addr,
+					  .purpose = TO_MOUNT};
+	inquire_all(all, nodes->count);
+	mutex_fini(&plain.mutex);
+	for (uint32_t i = 0; i < nodes->count; i++)
+		if (all[i].answer.cluster == cluster && all[i].answer.member == nodes->m[i].id)
+			present |= 1u << i;
+	return present;
+}
+
+static bool are_of_different_clusters(const struct frame_client_answer *a,
+				      const struct frame_client_answer *b)
+{
+	return (a->cluster && b->cluster && a->cluster != b->cluster) ||
+	       (a->history && b->history && a->history != b->history);
+}
+
+static enum vs_err survey(struct dialer *d, enum purpose purpose, char why[CHANNEL_WHY_MAX])
+{
+	struct inquiry all[MEMBERS_MAX];
+
+	for (uint32_t i = 0; i < d->expected_count; i++)
+		all[i] = (struct inquiry){.dialer = d,
+					  .address = d->expected[i],
+					  .purpose = purpose};
+	inquire_all(all, d->expected_count);
+	for (const struct inquiry *a = all; a < all + d->expected_count; a++) {
+		for (const struct inquiry *b = all; b < a; b++) {
+			if (!are_of_different_clusters(&a->answer, &b->answer))
+				continue;
+			snprintf(why, CHANNEL_WHY_MAX,
+				 "%.100s and %.100s belong to different clusters; stop the one "
+				 "that is no longer a member, or leave out its address",
+				 b->address, a->address);
+			return VS_ERR_CONFIG;
+		}
+	}
+	return VS_OK;
+}
+
+void channel_tcp_dialer_expect(const struct channel_dialer *dialer,
+			       const char (*addresses)[MEMBER_ADDR_MAX], uint32_t count)
+{
+	struct dialer *d = dialer->arg;
+
+	vs_assert(count <= MEMBERS_MAX);
+	d->expected_count = count > 1 ? count : 0;
+	memcpy(d->expected, addresses, count * sizeof *addresses);
+}
+
+enum vs_err channel_tcp_dialer_survey(const struct channel_dialer *dialer,
+				      char why[CHANNEL_WHY_MAX])
+{
+	return survey(dialer->arg, TO_MOUNT, why);
+}
+
+static bool is_accepted(struct dialer *d, const struct frame_client_answer *answer)
+{
+	bool is;
+
+	mutex_lock(&d->mutex);
+	is = d->accepted.cluster && !are_of_different_clusters(&d->accepted, answer);
+	mutex_unlock(&d->mutex);
+	return is || !d->expected_count;
+}
+
+/* As call, until a member of an undisputed cluster has welcomed this machine. */
+static enum vs_err enter(struct dialer *d, const char *address, enum purpose purpose,
+			 struct stream *s, char why[CHANNEL_WHY_MAX])
+{
+	for (bool has_surveyed = false;; has_surveyed = true) {
+		struct frame_client_answer answer;
+		enum vs_err err = call(d, address, purpose, s, &answer, why);
+
+		if (!err)
+			err = explain_verdict(answer.verdict, why);
+		if (err || is_accepted(d, &answer))
+			return err;
+		if (has_surveyed)
+			return fail(VS_ERR_BUSY, "it has just changed its cluster", why);
+		stream_close(s); /* the member would not wait for a silent address */
+		err = survey(d, purpose, why);
+		if (err)
+			return err;
+		mutex_lock(&d->mutex);
+		d->accepted = answer;
+		mutex_unlock(&d->mutex);
+	}
+}
+
+/* --- dialing --- */
+
 static enum vs_err dial(void *arg, const char *address, struct channel **out,
 			char why[CHANNEL_WHY_MAX])
 {
-	struct frame_client_answer answer;
 	struct stream s = {.fd = -1};
 	struct channel *channel = NULL;
-	enum vs_err err = call(arg, address, TO_MOUNT, &s, &answer, why);
+	const enum vs_err err = enter(arg, address, TO_MOUNT, &s, why);
 
-	if (!err)
-		err = explain_verdict(answer.verdict, why);
 	if (!err)
 		channel = channel_tcp_new(&s);
 	stream_close(&s);
@@ -199,12 +341,9 @@ enum vs_err channel_tcp_dialer_probe(const struct channel_dialer *dialer, const 
 enum vs_err channel_tcp_dialer_administer(const struct channel_dialer *dialer, const char *address,
 					  struct stream *out, char why[CHANNEL_WHY_MAX])
 {
-	struct frame_client_answer answer;
 	struct stream s = {.fd = -1};
-	enum vs_err err = call(dialer->arg, address, TO_ADMINISTER, &s, &answer, why);
+	const enum vs_err err = enter(dialer->arg, address, TO_ADMINISTER, &s, why);
 
-	if (!err)
-		err = explain_verdict(answer.verdict, why);
 	if (err)
 		stream_close(&s);
 	else

@@ -19,6 +19,7 @@
 
 #include "consensus/net/channel.h"
 #include "consensus/net/tls.h"
+#include "consensus/raft/membership.h"
 
 struct stream;
 
@@ -40,6 +41,24 @@ enum vs_err VS_MUST_USE channel_tcp_dialer_new(const char *cert, const char *key
 					       char why[CHANNEL_WHY_MAX]);
 /* Its channels may outlive it.  d may be all zero. */
 void channel_tcp_dialer_free(struct channel_dialer *d);
+
+/*
+ * Name the addresses that should all belong to one cluster; call before the first dial.  Only
+ * members know which keys are revoked, so a removed machine could pass for the cluster.  The dialer
+ * therefore asks all of them before it first accepts a cluster, and fails with VS_ERR_CONFIG while
+ * they disagree.
+ */
+void channel_tcp_dialer_expect(const struct channel_dialer *d,
+			       const char (*addresses)[MEMBER_ADDR_MAX], uint32_t count);
+/* Ask them now, with a certificate that may mount.  VS_ERR_CONFIG. */
+enum vs_err VS_MUST_USE channel_tcp_dialer_survey(const struct channel_dialer *d,
+						  char why[CHANNEL_WHY_MAX]);
+
+/*
+ * Which of these nodes answer at their addresses as members of that cluster, as bits in their
+ * order. It needs no certificate, so the result is no proof.  Takes a few seconds if one is silent.
+ */
+uint32_t channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster);
 
 /*
  * Call about once a second to load renewed files for later connections; see tls_poll and

@@ -20,7 +20,8 @@ enum {
 	CLIENT_FLAGS_OFF = 5,
 	VERDICT_OFF = 6,
 	CLUSTER_OFF = 8,
-	FROM_OFF = 16
+	FROM_OFF = 16,
+	HISTORY_OFF = 24
 };
 enum {
 	PROTOCOL_MAX_OFF = 36,
@@ -306,6 +307,7 @@ void frame_client_answer_encode(const struct frame_client_answer *a, void *heade
 	put_le16(h + VERDICT_OFF, (uint16_t)a->verdict);
 	put_le64(h + CLUSTER_OFF, a->cluster);
 	put_le32(h + FROM_OFF, a->member);
+	put_le64(h + HISTORY_OFF, a->history);
 	header_seal(h, 0, checksum_crc32c(NULL, 0));
 }
 
@@ -320,11 +322,12 @@ enum vs_err frame_client_answer_decode(const void *header, struct frame_client_a
 	if (magic == MAGIC_HELLO || h[PROTOCOL_MIN_OFF] != FRAME_CLIENT_PROTOCOL ||
 	    verdict >= FRAME_CLIENT_VERDICTS)
 		verdict = FRAME_CLIENT_OTHER_VERSION;
-	*out = (struct frame_client_answer){.verdict = verdict,
-					    .member = get_le32(h + FROM_OFF),
-					    .cluster = get_le64(h + CLUSTER_OFF),
-					    .echoes = verdict == FRAME_CLIENT_WELCOME &&
-						      (h[CLIENT_FLAGS_OFF] & CLIENT_ECHO)};
+	*out = (struct frame_client_answer){
+		.verdict = verdict,
+		.member = get_le32(h + FROM_OFF),
+		.cluster = get_le64(h + CLUSTER_OFF),
+		.history = magic == MAGIC_ANSWER ? get_le64(h + HISTORY_OFF) : 0,
+		.echoes = verdict == FRAME_CLIENT_WELCOME && (h[CLIENT_FLAGS_OFF] & CLIENT_ECHO)};
 	return VS_OK;
 }
 

@@ -43,6 +43,7 @@ enum tls_role {
 	/* These may only send admin requests. */
 	TLS_ADMIN,
 	TLS_PROVISIONER,
+	TLS_MONITOR,
 	TLS_NO_ROLE, /* one that this release cannot read; it allows nothing */
 };
 
@@ -53,7 +54,7 @@ static inline bool tls_role_mounts(enum tls_role role)
 
 static inline bool tls_role_administers(enum tls_role role)
 {
-	return role == TLS_ADMIN || role == TLS_PROVISIONER;
+	return role >= TLS_ADMIN && role < TLS_NO_ROLE;
 }
 
 /* What a certificate says about its holder. */

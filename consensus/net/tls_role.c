@@ -17,6 +17,16 @@ struct grant {
 	uint64_t volume;
 };
 
+const char *tls_role_name(enum tls_role role)
+{
+	static const char *const names[TLS_NO_ROLE] = {[TLS_ADMIN] = "admin",
+						       [TLS_PROVISIONER] = "provisioner",
+						       [TLS_MONITOR] = "monitor"};
+
+	vs_assert(tls_role_administers(role));
+	return names[role];
+}
+
 /* X.509 ignores case and leading spaces, and CA templates change separators.  Returns the length.
  */
 static size_t normalize_unit(unsigned char *text, size_t len)
@@ -78,8 +88,7 @@ static bool is_role_extension(X509_EXTENSION *extension)
 static int encode(struct grant g, char der[2 + VALUE_MAX])
 {
 	const int len = g.volume ? snprintf(der + 2, VALUE_MAX, VOLUME_PREFIX "%" PRIu64, g.volume)
-				 : snprintf(der + 2, VALUE_MAX, "%s",
-					    g.role == TLS_ADMIN ? "admin" : "provisioner");
+				 : snprintf(der + 2, VALUE_MAX, "%s", tls_role_name(g.role));
 
 	der[0] = V_ASN1_UTF8STRING;
 	der[1] = (char)len;
@@ -94,14 +103,15 @@ static struct grant decode(const ASN1_OCTET_STRING *value, enum tls_role of_subj
 	struct grant candidates[] = {
 		{TLS_ADMIN, 0},
 		{TLS_PROVISIONER, 0},
+		{TLS_MONITOR, 0},
 		{of_subject == TLS_MEMBER ? TLS_CLIENT : of_subject, 0},
 	};
 
 	if (len <= 0 || len >= (int)sizeof der)
 		return (struct grant){TLS_NO_ROLE, 0};
 	memcpy(der, ASN1_STRING_get0_data(value), (size_t)len);
-	candidates[2].volume = strtoull(der + 2 + strlen(VOLUME_PREFIX), NULL, 10);
-	for (size_t i = 0; i < (candidates[2].volume ? 3u : 2u); i++)
+	candidates[3].volume = strtoull(der + 2 + strlen(VOLUME_PREFIX), NULL, 10);
+	for (size_t i = 0; i < (candidates[3].volume ? 4u : 3u); i++)
 		if (encode(candidates[i], expected) == len && !memcmp(der, expected, (size_t)len))
 			return candidates[i];
 	return (struct grant){TLS_NO_ROLE, 0};
@@ -160,6 +170,7 @@ bool tls_role_assign(X509 *cert, enum tls_role role, uint64_t volume)
 		[TLS_READ_ONLY_CLIENT] = TLS_READ_ONLY_UNIT,
 		[TLS_ADMIN] = TLS_CLIENT_UNIT "-admin",
 		[TLS_PROVISIONER] = TLS_CLIENT_UNIT "-provisioner",
+		[TLS_MONITOR] = TLS_CLIENT_UNIT "-monitor",
 	};
 
 	vs_assert(role != TLS_MEMBER && role < TLS_NO_ROLE);

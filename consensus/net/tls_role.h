@@ -8,6 +8,7 @@
  *
  *   "admin"         TLS_ADMIN
  *   "provisioner"   TLS_PROVISIONER
+ *   "monitor"       TLS_MONITOR
  *   "volume:ID"     a client that is confined to the volume with this decimal id, which is not 0;
  *                   the unit says whether it may write
  *
@@ -24,6 +25,9 @@
 
 /* Derived from a UUID (ITU-T X.667), so it needs no registration. */
 #define TLS_ROLE_OID "2.25.303474402769527849535224954036900835130"
+
+/* "admin", "provisioner" or "monitor", for a role that administers; static. */
+const char *tls_role_name(enum tls_role role);
 
 enum tls_role tls_role_of(const X509 *cert);
 /* The volume that the holder is confined to; 0: none. */

@@ -144,12 +144,13 @@ enum frame_verdict transport_identify(struct transport *t, const struct frame_he
 {
 	uint64_t cluster = atomic_load(&t->cluster);
 
+	/* The members of the replaced cluster are revoked too, but would then go on. */
+	if (h->cluster && h->cluster == t->config.fenced_cluster)
+		return FRAME_FENCED;
 	if (transport_is_revoked(t, tls))
 		return FRAME_REVOKED;
 	if (cluster && h->cluster && h->cluster != cluster &&
 	    (h->cluster ^ h->origin) != (cluster ^ t->config.origin)) {
-		if (h->cluster == t->config.fenced_cluster)
-			return FRAME_FENCED;
 		return h->cluster == t->config.listed_cluster ? FRAME_MUST_JOIN
 							      : FRAME_OTHER_CLUSTER;
 	}
@@ -409,7 +410,7 @@ static struct peer *peer_set(struct transport *t, uint32_t id, const char *addr)
 		p->id = id;
 		p->generation++;
 		p->tls_failure[0] = 0;
-		p->has_other_history = false;
+		p->has_other_history = p->has_taken_over = false;
 		p->said.count = 0;
 		snprintf(p->addr, sizeof p->addr, "%s", addr ? addr : "");
 	}
@@ -436,6 +437,18 @@ bool transport_has_other_history(struct transport *t, uint32_t peer)
 	mutex_lock(&t->mutex);
 	p = peer_find(t, peer, false);
 	has = p && p->has_other_history;
+	mutex_unlock(&t->mutex);
+	return has;
+}
+
+bool transport_has_taken_over(struct transport *t, uint32_t peer)
+{
+	const struct peer *p;
+	bool has;
+
+	mutex_lock(&t->mutex);
+	p = peer_find(t, peer, false);
+	has = p && p->has_taken_over;
 	mutex_unlock(&t->mutex);
 	return has;
 }

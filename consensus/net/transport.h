@@ -98,6 +98,8 @@ struct transport_config {
 	 */
 	struct frame_position (*position)(void *arg);
 	bool (*excludes)(void *arg, struct frame_position p);
+	/* The history of frame_client_answer.  May be NULL. */
+	uint64_t (*history_id)(void *arg);
 	/* Whether the key of a node or client is revoked.  May be NULL. */
 	bool (*revoked)(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 	/* Whether to serve this client, whose certificate has been checked. */
@@ -162,6 +164,8 @@ bool transport_is_named(struct transport *t);
 bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_MAX]);
 /* Whether that attempt showed that the peer has another history. */
 bool transport_has_other_history(struct transport *t, uint32_t peer);
+/* Whether the peer answered it with FRAME_FENCED. */
+bool transport_has_taken_over(struct transport *t, uint32_t peer);
 
 /* A node that joined has learned its cluster. */
 void transport_set_cluster(struct transport *t, uint64_t cluster);

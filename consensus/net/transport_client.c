@@ -12,10 +12,12 @@ _Static_assert(CHANNEL_TEXT_MAX == TLS_NAME_MAX, "any name fits");
 static bool send_answer(const struct transport *t, struct stream *s,
 			enum frame_client_verdict verdict, bool echoes)
 {
-	const struct frame_client_answer answer = {.verdict = verdict,
-						   .member = t->config.id,
-						   .cluster = atomic_load(&t->cluster),
-						   .echoes = echoes};
+	const struct frame_client_answer answer = {
+		.verdict = verdict,
+		.member = t->config.id,
+		.cluster = atomic_load(&t->cluster),
+		.history = t->config.history_id ? t->config.history_id(t->config.arg) : 0,
+		.echoes = echoes};
 	uint8_t frame[FRAME_HEADER_LEN], packet[SOCKET_PACKET_BYTES];
 
 	frame_client_answer_encode(&answer, frame);

@@ -72,9 +72,9 @@ struct peer {
 	uint32_t id;
 	uint64_t generation; /* grows when the slot gets another meaning */
 	char addr[FRAME_ADDR_MAX];
-	struct notices said;           /* since it was last connected or lost */
-	char tls_failure[TLS_WHY_MAX]; /* of the last attempt to dial it; "": none */
-	bool has_other_history;        /* likewise */
+	struct notices said;                    /* since it was last connected or lost */
+	char tls_failure[TLS_WHY_MAX];          /* of the last attempt to dial it; "": none */
+	bool has_other_history, has_taken_over; /* likewise */
 };
 
 /* Whom a line is to reach, as of a moment. */

@@ -267,6 +267,7 @@ static void note_outcome(struct line *l, uint32_t id, const char *why, bool in_t
 	mutex_lock(&l->t->mutex);
 	snprintf(l->peer->tls_failure, sizeof l->peer->tls_failure, "%s", why && in_tls ? why : "");
 	l->peer->has_other_history = has_other_history;
+	l->peer->has_taken_over = why && strstr(why, frame_verdict_text(FRAME_FENCED));
 	mutex_unlock(&l->t->mutex);
 	/* The peer then dials again with its position, and so learns it too. */
 	if (has_other_history && id)

@@ -298,7 +298,7 @@ struct node_peer {
 
 struct node_status {
 	uint32_t id, leader; /* 0: none known */
-	uint64_t cluster, term, commit, applied, last;
+	uint64_t cluster, term, commit, applied, durable, last;
 	uint64_t base; /* entries that can be sent begin behind it */
 	enum raft_role role;
 	/* The first `count` peers are the members that serve, and the standbys follow them. */

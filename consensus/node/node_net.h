@@ -56,6 +56,7 @@ enum node_request_kind {
 	NODE_JOIN_STANDBY,     /* as NODE_JOIN */
 	NODE_REMOVED,          /* from the leader: the receiver's removal is committed */
 	NODE_ACTIVITY,         /* passed to node_config.call_request (cluster_activity.h) */
+	NODE_SEEN,             /* handled before the node (cluster_witness.c) */
 };
 
 #endif

@@ -216,6 +216,7 @@ void node_status(struct node *n, struct node_status *out)
 	out->term = n->st.hard.term;
 	out->commit = n->st.commit;
 	out->applied = node_apply_index(n);
+	out->durable = n->st.durable;
 	out->last = n->st.last;
 	out->base = n->st.base;
 	out->role = n->st.role;

@@ -4,6 +4,7 @@
 #include "consensus/service/key_holder.h"
 #include "engine/object/object.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 #define SAME_NAME_MAX 64u
@@ -77,6 +78,22 @@ static enum vs_err VS_MUST_USE confine(struct connection *c, const struct sessio
 	return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
 }
 
+static enum vs_err VS_MUST_USE keep_rights(struct service *s, const struct channel_peer *peer)
+{
+	char key[TLS_FINGERPRINT_TEXT_MAX], text[CHANNEL_TEXT_MAX + sizeof key + 128];
+	uint8_t narrower[TLS_FINGERPRINT_LEN];
+	const enum vs_err err = key_holder_keep_rights(s->keys, peer, narrower);
+
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(text, sizeof text,
+		 "client %s is refused: its certificate allows more than that of its key %s, which "
+		 "is not revoked",
+		 peer->name, tls_fingerprint_text(narrower, key));
+	s->cfg.news(s->cfg.arg, text);
+	return err;
+}
+
 static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session,
 				      struct knowledge known, struct wire_message *reply)
 {
@@ -100,6 +117,8 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 		err = check_history(s, session->id, &known);
 	if (!err && session->peer.volume)
 		err = volume_tag_id(session->peer.volume) ? confine(c, session) : VS_ERR_NXIO;
+	if (!err)
+		err = keep_rights(s, &session->peer);
 	if (!err)
 		err = key_holder_note_use(s->keys,
 					  (struct key_holder){.client = session->peer.name},

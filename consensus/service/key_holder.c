@@ -7,31 +7,42 @@
 #define ESCAPED "holder-escaped/"
 #define MARK_VERSION 1u
 #define MARK_LEN 9u
+#define RIGHTS_VERSION 1u
+#define RIGHTS_LEN 10u
 
 static void make_key(struct key *k, const char *prefix, struct key_holder h, const char *suffix)
 {
-	char name[sizeof MARKS "client-/" + TLS_NAME_MAX + TLS_FINGERPRINT_TEXT_MAX];
+	char name[sizeof MARKS "provisioner-/" + TLS_NAME_MAX + TLS_FINGERPRINT_TEXT_MAX];
 
 	if (h.node)
 		snprintf(name, sizeof name, "%snode-%u%s", prefix, h.node, suffix);
 	else
-		snprintf(name, sizeof name, "%sclient-%.*s%s", prefix, (int)TLS_NAME_MAX, h.client,
-			 suffix);
+		snprintf(name, sizeof name, "%s%s-%.*s%s", prefix, h.role ? h.role : "client",
+			 (int)TLS_NAME_MAX, h.client, suffix);
 	key_text(k, KEY_SYSTEM, bytes_text(name));
+}
+
+/* False: the holder has no name or no certificate. */
+static bool make_entry_key(struct key *k, struct key_holder h, const uint8_t *fingerprint)
+{
+	static const uint8_t no_tls[TLS_FINGERPRINT_LEN];
+	char suffix[1 + TLS_FINGERPRINT_TEXT_MAX] = "/";
+
+	if ((!h.node && !*h.client) || !memcmp(fingerprint, no_tls, sizeof no_tls))
+		return false;
+	tls_fingerprint_text(fingerprint, suffix + 1);
+	make_key(k, KEYS, h, suffix);
+	return true;
 }
 
 enum vs_err key_holder_add(struct keyspace *ks, struct key_holder h, const uint8_t *fingerprint)
 {
-	static const uint8_t no_tls[TLS_FINGERPRINT_LEN];
-	char suffix[1 + TLS_FINGERPRINT_TEXT_MAX] = "/";
 	struct key_pair pair;
 	struct key k;
 	enum vs_err err;
 
-	if ((!h.node && !*h.client) || !memcmp(fingerprint, no_tls, sizeof no_tls))
+	if (!make_entry_key(&k, h, fingerprint))
 		return VS_OK;
-	tls_fingerprint_text(fingerprint, suffix + 1);
-	make_key(&k, KEYS, h, suffix);
 	err = keyspace_find(ks, &k, &pair);
 	return err == VS_ERR_NOENT ? keyspace_put_from_reserve(ks, &k, bytes_of(NULL, 0)) : err;
 }
@@ -63,6 +74,65 @@ enum vs_err key_holder_each(struct keyspace *ks, struct key_holder h, key_holder
 
 	make_key(&w.prefix, KEYS, h, "/");
 	return keyspace_walk(ks, &w.prefix, &w.prefix, visit, &w);
+}
+
+struct comparison {
+	struct keyspace *ks;
+	const struct channel_peer *peer;
+	struct walk walk;
+	uint8_t narrower[TLS_FINGERPRINT_LEN];
+};
+
+static enum vs_err stop_unless_revoked(void *arg, const uint8_t *fingerprint)
+{
+	struct comparison *c = arg;
+	char name[sizeof KEY_REVOCATION_PREFIX + TLS_FINGERPRINT_TEXT_MAX] = KEY_REVOCATION_PREFIX;
+	struct key k;
+	enum vs_err err;
+
+	tls_fingerprint_text(fingerprint, name + strlen(KEY_REVOCATION_PREFIX));
+	key_text(&k, KEY_SYSTEM, bytes_text(name));
+	memcpy(c->narrower, fingerprint, sizeof c->narrower);
+	err = keyspace_get(c->ks, &k, (uint8_t[1]){0}, 0, &(size_t){0});
+	return err == VS_ERR_NOENT ? VS_ERR_NOTSUP : err;
+}
+
+static enum vs_err visit_if_narrower(void *arg, struct bytes key, struct bytes value)
+{
+	struct comparison *c = arg;
+	const uint8_t *v = value.p;
+
+	if (value.len != RIGHTS_LEN || v[0] != RIGHTS_VERSION)
+		return VS_OK;
+	return (v[1] && !c->peer->read_only) || (get_le64(v + 2) && !c->peer->volume)
+		       ? visit(&c->walk, key, value)
+		       : VS_OK;
+}
+
+enum vs_err key_holder_keep_rights(struct keyspace *ks, const struct channel_peer *peer,
+				   uint8_t narrower[TLS_FINGERPRINT_LEN])
+{
+	const struct key_holder h = {.client = peer->name};
+	struct comparison c = {.ks = ks,
+			       .peer = peer,
+			       .walk = {.each = stop_unless_revoked, .arg = &c}};
+	uint8_t rights[RIGHTS_LEN] = {RIGHTS_VERSION, peer->read_only};
+	struct key_pair known;
+	struct key k;
+	enum vs_err err;
+
+	if (!make_entry_key(&k, h, peer->certificate))
+		return VS_OK;
+	put_le64(rights + 2, peer->volume);
+	err = keyspace_find(ks, &k, &known);
+	if (!err && known.len == sizeof rights && !memcmp(known.value, rights, sizeof rights))
+		return VS_OK;
+	make_key(&c.walk.prefix, KEYS, h, "/");
+	/* A key that was admitted without a record of its rights keeps what it has. */
+	if (err == VS_ERR_NOENT || (!err && known.len))
+		err = keyspace_walk(ks, &c.walk.prefix, &c.walk.prefix, visit_if_narrower, &c);
+	memcpy(narrower, c.narrower, sizeof c.narrower);
+	return err ? err : keyspace_put_from_reserve(ks, &k, bytes_of(rights, sizeof rights));
 }
 
 enum vs_err key_holder_mark_revoked(struct keyspace *ks, struct key_holder h)

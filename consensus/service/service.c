@@ -64,7 +64,11 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 		c->sent = wire_sent(c->wire);
 		c->taken_ms = run_ms;
 	}
-	if (run_ms > c->heard_ms + patience_ms || run_ms > c->taken_ms + patience_ms ||
+	/* A member that is cut off would not learn that the client's key is revoked. */
+	if (!c->attached || status->flags & WIRE_KEEPS_UP)
+		c->fit_ms = run_ms;
+	if (run_ms > c->fit_ms + patience_ms || run_ms > c->heard_ms + patience_ms ||
+	    run_ms > c->taken_ms + patience_ms ||
 	    (c->watch_count > IDLE_WATCHES_MAX && c->lease_until_ms &&
 	     now > c->lease_until_ms + IDLE_MS))
 		connection_close(c);

@@ -94,6 +94,7 @@ struct connection {
 	uint32_t request_bytes[WIRE_TOKENS];
 	/* service.c, on the run clock */
 	uint64_t progress, heard_ms, status_ms;
+	uint64_t fit_ms;         /* when this member could last serve it */
 	uint64_t sent, taken_ms; /* when it last took what was waiting for it */
 	uint8_t status_flags;    /* as last sent */
 	/* watch.c */

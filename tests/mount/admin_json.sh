@@ -70,6 +70,7 @@ json .ok restart
 json .ok reload
 json true member add --standby "2@$(cl_addr 2)"
 json true member remove 2
+json '.commands | length > 9' history
 fusermount3 -uz "$MNT"
 fusermount3 -u m1 || fail "cannot unmount"
 vs_wait 60 test ! -e d1/veristore.pid || fail "node 1 does not stop"
@@ -84,5 +85,7 @@ json .node force-new-cluster d1 --yes
 
 # It needs three members; cluster_rebuild.sh has them.
 echo rebuild >>covered
+# These need a standby and a loss; standby_live_majority.sh and cluster_rolled_back.sh have them.
+printf '%s\n' drill confirm-loss >>covered
 missing=$(veristore-admin --help | sed -n '/^commands:/,/^$/s/^  \([a-z-]*\) .*/\1/p' | grep -vxFf covered)
 [ -z "$missing" ] || fail "not run with --json: $missing"

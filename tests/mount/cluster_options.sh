@@ -25,8 +25,7 @@ vs_expect 2 'belongs to a cluster' cl_admin 3 object delete f
 vs_expect 2 'belongs to a cluster' cl_admin 3 kv PUT k v
 vs_expect 0 first cl_admin 3 object get f
 vs_expect 0 '' cl_admin 3 backup "$T/backup"
-vs_expect 1 'will be lost' veristore-admin force-new-cluster "$T/d3" <<<no
-vs_expect 1 'not confirmed' veristore-admin force-new-cluster "$T/d3" </dev/null
+vs_expect 3 'has not lost its majority' veristore-admin force-new-cluster "$T/d3" --yes
 vs_expect 2 'not the data directory' veristore-admin force-new-cluster "$MNT" --yes
 cl_launch 3 ro
 cl_holds 3 f first
@@ -45,6 +44,8 @@ cl_holds 1 f second
 
 # The majority is lost.
 for i in 1 2 3; do cl_kill $i; done
+vs_expect 1 'will be lost' veristore-admin force-new-cluster "$T/d3" <<<no
+vs_expect 1 'not confirmed' veristore-admin force-new-cluster "$T/d3" </dev/null
 vs_expect 0 'cluster of one' veristore-admin force-new-cluster "$T/d3" <<<yes
 cl_start 3
 cl_holds 3 f second

@@ -36,6 +36,8 @@ tier-keys-differ|mount/tier_manual.sh
 out-of-resources|mount/store_shortage.sh
 restart-would-fail|mount/health_restart.sh
 tier-backup-overdue|s3/restore.sh
+taken-over|mount/standby_live_majority.sh
+writes-lost|mount/cluster_rolled_back.sh
 other-history|mount/cluster_rollback_terms.sh
 tier-certificate|mount/health_bucket_certificate.sh
 tier-expires|mount/health_lifecycle.sh

@@ -36,6 +36,7 @@ follow standby set-up
 cp -r "$SRC/docs" "$T/m4/after" || fail "cannot write"
 vs_wait 60 has_everything 1 4 || fail "the standby stays behind: $(cl_admin 1 member list)"
 vs_expect 0 'standby 4: lag' follow standby watch
+vs_expect 0 'could take over' follow standby drill
 vs_wait 60 cl_admin 5 health >"$T/out" || fail "the standby: $(cat "$T/out")"
 
 for id in 1 2 3; do
@@ -44,6 +45,7 @@ for id in 1 2 3; do
 	rm -r "$T/d$id"
 done
 lost=$(date +%s)
+rmdir "$T/m5"
 follow standby take-over <<<yes >"$T/takeover.err" 2>&1
 [[ $(head -n1 "$T/takeover.err") == 'The state of this standby is '*' old'* ]] || fail "the age does not come first"
 said=$(date -d "$(grep -o '^20.* UTC' "$T/takeover.err")" +%s)

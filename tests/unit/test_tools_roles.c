@@ -13,10 +13,13 @@
 #define ROLE(text) TLS_ROLE_OID "=critical,ASN1:UTF8String:" text
 
 /* A new command fails the test until it is local here, or has a role in the table. */
-static const char local_only[] = " remount replace restart sync ";
+static const char local_only[] = " remount replace restart standby_stop sync ";
 static const char for_provisioners[] =
 	" capacity volume_create volume_resize volume_delete volume_list volume_snapshot_create "
 	"volume_snapshot_delete volume_snapshot_list volume_snapshot_schedule ";
+
+static const char for_monitors[] = " status ops activity series capacity volume_list snapshot_list "
+				   "volume_snapshot_list tier_status client_list revoke_list ";
 
 static struct admin_command commands[COMMANDS_MAX];
 static struct admin_server *server;
@@ -66,10 +69,11 @@ static int group_setup(void **state)
 	certificate("node", "node-1", "DNS:node-1", "ca");
 	issue("admin", "/UID=ann", ROLE("admin"), "ca");
 	issue("provisioner", "/UID=csi", ROLE("provisioner"), "ca");
+	issue("monitor", "/UID=probe", ROLE("monitor"), "ca");
 	issue("client", "/OU=veristore-client/UID=app", "extendedKeyUsage=clientAuth", "ca");
 	issue("confined", "/OU=veristore-client/UID=web", ROLE("volume:65536"), "ca");
 	issue("lax", "/UID=ann", TLS_ROLE_OID "=ASN1:UTF8String:admin", "ca");
-	run("for n in node admin provisioner client confined lax; do "
+	run("for n in node admin provisioner monitor client confined lax; do "
 	    "cat $n.key $n.crt ca.crt >$n.identity; done");
 	for (uint32_t i = 0; vs_admin_commands[i].name; i++) {
 		assert_true(i + 1 < COMMANDS_MAX);
@@ -157,7 +161,12 @@ static void each_command_has_its_least_role(void **state)
 		expect("admin", c->name, NULL, NULL, for_admin);
 		expect("provisioner", c->name, NULL, NULL,
 		       is_listed(for_provisioners, c->name) ? NULL : for_provisioner);
+		expect("monitor", c->name, NULL, NULL,
+		       is_listed(for_monitors, c->name) ? NULL
+		       : for_admin                      ? for_admin
+							: "has the role monitor");
 		assert_false(c->changes && c->is_unlogged);
+		assert_true(c->is_unlogged || !c->is_monitored);
 	}
 }
 

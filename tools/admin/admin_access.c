@@ -1,5 +1,6 @@
-/* veristore-admin client and revoke: who has mounted the file system, and who is kept out. */
+/* veristore-admin client, revoke and history: who has access, who is kept out, and who did what. */
 #include "consensus/net/tls_credentials.h"
+#include "consensus/net/tls_role.h"
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
@@ -22,6 +23,7 @@
 	"\n"                                                                                \
 	"  revoke file FILE            the key of this certificate\n"                       \
 	"  revoke client NAME|SESSION  all keys that the name has used, or the session's\n" \
+	"  revoke admin NAME           the same; also provisioner NAME and monitor NAME\n"  \
 	"  revoke node ID              all keys that a present or former member has used\n" \
 	"  revoke fingerprint HEX      the key with this SHA-256 fingerprint\n"             \
 	"  revoke list                 show the revoked keys"
@@ -59,14 +61,14 @@ static json_t *json_of_row(const struct admin_frame *row)
 	return object;
 }
 
-static enum admin_exit list(struct admin_client *c, const struct table *t)
+/* Send the request, which is ready, and print the rows. */
+static enum admin_exit print_table(struct admin_client *c, const struct table *t)
 {
 	json_t *rows = json_array();
 	bool last = false;
 	enum admin_exit rc;
 	uint64_t total;
 
-	admin_request_init(&request, t->command, false);
 	rc = admin_begin(c, &request, &total);
 	if (!rc && !c->json)
 		t->print_heading();
@@ -89,6 +91,12 @@ static enum admin_exit list(struct admin_client *c, const struct table *t)
 	return rc;
 }
 
+static enum admin_exit list(struct admin_client *c, const struct table *t)
+{
+	admin_request_init(&request, t->command, false);
+	return print_table(c, t);
+}
+
 static const char *text_or_dash(const struct admin_frame *f, const char *name,
 				struct admin_field *field)
 {
@@ -97,17 +105,17 @@ static const char *text_or_dash(const struct admin_frame *f, const char *name,
 
 /* --- client --- */
 
-#define CLIENT_ROW "%-16s  %-16s %-15s %-6s %-10s  %-19s %9s  %s"
+#define CLIENT_ROW "%-16s  %-16s %-15s %-6s %-10s %-16s  %-19s %9s  %s"
 
 static void print_client_heading(void)
 {
-	words_line(stdout, CLIENT_ROW, "SESSION", "NAME", "ADDRESS", "MEMBER", "ACCESS", "SINCE",
-		   "HEARD", "MOUNT");
+	words_line(stdout, CLIENT_ROW, "SESSION", "NAME", "ADDRESS", "MEMBER", "ACCESS", "VOLUME",
+		   "SINCE", "HEARD", "MOUNT");
 }
 
 static void print_client(const struct admin_frame *row)
 {
-	static struct admin_field session, name, address, mount, contact;
+	static struct admin_field session, name, address, mount, contact, volume;
 	char member[16], since[HUMAN_MAX], heard[HUMAN_MAX] = "-";
 
 	snprintf(member, sizeof member, "%" PRIu32, (uint32_t)admin_number(row, "member"));
@@ -116,6 +124,7 @@ static void print_client(const struct admin_frame *row)
 	words_line(stdout, CLIENT_ROW, admin_text(row, "session", &session),
 		   text_or_dash(row, "name", &name), admin_text(row, "address", &address), member,
 		   admin_number(row, "read_only") ? "read-only" : "read-write",
+		   text_or_dash(row, "volume", &volume),
 		   human_time(admin_number(row, "since_s"), since), heard,
 		   text_or_dash(row, "mount", &mount));
 }
@@ -259,6 +268,9 @@ static enum admin_exit put_key(const char *kind, const char *text)
 
 static bool is_key_kind(const char *word)
 {
+	for (enum tls_role role = TLS_ADMIN; tls_role_administers(role); role++)
+		if (!strcmp(word, tls_role_name(role)))
+			return true;
 	return !strcmp(word, "file") || !strcmp(word, "client") || !strcmp(word, "node") ||
 	       !strcmp(word, "fingerprint");
 }
@@ -309,7 +321,8 @@ enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv)
 	if (argc == 1 && !strcmp(argv[0], "list"))
 		return list(c, &revoked);
 	if (argc == 1 || !is_key_kind(argv[0])) {
-		admin_say("revoke: expected file FILE, client NAME, node ID, fingerprint HEX or "
+		admin_say("revoke: expected file FILE, client NAME, admin NAME, provisioner NAME, "
+			  "monitor NAME, node ID, fingerprint HEX or "
 			  "list");
 		return ADMIN_USAGE;
 	}
@@ -326,4 +339,62 @@ enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv)
 	else if (!rc)
 		print_outcome(!strcmp(argv[0], "client") || !strcmp(argv[0], "node"));
 	return rc;
+}
+
+enum admin_exit admin_revoked_keys(struct admin_client *c, json_t *set)
+{
+	struct admin_field key;
+	bool is_last = false;
+	enum admin_exit rc;
+
+	admin_request_init(&request, "revoke_list", true);
+	request.reads = true;
+	rc = admin_begin(c, &request, &(uint64_t){0});
+	while (!rc && !(rc = admin_take(c, &request, &answer, &is_last)) && !is_last)
+		if (json_object_set_new(set, admin_text(&answer, "fingerprint", &key), json_true()))
+			rc = ADMIN_FAILED;
+	return rc;
+}
+
+/* --- history --- */
+
+#define HISTORY_ROW "%-19s  %-4s  %s%s%s%s%s"
+
+static void print_history_heading(void)
+{
+	words_line(stdout, HISTORY_ROW, "TIME", "NODE", "CALLER", ": ", "COMMAND", "", "");
+}
+
+static void print_command(const struct admin_frame *row)
+{
+	static struct admin_field caller, command, failure;
+	const char *why = admin_text(row, "failure", &failure);
+	char when[HUMAN_MAX], node[16] = "-";
+
+	if (admin_number(row, "node"))
+		snprintf(node, sizeof node, "%" PRIu32, (uint32_t)admin_number(row, "node"));
+	words_line(stdout, HISTORY_ROW, human_time(admin_number(row, "time_s"), when), node,
+		   admin_text(row, "caller", &caller), ": ", admin_text(row, "command", &command),
+		   *why ? " failed: " : "", why);
+}
+
+enum admin_exit admin_history(struct admin_client *c, int argc, char **argv)
+{
+	static const struct table history = {"history", "commands", print_history_heading,
+					     print_command};
+	const char *text = NULL;
+	const struct admin_option options[] = {{.name = "count", .text = &text}, {0}};
+	uint64_t count = UINT64_MAX;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, options, 0, 0, "history [--count N]", &rc))
+		return rc;
+	if (text && !admin_digits(text, UINT64_MAX, &count)) {
+		admin_say("invalid count '%s': expected a number", text);
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&request, history.command, true);
+	request.reads = true;
+	admin_put_number(&request.w, "count", count);
+	return print_table(c, &history);
 }

@@ -51,6 +51,15 @@ static bool has_entry(const char *dir, const char *name)
 }
 
 /* The mount that c->path is in.  If it is a data directory, only m->source is set. */
+bool admin_finds_store(const struct admin_client *c)
+{
+	char path[MOUNTINFO_PATH_MAX];
+	struct mountinfo m;
+
+	return !mountinfo_absolute(c->path, path) &&
+	       (in_mount(path, &m) || has_entry(path, "super"));
+}
+
 static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 {
 	char path[MOUNTINFO_PATH_MAX];

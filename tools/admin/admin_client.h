@@ -92,6 +92,9 @@ void admin_break(struct admin_client *c);
 /* For commands that work on a store's files: true if dir is a mount or an address; says so. */
 bool admin_refuses_mount(const char *dir);
 
+/* Whether c->path is a data directory or in a mount.  It says nothing. */
+bool admin_finds_store(const struct admin_client *c);
+
 /* Let go of the store, if this process holds it. */
 enum admin_exit admin_close(struct admin_client *c);
 

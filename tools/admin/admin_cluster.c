@@ -3,6 +3,7 @@
 
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
+#include "tools/common/words.h"
 #include "tools/config/config_client.h"
 #include "tools/control/admin_server.h"
 #include "tools/control/wire/json.h"
@@ -243,5 +244,52 @@ enum admin_exit admin_wait(struct admin_client *c, int argc, char **argv)
 	rc = admin_call(c, &r, &f);
 	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
+	return rc;
+}
+
+enum admin_exit admin_drill(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_field address;
+	struct admin_request r;
+	struct admin_frame f;
+	char bytes[HUMAN_MAX];
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "drill", &rc))
+		return rc;
+	admin_request_init(&r, "drill", false);
+	r.needs_one_member = true;
+	rc = admin_call(c, &r, &f);
+	if (rc)
+		return rc;
+	if (c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	else
+		words_line(stdout,
+			   "standby %" PRIu64 " could take over at %s: all its data verifies, and "
+			   "it would lack %.1f s of writes (%s)",
+			   admin_number(&f, "node"), admin_text(&f, "address", &address),
+			   (double)admin_number(&f, "lag_ms") / 1000,
+			   human_bytes(admin_number(&f, "lag_bytes"), bytes));
+	if (!admin_number(&f, "has_fuse"))
+		admin_say("warning: its daemon cannot open /dev/fuse, so it could serve only "
+			  "clients and S3");
+	return ADMIN_OK;
+}
+
+enum admin_exit admin_confirm_loss(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "confirm-loss", &rc))
+		return rc;
+	admin_request_init(&r, "confirm_loss", false);
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_line(stdout, json_pack("{s:b}", "ok", true));
+	else if (!rc)
+		puts("the loss is confirmed, and health no longer reports it");
 	return rc;
 }

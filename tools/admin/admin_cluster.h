@@ -7,6 +7,7 @@
 #define VS_TOOLS_ADMIN_CLUSTER_H
 
 #include "tools/admin/admin_client.h"
+#include "tools/control/wire/json.h"
 
 #include <stdio.h>
 
@@ -30,6 +31,11 @@ enum admin_exit admin_clients(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv);
 
 /* On the data directory of a stopped member (admin_datadir.c). */
+enum admin_exit admin_history(struct admin_client *c, int argc, char **argv);
+/* Add the fingerprint of each revoked key, in hexadecimal, to the JSON object `set`. */
+enum admin_exit admin_revoked_keys(struct admin_client *c, json_t *set);
+enum admin_exit admin_drill(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_confirm_loss(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv);

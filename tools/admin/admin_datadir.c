@@ -1,5 +1,6 @@
 /* veristore-admin force-new-cluster, readdress and confirm-move. */
 #include "consensus/cluster/datadir.h"
+#include "consensus/cluster/takeover.h"
 #include "engine/base/env_posix.h"
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
@@ -11,6 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 struct target {
 	const char *dir;
@@ -76,21 +78,96 @@ static void tell_age(const struct datadir_info *info)
 		human_seconds((info->age_ms + 999) / 1000, age), date);
 }
 
-static void warn_of_force(const struct datadir_info *info)
+static void warn_of_force(const struct datadir_info *info, const struct roll_call *call)
 {
 	if (info->is_standby)
 		tell_age(info);
-	fprintf(stderr,
-		"Node %u will become the only member of a new cluster.\n"
-		"Its log ends at index %" PRIu64 ". Acknowledged writes that it had not received\n"
-		"will be lost, and writes that were never acknowledged may appear.\n"
-		"The other members will be fenced. Keep them stopped: they can return only\n"
-		"with empty data directories. A tier deletes nothing until 'tier take-over'.\n",
-		info->identity.node, info->last_index);
+	fprintf(stderr, "Node %u will become the only member of a new cluster.\n",
+		info->identity.node);
+	if (info->last_index != UINT64_MAX)
+		fprintf(stderr, "Its log ends at index %" PRIu64 ".\n", info->last_index);
+	if (call->present)
+		fprintf(stderr, "These nodes still run, and may have later writes: %s.\n",
+			call->ids);
+	fputs("Acknowledged writes that it had not received will be lost, and writes that\n"
+	      "were never acknowledged may appear. A tier deletes nothing until 'tier take-over'.\n"
+	      "The other members will be fenced, and their keys revoked. They can return only\n"
+	      "with empty data directories, new ids and new keys.\n",
+	      stderr);
 	for (uint32_t i = 0; i < info->members.count; i++)
 		if (info->members.m[i].id != info->identity.node)
 			words_line(stderr, "  node %u (%s)", info->members.m[i].id,
 				   info->members.m[i].addr);
+}
+
+/* Whether the voters that answer are a majority, or would be if this one were started. */
+static bool has_majority(const struct datadir_info *info, struct roll_call *call)
+{
+	const struct identity *id = &info->identity;
+	const bool can_return = membership_is_voter(&info->members, id->node) &&
+				!(id->flags & (IDENTITY_FORCING | IDENTITY_FENCED));
+
+	takeover_roll_call(&info->members, id->node, id->cluster, call);
+	if (!call->present || call->present + can_return <= call->voters / 2)
+		return false;
+	if (call->present > call->voters / 2)
+		admin_say("the cluster has not lost its majority: nodes %s answer; stop them first "
+			  "if it is to be replaced%s",
+			  call->ids,
+			  info->is_standby ? "; to rehearse a takeover, run veristore-admin drill"
+					   : "");
+	else
+		admin_say("the cluster has not lost its majority: the nodes that answer (%s) have "
+			  "one with this node; start it, or stop them first if the cluster is to "
+			  "be replaced",
+			  call->ids);
+	return true;
+}
+
+/* The daemon may end before it has answered, so only the store's lock tells. */
+static enum vs_err stop_standby(struct admin_client *c, struct target *t)
+{
+	enum { STOP_MS = 60000, STEP_MS = 50 };
+	static struct admin_request request;
+	static struct admin_frame answer;
+	enum vs_err err;
+
+	c->path = t->dir;
+	c->identity = NULL;
+	admin_request_init(&request, "standby_stop", false);
+	(void)admin_call(c, &request, &answer);
+	for (uint32_t ms = 0;
+	     (err = datadir_inspect(t->env, &t->info)) == VS_ERR_LOCKED && ms < STOP_MS;
+	     ms += STEP_MS) {
+		if (atomic_load(c->stop))
+			return VS_ERR_INTR;
+		usleep(STEP_MS * 1000);
+	}
+	return err;
+}
+
+/* *err is that of open_target, and then of the change.  A refusal is explained, and returned. */
+static enum admin_exit force(struct admin_client *c, struct target *t, bool yes, enum vs_err *err)
+{
+	const bool is_running = *err == VS_ERR_LOCKED;
+	struct roll_call call;
+
+	if (is_running && !datadir_peek(t->env, &t->info) && t->info.is_standby)
+		*err = VS_OK;
+	if (*err)
+		return ADMIN_OK;
+	if (has_majority(&t->info, &call))
+		return ADMIN_FAILED;
+	warn_of_force(&t->info, &call);
+	if (!yes && !admin_confirmed())
+		return ADMIN_USAGE;
+	/* The members may have returned while the question was open. */
+	if (!yes && has_majority(&t->info, &call))
+		return ADMIN_FAILED;
+	*err = is_running ? stop_standby(c, t) : VS_OK;
+	if (!*err)
+		*err = datadir_force_new_cluster(t->env);
+	return ADMIN_OK;
 }
 
 enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char **argv)
@@ -106,15 +183,16 @@ enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char *
 	if (admin_refuses_mount(argv[0]))
 		return ADMIN_UNREACHABLE;
 	err = open_target(&t, argv[0]);
-	if (!err) {
-		warn_of_force(&t.info);
-		err = yes || admin_confirmed() ? datadir_force_new_cluster(t.env) : VS_ERR_INVAL;
+	rc = force(c, &t, yes, &err);
+	if (rc) {
+		env_posix_close(t.env);
+		return rc;
 	}
 	return finish(
 		c, &t, err,
 		t.info.is_standby
-			? "is now a cluster of one; start it without the option standby, "
-			  "and add nodes with join="
+			? "is now a cluster of one; start it with the options that it had, except "
+			  "standby, and add nodes with join="
 			: "is now a cluster of one; start it as before and add nodes with join=");
 }
 

@@ -9,6 +9,7 @@
 #include "tools/common/advice.h"
 #include "tools/common/words.h"
 #include "tools/control/admin_commands.h"
+#include "tools/control/serve_history.h"
 #include "tools/control/serve_tier.h"
 
 #include <pthread.h>
@@ -95,7 +96,9 @@ static enum vs_err start(struct admin_direct *d, const struct keyring *keys)
 				    .arg = d};
 	struct fs_config fc = {.durability = FS_DURABILITY_CLOSE,
 			       .commit_ms = FS_COMMIT_MS_DEFAULT};
-	struct admin_server_config sc = {.commands = vs_admin_commands, .arg = &d->commands};
+	struct admin_server_config sc = {.commands = vs_admin_commands,
+					 .arg = &d->commands,
+					 .record = serve_record};
 	enum vs_err err = replica_open(&rc, &d->replica);
 
 	fc.replica = d->replica;

@@ -41,15 +41,18 @@ static const struct command {
 	{"backup", admin_backup, "write, schedule, list or verify backups"},
 	{"restore", admin_restore, "create a new store from a backup, or bring back one path"},
 	{"cert", admin_cert, "create or renew TLS certificates for nodes and clients"},
-	{"revoke", admin_revoke, "revoke the certificate of a client or node, or list revocations"},
+	{"revoke", admin_revoke, "revoke a key of a client, node or admin, or list revocations"},
 	{"client", admin_clients, "list or evict the clients that have mounted the cluster"},
+	{"history", admin_history, "show who has run which command"},
 	{"member", admin_member, "list, add, promote or remove cluster members"},
 	{"transfer-leader", admin_transfer_leader, "make another node the leader"},
 	{"rebuild", admin_rebuild, "replace this node's data with a copy from its peers"},
+	{"drill", admin_drill, "check that this standby could take over, and change nothing"},
 	{"force-new-cluster", admin_force_new_cluster,
-	 "make a stopped node the only member of a new cluster"},
+	 "make a standby or a stopped node the only member"},
 	{"readdress", admin_readdress, "give a stopped node the new addresses of its cluster"},
 	{"confirm-move", admin_confirm_move, "declare a copied data directory up to date"},
+	{"confirm-loss", admin_confirm_loss, "end the alarm about lost writes"},
 	{"wait", admin_wait, "wait until this node has applied a log index"},
 	{"fsck", admin_fsck, "check a stopped store"},
 	{"repair", admin_repair, "copy the intact parts of a damaged store to a new one"},
@@ -81,7 +84,7 @@ static void print_help(void)
 	     ".)\n"
 	     "  -s veristore://HOST:PORT[,HOST:PORT...]\n"
 	     "                     members to ask from another machine; they are tried in turn\n"
-	     "  --identity FILE    for that: a file from cert --admin or cert --provisioner\n"
+	     "  --identity FILE    for that: a file from cert --admin, --provisioner or --monitor\n"
 	     "  --json             print the result as JSON\n"
 	     "  --timeout SECONDS  time limit for a reply from the daemon (default: 10)\n"
 	     "  --key FILE         key file for backups, and for the tier of a stopped store\n"

@@ -11,6 +11,7 @@
 #include "tools/control/serve_backup.h"
 #include "tools/control/serve_backup_schedule.h"
 #include "tools/control/serve_cluster.h"
+#include "tools/control/serve_history.h"
 #include "tools/control/serve_key.h"
 #include "tools/control/serve_object.h"
 #include "tools/control/serve_open_files.h"
@@ -19,6 +20,7 @@
 #include "tools/control/serve_restart.h"
 #include "tools/control/serve_snapshot.h"
 #include "tools/control/serve_status.h"
+#include "tools/control/serve_takeover.h"
 #include "tools/control/serve_tier.h"
 #include "tools/control/serve_volume.h"
 #include "tools/health/damaged_files.h"
@@ -149,8 +151,15 @@ bool admin_commands_is_cut_off(void *arg)
 {
 	const struct admin_commands *c = arg;
 	struct node *n = replica_node(c->replica);
+	const struct node_peer *leader;
+	struct node_status st;
 
-	return n && !node_keeps_up(n);
+	if (!n)
+		return false;
+	/* A node without a vote keeps the id of a leader that is out of reach. */
+	node_status(n, &st);
+	leader = node_status_find(&st, st.leader);
+	return !leader || !leader->known || !node_status_find(&st, st.id) || !node_keeps_up(n);
 }
 
 bool admin_commands_is_revoked(void *arg, const struct tls_identity *certificate)
@@ -211,27 +220,50 @@ static const char *raise_for_place(struct bytes request, enum admin_role *role)
 	return "setting the place or the key file of the backup schedule";
 }
 
+/* --- requests that only show a setting --- */
+
+static bool sets_no_schedule(struct bytes request)
+{
+	struct admin_field f;
+
+	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++)
+		if (!admin_find(request, snapshot_period_name(p), ADMIN_NUMBER, &f))
+			return false;
+	return admin_find(request, "inherit", ADMIN_NUMBER, &f) || !f.number;
+}
+
+static bool has_no_changes(struct bytes request)
+{
+	struct admin_field f;
+
+	return admin_find(request, "changes", ADMIN_NUMBER, &f) || !f.number;
+}
+
 #define ADMIN .role = ADMIN_ROLE_ADMIN
 #define PROVISIONER .role = ADMIN_ROLE_PROVISIONER
 #define UNLOGGED .is_unlogged = true
+#define MONITORED .is_monitored = true
+#define ROUTINE .is_routine = true
 
 /* clang-format off: one line a command */
 const struct admin_command vs_admin_commands[] = {
-	{"status", ADMIN, UNLOGGED, .run = serve_status, .needs = ADMIN_NO_STATE},
-	{"ops", ADMIN, UNLOGGED, .run = serve_ops, .needs = ADMIN_NO_STATE},
-	{"activity", ADMIN, UNLOGGED, .stream = serve_activity, .needs = ADMIN_NO_STATE},
-	{"series", ADMIN, UNLOGGED, .stream = serve_series, .needs = ADMIN_NO_STATE},
-	{"remount", .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"restart", .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"snapshot", ADMIN, .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"status", ADMIN, UNLOGGED, MONITORED, .run = serve_status,
+	 .run_without_names = serve_public_status, .needs = ADMIN_NO_STATE},
+	{"ops", ADMIN, UNLOGGED, MONITORED, .run = serve_ops, .needs = ADMIN_NO_STATE},
+	{"activity", ADMIN, UNLOGGED, MONITORED, .stream = serve_activity, .needs = ADMIN_NO_STATE},
+	{"series", ADMIN, UNLOGGED, MONITORED, .stream = serve_series, .needs = ADMIN_NO_STATE},
+	{"remount", ROUTINE, .run = serve_remount, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"restart", ROUTINE, .run = serve_restart, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"snapshot", ADMIN, ROUTINE, .run = snapshot, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"snapshot_create", ADMIN, .run = serve_snapshot_create, .lengthy = true, .changes = true},
 	{"snapshot_delete", ADMIN, .run = serve_snapshot_delete, .lengthy = true, .changes = true},
 	{"snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
 	{"snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
 	{"replace", .run = serve_replace, .lengthy = true, .changes = true},
-	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true},
-	{"snapshot_list", ADMIN, UNLOGGED, .stream = serve_snapshot_list},
+	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true,
+	 .is_query = sets_no_schedule},
+	{"snapshot_list", ADMIN, UNLOGGED, MONITORED, .stream = serve_snapshot_list},
 	{"snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},
 	{"volume_create", PROVISIONER, .run = serve_volume_create, .lengthy = true, .changes = true,
 	 .raise_role = raise_for_path},
@@ -239,8 +271,9 @@ const struct admin_command vs_admin_commands[] = {
 	 .changes = true},
 	{"volume_delete", PROVISIONER, .run = serve_volume_delete, .lengthy = true,
 	 .changes = true},
-	{"capacity", PROVISIONER, UNLOGGED, .run = serve_capacity, .needs = ADMIN_NO_STATE},
-	{"volume_list", PROVISIONER, UNLOGGED, .stream = serve_volume_list,
+	{"capacity", PROVISIONER, UNLOGGED, MONITORED, .run = serve_capacity,
+	 .needs = ADMIN_NO_STATE},
+	{"volume_list", PROVISIONER, UNLOGGED, MONITORED, .stream = serve_volume_list,
 	 .needs = ADMIN_KNOWN_STATE},
 	{"volume_snapshot_create", PROVISIONER, .run = serve_snapshot_create, .lengthy = true,
 	 .changes = true},
@@ -249,53 +282,61 @@ const struct admin_command vs_admin_commands[] = {
 	{"volume_snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
 	{"volume_snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
-	{"volume_snapshot_schedule", PROVISIONER, .run = serve_snapshot_schedule, .lengthy = true},
-	{"volume_snapshot_list", PROVISIONER, UNLOGGED, .stream = serve_snapshot_list},
+	{"volume_snapshot_schedule", PROVISIONER, .run = serve_snapshot_schedule, .lengthy = true,
+	 .is_query = sets_no_schedule},
+	{"volume_snapshot_list", PROVISIONER, UNLOGGED, MONITORED, .stream = serve_snapshot_list},
 	{"volume_snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},
-	{"tier_status", ADMIN, UNLOGGED, .run = serve_tier_status, .lengthy = true,
+	{"tier_status", ADMIN, UNLOGGED, MONITORED, .run = serve_tier_status, .lengthy = true,
 	 .needs = ADMIN_KNOWN_STATE},
-	{"tier_flush", ADMIN, .run = serve_tier_flush, .lengthy = true},
-	{"tier_warm", ADMIN, .run = serve_tier_warm, .lengthy = true},
-	{"tier_evict", ADMIN, .run = serve_tier_evict, .lengthy = true},
+	{"tier_flush", ADMIN, ROUTINE, .run = serve_tier_flush, .lengthy = true},
+	{"tier_warm", ADMIN, ROUTINE, .run = serve_tier_warm, .lengthy = true},
+	{"tier_evict", ADMIN, ROUTINE, .run = serve_tier_evict, .lengthy = true},
 	{"tier_detach", ADMIN, .run = serve_tier_detach, .lengthy = true, .changes = true},
 	{"tier_take_over", ADMIN, .run = serve_tier_take_over, .lengthy = true, .changes = true},
-	{"tier_backup", ADMIN, .run = serve_tier_backup, .lengthy = true, .changes = true},
+	{"tier_backup", ADMIN, ROUTINE, .run = serve_tier_backup, .lengthy = true, .changes = true},
 	{"tier_drop_backups", ADMIN, .run = serve_tier_drop_backups, .lengthy = true,
 	 .changes = true},
-	{"sync", .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
-	{"gc", ADMIN, .run = gc, .lengthy = true, .exclusive = true, .changes = true,
+	{"sync", ROUTINE, .run = serve_sync, .lengthy = true, .needs = ADMIN_NO_STATE},
+	{"gc", ADMIN, ROUTINE, .run = gc, .lengthy = true, .exclusive = true, .changes = true,
 	 .needs = ADMIN_KNOWN_STATE},
-	{"scrub", ADMIN, .run = scrub, .lengthy = true, .exclusive = true,
+	{"scrub", ADMIN, ROUTINE, .run = scrub, .lengthy = true, .exclusive = true,
 	 .needs = ADMIN_KNOWN_STATE},
-	{"kv_put", ADMIN, .run = serve_kv_put, .changes = true},
-	{"kv_get", ADMIN, .run = serve_kv_get},
-	{"kv_del", ADMIN, .run = serve_kv_del, .changes = true},
-	{"kv_scan", ADMIN, .run = serve_kv_scan},
+	{"kv_put", ADMIN, ROUTINE, .run = serve_kv_put, .changes = true},
+	{"kv_get", ADMIN, ROUTINE, .run = serve_kv_get},
+	{"kv_del", ADMIN, ROUTINE, .run = serve_kv_del, .changes = true},
+	{"kv_scan", ADMIN, ROUTINE, .run = serve_kv_scan},
 	{"kv_size", ADMIN, UNLOGGED, .run = serve_kv_size, .lengthy = true},
-	{"kv_flush", ADMIN, .run = serve_kv_flush, .lengthy = true},
-	{"kv_bench", ADMIN, .run = serve_kv_bench, .lengthy = true, .exclusive = true,
+	{"kv_flush", ADMIN, ROUTINE, .run = serve_kv_flush, .lengthy = true},
+	{"kv_bench", ADMIN, ROUTINE, .run = serve_kv_bench, .lengthy = true, .exclusive = true,
 	 .changes = true},
-	{"object_put", ADMIN, .stream = serve_object_put, .changes = true},
-	{"object_get", ADMIN, .stream = serve_object_get},
+	{"object_put", ADMIN, ROUTINE, .stream = serve_object_put, .changes = true},
+	{"object_get", ADMIN, ROUTINE, .stream = serve_object_get},
 	{"object_head", ADMIN, UNLOGGED, .run = serve_object_head},
-	{"object_delete", ADMIN, .run = serve_object_delete, .changes = true},
+	{"object_delete", ADMIN, ROUTINE, .run = serve_object_delete, .changes = true},
 	{"object_list", ADMIN, UNLOGGED, .run = serve_object_list},
 	{"bucket_create", ADMIN, .run = serve_bucket_create, .changes = true},
 	{"bucket_delete", ADMIN, .run = serve_bucket_delete, .changes = true},
 	{"key_ensure", ADMIN, .run = serve_key_create, .changes = true},
 	{"key_list", ADMIN, UNLOGGED, .run = serve_key_list},
 	{"key_delete", ADMIN, .run = serve_key_delete, .lengthy = true, .changes = true},
-	{"backup", ADMIN, .stream = serve_backup,
+	{"backup", ADMIN, ROUTINE, .stream = serve_backup,
 	 .no_majority = "this node reaches no majority; see veristore-admin health, or back up "
 			"another node"},
 	{"backup_schedule", ADMIN, .run = serve_backup_schedule, .lengthy = true,
-	 .raise_role = raise_for_place},
+	 .raise_role = raise_for_place, .is_query = has_no_changes},
 	{"member", ADMIN, .run = serve_member, .lengthy = true, .changes = true,
 	 .needs = ADMIN_NO_STATE},
-	{"client_list", ADMIN, UNLOGGED, .stream = serve_client_list, .needs = ADMIN_KNOWN_STATE},
+	{"client_list", ADMIN, UNLOGGED, MONITORED, .stream = serve_client_list,
+	 .needs = ADMIN_KNOWN_STATE},
 	{"client_evict", ADMIN, .run = serve_client_evict, .lengthy = true, .changes = true},
 	{"revoke", ADMIN, .run = serve_revoke, .lengthy = true, .changes = true},
-	{"revoke_list", ADMIN, UNLOGGED, .stream = serve_revoke_list, .needs = ADMIN_KNOWN_STATE},
+	{"revoke_list", ADMIN, UNLOGGED, MONITORED, .stream = serve_revoke_list,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"history", ADMIN, UNLOGGED, .stream = serve_history, .needs = ADMIN_KNOWN_STATE},
+	{"drill", ADMIN, ROUTINE, .run = serve_drill, .lengthy = true, .exclusive = true,
+	 .needs = ADMIN_KNOWN_STATE},
+	{"standby_stop", ROUTINE, .run = serve_standby_stop, .needs = ADMIN_NO_STATE},
+	{"confirm_loss", ADMIN, .run = serve_confirm_loss, .lengthy = true, .changes = true},
 	{"transfer", ADMIN, .run = serve_transfer, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"wait", ADMIN, UNLOGGED, .run = serve_wait, .lengthy = true, .needs = ADMIN_NO_STATE},
 	{"rebuild", ADMIN, .run = serve_rebuild, .lengthy = true, .changes = true,

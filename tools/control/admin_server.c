@@ -56,7 +56,8 @@ struct job {
 	uint8_t buf[ADMIN_PAYLOAD_MAX];
 	char why[ADMIN_WHY_MAX];
 	enum vs_err err;
-	bool repeat; /* it has not begun, and may work when it is sent again */
+	struct command_record record; /* its number is 0 unless it is in the history */
+	bool repeat;                  /* it has not begun, and may work when it is sent again */
 	_Atomic uint64_t done, total;
 	atomic_bool cancel;
 	struct mutex lock;
@@ -66,7 +67,32 @@ struct job {
 
 /* --- streams ------------------------------------------------------------------------ */
 
+static bool is_remote(const struct job *j)
+{
+	return j->caller->role != ADMIN_ROLE_LOCAL;
+}
+
+/* Such a member would not know that the caller's key is revoked. */
+static bool is_unverified(const struct job *j)
+{
+	return is_remote(j) && j->config->is_cut_off && j->config->is_cut_off(j->config->arg);
+}
+
+/* Wait for the state, which may bring the caller's revocation. */
+static enum vs_err await_state(struct job *j, enum admin_needs needs, bool *stale)
+{
+	const struct admin_server_config *c = j->config;
+	const enum vs_err err =
+		c->await_state ? c->await_state(c->arg, needs, stale, j->why) : VS_OK;
+
+	if (!is_remote(j) || !c->is_revoked || !c->is_revoked(c->arg, &j->caller->certificate))
+		return err;
+	snprintf(j->why, sizeof j->why, "the certificate is revoked");
+	return VS_ERR_ACCES;
+}
+
 struct admin_stream {
+	struct job *job;
 	int fd;
 	const atomic_int *stop;
 	struct mutex sending;
@@ -120,7 +146,11 @@ enum vs_err admin_stream_receive(struct admin_stream *s, struct admin_frame *out
 
 enum vs_err admin_stream_send(struct admin_stream *s, struct bytes data)
 {
-	return send_frame(s, ADMIN_DATA, data);
+	const enum vs_err err = s->job->command->needs != ADMIN_NO_STATE && is_unverified(s->job)
+					? await_state(s->job, ADMIN_CURRENT_STATE, &(bool){false})
+					: VS_OK;
+
+	return err ? err : send_frame(s, ADMIN_DATA, data);
 }
 
 /* --- one connection -------------------------------------------------------------- */
@@ -152,11 +182,6 @@ static void defer_request(int fd)
 	send_error(fd, VS_ERR_BUSY, "the daemon is stopping, or replacing its store", true);
 }
 
-static bool is_remote(const struct job *j)
-{
-	return j->caller->role != ADMIN_ROLE_LOCAL;
-}
-
 static bool is_better_asked_elsewhere(const struct job *j)
 {
 	struct admin_field f;
@@ -167,21 +192,40 @@ static bool is_better_asked_elsewhere(const struct job *j)
 	       j->config->is_cut_off(j->config->arg);
 }
 
+/* The record comes first, so that a crash cannot leave a change without one. */
+static enum vs_err record(struct job *j)
+{
+	const struct admin_command *c = j->command;
+	const struct bytes request = bytes_of(j->request->buf, j->request->len);
+
+	if (is_remote(j) && j->config->note_caller)
+		j->config->note_caller(j->config->arg, &j->caller->certificate);
+	if (!j->config->record || c->is_unlogged || (c->is_routine && !is_remote(j)) ||
+	    (c->is_query && c->is_query(request)))
+		return VS_OK;
+	snprintf(j->record.caller, sizeof j->record.caller, "%s", j->caller->text);
+	admin_describe_request(c->name, request, j->record.command, sizeof j->record.command);
+	return j->config->record(j->config->arg, &j->record, c->needs == ADMIN_CURRENT_STATE);
+}
+
 static bool has_state(struct job *j)
 {
+	const enum admin_needs needs = j->command->needs;
 	bool stale = false;
 
 	if (is_better_asked_elsewhere(j)) {
 		j->err = VS_ERR_BUSY;
 		snprintf(j->why, sizeof j->why, "this member is not following a majority");
-	} else if (j->config->await_state) {
-		j->err = j->config->await_state(j->config->arg, j->command->needs, &stale, j->why);
+	} else {
+		/* Only a majority can say that a remote caller's key is still valid. */
+		j->err =
+			await_state(j,
+				    is_remote(j) && needs == ADMIN_KNOWN_STATE ? ADMIN_CURRENT_STATE
+									       : needs,
+				    &stale);
 	}
-	if (is_remote(j) && j->config->is_revoked &&
-	    j->config->is_revoked(j->config->arg, &j->caller->certificate)) {
-		j->err = VS_ERR_ACCES;
-		snprintf(j->why, sizeof j->why, "the certificate is revoked");
-	}
+	if (!j->err)
+		j->err = record(j);
 	if (stale)
 		admin_put_number(&j->out, ADMIN_STALE, 1);
 	if (j->err == VS_ERR_NO_QUORUM && j->command->no_majority)
@@ -202,11 +246,16 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 static void run(struct job *j)
 {
 	struct vs_progress p = {step, j};
+	bool hides_names;
 
 	if (!has_state(j))
 		return;
-	j->err = j->command->run(j->config->arg, bytes_of(j->request->buf, j->request->len), &p,
-				 &j->out, j->why);
+	hides_names = j->command->run_without_names &&
+		      (j->caller->role == ADMIN_ROLE_MONITOR || is_unverified(j));
+	j->err = (hides_names ? j->command->run_without_names
+			      : j->command->run)(j->config->arg,
+						 bytes_of(j->request->buf, j->request->len), &p,
+						 &j->out, j->why);
 	if (!j->err && j->out.bad)
 		j->err = VS_ERR_TOOBIG;
 }
@@ -303,7 +352,7 @@ static const struct admin_command *command_of(struct admin_server *s, const char
 
 static void run_stream(struct admin_server *s, int fd, struct job *j)
 {
-	struct admin_stream stream = {.fd = fd, .stop = &s->stop};
+	struct admin_stream stream = {.job = j, .fd = fd, .stop = &s->stop};
 	struct worker pulse;
 
 	if (!has_state(j))
@@ -364,6 +413,8 @@ static bool is_allowed(struct job *j)
 			      : NULL;
 
 	vs_assert(least <= c->role);
+	if (c->is_monitored && j->caller->role == ADMIN_ROLE_MONITOR)
+		return true;
 	return admin_caller_may(j->caller, least, arguments ? arguments : c->name, j->why,
 				sizeof j->why);
 }
@@ -380,6 +431,12 @@ static void perform_logged(struct admin_server *s, int fd, struct job *j)
 	if (is_logged && j->err)
 		admin_caller_log_failure(j->caller, j->command->name,
 					 j->why[0] ? j->why : vs_err_text(j->err));
+	if (j->record.number && j->err) {
+		snprintf(j->record.failure, sizeof j->record.failure, "%.*s",
+			 (int)sizeof j->record.failure - 1,
+			 j->why[0] ? j->why : vs_err_text(j->err));
+		(void)j->config->record(j->config->arg, &j->record, false);
+	}
 }
 
 /* The same path can be another directory, in a container or after a rename. */
@@ -466,7 +523,7 @@ static void serve_caller(struct admin_server *s, int fd, const struct admin_call
 
 void admin_server_serve(struct admin_server *s, int fd)
 {
-	struct admin_caller caller = {.role = ADMIN_ROLE_LOCAL};
+	struct admin_caller caller;
 	uint32_t uid = 0;
 	int pid = 0;
 
@@ -475,7 +532,7 @@ void admin_server_serve(struct admin_server *s, int fd)
 		answer_error(fd, VS_ERR_ACCES, "only the daemon's user and root have access");
 		return;
 	}
-	snprintf(caller.text, sizeof caller.text, "process %d", pid);
+	admin_caller_init_local(&caller, uid, pid);
 	serve_caller(s, fd, &caller);
 }
 

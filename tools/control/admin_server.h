@@ -28,6 +28,7 @@
 #ifndef VS_TOOLS_ADMIN_SERVER_H
 #define VS_TOOLS_ADMIN_SERVER_H
 
+#include "consensus/cluster/command_history.h"
 #include "engine/store/store.h"
 #include "tools/control/admin_role.h"
 #include "tools/control/wire/admin_io.h"
@@ -82,7 +83,15 @@ struct admin_command {
 	 * for them, such as "volume create --from /PATH".  Otherwise it returns NULL.
 	 */
 	const char *(*raise_role)(struct bytes request, enum admin_role *role);
-	bool is_unlogged; /* it changes nothing and gives out no file's content */
+	bool is_unlogged;  /* it changes nothing and gives out no file's content */
+	bool is_monitored; /* a monitor may send it too, whatever `role` is */
+	/* Instead of run, for a caller that may see no names of files; may be NULL. */
+	enum vs_err (*run_without_names)(void *arg, struct bytes request,
+					 const struct vs_progress *progress, struct writer *out,
+					 char *why);
+	/* The history leaves it out for a local caller: it is upkeep, or what a mount does too. */
+	bool is_routine;
+	bool (*is_query)(struct bytes request); /* this request changes nothing; may be NULL */
 };
 
 struct admin_server_config {
@@ -102,6 +111,13 @@ struct admin_server_config {
 	bool (*is_cut_off)(void *arg);
 	/* Asked after await_state, which may have brought the revocation; may be NULL. */
 	bool (*is_revoked)(void *arg, const struct tls_identity *certificate);
+	/* A remote caller is about to run a command; may be NULL. */
+	void (*note_caller)(void *arg, const struct tls_identity *certificate);
+	/*
+	 * Add r to the history, or amend it if it has a number; may be NULL.  It waits for a
+	 * majority only if `waits`.  An error keeps the command from running.
+	 */
+	enum vs_err (*record)(void *arg, struct command_record *r, bool waits);
 	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
 	 * only. */
 	const struct mountinfo *client_mount;

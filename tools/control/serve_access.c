@@ -2,8 +2,10 @@
 
 #include "consensus/cluster/cluster_revocation.h"
 #include "consensus/net/tls_credentials.h"
+#include "consensus/net/tls_role.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
+#include "engine/volume/volume_view.h"
 #include "tools/config/config.h"
 
 #include <inttypes.h>
@@ -12,7 +14,7 @@
 #include <sys/stat.h>
 
 #define SESSION_DIGITS 16u
-#define ROW_MAX 1024u
+#define ROW_MAX 2048u
 
 /* NULL with a sentence if this daemon is no member. */
 static struct cluster *cluster_of(const struct admin_commands *c, char *why)
@@ -65,6 +67,18 @@ struct listing {
 	struct service *service; /* may be NULL */
 };
 
+/* "" for a client that reaches all files. */
+static void put_volume(struct keyspace *keys, uint64_t tag, struct writer *w)
+{
+	struct volume v;
+
+	if (tag && !volume_get(keys, volume_tag_id(tag), &v) &&
+	    volume_tag(v.id, v.created_ns) == tag)
+		admin_put_text(w, "volume", v.name);
+	else
+		admin_put_text(w, "volume", tag ? "(deleted)" : "");
+}
+
 static enum vs_err send_session(void *arg, const struct session *s)
 {
 	const struct listing *l = arg;
@@ -73,6 +87,7 @@ static enum vs_err send_session(void *arg, const struct session *s)
 	uint64_t silent_ms;
 
 	put_session(s, &row);
+	put_volume(l->keys, s->peer.volume, &row);
 	if (l->service && service_is_connected(l->service, s, &silent_ms))
 		admin_put_number(&row, "contact_ms", silent_ms);
 	admin_put_number(&row, "old_release", session_has_old_client(l->keys, s->id));
@@ -248,6 +263,35 @@ static enum vs_err key_of_client(struct store *store, const char *text, struct r
 	return VS_OK;
 }
 
+/* The role that the request names a holder of, or NULL. */
+static const char *find_role(struct bytes request, struct admin_field *name)
+{
+	for (enum tls_role role = TLS_ADMIN; tls_role_administers(role); role++)
+		if (!admin_find(request, tls_role_name(role), ADMIN_TEXT, name))
+			return tls_role_name(role);
+	return NULL;
+}
+
+static enum vs_err key_of_administrator(struct store *store, struct key_holder h,
+					struct revocation *r, char *why)
+{
+	struct search q = {.text = h.client};
+	const enum vs_err err = key_holder_each(store_keyspace(store), h, match_absent_client, &q);
+
+	if (err)
+		return err;
+	if (!q.found) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no %s with the name %.100s has sent a command; revoke one that has not "
+			 "by its certificate file",
+			 h.role, h.client);
+		return VS_ERR_NOENT;
+	}
+	memcpy(r->fingerprint, q.peer.certificate, sizeof r->fingerprint);
+	memcpy(r->name, q.peer.name, sizeof r->name);
+	return VS_OK;
+}
+
 static enum vs_err key_of_node(struct cluster *cluster, uint32_t id, struct revocation *r,
 			       char *why)
 {
@@ -282,7 +326,12 @@ static enum vs_err find_key(const struct admin_commands *c, struct bytes request
 			    struct revocation *r, char *why)
 {
 	struct admin_field f;
+	const char *role = find_role(request, &f);
 
+	if (role)
+		return key_of_administrator(c->store,
+					    (struct key_holder){.client = f.text, .role = role}, r,
+					    why);
 	if (!admin_find(request, "node", ADMIN_NUMBER, &f))
 		return key_of_node(replica_cluster(c->replica), (uint32_t)f.number, r, why);
 	if (!admin_find(request, "client", ADMIN_TEXT, &f))
@@ -371,9 +420,11 @@ static enum vs_err revoke_other_keys(struct cluster *cluster, struct bytes reque
 	struct admin_field f;
 	enum vs_err err;
 
+	holder.role = find_role(request, &f);
 	if (!admin_find(request, "node", ADMIN_NUMBER, &f))
 		holder.node = (uint32_t)f.number;
-	else if (admin_find(request, "client", ADMIN_TEXT, &f) || strcmp(f.text, r->name) != 0)
+	else if (!holder.role &&
+		 (admin_find(request, "client", ADMIN_TEXT, &f) || strcmp(f.text, r->name) != 0))
 		return VS_OK;
 	err = cluster_revoke_holder(cluster, holder, r, progress, &others);
 	if (err)
@@ -416,7 +467,8 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 			 vs_err_text(err));
 	else
 		err = revoke_other_keys(cluster, request, &wanted, progress, w, why);
-	if (!session_each(store_keyspace(c->store), match_session, &same_name))
+	if (!find_role(request, &(struct admin_field){0}) &&
+	    !session_each(store_keyspace(c->store), match_session, &same_name))
 		admin_put_number(w, "other_sessions", same_name.count);
 	if (replica_back_up_access(c->replica, progress))
 		admin_put_number(w, "backup_failed", 1);

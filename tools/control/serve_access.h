@@ -3,7 +3,8 @@
  *
  * client_list    a row for each session
  * client_evict   "session"
- * revoke         one of "node", "client" (a session or a name), or "fingerprint" with a "name"
+ * revoke         one of "node", "client" (a session or a name), "admin", "provisioner", "monitor",
+ *                or "fingerprint" with a "name"
  * revoke_list    a row for each key
  *
  * Sessions and fingerprints are texts in hexadecimal.

@@ -139,6 +139,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->packs_expire = c->uploads.expires;
 	facts->upload_problem = *s->tier.error ? NULL : c->uploads.problem;
 	if (s->clustered) {
+		facts->loss = witness_loss_get(store_keyspace(c->store));
 		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
 		cluster_find_escaped_key(replica_cluster(c->replica), facts->escaped_key);
 	}
@@ -159,6 +160,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		if (c->rebuilds && s->cluster.peer[i].id == s->cluster.id)
 			s->cluster.peer[i].health.faults |= NODE_FAULT_RECOVERING;
 		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
+		facts->has_taken_over[i] = cluster_has_taken_over(cluster, s->cluster.peer[i].id);
 		facts->has_other_history[i] =
 			cluster_has_other_history(cluster, s->cluster.peer[i].id);
 		if (cluster_tls_failure(cluster, s->cluster.peer[i].id, s->tls_failure[i]))
@@ -526,6 +528,16 @@ enum vs_err serve_status(void *arg, struct bytes request, const struct vs_progre
 	(void)progress;
 	(void)why;
 	put_status(arg, true, w);
+	return VS_OK;
+}
+
+enum vs_err serve_public_status(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
+{
+	(void)request;
+	(void)progress;
+	(void)why;
+	put_status(arg, false, w);
 	return VS_OK;
 }
 

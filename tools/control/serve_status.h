@@ -19,7 +19,7 @@
 
 #include <stdio.h>
 
-serve_fn serve_status, serve_ops;
+serve_fn serve_status, serve_public_status, serve_ops;
 
 /* The status of a daemon that does not serve yet; see health_starting. */
 void serve_put_starting(const char *key_problem, struct writer *w);

@@ -76,6 +76,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.quota*",
 					       "/veristore.reserved",
 					       "/veristore.revoked*",
+					       "/veristore.seen*",
 					       "/veristore.share*",
 					       "/veristore.stamp[01]",
 					       "/veristore.tier*"};

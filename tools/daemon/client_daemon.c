@@ -117,6 +117,11 @@ static enum vs_err open_client(struct client_daemon *d, struct client_config *cc
 		enum vs_err err = open_dialer(d, why);
 
 		cc->dialer = d->dialer;
+		/* A session that goes on knows its cluster. */
+		if (!err && !supervised_resumes())
+			channel_tcp_dialer_expect(&d->dialer,
+						  (const char(*)[MEMBER_ADDR_MAX])cc->seed,
+						  cc->seed_count);
 		if (!err)
 			err = client_open(cc, &d->client, why);
 		if (!supervised_resumes() || !*d->process.config.cluster.cert ||

@@ -15,6 +15,7 @@
 #include "tools/control/restart_check.h"
 #include "tools/control/restart_store.h"
 #include "tools/control/serve_activity.h"
+#include "tools/control/serve_history.h"
 #include "tools/control/wire/admin_io.h"
 #include "tools/daemon/admin_door.h"
 #include "tools/daemon/background.h"
@@ -310,6 +311,8 @@ static enum vs_err start_admin(struct daemon *d)
 					 .is_other_mount = admin_commands_is_other_mount,
 					 .is_cut_off = admin_commands_is_cut_off,
 					 .is_revoked = admin_commands_is_revoked,
+					 .note_caller = serve_note_caller,
+					 .record = serve_record,
 					 .read_only = &d->commands.read_only};
 	enum vs_err err = maintenance_start(d->store, replica_node(d->replica), d->config->scrub_s,
 					    &d->maintenance);
@@ -547,6 +550,7 @@ static bool open_replica(struct daemon *d)
 		cc.cancel = &d->process.on_signal;
 		cc.session = rc.session;
 		cc.activity = d->activity;
+		cc.disk = d->overlay ? NULL : d->disk;
 		rc.cluster = &cc;
 		rc.rebuilds = true;
 	}

@@ -332,6 +332,24 @@ static void check_standby(const struct health_facts *f, const struct node_peer *
 		      human_seconds(lag->ms / 1000, age), human_bytes(lag->bytes, bytes));
 }
 
+static void check_histories(const struct health_facts *f, struct health *h)
+{
+	const struct node_status *s = f->cluster;
+	char date[TLS_DATE_MAX];
+
+	if (f->loss.node)
+		health_report(
+			h, WRITES_LOST, f->loss.node,
+			"acknowledged writes are lost: node %u had them until it returned at %s",
+			f->loss.node, tls_date((int64_t)(f->loss.when_ns / 1000000000), date));
+	for (uint32_t i = 0; i < s->count + s->standby_count; i++)
+		if (f->has_taken_over[i])
+			health_report(h, TAKEN_OVER, s->peer[i].id,
+				      "node %u (%s) has taken over with force-new-cluster, so "
+				      "there are two clusters",
+				      s->peer[i].id, s->peer[i].addr);
+}
+
 static void check_cluster(const struct health_facts *f, struct health *h)
 {
 	const struct node_status *s = f->cluster;
@@ -349,6 +367,7 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	}
 	if (node_status_find(s, s->id)->is_standby && !majority_awaits_space(s))
 		full = 0; /* its own disk stops no writer */
+	check_histories(f, h);
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
 	for (uint32_t i = 0; i < s->count + s->standby_count; i++)

@@ -14,6 +14,7 @@
 #define VS_TOOLS_HEALTH_H
 
 #include "consensus/client/client.h"
+#include "consensus/cluster/cluster_witness.h"
 #include "consensus/net/tls.h"
 #include "consensus/node/node.h"
 #include "engine/repository/schedule.h"
@@ -68,6 +69,8 @@ struct health_facts {
 	const char *missing_service;           /* see restart_missing_service */
 	const struct backup_schedule *backups; /* may be NULL */
 	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
+	struct witness_loss loss;
+	bool has_taken_over[MEMBERS_MAX];    /* each of cluster->peer */
 	bool has_other_history[MEMBERS_MAX]; /* each of cluster->peer */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */

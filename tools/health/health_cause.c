@@ -64,6 +64,13 @@ static const struct {
 		 "if it was removed, stop it, and keep its data directory until a scrub of the "
 		 "cluster is clean; to add it again, start it with an empty data "
 		 "directory, a new id and join="},
+	[WRITES_LOST] =
+		{"writes-lost", HEALTH_DEGRADED,
+		 "a data directory was put back while that node was down; check the files that "
+		 "were written before it went down, and then run 'veristore-admin confirm-loss'"},
+	[TAKEN_OVER] = {"taken-over", HEALTH_DEGRADED,
+			"stop one of the two clusters, and copy what was written there; if this "
+			"one is to stay, run 'veristore-admin member remove ID' for that node"},
 	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
 	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
 	[CERT_REVOKED] = {"certificate-revoked", HEALTH_DEGRADED,

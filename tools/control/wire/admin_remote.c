@@ -44,11 +44,14 @@ enum vs_err admin_remote_new(const char *source, const char *identity, struct ad
 
 	if (!err)
 		err = channel_tcp_dialer_new(identity, identity, identity, false, &r->dialer, why);
-	if (err)
+	if (err) {
 		free(r);
-	else
-		*out = r;
-	return err;
+		return err;
+	}
+	channel_tcp_dialer_expect(&r->dialer, (const char(*)[MEMBER_ADDR_MAX])r->members.seed,
+				  r->members.seed_count);
+	*out = r;
+	return VS_OK;
 }
 
 void admin_remote_free(struct admin_remote *r)
