@@ -30,6 +30,11 @@ has_metric() # ID REGEX
 	[ "$(get "$1" /metrics)" = 200 ] && grep -qx "veristore_$2" "$T/body"
 }
 
+has_caught_up()
+{
+	[ "$(cl_number 1 node4_has_caught_up)" = 1 ]
+}
+
 page_shows() # ID REGEX...: in the rendered page, after a few polls
 {
 	local pattern
@@ -64,7 +69,7 @@ vs_expect 0 404 get 0 /secret
 vs_expect 0 405 get 0 /health -d x
 vs_expect 0 405 get 0 / -X DELETE
 [ "$(get 0 /health -H "Long: $(printf %040000d 0)")" != 200 ] || fail "headers are not limited"
-page_shows 0 '"state">healthy<' 'single node' '&lt;/script&gt;&lt;i&gt;x' '<path [^>]*d="M[0-9.,]*h0L'
+page_shows 0 '"state">healthy<' 'single node' '<dt>Schedule</dt><dd>off<' '&lt;/script&gt;&lt;i&gt;x' '<path [^>]*d="M[0-9.,]*h0L'
 
 for options in http=8000 node=1,cluster=1@127.0.0.1:8000; do
 	vs_expect 1 '127.0.0.1:8000' veristore "$T/new" "$T/mnt" -o $options
@@ -89,7 +94,7 @@ slow_clients=$!
 # --- three nodes
 
 CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
-vs_expect 0 '' veristore-admin cert --dir "$T" 1 2 3
+vs_expect 0 '' veristore-admin cert --dir "$T" 1 2 3 4
 for id in 1 2 3; do
 	cl_start $id "http=800$id,tls-ca=$T/ca.crt,tls-cert=$T/node-$id.crt,tls-key=$T/node-$id.key"
 done
@@ -100,6 +105,8 @@ done | sort -n | head -n1)
 mkdir "$T/vault" # the series of backups exist only with a schedule
 vs_expect 0 '' cl_admin 1 backup schedule "$T/vault" --daily 1 --now
 vs_expect 0 '' cl_admin 1 volume create ci --size 1M --files 10 # and those of volumes with one
+vs_expect 0 '' cl_admin 1 volume create web --size 1G
+for name in monday ci@monday ci@tuesday; do vs_expect 0 '' cl_admin 1 snapshot create $name; done
 for id in 2 1; do vs_expect 0 '' cl_admin 1 transfer-leader $id; done
 for series in 'leader [123]' 'has_leader 1' 'elections_total \([2-9]\|[0-9][0-9]\)' \
 	'peer_lag_entries{peer="3"} 0' "certificate_expiry_timestamp_seconds $expiry"; do
@@ -117,7 +124,8 @@ vs_expect 0 '' veristore-admin cert --dir "$T" --client laptop
 client_start secret 2 "tls-ca=$T/ca.crt,tls-cert=$T/client-laptop.crt,tls-key=$T/client-laptop.key"
 vs_wait 60 has_metric 1 'clients 1' || fail "the client is not counted"
 page_shows 1 '<section id="service"><h2>Clients' '<dt>In the cluster</dt><dd>1<' \
-	'<section id="activity" class="wide">'
+	'<section id="activity" class="wide">' '<dt>Last good backup</dt><dd>[0-9]* [a-z]* ago' '<dt>Of the store</dt><dd>1<' \
+	'<td>ci</td>.*10% used.*<td>1 MiB</td><td>1</td><td>10</td><td>2</td></tr><tr><td>web</td>'
 touch "$T/secret/ci/secret"
 vs_wait 60 has_metric 2 'client_operations_total{client="laptop"} [1-9][0-9]*' || fail "the client seems idle"
 vs_expect 0 200 get 1 /activity.json
@@ -125,12 +133,15 @@ jq -e 'any(.[]; .node == 2 and any(.client[]; .name == "laptop"))' "$T/body" >/d
 	! grep secret "$T/body" || fail "wrong activity: $(cat "$T/body")"
 client_stop secret
 
+CL_NO_MOUNT=1 cl_join 4 "standby,tls-ca=$T/ca.crt,tls-cert=$T/node-4.crt,tls-key=$T/node-4.key"
+vs_wait 60 has_caught_up || fail "the standby does not catch up"
 cl_kill 3
 echo secret >"$T/m1/secret" || fail "cannot write with two nodes"
 vs_wait 60 is 1 200 degraded || fail "not degraded: $(cat "$T/body")"
 has_metric 1 'peer_up{peer="3"} 0' || fail "node 3 counts as up"
 has_metric 1 'peer_lag_entries{peer="3"} [1-9][0-9]*' || fail "node 3 has no lag"
-page_shows 1 '"state">degraded<' 'node 3 ([0-9.:]*) is unreachable' 'What to do: start' '<b>leader</b>'
+page_shows 1 '"state">degraded<' 'node 3 ([0-9.:]*) is unreachable' 'What to do: start' '<b>leader</b>' \
+	'<dt>Node 4</dt><dd>[0-9]* [a-z]* and [0-9.]* [A-Za-z]* behind<'
 
 cl_kill 2
 vs_wait 60 is 1 503 unavailable || fail "not unavailable: $(cat "$T/body")"

@@ -137,9 +137,64 @@ function showStore(status) {
   });
 }
 
+// --- backups, snapshots, quotas and standbys
+
+const toned = (tone, text) => element("span", `condition ${tone}`, text);
+
+function showBackups(status) {
+  const scheduled = "backup_age_s" in status;
+  const last = status.last_backup_s ? `${duration(status.backup_age_s)} ago` : "none yet";
+  const state = status.backup_failing ? "failing" : status.backup_overdue && "overdue";
+  fillList("backups", {
+    Schedule: scheduled ? toned(state ? "warn" : "good", state || "on") : "off",
+    "Last good backup": scheduled && last,
+    "Metadata in the tier": status.tier && (status.tier_backups ? `${duration(status.tier_backup_age_s)} old` : "no backup"),
+  });
+  fillList("snapshots", {
+    "Of the store": count(status.snapshots),
+    Newest: status.snapshots && `${duration(status.time_s - status.newest_snapshot_s)} ago`,
+    Schedule: status.snapshot_schedule_failing && toned("warn", "failing"),
+  });
+}
+
+function volumeRow(status, place) {
+  const field = (key) => status[`fullest${place}_${key}`];
+  const share = Math.max(field("used_bytes") / field("size_bytes"), field("files") / (field("max_files") ?? Infinity));
+  const cells = [
+    field("name"),
+    toned(share >= 0.9 ? "warn" : "good", `${Math.round(100 * share)}% used`),
+    bytes(field("used_bytes")),
+    bytes(field("size_bytes")),
+    count(field("files")),
+    field("max_files") ? count(field("max_files")) : NONE,
+    field("snapshots") ? count(field("snapshots")) : NONE,
+  ];
+  return element("tr", "", ...cells.map((cell) => element("td", "", cell)));
+}
+
+function showVolumes(status) {
+  const rows = [];
+  while (`fullest${rows.length + 1}_name` in status) rows.push(volumeRow(status, rows.length + 1));
+  byId("volumes").hidden = !rows.length;
+  fill("volumes-note", rows.length < status.volumes ? `The ${rows.length} fullest of ${count(status.volumes)}` : "");
+  fill("volume-rows", ...rows);
+}
+
+function showStandbys(status) {
+  const ids = (status.node_ids ?? "").split(" ").filter((id) => `node${id}_lag_ms` in status);
+  byId("second-site").hidden = !ids.length;
+  fillList("standbys", Object.fromEntries(ids.map((id) => {
+    const field = (key) => status[`node${id}_${key}`];
+    const lag = `${duration(field("lag_ms") / 1000)} and ${bytes(field("lag_bytes"))} behind`;
+    return [`Node ${id}`, field("has_caught_up") ? lag : toned("warn", "no complete copy yet")];
+  })));
+}
+
+// --- the daemon and its services
+
 function showDaemon(status) {
   const client = status.role === "client";
-  for (const id of ["space", "scrub"]) byId(id).parentNode.hidden = client;
+  for (const id of ["space", "backups", "snapshots", "scrub"]) byId(id).parentNode.hidden = client;
   byId("throughput").hidden = client;
   fillList("daemon", {
     Member: client && (status.connected ? `node ${status.member} (${status.member_addr})` : "none"),
@@ -345,7 +400,12 @@ function show(status) {
   if (!open) return;
   showNodes(status);
   showClients(status);
-  if (status.role !== "client") showStore(status);
+  if (status.role !== "client") {
+    showStore(status);
+    showBackups(status);
+    showVolumes(status);
+    showStandbys(status);
+  }
   showDaemon(status);
   showEndpoint(status);
 }

@@ -1,5 +1,7 @@
 #include "tools/health/volume_report.h"
 
+#include "engine/store/snapshot_catalog.h"
+#include "engine/store/store.h"
 #include "tools/control/wire/admin_proto.h"
 
 #include <inttypes.h>
@@ -7,16 +9,57 @@
 
 #define FIGURES 4u
 #define NAMED_MAX 5u /* volumes in the warning */
+#define FULLEST_MAX 10u
+
+struct ranked {
+	struct volume volume;
+	struct volume_usage used;
+	double percent; /* of the nearer limit */
+};
 
 struct survey {
 	struct keyspace *keys;
 	uint64_t count, nearly_full;
 	char names[NAMED_MAX * (VOLUME_NAME_MAX + 48)];
+	struct ranked fullest[FULLEST_MAX + 1]; /* the last is scratch space */
 };
 
 static double percent_of(uint64_t used, uint64_t limit)
 {
 	return limit ? 100 * (double)used / (double)limit : 100;
+}
+
+static void rank(struct survey *s, const struct ranked *r)
+{
+	size_t at = s->count < FULLEST_MAX ? s->count : FULLEST_MAX;
+
+	for (; at && s->fullest[at - 1].percent < r->percent; at--)
+		s->fullest[at] = s->fullest[at - 1];
+	s->fullest[at] = *r;
+	s->count++;
+}
+
+static const char *field_of(char name[ADMIN_NAME_MAX], uint32_t place, const char *key)
+{
+	snprintf(name, ADMIN_NAME_MAX, "fullest%u_%s", place, key);
+	return name;
+}
+
+static void put_ranked(struct store *store, const struct ranked *r, uint32_t place,
+		       struct writer *w)
+{
+	struct snapshot_catalog catalog;
+	char name[ADMIN_NAME_MAX];
+
+	admin_put_text(w, field_of(name, place, "name"), r->volume.name);
+	admin_put_number(w, field_of(name, place, "used_bytes"), r->used.bytes);
+	admin_put_number(w, field_of(name, place, "size_bytes"), r->volume.limit.bytes);
+	admin_put_number(w, field_of(name, place, "files"), r->used.files);
+	if (r->volume.limit.files != UINT64_MAX)
+		admin_put_number(w, field_of(name, place, "max_files"), r->volume.limit.files);
+	if (!snapshot_catalog_load(store, NULL, r->volume.id, &catalog))
+		admin_put_number(w, field_of(name, place, "snapshots"), catalog.count);
+	snapshot_catalog_free(&catalog);
 }
 
 static enum vs_err check_volume(void *arg, const struct volume *v)
@@ -28,9 +71,9 @@ static enum vs_err check_volume(void *arg, const struct volume *v)
 
 	if (v->state != VOLUME_READY || volume_get_usage(s->keys, v->id, &used))
 		return VS_OK;
-	s->count++;
 	bytes = percent_of(used.bytes, v->limit.bytes);
 	files = percent_of(used.files, v->limit.files);
+	rank(s, &(struct ranked){*v, used, bytes > files ? bytes : files});
 	if ((bytes >= VOLUME_WARNING_PERCENT || files >= VOLUME_WARNING_PERCENT) &&
 	    ++s->nearly_full <= NAMED_MAX)
 		snprintf(s->names + len, sizeof s->names - len, "%s %s (%.0f%% of its %s)",
@@ -39,8 +82,9 @@ static enum vs_err check_volume(void *arg, const struct volume *v)
 	return VS_OK;
 }
 
-void volume_report_put_status(struct keyspace *keys, bool with_names, struct writer *w)
+void volume_report_put_status(struct store *store, bool with_names, struct writer *w)
 {
+	struct keyspace *keys = store_keyspace(store);
 	struct survey s = {.keys = keys};
 	char text[sizeof s.names + 64];
 
@@ -52,6 +96,8 @@ void volume_report_put_status(struct keyspace *keys, bool with_names, struct wri
 		 s.nearly_full == 1 ? "volume is" : "volumes are", with_names ? s.names : "");
 	if (s.nearly_full)
 		admin_put_text(w, "warning", text);
+	for (uint32_t i = 0; i < s.count && i < FULLEST_MAX; i++)
+		put_ranked(store, &s.fullest[i], i + 1, w);
 }
 
 /* The samples of one metric have to stand together, so the volumes are read first. */

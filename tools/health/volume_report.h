@@ -12,8 +12,13 @@
 
 #define VOLUME_WARNING_PERCENT 90u /* of either limit */
 
-/* The fields volumes, volumes_nearly_full and, if there is such a one, the text `warning`. */
-void volume_report_put_status(struct keyspace *keys, bool with_names, struct writer *w);
+struct store;
+
+/*
+ * The fields volumes, volumes_nearly_full and, if there is such a one, the text `warning`.  The ten
+ * fullest follow as fullest1_name and so on.
+ */
+void volume_report_put_status(struct store *store, bool with_names, struct writer *w);
 /* Print the limits and usage of every volume in the Prometheus text format.  False: no memory. */
 bool volume_report_write_metrics(FILE *out, struct keyspace *keys);
 
