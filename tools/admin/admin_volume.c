@@ -196,7 +196,7 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 	if (!put_arguments(&r, argv[1], &o))
 		return ADMIN_USAGE;
 	if (action == DELETE && !o.yes) {
-		words_line(stderr, "This deletes the volume %s and all its files.", argv[1]);
+		words_line(stderr, "This deletes the volume %s, all its files and its scheduled snapshots.", argv[1]);
 		if (!admin_confirmed())
 			return ADMIN_USAGE;
 	}
