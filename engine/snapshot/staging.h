@@ -4,8 +4,9 @@
  * A large tree takes many transactions, and each leaves a consistent store.  The directory has
  * no name; a 'B' key marks it.  While a restore works on it, the key's value is {u64 session,
  * u64 time of the last transaction}, and every transaction depends on that value.  Once the
- * value is empty, the directory and all that is in it may be removed.  Before that, the
- * directory of /.recovered that its record names in rdev, if any, must be sealed (restore.h).
+ * value is empty, the directory and all that is in it may be removed, unless a restore has to be
+ * finished from it (restore_record.h).  Before that, the directory of /.recovered that its record
+ * names in rdev, if any, must be sealed (restore.h).
  *
  * Thread rule: one thread per object.
  */
@@ -81,6 +82,10 @@ struct staging_mark {
 /* Call each for every staging directory, as keyspace_walk does. */
 typedef enum vs_err (*staging_mark_fn)(void *arg, const struct staging_mark *mark);
 enum vs_err VS_MUST_USE staging_list(struct keyspace *live, staging_mark_fn each, void *arg);
+/* VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE staging_get(struct keyspace *live, uint64_t top, struct staging_mark *out);
+/* Add to t that the directory g->top becomes ours, if its mark is still `was`. */
+void staging_txn_take_over(struct staging *g, struct txn *t, const struct staging_mark *was);
 /* Release a directory, so that no further transaction of its restore applies.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE staging_revoke(struct keyspace *live, uint64_t top);
 /* Delete a released directory and its mark.  VS_ERR_COND: it is not empty. */

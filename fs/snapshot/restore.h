@@ -11,7 +11,9 @@
  * restore of the root is one of all that is in no volume, and then one for each volume that the
  * snapshot has a directory for.  It neither creates nor deletes a volume.
  *
- * If the entries do not fit one transaction, they go in several, and each is all or nothing.
+ * If the entries do not fit one transaction, they go in several, and each is all or nothing.  From
+ * the first change on, the restore is recorded (restore_record.h), and vfs_restore_sweep finishes
+ * it after a crash.  A restore takes the place of the unfinished ones at or below its path.
  *
  * Thread rule: thread-safe; not from a thread that serves a FUSE request (see vfs_changed).
  */
@@ -26,6 +28,7 @@ struct restore_result {
 	uint64_t replaced_files; /* counted before the restore */
 	bool replaced;           /* something had the name */
 	bool partial;            /* set on errors, too: only some entries are restored */
+	bool goes_on;            /* likewise: vfs_restore_sweep will restore the others */
 	char recovered[128];     /* the directory that stands for the root, if replaced */
 	bool space_short;        /* the next write would delete what is there */
 };
@@ -37,6 +40,7 @@ struct restore_result {
  *   INVAL   the path has "." or ".."         PERM    an immutable or append-only file is in the way
  *   BUSY    a missing parent has appeared    STALE   the snapshot was deleted
  *   NXIO    a volume was deleted since       ISDIR   the name of a file is now that of a volume
+ *   LOCKED  the restore of a directory above it is not finished
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct vs_progress *progress, struct restore_result *out);
@@ -68,11 +72,20 @@ enum vs_err VS_MUST_USE vfs_replace(struct fs *fs, struct bytes path,
 enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,
 					 const struct vs_progress *progress);
 
-/* Finish what interrupted restores left behind (restore_discard.c).  VS_ERR_INTR. */
+/* Finish interrupted restores, and remove what they left (restore_resume.c).  Their errors. */
 enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress);
+/*
+ * The path of a restore that has changed some files and is not finished; with a snapshot, of one
+ * that still needs that.  VS_ERR_NOENT.
+ */
+enum vs_err VS_MUST_USE vfs_restore_find_unfinished(struct fs *fs, uint64_t snapshot, char *path,
+						    size_t cap);
 /* VS_ERR_BUSY: a restore or a clone, on any node, is still copying into that volume. */
 enum vs_err VS_MUST_USE vfs_restore_check_idle(struct fs *fs, uint64_t volume);
-/* Seal what one restore replaced and remove its staging directory, even if that is in use. */
+/*
+ * Seal what one restore replaced and remove its staging directory, even if that is in use.  That of
+ * an unfinished one is only released.
+ */
 enum vs_err VS_MUST_USE vfs_restore_discard(struct fs *fs, uint64_t top,
 					    const struct vs_progress *progress);
 

@@ -134,6 +134,19 @@ enum vs_err restore_narrow_access(struct fs *fs, uint64_t live, uint64_t copy)
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
+enum vs_err restore_would_narrow(struct fs *fs, uint64_t live, uint64_t copy, bool *out)
+{
+	struct pair p = {.fs = fs, .id = {live, copy}};
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	err = txn_narrow(&p, &t);
+	*out = !txn_is_empty(&t);
+	txn_fini(&t);
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+}
+
 /* Add the change of the attribute that next_difference has found. */
 static void txn_copy_xattr(struct pair *p, struct txn *t)
 {
@@ -187,7 +200,7 @@ static enum vs_err VS_MUST_USE txn_step(struct pair *p, struct txn *t, const str
 
 enum vs_err restore_attributes(const struct restore *r, uint64_t live, uint64_t copy)
 {
-	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->written != NULL};
+	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->lacks_settings};
 	enum vs_err err = VS_OK;
 
 	for (bool is_last = false; !err && !is_last;) {

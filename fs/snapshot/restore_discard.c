@@ -1,8 +1,6 @@
 /* Removing the staging directory of a restore, with the unfinished copy if there is one. */
-#include "fs/snapshot/restore.h"
-
-#include "engine/snapshot/staging.h"
 #include "fs/ops/ops.h"
+#include "fs/snapshot/restore_int.h"
 
 #include <stdlib.h>
 
@@ -103,6 +101,27 @@ static enum vs_err remove_entries(struct fs *fs, uint64_t top, struct ancestors 
 	return VS_ERR_BUSY;
 }
 
+enum vs_err restore_seal_replaced(struct fs *fs, uint64_t top, const struct object *o,
+				  const struct vs_progress *progress)
+{
+	/* A confined client can change this record. */
+	return o->rdev && !dir_check_same_volume(fs, top, o->rdev)
+		       ? vfs_restore_seal(fs, o->rdev, progress)
+		       : VS_OK;
+}
+
+/* VS_ERR_EXIST: a restore has to be finished from that directory. */
+static enum vs_err require_no_record(struct fs *fs, uint64_t top)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	restore_record_key(&k, top);
+	err = keyspace_find(fs->keys, &k, &pair);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_EXIST;
+}
+
 enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_progress *progress)
 {
 	struct ancestors above = {NULL, 0, 0};
@@ -110,24 +129,24 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 	struct object o;
 	enum vs_err err = staging_revoke(fs->keys, top);
 
+	/* Only now, when its holder can no longer write one. */
+	if (!err)
+		err = require_no_record(fs, top);
 	if (!err)
 		err = object_get(fs->keys, top, &raw, &o);
 	if (err)
-		return err == VS_ERR_NOENT ? VS_OK : err;
-	/* A confined client can change this record. */
-	if (o.rdev && !dir_check_same_volume(fs, top, o.rdev))
-		err = vfs_restore_seal(fs, o.rdev, progress);
+		return err == VS_ERR_NOENT || err == VS_ERR_EXIST ? VS_OK : err;
+	err = restore_seal_replaced(fs, top, &o, progress);
 	if (!err)
 		err = remove_entries(fs, top, &above, progress);
 	free(above.id);
 	return err ? err : staging_remove(fs->keys, top);
 }
 
-static bool is_in_use(struct fs *fs, const struct staging_mark *mark)
+bool restore_is_in_use(struct fs *fs, const struct staging_mark *mark, uint64_t within_ns)
 {
 	return mark->session && coherence_session_may_live(fs, mark->session) &&
-	       !keyspace_has_expired(fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns,
-				     ABANDONED_NS);
+	       !keyspace_has_expired(fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns, within_ns);
 }
 
 struct idle_check {
@@ -141,7 +160,9 @@ static enum vs_err check_mark(void *arg, const struct staging_mark *mark)
 	uint64_t volume;
 	const enum vs_err err = volume_of(c->fs->keys, mark->top, &volume);
 
-	return !err && volume == c->volume && is_in_use(c->fs, mark) ? VS_ERR_BUSY : err;
+	return !err && volume == c->volume && restore_is_in_use(c->fs, mark, ABANDONED_NS)
+		       ? VS_ERR_BUSY
+		       : err;
 }
 
 enum vs_err vfs_restore_check_idle(struct fs *fs, uint64_t volume)
@@ -159,14 +180,14 @@ static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 	const struct sweep *w = arg;
 	enum vs_err err;
 
-	if (is_in_use(w->fs, mark))
+	if (restore_is_in_use(w->fs, mark, ABANDONED_NS) || require_no_record(w->fs, mark->top))
 		return VS_OK;
 	err = vfs_restore_discard(w->fs, mark->top, w->progress);
 	/* One that is held up by a program must not hold up the others. */
 	return err == VS_ERR_BUSY || err == VS_ERR_PERM ? VS_OK : err;
 }
 
-enum vs_err vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress)
+enum vs_err restore_discard_abandoned(struct fs *fs, const struct vs_progress *progress)
 {
 	struct sweep w = {fs, progress};
 

@@ -3,7 +3,8 @@
  *
  * The live tree and the copy are walked together, in name order.  Where both have a directory, the
  * walk descends.  Any other live entry moves to /.recovered, and that of the copy takes its place.
- * A transaction takes as many steps as fit.
+ * A transaction takes as many steps as fit, and records how far the walk has come.  A resumed walk
+ * begins again, and up to that position only gives the directories their attributes.
  */
 #include "fs/ops/ops.h"
 #include "fs/snapshot/restore_int.h"
@@ -13,6 +14,8 @@
 
 #define STEPS_MAX 1024u  /* more than any transaction holds */
 #define STRICT_ROUNDS 4u /* attempts that fail if a directory has changed at all */
+#define RENEW_MS 2000u
+#define DEPTH_MAX (1u << 20) /* a confined client can make a cycle of parents */
 
 struct entry_name {
 	uint16_t len;
@@ -31,6 +34,7 @@ struct position {
 	size_t depth;
 	struct entry_name last;
 	bool is_complete;
+	bool is_behind; /* the position of the record that is resumed */
 };
 
 struct exchange {
@@ -61,6 +65,91 @@ static void name_set(struct entry_name *name, struct bytes text)
 	vs_assert(text.len <= sizeof name->text);
 	memcpy(name->text, text.p, text.len);
 	name->len = (uint16_t)text.len;
+}
+
+/* --- the record --- */
+
+static bool may_record(const struct restore *r)
+{
+	return replica_feature_level(r->fs->replica) >= RESTORE_RECORD_LEVEL;
+}
+
+/* These come first in a transaction, so that propose can tell them from other conditions. */
+static void txn_check_holder(const struct restore *r, struct txn *t)
+{
+	staging_txn_check(&r->staging, t);
+	if (r->whole)
+		staging_txn_check(r->whole->staging, t);
+}
+
+static void txn_record(const struct exchange *x, struct txn *t, const struct position *at)
+{
+	const struct restore *r = x->r;
+
+	restore_record_txn_put(t,
+			       &(struct restore_record){
+				       .top = r->staging.top,
+				       .volume = r->staging.volume,
+				       .dir = r->dir,
+				       .copies = r->staging.copies,
+				       .flags = (r->staging.omits_volumes ? RESTORE_OMITS_VOLUMES
+									  : 0) |
+						(r->lacks_settings ? RESTORE_LACKS_SETTINGS : 0),
+				       .above = r->above,
+				       .rest = r->rest,
+				       .position = at->is_complete ? 0 : x->levels[at->depth].copy,
+				       .last = name_bytes(&at->last)});
+}
+
+/* With the part's first change, the whole moves on to the next one.  at may be NULL. */
+static enum vs_err VS_MUST_USE propose(struct exchange *x, struct txn *t, const struct position *at)
+{
+	struct txn_result outcome = {.failed_item = UINT32_MAX};
+	struct restore *r = x->r;
+	enum vs_err err;
+
+	if (at)
+		txn_record(x, t, at);
+	if (r->whole)
+		restore_record_txn_put(t, &(struct restore_record){.top = r->whole->staging->top,
+								   .snapshot = r->whole->snapshot,
+								   .volume = r->staging.volume});
+	err = txn_is_empty(t) ? VS_OK : keyspace_propose(x->keys, t, &outcome);
+	if (err)
+		return err == VS_ERR_COND && outcome.failed_item <= (r->whole ? 1u : 0u)
+			       ? VS_ERR_STALE
+			       : err;
+	r->is_recorded |= at != NULL;
+	if (r->whole)
+		r->whole->is_recorded = true;
+	return VS_OK;
+}
+
+/* After a crash, nothing else would give the directory its permissions back. */
+static enum vs_err VS_MUST_USE record_before_narrowing(struct exchange *x, uint64_t live,
+						       uint64_t copy)
+{
+	bool narrows = false;
+	struct txn t;
+	enum vs_err err = x->r->is_recorded || !may_record(x->r)
+				  ? VS_OK
+				  : restore_would_narrow(x->r->fs, live, copy, &narrows);
+
+	if (err || !narrows)
+		return err;
+	txn_init(&t);
+	txn_check_holder(x->r, &t);
+	err = propose(x, &t, &x->done);
+	txn_fini(&t);
+	return err;
+}
+
+void restore_renew_whole(struct fs *fs, struct restore_whole *w)
+{
+	if (!w || fs_now_ms(fs) - w->renewed_ms < RENEW_MS)
+		return;
+	w->renewed_ms = fs_now_ms(fs);
+	(void)!staging_finish(w->staging); /* the next exchange finds out */
 }
 
 /* --- directories of /.recovered --- */
@@ -246,6 +335,8 @@ static enum vs_err VS_MUST_USE descend(struct exchange *x, const struct object_e
 	/* First, so that /.recovered keeps the present permissions. */
 	err = make_mirrors(x);
 	if (!err)
+		err = record_before_narrowing(x, live->object, copy);
+	if (!err)
 		err = restore_narrow_access(x->r->fs, live->object, copy);
 	return err ? err : require_unchanged(x, live->object);
 }
@@ -336,14 +427,47 @@ static bool is_missing_parent(const struct exchange *x)
 	return !x->next.depth && object_path_next(&rest).len && object_path_next(&rest).len;
 }
 
+/* Pass a name that is done.  If it led to the position, a program has removed that directory. */
+static enum vs_err VS_MUST_USE pass_again(struct exchange *x, const struct entry_name *name,
+					  uint64_t copy)
+{
+	uint64_t dir = copy ? x->r->resumed->position : 0;
+
+	for (uint32_t n = 0; dir && dir != copy && dir != x->r->staging.copies && n < DEPTH_MAX;
+	     n++) {
+		struct object_raw raw;
+		struct object o;
+		const enum vs_err err = object_get(x->keys, dir, &raw, &o);
+
+		if (err)
+			return err;
+		dir = o.parent;
+	}
+	x->next.is_behind = !copy || dir != copy;
+	x->next.last = *name;
+	return VS_OK;
+}
+
+/* name: NULL at the end of the directory. */
+static bool has_caught_up(const struct exchange *x, const struct entry_name *name)
+{
+	const struct restore_record *record = x->r->resumed;
+
+	return x->levels[x->next.depth].copy == record->position &&
+	       (!name || bytes_cmp(name_bytes(name), record->last) > 0);
+}
+
 /* VS_ERR_END: the step belongs into the next transaction. */
 static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_depth)
 {
 	struct object_entry live = {0}, copy = {0};
 	uint64_t volume = x->r->staging.volume;
 	struct entry_name name;
+	bool are_dirs;
 	enum vs_err err = find_next_name(x, &name);
 
+	if (x->next.is_behind && has_caught_up(x, err ? NULL : &name))
+		x->next.is_behind = false;
 	x->next.is_complete = err == VS_ERR_END && !x->next.depth;
 	if (err == VS_ERR_END && x->next.depth) {
 		*lowest_depth -= *lowest_depth == x->next.depth;
@@ -357,6 +481,9 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 		err = volume_of(x->keys, live.object, &volume);
 	if (err)
 		return err;
+	are_dirs = live.type == S_IFDIR >> 12 && copy.type == S_IFDIR >> 12;
+	if (x->next.is_behind && (!are_dirs || volume != x->r->staging.volume))
+		return pass_again(x, &name, copy.object);
 	/* Each volume has a restore of its own.  One may also have been created or deleted since.
 	 */
 	if (volume != x->r->staging.volume) {
@@ -365,7 +492,7 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 	}
 	if (live.object && is_missing_parent(x))
 		return VS_ERR_BUSY;
-	if (live.type != S_IFDIR >> 12 || copy.type != S_IFDIR >> 12) {
+	if (!are_dirs) {
 		x->next.last = name;
 		return exchange_entry(x, name_bytes(&name), live.object);
 	}
@@ -385,7 +512,7 @@ static enum vs_err VS_MUST_USE build(struct exchange *x)
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	txn_reset(&x->txn);
-	staging_txn_check(&x->r->staging, &x->txn);
+	txn_check_holder(x->r, &x->txn);
 	x->next = x->done;
 	x->finished_count = 0;
 	x->replaces = false;
@@ -418,6 +545,13 @@ static enum vs_err VS_MUST_USE finish_directories(const struct exchange *x)
 	return err;
 }
 
+/* One transaction that does all needs no record, unless attributes have to follow it. */
+static bool needs_record(const struct exchange *x)
+{
+	return !x->next.is_behind && may_record(x->r) &&
+	       (x->r->is_recorded || !x->next.is_complete || x->finished_count);
+}
+
 static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 {
 	struct restore_result *result = &x->r->result;
@@ -425,13 +559,9 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 
 	x->rounds = 0;
 	do {
-		struct txn_result outcome = {.failed_item = UINT32_MAX};
-
 		err = build(x);
-		if (!err && !txn_is_empty(&x->txn))
-			err = keyspace_propose(x->r->fs->keys, &x->txn, &outcome);
-		if (err == VS_ERR_COND && !outcome.failed_item)
-			err = VS_ERR_STALE;
+		if (!err)
+			err = propose(x, &x->txn, needs_record(x) ? &x->next : NULL);
 		if (err == VS_ERR_TOOBIG && x->steps > 1) {
 			x->steps_max = x->steps / 2;
 			err = VS_ERR_COND;
@@ -460,14 +590,17 @@ enum vs_err restore_exchange(struct restore *r)
 	x->keys = r->fs->keys;
 	x->steps_max = STEPS_MAX;
 	*x->levels = (struct level){.live = r->dir, .copy = r->staging.copies};
-	/* An interruption now would leave the tree half restored. */
-	r->staging.progress = NULL;
+	x->done.is_behind = r->resumed != NULL;
+	/* Its caller cannot interrupt it any more, and the copy no longer needs the snapshot. */
+	r->staging.progress = r->resumed ? r->progress : NULL;
+	r->staging.snapshot = 0;
 	txn_init(&x->txn);
-	do
+	do {
+		restore_renew_whole(r->fs, r->whole);
 		err = exchange_some(x);
-	while (!err && !x->done.is_complete && !(err = staging_finish(&r->staging)));
+	} while (!err && !x->done.is_complete && !(err = staging_finish(&r->staging)));
 	txn_fini(&x->txn);
 	free(x->levels);
 	free(x);
-	return err ? err : replica_sync(r->fs->replica, replica_last_index(r->fs->replica));
+	return err;
 }

@@ -11,6 +11,7 @@ clock-skew|mount/cluster_clocks.sh
 authorities-differ|mount/identity_growth.sh
 clients-locked-out|mount/health_clients.sh
 node-misconfigured|mount/health_addresses.sh
+restore-unfinished|mount/snapshot_restore_resume.sh
 service-down|mount/health_services.sh
 s3-certificate|mount/cluster_own_ca.sh
 certificate-revoked|mount/cluster_revoke.sh

@@ -319,6 +319,7 @@ static void check_tier(struct group_sim *s, struct rnd *rnd)
 
 static void check_archive(struct group_sim *s, uint32_t id)
 {
+	insist(s, 1, group_restores_finish, "an interrupted restore does not finish");
 	group_archive_settle(s);
 	insist(s, id, group_archive_check, "P5: the archive cannot be read");
 	insist(s, id, group_snapshots_check, "P5: a snapshot cannot be read");

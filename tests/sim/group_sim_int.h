@@ -259,6 +259,8 @@ void group_op_snapshot(struct call *u);
 void group_op_snapshot_read(struct call *u);
 void group_op_restore(struct call *u);
 void group_op_sweep(struct call *u);
+/* Between rounds.  VS_ERR_BUSY: an interrupted restore is not finished yet. */
+enum vs_err VS_MUST_USE group_restores_finish(struct call *u);
 /* Between rounds: read every snapshot. */
 enum vs_err VS_MUST_USE group_snapshots_check(struct call *u);
 /* Also what interrupted restores have left.  VS_ERR_BUSY: not yet. */

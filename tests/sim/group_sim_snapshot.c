@@ -229,9 +229,12 @@ void group_op_restore(struct call *u)
 	group_event(u->s, "%u node %u begins %s", u->number, u->node, what);
 	err = vfs_restore(u->fs, id, group_text(path), NULL, &result);
 	u->s->counts.restores += archive_end(u, op, what, err);
+	if (result.goes_on)
+		op->end = ARCHIVE_OPEN;
 	/* A sweep may take this one for dead, and another restore may replace its parent. */
 	if (err != VS_ERR_STALE &&
-	    !((err == VS_ERR_PERM || err == VS_ERR_NOTDIR) && is_overlapped(u->s->archive, op)))
+	    !((err == VS_ERR_PERM || err == VS_ERR_NOTDIR || err == VS_ERR_LOCKED) &&
+	      is_overlapped(u->s->archive, op)))
 		expect_success(u, snapshot, err);
 }
 
@@ -240,6 +243,15 @@ void group_op_sweep(struct call *u)
 {
 	group_event(u->s, "%u node %u sweeps restores: %s", u->number, u->node,
 		    vs_err_name(vfs_restore_sweep(u->fs, NULL)));
+}
+
+enum vs_err group_restores_finish(struct call *u)
+{
+	enum vs_err err = vfs_restore_sweep(u->fs, NULL);
+
+	if (!err)
+		err = vfs_restore_find_unfinished(u->fs, 0, NULL, 0);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_BUSY;
 }
 
 enum vs_err group_snapshots_check(struct call *u)

@@ -4,6 +4,7 @@
  * VS_SEEDS and VS_SEED_FIRST choose the runs; VS_TRACE prints the faults.
  */
 #include "engine/repair/object_check.h"
+#include "fs/snapshot/restore.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/work.h"
@@ -78,6 +79,7 @@ static void run_one_node(void)
 			env_mem_power_off(w.env);
 			world_revive(&w, (enum env_mem_crash)rnd_below(&rnd, ENV_MEM_MASK));
 			OK(object_check(w.store, &check, &(struct object_check_result){0}));
+			OK(vfs_restore_sweep(w.fs, NULL));
 		}
 		OK(nm_load(&model, w.fs));
 		expect_either(&model, err ? &before : &after, &after);

@@ -115,6 +115,8 @@ static const struct row {
 	{"healthy", .leader = 2, .facts.tls_failure[2] = "the peer closed the connection"},
 	{"degraded", "snapshot-schedule-failing", "too many", "delete", true,
 	 .facts.schedule_failure = "too many snapshots"},
+	{"degraded", "restore-unfinished", "two versions", "restore that path again", true,
+	 .facts.unfinished_restore = "/site"},
 	{"degraded", "certificate-unusable", "node 2", "correct", .leader = 2,
 	 .node2.faults = NODE_FAULT_TLS_FILES},
 };

@@ -23,6 +23,7 @@
 /* A scrub works a fifth of the time. */
 #define REST 4u
 #define REST_MS_MAX 500u
+#define SWEEP_RETRY_S 30u
 #define DAMAGE_LOG_S 60u
 #define SAVE_TIMERS_S 600u /* a crash postpones each expiry by at most this */
 
@@ -43,6 +44,7 @@ struct maintenance {
 	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
 	uint64_t snapshots_ns; /* when they were last attended to */
+	uint64_t sweep_ns;     /* no sweep before, because the last one has failed */
 	struct snapshot_scheduler scheduler;
 	uint64_t complete_ns; /* when no scheduled snapshot was missing */
 	_Atomic(const char *) schedule_failure;
@@ -167,9 +169,23 @@ const char *maintenance_schedule_failure(struct maintenance *k)
 	return k ? atomic_load(&k->schedule_failure) : NULL;
 }
 
-static void manage_snapshots(struct maintenance *k)
+/* Each attempt to finish a restore begins a directory in /.recovered, so failures cause a pause. */
+static void sweep_restores(struct maintenance *k, struct fs *fs)
 {
 	const struct vs_progress progress = {sweep_step, k};
+	const enum vs_err err = mono_ns() < k->sweep_ns ? VS_OK : vfs_restore_sweep(fs, &progress);
+	char path[FS_PATH_TEXT_MAX];
+
+	if (!err || err == VS_ERR_INTR || err == VS_ERR_NO_QUORUM ||
+	    vfs_restore_find_unfinished(fs, 0, path, sizeof path))
+		return;
+	k->sweep_ns = mono_ns() + SWEEP_RETRY_S * NS_PER_S;
+	logfile(LOG_ID_RESTORE_FAILED, "cannot finish the restore of %s: %s; trying again", path,
+		vs_err_text(err));
+}
+
+static void manage_snapshots(struct maintenance *k)
+{
 	struct fs *fs = atomic_load(&k->fs);
 	bool acts;
 
@@ -179,7 +195,7 @@ static void manage_snapshots(struct maintenance *k)
 	acts = maintenance_runs_schedules(k);
 	run_schedules(k, acts);
 	if (acts)
-		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
+		sweep_restores(k, fs);
 	watch_schedule(k);
 }
 

@@ -6,6 +6,7 @@
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
+#include "fs/snapshot/restore.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
 #include "tools/config/config.h"
@@ -123,6 +124,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
 	facts->stuck = s->fs.stuck;
+	/* Damage is reported as such. */
+	(void)!vfs_restore_find_unfinished(c->fs, 0, facts->unfinished_restore,
+					   sizeof facts->unfinished_restore);
 	facts->lost_lock_scope = fs_config(c->fs)->lost_lock;
 	if (!c->never_writable && replica_capacity(c->replica, 0, &facts->capacity))
 		facts->capacity = (struct replica_capacity){0}; /* space_error has the cause */
@@ -473,7 +477,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 		put_cluster(c, &s, w);
 		put_old_clients(c, with_names, w);
 	}
-	volume_report_put_status(store_keyspace(c->store), with_names, w);
+	volume_report_put_status(c->store, with_names, w);
 	abandoned_files_put(store_keyspace(c->store), with_names, w);
 	if (with_names)
 		put_damaged_files(c, w);

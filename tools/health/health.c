@@ -713,6 +713,10 @@ void health_assess(const struct health_facts *f, struct health *out)
 			      vs_err_text(f->commit_error));
 	check_endpoint(&f->s3, (int64_t)f->now_s, out);
 	check_services(f->missing_service, out);
+	if (*f->unfinished_restore)
+		health_report(out, RESTORE_UNFINISHED, 0,
+			      "%s has files of two versions: its restore is not finished",
+			      f->with_names ? f->unfinished_restore : "a directory");
 	check_backup_schedule(f, out);
 	if (f->schedule_failure)
 		health_report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",

@@ -71,6 +71,7 @@ struct health_facts {
 	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
 	struct witness_loss loss;
 	bool has_taken_over[MEMBERS_MAX];    /* each of cluster->peer */
+	char unfinished_restore[200];        /* its path; "": there is none */
 	bool has_other_history[MEMBERS_MAX]; /* each of cluster->peer */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */

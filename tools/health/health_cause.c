@@ -230,6 +230,10 @@ static const struct {
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
+	[RESTORE_UNFINISHED] =
+		{"restore-unfinished", HEALTH_DEGRADED,
+		 "keep programs away from those files, and wait; if this lasts, remove the "
+		 "cause that the leader's log names under VS2019, or restore that path again"},
 	[CAS_DIFFER] = {"authorities-differ", HEALTH_DEGRADED,
 			"give all members the same CAs, in their identity files or tls-ca"},
 	[LOCKED_OUT] = {"clients-locked-out", HEALTH_DEGRADED,

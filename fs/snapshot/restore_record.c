@@ -1,0 +1,122 @@
+#include "fs/snapshot/restore_record.h"
+
+#include "engine/base/assert.h"
+
+#define PREFIX "restore/"
+#define VERSION 1u
+
+_Static_assert(2 + 5 * 8 + 2 * 2 + KEY_NAME_MAX + RESTORE_PATH_MAX <= TREE_VALUE_MAX,
+	       "a record fits a value");
+
+void restore_record_key(struct key *k, uint64_t top)
+{
+	key_text(k, KEY_SYSTEM, bytes_text(PREFIX));
+	put_be64(k->b + k->len, top);
+	k->len += 8;
+}
+
+void restore_record_txn_put(struct txn *t, const struct restore_record *r)
+{
+	const uint64_t numbers[] = {r->snapshot, r->volume, r->dir, r->copies, r->position};
+	const struct bytes texts[] = {r->last, r->above, r->rest};
+	uint8_t value[TREE_VALUE_MAX];
+	struct writer w = writer_of(value, sizeof value);
+	struct key k;
+
+	writer_u8(&w, VERSION);
+	writer_u8(&w, r->flags);
+	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+		writer_le64(&w, numbers[i]);
+	writer_le16(&w, (uint16_t)r->above.len);
+	writer_le16(&w, (uint16_t)r->last.len);
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		writer_bytes(&w, texts[i].p, texts[i].len);
+	vs_assert(!w.bad);
+	restore_record_key(&k, r->top);
+	txn_put(t, &k, bytes_of(value, w.len));
+}
+
+static enum vs_err decode(const struct key_pair *pair, struct restore_record *out)
+{
+	struct reader r = reader_of(pair_value(pair).p, pair->len);
+	const uint8_t version = reader_u8(&r);
+	uint16_t above_len, last_len;
+
+	out->top = get_be64(pair->key.b + pair->key.len - 8);
+	out->flags = reader_u8(&r);
+	out->snapshot = reader_le64(&r);
+	out->volume = reader_le64(&r);
+	out->dir = reader_le64(&r);
+	out->copies = reader_le64(&r);
+	out->position = reader_le64(&r);
+	above_len = reader_le16(&r);
+	last_len = reader_le16(&r);
+	out->last = bytes_of(reader_take(&r, last_len), last_len);
+	out->above = bytes_of(reader_take(&r, above_len), above_len);
+	out->rest = bytes_of(r.p + r.off, r.len - r.off);
+	return r.bad || version != VERSION || last_len > KEY_NAME_MAX ||
+			       restore_record_path(out).len > RESTORE_PATH_MAX
+		       ? VS_ERR_CORRUPT_VALUE
+		       : VS_OK;
+}
+
+enum vs_err restore_record_next(struct keyspace *keys, uint64_t top, struct key_pair *pair,
+				struct restore_record *out)
+{
+	struct key prefix, first;
+	enum vs_err err;
+
+	key_text(&prefix, KEY_SYSTEM, bytes_text(PREFIX));
+	restore_record_key(&first, top + 1);
+	err = keyspace_first(keys, &prefix, &first, pair);
+	return err ? err : decode(pair, out);
+}
+
+struct bytes restore_record_path(const struct restore_record *r)
+{
+	return bytes_of(r->above.p, r->above.len + r->rest.len);
+}
+
+/* It finishes t. */
+static enum vs_err propose_deletion(struct keyspace *keys, struct txn *t, uint64_t top)
+{
+	struct txn_result result;
+	struct key k;
+	enum vs_err err;
+
+	restore_record_key(&k, top);
+	txn_del(t, &k);
+	t->use_reserve = true;
+	err = keyspace_propose(keys, t, &result);
+	txn_fini(t);
+	return err;
+}
+
+enum vs_err restore_record_end(const struct staging *g)
+{
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	staging_txn_check(g, &t);
+	err = propose_deletion(g->live, &t, g->top);
+	return err == VS_ERR_COND ? VS_ERR_STALE : err;
+}
+
+enum vs_err restore_record_cancel(struct keyspace *keys, uint64_t top)
+{
+	struct key mark;
+	struct txn t;
+	enum vs_err err;
+
+	/* In one step, so that its holder cannot write it again. */
+	key_u64(&mark, KEY_STAGING, top);
+	txn_init(&t);
+	txn_if_present(&t, &mark);
+	txn_put(&t, &mark, bytes_of("", 0));
+	err = propose_deletion(keys, &t, top);
+	if (err != VS_ERR_COND)
+		return err;
+	txn_init(&t);
+	return propose_deletion(keys, &t, top);
+}

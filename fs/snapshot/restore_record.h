@@ -1,0 +1,52 @@
+/*
+ * restore_record: what another session needs to finish a restore that has begun to change the live
+ * tree.  It belongs to a staging directory (staging.h), which stays for as long as it exists, and
+ * only the holder of that directory changes it.
+ *
+ * ['S' "restore/" top64] -> u8 version 1, u8 flags, u64 snapshot, volume, dir, copies, position,
+ *                           u16 length of `above`, u16 length of `last`, last, path
+ *
+ * A restore of the root of a store with volumes has one record for the whole, whose staging
+ * directory is empty, and one for the part that is being exchanged.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_RESTORE_RECORD_H
+#define VS_FS_RESTORE_RECORD_H
+
+#include "engine/snapshot/staging.h"
+
+#define RESTORE_RECORD_LEVEL 6u /* earlier releases would remove the staging directory */
+#define RESTORE_PATH_MAX 4200u  /* bytes */
+
+enum restore_flag {
+	RESTORE_OMITS_VOLUMES = 1, /* as in struct staging */
+	RESTORE_LACKS_SETTINGS = 2 /* a program has written the copy */
+};
+
+struct restore_record {
+	uint64_t top;
+	uint64_t snapshot; /* only of a whole, which has no other field but `volume` */
+	uint64_t volume;   /* of a whole: the last whose part has begun */
+	uint64_t dir, copies;
+	uint8_t flags;
+	struct bytes above, rest; /* the path of dir, and what follows it */
+	/* The exchange has passed the name `last` in this directory of the copy.  0: all names. */
+	uint64_t position;
+	struct bytes last;
+};
+
+void restore_record_key(struct key *k, uint64_t top);
+void restore_record_txn_put(struct txn *t, const struct restore_record *r);
+/* The first one after `top`.  *out points into *pair.  VS_ERR_END, _CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE restore_record_next(struct keyspace *keys, uint64_t top,
+					    struct key_pair *pair, struct restore_record *out);
+/* The path from the root. */
+struct bytes restore_record_path(const struct restore_record *r);
+
+/* Delete the record of g, if there is one.  VS_ERR_STALE: another session has taken over. */
+enum vs_err VS_MUST_USE restore_record_end(const struct staging *g);
+/* Delete it whoever holds it, and release its directory. */
+enum vs_err VS_MUST_USE restore_record_cancel(struct keyspace *keys, uint64_t top);
+
+#endif
