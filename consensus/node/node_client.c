@@ -10,6 +10,7 @@
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_work.h"
 #include "engine/base/assert.h"
+#include "engine/store/store_volume.h"
 
 #define CANCEL_POLL_MS 20u
 
@@ -97,8 +98,7 @@ static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, c
 	if (err)
 		return err;
 	p.term = term;
-	if (keyspace_may_have_volumes(store_keyspace(n->store)))
-		txn_stamp_quota(t);
+	store_stamp_quota(n->store, t);
 	p.payload = payload_txn(t, table, p.session, p.sequence);
 	mutex_lock(&n->mutex);
 	err = p.payload ? submit_and_wait(n, &p, until_ms) : VS_ERR_NOMEM;

@@ -40,8 +40,9 @@ struct store {
 
 	struct rwlock lock;
 	_Atomic enum vs_err stopped;
-	_Atomic bool follows;     /* another member is the leader, and collects the garbage */
-	_Atomic bool had_volumes; /* SUPERBLOCK_VOLUMES */
+	_Atomic bool follows;        /* another member is the leader, and collects the garbage */
+	_Atomic bool had_volumes;    /* SUPERBLOCK_VOLUMES */
+	_Atomic bool has_file_usage; /* SUPERBLOCK_FILE_USAGE */
 
 	struct state *state;
 	struct tier_hooks *tier;

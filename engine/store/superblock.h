@@ -45,7 +45,8 @@
 #define SUPERBLOCK_FEATURES 3u
 #define SUPERBLOCK_SPLIT_BLOCKS 4u /* a feature that is set only once it is used (keys.h) */
 #define SUPERBLOCK_VOLUMES 8u      /* likewise (volume_record.h) */
-#define SUPERBLOCK_OPTIONAL (SUPERBLOCK_SPLIT_BLOCKS | SUPERBLOCK_VOLUMES)
+#define SUPERBLOCK_FILE_USAGE 16u  /* likewise: a volume that is not old, or is being upgraded */
+#define SUPERBLOCK_OPTIONAL (SUPERBLOCK_SPLIT_BLOCKS | SUPERBLOCK_VOLUMES | SUPERBLOCK_FILE_USAGE)
 #define SUPERBLOCK_FILE "super"
 
 /* Replicated counters; every replica has the same at the same index. */

@@ -97,6 +97,8 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 		x->head.features |= FRAME_SPLIT_BLOCKS;
 	if (x->config.features && keyspace_may_have_volumes(store_keyspace(s)))
 		x->head.features |= FRAME_VOLUMES;
+	if (x->config.features && s->has_file_usage)
+		x->head.features |= FRAME_FILE_USAGE;
 	if (x->config.ranges) {
 		vs_assert(!x->config.keep_tier && !x->config.snapshot);
 		x->head.features |= FRAME_INDEXED;

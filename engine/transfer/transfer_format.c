@@ -173,8 +173,9 @@ enum vs_err frame_head_decode(struct bytes meta, struct frame_head *out)
 	struct reader r = reader_of(meta.p, meta.len);
 	uint32_t format = reader_le32(&r), features = reader_le32(&r);
 
-	if (!r.bad && (format != FRAME_FORMAT || features & ~(FRAME_FEATURES | FRAME_SPLIT_BLOCKS |
-							      FRAME_INDEXED | FRAME_VOLUMES)))
+	if (!r.bad && (format != FRAME_FORMAT ||
+		       features & ~(FRAME_FEATURES | FRAME_SPLIT_BLOCKS | FRAME_INDEXED |
+				    FRAME_VOLUMES | FRAME_FILE_USAGE)))
 		return format ? VS_ERR_NEWER_FORMAT : VS_ERR_BAD_SNAPSHOT;
 	out->features = features;
 	out->cluster_id = reader_le64(&r);

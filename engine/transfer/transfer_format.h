@@ -42,6 +42,7 @@
 #define FRAME_SPLIT_BLOCKS 2u /* a feature that is set only if the store uses it (keys.h) */
 #define FRAME_INDEXED 4u      /* a feature of backups that have an index */
 #define FRAME_VOLUMES 8u      /* likewise of a store that has had a volume (volume_record.h) */
+#define FRAME_FILE_USAGE 16u  /* likewise of one with SUPERBLOCK_FILE_USAGE */
 
 enum frame_type {
 	FRAME_HEAD = 1,

@@ -17,9 +17,9 @@
 const char *volume_name_problem(const char *name);
 
 /*
- * Record a new, empty volume in the state VOLUME_CREATING, and fill in *v, whose name and limits
- * are set.  VS_ERR_EXIST: a volume has that name, and *v is that one.  VS_ERR_NOTEMPTY: the root
- * directory has an entry of that name.
+ * Record a new, empty volume in the state VOLUME_CREATING, and fill in *v, whose name, limits and
+ * is_old are set; a ceiling of 0 means the default.  VS_ERR_EXIST: a volume has that name, and *v
+ * is that one.  VS_ERR_NOTEMPTY: the root directory has an entry of that name.
  */
 enum vs_err VS_MUST_USE volume_begin(struct store *s, struct volume *v);
 /*
@@ -30,8 +30,12 @@ void volume_txn_publish(struct txn *t, const struct volume *v, const struct obje
 			uint64_t cookie, int64_t now_ns);
 /* Add to t the change of the record from *old to *now. */
 void volume_txn_change(struct txn *t, const struct volume *old, const struct volume *now);
-/* VS_ERR_DQUOT: it uses more than that.  VS_ERR_NOENT: it is not ready. */
-enum vs_err VS_MUST_USE volume_resize(struct keyspace *ks, uint64_t id, struct volume_usage limit);
+/*
+ * Give volume v->id the limits of *v, which is then its record.  A ceiling of 0 means the default.
+ * VS_ERR_DQUOT: a limit would fall below what it uses.  VS_ERR_NOENT: it is not ready.
+ * VS_ERR_NOTSUP: an old volume cannot limit its snapshots.
+ */
+enum vs_err VS_MUST_USE volume_resize(struct keyspace *ks, struct volume *v);
 
 /*
  * Add to t that a volume loses its name, if it has one, and enters the state VOLUME_DELETING.

@@ -8,6 +8,8 @@
 
 #include "engine/store/volume_record.h"
 
+struct vs_progress;
+
 /* Key k should have that value, or should be absent if value.p is NULL. */
 typedef void (*volume_miscount_fn)(void *arg, const struct key *k, struct bytes value);
 
@@ -23,5 +25,10 @@ enum vs_err VS_MUST_USE volume_recount(struct keyspace *ks, uint64_t volume,
  * salvage.  Also the errors of proposing.
  */
 enum vs_err VS_MUST_USE volume_rebuild_all(struct keyspace *ks);
+
+/* The bytes and files that users see.  progress may be NULL.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE volume_sum_files(struct keyspace *ks, uint64_t volume,
+					 const struct vs_progress *progress,
+					 struct volume_usage *out);
 
 #endif

@@ -17,6 +17,11 @@ level_is()
 	[ "$(cl_number "$1" feature_level)" = "$2" ]
 }
 
+volumes_are_upgraded()
+{
+	cl_admin 1 volume list --json | jq -e 'all(.volumes[]; .max_stored_bytes > .size_bytes)' >/dev/null
+}
+
 # New files of its own, and lines in a log that all writers share.  $T/copy gets what succeeded.
 write_until_stopped() # MOUNT NAME
 {
@@ -73,7 +78,8 @@ vs_wait 60 level_is 2 5 || fail "the released programs do not reach their level"
 as_released client_start old 1 timeout=120
 client_start new 2 timeout=120
 [ "$(readlink "/proc/$(cl_pid 1)/exe")" -ef "$RELEASE_TREE/build/release/veristore" ] || fail "node 1 is new"
-mkdir "$T/copy" "$T/m1/work"
+as_released vs_expect 0 '' cl_admin 1 volume create work --size 64M
+mkdir "$T/copy"
 touch "$T/log" "$T/m1/log"
 holder_start old
 for id in 1 2 3; do
@@ -86,16 +92,21 @@ has_all_writes old
 
 level_is 1 5 || fail "the level rose beside an old client"
 [ "$(cl_number 1 old_clients)" = 1 ] || fail "status does not show the old client"
+vs_expect 0 '' cl_admin 1 volume create late --size 1M
+vs_expect 0 '' cp "$T/log" "$T/old/late/"
 client_stop old
 for id in 1 2 3; do
 	vs_wait 60 level_is $id 6 || fail "the level does not rise on node $id"
 done
+vs_wait 60 volumes_are_upgraded || fail "$(cl_admin 1 volume list)"
 as_released vs_expect 1 'another version' veristore "veristore://$(cl_addr 1)" "$T/old" -o timeout=3
 client_start old 1
 has_all_writes old
 has_all_writes new
 
+cl_same 1 2 3
 cl_stop 3
+vs_expect 0 '' veristore-admin fsck "$T/d3"
 cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=5" 'feature level 6'
 cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=4" 'expected 5 to'
 as_released cl_refused 4 "node=4@$(cl_addr 4),join=$(cl_addr 1)" 'feature level'

@@ -21,12 +21,12 @@
 
 #include <stdio.h>
 
-enum plan { SPREAD, MINORITY, MAJORITY, PLANS };
+enum damage_plan { SPREAD, MINORITY, MAJORITY, PLANS };
 
 uint32_t group_damage_begin(struct group_sim *s, uint32_t faults)
 {
 	struct rnd rnd = rnd_of(s->o.seed * 31 + s->next);
-	enum plan plan = (enum plan)rnd_below(&rnd, PLANS);
+	enum damage_plan plan = (enum damage_plan)rnd_below(&rnd, PLANS);
 	uint32_t first = (uint32_t)rnd_below(&rnd, s->o.nodes);
 	const uint32_t fragile[PLANS] = {0, s->o.nodes / 2, s->o.nodes - 1};
 

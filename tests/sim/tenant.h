@@ -16,6 +16,7 @@
 #define SECRET "SECRET"
 #define TENANT_BYTES (2u << 20)
 #define TENANT_FILES 100u
+#define TENANT_CEILING (UINT64_C(3) * TENANT_BYTES)
 #define SHARED_LEN (128u << 10)
 #define STRANGER (WIRE_SESSION_BIT | 99) /* a session that has marks outside */
 
@@ -42,7 +43,7 @@ static inline void add_volume(struct tenant *t, const char *name, struct volume 
 	uint64_t cookie;
 	struct txn txn;
 
-	*v = (struct volume){.limit = {TENANT_BYTES, TENANT_FILES}};
+	*v = (struct volume){.limit = {TENANT_BYTES, TENANT_FILES, TENANT_CEILING}};
 	snprintf(v->name, sizeof v->name, "%s", name);
 	OK(volume_begin(t->store, v));
 	OK(keyspace_new_ids(t->keys, 1, &cookie));

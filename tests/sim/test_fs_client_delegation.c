@@ -35,7 +35,8 @@ static int set_up(void **state)
 	t.store = replica_store(mesh_replica(g->m, 1));
 	t.keys = replica_keyspace(mesh_replica(g->m, 1));
 	add_volume(&t, "own", &t.own);
-	OK(volume_resize(t.keys, t.own.id, (struct volume_usage){1u << 30, 1u << 20}));
+	t.own.limit = (struct volume_usage){.bytes = 1u << 30, .files = 1u << 20};
+	OK(volume_resize(t.keys, &t.own));
 	mesh_stop(g->m, holder);
 	if (variant & CONFINED)
 		mesh_confine_client(g->m, A, volume_tag(t.own.id, t.own.created_ns));
@@ -760,8 +761,44 @@ static void write_until_refused(enum vs_err refusal)
 static void a_quota_refuses_a_call_and_no_batch(void **state)
 {
 	(void)state;
-	OK(volume_resize(stored_keys(), t.own.id, (struct volume_usage){48u << 20, 1u << 20}));
+	t.own.limit = (struct volume_usage){.bytes = 8u << 20, .files = 1u << 20};
+	OK(volume_resize(stored_keys(), &t.own));
 	write_until_refused(VS_ERR_DQUOT);
+}
+
+static void a_queue_is_stored_although_a_neighbour_has_taken_its_room(void **state)
+{
+	struct keyspace *keys = replica_keyspace(mesh_replica(g->m, g->other));
+	struct object hog = {.mode = S_IFREG, .nlink = 1};
+	struct volume_usage used;
+	struct key k;
+	struct txn txn;
+	uint64_t id;
+
+	(void)state;
+	OK(keyspace_new_volume_ids(keys, t.own.id, 1, &id));
+	queue();
+	OK(volume_get_usage(stored_keys(), t.own.id, &used));
+	hog.alloc_bytes = t.own.limit.bytes - used.bytes;
+	txn_init(&txn);
+	object_txn_put(&txn, id, &hog, NULL);
+	OK(keyspace_propose(keys, &txn, &(struct txn_result){0}));
+
+	OK(delegation_flush(g->fs[holder]));
+	OK(volume_get_usage(stored_keys(), t.own.id, &used));
+	assert_in_range(used.bytes, t.own.limit.bytes + 1,
+			t.own.limit.bytes + UINT64_C(2) * FILE_LEN + 3 * OBJECT_BLOCK);
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+	pass_ms(1000);
+	assert_int_equal(make_in_dir(holder, "more"), VS_ERR_DQUOT);
+
+	txn_reset(&txn);
+	key_u64(&k, KEY_OBJECT, id);
+	txn_del(&txn, &k);
+	OK(keyspace_propose(keys, &txn, &(struct txn_result){0}));
+	txn_fini(&txn);
+	OK(make_in_dir(holder, "more"));
 }
 
 static void a_full_disk_refuses_a_call_and_no_batch(void **state)
@@ -879,6 +916,7 @@ int main(void)
 		ON_ALL(a_restart_or_an_eviction_leaves_no_keys),
 		ON(a_dead_holder_does_not_block_the_duties_of_the_leader, CLIENT),
 		BOTH_WAYS(a_quota_refuses_a_call_and_no_batch, CONFINED),
+		BOTH_WAYS(a_queue_is_stored_although_a_neighbour_has_taken_its_room, CONFINED),
 		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
 		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
 		cmocka_unit_test(a_confined_client_changes_only_its_own_keys),

@@ -292,7 +292,7 @@ static void superblocks_that_do_not_fit_the_log(void **state)
 
 	(void)state;
 	FORGED(sb.features = 0, VS_OK);
-	FORGED(sb.features = 2 * SUPERBLOCK_VOLUMES, VS_ERR_NEWER_FORMAT);
+	FORGED(sb.features = 1u << 30, VS_ERR_NEWER_FORMAT);
 	FORGED(sb.applied_index++, VS_ERR_CORRUPT_LOG);
 	FORGED(sb.log.off = 0, VS_ERR_CORRUPT_SEGMENT);
 	FORGED(sb.log.off++, VS_ERR_CORRUPT_SEGMENT);

@@ -13,29 +13,30 @@
 #include <inttypes.h>
 
 #define SOURCE_MAX 4096u
-#define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %10s  %s"
+#define ROW_FORMAT "%-24s  %10s  %10s  %4s  %11s  %11s  %10s  %10s  %s"
 
 static const char usage[] =
 	"volume SUBCOMMAND\n"
-	"  volume create NAME --size SIZE [--files COUNT] [--from SOURCE]\n"
+	"  volume create NAME --size SIZE [--files COUNT] [--snapshot-size SIZE]\n"
+	"                [--from SOURCE]\n"
 	"                              create the directory MOUNT/NAME with these limits;\n"
 	"                              SOURCE is VOLUME, VOLUME@SNAPSHOT or /PATH, and is\n"
 	"                              cloned without copying its data\n"
 	"  volume list                 list the volumes and what they use\n"
-	"  volume resize NAME [--size SIZE] [--files COUNT]\n"
-	"                              change the limits; --files none removes that one\n"
+	"  volume resize NAME [--size SIZE] [--files COUNT] [--snapshot-size SIZE]\n"
+	"                              change the limits; none removes one of the last two\n"
 	"  volume delete NAME [--yes]  delete a volume and all its files";
 
 struct options {
-	const char *size, *files, *from;
+	const char *size, *files, *snapshot_size, *from;
 	bool yes;
 };
 
 static void print_row(const struct admin_frame *f)
 {
 	const uint64_t size = admin_number(f, "size_bytes"), used = admin_number(f, "used_bytes");
-	char size_text[HUMAN_MAX], used_text[HUMAN_MAX], held[HUMAN_MAX], percent[24], files[24],
-		max_files[24] = "-";
+	char size_text[HUMAN_MAX], used_text[HUMAN_MAX], held[HUMAN_MAX], stored[HUMAN_MAX],
+		percent[24], files[24], max_files[24] = "-";
 	struct admin_field name, state;
 
 	snprintf(percent, sizeof percent, "%.0f%%", size ? 100 * (double)used / (double)size : 0);
@@ -45,6 +46,7 @@ static void print_row(const struct admin_frame *f)
 	words_line(stdout, ROW_FORMAT, admin_text(f, "name", &name), human_bytes(size, size_text),
 		   human_bytes(used, used_text), percent, files, max_files,
 		   human_bytes(admin_number(f, "snapshot_bytes"), held),
+		   human_bytes(admin_number(f, "stored_bytes"), stored),
 		   admin_text(f, "state", &state));
 }
 
@@ -85,7 +87,7 @@ static enum admin_exit list(struct admin_client *c)
 		puts("{\"volumes\": [");
 	else if (!rc)
 		printf(ROW_FORMAT "\n", "NAME", "SIZE", "USED", "USE%", "FILES", "MAX FILES",
-		       "SNAPSHOTS", "STATE");
+		       "SNAPSHOTS", "STORED", "STATE");
 	while (!rc && !(rc = admin_take(c, &r, &f, &last)) && !last) {
 		if (c->json && rows++)
 			putchar(',');
@@ -102,7 +104,7 @@ static enum admin_exit list(struct admin_client *c)
 static bool put_arguments(struct admin_request *r, const char *name, const struct options *o)
 {
 	const char *problem = volume_name_problem(name);
-	uint64_t bytes = 0, files = 0;
+	uint64_t bytes = 0, files = 0, snapshot_bytes = UINT64_MAX;
 
 	if (problem)
 		admin_say("invalid volume name '%.300s': %s", name, problem);
@@ -115,6 +117,11 @@ static bool put_arguments(struct admin_request *r, const char *name, const struc
 			"invalid count '%.300s' for --files: expected a number such as 5000, 200k "
 			"or 1M, or none",
 			o->files);
+	else if (o->snapshot_size && strcmp(o->snapshot_size, "none") != 0 &&
+		 units_size(o->snapshot_size, VOLUME_SIZE_MIN, VOLUME_SIZE_MAX, &snapshot_bytes))
+		admin_say("invalid size '%.300s' for --snapshot-size: expected 1M to %" PRIu64
+			  "T, such as 200G, or none",
+			  o->snapshot_size, VOLUME_SIZE_MAX >> 40);
 	else if (o->from && (!*o->from || strlen(o->from) > SOURCE_MAX))
 		admin_say("invalid source for --from: expected VOLUME, VOLUME@SNAPSHOT or /PATH");
 	else {
@@ -123,6 +130,8 @@ static bool put_arguments(struct admin_request *r, const char *name, const struc
 			admin_put_number(&r->w, "size_bytes", bytes);
 		if (o->files)
 			admin_put_number(&r->w, "max_files", files);
+		if (o->snapshot_size)
+			admin_put_number(&r->w, "max_snapshot_bytes", snapshot_bytes);
 		if (o->from)
 			admin_put_bytes(&r->w, "from", bytes_text(o->from));
 		return true;
@@ -137,14 +146,17 @@ static const char *misuse(enum action action, int names, const struct options *o
 {
 	if (names != (action != LIST))
 		return names ? "too many arguments" : "missing NAME";
-	if ((o->size || o->files) && action != CREATE && action != RESIZE)
-		return "--size and --files are options of volume create and volume resize";
+	if ((o->size || o->files || o->snapshot_size) && action != CREATE && action != RESIZE)
+		return "--size, --files and --snapshot-size are options of volume create and "
+		       "volume resize";
 	if (o->from && action != CREATE)
 		return "--from is an option of volume create";
 	if (o->yes && action != DELETE)
 		return "--yes is an option of volume delete";
-	return !o->size && (action == CREATE || (action == RESIZE && !o->files)) ? "missing --size"
-										 : NULL;
+	return !o->size && (action == CREATE ||
+			    (action == RESIZE && !o->files && !o->snapshot_size))
+		       ? "missing --size"
+		       : NULL;
 }
 
 static void print_result(enum action action, const char *name, const struct admin_frame *f)
@@ -169,9 +181,10 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 	static const char *const words[] = {"list", "create", "resize", "delete"};
 	static const char *const requests[] = {NULL, "volume_create", "volume_resize",
 					       "volume_delete"};
-	struct options o = {NULL, NULL, NULL, false};
+	struct options o = {.yes = false};
 	const struct admin_option own[] = {{"size", NULL, &o.size},
 					   {"files", NULL, &o.files},
+					   {"snapshot-size", NULL, &o.snapshot_size},
 					   {"from", NULL, &o.from},
 					   {"yes", &o.yes, NULL},
 					   {NULL, NULL, NULL}};

@@ -5,35 +5,32 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PRIVATE_FILES 3u /* the private directory, and the two above the files in it */
-
-static enum admin_exit call(struct admin_client *c, const char *command, const char *name,
-			    struct volume_usage limit)
+static enum admin_exit call(struct admin_client *c, const char *command, const struct volume *v)
 {
 	struct admin_request r;
 	struct admin_frame f;
 
 	admin_request_init(&r, command, false);
-	admin_put_text(&r.w, "name", name);
-	admin_put_number(&r.w, "size_bytes", limit.bytes);
-	admin_put_number(&r.w, "max_files", limit.files);
+	admin_put_text(&r.w, "name", v->name);
+	admin_put_number(&r.w, "size_bytes", v->limit.bytes);
+	admin_put_number(&r.w, "max_files", v->limit.files);
+	admin_put_number(&r.w, "max_snapshot_bytes", v->snapshot_limit);
+	admin_put_number(&r.w, "at_least_usage", 1);
 	return admin_call(c, &r, &f);
 }
 
 enum admin_exit restore_volume_create(struct admin_client *c, const struct volume *v)
 {
-	struct volume_usage limit = v->limit;
+	struct volume unlimited = *v;
 
-	if (limit.bytes < VOLUME_SIZE_MAX / 2)
-		limit.bytes += limit.bytes / 8 + VOLUME_SIZE_MIN;
-	if (limit.files < UINT64_MAX - PRIVATE_FILES)
-		limit.files += PRIVATE_FILES;
-	return call(c, "volume_create", v->name, limit);
+	unlimited.limit = (struct volume_usage){.bytes = VOLUME_SIZE_MAX, .files = UINT64_MAX};
+	unlimited.snapshot_limit = UINT64_MAX;
+	return call(c, "volume_create", &unlimited);
 }
 
 enum admin_exit restore_volume_limit(struct admin_client *c, const struct volume *v)
 {
-	const enum admin_exit rc = call(c, "volume_resize", v->name, v->limit);
+	const enum admin_exit rc = call(c, "volume_resize", v);
 	char files[24] = "none";
 
 	if (v->limit.files != UINT64_MAX)

@@ -1,7 +1,7 @@
 /*
  * restore_volume: creates a deleted volume again, for restore --path.
  *
- * It gets somewhat higher limits at first, because the private directory of the restore is in it.
+ * It has no limits until its files are back, because they may cost more than they did.
  * Both functions print their errors.
  *
  * Thread rule: one thread.
@@ -13,7 +13,7 @@
 #include "tools/admin/admin_client.h"
 
 enum admin_exit restore_volume_create(struct admin_client *c, const struct volume *v);
-/* Give it the limits of v. */
+/* Give it the limits of v, or its usage if that is higher. */
 enum admin_exit restore_volume_limit(struct admin_client *c, const struct volume *v);
 
 #endif

@@ -63,6 +63,7 @@
 	X(SHORTAGE, "VS2011", WARNING, "store")              \
 	X(WRITES_LOST, "VS2012", WARNING, "store")           \
 	X(QUEUE_LOST, "VS2013", ERROR, "store")              \
+	X(VOLUME, "VS2018", INFO, "store")                   \
 	X(RESTORE_FAILED, "VS2019", ERROR, "store")          \
 	X(BACKUP, "VS2020", INFO, "store")                   \
 	X(BACKUP_FAILED, "VS2021", ERROR, "store")           \

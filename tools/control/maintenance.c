@@ -6,7 +6,9 @@
 #include "engine/store/store_files.h"
 #include "engine/tier/pack/pack.h"
 #include "engine/tier/tier.h"
+#include "engine/volume/volume_upgrade.h"
 #include "fs/snapshot/restore.h"
+#include "tools/common/human.h"
 #include "tools/common/logfile.h"
 #include "tools/control/snapshot_scheduler.h"
 #include "tools/health/damaged_files.h"
@@ -25,6 +27,7 @@
 #define REST_MS_MAX 500u
 #define SWEEP_RETRY_S 30u
 #define DAMAGE_LOG_S 60u
+#define UPGRADE_S 60u
 #define SAVE_TIMERS_S 600u /* a crash postpones each expiry by at most this */
 
 struct sample {
@@ -43,6 +46,7 @@ struct maintenance {
 	bool resume;             /* a scrub was under way when the daemon last stopped */
 	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
+	uint64_t upgrade_ns;   /* when to look for old volumes again */
 	uint64_t snapshots_ns; /* when they were last attended to */
 	uint64_t sweep_ns;     /* no sweep before, because the last one has failed */
 	struct snapshot_scheduler scheduler;
@@ -169,6 +173,29 @@ const char *maintenance_schedule_failure(struct maintenance *k)
 	return k ? atomic_load(&k->schedule_failure) : NULL;
 }
 
+static enum vs_err log_upgrade(void *arg, const struct volume *v)
+{
+	char size[HUMAN_MAX], added[HUMAN_MAX];
+
+	(void)arg;
+	logfile(LOG_ID_VOLUME,
+		"volume %s now counts the blocks of its files; its size is %s, of which %s were "
+		"added so that it keeps its free space",
+		v->name, human_bytes(v->limit.bytes, size), human_bytes(v->added_bytes, added));
+	return VS_OK;
+}
+
+/* A failure is tried again at the next tick.  A slow command can create an old volume later. */
+static void upgrade_volumes(struct maintenance *k)
+{
+	const struct vs_progress progress = {sweep_step, k};
+
+	if (mono_ns() < k->upgrade_ns || replica_feature_level(k->replica) < VOLUME_LEVEL)
+		return;
+	if (!volume_upgrade_all(k->store, &progress, log_upgrade, NULL))
+		k->upgrade_ns = mono_ns() + UPGRADE_S * NS_PER_S;
+}
+
 /* Each attempt to finish a restore begins a directory in /.recovered, so failures cause a pause. */
 static void sweep_restores(struct maintenance *k, struct fs *fs)
 {
@@ -194,8 +221,10 @@ static void manage_snapshots(struct maintenance *k)
 		return;
 	acts = maintenance_runs_schedules(k);
 	run_schedules(k, acts);
-	if (acts)
+	if (acts) {
+		upgrade_volumes(k);
 		sweep_restores(k, fs);
+	}
 	watch_schedule(k);
 }
 

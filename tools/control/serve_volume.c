@@ -111,6 +111,10 @@ static enum vs_err put_row(struct keyspace *keys, const struct volume *v, struct
 	admin_put_number(w, "size_bytes", v->limit.bytes);
 	admin_put_number(w, "used_bytes", used.bytes);
 	admin_put_number(w, "files", used.files);
+	admin_put_number(w, "stored_bytes", used.stored);
+	admin_put_number(w, "max_stored_bytes", v->limit.stored);
+	if (volume_snapshot_limit(v) != UINT64_MAX)
+		admin_put_number(w, "max_snapshot_bytes", volume_snapshot_limit(v));
 	if (v->limit.files != UINT64_MAX)
 		admin_put_number(w, "max_files", v->limit.files);
 	admin_put_number(w, "created_ns", v->created_ns);
@@ -180,10 +184,13 @@ static enum vs_err publish(const struct command *m, struct volume *v)
 	return err;
 }
 
-static bool is_same(const struct volume *a, const struct volume *b)
+/* What the upgrade has changed makes no difference: it adds bytes, and sets no snapshot limit. */
+static bool is_same(const struct volume *old, const struct volume *wanted)
 {
-	return a->limit.bytes == b->limit.bytes && a->limit.files == b->limit.files &&
-	       a->origin == b->origin;
+	return (wanted->limit.bytes == old->limit.bytes ||
+		wanted->limit.bytes == old->limit.bytes - old->added_bytes) &&
+	       wanted->limit.files == old->limit.files && wanted->origin == old->origin &&
+	       (!wanted->snapshot_limit || wanted->snapshot_limit == volume_snapshot_limit(old));
 }
 
 static bool has_left_creation(const struct command *m, uint64_t id)
@@ -272,15 +279,40 @@ static enum vs_err try_create(const struct command *m, struct bytes from, struct
 	return err == VS_ERR_EXIST ? VS_ERR_COND : err;
 }
 
-static enum vs_err read_limits(const struct command *m, struct bytes request,
-			       struct volume_usage *limit)
+static enum vs_err read_limits(const struct command *m, struct bytes request, struct volume *v)
 {
-	limit->bytes = number_or(request, "size_bytes", limit->bytes);
-	limit->files = number_or(request, "max_files", limit->files);
-	return limit->bytes < VOLUME_SIZE_MIN || limit->bytes > VOLUME_SIZE_MAX || !limit->files
+	v->limit = (struct volume_usage){.bytes = number_or(request, "size_bytes", v->limit.bytes),
+					 .files = number_or(request, "max_files", v->limit.files)};
+	v->snapshot_limit = number_or(request, "max_snapshot_bytes", v->snapshot_limit);
+	return v->limit.bytes < VOLUME_SIZE_MIN || v->limit.bytes > VOLUME_SIZE_MAX ||
+			       !v->limit.files
 		       ? refuse(m, VS_ERR_RANGE,
 				"needs a size of at least 1M, and a limit of at least one file")
 		       : VS_OK;
+}
+
+static enum vs_err refuse_snapshot_limit(const struct command *m)
+{
+	return refuse(m, VS_ERR_PERM,
+		      "cannot have a --snapshot-size before the upgrade is finished; see "
+		      "veristore-admin status");
+}
+
+/* Beside members or clients of the last release, a new volume is an old one. */
+static enum vs_err choose_format(const struct command *m, struct volume *v)
+{
+	struct cluster *cluster = replica_cluster(m->c->replica);
+	char blocker[CLUSTER_FEATURE_WHY_MAX];
+	const enum vs_err err =
+		cluster ? cluster_require_feature(cluster, VOLUME_LEVEL, blocker) : VS_OK;
+
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	if (v->snapshot_limit && v->snapshot_limit != UINT64_MAX)
+		return refuse_snapshot_limit(m);
+	v->is_old = true;
+	v->snapshot_limit = UINT64_MAX;
+	return VS_OK;
 }
 
 enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -294,7 +326,9 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 	enum vs_err err = begin(&m, arg, request, progress, why);
 
 	if (!err)
-		err = read_limits(&m, request, &wanted.limit);
+		err = read_limits(&m, request, &wanted);
+	if (!err)
+		err = choose_format(&m, &wanted);
 	if (err)
 		return err;
 	if (admin_find(request, "from", ADMIN_BYTES, &from))
@@ -314,10 +348,26 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 
 /* --- resize and delete --- */
 
+static enum vs_err refuse_lower_limits(const struct command *m, const struct volume *v,
+				       struct volume_usage used)
+{
+	char reason[200], size[HUMAN_MAX];
+
+	if (used.bytes <= v->limit.bytes && used.files <= v->limit.files)
+		snprintf(reason, sizeof reason,
+			 "still keeps %s with its removed and overwritten data, which is too much "
+			 "for that size; empty its .recovered, and run veristore-admin gc",
+			 human_bytes(used.stored, size));
+	else
+		snprintf(reason, sizeof reason,
+			 "uses %s and has %" PRIu64 " files; its limits cannot be lower than that",
+			 human_bytes(used.bytes, size), used.files);
+	return refuse(m, VS_ERR_DQUOT, reason);
+}
+
 enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
-	char reason[160], size[HUMAN_MAX];
 	struct volume_usage used;
 	struct command m;
 	struct volume v = {0};
@@ -326,18 +376,24 @@ enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs
 	if (!err)
 		err = find(&m, &v);
 	if (!err)
-		err = read_limits(&m, request, &v.limit);
+		err = read_limits(&m, request, &v);
+	if (!err)
+		err = volume_get_usage(m.keys, v.id, &used);
 	if (err)
 		return err;
-	err = volume_resize(m.keys, v.id, v.limit);
+	if (number_or(request, "at_least_usage", 0)) {
+		v.limit.bytes = used.bytes > v.limit.bytes ? used.bytes : v.limit.bytes;
+		v.limit.files = used.files > v.limit.files ? used.files : v.limit.files;
+		v.snapshot_limit = v.is_old ? UINT64_MAX : v.snapshot_limit;
+	}
+	err = volume_resize(m.keys, &v);
 	if (err == VS_ERR_NOENT)
 		return refuse(&m, err, "is being created or deleted");
-	if (err != VS_ERR_DQUOT || (err = volume_get_usage(m.keys, v.id, &used)))
-		return err ? err : put_row(m.keys, &v, w);
-	snprintf(reason, sizeof reason,
-		 "uses %s and has %" PRIu64 " files; its limits cannot be lower than that",
-		 human_bytes(used.bytes, size), used.files);
-	return refuse(&m, VS_ERR_DQUOT, reason);
+	if (err == VS_ERR_NOTSUP)
+		return refuse_snapshot_limit(&m);
+	if (err == VS_ERR_DQUOT && !(err = volume_get_usage(m.keys, v.id, &used)))
+		return refuse_lower_limits(&m, &v, used);
+	return err ? err : put_row(m.keys, &v, w);
 }
 
 static enum vs_err require_unused(const struct command *m, uint64_t volume)

@@ -1,14 +1,16 @@
 /*
  * serve_volume: the daemon's side of veristore-admin volume.
  *
- *   volume_create   name, size_bytes, [max_files], [from], [for_root]  -> a row, changed
- *   volume_resize   name, [size_bytes], [max_files]        -> a row
+ *   volume_create   name, limits, [from], [for_root]       -> a row, changed
+ *   volume_resize   name, limits, [at_least_usage]         -> a row
  *   volume_delete   name                                   -> name
  *   volume_list     [brief]                                -> a stream of rows
  *   capacity                                               -> total_bytes, available_bytes, as df
  *
- * A row is name, state, size_bytes, used_bytes, files, [max_files], created_ns.  A request's
- * max_files of UINT64_MAX means no limit.  A list that is not brief adds snapshot_bytes.
+ * The limits are size_bytes, max_files and max_snapshot_bytes; UINT64_MAX means none, and a
+ * max_snapshot_bytes of 0 the default.  A row is name, state, size_bytes, used_bytes, files,
+ * stored_bytes, max_stored_bytes, [max_snapshot_bytes], [max_files], created_ns.  A list that is
+ * not brief adds snapshot_bytes.  With at_least_usage, limits that are too low are raised.
  * With for_root, an empty volume belongs to user and group 0, as a new local file system does.
  *
  * Errors: VS_ERR_NOENT, no such volume or source; _EXIST, it exists with other arguments; _TXTBSY,

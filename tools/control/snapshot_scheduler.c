@@ -8,6 +8,7 @@
 
 #define IDLE_VOLUMES_MAX 32u             /* in one tick */
 #define TICK_NS_MAX UINT64_C(1000000000) /* for volumes that have work */
+#define REST 10u /* times as long as it takes to measure the snapshots that are at their limit */
 
 struct tick {
 	struct snapshot_scheduler *s;
@@ -21,6 +22,8 @@ struct tick {
 
 const char *snapshot_scheduler_error_text(enum vs_err err)
 {
+	if (err == VS_ERR_DQUOT)
+		return "the snapshots of a volume hold more than its --snapshot-size";
 	return err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err);
 }
 
@@ -37,7 +40,8 @@ static enum vs_err attend(struct tick *t, uint64_t volume, enum vs_err last_err,
 	if (err || (!duties->is_missing && !duties->has_expired))
 		return err;
 	/* A schedule that keeps failing must not drop the pages of all mappings every second. */
-	if (duties->is_missing && last_err != VS_ERR_MLINK && last_err != VS_ERR_NOSPC)
+	if (duties->is_missing && last_err != VS_ERR_MLINK && last_err != VS_ERR_NOSPC &&
+	    snapshot_check_limit(store, volume) != VS_ERR_DQUOT)
 		err = serve_save_open_files(t->fs, volume, t->why);
 	return err ? err : snapshot_schedule_run(store, volume, true);
 }
@@ -52,6 +56,7 @@ static enum vs_err attend_volume(void *arg, struct bytes key, struct bytes value
 	struct tick *t = arg;
 	struct snapshot_scheduler *s = t->s;
 	struct snapshot_duties duties = {.is_missing = false};
+	const uint64_t began_ns = opstats_now_ns();
 	struct volume v;
 	enum vs_err err = VS_OK;
 
@@ -66,6 +71,8 @@ static enum vs_err attend_volume(void *arg, struct bytes key, struct bytes value
 				     ? s->volume_err
 				     : VS_OK,
 			     &duties);
+	if (err == VS_ERR_DQUOT)
+		s->rest_ns += REST * (opstats_now_ns() - began_ns);
 	t->idle += err || !t->acts || (!duties.is_missing && !duties.has_expired);
 	if (!err || err == VS_ERR_STALE || s->round_err)
 		return VS_OK;
@@ -85,12 +92,16 @@ static void attend_volumes(struct tick *t)
 	key_kind(&prefix, KEY_VOLUME);
 	key_u64(&first, KEY_VOLUME, s->next_volume);
 	t->began_ns = opstats_now_ns();
+	if (t->began_ns < s->next_round_ns)
+		return;
 	if (store_walk(replica_store(t->replica), NULL, &prefix, &first, attend_volume, t) ||
 	    t->is_unfinished)
 		return;
 	s->volume_err = s->round_err;
 	s->round_err = VS_OK;
 	s->next_volume = 0;
+	s->next_round_ns = opstats_now_ns() + s->rest_ns;
+	s->rest_ns = 0;
 }
 
 void snapshot_scheduler_tick(struct snapshot_scheduler *s, struct replica *replica, struct fs *fs,

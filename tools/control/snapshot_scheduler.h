@@ -19,6 +19,7 @@ struct snapshot_scheduler {
 	enum vs_err volume_err; /* the first of the last whole round of the volumes */
 	enum vs_err round_err;  /* the same for the round that is under way */
 	uint64_t next_volume, failed_volume;
+	uint64_t rest_ns, next_round_ns; /* the pause after this round; the end of the last one */
 };
 
 /* Unless `acts`, another node runs the schedules, and this one only follows their timers. */

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define FIGURES 4u
+#define FIGURES 6u
 #define NAMED_MAX 5u /* volumes in the warning */
 #define FULLEST_MAX 10u
 
@@ -67,18 +67,25 @@ static enum vs_err check_volume(void *arg, const struct volume *v)
 	struct survey *s = arg;
 	const size_t len = strlen(s->names);
 	struct volume_usage used;
-	double bytes, files;
+	const char *what = "size";
+	double percent;
 
 	if (v->state != VOLUME_READY || volume_get_usage(s->keys, v->id, &used))
 		return VS_OK;
-	bytes = percent_of(used.bytes, v->limit.bytes);
-	files = percent_of(used.files, v->limit.files);
-	rank(s, &(struct ranked){*v, used, bytes > files ? bytes : files});
-	if ((bytes >= VOLUME_WARNING_PERCENT || files >= VOLUME_WARNING_PERCENT) &&
-	    ++s->nearly_full <= NAMED_MAX)
+	percent = percent_of(used.bytes, v->limit.bytes);
+	if (percent_of(used.files, v->limit.files) >= percent) {
+		percent = percent_of(used.files, v->limit.files);
+		what = "files";
+	}
+	rank(s, &(struct ranked){*v, used, percent});
+	/* Mounts slow down at the margin. */
+	if (!v->is_old && percent_of(used.stored, v->limit.stored - volume_margin(v)) > percent) {
+		percent = percent_of(used.stored, v->limit.stored - volume_margin(v));
+		what = "stored bytes";
+	}
+	if (percent >= VOLUME_WARNING_PERCENT && ++s->nearly_full <= NAMED_MAX)
 		snprintf(s->names + len, sizeof s->names - len, "%s %s (%.0f%% of its %s)",
-			 len ? "," : ":", v->name, bytes > files ? bytes : files,
-			 bytes > files ? "size" : "files");
+			 len ? "," : ":", v->name, percent, what);
 	return VS_OK;
 }
 
@@ -126,7 +133,8 @@ static enum vs_err add_row(void *arg, const struct volume *v)
 		l->row = row;
 	}
 	row = &l->row[l->count++];
-	*row = (struct row){.figure = {used.bytes, v->limit.bytes, used.files, v->limit.files}};
+	*row = (struct row){.figure = {used.bytes, v->limit.bytes, used.files, v->limit.files,
+				       used.stored, v->limit.stored}};
 	memcpy(row->name, v->name, sizeof row->name);
 	return VS_OK;
 }
@@ -138,7 +146,9 @@ bool volume_report_write_metrics(FILE *out, struct keyspace *keys)
 		{"used_bytes", "Bytes that count towards the size of the volume."},
 		{"size_bytes", "Size of the volume."},
 		{"files", "Files and directories in the volume."},
-		{"max_files", "Limit of those, if the volume has one."}};
+		{"max_files", "Limit of those, if the volume has one."},
+		{"stored_bytes", "Bytes that the store keeps for the volume, without snapshots."},
+		{"max_stored_bytes", "Ceiling of those."}};
 	struct listing l = {.keys = keys};
 	const enum vs_err err = volume_each(keys, add_row, &l);
 

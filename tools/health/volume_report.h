@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#define VOLUME_WARNING_PERCENT 90u /* of either limit */
+#define VOLUME_WARNING_PERCENT 90u /* of any limit */
 
 struct store;
 

@@ -130,6 +130,7 @@ static void restore(struct store *s, const struct superblock *sb)
 	rwlock_wrlock(&s->lock);
 	state_restore(s, sb->applied_index, sb->counters);
 	s->had_volumes = sb->features & SUPERBLOCK_VOLUMES;
+	s->has_file_usage = sb->features & SUPERBLOCK_FILE_USAGE;
 	snapshot_forget_head(s);
 	pins_set_checkpoint(s, sb);
 	rwlock_unlock(&s->lock);

@@ -1,5 +1,6 @@
 #include "engine/store/state/state.h"
 
+#include "engine/store/volume_record.h"
 #include <stdlib.h>
 
 #define SMALL_EXTENT_BYTES 8192u
@@ -180,6 +181,10 @@ void state_put(struct store *s, struct bytes key, struct bytes value)
 	if (*(const uint8_t *)key.p == KEY_ID_OWNER) {
 		s->state->new_features |= SUPERBLOCK_VOLUMES;
 		s->had_volumes = true;
+	}
+	if (*(const uint8_t *)key.p == KEY_USAGE && key.len == VOLUME_USAGE_KEY_LEN) {
+		s->state->new_features |= SUPERBLOCK_FILE_USAGE;
+		s->has_file_usage = true;
 	}
 }
 

@@ -6,6 +6,7 @@
 #include "engine/store/state/apply.h"
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
+#include "engine/store/store_volume.h"
 
 #include <stdlib.h>
 
@@ -63,8 +64,7 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	err = t->use_reserve ? space_admit_delete(s, t) : VS_OK;
 	if (err)
 		return err;
-	if (s->had_volumes)
-		txn_stamp_quota(t);
+	store_stamp_quota(s, t);
 	c->txn = t;
 	c->flushed = false;
 	c->table = table_len > sizeof c->small_table ? malloc(table_len) : c->small_table;
@@ -248,4 +248,10 @@ enum vs_err commit_reserved(struct store *s, const struct txn *t, struct txn_res
 	vs_assert(c.shortage == SHORTAGE_NONE);
 	commit_fini(&c);
 	return err;
+}
+
+void store_stamp_quota(const struct store *s, const struct txn *t)
+{
+	if (s->had_volumes)
+		txn_stamp_quota(t, s->has_file_usage);
 }
