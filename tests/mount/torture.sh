@@ -24,6 +24,8 @@ torture 17988902051095 400 pagecache,supervise create,replace,append,resize,lock
 torture 17988910081038 134 pagecache,clocks,supervise create,replace,append,resize,lock,map,advise
 torture 17988916252039 522 pagecache,pidns,noptrace,signals replace,map,advise,name
 torture 17991393860 208 pidns,signals,kill resize,lock,map,name,opath,cwd,deadlock
+torture 3 200 full,supervise create,replace,append,resize,map,name,s3,snapshot
+torture 9 200 full,confined,relaxed,kill create,replace,append,resize,name,extract,burst
 torture 95 250 supervise extract
 torture 111 100 pause,crash,supervise burst
 torture 121 100 kill,crash,supervise,relaxed name,burst

@@ -426,7 +426,9 @@ static void check_liveness(struct group_sim *s)
 static void all_rounds(struct group_sim *s)
 {
 	gm_init(&s->start);
-	insist(s, 1, make_root, "P6: the group does not form");
+	s->work = OBJECT_ROOT;
+	insist(s, 1, s->with & GROUP_VOLUMES ? group_volumes_make : make_root,
+	       "P6: the group does not form");
 	if (s->o.faults & WEATHER_LIVENESS && !s->with)
 		check_liveness(s);
 	if (s->with & GROUP_CLIENTS) {
@@ -448,6 +450,7 @@ static void all_rounds(struct group_sim *s)
 	/* The victim's clock starts anew with each disk, which delays its sweeps. */
 	insist_for(s, s->weather.victim % s->o.nodes + 1, group_snapshots_delete,
 		   "P7: deleting snapshots fails", LONG_PATIENCE_NS);
+	insist(s, 1, group_volumes_delete, "P7: deleting a volume fails");
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_mounts(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");

@@ -39,7 +39,8 @@ enum group_activity {
 	GROUP_TIER = 16,     /* file data goes to a bucket; with GROUP_OFFLINE, copies use it too */
 	GROUP_OBJECTS = 32,  /* the S3 gateway puts, copies and deletes objects, with conditions */
 	GROUP_CLIENTS = 64,  /* two network clients have users too */
-	GROUP_ACTIVITIES = 127,
+	GROUP_VOLUMES = 128, /* most files are in volumes, which are upgraded and resized */
+	GROUP_ACTIVITIES = 255,
 	GROUP_DEFAULT = GROUP_ACTIVITIES,
 };
 
@@ -79,6 +80,7 @@ struct group_sim_counts {
 	uint64_t bucket_restores, take_overs;
 	uint64_t copies_run, images_run, repairs_run, pack_indexes_rebuilt;
 	uint64_t client_failovers, client_sessions_lost, client_recalls, client_queued_creates;
+	uint64_t volume_upgrades, volume_resizes;
 };
 
 struct group_sim_result {

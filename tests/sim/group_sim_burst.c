@@ -128,7 +128,7 @@ void group_op_burst(struct call *u)
 	char name[NAME_MAX_LEN];
 	uint64_t dir;
 
-	if (!has_succeeded(u, make_dir(u, OBJECT_ROOT, name_of("burst", u->number, name), &dir)))
+	if (!has_succeeded(u, make_dir(u, u->s->work, name_of("burst", u->number, name), &dir)))
 		return;
 	*b = (struct group_burst){.dir = dir,
 				  .expiries = expiries,

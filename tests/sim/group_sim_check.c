@@ -90,12 +90,20 @@ static bool is_of_running_mount(const struct group_sim *s, struct bytes key)
 	return false;
 }
 
+/* The lock version that orders a volume's moves of directories stays with the volume. */
+static bool is_of_volume(const struct group_sim *s, struct bytes key)
+{
+	return (s->with & GROUP_VOLUMES) && key.len == 9 && *(const uint8_t *)key.p == KEY_LOCK &&
+	       (key_id(key) == s->root + OBJECT_ROOT || key_id(key) == s->work + OBJECT_ROOT);
+}
+
 static bool found(void *arg, struct bytes key, struct bytes value)
 {
 	struct leftovers *l = arg;
 
 	l->any = key.len > 1 && /* not the roster of the leases */
-		 !(l->files_remain && object_is_loss_mark(key, value)) &&
+		 !(l->files_remain &&
+		   (object_is_loss_mark(key, value) || is_of_volume(l->sim, key))) &&
 		 !is_of_running_mount(l->sim, key);
 	return !l->any;
 }
@@ -293,7 +301,7 @@ enum vs_err group_check_empty(struct call *u)
 	struct object_raw raw;
 	struct object o;
 	uint64_t roots = object_get(u->fs->keys, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
-	enum vs_err err = group_none_of(u, "UEDXCAPNLMGRVBHJQ");
+	enum vs_err err = group_none_of(u, "UEDXCAPNLMGRVBHJQFIW");
 
 	if (!err)
 		err = store_checkpoint(replica_store(u->fs->replica), NULL);

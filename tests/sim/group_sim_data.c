@@ -39,7 +39,7 @@ static uint32_t record_words(uint32_t mark)
 /* As `veristore-admin object put` does. */
 static enum vs_err VS_MUST_USE put_empty(struct call *u, const char *name, uint64_t *id)
 {
-	struct vfs_placement p = {.dir = OBJECT_ROOT,
+	struct vfs_placement p = {.dir = u->s->work,
 				  .path = bytes_text(name),
 				  .mode = S_IFREG | 0644};
 	enum vs_err err = vfs_place(u->fs, &u->c, &p);

@@ -105,6 +105,7 @@ struct group_sim {
 	bool recovered_expires; /* by age or for space, within this run */
 	uint8_t sessions;
 	uint64_t root; /* the directory that the model is about */
+	uint64_t work; /* the directory of the data files and the bursts */
 	struct group_data data;
 	struct group_burst burst[GROUP_ROUND], *last_burst;
 	uint32_t fsync_mount; /* it has durability=fsync, and only makes and visits bursts; or 0 */
@@ -265,6 +266,12 @@ enum vs_err VS_MUST_USE group_restores_finish(struct call *u);
 enum vs_err VS_MUST_USE group_snapshots_check(struct call *u);
 /* Also what interrupted restores have left.  VS_ERR_BUSY: not yet. */
 enum vs_err VS_MUST_USE group_snapshots_delete(struct call *u);
+
+/* --- group_sim_volume.c */
+
+enum vs_err VS_MUST_USE group_volumes_make(struct call *u);
+void group_op_volume(struct call *u);
+enum vs_err VS_MUST_USE group_volumes_delete(struct call *u);
 
 /* --- group_sim_backup.c */
 

@@ -398,6 +398,7 @@ static const struct {
 	{group_op_tier, 6, false, GROUP_TIER, true},
 	{group_op_copy, 1, false, GROUP_TIER, true},
 	{group_op_object, 40, false, GROUP_OBJECTS, true},
+	{group_op_volume, 2, false, GROUP_VOLUMES, true},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 

@@ -73,6 +73,7 @@ static const struct fault activities[] = {
 	{"damage", GROUP_DAMAGE},
 	{"tier", GROUP_TIER},
 	{"clients", GROUP_CLIENTS},
+	{"volumes", GROUP_VOLUMES},
 	{"all", GROUP_ACTIVITIES},
 	{"none", 0},
 	{NULL, 0},

@@ -1,6 +1,7 @@
 #include "tests/torture/events.h"
 
 #include "tests/lib/links.h"
+#include "tests/torture/ballast.h"
 #include "tests/torture/burst.h"
 #include "tests/torture/turns.h"
 
@@ -227,6 +228,7 @@ static void evict(struct play *p, const struct step *s)
 	struct rnd r = rnd_of(s->random);
 	char session[128];
 
+	ballast_remove(p, client);
 	lock_byte(p, client, lock, 0);
 	play_call(p, &save);
 	turns_commit_mount(p, client);
@@ -281,6 +283,7 @@ static void crash(struct play *p, const struct step *s)
 {
 	int client = s->process;
 
+	ballast_remove(p, client);
 	play_call(p, &(struct step){A_WRITE_FILE, client, .flags = O_CREAT, .path = "/state",
 				    .len = 5000, .random = s->random});
 	turns_commit_mount(p, client);
@@ -455,6 +458,20 @@ static bool may_have_draft(const struct play *p, ino_t file)
 	return false;
 }
 
+/* Whether the first len bytes of the file have no block of zeros, which might be a hole. */
+static bool has_data(const char *path, size_t len)
+{
+	FILE *f = fopen(path, "re");
+	size_t n = 0, zeros = 0;
+
+	if (!f)
+		err(2, "%s", path);
+	for (int c; n < len && zeros < 4 && (c = getc(f)) != EOF; n++)
+		zeros = c ? 0 : zeros + 1;
+	fclose(f);
+	return n == len && !zeros;
+}
+
 /* The model: GET reads the file, DELETE unlinks it, and PUT renames a new one over it. */
 static void s3(struct play *p, const struct step *s)
 {
@@ -466,7 +483,8 @@ static void s3(struct play *p, const struct step *s)
 	int got, want = 204;
 	bool exists;
 
-	snprintf(key, sizeof key, "%s%s", p->name, s->path);
+	snprintf(key, sizeof key, "%s%s%s", p->rig->settings & SET_VOLUME ? RIG_VOLUME "/" : "",
+		 p->name, s->path);
 	snprintf(file, sizeof file, "%s%s", p->oracle->root, s->path);
 	snprintf(body, sizeof body, "%s/body", p->rig->top);
 	exists = !stat(file, &st);
@@ -478,6 +496,8 @@ static void s3(struct play *p, const struct step *s)
 			    &(struct step){A_WRITE_FILE, .flags = O_CREAT | O_TRUNC,
 					   .path = "/../body", .len = s->len, .random = s->random});
 		want = exists && s->flags ? 412 : 200;
+		if (!exists || st.st_nlink > 1 || !has_data(file, s->len))
+			ballast_remove(p, MEMBER_MOUNT);
 	} else if (exists && being_replaced(p, st.st_ino)) {
 		turns_commit_file(p, s->path); /* D1: a new file is no object before that */
 	}
@@ -498,6 +518,17 @@ static void s3(struct play *p, const struct step *s)
 		  (chmod(body, st.st_mode) || rename(body, file))) ||
 		 (s->action == E_S3_DELETE && exists && unlink(file)))
 		err(2, "%s", file);
+	if (p->is_full) /* it has to know the new file */
+		(void)ballast_is_in_way(p, s);
+}
+
+static void change_snapshot(struct play *p, const char *verb)
+{
+	char name[64];
+
+	snprintf(name, sizeof name, "%s%s", p->rig->settings & SET_VOLUME ? RIG_VOLUME "@" : "",
+		 p->name);
+	admin(p, MEMBER_MOUNT, "snapshot", verb, name);
 }
 
 static void check_and_delete_snapshot(struct play *p, int process)
@@ -507,7 +538,7 @@ static void check_and_delete_snapshot(struct play *p, int process)
 	for (int n = 0; n < FILE_NAMES; n++)
 		play_call(p, &(struct step){A_READ_FILE, process, .path = plan_file_names[n],
 					    .base = IN_SNAPSHOT});
-	admin(p, MEMBER_MOUNT, "snapshot", "delete", p->name);
+	change_snapshot(p, "delete");
 	testfs_remove(p->oracle->snapshot);
 }
 
@@ -517,7 +548,7 @@ static void snapshot(struct play *p, const struct step *s)
 	for (int n = 0; n < MOUNTS; n++)
 		turns_commit_mount(p, n);
 	play_note(p, "  -- snapshot\n");
-	admin(p, MEMBER_MOUNT, "snapshot", "create", p->name);
+	change_snapshot(p, "create");
 	if (!rig_command(p->rig,
 			 (const char *[]){"cp", "-a", p->oracle->root, p->oracle->snapshot, NULL}))
 		errx(2, "%s", p->rig->output);
@@ -542,8 +573,20 @@ static void evict_to_tier(struct play *p, bool with_outage)
 	}
 }
 
+/* What a mount has only accepted could lose its room to the ballast. */
+static void fill(struct play *p, int mount)
+{
+	for (int n = 0; n < MOUNTS; n++) {
+		turns_commit_mount(p, n);
+		make_durable(p, n);
+	}
+	ballast_add(p, mount);
+}
+
 static void play_step(struct play *p, const struct step *s)
 {
+	if (s->action == E_FILL && (p->fault.kind || p->during_call))
+		return;
 	if (s->action > E_DEADLOCK)
 		heal(p);
 	if (!usable(p, s->process % MOUNTS))
@@ -564,6 +607,8 @@ static void play_step(struct play *p, const struct step *s)
 		fault(p, s, NULL);
 	else if (s->action == E_BURST)
 		burst(p, *s);
+	else if (s->action == E_FILL)
+		fill(p, s->process % MOUNTS);
 }
 
 uint32_t events_play(struct play *p, const struct plan *plan)
@@ -578,6 +623,9 @@ uint32_t events_play(struct play *p, const struct plan *plan)
 	for (int n = 0; n < MOUNTS; n++)
 		turns_compare_tree(p, n);
 	check_and_delete_snapshot(p, 0);
+	if (p->rig->settings & SET_FULL)
+		fill(p, 0);
+	ballast_remove(p, 0);
 	/* The others would hide a member that has not rejoined. */
 	for (int n = MEMBER_MOUNT; n < TIER_SERVER && !p->hung; n++)
 		rig_await_member(p->rig, n);

@@ -10,7 +10,7 @@
 const char *const plan_setting_names[] = {"pidns",   "noptrace", "clocks",    "signals",   "tier",
 					  "kill",    "restart",  "pause",     "partition", "outage",
 					  "evict",   "crash",    "supervise", "pagecache", "jitter",
-					  "absence", "relaxed",  NULL};
+					  "absence", "relaxed",  "full",      "confined",  NULL};
 const char *const plan_kind_names[] = {"create", "replace",  "append", "resize",   "lock",
 				       "map",    "advise",   "name",   "opath",    "cwd",
 				       "race",   "deadlock", "s3",     "snapshot", "extract",
@@ -46,6 +46,14 @@ uint32_t plan_settings(uint64_t seed)
 
 	if (seed % 2) /* an absence takes as long as many seeds */
 		bits &= ~(uint32_t)SET_ABSENCE;
+	/* A third of the seeds are full, in each pair of a mode and a kind of client. */
+	if (seed % 3 == 0)
+		bits = (bits & ~(uint32_t)(SET_RELAXED | SET_CONFINED)) | SET_FULL |
+		       (seed / 3 % 2 ? SET_RELAXED : 0) | (seed / 6 % 2 ? SET_CONFINED : 0);
+	else
+		bits &= ~(uint32_t)SET_FULL;
+	if (bits & SET_CONFINED) /* its certificates have the real time and addresses */
+		bits &= ~(uint32_t)(SET_CLOCKS | SET_PARTITION);
 	/* An outage comes with a short timeout=, which another fault could exceed. */
 	return bits & SET_FAULTS & ~SET_OUTAGE ? bits & ~SET_OUTAGE : bits;
 }
@@ -368,6 +376,8 @@ void plan_draw(struct plan *plan, uint64_t seed, uint32_t settings, uint32_t kin
 		}
 		if (!until_heal--)
 			add(&d, E_HEAL, 0);
+		if ((d.settings & SET_FULL) && one_in(&d, 3))
+			add(&d, E_FILL, 0);
 		const char *file = d.path;
 
 		draw_work(&d);

@@ -42,6 +42,9 @@ enum setting {
 	SET_JITTER = 1 << 14,
 	SET_ABSENCE = 1 << 15,
 	SET_RELAXED = 1 << 16,
+	SET_FULL = 1 << 17,     /* ballast.h */
+	SET_CONFINED = 1 << 18, /* the clients, to the volume that all work in */
+	SET_VOLUME = SET_FULL | SET_CONFINED,
 	SET_FAULTS = ((SET_SUPERVISE << 1) - SET_KILL) | SET_ABSENCE,
 	SET_BURST_FAULTS = SET_FAULTS & ~(SET_OUTAGE | SET_EVICT),
 };
@@ -97,6 +100,7 @@ enum action {
 	E_FAULT, /* flags is one of SET_FAULTS */
 	E_BURST, /* flags is one of SET_BURST_FAULTS, or 0 */
 	E_HEAL,
+	E_FILL,
 	ACTIONS
 };
 

@@ -1,5 +1,7 @@
 #include "tests/torture/play.h"
 
+#include "tests/torture/ballast.h"
+
 #include <err.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -201,6 +203,8 @@ bool play_call(struct play *p, const struct step *s)
 	const struct reply *got = p->mount[s->process].reply, *want = p->oracle[s->process].reply;
 
 	play_oracle(p, s);
+	if (p->is_full && ballast_is_in_way(p, s))
+		ballast_remove(p, s->process);
 	play_mount(p, s);
 	/* Difference D4. */
 	for (int ms = 0;
@@ -228,6 +232,7 @@ void play_together(struct play *p, const struct step *steps, int count)
 {
 	bool same = true;
 
+	ballast_remove(p, steps->process);
 	for (int side = 0; side < 2 && !*p->finding; side++) {
 		const struct worker *workers = side ? p->mount : p->oracle;
 
@@ -260,10 +265,12 @@ void play_start(struct play *p, struct rig *rig, uint32_t number, FILE *trace)
 	snprintf(p->name, sizeof p->name, "play%u", number);
 	for (int n = 0; n < PROCESSES; n++) {
 		struct worker *m = &p->mount[n], *o = &p->oracle[n];
+		char top[PATH_CAP];
 
-		snprintf(m->root, sizeof m->root, "%s/play%u", rig->mount[n % MOUNTS], number);
-		snprintf(m->snapshot, sizeof m->snapshot, "%s/.snapshots/play%u/play%u",
-			 rig->mount[n % MOUNTS], number, number);
+		rig_top_of(rig, n % MOUNTS, top);
+		snprintf(m->root, sizeof m->root, "%.900s/play%u", top, number);
+		snprintf(m->snapshot, sizeof m->snapshot, "%.900s/.snapshots/play%u/play%u", top,
+			 number, number);
 		snprintf(o->root, sizeof o->root, "%s/play%u", rig->top, number);
 		snprintf(o->snapshot, sizeof o->snapshot, "%s/snapshot%u", rig->top, number);
 		m->signals = rig->settings & SET_SIGNALS;

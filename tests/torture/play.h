@@ -45,6 +45,7 @@ struct play {
 	} fault;
 	void (*during_call)(struct play *p); /* runs once, when the next call has been sent */
 	bool has_snapshot;
+	bool is_full;       /* ballast.h */
 	bool hung;          /* a call has not returned, and the rig has been stopped */
 	pid_t restarter;    /* a child that runs veristore-admin restart; or 0 */
 	pid_t paused;       /* a holder that during_call resumes */

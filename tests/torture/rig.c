@@ -134,6 +134,9 @@ static void member_options(const struct rig *r, uint32_t id, FILE *f)
 	char at[LINKS_ADDR];
 
 	fprintf(f, ",segment=8M,chunk=64K,node=%u", id);
+	if (r->settings & SET_CONFINED)
+		fprintf(f, ",tls-ca=%s/ca.crt,tls-cert=%s/node-%u.crt,tls-key=%s/node-%u.key",
+			r->top, r->top, id, r->top, id);
 	if (r->links) {
 		links_own(r->links, id, at);
 		fprintf(f, "@%s", at);
@@ -217,6 +220,8 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 		if (daemon < CLIENTS) {
 			address(r, (uint32_t)daemon + 2, at);
 			snprintf(source, sizeof source, "veristore://%s", at);
+			if (r->settings & SET_CONFINED)
+				fprintf(f, ",identity=%s/client-%c.identity", r->top, 'a' + daemon);
 		} else {
 			member_options(r, (uint32_t)daemon - MEMBER_MOUNT + 1, f);
 		}
@@ -385,6 +390,25 @@ static void require_cached_writes(const char *mount)
 	close(fd);
 }
 
+void rig_top_of(const struct rig *r, int mount, char out[PATH_CAP])
+{
+	const bool sees_all = mount == MEMBER_MOUNT || !(r->settings & SET_CONFINED);
+
+	snprintf(out, PATH_CAP, "%s%s", r->mount[mount],
+		 (r->settings & SET_VOLUME) && sees_all ? "/" RIG_VOLUME : "");
+}
+
+/* Run veristore-admin in the rig's directory, where it keeps the certificates. */
+static void set_up(struct rig *r, const char *arguments)
+{
+	char script[256];
+
+	snprintf(script, sizeof script,
+		 "PATH=$(realpath \"$1\") && cd \"$0\" && veristore-admin %s", arguments);
+	if (!rig_command(r, (const char *[]){"sh", "-c", script, r->top, r->bin, NULL}))
+		errx(2, "%s: %s", arguments, r->output);
+}
+
 void rig_start(struct rig *r)
 {
 	char bucket[PATH_CAP];
@@ -398,10 +422,16 @@ void rig_start(struct rig *r)
 			err(2, "%s", bucket);
 		create_key(r, TIER_SERVER, &r->tier_key);
 	}
+	if (r->settings & SET_CONFINED)
+		set_up(r, "cert 1 2 3");
 	for (int n = TIER_SERVER - 1; n >= MEMBER_MOUNT; n--)
 		rig_start_daemon(r, n);
 	/* This also waits for the members to agree on a feature level. */
 	create_key(r, MEMBER_MOUNT, &r->s3_key);
+	if (r->settings & SET_VOLUME)
+		set_up(r, "-s data2 volume create " RIG_VOLUME " --size 24M");
+	if (r->settings & SET_CONFINED)
+		set_up(r, "-s data2 cert --client a --client b --volume " RIG_VOLUME);
 	for (int n = 0; n < CLIENTS; n++)
 		rig_start_daemon(r, n);
 	for (int n = 0; n < MOUNTS && (r->settings & SET_PAGECACHE); n++)

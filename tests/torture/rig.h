@@ -17,6 +17,8 @@ enum {
 	OUTAGE_TIMEOUT_SECONDS = 8, /* timeout= with SET_OUTAGE */
 };
 
+#define RIG_VOLUME "volume" /* with SET_VOLUME, it has the test directories */
+
 struct key {
 	char access[128], secret[128];
 };
@@ -38,6 +40,9 @@ bool rig_isolate(void);
 void rig_start(struct rig *r);
 /* Kill the daemons and abort their mounts, which ends hanging calls.  Async-signal-safe. */
 void rig_stop(struct rig *r);
+
+/* The directory that has the test directories on that mount. */
+void rig_top_of(const struct rig *r, int mount, char out[PATH_CAP]);
 
 void rig_start_daemon(struct rig *r, int daemon);
 void rig_end_daemon(struct rig *r, int daemon, int signal);
