@@ -166,6 +166,11 @@ void node_set_client_expiry(struct node *n, int64_t expires_at)
 	mutex_unlock(&n->mutex);
 }
 
+bool node_health_is_read_only(const struct node *n)
+{
+	return n->health->read_only;
+}
+
 void node_set_read_only(struct node *n, bool read_only)
 {
 	mutex_lock(&n->mutex);

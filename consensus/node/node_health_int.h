@@ -20,5 +20,7 @@ bool node_health_is_worse_off(const struct node *n) REQUIRES(n->mutex);
 const char *node_health_stall_cause(const struct node *n) REQUIRES(n->mutex);
 /* Set everything in *h but the damage, which comes from the store. */
 void node_health_fill(const struct node *n, struct node_health *h) REQUIRES(n->mutex);
+/* Whether the node is mounted read-only, and so keeps its store. */
+bool node_health_is_read_only(const struct node *n) REQUIRES(n->mutex);
 
 #endif

@@ -1,13 +1,14 @@
 #include "consensus/node/node_transfer_in.h"
 
 #include "consensus/node/node_apply.h"
+#include "consensus/node/node_health_int.h"
 #include "consensus/node/node_rpc.h"
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_transfer_out.h"
 #include "consensus/node/node_work.h"
 #include "engine/store/install.h"
-#include "engine/store/last_copy.h"
+#include "engine/store/store_reuse.h"
 #include "engine/store/store_tier.h"
 #include "engine/transfer/transfer.h"
 
@@ -15,6 +16,7 @@
 
 #define CACHE_BYTES (8u << 20) /* of the new store; keys arrive in order */
 #define SMALL_SEGMENTS 4u
+#define STANDBY_RETRY_NS (600 * UINT64_C(1000000000))
 
 /* Written under the mutex while data is NULL, and then read by the transfer thread without it. */
 struct piece {
@@ -23,6 +25,7 @@ struct piece {
 	uint64_t off;
 	struct raft_snapshot of;
 	uint32_t sender;
+	bool is_for_standby, may_drop; /* the old store's data that the group has deleted */
 };
 
 /* The new store; owned by the transfer thread. */
@@ -30,9 +33,12 @@ struct import {
 	struct env *top, *env; /* the data directory, and the new store's place in it */
 	struct store *old;
 	struct transfer_import *stream;
-	bool begun;              /* the stream continues what the new store has */
-	uint64_t base_index;     /* the new store has the file data of the entries up to here */
-	uint64_t spare_bytes;    /* for copies of data that is in the tier too */
+	bool begun;             /* the stream continues what the new store has */
+	uint64_t base_index;    /* one of the stores has the file data of the entries up to here */
+	bool reuses;            /* the data of the old store */
+	uint64_t old_index_max; /* the old store lacks a chunk of the next entry */
+	uint64_t retry_ns;      /* until then, a transfer begins only with this much headroom */
+	int64_t retry_headroom;
 	struct frame_head head;  /* of the stream */
 	struct replog_hard hard; /* set before the import is finished */
 };
@@ -53,6 +59,11 @@ struct node_transfer_in {
 
 /* --- the new store, without the mutex --- */
 
+static uint64_t least(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
 static void import_close(struct import *im, bool save)
 {
 	if (im->begun && save)
@@ -68,49 +79,6 @@ static enum vs_err import_discard(struct import *im)
 	return install_discard(im->top);
 }
 
-static enum vs_err read_unapplied(struct store *old, struct chunk_id id, void *buf, uint32_t len)
-{
-	uint8_t *found = NULL;
-	const enum vs_err err = store_chunk_read_unapplied(old, id, 0, &len, &found);
-
-	if (!err)
-		memcpy(buf, found, len);
-	free(found);
-	return err;
-}
-
-/*
- * The old store may have the last good copy of a chunk that the sender could not read, or has left
- * to the tier.  Keeping a copy is cheaper than proving that the bucket has it.
- */
-static enum vs_err read_old_chunk(void *arg, const struct store_chunk *c, void *buf)
-{
-	const struct chunk_id id = {c->index, c->data_off};
-	struct import *im = arg;
-	uint32_t len = 0;
-	const enum vs_err err = store_chunk_len(im->old, c->index, c->data_off, &len);
-
-	if (err == VS_ERR_NOENT)
-		return read_unapplied(im->old, id, buf, c->len);
-	if (err || len != c->len || store_chunk_is_evicted(im->old, id))
-		return err ? err : VS_ERR_NOENT;
-	if (im->spare_bytes >= len)
-		im->spare_bytes -= len;
-	else if (store_tier_proves(im->old, id))
-		return VS_ERR_NOENT;
-	return store_chunk_read_own(im->old, c->index, c->data_off, 0, buf, len);
-}
-
-/* Half of the disk is left for what the transfer brings. */
-static uint64_t spare_bytes(struct env *top)
-{
-	struct env_space disk;
-
-	if (top->ops->space(top, &disk) || disk.free_bytes < disk.total_bytes / 2)
-		return 0;
-	return disk.free_bytes - disk.total_bytes / 2;
-}
-
 /* Begin an import of the state at index, keeping what an earlier one left if that is of use. */
 static enum vs_err import_open(struct import *im, uint64_t index)
 {
@@ -118,13 +86,17 @@ static enum vs_err import_open(struct import *im, uint64_t index)
 	struct transfer_import_config config = {.env = im->env,
 						.hard = &im->hard,
 						.cache_bytes = CACHE_BYTES,
-						.rescue = read_old_chunk,
-						.arg = im,
 						.resume = true};
 
 	import_close(im, true);
 	if (err)
 		return err;
+	im->reuses = store_reuse_is_possible(im->old, im->head.chunk_bytes);
+	if (im->reuses) {
+		config.old = im->old;
+		config.old_index =
+			least(least(store_reuse_last_index(im->old), im->old_index_max), index);
+	}
 	if (!transfer_import_open(&config, &im->stream) &&
 	    transfer_import_base(im->stream) <= index)
 		return VS_OK;
@@ -133,41 +105,7 @@ static enum vs_err import_open(struct import *im, uint64_t index)
 	return err ? err : transfer_import_open(&config, &im->stream);
 }
 
-/* VS_ERR_STALE: the stream has to begin again, from im->base_index. */
-static enum vs_err import_write(struct import *im, const struct piece *p)
-{
-	enum vs_err err;
-
-	if (!p->off) {
-		err = frame_head_peek(bytes_of(p->data, p->len), &im->head);
-		if (!err)
-			err = import_open(im, p->of.index);
-		if (err)
-			return err;
-		im->base_index = transfer_import_base(im->stream);
-		im->begun = im->head.base_index == im->base_index;
-	}
-	if (!im->begun)
-		return VS_ERR_STALE;
-	im->spare_bytes = spare_bytes(im->top);
-	err = transfer_import_write(im->stream, p->data, p->len);
-	if (err)
-		(void)!import_discard(im);
-	return err;
-}
-
-static enum vs_err import_finish(struct import *im)
-{
-	struct transfer_import_result result;
-	enum vs_err err = transfer_import_finish(im->stream, &result);
-
-	import_close(im, false);
-	if (err)
-		(void)!import_discard(im);
-	return err ? err : install_complete(im->env);
-}
-
-/* After an import ran out of space: whether it would fit without the old store (P7). */
+/* Whether the state that is arriving would fit without the old store (P7). */
 static bool fits_without(const struct import *im)
 {
 	uint64_t need = im->head.counters.live_bytes;
@@ -182,6 +120,77 @@ static bool fits_without(const struct import *im)
 	/* The node loses its vote for a while, which is not worth it for a small store. */
 	return st.log.segments > SMALL_SEGMENTS && need < disk.total_bytes &&
 	       need < disk.free_bytes + st.log.segments * st.segment_bytes;
+}
+
+/* The free space less the size of the state.  It rises when a transfer has a better chance. */
+static int64_t headroom(const struct import *im)
+{
+	struct env_space disk = {0};
+
+	(void)!im->top->ops->space(im->top, &disk);
+	return (int64_t)disk.free_bytes - (int64_t)im->head.counters.live_bytes;
+}
+
+static enum vs_err import_begin(struct import *im, const struct piece *p)
+{
+	enum vs_err err = frame_head_peek(bytes_of(p->data, p->len), &im->head);
+
+	if (!err && store_mono_ns(im->old) < im->retry_ns && headroom(im) < im->retry_headroom)
+		err = VS_ERR_BUSY;
+	if (!err)
+		err = import_open(im, p->of.index);
+	if (err)
+		return err;
+	im->base_index = transfer_import_base(im->stream);
+	im->begun = im->head.base_index == im->base_index;
+	return VS_OK;
+}
+
+static void import_fail(struct import *im, const struct piece *p, enum vs_err err)
+{
+	if (err == VS_ERR_STALE)
+		im->base_index = im->old_index_max = transfer_import_base(im->stream);
+	/* A stream is verified before it is used, so what has arrived stays good. */
+	if (err == VS_ERR_STALE || err == VS_ERR_BAD_SNAPSHOT)
+		import_close(im, true);
+	else
+		(void)!import_discard(im);
+	/* Nothing will make room on a standby, so each attempt would send the same in vain. */
+	if (err == VS_ERR_NOSPC && p->is_for_standby) {
+		im->retry_ns = store_mono_ns(im->old) + STANDBY_RETRY_NS;
+		im->retry_headroom = headroom(im) + NODE_TRANSFER_PIECE;
+	}
+}
+
+/*
+ * VS_ERR_STALE: the stream has to begin again, from im->base_index.  VS_ERR_BUSY: the last attempt
+ * lacked space, and so would this one.
+ */
+static enum vs_err import_write(struct import *im, const struct piece *p)
+{
+	enum vs_err err = p->off ? VS_OK : import_begin(im, p);
+
+	if (err || !im->begun)
+		return err ? err : VS_ERR_STALE;
+	transfer_import_make_room(im->stream, im->old, NODE_TRANSFER_PIECE,
+				  p->may_drop && fits_without(im));
+	err = transfer_import_write(im->stream, p->data, p->len);
+	if (err)
+		import_fail(im, p, err);
+	return err;
+}
+
+static enum vs_err import_finish(struct import *im)
+{
+	struct transfer_import_result result;
+	enum vs_err err = transfer_import_finish(im->stream, &result);
+
+	import_close(im, false);
+	if (err) {
+		(void)!import_discard(im);
+		return err;
+	}
+	return im->reuses ? install_complete_reusing(im->env) : install_complete(im->env);
 }
 
 static enum vs_err replace_with_empty(struct import *im, const struct node_empty_store *empty)
@@ -202,6 +211,7 @@ struct node_transfer_in *node_transfer_in_new(struct env *top, struct store *sto
 		return NULL;
 	t->import.top = top;
 	t->import.old = store;
+	t->import.old_index_max = UINT64_MAX;
 	t->piece_applied = applied;
 	t->leftovers = LEFTOVERS_POSSIBLE;
 	return t;
@@ -229,19 +239,23 @@ void node_transfer_in_accept(struct node *n, struct bytes payload)
 {
 	const struct raft_update *up = node_step_update(n);
 	struct node_transfer_in *t = n->transfer_in;
+	const bool is_standby = membership_is_standby(&up->incoming.members, n->cfg.id) ||
+				membership_is_standby(raft_members(n->raft), n->cfg.id);
 	uint8_t *data = t->piece.data ? NULL : malloc(payload.len + 1);
 
 	if (!data) {
 		abort_transfer(n);
 		return;
 	}
-	if (payload.len) /* the last piece may be empty */
+	if (payload.len) /* a piece may be empty */
 		memcpy(data, payload.p, payload.len);
 	t->piece = (struct piece){.data = data,
 				  .len = (uint32_t)payload.len,
 				  .off = up->store_offset,
 				  .of = up->incoming,
-				  .sender = n->st.leader};
+				  .sender = n->st.leader,
+				  .is_for_standby = is_standby,
+				  .may_drop = !is_standby && !node_health_is_read_only(n)};
 	t->piece_ms = n->now_ms;
 	t->piece_applied = node_apply_index(n);
 	t->leftovers = LEFTOVERS_POSSIBLE;
@@ -305,9 +319,11 @@ static void confirm_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n
 					     .offset = p->off + p->len}};
 
 	if (!p->off)
-		node_notify(n, NODE_NEWS_TRANSFER, "snapshot transfer at index %llu %s",
+		node_notify(n, NODE_NEWS_TRANSFER,
+			    "snapshot transfer at index %llu started, with the data written after "
+			    "index %llu",
 			    (unsigned long long)p->of.index,
-			    t->import.head.base_index ? "resumed" : "started");
+			    (unsigned long long)t->import.head.base_index);
 	(void)node_step(n, &ev, NULL);
 	/* The core asks for the installation only in its answer to this event. */
 	if (!n->failed && node_step_update(n)->install)
@@ -321,7 +337,7 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 
 	mutex_unlock(&n->mutex);
 	err = import_write(&t->import, &t->piece);
-	in_the_way = err == VS_ERR_NOSPC && fits_without(&t->import);
+	in_the_way = err == VS_ERR_NOSPC && !t->piece.is_for_standby && fits_without(&t->import);
 	mutex_lock(&n->mutex);
 	free(t->piece.data);
 	t->piece.data = NULL;
@@ -330,6 +346,9 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 	} else if (err == VS_ERR_STALE) {
 		(void)node_send(n, t->piece.sender, NODE_TRANSFER_BASE, t->import.base_index,
 				bytes_of(NULL, 0));
+		abort_transfer(n);
+	} else if (err == VS_ERR_BUSY) {
+		node_space_note_failed_transfer(n);
 		abort_transfer(n);
 	} else {
 		if (!in_the_way || !t->in_the_way)

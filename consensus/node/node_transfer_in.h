@@ -7,9 +7,13 @@
  * (F01), and then the mark that makes it count, and the owner starts a new node from it.  A crash
  * before the mark leaves the old store in force, and a crash after it the new one.
  *
- * Resuming (F70): while both nodes run, the core continues at its offset.  After a restart or a
- * change of leader the stream begins again.  The receiver answers its first piece with
- * NODE_TRANSFER_BASE, and the next attempt leaves out the file data that has already arrived.
+ * Each byte arrives about once.  The receiver answers the first piece with NODE_TRANSFER_BASE, and
+ * the next attempt leaves out the file data up to that entry.  The old store has that data
+ * (engine/store/store_reuse.h), or an earlier attempt has brought it (F70).  If a chunk turns out
+ * to be missing, the stream begins again with a lower base.
+ *
+ * When space runs short, the old store of a voter loses the data that the group has deleted, and
+ * as a last resort the voter is rebuilt.  A standby keeps its old state whole, and stays behind.
  *
  * Thread rule: the node's mutex; the transfer thread's functions release it for the I/O.
  */

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #define UNFIT_DOUBLINGS 6u
+/* The first piece is only the head, because the receiver may want another base. */
+#define FIRST_PIECE (FRAME_HEADER + FRAME_HEAD_LEN)
 
 /* Owned by the transfer thread while a piece is requested, and guarded by the mutex otherwise. */
 struct stream {
@@ -23,6 +25,12 @@ struct stream {
 	uint8_t *piece;
 };
 
+/* A peer's last NODE_TRANSFER_BASE. */
+struct base {
+	uint32_t peer;
+	uint64_t index;
+};
+
 struct node_transfer_out {
 	bool requested;
 	struct raft_msg request;
@@ -32,8 +40,7 @@ struct node_transfer_out {
 	uint32_t urgent_peer;      /* the last to ask that is no standby */
 	bool must_yield;           /* the stream is to be closed, to free space */
 	uint64_t yielded_ms;
-	uint32_t base_peer; /* the last NODE_TRANSFER_BASE */
-	uint64_t base_index;
+	struct base bases[MEMBERS_MAX];
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
 	bool unfit;           /* a retry will not help, so another node has to lead */
 	uint64_t unfit_ms;    /* when leadership was last given up for that reason */
@@ -119,6 +126,11 @@ static enum vs_err stream_open(struct stream *s, const struct raft_msg *m, uint6
 	return err;
 }
 
+static size_t piece_bytes(const struct raft_msg *m)
+{
+	return m->offset ? NODE_TRANSFER_PIECE : FIRST_PIECE;
+}
+
 /* Make s->piece the one that m asks for. */
 static enum vs_err stream_read(struct stream *s, const struct raft_msg *m, uint64_t base_index)
 {
@@ -130,7 +142,7 @@ static enum vs_err stream_read(struct stream *s, const struct raft_msg *m, uint6
 	if (!continues || s->next_off != m->offset)
 		err = stream_open(s, m, base_index);
 	if (!err)
-		err = transfer_export_read(s->reader, s->piece, NODE_TRANSFER_PIECE, &s->piece_len);
+		err = transfer_export_read(s->reader, s->piece, piece_bytes(m), &s->piece_len);
 	s->piece_off = m->offset;
 	s->next_off = m->offset + s->piece_len;
 	return err;
@@ -242,14 +254,49 @@ void node_transfer_out_request(struct node *n, const struct raft_msg *m)
 	t->request = *m;
 	t->members = *m->members;
 	t->request.members = &t->members;
+	if (m->flags & MESSAGE_NOTICE) {
+		t->request.flags = 0;
+		(void)n->cfg.net.message(n->cfg.net.arg, &t->request, NULL, 0);
+		return;
+	}
 	t->requested = true;
 	cond_signal(&n->cond.transfer);
 }
 
+static uint64_t base_for(const struct node_transfer_out *t, const struct raft_msg *m)
+{
+	for (const struct base *b = t->bases; b < t->bases + MEMBERS_MAX; b++)
+		if (b->peer == m->to && b->index <= m->index)
+			return b->index;
+	return 0;
+}
+
+/* The entry of a member, or else one that no member has. */
+static struct base *base_entry(struct node *n, uint32_t peer) REQUIRES(n->mutex)
+{
+	struct base *bases = n->transfer_out->bases, *unused = bases;
+
+	for (struct base *b = bases; b < bases + MEMBERS_MAX; b++) {
+		if (b->peer == peer)
+			return b;
+		if (!membership_find(raft_members(n->raft), b->peer))
+			unused = b;
+	}
+	return unused;
+}
+
 void node_transfer_out_on_base(struct node *n, uint32_t peer, uint64_t index)
 {
-	n->transfer_out->base_peer = peer;
-	n->transfer_out->base_index = index;
+	struct node_transfer_out *t = n->transfer_out;
+	const uint64_t before = base_for(t, &t->request);
+
+	*base_entry(n, peer) = (struct base){peer, index};
+	/* The core would send the first piece again only after a timeout. */
+	if (!t->requested && t->stream.to == peer && t->request.to == peer && !t->request.offset &&
+	    base_for(t, &t->request) != before) {
+		t->requested = true;
+		cond_signal(&n->cond.transfer);
+	}
 }
 
 static void note_failure(struct node *n, uint32_t peer, enum vs_err err) REQUIRES(n->mutex)
@@ -269,13 +316,13 @@ static void send_piece(struct node *n, struct raft_msg *m, const struct stream *
 {
 	struct iovec iov = {s->piece, s->piece_len};
 
-	if (!m->offset)
+	if (m->offset == FIRST_PIECE)
 		node_notify(n, NODE_NEWS_TRANSFER,
 			    "snapshot transfer to node %u started at index %llu", m->to,
 			    (unsigned long long)m->index);
 	/* If this node no longer leads, the peer sees an ordinary late message. */
 	m->data_len = (uint32_t)s->piece_len;
-	m->flags = s->piece_len < NODE_TRANSFER_PIECE ? MESSAGE_DONE : 0;
+	m->flags = s->piece_len < piece_bytes(m) ? MESSAGE_DONE : 0;
 	if (m->flags)
 		n->transfer_out->handovers = 0;
 	if (m->flags && s->lost)
@@ -290,7 +337,7 @@ bool node_transfer_out_work(struct node *n)
 {
 	struct node_transfer_out *t = n->transfer_out;
 	struct raft_msg m = t->request;
-	uint64_t base_index = t->base_peer == m.to && t->base_index <= m.index ? t->base_index : 0;
+	uint64_t base_index = base_for(t, &m);
 	bool handed_over = t->handovers;
 	enum vs_err err;
 

@@ -61,6 +61,7 @@ struct progress {
 	/* SNAPSHOT: what is being sent, how much is stored there, and since when we wait. */
 	uint64_t snap_index, snap_term, snap_id, snap_offset;
 	uint64_t snap_sent_ms; /* 0: the chunk at snap_offset is to be sent */
+	bool snap_asked;       /* since it was sent, the peer was asked how much it has */
 	uint64_t snap_config_index;
 	struct membership snap_members;
 

@@ -9,6 +9,11 @@
  * transfer resumes after lost messages (F70), as long as the sender
  * still offers the same (index, term, id).
  *
+ * A chunk that is overdue may only be slow, and a copy would slow it further.  So the sender asks
+ * with an empty chunk, which travels behind it, and repeats the chunk only if the answer says that
+ * it is missing.  MESSAGE_NOTICE tells the caller to send no data; it clears that flag.  The first
+ * chunk is small and is simply repeated.
+ *
  *   sender    SNAPSHOT(index, offset) ->          <- SNAPSHOT_RESP(offset durable)
  *   receiver  chunk -> store -> durable ... last chunk -> install, restart
  */
@@ -36,8 +41,10 @@ void snap_send(struct raft *r, struct raft_update *up, struct progress *p)
 		progress_probe(p, p->match + 1);
 		snap_start_sending(r, p);
 	}
+	p->snap_asked = p->snap_sent_ms && p->snap_offset;
 	p->snap_sent_ms = r->now_ms;
 	m = raft_send(r, up, p->id, MESSAGE_SNAPSHOT);
+	m->flags = p->snap_asked ? MESSAGE_NOTICE : 0;
 	m->index = p->snap_index;
 	m->log_term = p->snap_term;
 	m->ctx = p->snap_id;
@@ -65,6 +72,8 @@ void snap_on_resp(struct raft *r, struct raft_update *up, const struct raft_msg 
 		repl_commit(r);
 		return;
 	}
+	if (m->offset == p->snap_offset && !p->snap_asked)
+		return; /* a further answer about the chunk before */
 	p->snap_offset = m->offset;
 	p->snap_sent_ms = 0; /* the next chunk may go */
 }

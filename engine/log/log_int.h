@@ -10,6 +10,7 @@
  *   log_open.c     create, open, replay
  *   log_read.c     reading data, walking a segment
  *   log_value.c    value segments
+ *   log_share.c    taking over the segments of another log
  *
  * One mutex guards everything in struct log and struct segment; it is released
  * around every call of the env.  At most one thread each is writing, syncing,
@@ -156,6 +157,7 @@ struct log {
 	struct segment_list dirty;
 	struct sync_waiter *waiters, **waiters_end;
 
+	bool is_lent; /* see log_lend */
 	bool preparing;
 	bool nospc;                         /* the last log_prepare found the disk full */
 	bool recycling;                     /* a free segment is becoming a spare */
@@ -234,6 +236,12 @@ void segment_drop_missing_spares(struct log *l, bool highest) REQUIRES(l->mutex)
 enum vs_err VS_MUST_USE segment_write_header(struct log *l, struct segment *s) EXCLUDES(l->mutex);
 /* Make one more spare; see log_prepare. */
 enum vs_err VS_MUST_USE prepare_spare(struct log *l) REQUIRES(l->mutex);
+
+/* --- log_open.c */
+
+/* log_create, with these as the first id and the first file name. */
+enum vs_err VS_MUST_USE log_create_from(const struct log_config *config, uint64_t id, uint32_t slot,
+					struct log **out);
 
 /* --- log_write.c */
 

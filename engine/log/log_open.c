@@ -43,6 +43,12 @@ static enum vs_err not_empty(void *arg, const char *name)
 
 enum vs_err log_create(const struct log_config *config, struct log **out)
 {
+	return log_create_from(config, 1, 0, out);
+}
+
+enum vs_err log_create_from(const struct log_config *config, uint64_t id, uint32_t slot,
+			    struct log **out)
+{
 	struct env *env = config->env;
 	struct log *l;
 	enum vs_err err;
@@ -56,7 +62,8 @@ enum vs_err log_create(const struct log_config *config, struct log **out)
 	if (!err)
 		err = env->ops->list(env, LOG_DIR, not_empty, NULL);
 	mutex_lock(&l->mutex);
-	l->next_id = 1;
+	l->next_id = id;
+	l->next_slot = slot;
 	while (!err && l->spare_count < config->reserve_segments + 1)
 		err = prepare_spare(l);
 	if (!err) {

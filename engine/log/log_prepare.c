@@ -130,6 +130,8 @@ enum vs_err prepare_spare(struct log *l)
 	bool fresh;
 	enum vs_err err;
 
+	if (l->is_lent)
+		return VS_ERR_NOSPC;
 	/* One more may be out of the table while it becomes a value segment. */
 	if (l->config.segments_max && l->table_count + 1 >= l->config.segments_max)
 		return VS_ERR_NOSPC;
@@ -364,7 +366,7 @@ enum vs_err log_free(struct log *l, uint64_t id)
 	if (!s || s->info.state == LOG_SEG_SPARE)
 		err = VS_ERR_NOENT;
 	else if (s->info.state != LOG_SEG_ADOPTED || s->info.live_count || s->info.holds ||
-		 s->dirty)
+		 s->dirty || l->is_lent)
 		err = VS_ERR_BUSY;
 	if (!err) {
 		segment_remove(l, s);

@@ -228,6 +228,8 @@ enum vs_err install_discard(struct env *top)
 	enum vs_err err = unlink_if_there(top, INSTALL_DIR "/" INSTALL_MARK);
 
 	if (!err)
+		err = unlink_if_there(top, INSTALL_DIR "/" INSTALL_REUSING);
+	if (!err)
 		err = top->ops->dir_sync(top, INSTALL_DIR);
 	if (!err)
 		err = walk(top, INSTALL_LOG, NULL);
@@ -241,16 +243,26 @@ void install_close(struct env *e)
 	free(e);
 }
 
-enum vs_err install_complete(struct env *e)
+static enum vs_err set_mark(struct env *e, const char *mark)
 {
 	struct env_file *f;
-	enum vs_err err = e->ops->open(e, INSTALL_MARK, ENV_WRITE | ENV_CREATE, &f);
+	enum vs_err err = e->ops->open(e, mark, ENV_WRITE | ENV_CREATE, &f);
 
 	if (err)
 		return err;
 	err = e->ops->sync(f);
 	e->ops->close(f);
 	return err ? err : e->ops->dir_sync(e, "");
+}
+
+enum vs_err install_complete(struct env *e)
+{
+	return set_mark(e, INSTALL_MARK);
+}
+
+enum vs_err install_complete_reusing(struct env *e)
+{
+	return set_mark(e, INSTALL_REUSING);
 }
 
 /* --- the switch --- */
@@ -269,10 +281,11 @@ static enum vs_err exists(struct env *e, const char *name)
 bool install_pending(struct env *top)
 {
 	return !exists(top, INSTALL_DIR "/" INSTALL_MARK) ||
+	       !exists(top, INSTALL_DIR "/" INSTALL_REUSING) ||
 	       !exists(top, INSTALL_DIR "/" INSTALL_MOVING);
 }
 
-enum vs_err install_delete_old(struct env *top)
+static enum vs_err delete_old(struct env *top, bool keeps_segments)
 {
 	/* The superblock goes first, so that a crash cannot leave a store that lacks only its
 	 * votes. */
@@ -280,22 +293,38 @@ enum vs_err install_delete_old(struct env *top)
 
 	if (!err)
 		err = top->ops->dir_sync(top, "");
-	if (!err)
+	if (!err && !keeps_segments)
 		err = walk(top, "log", NULL);
 	for (size_t i = 0; !err && i < FILES; i++)
 		err = unlink_if_there(top, files[i]);
 	return err ? err : top->ops->dir_sync(top, "");
 }
 
-/* The old store goes; the mark then says that what is in the top is the new one's. */
+enum vs_err install_delete_old(struct env *top)
+{
+	return delete_old(top, false);
+}
+
+/* The old store is gone; the mark then says that what is in the top is the new one's. */
+static enum vs_err begin_moving(struct env *top, const char *mark)
+{
+	const enum vs_err err = top->ops->rename(top, mark, INSTALL_DIR "/" INSTALL_MOVING);
+
+	return err ? err : top->ops->dir_sync(top, INSTALL_DIR);
+}
+
 static enum vs_err remove_old(struct env *top)
 {
-	enum vs_err err = install_delete_old(top);
+	const enum vs_err err = delete_old(top, false);
 
-	if (!err)
-		err = top->ops->rename(top, INSTALL_DIR "/" INSTALL_MARK,
-				       INSTALL_DIR "/" INSTALL_MOVING);
-	return err ? err : top->ops->dir_sync(top, INSTALL_DIR);
+	return err ? err : begin_moving(top, INSTALL_DIR "/" INSTALL_MARK);
+}
+
+static enum vs_err remove_old_metadata(struct env *top)
+{
+	const enum vs_err err = delete_old(top, true);
+
+	return err ? err : begin_moving(top, INSTALL_DIR "/" INSTALL_REUSING);
 }
 
 static enum vs_err move_up(struct env *top)
@@ -335,5 +364,7 @@ enum vs_err install_switch(struct env *top)
 {
 	enum vs_err err = if_marked(top, INSTALL_DIR "/" INSTALL_MARK, remove_old);
 
+	if (!err)
+		err = if_marked(top, INSTALL_DIR "/" INSTALL_REUSING, remove_old_metadata);
 	return err ? err : if_marked(top, INSTALL_DIR "/" INSTALL_MOVING, move_up);
 }

@@ -9,6 +9,8 @@
  *
  * Layout: the files of the new store are in "incoming/", its segments in
  * "incoming.log/".  Its file INSTALL_MARK says that it is complete and durable.
+ * INSTALL_REUSING says the same of a store that also has segments in "log/" (store_reuse.h).  The
+ * switch then leaves all files there, and the new store frees those that it does not need.
  *
  * Crash story: before the mark is durable the old store counts, afterwards the
  * new one.  store_open, under the lock, then removes the old one's files, turns
@@ -25,6 +27,7 @@
 #include "engine/base/env.h"
 
 #define INSTALL_MARK "complete"
+#define INSTALL_REUSING "complete-reusing"
 #define INSTALL_MOVING "moving"
 #define INSTALL_DIR "incoming"
 #define INSTALL_LOG "incoming.log"
@@ -42,6 +45,8 @@ enum vs_err VS_MUST_USE install_discard(struct env *top);
 
 /* The store made in e is closed and complete: from now on it counts.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE install_complete(struct env *e);
+/* The same after store_reuse_finish. */
+enum vs_err VS_MUST_USE install_complete_reusing(struct env *e);
 
 /*
  * Make an empty member store with this hard state take the place of the one in top.  Only the

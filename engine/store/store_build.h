@@ -35,6 +35,11 @@ struct store_build_config {
 	 * and sizes.  What is put then replaces what it has.
 	 */
 	bool resume;
+	/*
+	 * NULL, or the store whose data it reuses (store_reuse.h).  It gets that one's id and
+	 * sizes, and resumes only if it was begun for that one.
+	 */
+	struct store *old;
 	/* store_build_finish leaves it unfinished, until store_build_release. */
 	bool has_more_steps;
 };

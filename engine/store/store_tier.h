@@ -31,8 +31,6 @@ struct store_tier_ops {
 	enum vs_err (*read)(void *arg, const struct chunk_request *r);
 	void (*used)(void *arg, uint64_t segment);
 	bool (*wait)(void *arg, bool for_data);
-	/* Whether the bucket returns this local chunk intact.  Downloads; one thread at a time. */
-	bool (*proves)(void *arg, struct chunk_id id);
 	/* Whether a failed read is the fault of the whole bucket, and not of one pack. */
 	bool (*is_down)(void *arg);
 };
@@ -56,7 +54,6 @@ enum vs_err VS_MUST_USE store_tier_find(struct store *s, const struct store_pin 
 bool store_tier_has(struct store *s, const struct store_pin *pin, struct chunk_id id);
 bool store_tier_active(struct store *s, const struct store_pin *pin);
 enum vs_err VS_MUST_USE store_tier_read(struct store *s, const struct chunk_request *r);
-bool store_tier_proves(struct store *s, struct chunk_id id);
 bool store_tier_is_down(struct store *s);
 void store_tier_used(struct store *s, uint64_t segment);
 /* Space is short.  True after a brief wait if uploading and evicting may still free some. */

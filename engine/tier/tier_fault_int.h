@@ -64,11 +64,6 @@ struct pack_check {
 	struct object_chunk bad[PACK_CHUNKS]; /* the live chunks that the bucket lacks */
 };
 
-struct tier_proof {
-	uint64_t nonce, until_ms;
-	bool holds;
-};
-
 /* Download c->pack and fill in the rest of *c.  Damage is no error, and is added to the list. */
 enum vs_err VS_MUST_USE tier_check_pack(struct tier *t, struct pack_check *c);
 /* Compare a pack that is no longer recorded with its own trailer. */
@@ -78,8 +73,6 @@ enum vs_err VS_MUST_USE tier_check_garbage(struct tier *t, const struct pack_id 
  * VS_ERR_NOENT: it is missing; _TIER_REFUSED also if it is altered; _COND: it was retired.
  */
 enum vs_err VS_MUST_USE tier_prove_pack(struct tier *t, const struct pack_id *id);
-/* For struct store_tier_ops. */
-bool tier_proves_chunk(void *tier, struct chunk_id id);
 
 /* --- tier_repair.c --- */
 

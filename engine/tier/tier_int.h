@@ -123,7 +123,6 @@ struct tier {
 	struct tier_backups backups;
 	struct tier_watch watch;
 	struct tier_securing securing; /* under the mutex */
-	struct tier_proof last_proof;  /* owned by the caller of store_tier_proves */
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;

@@ -21,7 +21,7 @@
  * Or it resumes, with the same or any later transfer of the same history, whoever
  * sends it.  Chunks never change and come in the order of their entries, so what an
  * interrupted import has is a base (transfer_import_base): only the data behind it
- * comes again, and the keys.
+ * comes again, and the keys.  A member's old store is a base in the same way.
  *
  * Parts: the frames can also be written and read in parts, each a frame chain of its own.  The
  * keys decide where a part ends, so a later transfer has the same parts where nothing changed.
@@ -137,11 +137,6 @@ struct transfer_import_config {
 	 * lost.
 	 */
 	enum vs_err (*base)(void *arg, const struct store_chunk *c, void *buf);
-	/*
-	 * Get the data of a chunk that the transfer has left out; may be NULL.  A shortage fails
-	 * the import.  After any other error the chunk stays lost.
-	 */
-	enum vs_err (*rescue)(void *arg, const struct store_chunk *c, void *buf);
 	void *arg;
 	/*
 	 * Takes the data of each chunk, in ascending order, in place of the local disk.  It may
@@ -153,6 +148,12 @@ struct transfer_import_config {
 	enum vs_err (*adjust)(void *arg, struct store *s);
 	void *tier_arg; /* for those two, which may be NULL */
 	bool resume;    /* go on with an interrupted import, which is the base */
+	/*
+	 * NULL, or the store that the new one replaces, with install_complete_reusing.  Its copies
+	 * of chunks are reused (store_reuse.h), and it is taken to have all up to old_index.
+	 */
+	struct store *old;
+	uint64_t old_index;
 };
 
 struct transfer_import_result {
@@ -163,15 +164,22 @@ struct transfer_import_result {
 /* Writes nothing yet.  VS_ERR_NOMEM; to resume: VS_ERR_NOENT, and the errors of store_open. */
 enum vs_err VS_MUST_USE transfer_import_open(const struct transfer_import_config *config,
 					     struct transfer_import **out);
-/* The highest base_index that a resumed import can take; 0 for others. */
+/* The highest base_index that an import can take which resumes or has an old store; else 0. */
 uint64_t transfer_import_base(const struct transfer_import *im);
 /* Make what has come so far durable, for an import that resumes; else some of it comes again. */
 void transfer_import_save(struct transfer_import *im);
 /*
+ * Have store `old` give back the disk space for the next len bytes, if they lack it.  With
+ * may_drop it also loses the data that the transfer has shown to be deleted.
+ */
+void transfer_import_make_room(struct transfer_import *im, struct store *old, uint32_t len,
+			       bool may_drop);
+/*
  * Take the next bytes.  VS_ERR_EXIST, _NOT_STORE, _LOCKED: the directory is no
  * place for a new store; VS_ERR_BAD_SNAPSHOT, _NEWER_FORMAT; _NOSPC, _IO_*,
- * _NOMEM; _NOENT: a resumed import is no base for this transfer.  After an error only
- * save and close remain.
+ * _NOMEM; _NOENT: a resumed import is no base for this transfer; _STALE: the old store lacks a
+ * chunk, and transfer_import_base is now below it.  After an error only that, save and close
+ * remain.
  */
 enum vs_err VS_MUST_USE transfer_import_write(struct transfer_import *im, const void *buf,
 					      size_t len);

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/store/chunk_record.h"
+#include "engine/store/store_reuse.h"
 
 #include <stdlib.h>
 
@@ -10,14 +11,15 @@ struct transfer_import {
 	struct transfer_import_config config;
 	struct frame_parser parser;
 	struct store_build *build; /* NULL before the HEAD frame, unless it was resumed */
-	uint64_t base;
+	uint64_t base;             /* of the import that was resumed */
 	struct frame_head head;
 	struct frame_totals totals;
-	uint64_t lost_in_base, rescued;
+	uint64_t lost; /* chunks that were put without data */
 	bool ended;
 	enum vs_err failed;
 	struct key last;
-	uint8_t *data; /* of a chunk from the base */
+	struct store_reuse_range compared; /* with the old store */
+	uint8_t *data;                     /* of a chunk from the base */
 };
 
 /* Of the last entry some chunks may be missing. */
@@ -32,7 +34,8 @@ static enum vs_err resume(struct transfer_import *im)
 {
 	struct store_build_config bc = {.env = im->config.env,
 					.cache_bytes = im->config.cache_bytes,
-					.resume = true};
+					.resume = true,
+					.old = im->config.old};
 	enum vs_err err = store_build_open(&bc, &im->build);
 	struct key k;
 
@@ -60,7 +63,16 @@ enum vs_err transfer_import_open(const struct transfer_import_config *config,
 
 uint64_t transfer_import_base(const struct transfer_import *im)
 {
-	return im->base;
+	return im->base > im->config.old_index ? im->base : im->config.old_index;
+}
+
+void transfer_import_make_room(struct transfer_import *im, struct store *old, uint32_t len,
+			       bool may_drop)
+{
+	im->compared.until = &im->last;
+	im->compared.index = im->head.index;
+	store_reuse_make_room(im->build ? store_build_store(im->build) : NULL, old, len,
+			      may_drop ? &im->compared : NULL);
 }
 
 void transfer_import_save(struct transfer_import *im)
@@ -82,12 +94,13 @@ void transfer_import_close(struct transfer_import *im)
 static enum vs_err begin(struct transfer_import *im)
 {
 	struct store_build_config bc = {.env = im->config.env,
-					.cache_bytes = im->config.cache_bytes};
+					.cache_bytes = im->config.cache_bytes,
+					.old = im->config.old};
 	enum vs_err err;
 
 	if (!im->head.cluster_id || !im->head.chunk_bytes || !im->head.segment_bytes ||
 	    im->head.chunk_bytes > FRAME_DATA_MAX ||
-	    (im->head.base_index > im->base && !im->config.base))
+	    (im->head.base_index > transfer_import_base(im) && !im->config.base))
 		return VS_ERR_BAD_SNAPSHOT;
 	im->data = malloc(FRAME_DATA_MAX);
 	if (!im->data)
@@ -159,24 +172,54 @@ static enum vs_err from_base(struct transfer_import *im, const struct store_chun
 	return VS_OK;
 }
 
-/* The data of a chunk that the transfer has left out; *data stays NULL if the caller lacks it. */
-static enum vs_err rescue(struct transfer_import *im, const struct store_chunk *c,
-			  const void **data)
+/* For a chunk that the transfer takes this side to have. */
+static enum vs_err keep_chunk(struct transfer_import *im, const struct store_chunk *c)
 {
-	const enum vs_err err =
-		im->config.rescue ? im->config.rescue(im->config.arg, c, im->data) : VS_ERR_NOENT;
+	enum vs_err err = im->config.resume ? store_build_keep(im->build, c) : VS_ERR_NOENT;
 
-	if (err || !chunk_matches(im->data, c->len, c->table))
-		return vs_err_is_shortage(err) ? err : VS_OK;
-	im->rescued++;
-	*data = im->data;
+	if (err == VS_ERR_NOENT && im->config.old)
+		err = store_reuse_chunk(store_build_store(im->build), im->config.old, c, NULL);
+	if (err != VS_ERR_NOENT || c->index <= im->base)
+		return err;
+	im->config.old_index = c->index - 1;
+	return VS_ERR_STALE;
+}
+
+/*
+ * The old store's copy needs no new space.  It may also be the last good one of a chunk that the
+ * sender could not read, or has left to the tier.  VS_ERR_NOENT: there is none.
+ */
+static enum vs_err reuse_chunk(struct transfer_import *im, const struct frame *f,
+			       const struct store_chunk *c)
+{
+	if (!im->config.old)
+		return VS_ERR_NOENT;
+	return store_reuse_chunk(store_build_store(im->build), im->config.old, c,
+				 f->type == FRAME_CHUNK ? im->data : NULL);
+}
+
+static enum vs_err put_chunk(struct transfer_import *im, const struct frame *f,
+			     const struct store_chunk *c)
+{
+	const void *data = f->type == FRAME_CHUNK ? f->data.p : NULL;
+	enum vs_err err = f->type == FRAME_BASE ? from_base(im, c, &data) : VS_OK;
+
+	if (!err && data && im->config.offload)
+		err = im->config.offload(im->config.tier_arg, store_build_store(im->build), c,
+					 data);
+	if (!err)
+		err = store_build_chunk(im->build, c, im->config.offload ? NULL : data);
+	if (err || data)
+		return err;
+	if (im->config.lacks_packs)
+		store_build_note_lost(store_build_store(im->build),
+				      (struct chunk_id){c->index, c->data_off});
+	im->lost++;
 	return VS_OK;
 }
 
 static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 {
-	const void *data = f->type == FRAME_CHUNK ? f->data.p : NULL;
-	bool kept = f->type == FRAME_BASE && im->config.resume;
 	struct store_chunk c;
 	struct key k;
 	enum vs_err err = frame_chunk_decode(f->meta, &c);
@@ -187,26 +230,18 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 		return err;
 	key_chunk(&k, c.index, c.data_off);
 	err = follow(im, key_bytes(&k));
-	if (!err && f->type == FRAME_BASE && !kept)
-		err = from_base(im, &c, &data);
-	if (!err && f->type == FRAME_LOST)
-		err = rescue(im, &c, &data);
-	if (!err && data && im->config.offload)
-		err = im->config.offload(im->config.tier_arg, store_build_store(im->build), &c,
-					 data);
-	if (!err)
-		err = kept ? store_build_keep(im->build, &c)
-			   : store_build_chunk(im->build, &c, im->config.offload ? NULL : data);
 	if (err)
 		return err;
-	if (!kept && !data && im->config.lacks_packs)
-		store_build_note_lost(store_build_store(im->build),
-				      (struct chunk_id){c.index, c.data_off});
+	if (f->type == FRAME_BASE && (im->config.resume || im->config.old))
+		err = keep_chunk(im, &c);
+	else if ((err = reuse_chunk(im, f, &c)) == VS_ERR_NOENT)
+		err = put_chunk(im, f, &c);
+	if (err)
+		return err;
 	im->totals.chunks += f->type == FRAME_CHUNK;
 	im->totals.based += f->type == FRAME_BASE;
 	im->totals.data_bytes += f->data.len;
 	im->totals.lost += f->type == FRAME_LOST;
-	im->lost_in_base += f->type == FRAME_BASE && !kept && !data;
 	return VS_OK;
 }
 
@@ -314,11 +349,11 @@ enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_i
 		err = VS_ERR_BAD_SNAPSHOT;
 	if (!err && im->config.adjust)
 		err = im->config.adjust(im->config.tier_arg, store_build_store(im->build));
+	if (!err && im->config.old)
+		err = store_reuse_finish(store_build_store(im->build), im->config.old);
 	if (!err)
 		err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
 	if (!err)
-		*out = (struct transfer_import_result){im->head, im->totals.lost +
-									 im->lost_in_base -
-									 im->rescued};
+		*out = (struct transfer_import_result){im->head, im->lost};
 	return err;
 }

@@ -320,7 +320,9 @@ static void send_packet(struct sim *s, struct sim_node *n, struct raft_msg *m)
 			return;
 		}
 		m->data_len = (uint32_t)(left < SNAPSHOT_CHUNK ? left : SNAPSHOT_CHUNK);
-		if (m->offset + m->data_len == SNAPSHOT_BYTES)
+		if (m->flags & MESSAGE_NOTICE)
+			m->flags = m->data_len = 0;
+		else if (m->offset + m->data_len == SNAPSHOT_BYTES)
 			m->flags |= MESSAGE_DONE;
 	}
 	p->len = message_encode(m, buf, sizeof buf);

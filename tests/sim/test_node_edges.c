@@ -700,7 +700,7 @@ static void unfit_leader_hands_over_once_a_second(void **state)
 	reads_fail(1, true);
 	for (int i = 0; i < 2; i++) {
 		node(1)->raft->transfer_to = 0;
-		ask_for_piece(checkpoint(1), 0);
+		ask_for_piece(checkpoint(1), FRAME_HEADER + FRAME_HEAD_LEN);
 		node_maintain(node(1));
 		assert_int_equal(node(1)->raft->transfer_to, i ? 0 : 2);
 		message(3, 1,

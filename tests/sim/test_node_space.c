@@ -319,7 +319,7 @@ static void F70_copy_goes_on_after_a_restart(void **state)
 		g.copied = 0;
 		end_copy();
 		/* a power loss takes back what came since the last checkpoint: 8 segments */
-		assert_in_range(g.copied, 10 * MIB, (id == 3 && how ? 22 : 14) * MIB);
+		assert_in_range(g.copied, 9 * MIB, (id == 3 && how ? 22 : 14) * MIB);
 		has_all(3);
 		mesh_free(g.m);
 	}
@@ -376,21 +376,122 @@ static void F70_needless_remains_are_removed(void **state)
 	mesh_free(g.m);
 }
 
-static void F56_copy_without_room_beside_the_store(void **state)
+/* Three disks of 64 MiB that hold so many MiB; node 3 is then cut off. */
+static void begin_full(uint64_t mib)
 {
-	(void)state;
 	begin(1);
 	for (uint32_t id = 1; id <= 3; id++)
 		env_mem_set_capacity(mesh_disk(g.m, id), 64 * MIB);
-	put_mib(1, 36);
+	put_mib(1, mib);
 	has_all(3);
 	mesh_cut(g.m, 3, true);
-	put_mib(1, 4);
+}
+
+static void scrub_finds_nothing(uint32_t id)
+{
+	struct store_scrub_result scrub;
+
+	OK(store_scrub(store_of(id), NULL, &scrub));
+	assert_int_equal(scrub.errors + scrub.mended, 0);
+}
+
+/* After a crash, the last chunks are in entries that it has not applied. */
+static void F56_a_full_node_receives_only_what_it_missed(void **state)
+{
+	(void)state;
+	for (uint32_t crashes = 0; crashes < 2; crashes++) {
+		begin_full(42);
+		if (crashes) {
+			mesh_kill(g.m, 3, ENV_MEM_LOSE);
+			mesh_start(g.m, 3);
+			mesh_cut(g.m, 3, true);
+		}
+		refer(1, 0, 100, -1);
+		for (uint32_t i = 0; i < 7; i++)
+			OK(put(1));
+		drop_log();
+		end_copy();
+		assert_in_range(g.copied, 7 * CHUNK, 9 * CHUNK);
+		has_all(3);
+		scrub_finds_nothing(3);
+		/* The segments that it has taken over are cleaned and freed like its own. */
+		refer(1, 0, 2, -1);
+		put_mib(1, 20);
+		has_all(3);
+		assert_false(g.blocked);
+		mesh_free(g.m);
+	}
+}
+
+/* The old store gives up deleted data, in whole segments or in a part of each. */
+static void F56_copy_without_room_beside_the_store(void **state)
+{
+	(void)state;
+	for (uint32_t step = 1; step <= 2; step++) {
+		begin_full(38);
+		refer(1, 0, step, -1);
+		put_mib(1, 38 / step);
+		drop_log();
+		mesh_cut(g.m, 2, true); /* so there is no majority for a rebuild */
+		end_copy();
+		assert_in_range(g.copied, 38 / step * MIB, (38 / step + 1) * MIB);
+		has_all(3);
+		scrub_finds_nothing(3);
+		assert_true(node_is_whole(replica_node(mesh_replica(g.m, 3))));
+		mesh_free(g.m);
+	}
+}
+
+/* Another program has left no room even for an empty store. */
+static void F56_copy_without_room_for_a_second_store(void **state)
+{
+	(void)state;
+	begin_full(36);
+	env_mem_set_capacity(mesh_disk(g.m, 3), 48 * MIB);
+	refer(1, 0, 2, -1);
 	drop_log();
 	end_copy(); /* the old store goes */
 	end_copy();
 	has_all(3);
 	assert_true(node_is_whole(replica_node(mesh_replica(g.m, 3))));
+	mesh_free(g.m);
+}
+
+/* It has led, and the group has given the indexes of its last entries to other chunks. */
+static void F68_uncommitted_chunks_are_not_reused(void **state)
+{
+	(void)state;
+	begin(1);
+	put_mib(1, 4);
+	OK(node_transfer_leadership(replica_node(mesh_replica(g.m, 1)), 3));
+	has_all(3);
+	mesh_cut(g.m, 3, true);
+	for (uint32_t i = 0; i < 3; i++)
+		assert_int_not_equal(put(3), VS_OK);
+	put_mib(1, 1);
+	drop_log();
+	end_copy();
+	assert_in_range(g.copied, MIB, 3 * MIB);
+	has_all(3);
+	mesh_free(g.m);
+}
+
+/* A piece takes longer than the sender waits, and each answer comes twice. */
+static void F70_a_slow_link_carries_each_piece_once(void **state)
+{
+	(void)state;
+	begin(1);
+	mesh_cut(g.m, 3, true);
+	put_mib(1, 6);
+	drop_log();
+	let_copy(1);
+	mesh_set_link(g.m, 1, 3, &(struct mesh_link){.bytes_per_ms = 150});
+	mesh_set_link(g.m, 3, 1, &(struct mesh_link){.twice = 1000});
+	for (uint32_t s = 0; !mesh_wants_renewal(g.m, 3); coop_sleep(1))
+		assert_true(++s < 60);
+	mesh_renew(g.m, 3);
+	assert_in_range(g.copied, 6 * MIB, 6 * MIB + CHUNK);
+	has_all(3);
 	mesh_free(g.m);
 }
 
@@ -422,7 +523,11 @@ int main(void)
 		cmocka_unit_test(F70_copy_goes_on_after_a_restart),
 		cmocka_unit_test(F70_copy_of_an_earlier_state_begins_anew),
 		cmocka_unit_test(F70_needless_remains_are_removed),
+		cmocka_unit_test(F56_a_full_node_receives_only_what_it_missed),
 		cmocka_unit_test(F56_copy_without_room_beside_the_store),
+		cmocka_unit_test(F56_copy_without_room_for_a_second_store),
+		cmocka_unit_test(F68_uncommitted_chunks_are_not_reused),
+		cmocka_unit_test(F70_a_slow_link_carries_each_piece_once),
 		cmocka_unit_test(F56_a_node_without_space_for_a_transfer_is_stalled),
 	};
 

@@ -144,7 +144,7 @@ static void what_an_empty_directory_may_hold(void **state)
 		starts(shelf_clone(f), cases[i].create);
 		f->config.create = false;
 		starts(shelf_clone(f), cases[i].open);
-		assert_int_equal(store_build_begin(&f->config, 1, &f->s), cases[i].build);
+		assert_int_equal(store_build_begin(&f->config, 1, NULL, &f->s), cases[i].build);
 		shelf_free(f);
 	}
 }

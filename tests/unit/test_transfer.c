@@ -351,23 +351,6 @@ static void damage_run(struct env_mem *m, uint8_t fill)
 	free(b);
 }
 
-static enum vs_err lack_descriptor(void *arg, const struct store_chunk *c, void *buf)
-{
-	(void)arg, (void)c, (void)buf;
-	return VS_ERR_MFILE;
-}
-
-/* The old store may have the last copy. */
-static void expect_shortage_in_rescue(struct stream x)
-{
-	const struct transfer_import_config config = {.rescue = lack_descriptor};
-	struct env_mem *m = env_mem_new(1);
-	struct transfer_import_result r;
-
-	assert_int_equal(import(m, &config, x.b, x.len, 4096, &r), VS_ERR_MFILE);
-	env_mem_free(m);
-}
-
 static void test_lost_chunk(void **state)
 {
 	struct work *w = filled(11, 40);
@@ -396,7 +379,6 @@ static void test_lost_chunk(void **state)
 	assert_true(loss.index == bad && loss.data_off == 0);
 	assert_int_equal(import(m, NULL, x.b, x.len, 1000, &r), VS_OK);
 	assert_int_equal(r.lost, 1);
-	expect_shortage_in_rescue(x);
 	assert_int_equal(open_copy(m, &s), VS_OK);
 	assert_int_equal(store_chunk_read(s, good, 0, 0, buf, WORK_CHUNK), VS_OK);
 	assert_int_equal(buf[WORK_CHUNK - 1], 0xa1);

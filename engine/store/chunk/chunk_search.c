@@ -1,4 +1,5 @@
-/* Reading a chunk without the tree, for a replica that needs it (last_copy.h). */
+#include "engine/store/chunk/chunk_search.h"
+
 #include "engine/store/chunk_record.h"
 #include "engine/store/replog_int.h"
 #include "engine/store/state/integrity.h"
@@ -138,14 +139,32 @@ static enum vs_err search_entry(struct store *s, const struct replog_slot *slot,
 	return err || q->place.segment ? err : VS_ERR_NOENT;
 }
 
+static enum vs_err search_unapplied(struct store *s, struct search *q)
+{
+	struct replog_slot slot;
+
+	return s->replog && replog_find(s->replog, q->id.index, &slot) ? search_entry(s, &slot, q)
+								       : VS_ERR_NOENT;
+}
+
+enum vs_err store_chunk_get_unapplied(struct store *s, struct chunk_id id,
+				      uint8_t table[CHUNK_VALUE_MAX], struct chunk_record *out)
+{
+	struct search q = {.id = id};
+	const enum vs_err err = search_unapplied(s, &q);
+
+	if (err)
+		return err;
+	memcpy(table, q.table, 4 * (size_t)checksum_blocks(q.len));
+	*out = (struct chunk_record){.place = q.place, .len = q.len, .table = table};
+	return VS_OK;
+}
+
 enum vs_err store_chunk_read_unapplied(struct store *s, struct chunk_id id, uint32_t off,
 				       uint32_t *len, uint8_t **out)
 {
 	struct search q = {.id = id};
-	struct replog_slot slot;
-	const enum vs_err err = s->replog && replog_find(s->replog, id.index, &slot)
-					? search_entry(s, &slot, &q)
-					: VS_ERR_NOENT;
+	const enum vs_err err = search_unapplied(s, &q);
 
 	if (err)
 		return err;

@@ -1,7 +1,9 @@
+#include "engine/log/log_share.h"
 #include "engine/log/log_value.h"
 #include "engine/store/store_build.h"
 
 #include "engine/store/manage/open.h"
+#include "engine/store/manage/recover.h"
 #include "engine/store/read/read.h"
 #include "engine/store/replog/replog_open.h"
 #include "engine/store/state/checkpoint.h"
@@ -14,28 +16,40 @@
 struct store_build {
 	struct store *s;
 	bool resumed, has_more_steps;
+	bool inherits_spares; /* from an old store, so it needs no reserve of its own */
 };
 
 enum vs_err store_build_open(const struct store_build_config *config, struct store_build **out)
 {
+	struct store *old = config->old;
 	struct store_config sc = {.env = config->env,
 				  .cache_bytes = config->cache_bytes,
-				  .chunk_bytes = config->chunk_bytes,
-				  .segment_bytes = config->segment_bytes};
+				  .chunk_bytes = old ? old->chunk_bytes : config->chunk_bytes,
+				  .segment_bytes =
+					  old ? old->segment_bytes : config->segment_bytes};
 	struct store_build *b = calloc(1, sizeof *b);
 	enum vs_err err;
 
 	if (!b)
 		return VS_ERR_NOMEM;
 	b->resumed = config->resume;
+	b->inherits_spares = old != NULL;
 	b->has_more_steps = config->has_more_steps;
 	err = b->resumed ? store_build_again(&sc, &b->s)
-			 : store_build_begin(&sc, config->cluster_id, &b->s);
-	if (err)
+			 : store_build_begin(&sc, old ? old->cluster_id : config->cluster_id, old,
+					     &b->s);
+	if (err) {
 		free(b);
-	else
-		*out = b;
-	return err;
+		return err;
+	}
+	if (!log_is_after(b->s->log, old ? old->log : NULL)) {
+		store_build_close(b);
+		return VS_ERR_NOENT;
+	}
+	if (old)
+		log_keep_free(b->s->log, recover_tree_step_bytes(b->s));
+	*out = b;
+	return VS_OK;
 }
 
 static enum vs_err put(struct store_build *b, struct bytes key, const struct bytes *value)
@@ -52,9 +66,10 @@ enum vs_err store_build_put(struct store_build *b, struct bytes key, struct byte
 }
 
 /* Write the data; a full set of spares is prepared when they are used up. */
-static enum vs_err append(struct store *s, const struct store_chunk *c, const void *data,
+static enum vs_err append(struct store_build *b, const struct store_chunk *c, const void *data,
 			  struct log_place *place)
 {
+	struct store *s = b->s;
 	uint8_t meta[12];
 	enum vs_err err;
 
@@ -64,7 +79,7 @@ static enum vs_err append(struct store *s, const struct store_chunk *c, const vo
 	if (err != VS_ERR_NOSPC)
 		return err;
 	err = log_prepare(s->log);
-	if (err)
+	if (err && (err != VS_ERR_NOSPC || !b->inherits_spares))
 		return err;
 	return log_value_append(s->log, bytes_of(meta, sizeof meta), data, c->len, c->table, place);
 }
@@ -89,7 +104,7 @@ enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c
 
 	if (!c->len || !c->refs || c->len > STORE_CHUNK_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	err = data ? store_stop_if_fatal(s, append(s, c, data, &place)) : VS_OK;
+	err = data ? store_stop_if_fatal(s, append(b, c, data, &place)) : VS_OK;
 	if (!err)
 		err = put_chunk(b, c, place);
 	rwlock_wrlock(&s->lock);

@@ -229,7 +229,8 @@ static enum vs_err begin_creating(struct env *env, const char *mark)
  * told about: a crash before its removal is durable starts over.  Without it, a
  * missing or invalid superblock is damage and nothing is ever overwritten.
  */
-static enum vs_err create(struct store *s, const struct store_config *config, const char *mark)
+static enum vs_err create(struct store *s, const struct store_config *config, const char *mark,
+			  struct store *old)
 {
 	enum vs_err err = check_sizes(config, s);
 
@@ -239,7 +240,7 @@ static enum vs_err create(struct store *s, const struct store_config *config, co
 		return err;
 	while (!s->cluster_id)
 		s->env->ops->random(s->env, &s->cluster_id, sizeof s->cluster_id);
-	return recover_create(s);
+	return recover_create(s, old);
 }
 
 static enum vs_err remove_mark(struct env *env, const char *mark)
@@ -335,7 +336,7 @@ static enum vs_err open_or_create(struct store *s, const struct store_config *co
 	if (!config->create)
 		return VS_ERR_NOENT;
 	report->created = true;
-	err = create(s, config, CREATING_FILE);
+	err = create(s, config, CREATING_FILE, NULL);
 	return !err && config->member ? replog_new(s, true) : err;
 }
 
@@ -446,7 +447,7 @@ static enum vs_err vacant(struct env *env)
 }
 
 enum vs_err store_build_begin(const struct store_config *config, uint64_t cluster_id,
-			      struct store **out)
+			      struct store *old, struct store **out)
 {
 	struct store *s = store_new(config);
 	enum vs_err err;
@@ -461,7 +462,7 @@ enum vs_err store_build_begin(const struct store_config *config, uint64_t cluste
 	if (!err)
 		err = vacant(s->env); /* again: now we have the lock */
 	if (!err)
-		err = create(s, config, BUILDING_FILE);
+		err = create(s, config, BUILDING_FILE, old);
 	if (!err)
 		err = s->env->ops->unlink(s->env, CREATING_FILE);
 	/* the files' names, for store_build_again */

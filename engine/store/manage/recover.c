@@ -1,5 +1,6 @@
 #include "engine/store/manage/recover.h"
 
+#include "engine/log/log_share.h"
 #include "engine/store/replog/replog_open.h"
 #include "engine/store/space/space.h"
 #include "engine/store/state/apply.h"
@@ -38,11 +39,16 @@ static struct tree_config tree_config_of(struct store *s)
 				    .grow_pages = grow < GROW_PAGES ? grow : GROW_PAGES};
 }
 
-enum vs_err recover_create(struct store *s)
+uint64_t recover_tree_step_bytes(struct store *s)
+{
+	return tree_config_of(s).grow_pages * (uint64_t)TREE_PAGE;
+}
+
+enum vs_err recover_create(struct store *s, struct store *old)
 {
 	const struct log_config lc = log_config_of(s);
 	const struct tree_config tc = tree_config_of(s);
-	enum vs_err err = log_create(&lc, &s->log);
+	enum vs_err err = old ? log_create_after(&lc, old->log, &s->log) : log_create(&lc, &s->log);
 
 	if (!err)
 		err = tree_open(&tc, NULL, &s->tree);

@@ -14,8 +14,13 @@
 
 #define TREE_FILE "tree"
 
-/* Create the empty log, tree and checkpoint files.  The id and sizes of s are set. */
-enum vs_err VS_MUST_USE recover_create(struct store *s);
+/* The bytes by which the tree file grows at a time. */
+uint64_t recover_tree_step_bytes(struct store *s);
+/*
+ * Create the empty log, tree and checkpoint files.  The id and sizes of s are set.  old is NULL, or
+ * the store whose segments it will take over.
+ */
+enum vs_err VS_MUST_USE recover_create(struct store *s, struct store *old);
 /*
  * Recover the store in the directory.  s->replog is set if the store was a member or is to be one.
  * The errors of store_open.

@@ -74,11 +74,6 @@ enum vs_err store_tier_read(struct store *s, const struct chunk_request *r)
 	return s->tier->ops ? s->tier->ops->read(s->tier->arg, r) : VS_ERR_NOENT;
 }
 
-bool store_tier_proves(struct store *s, struct chunk_id id)
-{
-	return s->tier->ops && s->tier->ops->proves(s->tier->arg, id);
-}
-
 bool store_tier_is_down(struct store *s)
 {
 	return s->tier->ops && s->tier->ops->is_down(s->tier->arg);

@@ -93,6 +93,11 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 	}
 }
 
+struct tier_proof {
+	uint64_t nonce, until_ms;
+	bool holds;
+};
+
 /* A walk over the chunks of a tree of files. */
 struct visit {
 	struct tier *t;

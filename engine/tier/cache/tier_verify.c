@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #define GAP_BYTES (256u << 10) /* downloaded in vain to save a request */
-#define PROOF_MS 5000u
 
 /* Entries [from, to) of a pack, and their place in its data. */
 struct run {
@@ -240,21 +239,4 @@ enum vs_err tier_prove_pack(struct tier *t, const struct pack_id *id)
 		err = prove_runs(t, c);
 	free(c);
 	return err;
-}
-
-bool tier_proves_chunk(void *tier, struct chunk_id id)
-{
-	struct tier *t = tier;
-	struct tier_proof *last = &t->last_proof;
-	struct pack_range range;
-	uint32_t off;
-
-	if (pack_range_from(t->store, NULL, id, 0, &range) || !pack_range_find(&range, id, &off))
-		return false;
-	if (last->nonce != range.pack.nonce || tier_now_ms() >= last->until_ms) {
-		last->holds = !bucket_is_down(t) && !tier_prove_pack(t, &range.pack);
-		last->nonce = range.pack.nonce;
-		last->until_ms = tier_now_ms() + PROOF_MS;
-	}
-	return last->holds;
 }

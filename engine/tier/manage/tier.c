@@ -383,13 +383,8 @@ static bool is_down(void *tier)
 enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		      const struct tier_group *group, struct tier **out)
 {
-	static const struct store_tier_ops ops = {find,
-						  active,
-						  tier_download,
-						  tier_cache_touch,
-						  tier_wait_for_space,
-						  tier_proves_chunk,
-						  is_down};
+	static const struct store_tier_ops ops = {
+		find, active, tier_download, tier_cache_touch, tier_wait_for_space, is_down};
 	struct tier *t = calloc(1, sizeof *t);
 	struct tier_state st;
 	enum vs_err err;
