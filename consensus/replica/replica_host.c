@@ -1,5 +1,5 @@
 /* Opening and closing a replica, the replacement of its store, and access to its parts. */
-#include "consensus/replica/replica_int.h"
+#include "consensus/replica/replica_df.h"
 
 #include "engine/base/assert.h"
 #include "engine/store/install.h"
@@ -41,8 +41,10 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 	struct local_replica *r = calloc(1, sizeof *r);
 	enum vs_err err;
 
-	if (!r)
+	if (!r || !(r->df = replica_df_new())) {
+		free(r);
 		return VS_ERR_NOMEM;
+	}
 	vs_assert(config->cluster ? config->open_store != NULL : !config->rebuilds);
 	r->base.keyspace = (struct keyspace){&replica_keyspace_ops, r};
 	r->base.ops = &replica_local_ops;
@@ -77,6 +79,7 @@ void replica_close(struct replica *replica)
 
 	replica_replacer_stop(&r->base);
 	replica_stop(r);
+	replica_df_free(r->df);
 	mutex_fini(&r->mutex);
 	cond_fini(&r->follow_cond);
 	cond_fini(&r->maintain_cond);

@@ -7,7 +7,7 @@
  *             and records when a restored node has caught up
  *   maintain  checkpoints, collects garbage, cleans, and does the cluster's maintenance
  */
-#include "consensus/replica/replica_int.h"
+#include "consensus/replica/replica_df.h"
 
 #include "consensus/cluster/cluster_revocation.h"
 #include "consensus/node/node_free_space.h"
@@ -68,6 +68,7 @@ bool replica_step_maintain(struct replica *replica)
 	if (r->cluster) {
 		cluster_tend(r->cluster);
 		cluster_revoke_all_removed(r->cluster);
+		replica_df_tend(r);
 	}
 	more = store_maintain(r->store);
 	store_stats(r->store, &st);

@@ -43,7 +43,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 	o->ctime_ns = now;
 	record_txn_put(t, i->id, o, raw);
 	if (!o->nlink)
-		hold_txn_add(fs, t, KEY_UNLINKED, i->id, i->id, true);
+		hold_txn_add_removed(fs, t, i->id, i->opens > 0);
 	return VS_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
+#include "engine/object/object_sharing.h"
 
 enum vs_err hold_find(struct fs *fs, struct key *k, enum key_kind kind, uint64_t id)
 {
@@ -21,18 +22,35 @@ enum vs_err hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind, u
 	return err;
 }
 
-void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
-		  bool grace)
+static void txn_put_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id,
+			 uint64_t file, uint64_t grace_end)
 {
 	uint8_t v[KEY_HOLD_LEN];
 	struct key k;
 
 	key_u64_u64(&k, kind, fs->session, id);
 	put_le64(v, file);
-	put_le64(v + 8,
-		 grace ? (uint64_t)(replica_grace_ns(fs->replica) + fs->grace_ms * INT64_C(1000000))
-		       : 0);
+	put_le64(v + 8, grace_end);
 	txn_put(t, &k, bytes_of(v, sizeof v));
+}
+
+static uint64_t end_of_grace(struct fs *fs)
+{
+	const int64_t ns = replica_grace_ns(fs->replica) + fs->grace_ms * INT64_C(1000000);
+
+	return (uint64_t)ns & ~(uint64_t)OBJECT_HOLD_WAS_OPEN;
+}
+
+void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+		  bool grace)
+{
+	txn_put_hold(fs, t, kind, id, file, grace ? end_of_grace(fs) : 0);
+}
+
+void hold_txn_add_removed(struct fs *fs, struct txn *t, uint64_t id, bool is_open)
+{
+	txn_put_hold(fs, t, KEY_UNLINKED, id, id,
+		     end_of_grace(fs) | (is_open ? OBJECT_HOLD_WAS_OPEN : 0));
 }
 
 void hold_txn_remove(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id)

@@ -9,9 +9,9 @@
  * fs->grace_ms, in which those nodes add their own holds (orphan.h), and the sweep lets go of it
  * later.  Without other nodes the grace period is 0, and a hold ends as soon as it is released.
  *
- * The value of a 'U' key: u64 file, i64 end of the grace period (replica_grace_ns).  Of an 'N' key:
- * u64 file, u64 count of changes to the content, or see fs/draft/receipt.h.  Older single nodes
- * left both empty.
+ * The value of a 'U' key: u64 file, i64 end of the grace period (replica_grace_ns), whose lowest
+ * bit is OBJECT_HOLD_WAS_OPEN.  Of an 'N' key: u64 file, u64 count of changes to the content, or
+ * see fs/draft/receipt.h.  Older single nodes left both empty.
  *
  * Thread rule: thread-safe.
  */
@@ -29,6 +29,8 @@ enum vs_err VS_MUST_USE hold_txn_require(struct fs *fs, struct txn *t, enum key_
  */
 void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		  bool grace);
+/* The same, with the grace period, for a file that loses its last name. */
+void hold_txn_add_removed(struct fs *fs, struct txn *t, uint64_t id, bool is_open);
 /* Add the removal of a hold whose object or content gets a name. */
 void hold_txn_remove(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id);
 /* Add what is to be done now that nothing in memory needs the hold. */

@@ -2,6 +2,7 @@
 
 #include "engine/base/timeouts.h"
 #include "engine/object/object_reserve.h"
+#include "engine/object/object_sharing.h"
 #include "fs/record/aside.h"
 #include "fs/record/quota.h"
 #include "fs/record/record_int.h"
@@ -224,7 +225,7 @@ static enum vs_err add_if_removed(void *arg, struct inode *i)
 	struct object o;
 
 	if (i->opens && !record_get(sum->fs, i->id, &raw, &o) && !o.nlink)
-		sum->bytes += o.alloc_bytes;
+		sum->bytes += object_claimed_bytes(sum->fs->keys, i->id, &o);
 	return VS_OK;
 }
 
