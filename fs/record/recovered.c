@@ -191,12 +191,32 @@ static enum gain find_gain(struct fs *fs, uint64_t id, struct victim *v, uint32_
 	return gain;
 }
 
+/*
+ * Whether p->last was saved from an unfinished file that is no longer under its name.  Such a
+ * version is as young as its entry and private, unlike the originals that a restore moves here.
+ */
+static bool is_only_copy(struct fs *fs, const struct pass *p)
+{
+	const struct victim *v = &p->last;
+	struct object_entry live;
+	struct object_raw raw;
+	struct object o;
+
+	if (!S_ISREG(v->o.mode) || (v->o.mode & (S_IRWXG | S_IRWXO)) || v->o.nlink > 1 ||
+	    v->o.btime_ns < p->top.o.btime_ns)
+		return false;
+	/* A directory of an entry names its original in rdev. */
+	return object_get(fs->keys, v->dir, &raw, &o) ||
+	       object_lookup(fs->keys, o.rdev, name_of(v), &live) ||
+	       object_get(fs->keys, live.object, &raw, &o) || !S_ISREG(o.mode) || o.session;
+}
+
 static bool must_stay(struct fs *fs, const struct pass *p)
 {
 	struct victim v = p->top;
 	uint32_t budget = LOOK_AHEAD;
 
-	if (is_in_use(fs, p))
+	if (is_in_use(fs, p) || (is_only_copy(fs, p) && !(p->for_space && p->for_quota)))
 		return true;
 	return p->for_space && !p->for_quota && !S_ISDIR(p->last.o.mode) &&
 	       (!replica_frees_space(fs->replica, p->last.e.object) ||

@@ -207,14 +207,22 @@ static void real_entry_of_that_name(void)
 static void expiry(void)
 {
 	mountcase_discard();
+	file_put("A/f", "old");
 	hold("A/f", REPLACE, "text");
 	hold("A/linked", REPLACE, "linked");
+	hold("A/only", REPLACE, "only copy");
 	save_and_crash();
+	assert_saved("only", "only copy");
 	assert_saved("f", "text");
 	assert_saved("linked", "linked");
 	assert_quiet("ln " SAVED "/linked B/");
 	mounts.options = "commit=1,recovered=2";
 	assert_true(testcluster_crash(&mounts));
+	wait_until(!*shell_output("test ! -e " SAVED "/linked"));
+	assert_quiet("test ! -e " SAVED "/f");
+	usleep(2500000); /* nothing may happen, for longer than a pass takes to come */
+	assert_saved("only", "only copy");
+	assert_quiet("rm " SAVED "/only");
 	wait_until(!*shell_output("find m2/.recovered/ -mindepth 1"));
 	assert_file("A/linked", "linked");
 	assert_store_is_sound();
@@ -226,7 +234,8 @@ static void switched_off(void)
 	assert_output("cat A/f; test ! -e " SAVED, "half");
 }
 
-/* P7: a file that fits only without the recovered one is written without an error. */
+/* P7: a file that fits only without the recovered one is written without an error.  The
+ * only copy of a new file stays. */
 static void evicted_for_space(void)
 {
 	struct testfs *t = &mounts.node[0];
@@ -237,12 +246,15 @@ static void evicted_for_space(void)
 		skip();
 	assert_true(testcluster_start(&mounts, 0));
 	assert_quiet("mkdir $(readlink A)");
+	file_put("A/f", "old");
 	hold("A/f", REPLACE, repeated(32 << 20));
 	hold("A/g", REPLACE, repeated(32 << 20));
 	save_and_crash();
 	assert_output("cat " SAVED "/[fg] | wc -c", "67108864");
-	assert_quiet("head -c 90M /dev/urandom >A/new");
+	assert_quiet("head -c 80M /dev/urandom >A/new");
 	assert_quiet("test ! -e " SAVED "/f");
+	assert_quiet("! head -c 40M /dev/urandom 2>/dev/null >A/more");
+	assert_output("wc -c <" SAVED "/g", "33554432");
 	assert_store_is_sound();
 }
 
