@@ -71,6 +71,8 @@ bool replica_step_maintain(struct replica *replica)
 		replica_df_tend(r);
 	}
 	more = store_maintain(r->store);
+	if (!env_shortage(r->config.env))
+		r->shortage_ns = 0;
 	store_stats(r->store, &st);
 	/* a checkpoint that failed stops the store, whatever the reason was */
 	if (st.stopped &&

@@ -325,6 +325,16 @@ static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 	}
 }
 
+/* False: there was nothing to wait for. */
+static bool await_shortage(struct fs *fs)
+{
+	bool has_waited = false;
+
+	while (replica_wait_for_space(fs->replica))
+		has_waited = true;
+	return has_waited;
+}
+
 bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts)
 {
 	struct replica_space space;
@@ -333,8 +343,12 @@ bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint
 
 	if (err == VS_ERR_DQUOT)
 		return ++*attempts <= RETRIES && quota_reclaim(fs, id, len);
-	if (err != VS_ERR_NOSPC || !fs->is_shared || ++*attempts > RETRIES ||
-	    replica_has_tier(fs->replica) || measure(fs, &space, &left))
+	if (err != VS_ERR_NOSPC || ++*attempts > RETRIES || replica_has_tier(fs->replica))
+		return false;
+	/* A store of its own refuses what was admitted if a shortage has begun since. */
+	if (!fs->is_shared)
+		return await_shortage(fs);
+	if (measure(fs, &space, &left))
 		return false;
 	need.refused_likely = left.likely > 0 ? left.likely : 0;
 	return !compact(fs, &need) && !reclaim(fs, &need) && need.has_gained;

@@ -4,8 +4,8 @@
  * A write is refused only when nothing else can give it the space (P7).  Before that, in this
  * order:
  *
- *   1. It waits for the tier to evict, or for a cluster to leave out a disk that others have
- * filled.
+ *   1. It waits for the tier to evict, for the cleaner to end a shortage on a copy-on-write disk,
+ *      or for a cluster to leave out a disk that others have filled.
  *   2. It takes steps of compaction, which frees dead bytes (fs/background/compact.h).  That starts
  *      early, because a rewrite needs space before it gives some.
  *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).

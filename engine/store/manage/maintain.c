@@ -17,6 +17,7 @@ void store_prepare(struct store *s)
 /*
  * A member cannot refuse what the group ordered, so it cleans ahead when most of its room is
  * garbage.  A store of its own waits for its last segment, so that writers seldom have to clean.
+ * But on btrfs its overwrites need free space on the disk, so there it cleans ahead too.
  * Both clean to end a shortage of space for overwrites.
  */
 static bool cleans_ahead(struct store *s)
@@ -26,7 +27,7 @@ static bool cleans_ahead(struct store *s)
 	if (env_shortage(s->env))
 		return space_allows_overwrite(s, true) && space_reclaimable(s).cleanable_bytes;
 	return !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2 &&
-	       (s->replog || space.room_bytes < s->segment_bytes);
+	       (s->replog || s->env->keeps_old_extents || space.room_bytes < s->segment_bytes);
 }
 
 /* A member offers no garbage that is spread thinly, and compaction leaves just that. */
