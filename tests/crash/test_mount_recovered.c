@@ -251,7 +251,7 @@ static void evicted_for_space(void)
 	hold("A/g", REPLACE, repeated(32 << 20));
 	save_and_crash();
 	assert_output("cat " SAVED "/[fg] | wc -c", "67108864");
-	assert_quiet("head -c 80M /dev/urandom >A/new");
+	assert_quiet("head -c 56M /dev/urandom >A/new");
 	assert_quiet("test ! -e " SAVED "/f");
 	assert_quiet("! head -c 40M /dev/urandom 2>/dev/null >A/more");
 	assert_output("wc -c <" SAVED "/g", "33554432");
