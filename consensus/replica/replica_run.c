@@ -71,7 +71,7 @@ bool replica_step_maintain(struct replica *replica)
 		replica_df_tend(r);
 	}
 	more = store_maintain(r->store);
-	if (!env_shortage(r->config.env))
+	if (r->shortage_ns && !env_shortage(r->config.env))
 		r->shortage_ns = 0;
 	store_stats(r->store, &st);
 	/* a checkpoint that failed stops the store, whatever the reason was */
