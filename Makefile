@@ -81,6 +81,7 @@ MANUAL := $(B)/write-manual
 TORTURE_PROG := $(B)/veristore-torture
 PRELOADS := $(patsubst tests/preload/%.c,$(B)/%.so,$(wildcard tests/preload/*.c))
 S3_LOAD := $(B)/s3-load
+LINEAR_KEY := $(B)/linear-key
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
@@ -111,7 +112,7 @@ ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
 	@for p in $(PROGS); do ln -sf ../release/$$p build/bin/$$p; done
 endif
-tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM) $(MANUAL)
+tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM) $(MANUAL) $(LINEAR_KEY)
 
 build/deps.mk: tests/deps.sh
 	@sh tests/deps.sh $@
@@ -164,6 +165,8 @@ $(PRELOADS): $(B)/%.so: tests/preload/%.c
 	$(call show,CC,$<)$(CC) $(STD) $(WARN) $(WERROR) -O2 -shared -fPIC -o $@ $<
 $(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a
 	$(link)
+$(LINEAR_KEY): $(OBJ)/tests/s3/linear_key.o $(OBJ)/tests/lib/linear.o $(B)/libbase.a
+	$(link) $(LIBS)
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
 $(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_recover.h"
+#include "engine/object/object_versions.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/volume_record.h"
 
@@ -232,6 +233,30 @@ static bool prepend(char *path, size_t *at, struct bytes name, bool last)
 	return true;
 }
 
+/* Change the path -BUCKET/KEY/NUMBER at *at into "(versions)/NAME/KEY", with the key decoded. */
+static enum vs_err name_version(struct store *s, const struct store_pin *pin, struct lookup *l,
+				char *path, size_t *at)
+{
+	char *key, *to, *end = strrchr(path + *at, '/');
+	enum vs_err err;
+
+	*l = (struct lookup){.id = strtoull(path + *at + 1, &key, 16)};
+	to = key;
+	if (end && key < end) {
+		for (const char *from = ++to; from < end; from++)
+			if (*from != '/' && (uint8_t)*from != VERSIONS_GOES_ON)
+				*to++ = (char)versions_decode((uint8_t)*from);
+	}
+	*to = 0;
+	err = find_bucket(s, pin, l);
+	if (!err && l->found) {
+		*at = (size_t)(key - path);
+		(void)prepend(path, at, bytes_of(l->name.b, l->name.len), true);
+	}
+	(void)prepend(path, at, bytes_text("(versions)"), false);
+	return err;
+}
+
 enum vs_err object_path_of(struct store *s, const struct store_pin *pin, uint64_t bucket,
 			   struct bytes name, char *path, size_t cap)
 {
@@ -251,7 +276,10 @@ enum vs_err object_path_of(struct store *s, const struct store_pin *pin, uint64_
 		}
 		if (bucket == OBJECT_HIDDEN_ROOT ||
 		    volume_has_at(store_keyspace(s), bucket, OBJECT_HIDDEN_ROOT)) {
-			(void)prepend(path, &at, bytes_text("(uploads)"), false);
+			if (path[at] == '-')
+				err = name_version(s, pin, l, path, &at);
+			else
+				(void)prepend(path, &at, bytes_text("(uploads)"), false);
 			break;
 		}
 		*l = (struct lookup){.id = bucket};

@@ -21,7 +21,9 @@ struct staging {
 	struct keyspace *live, *view; /* view: that of the snapshot */
 	uint64_t snapshot, session;   /* snapshot 0: the caller moves a finished copy in */
 	uint64_t volume;              /* that gets the copies */
-	bool omits_volumes; /* the root is copied, without the names that volumes have now */
+	bool omits_volumes;   /* the root is copied, without the names that volumes have now */
+	bool omits_versioned; /* likewise, without the buckets that are versioned now or were then
+			       */
 	const struct vs_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */
 	uint64_t top; /* the hidden directory, which holds the next two */
@@ -35,7 +37,8 @@ struct staging {
 
 /*
  * All functions return the errors of keyspace_propose; VS_ERR_STALE if the snapshot was deleted or
- * the directory was taken for abandoned; VS_ERR_INTR.
+ * the directory was taken for abandoned; VS_ERR_INTR.  A versioned bucket cannot be copied:
+ * VS_ERR_NOTSUP.
  */
 
 /* Create the directories.  Call staging_fini after an error, too. */
@@ -46,6 +49,8 @@ enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct snapshot_fi
 				     struct bytes name, uint64_t *dir);
 /* Copy a directory without its entries as that of the new volume.  It does not become public. */
 enum vs_err VS_MUST_USE staging_copy_top(struct staging *g, const struct snapshot_file *from);
+/* VS_ERR_NOTSUP: that name in the root is a versioned bucket's, now or in the snapshot. */
+enum vs_err VS_MUST_USE staging_check_unversioned(const struct staging *g, struct bytes name);
 /* Whether a walk from the root is to leave out what it visits.  It then does not descend. */
 bool staging_omits(const struct staging *g, struct snapshot_visit *v);
 /* Copy everything below directory `from` of the snapshot into `to`. */

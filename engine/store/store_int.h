@@ -43,6 +43,7 @@ struct store {
 	_Atomic bool follows;        /* another member is the leader, and collects the garbage */
 	_Atomic bool had_volumes;    /* SUPERBLOCK_VOLUMES */
 	_Atomic bool has_file_usage; /* SUPERBLOCK_FILE_USAGE */
+	_Atomic bool had_versions;   /* VERSIONING_FEATURE */
 
 	struct state *state;
 	struct tier_hooks *tier;

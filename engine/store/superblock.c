@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/store/versioning_record.h"
 
 #define OFF_BITMAP 256u
 #define OFF_SEGTABLE (OFF_BITMAP + 16u * TREE_BITMAP_MAX)
@@ -153,7 +154,8 @@ void superblock_encode(const struct superblock *sb, uint8_t out[SUPERBLOCK_BYTES
 	memset(out, 0, SUPERBLOCK_BYTES);
 	writer_bytes(&w, magic, sizeof magic);
 	writer_le32(&w, SUPERBLOCK_FORMAT);
-	writer_le32(&w, SUPERBLOCK_FEATURES | (sb->features & SUPERBLOCK_OPTIONAL));
+	writer_le32(&w, SUPERBLOCK_FEATURES |
+				(sb->features & (SUPERBLOCK_OPTIONAL | VERSIONING_FEATURE)));
 	writer_le64(&w, sb->cluster_id);
 	writer_le32(&w, sb->chunk_bytes);
 	writer_le32(&w, sb->segment_bytes);
@@ -190,7 +192,8 @@ enum vs_err superblock_decode(const uint8_t in[SUPERBLOCK_BYTES], struct superbl
 		return VS_ERR_CORRUPT_SUPER;
 	format = reader_le32(&r);
 	features = reader_le32(&r);
-	if (format != SUPERBLOCK_FORMAT || features & ~(SUPERBLOCK_FEATURES | SUPERBLOCK_OPTIONAL))
+	if (format != SUPERBLOCK_FORMAT ||
+	    features & ~(SUPERBLOCK_FEATURES | SUPERBLOCK_OPTIONAL | VERSIONING_FEATURE))
 		return VS_ERR_NEWER_FORMAT;
 	memset(out, 0, sizeof *out);
 	out->features = features;

@@ -6,6 +6,7 @@
 #include "engine/store/state/pin.h"
 #include "engine/store/state/state.h"
 #include "engine/store/store_tier.h"
+#include "engine/store/versioning_record.h"
 #include "engine/store/walk.h"
 
 #include <stdlib.h>
@@ -99,6 +100,8 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 		x->head.features |= FRAME_VOLUMES;
 	if (x->config.features && s->has_file_usage)
 		x->head.features |= FRAME_FILE_USAGE;
+	if (x->config.features && s->had_versions)
+		x->head.features |= VERSIONING_FEATURE;
 	if (x->config.ranges) {
 		vs_assert(!x->config.keep_tier && !x->config.snapshot);
 		x->head.features |= FRAME_INDEXED;

@@ -1,6 +1,7 @@
 #include "engine/transfer/transfer_format.h"
 
 #include "engine/base/assert.h"
+#include "engine/store/versioning_record.h"
 
 #include <stdlib.h>
 
@@ -175,7 +176,7 @@ enum vs_err frame_head_decode(struct bytes meta, struct frame_head *out)
 
 	if (!r.bad && (format != FRAME_FORMAT ||
 		       features & ~(FRAME_FEATURES | FRAME_SPLIT_BLOCKS | FRAME_INDEXED |
-				    FRAME_VOLUMES | FRAME_FILE_USAGE)))
+				    FRAME_VOLUMES | FRAME_FILE_USAGE | VERSIONING_FEATURE)))
 		return format ? VS_ERR_NEWER_FORMAT : VS_ERR_BAD_SNAPSHOT;
 	out->features = features;
 	out->cluster_id = reader_le64(&r);

@@ -222,6 +222,8 @@ struct vfs_condition {
 	bool on_content; /* it is about the content: writes that are committed later must fail */
 	/* Unless top is empty: /top/below must lead to the directory, or else VS_ERR_CHANGED. */
 	struct bytes top, below;
+	/* Unless NULL: the directory's record must still be this one, or else VS_ERR_CHANGED. */
+	const struct files_attr *same_dir;
 };
 
 #define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */
@@ -264,6 +266,7 @@ struct vfs_placement {
 	struct vfs_xattr
 		bound; /* if it has a name: one more, whose value gets the u64 id appended */
 	struct bytes audience; /* encoded; nobody else gets to read it, except by mode_change */
+	uint64_t like_in; /* unless 0: it gets the permissions of a new file in that directory */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
 	struct files_attr attr; /* out: of what has the name now */

@@ -6,6 +6,7 @@
  * listing leaves out the cookies that were unused when it began; else renaming
  * what is listed would make it endless.  "." and ".." stand at 1 and 2.
  */
+#include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -75,6 +76,9 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (!S_ISDIR(o.mode))
 		return VS_ERR_NOTDIR;
+	err = object_check_unversioned(fs->keys, dir, &o);
+	if (err)
+		return err;
 	if (!off)
 		atime_note(fs, dir, &o, NULL);
 	if (!dir_list_dots(dir, o.parent, &off, each, arg))

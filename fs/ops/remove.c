@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "engine/object/object_versions.h"
 #include "fs/coherence/usage.h"
 #include "fs/coherence/writers.h"
 #include "fs/ops/ops.h"
@@ -148,6 +149,8 @@ static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct re
 
 	if (!err)
 		err = dir_check_no_volume(fs, r->dir, r->e.object);
+	if (!err)
+		err = object_txn_if_no_versions(fs->keys, t, r->e.object, &r->o);
 	if (!err && r->o.entries)
 		err = VS_ERR_NOTEMPTY;
 	err = pending_confirm_refusal(fs, r->dir, r->name, &r->e, err);

@@ -5,6 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
+#include "engine/object/object_versions.h"
 #include "fs/coherence/cached_uid.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
@@ -87,7 +88,8 @@ static bool is_unlisted(struct bytes name, bool is_dir)
 	       is(name, VFS_XATTR_MARK) || is(name, VFS_XATTR_LIFECYCLE) ||
 	       is(name, VFS_XATTR_ACCESS_BLOCK) || is(name, VFS_XATTR_CORS) ||
 	       is(name, VFS_XATTR_TAGS) || is(name, VFS_XATTR_EARLY) ||
-	       is(name, VFS_XATTR_FORMER) || is(name, OBJECT_XATTR_MAPPABLE);
+	       is(name, VFS_XATTR_FORMER) || is(name, OBJECT_XATTR_MAPPABLE) ||
+	       is(name, VERSIONING_XATTR);
 }
 
 static bool list_one(void *arg, struct bytes key, struct bytes value)
@@ -426,6 +428,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = cached_uid_check(fs, c, i->id, &o);
 	if (err)
 		return err;
+	if (is(name, VERSIONING_XATTR) || is(name, VERSIONS_XATTR))
+		return VS_ERR_PERM;
 	if (value.p && c->of_program && !is_copyable(name, &o))
 		return VS_OK; /* an error would make cp fail */
 	if (may_have(name, &o)) {

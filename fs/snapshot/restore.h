@@ -26,6 +26,7 @@
 struct restore_result {
 	uint64_t files, bytes;
 	uint64_t replaced_files; /* counted before the restore */
+	uint64_t versioned;      /* buckets that a restore of the root has left out */
 	bool replaced;           /* something had the name */
 	bool partial;            /* set on errors, too: only some entries are restored */
 	bool goes_on;            /* likewise: vfs_restore_sweep will restore the others */
@@ -41,6 +42,7 @@ struct restore_result {
  *   BUSY    a missing parent has appeared    STALE   the snapshot was deleted
  *   NXIO    a volume was deleted since       ISDIR   the name of a file is now that of a volume
  *   LOCKED  the restore of a directory above it is not finished
+ *   NOTSUP  the path is in a bucket that is versioned, or was then
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct vs_progress *progress, struct restore_result *out);

@@ -1,5 +1,6 @@
 /* Giving a directory that keeps its identity in a restore the attributes of its copy. */
 #include "engine/object/object_acl.h"
+#include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
 #include "fs/snapshot/restore_int.h"
 
@@ -42,7 +43,7 @@ static bool stays_live(const struct pair *p)
 {
 	return is_named(p, VFS_XATTR_POLICY) || is_named(p, VFS_XATTR_PUBLIC) ||
 	       is_named(p, VFS_XATTR_MARK) || is_named(p, VFS_XATTR_ACCESS_BLOCK) ||
-	       is_named(p, VFS_XATTR_LIFECYCLE) ||
+	       is_named(p, VFS_XATTR_LIFECYCLE) || is_named(p, VERSIONING_XATTR) ||
 	       (p->lacks_settings && bytes_starts(key_bytes(&p->name), bytes_text(SETTINGS)));
 }
 

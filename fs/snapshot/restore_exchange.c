@@ -6,6 +6,7 @@
  * A transaction takes as many steps as fit, and records how far the walk has come.  A resumed walk
  * begins again, and up to that position only gives the directories their attributes.
  */
+#include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
 #include "fs/snapshot/restore_int.h"
 
@@ -457,6 +458,19 @@ static bool has_caught_up(const struct exchange *x, const struct entry_name *nam
 	       (!name || bytes_cmp(name_bytes(name), record->last) > 0);
 }
 
+/* For a name in the root, and what has it now.  VS_ERR_NOTSUP. */
+static enum vs_err VS_MUST_USE require_unversioned(struct exchange *x, struct bytes name,
+						   uint64_t live)
+{
+	const enum vs_err err = staging_check_unversioned(&x->r->staging, name);
+	struct key k;
+
+	key_u64_name(&k, KEY_XATTR, live, bytes_text(VERSIONING_XATTR));
+	if (!err && live)
+		txn_if_absent(&x->txn, &k);
+	return err;
+}
+
 /* VS_ERR_END: the step belongs into the next transaction. */
 static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_depth)
 {
@@ -479,6 +493,12 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 		err = look_up(x, x->in.from, name_bytes(&name), &copy);
 	if (!err && x->in.to == OBJECT_ROOT)
 		err = volume_of(x->keys, live.object, &volume);
+	if (!err && x->in.to == OBJECT_ROOT)
+		err = require_unversioned(x, name_bytes(&name), live.object);
+	if (err == VS_ERR_NOTSUP && x->r->staging.omits_versioned) {
+		x->next.last = name;
+		return x->next.is_behind ? pass_again(x, &name, copy.object) : VS_OK;
+	}
 	if (err)
 		return err;
 	are_dirs = live.type == S_IFDIR >> 12 && copy.type == S_IFDIR >> 12;

@@ -53,6 +53,7 @@ static enum vs_err resume_part(struct resumption *s)
 	r->above = record->above;
 	r->rest = record->rest;
 	r->name = object_path_next(&rest);
+	r->staging.omits_versioned = !r->name.len;
 	r->resumed = record;
 	r->is_recorded = r->result.partial = true;
 	return restore_finish(r, VS_OK);

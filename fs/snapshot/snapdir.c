@@ -1,5 +1,6 @@
 #include "fs/snapshot/snapdir.h"
 
+#include "engine/object/object_versions.h"
 #include "engine/snapshot/snapshot_file.h"
 #include "engine/store/volume_record.h"
 #include "fs/draft/metadata.h"
@@ -293,6 +294,8 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 	struct key prefix, first;
 	enum vs_err err = top ? replica_barrier(fs->replica) : open_dated(fs, dir, &l.n);
 
+	if (!err && !top)
+		err = object_check_unversioned(l.n.view, l.n.file.id, &l.n.file.o);
 	if (!err &&
 	    !dir_list_dots(dir, top ? root_of(object_of(dir)) : parent_of(&l.n), &off, each, arg))
 		err = VS_ERR_END;

@@ -50,7 +50,8 @@ static void read_values(struct request *r)
 		(void)meta_etag_listed(r->header[n].value, "\"0123\"");
 		(void)text_parse_time(r->header[n].value, &(int64_t){0});
 	}
-	if (request_header(r, "x-amz-copy-source") && !request_copy_source(r, &bucket, &key))
+	if (request_header(r, "x-amz-copy-source") &&
+	    !request_copy_source(r, &bucket, &key, &(const char *){NULL}))
 		vs_assert(!strchr(bucket, '/') && *key);
 	if (!path_check_key(bytes_text(r->key)))
 		vs_assert(!strstr(r->key, "/../") && strncmp(r->key, "../", 3) != 0);

@@ -68,8 +68,7 @@ def documents():
     for document, status, code in (
             (rule("", "<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>" + days(9)),
              501, "NotImplemented"),
-            (rule("", "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"),
-             501, "NotImplemented"),
+            (rule("", "<NoncurrentVersionExpiration/>" + days(9)), 400, "InvalidRequest"),
             (rule("<Suffix>.log</Suffix>"), 400, "MalformedXML"), (rule("logs/"), 400, "MalformedXML"),
             (rule("<Key>a</Key>"), 400, "MalformedXML"), (rule("<Days>1</Days>", ""), 400, "MalformedXML"),
             (rule("<Prefix>a</Prefix><Prefix>b</Prefix>"), 400, "MalformedXML"),
@@ -131,7 +130,20 @@ def files():
     return {str(path.relative_to(top)) for path in top.rglob("*") if path.is_file() and "xxx" not in str(path)}
 
 
+def confirm_clock():
+    s3("PUT", "/data", s3("GET", "/data", query={"lifecycle": ""}).body, query={"lifecycle": ""}).expect(200)
+
+
+def clock_has_jumped():
+    """Nothing expires until the node has been running for long enough, or the rules are set again."""
+    before = files()
+    await_step()
+    assert files() == before and len(uploads()) == 3
+    assert "lifecycle rules wait" in pathlib.Path(DATA, "veristore.log").read_text()
+
+
 def expiry():
+    confirm_clock()
     await_step()
     assert files() == KEPT | CHANGED, files()
     assert not os.path.exists("data/logs/a") and not os.path.exists("data/logs/folder")
@@ -141,6 +153,7 @@ def expiry():
 
 def changed_files_follow():
     """A file with writes that are not committed has changed too."""
+    confirm_clock()
     with open("data-busy/k", "wb", 0) as busy:
         busy.write(b"new")
         put_rules("/data-busy", rule("")).expect(200)

@@ -19,5 +19,6 @@ on_day() # DAY CASE: start at noon UTC, so that no case straddles a midnight
 NOON=$((($(date +%s) / 86400 + 1) * 86400 + 43200))
 on_day 0 documents set_up
 on_day 3 nothing_is_due
+on_day 4 clock_has_jumped
 on_day 4 expiry
 on_day 8 changed_files_follow

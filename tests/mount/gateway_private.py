@@ -72,6 +72,7 @@ def post(bucket, fields, conditions=None, client=app):
 def listing_only():
     """The ACL of a bucket publishes its listing, and none of its objects."""
     app("PUT", "/listed", headers=PUBLIC).expect(200)
+    os.chmod("listed", 0o755)
     app("PUT", "/listed/plain", b"data").expect(200)
     app("PUT", "/listed/dir/k", b"data").expect(200)
     app("PUT", "/listed/dir/", b"note", headers=PRIVATE).expect(200)
@@ -91,6 +92,7 @@ def listing_only():
 def marks():
     """Each way to store an object gives it the ACL that it asks for, and else none."""
     app("PUT", "/marks").expect(200)
+    os.chmod("marks", 0o755)
     app("PUT", "/marks/source", b"data", headers=PUBLIC).expect(200)
     for client in app, new_client("5001:5001", "--umask", "077"):
         for acl in PUBLIC, {}, PUBLIC, PRIVATE:
@@ -188,6 +190,7 @@ def copies():
         return {user for user, client in users.items() if client("GET", "/copies/" + key).status == 200}
 
     app("PUT", "/copies").expect(200)
+    os.chmod("copies", 0o755)
     shell("cd copies && install -d -o 5001 -g 5001 plain inherits && install -d -o 5001 -g 6000 -m 2775 setgid && "
           "install -d -o 5001 -g 5001 -m 700 closed && setfacl -d -m u:5009:rx inherits")
     for source, permissions in (("k", "u::rw,g::r,o::r"), ("k", "u::rw,g::r,o::-"), ("k", "u::rw,g::-,o::r"),

@@ -28,7 +28,8 @@ os.chdir(MNT)
 
 
 def new_client(*options):
-    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", "0", *options))
+    user = [] if "--user" in options else ["--user", "0"]
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), *user, *options))
 
 
 def read(path):
@@ -943,7 +944,7 @@ def bodies():
     s3("PUT", "/bodies/k", headers={"content-length": 6 << 30}).expect(400, "EntityTooLarge")
     s3("POST", "/bodies", bytes(3 * MIB), query={"delete": ""}).expect(400, "MaxMessageLengthExceeded")
     s3("POST", "/bodies", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).expect(400, "MalformedXML")
-    for options in ({"query": {"retention": ""}}, {"query": {"newOperation": ""}}, {"query": {"partNumber": 1}},
+    for options in ({"query": {"restore": ""}}, {"query": {"newOperation": ""}}, {"query": {"partNumber": 1}},
                     {"headers": {"x-amz-acl": "public-read-write"}},
                     {"headers": {"if-unmodified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}},
                     {"headers": {"x-amz-server-side-encryption": "AES256"}}):
@@ -1053,6 +1054,7 @@ def confinement():
 def permissions():
     user = new_client("--user", f"{NOBODY}:{NOBODY}")
     s3("PUT", "/modes").expect(200)
+    os.chmod("modes", 0o755)
     s3("PUT", "/modes/k", b"data").expect(200)
     s3("PUT", "/modes/private/k", b"data").expect(200)
     os.chmod("modes/private", 0o700)

@@ -23,6 +23,8 @@ TAGS = b"<Tagging><TagSet><Tag><Key>a&amp;b</Key><Value>1 + 1=%</Value></Tag></T
 RULES = (b"<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>"
          b"</LifecycleConfiguration>")
 BLOCK = b"<PublicAccessBlockConfiguration/>"
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+LOCK = b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
 PUBLIC, PRIVATE = {"x-amz-acl": "public-read"}, {"x-amz-acl": "private"}
 os.chdir(MNT)
 
@@ -69,8 +71,14 @@ def operations(bucket, acl):
     yield row("GetObjectLegalHold", "GET", k, "legal-hold", status=400)
     for name, query in (("ListObjects", None), ("ListObjectsV2", {"list-type": 2}), ("ListObjectVersions", "versions"),
                         ("ListMultipartUploads", "uploads"), ("GetBucketLocation", "location"),
-                        ("GetBucketPolicyStatus", "policyStatus"), ("GetBucketConfiguration", "versioning")):
+                        ("GetBucketPolicyStatus", "policyStatus"), ("GetBucketConfiguration", "logging"),
+                        ("GetBucketVersioning", "versioning")):
         yield row(name, "GET", b, query)
+    yield row("PutObjectRetention", "PUT", k, "retention", b"<Retention/>", status=400)
+    yield row("PutObjectLegalHold", "PUT", k, "legal-hold", b"<LegalHold><Status>ON</Status></LegalHold>", status=400)
+    yield row("PutBucketVersioning", "PUT", b, "versioning", VERSIONING, status=409)
+    yield row("PutObjectLockConfiguration", "PUT", b, "object-lock", LOCK, status=409)
+    yield row("GetObjectLockConfiguration", "GET", b, "object-lock", status=404)
     yield row("DeleteBucketConfiguration", "DELETE", b, "website", status=204)
     for name, path, query, body, status in (("BucketCors", b, "cors", CORS, 200),
                                             ("BucketPolicy", b, "policy", policy(bucket + "/none"), 204),
@@ -107,7 +115,7 @@ def callers():
     reader, elsewhere = new_client("5001:5001", "--read-only"), new_client("5001:5001", "--bucket", "other")
     stranger, confined = new_client("5002:5002"), new_client("5001:5001", "--prefix", "other/")
     any_prefix = {"ListBuckets", "CreateBucket", "HeadBucket", "GetBucketLocation", "GetBucketConfiguration",
-                  "DeleteObjects"}
+                  "GetBucketVersioning", "GetObjectLockConfiguration", "DeleteObjects"}
     open_to_all = {"GetObject", "HeadObject", "HeadBucket", "ListObjects", "ListObjectsV2", "GetBucketLocation"}
     os.chmod(".", 0o1777)
     for bucket, acl in ("closed", PRIVATE), ("open", PUBLIC):
@@ -121,7 +129,7 @@ def callers():
                     ("anonymous", attempt(None), status if acl is PUBLIC and name in open_to_all else 403),
                     ("read-only", attempt(reader), status if method in ("GET", "HEAD") else 403),
                     ("another bucket", attempt(elsewhere), 200 if name == "ListBuckets" else 403),
-                    ("another prefix", attempt(confined), 200 if name in any_prefix else 403),
+                    ("another prefix", attempt(confined), status if name in any_prefix else 403),
                     ("another user", foreign,
                      {"ListBuckets": 200, "CreateBucket": 409, "DeleteObjects": 200}.get(name, 403)),
                     ("expired", attempt(s3, 700), 403),
@@ -214,14 +222,14 @@ def harmless():
     s3("PUT", "/asked").expect(200)
     for query, code in ("policy", "NoSuchBucketPolicy"), ("lifecycle", "NoSuchLifecycleConfiguration"):
         s3("GET", "/asked", query={query: ""}).expect(404, code)
-    for query in "versioning", "object-lock", "encryption", "notification":
+    for query in "replication", "encryption", "notification":
         s3("PUT", "/asked", query={query: ""}).expect(501)
     for query in "uploadid", "VersionId":
         s3("DELETE", "/urls/k", query={query: "x"}).expect(501)
-    for name, off, on in (("x-amz-object-lock-legal-hold", "OFF", "ON"),
-                          ("x-amz-server-side-encryption-bucket-key-enabled", "false", "true")):
+    for name, off, on, status in (("x-amz-object-lock-legal-hold", "OFF", "ON", 400),
+                                  ("x-amz-server-side-encryption-bucket-key-enabled", "false", "true", 501)):
         s3("PUT", "/urls/k", headers={name: off}).expect(200)
-        s3("PUT", "/urls/k", headers={name: on}).expect(501)
+        s3("PUT", "/urls/k", headers={name: on}).expect(status)
     s3("HEAD", "/asked//k").expect(404)
     s3("DELETE", "/asked/../urls/k").expect(204)
     s3("GET", "/urls/k", query={"x-user": 7, "1700000000": ""}).expect(200)

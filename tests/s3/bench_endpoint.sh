@@ -14,17 +14,17 @@ LARGE=$((64 << 20))
 : "${SECONDS_EACH:=5}"
 CL_OPTIONS=loglevel=warning
 
-make_bucket() # ADDRESS
+put() # ADDRESS/PATH CURL_OPTION...
 {
 	curl -fsS -o /dev/null -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
 		--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$1/bench" 2>"$T/out"
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$1" "${@:2}" 2>"$T/out"
 }
 
 measure() # NAME ADDRESS
 {
 	local row
-	vs_wait 60 make_bucket "$2" || fail "$1: no bucket: $(cat "$T/out")"
+	vs_wait 60 put "$2/bench" || fail "$1: no bucket: $(cat "$T/out")"
 	s3-load "$2" PUT 4096 16 20 0 >/dev/null && s3-load "$2" PUT $LARGE 1 2 0 >/dev/null ||
 		fail "$1: cannot put the objects to read"
 	for row in 'PUT 4096 1 0' 'PUT 4096 16 0' 'GET 4096 1 20' 'GET 4096 16 20' \
@@ -34,11 +34,26 @@ measure() # NAME ADDRESS
 	done >"$T/$1.rates"
 }
 
+# Garage has no versioning, and a baseline may have none, so this is compared only with MinIO.
+measure_versioned() # NAME ADDRESS
+{
+	local row
+	[ -z "${BASELINE:-}" ] || return 0
+	put "$2/versioned" && put "$2/versioned?versioning=" -H 'Content-Type: application/xml' \
+		-d '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>' &&
+		BUCKET=versioned s3-load "$2" PUT 4096 16 64 0 >/dev/null || fail "$1: no versioned bucket: $(cat "$T/out")"
+	for row in 'LIST 0 1 0' 'GET 4096 1 20' 'GET 4096 16 20' 'PUT 4096 1 0' 'PUT 4096 16 0'; do
+		# shellcheck disable=SC2086
+		BUCKET=versioned s3-load "$2" $row "$SECONDS_EACH" || fail "$1: versioned $row" >&2
+	done >"$T/$1.versioned"
+}
+
 veristore_one() # NAME
 {
 	veristore "$DATA" --no-mount -o s3=9000 || fail "VeriStore does not start"
 	eval "$(vs_admin key create bench --user "$UID" --env)"
 	measure "$1" 127.0.0.1:9000
+	measure_versioned "$1" 127.0.0.1:9000
 	vs_kill
 	rm -r "$DATA"
 }
@@ -64,6 +79,7 @@ minio_one()
 	MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_UPDATE=off \
 		MINIO_BROWSER=off minio server --quiet --address 127.0.0.1:9010 "$T/minio" >"$T/minio.err" 2>&1 &
 	measure minio 127.0.0.1:9010
+	measure_versioned minio 127.0.0.1:9010
 	kill $!
 }
 
@@ -130,3 +146,7 @@ printf '%s\n' 'PUT 4 KiB, 1 connection, per second' 'PUT 4 KiB, 16 connections, 
 		printf "| %s | %.0f | %.0f | %.2f | %.0f | %.0f | %.2f |\n", $1, unit * $2, unit * $3,
 			$2 / $3, unit * $4, unit * $5, $4 / $5
 	}'
+[ -n "${BASELINE:-}" ] ||
+	printf 'Versioned: %s, per second\n' 'list 1,000 keys' 'GET 4 KiB, 1 connection' 'GET 4 KiB, 16 connections' \
+		'PUT 4 KiB, 1 connection' 'PUT 4 KiB, 16 connections' | paste - "$T"/{veristore1,minio}.versioned |
+	awk -F'\t' '{ printf "| %s | %.0f | %.0f | %.2f | | | |\n", $1, $2, $3, $2 / $3 }'

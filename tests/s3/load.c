@@ -1,11 +1,12 @@
 /*
  * s3-load: the one client of bench_endpoint.sh.
  *
- *   s3-load HOST:PORT PUT|GET BYTES CONNECTIONS KEYS SECONDS
+ *   s3-load HOST:PORT PUT|GET|LIST BYTES CONNECTIONS KEYS SECONDS
  *
  * Prints requests per second.  Each connection goes round KEYS keys of its own in the bucket
- * "bench"; with KEYS 0 every key is new.  Bodies are not hashed, as with SDKs over TLS.  The
- * credentials are those of the environment.  Any status but 200 ends the program.
+ * BUCKET, by default "bench"; with KEYS 0 every key is new.  LIST gets its first page.  Bodies are
+ * not hashed, as with SDKs over TLS.  The credentials are those of the environment.  Any status but
+ * 200 ends the program.
  */
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
@@ -24,7 +25,8 @@
 #define UNSIGNED "UNSIGNED-PAYLOAD"
 
 static struct {
-	const char *host, *method;
+	const char *host, *method, *bucket;
+	bool lists;
 	uint64_t bytes, keys, end_ns;
 	struct s3_credentials credentials;
 	char *data;
@@ -84,9 +86,11 @@ static void request(CURL *curl, unsigned connection, uint64_t n)
 	uint64_t received = 0;
 	long status = 0;
 
-	snprintf(path, sizeof path, "/bench/%llu-%d-%u-%llu", (unsigned long long)run.bytes,
-		 run.keys ? 0 : (int)getpid(), connection,
+	snprintf(path, sizeof path, "/%s/%llu-%d-%u-%llu", run.bucket,
+		 (unsigned long long)run.bytes, run.keys ? 0 : (int)getpid(), connection,
 		 (unsigned long long)(run.keys ? n % run.keys : n));
+	if (run.lists)
+		snprintf(path, sizeof path, "/%s", run.bucket);
 	snprintf(url, sizeof url, "http://%s%s", run.host, path);
 	headers = signed_headers(path);
 	curl_easy_setopt(curl, CURLOPT_URL, url);
@@ -96,7 +100,7 @@ static void request(CURL *curl, unsigned connection, uint64_t n)
 		for (uint64_t at = 0; at + 16 <= run.bytes; at += 4096)
 			put_le64(run.data + connection * run.bytes + at, opstats_now_ns() + at);
 	if (curl_easy_perform(curl) || curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status) ||
-	    status != 200 || (gets && received != run.bytes)) {
+	    status != 200 || (gets && !run.lists && received != run.bytes)) {
 		fprintf(stderr, "s3-load: %s %s: status %ld\n", run.method, url, status);
 		_exit(1);
 	}
@@ -139,11 +143,14 @@ int main(int argc, char **argv)
 
 	if (!connections || connections > CONNECTIONS_MAX ||
 	    s3_credentials(&run.credentials, why)) {
-		fputs("usage: s3-load HOST:PORT PUT|GET BYTES CONNECTIONS KEYS SECONDS\n", stderr);
+		fputs("usage: s3-load HOST:PORT PUT|GET|LIST BYTES CONNECTIONS KEYS SECONDS\n",
+		      stderr);
 		return 2;
 	}
 	run.host = argv[1];
-	run.method = argv[2];
+	run.lists = !strcmp(argv[2], "LIST");
+	run.method = run.lists ? "GET" : argv[2];
+	run.bucket = getenv("BUCKET") ? getenv("BUCKET") : "bench";
 	run.bytes = strtoull(argv[3], NULL, 10);
 	run.keys = strtoull(argv[5], NULL, 10);
 	run.data = malloc(connections * run.bytes + 8);

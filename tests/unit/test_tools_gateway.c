@@ -5,6 +5,7 @@
 #include "tests/unit/test_fs_util.h"
 
 #include "consensus/replica/replica_capture.h"
+#include "engine/object/object_names.h"
 #include "engine/store/store_int.h"
 #include "fs/ops/whole.h"
 #include "fs/record/record.h"
@@ -12,6 +13,7 @@
 #include "tools/s3/server/inspect.h"
 #include "tools/s3/server/listing.h"
 #include "tools/s3/server/sum.h"
+#include "tools/s3/server/versions.h"
 
 #include <stdlib.h>
 
@@ -586,8 +588,14 @@ static uint64_t cost_of_page(struct site *s, const char *prefix, const char *aft
 	static struct names got;
 	struct counter c = {.below = s->w.fs->keys};
 	struct keyspace counting = {&ops, &c};
-	const struct listing_query q = {s->bucket, nm(prefix), nm("/"), nm(after), 99,
-					take_name, &got,       NULL,    true};
+	const struct listing_query q = {.bucket = s->bucket,
+					.prefix = nm(prefix),
+					.delimiter = nm("/"),
+					.after = nm(after),
+					.max = 99,
+					.each = take_name,
+					.arg = &got,
+					.is_strict = true};
 	bool more;
 
 	got.count = 0;
@@ -648,6 +656,164 @@ static void a_page_costs_the_same_among_a_million(void **state)
 	replica_close(s.w.replica);
 	OK(store_close(s.w.store));
 	env_mem_free(s.w.env);
+}
+
+/* --- versions --- */
+
+static struct objects objects_of(struct site *s)
+{
+	struct files_attr dir;
+	struct objects o;
+
+	s->a.fs = s->w.fs;
+	OK(files_stat(s->a.fs, s->bucket, &dir));
+	OK(objects_load(&s->a, "bucket", &dir, &o));
+	return o;
+}
+
+static struct objects versioned(struct site *s)
+{
+	const struct objects plain = objects_of(s);
+
+	OK(versions_configure(&plain, (struct versioning){.state = VERSIONING_ENABLED}));
+	OK(actor_sync(&s->a));
+	return objects_of(s);
+}
+
+static enum vs_err put_version(struct objects *o, const char *key, size_t len, struct version *out)
+{
+	struct sink sink;
+	enum vs_err err;
+
+	sink_init(&sink, o->actor, o->dir.id);
+	err = sink_write(&sink, bytes_of(data, len));
+	if (!err)
+		err = objects_put(o, &(struct change){.bucket = nm("bucket"), .key = nm(key)},
+				  &sink, out);
+	sink_fini(&sink);
+	return err;
+}
+
+static const char *long_key(void)
+{
+	static char key[600];
+
+	return memset(key, '/', sizeof key - 1);
+}
+
+static void a_put_follows_its_bucket_into_versioning(void **state)
+{
+	struct objects stale;
+	struct version v;
+	struct site s;
+
+	(void)state;
+	site_new(&s, 1);
+	stale = objects_of(&s);
+	(void)versioned(&s);
+	OK(put_version(&stale, "a/b", BIG, &v));
+	assert_true(v.note.number == 1 && v.attr.size == BIG && !entries_of(&s));
+	world_free(&s.w);
+}
+
+static void power_loss_leaves_a_whole_version_or_a_removable_bucket(void **state)
+{
+	enum vs_err err = VS_ERR_STOPPED;
+
+	(void)state;
+	for (uint64_t at = 1; err; at++) {
+		char id[VERSIONS_ID_MAX];
+		struct change c = {.key = nm(long_key())};
+		struct objects o;
+		struct version v;
+		struct site s;
+		bool is_acknowledged;
+
+		site_new(&s, at);
+		o = versioned(&s);
+		env_mem_fail_mask(s.w.env, ENV_MEM_CHANGES);
+		env_mem_fail_at(s.w.env, at, ENV_MEM_FAIL_POWER);
+		err = put_version(&o, long_key(), BIG, &v);
+		is_acknowledged = !err && !(err = actor_sync(&s.a));
+		if (env_mem_is_off(s.w.env))
+			world_revive(&s.w, ENV_MEM_LOSE);
+		else
+			world_crash(&s.w, ENV_MEM_LOSE);
+		env_mem_fail_mask(s.w.env, 0);
+		o = objects_of(&s);
+		if (!o.ops->find(&o, c.key, NULL, &v)) {
+			assert_int_equal(v.attr.size, BIG);
+			assert_int_equal(o.ops->clear(&o), VS_ERR_NOTEMPTY);
+			c.version = versions_id(&v.note, id);
+			OK(o.ops->remove(&o, &c, &v.note));
+		}
+		assert_true(c.version || !is_acknowledged);
+		OK(o.ops->clear(&o));
+		assert_int_equal(put_version(&o, "k", 1, &v), VS_ERR_NXIO);
+		OK(actor_remove(&s.a, OBJECT_ROOT, nm("bucket"), true, (struct vfs_condition){0}));
+		world_free(&s.w);
+	}
+}
+
+static void only_a_report_of_damage_names_a_version(void **state)
+{
+	char path[4096], wanted[4096];
+	struct vfs_name next = {.is_dir = true};
+	struct vfs_attr attr;
+	struct objects o;
+	struct version v;
+	struct site s;
+	uint64_t dir;
+
+	(void)state;
+	site_new(&s, 1);
+	o = versioned(&s);
+	OK(put_version(&o, long_key(), 1, &v));
+	OK(vfs_lookup(s.w.fs, s.bucket, nm("."), &attr));
+	for (next.id = dir = o.versioning.top; next.is_dir;) {
+		dir = next.id;
+		assert_int_equal(vfs_lookup(s.w.fs, dir, nm("."), &attr), VS_ERR_NOENT);
+		OK(files_next_name(s.w.fs, dir, nm(""), &next));
+	}
+	assert_int_equal(next.id, v.attr.id);
+	assert_int_equal(vfs_lookup(s.w.fs, v.attr.id, nm("."), &attr), VS_ERR_NOENT);
+	OK(object_path_of(s.w.store, NULL, dir, bytes_of(next.text, next.len), path, sizeof path));
+	snprintf(wanted, sizeof wanted, "(versions)/bucket/%s", long_key());
+	assert_string_equal(path, wanted);
+	world_free(&s.w);
+}
+
+static uint64_t cost_of_get(struct site *s, const struct objects *o)
+{
+	static const struct keyspace_ops ops = {.get = count_get, .scan = count_scan};
+	struct counter c = {.below = s->w.fs->keys};
+	struct keyspace counting = {&ops, &c};
+	struct version v;
+
+	s->w.fs->keys = &counting;
+	OK(o->ops->find(o, nm("k"), NULL, &v));
+	s->w.fs->keys = c.below;
+	return c.count;
+}
+
+static void the_latest_version_costs_the_same_among_many(void **state)
+{
+	uint64_t among_ten = 0;
+	struct objects o;
+	struct version v;
+	struct site s;
+
+	(void)state;
+	site_new(&s, 1);
+	o = versioned(&s);
+	for (uint32_t n = 1; n <= 2000; n++) {
+		OK(put_version(&o, "k", 1, &v));
+		if (n == 10)
+			among_ten = cost_of_get(&s, &o);
+	}
+	assert_true(among_ten && v.note.number == 2000);
+	assert_int_equal(cost_of_get(&s, &o), among_ten);
+	world_free(&s.w);
 }
 
 /* --- checksums --- */
@@ -717,6 +883,10 @@ int main(void)
 		cmocka_unit_test(a_date_of_an_unknown_version_is_void),
 		cmocka_unit_test(version_2_of_a_digest_dates_a_copy_onto_itself),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
+		cmocka_unit_test(a_put_follows_its_bucket_into_versioning),
+		cmocka_unit_test(power_loss_leaves_a_whole_version_or_a_removable_bucket),
+		cmocka_unit_test(only_a_report_of_damage_names_a_version),
+		cmocka_unit_test(the_latest_version_costs_the_same_among_many),
 		cmocka_unit_test(crcs_are_right_and_combine),
 		cmocka_unit_test(text_is_escaped_at_any_position),
 	};

@@ -115,6 +115,9 @@ static void print_restored(const struct admin_frame *f)
 		printf("would move %" PRIu64 " %s to .recovered\n", replaced, entries(replaced));
 	else if (*admin_text(f, "recovered", &text))
 		words_line(stdout, "what it replaced is in %s", text.text);
+	if (admin_number(f, "versioned_buckets"))
+		printf("versioned S3 buckets that are left as they are: %" PRIu64 "\n",
+		       admin_number(f, "versioned_buckets"));
 	if (admin_number(f, "space_short"))
 		admin_say("warning: space is short, so the next writes delete what is in "
 			  ".recovered; to keep it, take a snapshot or copy it elsewhere");

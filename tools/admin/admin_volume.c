@@ -25,11 +25,13 @@ static const char usage[] =
 	"  volume list                 list the volumes and what they use\n"
 	"  volume resize NAME [--size SIZE] [--files COUNT] [--snapshot-size SIZE]\n"
 	"                              change the limits; none removes one of the last two\n"
-	"  volume delete NAME [--yes]  delete a volume and all its files";
+	"  volume delete NAME [--yes] [--break-locks]\n"
+	"                              delete a volume and all its files; --break-locks\n"
+	"                              also one whose S3 versions have an object lock";
 
 struct options {
 	const char *size, *files, *snapshot_size, *from;
-	bool yes;
+	bool yes, breaks_locks;
 };
 
 static void print_row(const struct admin_frame *f)
@@ -134,6 +136,8 @@ static bool put_arguments(struct admin_request *r, const char *name, const struc
 			admin_put_number(&r->w, "max_snapshot_bytes", snapshot_bytes);
 		if (o->from)
 			admin_put_bytes(&r->w, "from", bytes_text(o->from));
+		if (o->breaks_locks)
+			admin_put_number(&r->w, "break_locks", 1);
 		return true;
 	}
 	return false;
@@ -153,6 +157,8 @@ static const char *misuse(enum action action, int names, const struct options *o
 		return "--from is an option of volume create";
 	if (o->yes && action != DELETE)
 		return "--yes is an option of volume delete";
+	if (o->breaks_locks && action != DELETE)
+		return "--break-locks is an option of volume delete";
 	return !o->size && (action == CREATE ||
 			    (action == RESIZE && !o->files && !o->snapshot_size))
 		       ? "missing --size"
@@ -187,6 +193,7 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 					   {"snapshot-size", NULL, &o.snapshot_size},
 					   {"from", NULL, &o.from},
 					   {"yes", &o.yes, NULL},
+					   {"break-locks", &o.breaks_locks, NULL},
 					   {NULL, NULL, NULL}};
 	enum action action = LIST;
 	struct admin_request r;
@@ -209,7 +216,9 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 	if (!put_arguments(&r, argv[1], &o))
 		return ADMIN_USAGE;
 	if (action == DELETE && !o.yes) {
-		words_line(stderr, "This deletes the volume %s, all its files and its scheduled snapshots.", argv[1]);
+		words_line(stderr,
+			   "This deletes the volume %s, all its files and its scheduled snapshots.",
+			   argv[1]);
 		if (!admin_confirmed())
 			return ADMIN_USAGE;
 	}

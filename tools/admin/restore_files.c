@@ -1,6 +1,7 @@
 #include "tools/admin/restore_files.h"
 
 #include "engine/object/object_acl.h"
+#include "engine/object/object_versions.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +16,9 @@
 #define NAME_TEXT_MAX (24 + KEY_NAME_MAX) /* a number, a slash and a name */
 #define OWN_XATTRS "trusted.veristore."   /* the daemon's own notes, and public access */
 #define WARNINGS_MAX 10u
+#define VERSIONED                                                                                  \
+	"it is a versioned bucket; restore the whole backup elsewhere, and copy its objects over " \
+	"S3"
 
 /* A name to create.  The directory with id 0 holds the top one. */
 struct name {
@@ -214,6 +218,12 @@ static enum vs_err add_file(struct restore_files *r, const struct snapshot_file 
 	if (!names)
 		return VS_ERR_NOMEM;
 	r->names = names;
+	err = object_check_unversioned(r->view.keys, f->id, &f->o);
+	r->has_reported |= err == VS_ERR_NOTSUP;
+	if (err == VS_ERR_NOTSUP)
+		admin_say("cannot restore the directory: " VERSIONED);
+	if (err)
+		return err;
 	names[r->name_count] = (struct name){f->id, parent, strndup(path.p, path.len)};
 	if (!names[r->name_count++].path)
 		return VS_ERR_NOMEM;
@@ -232,8 +242,15 @@ static enum vs_err add_file(struct restore_files *r, const struct snapshot_file 
 
 static enum vs_err add_visited(void *arg, struct snapshot_visit *v)
 {
+	struct restore_files *r = arg;
 	const uint64_t parent = v->tag;
 
+	if (object_check_unversioned(r->view.keys, v->file[0].id, &v->file[0].o) == VS_ERR_NOTSUP) {
+		admin_say("%.*s is left out: " VERSIONED, (int)v->name.len,
+			  (const char *)v->name.p);
+		r->result.inexact++;
+		return VS_OK;
+	}
 	v->tag = v->file[0].id;
 	/* A backup that is not encrypted may have been made by anybody. */
 	return key_name_is_plain(v->name) ? add_file(arg, &v->file[0], parent, v->path)

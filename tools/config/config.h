@@ -48,6 +48,7 @@ struct config_s3 {
 	bool insecure, serves_public;
 	uint32_t connections; /* 0: not given */
 	uint32_t idle_s, upload_expiry_s;
+	uint32_t lock_max_s; /* 0: not given */
 	uint64_t memory_bytes;
 };
 

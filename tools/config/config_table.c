@@ -243,6 +243,12 @@ const struct config_option config_options[] = {
 	 "Serve the unsigned reads that a bucket's policy or an ACL allows, and let owners set "
 	 "those.",
 	 FIELD(FLAG, s3.serves_public), .reloads = true, .must_stay = true, .default_text = "off"},
+	{SECTION_S3, "s3-lock", "DURATION", "allow object locks up to this retention",
+	 "Let owners give their buckets an object lock, and accept retentions of up to this "
+	 "length. "
+	 "Until a retention ends, nobody can free the space of its version.",
+	 FIELD(SECONDS, s3.lock_max_s), .reloads = true, .default_text = "off", .min = UNITS_SECOND,
+	 .max = 49000 * UNITS_DAY},
 	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
 	 "A request to the host `BUCKET.NAME` is for that bucket. With any other host, the path "
 	 "begins with the bucket.",

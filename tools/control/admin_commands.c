@@ -220,6 +220,16 @@ static const char *raise_for_place(struct bytes request, enum admin_role *role)
 	return "setting the place or the key file of the backup schedule";
 }
 
+static const char *raise_for_locks(struct bytes request, enum admin_role *role)
+{
+	struct admin_field f;
+
+	if (admin_find(request, "break_locks", ADMIN_NUMBER, &f))
+		return NULL;
+	*role = ADMIN_ROLE_LOCAL;
+	return "volume delete --break-locks";
+}
+
 /* --- requests that only show a setting --- */
 
 static bool sets_no_schedule(struct bytes request)
@@ -269,8 +279,8 @@ const struct admin_command vs_admin_commands[] = {
 	 .raise_role = raise_for_path},
 	{"volume_resize", PROVISIONER, .run = serve_volume_resize, .lengthy = true,
 	 .changes = true},
-	{"volume_delete", PROVISIONER, .run = serve_volume_delete, .lengthy = true,
-	 .changes = true},
+	{"volume_delete", PROVISIONER, .run = serve_volume_delete, .lengthy = true, .changes = true,
+	 .raise_role = raise_for_locks},
 	{"capacity", PROVISIONER, UNLOGGED, MONITORED, .run = serve_capacity,
 	 .needs = ADMIN_NO_STATE},
 	{"volume_list", PROVISIONER, UNLOGGED, MONITORED, .stream = serve_volume_list,

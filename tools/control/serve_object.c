@@ -1,5 +1,6 @@
 #include "tools/control/serve_object.h"
 
+#include "engine/object/object_versions.h"
 #include "fs/ops/writeback.h"
 #include "tools/common/advice.h"
 #include "tools/s3/server/path.h"
@@ -58,6 +59,19 @@ static struct bytes above(struct bytes path)
 	return bytes_of(p, n ? n - 1 : 0);
 }
 
+static enum vs_err VS_MUST_USE refuse_versioned(const struct visit *v, uint64_t dir, char *why)
+{
+	struct versioning versioning;
+	const enum vs_err err =
+		object_versioning_get(replica_keyspace(actor_replica(&v->actor)), dir, &versioning);
+
+	if (err)
+		return failed(why, err, v->text);
+	return versioning.state ? say(why, VS_ERR_PERM, v->text,
+				      "the bucket is versioned, so only an S3 client can use it")
+				: VS_OK;
+}
+
 static enum vs_err VS_MUST_USE find(struct visit *v, const struct admin_commands *c,
 				    struct bytes request, char *why)
 {
@@ -69,6 +83,8 @@ static enum vs_err VS_MUST_USE find(struct visit *v, const struct admin_commands
 			    .text = field(request, "path")};
 	if (!err)
 		err = path_resolve(&v->actor, OBJECT_ROOT, v->text, &v->path);
+	if (!err && !v->path.found && (err = refuse_versioned(v, v->path.dir.id, why)))
+		return err;
 	if (err == VS_ERR_NXIO || (!err && !v->path.has_parent))
 		return say(why, VS_ERR_NOENT, above(v->text), "no such bucket");
 	if (err == VS_ERR_NOTDIR)
@@ -284,6 +300,9 @@ enum vs_err serve_bucket_delete(void *arg, struct bytes request, const struct vs
 		return say(why, VS_ERR_NOENT, v.text, "no such bucket");
 	if (!v.path.dir.id)
 		return say(why, VS_ERR_BUSY, v.text, "the root bucket cannot be deleted");
+	err = refuse_versioned(&v, v.path.attr.id, why);
+	if (err)
+		return err;
 	err = remove_found(&v, true);
 	if (err == VS_ERR_PERM &&
 	    volume_has_at(replica_keyspace(files_replica(v.actor.fs)), v.path.attr.id, 0))
@@ -341,6 +360,8 @@ enum vs_err serve_object_list(void *arg, struct bytes request, const struct vs_p
 	(void)progress;
 	if (!err && (!v.path.found || !S_ISDIR(v.path.attr.mode)))
 		err = say(why, VS_ERR_NOENT, v.text, "no such bucket");
+	if (!err)
+		err = refuse_versioned(&v, v.path.attr.id, why);
 	if (!err)
 		err = next_entry(&v, prefix, field(request, "after"), &e);
 	for (uint32_t n = 0; !err && n < PAGE && w->len + 2 * KEY_NAME_MAX + 128 <= w->cap; n++)

@@ -2,6 +2,7 @@
 
 #include "consensus/cluster/cluster.h"
 #include "engine/object/object_recover.h"
+#include "engine/object/object_versions.h"
 #include "engine/volume/volume.h"
 #include "fs/coherence/notify.h"
 #include "fs/ops/vfs.h"
@@ -27,6 +28,7 @@ struct command {
 	char *why;
 	char name[VOLUME_NAME_MAX + 1];
 	bool is_for_root; /* the directory of a new volume belongs to user and group 0 */
+	bool breaks_locks;
 };
 
 static enum vs_err refuse(const struct command *m, enum vs_err err, const char *reason)
@@ -143,9 +145,12 @@ static enum vs_err destroy(const struct command *m, struct volume *v)
 
 	if (v->state != VOLUME_DELETING) {
 		txn_init(&t);
-		err = commit(m, &t, v->id,
-			     volume_txn_retire(m->c->store, &t, v,
-					       (int64_t)keyspace_now_ns(m->keys)));
+		if (!m->breaks_locks)
+			err = object_txn_if_no_locks(m->keys, &t, v->id);
+		if (!err)
+			err = volume_txn_retire(m->c->store, &t, v,
+						(int64_t)keyspace_now_ns(m->keys));
+		err = commit(m, &t, v->id, err);
 	}
 	if (!err)
 		err = volume_clone_forget(m->c, m->name);
@@ -437,12 +442,17 @@ enum vs_err serve_volume_delete(void *arg, struct bytes request, const struct vs
 
 	if (!err)
 		err = find(&m, &v);
+	m.breaks_locks = number_or(request, "break_locks", 0);
 	if (!err && v.state == VOLUME_READY)
 		err = require_unused(&m, v.id);
 	if (!err)
 		err = destroy(&m, &v);
 	if (err == VS_ERR_COND)
 		return refuse_as_busy(&m);
+	if (err == VS_ERR_PERM)
+		return refuse(&m, err,
+			      "is a bucket with an object lock; delete its versions over S3 first, "
+			      "or use --break-locks on a member");
 	if (err == VS_ERR_NOTEMPTY)
 		return refuse(&m, err,
 			      "has snapshots that were taken by hand; delete them first (see "

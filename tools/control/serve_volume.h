@@ -3,7 +3,7 @@
  *
  *   volume_create   name, limits, [from], [for_root]       -> a row, changed
  *   volume_resize   name, limits, [at_least_usage]         -> a row
- *   volume_delete   name                                   -> name
+ *   volume_delete   name, [break_locks]                    -> name
  *   volume_list     [brief]                                -> a stream of rows
  *   capacity                                               -> total_bytes, available_bytes, as df
  *

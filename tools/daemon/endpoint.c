@@ -160,7 +160,8 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 					      .memory_bytes = c->s3.memory_bytes,
 					      .idle_s = c->s3.idle_s,
 					      .timeout_ms = c->cluster.timeout_s * 1000,
-					      .upload_expiry_s = c->s3.upload_expiry_s};
+					      .upload_expiry_s = c->s3.upload_expiry_s,
+					      .lock_max_s = c->s3.lock_max_s};
 	char reason[256] = "";
 	enum vs_err err;
 

@@ -10,6 +10,7 @@
 #include "engine/store/state/replog_table.h"
 #include "engine/store/state/snapshot_save.h"
 #include "engine/store/state/state.h"
+#include "engine/store/versioning_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,6 +138,7 @@ static void restore(struct store *s, const struct superblock *sb)
 	state_restore(s, sb->applied_index, sb->counters);
 	s->had_volumes = sb->features & SUPERBLOCK_VOLUMES;
 	s->has_file_usage = sb->features & SUPERBLOCK_FILE_USAGE;
+	s->had_versions = sb->features & VERSIONING_FEATURE;
 	snapshot_forget_head(s);
 	pins_set_checkpoint(s, sb);
 	rwlock_unlock(&s->lock);

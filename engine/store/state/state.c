@@ -1,6 +1,8 @@
 #include "engine/store/state/state.h"
 
+#include "engine/store/versioning_record.h"
 #include "engine/store/volume_record.h"
+
 #include <stdlib.h>
 
 #define SMALL_EXTENT_BYTES 8192u
@@ -185,6 +187,10 @@ void state_put(struct store *s, struct bytes key, struct bytes value)
 	if (*(const uint8_t *)key.p == KEY_USAGE && key.len == VOLUME_USAGE_KEY_LEN) {
 		s->state->new_features |= SUPERBLOCK_FILE_USAGE;
 		s->has_file_usage = true;
+	}
+	if (key_is_xattr(key, VERSIONING_XATTR)) {
+		s->state->new_features |= VERSIONING_FEATURE;
+		s->had_versions = true;
 	}
 }
 

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <expat.h>
+#include <strings.h>
 
 struct parser {
 	XML_Parser expat;
@@ -9,18 +10,27 @@ struct parser {
 	uint32_t depth;
 	size_t len;
 	bool overflow;
+	bool is_strict, has_text, has_element; /* the last two are of the open element */
 	char text[XML_TEXT_MAX];
 };
+
+static bool has_attribute(const XML_Char *name, const XML_Char **attributes)
+{
+	while (*attributes && !strncasecmp(*attributes, "xmlns", strlen("xmlns")))
+		attributes += 2;
+	return *attributes && strcmp(name, "Grantee") != 0;
+}
 
 static void element_start(void *arg, const XML_Char *name, const XML_Char **attributes)
 {
 	struct parser *p = arg;
 
-	(void)attributes;
 	if (!p->depth++)
 		p->reader->root(p->reader->arg, name);
-	if (p->depth > XML_DEPTH_MAX)
+	if (p->depth > XML_DEPTH_MAX ||
+	    (p->is_strict && (p->has_text || has_attribute(name, attributes))))
 		XML_StopParser(p->expat, XML_FALSE);
+	p->has_text = p->has_element = false;
 	p->len = 0;
 	p->overflow = false;
 }
@@ -29,6 +39,10 @@ static void element_text(void *arg, const XML_Char *text, int len)
 {
 	struct parser *p = arg;
 
+	for (int n = 0; n < len && !p->has_text; n++)
+		p->has_text = !isspace((unsigned char)text[n]);
+	if (p->is_strict && p->has_text && p->has_element)
+		XML_StopParser(p->expat, XML_FALSE);
 	p->overflow |= (size_t)len >= sizeof p->text - p->len;
 	if (p->overflow)
 		return;
@@ -41,6 +55,8 @@ static void element_end(void *arg, const XML_Char *name)
 	struct parser *p = arg;
 
 	p->text[p->len] = 0;
+	p->has_text = false;
+	p->has_element = true;
 	p->reader->element(p->reader->arg, p->depth--, name, p->overflow ? NULL : p->text);
 }
 
@@ -56,9 +72,11 @@ static void refuse_doctype(void *arg, const XML_Char *name, const XML_Char *syst
 	XML_StopParser(p->expat, XML_FALSE);
 }
 
-bool xml_read(struct bytes xml, const struct xml_reader *reader)
+static bool parse(struct bytes xml, const struct xml_reader *reader, bool is_strict)
 {
-	struct parser p = {.expat = xml.len ? XML_ParserCreate(NULL) : NULL, .reader = reader};
+	struct parser p = {.expat = xml.len ? XML_ParserCreate(NULL) : NULL,
+			   .reader = reader,
+			   .is_strict = is_strict};
 	const char *text = xml.p;
 	bool valid;
 
@@ -74,4 +92,14 @@ bool xml_read(struct bytes xml, const struct xml_reader *reader)
 	valid = XML_Parse(p.expat, text, (int)xml.len, XML_TRUE) == XML_STATUS_OK;
 	XML_ParserFree(p.expat);
 	return valid;
+}
+
+bool xml_read(struct bytes xml, const struct xml_reader *reader)
+{
+	return parse(xml, reader, false);
+}
+
+bool xml_read_all(struct bytes xml, const struct xml_reader *reader)
+{
+	return parse(xml, reader, true);
 }

@@ -1,7 +1,7 @@
 /*
  * xml: reads the untrusted documents of S3 with expat, element by element.
  *
- * Attributes are ignored.  A document type, and so any entity, makes a document invalid.
+ * A document type, and so any entity, makes a document invalid.
  *
  * Thread rule: no shared state.
  */
@@ -23,5 +23,10 @@ struct xml_reader {
 
 /* False: the document is not well-formed, perhaps after some calls. */
 bool xml_read(struct bytes xml, const struct xml_reader *reader);
+/*
+ * The same, but also false if the reader would miss something: text beside elements, or an
+ * attribute other than a namespace or the type of a grantee.
+ */
+bool xml_read_all(struct bytes xml, const struct xml_reader *reader);
 
 #endif

@@ -109,22 +109,24 @@ static void put_referrer(struct text *t, const char *url)
 	text_fini(&page);
 }
 
+static const char *header_of(const struct access_record *r, const char *name)
+{
+	return r->request ? request_header(r->request, name) : NULL;
+}
+
 static void put_record(struct text *t, const struct access_record *r)
 {
-	const struct request *request = r->request;
 	char date[TEXT_TIME_MAX];
 
 	put_number(t, r->owner);
-	put_word(t, request->bucket);
+	put_word(t, r->bucket);
 	(void)text_http_time(r->time_s, date); /* Sun, 06 Nov 1994 08:49:37 GMT */
 	text_printf(t, "[%.2s/%.3s/%.4s:%.8s +0000] ", date + 5, date + 8, date + 12, date + 17);
 	put_word(t, r->address);
 	put_word(t, r->requester);
 	put_word(t, r->id);
-	text_put(t, "REST.");
-	text_put_url(t, request->method, "");
-	text_printf(t, ".%s ", r->resource);
-	put_word(t, request->key);
+	put_word(t, r->operation);
+	put_word(t, r->key);
 	put_quoted(t, r->request_line);
 	put_number(t, r->status ? r->status : ACCESS_LOG_UNKNOWN);
 	put_word(t, r->error_code);
@@ -132,13 +134,14 @@ static void put_record(struct text *t, const struct access_record *r)
 	put_number(t, r->object_bytes);
 	put_number(t, r->total_ms);
 	put_word(t, NULL); /* the turn-around time */
-	put_referrer(t, request_header(request, "referer"));
-	put_quoted(t, request_header(request, "user-agent"));
-	text_put(t, "- - "); /* the ids of the version and the host */
+	put_referrer(t, header_of(r, "referer"));
+	put_quoted(t, header_of(r, "user-agent"));
+	put_word(t, r->version);
+	put_word(t, NULL); /* the id of the host */
 	put_word(t, r->signature_version);
 	put_word(t, NULL); /* the cipher suite */
 	put_word(t, r->authentication);
-	put_word(t, request_header(request, "host"));
+	put_word(t, header_of(r, "host"));
 	text_put(t,
 		 "- - -\n"); /* the TLS version, the access point, and whether an ACL was needed */
 }

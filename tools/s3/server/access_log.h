@@ -1,5 +1,6 @@
 /*
- * access_log: one line for each request, in the format of Amazon S3's server access logs.
+ * access_log: one line for each request and for each further object that is read or deleted, in the
+ * format of Amazon S3's server access logs.
  *
  * The file is opened again when its name leads elsewhere, so it can be rotated without a signal.
  * A line that cannot be written is lost, and the daemon's log reports that.
@@ -18,10 +19,11 @@ struct access_log;
 
 /* Any string may be hostile, and is shown as "-" if it is NULL or empty. */
 struct access_record {
-	const struct request *request;
+	const struct request *request; /* NULL for what a lifecycle rule does */
+	const char *bucket, *key, *version;
 	const char *request_line; /* of access_log_request_line */
 	const char *address, *requester, *id;
-	const char *resource; /* such as OBJECT in REST.GET.OBJECT */
+	const char *operation; /* such as REST.GET.OBJECT */
 	const char *error_code, *signature_version, *authentication;
 	unsigned status;
 	int64_t time_s;

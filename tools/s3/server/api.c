@@ -24,6 +24,18 @@ enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err)
 	return api_fault(c, err);
 }
 
+enum fault api_miss(struct api_call *c, enum vs_err err, const struct version *marker,
+		    const char *id)
+{
+	const enum fault fault = api_fault(c, err);
+
+	if (marker)
+		c->note = marker->note;
+	if (err != VS_ERR_NOENT || !id || objects_are_files(&c->objects))
+		return fault;
+	return marker ? FAULT_MARKER : FAULT_NO_VERSION;
+}
+
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name)
 {
 	c->culprit = name;
@@ -172,7 +184,9 @@ struct change api_change(const struct api_call *c)
 			       .key = bytes_text(c->request.key),
 			       .if_match = request_header(&c->request, "if-match"),
 			       .if_none_match = request_header(&c->request, "if-none-match"),
-			       .headers = &c->headers};
+			       .headers = &c->headers,
+			       .lock = c->lock,
+			       .bypasses = api_bypasses(c)};
 }
 
 static const char *condition(const struct api_call *c, const char *prefix, const char *name)
@@ -216,6 +230,19 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 }
 
 /* --- writing the reply --- */
+
+void api_touch(struct api_call *c, const char *operation, const char *bucket, const char *key,
+	       const char *id, enum fault fault)
+{
+	const struct api_touched head = {operation, fault,
+					 strlen(bucket) + strlen(key) + strlen(id) + 3};
+	char *at = text_take(&c->touched, sizeof head + head.len);
+
+	if (!at)
+		return;
+	memcpy(at, &head, sizeof head);
+	snprintf(at + sizeof head, head.len, "%s%c%s%c%s", bucket, 0, key, 0, id);
+}
 
 bool api_is_stored_header(const char *name, const char *value)
 {

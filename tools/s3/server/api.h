@@ -11,9 +11,9 @@
 #ifndef VS_TOOLS_API_H
 #define VS_TOOLS_API_H
 
-#include "tools/s3/server/change.h"
 #include "tools/s3/server/credential.h"
 #include "tools/s3/server/inspect.h"
+#include "tools/s3/server/objects.h"
 #include "tools/s3/server/public.h"
 #include "tools/s3/server/upload.h"
 #include "tools/s3/wire/form.h"
@@ -41,7 +41,12 @@ struct reply {
 struct api_call {
 	struct actor actor;
 	struct files_attr bucket;
-	bool needs_mark;      /* of an anonymous reader: see public_admit */
+	struct objects objects;   /* of that bucket */
+	struct version_note note; /* of the version that the request has read, made or deleted */
+	struct version_lock lock; /* that a put asks for */
+	struct text touched;      /* see api_touch */
+	uint32_t lock_max_s;      /* of the endpoint: the longest retention; 0: no locks */
+	bool needs_mark;          /* of an anonymous reader: see public_admit */
 	bool is_type_open;    /* somebody else than the signer may have chosen the Content-Type */
 	struct sink sink;     /* the body, if it is content */
 	struct text document; /* the body otherwise */
@@ -112,13 +117,30 @@ void api_xml_tags(struct api_call *c, const char *stored);
 /* api_list.c */
 api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_uploads;
 /* api_get.c */
-api_fn api_get_object, api_get_attributes, api_get_retention;
+api_fn api_get_object, api_get_attributes;
 api_fn api_open_object; /* as c->source */
 /* api_put.c */
-api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
+api_fn api_begin_put, api_put_object, api_copy_object;
+void api_put_version_headers(struct api_call *c, const struct version *v);
 api_fn api_begin_part, api_put_part, api_copy_part;
 /* For a form; the first checks the policy, and gives the request the form's key and headers. */
 api_fn api_take_form, api_post_object;
+/* api_delete.c */
+api_fn api_delete_object, api_delete_objects;
+/* api_version.c */
+api_fn api_get_versioning, api_put_versioning, api_get_lock, api_put_lock, api_get_retention,
+	api_put_retention, api_get_hold, api_put_hold;
+/* Whether the endpoint allows these settings for c->objects, and the change itself. */
+enum fault api_check_versioning(struct api_call *c, const struct versioning *wanted);
+enum fault api_set_versioning(struct api_call *c, struct versioning wanted);
+/* The parameter versionId, or NULL. */
+const char *api_version_id(const struct api_call *c);
+bool api_bypasses(const struct api_call *c);
+/* Set c->lock from the request; keep that in c->headers for an upload; take it from there. */
+api_fn api_take_lock, api_keep_lock, api_take_kept_lock;
+/* The first also sets c->note. */
+void api_version_headers(struct api_call *c, const struct version_note *n);
+void api_lock_headers(struct api_call *c, const struct version_lock *lock);
 /* api_upload.c */
 api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
 
@@ -128,6 +150,10 @@ api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
 enum fault api_fault(struct api_call *c, enum vs_err err);
 /* The same, but after VS_ERR_CHANGED the bucket is found again, and `run` is repeated. */
 enum fault api_fault_or_repeat(struct api_call *c, enum vs_err err);
+/* api_fault for a search for that version id, which has met that delete marker.  Both may be NULL.
+ */
+enum fault api_miss(struct api_call *c, enum vs_err err, const struct version *marker,
+		    const char *id);
 /* Note the culprit, and return the fault. */
 enum fault api_refuse(struct api_call *c, enum fault fault, const char *name);
 /* Find a bucket that the access key may use. */
@@ -154,6 +180,15 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 				   const struct version *v);
 
 /* --- api.c: writing the reply --- */
+
+/* An object besides the request's own that gets a line in the access log. */
+struct api_touched {
+	const char *operation; /* a constant */
+	enum fault fault;
+	size_t len; /* of what follows in c->touched: bucket, key and version id, each with a NUL */
+};
+void api_touch(struct api_call *c, const char *operation, const char *bucket, const char *key,
+	       const char *id, enum fault fault);
 
 /* Whether it can be a header as it is, and is one of those that are stored. */
 bool api_is_stored_header(const char *name, const char *value);

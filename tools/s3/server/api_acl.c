@@ -41,6 +41,8 @@ enum fault api_check_canned_acl(struct api_call *c)
 
 static enum fault check_may_publish(struct api_call *c)
 {
+	if (!objects_are_files(&c->objects))
+		return api_refuse(c, FAULT_PUBLIC_VERSION, API_ACL_HEADER);
 	return c->serves_public ? api_check_block(c, PUBLIC_BLOCK_ACLS) : FAULT_PUBLIC_IS_OFF;
 }
 
@@ -52,7 +54,7 @@ enum fault api_check_new_acl(struct api_call *c, const char *acl)
 /* The mode of a folder object governs the keys below it, so no ACL changes it. */
 static bool has_own_mode(const struct api_call *c)
 {
-	return !path_names_dir(bytes_text(c->request.key));
+	return !objects_is_folder(&c->objects, bytes_text(c->request.key));
 }
 
 enum fault api_apply_acl(struct api_call *c, const char *acl, struct change *change)
@@ -157,11 +159,13 @@ static enum vs_err VS_MUST_USE store_object_acl(struct api_call *c, bool is_publ
 	const char *bucket = c->request.bucket, *key = c->request.key;
 	const struct version *v = &c->source.version;
 	struct actor *a = &c->actor;
-	enum vs_err err =
-		is_public ? VS_OK : public_set_mark(a, c->bucket.id, bucket, key, v, false);
+	enum vs_err err = is_public || !objects_are_files(&c->objects)
+				  ? VS_OK
+				  : public_set_mark(a, c->bucket.id, bucket, key, v, false);
 
 	if (!err && (mode.set | mode.clear))
-		err = actor_change_mode(a, v->attr.id, bucket, key, mode);
+		err = c->objects.ops->annotate(&c->objects, key, v,
+					       (struct annotation){.mode = mode});
 	if (err || !is_public)
 		return err;
 	return public_set_mark(a, c->bucket.id, bucket, key, v, true);

@@ -2,9 +2,11 @@
 #include "tools/s3/server/api.h"
 
 #include "tools/s3/server/document.h"
+#include "tools/s3/server/versions.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <strings.h>
 
 #define XATTR_LOCATION "trusted.veristore.location"
 #define BUCKETS_MAX 10000u /* in one reply */
@@ -70,12 +72,14 @@ static bool is_new_name(const char *name)
 	       !strstr(name, "-.") && inet_pton(AF_INET, name, &address) != 1;
 }
 
+/* It is private, as on AWS.  A key that was given another umask can share it with its group. */
 static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *location)
 {
 	const struct vfs_xattr xattr = {bytes_text(XATTR_LOCATION), bytes_text(location)};
 	struct vfs_placement p = {.dir = OBJECT_ROOT,
 				  .path = bytes_text(c->request.bucket),
-				  .mode = S_IFDIR | 0777,
+				  .mode = S_IFDIR |
+					  (c->actor.call.umask == CREDENTIAL_UMASK ? 0700 : 0770),
 				  .xattrs = &xattr,
 				  .xattr_count = *location != 0,
 				  .condition = actor_if_free};
@@ -96,6 +100,30 @@ static enum fault require_same_acl(struct api_call *c)
 	return err || is_public == api_asks_public(c) ? api_fault(c, err) : FAULT_BUCKET_OWNED;
 }
 
+static const struct versioning with_lock = {.state = VERSIONING_ENABLED, .has_lock = true};
+
+static bool asks_for_lock(const struct api_call *c)
+{
+	const char *value = request_header(&c->request, "x-amz-bucket-object-lock-enabled");
+
+	return value && !strcasecmp(value, "true");
+}
+
+/* An earlier request may have ended before this step, so the bucket need only be empty. */
+static enum fault settle_versioning(struct api_call *c)
+{
+	struct objects *o = &c->objects;
+	enum vs_err err = objects_load(&c->actor, c->request.bucket, &c->bucket, o);
+
+	if (!err && o->versioning.state)
+		err = versions_top(o, &(struct files_attr){0});
+	if (err || !asks_for_lock(c) || o->versioning.has_lock)
+		return err == VS_ERR_NXIO ? FAULT_BEING_DELETED : api_fault(c, err);
+	if (*c->credential.prefixes)
+		return FAULT_OTHER_PREFIX;
+	return o->versioning.state ? FAULT_BUCKET_OWNED : api_set_versioning(c, with_lock);
+}
+
 /* As in the region us-east-1, it is no error to create a bucket again that one can write to. */
 enum fault api_create_bucket(struct api_call *c)
 {
@@ -105,6 +133,8 @@ enum fault api_create_bucket(struct api_call *c)
 
 	if (!fault && api_asks_public(c) && !c->serves_public)
 		fault = FAULT_PUBLIC_IS_OFF;
+	if (!fault && asks_for_lock(c))
+		fault = api_check_versioning(c, &with_lock);
 	if (!fault)
 		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
 	if (fault == FAULT_NO_BUCKET) {
@@ -127,7 +157,7 @@ enum fault api_create_bucket(struct api_call *c)
 		fault = api_set(c, BUCKET_ACL, bytes_text(PUBLIC_ACL_LIST));
 	else if (!fault && !is_new && request_header(&c->request, API_ACL_HEADER))
 		fault = require_same_acl(c);
-	if (fault)
+	if (fault || (fault = settle_versioning(c)))
 		return fault;
 	snprintf(path, sizeof path, "/%s", c->request.bucket);
 	api_header(c, "Location", path);
@@ -153,7 +183,7 @@ enum fault api_delete_bucket(struct api_call *c)
 	enum vs_err err = check_removal(c, &(struct vfs_target){.attr = c->bucket});
 
 	if (!err)
-		err = change_prune_bucket(&c->actor, c->request.bucket, &c->bucket);
+		err = c->objects.ops->clear(&c->objects);
 	if (!err)
 		err = actor_remove(&c->actor, OBJECT_ROOT, bytes_text(c->request.bucket), true,
 				   (struct vfs_condition){.check = check_removal, .arg = c});
@@ -205,7 +235,6 @@ static const struct absent_feature {
 	const char *root, *content; /* of the reply, or else */
 	enum fault fault;
 } absent_features[] = {
-	{"versioning", "VersioningConfiguration", "", FAULT_NONE},
 	{"accelerate", "AccelerateConfiguration", "", FAULT_NONE},
 	{"logging", "BucketLoggingStatus", "", FAULT_NONE},
 	{"notification", "NotificationConfiguration", "", FAULT_NONE},
@@ -216,7 +245,6 @@ static const struct absent_feature {
 	{"inventory", "ListInventoryConfigurationsResult", EMPTY_LIST, FAULT_NONE},
 	{"metrics", "ListMetricsConfigurationsResult", EMPTY_LIST, FAULT_NONE},
 	{"encryption", NULL, NULL, FAULT_NO_ENCRYPTION},
-	{"object-lock", NULL, NULL, FAULT_NO_LOCK},
 	{"replication", NULL, NULL, FAULT_NO_REPLICATION},
 	{"website", NULL, NULL, FAULT_NO_WEBSITE},
 	{"ownershipControls", NULL, NULL, FAULT_NO_OWNERSHIP},

@@ -11,11 +11,22 @@
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 
+static enum fault open_for(struct api_call *c, enum objects_use use)
+{
+	const struct objects *o = &c->objects;
+	const struct version *v = &c->source.version;
+	enum vs_err err;
+
+	source_close(&c->source);
+	err = o->ops->open(o, bytes_text(c->request.key), api_version_id(c), use, &c->source);
+	if (!err)
+		c->note = v->note;
+	return api_miss(c, err, v->note.is_marker ? v : NULL, api_version_id(c));
+}
+
 enum fault api_open_object(struct api_call *c)
 {
-	source_close(&c->source);
-	return api_fault(c, source_open(&c->actor, c->bucket.id, bytes_text(c->request.key),
-					&c->source));
+	return open_for(c, OBJECTS_METADATA);
 }
 
 /* The table of parts; it stays empty for an object without one. */
@@ -184,6 +195,8 @@ static enum fault put_stored_headers(struct api_call *c)
 		return FAULT_NONE;
 	put_sandbox(c);
 	if (*c->credential.id)
+		api_lock_headers(c, &c->source.version.note.lock);
+	if (*c->credential.id)
 		api_note_expiry(c, &c->source.version, meta_header(&c->headers, API_TAGS_HEADER),
 				false);
 	if (!has_type)
@@ -195,6 +208,7 @@ static void put_modified(struct api_call *c)
 {
 	char time[TEXT_TIME_MAX];
 
+	api_version_headers(c, &c->source.version.note);
 	api_header(c, "Last-Modified",
 		   text_http_time(c->source.version.modified_ns / 1000000000, time));
 }
@@ -236,9 +250,7 @@ static enum fault open_content(struct api_call *c)
 {
 	const bool collects = *c->credential.id && !may_continue_read(&c->request);
 
-	source_close(&c->source);
-	return api_fault(c, source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),
-						collects, &c->source));
+	return open_for(c, collects ? OBJECTS_WHOLE_CONTENT : OBJECTS_CONTENT);
 }
 
 static enum fault get_once(struct api_call *c, bool is_changing)
@@ -353,12 +365,4 @@ enum fault api_get_attributes(struct api_call *c)
 	if (strstr(wanted, "ObjectSize"))
 		text_xml_number(t, "ObjectSize", v->attr.size);
 	return fault ? fault : api_xml_end(c, "GetObjectAttributesResponse");
-}
-
-/* No object has a retention or a legal hold. */
-enum fault api_get_retention(struct api_call *c)
-{
-	const enum fault fault = api_open_object(c);
-
-	return fault ? fault : FAULT_NO_RETENTION;
 }

@@ -2,6 +2,7 @@
 #include "tools/s3/server/api.h"
 
 #include "tools/s3/server/lifecycle.h"
+#include "tools/s3/server/versions.h"
 
 #include <stdio.h>
 
@@ -15,6 +16,15 @@ enum fault api_get_lifecycle(struct api_call *c)
 	return api_get(c, BUCKET_LIFECYCLE, FAULT_NO_LIFECYCLE, &c->reply.body);
 }
 
+/* An endpoint of release 0.5.0 would apply none of the rules then. */
+static bool needs_upgrade(const struct api_call *c, const struct lifecycle_rules *rules)
+{
+	for (uint32_t n = 0; n < rules->count; n++)
+		if (lifecycle_rule_has_noncurrent(&rules->rule[n]))
+			return replica_feature_level(actor_replica(&c->actor)) < VERSIONS_LEVEL;
+	return false;
+}
+
 enum fault api_put_lifecycle(struct api_call *c)
 {
 	struct lifecycle_rules rules;
@@ -24,9 +34,13 @@ enum fault api_put_lifecycle(struct api_call *c)
 	text_put(&stored, TEXT_XML_DECLARATION "<" ROOT " xmlns=\"" API_XML_NAMESPACE "\">");
 	lifecycle_rules_put_xml(&rules, &stored);
 	text_put(&stored, "</" ROOT ">");
+	if (!fault && needs_upgrade(c, &rules))
+		fault = FAULT_NEEDS_UPGRADE;
 	if (!fault)
 		fault = stored.bad ? api_fault(c, VS_ERR_NOMEM)
 				   : api_set(c, BUCKET_LIFECYCLE, text_bytes(&stored));
+	if (!fault)
+		fault = api_fault(c, lifecycle_confirm_time(&c->actor, c->bucket.id));
 	lifecycle_rules_fini(&rules);
 	text_fini(&stored);
 	return fault;
@@ -61,7 +75,7 @@ void api_note_expiry(struct api_call *c, const struct version *v, const char *ta
 	struct schedule_entry entry = {.due_s = LIFECYCLE_NEVER};
 	struct lifecycle l;
 
-	if (!lifecycle_load(&c->actor, c->bucket.id, &l))
+	if (!lifecycle_load(&c->actor, c->bucket.id, &l) && !v->is_noncurrent)
 		entry.due_s = lifecycle_rules_expiry_s(&l.rules, &object, &rule);
 	if (rule)
 		put_expiration(c, entry.due_s, rule);

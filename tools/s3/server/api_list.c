@@ -1,7 +1,7 @@
 /* The listings of a bucket: objects in both versions of the API, object versions, and uploads. */
 #include "tools/s3/server/api.h"
 
-#include "tools/s3/server/listing.h"
+#include "tools/s3/server/versions.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -31,6 +31,8 @@ struct page {
 	enum vs_err err;      /* of an item */
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
+	struct version_note last_note;
+	const char *after_version;          /* or NULL */
 	char decoded[3 * PATH_KEY_MAX + 1]; /* `after` may point here */
 };
 
@@ -169,6 +171,19 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 	return VS_OK;
 }
 
+static void put_version(const struct page *p, const struct version *v)
+{
+	struct text *t = &p->call->reply.body;
+	char id[VERSIONS_ID_MAX];
+
+	put_key(p, t, "Key", p->last);
+	if (p->as_versions) {
+		text_xml(t, "VersionId", versions_id(&v->note, id));
+		text_xml_bool(t, "IsLatest", !v->is_noncurrent);
+	}
+	text_xml_time(t, "LastModified", v->modified_ns);
+}
+
 static void put_item(void *arg, struct bytes key, const struct version *v)
 {
 	struct page *p = arg;
@@ -176,18 +191,23 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 
 	p->count++;
 	memcpy(p->last, key.p, key.len + 1);
+	p->last_note = v ? v->note : (struct version_note){.number = 0};
 	if (!v) {
 		put_common_prefix(p, p->last);
+		return;
+	}
+	if (v->note.is_marker) {
+		text_put(t, "<DeleteMarker>");
+		put_version(p, v);
+		api_xml_user(p->call, "Owner", v->attr.uid);
+		text_put(t, "</DeleteMarker>");
 		return;
 	}
 	if (p->written && meta_may_have_writers(&p->call->actor, v))
 		p->written->file[p->written->count++] =
 			(struct written_file){.id = v->attr.id, .change = v->attr.change};
 	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
-	put_key(p, t, "Key", p->last);
-	if (p->as_versions)
-		text_put(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
-	text_xml_time(t, "LastModified", v->modified_ns);
+	put_version(p, v);
 	text_xml(t, "ETag", v->etag);
 	text_xml_number(t, "Size", v->attr.size);
 	if (p->with_owner)
@@ -228,9 +248,11 @@ static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 					put_item,
 					p,
 					&c->detail,
-					is_strict};
+					is_strict,
+					p->as_versions ? LISTING_VERSIONS : LISTING_OBJECTS,
+					p->after_version};
 	const size_t len = c->reply.body.len;
-	enum vs_err err = listing_run(&c->actor, &q, &p->more);
+	enum vs_err err = c->objects.ops->list(&c->objects, &q, &p->more);
 
 	if (err || (err = p->err) || (err = collect_writes(p))) {
 		if (p->written)
@@ -249,7 +271,7 @@ static enum fault put_objects(struct page *p)
 	struct written *written = calloc(1, sizeof *written);
 	enum vs_err err = written ? VS_ERR_CHANGED : VS_ERR_NOMEM;
 
-	p->written = *c->credential.id ? written : NULL;
+	p->written = *c->credential.id && objects_are_files(&c->objects) ? written : NULL;
 	text_xml(&c->reply.body, "Name", c->request.bucket);
 	text_xml_number(&c->reply.body, "MaxKeys", p->max);
 	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED;) {
@@ -323,18 +345,23 @@ enum fault api_list_objects_v2(struct api_call *c)
 enum fault api_list_versions(struct api_call *c)
 {
 	struct text *t = &c->reply.body;
+	const char *marker = param(c, "version-id-marker");
+	char id[VERSIONS_ID_MAX];
 	struct page p;
 	enum fault fault = page_begin(&p, c, "ListVersionsResult", "max-keys", "key-marker");
 
+	if (*marker && !c->objects.ops->is_id(marker))
+		return api_refuse(c, FAULT_ARGUMENT, "version-id-marker");
+	p.after_version = *marker ? marker : NULL;
 	p.with_owner = p.as_versions = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
 	put_key(&p, t, "Prefix", p.prefix);
 	put_marker(&p, "KeyMarker", p.after);
-	text_xml(t, "VersionIdMarker", param(c, "version-id-marker"));
+	text_xml(t, "VersionIdMarker", marker);
 	if (p.more) {
 		put_marker(&p, "NextKeyMarker", p.last);
-		text_xml(t, "NextVersionIdMarker", "null");
+		text_xml(t, "NextVersionIdMarker", versions_id(&p.last_note, id));
 	}
 	return page_end(&p, "ListVersionsResult");
 }

@@ -1,19 +1,27 @@
-/* The operations that store content, as an object or as a part, and those that delete objects. */
+/* The operations that store content, as an object or as a part. */
 #include "tools/s3/server/api.h"
 
 #include "consensus/replica/replica_capture.h"
 #include "tools/s3/server/copy_audience.h"
-#include "tools/s3/server/document.h"
 #include "tools/s3/server/inspect.h"
+#include "tools/s3/server/versions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define COPY_ATTEMPTS 100u /* while a mount writes to the source */
-#define FORCE_DELETE "x-minio-force-delete"
+
+/* As on AWS, a version "null" gets no id in the reply to its put. */
+void api_put_version_headers(struct api_call *c, const struct version *v)
+{
+	c->note = v->note;
+	if (!v->note.is_null)
+		api_version_headers(c, &v->note);
+}
 
 static void put_headers(struct api_call *c, const struct version *v)
 {
+	api_put_version_headers(c, v);
 	api_header(c, "ETag", v->etag);
 	api_sum_header(c, &v->digest.sum, 0);
 }
@@ -24,12 +32,14 @@ static enum fault check_put(struct api_call *c)
 {
 	const struct change change = api_change(c);
 	uint64_t dir = 0;
-	enum vs_err err = text_is_utf8(c->request.key) ? change_check_put(&c->actor, &change, &dir)
-						       : VS_ERR_INVAL;
+	enum fault fault;
+	enum vs_err err = text_is_utf8(c->request.key)
+				  ? c->objects.ops->check_put(&c->objects, &change, &dir)
+				  : VS_ERR_INVAL;
 
 	sink_init(&c->sink, &c->actor, dir);
-	return err ? api_fault(c, err)
-		   : api_check_new_acl(c, request_header(&c->request, API_ACL_HEADER));
+	fault = err ? api_fault(c, err) : api_take_lock(c);
+	return fault ? fault : api_check_new_acl(c, request_header(&c->request, API_ACL_HEADER));
 }
 
 enum fault api_begin_put(struct api_call *c)
@@ -54,13 +64,16 @@ static void note_expiry(struct api_call *c, const struct version *v)
 static enum fault store_object(struct api_call *c, struct version *out)
 {
 	struct change change = api_change(c);
-	const enum fault fault = take_acl(c, &change);
+	enum fault fault = take_acl(c, &change);
 	enum vs_err err;
 
+	/* The bucket may have been replaced while the body arrived. */
+	if (!fault && (c->lock.mode || c->lock.is_held) && !c->objects.versioning.has_lock)
+		fault = FAULT_NO_RETENTION;
 	if (fault)
 		return fault;
 	change.digest = &c->digest;
-	err = change_put(&c->actor, &change, &c->sink, out);
+	err = objects_put(&c->objects, &change, &c->sink, out);
 	if (err)
 		return api_fault(c, err);
 	put_headers(c, out);
@@ -224,9 +237,11 @@ enum fault api_put_part(struct api_call *c)
 /* --- CopyObject and UploadPartCopy --- */
 
 struct copy {
-	struct files_attr bucket;
-	const char *bucket_name, *key;
-	bool onto_itself, keeps_file;
+	struct objects objects; /* of the source */
+	const char *bucket_name, *key, *version;
+	struct version_note note;
+	bool is_same_key;
+	bool onto_itself, keeps_file; /* only in a plain bucket */
 	bool keeps_headers;
 	struct upload_origin origin;
 	api_fn *take_tags;           /* or NULL */
@@ -237,9 +252,10 @@ struct copy {
 
 static enum fault find_source(struct api_call *c, struct copy *k)
 {
+	struct files_attr bucket;
 	const char *given;
 	size_t slashes;
-	enum fault fault = request_copy_source(&c->request, &k->bucket_name, &given);
+	enum fault fault = request_copy_source(&c->request, &k->bucket_name, &given, &k->version);
 
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
@@ -247,14 +263,22 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	slashes = (size_t)(k->key - given);
 	if (!credential_allows_key(&c->credential, k->key))
 		return FAULT_OTHER_PREFIX;
-	fault = api_find_bucket(c, k->bucket_name, &k->bucket);
-	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
+	fault = api_find_bucket(c, k->bucket_name, &bucket);
+	if (fault ||
+	    (fault = api_fault(c, objects_load(&c->actor, k->bucket_name, &bucket, &k->objects))))
+		return fault;
+	if (k->version && !k->objects.ops->is_id(k->version))
+		return FAULT_NO_VERSION;
+	k->is_same_key = bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
+	k->onto_itself = k->is_same_key && objects_are_files(&k->objects);
+	if (k->onto_itself && !objects_are_files(&c->objects))
+		return FAULT_NO_KEY; /* the bucket was empty just now */
 	/* A client that takes them for two objects may be moving one, and would delete it next. */
-	if (k->onto_itself && slashes != c->request.key_slashes)
+	if (k->is_same_key && slashes != c->request.key_slashes)
 		return FAULT_COPY_TO_ALIAS;
-	if (!fault && api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &k->bucket))
+	if (api_expects_other_owner(c, "x-amz-source-expected-bucket-owner", &bucket))
 		return FAULT_OTHER_OWNER;
-	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
+	return api_fault(c, k->objects.ops->check_key(bytes_text(k->key)));
 }
 
 /* Tags are compared apart.  Links share their mtime, so a new one is no reason to part them. */
@@ -289,13 +313,23 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 /* The bucket may have lost evicted data unnoticed, which must not take an intact object's place. */
 static enum vs_err VS_MUST_USE verify_if_replacing(struct api_call *c, uint64_t off, uint64_t len)
 {
-	struct path target;
+	struct version target;
 
 	if (!capture_needs_tier(actor_replica(&c->actor), c->source.version.attr.content) ||
-	    path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &target) ||
-	    !target.found)
+	    c->objects.ops->find(&c->objects, bytes_text(c->request.key), NULL, &target))
 		return VS_OK;
 	return inspect_digest(&c->source, SUM_NONE, off, len, &(struct digest){.parts = 0});
+}
+
+static enum fault open_source(struct api_call *c, struct copy *k, enum objects_use use)
+{
+	const struct objects *o = &k->objects;
+	const enum vs_err err = o->ops->open(o, bytes_text(k->key), k->version, use, &c->source);
+
+	k->note = c->source.version.note;
+	if (err != VS_ERR_NOENT || !k->version || objects_are_files(o))
+		return api_fault(c, err);
+	return k->note.is_marker ? FAULT_COPY_OF_MARKER : FAULT_NO_VERSION;
 }
 
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
@@ -305,10 +339,12 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	const struct version *v = &c->source.version;
 	uint64_t off = 0, len;
 	enum range_result result;
-	enum vs_err err = source_open_content(&c->actor, k->bucket.id, bytes_text(k->key), !range,
-					      &c->source);
+	const enum fault fault = open_source(c, k, range ? OBJECTS_CONTENT : OBJECTS_WHOLE_CONTENT);
+	enum vs_err err = VS_OK;
 
-	if (!err && k->keeps_file && v->attr.nlink > 1)
+	if (fault)
+		return fault;
+	if (k->keeps_file && v->attr.nlink > 1)
 		err = suits_other_links(c, k, &k->keeps_file);
 	if (err)
 		return api_fault(c, err);
@@ -330,9 +366,11 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 	if (!err && k->keeps_headers)
 		err = inspect_headers(&c->source, k->key, &c->headers);
 	if (!err && !k->keeps_file)
-		err = copy_audience_restrict(&c->sink, &v->attr,
-					     (struct copy_name){k->bucket.id, k->key},
-					     (struct copy_name){c->bucket.id, c->request.key});
+		err = copy_audience_restrict(
+			&c->sink, &v->attr,
+			(struct copy_name){k->objects.dir.id, objects_path(&k->objects, k->key)},
+			(struct copy_name){c->bucket.id,
+					   objects_path(&c->objects, c->request.key)});
 	if (!err && !k->onto_itself)
 		err = verify_if_replacing(c, off, len);
 	if (!err && !k->keeps_file)
@@ -347,6 +385,8 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 			       bool *has_digest)
 {
 	enum fault fault = copy_once(c, k, needs_digest, has_digest);
+	char id[VERSIONS_ID_MAX];
+	const char *version;
 
 	for (uint32_t n = 1; fault && c->cause == VS_ERR_STALE && n < COPY_ATTEMPTS; n++) {
 		c->cause = VS_OK;
@@ -358,6 +398,11 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 	if (!fault && k->take_tags)
 		fault = k->take_tags(c);
 	source_close(&c->source);
+	version = k->note.number ? versions_id(&k->note, id) : "";
+	api_touch(c, k->change ? "REST.COPY.OBJECT_GET" : "REST.COPY.PART_GET", k->bucket_name,
+		  k->key, version, fault);
+	if (*version)
+		api_header(c, "x-amz-copy-source-version-id", version);
 	return fault;
 }
 
@@ -366,6 +411,7 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 	const int64_t now_ns = actor_now_ns(&c->actor);
 	struct text *t = api_xml_begin(c, root);
 
+	api_put_version_headers(c, v);
 	api_header(c, "ETag", v->etag); /* minio-js looks only here */
 	text_xml_time(t, "LastModified", clock_shown_ns(now_ns, v->modified_ns, v->attr.ctime_ns));
 	text_xml(t, "ETag", v->etag);
@@ -374,13 +420,12 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 }
 
 /* fsspec also copies the names of directories, and ignores only NoSuchKey. */
-static bool lacks_source(struct api_call *c, const struct copy *k)
+static bool lacks_source(const struct copy *k)
 {
-	const struct bytes key = bytes_text(k->key);
-	struct path p;
+	struct version v;
 
-	return !path_resolve(&c->actor, k->bucket.id, key, &p) &&
-	       (!p.found || S_ISDIR(p.attr.mode) != path_names_dir(key));
+	return k->objects.ops->find(&k->objects, bytes_text(k->key), k->version, &v) ==
+	       VS_ERR_NOENT;
 }
 
 enum fault api_copy_object(struct api_call *c)
@@ -404,10 +449,12 @@ enum fault api_copy_object(struct api_call *c)
 	meta_headers_init(&c->headers); /* take_acl uses them before those of the source are read */
 	k.change = &change;
 	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
-	if (k.onto_itself && k.keeps_headers && !k.kind && !request_header(&c->request, META_CLASS))
+	/* The copy of an earlier version makes that the latest again. */
+	if (k.is_same_key && (k.onto_itself || !k.version) && k.keeps_headers && !k.kind &&
+	    !request_header(&c->request, META_CLASS))
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
-	if (fault == FAULT_COLLISION && lacks_source(c, &k))
+	if (fault == FAULT_COLLISION && lacks_source(&k))
 		return FAULT_NO_KEY;
 	if (!fault)
 		fault = take_acl(c, &change);
@@ -419,12 +466,14 @@ enum fault api_copy_object(struct api_call *c)
 		fault = api_take_class(c);
 	if (!fault && k.onto_itself && !path_names_dir(change.key))
 		fault = api_withdraw_mark(c, &change);
+	change.lock = c->lock;
 	change.digest = has_digest ? &c->digest : NULL;
 	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
 	if (!fault)
-		fault = api_fault(c, k.keeps_file ? change_describe(&c->actor, &change,
-								    bytes_of(NULL, 0), &v)
-						  : change_put(&c->actor, &change, &c->sink, &v));
+		fault = api_fault(c, k.keeps_file
+					     ? change_describe(&c->actor, &change,
+							       bytes_of(NULL, 0), &v)
+					     : objects_put(&c->objects, &change, &c->sink, &v));
 	if (fault)
 		return fault;
 	note_expiry(c, &v);
@@ -448,93 +497,4 @@ enum fault api_copy_part(struct api_call *c)
 	if (fault || (fault = store_part(c, &k.origin, &v)))
 		return fault;
 	return put_copy_result(c, "CopyPartResult", &v);
-}
-
-/* --- DeleteObject and DeleteObjects --- */
-
-enum fault api_delete_object(struct api_call *c)
-{
-	const char *force = request_header(&c->request, FORCE_DELETE);
-	const struct change change = api_change(c);
-	struct path p;
-
-	/* MinIO deletes all keys below it. */
-	if (force && !strcmp(force, "true") &&
-	    !path_resolve(&c->actor, c->bucket.id, change.key, &p) && p.found &&
-	    S_ISDIR(p.attr.mode))
-		return api_refuse(c, FAULT_NOT_IMPLEMENTED, FORCE_DELETE);
-	c->reply.status = 204;
-	return api_fault(c, change_delete(&c->actor, &change));
-}
-
-static void put_outcome(struct text *t, const char *key, const char *version, enum fault fault)
-{
-	text_put(t, fault ? "<Error>" : "<Deleted>");
-	text_xml(t, "Key", key);
-	if (*version)
-		text_xml(t, "VersionId", version);
-	if (fault) {
-		text_xml(t, "Code", fault_text(fault)->code);
-		text_xml(t, "Message", fault_text(fault)->message);
-	}
-	text_put(t, fault ? "</Error>" : "</Deleted>");
-}
-
-static const char *next_string(const char *s)
-{
-	return s + strlen(s) + 1;
-}
-
-static enum fault delete_listed(struct api_call *c, const struct document_keys *keys,
-				struct change *changes)
-{
-	enum vs_err outcomes[DOCUMENT_KEYS_MAX], err;
-	struct text *t = api_xml_begin(c, "DeleteResult");
-	const char *key = keys->strings.p, *given[DOCUMENT_KEYS_MAX];
-	uint32_t count = 0;
-
-	for (uint32_t n = 0; n < keys->count; n++) {
-		const char *version = next_string(key), *etag = next_string(version);
-
-		given[count] = key;
-		if (!credential_allows_key(&c->credential, request_trim_key(key)))
-			put_outcome(t, key, version, FAULT_OTHER_PREFIX);
-		else if (*version && strcmp(version, "null") != 0)
-			put_outcome(t, key, version, FAULT_NO_VERSION);
-		else if (path_check_key(bytes_text(request_trim_key(key))) == VS_ERR_INVAL)
-			put_outcome(t, key, version, fault_of(VS_ERR_INVAL));
-		else
-			changes[count++] = (struct change){.bucket = bytes_text(c->request.bucket),
-							   .volume = c->credential.volume,
-							   .key = bytes_text(request_trim_key(key)),
-							   .if_match = *etag ? etag : NULL};
-		key = next_string(etag);
-	}
-	err = change_delete_many(&c->actor, changes, count, outcomes);
-	/* Some tools ignore the errors of single keys, and would take such a file for deleted. */
-	for (uint32_t n = 0; n < count && !err; n++) {
-		if (outcomes[n] == VS_ERR_ILSEQ ||
-		    (outcomes[n] == VS_ERR_BUSY && !changes[n].if_match)) {
-			text_put(&c->detail, changes[n].key.p);
-			err = outcomes[n];
-		}
-	}
-	for (uint32_t n = 0; n < count && !err; n++)
-		if (outcomes[n] || !keys->quiet)
-			put_outcome(t, given[n], next_string(given[n]), fault_of(outcomes[n]));
-	return err ? api_fault(c, err) : api_xml_end(c, "DeleteResult");
-}
-
-/* When the node is unavailable, the whole request fails, and the client repeats it. */
-enum fault api_delete_objects(struct api_call *c)
-{
-	struct document_keys keys;
-	enum fault fault = document_keys(bytes_of(c->document.p, c->document.len), &keys);
-	struct change *changes = fault ? NULL : calloc(keys.count, sizeof *changes);
-
-	if (!fault)
-		fault = changes ? delete_listed(c, &keys, changes) : api_fault(c, VS_ERR_NOMEM);
-	free(changes);
-	text_fini(&keys.strings);
-	return fault;
 }

@@ -110,7 +110,7 @@ static enum fault set_policy(struct api_call *c, struct bytes json)
 
 enum fault api_put_policy(struct api_call *c)
 {
-	const struct bytes json = text_bytes(&c->document);
+	const struct bytes json = text_without_mark(text_bytes(&c->document));
 	const enum fault fault = json.len > BUCKET_SETTING_MAX
 					 ? FAULT_SETTING_TOO_LARGE
 					 : policy_check(json, c->request.bucket, &c->detail);

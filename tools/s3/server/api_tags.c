@@ -125,10 +125,11 @@ enum fault api_get_tags(struct api_call *c)
 
 	if (fault || (fault = load(c, stored)))
 		return fault;
+	api_version_headers(c, &c->source.version.note);
 	return put_tagging(c, stored);
 }
 
-static enum fault store(struct api_call *c, struct bytes stored)
+static enum fault try_store(struct api_call *c, struct bytes stored)
 {
 	const struct files_attr *attr = &c->source.version.attr;
 	enum fault fault = api_open_object(c);
@@ -143,8 +144,20 @@ static enum fault store(struct api_call *c, struct bytes stored)
 	}
 	if (fault)
 		return fault;
-	return api_fault_or_repeat(c, actor_set_xattr(&c->actor, attr->id, c->request.bucket,
-						      c->request.key, XATTR_TAGS, stored));
+	return api_fault_or_repeat(c,
+				   c->objects.ops->annotate(&c->objects, c->request.key,
+							    &c->source.version,
+							    (struct annotation){.xattr = XATTR_TAGS,
+										.value = stored}));
+}
+
+static enum fault store(struct api_call *c, struct bytes stored)
+{
+	const enum fault fault = try_store(c, stored);
+
+	if (!fault)
+		api_version_headers(c, &c->source.version.note);
+	return fault;
 }
 
 enum fault api_put_tags(struct api_call *c)

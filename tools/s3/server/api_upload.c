@@ -68,7 +68,8 @@ enum fault api_create_upload(struct api_call *c)
 	uint8_t id[META_UPLOAD_LEN];
 	enum fault fault = choose_sum(&c->request, &u->sum);
 
-	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)) || (fault = keep_umask(c)))
+	if (fault || (fault = api_begin_put(c)) || (fault = keep_acl(c)) ||
+	    (fault = keep_umask(c)) || (fault = api_keep_lock(c)))
 		return fault;
 	/* The time comes first, because the uploads of one key are listed in the order of ids. */
 	put_be64(id, (uint64_t)actor_now_ns(&c->actor));
@@ -285,11 +286,14 @@ static enum fault store(struct api_call *c, const struct assembly *a, struct ver
 	change.digest = &c->digest;
 	change.upload = upload_token(&c->upload);
 	change.source_etag = *a->source_etag ? a->source_etag : NULL;
+	if (change.source_etag && !objects_are_files(&c->objects))
+		return FAULT_BEING_WRITTEN; /* the bucket was emptied before it became versioned */
 	if (keeps_file)
 		return api_fault(c, change_describe(&c->actor, &change, table, out));
-	if (!path_names_dir(change.key)) /* a folder object is too small for a second part */
+	if (!objects_is_folder(&c->objects,
+			       change.key)) /* a folder object is too small for a second part */
 		err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);
-	return api_fault(c, err ? err : change_put(&c->actor, &change, &c->sink, out));
+	return api_fault(c, err ? err : objects_put(&c->objects, &change, &c->sink, out));
 }
 
 static enum fault put_object(struct api_call *c, const struct document_parts *parts,
@@ -300,12 +304,13 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	struct assembly a = {.crc = c->upload.sum, .table = writer_of(table, OBJECT_XATTR_MAX)};
 	uint64_t dir = 0;
 	enum fault fault =
-		api_fault(c, table ? change_check_put(&c->actor, &change, &dir) : VS_ERR_NOMEM);
+		api_fault(c, table ? c->objects.ops->check_put(&c->objects, &change, &dir)
+				   : VS_ERR_NOMEM);
 
 	sink_init(&c->sink, &c->actor, dir);
 	if (!fault)
 		fault = api_fault(c, meta_headers_load(&c->actor, c->upload.dir.id, &c->headers));
-	if (!fault) {
+	if (!fault && !(fault = api_take_kept_lock(c))) {
 		apply_kept_umask(c);
 		fault = assemble(c, &a, parts);
 	}
@@ -343,12 +348,10 @@ static enum fault check_repeated(struct api_call *c, const struct document_parts
 static bool is_complete(struct api_call *c, struct version *out)
 {
 	uint8_t id[META_UPLOAD_LEN];
-	struct path p;
 
 	return text_from_hex(request_param(&c->request, "uploadId"), id, sizeof id) &&
-	       !path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &p) && p.found &&
-	       !meta_version_load(&c->actor, &p.attr, out) && out->digest.parts &&
-	       !memcmp(out->digest.upload, id, sizeof id);
+	       !c->objects.ops->find(&c->objects, bytes_text(c->request.key), NULL, out) &&
+	       out->digest.parts && !memcmp(out->digest.upload, id, sizeof id);
 }
 
 static enum fault complete(struct api_call *c, const struct document_parts *parts,
@@ -382,6 +385,7 @@ enum fault api_complete_upload(struct api_call *c)
 	free(parts.part);
 	if (fault)
 		return fault;
+	api_put_version_headers(c, &v);
 	t = api_xml_begin(c, "CompleteMultipartUploadResult");
 	text_put(t, "<Location>");
 	api_put_location(c, t);

@@ -80,6 +80,17 @@ static bool is_same_file(const struct files_attr *now, const struct files_attr *
 	       (S_ISDIR(now->mode) ? now->mtime_ns == then->mtime_ns : now->change == then->change);
 }
 
+bool change_conditions_hold(const struct change *c, const struct version *v)
+{
+	if (c->if_none_match && meta_etag_listed(c->if_none_match, v->etag))
+		return false;
+	if ((c->has_size && c->if_size != v->attr.size) ||
+	    (c->has_date && c->if_modified_s != v->modified_ns / 1000000000))
+		return false;
+	return !c->if_match || (meta_etag_listed_strongly(c->if_match, v->etag) &&
+				(!c->if_same || is_same_file(&v->attr, c->if_same)));
+}
+
 /* A pending file is no object yet, and may never become one, but its creator has the name. */
 static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const struct vfs_target *t)
 {
@@ -87,7 +98,7 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 	struct version v;
 	enum vs_err err;
 
-	if (!c->if_match && !c->if_none_match)
+	if (!c->if_match && !c->if_none_match && !c->has_size && !c->has_date)
 		return VS_OK;
 	if (t && t->pending)
 		return c->if_match ? VS_ERR_NOENT : VS_ERR_BUSY;
@@ -98,15 +109,9 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 			       : VS_OK;
 	if (err)
 		return err;
-	if (c->if_none_match && meta_etag_listed(c->if_none_match, v.etag))
+	if (!change_conditions_hold(c, &v))
 		return VS_ERR_EXIST;
-	if (!c->if_match)
-		return VS_OK;
-	if (!meta_etag_listed_strongly(c->if_match, v.etag))
-		return VS_ERR_EXIST;
-	if (c->if_same && !is_same_file(&v.attr, c->if_same))
-		return VS_ERR_EXIST;
-	return t->dirty ? VS_ERR_BUSY : VS_OK;
+	return c->if_match && t->dirty ? VS_ERR_BUSY : VS_OK;
 }
 
 /* A copy onto itself would undo what has been written since it read the object. */

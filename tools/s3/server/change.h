@@ -34,7 +34,19 @@ struct change {
 	const struct files_attr *if_same;     /* with if_match: the file that it must still be */
 	struct vfs_token upload;              /* that a put completes; see upload_token */
 	const char *source_etag; /* of a copy onto itself: the version that it has read; or NULL */
+	/* Of a delete.  Unlike if_match, these also hold if there is no object. */
+	bool has_size, has_date;
+	uint64_t if_size;
+	int64_t if_modified_s;
+	/* Only for a versioned bucket (objects.h). */
+	struct version_lock lock; /* of a put; without a mode, the bucket's default counts */
+	const char *version;      /* to delete; NULL: add a delete marker */
+	bool bypasses;            /* the mode GOVERNANCE */
+	bool if_noncurrent;       /* a newer version must remain */
 };
+
+/* Whether that object meets the conditions on it. */
+bool change_conditions_hold(const struct change *c, const struct version *v);
 
 /* Refuse early what change_put would refuse now.  *dir is for sink_init. */
 enum vs_err VS_MUST_USE change_check_put(struct actor *a, const struct change *c, uint64_t *dir);

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#define SPACES " \t\r\n"
+
 /* The first member of each reader's state. */
 struct reading {
 	const char *root;
@@ -31,7 +33,8 @@ static void check_root(void *arg, const char *name)
 static enum fault read_document(struct bytes xml, struct reading *r,
 				void (*element)(void *, uint32_t, const char *, const char *))
 {
-	return xml_read(xml, &(struct xml_reader){check_root, element, r}) ? r->fault : FAULT_XML;
+	return xml_read_all(xml, &(struct xml_reader){check_root, element, r}) ? r->fault
+									       : FAULT_XML;
 }
 
 /* --- CreateBucketConfiguration --- */
@@ -65,19 +68,18 @@ enum fault document_location(struct bytes xml, char out[DOCUMENT_LOCATION_MAX])
 
 /* --- Delete --- */
 
-enum { FIELD_KEY, FIELD_VERSION, FIELD_ETAG, FIELDS };
-
 struct keys_reading {
 	struct reading r;
 	struct document_keys *out;
-	char field[FIELDS][XML_TEXT_MAX];
+	char field[KEY_FIELDS][XML_TEXT_MAX];
 };
 
 static void take_field(struct keys_reading *k, const char *name, const char *text)
 {
-	static const char *const names[FIELDS] = {"Key", "VersionId", "ETag"};
+	static const char *const names[KEY_FIELDS] = {"Key", "VersionId", "ETag", "Size",
+						      "LastModifiedTime"};
 
-	for (unsigned n = 0; n < FIELDS; n++) {
+	for (unsigned n = 0; n < KEY_FIELDS; n++) {
 		if (!strcmp(name, names[n])) {
 			snprintf(k->field[n], sizeof k->field[n], "%s", text);
 			return;
@@ -90,7 +92,7 @@ static void end_object(struct keys_reading *k)
 {
 	if (!*k->field[FIELD_KEY] || k->out->count++ == DOCUMENT_KEYS_MAX)
 		refuse(&k->r, FAULT_XML);
-	for (unsigned n = 0; n < FIELDS; n++) {
+	for (unsigned n = 0; n < KEY_FIELDS; n++) {
 		text_add(&k->out->strings, bytes_of(k->field[n], strlen(k->field[n]) + 1));
 		*k->field[n] = 0;
 	}
@@ -238,6 +240,52 @@ enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public)
 
 	*is_public = a.is_public;
 	return fault;
+}
+
+/* --- the settings of versioning and locks --- */
+
+struct fields_reading {
+	struct reading r;
+	struct document_field *field, *end;
+	struct text *why;
+	bool has_children[XML_DEPTH_MAX + 2]; /* the open element of each depth */
+};
+
+static void field_element(void *arg, uint32_t depth, const char *name, const char *text)
+{
+	struct fields_reading *k = arg;
+	struct document_field *f = k->field;
+	const bool is_empty = !k->has_children[depth];
+	size_t len;
+
+	k->has_children[depth] = false;
+	k->has_children[depth - 1] = true;
+	text = text ? text + strspn(text, SPACES) : NULL;
+	for (len = text ? strlen(text) : 0; len && strchr(SPACES, text[len - 1]);)
+		len--;
+	while (f < k->end && (f->depth != depth || strcmp(f->name, name) != 0))
+		f++;
+	if (k->r.fault || (depth == 1 && (!is_empty || !len)))
+		return;
+	if (f == k->end || f->is_given || !text ||
+	    (f->is_parent ? is_empty && len : !is_empty || len >= sizeof f->text)) {
+		refuse(&k->r, FAULT_XML);
+		text_put(k->why, name);
+		return;
+	}
+	f->is_given = true;
+	snprintf(f->text, sizeof f->text, "%.*s", (int)len, text);
+}
+
+enum fault document_fields(struct bytes xml, const char *root, struct document_field *fields,
+			   uint32_t count, struct text *why)
+{
+	struct fields_reading k = {.r.root = root,
+				   .field = fields,
+				   .end = fields + count,
+				   .why = why};
+
+	return read_document(xml, &k.r, field_element);
 }
 
 /* --- PublicAccessBlockConfiguration --- */

@@ -16,7 +16,9 @@
 /* CreateBucketConfiguration, or nothing at all. */
 enum fault document_location(struct bytes xml, char out[DOCUMENT_LOCATION_MAX]);
 
-/* Delete.  For each object, `strings` has its key, version and ETag, each with a NUL. */
+/* Delete.  For each object, `strings` has these fields, each with a NUL. */
+enum { FIELD_KEY, FIELD_VERSION, FIELD_ETAG, FIELD_SIZE, FIELD_DATE, KEY_FIELDS };
+
 struct document_keys {
 	bool quiet;
 	uint32_t count;
@@ -40,6 +42,18 @@ enum fault document_parts(struct bytes xml, struct document_parts *out);
 
 /* AccessControlPolicy: full control for the owner, and perhaps reading for everyone. */
 enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public);
+
+/* An element that a document may have once. */
+struct document_field {
+	uint32_t depth;
+	const char *name;
+	bool is_parent; /* of others, and so without a text */
+	bool is_given;  /* out */
+	char text[48];  /* out; without the spaces around it */
+};
+/* A document of those elements.  why gets another that it has. */
+enum fault document_fields(struct bytes xml, const char *root, struct document_field *fields,
+			   uint32_t count, struct text *why);
 
 /* PublicAccessBlockConfiguration: a bit for each of these that is true, as in enum public_block. */
 #define DOCUMENT_BLOCK_FLAGS 4u

@@ -5,6 +5,7 @@
 #include "consensus/service/activity.h"
 #include "tools/common/logfile.h"
 #include "tools/s3/server/document.h"
+#include "tools/s3/server/versions.h"
 #include "tools/s3/wire/cors.h"
 #include "tools/s3/wire/hangup.h"
 
@@ -39,6 +40,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
 	x->call.is_tls = host->is_tls;
+	x->call.lock_max_s = host->lock_max_s;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
 	return x;
@@ -59,16 +61,45 @@ static uint64_t object_bytes(const struct exchange *x)
 					       : ACCESS_LOG_UNKNOWN;
 }
 
+/* As on AWS, each further object has a line of its own, with the same request id. */
+static void log_touched(const struct exchange *x, struct access_record r)
+{
+	const struct text *all = &x->call.touched;
+	struct api_touched t;
+
+	r.request_line = NULL;
+	r.sent_bytes = 0;
+	for (size_t at = 0; at < all->len; at += sizeof t + t.len) {
+		memcpy(&t, all->p + at, sizeof t);
+		r.operation = t.operation;
+		r.bucket = all->p + at + sizeof t;
+		r.key = r.bucket + strlen(r.bucket) + 1;
+		r.version = r.key + strlen(r.key) + 1;
+		r.error_code = fault_text(t.fault)->code;
+		r.status = !t.fault && x->route->run == api_delete_objects
+				   ? 204
+				   : fault_text(t.fault)->status;
+		if (strcmp(r.bucket, x->call.request.bucket) != 0)
+			r.owner = ACCESS_LOG_UNKNOWN;
+		access_log_write(x->host->access_log, &r);
+	}
+}
+
 /* A request that was broken off before its reply has no status. */
 static void log_access(const struct exchange *x)
 {
 	const struct api_call *c = &x->call;
-	char resource[ROUTE_RESOURCE_MAX];
+	const bool is_copy = x->route && (x->route->flags & ROUTE_COPY);
+	char resource[ROUTE_RESOURCE_MAX], id[VERSIONS_ID_MAX];
+	struct text operation = {0};
 	struct access_record r = {.request = &c->request,
 				  .request_line = x->request_line.p,
 				  .address = x->address,
 				  .id = x->id,
-				  .resource = route_resource(x->route, &c->request, resource),
+				  .bucket = c->request.bucket,
+				  .key = c->request.key,
+				  .version = c->note.number ? versions_id(&c->note, id)
+							    : api_version_id(c),
 				  .error_code = fault_text(x->fault)->code,
 				  .status = x->is_finished ? c->reply.status : 0,
 				  .time_s =
@@ -85,7 +116,12 @@ static void log_access(const struct exchange *x)
 				   : x->auth.expires ? "QueryString"
 						     : "AuthHeader";
 	}
+	text_printf(&operation, "REST.%s.%s", is_copy ? "COPY" : c->request.method,
+		    route_resource(x->route, &c->request, resource));
+	r.operation = operation.p;
 	access_log_write(x->host->access_log, &r);
+	log_touched(x, r);
+	text_fini(&operation);
 }
 
 void exchange_free(struct exchange *x)
@@ -101,6 +137,7 @@ void exchange_free(struct exchange *x)
 	payload_fini(&x->payload);
 	text_fini(&c->document);
 	text_fini(&c->detail);
+	text_fini(&c->touched);
 	text_fini(&c->reply.headers);
 	text_fini(&c->reply.body);
 	text_fini(&x->common_headers);
@@ -217,9 +254,16 @@ static enum fault admit_anonymous(struct exchange *x)
 	if (fault || (fault = refuse_overrides(c)))
 		return fault;
 	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
+	if (!err)
+		err = objects_load(&c->actor, c->request.bucket, &c->bucket, &c->objects);
 	if (err)
 		return err == VS_ERR_NOENT ? FAULT_ANONYMOUS : api_fault(c, err);
+	/* What was overwritten or deleted must not stay public, unless the policy says so. */
+	if (q.action == POLICY_GET && api_version_id(c) && !objects_are_files(&c->objects))
+		q.action = POLICY_GET_VERSION;
 	err = public_admit(&c->actor, c->bucket.id, &q, &c->needs_mark);
+	if (err == VS_ERR_NOENT && !objects_are_files(&c->objects))
+		return FAULT_ANONYMOUS;
 	if (err)
 		return err == VS_ERR_ACCES ? FAULT_ANONYMOUS : api_fault(c, err);
 	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
@@ -310,10 +354,14 @@ static bool changes(const struct exchange *x)
 static enum fault check_key(struct exchange *x)
 {
 	const struct bytes key = bytes_text(x->call.request.key);
-	const enum vs_err err = path_check_key(key);
+	const struct objects_ops *ops = x->call.objects.ops;
+	const char *id = request_param(&x->call.request, "versionId");
+	const enum vs_err err = ops->check_key(key);
 	const bool may_be_absent = !changes(x) || x->route->run == api_delete_object;
 
-	if (may_be_absent && path_is_overgrown(key))
+	if (id && (*id || x->route->run != api_get_object) && !ops->is_id(id))
+		return FAULT_NO_VERSION;
+	if (err && may_be_absent && path_is_overgrown(key))
 		return FAULT_SPELLING;
 	if (err && key.len <= PATH_KEY_MAX && may_be_absent)
 		return changes(x) ? FAULT_NONE : FAULT_NO_KEY;
@@ -354,6 +402,9 @@ static enum fault authorize(struct exchange *x)
 		return FAULT_ANONYMOUS;
 	if (!fault && api_expects_other_owner(c, "x-amz-expected-bucket-owner", &c->bucket))
 		return FAULT_OTHER_OWNER;
+	if (!fault)
+		fault = api_fault(c, objects_load(&c->actor, c->request.bucket, &c->bucket,
+						  &c->objects));
 	if (fault || (fault = api_check_canned_acl(c)) || x->route->scope != ROUTE_OBJECT)
 		return fault;
 	return check_key(x);
@@ -700,6 +751,10 @@ static void put_fault(struct exchange *x)
 	text_fini(&c->reply.headers);
 	text_fini(t);
 	c->reply = (struct reply){.status = f->status};
+	if (c->note.is_marker)
+		api_version_headers(c, &c->note);
+	if (x->fault == FAULT_MARKER)
+		api_header(c, "Allow", "DELETE");
 	api_header(c, "Content-Type", "application/xml");
 	text_put(t, TEXT_XML_DECLARATION "<Error>");
 	text_xml(t, "Code", f->code);

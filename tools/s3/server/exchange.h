@@ -25,6 +25,7 @@ struct exchange_host {
 	struct fs *fs;
 	const char *domain;
 	bool is_tls, serves_public;
+	uint32_t lock_max_s;
 	struct actor_gate gate;
 	struct admission admission;
 	struct access_log *access_log; /* or NULL */

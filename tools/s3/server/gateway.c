@@ -52,7 +52,7 @@ struct gateway {
 	struct gateway_config config;
 	struct exchange_host host;
 	struct server *server;
-	struct actor expiry_actor;
+	struct lifecycle_worker lifecycle;
 	struct worker watcher, sweeper, syncer, expirer;
 	_Atomic uint32_t busy; /* clients without a deadline */
 	struct mutex lock;
@@ -595,7 +595,9 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.serves_public = config->serves_public;
 	g->host.access_log = config->access_log;
 	g->host.activity = config->activity;
-	g->expiry_actor = (struct actor){.fs = config->fs, .gate = &g->host.gate};
+	g->host.lock_max_s = config->lock_max_s;
+	g->lifecycle = (struct lifecycle_worker){.actor = {.fs = config->fs, .gate = &g->host.gate},
+						 .log = config->access_log};
 	admission_init(&g->host.admission, config->connections, config->memory_bytes);
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
@@ -610,7 +612,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	if (!err)
 		err = worker_start(&g->syncer, sync_ahead, g);
 	if (!err)
-		err = worker_start(&g->expirer, lifecycle_step, &g->expiry_actor);
+		err = worker_start(&g->expirer, lifecycle_step, &g->lifecycle);
 	if (err) {
 		gateway_free(g);
 		return err;

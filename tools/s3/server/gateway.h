@@ -32,6 +32,7 @@ struct gateway_config {
 	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
 	uint32_t timeout_ms; /* for the end of a pause of the file system, and for memory */
 	uint32_t upload_expiry_s;
+	uint32_t lock_max_s; /* the longest retention; 0: no bucket can get a lock */
 };
 
 struct gateway_stats {

@@ -1,8 +1,7 @@
 #include "tools/s3/server/lifecycle.h"
 
 #include "tools/common/logfile.h"
-#include "tools/s3/server/change.h"
-#include "tools/s3/server/listing.h"
+#include "tools/s3/server/lifecycle_versions.h"
 #include "tools/s3/server/upload.h"
 
 #include <inttypes.h>
@@ -12,7 +11,11 @@
 #define SECOND_NS INT64_C(1000000000)
 #define STEP_MS (LIFECYCLE_DAY_S < 50 ? LIFECYCLE_DAY_S * 100u : 5000u)
 #define BATCH_MAX 128u
-#define UPLOADS_WALK UINT32_MAX /* the other walks have the numbers of their rules */
+#define SETTLED_DAYS 30 /* so that a node which runs for an hour a day has one */
+/* The other walks have the numbers of their rules. */
+#define UPLOADS_WALK UINT32_MAX
+#define CONFIRMATION (UINT32_MAX - 1) /* no walk: its time is when the rules were set */
+#define VERSIONS_WALK (1u << 16)      /* added to the number, because the period differs */
 
 /* --- for requests too --- */
 
@@ -40,6 +43,44 @@ enum vs_err lifecycle_load(struct actor *a, uint64_t bucket, struct lifecycle *o
 void lifecycle_fini(struct lifecycle *l)
 {
 	lifecycle_rules_fini(&l->rules);
+}
+
+/* One wrong clock deletes nothing, be it this node's.  Call after a barrier. */
+static int64_t time_s(struct actor *a)
+{
+	struct keyspace *keys = replica_keyspace(actor_replica(a));
+	const uint64_t agreed_ns = keyspace_agreed_ns(keys);
+	const uint64_t majority_ns =
+		keyspace_expiry(keys) ? expiry_majority_ns(keyspace_expiry(keys)) : agreed_ns;
+
+	return (int64_t)(agreed_ns < majority_ns ? agreed_ns : majority_ns) / SECOND_NS;
+}
+
+enum vs_err lifecycle_confirm_time(struct actor *a, uint64_t bucket)
+{
+	const int64_t now_s = time_s(a);
+	struct lifecycle l;
+	enum vs_err err = lifecycle_load(a, bucket, &l);
+
+	if (!err)
+		err = schedule_set_walk(&l.schedule, CONFIRMATION, now_s, now_s);
+	lifecycle_fini(&l);
+	return err;
+}
+
+void lifecycle_log(struct access_log *log, const struct objects *o, const char *operation,
+		   const char *key, const char *version)
+{
+	if (log)
+		access_log_write(log, &(struct access_record){.bucket = o->name,
+							      .key = key,
+							      .version = version,
+							      .requester = "(lifecycle)",
+							      .operation = operation,
+							      .time_s = time_s(o->actor),
+							      .owner = o->dir.uid,
+							      .object_bytes = ACCESS_LOG_UNKNOWN,
+							      .total_ms = ACCESS_LOG_UNKNOWN});
 }
 
 static int64_t later(int64_t a, int64_t b)
@@ -70,7 +111,10 @@ struct run {
 	struct actor *actor; /* it is privileged, except while it deletes */
 	const char *name;
 	struct lifecycle lifecycle;
+	struct objects objects;
+	struct access_log *log;
 	int64_t now_s;
+	int64_t limit_s; /* what is due by then is deleted */
 	uint64_t deleted, aborted, refused;
 	enum vs_err err;    /* of a callback */
 	uint64_t passed;    /* over by the present walk */
@@ -107,6 +151,8 @@ static enum vs_err VS_MUST_USE confirm_rules(struct run *r)
 	    (!err && (dir.id != s->bucket || hash_of(&document) != s->rules_hash ||
 		      !replica_may_discard(actor_replica(a)))))
 		err = VS_ERR_STALE;
+	if (!err)
+		err = objects_load(a, r->name, &dir, &r->objects);
 	text_fini(&document);
 	return err;
 }
@@ -120,7 +166,8 @@ static void act_as_author(struct run *r)
 }
 
 /* Set when object n of the batch expires by these rules. */
-static enum vs_err VS_MUST_USE judge(struct run *r, const struct lifecycle_rules *rules, uint32_t n)
+static enum vs_err VS_MUST_USE judge_file(struct run *r, const struct lifecycle_rules *rules,
+					  uint32_t n)
 {
 	char tags[VFS_PLACE_XATTR_MAX + 1] = "";
 	const struct lifecycle_object object =
@@ -133,6 +180,32 @@ static enum vs_err VS_MUST_USE judge(struct run *r, const struct lifecycle_rules
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+/* The same for the versions of its key.  Those that are due are deleted at once. */
+static enum vs_err VS_MUST_USE judge_versions(struct run *r, const struct lifecycle_rules *rules,
+					      uint32_t n)
+{
+	struct key_expiry e = {.objects = &r->objects,
+			       .rules = rules,
+			       .log = r->log,
+			       .key = r->entry[n].key,
+			       .limit_s = r->limit_s};
+	enum vs_err err;
+
+	act_as_author(r);
+	err = lifecycle_versions_expire(&e);
+	r->actor->privileged = true;
+	r->entry[n].due_s = e.due_s;
+	r->deleted += e.deleted;
+	r->refused += e.refused;
+	return err;
+}
+
+static enum vs_err VS_MUST_USE judge(struct run *r, const struct lifecycle_rules *rules, uint32_t n)
+{
+	return objects_are_files(&r->objects) ? judge_file(r, rules, n)
+					      : judge_versions(r, rules, n);
+}
+
 /* What is being written or has changed is judged again tomorrow, and what is refused by a walk. */
 static enum vs_err VS_MUST_USE delete_due(struct run *r)
 {
@@ -140,7 +213,7 @@ static enum vs_err VS_MUST_USE delete_due(struct run *r)
 	enum vs_err err;
 
 	for (uint32_t n = 0; n < r->count; n++) {
-		if (r->entry[n].due_s > r->now_s)
+		if (r->entry[n].due_s > r->limit_s)
 			continue;
 		r->change[count] = (struct change){.bucket = bytes_text(r->name),
 						   .key = bytes_text(r->entry[n].key),
@@ -155,6 +228,9 @@ static enum vs_err VS_MUST_USE delete_due(struct run *r)
 		const enum vs_err outcome = r->outcome[n];
 		const bool is_refused = outcome == VS_ERR_ACCES || outcome == VS_ERR_PERM;
 
+		if (!outcome)
+			lifecycle_log(r->log, &r->objects, "S3.EXPIRE.OBJECT", r->entry[due[n]].key,
+				      NULL);
 		r->deleted += !outcome;
 		r->refused += is_refused;
 		r->passed += is_refused;
@@ -185,15 +261,9 @@ static enum vs_err VS_MUST_USE settle(struct run *r)
 /* VS_ERR_NOENT: there is no such object. */
 static enum vs_err VS_MUST_USE find_version(struct run *r, const char *key, struct version *out)
 {
-	struct path p;
-	enum vs_err err = path_resolve(r->actor, r->lifecycle.schedule.bucket, bytes_text(key), &p);
+	const enum vs_err err = r->objects.ops->find(&r->objects, bytes_text(key), NULL, out);
 
-	if (err ? vs_err_class(err) == VS_CLASS_USER
-		: !p.found || S_ISDIR(p.attr.mode) != path_names_dir(bytes_text(key)))
-		return VS_ERR_NOENT;
-	if (!err)
-		err = meta_version_load(r->actor, &p.attr, out);
-	return err ? err : meta_version_named(r->actor, out, p.dir.id, p.rest, p.moved_ns);
+	return err && vs_err_class(err) == VS_CLASS_USER ? VS_ERR_NOENT : err;
 }
 
 /* VS_ERR_END: nothing is due. */
@@ -201,7 +271,7 @@ static enum vs_err VS_MUST_USE expire_scheduled(struct run *r)
 {
 	const struct schedule *s = &r->lifecycle.schedule;
 	uint32_t count;
-	enum vs_err err = schedule_read_due(s, r->now_s, r->scheduled, BATCH_MAX, &count);
+	enum vs_err err = schedule_read_due(s, r->limit_s, r->scheduled, BATCH_MAX, &count);
 
 	if (err || !count)
 		return err ? err : VS_ERR_END;
@@ -243,11 +313,12 @@ static enum vs_err VS_MUST_USE list_batch(struct run *r, struct bytes prefix, st
 					.max = BATCH_MAX,
 					.each = take_listed,
 					.arg = r,
-					.obstacle = &obstacle};
+					.obstacle = &obstacle,
+					.scope = LISTING_LATEST};
 	enum vs_err err;
 
 	r->count = 0;
-	err = listing_run(r->actor, &q, more);
+	err = r->objects.ops->list(&r->objects, &q, more);
 	if (err == VS_ERR_NAMETOOLONG) { /* such a path is no key, nor is any below it */
 		after->len = 0;
 		text_add(after, text_bytes(&obstacle));
@@ -269,9 +340,23 @@ static enum vs_err VS_MUST_USE list_batch(struct run *r, struct bytes prefix, st
 	return after->bad ? VS_ERR_NOMEM : VS_OK;
 }
 
+/* The least age at which the rule deletes anything. */
+static int64_t period_days(const struct run *r, const struct lifecycle_rule *rule)
+{
+	const bool has_expiration = rule->days || rule->date_s != LIFECYCLE_NEVER;
+
+	if (objects_are_files(&r->objects))
+		return rule->days;
+	if (rule->newer_versions || lifecycle_rule_removes_markers(rule))
+		return 0;
+	return rule->noncurrent_days && (!has_expiration || rule->noncurrent_days < rule->days)
+		       ? rule->noncurrent_days
+		       : rule->days;
+}
+
 static enum vs_err VS_MUST_USE walk_objects(struct run *r, uint32_t number)
 {
-	const struct lifecycle_rules only = {1, &r->lifecycle.rules.rule[number]};
+	const struct lifecycle_rules only = {1, &r->lifecycle.rules.rule[number % VERSIONS_WALK]};
 	struct text after = {0};
 	enum vs_err err = VS_OK;
 	int64_t next_s;
@@ -291,7 +376,7 @@ static enum vs_err VS_MUST_USE walk_objects(struct run *r, uint32_t number)
 	}
 	text_fini(&after);
 	next_s = lifecycle_period_end_s(r->now_s,
-					only.rule->days +
+					period_days(r, only.rule) +
 						(int64_t)(r->passed / LIFECYCLE_PASSED_PER_DAY));
 	return err ? err
 		   : schedule_set_walk(&r->lifecycle.schedule, number, r->now_s,
@@ -307,7 +392,7 @@ static void abort_if_due(void *arg, const struct upload *u)
 
 	for (uint32_t n = 0; n < rules->count; n++)
 		is_due |= lifecycle_rule_abort_s(&rules->rule[n], u->key,
-						 u->dir.btime_ns / SECOND_NS) <= r->now_s;
+						 u->dir.btime_ns / SECOND_NS) <= r->limit_s;
 	if (!is_due || r->err)
 		return;
 	act_as_author(r);
@@ -316,6 +401,8 @@ static void abort_if_due(void *arg, const struct upload *u)
 		err = upload_end(r->actor, u);
 	r->actor->privileged = true;
 	r->aborted += !err;
+	if (!err)
+		lifecycle_log(r->log, &r->objects, "S3.DELETE.UPLOAD", u->key, NULL);
 	if (err == VS_ERR_ACCES || err == VS_ERR_PERM)
 		r->refused++;
 	else if (err != VS_ERR_NOENT)
@@ -331,7 +418,8 @@ static enum vs_err VS_MUST_USE walk_uploads(struct run *r)
 		err = upload_each(r->actor, r->lifecycle.schedule.bucket, abort_if_due, r);
 	if (err || (err = r->err))
 		return err;
-	return schedule_set_walk(&r->lifecycle.schedule, UPLOADS_WALK, r->now_s, tomorrow_s(r));
+	return schedule_set_walk(&r->lifecycle.schedule, UPLOADS_WALK, r->now_s,
+				 lifecycle_period_end_s(r->limit_s, 0));
 }
 
 static enum vs_err VS_MUST_USE walk_if_due(struct run *r, uint32_t number)
@@ -339,7 +427,7 @@ static enum vs_err VS_MUST_USE walk_if_due(struct run *r, uint32_t number)
 	int64_t due_s;
 	const enum vs_err err = schedule_get_walk(&r->lifecycle.schedule, number, r->now_s, &due_s);
 
-	if (err || due_s > r->now_s)
+	if (err || due_s > (number == UPLOADS_WALK ? r->limit_s : r->now_s))
 		return err;
 	return number == UPLOADS_WALK ? walk_uploads(r) : walk_objects(r, number);
 }
@@ -347,6 +435,7 @@ static enum vs_err VS_MUST_USE walk_if_due(struct run *r, uint32_t number)
 static enum vs_err VS_MUST_USE apply_rules(struct run *r)
 {
 	const struct lifecycle_rules *rules = &r->lifecycle.rules;
+	const bool is_versioned = !objects_are_files(&r->objects);
 	bool aborts_uploads = false;
 	enum vs_err err;
 
@@ -357,27 +446,56 @@ static enum vs_err VS_MUST_USE apply_rules(struct run *r)
 		err = VS_OK;
 	for (uint32_t n = 0; n < rules->count && !err; n++) {
 		const struct lifecycle_rule *rule = &rules->rule[n];
+		const bool is_about_versions =
+			is_versioned && (lifecycle_rule_has_noncurrent(rule) ||
+					 lifecycle_rule_removes_markers(rule));
 
 		aborts_uploads |= rule->is_enabled && rule->upload_days;
-		if (rule->is_enabled && (rule->days || rule->date_s <= r->now_s))
-			err = walk_if_due(r, n);
+		if (rule->is_enabled &&
+		    (rule->days || rule->date_s <= r->now_s || is_about_versions))
+			err = walk_if_due(r, is_versioned ? VERSIONS_WALK + n : n);
 	}
 	return err || !aborts_uploads ? err : walk_if_due(r, UPLOADS_WALK);
 }
 
 /* --- all buckets --- */
 
-/* One wrong clock deletes nothing, be it this node's.  The barrier makes the majority's time known.
- */
-static enum vs_err VS_MUST_USE read_time(struct actor *a, int64_t *now_s)
+/* Each day has a timer of the endpoint's kind, which no upload shares because it has no date. */
+static enum vs_err VS_MUST_USE read_time(struct lifecycle_worker *w)
 {
-	struct keyspace *keys = replica_keyspace(actor_replica(a));
-	const enum vs_err err = files_catch_up(a->fs);
-	const uint64_t agreed_ns = keyspace_agreed_ns(keys);
-	const uint64_t majority_ns =
-		keyspace_expiry(keys) ? expiry_majority_ns(keyspace_expiry(keys)) : agreed_ns;
+	struct keyspace *keys = replica_keyspace(actor_replica(&w->actor));
+	const enum vs_err err = files_catch_up(w->actor.fs);
+	int64_t today;
 
-	*now_s = (int64_t)(agreed_ns < majority_ns ? agreed_ns : majority_ns) / SECOND_NS;
+	if (err)
+		return err;
+	w->now_s = time_s(&w->actor);
+	w->settled_s = 0;
+	today = w->now_s / LIFECYCLE_DAY_S;
+	for (int64_t day = today - SETTLED_DAYS; day <= today + 1; day++)
+		if (keyspace_has_expired(keys, EXPIRY_UPLOAD, (uint64_t)day, 0,
+					 LIFECYCLE_DAY_S * SECOND_NS / 2))
+			w->settled_s = (day + 1) * LIFECYCLE_DAY_S - 1;
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE set_limit(struct lifecycle_worker *w, struct run *r)
+{
+	const int64_t today = w->now_s / LIFECYCLE_DAY_S;
+	int64_t confirmed_s;
+	const enum vs_err err =
+		schedule_get_walk(&r->lifecycle.schedule, CONFIRMATION, w->now_s, &confirmed_s);
+
+	r->limit_s = later(confirmed_s, w->settled_s);
+	if (r->limit_s > w->now_s)
+		r->limit_s = w->now_s;
+	if (!err && r->limit_s / LIFECYCLE_DAY_S < today && w->warned_day != today) {
+		w->warned_day = today;
+		logfile(LOG_ID_S3_EXPIRED,
+			"lifecycle rules wait for up to 12 hours before they delete what has "
+			"expired by now, in case the clock is wrong or the store was restored; to "
+			"apply them at once, set them again");
+	}
 	return err;
 }
 
@@ -398,16 +516,17 @@ static void report(const struct run *r, enum vs_err err)
 			vs_err_text(err));
 }
 
-/* *now_s is 0 until a bucket needs it.  A failure in one bucket does not stop the others. */
-static enum vs_err VS_MUST_USE serve_bucket(struct actor *a, const char *name, uint64_t bucket,
-					    int64_t *now_s)
+/* w->now_s is 0 until a bucket needs it.  A failure in one bucket does not stop the others. */
+static enum vs_err VS_MUST_USE serve_bucket(struct lifecycle_worker *w, const char *name,
+					    const struct files_attr *dir)
 {
+	struct actor *a = &w->actor;
 	struct lifecycle lifecycle;
 	struct run *r = NULL;
-	enum vs_err err = lifecycle_load(a, bucket, &lifecycle);
+	enum vs_err err = lifecycle_load(a, dir->id, &lifecycle);
 
-	if (!err && lifecycle.rules.count && !*now_s)
-		err = read_time(a, now_s);
+	if (!err && lifecycle.rules.count && !w->now_s)
+		err = read_time(w);
 	if (!err && lifecycle.rules.count && !(r = malloc(sizeof *r)))
 		err = VS_ERR_NOMEM;
 	if (r) {
@@ -415,8 +534,12 @@ static enum vs_err VS_MUST_USE serve_bucket(struct actor *a, const char *name, u
 		r->actor = a;
 		r->name = name;
 		r->lifecycle = lifecycle;
-		r->now_s = *now_s;
-		report(r, apply_rules(r));
+		r->log = w->log;
+		r->now_s = w->now_s;
+		err = objects_load(a, name, dir, &r->objects);
+		if (!err)
+			err = set_limit(w, r);
+		report(r, err ? err : apply_rules(r));
 		err = actor_yield(a);
 	}
 	free(r);
@@ -445,20 +568,21 @@ static enum vs_err VS_MUST_USE discard_old_schedules(struct actor *a)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-uint32_t lifecycle_step(void *actor, bool timed_out)
+uint32_t lifecycle_step(void *worker, bool timed_out)
 {
-	struct actor *a = actor;
+	struct lifecycle_worker *w = worker;
+	struct actor *a = &w->actor;
 	char name[KEY_NAME_MAX + 1] = "";
 	struct files_attr dir;
-	int64_t now_s = 0;
 	enum vs_err err = actor_enter(a);
 
 	(void)timed_out;
+	w->now_s = 0;
 	a->privileged = true;
 	if (!err && (!files_has_leader(a->fs) || !replica_may_discard(actor_replica(a))))
 		err = VS_ERR_NO_QUORUM;
 	while (!err && !(err = buckets_next(a->fs, "", name, &dir)))
-		err = serve_bucket(a, name, dir.id, &now_s);
+		err = serve_bucket(w, name, &dir);
 	if (err == VS_ERR_END)
 		(void)!discard_old_schedules(a); /* the next step goes on with it */
 	actor_leave(a);

@@ -13,14 +13,19 @@
  * Every endpoint does this work.  A deletion is conditional on the version that was judged, so
  * several endpoints do no harm, and neither does a crash.
  *
+ * A clock that has jumped looks like downtime, and so does a store that was restored.  So what
+ * expires at a midnight is deleted only when this node has been running for half a day since its
+ * clock reached the day before, or when the rules have been set since.
+ *
  * Thread rule: that of the actor; lifecycle_step by one thread.
  */
 #ifndef VS_TOOLS_LIFECYCLE_H
 #define VS_TOOLS_LIFECYCLE_H
 
+#include "tools/s3/server/access_log.h"
 #include "tools/s3/server/buckets.h"
 #include "tools/s3/server/lifecycle_schedule.h"
-#include "tools/s3/server/meta.h"
+#include "tools/s3/server/objects.h"
 #include "tools/s3/wire/lifecycle_rules.h"
 
 #define LIFECYCLE_PASSED_PER_DAY 100000u
@@ -40,7 +45,22 @@ void lifecycle_fini(struct lifecycle *l);
 struct lifecycle_object lifecycle_object_of(const char *key, const char *tags,
 					    const struct version *v);
 
-/* A worker_fn for a struct actor that has only its fs and its gate. */
-uint32_t lifecycle_step(void *actor, bool timed_out);
+/* The owner has just set the rules, and so wants them applied at the present time. */
+enum vs_err VS_MUST_USE lifecycle_confirm_time(struct actor *a, uint64_t bucket);
+
+/* Write a line about what a rule has done.  log and version may be NULL. */
+void lifecycle_log(struct access_log *log, const struct objects *o, const char *operation,
+		   const char *key, const char *version);
+
+struct lifecycle_worker {
+	struct actor actor;     /* it has only its fs and its gate */
+	struct access_log *log; /* or NULL */
+	/* Zero the rest. */
+	int64_t now_s, settled_s; /* of the step: the time, and until when that can be trusted */
+	int64_t warned_day;
+};
+
+/* A worker_fn for such a worker. */
+uint32_t lifecycle_step(void *worker, bool timed_out);
 
 #endif

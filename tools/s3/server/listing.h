@@ -17,6 +17,13 @@
 #include "tools/s3/server/path.h"
 #include "tools/s3/wire/text.h"
 
+/* They differ only in a versioned bucket. */
+enum listing_scope {
+	LISTING_OBJECTS,
+	LISTING_LATEST, /* also the delete markers that hide a key */
+	LISTING_VERSIONS,
+};
+
 struct listing_query {
 	uint64_t bucket;
 	struct bytes prefix, delimiter, after; /* each may be empty */
@@ -26,6 +33,8 @@ struct listing_query {
 	void *arg;
 	struct text *obstacle; /* gets the path that cannot be listed; may be NULL */
 	bool is_strict;        /* no entry may come or go meanwhile */
+	enum listing_scope scope;
+	const char *after_version; /* unless NULL, the older versions of `after` come first */
 };
 
 /*

@@ -25,6 +25,7 @@
 #ifndef VS_TOOLS_META_H
 #define VS_TOOLS_META_H
 
+#include "engine/store/versioning_record.h"
 #include "tools/s3/server/actor.h"
 
 #define META_HEADER_PREFIX VFS_XATTR_HEADER
@@ -33,6 +34,7 @@
 #define META_CLASS "x-amz-storage-class"
 #define META_CLASS_IA "STANDARD_IA" /* the only one that is stored */
 #define META_MTIME "x-amz-meta-mtime"
+#define META_NULL_ID "null" /* of the version that a put replaces */
 #define META_XATTR_PARTS VFS_XATTR_PARTS
 #define META_XATTR_BODY VFS_XATTR_BODY
 
@@ -78,8 +80,23 @@ struct digest {
 	struct sum sum;
 };
 
+struct version_lock {
+	enum retention_mode mode;
+	bool is_held;
+	int64_t until_ms;
+};
+
+/* What a versioned bucket records about a version (versions.h).  In a plain bucket it is zeroed. */
+struct version_note {
+	uint64_t number, nonce;
+	bool is_null, is_marker;
+	struct version_lock lock;
+};
+
 /* One version of an object. */
 struct version {
+	struct version_note note;
+	bool is_noncurrent;
 	struct files_attr attr; /* the size of a directory is that of its body */
 	int64_t modified_ns;    /* Last-Modified */
 	bool is_dated;          /* a PUT has set that time, so no earlier version has a later one */

@@ -119,7 +119,8 @@ static enum vs_err VS_MUST_USE admit_by_setting(struct actor *a, uint64_t bucket
 
 	if (!(block & PUBLIC_IGNORE_POLICY))
 		err = find_policy(a->fs, bucket, q, &author, &by_policy);
-	if (!err && !by_policy && q->action != POLICY_GET && !(block & PUBLIC_IGNORE_ACLS))
+	if (!err && !by_policy && (q->action & (POLICY_LIST | POLICY_LOCATE)) &&
+	    !(block & PUBLIC_IGNORE_ACLS))
 		err = find_acl(a->fs, bucket, &author, &by_acl);
 	if (err || (!by_policy && !by_acl))
 		return err ? err : VS_ERR_ACCES;

@@ -29,6 +29,10 @@ static const struct route routes[] = {
 	{"GetPublicAccessBlock", "GET", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_get_access_block, NULL},
 	{"PutPublicAccessBlock", "PUT", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_put_access_block, NULL},
 	{"DeletePublicAccessBlock", "DELETE", ROUTE_BUCKET, 0, "publicAccessBlock", "", api_delete_access_block, NULL},
+	{"GetBucketVersioning", "GET", ROUTE_BUCKET, ROUTE_ANY_PREFIX, "versioning", "", api_get_versioning, NULL},
+	{"PutBucketVersioning", "PUT", ROUTE_BUCKET, 0, "versioning", "", api_put_versioning, NULL},
+	{"GetObjectLockConfiguration", "GET", ROUTE_BUCKET, ROUTE_ANY_PREFIX, "object-lock", "", api_get_lock, NULL},
+	{"PutObjectLockConfiguration", "PUT", ROUTE_BUCKET, 0, "object-lock", "", api_put_lock, NULL},
 	{"GetBucketConfiguration", "GET", ROUTE_BUCKET, ROUTE_ABSENT | ROUTE_ANY_PREFIX, NULL, "", api_get_absent, NULL},
 	{"DeleteBucketConfiguration", "DELETE", ROUTE_BUCKET, ROUTE_ABSENT, NULL, "", api_delete_absent, NULL},
 	{"ListMultipartUploads", "GET", ROUTE_BUCKET, ROUTE_LISTS, "uploads", LISTING "max-uploads key-marker upload-id-marker ", api_list_uploads, NULL},
@@ -48,7 +52,9 @@ static const struct route routes[] = {
 	{"GetObjectAcl", "GET", ROUTE_OBJECT, 0, "acl", "versionId ", api_get_object_acl, NULL},
 	{"PutObjectAcl", "PUT", ROUTE_OBJECT, 0, "acl", "versionId ", api_put_object_acl, NULL},
 	{"GetObjectRetention", "GET", ROUTE_OBJECT, 0, "retention", "versionId ", api_get_retention, NULL},
-	{"GetObjectLegalHold", "GET", ROUTE_OBJECT, 0, "legal-hold", "versionId ", api_get_retention, NULL},
+	{"GetObjectLegalHold", "GET", ROUTE_OBJECT, 0, "legal-hold", "versionId ", api_get_hold, NULL},
+	{"PutObjectRetention", "PUT", ROUTE_OBJECT, 0, "retention", "versionId ", api_put_retention, NULL},
+	{"PutObjectLegalHold", "PUT", ROUTE_OBJECT, 0, "legal-hold", "versionId ", api_put_hold, NULL},
 	{"GetObject", "GET", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, "", api_get_object, NULL},
 	{"HeadObject", "HEAD", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, "", api_get_object, NULL},
 	{"UploadPartCopy", "PUT", ROUTE_OBJECT, ROUTE_COPY | ROUTE_SLOW, "uploadId", "partNumber ", api_copy_part, NULL},
@@ -102,6 +108,12 @@ static bool asks_for_minio_feature(const struct request *r, const char *name, co
 	return *value && request_word_in("source-mtime source-etag ", name);
 }
 
+static bool takes_lock(const struct route *route)
+{
+	return route->begin == api_begin_put || route->run == api_copy_object ||
+	       route->run == api_create_upload;
+}
+
 static bool is_supported(const struct route *route, const struct request *r,
 			 const struct s3_header *h)
 {
@@ -116,6 +128,14 @@ static bool is_supported(const struct route *route, const struct request *r,
 	name += 6;
 	if (route->run == api_get_object && !strcmp(name, "tagging-directive"))
 		return true; /* MinIO's value ACCESS asks for the tags */
+	if (request_word_in("if-match-size if-match-last-modified-time ", name))
+		return route->run == api_delete_object;
+	if (route->run == api_create_bucket && !strcmp(name, "bucket-object-lock-enabled"))
+		return request_word_in("true True false False ", h->value);
+	if (takes_lock(route) && !strcmp(name, "object-lock-legal-hold"))
+		return request_word_in("ON OFF ", h->value);
+	if (request_word_in("object-lock-mode object-lock-retain-until-date ", name))
+		return takes_lock(route);
 	if (route->run == api_put_object && !strcmp(name, "meta-snowball-auto-extract"))
 		return strcmp(h->value, "true") != 0; /* it asks to unpack an archive */
 	for (size_t n = 0; n < sizeof restricted_headers / sizeof *restricted_headers; n++)
@@ -145,7 +165,7 @@ static const char s3_params[] =
 	"abac acl annotation attributes cors delete events legal-hold lifecycle location "
 	"metadataConfiguration metadataTable partNumber policy policyStatus publicAccessBlock "
 	"renameObject restore retention select session tagging torrent uploadId uploads versionId "
-	"versions ";
+	"versions versioning object-lock ";
 
 /* In upper or lower case, or a misspelt abort of an upload would delete the object. */
 static bool is_s3_param(const char *name)
@@ -207,7 +227,6 @@ const char *route_resource(const struct route *route, const struct request *r,
 enum fault route_find(const struct request *r, const struct route **out, const char **culprit)
 {
 	const struct route *route = routes, *end = routes + sizeof routes / sizeof *routes;
-	const char *version = request_param(r, "versionId");
 
 	while (route < end && !fits(route, r))
 		route++;
@@ -225,7 +244,5 @@ enum fault route_find(const struct request *r, const struct route **out, const c
 	}
 	*culprit = NULL;
 	*out = route;
-	if (version && !*version && route->run == api_get_object)
-		return FAULT_NONE;
-	return version && strcmp(version, "null") != 0 ? FAULT_NO_VERSION : FAULT_NONE;
+	return FAULT_NONE;
 }

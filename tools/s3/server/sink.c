@@ -136,7 +136,7 @@ enum vs_err sink_set_xattr(struct sink *s, const char *name, struct bytes value)
 
 enum vs_err sink_content(struct sink *s, struct vfs_placement *p)
 {
-	enum vs_err err = s->file ? flush(s) : VS_OK;
+	enum vs_err err = s->file && s->len ? flush(s) : VS_OK;
 
 	p->mode &= ~s->denied;
 	p->file = s->file;

@@ -9,7 +9,7 @@
 #define SPACE_EVERY_MS 1000
 #define SPACES_MAX 16384u   /* last over four hours */
 #define RESULT_BYTES 16384u /* hold a key and its URL */
-#define RESULT_GROWTH 10u   /* at most, from a key to delete to its outcome */
+#define RESULT_GROWTH 12u   /* at most, from a key to delete to its outcome */
 
 struct slow {
 	pthread_t thread;

@@ -1,5 +1,6 @@
 #include "tools/s3/server/upload.h"
 
+#include "engine/object/object_versions.h"
 #include "tools/s3/server/inspect.h"
 
 #include <inttypes.h>
@@ -33,8 +34,7 @@ static struct bytes part_name(uint32_t number, char name[PART_NAME_MAX])
 /* The directory that has the uploads to a bucket. */
 static uint64_t root_of(struct actor *a, uint64_t bucket)
 {
-	return OBJECT_HIDDEN_ROOT +
-	       (volume_has_at(replica_keyspace(actor_replica(a)), bucket, 0) ? bucket : 0);
+	return object_hidden_root_of(replica_keyspace(actor_replica(a)), bucket);
 }
 
 enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_headers *headers)
@@ -143,8 +143,13 @@ static enum vs_err VS_MUST_USE find_parent(struct actor *a, const struct upload 
 {
 	char umask[8] = "022";
 	struct path p;
-	enum vs_err err = path_resolve(a, u->bucket, key, &p);
+	struct versioning versioning;
+	enum vs_err err =
+		object_versioning_get(replica_keyspace(actor_replica(a)), u->bucket, &versioning);
 
+	if (err || versioning.state)
+		return err ? err : files_stat(a->fs, u->bucket, out);
+	err = path_resolve(a, u->bucket, key, &p);
 	if (err && err != VS_ERR_NOTDIR && err != VS_ERR_ILSEQ)
 		return err;
 	*out = p.has_parent ? p.dir : u->dir;

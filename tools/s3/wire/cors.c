@@ -123,7 +123,9 @@ static void on_element(void *arg, uint32_t depth, const char *name, const char *
 
 static enum fault read_rules(struct bytes xml, struct reading *r)
 {
-	const bool valid = xml_read(xml, &(struct xml_reader){on_root, on_element, r});
+	const struct xml_reader reader = {on_root, on_element, r};
+	/* Rules are stored as they were sent, and earlier releases accepted attributes. */
+	const bool valid = r->out ? xml_read(xml, &reader) : xml_read_all(xml, &reader);
 
 	clear_rule(&r->rule);
 	return valid && (r->fault || r->rule_count) ? r->fault : FAULT_XML;

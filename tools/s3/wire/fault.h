@@ -49,21 +49,21 @@
 	X(BAD_MD5, 400, "InvalidDigest", "Content-MD5 is not an MD5 in base64.") \
 	X(DIGEST, 400, "BadDigest", "The content does not match its checksum.") \
 	X(SUM_KIND, 400, "InvalidRequest", "The checksum algorithms or types do not agree.") \
-	X(XML, 400, "MalformedXML", "The XML is not well-formed, or not what this operation takes.") \
+	X(XML, 400, "MalformedXML", "The XML is not well-formed, or has elements, attributes or text that this operation does not take.") \
 	X(METADATA, 400, "MetadataTooLarge", "User metadata may have 2 KiB, a name 247 bytes, and another stored header 4 KiB.") \
 	/* buckets */ \
 	X(BUCKET_NAME, 400, "InvalidBucketName", "A new bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens.") \
 	X(NO_BUCKET, 404, "NoSuchBucket", "The bucket does not exist.") \
 	X(BUCKET_EXISTS, 409, "BucketAlreadyExists", "The name is taken.") \
-	X(BUCKET_OWNED, 409, "BucketAlreadyOwnedByYou", "The bucket exists with another ACL; use PutBucketAcl to change that.") \
-	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, directories that the user may not remove, or special or unfinished files, which only a mount shows.") \
+	X(BUCKET_OWNED, 409, "BucketAlreadyOwnedByYou", "The bucket exists with another ACL, or without an object lock; use PutBucketAcl or PutObjectLockConfiguration to change that.") \
+	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, versions or delete markers, directories that the user may not remove, or special or unfinished files, which only a mount shows.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
 	X(SPELLING, 409, "KeyConflict", "A file's name has control characters or bytes that are not UTF-8, and this key has U+FFFD in their place. List with encoding-type=url, or rename the file on a mount.") \
 	X(KEY_TOO_LONG, 400, "KeyTooLongError", "A key may have 1024 bytes, and 255 between two slashes.") \
 	X(TOO_MUCH, 400, "InvalidRequest", "The new directories and the metadata do not fit one transaction.") \
 	X(NO_KEY, 404, "NoSuchKey", "The key does not exist.") \
-	X(NO_VERSION, 404, "NoSuchVersion", "The only version of an object is 'null'.") \
+	X(NO_VERSION, 404, "NoSuchVersion", "The version does not exist. In a bucket without versioning, the only one is 'null'.") \
 	X(COLLISION, 409, "KeyConflict", "The key names a directory or a special file, or leads through a file.") \
 	X(PRECONDITION, 412, "PreconditionFailed", "At least one of the conditions does not hold.") \
 	X(LINKED, 409, "KeyConflict", "The file has other hard links, which share its tags and ACL. Copy the object onto itself with the new ones and x-amz-metadata-directive: REPLACE.") \
@@ -83,7 +83,8 @@
 	X(NOT_OWNER, 403, "AccessDenied", "Only the owner may change this setting.") \
 	X(PUBLIC_IS_OFF, 403, "AccessDenied", "Public reading needs the daemon's option s3-public.") \
 	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
-	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
+	X(POLICY_JSON, 400, "MalformedPolicy", "The policy is not a JSON object in UTF-8.") \
+	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:GetObjectVersion, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
 	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
 	X(PUBLIC_IS_BLOCKED, 403, "AccessDenied", "The public access block of the bucket forbids this.") \
 	X(LIFECYCLE, 400, "InvalidArgument", "A lifecycle rule needs a distinct ID of up to 255 bytes, at least 1 day, a date at midnight UTC, and sizes that an object can have.") \
@@ -102,6 +103,22 @@
 	X(NO_ACCESS_BLOCK, 404, "NoSuchPublicAccessBlockConfiguration", "The public access block configuration does not exist.") \
 	X(NO_OWNERSHIP, 404, "OwnershipControlsNotFoundError", "The bucket has no ownership controls.") \
 	X(NO_CONFIGURATION, 404, "NoSuchConfiguration", "The configuration does not exist.") \
+	/* versions and locks */ \
+	X(MARKER, 405, "MethodNotAllowed", "This version is a delete marker, which can only be deleted.") \
+	X(COPY_OF_MARKER, 400, "InvalidRequest", "The source of a copy cannot be a delete marker.") \
+	X(HAS_FILES, 409, "InvalidBucketState", "Versioning can be turned on only for an empty bucket, which has no directories on a mount either. Create a new bucket with versioning, and copy the objects into it.") \
+	X(BEING_DELETED, 409, "OperationAborted", "The deletion of this bucket is not finished. Delete it again.") \
+	X(MFA, 501, "NotImplemented", "MFA delete is not implemented. Use an object lock, or a key of another user than the bucket's owner, which cannot delete versions.") \
+	X(PUBLIC_VERSION, 501, "NotImplemented", "An object of a versioned bucket cannot have the ACL public-read. Give the bucket a policy instead.") \
+	X(VERSION_OWNER, 403, "AccessDenied", "Only the owner of the bucket may delete a version or release a legal hold.") \
+	X(LOCKED, 403, "AccessDenied", "Access Denied because object protected by object lock. Wait until its retention ends. The bucket's owner can release a legal hold, and bypass the mode GOVERNANCE.") \
+	X(LOCK_STATE, 409, "InvalidBucketState", "A bucket with an object lock needs versioning to be enabled, and cannot suspend it.") \
+	X(LOCK_IS_OFF, 403, "AccessDenied", "An object lock needs the daemon's option s3-lock, which sets the longest retention.") \
+	X(RETENTION, 400, "InvalidArgument", "A retention needs both the mode GOVERNANCE or COMPLIANCE, and a date such as 2030-01-31T00:00:00Z.") \
+	X(RETENTION_PAST, 400, "InvalidArgument", "The retain until date must be in the future.") \
+	X(RETENTION_PERIOD, 400, "InvalidRetentionPeriod", "A default retention needs a positive number of days or years.") \
+	X(RETENTION_TOO_LONG, 400, "InvalidRetentionPeriod", "The retention is longer than the daemon's option s3-lock allows.") \
+	X(NO_VERSION_LOCK, 404, "NoSuchObjectLockConfiguration", "The version has no retention.") \
 	/* forms */ \
 	X(FORM, 400, "MalformedPOSTRequest", "The body is not multipart/form-data with up to 64 distinct fields in 32 KiB, followed by the field 'file', which needs a file name if the key has ${filename}.") \
 	X(FORM_FIELD, 400, "InvalidArgument", "The form lacks its key, policy or signature, or its credential is malformed.") \

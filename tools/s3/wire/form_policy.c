@@ -21,6 +21,7 @@ static json_t *decode(const char *base64)
 	EVP_ENCODE_CTX *ctx = EVP_ENCODE_CTX_new();
 	uint8_t json[FORM_HEAD_MAX];
 	int len = 0, rest = 0;
+	struct bytes text;
 	bool valid;
 
 	if (!ctx)
@@ -30,23 +31,17 @@ static json_t *decode(const char *base64)
 			0 &&
 		EVP_DecodeFinal(ctx, json + len, &rest) > 0;
 	EVP_ENCODE_CTX_free(ctx);
-	return valid ? json_loadb((const char *)json, (size_t)len + (size_t)rest,
-				  JSON_REJECT_DUPLICATES, NULL)
-		     : NULL;
+	text = text_without_mark(bytes_of(json, (size_t)len + (size_t)rest));
+	return valid ? json_loadb(text.p, text.len, JSON_REJECT_DUPLICATES, NULL) : NULL;
 }
 
 static bool parse_expiration(const char *s, int64_t *time_s)
 {
-	struct tm tm = {0};
-	const char *end = s ? strptime(s, "%Y-%m-%dT%H:%M:%S", &tm) : NULL;
+	int64_t time_ms = 0;
+	const bool is_valid = s && text_parse_iso_time(s, &time_ms);
 
-	if (end && *end == '.')
-		end += 1 + strspn(end + 1, "0123456789");
-	if (end)
-		end = strptime(end, "%z", &tm);
-	*time_s = -tm.tm_gmtoff; /* timegm resets it */
-	*time_s += timegm(&tm);
-	return end && !*end;
+	*time_s = time_ms / 1000;
+	return is_valid;
 }
 
 /* A browser takes the last of several types, so each must have the prefix. */

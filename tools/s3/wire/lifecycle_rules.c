@@ -129,6 +129,21 @@ static enum fault take_upload_days(struct reading *r, const char *text)
 	return take_number(text, 1, INT32_MAX, &r->rule.upload_days);
 }
 
+static enum fault take_noncurrent_days(struct reading *r, const char *text)
+{
+	return take_number(text, 1, INT32_MAX, &r->rule.noncurrent_days);
+}
+
+static enum fault take_newer_versions(struct reading *r, const char *text)
+{
+	return take_number(text, 0, INT32_MAX, &r->rule.newer_versions);
+}
+
+static enum fault end_noncurrent(struct reading *r)
+{
+	return lifecycle_rule_has_noncurrent(&r->rule) ? FAULT_NONE : FAULT_LIFECYCLE_ACTION;
+}
+
 static enum fault take_date(struct reading *r, const char *text)
 {
 	struct tm tm = {0};
@@ -158,7 +173,8 @@ static enum fault check_rule(const struct reading *r)
 
 	if (!r->has_status || (rule->days && has_date) || r->out->count == RULES_MAX)
 		return FAULT_XML;
-	if ((!rule->days && !has_date && !rule->upload_days && !rule->delete_marker) ||
+	if ((!rule->days && !has_date && !rule->upload_days && !rule->delete_marker &&
+	     !lifecycle_rule_has_noncurrent(rule)) ||
 	    (rule->upload_days && lifecycle_rule_is_selective(rule)))
 		return FAULT_LIFECYCLE_ACTION;
 	if (rule->size_below >= 0 && rule->size_below <= rule->size_above)
@@ -220,6 +236,9 @@ static const struct element {
 	{4, 0, "Days", "Expiration", take_days, NULL},
 	{4, 0, "Date", "Expiration", take_date, NULL},
 	{4, 0, "ExpiredObjectDeleteMarker", "Expiration", take_delete_marker, NULL},
+	{3, 0, "NoncurrentVersionExpiration", "Rule", NULL, end_noncurrent},
+	{4, 0, "NoncurrentDays", "NoncurrentVersionExpiration", take_noncurrent_days, NULL},
+	{4, 0, "NewerNoncurrentVersions", "NoncurrentVersionExpiration", take_newer_versions, NULL},
 	{3, 0, "AbortIncompleteMultipartUpload", "Rule", NULL, NULL},
 	{4, 0, "DaysAfterInitiation", "AbortIncompleteMultipartUpload", take_upload_days, NULL},
 };
@@ -274,12 +293,10 @@ static void on_element(void *arg, uint32_t depth, const char *name, const char *
 {
 	struct reading *r = arg;
 	/* Their own elements have been refused as malformed by now. */
-	const bool is_other_action =
-		depth == RULE_DEPTH + 1 &&
-		request_word_in(
-			"Transition NoncurrentVersionTransition NoncurrentVersionExpiration "
-			"DelMarkerExpiration AllVersionsExpiration ",
-			name);
+	const bool is_other_action = depth == RULE_DEPTH + 1 &&
+				     request_word_in("Transition NoncurrentVersionTransition "
+						     "DelMarkerExpiration AllVersionsExpiration ",
+						     name);
 
 	if (r->fault && !is_other_action)
 		return;
@@ -302,7 +319,7 @@ enum fault lifecycle_rules_parse(struct bytes xml, struct lifecycle_rules *out, 
 	bool is_well_formed;
 
 	*out = (struct lifecycle_rules){.count = 0};
-	is_well_formed = xml_read(xml, &(struct xml_reader){on_root, on_element, &r});
+	is_well_formed = xml_read_all(xml, &(struct xml_reader){on_root, on_element, &r});
 	rule_fini(&r.rule);
 	return !is_well_formed || (!r.fault && !out->count) ? FAULT_XML : r.fault;
 }
@@ -361,6 +378,15 @@ static void put_actions(const struct lifecycle_rule *rule, struct text *t)
 		if (rule->delete_marker)
 			text_xml(t, "ExpiredObjectDeleteMarker", rule->delete_marker);
 		text_put(t, "</Expiration>");
+	}
+	if (lifecycle_rule_has_noncurrent(rule)) {
+		text_put(t, "<NoncurrentVersionExpiration>");
+		if (rule->noncurrent_days)
+			text_xml_number(t, "NoncurrentDays", (uint64_t)rule->noncurrent_days);
+		if (rule->newer_versions)
+			text_xml_number(t, "NewerNoncurrentVersions",
+					(uint64_t)rule->newer_versions);
+		text_put(t, "</NoncurrentVersionExpiration>");
 	}
 	if (rule->upload_days) {
 		text_put(t, "<AbortIncompleteMultipartUpload>");
@@ -421,13 +447,18 @@ static bool covers_key(const struct lifecycle_rule *rule, const char *key)
 	return rule->is_enabled && bytes_starts(bytes_text(key), text_bytes(&rule->prefix));
 }
 
+static bool covers(const struct lifecycle_rule *rule, const struct lifecycle_object *object)
+{
+	return covers_key(rule, object->key) &&
+	       (rule->size_above < 0 || object->size > (uint64_t)rule->size_above) &&
+	       (rule->size_below < 0 || object->size < (uint64_t)rule->size_below) &&
+	       (!rule->tag_count || has_tags(rule, object->tags));
+}
+
 int64_t lifecycle_rule_expiry_s(const struct lifecycle_rule *rule,
 				const struct lifecycle_object *object)
 {
-	if (!covers_key(rule, object->key) ||
-	    (rule->size_above >= 0 && object->size <= (uint64_t)rule->size_above) ||
-	    (rule->size_below >= 0 && object->size >= (uint64_t)rule->size_below) ||
-	    (rule->tag_count && !has_tags(rule, object->tags)))
+	if (!covers(rule, object))
 		return LIFECYCLE_NEVER;
 	return rule->days ? lifecycle_period_end_s(object->changed_s, rule->days) : rule->date_s;
 }
@@ -454,4 +485,34 @@ int64_t lifecycle_rules_expiry_s(const struct lifecycle_rules *rules,
 		}
 	}
 	return earliest_s;
+}
+
+int64_t lifecycle_rules_noncurrent_s(const struct lifecycle_rules *rules,
+				     const struct lifecycle_object *version, uint64_t newer)
+{
+	int64_t earliest_s = LIFECYCLE_NEVER;
+
+	for (uint32_t n = 0; n < rules->count; n++) {
+		const struct lifecycle_rule *rule = &rules->rule[n];
+		const int64_t end_s =
+			lifecycle_period_end_s(version->changed_s, rule->noncurrent_days);
+
+		if (lifecycle_rule_has_noncurrent(rule) &&
+		    newer >= (uint64_t)rule->newer_versions && end_s < earliest_s &&
+		    covers(rule, version))
+			earliest_s = end_s;
+	}
+	return earliest_s;
+}
+
+int64_t lifecycle_rules_marker_s(const struct lifecycle_rules *rules,
+				 const struct lifecycle_object *marker)
+{
+	const struct lifecycle_rule *first;
+
+	for (uint32_t n = 0; n < rules->count; n++)
+		if (lifecycle_rule_removes_markers(&rules->rule[n]) &&
+		    covers(&rules->rule[n], marker))
+			return 0;
+	return lifecycle_rules_expiry_s(rules, marker, &first);
 }

@@ -28,9 +28,10 @@ struct lifecycle_rule {
 	int64_t size_above, size_below; /* -1: no such limit */
 	bool has_filter;                /* the element Filter; else Prefix stands in the rule */
 	/* The actions. */
-	int64_t days, upload_days; /* 0: none */
-	int64_t date_s;            /* LIFECYCLE_NEVER: none */
-	const char *delete_marker; /* "true", "false" or NULL; without versions it has no effect */
+	int64_t days, upload_days;               /* 0: none */
+	int64_t date_s;                          /* LIFECYCLE_NEVER: none */
+	const char *delete_marker;               /* "true", "false" or NULL */
+	int64_t noncurrent_days, newer_versions; /* 0: none */
 };
 
 /* Zeroed, there are none. */
@@ -57,6 +58,16 @@ int64_t lifecycle_period_end_s(int64_t start_s, int64_t days);
 /* Whether the rule may pass over some of the objects that have its prefix. */
 bool lifecycle_rule_is_selective(const struct lifecycle_rule *rule);
 
+static inline bool lifecycle_rule_has_noncurrent(const struct lifecycle_rule *rule)
+{
+	return rule->noncurrent_days || rule->newer_versions;
+}
+
+static inline bool lifecycle_rule_removes_markers(const struct lifecycle_rule *rule)
+{
+	return rule->delete_marker && !strcmp(rule->delete_marker, "true");
+}
+
 /* These return when it expires, or LIFECYCLE_NEVER. */
 int64_t lifecycle_rule_expiry_s(const struct lifecycle_rule *rule,
 				const struct lifecycle_object *object);
@@ -65,5 +76,11 @@ int64_t lifecycle_rule_abort_s(const struct lifecycle_rule *rule, const char *ke
 int64_t lifecycle_rules_expiry_s(const struct lifecycle_rules *rules,
 				 const struct lifecycle_object *object,
 				 const struct lifecycle_rule **first);
+/* The same for a version that is noncurrent since changed_s, below so many others that are. */
+int64_t lifecycle_rules_noncurrent_s(const struct lifecycle_rules *rules,
+				     const struct lifecycle_object *version, uint64_t newer);
+/* The same for a delete marker that is the only version of its key. */
+int64_t lifecycle_rules_marker_s(const struct lifecycle_rules *rules,
+				 const struct lifecycle_object *marker);
 
 #endif

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #define ARN "arn:aws:s3:::"
+#define ON_OBJECTS (POLICY_GET | POLICY_GET_VERSION)
 
 /* One value stands for a list of itself.  NULL: the end. */
 static json_t *item(json_t *list, size_t n)
@@ -52,7 +53,9 @@ static const char *read_actions(json_t *list, uint32_t *actions)
 			*actions |= POLICY_LIST;
 		else if (!strcasecmp(name, "s3:GetBucketLocation"))
 			*actions |= POLICY_LOCATE;
-		else if (strcasecmp(name, "s3:GetObjectVersion") != 0) /* there are no versions */
+		else if (!strcasecmp(name, "s3:GetObjectVersion"))
+			*actions |= POLICY_GET_VERSION;
+		else
 			return name;
 	}
 	return is_strings(list) ? NULL : "Action";
@@ -73,9 +76,9 @@ static const char *read_resources(json_t *list, uint32_t actions, const struct p
 		rest = arn + strlen(ARN) + strlen(q->bucket);
 		if (*rest && *rest != '/')
 			return arn;
-		applies |= (actions & (*rest ? POLICY_GET : POLICY_LIST | POLICY_LOCATE)) != 0;
-		*matches |= q->action == POLICY_GET ? *rest && text_matches(rest + 1, q->subject)
-						    : !*rest;
+		applies |= (actions & (*rest ? ON_OBJECTS : POLICY_LIST | POLICY_LOCATE)) != 0;
+		*matches |= q->action & ON_OBJECTS ? *rest && text_matches(rest + 1, q->subject)
+						   : !*rest;
 	}
 	return applies && is_strings(list) ? NULL : "Resource";
 }
@@ -119,14 +122,29 @@ static const char *read_statement(json_t *s, const struct policy_query *q, bool 
 	return refused;
 }
 
-static bool evaluate(struct bytes json, const struct policy_query *q, bool *allows,
-		     struct text *why)
+/* NULL: it is no JSON object. */
+static json_t *load(struct bytes json, struct text *why)
 {
 	json_error_t error;
 	json_t *policy = json_loadb(json.p, json.len, JSON_REJECT_DUPLICATES, &error);
+
+	if (json_is_object(policy))
+		return policy;
+	if (why && (bytes_starts(json, bytes_text("\xff\xfe")) ||
+		    bytes_starts(json, bytes_text("\xfe\xff"))))
+		text_put(why, "it begins with the byte order mark of UTF-16");
+	else if (why && !policy)
+		text_printf(why, "line %d, column %d: %s", error.line, error.column, error.text);
+	json_decref(policy);
+	return NULL;
+}
+
+/* It releases the policy. */
+static bool evaluate(json_t *policy, const struct policy_query *q, bool *allows, struct text *why)
+{
 	json_t *statements = json_object_get(policy, "Statement"),
 	       *version = json_object_get(policy, "Version");
-	const char *refused = policy ? unknown_member(policy, "Version Id Statement ") : error.text;
+	const char *refused = unknown_member(policy, "Version Id Statement ");
 
 	if (version && !is_only(version, "2012-10-17") && !is_only(version, "2008-10-17"))
 		refused = "Version";
@@ -143,13 +161,17 @@ static bool evaluate(struct bytes json, const struct policy_query *q, bool *allo
 enum fault policy_check(struct bytes json, const char *bucket, struct text *why)
 {
 	const struct policy_query q = {bucket, POLICY_GET, ""};
+	json_t *policy = load(json, why);
 
-	return evaluate(json, &q, &(bool){false}, why) ? FAULT_NONE : FAULT_POLICY;
+	if (!policy)
+		return FAULT_POLICY_JSON;
+	return evaluate(policy, &q, &(bool){false}, why) ? FAULT_NONE : FAULT_POLICY;
 }
 
 bool policy_allows(struct bytes json, const struct policy_query *q)
 {
+	json_t *policy = load(json, NULL);
 	bool allows = false;
 
-	return evaluate(json, q, &allows, NULL) && allows;
+	return policy && evaluate(policy, q, &allows, NULL) && allows;
 }

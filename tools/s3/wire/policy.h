@@ -13,7 +13,7 @@
 #include "tools/s3/wire/request.h"
 #include "tools/s3/wire/text.h"
 
-enum policy_action { POLICY_GET = 1, POLICY_LIST = 2, POLICY_LOCATE = 4 };
+enum policy_action { POLICY_GET = 1, POLICY_LIST = 2, POLICY_LOCATE = 4, POLICY_GET_VERSION = 8 };
 
 struct policy_query {
 	const char *bucket;
@@ -21,7 +21,7 @@ struct policy_query {
 	const char *subject; /* the key, or the prefix of a listing */
 };
 
-/* why gets the element that is refused. */
+/* why gets the element that is refused, or what is wrong with the JSON. */
 enum fault policy_check(struct bytes json, const char *bucket, struct text *why);
 /* An invalid policy allows nothing. */
 bool policy_allows(struct bytes json, const struct policy_query *q);

@@ -242,17 +242,17 @@ const char *request_param(const struct request *r, const char *name)
 	return find(r->param, r->param_count, name);
 }
 
-enum fault request_copy_source(struct request *r, const char **bucket, const char **key)
+enum fault request_copy_source(struct request *r, const char **bucket, const char **key,
+			       const char **version)
 {
 	const char *value = request_header(r, "x-amz-copy-source");
-	const char *version = strstr(value, "?versionId=");
-	char *path = keep(r, value, version ? (size_t)(version - value) : strlen(value));
+	const char *query = strstr(value, "?versionId=");
+	char *path = keep(r, value, query ? (size_t)(query - value) : strlen(value));
 
 	if (!path)
 		return r->fault;
-	if (version && strcmp(version, "?versionId=null") != 0 &&
-	    strcmp(version, "?versionId=") != 0)
-		return FAULT_NO_VERSION;
+	query = query ? query + strlen("?versionId=") : "";
+	*version = *query ? query : NULL;
 	if (!text_unescape(path, false))
 		return FAULT_ARGUMENT;
 	path += *path == '/';

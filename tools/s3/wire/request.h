@@ -53,7 +53,8 @@ const char *request_param(const struct request *r, const char *name);
 /* The value that request_hoist will give to the header, or NULL. */
 const char *request_url_header(const struct request *r, const char *name);
 /* Split x-amz-copy-source, which must be present.  *key keeps its leading slashes. */
-enum fault request_copy_source(struct request *r, const char **bucket, const char **key);
+enum fault request_copy_source(struct request *r, const char **bucket, const char **key,
+			       const char **version);
 
 /* Whether the word is in a list with one space after each word. */
 bool request_word_in(const char *list, const char *word);

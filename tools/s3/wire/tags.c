@@ -88,7 +88,7 @@ enum fault tags_from_xml(struct bytes xml, struct tags *out)
 	struct reading r = {.out = out};
 
 	out->count = 0;
-	if (!xml_read(xml, &(struct xml_reader){on_root, on_element, &r}) || r.malformed)
+	if (!xml_read_all(xml, &(struct xml_reader){on_root, on_element, &r}) || r.malformed)
 		return FAULT_XML;
 	return r.invalid ? FAULT_TAG : FAULT_NONE;
 }

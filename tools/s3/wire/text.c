@@ -174,25 +174,58 @@ void text_xml_bool(struct text *t, const char *name, bool value)
 }
 
 /* With whole seconds, mirrors would miss a change in the second of their last copy. */
-void text_xml_time(struct text *t, const char *name, int64_t time_ns)
+const char *text_iso_time(int64_t time_ns, char out[TEXT_TIME_MAX])
 {
 	const time_t time_s = time_ns / 1000000000;
 	const int ms = time_ns > 0 ? (int)(time_ns / 1000000 % 1000) : 0;
 	/* Without text_printf, which is slow enough to show in the time of a listing. */
-	const char fraction[] = {'.', (char)('0' + ms / 100), (char)('0' + ms / 10 % 10),
-				 (char)('0' + ms % 10), 'Z'};
-	char value[TEXT_TIME_MAX] = "";
+	const char fraction[] = {
+		'.', (char)('0' + ms / 100), (char)('0' + ms / 10 % 10), (char)('0' + ms % 10), 'Z',
+		0};
+	size_t len = 0;
 	struct tm tm;
 
 	if (gmtime_r(&time_s, &tm))
-		strftime(value, sizeof value, "%Y-%m-%dT%H:%M:%S", &tm);
+		len = strftime(out, TEXT_TIME_MAX - sizeof fraction, "%Y-%m-%dT%H:%M:%S", &tm);
+	memcpy(out + len, fraction, sizeof fraction);
+	return out;
+}
+
+void text_xml_time(struct text *t, const char *name, int64_t time_ns)
+{
+	char value[TEXT_TIME_MAX];
+
 	put_tag(t, "<", name);
-	text_put(t, value);
-	text_add(t, bytes_of(fraction, sizeof fraction));
+	text_put(t, text_iso_time(time_ns, value));
 	put_tag(t, "</", name);
 }
 
 /* --- decoding --- */
+
+struct bytes text_without_mark(struct bytes text)
+{
+	const struct bytes mark = bytes_text("\xef\xbb\xbf");
+
+	return bytes_starts(text, mark)
+		       ? bytes_of((const char *)text.p + mark.len, text.len - mark.len)
+		       : text;
+}
+
+bool text_parse_iso_time(const char *s, int64_t *time_ms)
+{
+	struct tm tm = {0};
+	const char *end = strptime(s, "%Y-%m-%dT%H:%M:%S", &tm);
+
+	*time_ms = 0;
+	if (end && *end == '.')
+		for (int64_t unit_ms = 100; *++end >= '0' && *end <= '9'; unit_ms /= 10)
+			*time_ms += unit_ms * (*end - '0');
+	if (end)
+		end = strptime(end, "%z", &tm);
+	*time_ms -= tm.tm_gmtoff * 1000; /* timegm resets it */
+	*time_ms += timegm(&tm) * 1000;
+	return end && !*end;
+}
 
 bool text_is_header_value(const char *value)
 {

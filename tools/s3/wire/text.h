@@ -70,7 +70,13 @@ bool text_unescape(char *s, bool is_query);
 
 /* Like "Sun, 06 Nov 1994 08:49:37 GMT". */
 const char *text_http_time(int64_t time_s, char out[TEXT_TIME_MAX]);
-/* That form, the two older ones of HTTP, or 19941106T084937Z. */
+/* Like "1994-11-06T08:49:37.000Z". */
+const char *text_iso_time(int64_t time_ns, char out[TEXT_TIME_MAX]);
+/* That form, with any fraction or none, and with any zone. */
+bool text_parse_iso_time(const char *s, int64_t *time_ms);
+/* Without the byte order mark that some editors put before UTF-8. */
+struct bytes text_without_mark(struct bytes text);
+/* The form of text_http_time, the two older ones of HTTP, or 19941106T084937Z. */
 bool text_parse_time(const char *s, int64_t *time_s);
 
 #endif
