@@ -115,7 +115,7 @@ cl_await_health "$T/laptop" healthy
 
 # Two keys with one name, and the key of a member that is also used for a client.
 cp -a "$T/pki" "$T/twin-pki"
-cert --dir "$T/twin-pki" --client 007 --new-key
+vs_expect 0 '' veristore-admin cert --dir "$T/twin-pki" --client 007 --new-key
 client_start twin 1 "$(tls client-007 twin-pki)"
 vs_expect 3 "2 clients have the name" cl_admin 1 client evict 007
 vs_expect 3 "different keys" cl_admin 1 revoke client 007

@@ -111,7 +111,7 @@ cl_start 3 "$(tls node-3)"
 all_reload_after cert --new-key 1 2 3
 
 # Replace the authority as docs/tls.md describes.
-cert --dir "$T/new" 1 2 3
+PKI=$T/new cert 1 2 3
 cat "$PKI/ca.crt" "$T/new/ca.crt" >"$T/both.crt"
 all_reload_after cp "$T/both.crt" "$PKI/ca.crt"
 all_reload_after cp "$T"/new/node-* "$PKI"
