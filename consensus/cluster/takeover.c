@@ -11,19 +11,22 @@
 void takeover_roll_call(const struct membership *members, uint32_t self, uint64_t cluster,
 			struct roll_call *out)
 {
-	struct membership others = {0};
-	uint32_t present;
+	enum channel_presence presence[MEMBERS_MAX];
 	size_t len = 0;
 
 	*out = (struct roll_call){.voters = membership_voters(members)};
-	for (const struct member *m = members->m; m < members->m + members->count; m++)
-		if (m->id != self && m->role == MEMBER_VOTER)
-			others.m[others.count++] = *m;
-	present = channel_tcp_roll_call(&others, cluster);
-	for (uint32_t i = 0; i < others.count; i++)
-		if (present & 1u << i)
-			len += (size_t)snprintf(out->ids + len, sizeof out->ids - len, "%s%u",
-						out->present++ ? ", " : "", others.m[i].id);
+	channel_tcp_roll_call(members, cluster, presence);
+	for (uint32_t i = 0; i < members->count; i++) {
+		const struct member *m = &members->m[i];
+
+		if (presence[i] == CHANNEL_SUCCESSOR && m->id != self)
+			out->successor = m->id;
+		if (presence[i] != CHANNEL_MEMBER || m->role != MEMBER_VOTER)
+			continue;
+		out->has_self |= m->id == self;
+		len += (size_t)snprintf(out->ids + len, sizeof out->ids - len, "%s%u",
+					out->present++ ? ", " : "", m->id);
+	}
 }
 
 struct sweep {
@@ -82,6 +85,13 @@ enum vs_err cluster_check_takeover(struct cluster *c)
 	if (!identity_awaits_takeover(id))
 		return VS_OK;
 	takeover_roll_call(&id->members, id->node, id->fenced_cluster, &call);
+	if (call.successor) {
+		snprintf(text, sizeof text,
+			 "node %u has taken over already; stop it if this node is to replace it, "
+			 "or " CLUSTER_JOIN_ANEW,
+			 call.successor);
+		return cluster_refuse(c, text);
+	}
 	if (call.present <= call.voters / 2)
 		return VS_OK;
 	snprintf(text, sizeof text,
@@ -105,5 +115,5 @@ bool cluster_outlives_takeover(struct cluster *c)
 	node_status(cluster_node(c), &st);
 	node_view(cluster_node(c), &view);
 	takeover_roll_call(&view.members, c->cfg.id, st.cluster, &call);
-	return call.present > call.voters / 2 || atomic_load(&c->entered);
+	return call.present - call.has_self > call.voters / 2 || atomic_load(&c->entered);
 }

@@ -14,11 +14,13 @@
 
 struct roll_call {
 	uint32_t voters;
-	uint32_t present;           /* other voters that have answered */
+	uint32_t present;           /* voters that have answered */
 	char ids[TAKEOVER_IDS_MAX]; /* theirs, as "1, 3" */
+	bool has_self;              /* `self` is among them */
+	uint32_t successor;         /* another node that has taken over; 0: none */
 };
 
-/* Ask the voters other than `self` whether they run as members of that cluster.  Blocks. */
+/* Ask the nodes whether they run as members of that cluster.  Blocks. */
 void takeover_roll_call(const struct membership *members, uint32_t self, uint64_t cluster,
 			struct roll_call *out);
 

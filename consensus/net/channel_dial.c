@@ -204,11 +204,11 @@ static void inquire_all(struct inquiry *all, uint32_t count)
 		pthread_join(threads[i], NULL);
 }
 
-uint32_t channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster)
+void channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster,
+			   enum channel_presence out[MEMBERS_MAX])
 {
 	struct dialer plain = {.insecure = true};
 	struct inquiry all[MEMBERS_MAX];
-	uint32_t present = 0;
 
 	mutex_init(&plain.mutex);
 	for (uint32_t i = 0; i < nodes->count; i++)
@@ -217,10 +217,16 @@ uint32_t channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster)
 					  .purpose = TO_MOUNT};
 	inquire_all(all, nodes->count);
 	mutex_fini(&plain.mutex);
-	for (uint32_t i = 0; i < nodes->count; i++)
-		if (all[i].answer.cluster == cluster && all[i].answer.member == nodes->m[i].id)
-			present |= 1u << i;
-	return present;
+	for (uint32_t i = 0; i < nodes->count; i++) {
+		const struct frame_client_answer *a = &all[i].answer;
+
+		if (a->member == nodes->m[i].id && a->cluster == cluster)
+			out[i] = CHANNEL_MEMBER;
+		else if (a->member == nodes->m[i].id && a->replaced == cluster)
+			out[i] = CHANNEL_SUCCESSOR;
+		else
+			out[i] = CHANNEL_ABSENT;
+	}
 }
 
 static bool are_of_different_clusters(const struct frame_client_answer *a,

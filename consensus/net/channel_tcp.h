@@ -54,11 +54,18 @@ void channel_tcp_dialer_expect(const struct channel_dialer *d,
 enum vs_err VS_MUST_USE channel_tcp_dialer_survey(const struct channel_dialer *d,
 						  char why[CHANNEL_WHY_MAX]);
 
+enum channel_presence {
+	CHANNEL_ABSENT,
+	CHANNEL_MEMBER,    /* of that cluster */
+	CHANNEL_SUCCESSOR, /* a member of the one that has replaced it */
+};
+
 /*
- * Which of these nodes answer at their addresses as members of that cluster, as bits in their
- * order. It needs no certificate, so the result is no proof.  Takes a few seconds if one is silent.
+ * Ask each node at its address about that cluster; out is in their order.  It needs no certificate,
+ * so the result is no proof.  Takes a few seconds if one is silent.
  */
-uint32_t channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster);
+void channel_tcp_roll_call(const struct membership *nodes, uint64_t cluster,
+			   enum channel_presence out[MEMBERS_MAX]);
 
 /*
  * Call about once a second to load renewed files for later connections; see tls_poll and

@@ -21,7 +21,8 @@ enum {
 	VERDICT_OFF = 6,
 	CLUSTER_OFF = 8,
 	FROM_OFF = 16,
-	HISTORY_OFF = 24
+	HISTORY_OFF = 24,
+	REPLACED_OFF = 32
 };
 enum {
 	PROTOCOL_MAX_OFF = 36,
@@ -308,6 +309,7 @@ void frame_client_answer_encode(const struct frame_client_answer *a, void *heade
 	put_le64(h + CLUSTER_OFF, a->cluster);
 	put_le32(h + FROM_OFF, a->member);
 	put_le64(h + HISTORY_OFF, a->history);
+	put_le64(h + REPLACED_OFF, a->replaced);
 	header_seal(h, 0, checksum_crc32c(NULL, 0));
 }
 
@@ -327,6 +329,7 @@ enum vs_err frame_client_answer_decode(const void *header, struct frame_client_a
 		.member = get_le32(h + FROM_OFF),
 		.cluster = get_le64(h + CLUSTER_OFF),
 		.history = magic == MAGIC_ANSWER ? get_le64(h + HISTORY_OFF) : 0,
+		.replaced = magic == MAGIC_ANSWER ? get_le64(h + REPLACED_OFF) : 0,
 		.echoes = verdict == FRAME_CLIENT_WELCOME && (h[CLIENT_FLAGS_OFF] & CLIENT_ECHO)};
 	return VS_OK;
 }

@@ -25,8 +25,8 @@
  * preface is a hello that is zero but for protocols from 128 up.  So a member that knows no clients
  * answers it too, with a hello that refuses the protocol.  Otherwise the answer is:
  *     0 u32 magic "VSRC"   4 u8 protocol     5 u8 flags   6 u16 verdict
- *     8 u64 cluster       16 u32 from       20 u32 zero  24 u64 history   32 zero ...
- *    80 to 95 as above
+ *     8 u64 cluster       16 u32 from       20 u32 zero  24 u64 history
+ *    32 u64 replaced      40 zero ...       80 to 95 as above
  * If byte 5 of both has flag 1, the client then sends SOCKET_PACKET_BYTES zeros, and gets as many.
  * That tests a link with full packets where TLS cannot pad them.  Other flags are ignored.
  * A preface with protocol 129 asks for administration.  It gets the same answer, and admin frames
@@ -104,8 +104,9 @@ enum frame_client_verdict {
 struct frame_client_answer {
 	enum frame_client_verdict verdict;
 	uint32_t member;
-	uint64_t cluster; /* 0: the member is joining */
-	uint64_t history; /* tells clusters with equal founders apart; 0: unknown */
+	uint64_t cluster;  /* 0: the member is joining */
+	uint64_t history;  /* tells clusters with equal founders apart; 0: unknown */
+	uint64_t replaced; /* the cluster that force-new-cluster has made this one of; or 0 */
 	bool echoes;
 };
 

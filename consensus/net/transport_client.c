@@ -17,6 +17,7 @@ static bool send_answer(const struct transport *t, struct stream *s,
 		.member = t->config.id,
 		.cluster = atomic_load(&t->cluster),
 		.history = t->config.history_id ? t->config.history_id(t->config.arg) : 0,
+		.replaced = t->config.fenced_cluster,
 		.echoes = echoes};
 	uint8_t frame[FRAME_HEADER_LEN], packet[SOCKET_PACKET_BYTES];
 

@@ -133,6 +133,10 @@ END
 vs_wait 60 sh -c 'veristore-admin -s d1 revoke list | grep -q node-4' || fail "an interrupted removal leaves the key"
 umount -l "$MNT"
 cl_stop 3 4
+cp -a d3 copy3
+cl_launch 3 identity=node-3.identity
+vs_expect 3 'is running from another directory' veristore-admin confirm-move copy3 --yes
+cl_stop 3
 STOPPED=3
 run_table <<END
 3|same|nodes 1, 2 answer|anywhere force-new-cluster d3 --yes
@@ -155,6 +159,9 @@ run_table <<END
 0|changed|cluster of one|anywhere force-new-cluster d1 --yes
 0|changed|cluster of one|anywhere force-new-cluster d1 --yes
 END
+vs_expect 0 'cluster of one' veristore-admin force-new-cluster d3 --yes
 cl_launch 1 identity=node-1.identity
 vs_expect 0 ci cl_admin 1 volume list
+vs_expect 3 'node 1 has taken over already' veristore-admin force-new-cluster d2 --yes
+cl_refused 3 identity=node-3.identity 'node 1 has taken over already'
 cl_refused 2 identity=node-2.identity fenced

@@ -100,15 +100,21 @@ static void warn_of_force(const struct datadir_info *info, const struct roll_cal
 				   info->members.m[i].addr);
 }
 
-/* Whether the voters that answer are a majority, or would be if this one were started. */
-static bool has_majority(const struct datadir_info *info, struct roll_call *call)
+/* Says why, if the cluster has a successor or a majority, or would have one with this voter. */
+static bool is_needless(const struct datadir_info *info, struct roll_call *call)
 {
 	const struct identity *id = &info->identity;
 	const bool can_return = membership_is_voter(&info->members, id->node) &&
 				!(id->flags & (IDENTITY_FORCING | IDENTITY_FENCED));
 
 	takeover_roll_call(&info->members, id->node, id->cluster, call);
-	if (!call->present || call->present + can_return <= call->voters / 2)
+	if (call->successor) {
+		admin_say("node %u has taken over already; join it under a new id, or stop it "
+			  "first if this node is to replace it",
+			  call->successor);
+		return true;
+	}
+	if (!call->present || call->present + (can_return && !call->has_self) <= call->voters / 2)
 		return false;
 	if (call->present > call->voters / 2)
 		admin_say("the cluster has not lost its majority: nodes %s answer; stop them first "
@@ -156,13 +162,13 @@ static enum admin_exit force(struct admin_client *c, struct target *t, bool yes,
 		*err = VS_OK;
 	if (*err)
 		return ADMIN_OK;
-	if (has_majority(&t->info, &call))
+	if (is_needless(&t->info, &call))
 		return ADMIN_FAILED;
 	warn_of_force(&t->info, &call);
 	if (!yes && !admin_confirmed())
 		return ADMIN_USAGE;
 	/* The members may have returned while the question was open. */
-	if (!yes && has_majority(&t->info, &call))
+	if (!yes && is_needless(&t->info, &call))
 		return ADMIN_FAILED;
 	*err = is_running ? stop_standby(c, t) : VS_OK;
 	if (!*err)
@@ -196,6 +202,17 @@ enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char *
 			: "is now a cluster of one; start it as before and add nodes with join=");
 }
 
+static bool original_runs(const struct datadir_info *info)
+{
+	const struct member *self = membership_find(&info->members, info->identity.node);
+	struct roll_call call = {0};
+
+	if (self)
+		takeover_roll_call(&(struct membership){1, {*self}}, self->id,
+				   info->identity.cluster, &call);
+	return call.has_self;
+}
+
 enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv)
 {
 	bool yes = false;
@@ -209,6 +226,13 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 	if (admin_refuses_mount(argv[0]))
 		return ADMIN_UNREACHABLE;
 	err = open_target(&t, argv[0]);
+	if (!err && original_runs(&t.info)) {
+		admin_say(
+			"node %u is running from another directory, so this copy is not up to date",
+			t.info.identity.node);
+		env_posix_close(t.env);
+		return ADMIN_FAILED;
+	}
 	if (!err) {
 		fprintf(stderr,
 			"If node %u has run anywhere else since this copy was made,\n"
