@@ -72,7 +72,7 @@ struct step {
 static void step_begin(struct step *s)
 {
 	txn_init(&s->txn);
-	s->txn.use_reserve = true;
+	s->txn.use_reserve = s->txn.overdraws = true;
 	s->txn.visible = s->absence->is_own;
 	absence_txn_require(&s->txn, s->absence);
 	s->is_last = true;

@@ -53,7 +53,7 @@ static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t, enum 
 {
 	struct txn_result result;
 
-	t->use_reserve = true;
+	t->use_reserve = t->overdraws = true;
 	if (!err && !txn_is_empty(t))
 		err = keyspace_propose(ks, t, &result);
 	txn_fini(t);

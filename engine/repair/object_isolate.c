@@ -114,6 +114,7 @@ static enum vs_err redirect(struct isolation *x, uint64_t content, const struct 
 	if (!find_piece(old, r, &piece))
 		return VS_OK;
 	txn_init(&t);
+	t.overdraws = true;
 	err = txn_use_run(x, &t, old, r);
 	if (!err)
 		err = object_txn_extent(store_keyspace(x->s), &t, content, piece.start, piece.end,
