@@ -1,5 +1,7 @@
 #include "tools/daemon/http_page.h"
 
+#include "consensus/node/node_ready.h"
+#include "consensus/replica/replica_host.h"
 #include "engine/base/assert.h"
 #include "tools/control/metrics.h"
 #include "tools/control/serve_activity.h"
@@ -84,6 +86,38 @@ static unsigned write_health(FILE *out, const struct http_report *report)
 	return MHD_HTTP_OK;
 }
 
+static unsigned say(FILE *out, unsigned code, const char *text)
+{
+	fprintf(out, "%s\n", text);
+	return code;
+}
+
+static unsigned write_ready(FILE *out, const struct http_report *report)
+{
+	const struct admin_commands *c = report->source;
+	struct node *node = c && c->replica ? replica_node(c->replica) : NULL;
+
+	if (c && (node ? node_is_ready(node) : fs_has_leader(c->fs)))
+		return say(out, MHD_HTTP_OK, "ready");
+	return say(out, MHD_HTTP_SERVICE_UNAVAILABLE, "not ready; see /health");
+}
+
+static unsigned write_spare(FILE *out, const struct http_report *report)
+{
+	const struct admin_commands *c = report->source;
+	struct node *node = c && c->replica ? replica_node(c->replica) : NULL;
+	const enum node_spare spare = node ? node_can_be_spared(node)
+				      : c  ? NODE_SPARE_NO
+					   : NODE_SPARE_LEADERLESS;
+
+	if (spare == NODE_SPARE_YES)
+		return say(out, MHD_HTTP_OK, "the other members are a majority without this one");
+	if (spare == NODE_SPARE_NO)
+		return say(out, MHD_HTTP_PRECONDITION_FAILED,
+			   "stopping this daemon would stop the service");
+	return say(out, MHD_HTTP_SERVICE_UNAVAILABLE, "this member is not part of a majority");
+}
+
 static unsigned write_metrics(FILE *out, const struct http_report *report)
 {
 	metrics_write(out, report->status, report->ops);
@@ -108,6 +142,8 @@ const struct http_page *http_page_find(const char *path)
 	static const struct http_page pages[] = {
 		{"/", "text/html; charset=utf-8", true, write_page},
 		{"/health", "application/json", true, write_health},
+		{"/ready", "text/plain", false, write_ready},
+		{"/spare", "text/plain", false, write_spare},
 		{"/metrics", "text/plain; version=0.0.4; charset=utf-8", true, write_metrics},
 		{"/status.json", "application/json", true, write_status},
 		{"/activity.json", "application/json", false, write_activity},

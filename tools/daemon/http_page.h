@@ -1,6 +1,6 @@
 /*
- * http_page: the resources of the monitoring server: /, /health, /metrics, /status.json and
- * /activity.json.
+ * http_page: the resources of the monitoring server: /, /health, /ready, /spare, /metrics,
+ * /status.json and /activity.json.
  *
  * Thread rule: no shared state but the stream.
  */

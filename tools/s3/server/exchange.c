@@ -1,5 +1,6 @@
 #include "tools/s3/server/exchange.h"
 
+#include "consensus/node/node_ready.h"
 #include "consensus/replica/replica_capture.h"
 #include "consensus/replica/replica_host.h"
 #include "consensus/service/activity.h"
@@ -548,8 +549,12 @@ static bool is_probe(const struct request *r)
 static enum fault check_readiness(struct exchange *x)
 {
 	struct fs *fs = x->call.actor.fs;
+	const struct request *r = &x->call.request;
+	const char *maintenance = request_param(r, "maintenance");
+	const bool is_to_stop = maintenance && !strcmp(maintenance, "true") &&
+				!strncmp(r->key, "health/cluster", strlen("health/cluster"));
 	struct node *node;
-	bool is_ready;
+	bool is_ready, is_needed;
 
 	if (atomic_load(&x->host->gate.closed))
 		return FAULT_STOPPING;
@@ -557,7 +562,10 @@ static enum fault check_readiness(struct exchange *x)
 		return FAULT_UNAVAILABLE;
 	node = replica_node(actor_replica(&x->call.actor));
 	is_ready = !node || node_keeps_up(node);
+	is_needed = is_to_stop && (!node || node_can_be_spared(node) != NODE_SPARE_YES);
 	files_leave(fs);
+	if (is_needed)
+		return FAULT_PRECONDITION;
 	return is_ready ? FAULT_NONE : FAULT_UNAVAILABLE;
 }
 
