@@ -10,6 +10,7 @@
 
 #define BUCKETS 256u
 #define PROBES_MAX 32u
+#define HOLDER_OF_ROOT 2u /* as ledger_holder.file; the numbers of entries are odd */
 
 enum holder_state {
 	HOLDER_IDLE, /* it has asked for a lock, and holds none now */
@@ -46,6 +47,7 @@ struct lock_table {
 	_Atomic bool reclaiming;
 	struct question probes[PROBES_MAX]; /* deadlock.h; under the mutex */
 	uint32_t probe_count;
+	struct vfs_handle root; /* of lock_root.h; it is in no list of its inode */
 };
 
 static inline struct holder **holder_bucket(struct lock_table *t, uint64_t id)

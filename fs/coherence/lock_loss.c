@@ -114,7 +114,8 @@ static bool find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *unt
 	mutex_lock(&t->mutex);
 	for (uint32_t n = 0; n < BUCKETS; n++) {
 		for (const struct holder *h = t->bucket[n]; h; h = h->next) {
-			if (h->state == HOLDER_LOST && (any || h->id == id) &&
+			if (h->state == HOLDER_LOST &&
+			    (any || h->id == id || h->handle == &t->root) &&
 			    h->handle->release_until_ms < *until_ms) {
 				first = h;
 				*until_ms = h->handle->release_until_ms;

@@ -7,6 +7,7 @@
  */
 #include "engine/object/object_versions.h"
 #include "fs/coherence/cached_uid.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
@@ -497,6 +498,9 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			err = dir_txn_require_path(fs, &u.txn, path, id, err);
 		} while (update_again(&u, &err));
 	}
+	/* So the CSI driver can ask whether the mount accepts changes, without making one. */
+	if (err == VS_ERR_NODATA && c->of_program && lock_require(fs, NULL, id) == VS_ERR_LOST)
+		err = VS_ERR_LOST;
 	if (!err && is(name, XATTR_CAPS))
 		i->drops_caps = false;
 	if (!err && is(name, ACL_ACCESS))

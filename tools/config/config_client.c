@@ -64,6 +64,8 @@ enum vs_err config_client_parse(const char *source, struct config_client *c, cha
 {
 	const char *p;
 
+	if (!config_is_client_source(source) && c->is_exclusive)
+		return config_error(why, "option exclusive applies only to a client");
 	if (!config_is_client_source(source))
 		return check_data_dir(source, why);
 	p = source + strlen(CONFIG_SCHEME);

@@ -16,11 +16,15 @@
 #define CONFIG_SCHEME "veristore://"
 #define CONFIG_SUBDIRECTORY_MAX 2048u /* bytes with the NUL */
 
+/* Why a client with is_exclusive does not start.  The CSI driver looks for this text. */
+#define CONFIG_CLIENT_EXCLUDED "another client has mounted it with the option exclusive"
+
 struct config_client {
 	uint32_t seed_count; /* 0: the source is a data directory */
 	char seed[CLIENT_SEEDS_MAX][MEMBER_ADDR_MAX];
 	char subdirectory[CONFIG_SUBDIRECTORY_MAX]; /* "" or PATH with its first slash */
 	const char *member_option; /* the first option that needs a store; static */
+	bool is_exclusive;
 };
 
 /* Whether a source, as given or as the kernel lists it, is that of a client. */

@@ -133,6 +133,11 @@ const struct config_option config_options[] = {
 	 "only the locked file. With `file`, a program can overwrite other files of the next "
 	 "holder.",
 	 FIELD(KEYWORD, lost_lock), .for_clients = true, .keywords = lock_scopes},
+	{SECTION_CLUSTER, "exclusive", NULL, "keep other clients with this option out",
+	 "Only for a client: lock the directory that it mounts, and fail if another client has it "
+	 "locked. Once the mount is absent, another can take the lock, and the first then refuses "
+	 "all changes until it is mounted again. Mounts without this option are not affected.",
+	 FIELD(FLAG, client.is_exclusive), .for_clients = true},
 	{SECTION_CLUSTER, "attr_timeout", "DURATION",
 	 "accepted staleness of attributes in a cluster",
 	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "
@@ -306,6 +311,7 @@ static const struct config_term client[] = {
 	{"create", "No effect, because a client has no store."},
 	{"timeout=",
 	 "How long the mount command and each later call wait for a member with a majority."},
+	{"exclusive", "Only one client with this option can have the directory mounted."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
 	{"durability= commit= recovered= old-versions= lost-lock= max_read= "
 	 "no_allow_other supervise allow-idmap",

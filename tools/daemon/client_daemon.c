@@ -3,6 +3,7 @@
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/env_posix.h"
 #include "engine/base/worker.h"
+#include "fs/coherence/lock_root.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/subdir.h"
 #include "tools/common/advice.h"
@@ -292,6 +293,10 @@ static bool set_up(struct client_daemon *d)
 	if (!find_root(d, &root))
 		return false;
 	fs_set_root(d->fs, root);
+	err = p->config.client.is_exclusive ? lock_root_take(d->fs, root) : VS_OK;
+	if (err)
+		return cannot_mount(&p->config, err,
+				    err == VS_ERR_BUSY ? CONFIG_CLIENT_EXCLUDED : "");
 	err = client_watch_start(d->client, d->fs, root, p->config.client.subdirectory,
 				 p->place.path, &d->watch);
 	if (err)
