@@ -75,6 +75,8 @@ fusermount3 -uz "$MNT"
 fusermount3 -u m1 || fail "cannot unmount"
 vs_wait 60 test ! -e d1/veristore.pid || fail "node 1 does not stop"
 
+json .changed init fresh
+json '.changed == false' init fresh
 json '.ok and .findings == [] and .objects > 0' fsck
 json '.damaged == 0 and (.lines | length > 2)' dump
 json '.ok and .index > 0' repair d1 repaired

@@ -1,4 +1,6 @@
 /* veristore-admin key: the access keys of the S3 endpoint. */
+#include "tools/admin/admin_key.h"
+
 #include "engine/volume/volume.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/words.h"
@@ -26,6 +28,7 @@
 	"    --env             print shell commands that set AWS_ACCESS_KEY_ID and its secret\n" \
 	"  key import NAME [ACCESS_KEY]\n"                                                       \
 	"                    the same for an existing key, with its secret on standard input\n"  \
+	"    --replace         if the name exists, give it this key, secret and limits\n"        \
 	"  key list          show the keys, without their secrets\n"                             \
 	"  key delete NAME   revoke a key on all nodes; its ACCESS_KEY names it too"
 
@@ -36,7 +39,7 @@ struct key_options {
 	const char *access_key; /* of an import; else NULL */
 	const char *buckets[ADMIN_VALUES_MAX + 1];
 	const char *prefixes[ADMIN_VALUES_MAX + 1], *groups[ADMIN_VALUES_MAX + 1];
-	bool read_only, env, all_groups;
+	bool read_only, env, all_groups, replace;
 };
 
 static struct admin_request request;
@@ -92,6 +95,35 @@ static bool parse_user(const char *text, struct key_user *out)
 	return !group || parse_group(group + 1, &out->gid);
 }
 
+static bool take_user(const char *text, struct key_user *out)
+{
+	if (parse_user(text, out))
+		return true;
+	admin_say("invalid --user '%s': expected UID or UID:GID, as numbers or known names", text);
+	return false;
+}
+
+enum admin_exit admin_call_for_user(struct admin_client *c, const char *user,
+				    struct admin_request *r, struct admin_frame *out)
+{
+	struct key_user owner;
+	struct admin_field f;
+	enum admin_exit rc;
+
+	if (!user)
+		return admin_call(c, r, out);
+	if (!take_user(user, &owner))
+		return ADMIN_USAGE;
+	admin_put_number(&r->w, "uid", owner.uid);
+	admin_put_number(&r->w, "gid", owner.gid);
+	rc = admin_call(c, r, out);
+	if (rc || !admin_find(bytes_of(out->buf, out->len), "uid", ADMIN_NUMBER, &f))
+		return rc;
+	admin_say(
+		"the directory exists, but the daemon is too old for --user; use chown on a mount");
+	return ADMIN_FAILED;
+}
+
 static bool add_group(struct key_user *u, uint64_t gid)
 {
 	if (gid == u->gid || groups_add(&u->groups, (uint32_t)gid))
@@ -136,11 +168,8 @@ static bool choose_user(const struct key_options *o, struct key_user *out)
 			"change every file in its buckets");
 		return false;
 	}
-	if (o->user && !parse_user(o->user, out)) {
-		admin_say("invalid --user '%s': expected UID or UID:GID, as numbers or known names",
-			  o->user);
+	if (o->user && !take_user(o->user, out))
 		return false;
-	}
 	for (const char *const *group = o->groups; *group; group++) {
 		uint64_t gid;
 
@@ -371,6 +400,7 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 	admin_put_number(&request.w, "uid", user.uid);
 	admin_put_number(&request.w, "gid", user.gid);
 	admin_put_number(&request.w, "read_only", o->read_only);
+	admin_put_number(&request.w, "replace", o->replace);
 	admin_put_text(&request.w, "buckets", buckets);
 	if (o->volume)
 		admin_put_text(&request.w, "volume", o->volume);
@@ -383,6 +413,9 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 			  name);
 		return ADMIN_FAILED;
 	}
+	if (admin_number(&answer, "backup_failed"))
+		admin_say("warning: a restore from the bucket would admit the old key; run "
+			  "veristore-admin tier backup");
 	print_created(c, o);
 	return ADMIN_OK;
 }
@@ -501,6 +534,7 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 					       {"read-only", &o.read_only, NULL},
 					       {"umask", NULL, &o.umask},
 					       {"env", &o.env, NULL},
+					       {"replace", &o.replace, NULL},
 					       {0}};
 	bool creates;
 	enum admin_exit rc;
@@ -523,6 +557,10 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 	}
 	if (o.volume && (*o.buckets || volume_name_problem(o.volume))) {
 		admin_say("--volume needs the name of a volume, and does not go with --bucket");
+		return ADMIN_USAGE;
+	}
+	if (o.replace && !o.access_key) {
+		admin_say("--replace is an option of key import");
 		return ADMIN_USAGE;
 	}
 	if (o.access_key && o.env) {

@@ -1,4 +1,5 @@
 /* veristore-admin object and bucket: the files of a store without a mount. */
+#include "tools/admin/admin_key.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
@@ -25,7 +26,7 @@
 	"  object list BUCKET [--prefix P] [--start-after NAME] [--limit N]\n" \
 	"PATH is BUCKET/NAME; buckets are directories of the mount, objects files"
 #define BUCKET_USAGE                                         \
-	"bucket create PATH\n"                               \
+	"bucket create PATH [--user UID[:GID]]\n"            \
 	"  bucket delete PATH         only if it is empty\n" \
 	"  bucket list [PATH]         buckets in a bucket (default: the root)"
 
@@ -335,14 +336,15 @@ static enum admin_exit head(struct admin_client *c, const char *path)
 	return ADMIN_OK;
 }
 
-static enum admin_exit plain(struct admin_client *c, const char *command, const char *path)
+static enum admin_exit plain(struct admin_client *c, const char *command, const char *path,
+			     const char *user)
 {
 	struct admin_request r;
 	struct admin_frame f;
 	enum admin_exit rc;
 
 	path_request(&r, command, path);
-	rc = admin_call(c, &r, &f);
+	rc = admin_call_for_user(c, user, &r, &f);
 	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	return rc;
@@ -374,7 +376,7 @@ enum admin_exit admin_object(struct admin_client *c, int argc, char **argv)
 	if (!strcmp(what, "head") && argc == 1)
 		return head(c, argv[0]);
 	if (!strcmp(what, "delete") && argc == 1)
-		return plain(c, "object_delete", argv[0]);
+		return plain(c, "object_delete", argv[0], NULL);
 	if (!strcmp(what, "list") && argc <= 1)
 		return list_bucket(c, argc ? argv[0] : "", &l);
 	fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", OBJECT_USAGE);
@@ -384,15 +386,17 @@ enum admin_exit admin_object(struct admin_client *c, int argc, char **argv)
 enum admin_exit admin_bucket(struct admin_client *c, int argc, char **argv)
 {
 	struct listing l = {.buckets = true};
+	const char *user = NULL;
+	const struct admin_option own[] = {{"user", NULL, &user}, {NULL, NULL, NULL}};
 	enum admin_exit rc;
 
-	if (admin_usage(c, &argc, &argv, NULL, 1, 2, BUCKET_USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, own, 1, 2, BUCKET_USAGE, &rc))
 		return rc;
 	if (!strcmp(argv[0], "create") && argc == 2)
-		return plain(c, "bucket_create", argv[1]);
-	if (!strcmp(argv[0], "delete") && argc == 2)
-		return plain(c, "bucket_delete", argv[1]);
-	if (!strcmp(argv[0], "list"))
+		return plain(c, "bucket_create", argv[1], user);
+	if (!strcmp(argv[0], "delete") && argc == 2 && !user)
+		return plain(c, "bucket_delete", argv[1], NULL);
+	if (!strcmp(argv[0], "list") && !user)
 		return list_bucket(c, argc > 1 ? argv[1] : "", &l);
 	fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", BUCKET_USAGE);
 	return ADMIN_USAGE;

@@ -3,6 +3,7 @@
 
 #include "engine/volume/volume.h"
 #include "engine/volume/volume_view.h"
+#include "tools/admin/admin_key.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/units.h"
@@ -18,7 +19,7 @@
 static const char usage[] =
 	"volume SUBCOMMAND\n"
 	"  volume create NAME --size SIZE [--files COUNT] [--snapshot-size SIZE]\n"
-	"                [--from SOURCE]\n"
+	"                [--from SOURCE | --user UID[:GID]]\n"
 	"                              create the directory MOUNT/NAME with these limits;\n"
 	"                              SOURCE is VOLUME, VOLUME@SNAPSHOT or /PATH, and is\n"
 	"                              cloned without copying its data\n"
@@ -30,7 +31,7 @@ static const char usage[] =
 	"                              also one whose S3 versions have an object lock";
 
 struct options {
-	const char *size, *files, *snapshot_size, *from;
+	const char *size, *files, *snapshot_size, *from, *user;
 	bool yes, breaks_locks;
 };
 
@@ -155,6 +156,9 @@ static const char *misuse(enum action action, int names, const struct options *o
 		       "volume resize";
 	if (o->from && action != CREATE)
 		return "--from is an option of volume create";
+	if (o->user && (action != CREATE || o->from))
+		return "--user is an option of volume create, and a clone has the owner of its "
+		       "source";
 	if (o->yes && action != DELETE)
 		return "--yes is an option of volume delete";
 	if (o->breaks_locks && action != DELETE)
@@ -192,6 +196,7 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 					   {"files", NULL, &o.files},
 					   {"snapshot-size", NULL, &o.snapshot_size},
 					   {"from", NULL, &o.from},
+					   {"user", NULL, &o.user},
 					   {"yes", &o.yes, NULL},
 					   {"break-locks", &o.breaks_locks, NULL},
 					   {NULL, NULL, NULL}};
@@ -222,7 +227,7 @@ enum admin_exit admin_volume(struct admin_client *c, int argc, char **argv)
 		if (!admin_confirmed())
 			return ADMIN_USAGE;
 	}
-	rc = admin_call(c, &r, &f);
+	rc = admin_call_for_user(c, o.user, &r, &f);
 	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	else if (!rc)

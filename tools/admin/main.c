@@ -5,6 +5,7 @@
  */
 #include "tools/admin/admin_cert.h"
 #include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_init.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/suggest.h"
 #include "tools/common/version.h"
@@ -54,6 +55,7 @@ static const struct command {
 	{"confirm-move", admin_confirm_move, "declare a copied data directory up to date"},
 	{"confirm-loss", admin_confirm_loss, "end the alarm about lost writes"},
 	{"wait", admin_wait, "wait until this node has applied a log index"},
+	{"init", admin_init, "create an empty store, to set it up before its first start"},
 	{"fsck", admin_fsck, "check a stopped store"},
 	{"repair", admin_repair, "copy the intact parts of a damaged store to a new one"},
 	{"dump", admin_dump, "print the on-disk structures of a store"},

@@ -77,15 +77,34 @@ static void put_reach(struct fs *fs, const struct credential *key, const char *f
 	text_fini(&names);
 }
 
+enum key_origin { KEY_GENERATED, KEY_IMPORTED, KEY_REPLACING };
+enum key_outcome { KEY_KEPT, KEY_ADDED, KEY_REPLACED };
+
+static enum vs_err VS_MUST_USE store_key(struct keyspace *keys, struct credential *key,
+					 enum key_origin origin, enum key_outcome *outcome)
+{
+	enum vs_err err = VS_ERR_NOENT;
+
+	*outcome = KEY_REPLACED;
+	if (origin == KEY_REPLACING)
+		err = credential_find_same(keys, key, false) ? VS_ERR_EXIST
+							     : credential_replace(keys, key);
+	if (err == VS_ERR_NOENT) {
+		*outcome = KEY_ADDED;
+		err = credential_create(keys, key);
+	}
+	if (err != VS_ERR_EXIST || !credential_find_same(keys, key, origin == KEY_GENERATED))
+		return err;
+	*outcome = KEY_KEPT;
+	return VS_OK;
+}
+
 static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key,
-				       bool imports, bool *is_new, char *why)
+				       enum key_origin origin, enum key_outcome *outcome, char *why)
 {
 	struct credential other;
-	enum vs_err err = credential_create(replica_keyspace(replica), key);
+	const enum vs_err err = store_key(replica_keyspace(replica), key, origin, outcome);
 
-	*is_new = !err;
-	if (err == VS_ERR_EXIST && credential_find_same(replica_keyspace(replica), key, !imports))
-		err = VS_OK;
 	if (err == VS_ERR_TOOBIG)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the buckets, prefixes and groups of a key may take about 4 KiB in all");
@@ -131,11 +150,10 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	const struct admin_commands *c = arg;
 	struct credential key = {.umask = CREDENTIAL_UMASK};
 	const bool imports = text_field(request, "access_key", key.id, sizeof key.id);
-	bool is_new = false;
-	uint32_t read_only;
+	enum key_outcome outcome = KEY_KEPT;
+	uint32_t read_only, replaces = 0;
 	enum vs_err err;
 
-	(void)progress;
 	if (!text_field(request, "name", key.name, sizeof key.name) ||
 	    !text_field(request, "buckets", key.buckets, sizeof key.buckets) ||
 	    !id_field(request, "uid", &key.uid) || !id_field(request, "gid", &key.gid) ||
@@ -145,18 +163,25 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 		return VS_ERR_INVAL;
 	key.read_only = read_only;
 	(void)id_field(request, "umask", &key.umask);
+	(void)id_field(request, "replace", &replaces);
 	err = take_volume(c->replica, request, &key, why);
 	if (!err && !imports)
 		err = credential_generate(&key);
 	if (!err)
-		err = add_key(c->replica, &key, imports, &is_new, why);
+		err = add_key(c->replica, &key,
+			      !imports   ? KEY_GENERATED
+			      : replaces ? KEY_REPLACING
+					 : KEY_IMPORTED,
+			      &outcome, why);
 	if (err)
 		return err;
 	put_key(&key, w);
 	put_reach(c->fs, &key, "reads", VFS_MAY_SEARCH, w);
 	put_reach(c->fs, &key, "writes", VFS_MAY_SEARCH | VFS_MAY_WRITE, w);
-	admin_put_number(w, "changed", is_new);
-	if (is_new && !imports)
+	admin_put_number(w, "changed", outcome != KEY_KEPT);
+	if (outcome == KEY_REPLACED && replica_back_up_access(c->replica, progress))
+		admin_put_number(w, "backup_failed", 1);
+	if (outcome == KEY_ADDED && !imports)
 		admin_put_text(w, "secret_key", key.secret);
 	return VS_OK;
 }

@@ -3,6 +3,7 @@
 #include "engine/object/object_versions.h"
 #include "fs/ops/writeback.h"
 #include "tools/common/advice.h"
+#include "tools/control/serve_owner.h"
 #include "tools/s3/server/path.h"
 #include "tools/s3/server/sink.h"
 
@@ -275,6 +276,9 @@ enum vs_err serve_bucket_create(void *arg, struct bytes request, const struct vs
 	if (err)
 		return err;
 	admin_put_number(w, "changed", !v.path.found);
+	if (serve_take_owner(request, &v.actor.call.uid, &v.actor.call.gid, w) && v.path.found &&
+	    v.path.attr.uid != v.actor.call.uid)
+		return say(why, VS_ERR_EXIST, v.text, "already exists, with another owner");
 	if (v.path.found)
 		return S_ISDIR(v.path.attr.mode) ? actor_sync(&v.actor)
 						 : say(why, VS_ERR_EXIST, v.text,

@@ -9,6 +9,7 @@
 #include "fs/ops/volume_use.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/human.h"
+#include "tools/control/serve_owner.h"
 #include "tools/control/serve_snapshot.h"
 #include "tools/control/volume_clone.h"
 
@@ -20,6 +21,7 @@
 #define ATTEMPTS_MAX 4u   /* of a creation that meets another command for the same name */
 #define USE_WAIT_MS 3000u /* a close reaches the daemon and the log a little later */
 #define USE_POLL_MS 100u
+#define CLAIM_XATTR "trusted.veristore.claim"
 
 struct command {
 	const struct admin_commands *c;
@@ -27,7 +29,8 @@ struct command {
 	const struct vs_progress *progress;
 	char *why;
 	char name[VOLUME_NAME_MAX + 1];
-	bool is_for_root; /* the directory of a new volume belongs to user and group 0 */
+	bool has_owner; /* of a new volume's directory; else it is that of the root */
+	uint32_t uid, gid;
 	bool breaks_locks;
 };
 
@@ -178,8 +181,8 @@ static enum vs_err publish(const struct command *m, struct volume *v)
 		err = keyspace_new_ids(m->keys, 1, &cookie);
 	if (err)
 		return err;
-	dir.uid = m->is_for_root ? 0 : root.uid;
-	dir.gid = m->is_for_root ? 0 : root.gid;
+	dir.uid = m->has_owner ? m->uid : root.uid;
+	dir.gid = m->has_owner ? m->gid : root.gid;
 	dir.atime_ns = dir.mtime_ns = dir.ctime_ns = dir.btime_ns = now;
 	txn_init(&t);
 	volume_txn_publish(&t, v, v->origin ? NULL : &dir, cookie, now);
@@ -320,13 +323,41 @@ static enum vs_err choose_format(const struct command *m, struct volume *v)
 	return VS_OK;
 }
 
+static enum vs_err check_owner(const struct command *m, uint64_t id)
+{
+	struct object_raw raw;
+	struct object dir;
+	const enum vs_err err = object_get(m->keys, id, &raw, &dir);
+
+	return err || dir.uid == m->uid
+		       ? err
+		       : refuse(m, VS_ERR_EXIST, "already exists, with another owner");
+}
+
+/* A clone that fills its limit to the last bytes is worth more than its record. */
+static enum vs_err record_claim(const struct command *m, struct bytes request, uint64_t id)
+{
+	struct vfs_call call = {0};
+	struct admin_field claim;
+	enum vs_err err;
+
+	if (admin_find(request, "claim", ADMIN_TEXT, &claim))
+		return VS_OK;
+	if (strlen(claim.text) >= VOLUME_CLAIM_MAX)
+		return VS_ERR_INVAL;
+	err = vfs_setxattr(m->c->fs, &call, id, bytes_text(CLAIM_XATTR), bytes_text(claim.text), 0);
+	if (!err)
+		err = replica_sync(m->c->replica, call.index);
+	return err == VS_ERR_DQUOT ? VS_OK : err;
+}
+
 enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
 	struct volume wanted = {.limit.files = UINT64_MAX}, v;
 	struct admin_field from;
 	struct command m;
-	bool is_new = false;
+	bool is_new = false, has_user;
 	uint32_t attempts = 0;
 	enum vs_err err = begin(&m, arg, request, progress, why);
 
@@ -338,7 +369,8 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 		return err;
 	if (admin_find(request, "from", ADMIN_BYTES, &from))
 		from.bytes = bytes_text("");
-	m.is_for_root = number_or(request, "for_root", 0);
+	has_user = serve_take_owner(request, &m.uid, &m.gid, w);
+	m.has_owner = has_user || number_or(request, "for_root", 0);
 	memcpy(wanted.name, m.name, sizeof wanted.name);
 	wanted.origin = from.bytes.len ? checksum_xxh3(from.bytes.p, from.bytes.len) | 1 : 0;
 	do {
@@ -347,6 +379,10 @@ enum vs_err serve_volume_create(void *arg, struct bytes request, const struct vs
 	} while (err == VS_ERR_COND && ++attempts < ATTEMPTS_MAX);
 	if (err == VS_ERR_COND)
 		return refuse_as_busy(&m);
+	if (!err && has_user)
+		err = check_owner(&m, v.id);
+	if (!err)
+		err = record_claim(&m, request, v.id);
 	admin_put_number(w, "changed", is_new);
 	return err ? err : put_row(m.keys, &v, w);
 }
@@ -467,15 +503,21 @@ struct listing {
 	struct keyspace *keys;
 	struct admin_stream *stream;
 	struct snapshot_space *space; /* may be NULL */
+	bool has_claims;
 };
 
 static enum vs_err send_row(void *arg, const struct volume *v)
 {
 	const struct listing *l = arg;
-	uint8_t buf[512];
+	uint8_t buf[512 + VOLUME_CLAIM_MAX];
 	struct writer row = writer_of(buf, sizeof buf);
 	const enum vs_err err = put_row(l->keys, v, &row);
+	char claim[VOLUME_CLAIM_MAX] = "";
+	size_t len = 0;
 
+	if (l->has_claims && !object_xattr_get(l->keys, v->id, bytes_text(CLAIM_XATTR), claim,
+					       sizeof claim - 1, &len))
+		admin_put_text(&row, "claim", claim);
 	if (l->space)
 		admin_put_number(&row, "snapshot_bytes", snapshot_space_of_volume(l->space, v->id));
 	return err ? err : admin_stream_send(l->stream, bytes_of(buf, row.len));
@@ -485,7 +527,7 @@ enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stre
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct listing l = {store_keyspace(c->store), s, NULL};
+	struct listing l = {store_keyspace(c->store), s, NULL, number_or(request, "claims", 0)};
 	enum vs_err err = serve_snapshot_measure(c, request, s, &l.space);
 
 	(void)w;

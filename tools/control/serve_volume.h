@@ -1,10 +1,11 @@
 /*
  * serve_volume: the daemon's side of veristore-admin volume.
  *
- *   volume_create   name, limits, [from], [for_root]       -> a row, changed
+ *   volume_create   name, limits, [from], [for_root],
+ *                   [uid, gid], [claim]                    -> a row, changed
  *   volume_resize   name, limits, [at_least_usage]         -> a row
  *   volume_delete   name, [break_locks]                    -> name
- *   volume_list     [brief]                                -> a stream of rows
+ *   volume_list     [brief], [claims]                      -> a stream of rows
  *   capacity                                               -> total_bytes, available_bytes, as df
  *
  * The limits are size_bytes, max_files and max_snapshot_bytes; UINT64_MAX means none, and a
@@ -12,6 +13,8 @@
  * stored_bytes, max_stored_bytes, [max_snapshot_bytes], [max_files], created_ns.  A list that is
  * not brief adds snapshot_bytes.  With at_least_usage, limits that are too low are raised.
  * With for_root, an empty volume belongs to user and group 0, as a new local file system does.
+ * The text `claim` is kept in an attribute of the volume's directory, so backups and clones have it
+ * too.  With `claims`, the rows have it.
  *
  * Errors: VS_ERR_NOENT, no such volume or source; _EXIST, it exists with other arguments; _TXTBSY,
  * it is in use; _BUSY, another command is changing it; _INVAL, a bad name; _RANGE, limits that no
@@ -25,6 +28,7 @@
 #include "engine/store/volume_record.h"
 #include "tools/control/admin_commands.h"
 
+#define VOLUME_CLAIM_MAX 2048u /* bytes with the NUL */
 #define VOLUME_SIZE_MIN (UINT64_C(1) << 20)
 #define VOLUME_SIZE_MAX (UINT64_C(1) << 60)
 

@@ -190,14 +190,29 @@ static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
 	return err;
 }
 
-enum vs_err credential_create(struct keyspace *ks, struct credential *c)
+static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name,
+				     char id[CREDENTIAL_TEXT_MAX + 1])
 {
+	if (by_name->len > CREDENTIAL_TEXT_MAX)
+		return VS_ERR_CORRUPT_VALUE;
+	memcpy(id, by_name->value, by_name->len);
+	id[by_name->len] = 0;
+	return VS_OK;
+}
+
+/* `old` is the pair that c's name has, or NULL. */
+static enum vs_err VS_MUST_USE store(struct keyspace *ks, struct credential *c,
+				     const struct key_pair *old)
+{
+	char old_id[CREDENTIAL_TEXT_MAX + 1] = "";
 	uint8_t buf[TREE_VALUE_MAX];
-	struct key by_id, by_name;
+	struct key by_id, by_name, by_old_id;
 	struct bytes value;
 	struct txn t;
-	enum vs_err err;
+	enum vs_err err = old ? id_of(old, old_id) : VS_OK;
 
+	if (err)
+		return err;
 	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX) || !credential_is_id(c->id) ||
 	    !credential_is_secret(c->secret) || c->umask > CREDENTIAL_UMASK_MAX)
 		return VS_ERR_INVAL;
@@ -208,22 +223,39 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 	system_key(&by_id, BY_ID, c->id);
 	system_key(&by_name, BY_NAME, c->name);
 	txn_init(&t);
-	txn_if_absent(&t, &by_name);
-	txn_if_absent(&t, &by_id);
+	t.use_reserve = old; /* a leaked secret must be replaceable on a full store */
+	if (old)
+		txn_if_value(&t, &by_name, pair_value(old));
+	else
+		txn_if_absent(&t, &by_name);
+	if (strcmp(old_id, c->id) != 0)
+		txn_if_absent(&t, &by_id);
+	if (old && strcmp(old_id, c->id) != 0) {
+		system_key(&by_old_id, BY_ID, old_id);
+		txn_del(&t, &by_old_id);
+	}
 	txn_put(&t, &by_name, bytes_text(c->id));
 	txn_put(&t, &by_id, value);
 	err = propose(ks, &t);
 	return err == VS_ERR_COND ? VS_ERR_EXIST : err;
 }
 
-static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name,
-				     char id[CREDENTIAL_TEXT_MAX + 1])
+enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 {
-	if (by_name->len > CREDENTIAL_TEXT_MAX)
-		return VS_ERR_CORRUPT_VALUE;
-	memcpy(id, by_name->value, by_name->len);
-	id[by_name->len] = 0;
-	return VS_OK;
+	return store(ks, c, NULL);
+}
+
+enum vs_err credential_replace(struct keyspace *ks, struct credential *c)
+{
+	struct key_pair old;
+	struct key by_name;
+	enum vs_err err;
+
+	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX))
+		return VS_ERR_INVAL;
+	system_key(&by_name, BY_NAME, c->name);
+	err = keyspace_find(ks, &by_name, &old);
+	return err ? err : store(ks, c, &old);
 }
 
 bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_generated)

@@ -62,6 +62,9 @@ bool credential_is_secret(const char *secret);
 enum vs_err VS_MUST_USE credential_generate(struct credential *c);
 /* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL, _TOOBIG. */
 enum vs_err VS_MUST_USE credential_create(struct keyspace *ks, struct credential *c);
+/* The same in place of the key of that name.  VS_ERR_NOENT: there is none.  VS_ERR_EXIST: its id.
+ */
+enum vs_err VS_MUST_USE credential_replace(struct keyspace *ks, struct credential *c);
 /*
  * Whether the key of c's name is what storing c would make, but for the time, and for id and secret
  * if both were generated.  Then c becomes that key.
