@@ -3,13 +3,17 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import json
 import os
 import signal
 import socket
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+
+import grpc
 
 import csi_client
 from csi_driver import (MIB, T, Controller, Node, admin, capability, children, fails, read, refused, running,
@@ -86,6 +90,11 @@ def volumes():
         with refused(code):
             controller.create('pvc-1', **fields)
 
+    with refused('OUT_OF_RANGE', 'larger than the whole store'):
+        controller.create('huge', 1 << 59)
+    with refused('OUT_OF_RANGE', 'larger than the whole store'):
+        controller('ControllerExpandVolume', volume_id='pvc-1', capacity_range={'required_bytes': 1 << 59})
+
     first = controller('ListVolumes', max_entries=2)
     controller('DeleteVolume', id=first['entries'][1]['volume']['volume_id'])
     rest = controller('ListVolumes', max_entries=2, starting_token=first['next_token'])
@@ -124,8 +133,11 @@ def publishing():
     assert 'durability=fsync' in read(f'/proc/{node.worker("a")}/cmdline')
     with refused('ALREADY_EXISTS'):
         node.stage('a')
-    one, two = in_parallel(lambda pod: node.publish('a', pod), ['one', 'two'] * 3)[:2]
-    readers = [node.publish('a', 'flag', readonly=True), node.publish('a', 'mode', mode='MULTI_NODE_READER_ONLY')]
+    with refused('FAILED_PRECONDITION', 'other mount options'):
+        node.publish('a', 'one')
+    one, two = in_parallel(lambda pod: node.publish('a', pod, flags=flags), ['one', 'two'] * 3)[:2]
+    readers = [node.publish('a', 'flag', readonly=True, flags=flags),
+               node.publish('a', 'mode', mode='MULTI_NODE_READER_ONLY', flags=flags)]
     assert len(node.mounts()) == 1 + 2 * 4 and os.statvfs(one).f_flag & os.ST_NOEXEC
     assert (os.stat(one).st_uid, os.stat(one).st_gid, os.stat(one).st_mode) == (0, 0, 0o40755)
     assert not os.listdir(one), 'a database wants an empty directory'
@@ -136,9 +148,9 @@ def publishing():
         with fails(errno.EROFS):
             write(f'{target}/new', '')
     with refused('ALREADY_EXISTS'):
-        node.publish('a', 'one', readonly=True)
-    with refused('FAILED_PRECONDITION'):
-        node.publish('a', 'alone', mode='SINGLE_NODE_SINGLE_WRITER')
+        node.publish('a', 'one', readonly=True, flags=flags)
+    with refused('FAILED_PRECONDITION', 'one target'):
+        node.publish('a', 'alone', mode='SINGLE_NODE_SINGLE_WRITER', flags=flags)
     with refused('FAILED_PRECONDITION', 'still published'):
         node.unstage('a')
 
@@ -194,6 +206,10 @@ def snapshots():
     assert made == made[:1] * 3 and made[0]['snapshot_id'] == 'origin@s' and made[0]['ready_to_use']
     assert made[0]['size_bytes'] == str(64 * MIB)
     write(f'{target}/file', 'new')
+    assert not os.path.exists(f'{target}/.snapshots') and not os.path.exists(f'{target}/.recovered')
+    release('origin', target)
+    target = use('origin', 'origin', flags=['old-versions=all'])
+    assert read(f'{target}/.snapshots/s/file') == 'old'
     sources = {'restored': {'snapshot': {'id': 'origin@s'}}, 'clone': {'volume': {'id': 'origin'}}}
     for name, text in (('restored', 'old'), ('clone', 'new')):
         with refused('OUT_OF_RANGE'):
@@ -344,6 +360,106 @@ def two_drivers():
     assert os.stat(theirs).st_dev == os.stat(other.staging('t')).st_dev
 
 
+ONCE = {'mode': 'SINGLE_NODE_MULTI_WRITER'}
+
+
+def replace_worker(where, volume):
+    def is_replaced():
+        command = ['veristore-admin', '-s', where.staging(volume), 'status', '--json']
+        return json.loads(subprocess.run(command, capture_output=True).stdout or '{}').get('worker_crashes')
+
+    os.kill(where.worker(volume), signal.SIGKILL)
+    wait_for('the next worker', is_replaced)
+
+
+def one_node():
+    """ReadWriteOnce admits several pods of one node, and the next node once that has let go."""
+    controller.create('once')
+    other = Node('next')
+    first, second = use('once', 'first', **ONCE), use('once', 'second', **ONCE)
+    write(f'{first}/file', 'first')
+    for mode in 'SINGLE_NODE_MULTI_WRITER', 'SINGLE_NODE_WRITER', 'SINGLE_NODE_SINGLE_WRITER':
+        with refused('FAILED_PRECONDITION', 'another node'):
+            other.stage('once', mode=mode)
+    assert not other.mounts()
+    replace_worker(node, 'once')
+    write(f'{second}/file', 'second')
+    with refused('FAILED_PRECONDITION', 'another node'):
+        other.stage('once', **ONCE)
+    admin('snapshot', 'create', 'held', '--volume', 'once')
+    write(f'{second}/file', 'undone')
+    admin('snapshot', 'restore', 'held', '/', '--volume', 'once', '--yes')
+    write(f'{second}/more', '')
+    with refused('FAILED_PRECONDITION', 'another node'):
+        other.stage('once', **ONCE)
+    node.unpublish('once', first)
+    release('once', second)
+    target = use('once', 'third', other, **ONCE)
+    assert read(f'{target}/file') == 'second'
+    other.mounter.stop()
+    other.mounter.start()
+    wait_for('the new client has the volume', lambda: shows(f'{target}/file', 'second'))
+    with refused('FAILED_PRECONDITION', 'another node'):
+        node.stage('once', **ONCE)
+
+
+def is_granted(volume, **kind):
+    with contextlib.suppress(grpc.RpcError):
+        node.stage(volume, **kind)
+        return True
+
+
+def dead_writer():
+    """A node with a ReadWriteOnce volume falls silent, and returns when another has it.  Its pod holds no lock."""
+    controller.create('w')
+    old, kind = Node('n3'), {'flags': ['lost-lock=file'], **ONCE}
+    stale = use('w', 'old', old, **kind)
+    fd = os.open(f'{stale}/db', os.O_RDWR | os.O_CREAT)
+    os.pwrite(fd, b'old', 0)
+    os.fsync(fd)
+    os.pwrite(fd, b'unsaved', 0)
+    worker = old.worker('w')
+    os.kill(worker, signal.SIGSTOP)
+    wait_for('the volume is free', lambda: is_granted('w', **kind) or time.sleep(1))
+    target = node.publish('w', 'new', **kind)
+    write(f'{target}/db', 'new')
+    os.kill(worker, signal.SIGCONT)
+    with fails(errno.EIO):
+        os.pwrite(fd, b'bad', 0)
+        os.fsync(fd)
+    with contextlib.suppress(OSError):
+        os.close(fd)
+    assert 'refuses changes' in old.stats('w', stale)['volume_condition']['message']
+    release('w', target)
+    replace_worker(old, 'w')
+    for change, name in (lambda path: write(path, 'bad'), 'db'), (os.mkdir, 'new'), (os.remove, 'db'):
+        with fails(errno.EIO):
+            change(f'{stale}/{name}')
+    old.unpublish('w', stale)
+    again = old.publish('w', 'again', **kind)
+    assert os.listdir(again) == ['db'] and read(f'{again}/db') == 'new'
+    write(f'{again}/db', 'again')
+
+
+def claims():
+    def create(volume, claim, mode, **fields):
+        names = {'namespace': 'team', 'name': claim}
+        controller.create(volume, volume_capabilities=[capability(mode, ['noexec'])], **fields,
+                          parameters=[{'key': f'csi.storage.k8s.io/pvc/{k}', 'value': v} for k, v in names.items()])
+
+    create('pvc-old', 'db', 'MULTI_NODE_MULTI_WRITER')
+    create('pvc-new', 'db', 'SINGLE_NODE_MULTI_WRITER')
+    create('pvc-copy', 'copy', 'MULTI_NODE_MULTI_WRITER', volume_content_source={'volume': {'id': 'pvc-new'}})
+    controller.create('by-hand', volume_content_source={'volume': {'id': 'pvc-new'}})
+    printed = subprocess.check_output(['veristore-csi', 'claims', '--identity', f'{T}/provisioner-csi.identity'])
+    found = {v['metadata']['name']: v['spec'] for v in json.loads(b'[%s]' % printed.replace(b'}\n{', b'},{'))}
+    assert found.keys() == {'pvc-new', 'pvc-copy'} and found['pvc-copy']['claimRef']['name'] == 'copy', found
+    assert found['pvc-new'] == {
+        'capacity': {'storage': str(64 * MIB)}, 'accessModes': ['ReadWriteOnce'], 'mountOptions': ['noexec'],
+        'storageClassName': 'veristore', 'persistentVolumeReclaimPolicy': 'Retain',
+        'claimRef': {'namespace': 'team', 'name': 'db'}, 'csi': {'driver': 'csi.veristore', 'volumeHandle': 'pvc-new'}}
+
+
 def dead_node():
     """Its pod starts elsewhere and gets the lock.  The node then returns."""
     controller.create('d')
@@ -364,6 +480,7 @@ def dead_node():
         with fails(errno.EIO):
             os.pwrite(fd, b'bad', 0)
             os.fsync(fd)
+    assert old.stats('d', old.staging('d'))['volume_condition']['abnormal']
     with contextlib.suppress(OSError):
         os.close(fd)
     assert read(f'{target}/db') == 'new'

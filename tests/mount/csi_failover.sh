@@ -5,4 +5,4 @@
 . "$SRC/tests/mount/lib_csi.sh"
 
 csi_cluster 3
-csi_run used_volume lost_mounter dead_node restarts
+csi_run used_volume lost_mounter dead_node dead_writer restarts

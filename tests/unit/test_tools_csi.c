@@ -120,7 +120,7 @@ static void every_access_mode_is_supported(void **state)
 	for (Csi__Mode mode = 1; mode <= CSI__MODE__SINGLE_NODE_MULTI_WRITER; mode++) {
 		assert_int_equal(parse(mode, "", "", &c), GRPC_OK);
 		assert_int_equal(c.is_read_only, read_only[mode] == '+');
-		assert_int_equal(c.is_exclusive, exclusive[mode] == '+');
+		assert_int_equal(c.has_one_target, exclusive[mode] == '+');
 	}
 	assert_int_equal(parse(CSI__MODE__UNKNOWN, "", "", &c), GRPC_INVALID_ARGUMENT);
 	assert_int_equal(parse((Csi__Mode)8, "", "", &c), GRPC_FAILED_PRECONDITION);

@@ -95,9 +95,10 @@ enum grpc_code capability_parse(const Csi__VolumeCapability *c, enum grpc_code u
 				 c->mount->fs_type);
 	*out = (struct capability){.is_read_only = mode == CSI__MODE__SINGLE_NODE_READER_ONLY ||
 						   mode == CSI__MODE__MULTI_NODE_READER_ONLY,
-				   .is_exclusive = mode == CSI__MODE__SINGLE_NODE_WRITER ||
-						   mode == CSI__MODE__SINGLE_NODE_READER_ONLY ||
-						   mode == CSI__MODE__SINGLE_NODE_SINGLE_WRITER};
+				   .has_one_target = mode == CSI__MODE__SINGLE_NODE_WRITER ||
+						     mode == CSI__MODE__SINGLE_NODE_READER_ONLY ||
+						     mode == CSI__MODE__SINGLE_NODE_SINGLE_WRITER,
+				   .has_one_node = mode != CSI__MODE__MULTI_NODE_MULTI_WRITER};
 	for (size_t i = 0; i < c->mount->n_mount_flags; i++)
 		if (!append_flag(c->mount->mount_flags[i], out->options, why))
 			return unsupported;

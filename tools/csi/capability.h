@@ -15,7 +15,8 @@
 struct capability {
 	char options[CAPABILITY_OPTIONS_MAX]; /* for veristore -o */
 	bool is_read_only;
-	bool is_exclusive; /* it may be published at one path only */
+	bool has_one_target; /* it may be published at one path only */
+	bool has_one_node;   /* no other node may write to it meanwhile */
 };
 
 /*

@@ -1,9 +1,11 @@
 /* The table of the controller's methods, and those for volumes. */
 #include "tools/csi/controller.h"
 
+#include "tools/common/human.h"
 #include "tools/common/units.h"
 #include "tools/control/serve_volume.h"
 #include "tools/csi/capability.h"
+#include "tools/csi/claims.h"
 #include "tools/csi/controller_int.h"
 #include "tools/csi/identity.h"
 #include "tools/csi/name_lock.h"
@@ -34,6 +36,7 @@ struct wanted_volume {
 	struct size_range range;
 	uint64_t max_files;
 	const char *source; /* empty: none */
+	char claim[VOLUME_CLAIM_MAX];
 };
 
 static uint64_t clamp(uint64_t bytes, struct size_range range)
@@ -96,6 +99,24 @@ static enum grpc_code parse_parameters(Csi__Pair *const *list, size_t count, uin
 	return GRPC_OK;
 }
 
+/* Volumes may add up to more than the store, but one that is larger could never be filled. */
+static enum grpc_code fit_to_store(struct grpc_call *call, struct size_range *range)
+{
+	char wanted[HUMAN_MAX], total[HUMAN_MAX];
+	struct provisioner_space space;
+	const enum grpc_code code = provisioner_capacity(call->arg, &space, call->why);
+
+	if (code)
+		return code;
+	if (range->min_bytes > space.total_bytes)
+		return grpc_fail(call->why, GRPC_OUT_OF_RANGE,
+				 "a volume of %s is larger than the whole store, which has %s",
+				 human_bytes(range->min_bytes, wanted),
+				 human_bytes(space.total_bytes, total));
+	range->max_bytes = clamp(space.total_bytes, *range);
+	return GRPC_OK;
+}
+
 /* --- create --- */
 
 static enum grpc_code parse_source(const Csi__ContentSource *s, const char **id, char *why)
@@ -125,6 +146,8 @@ static enum grpc_code parse_create(const Csi__CreateVolumeRequest *r, struct wan
 		code = parse_range(r->capacity_range, &w->range, why);
 	if (!code)
 		code = parse_parameters(r->parameters, r->n_parameters, &w->max_files, why);
+	if (!code)
+		code = claims_describe(r, w->name, w->claim, why);
 	if (!code && r->n_mutable_parameters)
 		code = grpc_fail(why, GRPC_INVALID_ARGUMENT, "there are no mutable parameters");
 	return code ? code : parse_source(r->volume_content_source, &w->source, why);
@@ -141,14 +164,17 @@ static enum grpc_code choose_size(struct grpc_call *call, const struct wanted_vo
 		return grpc_fail(call->why, GRPC_ALREADY_EXISTS,
 				 "volume '%s' already exists, with a size of %" PRIu64 " bytes",
 				 w->name, found.size_bytes);
-	if (code == GRPC_NOT_FOUND && !*w->source) {
-		*size_bytes = clamp(preferred_bytes, w->range);
-		return GRPC_OK;
-	}
-	if (code == GRPC_NOT_FOUND)
+	if (code == GRPC_NOT_FOUND) {
+		struct size_range possible = w->range;
+
+		code = fit_to_store(call, &possible);
+		*size_bytes = clamp(preferred_bytes, possible);
+		if (code || !*w->source)
+			return code;
 		code = strchr(w->source, '@')
 			       ? provisioner_find_snapshot(call->arg, w->source, &found, call->why)
 			       : provisioner_find_volume(call->arg, w->source, &found, call->why);
+	}
 	if (code)
 		return code;
 	if (found.size_bytes > w->range.max_bytes)
@@ -177,7 +203,7 @@ static enum grpc_code create_volume(struct grpc_call *call, const void *request)
 	/* For an existing volume, this compares the source and the limit of files. */
 	if (!code)
 		code = provisioner_create_volume(call->arg, w.name, size_bytes, w.max_files,
-						 w.source, call->why);
+						 w.source, w.claim, call->why);
 	name_lock_release(&lock);
 	volume.volume_id = w.name;
 	volume.capacity_bytes = (int64_t)size_bytes;
@@ -206,7 +232,7 @@ static enum grpc_code grow(struct grpc_call *call, const char *id, struct size_r
 			   int64_t *size_bytes)
 {
 	struct provisioned found;
-	const enum grpc_code code = provisioner_find_volume(call->arg, id, &found, call->why);
+	enum grpc_code code = provisioner_find_volume(call->arg, id, &found, call->why);
 
 	if (code)
 		return code;
@@ -215,9 +241,10 @@ static enum grpc_code grow(struct grpc_call *call, const char *id, struct size_r
 				 "volume '%s' has a size of %" PRIu64 " bytes, and is never shrunk",
 				 id, found.size_bytes);
 	*size_bytes = (int64_t)clamp(found.size_bytes, range);
-	return found.size_bytes < range.min_bytes
-		       ? provisioner_resize_volume(call->arg, id, range.min_bytes, call->why)
-		       : GRPC_OK;
+	if (found.size_bytes >= range.min_bytes)
+		return GRPC_OK;
+	code = fit_to_store(call, &range);
+	return code ? code : provisioner_resize_volume(call->arg, id, range.min_bytes, call->why);
 }
 
 static enum grpc_code expand_volume(struct grpc_call *call, const void *request)
@@ -284,16 +311,16 @@ static enum grpc_code get_capacity(struct grpc_call *call, const void *request)
 	const Csi__GetCapacityRequest *r = request;
 	Csi__GetCapacityResponse response = CSI__GET_CAPACITY_RESPONSE__INIT;
 	Csi__Int64Value smallest = CSI__INT64_VALUE__INIT, largest = smallest;
-	uint64_t available_bytes = 0;
+	struct provisioner_space space = {0};
 	enum grpc_code code;
 
 	for (size_t i = 0; i < r->n_volume_capabilities; i++)
 		if (r->volume_capabilities[i]->block)
 			return GRPC_OK;
-	code = provisioner_capacity(call->arg, &available_bytes, call->why);
+	code = provisioner_capacity(call->arg, &space, call->why);
 	smallest.value = VOLUME_SIZE_MIN;
-	largest.value = VOLUME_SIZE_MAX;
-	response.available_capacity = (int64_t)available_bytes;
+	largest.value = (int64_t)space.total_bytes;
+	response.available_capacity = (int64_t)space.available_bytes;
 	response.minimum_volume_size = &smallest;
 	response.maximum_volume_size = &largest;
 	return code ? code : grpc_reply(call, &response.base);

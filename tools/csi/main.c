@@ -4,6 +4,7 @@
 #include "tools/common/words.h"
 #include "tools/config/config.h"
 #include "tools/control/wire/admin_remote.h"
+#include "tools/csi/claims.h"
 #include "tools/csi/controller.h"
 #include "tools/csi/identity.h"
 #include "tools/csi/mounter.h"
@@ -24,7 +25,18 @@
 #define EXIT_USAGE 2
 #define BIT(setting) (1u << (setting))
 
-enum setting { SOCKET, STATE, NODE_ID, REGISTRATION, IDENTITY, SERVER, OPTIONS, NAME, SETTINGS };
+enum setting {
+	SOCKET,
+	STATE,
+	NODE_ID,
+	REGISTRATION,
+	IDENTITY,
+	SERVER,
+	OPTIONS,
+	NAME,
+	CLASS,
+	SETTINGS
+};
 
 static const struct option options[] = {
 	{"socket", required_argument, NULL, SOCKET},
@@ -35,6 +47,7 @@ static const struct option options[] = {
 	{"server", required_argument, NULL, SERVER},
 	{"options", required_argument, NULL, OPTIONS},
 	{"name", required_argument, NULL, NAME},
+	{"class", required_argument, NULL, CLASS},
 	{"help", no_argument, NULL, 'h'},
 	{"version", no_argument, NULL, 'V'},
 	{0},
@@ -48,6 +61,7 @@ static const char help[] =
 	"       veristore-csi mounter --state DIR [--identity FILE] [--server URL] [--options "
 	"LIST]\n"
 	"       veristore-csi probe --socket PATH\n"
+	"       veristore-csi claims --identity FILE [--server URL] [--name NAME] [--class NAME]\n"
 	"\n"
 	"The CSI driver of VeriStore, for Kubernetes.\n"
 	"\n"
@@ -55,6 +69,7 @@ static const char help[] =
 	"  node        give volumes to the pods of this node\n"
 	"  mounter     keep this node's mounts, so that they outlast the node plugin\n"
 	"  probe       exit with 0 if one of those answers on the socket\n"
+	"  claims      print a PersistentVolume for each claim, after a restore\n"
 	"\n"
 	"  --socket PATH               the Unix socket of the CSI services\n"
 	"  --state DIR                 the directory that node and mounter share\n"
@@ -66,11 +81,12 @@ static const char help[] =
 	"                              members in the identity file)\n"
 	"  --options LIST              mount options for all volumes, as for veristore -o\n"
 	"  --name NAME                 the name of the driver (default csi.veristore)\n"
+	"  --class NAME                the StorageClass (default veristore)\n"
 	"  -h, --help                  print this help and exit\n"
 	"  -V, --version               print the version and exit";
 
 static char *setting[SETTINGS] = {
-	[SERVER] = CONFIG_SCHEME, [OPTIONS] = "", [NAME] = "csi.veristore"};
+	[SERVER] = CONFIG_SCHEME, [OPTIONS] = "", [NAME] = "csi.veristore", [CLASS] = "veristore"};
 static struct identity identity;
 static sigset_t ending_signals;
 
@@ -144,6 +160,16 @@ static enum grpc_code run_probe(char *why)
 	return grpc_ask(setting[SOCKET], IDENTITY_PROBE, &request.base, PROBE_MS, why);
 }
 
+static enum grpc_code run_claims(char *why)
+{
+	struct admin_remote *cluster;
+
+	sigprocmask(SIG_UNBLOCK, &ending_signals, NULL);
+	if (admin_remote_new(setting[SERVER], setting[IDENTITY], &cluster, why))
+		return GRPC_INVALID_ARGUMENT;
+	return claims_print(cluster, setting[NAME], setting[CLASS], why);
+}
+
 static const struct role {
 	const char *name;
 	unsigned required, optional;
@@ -153,6 +179,7 @@ static const struct role {
 	{"node", BIT(SOCKET) | BIT(STATE) | BIT(NODE_ID), BIT(REGISTRATION) | BIT(NAME), run_node},
 	{"mounter", BIT(STATE), BIT(IDENTITY) | BIT(SERVER) | BIT(OPTIONS), run_mounter},
 	{"probe", BIT(SOCKET), 0, run_probe},
+	{"claims", BIT(IDENTITY), BIT(SERVER) | BIT(NAME) | BIT(CLASS), run_claims},
 	{0},
 };
 
@@ -181,7 +208,7 @@ static const struct role *check_usage(const char *name, unsigned given)
 	while (role->name && strcmp(role->name, name) != 0)
 		role++;
 	if (!role->name)
-		refuse("", "expected one of controller, node, mounter and probe");
+		refuse("", "expected one of controller, node, mounter, probe and claims");
 	for (unsigned i = 0; i < SETTINGS; i++) {
 		snprintf(option, sizeof option, "--%s", options[i].name);
 		if (role->required & ~given & BIT(i))

@@ -127,7 +127,8 @@ static int spawn(struct mounter *m, const Csi__StartRequest *r, char *notify)
 	pid_t pid = -1;
 
 	snprintf(source, sizeof source, "%s/%s", m->server, r->volume_id);
-	snprintf(options, sizeof options, "%s%s%s", m->options, *r->options ? "," : "", r->options);
+	snprintf(options, sizeof options, "%s%s%s%s", m->options,
+		 r->is_exclusive ? ",exclusive" : "", *r->options ? "," : "", r->options);
 	if (environment && !pipe2(fds, O_CLOEXEC)) {
 		pid = fork();
 		if (!pid)
@@ -163,6 +164,11 @@ static enum grpc_code explain_failure(const struct output *o, char *why)
 	snprintf(missing, sizeof missing, "the directory /%s does not exist", o->volume);
 	if (strstr(o->complaint, missing))
 		return grpc_fail(why, GRPC_NOT_FOUND, "volume '%s' does not exist", o->volume);
+	if (strstr(o->complaint, CONFIG_CLIENT_EXCLUDED))
+		return grpc_fail(
+			why, GRPC_FAILED_PRECONDITION,
+			"volume '%s' is in use on another node, and its access mode allows one",
+			o->volume);
 	return grpc_fail(why, GRPC_UNAVAILABLE, "the client did not start: %s", o->complaint);
 }
 
@@ -279,8 +285,9 @@ enum grpc_code mounter_init(struct mounter *m, const char *server, const char *i
 	const char *const argv[] = {"veristore", server, "/", "-o", m->options};
 
 	m->server = server;
-	snprintf(m->options, sizeof m->options, "%s%ssupervise%s%s%s", options, *options ? "," : "",
-		 identity ? ",identity=\"" : "", identity ? identity : "", identity ? "\"" : "");
+	snprintf(m->options, sizeof m->options, "old-versions=hidden,%s%ssupervise%s%s%s", options,
+		 *options ? "," : "", identity ? ",identity=\"" : "", identity ? identity : "",
+		 identity ? "\"" : "");
 	if (config_parse(5, argv, &config, why))
 		return GRPC_INVALID_ARGUMENT;
 	if (!config.client.seed_count || *config.client.subdirectory)

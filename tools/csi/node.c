@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 
 enum {
 	STAGE_UNSTAGE_VOLUME = 1,
@@ -56,6 +57,16 @@ static enum grpc_code open_volume(struct grpc_call *call, const char *id, struct
 	return staged_open(v, &node->state, id, NAME_LOCK_WAIT_MS, call->why);
 }
 
+/* No volume has this attribute, so the answer is ENODATA unless the mount has lost a lock or its
+ * queue. */
+static bool refuses_changes(const char *path)
+{
+	struct statvfs unused;
+
+	return lremovexattr(path, "trusted.veristore.probe") && errno == EIO &&
+	       !statvfs(path, &unused);
+}
+
 /* --- mounting --- */
 
 static enum grpc_code stage(struct grpc_call *call, const void *request)
@@ -95,7 +106,12 @@ static enum grpc_code publish(struct grpc_call *call, const void *request)
 	if (code || (code = open_volume(call, r->volume_id, &v)))
 		return code;
 	c.is_read_only |= r->readonly;
-	code = staged_publish(&v, staging_path, target, &c);
+	/* Kubelet keeps a volume staged if the next pod is there before the last has gone. */
+	if (v.record && v.record->is_exclusive &&
+	    !mounts_find(v.table, MOUNT_GUARD, v.name, NULL) && refuses_changes(v.record->path))
+		code = staged_stop_client(&v);
+	if (!code)
+		code = staged_publish(&v, staging_path, target, &c);
 	staged_close(&v);
 	return code;
 }
@@ -129,7 +145,7 @@ static enum grpc_code unpublish(struct grpc_call *call, const void *request)
 
 struct examination {
 	struct statvfs usage;
-	char problem[256]; /* empty: none, and the usage is valid */
+	char problem[256]; /* empty: none */
 };
 
 /* Without `given`, it looks at the staging path. */
@@ -154,28 +170,49 @@ static enum grpc_code find_mount(struct grpc_call *call, const char *id, const c
 	return code;
 }
 
-/* The mount may wait for a majority, so the volume is not kept open meanwhile. */
-static enum grpc_code examine(struct grpc_call *call, const Csi__VolumeAtPath *r,
-			      struct examination *e)
+static void ask_mount(const char *path, struct examination *e)
 {
-	char path[PATH_MAX];
-	bool is_mounted = false;
 	struct statx st;
-	const enum grpc_code code = find_mount(call, r->volume_id, r->path, path, &is_mounted);
 
-	*e = (struct examination){0};
-	if (code)
-		return code;
-	if (!is_mounted)
-		snprintf(e->problem, sizeof e->problem,
-			 "the volume's client has ended; see the log of the mounter");
-	else if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st) ||
-		 (st.stx_nlink && statvfs(path, &e->usage)))
+	if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st) ||
+	    (st.stx_nlink && statvfs(path, &e->usage)))
 		snprintf(e->problem, sizeof e->problem,
 			 "the mount fails (%m): the cluster has no majority or cannot be reached, "
 			 "or the volume was deleted");
 	else if (!st.stx_nlink)
 		snprintf(e->problem, sizeof e->problem, "the volume was deleted");
+	else if (refuses_changes(path))
+		snprintf(
+			e->problem, sizeof e->problem,
+			"the mount refuses changes, because it has lost a lock or unsaved changes; "
+			"delete the pods that use the volume on this node");
+}
+
+/*
+ * The mount may wait for a majority, so the volume is not kept open meanwhile.  Only one call waits
+ * for each mount, because those that kubelet has given up would else take all threads.
+ */
+static enum grpc_code examine(struct grpc_call *call, const Csi__VolumeAtPath *r,
+			      struct examination *e)
+{
+	char path[PATH_MAX], key[NAMES_MAX + 1], unused[GRPC_WHY_MAX];
+	bool is_mounted = false;
+	struct name_lock lock;
+	const enum grpc_code code = find_mount(call, r->volume_id, r->path, path, &is_mounted);
+
+	*e = (struct examination){0};
+	if (code)
+		return code;
+	snprintf(key, sizeof key, "?%s", r->volume_id);
+	if (!is_mounted) {
+		snprintf(e->problem, sizeof e->problem,
+			 "the volume's client has ended; see the log of the mounter");
+	} else if (name_lock_take(&lock, key, NAME_LOCK_WAIT_MS, unused)) {
+		snprintf(e->problem, sizeof e->problem, "the mount does not answer");
+	} else {
+		ask_mount(path, e);
+		name_lock_release(&lock);
+	}
 	return GRPC_OK;
 }
 

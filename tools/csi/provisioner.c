@@ -12,7 +12,7 @@
 _Static_assert(ADMIN_REMOTE_WHY_MAX <= GRPC_WHY_MAX, "why is passed on");
 
 struct request {
-	uint8_t buf[1024];
+	uint8_t buf[1024 + VOLUME_CLAIM_MAX];
 	struct writer w;
 	struct admin_remote_call call;
 	struct admin_frame result;
@@ -130,15 +130,25 @@ static enum vs_err append(struct provisioned_list *list, const struct provisione
 	return VS_OK;
 }
 
+static bool read_volume(struct bytes row, struct provisioned *p, bool *is_ready)
+{
+	char state[NAMES_MAX];
+
+	if (!get_name(row, "name", p->id) || !get_name(row, "state", state))
+		return false;
+	memcpy(p->volume, p->id, sizeof p->volume);
+	*is_ready = !strcmp(state, "ready");
+	return read_sizes(row, p);
+}
+
 static enum vs_err take_volume(void *list, struct bytes row)
 {
 	struct provisioned p = {0};
-	char state[NAMES_MAX];
+	bool is_ready;
 
-	if (!get_name(row, "name", p.id) || !get_name(row, "state", state) || !read_sizes(row, &p))
+	if (!read_volume(row, &p, &is_ready))
 		return VS_ERR_BAD_FRAME;
-	memcpy(p.volume, p.id, sizeof p.volume);
-	return strcmp(state, "ready") ? VS_OK : append(list, &p);
+	return is_ready ? append(list, &p) : VS_OK;
 }
 
 static enum vs_err take_snapshot(void *list, struct bytes row)
@@ -176,6 +186,42 @@ enum grpc_code provisioner_list_volumes(struct admin_remote *r, struct provision
 
 	begin(&q, "volume_list");
 	return collect(r, &q, take_volume, out, why);
+}
+
+struct claim_visitor {
+	enum vs_err (*each)(void *arg, const struct provisioned *volume, const char *claim);
+	void *arg;
+};
+
+static enum vs_err take_claim(void *arg, struct bytes row)
+{
+	const struct claim_visitor *v = arg;
+	struct provisioned p = {0};
+	struct admin_field claim;
+	bool is_ready;
+
+	if (!read_volume(row, &p, &is_ready))
+		return VS_ERR_BAD_FRAME;
+	return is_ready ? v->each(v->arg, &p,
+				  admin_find(row, "claim", ADMIN_TEXT, &claim) ? "" : claim.text)
+			: VS_OK;
+}
+
+enum grpc_code provisioner_each_claim(struct admin_remote *r,
+				      enum vs_err (*each)(void *arg,
+							  const struct provisioned *volume,
+							  const char *claim),
+				      void *arg, char *why)
+{
+	struct claim_visitor visitor = {each, arg};
+	struct request q;
+
+	begin(&q, "volume_list");
+	admin_put_number(&q.w, "brief", 1);
+	admin_put_number(&q.w, "claims", 1);
+	q.call.row = take_claim;
+	q.call.arg = &visitor;
+	return perform(r, &q, why);
 }
 
 enum grpc_code provisioner_list_snapshots(struct admin_remote *r, const char *volume,
@@ -237,7 +283,7 @@ enum grpc_code provisioner_find_snapshot(struct admin_remote *r, const char *id,
 
 enum grpc_code provisioner_create_volume(struct admin_remote *r, const char *name,
 					 uint64_t size_bytes, uint64_t max_files,
-					 const char *source, char *why)
+					 const char *source, const char *claim, char *why)
 {
 	struct request q;
 
@@ -246,6 +292,8 @@ enum grpc_code provisioner_create_volume(struct admin_remote *r, const char *nam
 	admin_put_number(&q.w, "size_bytes", size_bytes);
 	admin_put_number(&q.w, "max_files", max_files);
 	admin_put_number(&q.w, "for_root", 1);
+	if (*claim)
+		admin_put_text(&q.w, "claim", claim);
 	if (*source)
 		admin_put_bytes(&q.w, "from", bytes_text(source));
 	return perform(r, &q, why);
@@ -281,6 +329,9 @@ enum grpc_code provisioner_create_snapshot(struct admin_remote *r, const char *v
 	admin_put_text(&q.w, "volume", volume);
 	admin_put_bytes(&q.w, "name", bytes_text(name));
 	code = perform(r, &q, why);
+	/* The snapshotter would take this code for "still running", and keep the claim for ever. */
+	if (code == GRPC_RESOURCE_EXHAUSTED || code == GRPC_OUT_OF_RANGE)
+		return GRPC_FAILED_PRECONDITION;
 	if (!code && !read_snapshot(result_of(&q), out))
 		code = grpc_fail(why, GRPC_INTERNAL, "the member's answer lacks the snapshot");
 	return code;
@@ -297,14 +348,16 @@ enum grpc_code provisioner_delete_snapshot(struct admin_remote *r, const char *v
 	return perform(r, &q, why);
 }
 
-enum grpc_code provisioner_capacity(struct admin_remote *r, uint64_t *available_bytes, char *why)
+enum grpc_code provisioner_capacity(struct admin_remote *r, struct provisioner_space *out,
+				    char *why)
 {
 	struct request q;
 	enum grpc_code code;
 
 	begin(&q, "capacity");
 	code = perform(r, &q, why);
-	if (!code && !get_number(result_of(&q), "available_bytes", available_bytes))
+	if (!code && (!get_number(result_of(&q), "available_bytes", &out->available_bytes) ||
+		      !get_number(result_of(&q), "total_bytes", &out->total_bytes)))
 		code = grpc_fail(why, GRPC_INTERNAL, "the member's answer lacks the capacity");
 	return code;
 }

@@ -8,6 +8,7 @@
 #ifndef VS_TOOLS_CSI_PROVISIONER_H
 #define VS_TOOLS_CSI_PROVISIONER_H
 
+#include "tools/control/serve_volume.h"
 #include "tools/control/wire/admin_remote.h"
 #include "tools/csi/names.h"
 
@@ -27,6 +28,12 @@ struct provisioned_list {
 /* The volumes that are ready. */
 enum grpc_code provisioner_list_volumes(struct admin_remote *r, struct provisioned_list *out,
 					char *why);
+/* Call each for the same volumes, with the record of claims.h or an empty text. */
+enum grpc_code provisioner_each_claim(struct admin_remote *r,
+				      enum vs_err (*each)(void *arg,
+							  const struct provisioned *volume,
+							  const char *claim),
+				      void *arg, char *why);
 /* The snapshots that can have an id.  A volume or name that is not empty selects. */
 enum grpc_code provisioner_list_snapshots(struct admin_remote *r, const char *volume,
 					  const char *name, struct provisioned_list *out,
@@ -41,7 +48,7 @@ enum grpc_code provisioner_find_snapshot(struct admin_remote *r, const char *id,
 /* source is the id of a volume or a snapshot, or empty.  max_files of UINT64_MAX is no limit. */
 enum grpc_code provisioner_create_volume(struct admin_remote *r, const char *name,
 					 uint64_t size_bytes, uint64_t max_files,
-					 const char *source, char *why);
+					 const char *source, const char *claim, char *why);
 enum grpc_code provisioner_resize_volume(struct admin_remote *r, const char *name,
 					 uint64_t size_bytes, char *why);
 enum grpc_code provisioner_delete_volume(struct admin_remote *r, const char *name, char *why);
@@ -51,6 +58,11 @@ enum grpc_code provisioner_create_snapshot(struct admin_remote *r, const char *v
 enum grpc_code provisioner_delete_snapshot(struct admin_remote *r, const char *volume,
 					   const char *name, char *why);
 
-enum grpc_code provisioner_capacity(struct admin_remote *r, uint64_t *available_bytes, char *why);
+/* Of the store, as df shows it. */
+struct provisioner_space {
+	uint64_t total_bytes, available_bytes;
+};
+enum grpc_code provisioner_capacity(struct admin_remote *r, struct provisioner_space *out,
+				    char *why);
 
 #endif

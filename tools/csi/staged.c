@@ -1,5 +1,6 @@
 #include "tools/csi/staged.h"
 
+#include "tools/csi/containers.h"
 #include "tools/csi/mounter.h"
 
 #include <errno.h>
@@ -35,8 +36,10 @@ static enum grpc_code clear_dead_client(struct staged *v)
 	if (!v->record || client_runs(v))
 		return GRPC_OK;
 	for (const struct mount_entry *g = NULL; (g = next_guard(v, g));)
-		if ((dead = client_at(v, g->point)))
+		if ((dead = client_at(v, g->point))) {
 			mounts_abort(dead);
+			containers_end(dead);
+		}
 	dead = client_at(v, v->record->path);
 	if (!dead)
 		return GRPC_OK;
@@ -121,6 +124,7 @@ enum grpc_code staged_stage(struct staged *v, char *path, struct capability *c)
 	wanted.volume_id = v->name;
 	wanted.path = path;
 	wanted.options = c->options;
+	wanted.is_exclusive = c->has_one_node && !c->is_read_only;
 	if (code)
 		return code;
 	if (!v->record || !is_in_use(v))
@@ -138,10 +142,23 @@ enum grpc_code staged_stage(struct staged *v, char *path, struct capability *c)
 	return code;
 }
 
+enum grpc_code staged_stop_client(struct staged *v)
+{
+	Csi__Id request = CSI__ID__INIT;
+	enum grpc_code code;
+
+	request.id = v->name;
+	code = ask_mounter(v, MOUNTER_STOP, &request.base);
+	/* A node that is being drained may have no mounter. */
+	if (code && client_runs(v))
+		return code;
+	code = mounts_load(&v->table, v->why);
+	return code ? code : clear_dead_client(v);
+}
+
 enum grpc_code staged_unstage(struct staged *v, const char *path)
 {
 	const struct mount_entry *guard = next_guard(v, NULL);
-	Csi__Id request = CSI__ID__INIT;
 	enum grpc_code code;
 
 	if (!v->record || strcmp(v->record->path, path) != 0)
@@ -149,14 +166,7 @@ enum grpc_code staged_unstage(struct staged *v, const char *path)
 	if (guard)
 		return grpc_fail(v->why, GRPC_FAILED_PRECONDITION,
 				 "volume '%s' is still published on %s", v->name, guard->point);
-	request.id = v->name;
-	code = ask_mounter(v, MOUNTER_STOP, &request.base);
-	/* A node that is being drained may have no mounter. */
-	if (code && client_runs(v))
-		return code;
-	code = mounts_load(&v->table, v->why);
-	if (!code)
-		code = clear_dead_client(v);
+	code = staged_stop_client(v);
 	if (!code)
 		state_forget_volume(v->state, v->name);
 	return code;
@@ -171,7 +181,7 @@ static enum grpc_code check_target(const struct staged *v, const char *target,
 		if (is_same && g->is_read_only != c->is_read_only)
 			return grpc_fail(v->why, GRPC_ALREADY_EXISTS, "%s is published as %s",
 					 target, g->is_read_only ? "read-only" : "writable");
-		if (!is_same && c->is_exclusive)
+		if (!is_same && c->has_one_target)
 			return grpc_fail(v->why, GRPC_FAILED_PRECONDITION,
 					 "the access mode allows one target, and that is %s",
 					 g->point);
@@ -217,6 +227,12 @@ enum grpc_code staged_publish(struct staged *v, const char *staging_path, const 
 				 "volume '%s' is not staged on %s", v->name, staging_path);
 	if (!strcmp(target, staging_path))
 		return grpc_fail(v->why, GRPC_INVALID_ARGUMENT, "the target is the staging path");
+	if (strcmp(v->record->options, c->options) != 0)
+		return grpc_fail(
+			v->why, GRPC_FAILED_PRECONDITION,
+			"volume '%s' is mounted on this node with other mount options; give "
+			"all its PersistentVolumes the same",
+			v->name);
 	code = check_target(v, target, c);
 	if (!code)
 		code = ensure_client(v, v->record);

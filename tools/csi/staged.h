@@ -35,6 +35,9 @@ enum grpc_code staged_publish(struct staged *v, const char *staging_path, const 
 			      const struct capability *c);
 enum grpc_code staged_unpublish(struct staged *v, const char *target);
 
+/* The volume stays staged, and the next step that needs a client starts one. */
+enum grpc_code staged_stop_client(struct staged *v);
+
 /* Give a published volume a new client if it has none, and bind that to all its targets. */
 enum grpc_code staged_repair(struct staged *v);
 
