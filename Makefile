@@ -356,6 +356,16 @@ image: programs ## build an OCI image in build/image
 	@sh tests/deps.sh image
 	@bash tools/packaging/image/image.sh $(B) build/image
 
+.PHONY: dist
+dist: image ## what a release publishes for this machine's architecture, in build/dist
+	@sh tests/deps.sh deb
+	@sh tests/deps.sh chart
+	@rm -rf build/dist && mkdir build/dist
+	@bash tools/packaging/deb.sh $(B) build/dist
+	@PATH=$(CURDIR)/build/kubernetes/bin:$$PATH helm package -d build/dist tools/packaging/helm
+	@cp build/image/veristore.tar build/dist/veristore-image-$$(dpkg --print-architecture).tar
+	@cd build/dist && sha256sum veristore* >SHA256SUMS
+
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount
 deps-long: deps

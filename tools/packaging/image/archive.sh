@@ -2,7 +2,8 @@
 # archive.sh NAME:TAG DIRECTORY [ENTRYPOINT...]: write an image of one layer to standard output.
 #
 # The archive follows the OCI image layout, and also has the manifest.json that Docker before
-# version 25 needs.  The same files give the same archive.
+# version 25 needs.  The same files give the same archive.  CONFIG, from the environment, is a JSON
+# object with further fields of the configuration.  A directory /data belongs to user 7000.
 set -euo pipefail
 name=$1 root=$2
 shift 2
@@ -26,12 +27,13 @@ blob() # MEDIA_TYPE
 	mv "$work/blob" "$work/blobs/sha256/$digest"
 }
 
-pack "$root" . >"$work/layer"
+pack "$root" --anchored --exclude=./data . >"$work/layer"
+[ ! -d "$root/data" ] || tar --mtime=@0 --owner=7000 --group=7000 --numeric-owner -C "$root" -rf "$work/layer" ./data
 layer=$(gzip -n <"$work/layer" | blob $TYPE.layer.v1.tar+gzip)
 config=$(jq -cn --arg architecture "$(dpkg --print-architecture | sed 's/^ppc64el$/ppc64le/')" \
-	--arg layer "sha256:$(sha256sum <"$work/layer" | cut -c-64)" --args '{
+	--argjson more "${CONFIG:-null}" --arg layer "sha256:$(sha256sum <"$work/layer" | cut -c-64)" --args '{
 		$architecture, os: "linux", rootfs: {type: "layers", diff_ids: [$layer]},
-		config: {Env: ["PATH=/usr/bin"], Entrypoint: $ARGS.positional}
+		config: ({Env: ["PATH=/usr/bin"], Entrypoint: $ARGS.positional} + $more)
 	}' -- "$@" | blob $TYPE.config.v1+json)
 manifest=$(jq -cn --arg mediaType $TYPE.manifest.v1+json --argjson config "$config" --argjson layer "$layer" \
 	'{schemaVersion: 2, $mediaType, $config, layers: [$layer]}' | blob $TYPE.manifest.v1+json)

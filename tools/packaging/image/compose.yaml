@@ -8,7 +8,9 @@
 name: veristore
 
 x-image: &image
-  image: ${VERISTORE_IMAGE:-localhost/veristore:0.5.0}
+  image: ${VERISTORE_IMAGE:-localhost/veristore:0.6.0}
+  user: "0"
+  healthcheck: {disable: true}
 
 x-member: &member
   <<: *image
@@ -17,7 +19,7 @@ x-member: &member
   depends_on:
     certificates: {condition: service_completed_successfully}
   healthcheck:
-    test: [CMD, curl, -fsS, "http://127.0.0.1:9470/health"]
+    test: [CMD, curl, -fsS, "http://127.0.0.1:9470/ready"]
     interval: 5s
 
 services:
@@ -55,8 +57,12 @@ services:
     <<: *image
     command: [veristore, "veristore://", /files, -f, -o, "identity=/etc/veristore/identity,supervise"]
     restart: unless-stopped
+    # So the members stop only after the mount, which needs them to save its open files.
     depends_on:
       alpha: {condition: service_healthy}
+      beta: {condition: service_healthy}
+      gamma: {condition: service_healthy}
+    stop_grace_period: 1m
     devices: [/dev/fuse]
     cap_add: [SYS_ADMIN]
     security_opt: ["apparmor=unconfined"]
