@@ -30,7 +30,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libcurl4-openssl-dev libexpat1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
 MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 zstd rsync e2fsprogs strace
 	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
-LONG='chromium dpkg-dev lintian'
+LONG='chromium dpkg-dev lintian rclone'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 KUBERNETES='containerd runc containernetworking-plugins dnsmasq-base iproute2 openssl procps sqlite3 jq python3
 	python3-grpcio python3-protobuf'
@@ -232,10 +232,12 @@ containers) once containers podman runc busybox-static samba smbclient nfs-ganes
 chart)
 	fetch_kubernetes
 	once chart jq
+	fetch_promtool
 	;;
 kubernetes)
 	fetch_kubernetes
 	once kubernetes $KUBERNETES
+	fetch_promtool
 	;;
 guest) once guest $GUEST ;;
 root) once root mmdebstrap dpkg-dev git rsync ;;
