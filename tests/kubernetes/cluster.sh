@@ -3,7 +3,7 @@
 #
 # The cluster has its own mount, PID and network namespaces, no route to the outside, and ends with
 # the command.  Pods have their own addresses, and headless Services have names in DNS.  No other
-# Service works, except that of the API.  The default StorageClass has twelve local volumes.
+# Service works, except that of the API.  The default StorageClass has sixteen local volumes.
 #
 # The command gets KUBECONFIG, and KUBE_DIR, which holds the logs and volumes.  There is no registry:
 # `ctr -n k8s.io images import` loads an image, and localhost/busybox:1 exists.
@@ -187,7 +187,7 @@ create_local_volumes()
 	local n
 	echo '{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
 		"metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}'
-	for n in {1..12}; do
+	for n in {1..16}; do
 		mkdir -p "volumes/local-$n"
 		cat <<-END
 			{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "local-$n"}, "spec": {

@@ -57,7 +57,7 @@ describe_cluster()
 {
 	kubectl get pods -A -o wide
 	kubectl get events -A --field-selector type=Warning --sort-by lastTimestamp | tail -n 8
-	k logs -l 'app.kubernetes.io/component in (member, node, mounter, controller)' --prefix --tail 8
+	k logs -l 'app.kubernetes.io/component in (member, node, mounter, controller)' --all-containers --prefix --tail 8
 }
 
 upgrade() # HELM_ARGUMENT...
@@ -97,7 +97,7 @@ secret() # NAME KEY
 
 admin() # POD ARGUMENT...
 {
-	k exec "$1" -- veristore-admin -s /run/veristore/data "${@:2}"
+	k exec "$1" -c member -- veristore-admin -s /run/veristore/data "${@:2}"
 }
 
 container_of() # POD
@@ -138,11 +138,11 @@ claim() # NAME [VOLUME [DRIVER]]
 {
 	kubectl create -f - <<-END
 		{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "$1"}, "spec": {
-		 "storageClassName": "", "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteMany"],
+		 "storageClassName": "", "capacity": {"storage": "1Gi"}, "accessModes": ["${MODE:-ReadWriteMany}"],
 		 "claimRef": {"namespace": "default", "name": "$1"},
 		 "csi": {"driver": "${3:-csi.veristore}", "volumeHandle": "${2:-$1}"}}}
 		{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "$1"}, "spec": {
-		 "storageClassName": "", "volumeName": "$1", "accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}
+		 "storageClassName": "", "volumeName": "$1", "accessModes": ["${MODE:-ReadWriteMany}"], "resources": {"requests": {"storage": "1Gi"}}}}
 	END
 }
 
@@ -192,7 +192,7 @@ elsewhere() # VOLUME COMMAND...
 	local mount status=0
 	mount=$(mktemp -d -p "$T")
 	(umask 077 && secret veristore-client identity >"$T/client.identity")
-	veristore "veristore:///$1" "$mount" -o "identity=$T/client.identity,log=$T/client.log" || return
+	veristore "veristore:///$1" "$mount" -o "identity=$T/client.identity,log=$T/client.log${OPTIONS:+,$OPTIONS}" || return
 	(cd "$mount" && "${@:2}") || status=$?
 	umount "$mount"
 	return $status

@@ -9,7 +9,7 @@ import_image() # NAME ROOT
 install_release() # HELM_ARGUMENT...
 {
 	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
-		--set sidecars.registry=localhost,members.minReadySeconds=1 "$@"
+		--set members.minReadySeconds=1 "$@"
 	await_release
 }
 
@@ -76,6 +76,40 @@ survives_upgrade()
 	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
 }
 
+# Neither Helm nor the disruption budget has a say in this restart.
+holds_a_needed_member()
+{
+	local silent needed
+	silent=$(container_of veristore-0) needed=$(container_of veristore-2)
+	ctr -n k8s.io tasks kill --signal STOP "$silent"
+	k rollout restart statefulset/veristore
+	eventually prints 'not stopping until' k logs veristore-2
+	eventually admin veristore-1 bucket create written-meanwhile
+	same "$(container_of veristore-2)" "$needed"
+	ctr -n k8s.io tasks kill --signal CONT "$silent"
+	await_release
+	[ "$(container_of veristore-2)" != "$needed" ] || fail "veristore-2 has not restarted"
+}
+
+grows_and_shrinks()
+{
+	local ids revision before
+	ids=$(helm get values veristore -n "$NS" --all -o json | jq -r '.members.ids | join(",")')
+	revision=$(helm status veristore -n "$NS" -o json | jq .version)
+	before=$(container_of veristore-0 && container_of veristore-2)
+	upgrade --set "members.size=100Gi,members.ids={$ids,9}"
+	await_release
+	same "$(k get persistentvolumeclaim data-veristore-3 -o jsonpath='{.spec.resources.requests.storage}')" 100Gi
+	same "$(container_of veristore-0 && container_of veristore-2)" "$before"
+	refuses 'first run veristore-admin member remove 9' upgrade --set "members.ids={$ids}"
+	refuses 'pre-rollback|member remove 9' helm rollback veristore "$revision" -n "$NS"
+	same "$(k get statefulset veristore -o jsonpath='{.spec.replicas}')" 4
+	eventually admin veristore-0 member remove 9
+	upgrade --set "members.ids={$ids}"
+	k wait --for delete pod/veristore-3 --timeout "${WAIT_S}s"
+	await_release
+}
+
 lose_volumes() # POD...
 {
 	k delete persistentvolumeclaim "${@/#/data-}" --wait=false
@@ -114,7 +148,7 @@ reinstalls()
 {
 	helm uninstall veristore -n "$NS"
 	eventually has_no_pods
-	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n "$NS" --set sidecars.registry=localhost
+	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n "$NS"
 	helm uninstall veristore -n "$NS"
 	install_release --set 'members.ids={1,4,3}'
 	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
@@ -133,7 +167,7 @@ never_founds_twice()
 {
 	local NS=second member survivor
 	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
-		--set sidecars.registry=localhost,driverName=second.veristore,storageClass.create=false,node.nodeSelector.absent=label
+		--set csi.enabled=false
 	await_rollout statefulset/veristore
 	admin veristore-0 volume create precious --size 1G
 	eventually admin veristore-2 health

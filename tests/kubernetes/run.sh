@@ -8,7 +8,7 @@
 set -uo pipefail
 export LC_ALL=C
 SRC=$(cd "$(dirname "$0")/../.." && pwd)
-PATH=${VS_BIN:-$SRC/build/release}:$SRC/build/kubernetes/bin:$PATH
+PATH=${VS_BIN:-$SRC/build/release}:$SRC/build/kubernetes/bin:$PATH:$SRC/build
 CHART=$SRC/tools/packaging/helm
 
 [ "${1:?usage: run.sh templates|all [CASE...]}" = templates ] || [ -n "${KUBE_DIR:-}" ] ||
@@ -20,14 +20,16 @@ T=$(mktemp -d -p "${KUBE_DIR:-${TMPDIR:-/tmp}}")
 . "$SRC/tests/kubernetes/template_cases.sh"
 . "$SRC/tests/kubernetes/volume_cases.sh"
 . "$SRC/tests/kubernetes/member_cases.sh"
+. "$SRC/tests/kubernetes/service_cases.sh"
 
-CASES=(lints refuses_bad_values confines_secrets_and_privileges adapts_to_the_cluster)
+CASES=(lints refuses_bad_values confines_secrets_and_privileges adapts_to_the_cluster
+	restarts_no_member_for_a_key_or_a_schedule monitors)
 [ "$1" = templates ] || CASES+=(installs shares_a_volume enforces_the_size restores_a_snapshot mounts_read_only
 	applies_fs_group_and_sub_path refuses_a_missing_volume
 	writers_start survives_deleted_plugin survives_killed_worker survives_killed_members survives_upgrade
-	replaces_a_lost_volume writers_lost_nothing
-	fences_a_lost_lock recovers_from_killed_mounter serves_an_external_cluster deletes_a_volume
-	reinstalls never_founds_twice)
+	holds_a_needed_member replaces_a_lost_volume writers_lost_nothing
+	keeps_a_second_writer_out fences_a_lost_lock recovers_from_killed_mounter serves_an_external_cluster deletes_a_volume
+	reinstalls grows_and_shrinks serves_s3_and_backs_up restores_everything never_founds_twice)
 [ $# = 1 ] || CASES=("${@:2}")
 
 passed=0 failed=0

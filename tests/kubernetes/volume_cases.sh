@@ -148,6 +148,17 @@ writers_lost_nothing()
 	delete_pods "${WRITERS[@]}"
 }
 
+keeps_a_second_writer_out()
+{
+	create_volume once $((64 << 20))
+	MODE=ReadWriteOnce claim once
+	start_pod database once
+	in_pod database 'echo row >/data/table && test ! -e /data/.snapshots'
+	OPTIONS=exclusive refuses 'another client' elsewhere once true
+	delete_pods database
+	OPTIONS=exclusive eventually prints row elsewhere once cat table
+}
+
 # To the cluster, a stopped client is a dead node.
 fences_a_lost_lock()
 {
@@ -200,7 +211,7 @@ recovers_from_killed_mounter()
 {
 	local busy='while dd if=/dev/zero of=/data/busy bs=64k count=16 conv=notrunc,fsync 2>/dev/null; do :; done' target prober
 	start_pod busy shared ".containers[0].command = [\"sh\", \"-c\", \"$busy\"]"
-	start_pod idle shared
+	start_pod idle shared '.restartPolicy = "Always"'
 	target=$(target_of idle)
 	probe_target "$target" >"$T/probes" &
 	prober=$!
@@ -208,7 +219,9 @@ recovers_from_killed_mounter()
 
 	kill_container "$(pod_of mounter)"
 	eventually has_ended busy
-	refuses 'not connected' in_pod idle 'echo lost >/data/lost'
+	eventually prints '^hello$' in_pod idle 'cat /data/greeting'
+	omits '^0$' kubectl get pod idle -o jsonpath='{.status.containerStatuses[0].restartCount}'
+	same "$(k get pod -l app.kubernetes.io/component=node -o jsonpath='{..restartCount}')" 0
 	start_pod next shared
 	in_pod next 'cp /data/greeting /data/copy'
 	same "$(elsewhere shared cat copy)" hello
@@ -223,7 +236,7 @@ recovers_from_killed_mounter()
 # The members of the first release stand for a cluster that runs elsewhere.
 serves_an_external_cluster()
 {
-	helm install driver "$CHART" -n "$NS" --set sidecars.registry=localhost,driverName=external.veristore,storageClass.name=external \
+	helm install driver "$CHART" -n "$NS" --set driverName=external.veristore,storageClass.name=external \
 		--set external.provisionerSecret=veristore-provisioner,external.clientSecret=veristore-client
 	await_rollout deployment/driver-veristore-controller daemonset/driver-veristore-node
 	RELEASE=driver eventually create_volume copy $((1 << 30)) '"volume_content_source": {"volume": {"id": "restored"}}'

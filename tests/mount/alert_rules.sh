@@ -8,4 +8,4 @@ cd "$SRC/tools/packaging/prometheus" || fail "no rules"
 vs_expect 0 SUCCESS promtool test rules rules_test.yml
 while read -r alert; do
 	grep -q "alertname: $alert\$" rules_test.yml || fail "$alert has no test"
-done < <(sed -n 's/.*- alert: //p' veristore.rules.yml)
+done < <(sed -n 's/.*- alert: //p' ../helm/monitoring/veristore.rules.yml)

@@ -116,7 +116,7 @@ done
 vs_expect 0 '' promtool check metrics <"$T/body"
 while read -r name; do
 	grep -q "^${name}[ {]" "$T/body" || fail "an alert rule uses the unknown series $name"
-done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml" |
+done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/helm/monitoring/veristore.rules.yml" |
 	grep -v ^veristore_tier_) # those need a tier; tests/s3/restore.sh checks them
 
 # The page names a client by its certificate, and does not show where that is mounted.

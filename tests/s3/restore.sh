@@ -121,7 +121,7 @@ vs_wait 120 is_overdue || fail "no alert: $(vs_admin health)"
 vs_expect 0 'veristore_tier_backup_age_seconds ' vs_admin metrics
 while read -r name; do
 	grep -qx "$name 1" "$T/out" || fail "the alert rule on $name would not fire"
-done < <(grep -o 'veristore_tier_[a-z_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml")
+done < <(grep -o 'veristore_tier_[a-z_]*' "$SRC/tools/packaging/helm/monitoring/veristore.rules.yml")
 vs_expect 0 'taken over' vs_admin tier take-over
 vs_wait 120 backups_at_least 4 || fail "no scheduled backups: $(vs_admin tier status)"
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"

@@ -43,7 +43,7 @@ done
 for file in "$here"/completion/*; do
 	put 644 "$file" "$completiondir/${file##*/}"
 done
-for file in "$here"/prometheus/*.rules.yml; do
+for file in "$here"/helm/monitoring/*; do
 	put 644 "$file" "$datadir/veristore/${file##*/}"
 done
 for file in README.md CHANGELOG.md docs/*.* docs/*/*.*; do

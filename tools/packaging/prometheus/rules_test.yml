@@ -1,6 +1,6 @@
 # promtool test rules: each fault lasts from minute 30 to minute 59.  The alert must be
 # silent when the fault begins, fire while it lasts, and resolve afterwards.
-rule_files: [veristore.rules.yml]
+rule_files: [../helm/monitoring/veristore.rules.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

@@ -1,7 +1,8 @@
 #!/bin/sh
 # certificates.sh NAME ID@HOST:PORT...: create or renew the Secrets NAME-ca, NAME-members,
 # NAME-provisioner and NAME-client.  Those that exist are mounted below /secrets, and keep their keys.
-# LABELS, from the environment, is a JSON object.
+# It also refuses changes of the members that are not safe.  The environment has LABELS as a JSON
+# object, and the RELEASE and the SIZE of its members.
 set -eu
 name=$1
 shift
@@ -33,6 +34,38 @@ check_member() # ID@HOST:PORT
 	fi
 }
 
+# A member that is dropped while it votes would count as down for ever.
+check_dropped() # ID@HOST:PORT...
+{
+	dropped=$(echo "$before" | grep -vF "$(for member; do echo "@${member#*@}"; done)" | cut -d@ -f1)
+	[ -n "$dropped" ] || return 0
+	for member; do
+		host=${member#*@}
+		voters=$(curl -fs --noproxy '*' --max-time 15 "http://${host%:*}:9470/status.json" |
+			sed -n 's/.*"node_ids": *"\([0-9 ]*\)".*/\1/p')
+		[ -z "$voters" ] || break
+	done
+	[ -n "$voters" ] || refuse "members.ids is shorter than before, and no member answers: list all of $(echo "$before" | cut -d@ -f1 | xargs)"
+	for id in $dropped; do
+		case " $voters " in
+		*" $id "*) refuse "members.ids drops $id, which is still a member: first run veristore-admin member remove $id" ;;
+		esac
+	done
+}
+
+# It leaves the status in `code`, and the body in /tmp/reply.
+ask() # METHOD GROUP PATH [CURL_ARGUMENT...]
+{
+	method=$1 url="https://$api/$2/namespaces/$(cat $ACCOUNT/namespace)/$3"
+	shift 3
+	code=$(curl -sS --max-time 60 -o /tmp/reply -w '%{http_code}' --cacert $ACCOUNT/ca.crt -H @/tmp/authorization \
+		-X "$method" "$@" "$url")
+	case $method:$code in
+	*:20? | GET:404) ;;
+	*) cat /tmp/reply >&2 && exit 1 ;;
+	esac
+}
+
 # Server-side apply, because a Role can limit that to the Secrets with these names.
 store() # SUFFIX IS_IMMUTABLE KEY=FILE...
 {
@@ -41,14 +74,25 @@ store() # SUFFIX IS_IMMUTABLE KEY=FILE...
 	for pair; do
 		data="$data${data:+,} \"${pair%=*}\": \"$(base64 -w 0 "${pair#*=}")\""
 	done
-	curl -sS --fail-with-body --max-time 60 -o /tmp/reply --cacert $ACCOUNT/ca.crt -H @/tmp/authorization \
-		-X PATCH -H 'Content-Type: application/apply-patch+yaml' --data-binary @- \
-		"https://$api/api/v1/namespaces/$(cat $ACCOUNT/namespace)/secrets/$secret?fieldManager=veristore&force=true" <<-END ||
+	ask PATCH api/v1 "secrets/$secret?fieldManager=veristore&force=true" \
+		-H 'Content-Type: application/apply-patch+yaml' --data-binary @- <<-END
 			{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "$secret", "labels": $LABELS},
 			 "immutable": $is_immutable, "data": {$data}}
 		END
-		{ cat /tmp/reply >&2 && exit 1; }
 	echo "stored the Secret $secret"
+}
+
+# A StatefulSet's template for claims cannot change.  So it goes, and its successor adopts the pods.
+follow_size()
+{
+	ask GET apis/apps/v1 "statefulsets/$name"
+	[ "$code" != 404 ] && ! grep -qE "\"(storage|veristore/size)\": *\"$SIZE\"" /tmp/reply || return 0
+	ask DELETE apis/apps/v1 "statefulsets/$name?propagationPolicy=Orphan"
+	until [ "$code" = 404 ]; do
+		sleep 1
+		ask GET apis/apps/v1 "statefulsets/$name"
+	done
+	echo "removed the StatefulSet $name without its pods, for the new size"
 }
 
 pod_of() # ID@HOST:PORT
@@ -73,6 +117,11 @@ restore /secrets/provisioner/identity provisioner-kubernetes.identity
 restore /secrets/client/identity client-kubernetes.identity
 [ -e ca.key ] || [ ! -e cluster.members ] ||
 	refuse "the Secret $name-ca is missing, and the members would not trust a new CA: restore it"
+if [ ! -e ca.key ]; then
+	ask GET api/v1 "persistentvolumeclaims?labelSelector=app.kubernetes.io/instance=$RELEASE,app.kubernetes.io/name=veristore"
+	! grep -q "\"data-$name-" /tmp/reply ||
+		refuse "the Secret $name-ca is missing, but the members' claims exist: restore the Secrets, or create that one with your own CA"
+fi
 
 if [ -e cluster.members ]; then
 	before=$(head -n 1 cluster.members | tr + '\n') kept=0
@@ -81,6 +130,7 @@ if [ -e cluster.members ]; then
 	done
 	[ $((2 * kept)) -gt "$(echo "$before" | wc -l)" ] ||
 		refuse "members.ids must keep a majority of the members, because new ones get their data from those"
+	check_dropped "$@"
 fi
 
 cluster='' identities=''
@@ -99,3 +149,4 @@ veristore-admin cert --cluster "$cluster" --client kubernetes --provisioner kube
 store members false cluster.members=cluster.members $identities
 store provisioner false identity=provisioner-kubernetes.identity
 store client false identity=client-kubernetes.identity
+follow_size

@@ -74,3 +74,17 @@ periodSeconds: 30
   {{- (first .).Files.Get (printf "scripts/%s" (last .)) | replace "\r" "" | replace "$" "$$" | trim | nindent 2 }}
 - {{ last . }}
 {{- end -}}
+
+{{/* The options that describe the server of backup, tier or restore, as a JSON list. */}}
+{{- define "veristore.serverOptions" -}}
+{{- list (and .endpoint (print "tier-endpoint=" .endpoint)) (and .region (print "tier-region=" .region)) | compact | toJson -}}
+{{- end -}}
+
+{{/* The arguments of veristore-admin for a backup or a restore. Takes (list $ NAME_OF_THE_VALUES). */}}
+{{- define "veristore.placeArguments" -}}
+{{- $place := get (first .).Values (last .) -}}
+{{- with include "veristore.serverOptions" $place | fromJsonArray }}-o {{ join "," . }} {{ end -}}
+{{- if $place.keySecret }}--key /etc/{{ last . }}/key {{ end -}}
+{{- with $place.from }}--from {{ . }} {{ end -}}
+{{- $place.url -}}
+{{- end -}}

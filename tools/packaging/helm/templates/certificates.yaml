@@ -5,7 +5,7 @@ metadata:
   namespace: {{ (first .).Release.Namespace | quote }}
   labels: {{ include "veristore.labels" (list (first .) "certificates") }}
   annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
     helm.sh/hook-weight: {{ last . | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
@@ -30,6 +30,8 @@ rules:
       {{- range $secrets }}
       - {{ $name }}-{{ . }}
       {{- end }}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get, delete], resourceNames: [{{ $name }}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -66,7 +68,10 @@ spec:
             - {{ printf "%d@%s-%d.%s.%s.svc.%s:7000" (int $id) $name $pod $name $.Release.Namespace $.Values.clusterDomain }}
             {{- end }}
           env:
-            - {name: LABELS, value: {{ include "veristore.labels" (list . "certificates") | quote }}}
+            {{- /* Argo CD would prune a Secret with the label of the instance. */}}
+            - {name: LABELS, value: {{ omit (include "veristore.labels" (list . "certificates") | fromJson) "app.kubernetes.io/instance" | toJson | quote }}}
+            - {name: RELEASE, value: {{ quote .Release.Name }}}
+            - {name: SIZE, value: {{ quote .Values.members.size }}}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
             {{- range $secrets }}

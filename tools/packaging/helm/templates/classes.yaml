@@ -1,3 +1,4 @@
+{{- if .Values.csi.enabled }}
 {{- $labels := include "veristore.labels" (list . "driver") }}
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
@@ -38,6 +39,7 @@ metadata:
     snapshot.storage.kubernetes.io/is-default-class: "true" # among the classes of this driver
 driver: {{ quote $.Values.driverName }}
 deletionPolicy: {{ .reclaimPolicy }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

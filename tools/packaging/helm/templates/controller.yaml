@@ -1,10 +1,10 @@
+{{- if .Values.csi.enabled }}
 {{- $name := printf "%s-controller" (include "veristore.name" .) }}
 {{- $labels := include "veristore.labels" (list . "controller") }}
-{{- $sidecars := dict "provisioner" (list) "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- $sidecars := dict "provisioner" (list "--extra-create-metadata") "resizer" (list "--handle-volume-inuse-error=false") }}
 {{- if include "veristore.hasSnapshots" . }}
 {{- $_ := set $sidecars "snapshotter" (list) }}
 {{- end }}
-{{- $registry := required "set sidecars.registry to a registry that has sig-storage/csi-provisioner: the Kubernetes project's, or your mirror of it" .Values.sidecars.registry }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -40,7 +40,7 @@ spec:
         {{- range $sidecar, $args := $sidecars }}
         {{- $image := get $.Values.sidecars $sidecar }}
         - name: {{ $sidecar }}
-          image: {{ printf "%s/%s:%s" $registry $image.repository $image.tag | quote }}
+          image: {{ printf "%s/%s:%s" $.Values.sidecars.registry $image.repository $image.tag | quote }}
           {{- include "veristore.unprivilegedContainer" $ | nindent 10 }}
           resources: {{ toJson $.Values.sidecars.resources }}
           # A clone takes time in proportion to its files.
@@ -55,3 +55,4 @@ spec:
             secretName: {{ .Values.external.provisionerSecret | default (printf "%s-provisioner" (include "veristore.name" .)) | quote }}
             items: [{key: identity, path: identity}]
             defaultMode: 288 # 0440
+{{- end }}

@@ -1,4 +1,5 @@
-{{- /* Both containers see each directory of the host under the host's path. */ -}}
+{{- if .Values.csi.enabled }}
+{{- /* Both containers see each directory of the host under the host's path. */}}
 {{- $name := include "veristore.name" . }}
 {{- $kubelet := .Values.kubeletDir }}
 {{- $state := printf "%s/plugins/%s" $kubelet .Values.driverName }}
@@ -17,11 +18,12 @@ spec:
     spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
+      hostPID: true # to end the containers whose mount has died
       {{- include "veristore.placement" (list . .Values.node) | nindent 6 }}
       containers:
         - name: node
           {{- include "veristore.image" . | nindent 10 }}
-          securityContext: {privileged: true, readOnlyRootFilesystem: true}
+          securityContext: {privileged: true, runAsUser: 0, runAsGroup: 0, readOnlyRootFilesystem: true}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.node.resources }}
           command:
@@ -68,7 +70,7 @@ spec:
       containers:
         - name: mounter
           {{- include "veristore.image" . | nindent 10 }}
-          securityContext: {privileged: true}
+          securityContext: {privileged: true, runAsUser: 0, runAsGroup: 0}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.node.mounterResources }}
           command: [veristore-csi, mounter, --state, {{ quote $state }}, --identity, /etc/veristore/identity]
@@ -84,3 +86,4 @@ spec:
             secretName: {{ .Values.external.clientSecret | default (printf "%s-client" $name) | quote }}
             items: [{key: identity, path: identity}]
             defaultMode: 256 # 0400
+{{- end }}

@@ -1,4 +1,5 @@
-{{- /* For the sidecars. No program of VeriStore talks to the Kubernetes API. */ -}}
+{{- if .Values.csi.enabled }}
+{{- /* For the sidecars. No program of VeriStore talks to the Kubernetes API. */}}
 {{- $account := printf "%s-controller" (include "veristore.name" .) }}
 {{- $role := printf "%s:%s" .Release.Namespace $account | quote }}
 {{- $labels := include "veristore.labels" (list . "controller") }}
@@ -35,3 +36,4 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace | quote }}}
+{{- end }}
